@@ -31,10 +31,10 @@ func (g *Group) failed() error {
 	return nil
 }
 
-// outcome translates raft's error for the entry at index. Index 0 means that raft never appended
+// translateError translates raft's error for the entry at index. Index 0 means that raft never appended
 // the entry. The error alone does not show this, because raft returns ErrRaftShutdown both for
 // entries that it never accepted and for entries that it has committed.
-func (g *Group) outcome(index uint64, err error) error {
+func (g *Group) translateError(index uint64, err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -80,7 +80,7 @@ func newSimWith(t *testing.T, groups int, tune func(*sim), names ...string) *sim
 		}
 		s.start(n, s.newDisk(uint64(i)), fsms)
 	}
-	s.led(nil)
+	s.waitForLeaders(nil)
 	return s
 }
 
@@ -145,8 +145,8 @@ func (s *sim) leader(group int, without map[string]bool) (string, uint64) {
 	return name, highest
 }
 
-// led waits until every group has a leader that is not in without, and returns how long that took.
-func (s *sim) led(without map[string]bool) time.Duration {
+// waitForLeaders waits until every group has a leader that is not in without, and returns how long that took.
+func (s *sim) waitForLeaders(without map[string]bool) time.Duration {
 	s.t.Helper()
 	began := time.Now()
 	for g := 0; g < s.groups; {
@@ -270,8 +270,8 @@ func (n *simNode) stop(t *testing.T) {
 	}
 }
 
-// are sets the names of the nodes that belong to the cluster.
-func (s *sim) are(names ...string) {
+// setMembers sets the names of the nodes that belong to the cluster.
+func (s *sim) setMembers(names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.names = names
@@ -303,7 +303,7 @@ func TestDeathOfALeaderIsHealedWithinASecond(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 				s.kill("n1")
-				took := s.led(map[string]bool{"n1": true})
+				took := s.waitForLeaders(map[string]bool{"n1": true})
 				t.Logf("led again after %v", took)
 				if took > time.Second {
 					t.Errorf("led again after %v, want 1 s at most", took)
@@ -380,7 +380,7 @@ func TestLeaderThatIsBackLeadsNoMore(t *testing.T) {
 		s.gather("n1")
 		disk, fsms := s.crash("n1", 0)
 		s.start("n1", disk, fsms)
-		if took := s.led(nil); took > 2*time.Second {
+		if took := s.waitForLeaders(nil); took > 2*time.Second {
 			t.Errorf("led again after %v", took)
 		}
 		s.stop()
@@ -411,7 +411,7 @@ func TestVoterThatDoesNotKnowItsVote(t *testing.T) {
 		}
 		time.Sleep(300 * time.Millisecond) // the other nodes learn about the promotion
 		s.kill("n1")
-		if took := s.led(map[string]bool{"n1": true}); took > time.Second {
+		if took := s.waitForLeaders(map[string]bool{"n1": true}); took > time.Second {
 			t.Errorf("led again after %v", took)
 		}
 		s.stop()
@@ -454,7 +454,7 @@ func TestSplitVotesAreRepeated(t *testing.T) {
 			s.nodes["n2"].groups[g].trans.Campaign()
 			s.nodes["n3"].groups[g].trans.Campaign()
 		}
-		if took := s.led(dead); took > 3*time.Second {
+		if took := s.waitForLeaders(dead); took > 3*time.Second {
 			t.Errorf("led again after %v", took)
 		}
 		split := 0
@@ -481,7 +481,7 @@ func TestLeaderThatIsCutOffServesNothing(t *testing.T) {
 		time.Sleep(clock.Until(4*time.Second) + 100*time.Millisecond) // its heartbeats were just answered
 		s.wires.Isolate("n1", s.names...)
 		cut := time.Now()
-		took := s.led(map[string]bool{"n1": true})
+		took := s.waitForLeaders(map[string]bool{"n1": true})
 		if took > time.Second {
 			t.Errorf("led again after %v", took)
 		}
@@ -560,7 +560,7 @@ func TestAThousandLeadsAreHandedOver(t *testing.T) {
 			wg.Go(func() { g.HandOver(t.Context()) })
 		}
 		wg.Wait()
-		s.led(map[string]bool{"n1": true})
+		s.waitForLeaders(map[string]bool{"n1": true})
 		took := time.Since(began)
 		t.Logf("others lead after %v", took)
 		if took > 2*time.Second {

@@ -48,7 +48,7 @@ func cutAt(size int64) func(*sim) { return func(s *sim) { s.snapshots = size } }
 func (s *sim) agree() (received int) {
 	s.t.Helper()
 	for g := range s.groups {
-		last := s.settle(g)
+		last := s.commitMarker(g)
 		var first map[uint64]int
 		for _, name := range s.names {
 			s.await(name, g, last)
@@ -81,11 +81,11 @@ func (s *sim) await(name string, group int, index uint64) {
 	}
 }
 
-// settle commits a new entry and returns its index. The entry follows all earlier proposals,
+// commitMarker commits a new entry and returns its index. The entry follows all earlier proposals,
 // including abandoned ones.
-func (s *sim) settle(group int) uint64 {
+func (s *sim) commitMarker(group int) uint64 {
 	for {
-		s.led(nil)
+		s.waitForLeaders(nil)
 		name, _ := s.leader(group, nil)
 		s.mu.Lock()
 		s.next++
@@ -135,7 +135,7 @@ func TestFaultsThatArePlantedAreFound(t *testing.T) {
 		for _, start := range starts {
 			start()
 		}
-		s.led(nil)
+		s.waitForLeaders(nil)
 		time.Sleep(2 * time.Second)
 		f := s.nodes["n1"].fsms[0]
 		f.mu.Lock()
@@ -190,7 +190,7 @@ func trial(t *testing.T, seed uint64, nodes int) {
 		time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond)
 	}
 	end()
-	s.led(nil)
+	s.waitForLeaders(nil)
 	received := s.agree()
 	acked := 0
 	for _, a := range s.acked {
@@ -242,7 +242,7 @@ func TestLaggingFollowerCatchesUpUnderLoad(t *testing.T) {
 		}
 		// The follower is needed to elect the next leader.
 		s.kill("n1")
-		if took := s.led(map[string]bool{"n1": true}); took > time.Second {
+		if took := s.waitForLeaders(map[string]bool{"n1": true}); took > time.Second {
 			t.Errorf("led again after %v", took)
 		}
 		s.stop()
@@ -394,7 +394,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 			}
 			s.join = true
 			s.start(n, s.newDisk(uint64(10+i)), fsms)
-			s.are([]string{"n1", "n2", "n3"}[:i+2]...)
+			s.setMembers([]string{"n1", "n2", "n3"}[:i+2]...)
 			for g := range s.groups {
 				leader := s.nodes["n1"].groups[g]
 				if err := leader.AddLearner(t.Context(), n); err != nil {
@@ -443,7 +443,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		end()
-		s.are("n2")
+		s.setMembers("n2")
 		s.agree()
 		s.stop()
 	})
@@ -474,7 +474,7 @@ func TestStoppingLeaderHandsOver(t *testing.T) {
 				}
 			}
 		}()
-		s.led(map[string]bool{"n1": true})
+		s.waitForLeaders(map[string]bool{"n1": true})
 		took := time.Since(began)
 		<-stopped
 		t.Logf("led again after %v", took)

@@ -67,7 +67,7 @@ func (f *Future) complete(resp any, index uint64, err error) {
 
 // callbackDelay is how long the callback of ProposeThen may be delayed so that callbacks are
 // batched.
-const settleAfter = 20 * time.Millisecond
+const callbackDelay = 20 * time.Millisecond
 
 // queue passes futures to the goroutine that waits for raft's results. One goroutine per group is
 // enough, because raft completes proposals in log order and rejects the others immediately.
@@ -112,7 +112,7 @@ func (q *queue) add(f *Future) {
 	if f.then == nil {
 		q.kick()
 	} else if !q.armed.Swap(true) {
-		q.later.Reset(settleAfter)
+		q.later.Reset(callbackDelay)
 	}
 }
 
@@ -147,7 +147,7 @@ func (q *queue) await(f *Future) {
 	if a, ok := f.raft.(raft.ApplyFuture); ok && err == nil {
 		resp = a.Response()
 	}
-	f.complete(resp, index, q.g.outcome(index, err))
+	f.complete(resp, index, q.g.translateError(index, err))
 	q.mu.Lock()
 	q.current = nil
 	q.mu.Unlock()

@@ -83,7 +83,7 @@ func (g *Group) start() error {
 	g.machine = &machine{fsm: g.cfg.FSM, store: g.store, applyDone: g.applied}
 	g.store.configAt = g.machine.configAt
 	if g.cfg.Founded {
-		if err := g.found(context.Background()); err != nil {
+		if err := g.initFoundedLog(context.Background()); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (g *Group) start() error {
 		g.net = raftnet.New(raftnet.Config{Node: g.cfg.Node, Logger: g.cfg.Logger})
 		net = g.net
 	}
-	if g.trans, err = net.Group(g.cfg.ID, g.store.room); err != nil {
+	if g.trans, err = net.Group(g.cfg.ID, g.store.checkFreeSpace); err != nil {
 		return err
 	}
 	g.entries = newEntries(g.cfg.Log, g.store, g.cfg.Node)
@@ -125,7 +125,7 @@ func (g *Group) start() error {
 
 // applied is called when the FSM has applied entries.
 func (g *Group) applied() {
-	g.trimmer.look()
+	g.trimmer.wakeIfDue()
 	if g.view.Load().Leading && !g.sole() {
 		g.trans.Announce()
 	}
@@ -180,11 +180,11 @@ func (g *Group) recover(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := g.consistent(position{index, term}); err != nil {
+	if err := g.checkConsistency(position{index, term}); err != nil {
 		return err
 	}
 	g.machine.deliver(position{index, term})
-	return g.configurations(index)
+	return g.loadConfigurations(index)
 }
 
 // restore loads a received snapshot into the FSM.
@@ -197,9 +197,9 @@ func (g *Group) restore(meta *metadata) error {
 	return g.cfg.FSM.Restore(rc)
 }
 
-// configurations reads the configuration entries up to the applied index from the log, because they
+// loadConfigurations reads the configuration entries up to the applied index from the log, because they
 // will not be applied to the FSM again.
-func (g *Group) configurations(applied uint64) error {
+func (g *Group) loadConfigurations(applied uint64) error {
 	first, err := g.cfg.Log.FirstIndex()
 	if err != nil {
 		return err
@@ -220,8 +220,8 @@ func (g *Group) configurations(applied uint64) error {
 	return nil
 }
 
-// consistent returns an error if the FSM's position does not match the log.
-func (g *Group) consistent(state position) error {
+// checkConsistency returns an error if the FSM's position does not match the log.
+func (g *Group) checkConsistency(state position) error {
 	id := g.cfg.ID
 	var snap uint64
 	if meta := g.store.newest(); meta != nil {
@@ -297,9 +297,9 @@ func (g *Group) firstConfiguration() []byte {
 	return raft.EncodeConfiguration(c)
 }
 
-// found makes the log start after an FSM state that is already at index 1 (see Config.Founded). It
+// initFoundedLog makes the log start after an FSM state that is already at index 1 (see Config.Founded). It
 // is idempotent.
-func (g *Group) found(ctx context.Context) error {
+func (g *Group) initFoundedLog(ctx context.Context) error {
 	last, err := g.cfg.Log.LastIndex()
 	if err != nil || last > 0 || g.store.newest() != nil {
 		return err
@@ -380,7 +380,7 @@ func (g *Group) Snapshot(ctx context.Context) error {
 	if err := g.raft.ReloadConfig(rc); err != nil {
 		return err
 	}
-	defer g.store.serve(ctx)()
+	defer g.store.useContext(ctx)()
 	switch err := g.raft.Snapshot().Error(); {
 	case err == nil, err == raft.ErrNothingNewToSnapshot:
 		return nil

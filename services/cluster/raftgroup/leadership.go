@@ -120,7 +120,7 @@ func newWatcher(g *Group, notify <-chan bool) *watcher {
 func (w *watcher) run() {
 	defer close(w.done)
 	failed := w.g.cfg.Log.Log().Failed()
-	w.follow() // raft may have found a leader before the observer was registered
+	w.publishLeader() // raft may have found a leader before the observer was registered
 	for {
 		var proven <-chan struct{}
 		if w.barrier != nil {
@@ -130,11 +130,11 @@ func (w *watcher) run() {
 		case leading := <-w.notify:
 			w.changed(leading)
 		case <-proven:
-			w.prove()
+			w.finishBarrier()
 		case <-w.retry:
-			w.again()
+			w.retryLeadership()
 		case <-w.events:
-			w.follow()
+			w.publishLeader()
 		case <-failed:
 			// A failed log cannot store votes either, so raft must stop.
 			failed = nil
@@ -155,20 +155,20 @@ func (w *watcher) changed(leading bool) {
 		w.publish(Leadership{Term: w.g.raft.CurrentTerm()})
 	}
 	if leading {
-		w.begin()
+		w.proposeBarrier()
 	} else if w.g.sole() {
 		w.retry = time.After(retryCampaign)
 	}
 }
 
-// begin proposes a barrier. Once the barrier is applied, this member counts as the leader of the
+// proposeBarrier proposes a barrier. Once the barrier is applied, this member counts as the leader of the
 // current term.
-func (w *watcher) begin() {
+func (w *watcher) proposeBarrier() {
 	w.term = w.g.raft.CurrentTerm()
 	w.barrier = w.g.enqueue(func() raft.Future { return w.g.raft.Barrier(0) }, nil)
 }
 
-func (w *watcher) prove() {
+func (w *watcher) finishBarrier() {
 	_, _, err := w.barrier.Wait(context.Background())
 	w.barrier = nil
 	if w.g.raft.State() != raft.Leader || w.g.raft.CurrentTerm() != w.term {
@@ -182,21 +182,21 @@ func (w *watcher) prove() {
 	w.g.trans.Announce() // also covers entries committed by the previous leader
 }
 
-// again retries a failed barrier or campaign.
-func (w *watcher) again() {
+// retryLeadership retries a failed barrier or campaign.
+func (w *watcher) retryLeadership() {
 	w.retry = nil
 	switch {
 	case w.g.failed() != nil:
 	case w.g.raft.State() == raft.Leader:
-		w.begin()
+		w.proposeBarrier()
 	case w.g.sole():
 		w.g.trans.Campaign()
 		w.retry = time.After(heartbeat) // in case raft's own timer won or the log is still full
 	}
 }
 
-// follow publishes the current leader if this member is not the leader.
-func (w *watcher) follow() {
+// publishLeader publishes the current leader if this member is not the leader.
+func (w *watcher) publishLeader() {
 	if w.g.raft.State() != raft.Leader {
 		l := w.g.Leader()
 		l.Leading = false

@@ -127,13 +127,13 @@ func (m *machine) await(ctx context.Context, index uint64, log raft.LogStore, co
 		switch err := log.GetLog(next, &l); {
 		case next > committed():
 		case err == nil && l.Type != raft.LogCommand && l.Type != raft.LogConfiguration:
-			m.settle(next)
+			m.skipTo(next)
 			continue
 		case err == raft.ErrLogNotFound:
 			// A member has applied everything up to its snapshot, unless it has just received that
 			// snapshot and not restored it yet.
 			if s := m.store.newest(); s != nil && s.Index >= next && s.Spool == "" {
-				m.settle(s.Index)
+				m.skipTo(s.Index)
 				continue
 			}
 		case err != nil:
@@ -147,7 +147,7 @@ func (m *machine) await(ctx context.Context, index uint64, log raft.LogStore, co
 	}
 }
 
-func (m *machine) settle(index uint64) {
+func (m *machine) skipTo(index uint64) {
 	for old := m.settled.Load(); old < index && !m.settled.CompareAndSwap(old, index); old = m.settled.Load() {
 	}
 }

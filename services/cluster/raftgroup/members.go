@@ -56,8 +56,8 @@ const (
 	// caughtUp is the number of entries by which a learner may lag when it is promoted. It can
 	// receive that many in less time than an election takes.
 	caughtUp = 256
-	// lookEvery is how often a member's replication progress is polled.
-	lookEvery = 20 * time.Millisecond
+	// progressPollInterval is how often a member's replication progress is polled.
+	progressPollInterval = 20 * time.Millisecond
 )
 
 // Promote waits until a learner has caught up and then makes it a voter. It must wait because the
@@ -80,7 +80,7 @@ func (g *Group) Promote(ctx context.Context, node string) error {
 			break
 		}
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(progressPollInterval):
 		case <-ctx.Done():
 			return dberr.Wrap(context.Cause(ctx), dberr.ObjectNotInPrerequisiteState, "%s has not caught up with group %d yet", node, g.cfg.ID)
 		}
@@ -118,17 +118,17 @@ func (g *Group) configure(ctx context.Context, start func() raft.Future) error {
 // followsWithin is how long the target of a leadership transfer may take to catch up with the log.
 const followsWithin = time.Second
 
-// follows reports whether a member catches up with the current end of the log in time. A member
+// catchesUp reports whether a member catches up with the current end of the log in time. A member
 // that is receiving or restoring a snapshot responds to requests but accepts no entries. During a
 // transfer to such a member, raft would reject all writes while it waits. If an earlier transfer to
 // that member was abandoned, the wait would last until the member has caught up.
-func (g *Group) follows(ctx context.Context, node string) bool {
+func (g *Group) catchesUp(ctx context.Context, node string) bool {
 	last, term := g.raft.LastIndex(), g.raft.CurrentTerm()
 	late := time.NewTimer(followsWithin)
 	defer late.Stop()
 	for g.trans.Progress(term)[node].Match < last {
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(progressPollInterval):
 		case <-late.C:
 			return false
 		case <-ctx.Done():
@@ -151,7 +151,7 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is not a voter of group %d", node, g.cfg.ID)
 	}
 	if node == "" {
-		if node = g.heir(); node == "" {
+		if node = g.bestSuccessor(); node == "" {
 			return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "group %d has no other responsive voter", g.cfg.ID)
 		}
 	}
@@ -160,7 +160,7 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 	if !g.trans.Answers(ctx, node) {
 		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "the replica on %s does not respond for group %d", node, g.cfg.ID)
 	}
-	if !g.follows(ctx, node) {
+	if !g.catchesUp(ctx, node) {
 		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "%s has not caught up with the log of group %d", node, g.cfg.ID)
 	}
 	return node, nil

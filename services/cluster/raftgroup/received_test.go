@@ -83,7 +83,7 @@ func TestSlowRestoreIsAwaited(t *testing.T) {
 // long time.
 func TestStateIsLetGoOnceItIsSent(t *testing.T) {
 	read, closed := strings.NewReader("a state"), 0
-	o := &once{ReadCloser: struct {
+	o := &closeAtEOF{ReadCloser: struct {
 		io.Reader
 		io.Closer
 	}{read, closer(func() error { closed++; return nil })}}
@@ -202,7 +202,7 @@ func TestOwnSnapshotBeforeADivergentTail(t *testing.T) {
 		if err := old.Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s.led(map[string]bool{"n1": true})
+		s.waitForLeaders(map[string]bool{"n1": true})
 		s.wires.Heal()
 		if received := s.agree(); received != 0 {
 			t.Errorf("%d states were sent, although no leader's log was cut", received)

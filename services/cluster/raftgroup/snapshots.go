@@ -100,7 +100,7 @@ func openSnapshots(log *raftlog.Group, fsm FSM) (*snapshots, error) {
 		return nil, err
 	}
 	if len(b) == 0 {
-		return s, s.sweep("")
+		return s, s.removeStaleSpools("")
 	}
 	m := new(metadata)
 	if err := json.Unmarshal(b, m); err != nil {
@@ -111,14 +111,14 @@ func openSnapshots(log *raftlog.Group, fsm FSM) (*snapshots, error) {
 			"the snapshot metadata of group %d has format %d; this version reads up to %d", log.ID(), m.Format, snapshotFormat)
 	}
 	s.latest = m
-	if err := s.sweep(m.Spool); err != nil || m.Spool != "" {
+	if err := s.removeStaleSpools(m.Spool); err != nil || m.Spool != "" {
 		return s, err
 	}
 	return s, s.repair(m)
 }
 
-// sweep removes spool files left behind by a crash, except for keep.
-func (s *snapshots) sweep(keep string) error {
+// removeStaleSpools removes spool files left behind by a crash, except for keep.
+func (s *snapshots) removeStaleSpools(keep string) error {
 	fs, dir := s.spoolDir()
 	names, err := fs.List(dir)
 	if oserror.IsNotExist(err) {
@@ -137,8 +137,8 @@ func (s *snapshots) sweep(keep string) error {
 	return nil
 }
 
-// room returns an error if receiving a snapshot of this size would use the disk's reserved space.
-func (s *snapshots) room(size int64) error {
+// checkFreeSpace returns an error if receiving a snapshot of this size would use the disk's reserved space.
+func (s *snapshots) checkFreeSpace(size int64) error {
 	if sp := s.log.Log().Space(); sp.Reserve > 0 && (size < 0 || sp.Free < uint64(size)+sp.Reserve) {
 		return dberr.New(dberr.DiskFull, "the disk is full: a snapshot of group %d has %d MB, %d MB are free, %d MB are kept in reserve",
 			s.log.ID(), size>>20, sp.Free>>20, sp.Reserve>>20)
@@ -243,18 +243,18 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if c, ok := s.configAt(fresh.Index); ok && c.index > fresh.ConfigurationIndex {
 		fresh.Configuration, fresh.ConfigurationIndex = raft.DecodeConfiguration(c.data), c.index
 	}
-	return fresh, &once{ReadCloser: st.Data}, nil
+	return fresh, &closeAtEOF{ReadCloser: st.Data}, nil
 }
 
 // closeAtEOF wraps an outgoing snapshot and closes it as soon as it has been read. An open snapshot
 // holds disk space, and the receiver may take a long time to restore it.
-type once struct {
+type closeAtEOF struct {
 	io.ReadCloser
 	closed bool
 }
 
 // Read implements io.Reader.
-func (o *once) Read(p []byte) (int, error) {
+func (o *closeAtEOF) Read(p []byte) (int, error) {
 	if o.closed {
 		return 0, io.EOF
 	}
@@ -266,7 +266,7 @@ func (o *once) Read(p []byte) (int, error) {
 }
 
 // Close implements io.Closer; it may be called again.
-func (o *once) Close() error {
+func (o *closeAtEOF) Close() error {
 	if o.closed {
 		return nil
 	}
@@ -460,8 +460,8 @@ func (k *sink) Cancel() error {
 	return errors.Join(k.file.Close(), k.discard(k.meta.Spool))
 }
 
-// serve makes the next snapshot use ctx, until done is called.
-func (s *snapshots) serve(ctx context.Context) (done func()) {
+// useContext makes the next snapshot use ctx, until done is called.
+func (s *snapshots) useContext(ctx context.Context) (done func()) {
 	set := func(c context.Context) {
 		s.mu.Lock()
 		s.request = c

@@ -18,8 +18,8 @@ type stable struct {
 	stopping <-chan struct{} // closed when Shutdown begins
 }
 
-// roomEvery is how often a group retries storing its term while the disk is full.
-const roomEvery = 100 * time.Millisecond
+// diskFullRetryInterval is how often a group retries storing its term while the disk is full.
+const diskFullRetryInterval = 100 * time.Millisecond
 
 // SetUint64 implements raft.StableStore.
 func (s stable) SetUint64(key []byte, v uint64) error {
@@ -32,7 +32,7 @@ func (s stable) SetUint64(key []byte, v uint64) error {
 			return err
 		}
 		select {
-		case <-time.After(roomEvery):
+		case <-time.After(diskFullRetryInterval):
 		case <-s.stopping:
 			runtime.Goexit()
 		}

@@ -52,8 +52,8 @@ func (g *Group) Status() Status {
 // snapshot. It restarts at 0 with each snapshot.
 func (g *Group) Copied() uint64 { return g.store.copied.Load() }
 
-// heir returns the most up-to-date voter among those that responded recently.
-func (g *Group) heir() string {
+// bestSuccessor returns the most up-to-date voter among those that responded recently.
+func (g *Group) bestSuccessor() string {
 	s := g.Status()
 	var best *Replica
 	for i := range s.Replicas {
@@ -72,7 +72,7 @@ func (g *Group) heir() string {
 // does this too, but calling HandOver first leaves the member running and able to respond.
 func (g *Group) HandOver(ctx context.Context) {
 	leading, _ := g.Leadership()
-	if !leading || g.failed() != nil || g.sole() || g.heir() == "" {
+	if !leading || g.failed() != nil || g.sole() || g.bestSuccessor() == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)

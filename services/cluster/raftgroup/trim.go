@@ -33,8 +33,8 @@ func newTrimmer(g *Group) *trimmer {
 	return t
 }
 
-// look wakes the trimmer if a snapshot is due. It is called from raft's FSM goroutine.
-func (t *trimmer) look() {
+// wakeIfDue wakes the trimmer if a snapshot is due. It is called from raft's FSM goroutine.
+func (t *trimmer) wakeIfDue() {
 	if t.due() {
 		select {
 		case t.wake <- struct{}{}:
@@ -54,7 +54,7 @@ func (t *trimmer) due() bool {
 
 func (t *trimmer) run() {
 	defer close(t.done)
-	defer t.g.cfg.Log.Log().WatchSpace(func(raftlog.Space) { t.look() })()
+	defer t.g.cfg.Log.Log().WatchSpace(func(raftlog.Space) { t.wakeIfDue() })()
 	for {
 		select {
 		case <-t.wake:
@@ -77,7 +77,7 @@ func (t *trimmer) run() {
 		select {
 		case <-time.After(retryTrim):
 			if err != nil {
-				t.look()
+				t.wakeIfDue()
 			}
 		case <-t.ctx.Done():
 		}
