@@ -74,7 +74,7 @@ func (l *Log) commitBatch() {
 		return
 	}
 	l.linger()
-	if batch := l.take(); batch[0].parts != nil {
+	if batch := l.takeBatch(); batch[0].parts != nil {
 		l.writeParts(batch[0])
 	} else {
 		l.write(batch)
@@ -122,8 +122,8 @@ func (l *Log) abort() {
 	}
 }
 
-// take removes the ops of the next batch from the queue and returns them in order.
-func (l *Log) take() (batch []*op) {
+// takeBatch removes the ops of the next batch from the queue and returns them in order.
+func (l *Log) takeBatch() (batch []*op) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	size := batchHeader
@@ -143,8 +143,8 @@ func (l *Log) take() (batch []*op) {
 	return batch
 }
 
-// waiting counts the groups in the queue.
-func (l *Log) waiting() int {
+// countQueuedGroups counts the groups in the queue.
+func (l *Log) countQueuedGroups() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.commit.batch++
@@ -162,13 +162,13 @@ func (l *Log) waiting() int {
 // for the same reason.
 func (g *Group) Expect() { g.Log().commit.expected.Or(1 << (g.id % 64)) }
 
-// gather briefly waits for the groups that have called Expect, and gives other groups a chance to
+// awaitExpectedGroups briefly waits for the groups that have called Expect, and gives other groups a chance to
 // call it.
-func (l *Log) gather() {
+func (l *Log) awaitExpectedGroups() {
 	c, began := &l.commit, time.Now()
 	for range maxYields {
 		runtime.Gosched()
-		if l.waiting() >= bits.OnesCount64(c.expected.Load()) || time.Since(began) > maxWindow/2 {
+		if l.countQueuedGroups() >= bits.OnesCount64(c.expected.Load()) || time.Since(began) > maxWindow/2 {
 			break
 		}
 	}
@@ -185,9 +185,9 @@ func (l *Log) gather() {
 func (l *Log) linger() {
 	c := &l.commit
 	if c.expected.Load() != 0 {
-		l.gather()
+		l.awaitExpectedGroups()
 	}
-	have := l.waiting()
+	have := l.countQueuedGroups()
 	if c.recent < 2 || have >= c.recent {
 		c.recent = have
 		return
@@ -199,7 +199,7 @@ func (l *Log) linger() {
 	began := time.Now()
 	for yields := 0; have < c.recent && yields < maxYields && time.Since(began) < c.window && l.Err() == nil; yields++ {
 		runtime.Gosched()
-		have = l.waiting()
+		have = l.countQueuedGroups()
 	}
 	if have > first {
 		c.window = min(2*c.window, maxWindow)
@@ -213,14 +213,14 @@ func (l *Log) linger() {
 // write writes ops as one batch and completes them.
 func (l *Log) write(batch []*op) {
 	c := &l.commit
-	batch, need := l.arrange(batch)
+	batch, need := l.orderBatch(batch)
 	if !l.fits(need, batch) {
 		if err := l.rotate(need); err != nil {
 			if l.Err() != nil || !dberr.NoSpace(err) {
 				l.fail(err)
 				return
 			}
-			batch = l.refuse(batch, err)
+			batch = l.rejectForSpace(batch, err)
 			if len(batch) == 0 {
 				return
 			}
@@ -251,10 +251,10 @@ func (l *Log) write(batch []*op) {
 	l.complete(batch, nil)
 }
 
-// arrange drops copies of entries that are no longer live and moves the remaining copies to the
+// orderBatch drops copies of entries that are no longer live and moves the remaining copies to the
 // front, because they were validated against the state left by the previous batch. It also returns
 // the size of the batch.
-func (l *Log) arrange(batch []*op) ([]*op, int) {
+func (l *Log) orderBatch(batch []*op) ([]*op, int) {
 	ordered := make([]*op, 0, len(batch))
 	need := batchHeader
 	for _, o := range batch {
@@ -311,8 +311,8 @@ const maxKept = 64 << 10
 // which must succeed when the disk is full.
 func (s *segment) kept() int64 { return min(maxKept, (s.size-dataStart(s.size))/8) }
 
-// refuse fails the ops for which there is no space, and returns the others.
-func (l *Log) refuse(batch []*op, cause error) []*op {
+// rejectForSpace fails the ops for which there is no space, and returns the others.
+func (l *Log) rejectForSpace(batch []*op, cause error) []*op {
 	var rest []*op
 	need := batchHeader
 	for _, o := range batch {
@@ -400,7 +400,7 @@ func (l *Log) apply(o *op, pos int64, seq uint64) {
 func (l *Log) rotate(need int) error {
 	c := &l.commit
 	ck, _ := appendCheckpoint(nil, l.contents())
-	next, err := l.takeSpare(l.room(ck, need))
+	next, err := l.takeSpare(l.spaceNeeded(ck, need))
 	if err != nil {
 		return err
 	}
@@ -438,9 +438,9 @@ func (l *Log) rotate(need int) error {
 	return nil
 }
 
-// room is the size of the data of a segment that begins with the checkpoint ck
+// spaceNeeded is the size of the data of a segment that begins with the checkpoint ck
 // and must hold need bytes more.
-func (l *Log) room(ck []byte, need int) int64 {
+func (l *Log) spaceNeeded(ck []byte, need int) int64 {
 	return int64(len(ck)+need) + int64(len(ck)/l.unit+3)*block
 }
 

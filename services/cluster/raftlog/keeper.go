@@ -11,7 +11,7 @@ import (
 
 // segmentManager holds the state of the goroutine that prepares segments, removes old ones, copies
 // cold entries forward and monitors disk space.
-type keeper struct {
+type segmentManager struct {
 	raw      []string // files that can be recycled
 	prepared uint64   // number of the last .prep file
 	copying  chan struct{}
@@ -21,15 +21,15 @@ type keeper struct {
 // maxRaw is the number of retired files that are kept for recycling. Others are removed.
 const maxRaw = 1
 
-func (l *Log) keepLoop() {
+func (l *Log) manageSegments() {
 	defer close(l.kept)
-	l.measure()
+	l.measureSpace()
 	tick := time.NewTicker(l.opts.SpaceInterval)
 	defer tick.Stop()
 	for {
 		err := l.retire()
 		if err == nil {
-			err = l.restock()
+			err = l.ensureSpare()
 		}
 		if err == nil {
 			err = l.rewrite()
@@ -41,7 +41,7 @@ func (l *Log) keepLoop() {
 		select {
 		case <-l.kick:
 		case <-tick.C:
-			l.measure()
+			l.measureSpace()
 		case <-l.quit:
 			return
 		case <-l.failed:
@@ -56,8 +56,8 @@ func (l *Log) prepPath() string {
 	return l.fs.PathJoin(l.dir, fmt.Sprintf("%016x.prep", l.keep.prepared))
 }
 
-// restock ensures that a spare segment is ready.
-func (l *Log) restock() error {
+// ensureSpare ensures that a spare segment is ready.
+func (l *Log) ensureSpare() error {
 	l.mu.Lock()
 	size, id := l.nextSize(), l.segs[len(l.segs)-1].id+1
 	spare := l.spare
@@ -84,7 +84,7 @@ func (l *Log) restock() error {
 	l.spare, l.noSpace = s, err
 	l.changed.Broadcast()
 	l.mu.Unlock()
-	l.measure() // the new segment may have made disk space low
+	l.measureSpace() // the new segment may have made disk space low
 	return nil
 }
 

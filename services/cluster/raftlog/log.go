@@ -75,7 +75,7 @@ type Log struct {
 
 	ops     sync.Pool // holds *op; per log, so that tests in virtual time do not share channels
 	commit  committer
-	keep    keeper
+	keep    segmentManager
 	counter counters
 }
 
@@ -112,7 +112,7 @@ func Open(dir string, o Options) (*Log, error) {
 		return nil, err
 	}
 	go l.commitLoop()
-	go l.keepLoop()
+	go l.manageSegments()
 	return l, nil
 }
 
@@ -225,7 +225,7 @@ func (l *Log) open() error {
 	case len(s.damage) > 0:
 		return s.damage[0]
 	}
-	if err := l.leftovers(); err != nil {
+	if err := l.collectPrepFiles(); err != nil {
 		return err
 	}
 	for id, c := range s.groups {
@@ -269,7 +269,7 @@ func (l *Log) create(s *state) error {
 // start.
 func (l *Log) openSegment() error {
 	ck, _ := appendCheckpoint(nil, l.contents())
-	l.want = sizeFor(l.room(ck, 0))
+	l.want = sizeFor(l.spaceNeeded(ck, 0))
 	var err error
 	if l.spare, err = l.stock(l.nextSize(), l.lastID()+1); err != nil {
 		return err
@@ -294,8 +294,8 @@ func (l *Log) cut(t *Recovery) error {
 	return l.openSegment()
 }
 
-// leftovers collects the .prep files of a previous run for recycling.
-func (l *Log) leftovers() error {
+// collectPrepFiles collects the .prep files of a previous run for recycling.
+func (l *Log) collectPrepFiles() error {
 	names, err := l.fs.List(l.dir)
 	if err != nil {
 		return err
@@ -464,7 +464,7 @@ func (l *Log) close() error {
 	l.closing = true
 	l.mu.Unlock()
 	notify(l.wake)
-	if !l.ended() {
+	if !l.awaitGoroutines() {
 		return l.failure // leave the files open for the goroutine that is stuck in a sync
 	}
 	l.commit.watchdog.Stop()
@@ -476,9 +476,9 @@ func (l *Log) close() error {
 	return err
 }
 
-// ended waits for the background goroutines to exit. It returns false if the log has failed and one
+// awaitGoroutines waits for the background goroutines to exit. It returns false if the log has failed and one
 // of them does not exit in time.
-func (l *Log) ended() bool {
+func (l *Log) awaitGoroutines() bool {
 	// Queued writes may need a new segment, so stop the segment manager last.
 	committed := l.await(l.committed)
 	close(l.quit)

@@ -18,7 +18,7 @@ func (l *Log) rewrite() error {
 			return nil
 		}
 	}
-	oldest := l.victim()
+	oldest := l.segmentToRewrite()
 	if oldest == nil {
 		return nil
 	}
@@ -49,9 +49,9 @@ func (l *Log) rewrite() error {
 	return nil
 }
 
-// victim returns the oldest segment if its entries should be copied forward. That is the case when
+// segmentToRewrite returns the oldest segment if its entries should be copied forward. That is the case when
 // the garbage in the full segments exceeds their live bytes by the size of two segments.
-func (l *Log) victim() *segment {
+func (l *Log) segmentToRewrite() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.segs) < 3 || l.noSpace != nil {

@@ -78,7 +78,7 @@ func (s *scan) run(write bool) {
 		}
 		return
 	}
-	if s.present(ids) {
+	if s.checkFilesPresent(ids) {
 		return
 	}
 	for _, id := range ids {
@@ -99,8 +99,8 @@ func (s *scan) run(write bool) {
 	s.finish()
 }
 
-// present checks that no segment file is missing.
-func (s *scan) present(ids []uint64) (stop bool) {
+// checkFilesPresent checks that no segment file is missing.
+func (s *scan) checkFilesPresent(ids []uint64) (stop bool) {
 	missing := func(id uint64, reason string) bool {
 		return s.fail(&CorruptionError{File: s.fs.PathJoin(s.dir, segmentName(id)), Offset: -1, Reason: reason})
 	}
@@ -183,7 +183,7 @@ func (s *scan) segment(i int, seg *segment) (stop bool) {
 	s.replay.segment()
 	s.next = seg.first
 	rep := SegmentReport{File: seg.path, ID: seg.id, Size: seg.size, FirstSeq: seg.first}
-	end, stop := s.batches(seg, data, &rep)
+	end, stop := s.replayBatches(seg, data, &rep)
 	rep.Used, rep.LastSeq = end, s.next-1
 	s.reports = append(s.reports, rep)
 	if stop {
@@ -191,16 +191,16 @@ func (s *scan) segment(i int, seg *segment) (stop bool) {
 	}
 	s.end = end
 	if i+1 < len(s.segs) && s.segs[i+1].id == seg.id+1 {
-		return s.sealed(seg, data, end, &s.segs[i+1].header)
+		return s.checkSealedTail(seg, data, end, &s.segs[i+1].header)
 	}
 	if i+1 < len(s.segs) {
 		return false // the next segment is missing, which was already reported
 	}
-	return s.unfinished(seg, data, end)
+	return s.checkNewestTail(seg, data, end)
 }
 
-// batches replays the batches of a segment and returns where they end.
-func (s *scan) batches(seg *segment, data []byte, rep *SegmentReport) (end int64, stop bool) {
+// replayBatches replays the batches of a segment and returns where they end.
+func (s *scan) replayBatches(seg *segment, data []byte, rep *SegmentReport) (end int64, stop bool) {
 	pos := dataStart(seg.size)
 	for {
 		b := data[pos:]
@@ -208,7 +208,7 @@ func (s *scan) batches(seg *segment, data []byte, rep *SegmentReport) (end int64
 		if !ok || h.salt != seg.salt || h.seq != s.next || h.length > seg.unit || !h.whole(b) {
 			return pos, false
 		}
-		if s.records(seg, b[batchHeader:h.length], pos+batchHeader, &h) {
+		if s.replayRecords(seg, b[batchHeader:h.length], pos+batchHeader, &h) {
 			return pos, true
 		}
 		rep.Batches++
@@ -218,8 +218,8 @@ func (s *scan) batches(seg *segment, data []byte, rep *SegmentReport) (end int64
 	}
 }
 
-// records replays the records of a batch whose checksum has been verified.
-func (s *scan) records(seg *segment, b []byte, pos int64, h *batch) (stop bool) {
+// replayRecords replays the records of a batch whose checksum has been verified.
+func (s *scan) replayRecords(seg *segment, b []byte, pos int64, h *batch) (stop bool) {
 	seq := h.seq
 	for len(b) > 0 {
 		body, size, ok := frame(b)
@@ -243,24 +243,24 @@ func (s *scan) records(seg *segment, b []byte, pos int64, h *batch) (stop bool) 
 	return false
 }
 
-// sealed checks the end of a segment against the header of its successor.
-func (s *scan) sealed(seg *segment, data []byte, end int64, next *header) (stop bool) {
+// checkSealedTail checks the end of a segment against the header of its successor.
+func (s *scan) checkSealedTail(seg *segment, data []byte, end int64, next *header) (stop bool) {
 	if next.prevEnd != end {
-		return s.fail(s.explain(seg, data, end, fmt.Sprintf("the batches end here instead of at %d", next.prevEnd)))
+		return s.fail(s.locateCorruption(seg, data, end, fmt.Sprintf("the batches end here instead of at %d", next.prevEnd)))
 	}
-	if off, _, found := seg.dirt(data, end, next.prevZero); found {
+	if off, _, found := seg.findUnexpectedBytes(data, end, next.prevZero); found {
 		return s.fail(&CorruptionError{File: seg.path, Offset: off, Reason: "bytes after the last batch have changed"})
 	}
 	return false
 }
 
-// unfinished checks the last segment, where a crash may have torn a write.
-func (s *scan) unfinished(seg *segment, data []byte, end int64) (stop bool) {
-	first, last, dirty := seg.dirt(data, end, end)
+// checkNewestTail checks the last segment, where a crash may have torn a write.
+func (s *scan) checkNewestTail(seg *segment, data []byte, end int64) (stop bool) {
+	first, last, dirty := seg.findUnexpectedBytes(data, end, end)
 	if s.state != nil && s.state.clean && s.state.active == seg.id {
 		switch {
 		case end != s.state.end || s.next != s.state.next:
-			return s.fail(s.explain(seg, data, end, fmt.Sprintf("the log was closed with batches to offset %d", s.state.end)))
+			return s.fail(s.locateCorruption(seg, data, end, fmt.Sprintf("the log was closed with batches to offset %d", s.state.end)))
 		case dirty:
 			return s.fail(&CorruptionError{File: seg.path, Offset: first, Reason: "bytes after the last batch have changed since the log was closed"})
 		}
@@ -275,8 +275,8 @@ func (s *scan) unfinished(seg *segment, data []byte, end int64) (stop bool) {
 	}
 	limit = blockEnd(end + limit)
 	switch {
-	case s.follows(seg, data, end):
-		return s.fail(s.explain(seg, data, end, "a corrupt batch is followed by a valid one"))
+	case s.hasBatchAfter(seg, data, end):
+		return s.fail(s.locateCorruption(seg, data, end, "a corrupt batch is followed by a valid one"))
 	case last > limit:
 		if first < limit {
 			first = limit
@@ -287,10 +287,10 @@ func (s *scan) unfinished(seg *segment, data []byte, end int64) (stop bool) {
 	return false
 }
 
-// dirt finds the range of unexpected bytes after the batches, which stop at end. Bytes must be zero
+// findUnexpectedBytes finds the range of unexpected bytes after the batches, which stop at end. Bytes must be zero
 // up to the offset zero or the end of the block, whichever is later. After that, each block must
 // match the checksum table, and a mismatch counts for the whole block.
-func (seg *segment) dirt(data []byte, end, zero int64) (first, last int64, found bool) {
+func (seg *segment) findUnexpectedBytes(data []byte, end, zero int64) (first, last int64, found bool) {
 	note := func(from, to int64) {
 		if !found {
 			first, found = from, true
@@ -312,8 +312,8 @@ func (seg *segment) dirt(data []byte, end, zero int64) (first, last int64, found
 	return first, last, found
 }
 
-// follows reports whether this segment has a valid batch after the offset end.
-func (s *scan) follows(seg *segment, data []byte, end int64) bool {
+// hasBatchAfter reports whether this segment has a valid batch after the offset end.
+func (s *scan) hasBatchAfter(seg *segment, data []byte, end int64) bool {
 	for off := end; off+batchHeader <= seg.size; off += 8 {
 		if le.Uint64(data[off+8:]) != seg.salt {
 			continue
@@ -325,9 +325,9 @@ func (s *scan) follows(seg *segment, data []byte, end int64) bool {
 	return false
 }
 
-// explain returns an error that locates the corruption in the batch at end as precisely as
+// locateCorruption returns an error that locates the corruption in the batch at end as precisely as
 // possible.
-func (s *scan) explain(seg *segment, data []byte, end int64, reason string) *CorruptionError {
+func (s *scan) locateCorruption(seg *segment, data []byte, end int64, reason string) *CorruptionError {
 	e := &CorruptionError{File: seg.path, Offset: end, Reason: reason}
 	h, ok := readBatchHeader(data[end:])
 	if !ok || h.salt != seg.salt || h.length > len(data)-int(end) {

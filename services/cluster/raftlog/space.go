@@ -13,8 +13,8 @@ const (
 	maxBallast  = 256 << 20
 )
 
-// measure compares the free space with the reserve, and keeps the ballast.
-func (l *Log) measure() {
+// measureSpace compares the free space with the reserve, and keeps the ballast.
+func (l *Log) measureSpace() {
 	l.mu.Lock()
 	now := Space{Low: l.noSpace != nil, Refused: l.noSpace}
 	was := l.space
