@@ -46,7 +46,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, a *raf
 		if time.Now().After(until) || !t.leadsAfter(backoff.Delay(attempt, appendAgain, appendAgainLast), a.Term, string(id)) {
 			return err
 		}
-		for t.net.detector.silences(string(id)) {
+		for t.net.detector.isUnresponsive(string(id)) {
 			a.Entries = nil // free the entries while waiting; raft reads them again
 			if !t.leadsAfter(appendAgainLast, a.Term, string(id)) {
 				return err
@@ -74,7 +74,7 @@ func (t *Transport) leads(term uint64, peer string) bool {
 }
 
 func (t *Transport) appendEntries(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	for _, m := range cut(t.id, a) {
+	for _, m := range splitAppend(t.id, a) {
 		answer, err := t.send(t.ctx, peer, m)
 		if err != nil {
 			return err
@@ -95,10 +95,10 @@ func fill(r *raft.AppendEntriesResponse, m *wire.RaftAppended) {
 	r.Term, r.LastLog, r.Success, r.NoRetryBackoff = m.Term, m.LastIndex, m.Success, m.NoBackoff
 }
 
-// cut splits a request into one or more messages. It caps each message's commit index at the last
+// splitAppend splits a request into one or more messages. It caps each message's commit index at the last
 // entry that the message verifies, because later entries in the follower's log may differ from the
 // leader's.
-func cut(group uint64, a *raft.AppendEntriesRequest) []*wire.RaftAppend {
+func splitAppend(group uint64, a *raft.AppendEntriesRequest) []*wire.RaftAppend {
 	next := func(prev, term uint64) *wire.RaftAppend {
 		return &wire.RaftAppend{Group: group, Term: a.Term, PrevIndex: prev, PrevTerm: term, Commit: min(a.LeaderCommitIndex, prev)}
 	}
@@ -275,7 +275,7 @@ func (t *Transport) receive(ctx context.Context, peer string, m *wire.RaftAppend
 	if m.Stream == 0 {
 		return answered(t.deliver(ctx, rpc, nil))
 	}
-	s, err := t.inward.turn(ctx, t.ctx, peer, m.Stream, m.Sequence)
+	s, err := t.inward.awaitSequence(ctx, t.ctx, peer, m.Stream, m.Sequence)
 	if err != nil {
 		return nil, err
 	}
@@ -331,11 +331,11 @@ type stream struct {
 	waiting map[uint64]chan struct{} // guarded by streams.mu
 }
 
-// turn waits until all messages before sequence have been passed to raft. An id below the newest
+// awaitSequence waits until all messages before sequence have been passed to raft. An id below the newest
 // one normally belongs to an abandoned pipeline and is rejected. If the newest pipeline has been
 // idle for longer than any message can take, the lower id is accepted, because the peer must have
 // restarted with its clock set back.
-func (x *streams) turn(ctx, group context.Context, peer string, id, sequence uint64) (*stream, error) {
+func (x *streams) awaitSequence(ctx, group context.Context, peer string, id, sequence uint64) (*stream, error) {
 	for {
 		x.mu.Lock()
 		s := x.by[peer]

@@ -25,7 +25,7 @@ const (
 )
 
 // peerBatcher combines the messages that many groups send to one peer process.
-type lane struct {
+type peerBatcher struct {
 	net  *Network
 	peer string
 
@@ -48,7 +48,7 @@ type beat struct {
 // promptly, because raft's leader lease would expire before the next regular one.
 func (t *Transport) heartbeat(peer string, a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	err := t.heartbeatWithin(beatEvery, peer, a, r)
-	if err != nil && t.ctx.Err() == nil && !t.net.detector.silences(peer) {
+	if err != nil && t.ctx.Err() == nil && !t.net.detector.isUnresponsive(peer) {
 		err = t.heartbeatWithin(quietAfter, peer, a, r)
 	}
 	return err
@@ -61,7 +61,7 @@ func (t *Transport) heartbeatWithin(every time.Duration, peer string, a *raft.Ap
 	}
 	done := make(chan result, 1)
 	b := &beat{RaftBeat: wire.RaftBeat{Group: t.id, Term: a.Term}, done: func(m *wire.RaftAppended, err error) { done <- result{m, err} }}
-	t.net.lane(peer).add(b, false, every)
+	t.net.batcherFor(peer).add(b, false, every)
 	select {
 	case x := <-done:
 		if x.err != nil {
@@ -91,21 +91,21 @@ func (t *Transport) Announce() {
 		case m.Committed() > index:
 			t.Announce()
 		default:
-			t.tell(term, index)
+			t.sendCommitIndex(term, index)
 		}
 	})
 }
 
-// tell sends the commit index to the followers. It assumes that the entry at that index has the
+// sendCommitIndex sends the commit index to the followers. It assumes that the entry at that index has the
 // leader's term, which is true once the leader has committed an entry of its own. Otherwise the
 // followers reject the message and learn the index from raft later.
-func (t *Transport) tell(term, index uint64) {
+func (t *Transport) sendCommitIndex(term, index uint64) {
 	m := t.Member()
 	for peer := range t.Progress(term) {
 		if !m.Has(peer) {
 			continue
 		}
-		t.net.lane(peer).add(&beat{
+		t.net.batcherFor(peer).add(&beat{
 			RaftBeat: wire.RaftBeat{Group: t.id, Term: term, PrevIndex: index, PrevTerm: term, Commit: index},
 			done:     func(*wire.RaftAppended, error) {},
 		}, true, quietAfter/2)
@@ -113,7 +113,7 @@ func (t *Transport) tell(term, index uint64) {
 }
 
 // add queues b to be sent at the next multiple of every, or with an earlier flush.
-func (l *lane) add(b *beat, idle bool, every time.Duration) {
+func (l *peerBatcher) add(b *beat, idle bool, every time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if idle {
@@ -128,7 +128,7 @@ func (l *lane) add(b *beat, idle bool, every time.Duration) {
 	}
 }
 
-func (l *lane) flush() {
+func (l *peerBatcher) flush() {
 	l.mu.Lock()
 	beats, idle := l.beats, l.idle
 	l.beats, l.idle, l.due = nil, nil, time.Time{}
@@ -137,7 +137,7 @@ func (l *lane) flush() {
 	l.sendAll(idle, true)
 }
 
-func (l *lane) sendAll(bs []*beat, idle bool) {
+func (l *peerBatcher) sendAll(bs []*beat, idle bool) {
 	for len(bs) > 0 {
 		n := min(len(bs), wire.MaxRaftGroups)
 		batch := bs[:n]
@@ -154,7 +154,7 @@ func fail(bs []*beat, err error) {
 	}
 }
 
-func (l *lane) send(bs []*beat, idle bool) {
+func (l *peerBatcher) send(bs []*beat, idle bool) {
 	m := wire.RaftBeats{Idle: idle, Beats: make([]wire.RaftBeat, len(bs))}
 	for i, b := range bs {
 		m.Beats[i] = b.RaftBeat
@@ -201,7 +201,7 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 		}
 		a := &wire.RaftAppend{Group: b.Group, Term: b.Term, PrevIndex: b.PrevIndex, PrevTerm: b.PrevTerm, Commit: b.Commit}
 		if !m.Idle {
-			if r := t.fast(peer, a); r != nil {
+			if r := t.handleHeartbeat(peer, a); r != nil {
 				answers[i] = *r
 			}
 			continue
@@ -218,8 +218,8 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 	return wire.AppendRaftAnswers(nil, answers), nil
 }
 
-// fast lets raft handle a heartbeat outside its main loop.
-func (t *Transport) fast(peer string, a *wire.RaftAppend) *wire.RaftAppended {
+// handleHeartbeat lets raft handle a heartbeat outside its main loop.
+func (t *Transport) handleHeartbeat(peer string, a *wire.RaftAppend) *wire.RaftAppended {
 	f := t.beat.Load()
 	if f == nil || t.ctx.Err() != nil {
 		return nil
@@ -240,7 +240,7 @@ func (t *Transport) fast(peer string, a *wire.RaftAppend) *wire.RaftAppended {
 
 // ask queues a request for the peer's term in the group. It is sent together with the other queued
 // requests.
-func (l *lane) ask(group uint64, r *round) {
+func (l *peerBatcher) ask(group uint64, r *round) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.asks[group] = append(l.asks[group], r)
@@ -254,15 +254,15 @@ func (l *lane) ask(group uint64, r *round) {
 }
 
 // late reports whether the peer's response to a confirmation request is overdue.
-func (l *lane) late() bool {
+func (l *peerBatcher) late() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.asked.IsZero() && time.Since(l.asked) > patience
+	return !l.asked.IsZero() && time.Since(l.asked) > confirmHedgeDelay
 }
 
 // askAll sends the queued confirmation requests until none are left. It makes one call at a time,
 // and each call covers all groups.
-func (l *lane) askAll() {
+func (l *peerBatcher) askAll() {
 	for {
 		runtime.Gosched() // let runnable goroutines join this call
 		l.mu.Lock()
@@ -280,7 +280,7 @@ func (l *lane) askAll() {
 	}
 }
 
-func (l *lane) askOnce(asks map[uint64][]*round) {
+func (l *peerBatcher) askOnce(asks map[uint64][]*round) {
 	groups := make([]uint64, 0, len(asks))
 	for g, rs := range asks {
 		open := false

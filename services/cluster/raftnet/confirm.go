@@ -30,7 +30,7 @@ import (
 // its vote.
 
 // confirmHedgeDelay is how long a round waits for the first voters before it also asks the others.
-const patience = 10 * time.Millisecond
+const confirmHedgeDelay = 10 * time.Millisecond
 
 // ErrNoQuorum is returned by Confirm if too few voters responded.
 var ErrNoQuorum = dberr.New(dberr.NoLeader, "too few voters confirm the leader")
@@ -105,7 +105,7 @@ func (t *Transport) confirmAll() {
 		t.net.cfg.Metrics.rounds.Inc()
 		t.net.cfg.Metrics.readers.Add(float64(readers))
 		t.confirm(r)
-		late := time.AfterFunc(patience, r.askSpare)
+		late := time.AfterFunc(confirmHedgeDelay, r.askSpare)
 		select {
 		case <-r.done:
 			t.advance(r)
@@ -130,7 +130,7 @@ func (t *Transport) confirm(r *round) {
 		r.ask([]string{leader})
 		return
 	}
-	voters := t.net.inTurn(m.Voters())
+	voters := t.net.orderVoters(m.Voters())
 	r.mu.Lock()
 	r.term = m.CurrentTerm()
 	r.missing = len(voters)/2 + 1
@@ -150,20 +150,20 @@ func (t *Transport) confirm(r *round) {
 	r.ask(voters[:n])
 }
 
-// inTurn returns the voters in the order in which this process asks them. All groups of a process
+// orderVoters returns the voters in the order in which this process asks them. All groups of a process
 // start with the same voter, so that they share one call, and different processes start with
 // different voters.
-func (n *Network) inTurn(voters []string) []string {
+func (n *Network) orderVoters(voters []string) []string {
 	voters = slices.Clone(voters)
-	slices.SortFunc(voters, func(a, b string) int { return cmp.Or(cmp.Compare(n.turn(a), n.turn(b)), cmp.Compare(a, b)) })
+	slices.SortFunc(voters, func(a, b string) int { return cmp.Or(cmp.Compare(n.voterRank(a), n.voterRank(b)), cmp.Compare(a, b)) })
 	return voters
 }
 
-func (n *Network) turn(voter string) int {
+func (n *Network) voterRank(voter string) int {
 	switch {
 	case voter == n.cfg.Node:
 		return 3 // this node does not need to ask itself
-	case n.lane(voter).late():
+	case n.batcherFor(voter).late():
 		return 2
 	case voter < n.cfg.Node:
 		return 1
@@ -173,7 +173,7 @@ func (n *Network) turn(voter string) int {
 
 func (r *round) ask(voters []string) {
 	for _, v := range voters {
-		r.group.net.lane(v).ask(r.group.id, r)
+		r.group.net.batcherFor(v).ask(r.group.id, r)
 	}
 }
 
@@ -261,9 +261,9 @@ func (t *Transport) Answers(ctx context.Context, node string) bool {
 	return err == nil && len(s) == 1 && s[0].Term > 0
 }
 
-// stands returns the term of each group that a peer asks about, and the commit index if the peer
+// reportTerms returns the term of each group that a peer asks about, and the commit index if the peer
 // may use it for a follower read.
-func (n view) stands(peer string, body []byte) ([]byte, error) {
+func (n view) reportTerms(peer string, body []byte) ([]byte, error) {
 	groups, err := wire.DecodeRaftNumbers(body)
 	if err != nil {
 		return nil, err

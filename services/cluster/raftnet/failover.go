@@ -56,18 +56,20 @@ func (n *Network) Observe(b Beat) {
 	}
 	n.cfg.Metrics.silent.Set(float64(len(d.silent)))
 	d.mu.Unlock()
-	d.look()
+	d.triggerTick()
 }
 
-// place is the position of the last entry of a log.
-type place struct{ index, term uint64 }
+// logPosition is the position of the last entry of a log.
+type logPosition struct{ index, term uint64 }
 
-func (p place) less(q place) bool { return p.term < q.term || p.term == q.term && p.index < q.index }
+func (p logPosition) less(q logPosition) bool {
+	return p.term < q.term || p.term == q.term && p.index < q.index
+}
 
 // report is a peer's latest list of groups without a leader.
 type report struct {
 	at     time.Time
-	groups map[uint64]place
+	groups map[uint64]logPosition
 }
 
 // has reports whether the report is still current and lists the group as leaderless.
@@ -96,7 +98,7 @@ type detector struct {
 
 // orphan is a local group that has no known live leader.
 type orphan struct {
-	at place
+	at logPosition
 	// since is the time at which a responsive leader became unknown or reported that it is not the
 	// leader, which indicates an election or a leadership transfer. It is zero if the leader became
 	// unresponsive. It is needed because a former leader has had no leader contact for its whole
@@ -118,11 +120,11 @@ func newDetector(n *Network) *detector {
 // start starts the detector when the first group is attached.
 func (d *detector) start() {
 	d.once.Do(func() { d.net.spawn(d.run) })
-	d.look()
+	d.triggerTick()
 }
 
-// look triggers an immediate tick.
-func (d *detector) look() {
+// triggerTick triggers an immediate tick.
+func (d *detector) triggerTick() {
 	select {
 	case d.wake <- struct{}{}:
 	default:
@@ -135,14 +137,14 @@ func (d *detector) receive(peer string, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := report{at: time.Now(), groups: make(map[uint64]place, len(m.Groups))}
+	r := report{at: time.Now(), groups: make(map[uint64]logPosition, len(m.Groups))}
 	for _, g := range m.Groups {
-		r.groups[g.Group] = place{g.LastIndex, g.LastTerm}
+		r.groups[g.Group] = logPosition{g.LastIndex, g.LastTerm}
 	}
 	d.mu.Lock()
 	d.reports[peer] = r
 	d.mu.Unlock()
-	d.look()
+	d.triggerTick()
 	return wire.AppendEmpty(nil), nil
 }
 
@@ -177,7 +179,7 @@ func (d *detector) tick(now time.Time) {
 	here := map[uint64]bool{}
 	for _, t := range d.net.all() {
 		here[t.id] = true
-		d.group(t, now, silent, reports)
+		d.checkGroup(t, now, silent, reports)
 	}
 	for id := range d.orphans {
 		if !here[id] {
@@ -188,17 +190,17 @@ func (d *detector) tick(now time.Time) {
 	d.report(now, silent)
 }
 
-// group checks one group, and campaigns or steps down if necessary.
-func (d *detector) group(t *Transport, now time.Time, silent map[string]time.Time, reports map[string]report) {
+// checkGroup checks one group, and campaigns or steps down if necessary.
+func (d *detector) checkGroup(t *Transport, now time.Time, silent map[string]time.Time, reports map[string]report) {
 	m := t.Member()
-	if m != nil && m.Leader() == d.net.cfg.Node && d.alone(m, now, silent) {
+	if m != nil && m.Leader() == d.net.cfg.Node && d.lostQuorum(m, now, silent) {
 		t.stepDown()
 		return
 	}
 	if m != nil && m.Leads() {
-		d.serve(t, m, now, reports)
+		d.contactLostFollowers(t, m, now, reports)
 	}
-	if m == nil || !d.abandoned(t.id, m, now, silent, reports) {
+	if m == nil || !d.isLeaderless(t.id, m, now, silent, reports) {
 		if d.orphans[t.id] != nil {
 			delete(d.orphans, t.id)
 			d.changed = true
@@ -215,7 +217,7 @@ func (d *detector) group(t *Transport, now time.Time, silent map[string]time.Tim
 		d.changed = true
 	}
 	voters := m.Voters()
-	var at place
+	var at logPosition
 	at.index, at.term = m.Last()
 	d.changed = d.changed || at != o.at
 	o.at, o.peer = at, o.peer[:0]
@@ -266,9 +268,9 @@ func (d *detector) group(t *Transport, now time.Time, silent map[string]time.Tim
 	}
 }
 
-// serve makes a leader contact followers that report having no leader, such as those that have just
+// contactLostFollowers makes a leader contact followers that report having no leader, such as those that have just
 // restarted.
-func (d *detector) serve(t *Transport, m Member, now time.Time, reports map[string]report) {
+func (d *detector) contactLostFollowers(t *Transport, m Member, now time.Time, reports map[string]report) {
 	for v, r := range reports {
 		if !r.has(t.id, now) || !m.Has(v) {
 			continue
@@ -281,16 +283,16 @@ func (d *detector) serve(t *Transport, m Member, now time.Time, reports map[stri
 	}
 }
 
-// silences reports whether a process is unresponsive.
-func (d *detector) silences(peer string) bool {
+// isUnresponsive reports whether a process is unresponsive.
+func (d *detector) isUnresponsive(peer string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, silent := d.silent[peer]
 	return silent
 }
 
-// alone reports whether a leader has been out of contact with a majority for cutOff.
-func (d *detector) alone(m Member, now time.Time, silent map[string]time.Time) bool {
+// lostQuorum reports whether a leader has been out of contact with a majority for cutOff.
+func (d *detector) lostQuorum(m Member, now time.Time, silent map[string]time.Time) bool {
 	if len(silent) == 0 {
 		return false
 	}
@@ -304,10 +306,10 @@ func (d *detector) alone(m Member, now time.Time, silent map[string]time.Time) b
 	return heard <= len(voters)/2
 }
 
-// abandoned reports whether a member has no responsive leader, or its leader has reported that it
+// isLeaderless reports whether a member has no responsive leader, or its leader has reported that it
 // is not the leader. Learners are included, because a learner may have been promoted without
 // knowing it, and the others then need its report for a majority.
-func (d *detector) abandoned(group uint64, m Member, now time.Time, silent map[string]time.Time, reports map[string]report) bool {
+func (d *detector) isLeaderless(group uint64, m Member, now time.Time, silent map[string]time.Time, reports map[string]report) bool {
 	if len(m.Voters()) < 2 {
 		return false
 	}

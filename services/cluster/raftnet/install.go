@@ -260,15 +260,15 @@ func (n view) install(ctx context.Context, peer string, body []byte, part func([
 	if !taken {
 		return nil, t.gone()
 	}
-	a, err := installed(ctx, answers, part)
+	a, err := awaitInstall(ctx, answers, part)
 	if err != nil {
 		return nil, err
 	}
 	return (&wire.RaftVoted{Term: a.Term, Granted: a.Success}).Append(nil), nil
 }
 
-// installed waits for raft's response and sends keepalives to the leader meanwhile.
-func installed(ctx context.Context, answers <-chan raft.RPCResponse, part func([]byte) error) (*raft.InstallSnapshotResponse, error) {
+// awaitInstall waits for raft's response and sends keepalives to the leader meanwhile.
+func awaitInstall(ctx context.Context, answers <-chan raft.RPCResponse, part func([]byte) error) (*raft.InstallSnapshotResponse, error) {
 	alive := time.NewTicker(aliveEvery)
 	defer alive.Stop()
 	for {

@@ -48,10 +48,10 @@ type Network struct {
 	cancel context.CancelFunc
 
 	mu        sync.RWMutex
-	closed    bool                  // guarded by mu
-	groups    map[uint64]*Transport // guarded by mu
-	lanes     map[string]*lane      // guarded by mu
-	tasks     sync.WaitGroup        // added to under mu
+	closed    bool                    // guarded by mu
+	groups    map[uint64]*Transport   // guarded by mu
+	lanes     map[string]*peerBatcher // guarded by mu
+	tasks     sync.WaitGroup          // added to under mu
 	transfers transfers
 	offers    offers
 	incoming  chan struct{} // holds a token while a snapshot is being received
@@ -69,7 +69,7 @@ func New(cfg Config) *Network {
 		cfg.Metrics = NewMetrics(nil)
 	}
 	n := &Network{
-		cfg: cfg, groups: map[uint64]*Transport{}, lanes: map[string]*lane{},
+		cfg: cfg, groups: map[uint64]*Transport{}, lanes: map[string]*peerBatcher{},
 		incoming: make(chan struct{}, 1),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -155,7 +155,7 @@ func (n *Network) spawn(f func()) bool {
 	return true
 }
 
-func (n *Network) lane(peer string) *lane {
+func (n *Network) batcherFor(peer string) *peerBatcher {
 	n.mu.RLock()
 	l := n.lanes[peer]
 	n.mu.RUnlock()
@@ -165,7 +165,7 @@ func (n *Network) lane(peer string) *lane {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if l = n.lanes[peer]; l == nil {
-		l = &lane{net: n, peer: peer, asks: map[uint64][]*round{}}
+		l = &peerBatcher{net: n, peer: peer, asks: map[uint64][]*round{}}
 		n.lanes[peer] = l
 	}
 	return l
@@ -223,7 +223,7 @@ func (n view) handle(ctx context.Context, peer string, m wire.Method, body []byt
 	case wire.RaftHeartbeat:
 		return n.receiveBeats(ctx, peer, body)
 	case wire.RaftConfirm:
-		return n.stands(peer, body)
+		return n.reportTerms(peer, body)
 	case wire.RaftOffer:
 		return n.install(ctx, peer, body, part)
 	case wire.RaftFetch:

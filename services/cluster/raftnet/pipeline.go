@@ -103,7 +103,7 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEnt
 	if first {
 		p.id, p.next = pipelineID.Add(1), 0
 	}
-	pieces := cut(p.t.id, a)
+	pieces := splitAppend(p.t.id, a)
 	for _, m := range pieces {
 		m.Stream, m.Sequence = p.id, p.next
 		p.next++
@@ -153,7 +153,7 @@ func (p *pipeline) idleBeat(f *appending) error {
 			}
 		},
 	}
-	p.t.net.lane(p.peer).add(b, true, beatEvery)
+	p.t.net.batcherFor(p.peer).add(b, true, beatEvery)
 	return nil
 }
 

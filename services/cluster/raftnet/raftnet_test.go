@@ -260,7 +260,7 @@ func TestPipelineOfAClockThatWasSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		go (&follower{}).run(p.tb)
-		if _, err := p.tb.inward.turn(t.Context(), p.tb.ctx, "a", math.MaxUint64, 0); err != nil {
+		if _, err := p.tb.inward.awaitSequence(t.Context(), p.tb.ctx, "a", math.MaxUint64, 0); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()

@@ -95,7 +95,7 @@ func (t *Transport) Changed() {
 	if m := t.Member(); m != nil && m.Leader() == t.net.cfg.Node {
 		t.net.cfg.Metrics.elections.Inc()
 	}
-	t.net.detector.look()
+	t.net.detector.triggerTick()
 }
 
 // Member returns what Attach was given, or nil.
