@@ -186,7 +186,7 @@ func (c *Core) Step(now time.Duration, in Input) Output {
 		if !c.left {
 			c.left = true
 			c.inc.Counter++
-			c.queue.put(c.about(Left))
+			c.queue.put(c.selfUpdate(Left))
 		}
 	}
 	c.due = max(now, c.next())
@@ -248,11 +248,11 @@ func (c *Core) resume(now time.Duration) {
 	}
 	if p := &c.probe; !p.done && !p.resumed {
 		p.resumed = true
-		p.end = now + c.stretch(c.cfg.Interval)
+		p.end = now + c.scaleByHealth(c.cfg.Interval)
 		if p.asked {
-			p.end -= c.stretch(c.cfg.Timeout)
+			p.end -= c.scaleByHealth(c.cfg.Timeout)
 		} else {
-			p.ask = now + c.stretch(c.cfg.Timeout)
+			p.ask = now + c.scaleByHealth(c.cfg.Timeout)
 		}
 	}
 	for _, s := range c.suspects {

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// learn applies an update from another member. The argument all is true if the update is part of a
+// applyUpdate applies an update from another member. The argument all is true if the update is part of a
 // full sync.
-func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all bool) {
+func (c *Core) applyUpdate(now time.Duration, from string, u *wire.SwimUpdate, all bool) {
 	name := u.Contact.Member
 	if name == c.self.Member {
 		c.aboutSelf(u)
@@ -22,7 +22,7 @@ func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all boo
 		// Other updates may carry only a name, which is not enough to add a member.
 		if (u.State == Alive || all) && len(c.members) < c.cfg.MaxMembers {
 			m = c.add(member{contact: u.Contact})
-			c.become(now, m, u, u.By)
+			c.setState(now, m, u, u.By)
 		}
 		return
 	}
@@ -34,9 +34,9 @@ func (c *Core) learn(now time.Duration, from string, u *wire.SwimUpdate, all boo
 	}
 	switch merge(m.state, m.inc, said.State, said.Incarnation) {
 	case take:
-		c.become(now, m, &said, by)
+		c.setState(now, m, &said, by)
 		if said.State == Alive && from == name {
-			c.meet(now, name)
+			c.syncWithReturned(now, name)
 		}
 	case confirm:
 		c.confirmed(now, m, by)
@@ -53,7 +53,7 @@ func (c *Core) aboutSelf(u *wire.SwimUpdate) {
 	above := u.Incarnation
 	switch u.State {
 	case Suspect, Dead:
-		c.feel(1)
+		c.adjustHealth(1)
 	case Left: // which is final for that epoch
 		above.Counter = wire.MaxIncarnation
 	}
@@ -71,16 +71,16 @@ func (c *Core) announce(above wire.Incarnation) {
 		above = wire.Incarnation{Epoch: above.Epoch + 1}
 	}
 	c.inc = above
-	c.queue.put(c.about(Alive))
+	c.queue.put(c.selfUpdate(Alive))
 }
 
-// about returns an update about this member.
-func (c *Core) about(s State) wire.SwimUpdate {
+// selfUpdate returns an update about this member.
+func (c *Core) selfUpdate(s State) wire.SwimUpdate {
 	return wire.SwimUpdate{Contact: c.self, State: s, Incarnation: c.inc}
 }
 
-// become records an update as the member's state and gossips it.
-func (c *Core) become(now time.Duration, m *member, u *wire.SwimUpdate, by string) {
+// setState records an update as the member's state and gossips it.
+func (c *Core) setState(now time.Duration, m *member, u *wire.SwimUpdate, by string) {
 	old := m.state
 	switch {
 	case lives(u.State) && !lives(old):
@@ -109,7 +109,7 @@ func (c *Core) become(now time.Duration, m *member, u *wire.SwimUpdate, by strin
 		}
 		m.trouble = &trouble{since: now, by: []string{by}, agreed: confirmations}
 		if u.State == Dead {
-			c.lose(now, m.contact.Member)
+			c.markLost(now, m.contact.Member)
 		}
 	}
 	if changed {
@@ -136,7 +136,7 @@ func (c *Core) accuse(now time.Duration, name string) {
 	u := wire.SwimUpdate{Contact: &wire.SwimContact{Member: name}, State: Suspect, Incarnation: m.inc, By: c.self.Member}
 	switch merge(m.state, m.inc, Suspect, m.inc) {
 	case take:
-		c.become(now, m, &u, c.self.Member)
+		c.setState(now, m, &u, c.self.Member)
 	case confirm:
 		c.confirmed(now, m, c.self.Member)
 	}
@@ -207,7 +207,7 @@ func (c *Core) tickSuspects(now time.Duration) {
 			c.suspects = append(c.suspects, s)
 			continue
 		}
-		c.become(now, m, &wire.SwimUpdate{
+		c.setState(now, m, &wire.SwimUpdate{
 			Contact: &wire.SwimContact{Member: s.name}, State: Dead, Incarnation: m.inc, By: c.self.Member,
 		}, c.self.Member)
 	}
@@ -240,18 +240,18 @@ func (c *Core) sync(now time.Duration) {
 	}
 	var to [1]string
 	for _, name := range c.pick(to[:0], 1, func(m *member) bool { return m.state == Alive }) {
-		c.out.Send = append(c.out.Send, Send{name, c.everything(wire.SwimSync)})
+		c.out.Send = append(c.out.Send, Send{name, c.fullStateMessage(wire.SwimSync)})
 	}
 }
 
-// everything returns a message with the full member list.
-func (c *Core) everything(kind wire.SwimKind) *wire.SwimMessage {
+// fullStateMessage returns a message with the full member list.
+func (c *Core) fullStateMessage(kind wire.SwimKind) *wire.SwimMessage {
 	m := &wire.SwimMessage{Kind: kind, Updates: make([]wire.SwimUpdate, 0, len(c.members)+1)}
 	state := Alive
 	if c.left {
 		state = Left
 	}
-	m.Updates = append(m.Updates, c.about(state))
+	m.Updates = append(m.Updates, c.selfUpdate(state))
 	for i := range c.members {
 		o := &c.members[i]
 		u := wire.SwimUpdate{Contact: o.contact, State: o.state, Incarnation: o.inc}

@@ -44,8 +44,8 @@ func (r *relay) due() time.Duration {
 	return r.nack
 }
 
-// stretch scales a duration by the local health score.
-func (c *Core) stretch(d time.Duration) time.Duration { return d * time.Duration(c.health+1) }
+// scaleByHealth scales a duration by the local health score.
+func (c *Core) scaleByHealth(d time.Duration) time.Duration { return d * time.Duration(c.health+1) }
 
 func (c *Core) tickProbe(now time.Duration) {
 	p := &c.probe
@@ -67,9 +67,9 @@ func (c *Core) tickProbe(now time.Duration) {
 	if !p.done {
 		c.stats.Failed++
 		if n := len(p.helpers); c.nacks() && n > 0 {
-			c.feel(n - len(p.nacked))
+			c.adjustHealth(n - len(p.nacked))
 		} else {
-			c.feel(1)
+			c.adjustHealth(1)
 		}
 		c.accuse(now, p.target)
 	}
@@ -79,8 +79,8 @@ func (c *Core) tickProbe(now time.Duration) {
 // nacks reports whether helpers send Nacks.
 func (c *Core) nacks() bool { return c.cfg.Rules.LHAProbe }
 
-// feel adjusts the local health score. Higher is worse.
-func (c *Core) feel(by int) {
+// adjustHealth adjusts the local health score. Higher is worse.
+func (c *Core) adjustHealth(by int) {
 	if c.cfg.Rules.LHAProbe {
 		c.health = min(max(c.health+by, 0), c.cfg.MaxHealth)
 	}
@@ -88,7 +88,7 @@ func (c *Core) feel(by int) {
 
 func (c *Core) startProbe(now time.Duration) {
 	p := &c.probe
-	*p = probe{helpers: p.helpers[:0], nacked: p.nacked[:0], end: now + c.stretch(c.cfg.Interval), done: true}
+	*p = probe{helpers: p.helpers[:0], nacked: p.nacked[:0], end: now + c.scaleByHealth(c.cfg.Interval), done: true}
 	if c.left {
 		return
 	}
@@ -103,7 +103,7 @@ func (c *Core) startProbe(now time.Duration) {
 			continue
 		}
 		c.sequence++
-		p.target, p.sequence, p.ask, p.done = m.contact.Member, c.sequence, now+c.stretch(c.cfg.Timeout), false
+		p.target, p.sequence, p.ask, p.done = m.contact.Member, c.sequence, now+c.scaleByHealth(c.cfg.Timeout), false
 		c.ping(m, p.sequence)
 		return
 	}
@@ -140,17 +140,17 @@ func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
 		if u.Contact.Member == c.self.Member && u.State != Alive && u.Incarnation.Compare(c.inc) < 0 {
 			outdated = true
 		}
-		c.learn(now, from, u, all)
+		c.applyUpdate(now, from, u, all)
 	}
 	switch m.Kind {
 	case wire.SwimPing:
 		if outdated && !c.left {
-			c.answer(from, wire.SwimAck, m.Sequence, c.about(Alive))
+			c.answer(from, wire.SwimAck, m.Sequence, c.selfUpdate(Alive))
 		} else {
 			c.answer(from, wire.SwimAck, m.Sequence)
 		}
 	case wire.SwimPingReq:
-		c.help(now, from, m)
+		c.relayPing(now, from, m)
 	case wire.SwimAck:
 		c.acked(from, m.Sequence)
 	case wire.SwimNack:
@@ -158,7 +158,7 @@ func (c *Core) receive(now time.Duration, from string, m *wire.SwimMessage) {
 			p.nacked = append(p.nacked, from)
 		}
 	case wire.SwimSync:
-		c.out.Send = append(c.out.Send, Send{from, c.everything(wire.SwimSynced)})
+		c.out.Send = append(c.out.Send, Send{from, c.fullStateMessage(wire.SwimSynced)})
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *Core) answer(to string, kind wire.SwimKind, sequence uint64, first ...w
 	c.send(to, &wire.SwimMessage{Kind: kind, Sequence: sequence}, first...)
 }
 
-func (c *Core) help(now time.Duration, from string, m *wire.SwimMessage) {
+func (c *Core) relayPing(now time.Duration, from string, m *wire.SwimMessage) {
 	if m.Target == c.self.Member {
 		c.answer(from, wire.SwimAck, m.Sequence)
 		return
@@ -191,7 +191,7 @@ func (c *Core) help(now time.Duration, from string, m *wire.SwimMessage) {
 func (c *Core) acked(from string, sequence uint64) {
 	if p := &c.probe; !p.done && p.sequence == sequence && (from == p.target || slices.Contains(p.helpers, from)) {
 		p.done = true
-		c.feel(-1)
+		c.adjustHealth(-1)
 		return
 	}
 	for i := range c.relays {

@@ -18,7 +18,7 @@ type lost struct {
 // tries bounds how many of the lost are looked at in one interval.
 const tries = 64
 
-func (c *Core) lose(now time.Duration, name string) {
+func (c *Core) markLost(now time.Duration, name string) {
 	if !c.isLost[name] {
 		c.isLost[name] = true
 		c.lost = append(c.lost, lost{name: name, next: now + c.jitter(c.cfg.RejoinMin)})
@@ -65,7 +65,7 @@ func (c *Core) rejoin(now time.Duration) {
 			l.next = now + c.jitter(backoff.Delay(l.attempts, c.cfg.RejoinMin, c.cfg.RejoinMax))
 			l.attempts++
 			if m == nil {
-				c.out.Send = append(c.out.Send, Send{l.name, c.everything(wire.SwimSync)})
+				c.out.Send = append(c.out.Send, Send{l.name, c.fullStateMessage(wire.SwimSync)})
 			} else {
 				c.sequence++
 				c.ping(m, c.sequence)
@@ -75,14 +75,14 @@ func (c *Core) rejoin(now time.Duration) {
 	}
 }
 
-// meet starts a full sync with a lost member that has announced itself again, because it may have
+// syncWithReturned starts a full sync with a lost member that has announced itself again, because it may have
 // been on the other side of a partition. It does this at most once per interval.
-func (c *Core) meet(now time.Duration, name string) {
+func (c *Core) syncWithReturned(now time.Duration, name string) {
 	if c.isLost[name] && now >= c.nextMeet {
 		c.nextMeet = now + c.cfg.Interval
 		delete(c.isLost, name)
 		c.lost = slices.DeleteFunc(c.lost, func(l lost) bool { return l.name == name })
-		c.out.Send = append(c.out.Send, Send{name, c.everything(wire.SwimSync)})
+		c.out.Send = append(c.out.Send, Send{name, c.fullStateMessage(wire.SwimSync)})
 	}
 }
 
