@@ -85,22 +85,22 @@ func New(cfg Config, net Network) (*Detector, error) {
 
 // Datagram handles a received datagram. It is meant for transport.Config.Datagram.
 func (d *Detector) Datagram(p transport.Peer, b []byte) {
-	if err := d.take(p.Node, b); err != nil {
+	if err := d.enqueueMessage(p.Node, b); err != nil {
 		d.cfg.Logger.Debug("a datagram is dropped", "node", p.Node, "error", err)
 	}
 }
 
 // Serve answers wire.SwimSend.
 func (d *Detector) Serve(_ context.Context, p transport.Peer, body []byte) ([]byte, error) {
-	if err := d.take(p.Node, body); err != nil {
+	if err := d.enqueueMessage(p.Node, body); err != nil {
 		return nil, err
 	}
 	return wire.AppendEmpty(nil), nil
 }
 
-// take decodes a message and queues it in the inbox. The sender's name comes from the connection's
+// enqueueMessage decodes a message and queues it in the inbox. The sender's name comes from the connection's
 // certificate.
-func (d *Detector) take(from string, b []byte) error {
+func (d *Detector) enqueueMessage(from string, b []byte) error {
 	d.received.Add(1)
 	d.bytesIn.Add(uint64(len(b)))
 	m, err := wire.DecodeSwimMessage(b)
@@ -163,7 +163,7 @@ func wait(ctx context.Context, done <-chan struct{}) error {
 func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
 	var all []swim.Info
 	v := &rpcclient.View{Node: d.cfg.Contact.Member}
-	err := d.look(ctx, func(c *swim.Core) {
+	err := d.inspectCore(ctx, func(c *swim.Core) {
 		self, inc := c.Self()
 		all, v.Health = append(c.Members(), swim.Info{Contact: self, State: swim.Alive, Incarnation: inc}), c.Health()
 	})
@@ -180,8 +180,8 @@ func (d *Detector) View(ctx context.Context) (*rpcclient.View, error) {
 	return v, nil
 }
 
-// look runs f in the goroutine of Run and waits for it.
-func (d *Detector) look(ctx context.Context, f func(*swim.Core)) error {
+// inspectCore runs f in the goroutine of Run and waits for it.
+func (d *Detector) inspectCore(ctx context.Context, f func(*swim.Core)) error {
 	done := make(chan struct{})
 	if err := d.put(ctx, func(c *swim.Core) { f(c); close(done) }); err != nil {
 		return err
@@ -214,7 +214,7 @@ func (d *Detector) Run(ctx context.Context) error {
 		out := d.core.Step(time.Since(d.start), in)
 		d.health.Store(int64(d.core.Health()))
 		for _, e := range out.Events {
-			d.tell(e)
+			d.publishEvent(e)
 		}
 		for _, s := range out.Send {
 			d.send(ctx, s)
@@ -233,7 +233,7 @@ var states = map[swim.State]liveness.State{
 	swim.Alive: liveness.Alive, swim.Suspect: liveness.Suspect, swim.Dead: liveness.Dead, swim.Left: liveness.Left,
 }
 
-func (d *Detector) tell(e swim.Event) {
+func (d *Detector) publishEvent(e swim.Event) {
 	name := e.Contact.Member
 	d.cfg.Logger.Info("member", "node", name, "is", states[e.To].String(), "was", states[e.From].String(), "by", e.By,
 		"incarnation", fmt.Sprintf("%d.%d", e.Incarnation.Epoch, e.Incarnation.Counter), "confirmations", e.Confirmations, "draining", e.Contact.Draining)

@@ -190,7 +190,7 @@ func TestRubbishIsDropped(t *testing.T) {
 	c.await(a, sa, "a hears of b", is("b", liveness.Alive))
 	for b.malformed.Load() == 0 { // a datagram may be lost
 		a.endpoint.Post("b", []byte{0xc1})
-		if err := b.look(t.Context(), func(*swim.Core) {}); err != nil {
+		if err := b.inspectCore(t.Context(), func(*swim.Core) {}); err != nil {
 			t.Fatal(err)
 		}
 	}
