@@ -71,12 +71,12 @@ type node struct {
 	up      bool
 	pause   Pause
 	armed   time.Duration // when a tick is in the heap
-	inbox   []letter
-	outbox  []letter
+	inbox   []envelope
+	outbox  []envelope
 }
 
 // envelope is a message in flight.
-type letter struct {
+type envelope struct {
 	from, to int
 	message  *wire.SwimMessage
 }
@@ -157,7 +157,7 @@ func (w *World) Run(until time.Duration) {
 		case it.call != nil:
 			it.call()
 		case it.message != nil:
-			w.deliver(it.letter)
+			w.deliver(it.envelope)
 		default:
 			w.tick(it.to, it.at)
 		}
@@ -197,7 +197,7 @@ func (w *World) Step(i int, in swim.Input) {
 		if !known {
 			continue
 		}
-		l := letter{i, to, s.Message}
+		l := envelope{i, to, s.Message}
 		if n.pause == Muted {
 			n.outbox = append(n.outbox, l)
 			continue
@@ -208,7 +208,7 @@ func (w *World) Step(i int, in swim.Input) {
 }
 
 // send puts a message on the network.
-func (w *World) send(l letter) {
+func (w *World) send(l envelope) {
 	size := uint64(wire.SwimOverhead + len(l.message.Target))
 	for i := range l.message.Updates {
 		size += uint64(l.message.Updates[i].Size())
@@ -239,10 +239,10 @@ func (w *World) send(l letter) {
 	if lost := w.rng.Float64() < loss; lost && (!stream || loss >= 1) {
 		return
 	}
-	w.push(item{at: w.now + delay, letter: l})
+	w.push(item{at: w.now + delay, envelope: l})
 }
 
-func (w *World) deliver(l letter) {
+func (w *World) deliver(l envelope) {
 	n := w.nodes[l.to]
 	switch {
 	case !n.up:
@@ -258,7 +258,7 @@ func (w *World) arm(i int) {
 	n := w.nodes[i]
 	if t := n.core.Next(); n.up && n.pause != Stopped && t < n.armed {
 		n.armed = t
-		w.push(item{at: max(t, w.now), letter: letter{to: i}})
+		w.push(item{at: max(t, w.now), envelope: envelope{to: i}})
 	}
 }
 
@@ -339,7 +339,7 @@ func (w *World) Wake(i int) {
 type item struct {
 	at  time.Duration
 	seq uint64
-	letter
+	envelope
 	call func()
 }
 
