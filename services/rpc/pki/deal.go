@@ -29,12 +29,12 @@ func Deal(dir, to string) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the names file is optional
 			return err
 		}
-		if err := give(to, Membership, name, content); err != nil {
+		if err := writeRoleFile(to, Membership, name, content); err != nil {
 			return err
 		}
 	}
 	for r, t := range tokens {
-		if err := give(to, r, TokenFile, []byte(t.Text()+"\n")); err != nil {
+		if err := writeRoleFile(to, r, TokenFile, []byte(t.Text()+"\n")); err != nil {
 			return err
 		}
 	}
@@ -60,7 +60,7 @@ func tokenFor(dir string, f *Files, r Role) (Token, error) {
 	return fresh, writeAsOwner(dir, TokenFile, append(lines, fresh.Text()+"\n"...), 0o600)
 }
 
-func give(to string, r Role, name string, content []byte) error {
+func writeRoleFile(to string, r Role, name string, content []byte) error {
 	dir := filepath.Join(to, string(r))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -30,11 +30,11 @@ var ErrNoCertificate = errors.New("this process has no certificate yet")
 type Keyring struct {
 	now     func() time.Time
 	mu      sync.Mutex // one Install at a time
-	current atomic.Pointer[held]
+	current atomic.Pointer[validatedCredentials]
 }
 
 // validatedCredentials holds the checked credentials that new connections use.
-type held struct {
+type validatedCredentials struct {
 	*Credentials
 	id    Identity
 	pool  *x509.CertPool
@@ -55,7 +55,7 @@ func NewKeyring(now func() time.Time) *Keyring {
 func (k *Keyring) Install(c *Credentials) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	h, err := hold(c, k.now())
+	h, err := validateCredentials(c, k.now())
 	if err != nil {
 		return err
 	}
@@ -66,12 +66,12 @@ func (k *Keyring) Install(c *Credentials) error {
 	return nil
 }
 
-// hold checks credentials.
-func hold(c *Credentials, now time.Time) (*held, error) {
+// validateCredentials checks credentials.
+func validateCredentials(c *Credentials, now time.Time) (*validatedCredentials, error) {
 	if n := len(c.Authorities); n == 0 || n > maxAuthorities {
 		return nil, fmt.Errorf("%d authorities, want 1 to %d", n, maxAuthorities)
 	}
-	h := &held{Credentials: c, pool: x509.NewCertPool(), first: c.Authorities[0]}
+	h := &validatedCredentials{Credentials: c, pool: x509.NewCertPool(), first: c.Authorities[0]}
 	for _, a := range c.Authorities {
 		if !a.IsCA {
 			return nil, fmt.Errorf("certificate %s is listed as a CA but is not a CA certificate", a.Subject.CommonName)
@@ -192,7 +192,7 @@ func (k *Keyring) chain() (*tls.Certificate, error) {
 }
 
 // verify checks the peer's certificate and identity.
-func (h *held) verify(s tls.ConnectionState, e Expect, usage x509.ExtKeyUsage, now time.Time) error {
+func (h *validatedCredentials) verify(s tls.ConnectionState, e Expect, usage x509.ExtKeyUsage, now time.Time) error {
 	peer, err := verifyPeer(s, h.pool, usage, now)
 	if err != nil {
 		return err
