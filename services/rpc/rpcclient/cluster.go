@@ -58,7 +58,7 @@ func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *c
 		c.hosts[r] = true
 	}
 	c.members = &members{c: c}
-	c.gateways = &gateways{c: c, sessions: map[SessionID]*visit{}, load: map[string]int{}, lanes: idempotency.New()}
+	c.gateways = &gateways{c: c, sessions: map[SessionID]*binding{}, load: map[string]int{}, lanes: idempotency.New()}
 	return c
 }
 
@@ -94,7 +94,7 @@ func (c *Cluster) ownMemberHasQuorum(ctx context.Context) bool {
 		return false
 	}
 	// The caller's deadline may have passed in the search for a leader.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), memberPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), memberFirstTimeout)
 	defer cancel()
 	leader := c.node
 	if _, err := own.Horizon(ctx); err != nil {
@@ -150,7 +150,7 @@ func (c *Cluster) Gateway() Gateway {
 
 // KeepSessions renews this frontend's session leases at the gateways until ctx ends.
 func (c *Cluster) KeepSessions(ctx context.Context) error {
-	c.gateways.keep(ctx)
+	c.gateways.renewLeases(ctx)
 	return nil
 }
 

@@ -85,7 +85,7 @@ func (s *Server) frontend(ctx context.Context, m wire.Method, body []byte, part 
 	return wire.AppendEmpty(nil), s.Frontend.Post(ctx, p)
 }
 
-func (s *Server) tallier(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (s *Server) serveStatistics(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	t, ok := s.Gateway.(Tallier)
 	if !ok {
 		return nil, notHere("gateway")

@@ -24,7 +24,7 @@ type gateways struct {
 	c *Cluster
 
 	mu       sync.Mutex
-	sessions map[SessionID]*visit
+	sessions map[SessionID]*binding
 	visits   uint64         // guarded by mu; the last binding's generation number
 	load     map[string]int // calls under way, by node
 	lanes    *idempotency.Lanes
@@ -35,7 +35,7 @@ type gateways struct {
 var _ Gateway = (*gateways)(nil)
 
 // binding ties a session to the gateway that holds its state.
-type visit struct {
+type binding struct {
 	node   string
 	number uint64 // generation number, sent as Session.Visit
 	uses   int    // calls under way
@@ -54,7 +54,7 @@ const (
 
 // enter returns the session's binding, and chooses a gateway if there is none. It chooses a gateway
 // in tried only as a last resort. The caller must call leave afterwards.
-func (g *gateways) enter(id SessionID, tried []string) (*visit, error) {
+func (g *gateways) enter(id SessionID, tried []string) (*binding, error) {
 	nodes := g.c.nodes(catalog.RoleGateway)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -64,7 +64,7 @@ func (g *gateways) enter(id SessionID, tried []string) (*visit, error) {
 			return nil, dberr.New(dberr.CannotConnectNow, "no gateway is known")
 		}
 		g.visits++
-		v = &visit{node: g.choose(id, nodes, tried), number: g.visits}
+		v = &binding{node: g.choose(id, nodes, tried), number: g.visits}
 		g.sessions[id] = v
 	}
 	v.uses++
@@ -125,7 +125,7 @@ func rank(id SessionID, node string) uint64 {
 
 // leave ends a call. The argument open says whether the session still has an open block or COPY at
 // the gateway.
-func (g *gateways) leave(id SessionID, v *visit, open bool) {
+func (g *gateways) leave(id SessionID, v *binding, open bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.load[v.node]--; g.load[v.node] <= 0 {
@@ -137,9 +137,9 @@ func (g *gateways) leave(id SessionID, v *visit, open bool) {
 	}
 }
 
-// lost records that a gateway is unreachable or is rejecting work. If gone is set, the session's
+// markUnreachable records that a gateway is unreachable or is rejecting work. If gone is set, the session's
 // binding is dropped, even if the gateway comes back.
-func (g *gateways) lost(id SessionID, v *visit, gone bool) {
+func (g *gateways) markUnreachable(id SessionID, v *binding, gone bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.down == nil {
@@ -160,9 +160,9 @@ func (g *gateways) lost(id SessionID, v *visit, gone bool) {
 // KeepEvery is how often a frontend renews its sessions' leases at their gateways.
 const KeepEvery = time.Second
 
-// keep renews session leases until ctx ends. A gateway ends the sessions that are no longer renewed
+// renewLeases renews session leases until ctx ends. A gateway ends the sessions that are no longer renewed
 // because this process has died or considers the gateway dead.
-func (g *gateways) keep(ctx context.Context) {
+func (g *gateways) renewLeases(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(clock.Until(KeepEvery)):
@@ -237,14 +237,14 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 				// A draining gateway rejects a session only if it has no state for it or is about to
 				// exit.
 				gone := code == dberr.CannotConnectNow || code == dberr.Draining
-				g.lost(s.ID, v, gone)
+				g.markUnreachable(s.ID, v, gone)
 				g.leave(s.ID, v, open && !gone)
 				if open && gone {
 					// The transaction block is lost with its gateway. Another gateway will report that.
 					open = false
 				}
 			case dberr.CodeOf(err) == dberr.ConnectionFailure:
-				g.lost(s.ID, v, true)
+				g.markUnreachable(s.ID, v, true)
 				g.leave(s.ID, v, false)
 				if !a.repeat {
 					return err
@@ -271,9 +271,9 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 	}
 }
 
-// learn records a gateway's catalog version. Later requests require at least that version from
+// recordCatalogVersion records a gateway's catalog version. Later requests require at least that version from
 // every gateway.
-func (g *gateways) learn(res *Result) {
+func (g *gateways) recordCatalogVersion(res *Result) {
 	for res != nil {
 		v := g.catalog.Load()
 		if res.Catalog <= v || g.catalog.CompareAndSwap(v, res.Catalog) {
@@ -282,8 +282,8 @@ func (g *gateways) learn(res *Result) {
 	}
 }
 
-// settled reports whether the outcome of a statement is known.
-func settled(res *Result, err error) bool {
+// outcomeKnown reports whether the outcome of a statement is known.
+func outcomeKnown(res *Result, err error) bool {
 	if err == nil && res != nil {
 		err = res.Err
 	}
@@ -297,7 +297,7 @@ func (g *gateways) Describe(ctx context.Context, req *DescribeRequest) (d *Descr
 		a.repeat = true
 		r.Session, r.Catalog = a.session, g.catalog.Load()
 		d, err = gw.Describe(ctx, &r)
-		return a.settle(nil, err)
+		return a.recordResult(nil, err)
 	})
 	return d, err
 }
@@ -326,24 +326,24 @@ func (g *gateways) execute(ctx context.Context, req *GatewayRequest, effect wire
 	}
 	err = g.call(ctx, req.Session, func(ctx context.Context, gw Gateway, a *attempt) error {
 		r.Session, r.Catalog = a.session, g.catalog.Load()
-		res, err = gw.Execute(ctx, &r, &noted{sink, a})
-		g.learn(res)
+		res, err = gw.Execute(ctx, &r, &trackingSink{sink, a})
+		g.recordCatalogVersion(res)
 		if dberr.CodeOf(err) == dberr.ConnectionFailure {
 			a.repeat = keyed || repeatable
 			if keyed {
 				r.Idempotency = r.Idempotency.Try()
 			}
 		}
-		return a.settle(res, err)
+		return a.recordResult(res, err)
 	})
 	if err != nil && r.Idempotency.Tried() {
 		err = dberr.Wrap(err, dberr.StatementCompletionUnknown,
 			"the gateway failed while running the statement, and no other gateway could report its outcome")
 	}
-	if keyed && settled(res, err) {
+	if keyed && outcomeKnown(res, err) {
 		g.lanes.Free(r.Idempotency)
 	}
-	return res, broken(err, effect == wire.NoEffect)
+	return res, translateGatewayLoss(err, effect == wire.NoEffect)
 }
 
 // CopyData sends rows to the gateway where the COPY started.
@@ -358,23 +358,23 @@ func (g *gateways) CopyData(ctx context.Context, req *CopyDataRequest) (res *Res
 			a.called, a.open = true, true // the COPY continues
 			return nil
 		}
-		return a.settle(res, err)
+		return a.recordResult(res, err)
 	})
-	return res, broken(err, !req.Done || req.Session.Block != NoBlock)
+	return res, translateGatewayLoss(err, !req.Done || req.Session.Block != NoBlock)
 }
 
 // End ends the implicit transaction block of a session.
 func (g *gateways) End(ctx context.Context, session *Session, commit bool) (res *Result, err error) {
 	err = g.call(ctx, session, func(ctx context.Context, gw Gateway, a *attempt) error {
 		res, err = gw.End(ctx, a.session, commit)
-		return a.settle(res, err)
+		return a.recordResult(res, err)
 	})
-	return res, broken(err, !commit)
+	return res, translateGatewayLoss(err, !commit)
 }
 
-// broken translates the loss of a gateway during a statement. The error is a serialization failure
+// translateGatewayLoss translates the loss of a gateway during a statement. The error is a serialization failure
 // if the statement certainly committed nothing, and an unknown outcome otherwise.
-func broken(err error, nothing bool) error {
+func translateGatewayLoss(err error, nothing bool) error {
 	switch {
 	case dberr.CodeOf(err) != dberr.ConnectionFailure:
 		return err
@@ -408,8 +408,8 @@ func (g *gateways) Cancel(ctx context.Context, id SessionID) error {
 	return g.at(v.node).Cancel(ctx, id)
 }
 
-// settle records whether the call left a transaction block or COPY open at the gateway.
-func (a *attempt) settle(res *Result, err error) error {
+// recordResult records whether the call left a transaction block or COPY open at the gateway.
+func (a *attempt) recordResult(res *Result, err error) error {
 	if err != nil {
 		return err
 	}
@@ -421,19 +421,19 @@ func (a *attempt) settle(res *Result, err error) error {
 }
 
 // trackingSink is a Sink that records when output has reached the client.
-type noted struct {
+type trackingSink struct {
 	Sink
 	a *attempt
 }
 
 // Columns marks the attempt as begun and forwards the call.
-func (n *noted) Columns(cols []Column) error {
+func (n *trackingSink) Columns(cols []Column) error {
 	n.a.begun = true
 	return n.Sink.Columns(cols)
 }
 
 // CopyOut marks the attempt as begun and forwards the call.
-func (n *noted) CopyOut(columns int, binary bool) error {
+func (n *trackingSink) CopyOut(columns int, binary bool) error {
 	n.a.begun = true
 	return n.Sink.CopyOut(columns, binary)
 }

@@ -124,7 +124,7 @@ func (j *Joiner) rounds(ctx context.Context, key crypto.Signer, certificate bool
 func (j *Joiner) round(ctx context.Context, key crypto.Signer, certificate bool) error {
 	var errs []error
 	for _, addr := range j.Addrs {
-		err := j.ask(ctx, addr, key, certificate)
+		err := j.joinAt(ctx, addr, key, certificate)
 		if err == nil {
 			return nil
 		}
@@ -152,14 +152,14 @@ func finalJoin(err error) bool {
 	}
 }
 
-// ask asks one membership process.
-func (j *Joiner) ask(ctx context.Context, addr string, key crypto.Signer, certificate bool) error {
+// joinAt asks one membership process.
+func (j *Joiner) joinAt(ctx context.Context, addr string, key crypto.Signer, certificate bool) error {
 	ctx, cancel := context.WithTimeout(ctx, joinCall)
 	defer cancel()
 	req := JoinRequest{Node: catalog.Node{
 		Name: j.Node, Role: catalog.Role(j.Role), Epoch: j.Epoch, Control: j.Control, Transport: j.Transport, State: j.State, Version: product.Version,
 	}}
-	config, cluster, err := j.secure(&req)
+	config, cluster, err := j.tlsConfig(&req)
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (j *Joiner) ask(ctx context.Context, addr string, key crypto.Signer, certif
 	// A membership process signs its own certificate with the CA's key.
 	if !j.Role.Hosts(pki.Membership) && !sameAuthorities(j.Keys.Credentials().Authorities, reply.Authorities) {
 		// The CAs have changed. Request a certificate from the current CA together with the new list.
-		return j.ask(ctx, addr, key, true)
+		return j.joinAt(ctx, addr, key, true)
 	}
 	return nil
 }
@@ -200,9 +200,9 @@ func sameAuthorities(have []*x509.Certificate, told [][]byte) bool {
 	return slices.EqualFunc(have, told, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) })
 }
 
-// secure returns the TLS configuration and the cluster name. Without a certificate it uses the join
+// tlsConfig returns the TLS configuration and the cluster name. Without a certificate it uses the join
 // token, which it adds to req.
-func (j *Joiner) secure(req *JoinRequest) (*tls.Config, string, error) {
+func (j *Joiner) tlsConfig(req *JoinRequest) (*tls.Config, string, error) {
 	if id, ok := j.Keys.Identity(); ok {
 		return j.Keys.Client(pki.Expect{Roles: []pki.Role{pki.Membership}}, "h2"), id.Cluster, nil
 	}

@@ -88,7 +88,7 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 		if answer, err = gw.Keyspace(ctx, &r); keyed && dberr.CodeOf(err) == dberr.ConnectionFailure {
 			r.Idempotency = r.Idempotency.Try()
 		}
-		return a.settle(nil, err)
+		return a.recordResult(nil, err)
 	})
 	if putOff {
 		answer, err = keyspace.PutOff(run.Batch)
@@ -96,7 +96,7 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 	if err != nil && keyed && (r.Idempotency.Tried() || ctx.Err() != nil) {
 		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "no gateway could report the outcome of the command")
 	}
-	if keyed && settled(nil, err) {
+	if keyed && outcomeKnown(nil, err) {
 		g.lanes.Free(r.Idempotency)
 	}
 	return answer, err

@@ -33,10 +33,10 @@ var (
 // member, because a process may be paused while its connections stay open. Each round waits longer
 // than the previous one, in case the leader is slow.
 const (
-	memberPatience = 250 * time.Millisecond
-	memberTimeout  = time.Second
-	memberWait     = 5 * time.Millisecond
-	memberMaxWait  = 200 * time.Millisecond
+	memberFirstTimeout = 250 * time.Millisecond
+	memberTimeout      = time.Second
+	memberWait         = 5 * time.Millisecond
+	memberMaxWait      = 200 * time.Millisecond
 )
 
 // Watch follows the local member's catalog if there is one, and otherwise that of another member. A
@@ -157,7 +157,7 @@ func (m *members) search(ctx context.Context, timeout time.Duration, f func(cont
 	begin := time.Now()
 	var last error = dberr.New(dberr.CannotConnectNow, "no membership process is known")
 	for round := 0; ; round++ {
-		patience := backoff.Delay(round, memberPatience, timeout)
+		patience := backoff.Delay(round, memberFirstTimeout, timeout)
 		hinted := false
 		nodes := m.candidates()
 		for i := 0; i < len(nodes); i++ {

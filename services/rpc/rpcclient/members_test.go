@@ -92,7 +92,7 @@ func TestALeaderThatStopped(t *testing.T) {
 		if ts, err := m.Timestamps(t.Context(), 1, 0); ts != 8 || err != nil {
 			t.Errorf("got %d, %v", ts, err)
 		}
-		if took := time.Since(begin); took > memberPatience {
+		if took := time.Since(begin); took > memberFirstTimeout {
 			t.Errorf("the next leader was asked after %v", took)
 		}
 	})

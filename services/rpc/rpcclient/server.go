@@ -40,7 +40,7 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 		return s.membership(ctx, m, body, part)
 	case wire.MembershipVersion, wire.MembershipDigest, wire.MembershipConfirm, wire.MembershipCheck, wire.MembershipQuarantine,
 		wire.MembershipAuditLog, wire.MembershipAudit, wire.MembershipJobs, wire.MembershipCancelJob:
-		return s.steward(ctx, m, body, part)
+		return s.serveAdmin(ctx, m, body, part)
 	case wire.GatewayDescribe, wire.GatewayExecute, wire.GatewayCopyData, wire.GatewayEnd, wire.GatewayClose, wire.GatewayCancel,
 		wire.GatewayLeads, wire.GatewayKeep:
 		if s.Gateway == nil {
@@ -48,7 +48,7 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 		}
 		return s.gateway(ctx, m, body, part)
 	case wire.GatewayTallies, wire.GatewayResetTallies:
-		return s.tallier(ctx, m, body, part)
+		return s.serveStatistics(ctx, m, body, part)
 	case wire.FrontendSessions, wire.FrontendInterrupt, wire.FrontendPost:
 		return s.frontend(ctx, m, body, part)
 	}

@@ -90,44 +90,44 @@ type Quarantined struct {
 }
 
 // NewSteward returns the Steward at the other end of c.
-func NewSteward(c Conn) Steward { return stewardClient{c} }
+func NewSteward(c Conn) Steward { return adminClient{c} }
 
-type stewardClient struct{ conn Conn }
+type adminClient struct{ conn Conn }
 
-func (s stewardClient) Version(ctx context.Context) (uint64, error) {
+func (s adminClient) Version(ctx context.Context) (uint64, error) {
 	return CallJSON[uint64](ctx, s.conn, wire.MembershipVersion, nil)
 }
 
-func (s stewardClient) Digest(ctx context.Context, doubt bool) (Digest, error) {
+func (s adminClient) Digest(ctx context.Context, doubt bool) (Digest, error) {
 	return CallJSON[Digest](ctx, s.conn, wire.MembershipDigest, doubt)
 }
 
-func (s stewardClient) Confirm(ctx context.Context, version uint64) ([]string, error) {
+func (s adminClient) Confirm(ctx context.Context, version uint64) ([]string, error) {
 	return CallJSON[[]string](ctx, s.conn, wire.MembershipConfirm, version)
 }
 
-func (s stewardClient) CheckAll(ctx context.Context) ([]Repair, error) {
+func (s adminClient) CheckAll(ctx context.Context) ([]Repair, error) {
 	return CallJSON[[]Repair](ctx, s.conn, wire.MembershipCheck, nil)
 }
 
-func (s stewardClient) Quarantine(ctx context.Context) ([]*Quarantined, error) {
+func (s adminClient) Quarantine(ctx context.Context) ([]*Quarantined, error) {
 	return CallJSON[[]*Quarantined](ctx, s.conn, wire.MembershipQuarantine, nil)
 }
 
-func (s stewardClient) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error) {
+func (s adminClient) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error) {
 	return CallJSON[[]*audit.Entry](ctx, s.conn, wire.MembershipAuditLog, limit)
 }
 
-func (s stewardClient) Audit(ctx context.Context, e audit.Event) error {
+func (s adminClient) Audit(ctx context.Context, e audit.Event) error {
 	_, err := CallJSON[struct{}](ctx, s.conn, wire.MembershipAudit, e)
 	return err
 }
 
-func (s stewardClient) SchemaJobs(ctx context.Context) ([]SchemaJob, error) {
+func (s adminClient) SchemaJobs(ctx context.Context) ([]SchemaJob, error) {
 	return CallJSON[[]SchemaJob](ctx, s.conn, wire.MembershipJobs, nil)
 }
 
-func (s stewardClient) CancelSchemaJob(ctx context.Context, id uint64) error {
+func (s adminClient) CancelSchemaJob(ctx context.Context, id uint64) error {
 	_, err := CallJSON[struct{}](ctx, s.conn, wire.MembershipCancelJob, id)
 	return err
 }
@@ -172,7 +172,7 @@ func AnswerJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (O
 	return b, err
 }
 
-func (s *Server) steward(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (s *Server) serveAdmin(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	st, ok := s.Membership.(Steward)
 	if !ok {
 		return nil, notHere("membership")
