@@ -144,8 +144,8 @@ func (p *peer) silent(now time.Time) time.Duration {
 	return now.Sub(p.heard)
 }
 
-// listenTo reads the heartbeats of a link.
-func (e *Endpoint) listenTo(l *link, r *bufio.Reader) {
+// readHeartbeats reads the heartbeats of a link.
+func (e *Endpoint) readHeartbeats(l *link, r *bufio.Reader) {
 	p := e.peer(l.peer.Node)
 	var head [wire.HeaderSize]byte
 	for {
@@ -164,8 +164,8 @@ func (e *Endpoint) listenTo(l *link, r *bufio.Reader) {
 	}
 }
 
-// beat periodically sends heartbeats and checks for unresponsive peers.
-func (e *Endpoint) beat() {
+// heartbeatLoop periodically sends heartbeats and checks for unresponsive peers.
+func (e *Endpoint) heartbeatLoop() {
 	frame := wire.Header{Type: wire.Beat}.Append(nil)
 	tick := time.NewTimer(clock.Until(e.cfg.BeatInterval))
 	defer tick.Stop()
@@ -197,9 +197,9 @@ func (e *Endpoint) beat() {
 	}
 }
 
-// listen counts any packet received since the last check as a sign of life, including heartbeat
+// recordTraffic counts any packet received since the last check as a sign of life, including heartbeat
 // acknowledgements. The caller must hold mu.
-func (p *peer) listen(now time.Time) {
+func (p *peer) recordTraffic(now time.Time) {
 	for _, l := range p.links {
 		if n := l.conn.ConnectionStats().PacketsReceived; n != l.packets {
 			l.packets, p.heard = n, now
@@ -207,9 +207,9 @@ func (p *peer) listen(now time.Time) {
 	}
 }
 
-// resting reports whether no traffic is expected from the node, because its role needs no
+// isIdle reports whether no traffic is expected from the node, because its role needs no
 // heartbeats and no request to it is in flight. The caller must hold mu.
-func (p *peer) resting() bool {
+func (p *peer) isIdle() bool {
 	waiting := len(p.links) == 0
 	for _, l := range p.links {
 		if p.e.cfg.Beats(l.peer.Role) {
@@ -226,8 +226,8 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 	kept := e.kept[p.node]
 	e.mu.Unlock()
 	p.mu.Lock()
-	p.listen(now)
-	if paused || p.resting() {
+	p.recordTraffic(now)
+	if paused || p.isIdle() {
 		p.resumed = now // restart the timeout, because this process was paused or expected nothing
 	}
 	silent := p.silent(now)

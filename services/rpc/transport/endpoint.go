@@ -155,7 +155,7 @@ func Listen(cfg Config) (*Endpoint, error) {
 		return nil, err
 	}
 	e.wg.Go(e.accept)
-	e.wg.Go(e.beat)
+	e.wg.Go(e.heartbeatLoop)
 	return e, nil
 }
 
@@ -226,7 +226,7 @@ func (e *Endpoint) Close(ctx context.Context) error {
 		return nil
 	}
 	err := e.listener.Close()
-	e.part(ctx)
+	e.goAwayAll(ctx)
 	e.cancel()
 	for _, p := range e.allPeers() {
 		for _, l := range p.alive() {
@@ -243,9 +243,9 @@ func (e *Endpoint) Close(ctx context.Context) error {
 	return errors.Join(err, e.quic.Close(), e.udp.Close())
 }
 
-// part sends GoAway on all connections and waits for them to end. A peer closes its connection once
+// goAwayAll sends GoAway on all connections and waits for them to end. A peer closes its connection once
 // it has received all its responses.
-func (e *Endpoint) part(ctx context.Context) {
+func (e *Endpoint) goAwayAll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, partingTime)
 	defer cancel()
 	var all []*link

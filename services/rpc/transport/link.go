@@ -231,7 +231,7 @@ func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [s
 	}
 	peer.Epoch = greeting.Epoch
 	if !dialer {
-		if err := e.peer(peer.Node).welcome(peer.Epoch); err != nil {
+		if err := e.peer(peer.Node).checkEpoch(peer.Epoch); err != nil {
 			return err
 		}
 		if err := say(); err != nil {
@@ -254,8 +254,8 @@ func (e *Endpoint) greet(ctx context.Context, conn *quic.Conn, peer Peer, all [s
 				Gate: e.gate, Stats: &e.stats, Draining: e.draining.Load, Grace: e.cfg.Grace, NoYield: e.cfg.NoYield,
 				Closed: func(err error) { l.close(err) },
 			})
-		e.wg.Go(func() { e.listenTo(l, r) })
-		e.wg.Go(func() { e.attend(l) })
+		e.wg.Go(func() { e.readHeartbeats(l, r) })
+		e.wg.Go(func() { e.cleanUpLink(l) })
 		if l.posted != nil {
 			e.wg.Go(l.post)
 			e.wg.Go(func() { l.receive(e.cfg.Datagram) })
@@ -295,8 +295,8 @@ func (l *link) close(err error) {
 	l.conn.CloseWithError(code, short(err))
 }
 
-// attend waits for a link to end and then cleans up.
-func (e *Endpoint) attend(l *link) {
+// cleanUpLink waits for a link to end and then cleans up.
+func (e *Endpoint) cleanUpLink(l *link) {
 	<-l.session.Done()
 	e.peer(l.peer.Node).remove(l)
 	e.counters.closed(l.conn.ConnectionStats())

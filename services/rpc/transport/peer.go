@@ -141,8 +141,8 @@ func (p *peer) signal() {
 	p.changed = make(chan struct{})
 }
 
-// welcome rejects a connection from an older boot epoch than the newest one seen.
-func (p *peer) welcome(epoch uint64) error {
+// checkEpoch rejects a connection from an older boot epoch than the newest one seen.
+func (p *peer) checkEpoch(epoch uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.check(epoch)
