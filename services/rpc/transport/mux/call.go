@@ -57,7 +57,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 		prefix = binary.LittleEndian.AppendUint32(prefix, uint32(ms))
 	}
 	w := s.route(c.class, len(body))
-	began, err := message(ctx, w, h, prefix, body)
+	began, err := sendMessage(ctx, w, h, prefix, body)
 	switch {
 	case err == nil:
 		return s.await(ctx, w, c, m, part)
@@ -65,7 +65,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 		s.release(c)
 	default: // the server has only part of the request and will not run it
 		s.cancel(w, c, m, 0, err)
-		s.leave(c)
+		s.abandonCall(c)
 	}
 	if ctx.Err() != nil {
 		return nil, GivenUp(ctx)
@@ -96,7 +96,7 @@ func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) 
 		return nil, err
 	}
 	s.callsMu.Lock()
-	c := s.vacant(class)
+	c := s.takeFreeSlot(class)
 	if c == nil {
 		s.callsMu.Unlock()
 		<-s.taken[class]
@@ -189,7 +189,7 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 			return e.body, nil
 		case e.kind == 0:
 			s.cancel(w, c, m, 0, errTooMuch)
-			s.leave(c)
+			s.abandonCall(c)
 			return nil, errTooMuch
 		default:
 			s.vacate(c)
@@ -275,8 +275,8 @@ func (s *Session) orphan(c *call) bool {
 	return true
 }
 
-// leave abandons a call, whether or not its response has arrived.
-func (s *Session) leave(c *call) {
+// abandonCall abandons a call, whether or not its response has arrived.
+func (s *Session) abandonCall(c *call) {
 	if s.orphan(c) {
 		return
 	}
@@ -290,8 +290,8 @@ func (s *Session) leave(c *call) {
 
 var errTooMuch = dberr.New(dberr.ConnectionFailure, "the answer was dropped: incomplete answers of more than %d bytes", BufferLimit)
 
-// answer delivers a response frame to its call.
-func (s *Session) answer(f *frames, h wire.Header, w *writer) error {
+// handleResponse delivers a response frame to its call.
+func (s *Session) handleResponse(f *frames, h wire.Header, w *writer) error {
 	s.callsMu.Lock()
 	c := s.calls.at(h.Request & slotMask)
 	partial, dropping, ok := c.partial, c.dropping, c.open && c.id == h.Request
@@ -319,7 +319,7 @@ func (s *Session) answer(f *frames, h wire.Header, w *writer) error {
 	s.callsMu.Lock()
 	var free bool
 	if h.Flags&wire.FlagChunk != 0 {
-		err = s.keep(c, body, int(h.Length))
+		err = s.bufferResponse(c, body, int(h.Length))
 	} else {
 		s.bufIn -= len(partial)
 		s.cfg.Stats.Buffered.Add(-int64(len(partial)))
@@ -335,9 +335,9 @@ func (s *Session) answer(f *frames, h wire.Header, w *writer) error {
 	return err
 }
 
-// keep buffers an incomplete response, or drops it if BufferLimit is exceeded. The caller must hold
+// bufferResponse buffers an incomplete response, or drops it if BufferLimit is exceeded. The caller must hold
 // callsMu.
-func (s *Session) keep(c *call, body []byte, more int) error {
+func (s *Session) bufferResponse(c *call, body []byte, more int) error {
 	s.cfg.Stats.Buffered.Add(int64(more))
 	if s.bufIn += more; s.bufIn <= BufferLimit {
 		c.partial = body

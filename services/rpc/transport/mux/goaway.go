@@ -102,8 +102,8 @@ func (s *Session) end() {
 	}
 }
 
-// goneAway handles the peer's GoAway.
-func (s *Session) goneAway(h wire.Header) {
+// handleGoAway handles the peer's GoAway.
+func (s *Session) handleGoAway(h wire.Header) {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()
 	if h.Flags&wire.FlagDrain != 0 {

@@ -287,7 +287,7 @@ func (s *Session) send(j *job, h wire.Header, body []byte) error {
 		w = s.bulk
 	}
 	j.bulk = w == s.bulk
-	_, err := message(context.Background(), w, h, nil, body)
+	_, err := sendMessage(context.Background(), w, h, nil, body)
 	return err
 }
 
@@ -326,8 +326,8 @@ func (j *job) sendPart(p []byte) error {
 	}
 }
 
-// control handles a Credit or Cancel frame. It ignores the frame if the request has already ended.
-func (s *Session) control(f *frames, h wire.Header, w *writer) error {
+// handleControl handles a Credit or Cancel frame. It ignores the frame if the request has already ended.
+func (s *Session) handleControl(f *frames, h wire.Header, w *writer) error {
 	body, err := f.body(nil, h)
 	if err != nil {
 		return err

@@ -248,11 +248,11 @@ func (s *Session) route(class wire.Class, length int) *writer {
 	return s.small
 }
 
-// message sends a body, in chunks if it is large. The result began reports whether any frame was
+// sendMessage sends a body, in chunks if it is large. The result began reports whether any frame was
 // queued.
-func message(ctx context.Context, w *writer, h wire.Header, prefix, body []byte) (began bool, err error) {
+func sendMessage(ctx context.Context, w *writer, h wire.Header, prefix, body []byte) (began bool, err error) {
 	if len(body) > wire.MaxChunk {
-		if err := w.turn(ctx); err != nil {
+		if err := w.awaitTurn(ctx); err != nil {
 			return false, err
 		}
 		defer func() { <-w.turns }()
@@ -269,8 +269,8 @@ func message(ctx context.Context, w *writer, h wire.Header, prefix, body []byte)
 	return began || err == nil, err
 }
 
-// turn waits until another chunked message may be sent.
-func (w *writer) turn(ctx context.Context) error {
+// awaitTurn waits until another chunked message may be sent.
+func (w *writer) awaitTurn(ctx context.Context) error {
 	w.stats.Senders.Add(1)
 	defer w.stats.Senders.Add(-1)
 	select {
@@ -298,14 +298,14 @@ func (s *Session) read(w *writer) error {
 		case wire.Request:
 			err = s.request(f, h, w)
 		case wire.Response, wire.Failure:
-			err = s.answer(f, h, w)
+			err = s.handleResponse(f, h, w)
 		case wire.Credit, wire.Cancel:
-			err = s.control(f, h, w)
+			err = s.handleControl(f, h, w)
 		case wire.Waits:
-			err = s.waits(f, h)
+			err = s.handleWaits(f, h)
 		case wire.GoAway:
 			if err = f.skip(h); err == nil {
-				s.goneAway(h)
+				s.handleGoAway(h)
 			}
 		default:
 			err = violation("a frame of type %d here", h.Type)

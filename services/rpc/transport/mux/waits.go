@@ -54,9 +54,9 @@ func (t *table[T]) all(yield func(*T) bool) {
 	}
 }
 
-// vacant takes a free slot for a request that has acquired capacity. It returns nil only if the
+// takeFreeSlot takes a free slot for a request that has acquired capacity. It returns nil only if the
 // peer allows too many blocked requests. The caller must hold callsMu.
-func (s *Session) vacant(class wire.Class) *call {
+func (s *Session) takeFreeSlot(class wire.Class) *call {
 	if n := len(s.free[class]) - 1; n >= 0 {
 		c := s.free[class][n]
 		s.free[class] = s.free[class][:n]
@@ -72,10 +72,10 @@ func (s *Session) vacant(class wire.Class) *call {
 	return c
 }
 
-// waits handles a Waits frame, which says that a call is blocked at the other end. It releases the
+// handleWaits handles a Waits frame, which says that a call is blocked at the other end. It releases the
 // call's capacity, and that of the incoming request that made the call, if there is one. The call
 // may already have ended.
-func (s *Session) waits(f *frames, h wire.Header) error {
+func (s *Session) handleWaits(f *frames, h wire.Header) error {
 	if err := f.skip(h); err != nil {
 		return err
 	}
