@@ -438,7 +438,7 @@ func TestSnapshotsComeOneAtATime(t *testing.T) {
 		if len(p.a.offers.open) > 0 {
 			t.Error("the offer stays open")
 		}
-		// Nobody but the follower may fetch.
+		// Only the follower may fetch the snapshot.
 		for _, us := range [][]uint64{{1, 1}, {1}, {}, {9, 9}} {
 			if _, err := p.a.Handle(t.Context(), "c", wire.RaftFetch, wire.AppendRaftNumbers(nil, us), func([]byte) error { return nil }); err == nil {
 				t.Errorf("fetch of %v: got no error", us)

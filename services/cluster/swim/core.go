@@ -27,7 +27,7 @@ type (
 	// Tick says that the time has come that Next named.
 	Tick struct{}
 
-	// Received is a message. From is who the connection says sent it.
+	// Received is a message. From is the sender, according to the connection.
 	Received struct {
 		From    string
 		Message *wire.SwimMessage

@@ -17,7 +17,7 @@ type probe struct {
 	ask, end time.Duration // when helpers are asked, when the next probe begins
 	asked    bool
 	resumed  bool // the timeout was restarted after this member was paused
-	done     bool // answered, or there was nobody to ask
+	done     bool // answered, or there was no member to probe
 	helpers  []string
 	nacked   []string // helpers that sent Nack
 }

@@ -127,7 +127,7 @@ func (d *Detector) put(ctx context.Context, x any) error {
 	}
 }
 
-// Roster replaces the names of those who should be members.
+// Roster replaces the list of expected members.
 func (d *Detector) Roster(ctx context.Context, names []string) error {
 	return d.put(ctx, swim.Roster{Members: names})
 }

@@ -203,7 +203,7 @@ func TestRubbishIsDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	ping := (&wire.SwimMessage{Kind: wire.SwimPing}).Append(nil)
-	for range 2 * inbox { // nobody runs it
+	for range 2 * inbox { // Run is not draining the inbox
 		d.Datagram(transport.Peer{Node: "y"}, ping)
 	}
 	if got := d.lost.Load(); got != inbox {

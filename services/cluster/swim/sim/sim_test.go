@@ -177,7 +177,7 @@ func TestSlowMembersAccuseNobody(t *testing.T) {
 	}
 }
 
-// A member that was stopped does not declare healthy members dead when it resumes.
+// A member that was stopped rarely declares healthy members dead when it resumes.
 func TestStoppedMembersAccuseNobody(t *testing.T) {
 	v := Variants()
 	s := shortSlow(Stopped)
@@ -349,7 +349,7 @@ func TestChurn(t *testing.T) {
 	}
 }
 
-// Thousands of members know each other, notice a crash and forget nobody.
+// Thousands of members detect a crash and keep all others alive.
 func TestThousandsOfMembers(t *testing.T) {
 	if !soak {
 		t.Skip("takes 2 GB of memory and minutes; NODEDB_TEST_SOAK=1 runs it")
