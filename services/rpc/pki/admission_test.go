@@ -63,7 +63,7 @@ func TestAdmission(t *testing.T) {
 		t.Errorf("got %+v, %v", g, err)
 	}
 	if der, err := g.Sign(); der != nil || err != nil {
-		t.Errorf("a certificate that nobody asked for: %v", err)
+		t.Errorf("got an unrequested certificate: %v", err)
 	}
 	g, err = adm.Admit(Application{Peer: leaf, Role: Storage, Node: "s1", Request: request(id)})
 	if err != nil {
@@ -88,7 +88,7 @@ func TestAdmission(t *testing.T) {
 		{"a membership process by a token", Application{Token: token.Text(), Role: Membership, Node: "m1", Request: request(Identity{"prod", Membership, "m1"})}, dberr.InvalidAuthorization, "cannot join with a token"},
 		{"an unknown role", Application{Token: token.Text(), Role: "king", Node: "k", Request: request(id)}, dberr.InvalidParameterValue, "king"},
 		{"no request", Application{Token: token.Text(), Role: Storage, Node: "s1"}, dberr.InvalidParameterValue, "must request"},
-		{"a request that is none", Application{Token: token.Text(), Role: Storage, Node: "s1", Request: []byte("x")}, dberr.InvalidParameterValue, "certificate request"},
+		{"a malformed request", Application{Token: token.Text(), Role: Storage, Node: "s1", Request: []byte("x")}, dberr.InvalidParameterValue, "certificate request"},
 		{"a request for another", Application{Token: token.Text(), Role: Storage, Node: "s2", Request: request(id)}, dberr.InvalidAuthorization, "the joining process is"},
 		{"a request for a greater role", Application{Token: token.Text(), Role: Storage, Node: "s1", Request: request(Identity{"prod", Membership, "s1"})}, dberr.InvalidAuthorization, "the joining process is"},
 		{"another's certificate", Application{Peer: other.Leaf, Role: Storage, Node: "s1"}, dberr.InvalidAuthorization, "may not join as"},

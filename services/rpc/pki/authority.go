@@ -105,7 +105,7 @@ func (a *Authority) Issue(id Identity, key crypto.PublicKey, names Names, lifeti
 		return nil, err
 	}
 	if id.Cluster != a.cluster {
-		return nil, fmt.Errorf("%v is not of cluster %s", id, a.cluster)
+		return nil, fmt.Errorf("%v does not belong to cluster %s", id, a.cluster)
 	}
 	until := now.Add(lifetime)
 	if until.After(a.cert.NotAfter) {

@@ -255,7 +255,7 @@ func (o Own) Ensure(f *Files, node string, role Role, names Names, now time.Time
 			return nil, err
 		}
 		if was != id {
-			return nil, fmt.Errorf("the certificate in %s is that of %v, this process is %v", o.Dir, was, id)
+			return nil, fmt.Errorf("the certificate in %s belongs to %v, this process is %v", o.Dir, was, id)
 		}
 		has := Names{DNS: c.Leaf.DNSNames, IPs: c.Leaf.IPAddresses}
 		if c.Leaf.CheckSignatureFrom(f.Authority.cert) == nil && now.Before(RenewAt(c.Leaf)) && len(has.With(names).Strings()) == len(has.Strings()) {

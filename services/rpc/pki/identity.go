@@ -37,7 +37,7 @@ func (r Role) KnowsSecrets() bool { return r.Hosts(Membership) || r.Hosts(Fronte
 // Validate rejects an unknown role.
 func (r Role) Validate() error {
 	if !slices.Contains(Roles(), r) {
-		return fmt.Errorf("role %.40q is none of %v", string(r), Roles())
+		return fmt.Errorf("role %.40q is not one of %v", string(r), Roles())
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (k *Keyring) Install(c *Credentials) error {
 		return err
 	}
 	if old := k.current.Load(); old != nil && old.id != h.id {
-		return fmt.Errorf("the new certificate is that of %v, this process is %v", h.id, old.id)
+		return fmt.Errorf("the new certificate belongs to %v, this process is %v", h.id, old.id)
 	}
 	k.current.Store(h)
 	return nil

@@ -93,7 +93,7 @@ func (j *Joiner) installStored(c *pki.Credentials) error {
 		return fmt.Errorf("the process's certificate: %w", err)
 	}
 	if id.Node != j.Node || id.Role != j.Role {
-		return fmt.Errorf("the certificate in %s is that of %v, this process is %s %s", j.Own.Dir, id, j.Role, j.Node)
+		return fmt.Errorf("the certificate in %s belongs to %v, this process is %s %s", j.Own.Dir, id, j.Role, j.Node)
 	}
 	if err := j.Keys.Install(c); err != nil {
 		return fmt.Errorf("the process's certificate: %w", err)
@@ -234,7 +234,7 @@ func (j *Joiner) accept(reply *JoinReply, key crypto.Signer, cluster string) err
 	}
 	id, err := pki.IdentityOf(c.Leaf)
 	if err != nil || id != (pki.Identity{Cluster: cluster, Role: j.Role, Node: j.Node}) {
-		return fmt.Errorf("the certificate in the answer is that of %v (%v), this process is %s %s", id, err, j.Role, j.Node)
+		return fmt.Errorf("the certificate in the answer belongs to %v (%v), this process is %s %s", id, err, j.Role, j.Node)
 	}
 	// Save the certificate before using it, so that one that peers have seen survives a crash.
 	if err := j.Own.Save(c); err != nil {
@@ -288,7 +288,7 @@ func (r *refusal) err() error {
 	defer r.mu.Unlock()
 	var unknown x509.UnknownAuthorityError
 	if errors.As(r.cause, &unknown) {
-		return dberr.Wrap(r.cause, dberr.InvalidAuthorization, "the server is not of the cluster that this process has its certificate from").
+		return dberr.Wrap(r.cause, dberr.InvalidAuthorization, "the server does not belong to the cluster that issued this process's certificate").
 			WithHint("If the cluster's CA was replaced, remove process.crt from the process's certificate directory and give it a current join token.")
 	}
 	return r.cause

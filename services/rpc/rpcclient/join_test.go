@@ -290,7 +290,7 @@ func TestJoinThatIsRefused(t *testing.T) {
 		{"wrong cluster", "", other.token.Text(), nil, "it is another cluster, or the token is out of date"},
 		{"no token", "", "", nil, "no join token"},
 		{"a token cut off", "", m.token.Text()[:20], nil, "not copied whole"},
-		{"another cluster's data", joined, "", func(j *rpcclient.Joiner) { j.Addrs = []string{other.addr} }, "not of the cluster that this process has its certificate from"},
+		{"another cluster's data", joined, "", func(j *rpcclient.Joiner) { j.Addrs = []string{other.addr} }, "does not belong to the cluster that issued this process's certificate"},
 		{"another node's directory", joined, "", func(j *rpcclient.Joiner) { j.Node = "s2" }, "this process is storage s2"},
 		{"no address", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Addrs = nil }, "--join"},
 		{"membership by a token", "", m.token.Text(), func(j *rpcclient.Joiner) { j.Role = pki.Membership }, "cannot join with a token"},

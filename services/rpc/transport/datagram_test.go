@@ -24,10 +24,10 @@ func TestDatagrams(t *testing.T) {
 		}
 	}
 	for name, ok := range map[string]bool{
-		"too long":                a.Post("n2", make([]byte, maxDatagram+1)),
-		"to one who takes none":   a.Post("n3", []byte("x")),
-		"from one who takes none": deaf.Post("n1", []byte("x")),
-		"to a stranger":           b.Post("n9", []byte("x")),
+		"too long":                      a.Post("n2", make([]byte, maxDatagram+1)),
+		"to a node without datagrams":   a.Post("n3", []byte("x")),
+		"from a node without datagrams": deaf.Post("n1", []byte("x")),
+		"to a stranger":                 b.Post("n9", []byte("x")),
 	} {
 		if ok {
 			t.Errorf("posted: %s", name)

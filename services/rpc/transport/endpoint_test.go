@@ -98,7 +98,7 @@ func until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain: %s", what)
+			t.Fatalf("timed out waiting until: %s", what)
 		}
 	}
 }
@@ -405,7 +405,7 @@ func TestAPauseOfOnesOwnIsNobodysSilence(t *testing.T) {
 	pulses.mu.Lock()
 	defer pulses.mu.Unlock()
 	if len(pulses.order) > 0 {
-		t.Errorf("%+v is told: a pause is no sign of life", pulses.pending)
+		t.Errorf("got %+v, but a pause must not count as a heartbeat", pulses.pending)
 	}
 }
 
@@ -551,7 +551,7 @@ func TestNobodyWaitsForWhoIsAway(t *testing.T) {
 	closeEndpoint(t, b)
 	for range 3 {
 		if err := call(); !errors.Is(err, dberr.CannotConnectNow) {
-			t.Errorf("a call to who is away: %v", err)
+			t.Errorf("a call to a node that is down: %v", err)
 		}
 	}
 	m.start("n2", func(c *Config) { c.Epoch, c.Addr = 2, addr })
@@ -584,7 +584,7 @@ func TestWhoOwesNothingIsNotSilent(t *testing.T) {
 		defer p.mu.Unlock()
 		return p.heard
 	}
-	until(t, "who owes an answer beats", func() bool { return b.gate.Running() == 1 && a.links("n2") == 1 })
+	until(t, "a peer with a request in flight sends heartbeats", func() bool { return b.gate.Running() == 1 && a.links("n2") == 1 })
 	first := heard()
 	until(t, "again and again", func() bool { return heard().Sub(first) > a.cfg.GiveUp })
 	close(answer)
@@ -594,7 +594,7 @@ func TestWhoOwesNothingIsNotSilent(t *testing.T) {
 	last := heard()
 	until(t, "there is silence", func() bool { return time.Since(last) > 2*a.cfg.GiveUp })
 	if !a.Connected("n2") || a.links("n2") != 1 {
-		t.Error("who owes nothing is given up")
+		t.Error("an idle peer was disconnected")
 	}
 	b.vanish()
 	go ask()

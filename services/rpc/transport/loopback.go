@@ -74,7 +74,7 @@ func (l *Loopback) Serve(impl any) {
 		known = true
 	}
 	if !known {
-		panic(fmt.Sprintf("transport: %T is no service interface", impl))
+		panic(fmt.Sprintf("transport: %T does not implement a service interface", impl))
 	}
 }
 

@@ -37,5 +37,5 @@ func decodeBundled(b []byte) (plan.Op, error) {
 			return DecodeOp(k, b[1:])
 		}
 	}
-	return nil, malformed("a bundle has an operation that is no part of an insert")
+	return nil, malformed("a bundle has an operation that does not belong in an insert")
 }

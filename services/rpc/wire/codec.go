@@ -75,7 +75,7 @@ func unmarshal(b []byte, form any) error {
 		return malformed("%v", err)
 	}
 	if n := d.NumBytesRead(); n != len(b) {
-		return malformed("%d bytes behind the message", len(b)-n)
+		return malformed("%d bytes after the message", len(b)-n)
 	}
 	d.ResetBytes([]byte{0xc0}) // so that the pool does not keep b
 	return nil

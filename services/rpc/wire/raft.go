@@ -79,7 +79,7 @@ func DecodeRaftAppend(b []byte) (*RaftAppend, error) {
 	}
 	for i := range entries {
 		if entries[i].Index != w.PrevIndex+uint64(i)+1 {
-			return nil, malformed("entry %d behind %d", entries[i].Index, w.PrevIndex+uint64(i))
+			return nil, malformed("entry %d follows entry %d", entries[i].Index, w.PrevIndex+uint64(i))
 		}
 	}
 	return &RaftAppend{w.Group, w.Term, w.PrevIndex, w.PrevTerm, w.Commit, w.Stream, w.Sequence, entries}, nil

@@ -271,7 +271,7 @@ func DecodeBatch(b []byte) (*value.Batch, error) {
 		return nil, err
 	}
 	if len(rest) > 0 {
-		return nil, malformed("%d bytes behind a batch", len(rest))
+		return nil, malformed("%d bytes after a batch", len(rest))
 	}
 	return batch, nil
 }

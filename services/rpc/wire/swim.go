@@ -161,7 +161,7 @@ func DecodeSwimMessage(b []byte) (*SwimMessage, error) {
 	var err error
 	m.Updates, err = unpack(w.Updates, 7, readSwimUpdate)
 	if err == nil && len(m.Updates) > MaxSwimUpdates {
-		err = malformed("news of %d members", len(m.Updates))
+		err = malformed("updates for %d members", len(m.Updates))
 	}
 	if err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func readSwimUpdate(r *reader) SwimUpdate {
 	u.Incarnation = Incarnation{r.UpTo(MaxIncarnation), r.UpTo(MaxIncarnation)}
 	u.By = r.atMost(MaxSwimName)
 	if head&^(swimStateBits|swimDraining) != 0 || u.State < SwimAlive || u.State > SwimLeft || u.Contact.Member == "" {
-		r.fail("news that begins with %#x of %q", head, u.Contact.Member)
+		r.fail("invalid update with first byte %#x for member %q", head, u.Contact.Member)
 	}
 	return u
 }

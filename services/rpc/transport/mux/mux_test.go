@@ -395,7 +395,7 @@ func TestRequestContextsWorkWithPackageContext(t *testing.T) {
 	}
 	over := &requestContext{deadline: time.Now().Add(-time.Second)}
 	if err := over.Err(); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("behind its deadline: %v", err)
+		t.Errorf("after its deadline: %v", err)
 	}
 	called := make(chan struct{})
 	context.AfterFunc(over, func() { close(called) })

@@ -49,7 +49,7 @@ func TestWhoWaitsMakesRoom(t *testing.T) {
 		for range 3 * slots[wire.Ordinary] {
 			waiters.Go(func() {
 				if err := ask("wait"); err != nil {
-					t.Errorf("who waits: %v", err)
+					t.Errorf("blocked request: %v", err)
 				}
 			})
 		}
@@ -58,7 +58,7 @@ func TestWhoWaitsMakesRoom(t *testing.T) {
 		}
 		for range 2 {
 			if err := ask("UPDATE"); err != nil {
-				t.Errorf("who is waited for: %v", err)
+				t.Errorf("lock holder: %v", err)
 			}
 		}
 		close(row.release)
@@ -136,7 +136,7 @@ func TestTooManyThatWaitAreRefused(t *testing.T) {
 		t.Errorf("one more: %v, want Busy", err)
 	}
 	if _, err := a.Call(t.Context(), wire.StorageExecute, []byte("UPDATE"), nil); err != nil {
-		t.Errorf("who is waited for: %v", err)
+		t.Errorf("lock holder: %v", err)
 	}
 	close(row.release)
 	waiters.Wait()
