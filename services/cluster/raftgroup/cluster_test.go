@@ -342,7 +342,7 @@ func TestReceivedStateIsRestoredAfterCrash(t *testing.T) {
 		t.Errorf("got sum %d of %d after %d restores, want 77 of 7 after one", sum, n, fsm.n)
 	}
 	if sum, index := propose(t, g, 3); sum != 80 || index <= 40 {
-		t.Errorf("got sum %d at index %d, want 80 behind 40", sum, index)
+		t.Errorf("got sum %d at index %d, want 80 after 40", sum, index)
 	}
 	shutdown(t, g)
 	if err := l.Close(); err != nil {

@@ -27,7 +27,7 @@ func TestMembersComeGoAndLead(t *testing.T) {
 		t.Errorf("removing the only voter: got %v", err)
 	}
 	if err := g.Transfer(ctx, ""); !errors.Is(err, dberr.ObjectNotInPrerequisiteState) {
-		t.Errorf("a transfer to nobody: got %v", err)
+		t.Errorf("a transfer without another voter: got %v", err)
 	}
 	if err := g.Promote(ctx, "n2"); !errors.Is(err, dberr.UndefinedObject) {
 		t.Errorf("promoting a stranger: got %v", err)
@@ -75,7 +75,7 @@ func TestMembersComeGoAndLead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := all[0].group.Remove(ctx, "n3"); !errors.Is(err, dberr.NotLeader) && !errors.Is(err, dberr.NoLeader) {
-		t.Errorf("a follower removes somebody: got %v", err)
+		t.Errorf("a follower removes a member: got %v", err)
 	}
 	for range 2 {
 		for _, n := range []string{"n1", "n3"} {

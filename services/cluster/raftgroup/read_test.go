@@ -63,7 +63,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 		close(release)
 		leading, _ := old.Leadership()
 		if err := verify.Error(); err != nil || !leading || s.nodes["n1"].fsms[0].applied[2] != 0 {
-			t.Errorf("the old leader does not believe in itself, so there is no stale read to refuse: %v", err)
+			t.Errorf("the old leader has stepped down, so there is no stale read to refuse: %v", err)
 		}
 		if err := old.Confirm(t.Context()); err == nil || dberr.CodeOf(err).Safety() != dberr.Safe {
 			t.Errorf("a stale read: got %v, want an error that is safe to retry", err)

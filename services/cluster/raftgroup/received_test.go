@@ -250,7 +250,7 @@ func TestRefusedStateOfTheFirstRelease(t *testing.T) {
 			}
 			g := startAlone(t, l, 1, fsm)
 			if sum, index := propose(t, g, 3); sum != 80 || index <= 42 {
-				t.Errorf("got sum %d at index %d, want 80 behind 42", sum, index)
+				t.Errorf("got sum %d at index %d, want 80 after 42", sum, index)
 			}
 			shutdown(t, g)
 			if m := g.store.newest(); m.Spool != "" || m.FSMIndex != 41 {

@@ -30,7 +30,7 @@ func TestLeadIsNotHandedToWhoRestores(t *testing.T) {
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			if err := leader.Transfer(ctx, "n3"); !errors.Is(err, dberr.ObjectNotInPrerequisiteState) {
-				t.Errorf("the lead was handed over: %v", err)
+				t.Errorf("leadership was transferred: %v", err)
 			}
 			cancel()
 			if _, _, err := leader.Propose(add(1)).Wait(t.Context()); err != nil {
@@ -72,7 +72,7 @@ func TestLeadIsHandedToWhoLostTheElection(t *testing.T) {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("nobody led for %v", took)
+			t.Errorf("the group had no leader for %v", took)
 		}
 		propose(t, second, 2)
 		for _, m := range all {

@@ -31,7 +31,7 @@ func FuzzRecord(f *testing.F) {
 		again := appendEntryKind(nil, r.kind, r.group, &l, r.original)
 		body, _, ok := frame(again)
 		if !ok {
-			t.Fatal("an encoded record is no record")
+			t.Fatal("an encoded record cannot be decoded")
 		}
 		back, reason := decode(body)
 		if reason != "" || back.index != r.index || back.term != r.term || string(back.data) != string(r.data) || string(back.ext) != string(r.ext) {

@@ -433,7 +433,7 @@ func TestSnapshotsComeOneAtATime(t *testing.T) {
 		began := time.Now()
 		err = p.ta.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Term: 3, Size: 3}, new(raft.InstallSnapshotResponse), bytes.NewReader([]byte("abc")))
 		if err == nil || time.Since(began) > 2*acceptTimeout {
-			t.Errorf("nobody takes it: got %v after %v", err, time.Since(began))
+			t.Errorf("unreachable follower: got %v after %v", err, time.Since(began))
 		}
 		if len(p.a.offers.open) > 0 {
 			t.Error("the offer stays open")

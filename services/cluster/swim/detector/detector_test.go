@@ -115,7 +115,7 @@ func (c *cluster) await(p *process, s *liveness.Events, what string, fits func(l
 		e, err := s.Next(ctx)
 		if err != nil {
 			v, _ := p.View(c.t.Context())
-			c.t.Fatalf("waited in vain: %s; %+v", what, v)
+			c.t.Fatalf("timed out waiting until: %s; %+v", what, v)
 		}
 		if fits(e) {
 			return e

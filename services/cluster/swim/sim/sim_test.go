@@ -245,7 +245,7 @@ func TestDeafAndDumbMembersComeBack(t *testing.T) {
 	}
 	w.Run(5 * time.Minute)
 	if w.Core(0).State(w.Name(5)) != swim.Dead || w.Core(0).State(w.Name(3)) != swim.Dead {
-		t.Errorf("who does not answer is %d and %d", w.Core(0).State(w.Name(3)), w.Core(0).State(w.Name(5)))
+		t.Errorf("the unreachable members have states %d and %d", w.Core(0).State(w.Name(3)), w.Core(0).State(w.Name(5)))
 	}
 	w.Link = nil
 	healed := w.Now()
@@ -294,7 +294,7 @@ func TestMembersStartAgain(t *testing.T) {
 	w.Step(3, swim.Leave{})
 	w.Run(w.Now() + 3*time.Second)
 	if s := w.Core(0).State(w.Name(3)); s != swim.Left {
-		t.Errorf("who left is %d", s)
+		t.Errorf("the member that left has state %d", s)
 	}
 	w.Crash(3)
 	restart("after it left", 3, 2*time.Second)
