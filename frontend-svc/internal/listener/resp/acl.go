@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// userNamed returns the role's name for one that a client gives.
+// userNamed maps a user name given by a client to a role name.
 func (c *conn) userNamed(arg []byte) string {
 	if string(arg) == "default" {
 		return c.door.defaultUser
@@ -25,8 +25,8 @@ func (c *conn) whoAmI([][]byte) {
 	}
 }
 
-// users returns the roles that can log in and that the user sees: all for a superuser, else those whose
-// rights he has.
+// users returns the login roles that the current user can see: all of them for a superuser,
+// otherwise the roles whose privileges the user inherits.
 func (c *conn) users() (all []*security.Role) {
 	c.look(&c.db)
 	rights := c.door.Logins.Rights(c.db.snap)
@@ -39,7 +39,8 @@ func (c *conn) users() (all []*security.Role) {
 	return all
 }
 
-// rules says in the words of ACL whether a role may log in, and which commands it has in the keyspace.
+// rules describes, in Redis ACL syntax, whether a role may log in and which commands it may run in
+// the selected keyspace.
 func (c *conn) rules(role *security.Role) (state, commands string) {
 	rights := c.door.Logins.Rights(c.db.snap)
 	if state = "on"; rights.DeniedUser(role) != nil {
@@ -84,7 +85,7 @@ func (c *conn) aclGetUser(args [][]byte) {
 	c.w.String("flags")
 	c.w.Set(1)
 	c.strings(state, "passwords")
-	c.w.Array(0) // only verifiers are kept
+	c.w.Array(0) // only password verifiers are stored
 	c.strings("commands", commands, "keys", "~*", "channels", "&*", "selectors")
 	c.w.Array(0)
 }

@@ -14,15 +14,16 @@ import (
 )
 
 const (
-	// awaitTime is how long a shard is asked to hold a request.
+	// awaitTime is the duration of one long poll at a shard.
 	awaitTime = 2 * time.Second
-	// maxAwaits leaves half of the calls that a connection between processes has to others. Further clients
-	// try again every pollTime, as do those whose request has failed.
+	// maxAwaits limits concurrent long polls to half of the calls that an RPC connection allows.
+	// Further clients retry every pollTime, as do clients whose long poll failed.
 	maxAwaits = 512
 	pollTime  = 200 * time.Millisecond
 )
 
-// block answers a command that has found nothing to take: once it has, or when its time is up.
+// block handles a blocking command that found no data. It writes the reply when a retry succeeds or
+// the timeout expires.
 func (c *conn) block(o keyspace.Outcome) {
 	c.door.blocked.Add(1)
 	defer c.door.blocked.Add(-1)
@@ -31,7 +32,7 @@ func (c *conn) block(o keyspace.Outcome) {
 		until = time.Now().Add(o.Timeout)
 	}
 	for o.Stop == keyspace.Blocked {
-		retry := bytes.Clone(o.Retry) // not to keep the answers of others
+		retry := bytes.Clone(o.Retry) // do not retain the whole batch's response
 		spec := specOf(retry)
 		if spec == nil {
 			c.w.Error(c.failure(keyspace.ErrMalformed))
@@ -47,7 +48,7 @@ func (c *conn) block(o keyspace.Outcome) {
 	}
 }
 
-// specOf returns that of the first of some commands; nil if it has none.
+// specOf returns the spec of the first encoded command, or nil if it is unknown or malformed.
 func specOf(commands []byte) *command.Spec {
 	args, _, err := keyspace.NextCommand(commands, nil)
 	if err != nil {
@@ -56,8 +57,9 @@ func specOf(commands []byte) *command.Spec {
 	return command.Lookup(args[0])
 }
 
-// await is true when another try is due, and false when the time is up or the connection is over.
-// A goroutine asks the shard, while this one reads: so it notices at once that the client hangs up.
+// await returns true when the command should be retried, and false on timeout or when the
+// connection ends. A second goroutine polls the shard while this one reads from the socket, so that
+// a disconnect is noticed immediately.
 func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
 	ctx, cancel := context.WithTimeout(c.Context(), patience)
 	defer cancel()
@@ -86,8 +88,8 @@ func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
 	return c.over == nil && (until.IsZero() || time.Now().Before(until))
 }
 
-// watch waits for the client, or for ctx. What comes goes behind what is in the buffer, which stays where it
-// is: the arguments of the next command may lie there.
+// watch waits for input from the client or for ctx to end. It appends input without moving the
+// buffered bytes, because the arguments of the next command may point into them.
 func (c *conn) watch(ctx context.Context, until time.Time) error {
 	if room := c.in.buf[c.in.w:]; len(room) > 0 {
 		n, err := c.ReceiveBytes(room, listener.Wait{Idle: true, Until: until, Late: context.DeadlineExceeded})
@@ -108,8 +110,9 @@ func (c *conn) watch(ctx context.Context, until time.Time) error {
 	}
 }
 
-// await returns when a command is worth another try, or after awaitTime. The try tells the client if something
-// is wrong: its rights were revoked, or its group is gone.
+// await returns when a blocked command should be retried, or after awaitTime. It ignores errors,
+// such as revoked privileges or a deleted consumer group, because the retry reports them to the
+// client.
 func (d *door) await(ctx context.Context, req *rpcclient.KeyspaceRequest) {
 	poll := time.NewTimer(pollTime)
 	defer poll.Stop()

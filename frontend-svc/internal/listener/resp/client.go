@@ -20,13 +20,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// maxName bounds what CLIENT sets.
+// maxName limits the length of values set with CLIENT SETNAME and CLIENT SETINFO.
 const maxName = 1 << 10
 
-// lineBytes is about how long a client's line is without that.
+// lineBytes is the approximate length of a CLIENT LIST line without those values.
 const lineBytes = 384
 
-// client is what others see of a connection.
+// client is the state of a connection that CLIENT LIST shows to other connections.
 type client struct {
 	s                      *session.Session
 	user                   catalog.ID
@@ -38,7 +38,8 @@ type client struct {
 	protocol               int64
 }
 
-// show follows a change of what others see.
+// show publishes the connection's current state for CLIENT LIST. It must be called after every
+// change of that state.
 func (c *conn) show() {
 	v := client{
 		s: c.s, user: c.user.ID, addr: c.Remote, local: c.LocalAddr().String(), opened: c.opened, db: c.db.place,
@@ -52,7 +53,7 @@ func (c *conn) show() {
 	c.door.clients[c] = v
 }
 
-// kind is what TYPE filters by.
+// kind returns the value that the TYPE filter compares.
 func (v *client) kind() string {
 	if v.topics != [topicKinds]int{} {
 		return "pubsub"
@@ -60,8 +61,9 @@ func (v *client) kind() string {
 	return "normal"
 }
 
-// unmeasured are fields of a client's line that mean nothing here. It has all of Redis's in their order:
-// redis-py needs their names, and node-redis goes by their places.
+// unmeasured holds the CLIENT LIST fields that have no meaning in NodeDB. The line must have all of
+// Redis's fields in the same order, because redis-py needs their names and node-redis relies on
+// their positions.
 const unmeasured = "multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r"
 
 func (v *client) String() string {
@@ -77,7 +79,7 @@ func (v *client) String() string {
 		word(cmp.Or(a.Query, "NULL")), word(a.User), v.protocol, v.library, v.version)
 }
 
-// visible returns the clients whose activity the user may see in SQL too, by their IDs.
+// visible returns the clients whose activity the user could also see in SQL, sorted by ID.
 func (c *conn) visible() []client {
 	c.look(&c.db)
 	c.door.mu.Lock()
@@ -184,7 +186,7 @@ func (c *conn) clientList(args [][]byte) {
 	for _, v := range all {
 		size += lineBytes + len(v.name) + len(v.library) + len(v.version)
 	}
-	c.lengthy(2*(size-keptBuffer), func() { // the text, and the reply
+	c.lengthy(2*(size-keptBuffer), func() { // once for the text and once for the reply
 		var text strings.Builder
 		text.Grow(size)
 		for _, v := range all {
@@ -194,7 +196,7 @@ func (c *conn) clientList(args [][]byte) {
 	})
 }
 
-// filter leaves the clients of which something is so, or returns the error reply.
+// filter returns the clients whose attribute by equals arg, or an error reply.
 func (c *conn) filter(all []client, by, arg []byte) (_ []client, refusal string) {
 	var of func(v client) string
 	want := string(arg)
@@ -221,7 +223,7 @@ func (c *conn) filter(all []client, by, arg []byte) (_ []client, refusal string)
 	return slices.DeleteFunc(all, func(v client) bool { return of(v) != want }), ""
 }
 
-// victims returns the clients that the filters of CLIENT KILL leave, or the error reply.
+// victims returns the clients that match the filters of CLIENT KILL, or an error reply.
 func (c *conn) victims(filters [][]byte) (all []client, refusal string) {
 	if len(filters)%2 != 0 || len(filters) > 32 {
 		return nil, errSyntax
@@ -237,7 +239,7 @@ func (c *conn) victims(filters [][]byte) (all []client, refusal string) {
 	return slices.DeleteFunc(all, func(v client) bool { return skipMe && v.s == c.s }), ""
 }
 
-// clientKill ends sessions as pg_terminate_backend does, by the same rights.
+// clientKill terminates sessions like pg_terminate_backend, and requires the same privileges.
 func (c *conn) clientKill(args [][]byte) {
 	filters, old := args[2:], len(args) == 3
 	if old {
@@ -282,7 +284,7 @@ func (c *conn) clientReply(args [][]byte) {
 	}
 }
 
-// skipped follows a command while CLIENT REPLY SKIP counts.
+// skipped is called after each command while CLIENT REPLY SKIP is in effect.
 func (c *conn) skipped() {
 	if c.skips--; c.skips == 0 {
 		c.settle()

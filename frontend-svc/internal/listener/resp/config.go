@@ -12,10 +12,10 @@ import (
 
 const eventsSetting = "notify-keyspace-events"
 
-// settings returns those of Redis's that something can be said of.
+// settings returns the Redis settings that have a meaningful value in NodeDB.
 func (c *conn) settings() map[string]string {
 	t := &c.db
-	if first := numbered(0); !c.look(t) && c.look(&first) { // which it would take over
+	if first := numbered(0); !c.look(t) && c.look(&first) { // a new database inherits the events of database 0
 		t = &first
 	}
 	var events keyspace.Events
@@ -48,7 +48,8 @@ func (c *conn) configGet(args [][]byte) {
 	}
 }
 
-// configSet changes the events, and agrees to other settings as they are.
+// configSet can change only notify-keyspace-events. It accepts other settings if the value equals
+// the current one.
 func (c *conn) configSet(args [][]byte) {
 	if len(args)%2 != 0 {
 		c.w.Error(errSyntax)
@@ -83,8 +84,8 @@ func (c *conn) configSet(args [][]byte) {
 	c.w.OK()
 }
 
-// setEvents changes the numbered databases and the selected keyspace, all or none. Database 0 is created,
-// since those that come later take its events over.
+// setEvents atomically sets the events of all numbered databases and the selected keyspace. It
+// creates database 0 if necessary, because databases created later inherit its events.
 func (c *conn) setEvents(events keyspace.Events) error {
 	if first := numbered(0); events != 0 {
 		if err := c.open(&first); err != nil {

@@ -19,40 +19,41 @@ type conn struct {
 	*listener.Conn
 	door  *door
 	in    reader
-	w     resp.Writer // replies that are yet to be written
+	w     resp.Writer // replies not yet written to the socket
 	spool *spool
-	// over is what the connection ends with; no command is begun once it is set.
+	// over is the reason why the connection is ending. No command starts once it is set.
 	over error
 
-	// Both are nil until the client has logged in, for which it has time until loginBy.
+	// s and user are nil until the client logs in, which it must do before loginBy.
 	s       *session.Session
-	user    *security.Role // as it was then
+	user    *security.Role // the role as of the login
 	loginBy time.Time
 	// stalled is how long the connection has waited for the next listener.ProgressStep bytes of a long
 	// command, and arrived is how many of them it has received.
 	stalled time.Duration
 	arrived int
 
-	db target // what SELECT has chosen
-	// turn has the commands for shards that are yet to be sent, of which some write; last is the name of
-	// the last one.
+	db target // the keyspace chosen with SELECT
+	// turn is the pending pipeline segment: the commands for shards that were not sent yet. writes
+	// is set if any of them writes, and last is the name of the last one.
 	turn   []byte
 	writes bool
 	last   string
-	bodies int // bytes of scripts in turn that the client has not sent
+	bodies int // bytes of script bodies in turn that EVALSHA expanded
 	ticket ticket
-	hurry  context.Context // unless nil, turns are given up with it
-	permit bool            // it has one of the door's
+	hurry  context.Context // if not nil, cancels the requests of this connection
+	permit bool            // holds a large-reply slot
 
 	txn transaction
 	sub subscriber
-	// about is what CLIENT has set.
+	// about holds the values set with CLIENT SETNAME and CLIENT SETINFO.
 	about struct {
 		name, library, version string
 	}
 	opened time.Time
-	// held: w is not the client's, but what the door asks for itself. muted: it is thrown away; skips
-	// counts the commands until that ends, if it does.
+	// held is set while w collects replies for the listener's own use, which must not be flushed to
+	// the client. muted is set while CLIENT REPLY discards replies. If skips is not 0, it counts the
+	// commands until replies resume.
 	held, muted bool
 	skips       int
 }
@@ -70,7 +71,7 @@ func (d *door) serve(lc *listener.Conn) {
 	c.holdBodies(0)
 }
 
-// start leads a client from its first byte to its session.
+// start serves a new connection from its first byte until it has a session.
 func (c *conn) start() error {
 	c.spool.direct = true
 	if err := c.Sniff(); err != nil {
@@ -78,14 +79,15 @@ func (c *conn) start() error {
 	}
 	c.spool.direct = false
 	if c.CommonName() != "" && c.Admit() == nil {
-		if err := c.logIn("", ""); err != nil { // it may have a password as well
+		if err := c.logIn("", ""); err != nil { // the client may still send a password
 			c.door.Logger.Debug("a certificate is no login", "remote", c.Remote, "err", err)
 		}
 	}
 	return c.loop(true)
 }
 
-// loop serves the client's commands until it goes, or has to; at its start, until it has a session.
+// loop serves commands until the connection ends or, if starting is set, until the client has a
+// session.
 func (c *conn) loop(starting bool) error {
 	count := uint64(0)
 	defer func() { c.door.commands.Add(count) }()
@@ -106,20 +108,20 @@ func (c *conn) loop(starting bool) error {
 		}
 		c.end(err)
 	}
-	if c.flush(); c.over == listener.ErrQuiet && c.s != nil { // it may have closed only its own side
+	if c.flush(); c.over == listener.ErrQuiet && c.s != nil { // the client may have only half-closed the socket
 		c.spool.await(c.Context(), 0)
 	}
 	return c.over
 }
 
-// end notes why the connection ends, unless that is nil; the first reason counts.
+// end records why the connection ends. Only the first non-nil reason is kept.
 func (c *conn) end(why error) {
 	if c.over == nil {
 		c.over = why
 	}
 }
 
-// receive writes the replies, and waits for more of the client's bytes or for a message to it.
+// receive flushes the replies, and waits for more input or a pub/sub message.
 func (c *conn) receive() error {
 	c.deliver()
 	if c.flush(); c.over != nil {
@@ -133,7 +135,7 @@ func (c *conn) receive() error {
 			wait.Until, wait.Late = time.Now().Add(timeout), late
 		}
 	}
-	if c.ticket.company { // a read at once would find nothing; when the others have been answered it often does
+	if c.ticket.company { // yield first: input is more likely once the batch's other clients have been served
 		c.ticket.company = false
 		runtime.Gosched()
 	}
@@ -150,7 +152,8 @@ func (c *conn) receive() error {
 
 var errSilent = protocolError("the rest of a long command has not come")
 
-// read is ReceiveBytes, but not for ever within a long command, which holds memory that others need.
+// read calls ReceiveBytes. In the middle of a large command it applies a timeout, because the
+// command holds memory that other connections need.
 func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
 	timeout := c.door.Config.WriteTimeout
 	if c.in.w-c.in.r < keptBuffer || timeout == 0 {
@@ -169,7 +172,8 @@ func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
 	return n, err
 }
 
-// lengthy has a reply made that takes so many bytes more than a client may have uncounted, or refuses it.
+// lengthy calls reply with more bytes reserved, for a reply that exceeds the connection's
+// unaccounted buffer by that much. It writes an error if the memory is not available.
 func (c *conn) lengthy(more int, reply func()) {
 	if more = max(more, 0); !c.Reserve(more) {
 		c.w.Error(c.failure(errNoMemory))
@@ -181,13 +185,13 @@ func (c *conn) lengthy(more int, reply func()) {
 	}
 }
 
-// dispatch puts a command into the turn, or answers it.
+// dispatch adds a command to the pending segment, or handles it in the listener.
 func (c *conn) dispatch(args [][]byte) {
 	spec := command.Lookup(args[0])
 	if spec != nil && spec.Does&command.Internal != 0 {
 		spec = nil
 	}
-	// None of the door's own has a key in a fixed place.
+	// Fast path. No command that the listener handles itself has a key at a fixed position.
 	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.restricted() && !c.s.ReadOnly() {
 		c.add(spec, args)
 	} else {
@@ -201,7 +205,7 @@ func (c *conn) dispatch(args [][]byte) {
 	}
 }
 
-// examine is dispatch for all that is not the usual.
+// examine is the slow path of dispatch.
 func (c *conn) examine(spec *command.Spec, args [][]byte) {
 	o, refusal := find(spec, args)
 	if o == nil && (command.Is(args[0], "post") || command.Is(args[0], "host:")) {
@@ -235,7 +239,8 @@ func (c *conn) examine(spec *command.Spec, args [][]byte) {
 	}
 }
 
-// refusal returns why a command cannot be had in the state of the connection, if so.
+// refusal returns an error reply if the command is not allowed in the connection's current state,
+// and "" otherwise.
 func (c *conn) refusal(o *own, spec *command.Spec) string {
 	if o == nil {
 		o = &own{name: spec.Name}
@@ -258,7 +263,8 @@ func (c *conn) refusal(o *own, spec *command.Spec) string {
 	return ""
 }
 
-// work shows others what the client has asked for, and is false if it is to have nothing any more.
+// work records the current command in the session's activity. It returns false if the connection is
+// ending.
 func (c *conn) work(name string) bool {
 	if c.s != nil {
 		c.end(c.s.Work(name))
@@ -266,7 +272,7 @@ func (c *conn) work(name string) bool {
 	return c.over == nil
 }
 
-// emit appends replies; long ones are written as they are.
+// emit appends replies to the output buffer. Large replies bypass the buffer.
 func (c *conn) emit(replies []byte) {
 	if len(c.w.Buf)+len(replies) < keptBuffer || c.held {
 		c.w.Buf = append(c.w.Buf, replies...)
@@ -284,7 +290,8 @@ func (c *conn) flush() {
 	c.w.Buf = emptied(c.w.Buf)
 }
 
-// write waits only while the client has left too much untaken, and so keeps it from sending more.
+// write sends b. It blocks only while the client has too many unread replies, which stops the
+// client from sending more commands.
 func (c *conn) write(b []byte) {
 	if len(b) == 0 || c.muted {
 		return
@@ -292,7 +299,7 @@ func (c *conn) write(b []byte) {
 	_, err := c.Write(b)
 	c.returnPermit()
 	ctx, most := c.Context(), c.door.spools.limit/2
-	if c.s == nil && c.spool.bytes.Load() > 0 { // strangers have no share in the spools
+	if c.s == nil && c.spool.bytes.Load() > 0 { // unauthenticated clients may not use spool memory
 		late, cancel := context.WithDeadline(ctx, c.loginBy)
 		defer cancel()
 		ctx, most = late, 0
@@ -302,7 +309,7 @@ func (c *conn) write(b []byte) {
 	}
 }
 
-// emptied returns a buffer for use again, unless it is too large to be kept.
+// emptied truncates a buffer for reuse, or returns nil if it is too large to keep.
 func emptied(b []byte) []byte {
 	if cap(b) > 2*keptBuffer {
 		return nil
@@ -310,8 +317,9 @@ func emptied(b []byte) []byte {
 	return b[:0]
 }
 
-// farewell sends the error that ends the connection. As in Redis, who is merely sent away hears
-// nothing: clients would take it for a reply, where a closed socket has them connect again.
+// farewell sends the error that ends the connection. As in Redis, a client that is disconnected by
+// a shutdown or idle timeout gets no error. It would mistake the error for a reply, whereas a
+// closed socket makes it reconnect.
 func (c *conn) farewell(err error) error {
 	if code := dberr.CodeOf(err); code != dberr.AdminShutdown && code != dberr.IdleSessionTimeout {
 		c.w.Error(tell(err))

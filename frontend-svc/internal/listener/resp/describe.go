@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/redis/keyspace/command"
 )
 
-// described returns all commands by name, the door's own in the form of the others.
+// described returns the specs of all commands by name, including the commands that the listener
+// handles itself.
 var described = sync.OnceValue(func() map[string]*command.Spec {
 	all := map[string]*command.Spec{}
 	for _, s := range command.All() {
@@ -25,7 +26,7 @@ var described = sync.OnceValue(func() map[string]*command.Spec {
 	return all
 })
 
-// spec describes the command as far as COMMAND does.
+// spec returns a Spec with the fields that COMMAND reports.
 func (o *own) spec() *command.Spec {
 	s := &command.Spec{Name: o.name, Arity: o.arity, Group: o.group, Summary: o.summary}
 	switch like := command.Lookup(evalNames[o.name]); {
@@ -48,10 +49,12 @@ func subcommands(s *command.Spec) (subs []*command.Spec) {
 	return subs
 }
 
-// maxNamed bounds the names that are asked about, whose descriptions are far longer.
+// maxNamed limits how many commands one request can ask about, because descriptions are far longer
+// than names.
 const maxNamed = 4096
 
-// named returns the commands that arguments name, with nil for what is none; without arguments, all.
+// named returns the specs of the named commands, with nil for unknown names. Without arguments it
+// returns all commands.
 func named(args [][]byte) (specs []*command.Spec) {
 	if len(args) == 0 {
 		return slices.SortedFunc(maps.Values(described()), func(a, b *command.Spec) int { return cmp.Compare(a.Name, b.Name) })
@@ -69,7 +72,7 @@ func named(args [][]byte) (specs []*command.Spec) {
 
 const changes = command.Grows | command.Alters | command.Removes | command.Flushes
 
-// chosenWords returns those that are true, in order.
+// chosenWords returns the keys whose value is true, sorted.
 func chosenWords(words map[string]bool) []string {
 	maps.DeleteFunc(words, func(_ string, is bool) bool { return !is })
 	return slices.Sorted(maps.Keys(words))
@@ -85,7 +88,7 @@ func flagsOf(s *command.Spec) []string {
 	})
 }
 
-// groupCategories has the groups whose category of ACL has another name.
+// groupCategories maps command groups to ACL categories where the names differ.
 var groupCategories = map[string]string{"generic": "keyspace", "sorted-set": "sortedset", "transactions": "transaction", "server": "admin"}
 
 func categoriesOf(s *command.Spec) []string {
@@ -105,7 +108,8 @@ func (c *conn) commandInfo(args [][]byte) {
 	})
 }
 
-// excess returns about how much more memory it takes to describe some commands than to describe all.
+// excess estimates how much more memory it takes to describe specs than to describe every command
+// once.
 func excess(specs []*command.Spec) int {
 	const each = 256 // bytes
 	n := len(specs)
@@ -136,7 +140,7 @@ func (c *conn) describe(s *command.Spec) {
 	c.w.Count(s.Keys.Last)
 	c.w.Count(s.Keys.Step)
 	words("@", categoriesOf(s))
-	c.w.Set(0) // tips and specifications of keys are for clients of a cluster
+	c.w.Set(0) // tips and key specifications matter only to Redis Cluster clients
 	c.w.Set(0)
 	subs := subcommands(s)
 	c.w.Array(len(subs))
@@ -163,7 +167,7 @@ func (c *conn) document(specs []*command.Spec) {
 	}
 }
 
-// commandNames returns those of the commands that keep is true of.
+// commandNames returns the names of the commands and subcommands for which keep returns true.
 func commandNames(keep func(*command.Spec) bool) (names []string) {
 	for _, s := range named(nil) {
 		for _, s := range append([]*command.Spec{s}, subcommands(s)...) {

@@ -1,21 +1,24 @@
-// Package resp serves Redis's clients, in RESP2 and RESP3; docs/reference/redis.md is their manual.
+// Package resp is the listener for Redis clients. It speaks RESP2 and RESP3, and
+// docs/reference/redis.md describes it for users.
 //
-// Each connection has one goroutine, and a session once it has logged in. What concerns the
-// connection is answered here (the table in own.go); all other commands are those of package command,
-// which shards carry out.
+// Each connection has one goroutine and, after login, a session. Commands about the connection are
+// handled here (see the table in own.go). All other commands are implemented by package command and
+// executed by shards.
 //
-// # Turns and batches
+// # Batching
 //
-// The commands for shards that a client has sent so far are its turn. Turns of one user and keyspace
-// travel together (line.go), and their replies come back as the bytes that clients are sent. What has
-// to wait for a lock or an element leaves the batches that others share (turn.go, block.go).
+// The shard commands that a client has sent so far form a pipeline segment (keyspace.Turn).
+// Segments of the same user and keyspace are sent together in one batch, and their replies come
+// back as RESP bytes that are ready to be written. A command that has to wait for a lock or for
+// data leaves the shared batches. The comment on the type queue in line.go walks through the steps.
 //
 // # Memory
 //
-// Long commands, and what MULTI and WATCH keep, count in the door's memory for long messages, of
-// which a role has a share (share.go). Replies that a socket does not take wait in a spool, so that a client
-// may write a whole pipeline before it reads (spool.go). Scripts and subscriptions have limits of their own.
-// Long replies need one of a few permits until they are in a spool (turn.go).
+// Large commands, and the state of MULTI and WATCH, are charged to the listener's memory for large
+// messages, of which each role may use only a share. Replies that the socket does not accept
+// immediately wait in a spool, so that a client can write a whole pipeline before it reads
+// (spool.go). Scripts and subscriptions have their own limits. A large reply occupies one of a few
+// large-reply slots until it is in a spool (turn.go).
 package resp
 
 import (
@@ -35,15 +38,16 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Protocol is Redis's.
+// Protocol describes the Redis protocol to package listener.
 var Protocol = listener.Protocol{Name: "resp", Prefix: "resp", Clients: "Redis clients", Port: 6381, ALPN: "resp", Lowest: '\t'}
 
-// Config are the tunables of the door.
+// Config holds the settings of the Redis listener.
 type Config struct {
 	listener.Config
-	// DefaultUser is who a client is that names no user, or "default".
+	// DefaultUser is the role of a client that gives no user name, or the name "default".
 	DefaultUser string
-	// ReplyMemory bounds the replies that clients have yet to take. One client may have half of it.
+	// ReplyMemory limits the total size of replies that clients have not read yet. One client may
+	// use half of it.
 	ReplyMemory config.Size
 }
 
@@ -54,7 +58,7 @@ func DefaultConfig() Config {
 	return c
 }
 
-// Validate refuses what cannot work, beyond what all doors refuse.
+// Validate checks the settings that are specific to the Redis listener.
 func (c *Config) Validate() error {
 	switch {
 	case c.MaxMessage > keyspace.MaxValue:
@@ -65,17 +69,17 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Configure registers the settings that other doors do not have.
+// Configure registers the settings that are specific to the Redis listener.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup(Protocol.Clients)
 	set.String(&c.DefaultUser, "resp-default-user", "user name for Redis clients that authenticate with only a password")
 	set.Size(&c.ReplyMemory, "resp-reply-memory", "total memory for replies that Redis clients have not read yet")
 }
 
-// patience is how long a batch may take.
+// patience is the timeout of a batch.
 const patience = 30 * time.Second
 
-// door is what the connections share.
+// door is the Redis listener: the state that all its connections share.
 type door struct {
 	*listener.Door
 	defaultUser string
@@ -85,9 +89,9 @@ type door struct {
 	spools   spools
 	scripts  scripts
 	hub      hub
-	awaits   chan struct{}                     // a place for each client that waits at a shard
-	permits  chan struct{}                     // a place for each long reply that is on its way to a spool
-	creating [keyspace.Databases]chan struct{} // held by who creates that database
+	awaits   chan struct{}                     // semaphore for long polls at shards
+	permits  chan struct{}                     // semaphore for large replies that are not in a spool yet
+	creating [keyspace.Databases]chan struct{} // held while that database is being created
 	shared   atomic.Pointer[period]
 
 	connections, commands, batches atomic.Uint64
@@ -95,10 +99,11 @@ type door struct {
 
 	mu      sync.Mutex // guards lines and clients
 	lines   map[lineKey]*line
-	clients map[*conn]client // those that have a session
+	clients map[*conn]client // the connections that have a session
 }
 
-// New returns a door for its clients. The follower is where o.Catalog has its snapshots from.
+// New returns a listener for Redis clients. f must be the follower that o.Catalog reads its
+// snapshots from.
 func New(cfg Config, o listener.Options, f *catalog.Follower) (*listener.Door, error) {
 	d, err := newDoor(cfg, o, f)
 	if err != nil {
@@ -140,10 +145,11 @@ func (d *door) register(r prometheus.Registerer) {
 	telemetry.Queue(r, "resp_topic_bytes", d.hub.size, &d.hub.refused)
 }
 
-// period is the context of all that begins within one second, which spares each batch a timer.
+// period is a context shared by all requests that start within the same second, so that a batch
+// needs no timer of its own.
 type period struct {
 	context.Context
-	release context.CancelFunc // the deadline does that
+	release context.CancelFunc // never called, because the deadline releases the context
 	began   time.Time
 }
 
@@ -158,7 +164,7 @@ func (d *door) bounded() context.Context {
 	return p.Context
 }
 
-// awaitCatalog waits until something holds of the catalog, for some time at most.
+// awaitCatalog waits up to most for the catalog to satisfy holds, and reports whether it does.
 func (d *door) awaitCatalog(ctx context.Context, most time.Duration, holds func(*catalog.Snapshot) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()

@@ -20,7 +20,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Each case is a new connection, which sends its lines in one piece.
+// Each case opens a new connection and sends all its lines in one write.
 func TestConversations(t *testing.T) {
 	s, id := start(t), regexp.MustCompile(`id :\d+`)
 	datadriven.RunTest(t, "testdata/conversations", func(t *testing.T, d *datadriven.TestData) string {
@@ -56,7 +56,7 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 	var peers []*peer
 	for i := range places + 10 {
 		peers = append(peers, s.connect(t))
-		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places { // each finds a place, and has it alone
+		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places { // each is sent immediately, in its own batch
 			receive(t, arrived)
 		}
 	}
@@ -67,8 +67,9 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 		return len(q.waiting) == 10
 	})
 	killer := s.connect(t)
-	killer.want("GET k0", "$-1") // reads do not wait for them
-	// The first that waits is sent away: it leaves out its own turn, and sends those of the others.
+	killer.want("GET k0", "$-1") // reads do not wait for the writes
+	// Kill the first waiting client. It must leave out its own segment but still send those of the
+	// others.
 	q.mu.Lock()
 	var gone *peer
 	for i, p := range peers {
@@ -122,7 +123,8 @@ func TestLongRepliesHoldUpNoOthers(t *testing.T) {
 	p.want("GET short", "$-1")
 }
 
-// permitted has every batch without a permit answered with Long, and calls f for the others.
+// permitted makes the server answer every request that lacks the Permit flag with Long, and call f
+// for the others.
 func (s *server) permitted(f func()) {
 	s.intercept(func(op *plan.KeyspaceRun) (answer []byte, _ error) {
 		for rest := op.Batch; len(rest) > 0; {
@@ -233,7 +235,8 @@ func TestBlocking(t *testing.T) {
 		await(t, fmt.Sprint(n, " are blocked"), func() bool { return s.door.blocked.Load() == n })
 	}
 	p.want("BLPOP q 0.01;PING", "*-1", "+PONG")
-	// Replies before it are written, and what comes meanwhile has its turn afterwards.
+	// Replies before the blocking command are written, and commands that arrive while it blocks run
+	// afterwards.
 	p.want("INCR n;BLPOP q 0;ECHO behind", ":1")
 	p.send("INCR n")
 	other.want("RPUSH q job", ":1")
@@ -336,7 +339,7 @@ func TestWhoHasLeftWhileThereWasNoLeaderDoesNotComeAlone(t *testing.T) {
 	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
 		s.intercept(nil)
 		p.Close()
-		<-time.After(pollTime) // the search for a leader
+		<-time.After(pollTime) // simulates waiting for a leader
 		return keyspace.Outcome{Stop: keyspace.Alone}.Append(nil), nil
 	})
 	io.WriteString(p, "BRPOP q 0\r\n")
@@ -359,7 +362,7 @@ func TestWhoHasLeftWhileWaitingForAPermitTakesNothing(t *testing.T) {
 	})
 	p.send("BRPOP q 0")
 	receive(t, refused)
-	<-time.After(pollTime) // the long replies of others
+	<-time.After(pollTime) // simulates waiting for other clients' large replies
 	p.Close()
 	<-s.door.permits
 	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
@@ -404,7 +407,8 @@ func TestScriptsOfEvalLeaveLoadedOnesAlone(t *testing.T) {
 	}
 }
 
-// BenchmarkTurn is the door's share of 50 clients' GETs: the gateway has its answer at hand.
+// BenchmarkTurn measures the listener's cost for GETs from 50 clients. The fake gateway returns a
+// prepared response.
 func BenchmarkTurn(b *testing.B) {
 	for _, depth := range []int{1, 16} {
 		b.Run(fmt.Sprint("pipeline=", depth), func(b *testing.B) {
@@ -441,11 +445,11 @@ func BenchmarkTurn(b *testing.B) {
 func TestADoorThatStopsAnswersWhatItHasDone(t *testing.T) {
 	s := start(t)
 	p, other := s.connect(t), s.connect(t)
-	const size = 1 << 20 // most of which is still in the door's socket when that is closed
+	const size = 1 << 20 // most of it is still in the listener's socket when that is closed
 	p.Write(multibulk("SET", "k", strings.Repeat("v", size)))
 	p.want("", "+OK")
 	release := s.detain(p, "GET k;INCR n")
-	p.send("INCR n") // which is never read
+	p.send("INCR n") // the listener never reads this command
 	go s.door.Leave(t.Context())
 	other.want("", "closed")
 	release()

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// Redis's words.
+// These error messages match Redis's.
 const (
 	errSyntax     = "ERR syntax error"
 	errNotInteger = "ERR value is not an integer or out of range"
@@ -16,7 +16,7 @@ const (
 	errMaxClients = "ERR max number of clients reached"
 )
 
-// tell returns the error reply for err, in Redis's words where it has some.
+// tell returns the error reply for err, using Redis's message where there is one.
 func tell(err error) string {
 	switch {
 	case dberr.CodeOf(err) == dberr.InvalidPassword:
@@ -27,7 +27,7 @@ func tell(err error) string {
 	return resp.Failure(err)
 }
 
-// failure counts an error that the client is sent, and returns its reply.
+// failure records an error in the metrics and returns its reply.
 func (c *conn) failure(err error) string {
 	c.door.Metrics.Failure(err)
 	if errors.Is(err, dberr.Internal) {
@@ -36,7 +36,8 @@ func (c *conn) failure(err error) string {
 	return tell(err)
 }
 
-// turnAway is failure for a client that is not let in. One for which there is no place has to go.
+// turnAway is like failure for a rejected connection or login. It also closes a connection without
+// a session if the listener is full or stopping.
 func (c *conn) turnAway(err error) string {
 	c.door.Metrics.Refuse(err)
 	if c.s == nil && (err == error(listener.ErrStopping) || errors.Is(err, dberr.TooManyConnections)) {
@@ -45,8 +46,9 @@ func (c *conn) turnAway(err error) string {
 	return tell(err)
 }
 
-// ofBatch returns what its clients are to know of the error of a batch. unsure is that it was given up,
-// or that its answer is none.
+// ofBatch converts the error of a batch to the error that its clients see. unsure means that the
+// request was canceled or its response was malformed, so the outcome of a write is unknown. A read
+// with an unknown outcome is always safe to retry.
 func ofBatch(err error, writes, unsure bool) error {
 	e := dberr.From(err)
 	switch unknown := e.Code.Safety() == dberr.Unknown; {
@@ -58,5 +60,5 @@ func ofBatch(err error, writes, unsure bool) error {
 	return err
 }
 
-// shown returns the beginning of an argument, for an error.
+// shown truncates an argument for use in an error message.
 func shown(arg []byte) string { return string(arg[:min(len(arg), 128)]) }

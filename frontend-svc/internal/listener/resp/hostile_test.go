@@ -83,7 +83,8 @@ func TestAWholePipelineIsWrittenBeforeAnythingIsRead(t *testing.T) {
 	}
 }
 
-// flood sends without ever reading, and closes a channel when the door has hung up.
+// flood sends commands without ever reading. The returned channel is closed when the listener
+// disconnects the client.
 func flood(p *peer, command string) <-chan struct{} {
 	over := make(chan struct{})
 	go func() {
@@ -136,7 +137,7 @@ func TestWriteTimeoutEndsWhoStopsWithinALongCommand(t *testing.T) {
 	subscriber.Write(set[:len(set)-1])
 	go io.Copy(io.Discard, subscriber)
 	await(t, "both are gone", func() bool {
-		s.publish("news", 1) // what it is sent does not count
+		s.publish("news", 1) // outgoing messages do not count as progress
 		return s.door.Sessions() == 1
 	})
 	silent.want("", "-ERR Protocol error: the rest of a long command has not come", "closed")
@@ -160,7 +161,7 @@ func TestSingleBytesDoNotKeepALongCommandAlive(t *testing.T) {
 	p.Close()
 }
 
-// commands returns what a reader makes of bytes that come so many at a time.
+// commands returns what a reader parses from input that arrives step bytes at a time.
 func commands(in []byte, step int) string {
 	r := reader{max: 1 << 20, known: true, reserve: func(int) bool { return true }}
 	for out := []byte(nil); ; {
@@ -184,7 +185,7 @@ func TestInlineQuotes(t *testing.T) {
 	}
 }
 
-// recorded is a client that has sent all that it will.
+// recorded is a connection with fixed input that records its output.
 type recorded struct {
 	net.Conn
 	in  io.Reader
@@ -200,8 +201,8 @@ func (*recorded) SetWriteDeadline(time.Time) error { return nil }
 func (*recorded) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 func (*recorded) LocalAddr() net.Addr              { return &net.TCPAddr{} }
 
-// FuzzCommands checks that it does not matter in which pieces bytes come, and that the door answers its own
-// commands with whole replies and without a panic.
+// FuzzCommands checks that parsing does not depend on how the input is split, and that the listener
+// answers its own commands with complete replies and without a panic.
 func FuzzCommands(f *testing.F) {
 	for _, in := range []string{
 		"*2\r\n$4\r\nECHO\r\n$12\r\nhello, world\r\n", "HELLO 3 SETNAME 'a'\nSUBSCRIBE \"\\x00\" b\nPUNSUBSCRIBE\nRESET\n",
@@ -211,14 +212,14 @@ func FuzzCommands(f *testing.F) {
 		f.Add([]byte(in))
 	}
 	cfg := DefaultConfig()
-	cfg.MaxConnections = 1 << 30 // without seats nothing is given back
+	cfg.MaxConnections = 1 << 30 // connection slots are never released in this test
 	s := newServer(f, cfg)
 	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) { return nil, dberr.New(dberr.Busy, "not now") })
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if whole, bytewise := commands(in, len(in)), commands(in, 1); whole != bytewise {
 			t.Fatalf("at once %s, byte by byte %s", whole, bytewise)
 		}
-		if bytes.Contains(bytes.ToLower(in), []byte("auth")) { // wrong passwords take their time
+		if bytes.Contains(bytes.ToLower(in), []byte("auth")) { // wrong passwords are deliberately slow
 			t.Skip()
 		}
 		client := &recorded{in: bytes.NewReader(append([]byte("AUTH pencil\n"), in...))}
@@ -232,7 +233,8 @@ func FuzzCommands(f *testing.F) {
 	})
 }
 
-// The door's own commands have to pass dispatch, which takes any with a key in a fixed place for a shard's.
+// The fast path of dispatch sends any command with a key at a fixed position to a shard, so the
+// listener's own commands must not have one.
 func TestNoOwnCommandIsTakenForAShards(t *testing.T) {
 	for name := range owns {
 		if spec := command.Lookup([]byte(name)); spec != nil && spec.Keys.First > 0 {
@@ -280,7 +282,7 @@ func TestTheScriptOfADigestCountsAsALongCommand(t *testing.T) {
 	release := s.detain(first, long)
 	p.want("INCR n;"+long+";INCR n", ":1", "-OOM", ":2")
 	p.want("MULTI;"+long+";EXEC", "+OK", "+QUEUED", "-EXECABORT Transaction discarded because of: OOM")
-	p.want(strings.Repeat(short+";", 5), ":1", ":1", ":1", ":1", ":1") // in shorter turns
+	p.want(strings.Repeat(short+";", 5), ":1", ":1", ":1", ":1", ":1") // these run in shorter segments
 	release()
 	first.want("", ":1")
 	p.want(long+";"+long, ":1", ":1")
@@ -311,7 +313,7 @@ func TestManyDescriptionsCount(t *testing.T) {
 	p.want("COMMAND;COMMAND DOCS", "*", "*")
 }
 
-// stuck is a socket that takes nothing.
+// stuck is a socket that accepts no data.
 type stuck struct {
 	net.Conn
 	closing func()

@@ -20,10 +20,11 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Limits of the subscriptions of a door, of which a role has its share. Each message is compared with each pattern.
+// These limits apply to all subscriptions of a listener, and each role may use only a share.
+// Patterns are limited because every message is compared with every pattern.
 const (
 	maxTopicBytes = 20 << 20
-	topicOverhead = 64 // bytes that a subscription counts beside its name
+	topicOverhead = 64 // bytes charged per subscription in addition to its name
 	maxPatterns   = 5120
 	maxPattern    = 1 << 10 // bytes
 )
@@ -32,26 +33,27 @@ var errTopics = dberr.New(dberr.ConfigurationLimitExceeded,
 	"too many subscriptions: a frontend has at most %d patterns and %d MiB of names, and a user there %d and %d",
 	maxPatterns, maxTopicBytes>>20, listener.RoleShare(maxPatterns), listener.RoleShare(maxTopicBytes)>>20)
 
-// hub has the subscriptions of a door, and while there are any a feed at the leader of keyspace.Home.
-// When that is lost all subscribers are cut off: only so do they learn that they may have missed something.
+// hub holds the subscriptions of a listener. While there are any, it keeps a feed (a message queue)
+// open at the leader of keyspace.Home. If the feed is lost, all subscribers are disconnected,
+// because that is the only way for them to learn that they may have missed messages.
 type hub struct {
 	door    *door
 	refused atomic.Uint64
 	mail    mail
 
-	telling sync.Mutex // held while the leader is told; comes before mu
+	telling sync.Mutex // held while sending changes to the leader; acquired before mu
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	topics [topicKinds]topics
 	bytes  int
-	roles  map[catalog.ID]*audience    // those that have subscriptions
-	untold map[keyspace.Topic]struct{} // those whose number of clients the leader does not have
-	feed   *feed                       // nil: none
+	roles  map[catalog.ID]*audience    // the roles that have subscriptions
+	untold map[keyspace.Topic]struct{} // topics whose client count the leader has not received
+	feed   *feed                       // nil if no feed is open
 }
 
 const topicKinds = keyspace.ShardChannel + 1
 
-// topics has the clients of each name.
+// topics maps each channel or pattern to its subscribers.
 type topics map[string]map[*conn]struct{}
 
 func (t *topics) put(name string, c *conn) {
@@ -70,7 +72,7 @@ func (t *topics) drop(name string, c *conn) {
 	}
 }
 
-// with returns how many there would be with those names.
+// with returns the number of topics that there would be after adding names.
 func (t *topics) with(names []string) int {
 	n := len(*t)
 	for _, name := range names {
@@ -81,13 +83,13 @@ func (t *topics) with(names []string) int {
 	return n
 }
 
-// audience is what the clients of one role have subscribed to.
+// audience holds the subscriptions of one role's clients.
 type audience struct {
 	user     *security.Role
 	bytes    int
 	patterns topics
 
-	// The last answer of hears, and what it was about.
+	// These fields cache the last result of mayReceive, and its arguments.
 	may      bool
 	snap     *catalog.Snapshot
 	keyspace catalog.ID
@@ -105,7 +107,8 @@ func (h *hub) size() int64 {
 	return int64(h.bytes)
 }
 
-// add subscribes a client to topics that it does not have, all or none. tell must follow.
+// add subscribes a client to all of the given new topics, or to none. The caller must call
+// syncSubscriptions afterwards.
 func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -126,7 +129,7 @@ func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 	return nil
 }
 
-// join enters a subscription as one of the client's user. Caller holds h.mu.
+// join adds a subscription and charges it to the client's role. The caller holds h.mu.
 func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
 	a := h.roles[c.user.ID]
 	if a == nil {
@@ -140,7 +143,8 @@ func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
 	c.sub.among, a.bytes, h.bytes = a, a.bytes+size, h.bytes+size
 }
 
-// leave takes a subscription out of an audience, and is false if there is none. Caller holds h.mu.
+// leave removes a subscription that is charged to a, and returns false if it does not exist. The
+// caller holds h.mu.
 func (h *hub) leave(c *conn, a *audience, kind keyspace.TopicKind, name string) bool {
 	if _, ok := h.topics[kind][name][c]; !ok {
 		return false
@@ -155,7 +159,7 @@ func (h *hub) leave(c *conn, a *audience, kind keyspace.TopicKind, name string) 
 	return true
 }
 
-// move follows a login: the client's subscriptions are its new user's.
+// move transfers a client's subscriptions to its new role after a login.
 func (h *hub) move(c *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -172,7 +176,8 @@ func (h *hub) move(c *conn) {
 	}
 }
 
-// remove ends subscriptions, as far as the client has them. tell must follow.
+// remove cancels the given subscriptions, ignoring those that the client does not have. The caller
+// must call syncSubscriptions afterwards.
 func (h *hub) remove(c *conn, kind keyspace.TopicKind, names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -183,7 +188,7 @@ func (h *hub) remove(c *conn, kind keyspace.TopicKind, names []string) {
 	}
 }
 
-// changed notes a topic for tell. Caller holds h.mu.
+// changed marks a topic for the next syncSubscriptions. The caller holds h.mu.
 func (h *hub) changed(kind keyspace.TopicKind, name string) {
 	if h.untold == nil {
 		h.untold = map[keyspace.Topic]struct{}{}
@@ -195,8 +200,9 @@ func (h *hub) ask(ctx context.Context, op plan.Feed) ([]byte, error) {
 	return h.door.Gateway.Keyspace(ctx, &rpcclient.KeyspaceRequest{Op: &op})
 }
 
-// tell returns when the leader knows of all changes so far, or their clients are cut off. Who comes first
-// tells those of the others.
+// tell sends all pending subscription changes, including those of other clients, to the leader. It
+// opens or closes the feed as needed. When it returns, either the leader has the changes or the
+// subscribers were disconnected.
 func (h *hub) tell() (err error) {
 	h.telling.Lock()
 	defer h.telling.Unlock()
@@ -237,7 +243,8 @@ func (h *hub) tell() (err error) {
 	return err
 }
 
-// takeUntold returns subscriptions, in pieces for a request each. Caller holds h.mu.
+// takeUntold encodes and clears the pending changes, split into one chunk per request. The caller
+// holds h.mu.
 func (h *hub) takeUntold() (data [][]byte) {
 	for t := range h.untold {
 		if len(data) == 0 || len(data[len(data)-1]) > batchBytes {
@@ -250,7 +257,7 @@ func (h *hub) takeUntold() (data [][]byte) {
 	return data
 }
 
-// close ends a feed, which does so by itself in a while if the leader does not hear this.
+// close closes a feed. If the request does not reach the leader, the feed expires there later.
 func (h *hub) close(f *feed) {
 	f.stop()
 	ctx, cancel := context.WithTimeout(h.door.Context(), time.Second)
@@ -258,7 +265,7 @@ func (h *hub) close(f *feed) {
 	_, _ = h.ask(ctx, plan.Feed{Verb: plan.FeedClose, ID: f.id})
 }
 
-// lose cuts off all subscribers, unless the feed has ended before.
+// lose disconnects all subscribers, unless f is no longer the current feed.
 func (h *hub) lose(f *feed, why error) {
 	h.mu.Lock()
 	if h.feed != f {
@@ -280,7 +287,7 @@ func (h *hub) lose(f *feed, why error) {
 	h.close(f)
 }
 
-// take passes messages on for as long as the feed lasts.
+// take polls the feed and distributes its messages until the feed ends.
 func (h *hub) take(ctx context.Context, f *feed, p *past) error {
 	var known catalog.ID // the keyspace of the last message
 	for taken := uint64(0); ; {
@@ -293,7 +300,7 @@ func (h *hub) take(ctx context.Context, f *feed, p *past) error {
 			if m, data, err = keyspace.NextMessage(data); err != nil {
 				break
 			}
-			if m.Keyspace != known && p.of(m.Keyspace).snap.Collection(m.Keyspace) == nil { // it may be new
+			if m.Keyspace != known && p.of(m.Keyspace).snap.Collection(m.Keyspace) == nil { // the keyspace may have just been created
 				h.door.awaitCatalog(ctx, time.Second, func(s *catalog.Snapshot) bool { return s.Collection(m.Keyspace) != nil })
 			}
 			known = m.Keyspace
@@ -306,8 +313,9 @@ func (h *hub) take(ctx context.Context, f *feed, p *past) error {
 	}
 }
 
-// pass gives a message to its subscribers, who share one copy of it. To those who may not hear it nothing
-// happens at all: being cut off for it would tell them of its channel.
+// pass queues a message for its subscribers, which share one copy. Subscribers without the
+// privilege to receive it are not affected in any way, because even a disconnect would reveal
+// something about the channel name.
 func (h *hub) pass(f *feed, v view, m keyspace.Message) {
 	m.Channel, m.Payload = bytes.Clone(m.Channel), bytes.Clone(m.Payload)
 	p := &parcel{Message: m, number: h.mail.numbers.Add(1)}
@@ -336,7 +344,8 @@ func (h *hub) pass(f *feed, v view, m keyspace.Message) {
 	}
 }
 
-// compare gives a message to the clients whose patterns it fits. Caller holds hub.mu.
+// compare queues a message for the clients whose patterns match it, and disconnects clients whose
+// patterns are too expensive to match. The caller holds hub.mu.
 func (a *audience) compare(m *parcel) {
 	var effort keyspace.Effort
 	for pattern, clients := range a.patterns {
@@ -352,7 +361,8 @@ func (a *audience) compare(m *parcel) {
 	}
 }
 
-// hears is false if a role is known not to hear the messages of a keyspace. Caller holds hub.mu.
+// hears returns false if the role is known to lack the privilege to receive a keyspace's messages.
+// The caller holds hub.mu.
 func (a *audience) hears(v view, id catalog.ID) bool {
 	if a.snap != v.snap || a.keyspace != id {
 		role, space := v.rights.Known(a.user.Name, a.user.ID), v.snap.Collection(id)
@@ -362,11 +372,11 @@ func (a *audience) hears(v view, id catalog.ID) bool {
 	return a.may
 }
 
-// view is the catalog at some time.
+// view is a catalog snapshot with its privileges.
 type view struct {
 	snap   *catalog.Snapshot
 	rights *security.Rights
-	ended  time.Time // when a later one was seen
+	ended  time.Time // when a newer snapshot replaced it
 }
 
 func (h *hub) view() view {
@@ -374,13 +384,14 @@ func (h *hub) view() view {
 	return view{snap: snap, rights: h.door.Logins.Rights(snap)}
 }
 
-// past has the last view of each keyspace whose messages may outlive it.
+// past holds the current view, and the last view of each recently dropped keyspace, whose messages
+// may still arrive.
 type past struct {
 	now     view
 	dropped map[catalog.ID]view
 }
 
-// follow brings it up to date.
+// follow updates p to the current catalog.
 func (p *past) follow(h *hub) {
 	if h.door.Catalog() == p.now.snap {
 		return
@@ -395,7 +406,7 @@ func (p *past) follow(h *hub) {
 	}
 }
 
-// of returns the view that says who hears the messages of a keyspace.
+// of returns the view that decides which roles receive the messages of a keyspace.
 func (p *past) of(id catalog.ID) view {
 	if v, ok := p.dropped[id]; ok && p.now.snap.Collection(id) == nil {
 		return v

@@ -20,7 +20,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// sections are those of INFO. Each returns names and their values. All but the last are about this process.
+// sections lists the sections of INFO. Each function returns alternating names and values. All
+// sections except the last describe this process.
 var sections = []struct {
 	name   string
 	fields func(*conn) []any
@@ -41,8 +42,9 @@ var sections = []struct {
 	{"Keyspace", (*conn).keyspaceInfo},
 }
 
-// countTime is how long INFO waits for the numbers of keys, unless it asks for them by name. Libraries send it
-// before they use a connection, and a new leader serves keys long before it has counted them.
+// countTime is how long INFO waits for key counts, unless the keyspace section is requested by
+// name. Client libraries send INFO before they use a connection, and a new leader serves keys long
+// before it has counted them.
 const countTime = time.Second
 
 func (c *conn) info(args [][]byte) {
@@ -83,7 +85,8 @@ func (c *conn) serverInfo() []any {
 	}
 }
 
-// memoryInfo has the heap's objects, and as their peak what the process has ever had from the system for it.
+// memoryInfo reports the heap objects as used memory, and all memory that the Go runtime has mapped
+// as the peak.
 func memoryInfo(*conn) []any {
 	samples := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"}}
 	metrics.Read(samples)
@@ -95,8 +98,8 @@ func memoryInfo(*conn) []any {
 	}
 }
 
-// keyspaceInfo has the numbered databases that the user may read, and that have keys. Parsers want avg_ttl,
-// which is 0 in Redis too where it is not known.
+// keyspaceInfo lists the non-empty numbered databases that the user may read. Parsers expect
+// avg_ttl, which Redis also reports as 0 when it is unknown.
 func (c *conn) keyspaceInfo() (fields []any) {
 	for _, t := range c.databases() {
 		if t.rights&catalog.SelectRight == 0 {
@@ -104,7 +107,7 @@ func (c *conn) keyspaceInfo() (fields []any) {
 		}
 		head, rest, _ := resp.Next(c.ask(t, keyspace.AppendCommand(nil, keyspace.Census), false))
 		if head.Kind != '*' {
-			break // the others would take as long to fail
+			break // the other databases would take as long to fail
 		}
 		keys, rest, _ := resp.Next(rest)
 		if expiring, _, _ := resp.Next(rest); keys.N > 0 {
@@ -123,7 +126,8 @@ func (c *conn) role([][]byte) {
 
 func (c *conn) lastSave([][]byte) { c.w.Int(clock.Now().Unix()) }
 
-// wait answers at once: what was acknowledged is on a majority, the leader and so many others.
+// wait returns immediately, because an acknowledged write is already on a majority of replicas. The
+// reply is the number of followers in that majority.
 func (c *conn) wait(args [][]byte) {
 	_, counts := resp.ParseInt(args[1])
 	switch timeout, ok := resp.ParseInt(args[2]); {

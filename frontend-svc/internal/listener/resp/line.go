@@ -14,20 +14,23 @@ import (
 )
 
 const (
-	// places is how many batches of a queue are under way at most.
+	// places is the maximum number of batches in flight per queue.
 	places = 2
-	// batchBytes is where turns and batches are cut. A longer command is one by itself.
+	// batchBytes is the size limit of a pipeline segment and of a batch. A larger command is sent by
+	// itself.
 	batchBytes = 1 << 20
 	maxLines   = 4096
 )
 
 type lineKey struct{ user, keyspace catalog.ID }
 
-// line is where the turns of one user and keyspace meet. Those that only read have batches of their own,
-// which wait for no disk. Bulky ones go one by one: a shard puts off all that is behind a long reply.
+// line holds the batching queues of one user and keyspace. Read-only segments have their own queue,
+// so that they do not wait for the disk. Segments of clients with large replies are sent one per
+// batch, because a shard defers everything that follows a large reply.
 type line struct{ reads, writes, bulky queue }
 
-// line returns that of a user and a keyspace. Who keeps one that was forgotten merely has less company.
+// line returns the batching queues for a user and keyspace. An evicted entry is safe to use; its
+// batches are just smaller.
 func (d *door) line(key lineKey) *line {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -42,31 +45,65 @@ func (d *door) line(key lineKey) *line {
 	return l
 }
 
-// queue has no goroutine. A client that finds a free place sends a batch, with the turns that wait;
-// afterwards it gives the place to the first that has come meanwhile.
+// queue combines the pipeline segments of many clients into batches, so that they share one RPC,
+// one Raft entry and one disk sync. It has no goroutine and no timer. Connection goroutines take
+// turns as the sender, and batches grow only because requests arrive while earlier ones are in
+// flight.
+//
+// A command goes through these steps:
+//
+//   - The connection appends each shard command to its pending segment (addCommand). It sends the
+//     segment (flushSegment) when its input buffer has no complete command left, when the segment
+//     reaches batchBytes, or before a command that the listener handles itself.
+//   - The connection enters the queue for its user, keyspace and kind of segment (sendBatched). If
+//     fewer than maxInFlight batches are in flight, it becomes a sender. Otherwise it sleeps until
+//     it is made a sender or another sender has stored its outcome.
+//   - A sender adds waiting segments to its own, in arrival order and up to batchBytes (gather). It
+//     leaves out disconnected clients and sends the batch to a gateway, which checks privileges and
+//     forwards it to the shard, or splits it by shard for a spread keyspace.
+//   - The shard executes a prefix of each segment and returns one keyspace.Outcome per segment,
+//     with the replies and the reason for stopping. The sender stores the outcomes, hands its slot
+//     to the first waiting connection, and wakes the connections in its batch.
+//   - Each connection writes its replies and handles the rest of its segment (executeSegment).
+//     After Again it enters the queue again. After Alone it sends the next unit unbatched, and
+//     after Long it first acquires a large-reply slot. After Blocked it long-polls the shard and
+//     retries the command (block.go).
+//
+// The following invariants hold:
+//
+//   - A connection has at most one request in flight, and an outcome always covers a prefix of its
+//     segment. Replies therefore arrive in command order, and no executed command is sent again.
+//   - All segments in a batch belong to one user and one keyspace, so one privilege check covers
+//     the batch.
+//   - No client can cancel a shared batch, because the batch uses the listener's context. A unit
+//     that needs a lock, a slow load or a large reply leaves the batch, so that it does not delay
+//     other clients.
+//   - The listener never resends a write whose outcome is unknown. The client receives an UNKNOWN
+//     error.
 type queue struct {
-	lonely atomic.Uint32 // batches of one turn since the last one of more
+	lonely atomic.Uint32 // batches since the last one with several segments
 
 	mu      sync.Mutex // guards taken and waiting
-	taken   int        // places
+	taken   int        // batches in flight
 	waiting []*ticket
 }
 
-// ticket is a turn on its way. From when it waits until it is woken, it belongs to who sends it.
+// ticket is a pipeline segment that is queued or in flight. From when it is queued until its
+// connection is woken, only the sender of the batch may access it.
 type ticket struct {
 	keyspace.Turn
-	ctx           context.Context // the client's
+	ctx           context.Context // the client's context
 	to            *target
 	writes, alone bool
-	bulky         bool // its client's last replies were long
-	company       bool // its client's last batch had others
+	bulky         bool // the client's last replies were large
+	company       bool // the client's last batch included other clients
 
-	wake    chan bool // true: it has a place; false: it has what follows
+	wake    chan bool // true: become the sender; false: outcome and err are set
 	outcome keyspace.Outcome
 	err     error
 }
 
-// batch is the memory of a request.
+// batch holds the reusable buffers of one request.
 type batch struct {
 	tickets []*ticket
 	buf     []byte
@@ -76,7 +113,7 @@ type batch struct {
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-// share has a turn carried out together with others.
+// share executes a segment in a shared batch, and returns when t has its outcome.
 func (d *door) share(t *ticket) {
 	q := &t.to.line.reads
 	if t.bulky {
@@ -93,7 +130,7 @@ func (d *door) share(t *ticket) {
 	b := batches.Get().(*batch)
 	b.tickets = q.gather(append(b.tickets, t))
 	t.company = len(b.tickets) > 1
-	defer func() { // also after a panic, which costs only this connection
+	defer func() { // also runs after a panic, which must end only this connection
 		q.leave()
 		for _, other := range b.tickets[1:] {
 			other.company = true
@@ -104,14 +141,15 @@ func (d *door) share(t *ticket) {
 	d.send(d.bounded(), b)
 }
 
-// sendAlone has a turn carried out that may have to wait, for as long as its client does.
+// sendAlone executes a segment unbatched. The request may wait at the shard, and is canceled with
+// the client's context.
 func (d *door) sendAlone(t *ticket) {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
 	d.send(ctx, &batch{tickets: []*ticket{t}})
 }
 
-// enter takes a place, or has t wait.
+// enter returns true if the caller may send a batch now. Otherwise it queues t.
 func (q *queue) enter(t *ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -123,14 +161,15 @@ func (q *queue) enter(t *ticket) bool {
 	return false
 }
 
-// crowded tells whether to let other clients come first, so that they join the batch. A read in the same
-// process waits for nothing, and would never have company otherwise. A client that has none seldom pays for this.
+// crowded reports whether the sender should yield the processor so that other clients can join its
+// batch. A read served in the same process never blocks, so it would otherwise never be batched. If
+// recent batches had only one segment, the sender rarely yields, which keeps a single client fast.
 func (q *queue) crowded() bool {
 	n := q.lonely.Add(1)
 	return n <= 8 || n%32 == 0
 }
 
-// gather adds to a batch of one turn those that wait and fit.
+// gather appends waiting segments to a batch that has one segment, as long as they fit.
 func (q *queue) gather(tickets []*ticket) []*ticket {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -159,7 +198,8 @@ func (q *queue) leave() {
 	q.waiting = slices.Delete(q.waiting, 0, 1)
 }
 
-// send gives each ticket of a batch its outcome, or an error. The turn of a client that has gone is left out.
+// send sends a batch and stores an outcome or an error in each of its entries. It leaves out the
+// segments of disconnected clients.
 func (d *door) send(ctx context.Context, b *batch) {
 	first, to := b.tickets[0], b.tickets[0].to
 	buf := b.buf
@@ -177,7 +217,7 @@ func (d *door) send(ctx context.Context, b *batch) {
 	d.batches.Add(1)
 	b.op = plan.KeyspaceRun{Table: to.table(), Batch: buf, Writes: first.writes, Alone: first.alone}
 	b.req = rpcclient.KeyspaceRequest{Op: &b.op, User: to.role.Name, Catalog: to.snap.Version}
-	b.buf = nil // a request that was given up may still be read
+	b.buf = nil // a canceled request may still be reading the buffer
 	answer, err := d.Gateway.Keyspace(ctx, &b.req)
 	if err == nil {
 		b.buf = buf
@@ -199,7 +239,7 @@ func (d *door) send(ctx context.Context, b *batch) {
 
 var errUnanswered = ofBatch(keyspace.ErrMalformed, true, true)
 
-// fits tells whether the outcome can be that of the turn.
+// fits reports whether the outcome is consistent with the length of the segment.
 func (t *ticket) fits() bool {
 	if t.outcome.Stop == keyspace.Finished {
 		return t.outcome.Done == len(t.Commands)

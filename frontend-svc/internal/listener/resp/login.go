@@ -11,13 +11,15 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// redisVersion is the one whose replies these are. Clients choose their commands by it.
+// redisVersion is the Redis version whose replies NodeDB matches. Clients use it to decide which
+// commands to send.
 const redisVersion = "7.0.15"
 
-// logIn gives the client a session, in place of the one that it has. That stays if it fails.
+// logIn replaces the client's session with a new one. If the login fails, the old session is kept.
 func (c *conn) logIn(user, secret string) error {
 	if user == "default" {
-		// Keys and tokens say whose they are, and clients send this name where they were given none.
+		// API keys and tokens identify their own user, and clients send "default" when no user name
+		// is configured.
 		if _, key := security.KeyName(secret); key || issuer.IsToken(secret) {
 			user = ""
 		} else {
@@ -47,7 +49,8 @@ func (c *conn) logIn(user, secret string) error {
 	return nil
 }
 
-// logOut ends all that the client has, but its connection.
+// logOut releases the client's session, transaction and subscriptions, but keeps the connection
+// open.
 func (c *conn) logOut() {
 	c.discardAll()
 	if c.s == nil {
@@ -95,7 +98,7 @@ func (c *conn) hello(args [][]byte) {
 	c.w.Array(0)
 }
 
-// greet does what the arguments of HELLO say, and returns the version of the protocol or the error reply.
+// greet applies the arguments of HELLO, and returns the protocol version or an error reply.
 func (c *conn) greet(args [][]byte) (version int64, refusal string) {
 	if version = c.protocol(); len(args) > 0 {
 		var ok bool
@@ -139,7 +142,7 @@ func (c *conn) protocol() int64 {
 	return 2
 }
 
-// reset makes the connection a new one, which has to log in.
+// reset returns the connection to its initial state, so the client has to log in again.
 func (c *conn) reset([][]byte) {
 	if c.s != nil {
 		c.loginBy = time.Now().Add(c.door.Config.StartTimeout)
@@ -148,7 +151,7 @@ func (c *conn) reset([][]byte) {
 	c.unmute()
 	c.db, c.w.V3, c.about.name = numbered(0), false, ""
 	if c.CommonName() != "" {
-		_ = c.logIn("", "") // as at its start
+		_ = c.logIn("", "") // log in by certificate, as for a new connection
 	}
 	c.w.Status("RESET")
 }
@@ -173,14 +176,14 @@ func (c *conn) ping(args [][]byte) {
 	}
 }
 
-// strings writes each as a reply.
+// strings writes each string as a separate reply.
 func (c *conn) strings(all ...string) {
 	for _, s := range all {
 		c.w.String(s)
 	}
 }
 
-// list writes them as an array.
+// list writes the strings as an array.
 func (c *conn) list(all ...string) {
 	c.w.Array(len(all))
 	c.strings(all...)

@@ -10,27 +10,28 @@ import (
 )
 
 const (
-	// maxLag is how many bytes of messages a client may have yet to take.
+	// maxLag is the maximum size, in bytes, of the messages that a subscriber has not read yet.
 	maxLag = 32 << 20
-	// letterBytes is what a letter counts beside its message.
+	// letterBytes is the memory charged per delivery, in addition to the message.
 	letterBytes = 64
 )
 
-// mail is the sum of a door's inboxes, in which a message counts once.
+// mail tracks the memory of all inboxes of a listener. A shared message is counted once.
 type mail struct {
 	limit   int64
 	bytes   atomic.Int64
 	numbers atomic.Uint64
 }
 
-// parcel is a message that its subscribers share.
+// parcel is a published message that all its subscribers share.
 type parcel struct {
 	keyspace.Message
-	number  uint64 // older ones have lower ones
+	number  uint64 // sequence number; older messages have lower numbers
 	letters atomic.Int64
 }
 
-// letter is a message, and why a client gets it; of a channel only the kind is set.
+// letter is a message queued for one client, with the subscription that matched it. For a channel
+// subscription only the kind is set.
 type letter struct {
 	*parcel
 	by keyspace.Topic
@@ -40,7 +41,7 @@ func (l letter) size() int64 {
 	return int64(len(l.Channel) + len(l.Payload) + len(l.by.Name) + letterBytes)
 }
 
-// count notes that there is a letter more (1), or less (-1).
+// count accounts for a delivery of p that was added (n is 1) or removed (n is -1).
 func (m *mail) count(p *parcel, n int64) {
 	size := letterBytes
 	if now := p.letters.Add(n); now == 0 || now == n {
@@ -49,16 +50,17 @@ func (m *mail) count(p *parcel, n int64) {
 	m.bytes.Add(n * int64(size))
 }
 
-// inbox has what has come for a client.
+// inbox holds the messages that are waiting to be written to a client.
 type inbox struct {
-	bytes atomic.Int64 // of letters; changed under mu
+	bytes atomic.Int64 // size of the queued messages; modified under mu
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	letters []letter
-	opened  *parcel // is being written
+	opened  *parcel // the message that is being written
 }
 
-// post is called by the hub, and never waits.
+// post queues a message for the client, or disconnects the client if it lags too far behind. The
+// hub calls it, and it never blocks.
 func (c *conn) post(l letter) {
 	in := &c.sub.inbox
 	in.mu.Lock()
@@ -77,7 +79,8 @@ func (c *conn) post(l letter) {
 	}
 }
 
-// state returns how many letters wait, and the number of the oldest message; 0 if there is none.
+// state returns the number of queued messages and the sequence number of the oldest one, or 0 if
+// there is none.
 func (in *inbox) state() (letters int, oldest uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -89,7 +92,7 @@ func (in *inbox) state() (letters int, oldest uint64) {
 	return len(in.letters), oldest
 }
 
-// open takes the first letter, which counts until close.
+// open dequeues the first message. Its memory stays charged until close is called.
 func (in *inbox) open() (l letter, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -105,7 +108,8 @@ func (in *inbox) open() (l letter, ok bool) {
 	return l, true
 }
 
-// close gives up the letter that is open, and with all the others too.
+// close releases the message that open returned. If all is set, it also discards the queued
+// messages.
 func (in *inbox) close(m *mail, all bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -121,7 +125,8 @@ func (in *inbox) close(m *mail, all bool) {
 	}
 }
 
-// trimMail cuts off those with the oldest messages while the inboxes have too much.
+// trimMail disconnects the clients with the oldest undelivered messages until the inboxes are
+// within their memory limit.
 func (d *door) trimMail() {
 	for m := &d.hub.mail; m.bytes.Load() > m.limit; {
 		var out *conn
@@ -142,8 +147,8 @@ func (d *door) trimMail() {
 	}
 }
 
-// payload is Bulk for what others are sent as well. A long one is copied only as far as the spools have
-// room to spare; beyond that it goes at the client's pace.
+// payload is like Bulk for a payload that other subscribers share. A large payload is copied to the
+// spool only while spool memory is plentiful. Otherwise it is written as fast as the client reads.
 func (c *conn) payload(b []byte) {
 	if len(b) < keptBuffer {
 		c.w.Bulk(b)
@@ -158,7 +163,7 @@ func (c *conn) payload(b []byte) {
 		c.write(b[:min(len(b), chunk)])
 	}
 	if len(b) > 0 {
-		c.over, c.muted, c.skips = listener.ErrQuiet, true, 0 // an error or a reply would be taken for the rest of it
+		c.over, c.muted, c.skips = listener.ErrQuiet, true, 0 // the client would mistake further output for the rest of the payload
 		return
 	}
 	c.w.Buf = append(c.w.Buf, "\r\n"...)

@@ -10,23 +10,24 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// transaction is what WATCH and MULTI have gathered for EXEC.
+// transaction holds the state that WATCH and MULTI collect for EXEC.
 type transaction struct {
 	open    bool
-	refused bool   // a command was, since MULTI
-	queued  []byte // commands, as the client has sent them
+	refused bool   // a command was rejected since MULTI
+	queued  []byte // the commands as the client sent them
 
-	watches []byte // keyspace.Unchanged for each key
+	watches []byte // a keyspace.Unchanged command for each watched key
 	watched place
-	in      catalog.ID // what had that name
-	unsure  bool       // a WATCH has failed, so that its keys count as changed
+	in      catalog.ID // the ID of the watched keyspace at the time of WATCH
+	unsure  bool       // a WATCH failed, so its keys count as changed
 
-	reserved int // of the door's memory
+	reserved int // bytes reserved from the listener's memory
 }
 
 const errAbort = "EXECABORT Transaction discarded because of: "
 
-// refuse answers a command that is not even begun. Within MULTI that is the end of the transaction.
+// refuse writes the error reply for a command that is rejected before execution. Inside MULTI this
+// aborts the transaction.
 func (c *conn) refuse(o *own, reply string) {
 	switch {
 	case o != nil && o.name == "exec":
@@ -41,7 +42,7 @@ func (c *conn) refuse(o *own, reply string) {
 	c.w.Error(reply)
 }
 
-// hold accounts for a transaction of that size, or returns the error reply.
+// hold reserves memory for a transaction of the given size, or returns an error reply.
 func (c *conn) hold(size int) (refusal string) {
 	if size > c.in.max {
 		return fmt.Sprintf("ERR the commands and watched keys of a transaction may have at most %d bytes", c.in.max)
@@ -78,7 +79,7 @@ func (c *conn) discard([][]byte) {
 	c.w.OK()
 }
 
-// enqueue takes a command between MULTI and EXEC.
+// enqueue queues a command between MULTI and EXEC.
 func (c *conn) enqueue(o *own, spec *command.Spec, args [][]byte) {
 	refusal := ""
 	switch {
@@ -132,12 +133,12 @@ func (c *conn) exec([][]byte) {
 	}
 }
 
-// prepare appends the queued commands as a shard takes them. The door's own are carried out now, and their
-// replies travel in their places.
+// prepare appends the queued commands in the form that a shard executes. Commands that the listener
+// handles itself run now, and keyspace.Echo commands with their replies take their places.
 func (c *conn) prepare(commands []byte) (_ []byte, writes bool, refusal string) {
 	var args [][]byte
 	for rest := c.txn.queued; len(rest) > 0 && refusal == ""; refusal = c.hold(len(commands)) {
-		args, rest, _ = keyspace.NextCommand(rest, args[:0]) // which enqueue has made
+		args, rest, _ = keyspace.NextCommand(rest, args[:0]) // cannot fail, because enqueue encoded it
 		spec := command.Lookup(args[0])
 		o, _ := find(spec, args)
 		at := len(c.w.Buf)
@@ -174,7 +175,7 @@ func (c *conn) watchKeys(args [][]byte) {
 	}
 }
 
-// mark notes how keys are now, or returns the error reply.
+// mark records the current versions of keys for WATCH, or returns an error reply.
 func (c *conn) mark(keys [][]byte) (refusal string) {
 	var commands []byte
 	size := len(c.txn.watches)
@@ -195,7 +196,7 @@ func (c *conn) mark(keys [][]byte) (refusal string) {
 			return command.Forbidden("watch")
 		case mark.Kind != ':':
 			return string(mark.Text)
-		case c.db.space == nil: // dropped meanwhile
+		case c.db.space == nil: // the keyspace was dropped in the meantime
 			return tell(c.db.missing())
 		case len(c.txn.watches) == 0:
 			c.txn.watched, c.txn.in = c.db.place, c.db.space.ID
@@ -206,7 +207,7 @@ func (c *conn) mark(keys [][]byte) (refusal string) {
 }
 
 func (c *conn) unwatch([][]byte) {
-	if !c.txn.open { // else EXEC carries it out, and has taken the keys
+	if !c.txn.open { // otherwise EXEC is running this command, and has already read the watched keys
 		c.discardAll()
 	}
 	c.w.OK()

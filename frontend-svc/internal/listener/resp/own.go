@@ -6,13 +6,14 @@ import (
 	"nodedb.internal/services/redis/keyspace/command"
 )
 
-// own is a command that the door answers itself, or a subcommand of one.
+// own is a command or subcommand that the listener handles itself.
 type own struct {
-	name  string // in lower case; "client|list"
-	arity int    // as that of a command.Spec
+	name  string // lower case, for example "client|list"
+	arity int    // as in command.Spec
 	is    trait
-	// run writes the replies. A command with subcommands has one only for when it comes without; one with
-	// neither goes to a shard after translate.
+	// run executes the command and writes its replies. For a command with subcommands, run handles
+	// only the form without a subcommand. A command with neither run nor subcommands is passed
+	// through translate and sent to a shard.
 	run     func(c *conn, args [][]byte)
 	summary string
 
@@ -23,15 +24,16 @@ type own struct {
 type trait uint8
 
 const (
-	public    trait = 1 << iota // may come before the login
-	listening                   // may come from a subscriber in RESP2
-	steering                    // is not queued within MULTI
-	solitary                    // is refused within MULTI
+	public    trait = 1 << iota // allowed before login
+	listening                   // allowed for a subscribed RESP2 client
+	steering                    // runs immediately inside MULTI
+	solitary                    // rejected inside MULTI
 )
 
 var owns = map[string]*own{}
 
-// The table is filled here, since COMMAND is in it and reads it.
+// The table is filled in init to avoid an initialization cycle, because COMMAND is in the table and
+// also reads it.
 func init() {
 	for group, table := range map[string][]own{
 		"connection": connectionCommands, "transactions": transactionCommands, "pubsub": pubsubCommands,
@@ -131,7 +133,7 @@ func serverCommands() []own {
 	}
 }
 
-// absent has Redis's commands that there are not, with what to do instead.
+// absent maps unsupported Redis commands to error replies that suggest an alternative.
 var absent = map[string]string{}
 
 func init() {
@@ -152,16 +154,16 @@ func init() {
 			absent[name] = strings.TrimSuffix("ERR "+strings.ToUpper(strings.ReplaceAll(name, "|", " "))+" is not supported: "+advice, ": ")
 		}
 	}
-	absent["cluster"] = "ERR This instance has cluster support disabled" // by which clients tell
+	absent["cluster"] = "ERR This instance has cluster support disabled" // clients recognize this exact message
 }
 
-// appendLower appends a name in lower case, as far as any command has one.
+// appendLower appends name in lower case, truncated to a length that no command name exceeds.
 func appendLower(dst, name []byte) []byte {
 	for _, c := range name[:min(len(name), 24)] {
 		switch {
 		case c-'A' < 26:
 			c += 'a' - 'A'
-		case c == '|': // a subcommand is no command
+		case c == '|': // clients must not address a subcommand as "parent|sub"
 			c = '?'
 		}
 		dst = append(dst, c)
@@ -169,8 +171,8 @@ func appendLower(dst, name []byte) []byte {
 	return dst
 }
 
-// find returns the door's own command that args are, or nil if they are spec. The error reply is for what is
-// neither, or has the wrong number of arguments.
+// find returns the listener's command for args, or nil if args is the shard command spec. It
+// returns an error reply for an unknown command or a wrong number of arguments.
 func find(spec *command.Spec, args [][]byte) (o *own, refusal string) {
 	var buf [64]byte
 	name := appendLower(buf[:0], args[0])

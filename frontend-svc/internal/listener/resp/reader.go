@@ -11,31 +11,33 @@ import (
 
 const (
 	firstBuffer = 4 << 10
-	// keptBuffer is what a connection's buffers may have for good, and without being counted.
+	// keptBuffer is the buffer size that a connection may keep indefinitely without reserving
+	// memory.
 	keptBuffer = 64 << 10
-	// pipelineBuffer is how far the buffer grows for a client that fills it with each read: longer turns
-	// wait for fewer syncs.
+	// pipelineBuffer is the size to which the input buffer grows for a client that fills it with
+	// every read. Longer segments need fewer disk syncs.
 	pipelineBuffer = 512 << 10
 
-	maxLine = 64 << 10 // an inline command, or a length
+	maxLine = 64 << 10 // limit for an inline command or a length line
 	maxArgs = 1 << 20
-	// Of a client that has not logged in, as in Redis.
+	// These limits apply before login, as in Redis.
 	strangerArgs, strangerBulk = 10, 16 << 10
 )
 
-// reader cuts a client's bytes into commands. Its memory grows with the bytes that have come, not
-// with the lengths that they claim.
+// reader parses a client's input into commands. Its memory grows with the bytes actually received,
+// not with the lengths that the client declares.
 type reader struct {
 	buf  []byte
-	r, w int // buf[r:w] was read and not used
-	// max is the length of the longest command; known, that the client has logged in.
+	r, w int // buf[r:w] was received but not consumed
+	// max is the maximum length of a command. known is set once the client has logged in.
 	max   int
 	known bool
-	// reserve accounts for memory beyond keptBuffer; false is too much.
+	// reserve accounts for memory beyond keptBuffer, and returns false if it is not available.
 	reserve func(n int) bool
 
 	args [][]byte
-	// Of a command that is not whole: so many bytes were found good, and so many arguments are missing.
+	// For an incomplete command, checked is the number of bytes validated so far and missing is the
+	// number of arguments still to come.
 	checked, missing int
 }
 
@@ -43,7 +45,8 @@ func protocolError(format string, args ...any) error {
 	return dberr.New(dberr.ProtocolViolation, "Protocol error: "+format, args...)
 }
 
-// next returns the next command; nil if it has not come in full. It is good until next or room is called.
+// next returns the next command, or nil if it is incomplete. The arguments are valid until the next
+// call of next or freeSpace.
 func (r *reader) next() (args [][]byte, err error) {
 	for r.r < r.w {
 		b, n := r.buf[r.r:r.w], 0
@@ -65,9 +68,9 @@ func (r *reader) next() (args [][]byte, err error) {
 	return nil, err
 }
 
-// multibulk reads the command at the beginning of b, and returns its length, or 0.
+// multibulk parses the command at the start of b and returns its length, or 0 if it is incomplete.
 func (r *reader) multibulk(b []byte) (int, error) {
-	if r.missing > 0 { // what was checked is not read again for each piece that comes
+	if r.missing > 0 { // resume, so that validated bytes are not parsed again on every read
 		if err := r.bulks(b, false); err != nil || r.missing > 0 {
 			return 0, err
 		}
@@ -90,7 +93,8 @@ func (r *reader) multibulk(b []byte) (int, error) {
 	return r.checked, nil
 }
 
-// bulks goes over the missing arguments that are there in full.
+// bulks advances over the remaining arguments that were received completely. If keep is set, it
+// appends them to r.args.
 func (r *reader) bulks(b []byte, keep bool) error {
 	for ; r.missing > 0; r.missing-- {
 		rest := b[r.checked:]
@@ -119,9 +123,10 @@ func (r *reader) bulks(b []byte, keep bool) error {
 	return nil
 }
 
-// length reads a line with a number behind its first byte. n is how long it is; 0 if it is not whole.
+// length parses a line that consists of a type byte and a number. n is the length of the line, or 0
+// if it is incomplete.
 func length(b []byte) (number int64, n int, ok bool) {
-	if len(b) >= 4 && b[0] != '\r' && b[1]-'1' < 9 { // most have one digit or two
+	if len(b) >= 4 && b[0] != '\r' && b[1]-'1' < 9 { // fast path for one or two digits
 		if b[2] == '\r' {
 			return int64(b[1] - '0'), 4, true
 		}
@@ -139,7 +144,7 @@ func length(b []byte) (number int64, n int, ok bool) {
 
 const blanks = " \t\r\n\v\f"
 
-// inline is multibulk for a command as people type it. Quotes are taken out where it lies.
+// inline is like multibulk for an inline command, as typed by a person. It removes quotes in place.
 func (r *reader) inline(b []byte) (int, error) {
 	end := bytes.IndexByte(b[:min(len(b), maxLine)], '\n')
 	switch {
@@ -158,7 +163,8 @@ func (r *reader) inline(b []byte) (int, error) {
 	return end + 1, nil
 }
 
-// word takes the first argument off a line. A quote may begin within it, and ends it.
+// word parses the first argument of a line. A quoted section may start in the middle of an
+// argument, and ends the argument.
 func word(line []byte) (arg, rest []byte, ok bool) {
 	i := bytes.IndexAny(line, " \t\r\"'")
 	if i < 0 {
@@ -178,7 +184,8 @@ func word(line []byte) (arg, rest []byte, ok bool) {
 	return arg, rest[1:], true
 }
 
-// unescape returns the byte for which the first n of a quoted text stand.
+// unescape decodes the first character of quoted text, and returns it with the number of bytes
+// consumed.
 func unescape(b []byte, quote byte) (c byte, n int) {
 	if b[0] != '\\' || len(b) == 1 || quote == '\'' && b[1] != '\'' {
 		return b[0], 1
@@ -198,11 +205,12 @@ func unescape(b []byte, quote byte) (c byte, n int) {
 var errNoMemory = dberr.New(dberr.OutOfMemory, "the memory for long commands is used up").
 	WithHint("Send the data in smaller pieces, or again later.")
 
-// room returns where the next bytes go, after next has found no command; who reads adds to w.
+// room returns the free part of the buffer after next has found no command. The caller reads into
+// it and advances r.w.
 func (r *reader) room() ([]byte, error) {
 	size, left := len(r.buf), r.w-r.r
 	switch filled := r.w == size; {
-	case filled && left == size && size >= keptBuffer && !r.known: // strangers have no share in what is reserved
+	case filled && left == size && size >= keptBuffer && !r.known: // unauthenticated clients may not reserve memory
 		return nil, protocolError("unauthenticated command length")
 	case filled && left == size:
 		if !r.resize(min(max(2*size, firstBuffer), r.max+2*maxLine)) {

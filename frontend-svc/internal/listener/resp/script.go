@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// scriptMemory bounds the scripts of SCRIPT LOAD, and as much those of EVAL.
+	// scriptMemory limits the cache for SCRIPT LOAD and, separately, the cache for EVAL.
 	scriptMemory   = 32 << 20
-	scriptOverhead = 512 // bytes that each counts beside its own
+	scriptOverhead = 512 // bytes charged per script in addition to its text
 )
 
 type digest [sha1.Size]byte
 
-// scripts are those that a door knows by their digests. Clients that make up a new one for each EVAL do not
-// push out those that were loaded.
+// scripts holds the scripts that a listener knows by digest. There are two caches, so that clients
+// that generate a new script for every EVAL do not evict the scripts from SCRIPT LOAD.
 type scripts struct {
 	mu           sync.RWMutex
 	loaded, seen shelf
 }
 
-// shelf forgets the oldest.
+// shelf is a script cache that evicts the oldest entry first.
 type shelf struct {
 	bodies  map[digest][]byte
-	digests map[string]digest // spares EVAL the SHA-1
+	digests map[string]digest // saves EVAL from computing the SHA-1
 	order   []digest
 	bytes   int
 }
@@ -50,7 +50,7 @@ func (s *shelf) put(d digest, body []byte) {
 	s.bodies[d], s.digests[string(body)], s.order = append([]byte{}, body...), d, append(s.order, d)
 }
 
-// get returns the script of a digest in hex; nil if there is none. It must not be changed.
+// get returns the script with the given hex digest, or nil. The caller must not modify it.
 func (s *scripts) get(text []byte) []byte {
 	var d digest
 	if len(text) != 2*len(d) {
@@ -67,7 +67,7 @@ func (s *scripts) get(text []byte) []byte {
 	return s.seen.bodies[d]
 }
 
-// keep puts a script on a shelf, or returns the error reply if it is none.
+// keep adds a script to a cache, or returns an error reply if it does not compile.
 func (s *scripts) keep(on *shelf, body []byte) (d digest, refusal string) {
 	s.mu.RLock()
 	d, known := on.digests[string(body)]
@@ -87,12 +87,13 @@ func (s *scripts) keep(on *shelf, body []byte) (d digest, refusal string) {
 
 var evalNames = map[string][]byte{"evalsha": []byte("eval"), "evalsha_ro": []byte("eval_ro")}
 
-// translate makes args a command that shards know, and returns its spec or the error reply.
+// translate rewrites EVALSHA in args to EVAL, because shards do not know digests, and caches the
+// script of an EVAL. It returns the spec of the resulting command, or an error reply.
 func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.Spec, refusal string) {
 	s := &c.door.scripts
 	if o == nil {
 		if spec.Name == "eval" || spec.Name == "eval_ro" {
-			s.keep(&s.seen, args[1]) // the shard tells what is wrong with it
+			s.keep(&s.seen, args[1]) // the shard reports compile errors
 		}
 		return spec, ""
 	}
@@ -104,13 +105,14 @@ func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.
 	return spec, ""
 }
 
-// addScript is add for what was an EVALSHA. Its script counts as if the client had sent it.
+// addScript is addCommand for a translated EVALSHA. The script is charged to the connection's
+// memory as if the client had sent it.
 func (c *conn) addScript(spec *command.Spec, args [][]byte) {
 	size := len(c.turn) + binary.MaxVarintLen32
 	for _, arg := range args {
 		size += binary.MaxVarintLen32 + len(arg)
 	}
-	if size > batchBytes || !c.holdBodies(c.bodies+len(args[1])) { // add must not begin another turn
+	if size > batchBytes || !c.holdBodies(c.bodies+len(args[1])) { // addCommand must not start a new segment
 		if c.settle(); !c.holdBodies(len(args[1])) {
 			c.w.Error(c.failure(errNoMemory))
 			return
@@ -119,7 +121,8 @@ func (c *conn) addScript(spec *command.Spec, args [][]byte) {
 	c.add(spec, args)
 }
 
-// holdBodies accounts for so many bytes of scripts in the turn; false is too much.
+// holdBodies sets the memory reserved for script bodies in the pending segment to n bytes. It
+// returns false if the memory is not available.
 func (c *conn) holdBodies(n int) bool {
 	if !c.Reserve(max(n, keptBuffer) - max(c.bodies, keptBuffer)) {
 		return false
@@ -128,7 +131,8 @@ func (c *conn) holdBodies(n int) bool {
 	return true
 }
 
-// noScript returns the reply to an EVALSHA whose script is not known. What EVAL would refuse comes first.
+// noScript returns the reply to an EVALSHA with an unknown digest. Argument errors that EVAL would
+// report take precedence.
 func noScript(args [][]byte) string {
 	if _, refusal := command.EvalKeys(args); refusal != "" && len(args[1]) == 2*sha1.Size {
 		return refusal
@@ -151,7 +155,7 @@ func (c *conn) scriptExists(args [][]byte) {
 	}
 }
 
-// scriptFlush is for those who may flush the keyspace.
+// scriptFlush requires the privilege to flush the selected keyspace.
 func (c *conn) scriptFlush(args [][]byte) {
 	switch c.look(&c.db); {
 	case len(args) > 3 || len(args) == 3 && !command.Is(args[2], "sync") && !command.Is(args[2], "async"):

@@ -25,32 +25,34 @@ import (
 )
 
 const (
-	// pencil is the verifier of that password, from RFC 7677.
+	// pencil is the SCRAM verifier of the password "pencil", from RFC 7677.
 	pencil = "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$" +
 		"WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="
-	// aMinute is for what takes a moment, on a machine that is busy.
+	// aMinute is a generous timeout for quick operations on a busy machine.
 	aMinute = time.Minute
 )
 
-// server is a door, and a gateway that has keyspaces in memory and no subscriptions.
+// server is a listener with a fake gateway that keeps keyspaces in memory and does not track
+// subscriptions.
 type server struct {
 	*fakegateway.Gateway
 	door    *door
 	catalog catalog.Follower
-	lost    chan struct{} // ends the feed
-	fed     chan []byte   // messages for it
+	lost    chan struct{} // closing it ends the feed
+	fed     chan []byte   // messages for the feed
 
 	mu     sync.Mutex
 	spaces map[catalog.ID]*command.Scratch
 	call   command.Call
-	// before, unless nil, sees each batch first; what it returns is the answer, unless both are nil.
+	// before, if not nil, sees each batch first. Its results are used as the response unless both
+	// are nil.
 	before func(*plan.KeyspaceRun) ([]byte, error)
-	// stuck: batches wait until they are given up.
+	// stuck makes batches wait until they are canceled.
 	stuck atomic.Bool
 }
 
-// newServer returns one without a socket. It has the superuser nodedb and the user ada, who may do nothing;
-// db0, and the keyspace jobs.
+// newServer returns a server without a socket. Its catalog has the superuser nodedb, the
+// unprivileged user ada, and the keyspaces db0 and jobs.
 func newServer(t testing.TB, cfg Config) *server {
 	s := &server{Gateway: fakegateway.New(), spaces: map[catalog.ID]*command.Scratch{}, lost: make(chan struct{}), fed: make(chan []byte)}
 	s.Quiet = true
@@ -144,7 +146,7 @@ func (s *server) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) (
 		}
 		return nil, dberr.New(dberr.UndefinedObject, "no such feed")
 	}
-	return nil, errors.New("nobody waits here") // so that the door tries again in a while
+	return nil, errors.New("nobody waits here") // makes the listener fall back to polling
 }
 
 func (s *server) run(op *plan.KeyspaceRun) []byte {
@@ -171,7 +173,7 @@ func (s *server) run(op *plan.KeyspaceRun) []byte {
 	return c.Buf
 }
 
-// await asks until something holds that no event tells of.
+// await polls for a condition that no event signals.
 func await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for began, tick := time.Now(), time.Tick(time.Millisecond); !holds(); <-tick {
@@ -181,7 +183,7 @@ func await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// receive fails the test if nothing comes.
+// receive returns the next value from a channel, and fails the test on timeout.
 func receive[T any](t testing.TB, from <-chan T) (v T) {
 	t.Helper()
 	select {
@@ -215,7 +217,7 @@ func (s *server) connect(t testing.TB) *peer {
 	return p
 }
 
-// send writes inline commands, which semicolons part.
+// send writes inline commands, which are separated by semicolons.
 func (p *peer) send(commands string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p, strings.ReplaceAll(commands, ";", "\r\n")+"\r\n"); err != nil {
@@ -242,7 +244,7 @@ func (p *peer) next() string {
 	}
 }
 
-// want sends commands, if there are any, and checks how the next replies begin.
+// want sends commands, if there are any, and checks that the next replies have the given prefixes.
 func (p *peer) want(commands string, replies ...string) {
 	p.t.Helper()
 	if commands != "" {

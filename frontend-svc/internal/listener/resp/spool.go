@@ -10,36 +10,39 @@ import (
 	"time"
 )
 
-// chunk is how much of a spool is one piece of memory, and one write.
+// chunk is the unit in which a spool allocates memory and writes to the socket.
 const chunk = 64 << 10
 
-// spools are those of a door. When they have too much, those that have not moved for longest are dropped.
+// spools tracks all spools of a listener. When they exceed the limit, the connections that have
+// made no progress for the longest time are closed.
 type spools struct {
 	limit   int64
-	timeout time.Duration // for a chunk; 0: none
+	timeout time.Duration // write timeout per chunk; 0 means none
 	bytes   atomic.Int64
 	dropped atomic.Uint64
 
 	mu      sync.Mutex
-	writing map[*spool]struct{} // guarded by mu, which comes after a spool's
+	writing map[*spool]struct{} // guarded by mu, which is acquired after spool.mu
 }
 
-// spool is a socket whose Write never waits: what the socket does not take is kept, and a goroutine
-// writes it. It lies below TLS. One goroutine writes to it, and calls await.
+// spool wraps a socket so that Write never blocks. Bytes that the socket does not accept
+// immediately are buffered and written by a background goroutine. The spool sits below TLS. Only
+// one goroutine may call Write and await.
 type spool struct {
 	net.Conn
 	all   *spools
-	offer func([]byte) (int, error) // nil where sockets cannot be tried
-	moved chan struct{}             // a chunk was written, or none will be
-	bytes atomic.Int64              // changed under mu
-	since atomic.Int64              // when the last chunk was begun, in nanoseconds
+	offer func([]byte) (int, error) // non-blocking write; nil if the socket does not support it
+	moved chan struct{}             // signaled when a chunk was written or writing stopped
+	bytes atomic.Int64              // modified under mu
+	since atomic.Int64              // when the last chunk write started, in Unix nanoseconds
 
-	// direct: Write waits, as those expect who send a client away and close its socket.
+	// direct makes Write block, which code that rejects a client and then closes its socket relies
+	// on.
 	direct bool
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	chunks [][]byte
-	busy   bool // the goroutine runs
+	busy   bool // the writer goroutine is running
 	err    error
 }
 
@@ -51,15 +54,15 @@ func newSpool(nc net.Conn, all *spools) *spool {
 	return s
 }
 
-// SetWriteDeadline does nothing: the goroutine has its own.
+// SetWriteDeadline does nothing, because the writer goroutine sets its own deadlines.
 func (s *spool) SetWriteDeadline(time.Time) error { return nil }
 
-// Write takes all of b, unless the connection has failed.
+// Write accepts all of b, unless the connection has failed.
 func (s *spool) Write(b []byte) (int, error) {
 	if s.direct {
 		return s.Conn.Write(b)
 	}
-	for piece := range slices.Chunk(b, 4*chunk) { // room is made as it is taken
+	for piece := range slices.Chunk(b, 4*chunk) { // enforce the memory limit after each piece
 		kept, err := s.put(piece)
 		if err != nil {
 			return 0, err
@@ -96,13 +99,13 @@ func (s *spool) put(b []byte) (kept bool, err error) {
 	return true, nil
 }
 
-// count notes that n more bytes wait. Caller holds s.mu.
+// count adds n to the buffered bytes. The caller holds s.mu.
 func (s *spool) count(n int) {
 	s.bytes.Add(int64(n))
 	s.all.bytes.Add(int64(n))
 }
 
-// setBusy notes whether the goroutine runs. Caller holds s.mu.
+// setBusy records whether the writer goroutine is running. The caller holds s.mu.
 func (s *spool) setBusy(busy bool) {
 	s.busy = busy
 	s.since.Store(time.Now().UnixNano())
@@ -128,7 +131,8 @@ func (s *spool) write() {
 	}
 }
 
-// take returns the chunk behind one that was written; nil ends the goroutine.
+// take accounts for the bytes just written and returns the next chunk. A nil result ends the writer
+// goroutine.
 func (s *spool) take(written int) (b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +153,7 @@ func (s *spool) take(written int) (b []byte) {
 	return b
 }
 
-// fail forgets what waits, and closes the socket, which ends a read too.
+// fail discards the buffered bytes and closes the socket, which also interrupts a pending read.
 func (s *spool) fail(err error) {
 	s.mu.Lock()
 	s.err, s.chunks = err, nil
@@ -158,7 +162,7 @@ func (s *spool) fail(err error) {
 	s.Conn.Close()
 }
 
-// await waits until at most so many bytes do, and is false if ctx ends first.
+// await waits until no more than most bytes are buffered. It returns false if ctx ends first.
 func (s *spool) await(ctx context.Context, most int64) bool {
 	for s.bytes.Load() > most {
 		select {
@@ -172,7 +176,8 @@ func (s *spool) await(ctx context.Context, most int64) bool {
 
 var errDropped = errors.New("the client's replies were dropped for those of others")
 
-// dropOther makes room for a spool, and is false if nobody else has any to speak of.
+// dropOther frees memory for the spool but by closing another connection. It returns false if no
+// other spool holds more than one chunk.
 func (all *spools) dropOther(but *spool) bool {
 	var out *spool
 	all.mu.Lock()

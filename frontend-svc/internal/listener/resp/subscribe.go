@@ -10,23 +10,24 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// subscriber is what a client listens to, and what has come for it.
+// subscriber holds a client's subscriptions and its undelivered messages.
 type subscriber struct {
 	topics [topicKinds]map[string]bool
 	total  int
-	among  *audience // while it has topics; guarded by hub.mu
+	among  *audience // set while the client has subscriptions; guarded by hub.mu
 	inbox  inbox
 }
 
-// prefixes begin the names of commands and replies.
+// prefixes holds the prefix of command and reply names for each kind of topic.
 var prefixes = [topicKinds]string{keyspace.Channel: "", keyspace.Pattern: "p", keyspace.ShardChannel: "s"}
 
-// kindOf returns the kind of topics that a command is about. Its name has verb at its end.
+// kindOf returns the kind of topic that a command applies to. name must end with verb.
 func kindOf(name []byte, verb string) keyspace.TopicKind {
 	return keyspace.TopicKind(slices.Index(prefixes[:], string(appendLower(nil, name[:len(name)-len(verb)]))))
 }
 
-// restricted tells that replies could not be told from messages.
+// restricted reports whether the client is subscribed in RESP2, where it cannot distinguish replies
+// from messages.
 func (c *conn) restricted() bool { return c.sub.total > 0 && !c.w.V3 }
 
 func (c *conn) subscribe(args [][]byte) {
@@ -53,7 +54,7 @@ func (c *conn) subscribe(args [][]byte) {
 			c.w.Error(c.failure(ofBatch(err, false, false)))
 		}
 		c.door.hub.remove(c, kind, slices.Collect(maps.Keys(fresh)))
-		_ = c.door.hub.tell() // whose error is the subscribers'
+		_ = c.door.hub.tell() // an error disconnects the subscribers
 		c.end(c.Lost())
 		return
 	}
@@ -77,8 +78,8 @@ func (c *conn) unsubscribe(args [][]byte) {
 		names = slices.Sorted(maps.Keys(c.sub.topics[kind]))
 	}
 	c.door.hub.remove(c, kind, names)
-	_ = c.door.hub.tell() // whose error is the subscribers'
-	c.deliver()           // no message comes behind the last confirmation
+	_ = c.door.hub.tell() // an error disconnects the subscribers
+	c.deliver()           // no message may follow the last confirmation
 	for _, name := range names {
 		delete(c.sub.topics[kind], name)
 		c.confirm(kind, "unsubscribe", []byte(name))
@@ -89,7 +90,8 @@ func (c *conn) unsubscribe(args [][]byte) {
 	c.show()
 }
 
-// confirm says how many topics the client has now. Those of SSUBSCRIBE are counted apart.
+// confirm writes a subscription confirmation with the client's current number of topics. SSUBSCRIBE
+// channels are counted separately.
 func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
 	t := &c.sub.topics
 	c.sub.total = len(t[keyspace.Channel]) + len(t[keyspace.Pattern]) + len(t[keyspace.ShardChannel])
@@ -106,20 +108,21 @@ func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
 	}
 }
 
-// leaveTopics ends all subscriptions without a word.
+// leaveTopics cancels all subscriptions without sending confirmations.
 func (c *conn) leaveTopics() {
 	for kind, names := range c.sub.topics {
 		c.door.hub.remove(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
 	}
 	if c.sub.inbox.close(&c.door.hub.mail, true); c.sub.total > 0 {
-		_ = c.door.hub.tell() // whose error is the subscribers'
+		_ = c.door.hub.tell() // an error disconnects the subscribers
 	}
 	c.sub.topics, c.sub.total = [topicKinds]map[string]bool{}, 0
 }
 
 var messageNames = [topicKinds]string{keyspace.Channel: "message", keyspace.Pattern: "pmessage", keyspace.ShardChannel: "smessage"}
 
-// deliver appends the messages that have come, of the keyspaces that the user may read now.
+// deliver writes the queued messages, skipping those from keyspaces that the user may no longer
+// read.
 func (c *conn) deliver() {
 	in := &c.sub.inbox
 	if in.bytes.Load() == 0 {
@@ -128,7 +131,7 @@ func (c *conn) deliver() {
 	if c.door.Lease.Check() != nil {
 		c.end(listener.ErrShutdown)
 	}
-	if c.muted { // which only replies are
+	if c.muted { // CLIENT REPLY suppresses only replies, not messages
 		c.flush()
 		c.muted = false
 		defer func() {
@@ -151,7 +154,7 @@ func (c *conn) deliver() {
 		}
 		in.close(&c.door.hub.mail, false)
 	}
-	if in.bytes.Load() > 0 { // they have come meanwhile, behind others
+	if in.bytes.Load() > 0 { // these arrived while the inbox was not empty, so post did not interrupt
 		c.Interrupt()
 	}
 }
@@ -174,7 +177,7 @@ func (c *conn) hears(id catalog.ID) bool {
 	c.look(&c.db)
 	snap, role := c.db.snap, c.db.role
 	space := snap.Collection(id)
-	if space == nil { // nobody can say whether the client misses something
+	if space == nil { // privileges cannot be checked, so the client might miss a message
 		c.end(listener.ErrShutdown)
 	}
 	return role != nil && space != nil && privileges(c.door.Logins.Rights(snap), snap, role, space)&catalog.SelectRight != 0

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// publish has the door pass on a message of db0.
+// publish makes the listener deliver a message published in db0.
 func (s *server) publish(channel string, payload int) {
 	h := &s.door.hub
 	h.mu.Lock()
@@ -21,7 +21,7 @@ func (s *server) publish(channel string, payload int) {
 	h.pass(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(channel), Payload: make([]byte, payload)})
 }
 
-// as returns a client in RESP3.
+// as returns a RESP3 client that is logged in as user.
 func (s *server) as(t testing.TB, user string) *peer {
 	p := s.stranger(t)
 	p.want("HELLO 3 AUTH "+user+" pencil", "%7")
@@ -59,12 +59,12 @@ func TestNobodyIsCutOffForWhatHeMayNotHear(t *testing.T) {
 	release()
 	busy.want("PING", "_", "+PONG")
 
-	busy.want("AUTH nodedb pencil", "+OK") // its subscriptions are that user's now
+	busy.want("AUTH nodedb pencil", "+OK") // the subscriptions now belong to this user
 	s.publish("news", 1)
 	busy.want("", ">3 $7 message", ">4 $8 pmessage")
 }
 
-// names returns a command with so many arguments, each a number behind a prefix.
+// names returns a command with n arguments, each consisting of prefix and a number.
 func names(command, prefix string, n int) []byte {
 	args := []string{command}
 	for i := range n {
@@ -98,7 +98,7 @@ func TestThePatternsOfARoleShareTheirSteps(t *testing.T) {
 	s.catalog.Put(catalog.Edit(snap).PutUser(&catalog.User{ID: 20001, Name: "bob", Superuser: true, SCRAM: pencil}).Snapshot(snap.Version + 1))
 	costly, deaf, plain := s.as(t, "bob"), s.as(t, "ada"), s.connect(t)
 	for _, p := range []*peer{costly, deaf} {
-		p.Write(names("PSUBSCRIBE", "*["+strings.Repeat("z", 70)+"]", 200)) // each is within its own limit
+		p.Write(names("PSUBSCRIBE", "*["+strings.Repeat("z", 70)+"]", 200)) // each pattern is within the per-pattern limit
 		for range 200 {
 			p.want("", ">3")
 		}
@@ -165,7 +165,7 @@ func TestAKeyspaceThatWasDroppedCutsOffOnlyItsReaders(t *testing.T) {
 	jobs := snap.Lookup("public", "jobs").ID
 	s.catalog.Put(catalog.Edit(snap).DropCollection(jobs).Snapshot(snap.Version + 1))
 	s.fed <- keyspace.Message{Keyspace: jobs, Channel: []byte("news")}.Append(nil)
-	s.fed <- nil // the first has been passed on
+	s.fed <- nil // returns once the first message was delivered
 	reader.want("", "closed")
 	deaf.want("PING", "+PONG")
 }

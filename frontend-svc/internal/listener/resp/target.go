@@ -20,24 +20,24 @@ import (
 // place names a keyspace.
 type place struct {
 	schema, name string
-	number       int // -1: it is no numbered database
+	number       int // -1 if it is not a numbered database
 }
 
-// target is a keyspace as one user finds it in one snapshot of the catalog.
+// target is a keyspace resolved for one user in one catalog snapshot.
 type target struct {
 	place
-	snap   *catalog.Snapshot // nil: it is yet to be looked up
-	role   *security.Role    // nil: the user is gone
+	snap   *catalog.Snapshot // nil until the first lookup
+	role   *security.Role    // nil if the user was dropped
 	space  *catalog.Collection
 	rights catalog.Privileges
-	line   *line // nil unless there is such a keyspace, and such a user
+	line   *line // nil unless both the keyspace and the user exist
 }
 
 func numbered(n int) target { return target{place: place{keyspace.Schema, keyspace.Name(n), n}} }
 
 func (t *target) table() plan.Table { return plan.Table{ID: t.space.ID, Version: t.space.Version} }
 
-// sql returns the name as statements have it.
+// sql returns the qualified name for use in SQL statements.
 func (p place) sql() string {
 	if p.number >= 0 {
 		return p.schema + "." + p.name
@@ -46,7 +46,7 @@ func (p place) sql() string {
 	return quote(p.schema) + "." + quote(p.name)
 }
 
-// look brings a target up to date, and tells whether there is such a keyspace.
+// look resolves a target in the current catalog, and reports whether the keyspace exists.
 func (c *conn) look(t *target) bool {
 	snap := c.door.Catalog()
 	if snap == t.snap {
@@ -69,7 +69,8 @@ func privileges(r *security.Rights, snap *catalog.Snapshot, role *security.Role,
 	return r.Privileges(role, space.Object(), space.Owner)
 }
 
-// open is look for who needs the keyspace: a numbered database is created.
+// open is like resolveTarget for a caller that needs the keyspace. It creates a numbered database
+// that does not exist.
 func (c *conn) open(t *target) error {
 	if c.look(t) {
 		return nil
@@ -87,7 +88,7 @@ func (c *conn) open(t *target) error {
 	return t.missing()
 }
 
-// missing returns why look has failed, if it has.
+// missing returns the reason why resolveTarget failed, or nil if it succeeded.
 func (t *target) missing() error {
 	switch {
 	case t.line != nil:
@@ -102,7 +103,8 @@ func (t *target) missing() error {
 		WithHint("In SQL: CREATE COLLECTION %s TYPE KEYSPACE.", t.sql())
 }
 
-// create makes a numbered database, as the client's user. It tells the events that database 0 does.
+// create creates a numbered database as the client's user. The database inherits the keyspace
+// events of database 0.
 func (c *conn) create(t *target) error {
 	select {
 	case c.door.creating[t.number] <- struct{}{}:
@@ -131,7 +133,7 @@ func (c *conn) create(t *target) error {
 	}
 	c.door.awaitCatalog(c.Context(), wait, func(s *catalog.Snapshot) bool { return s.Lookup(t.schema, t.name) != nil })
 	if err != nil {
-		err = ofBatch(err, false, false) // the command itself was not begun
+		err = ofBatch(err, false, false) // the client's command was not started
 	}
 	return err
 }
@@ -147,7 +149,7 @@ func (c *conn) script(sql string) error {
 	return c.s.Script(ctx, sql, session.Discard{})
 }
 
-// databases returns the numbered ones that exist.
+// databases returns the numbered databases that exist.
 func (c *conn) databases() (all []*target) {
 	for n := range keyspace.Databases {
 		if t := numbered(n); c.look(&t) {
@@ -157,7 +159,7 @@ func (c *conn) databases() (all []*target) {
 	return all
 }
 
-// chosen returns what an argument of SELECT stands for, or the error reply.
+// chosen resolves the argument of SELECT, or returns an error reply.
 func (c *conn) chosen(arg []byte) (t target, refusal string) {
 	if n, ok := resp.ParseInt(arg); ok {
 		if n < 0 || n >= keyspace.Databases {
@@ -195,7 +197,7 @@ func (c *conn) selectDB(args [][]byte) {
 	c.w.OK()
 }
 
-// flushAll is FLUSHDB of each numbered database, if the user may flush all of them.
+// flushAll runs FLUSHDB on every numbered database, provided that the user may flush all of them.
 func (c *conn) flushAll(args [][]byte) {
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "sync") && !command.Is(args[1], "async") {
 		c.w.Error(errSyntax)

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// add appends a command to the turn.
+// add appends a command to the pending segment. It first sends the segment if the command would
+// make it too large.
 func (c *conn) add(spec *command.Spec, args [][]byte) {
 	before := len(c.turn)
 	c.turn = keyspace.AppendCommand(c.turn, args...)
@@ -23,7 +24,7 @@ func (c *conn) add(spec *command.Spec, args [][]byte) {
 	c.writes, c.last = c.writes || spec.Does&command.Writes != 0, spec.Name
 }
 
-// settle has the turn carried out, and appends its replies.
+// settle executes the pending segment and appends its replies to the output.
 func (c *conn) settle() {
 	if len(c.turn) > 0 && c.work(c.last) {
 		for t := (keyspace.Turn{Flags: c.flags(), Commands: c.turn}); len(t.Commands) > 0 && c.over == nil; {
@@ -40,7 +41,8 @@ func (c *conn) settle() {
 	}
 }
 
-// ask returns the replies, in RESP2, to commands of the door that do not block.
+// ask executes non-blocking commands on the listener's own behalf, and returns their replies in
+// RESP2.
 func (c *conn) ask(to *target, commands []byte, writes bool) []byte {
 	w, held := c.w, c.held
 	c.w.Buf, c.held = nil, true
@@ -50,11 +52,11 @@ func (c *conn) ask(to *target, commands []byte, writes bool) []byte {
 	return replies
 }
 
-// advance carries out a turn and appends its replies, up to a command that has blocked. It returns the rest
-// from that on, and the outcome that says so.
+// advance executes a segment and appends its replies to the output. If a command blocks, it returns
+// the commands from that one on, and the outcome with Stop set to Blocked.
 func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, blocked keyspace.Outcome) {
-	var stalled time.Time // since when nothing was done
-	var began time.Time   // of a turn that may take something
+	var stalled time.Time // start of the current period without progress
+	var began time.Time   // set for a segment that writes, which may pop elements
 	if writes {
 		began = time.Now()
 	}
@@ -65,7 +67,8 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		if stop == keyspace.Long {
 			err = c.takePermit()
 		}
-		// Nothing is taken for who has left meanwhile. It may have closed only its own side.
+		// Do not pop elements for a client that disconnected while waiting. The commands before the
+		// pop still run, because the client may have only half-closed the socket.
 		late := !stalled.IsZero() && stop == keyspace.Again || writes && time.Since(began) > pollTime
 		if late && c.HungUp() {
 			if before := beforeTaking(t); len(before) < len(t.Commands) {
@@ -75,7 +78,8 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 				}
 			}
 		}
-		// A shared batch is not given up for one client.
+		// A request with its own deadline is sent unbatched, because one client cannot cancel a
+		// shared batch.
 		sent, alone := t, stop != keyspace.Finished && stop != keyspace.Again || c.hurry != nil
 		if alone {
 			sent.Commands = firstUnit(t)
@@ -93,7 +97,7 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		case stalled.IsZero():
 			stalled, err = time.Now(), nil
 		case time.Since(stalled) > patience:
-			sent, err = t, errStalled // each of the others might take as long
+			sent, err = t, errStalled // fail all remaining units, which might each take as long
 		case changed:
 			c.door.awaitCatalog(c.Context(), 50*time.Millisecond, func(s *catalog.Snapshot) bool { return s != to.snap })
 			err = nil
@@ -103,7 +107,7 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 			o = keyspace.Outcome{Done: len(sent.Commands)}
 		}
 		replies := o.Replies
-		o.Replies = nil // not to keep them while the client is waited for
+		o.Replies = nil // do not retain the replies while the client is blocked
 		c.emit(replies)
 		c.returnPermit()
 		if t.Commands, stop = t.Commands[o.Done:], o.Stop; stop == keyspace.Blocked {
@@ -113,7 +117,8 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 	return nil, blocked
 }
 
-// beforeTaking returns the commands of a turn up to the first that may wait for something, and takes it.
+// beforeTaking returns the commands of a segment that precede the first blocking command that
+// writes, such as BLPOP.
 func beforeTaking(t keyspace.Turn) []byte {
 	for rest := t; t.Flags&keyspace.Atomic == 0 && len(rest.Commands) > 0; rest.Commands = rest.Commands[len(firstUnit(rest)):] {
 		if s := specOf(rest.Commands); s != nil && s.Does&command.Blocks != 0 && s.Does&command.Writes != 0 {
@@ -125,7 +130,7 @@ func beforeTaking(t keyspace.Turn) []byte {
 
 var errStalled = dberr.New(dberr.Busy, "the command could not be begun within %v", patience)
 
-// attempt sends a turn once.
+// attempt sends a segment once.
 func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
 	if err := c.open(to); err != nil {
 		return keyspace.Outcome{}, err
@@ -144,12 +149,14 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 	return o, nil
 }
 
-// permits is how many long replies are under way at most. Shards, gateways and the door each hold them whole.
+// permits is the maximum number of large replies in flight. The shard, the gateway and the listener
+// each hold such a reply in memory in full.
 const permits = 2
 
 var errNoPermit = dberr.New(dberr.Busy, "the reply is long, and those of others have come first for %v", patience)
 
-// takePermit waits for one. The next write gives it back, before that waits for the client.
+// takePermit waits for a large-reply slot. The next write releases the slot before it waits for the
+// client.
 func (c *conn) takePermit() error {
 	if c.flush(); c.over != nil {
 		return c.over
@@ -172,7 +179,7 @@ func (c *conn) returnPermit() {
 	}
 }
 
-// failAll answers each unit of a turn with an error.
+// failAll writes an error reply for each unit of a segment.
 func (c *conn) failAll(t keyspace.Turn, err error) {
 	if c.Context().Err() != nil {
 		c.end(c.Lost())
@@ -185,12 +192,12 @@ func (c *conn) failAll(t keyspace.Turn, err error) {
 	}
 }
 
-// firstUnit returns the commands that the first reply of a turn is for.
+// firstUnit returns the commands that produce the first reply of a segment.
 func firstUnit(t keyspace.Turn) []byte {
 	if t.Flags&keyspace.Atomic != 0 {
 		return t.Commands
 	}
 	var args [8][]byte
-	_, rest, _ := keyspace.NextCommand(t.Commands, args[:0]) // which the door has made
+	_, rest, _ := keyspace.NextCommand(t.Commands, args[:0]) // cannot fail, because the listener encoded it
 	return t.Commands[:len(t.Commands)-len(rest)]
 }
