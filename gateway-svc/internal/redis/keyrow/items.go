@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// writer makes the column items.
+// writer builds the JSON value of the items column.
 type writer struct{ value.JSONBuilder }
 
-// shownItems returns the column items for a dump that is no string's.
+// shownItems returns the items column for the dump of a key that is not a string.
 func shownItems(dump []byte) (value.Value, error) {
 	o, err := object.Decode(dump)
 	if err != nil {
@@ -35,7 +35,7 @@ func shownItems(dump []byte) (value.Value, error) {
 		for i := range members {
 			members[i] = string(items.At(i))
 		}
-		slices.Sort(members) // so that equal sets are equal
+		slices.Sort(members) // so that equal sets produce equal JSON
 		w.BeginArray()
 		for _, m := range members {
 			w.Str(Text(m))
@@ -65,14 +65,14 @@ func (w *writer) score(f float64) {
 	case math.IsInf(f, -1):
 		w.Str("-inf")
 	default:
-		n, _ := value.ParseNumeric(strconv.FormatFloat(f, 'g', -1, 64)) // numerics reach further
+		n, _ := value.ParseNumeric(strconv.FormatFloat(f, 'g', -1, 64)) // cannot fail, because numeric has a wider range
 		w.Number(n)
 	}
 }
 
-// reader takes the column items apart. After an error, which it keeps, it returns what does no harm.
+// reader parses the items column. It keeps the first error, and returns harmless values after it.
 type reader struct {
-	size int // of the bytes that it has returned
+	size int // total size of the byte strings returned
 	err  error
 }
 
@@ -82,7 +82,7 @@ func (r *reader) fail(format string, args ...any) {
 	}
 }
 
-// readItems returns what the column items says.
+// readItems converts the items column to the elements of an object.
 func readItems(kind object.Kind, n value.Node) (object.Items, error) {
 	var r reader
 	made, what := object.New(kind), "\"items\" of a "+kind.String()
@@ -110,7 +110,7 @@ func readItems(kind object.Kind, n value.Node) (object.Items, error) {
 	return made, r.err
 }
 
-// container returns n, which has to be an array or an object.
+// container returns n after checking that it has the given kind, array or object.
 func (r *reader) container(n value.Node, kind value.NodeKind, what string) value.Node {
 	if n.Kind() == kind {
 		return n

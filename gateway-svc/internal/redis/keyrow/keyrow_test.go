@@ -20,7 +20,7 @@ func TestBytesHaveOneText(t *testing.T) {
 	}
 }
 
-// FuzzItems checks that what is taken as items, and shown, is taken and shown alike again.
+// FuzzItems checks that any accepted items value survives a second round trip unchanged.
 func FuzzItems(f *testing.F) {
 	f.Add("list", `["a", 1, true, "\\xff", "a"]`)
 	f.Add("set", `["b", "a", "b"]`)

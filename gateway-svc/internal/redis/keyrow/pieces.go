@@ -11,13 +11,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Piece is a row that a shard returns for a read of a keyspace: see plan.KeyspaceGet.
+// Piece is a row that a shard returns for a keyspace read: a key and one piece of its dump. See
+// plan.KeyspaceGet.
 type Piece struct {
 	Key, Bytes string
 	Number     int64
 }
 
-// Pieces reads those of one shard.
+// Pieces reads the pieces that one shard returns.
 type Pieces struct {
 	In exec.Operator
 
@@ -26,7 +27,8 @@ type Pieces struct {
 	err   error
 }
 
-// Peek returns the next piece, which is good until one behind it is looked at; io.EOF at the end.
+// Peek returns the next piece, or io.EOF at the end. The piece is valid until a later one is
+// peeked.
 func (p *Pieces) Peek(ctx context.Context) (Piece, error) {
 	for p.err == nil && p.at >= p.batch.N {
 		p.at, p.err = 0, p.In.Next(ctx, &p.batch)
@@ -38,10 +40,10 @@ func (p *Pieces) Peek(ctx context.Context) (Piece, error) {
 	return Piece{Key: cols[0].At(p.at).Str(), Bytes: cols[1].At(p.at).Str(), Number: cols[2].At(p.at).Int()}, nil
 }
 
-// Take passes over the piece that Peek has returned.
+// Take consumes the piece that Peek returned.
 func (p *Pieces) Take() { p.at++ }
 
-// Continues tells whether the next piece is a further one of the key whose piece was taken last.
+// Continues reports whether the next piece belongs to the same key as the last consumed one.
 func (p *Pieces) Continues(ctx context.Context) (bool, error) {
 	next, err := p.Peek(ctx)
 	if errors.Is(err, io.EOF) {
@@ -50,11 +52,11 @@ func (p *Pieces) Continues(ctx context.Context) (bool, error) {
 	return next.Number > 0, err
 }
 
-// maxHead bounds what a piece has before its bytes or elements.
+// maxHead is the maximum size of a piece's header, which precedes its bytes or elements.
 const maxHead = 11
 
-// Key takes the next key that is there, with its dump in one piece, which is charged to memory. Unless
-// whole is set the dump is good for its head only.
+// Key consumes the next existing key and returns its dump as one piece, which is charged to memory.
+// Unless whole is set, only the header of the dump is valid.
 func (p *Pieces) Key(ctx context.Context, whole bool, memory *exec.Budget) (key string, dump []byte, _ error) {
 	for more := true; more || len(dump) == 0; {
 		next, err := p.Peek(ctx)

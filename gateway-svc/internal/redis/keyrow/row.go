@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Where the columns are in a whole row.
+// Positions of the columns in a complete row.
 const (
 	KeyAt = iota
 	kindAt
@@ -22,7 +22,7 @@ const (
 	ExpiresAt
 )
 
-// Key returns the key that a text names.
+// Key converts the text form of a key name to a plan.Key.
 func Key(c *catalog.Collection, text string) (plan.Key, error) {
 	name, err := Bytes(text)
 	if len(name) > keyspace.MaxKey {
@@ -32,12 +32,12 @@ func Key(c *catalog.Collection, text string) (plan.Key, error) {
 	return plan.Key{VShard: keyspace.VShard(c, key), Key: key}, err
 }
 
-// Whole tells whether columns need more of a dump than its head.
+// Whole reports whether the columns need more of a dump than its header.
 func Whole(columns []uint32) bool {
 	return slices.Contains(columns, catalog.ValueColumn) || slices.Contains(columns, catalog.ItemsColumn)
 }
 
-// Append appends some columns of a key's row.
+// Append appends the given columns of a key's row.
 func Append(row []value.Value, columns []uint32, key string, dump []byte) ([]value.Value, error) {
 	kind, expires, rest, err := object.Head(dump)
 	for i := 0; err == nil && i < len(columns); i++ {
@@ -59,7 +59,7 @@ func Append(row []value.Value, columns []uint32, key string, dump []byte) ([]val
 	return row, err
 }
 
-// Dump returns the dump of a whole row.
+// Dump converts a complete row to a dump.
 func Dump(row []value.Value) ([]byte, error) {
 	kind, err := kindOf(row)
 	if err != nil {
@@ -74,7 +74,7 @@ func Dump(row []value.Value) ([]byte, error) {
 	return bounded(o.Append(nil))
 }
 
-// Expiring returns a dump with another value of the column expires.
+// Expiring returns a copy of a dump with a new value for the expires column.
 func Expiring(dump []byte, expires value.Value) ([]byte, error) {
 	kind, _, rest, err := object.Head(dump)
 	if err != nil {
@@ -92,7 +92,7 @@ func bounded(dump []byte) ([]byte, error) {
 	return dump, nil
 }
 
-// kindOf returns the kind of a row that has what goes with it.
+// kindOf returns the kind of a row, after checking that value and items are consistent with it.
 func kindOf(row []value.Value) (object.Kind, error) {
 	kind := object.KindString
 	for !row[kindAt].IsNull() && kind.String() != row[kindAt].Str() {
@@ -116,9 +116,9 @@ func invalid(format string, args ...any) *dberr.Error {
 }
 
 const (
-	// epoch is where timestamps begin, in milliseconds since 1970.
+	// epoch is the origin of SQL timestamps (2000-01-01), in Unix milliseconds.
 	epoch = 946_684_800_000
-	// endOfTime is the year 294277, in milliseconds since the epoch: no timestamp is that late.
+	// endOfTime is the year 294277, in milliseconds since epoch. Every timestamp is earlier.
 	endOfTime = 9_223_371_331_200_000
 )
 
@@ -129,7 +129,8 @@ func shownTime(expires int64) value.Value {
 	return value.NewInt(value.Timestamptz, (expires-epoch)*1000)
 }
 
-// expiry returns an object's Expires. Times before 1970 are as past as its first millisecond.
+// expiry converts the expires column to Object.Expires. Times before 1970 become 1, which is just
+// as expired.
 func expiry(v value.Value) int64 {
 	switch {
 	case v.IsNull():

@@ -29,7 +29,7 @@ func (w *writer) stream(s *object.Stream) {
 	for e := range s.Range(0, s.Len(), false) {
 		w.BeginObject()
 		w.id("id", e.ID)
-		w.Key("fields") // no object: their order counts, and a name may come twice
+		w.Key("fields") // an array, because order matters and names may repeat
 		w.BeginArray()
 		for f := range e.Fields {
 			w.Str(Text(string(f)))
@@ -74,7 +74,7 @@ func (w *writer) group(g *object.Group) {
 	w.End()
 }
 
-// record returns an object that has no fields but some of those named.
+// record returns n after checking that it is an object with no fields other than the given ones.
 func (r *reader) record(n value.Node, what string, fields ...string) value.Node {
 	n = r.container(n, value.NodeObject, what)
 	for i := range n.Len() {
@@ -85,7 +85,7 @@ func (r *reader) record(n value.Node, what string, fields ...string) value.Node 
 	return n
 }
 
-// optional returns a field that is a container, or an empty one.
+// optional returns a field that must be a container, or an empty container if the field is missing.
 func (r *reader) optional(n value.Node, field string, kind value.NodeKind) value.Node {
 	if !n.Field(field).Exists() {
 		return value.EmptyJSONArray()

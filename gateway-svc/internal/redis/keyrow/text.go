@@ -1,8 +1,9 @@
-// Package keyrow makes rows of the keys of a keyspace, and keys of rows.
+// Package keyrow converts between the keys of a keyspace and SQL rows.
 //
-// A row has catalog.KeyspaceColumns; a key is a name and a dump (see package object). Nothing that a
-// client can find out about a key is lost on the way there and back, but for the order of a hash's
-// fields and of a set's members. docs/reference/sql.md has the forms of items.
+// A row has the columns catalog.KeyspaceColumns, and a key consists of a name and a dump (see
+// package object). A round trip preserves everything that a client can observe, except the order of
+// a hash's fields and of a set's members. docs/reference/sql.md describes the JSON format of the
+// items column.
 package keyrow
 
 import (
@@ -19,7 +20,8 @@ func plain(s string) bool {
 	return !strings.HasPrefix(s, hexPrefix) && strings.IndexByte(s, 0) < 0 && utf8.ValidString(s)
 }
 
-// Text returns bytes as text: as they are, if they can be and do not begin with \x, else \x and hex.
+// Text returns the text form of a byte string. Valid text that does not start with \x is returned
+// unchanged. Anything else is written as \x followed by hex digits.
 func Text(bytes string) string {
 	if plain(bytes) {
 		return bytes
@@ -27,8 +29,8 @@ func Text(bytes string) string {
 	return hexPrefix + hex.EncodeToString([]byte(bytes))
 }
 
-// Bytes returns what a text is the Text of. No bytes have two texts, so that texts are equal where
-// bytes are.
+// Bytes is the inverse of Text. Each byte string has exactly one text form, so texts are equal
+// exactly when their bytes are.
 func Bytes(text string) (string, error) {
 	digits, coded := strings.CutPrefix(text, hexPrefix)
 	if !coded {
