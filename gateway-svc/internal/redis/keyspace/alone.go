@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// alone carries out the next unit of a turn of a spread keyspace, which may wait for what it needs.
+// alone executes the next unit of a segment in a spread keyspace, unbatched, so the unit may wait
+// for what it needs.
 func (b *batch) alone(ctx context.Context, t *turn) {
 	if t.outcome.Stop == keyspace.Finished {
 		return
@@ -35,7 +36,7 @@ func (b *batch) alone(ctx context.Context, t *turn) {
 	}
 }
 
-// follow takes a unit along its route, and along a new one if a shard was split.
+// follow executes a unit according to its route, and routes it again if a shard was split.
 func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
 	switch r.way {
 	case echoed:
@@ -54,7 +55,7 @@ func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o key
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	}
 	switch o, err = b.runAlone(ctx, regather(), r, r.shard, unit); {
-	case err == errPutOff: // its door knows whether the client is still there, and that nothing was done
+	case err == errPutOff: // nothing was executed, and only the listener knows whether the client is still connected
 		return keyspace.Outcome{Stop: keyspace.Alone}, nil
 	case err == nil && o.Stop == keyspace.Locks:
 		return b.transact(ctx, unit, new(wire.Idempotency))
@@ -83,8 +84,9 @@ func (b *batch) runAlone(ctx context.Context, until time.Time, r *route, d *cata
 	return o, nil
 }
 
-// askEach has n shards do their parts of a unit, of whose replies f returns the length. Those that may be
-// long they make one after the other, and none once there is too much.
+// askEach calls f to execute each of the n per-shard parts of a unit. f returns the size of the
+// reply. With the Permit flag the replies may be large, so the parts run sequentially and stop once
+// the total exceeds maxReply.
 func (b *batch) askEach(flags keyspace.Flags, n int, f func(i int) int) {
 	if flags&keyspace.Permit == 0 {
 		each(n, func(i int) { f(i) })
@@ -111,8 +113,8 @@ func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) keysp
 	return keyspace.Outcome{Replies: b.mergeCut(c, replies)}
 }
 
-// keyByKey pops from the first key that has something. A key that gets something after it was asked
-// is missed, as if that had come a moment later.
+// keyByKey pops from the first key that has data. If a key receives data after it was tried, the
+// result is the same as if the data had arrived slightly later.
 func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
 	var one route
 	for _, key := range r.keys {
@@ -128,8 +130,8 @@ func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o k
 	return o, nil
 }
 
-// sweep has all shards between two vshards carry out a unit, and returns their replies: nil for one
-// that needs a Permit.
+// sweep executes a unit on all shards in a range of vshards and returns their replies. A reply is
+// nil if it needs the Permit flag.
 func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, last uint16) [][]byte {
 	shards := slices.DeleteFunc(slices.Clone(b.snap.Shards()), func(d catalog.Shard) bool { return d.First < first || d.Last > last })
 	if len(shards) == 0 {
@@ -146,7 +148,7 @@ func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, 
 	return slices.Concat(replies...)
 }
 
-// sweepAt returns the reply of a shard, or those of the shards that it was split into.
+// sweepAt returns the reply of one shard, or the replies of the shards that it was split into.
 func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Turn, d *catalog.Shard) [][]byte {
 	for waited := range contests {
 		o, err := b.runAlone(ctx, time.Time{}, r, d, unit)

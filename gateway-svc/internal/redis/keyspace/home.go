@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// home carries out a batch of a keyspace that is not spread.
+// home executes a batch for a keyspace that is not spread.
 func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
 	var until time.Time
 	if op.Writes && !op.Alone {
@@ -23,7 +23,7 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
 			return answer, err
 		}
-		if !op.Alone && blocks(op.Batch) { // nobody knows how long ago it was gathered
+		if !op.Alone && blocks(op.Batch) { // the batch may be old, and its clients may have disconnected
 			return keyspace.PutOff(op.Batch)
 		}
 	}
@@ -48,7 +48,8 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 		if answer, err = a.homeUnit(ctx, op.Batch, &key); !errors.Is(err, error(errSweeps)) {
 			return answer, err
 		}
-		// Only the shard knows all keys, so that such a unit waits until no lock is in its way.
+		// A unit that needs all keys can run only on the shard, so it waits until no lock conflicts
+		// with it.
 		if waited++; waited > contests {
 			return nil, errKeptLocked
 		}
@@ -58,19 +59,19 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 	}
 }
 
-// blocks tells whether a batch has a command that may wait.
+// blocks reports whether a batch contains a blocking command.
 func blocks(batch []byte) bool {
 	var r route
 	for len(batch) > 0 {
 		var t keyspace.Turn
-		for t, batch, _ = keyspace.NextTurn(batch); len(t.Commands) > 0; { // the shard refuses what is malformed
+		for t, batch, _ = keyspace.NextTurn(batch); len(t.Commands) > 0; { // the shard rejects malformed input
 			t.Commands, _ = r.next(t.Commands)
 		}
 	}
 	return r.does&command.Blocks != 0
 }
 
-// homeUnit carries out the unit of a batch that is Alone as a transaction.
+// homeUnit executes the unit of an unbatched request as a transaction.
 func (a *access) homeUnit(ctx context.Context, batch []byte, key *wire.Idempotency) ([]byte, error) {
 	t, rest, err := keyspace.NextTurn(batch)
 	if err != nil || len(rest) > 0 {
@@ -83,8 +84,8 @@ func (a *access) homeUnit(ctx context.Context, batch []byte, key *wire.Idempoten
 	return o.Append(nil), nil
 }
 
-// triedBefore returns the answer of a batch that another gateway has had carried out; nil if it has not,
-// and never will.
+// triedBefore resolves a batch that was first sent to another gateway. It returns the response if
+// the batch was executed, and nil if it was not and never will be.
 func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
 	d, err := shardOf(a.snap, keyspace.Home)
 	if err != nil {
@@ -98,19 +99,19 @@ func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire
 	return setAside(answer), err
 }
 
-// locked tells whether the answer to a batch that is Alone asks for a transaction.
+// locked reports whether the response to an unbatched request asks for a transaction.
 func locked(answer []byte) bool {
 	o, _, err := keyspace.NextOutcome(answer)
 	return err == nil && o.Stop == keyspace.Locks && o.Done == 0
 }
 
-// setAside has the turns of an answer that need a transaction come again Alone, so that the others
-// need not wait for it.
+// setAside changes the outcomes that need a transaction from Locks to Alone, so that the other
+// clients of the batch do not wait for the transaction.
 func setAside(answer []byte) []byte {
 	for at := answer; len(at) > 0; {
 		o, rest, err := keyspace.NextOutcome(at)
 		if err != nil {
-			break // who reads it finds that, too
+			break // the listener detects the error when it decodes the response
 		}
 		if o.Stop == keyspace.Locks {
 			at[0] = byte(keyspace.Alone)

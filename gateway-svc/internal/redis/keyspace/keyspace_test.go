@@ -22,7 +22,7 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// turnOf makes a turn of commands with words; one that begins with MULTI is atomic.
+// turnOf builds a segment from command lines. A line "MULTI" makes it atomic.
 func turnOf(lines ...string) (t keyspace.Turn) {
 	for _, line := range lines {
 		if line == "MULTI" {
@@ -42,7 +42,8 @@ func (s *shards) request(alone bool, turns ...keyspace.Turn) *wire.KeyspaceReque
 	return &wire.KeyspaceRequest{Op: op, User: owner}
 }
 
-// door carries out turns as a door does, and returns the replies of each. A command that blocks times out.
+// door executes segments as the listener does, and returns the replies of each. A blocking command
+// times out immediately.
 func (s *shards) door(t *testing.T, turns ...keyspace.Turn) []string {
 	t.Helper()
 	turns, replies := slices.Clone(turns), make([]string, len(turns))
@@ -88,7 +89,7 @@ func (s *shards) say(t *testing.T, lines ...string) string {
 	return s.door(t, turnOf(lines...))[0]
 }
 
-// apart returns keys that each lie in another shard.
+// apart returns one key from each shard.
 func (s *shards) apart() (keys []string) {
 	for _, d := range s.catalog.Current().Shards() {
 		for i := 0; ; i++ {
@@ -101,7 +102,7 @@ func (s *shards) apart() (keys []string) {
 	return keys
 }
 
-// In templates S stands for the key of a string, L for that of a list, N for a number.
+// In the templates, S stands for a string key, L for a list key and N for a number.
 var templates = []string{
 	"INCR S", "INCR S", "INCR S", "GET S", "GET S", "SET S N", "GETDEL S", "MGET S S S S", "DEL S S L", "EXISTS S S L S",
 	"MSET S N S N", "RENAME S S", "PING", "NONE S", "GET", keyspace.Echo + " +echo\r\n", "RPUSH L N", "RPUSH L N N", "LPOP L",
@@ -130,7 +131,7 @@ func randomTurn(rng *rand.Rand, client int) keyspace.Turn {
 	return turnOf(lines...)
 }
 
-// plainly carries out a turn where all keys are at hand.
+// plainly executes a segment against a single in-memory keyspace.
 func plainly(db *command.Scratch, t keyspace.Turn) string {
 	c := command.Call{DB: db, Rights: commandRights}
 	for len(t.Commands) > 0 {
@@ -142,7 +143,8 @@ func plainly(db *command.Scratch, t keyspace.Turn) string {
 	return string(c.Buf)
 }
 
-// Shards stop early, are split and lose answers: each client gets the replies of its commands in their order.
+// Even if shards stop early, are split or lose responses, each client gets the right replies in
+// order.
 func TestAsIfAllKeysWereInOnePlace(t *testing.T) {
 	for n := range seed.Each(t, seed.First(12)...) {
 		synctest.Test(t, func(t *testing.T) {
@@ -151,7 +153,7 @@ func TestAsIfAllKeysWereInOnePlace(t *testing.T) {
 				s.runner.brief = 12
 			}
 			s.refuse = func(req *wire.ExecuteRequest) error {
-				// Transactions are not torn here: these shards would commit what is left of one.
+				// Do not split during a transaction, because these fake shards would commit part of it.
 				if op, ok := req.Op.(*plan.KeyspaceRun); ok && s.stops == 0 && !op.Alone && s.chance(2) {
 					s.split(req.Shard)
 				}
@@ -215,7 +217,7 @@ func TestSweeps(t *testing.T) {
 	}
 }
 
-// A worker that is woken finds what was written before its job.
+// A worker that is woken by a job sees the writes that preceded the job.
 func TestSignalsWaitForWhatCameBefore(t *testing.T) {
 	s := newShards(t, 1, true)
 	keys := s.apart()
@@ -258,7 +260,8 @@ func TestAShardFailsAlone(t *testing.T) {
 	})
 }
 
-// leaderless has a shard refuse all for some time. With dying it loses the first request.
+// leaderless makes a shard reject all requests for some time. If dying is set, the first request is
+// lost.
 func (s *shards) leaderless(shard int, outage time.Duration, dying bool) {
 	id, began := s.catalog.Current().Shards()[shard].ID, time.Now()
 	s.refuse = func(req *wire.ExecuteRequest) error {
@@ -273,7 +276,7 @@ func (s *shards) leaderless(shard int, outage time.Duration, dying bool) {
 	}
 }
 
-// firstWords returns how each line of some replies begins.
+// firstWords returns the first word of each line of the replies.
 func firstWords(replies string) string {
 	var words []string
 	for line := range strings.Lines(replies) {
@@ -282,13 +285,13 @@ func firstWords(replies string) string {
 	return strings.Join(words, " ")
 }
 
-// H stands for a key of a shard that is well, and D for one of a shard without a leader.
+// H stands for a key of a healthy shard, and D for a key of a shard without a leader.
 func TestAShardWithoutALeaderHoldsUpNoOthers(t *testing.T) {
 	for _, c := range []struct {
 		commands     string
 		dying        bool
-		first, later string // the replies in the batch that finds it out, and in the next
-		elected      string // all, where a leader comes soon
+		first, later string // replies in the batch that detects the outage, and in the next one
+		elected      string // all replies, if a leader is elected soon
 	}{
 		{commands: "EXISTS D", elected: ":0"},
 		{commands: "EXISTS H D", elected: ":0"},
@@ -427,7 +430,7 @@ func TestMessagesOfATransaction(t *testing.T) {
 		}
 		req := s.request(true, turnOf("MULTI", "GET k", "PUBLISH c m"))
 		req.Idempotency = idempotency.New().Take()
-		for range 2 { // the first answer is lost
+		for range 2 { // the first response is lost
 			_, _ = s.runner.Do(t.Context(), req)
 			req.Idempotency = req.Idempotency.Try()
 		}
@@ -460,7 +463,7 @@ func TestASharedBatchWithoutALeaderIsPutOff(t *testing.T) {
 	}
 }
 
-// Its clients may have left while nobody could say what had become of it.
+// The batch's clients may have disconnected while its outcome was unknown.
 func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
 	for name, c := range map[string]struct {
 		spread, tried bool
@@ -498,7 +501,8 @@ func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
 	}
 }
 
-// longValues gives each shard a key, of which the name and the value are each too long for a brief reply.
+// longValues stores a key in each shard whose name and value are each too long for a reply without
+// the Permit flag.
 func (s *shards) longValues(t *testing.T) (keys []string) {
 	for _, tag := range s.apart() {
 		keys = append(keys, "{"+tag+"}"+strings.Repeat("k", 1000))
@@ -534,7 +538,7 @@ func TestShardsAreNotAskedBeyondTheLongestReply(t *testing.T) {
 			t.Errorf("%.4s: got %.40q, for which shards have made %d bytes", line, got, s.replied)
 		}
 	}
-	// What lies before a write cannot be left for later.
+	// A gap before a write cannot be deferred.
 	s.replied = 0
 	gap := turnOf("GET "+keys[0], "SET "+s.apart()[1]+" v")
 	answer, err := s.runner.Do(t.Context(), s.request(false, slices.Repeat([]keyspace.Turn{gap}, 10)...))
@@ -573,7 +577,7 @@ func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
 func TestAShardLendsNoMoreThanIsOfUse(t *testing.T) {
 	s := newShards(t, 1, true)
 	keys := s.apart()
-	dump := make([]byte, keyspace.MaxValue/2+1) // of a string
+	dump := make([]byte, keyspace.MaxValue/2+1) // the dump of a string
 	s.dumps[keys[0]], s.dumps[keys[1]] = dump, dump
 	if got := s.say(t, "RENAME "+keys[0]+" "+keys[1]); !strings.Contains(got, string(errTooLarge)) || s.lent != len(dump) {
 		t.Errorf("got %q, and %d bytes were lent", got, s.lent)

@@ -9,15 +9,17 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// election is how long a shared batch of a spread keyspace waits for a leader where it cannot be put off:
-// for the outcome of a write, or to fill a gap.
+// election is how long a shared batch of a spread keyspace waits for a leader when it cannot be
+// deferred: to resolve the outcome of a write, or to fill a gap.
 const election = 5 * time.Second
 
-// errPutOff says that a shard has had no leader for as long as it was asked, or no room. Nothing was done.
+// errPutOff means that a shard had no leader, or no capacity, until the deadline. Nothing was
+// executed.
 var errPutOff error = dberr.New(dberr.NoLeader, "the shard has no leader")
 
-// leaderless are the shards that have put a batch off or left its outcome open, and answered none since.
-// Shared batches leave them to clients that come Alone. An update may be lost, which the next batch makes up for.
+// leaderless is the set of shards whose last batch was deferred or had an unknown outcome. Commands
+// for these shards are left out of shared batches and sent unbatched. A concurrent update of the
+// set may be lost, which the next batch corrects.
 type leaderless struct{ ids atomic.Pointer[[]uint32] }
 
 func (l *leaderless) all() []uint32 {
@@ -29,7 +31,7 @@ func (l *leaderless) all() []uint32 {
 
 func (l *leaderless) has(d *catalog.Shard) bool { return d != nil && slices.Contains(l.all(), d.ID) }
 
-// note takes what came of a batch.
+// note updates the set with the result of a batch.
 func (l *leaderless) note(d *catalog.Shard, err error) {
 	switch has := l.has(d); {
 	case (err == errPutOff || lost(err)) && !has:

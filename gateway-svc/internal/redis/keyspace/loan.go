@@ -21,26 +21,27 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// loan is the keys that shards have lent to a transaction, as commands see them.
+// loan is a command.DB over the keys that a transaction has locked and fetched from their shards.
 type loan struct {
 	command.Scratch
 	ctx  context.Context
 	a    *access
 	stmt *txn.Stmt
 
-	met     [][]byte       // keys that the unit has not declared
-	lent    int            // bytes, with keyWeight for each key
-	sizes   map[string]int // of the objects that have changed, in memory
-	grown   int            // their sum
-	memory  *exec.Budget   // has lent, grown, working and the messages
-	working int            // bytes of a script and of the reply
+	met     [][]byte       // keys that the unit used without declaring them
+	lent    int            // bytes fetched, plus keyWeight per key
+	sizes   map[string]int // memory size of each modified object
+	grown   int            // sum of sizes
+	memory  *exec.Budget   // charged with lent, grown, working and the messages
+	working int            // bytes used by a script and the reply
 	err     error
 }
 
 const (
-	// keyWeight is what a key counts for beside its bytes, so that their number has a bound, too.
+	// keyWeight is charged per key in addition to its bytes, which also limits the number of keys.
 	keyWeight = 64
-	// maxGrown bounds the memory of the objects that a unit has changed: they take more than their dumps.
+	// maxGrown limits the memory of the objects that a unit has modified. Objects are larger than
+	// their dumps.
 	maxGrown = 8 * keyspace.MaxValue
 )
 
@@ -58,12 +59,12 @@ func newLoan(ctx context.Context, a *access) *loan {
 	return l
 }
 
-// lendAll locks keys one shard after the other, in an order that is the same for all units: so those
-// that name their keys do not deadlock. The unit's time is when it has them all.
+// lendAll locks and fetches keys one shard at a time. All units use the same order, so units that
+// declare their keys cannot deadlock. The unit's current time is the time at which it has all keys.
 func (l *loan) lendAll(names [][]byte) error {
 	keys := make(plan.Keys, 0, len(names))
 	for _, name := range names {
-		if len(name) <= keyspace.MaxKey { // else its command refuses it
+		if len(name) <= keyspace.MaxKey { // the command itself rejects longer keys
 			keys = append(keys, plan.Key{VShard: l.a.vshard(name), Key: name})
 		}
 	}
@@ -78,9 +79,9 @@ func (l *loan) lendAll(names [][]byte) error {
 	return err
 }
 
-// fetch is Scratch.Fetch.
+// fetch implements Scratch.Fetch.
 func (l *loan) fetch(key []byte) (*object.Object, int64, error) {
-	if len(key) > keyspace.MaxKey || l.err != nil { // SORT makes such names
+	if len(key) > keyspace.MaxKey || l.err != nil { // SORT patterns can produce such names
 		return nil, 0, nil
 	}
 	key = bytes.Clone(key)
@@ -95,7 +96,7 @@ func (l *loan) fetch(key []byte) (*object.Object, int64, error) {
 	return f.Object, f.Mark, nil
 }
 
-// lend has one shard lend keys, and returns its time.
+// lend locks and fetches keys at one shard, and returns that shard's time.
 func (l *loan) lend(op *plan.KeyspaceLend) (now int64, err error) {
 	var refused error
 	op.Limit = int64(max(keyspace.MaxValue-l.lent, 1))
@@ -160,7 +161,7 @@ func (l *loan) Publish(m keyspace.Message) int {
 	return 0
 }
 
-// weigh notes how large an object has become.
+// weigh records the new size of an object.
 func (l *loan) weigh(key []byte, o *object.Object) {
 	size := 0
 	if o != nil && o.Items != nil {
@@ -181,14 +182,15 @@ func (l *loan) limit() {
 	}
 }
 
-// afford notes what a script and the reply have come to, and tells whether the unit may go on.
+// afford records the memory used by a script and the reply, and reports whether the unit may
+// continue.
 func (l *loan) afford(bytes int) bool {
 	l.working = bytes
 	l.limit()
 	return l.err == nil
 }
 
-// charge takes what the unit has by now from the memory of the gateway's queries.
+// charge charges the unit's current memory use to the gateway's query memory.
 func (l *loan) charge() error {
 	if l.memory.Use(l.lent+l.grown+l.working+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
 		return errNoMemory
@@ -196,7 +198,7 @@ func (l *loan) charge() error {
 	return nil
 }
 
-// What concerns keys that nobody has named, or clients, is known to shards alone.
+// Only shards know the full set of keys and the subscriptions, so the following methods fail.
 
 func (l *loan) Scan(uint32, int, func([]byte, object.Kind)) uint32 { l.err = errSweeps; return 0 }
 func (l *loan) Census() (keys, expiring int64)                     { l.err = errSweeps; return 0, 0 }

@@ -13,10 +13,11 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// refusal returns the reply to a command that shards have shared, if that is an error; else nil.
+// refusal returns the error reply for a command that was split across shards, or nil if all parts
+// succeeded and their total size is within the limit.
 func (r *Runner) refusal(replies [][]byte, writes bool) []byte {
 	var first []byte
-	size, some := 0, false // some: a shard has done its part, or may have
+	size, some := 0, false // some: at least one shard executed its part, or may have
 	for _, reply := range replies {
 		failed := len(reply) > 0 && reply[0] == '-'
 		if failed && first == nil {
@@ -33,7 +34,7 @@ func (r *Runner) refusal(replies [][]byte, writes bool) []byte {
 	return first
 }
 
-// mergeCut makes one reply of those to c.commands.
+// mergeCut combines the replies to c.commands into one.
 func (r *Runner) mergeCut(c *cut, replies [][]byte) []byte {
 	if reply := r.refusal(replies, c.writes); reply != nil {
 		return reply
@@ -64,7 +65,7 @@ func sum(replies [][]byte) (n int64) {
 	return n
 }
 
-// merge makes one reply of those that all shards have given to a sweep.
+// merge combines the replies of all shards to a command that covers the whole keyspace.
 func (b *batch) merge(r *route, replies [][]byte) []byte {
 	if reply := b.refusal(replies, r.does&command.Writes != 0); reply != nil {
 		return reply
@@ -95,8 +96,8 @@ func (b *batch) merge(r *route, replies [][]byte) []byte {
 	return w.Buf
 }
 
-// mergeScans goes as far as the shard that has come least far. What others have found behind that they
-// find again the next time.
+// mergeScans returns the lowest cursor of any shard. Keys that other shards found beyond that
+// cursor are dropped, because the next call finds them again.
 func (b *batch) mergeScans(w *resp.Writer, replies [][]byte) {
 	next := int64(0)
 	for _, cursor := range column(replies, 0) {
@@ -109,7 +110,7 @@ func (b *batch) mergeScans(w *resp.Writer, replies [][]byte) {
 	join(w, column(replies, 1), func(key []byte) bool { return next == 0 || int64(keyspace.Hash(b.keyspace, key)) < next })
 }
 
-// column returns one element of each of some arrays.
+// column returns element i of each array.
 func column(arrays [][]byte, i int) (replies [][]byte) {
 	for _, array := range arrays {
 		if all := elements(array); i < len(all) {
@@ -119,7 +120,8 @@ func column(arrays [][]byte, i int) (replies [][]byte) {
 	return replies
 }
 
-// join writes one array with those strings of several that are wanted.
+// join concatenates arrays of strings into one array, keeping the strings for which wanted returns
+// true.
 func join(w *resp.Writer, arrays [][]byte, wanted func(s []byte) bool) {
 	at, n := len(w.Buf), 0
 	for _, array := range arrays {

@@ -11,7 +11,7 @@ func errorReply(text string) []byte {
 // failure returns the reply to a command that has failed with err.
 func failure(err error) []byte { return errorReply(resp.Failure(err)) }
 
-// elements returns the replies within an array; none if it is something else.
+// elements returns the elements of an array reply, or nil for any other reply.
 func elements(reply []byte) (all [][]byte) {
 	t, rest, err := resp.Next(reply)
 	if err != nil || t.Kind != '*' {
@@ -27,13 +27,13 @@ func elements(reply []byte) (all [][]byte) {
 	return all
 }
 
-// text returns what a reply says that is a string or a number.
+// text returns the content of a string or number reply.
 func text(reply []byte) []byte {
 	t, _, _ := resp.Next(reply)
 	return t.Text
 }
 
-// number returns a reply that is an integer, or a string of one; else 0.
+// number returns the value of a reply that is an integer or a numeric string, and 0 otherwise.
 func number(reply []byte) int64 {
 	n, _ := resp.ParseInt(text(reply))
 	return n

@@ -8,33 +8,34 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// way is how a unit of a spread keyspace is carried out.
+// way is the strategy for executing a unit in a spread keyspace.
 type way uint8
 
 const (
 	oneShard    way = iota
-	echoed          // it has brought its reply along
-	byShard         // each shard gets the command with its keys, and the replies are merged
-	keyByKey        // a pop that blocks: the first key that has something answers
-	allShards       // a sweep
-	transaction     // it is atomic, and its keys lie in several shards
+	echoed          // keyspace.Echo, which carries its own reply
+	byShard         // each shard gets the command with its own keys, and the replies are merged
+	keyByKey        // a blocking pop, answered by the first key that has data
+	allShards       // a command that covers the whole keyspace
+	transaction     // an atomic unit whose keys are in several shards
 )
 
-// route says where the first unit of a turn goes. One route serves any number, one after the other.
+// route describes where the first unit of a segment is executed. A route can be reused.
 type route struct {
 	way   way
 	size  int // of the unit, in bytes
 	does  command.Effect
-	shard *catalog.Shard // of oneShard
-	// roams: it may come upon keys that it does not name.
+	shard *catalog.Shard // the destination for oneShard
+	// roams is set if the unit may access keys that it does not declare.
 	roams bool
 
-	// Of its last command. name is empty if that is none, or has too few or too many arguments.
+	// These describe the unit's last command. name is empty if the command is unknown or has the
+	// wrong number of arguments.
 	name       string
 	args, keys [][]byte
 }
 
-// find looks at the first unit of a turn.
+// find computes the route of the first unit of a segment.
 func (r *route) find(a *access, t keyspace.Turn) (err error) {
 	*r = route{args: r.args, keys: r.keys}
 	atomic, several := t.Flags&keyspace.Atomic != 0, false
@@ -61,7 +62,7 @@ func (r *route) find(a *access, t keyspace.Turn) (err error) {
 	return err
 }
 
-// next reads a command.
+// next parses one command and adds its effects to the route.
 func (r *route) next(commands []byte) (rest []byte, err error) {
 	if r.args, rest, err = keyspace.NextCommand(commands, r.args[:0]); err != nil {
 		return nil, err
@@ -74,7 +75,8 @@ func (r *route) next(commands []byte) (rest []byte, err error) {
 	return rest, nil
 }
 
-// meet notes that the unit needs a vshard, and tells whether that is another shard's than the first.
+// meet records that the unit needs a vshard, and reports whether it is in a different shard than
+// the unit's first key.
 func (r *route) meet(a *access, vshard uint16) bool {
 	if r.shard == nil {
 		r.shard = a.snap.ShardOf(vshard)
@@ -82,10 +84,10 @@ func (r *route) meet(a *access, vshard uint16) bool {
 	return r.shard != nil && (vshard < r.shard.First || vshard > r.shard.Last)
 }
 
-// overShards returns the way of a command whose keys lie in several shards.
+// overShards returns the strategy for a command whose keys are in several shards.
 func (r *route) overShards() way {
 	if slices.ContainsFunc(r.keys, func(key []byte) bool { return len(key) > keyspace.MaxKey }) {
-		return transaction // which refuses it before anything is done
+		return transaction // a transaction rejects the command before any part is executed
 	}
 	switch r.name {
 	case "mget", "del", "unlink", "exists", "touch":
@@ -93,14 +95,14 @@ func (r *route) overShards() way {
 	case "blpop", "brpop", "bzpopmin", "bzpopmax":
 		return keyByKey
 	case "blmpop", "bzmpop":
-		if len(r.args) > 3+len(r.keys) { // else it lacks its side, and would have too few arguments with one key
+		if len(r.args) > 3+len(r.keys) { // otherwise the direction is missing, and the single-key form would have too few arguments
 			return keyByKey
 		}
 	}
 	return transaction
 }
 
-// withKey returns a command that goes keyByKey, with one of its keys.
+// withKey returns the single-key form of a keyByKey command.
 func (r *route) withKey(key []byte) []byte {
 	if r.name == "blmpop" || r.name == "bzmpop" { // timeout, number of keys, keys, options
 		return keyspace.AppendCommand(nil, append([][]byte{r.args[0], r.args[1], []byte("1"), key}, r.args[3+len(r.keys):]...)...)
@@ -108,11 +110,11 @@ func (r *route) withKey(key []byte) []byte {
 	return keyspace.AppendCommand(nil, r.args[0], key, r.args[len(r.args)-1])
 }
 
-// cut is a command that goes byShard.
+// cut is a byShard command, split into one command per shard.
 type cut struct {
 	shards   []*catalog.Shard
-	commands [][]byte // for each of them
-	places   []int    // of MGET: which of them has each key
+	commands [][]byte // one per shard
+	places   []int    // for MGET, the index of each key's shard
 	writes   bool
 }
 

@@ -1,11 +1,12 @@
-// Package keyspace carries the commands of Redis's clients to the shards of their keyspace, in the name of
-// their user.
+// Package keyspace forwards the commands of Redis clients to the shards of their keyspace, with the
+// privileges of the clients' user.
 //
-// A batch for one shard passes through as it is. One of a spread keyspace is cut by shard, and its replies
-// are put together. A unit whose keys are locked, or lie in several shards, is carried out here, in a
-// transaction. An error whose Safety is not Unknown means that nothing was done.
+// A batch for a single shard is forwarded unchanged. A batch for a spread keyspace is split by
+// shard, and the replies are merged. A unit whose keys are locked, or are in several shards, is
+// executed here as a transaction. An error whose Safety is not Unknown means that nothing was
+// executed.
 //
-// Admission is package api's. A Runner is safe for concurrent use.
+// Admission control is done by package executor. A Runner is safe for concurrent use.
 package keyspace
 
 import (
@@ -23,19 +24,19 @@ import (
 	"nodedb.internal/services/sql/exec"
 )
 
-// Runner serves one gateway.
+// Runner executes the keyspace requests of one gateway.
 type Runner struct {
 	txns       *txn.Coordinator
 	catalog    *catalog.Follower
 	registries *security.Registries
 	memory     *exec.Pool
-	missed     chan struct{} // messages were lost, and Run has yet to say so
+	missed     chan struct{} // signals Run that pub/sub messages were lost
 	leaderless leaderless
 
 	brief, maxReply int // keyspace.Brief and keyspace.MaxReply
 }
 
-// New returns a Runner, whose transactions take their memory from a pool.
+// New returns a Runner whose transactions allocate from the given memory pool.
 func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries, memory *exec.Pool) *Runner {
 	return &Runner{
 		txns: c, catalog: f, registries: r, memory: memory, missed: make(chan struct{}, 1),
@@ -43,7 +44,7 @@ func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries, memory
 	}
 }
 
-// Do carries out a request, which it does not change. The answer is the caller's.
+// Do executes a request without modifying it. The caller owns the response.
 func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, error) {
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
@@ -61,7 +62,8 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	return nil, dberr.New(dberr.ProtocolViolation, "operation %d is none that a frontend asks of a keyspace", req.Op.Kind())
 }
 
-// Restore is Do for a batch that nobody else waits for: it waits for a leader for as long as a statement would.
+// Restore is like Do for a batch that no other clients share. It waits for a leader as long as a
+// SQL statement would.
 func (r *Runner) Restore(ctx context.Context, user string, op *plan.KeyspaceRun) ([]byte, error) {
 	a := access{Runner: r, user: user, table: op.Table}
 	return a.carry(ctx, op, wire.Idempotency{}, false)
@@ -80,7 +82,7 @@ func (a *access) carry(ctx context.Context, op *plan.KeyspaceRun, key wire.Idemp
 	return a.home(ctx, op, key)
 }
 
-// unknown is the error of a write that may have been carried out. The cause may be nil.
+// unknown returns the error for a write that may or may not have been executed. cause may be nil.
 func unknown(cause error) error {
 	if cause != nil && dberr.CodeOf(cause) == dberr.StatementCompletionUnknown {
 		return cause
@@ -88,12 +90,14 @@ func unknown(cause error) error {
 	return dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the outcome of the command is not known")
 }
 
-// access is a keyspace as a user has it by one version of the catalog. Each goroutine needs its own copy.
+// access holds a keyspace and a user's privileges on it, as of one catalog version. Each goroutine
+// needs its own copy.
 type access struct {
 	*Runner
 	user  string
 	table plan.Table
-	// shared: clients of other shards wait for what is asked.
+	// shared is set if the batch includes other clients, which must not be kept waiting by one
+	// shard.
 	shared bool
 
 	snap     *catalog.Snapshot
@@ -102,10 +106,11 @@ type access struct {
 	by       wire.Authority
 }
 
-// commandRights are the privileges that some command needs.
+// commandRights are all privileges that any command can require.
 const commandRights = catalog.SelectRight | catalog.InsertRight | catalog.UpdateRight | catalog.DeleteRight | catalog.TruncateRight
 
-// judge looks at the newest catalog, and refuses a user who may do nothing.
+// judge resolves the keyspace and the user's privileges in the latest catalog. It fails if the user
+// may not run any command.
 func (a *access) judge() error {
 	snap := a.catalog.Current().Committed()
 	rights := a.registries.For(snap)
@@ -138,24 +143,27 @@ func (a *access) judge() error {
 	return nil
 }
 
-// errGone has a door look for the keyspace's name again, which another one may have by now.
+// errGone makes the listener look up the keyspace's name again, because another keyspace may have
+// that name now.
 var errGone = dberr.New(dberr.SchemaChanged, "the keyspace was dropped")
 
-// attempts is how often something is tried that fails for the catalog, or whose answer is lost.
+// attempts limits the retries after a catalog mismatch or a lost response.
 const attempts = 10
 
-// outdated tells which errors say that a shard knows another catalog. Nothing was done then.
+// outdated reports whether err means that the shard has a different catalog version. Nothing was
+// executed in that case.
 func outdated(err error) bool {
 	code := dberr.CodeOf(err)
 	return err != nil && (code == dberr.SchemaChanged || code == dberr.ShardMoved)
 }
 
-// renew readies another attempt after one that failed with err. It returns the error to give up with.
+// renew refreshes the catalog and privileges after an attempt that failed with err. It returns nil
+// if the caller should retry.
 func (a *access) renew(ctx context.Context, err error, attempt int) error {
 	if _, held := catalog.HeldBy(err); !outdated(err) || attempt >= attempts && !held {
 		return err
 	}
-	// Either of the two may be behind, so that no news is no reason to give up.
+	// Either the gateway or the shard may be behind, so retry even if no newer catalog arrives.
 	soon, cancel := context.WithTimeout(ctx, backoff.Delay(attempt, 20*time.Millisecond, 2*time.Second))
 	defer cancel()
 	if _, _ = a.catalog.Newer(soon, a.snap.Version); ctx.Err() != nil {
@@ -164,7 +172,7 @@ func (a *access) renew(ctx context.Context, err error, attempt int) error {
 	return a.judge()
 }
 
-// pause waits before another attempt, for longer each time.
+// pause waits before a retry, with exponential backoff.
 func pause(ctx context.Context, attempt int) error {
 	if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(attempt, 500*time.Microsecond, 100*time.Millisecond))) {
 		return ctx.Err()

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// pieces takes an answer that was remembered, which comes as rows.
+// pieces reassembles a stored response, which the shard returns as rows.
 type pieces struct{ bytes []byte }
 
 func (p *pieces) take(b *value.Batch) error {
@@ -23,7 +23,7 @@ func (p *pieces) take(b *value.Batch) error {
 	return nil
 }
 
-// exchange sends an operation whose answer is bytes, and returns them with the reply's Affected.
+// exchange sends an operation that returns bytes, and returns them with the reply's Affected count.
 func (r *Runner) exchange(ctx context.Context, until time.Time, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
 	reply, err := r.txns.Router().SendUntil(ctx, until, p, req, nil)
 	if err != nil {
@@ -34,8 +34,9 @@ func (r *Runner) exchange(ctx context.Context, until time.Time, p *router.Part, 
 
 func lost(err error) bool { return err != nil && dberr.CodeOf(err).Safety() == dberr.Unknown }
 
-// ask is exchange for what may be repeated. No error of it is of unknown outcome: a frontend would take
-// ConnectionFailure for the end of this gateway.
+// ask is like exchange for an idempotent operation, which it retries. It never returns an
+// unknown-outcome error, because a frontend would interpret ConnectionFailure as a failure of this
+// gateway.
 func (r *Runner) ask(ctx context.Context, until time.Time, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
 	for attempt := 0; ; attempt++ {
 		answer, affected, err := r.exchange(ctx, until, p, &wire.ExecuteRequest{By: *by})
@@ -51,8 +52,9 @@ func (r *Runner) ask(ctx context.Context, until time.Time, p *router.Part, by *w
 	}
 }
 
-// run sends a batch to a shard, so that it is carried out once at most. The key may be none; it is left
-// at an evaluation that nothing has used. After until, unless that is zero, it is not sent again: errPutOff.
+// run sends a batch to a shard so that it executes at most once. The idempotency key may be empty.
+// Otherwise it is advanced to an unused evaluation. If until is not zero, run stops retrying at
+// that time and returns errPutOff.
 func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) (_ []byte, err error) {
 	defer func() { a.leaderless.note(d, err) }()
 	op.Table, op.Rights, op.First, op.Last = a.table, a.rights, d.First, d.Last
@@ -67,7 +69,7 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 		key = &own
 	}
 	for attempt := 0; ; attempt++ {
-		if passed(until) { // after a long wait for the outcome of the last attempt, or for the catalog
+		if passed(until) { // after a long wait for the last attempt's outcome, or for the catalog
 			return nil, errPutOff
 		}
 		used := *key
@@ -99,23 +101,24 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 	}
 }
 
-// regather returns when a batch that is sent now is put off.
+// regather returns the deadline after which a batch that is sent now is deferred.
 func regather() time.Time { return time.Now().Add(keyspace.Regather) }
 
 func passed(until time.Time) bool { return !until.IsZero() && time.Now().After(until) }
 
-// putsOff tells whether an exchange has ended only because its time was up.
+// putsOff reports whether an exchange failed only because its deadline passed.
 func putsOff(until time.Time, err error) bool {
 	return !until.IsZero() && err != nil && router.Patience(err) && !outdated(err)
 }
 
-// uncertain tells whether a write that failed with err may have been, or may yet be, carried out.
+// uncertain reports whether a write that failed with err may have been executed, or may still be.
 func uncertain(err error) bool {
 	e, ok := dberr.As(err)
 	return !ok || e.Code == dberr.Internal || e.Code == dberr.QueryCanceled || e.Code == dberr.StatementTimeout || lost(err)
 }
 
-// settle returns the answer of a batch that was carried out; nil if it was not, and never will be.
+// settle resolves the unknown outcome of a batch. It returns the response if the batch was
+// executed, and nil if it was not and never will be.
 func (a *access) settle(ctx context.Context, p *router.Part, op *plan.Settle) ([]byte, error) {
 	if a.shared {
 		var cancel context.CancelFunc

@@ -20,18 +20,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// shards stand in for storage. They lock nothing: requests that overlap must have keys of their own.
+// shards is a fake storage layer. It takes no locks, so concurrent requests must use different
+// keys.
 type shards struct {
 	rpcclient.Directory
 	runner   *Runner
 	catalog  catalog.Follower
 	keyspace *catalog.Collection
 
-	mu  sync.Mutex // guards all below
+	mu  sync.Mutex // guards the fields below
 	rng *rand.Rand
-	// How many of 100 units stop their turn, and how many of 100 batches or their answers are lost.
+	// stops is the percentage of units that stop their segment. losses is the percentage of batches,
+	// and of responses, that are lost.
 	stops, losses int
-	refuse        func(*wire.ExecuteRequest) error // nil: nothing
+	refuse        func(*wire.ExecuteRequest) error // if not nil, may reject a request
 	replied       int                              // bytes
 	dumps         map[string][]byte
 	lent          int // bytes of dumps
@@ -74,7 +76,7 @@ func (s *shards) change(f func(*catalog.Builder)) {
 	s.catalog.Put(b.Snapshot(s.catalog.Current().Version + 1))
 }
 
-// split makes two new shards of one.
+// split replaces a shard with two new ones.
 func (s *shards) split(id uint32) {
 	all := slices.Clone(s.catalog.Current().Shards())
 	i := slices.IndexFunc(all, func(d catalog.Shard) bool { return d.ID == id })
@@ -187,7 +189,7 @@ func (s *shards) run(op *plan.KeyspaceRun) (answer []byte) {
 	return answer
 }
 
-// unit carries out the first unit of a turn, and adds it to an outcome.
+// unit executes the first unit of a segment and adds the result to an outcome.
 func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Turn, o *keyspace.Outcome) {
 	db := &stepwise{command.Scratch{Keyspace: s.keyspace, Time: clock, Keys: map[string]*command.Fetched{}}}
 	own := func(key []byte) bool {
@@ -234,7 +236,7 @@ func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Turn, o *keyspace.Outcome
 	}
 }
 
-// stepwise scans as far as it is asked to, and no farther.
+// stepwise is a Scratch whose Scan respects the count.
 type stepwise struct{ command.Scratch }
 
 func (s *stepwise) Scan(cursor uint32, count int, visit func([]byte, object.Kind)) (next uint32) {

@@ -17,48 +17,50 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// A batch of a spread keyspace goes in rounds. In each, every turn contributes the units that may be under
-// way together, and every shard gets one batch of them. A shard may stop early, so that a turn has gaps;
-// but an outcome can only say that a prefix was done. So what was read behind a gap is dropped, and a gap
-// before something that was written is filled here.
+// A batch for a spread keyspace is executed in rounds. In each round, every segment contributes the
+// units that may run concurrently, and every shard receives one batch of them. A shard may stop
+// early, which leaves gaps in a segment, but an outcome can only report that a prefix was executed.
+// Reads after a gap are therefore discarded and repeated later, and a gap before a write is filled
+// here.
 
-// batch is a request of a spread keyspace on its way. Each goroutine needs its own copy.
+// batch is the state of a request for a spread keyspace. Each goroutine needs its own copy.
 type batch struct {
 	access
 	writes  bool          // see plan.KeyspaceRun
-	replied *atomic.Int64 // bytes, in all turns
-	long    *sync.Mutex   // held while a gap gets a long reply
-	attempt int           // rounds that have met another catalog
+	replied *atomic.Int64 // reply bytes of all segments
+	long    *sync.Mutex   // held while a gap with a large reply is filled
+	attempt int           // number of rounds that hit a catalog mismatch
 }
 
-// turn is a client's part of a batch.
+// turn is one client's pipeline segment within a batch.
 type turn struct {
 	keyspace.Turn
-	outcome keyspace.Outcome // so far, without its replies; Again until it is known
+	outcome keyspace.Outcome // progress so far, without replies; Stop is Again until it is known
 	replies [][]byte         // one for each unit
-	pieces  []piece          // of the round
+	pieces  []piece          // the pieces of the current round
 }
 
-// piece is what one shard gets of a unit.
+// piece is the part of a unit that is sent to one shard.
 type piece struct {
-	shard   *catalog.Shard // nil: it had its reply from the start
+	shard   *catalog.Shard // nil if the reply is known without a shard
 	command []byte
-	cut     *cut // nil: it is all of its unit
-	end     int  // of its unit, in the turn's commands
+	cut     *cut // nil if the piece is the whole unit
+	end     int  // end offset of the unit in the segment's commands
 	writes  bool
 
-	reply []byte // nil: it was not carried out
-	// stop is why not, if it was the next one of its shard.
+	reply []byte // nil if the piece was not executed
+	// stop is the reason why the piece was not executed, if its shard stopped at this piece.
 	stop *keyspace.Outcome
 }
 
 const (
-	// rounds is how many a request has at most, and enough is the size of replies behind which it has no more.
+	// A request ends after rounds rounds, or once its replies reach enough bytes.
 	rounds = 64
 	enough = 4 << 20
 )
 
-// spread carries out a batch. What fails once anything may have been done is an error reply.
+// spread executes a batch for a spread keyspace. Once any command may have been executed, failures
+// are reported as error replies.
 func (a *access) spread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
 	var turns []*turn
 	for rest := op.Batch; len(rest) > 0; {
@@ -96,14 +98,14 @@ func newTurn(t keyspace.Turn) *turn {
 	return &turn{Turn: t, outcome: keyspace.Outcome{Stop: keyspace.Again}}
 }
 
-// rest returns what is yet to be carried out.
+// rest returns the commands that were not executed yet.
 func (t *turn) rest() keyspace.Turn {
 	return keyspace.Turn{Flags: t.Flags, Commands: t.Commands[t.outcome.Done:]}
 }
 
 func (t *turn) goesOn() bool { return t.outcome.Stop == keyspace.Again }
 
-// answer gives the next unit of a turn, which ends at a place, its reply.
+// answer records the reply to the segment's next unit, which ends at offset end.
 func (b *batch) answer(t *turn, end int, reply []byte) {
 	b.replied.Add(int64(len(reply)))
 	t.replies, t.outcome = append(t.replies, reply), keyspace.Outcome{Stop: keyspace.Again, Done: end}
@@ -112,7 +114,8 @@ func (b *batch) answer(t *turn, end int, reply []byte) {
 	}
 }
 
-// together carries out the turns of a shared batch, for as long as no client is kept waiting by that.
+// together runs rounds of a shared batch until a client is waiting for its outcome, or a limit is
+// reached.
 func (b *batch) together(ctx context.Context, turns []*turn) {
 	until := regather()
 	for range rounds {
@@ -125,11 +128,11 @@ func (b *batch) together(ctx context.Context, turns []*turn) {
 	}
 }
 
-// share is a shard's part of a round.
+// share is one shard's part of a round.
 type share struct {
 	shard  *catalog.Shard
 	turns  [][]*piece
-	last   *turn // that has pieces here
+	last   *turn // the last segment that added pieces
 	flags  []keyspace.Flags
 	writes bool
 	err    error
@@ -154,7 +157,7 @@ func (b *batch) round(ctx context.Context, turns []*turn) {
 		}
 	}
 	filling.Wait()
-	b.replied.Add(-filled.Load()) // they are counted with their units
+	b.replied.Add(-filled.Load()) // they are counted again with their units
 	for _, t := range turns {
 		b.conclude(t)
 	}
@@ -162,7 +165,7 @@ func (b *batch) round(ctx context.Context, turns []*turn) {
 
 func (b *batch) fork() *batch { return new(*b) }
 
-// each calls f for 0 to n-1 at the same time.
+// each calls f concurrently for 0 to n-1.
 func each(n int, f func(i int)) {
 	var wg panics.WaitGroup
 	for i := 1; i < n; i++ {
@@ -174,16 +177,17 @@ func each(n int, f func(i int)) {
 	wg.Wait()
 }
 
-// plan cuts those next units of a turn into pieces that may be under way together.
+// plan splits the next units of a segment into pieces, as far as the units may run concurrently.
 func (b *batch) plan(t *turn, r *route) {
-	var only *catalog.Shard // that all pieces so far go to, unless they are scattered
+	var only *catalog.Shard // the shard of all pieces so far, unless scattered is set
 	scattered, roaming := false, false
 	for rest, end := t.rest(), t.outcome.Done; len(rest.Commands) > 0 || len(t.pieces) == 0; rest.Commands = t.Commands[end:] {
 		if err := r.find(&b.access, rest); err != nil {
 			t.pieces = append(t.pieces, piece{end: len(t.Commands), reply: failure(err)})
 			return
 		}
-		// Others must find what was written before they are woken; and a key that nobody has named may be any.
+		// A command that wakes other clients must not overtake earlier writes. A command with
+		// undeclared keys may touch any key, so it must stay in order too.
 		inLine := !scattered && r.way == oneShard && (only == nil || only == r.shard)
 		if r.way != echoed && !inLine && (roaming || r.roams || r.does&command.Signals != 0) && len(t.pieces) > 0 {
 			return
@@ -216,7 +220,7 @@ func (b *batch) plan(t *turn, r *route) {
 	}
 }
 
-// deal adds the pieces of a turn to the shares of their shards.
+// deal adds the pieces of a segment to the shares of their shards.
 func deal(shares []*share, t *turn) []*share {
 	for i := range t.pieces {
 		p := &t.pieces[i]
@@ -236,7 +240,7 @@ func deal(shares []*share, t *turn) []*share {
 	return shares
 }
 
-// send has a shard carry out its share, and gives the pieces their replies.
+// send executes a share on its shard and stores the replies in its pieces.
 func (b *batch) send(ctx context.Context, s *share) error {
 	op := plan.KeyspaceRun{Writes: b.writes && s.writes}
 	var commands []byte
@@ -269,14 +273,14 @@ func (b *batch) send(ctx context.Context, s *share) error {
 	return nil
 }
 
-// hand gives the pieces of one turn what a shard has answered.
+// hand distributes a shard's outcome for one segment over that segment's pieces.
 func hand(o keyspace.Outcome, pieces []*piece) (err error) {
 	for _, p := range pieces {
 		if o.Done -= len(p.command); o.Done < 0 || len(o.Replies) == 0 && o.Stop != keyspace.Finished {
 			p.stop = new(o)
 			return nil
 		}
-		if p == pieces[len(pieces)-1] { // no need to read it
+		if p == pieces[len(pieces)-1] { // the last reply needs no parsing
 			p.reply = o.Replies
 		} else if p.reply, o.Replies, err = resp.Cut(o.Replies); err != nil {
 			return err
@@ -285,7 +289,7 @@ func hand(o keyspace.Outcome, pieces []*piece) (err error) {
 	return nil
 }
 
-// explain gives the pieces of shards that have failed an error reply, unless another round may help.
+// explain stores an error reply in the pieces of failed shards, unless another round may succeed.
 func (b *batch) explain(ctx context.Context, shares []*share) {
 	var renewed error
 	if i := slices.IndexFunc(shares, func(s *share) bool { return outdated(s.err) }); i >= 0 {
@@ -313,8 +317,8 @@ func (b *batch) explain(ctx context.Context, shares []*share) {
 
 var errUnanswered = dberr.New(dberr.SerializationFailure, "the answer of a shard is lost")
 
-// gaps returns the pieces that were not carried out, although one was that writes and is of the same
-// unit or a later one.
+// gaps returns the pieces that were not executed although a write of the same unit or a later one
+// was.
 func (t *turn) gaps() (gaps []*piece) {
 	written := 0
 	for i := range t.pieces {
@@ -330,9 +334,10 @@ func (t *turn) gaps() (gaps []*piece) {
 	return gaps
 }
 
-// fill carries out pieces, whatever they have to wait for. Each is a command, and none Blocks. Unless they
-// are owed a reply, because something was written, one that is put off or long gets its stop and is the
-// last. It returns what it has added to b.replied.
+// fill executes pieces, waiting for whatever they need. Each piece is a single non-blocking
+// command. owed means that a write was already executed, so every piece must get a reply. Otherwise
+// fill stops at the first piece that is deferred or has a large reply, and sets its stop field. It
+// returns the number of bytes that it added to b.replied.
 func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) (added int64) {
 	all := keyspace.Turn{Flags: flags}
 	for _, p := range gaps {
@@ -382,8 +387,8 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 
 var errLongPipeline = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not carried out")
 
-// permit carries out the next unit of a turn, which has a long reply and cannot go back to its door for
-// a Permit, unless the batch has too much by then.
+// permit executes the next unit of a segment with the Permit flag, for a large reply that cannot go
+// back to the listener for a slot. It does nothing if the batch's replies already exceed the limit.
 func (b *batch) permit(ctx context.Context, t *turn) {
 	b.long.Lock()
 	defer b.long.Unlock()
@@ -394,7 +399,7 @@ func (b *batch) permit(ctx context.Context, t *turn) {
 	}
 }
 
-// conclude takes the replies of a round, as far as there are all.
+// conclude appends the replies of a round to the segment, up to the first incomplete unit.
 func (b *batch) conclude(t *turn) {
 	for rest := t.pieces; len(rest) > 0; {
 		unit := rest[:1]
@@ -418,7 +423,7 @@ func (b *batch) conclude(t *turn) {
 	}
 }
 
-// halt notes why the next unit was not carried out; nil: for no reason of its own.
+// halt records why the next unit was not executed. If why is nil, the unit is simply sent again.
 func (t *turn) halt(why *keyspace.Outcome) {
 	switch {
 	case why == nil || why.Stop == keyspace.Finished:

@@ -19,13 +19,14 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// contests is how often a unit gives way to other transactions before its client hears of them.
+// contests is how many times a unit is retried after conflicts with other transactions before its
+// client gets an error.
 const contests = 300
 
 var errKeptLocked = dberr.New(dberr.LockNotAvailable, "transactions keep keys of the keyspace locked")
 
-// transact carries out the first unit of a turn as a transaction. The key may be none; it is left at an
-// evaluation that nothing has used.
+// transact executes the first unit of a segment as a transaction. The idempotency key may be empty.
+// Otherwise it is advanced to an unused evaluation.
 func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempotency) (keyspace.Outcome, error) {
 	keys, n, err := declared(t)
 	if err != nil {
@@ -58,12 +59,13 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 		if err != nil {
 			return keyspace.Outcome{}, err
 		}
-		// Those that it has come upon are locked in their order the next time.
+		// The next attempt locks the undeclared keys up front, in the standard order.
 		keys = append(keys[:named], l.met...)
 	}
 }
 
-// declared returns the keys that the first unit of a turn names, and how many bytes of the turn it has.
+// declared returns the keys that the first unit of a segment declares, and the unit's length in
+// bytes.
 func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
 	var args [][]byte
 	for rest := t.Commands; len(rest) > 0 && (n == 0 || t.Flags&keyspace.Atomic != 0); n = len(t.Commands) - len(rest) {
@@ -77,7 +79,7 @@ func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
 	return keys, n, nil
 }
 
-// carryOut is one attempt at a unit.
+// carryOut makes one attempt to execute a unit.
 func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
 	s := txn.Statement{Snapshot: l.a.snap, By: l.a.by, Shape: physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}}
 	if key.Given() {
@@ -90,22 +92,22 @@ func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency
 	if o, err = l.evaluate(unit, keys); err == nil {
 		wrote, err = l.store()
 	}
-	// One that has only read commits as well: that shows that it has had all its locks to the end.
+	// A read-only transaction commits too, which proves that it held all its locks to the end.
 	switch err = l.stmt.Finish(l.ctx, 0, err); {
 	case lost(err) && !wrote:
 		return o, dberr.Wrap(err, dberr.SerializationFailure, "a shard did not answer")
 	case len(l.Messages) == 0:
-	case lost(err): // it may stand
+	case lost(err): // the transaction may have committed
 		l.a.miss()
 	case err == nil && wrote:
 		err = l.a.publish(l.ctx, l.Messages, new(wire.Idempotency))
-	case err == nil: // its commit has left no outcome
+	case err == nil: // a read-only commit did not record the idempotency key
 		err = l.a.publish(l.ctx, l.Messages, key)
 	}
 	return o, err
 }
 
-// evaluate locks the keys that are known, and runs the unit.
+// evaluate locks the known keys and runs the unit.
 func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
 	defer panics.Recover(&err) // Otherwise the transaction's locks would be renewed for ever.
 	if err = l.lendAll(keys); err == nil && l.Time == 0 {
@@ -128,10 +130,10 @@ func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, 
 	return o, err
 }
 
-// store writes the keys that have changed, and tells whether there are any.
+// store writes the modified keys and reports whether there were any.
 func (l *loan) store() (bool, error) {
 	if l.a.rights&(catalog.UpdateRight|catalog.DeleteRight) == 0 {
-		return false, nil // keys have expired at most, which their shards will see to
+		return false, nil // the only possible changes are expirations, which the shards handle
 	}
 	var rows plan.Rows
 	size := 0
@@ -153,11 +155,11 @@ func (l *loan) store() (bool, error) {
 	return len(rows) > 0, err
 }
 
-// publishPatience is how long the messages of a transaction that stands wait for a leader.
+// publishPatience is how long the messages of a committed transaction wait for a leader.
 const publishPatience = 2 * time.Second
 
-// publish passes messages on, at most once; where that fails, Run has the subscribers cut off. The key may be
-// none; it is left at an evaluation that nothing has used.
+// publish forwards messages at most once. If that fails, Run disconnects the subscribers. The
+// idempotency key may be empty. Otherwise it is advanced to an unused evaluation.
 func (r *Runner) publish(ctx context.Context, messages []byte, key *wire.Idempotency) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishPatience)
 	defer cancel()
@@ -166,7 +168,7 @@ func (r *Runner) publish(ctx context.Context, messages []byte, key *wire.Idempot
 		*key = used.Evaluation()
 	}
 	err := r.tellHome(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages}, used)
-	if err != nil && dberr.CodeOf(err) == dberr.TooOld { // another gateway has taken the unit over
+	if err != nil && dberr.CodeOf(err) == dberr.TooOld { // another gateway has taken over the unit
 		return err
 	}
 	if err != nil {
@@ -182,7 +184,7 @@ func (r *Runner) miss() {
 	}
 }
 
-// Run has all feeds ended whenever messages were lost here, until ctx ends.
+// Run closes all pub/sub feeds whenever this gateway has lost messages, until ctx ends.
 func (r *Runner) Run(ctx context.Context) error {
 	for {
 		select {
@@ -202,7 +204,7 @@ func (r *Runner) Run(ctx context.Context) error {
 
 var askTime = keyspace.Turn{Commands: keyspace.AppendCommand(nil, "time")}.Append(nil)
 
-// now reads a shard's clock, in milliseconds since 1970, for a unit that has locked nothing yet.
+// now reads a shard's clock, in Unix milliseconds, for a unit that has not locked any keys.
 func (a *access) now(ctx context.Context) (int64, error) {
 	d, err := shardOf(a.snap, keyspace.Home)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// feed passes an operation on to the shard that keeps the feeds.
+// feed forwards an operation to the home shard, which keeps the pub/sub feeds.
 func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err error) {
 	if op.Verb == plan.FeedPublish {
 		return nil, r.tellHome(ctx, op, wire.Idempotency{})
@@ -27,7 +27,7 @@ func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err er
 	return answer, err
 }
 
-// tellHome has that shard carry out an operation at most once.
+// tellHome executes a feed operation on the home shard, at most once.
 func (r *Runner) tellHome(ctx context.Context, op *plan.Feed, key wire.Idempotency) error {
 	d, err := shardOf(r.catalog.Current(), keyspace.Home)
 	if err != nil {
@@ -40,7 +40,7 @@ func (r *Runner) tellHome(ctx context.Context, op *plan.Feed, key wire.Idempoten
 	return err
 }
 
-// await returns once a command that has blocked is worth another try, or op.Wait has passed.
+// await returns when a blocked command should be retried, or after op.Wait.
 func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) error {
 	vshards := []uint16{keyspace.Home}
 	if a.keyspace.Spread {
@@ -68,7 +68,7 @@ func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) error {
 	}
 }
 
-// awaitAny returns with the first shard that has something or fails, or else with the last.
+// awaitAny returns as soon as one shard has data or fails, or else when all shards have timed out.
 func (a *access) awaitAny(ctx context.Context, parts []router.Part, op *plan.KeyspaceAwait) (ready bool, err error) {
 	if len(parts) == 1 {
 		return a.awaitAt(ctx, &parts[0].Shard, *op)
