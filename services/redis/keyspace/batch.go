@@ -7,86 +7,104 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// A batch is the turns of some clients of one user, and its answer has an outcome for each:
+// This file defines the encoding of batches and their responses. A batch contains one Turn (a
+// segment of a client's pipeline) for each of several clients of the same user, and the response
+// contains one Outcome for each Turn:
 //
-//	batch   = {flags(1) length(4) command...}
-//	command = uvarint(count) {uvarint(length) argument}...
-//	answer  = {stop(1) done(4) length(4) replies [uvarint(timeout) uvarint(length) command]}
+//	batch    = {flags(1) length(4) command...}
+//	command  = uvarint(count) {uvarint(length) argument}...
+//	response = {stop(1) done(4) length(4) replies [uvarint(timeout) uvarint(length) command]}
 //
-// Numbers are big-endian. The first argument is the command's name. Replies are what the client is sent.
+// Numbers are big-endian. The first argument is the command's name. The replies are the RESP bytes
+// that are sent to the client.
 
-// Turn is commands of one client, which are carried out in their order.
+// Turn is a pipeline segment: consecutive commands of one client, which are executed in order.
+//
+// A segment consists of units. A unit is a group of commands that executes atomically and has one
+// reply: either a single command, or all commands between MULTI and EXEC.
 type Turn struct {
 	Flags    Flags
 	Commands []byte
 }
 
-// Flags say how a turn is carried out.
+// Flags control how a pipeline segment is executed.
 type Flags uint8
 
 const (
 	// V3 asks for replies in RESP3.
 	V3 Flags = 1 << iota
-	// Atomic is EXEC: all commands are one unit with one reply, and none blocks. Otherwise each is a unit.
-	// Those that are named Unchanged come first.
+	// Atomic marks an EXEC: all commands form one unit with one reply, and none of them blocks. Any
+	// Unchanged commands come first. Without this flag, each command is its own unit.
 	Atomic
-	// Permit allows a long reply to a unit that is Alone. A door has few to give.
+	// Permit allows a large reply to a unit that is sent unbatched. The listener sets it while the
+	// client holds one of its few large-reply slots.
 	Permit
 )
 
-// Brief is the length of a reply from which on it needs a Permit. Of a unit that is Alone a shard asks for one earlier.
+// Brief is the reply size, in bytes, at which a unit needs the Permit flag. For an unbatched unit
+// the shard applies a lower threshold.
 const Brief = 4 << 20
 
-// Commands of doors and gateways, which clients cannot name.
+// Internal commands, which listeners and gateways send but clients cannot.
 const (
-	// Mark KEY answers with an integer that is another one once the key has changed: WATCH.
+	// Mark KEY returns the key's version, an integer that changes whenever the key does. It
+	// implements WATCH.
 	Mark = "nodedb.mark"
-	// Unchanged KEY MARK has no reply. Where the mark is another one, that of the turn is a null.
+	// Unchanged KEY MARK has no reply of its own. If the key's version is no longer MARK, the reply
+	// to the whole segment is null.
 	Unchanged = "nodedb.unchanged"
-	// Echo REPLY answers with these bytes: what a door has answered itself, in its place among others.
+	// Echo REPLY returns the given bytes. The listener uses it to keep a reply that it computed
+	// itself in order with the others.
 	Echo = "nodedb.echo"
-	// Restore KEY PIECE [BEFORE] makes the key what a dump of one piece says. Each piece of a longer one comes
-	// with the object.Extent of those before it, and does nothing if the key has it already.
+	// Restore KEY PIECE [BEFORE] sets the key from a dump that fits in one piece. For a longer dump,
+	// each piece is sent with the object.Extent of the preceding pieces, and has no effect if the
+	// key already contains it.
 	Restore = "nodedb.restore"
-	// Census answers with an array of two integers: the keys, and those of them that expire.
+	// Census returns an array of two integers: the number of keys, and the number of keys with an
+	// expiry time.
 	Census = "nodedb.census"
 )
 
-// Outcome is what came of a turn.
+// Outcome is the result of executing a pipeline segment.
 type Outcome struct {
 	Stop Stop
-	// Done is how many bytes of the commands were carried out. Replies has one for each of their units.
+	// Done is the number of command bytes that were executed. Replies contains one reply for each
+	// executed unit.
 	Done    int
 	Replies []byte
-	// Of Blocked: the command that stands for the next one from now on, and how long its client waits
-	// at most; 0 is for ever.
+	// Retry and Timeout are set when Stop is Blocked. Retry replaces the blocked command in later
+	// attempts, and Timeout is the longest time that the client waits (0 means no limit).
 	Retry   []byte
 	Timeout time.Duration
 }
 
-// Stop says why the rest of a turn was not carried out. Never renumber.
+// Stop is the reason why the rest of a pipeline segment was not executed. The values are part of
+// the wire format and must never be renumbered.
 type Stop uint8
 
 const (
-	// Finished: there is no rest.
+	// Finished means that all commands were executed.
 	Finished Stop = iota
-	// Again: it is to be sent with another batch.
+	// Again means that the remaining commands must be sent in another batch.
 	Again
-	// Alone: its first unit has to wait for something, and is to be sent in a batch of its own that says so.
+	// Alone means that the next unit has to wait for something. It must be sent unbatched, in a
+	// request with plan.KeyspaceRun.Alone set.
 	Alone
-	// Blocked: its first command has found nothing to take. See plan.KeyspaceAwait.
+	// Blocked means that the next command is a blocking command that found no data. See
+	// plan.KeyspaceAwait.
 	Blocked
-	// Locks: its first unit needs keys that are locked, or are another shard's. A gateway carries it out as
-	// a transaction; doors do not see this.
+	// Locks means that the next unit needs keys that are locked or belong to another shard. The
+	// gateway executes the unit as a transaction, so listeners never see this value.
 	Locks
-	// Long: its first unit has a long reply, and is to be sent as after Alone, with a Permit.
+	// Long means that the next unit has a large reply. It must be sent unbatched, with the Permit
+	// flag.
 	Long
 )
 
-// ErrMalformed refuses a batch, an answer or messages that are none.
+// ErrMalformed is returned for a batch, response or message that cannot be decoded.
 var ErrMalformed error = dberr.New(dberr.ProtocolViolation, "malformed message: commands of a keyspace")
 
-// AppendCommand appends a command.
+// AppendCommand appends the encoding of a command to dst.
 func AppendCommand[S string | []byte](dst []byte, args ...S) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(args)))
 	for _, a := range args {
@@ -95,7 +113,8 @@ func AppendCommand[S string | []byte](dst []byte, args ...S) []byte {
 	return dst
 }
 
-// NextCommand takes the first command off b. Its arguments lie within b, and are appended to args.
+// NextCommand decodes the first command in b and appends its arguments to args. The arguments alias
+// b.
 func NextCommand(b []byte, args [][]byte) (_ [][]byte, rest []byte, err error) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n == 0 || n > uint64(len(b)) {
@@ -111,12 +130,12 @@ func NextCommand(b []byte, args [][]byte) (_ [][]byte, rest []byte, err error) {
 	return args, b, nil
 }
 
-// Append appends the turn to a batch.
+// Append appends the segment to a batch.
 func (t Turn) Append(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(append(dst, byte(t.Flags)), uint32(len(t.Commands))), t.Commands...)
 }
 
-// NextTurn takes the first turn off a batch.
+// NextTurn decodes the first pipeline segment of a batch.
 func NextTurn(b []byte) (t Turn, rest []byte, err error) {
 	if len(b) < 5 || int64(binary.BigEndian.Uint32(b[1:])) > int64(len(b)-5) {
 		return t, nil, ErrMalformed
@@ -125,16 +144,17 @@ func NextTurn(b []byte) (t Turn, rest []byte, err error) {
 	return Turn{Flags(b[0]), b[5:end:end]}, b[end:], nil
 }
 
-// OutcomeHead is how many bytes of an outcome come before its replies.
+// OutcomeHead is the size of the header that precedes the replies in an encoded outcome.
 const OutcomeHead = 9
 
-// Append appends the outcome to an answer.
+// Append appends the outcome to a response.
 func (o Outcome) Append(dst []byte) []byte {
 	at := len(dst)
 	return o.Close(append(append(dst, make([]byte, OutcomeHead)...), o.Replies...), at)
 }
 
-// Close is Append for who has appended OutcomeHead bytes at a place, and then the replies.
+// Close completes an outcome that was encoded in place: the caller has reserved OutcomeHead bytes
+// at dst[at:] and appended the replies after them.
 func (o Outcome) Close(dst []byte, at int) []byte {
 	dst[at] = byte(o.Stop)
 	binary.BigEndian.PutUint32(dst[at+1:], uint32(o.Done))
@@ -145,12 +165,13 @@ func (o Outcome) Close(dst []byte, at int) []byte {
 	return dst
 }
 
-// Regather is how long a shared batch that writes looks for a gateway or a leader. Then it is PutOff, so that
-// its door can leave out the clients that have gone meanwhile. A shard of a spread keyspace has as long
-// for any batch; then its clients are told to come Alone.
+// Regather is how long a shared write batch waits for a gateway or a leader. After that the batch
+// is deferred with PutOff, so that the listener can drop the commands of clients that have
+// disconnected. In a spread keyspace the same timeout applies to every batch for a shard, and the
+// affected clients are then told to send their commands unbatched (Alone).
 const Regather = time.Second
 
-// PutOff returns the answer to a batch that was not begun, and is to be sent again.
+// PutOff returns the response for a batch that was not started and must be sent again.
 func PutOff(batch []byte) (answer []byte, err error) {
 	for len(batch) > 0 {
 		if _, batch, err = NextTurn(batch); err != nil {
@@ -161,7 +182,7 @@ func PutOff(batch []byte) (answer []byte, err error) {
 	return answer, nil
 }
 
-// NextOutcome takes the first outcome off an answer.
+// NextOutcome decodes the first outcome of a response.
 func NextOutcome(b []byte) (o Outcome, rest []byte, err error) {
 	if len(b) < OutcomeHead || Stop(b[0]) > Long || int64(binary.BigEndian.Uint32(b[5:])) > int64(len(b)-OutcomeHead) {
 		return o, nil, ErrMalformed

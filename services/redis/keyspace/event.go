@@ -7,11 +7,11 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Events are classes of what happens to keys, and the channels on which it is told: Redis's
-// notify-keyspace-events.
+// Events is a set of keyspace event classes and the channel types on which they are published, as
+// in Redis's notify-keyspace-events setting.
 type Events uint16
 
-// In the order of eventLetters.
+// The bits are in the order of eventLetters.
 const (
 	GenericEvents Events = 1 << iota
 	StringEvents
@@ -20,7 +20,7 @@ const (
 	HashEvents
 	ZSetEvents
 	ExpiredEvents
-	evictedEvents // nothing is evicted
+	evictedEvents // keys are never evicted
 	StreamEvents
 	moduleEvents
 	NewKeyEvents
@@ -28,7 +28,7 @@ const (
 	byEvent
 	MissEvents
 
-	allEvents = NewKeyEvents - 1 // A
+	allEvents = NewKeyEvents - 1 // the letter A
 )
 
 const eventLetters = "g$lshzxetdnKEm"
@@ -48,7 +48,7 @@ func ParseEvents(letters string) (e Events, ok bool) {
 	return e, true
 }
 
-// String returns what ParseEvents reads.
+// String returns the events in the format that ParseEvents accepts.
 func (e Events) String() string {
 	var s []byte
 	if e&allEvents == allEvents {
@@ -62,7 +62,7 @@ func (e Events) String() string {
 	return string(s)
 }
 
-// Tell publishes an event of a class, if e asks for those.
+// Tell publishes a keyspace event if its class is enabled in e.
 func (e Events) Tell(c *catalog.Collection, class Events, event string, key []byte, publish func(Message) int) {
 	if e&class == 0 {
 		return

@@ -2,19 +2,21 @@ package keyspace
 
 import "math"
 
-// Match tells whether s fits a pattern of KEYS and PSUBSCRIBE: *, ?, [a-z], [^abc] and \ before any of
-// these. It may take as many steps as the product of the two lengths, so both have to be short.
+// Match reports whether s matches a glob pattern as used by KEYS and PSUBSCRIBE: *, ?, [a-z],
+// [^abc], and \ to escape any of these. The cost can reach the product of the two lengths, so both
+// must be short.
 func Match[P, S string | []byte](pattern P, s S) bool {
 	fits, _ := MatchWithin(pattern, s, math.MaxInt)
 	return fits
 }
 
-// Effort counts the steps that patterns have taken over one channel, beyond two each for each of its bytes.
+// Effort counts the steps spent matching patterns against one channel name. Each pattern gets two
+// steps per byte of the name for free.
 type Effort int
 
-// Concerns tells whether a message is for those who have subscribed to a pattern. Each message is compared
-// with all patterns, so that one which takes long is given up, and so are the rest once all together have:
-// then it may be, but that is not sure.
+// Concerns reports whether a channel matches a subscription pattern. Every message is compared with
+// every pattern, so matching is abandoned for a pattern that takes too many steps, and for all
+// remaining patterns once the total is too high. In those cases may is true and sure is false.
 func (e *Effort) Concerns(pattern string, channel []byte) (may, sure bool) {
 	if *e > 1<<20 {
 		return true, false
@@ -25,10 +27,11 @@ func (e *Effort) Concerns(pattern string, channel []byte) (may, sure bool) {
 	return fits || steps > most, steps <= most
 }
 
-// MatchWithin is Match that counts its steps, and says nothing if they are more than most.
+// MatchWithin is like Match but counts its steps. If steps exceeds most, matching was abandoned and
+// fits is meaningless.
 func MatchWithin[P, S string | []byte](pattern P, s S, most int) (fits bool, steps int) {
 	p, i := 0, 0
-	star, resume := -1, 0 // behind the last *, and where in s the rest was tried
+	star, resume := -1, 0 // where to backtrack to in pattern (after the last *) and in s
 	for i < len(s) && steps <= most {
 		if p < len(pattern) && pattern[p] == '*' {
 			if p, steps = p+1, steps+1; p == len(pattern) {
@@ -53,7 +56,7 @@ func MatchWithin[P, S string | []byte](pattern P, s S, most int) (fits bool, ste
 	return p == len(pattern) && i == len(s), steps
 }
 
-// matchOne compares c with what stands at p, and returns where that ends.
+// matchOne compares c with the pattern element at p, and returns the position after that element.
 func matchOne[P string | []byte](pattern P, p int, c byte) (next int, ok bool) {
 	switch {
 	case p == len(pattern):

@@ -7,10 +7,12 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Hash orders the keys of a keyspace, in all its shards and for ever: it is SCAN's cursor.
+// Hash defines the order of the keys of a keyspace across all its shards, and serves as the SCAN
+// cursor. It must never change.
 //
-// It is SipHash-1-3 (Aumasson and Bernstein, 2012), with the seed as both halves of its key. Keys are often
-// named by an application's users, and for faster hashes they can choose any number that collide under every seed.
+// The function is SipHash-1-3 (Aumasson and Bernstein, 2012), with the seed as both halves of its
+// key. An application's users can often choose key names, and with faster hash functions they could
+// construct any number of keys that collide under every seed.
 func Hash(c *catalog.Collection, key []byte) uint32 {
 	v0, v1, v2, v3 := c.Seed^0x736f6d6570736575, c.Seed^0x646f72616e646f6d, c.Seed^0x6c7967656e657261, c.Seed^0x7465646279746573
 	last := uint64(len(key)) << 56

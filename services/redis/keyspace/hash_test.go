@@ -6,7 +6,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Keys are stored by their hashes. These are Python's of the same bytes, with PYTHONHASHSEED=0.
+// Keys are stored by hash, so the hash must never change. The expected values are Python's hashes
+// of the same bytes, with PYTHONHASHSEED=0.
 func TestHashStays(t *testing.T) {
 	for key, want := range map[string]uint32{"a": 0x407448d2, "user:100": 0x467d7777, "session:0123456789abcde": 0x7a0203f0} {
 		if got := Hash(&catalog.Collection{}, []byte(key)); got != want {

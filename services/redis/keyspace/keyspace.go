@@ -1,8 +1,10 @@
-// Package keyspace is what doors, gateways and shards agree on about keyspaces, the collections that
-// Redis's clients use: where a key lies, and how commands, answers and messages travel.
+// Package keyspace defines what listeners, gateways and shards share about keyspaces, the
+// collections that Redis clients use: which vshard stores a key, and how commands, responses and
+// pub/sub messages are encoded.
 //
-// What a key holds is package object, what a command does package command. Shards keep keyspaces
-// (storage-svc/internal/engine/keyspace); docs/internals/keyspaces.md has the way of a command.
+// Package object implements the values of keys, and package command implements the commands. Shards
+// store keyspaces with storage-svc/internal/engine/keyspace. docs/internals/keyspaces.md follows a
+// command through the system.
 package keyspace
 
 import (
@@ -14,32 +16,34 @@ import (
 )
 
 const (
-	// Home is the vshard of all keyspaces that are not spread, and of subscriptions.
+	// Home is the vshard that stores all keyspaces that are not spread, and all subscriptions.
 	Home = 0
-	// Databases is how many have a number, for SELECT.
+	// Databases is the count of numbered databases that SELECT accepts.
 	Databases = 16
 
-	// MaxKey is the longest key, in bytes.
+	// MaxKey is the maximum length of a key, in bytes.
 	MaxKey = 64 << 10
-	// MaxValue bounds a string, a command, and the commands of a MULTI together: they travel in one message.
+	// MaxValue limits the size of a string, of a command, and of all commands of a MULTI together,
+	// because each is sent in one message.
 	MaxValue = 30 << 20
 	// MaxReply bounds the reply to one command.
 	MaxReply = 256 << 20
 )
 
-// Schema is that of the numbered databases.
+// Schema is the schema that contains the numbered databases.
 const Schema = "public"
 
 // Name returns the name of a numbered database.
 func Name(number int) string { return "db" + strconv.Itoa(number) }
 
-// Number tells which numbered database a collection is.
+// Number returns the database number of a collection, and false if it is not a numbered database.
 func Number(c *catalog.Collection) (int, bool) {
 	n, err := strconv.Atoi(strings.TrimPrefix(c.Name, "db"))
 	return n, err == nil && n >= 0 && n < Databases && c.Name == Name(n) && c.Schema == Schema
 }
 
-// VShard returns where a key lies. Of a key with a {tag} that is not empty only the first tag counts.
+// VShard returns the vshard that stores a key. If the key's first {tag} is not empty, only that tag
+// is hashed.
 func VShard(c *catalog.Collection, key []byte) uint16 {
 	if !c.Spread {
 		return Home

@@ -6,18 +6,19 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Message is what PUBLISH sends, or an event of a keyspace. Its form is
+// Message is a published message or a keyspace event. Its encoding is
 //
 //	keyspace(4) sharded(1) uvarint(length) channel uvarint(length) payload
 type Message struct {
-	// Keyspace is where it was sent: who may read that hears it.
+	// Keyspace is the keyspace in which the message was published. Only users who may read that
+	// keyspace receive it.
 	Keyspace catalog.ID
-	// Sharded messages are those of SPUBLISH, which has channels of its own.
+	// Sharded is set for messages from SPUBLISH, whose channels are a separate namespace.
 	Sharded          bool
 	Channel, Payload []byte
 }
 
-// Append appends the message's form.
+// Append appends the encoded message to dst.
 func (m Message) Append(dst []byte) []byte {
 	dst = append(binary.BigEndian.AppendUint32(dst, uint32(m.Keyspace)), 0)
 	if m.Sharded {
@@ -26,7 +27,7 @@ func (m Message) Append(dst []byte) []byte {
 	return appendField(appendField(dst, m.Channel), m.Payload)
 }
 
-// NextMessage takes the first message off b, within which it lies.
+// NextMessage decodes the first message in b. The message aliases b.
 func NextMessage(b []byte) (m Message, rest []byte, err error) {
 	if len(b) < 5 {
 		return m, nil, ErrMalformed
@@ -38,13 +39,14 @@ func NextMessage(b []byte) (m Message, rest []byte, err error) {
 	return m, rest, err
 }
 
-// Topic is what clients subscribe to.
+// Topic is a channel or pattern that clients subscribe to.
 type Topic struct {
 	Kind TopicKind
 	Name string
 }
 
-// TopicKind tells SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE apart. Never renumber.
+// TopicKind distinguishes SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. The values are part of the wire
+// format and must never be renumbered.
 type TopicKind uint8
 
 // The kinds of topics.
@@ -54,7 +56,8 @@ const (
 	ShardChannel
 )
 
-// Subscription says how many clients of a frontend have subscribed to a topic now. Its form is
+// Subscription reports how many clients of a frontend are currently subscribed to a topic. Its
+// encoding is
 //
 //	kind(1) uvarint(length) name uvarint(clients)
 type Subscription struct {
@@ -62,12 +65,12 @@ type Subscription struct {
 	Clients int
 }
 
-// Append appends the subscription's form.
+// Append appends the encoded subscription to dst.
 func (s Subscription) Append(dst []byte) []byte {
 	return binary.AppendUvarint(appendField(append(dst, byte(s.Kind)), s.Name), uint64(s.Clients))
 }
 
-// NextSubscription takes the first subscription off b.
+// NextSubscription decodes the first subscription in b.
 func NextSubscription(b []byte) (s Subscription, rest []byte, err error) {
 	if len(b) == 0 || TopicKind(b[0]) > ShardChannel {
 		return s, nil, ErrMalformed
