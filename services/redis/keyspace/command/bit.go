@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// Bits are counted from the highest of a string's first byte on.
+// Bit 0 is the most significant bit of a string's first byte.
 func init() {
 	register("bitmap", []Spec{
 		{Name: "setbit", Arity: 4, Does: Reads | Grows, Keys: oneKey, Run: setbit, Summary: "Sets a bit of a string, and returns what it was."},
@@ -22,7 +22,7 @@ func init() {
 	})
 }
 
-// bitOffset reads the place of a bit, which the text counts in units of some.
+// bitOffset parses a bit offset that is given in multiples of unit bits.
 func (c *Call) bitOffset(text []byte, unit int) (offset int, ok bool) {
 	const past = 8 * keyspace.MaxValue
 	n, ok := parseInt(text)
@@ -33,7 +33,7 @@ func (c *Call) bitOffset(text []byte, unit int) (offset int, ok bool) {
 	return int(n) * unit, true
 }
 
-// bitAt is 0 behind the end.
+// bitAt returns bit i of b, or 0 past the end.
 func bitAt(b []byte, i int) byte {
 	if i/8 >= len(b) {
 		return 0
@@ -75,7 +75,7 @@ func setbit(c *Call) {
 	}
 }
 
-// bitUnit returns the bits of the unit that argument i names; without that argument, of a byte.
+// bitUnit returns the size in bits of the unit (BYTE or BIT) in argument i. The default is BYTE.
 func (c *Call) bitUnit(i int) (unit int64, ok bool) {
 	switch {
 	case i >= len(c.Args) || Is(c.Args[i], "byte"):
@@ -87,7 +87,7 @@ func (c *Call) bitUnit(i int) (unit int64, ok bool) {
 	return 0, false
 }
 
-// bitSpan is stringSpan in a unit, and returns bits.
+// bitSpan is like stringSpan for a range given in multiples of unit bits. It returns bit offsets.
 func bitSpan(b []byte, first, last, unit int64) (from, to int) {
 	f, t := stringSpan(first, last, 8*int64(len(b))/unit)
 	return int(f * unit), int(t * unit)
@@ -131,7 +131,7 @@ func countBits(b []byte, from, to int) (n int) {
 	return n
 }
 
-// findBit returns to if there is none.
+// findBit returns the first offset in [from, to) that has the given bit, or to if there is none.
 func findBit(b []byte, from, to int, bit byte) int {
 	others := uint64(bit) - 1
 	for from < to && bitAt(b, from) != bit {
@@ -187,7 +187,7 @@ func bitpos(c *Call) {
 	if !ok {
 		return
 	}
-	// Unless an end is given, zeros follow the string.
+	// Unless an end is given, the string is treated as padded with zeros.
 	if i := findBit(b, from, to, byte(bit)); i < to || from < to && bit == 0 && len(c.Args) <= 4 {
 		c.Count(i)
 	} else {
@@ -195,7 +195,8 @@ func bitpos(c *Call) {
 	}
 }
 
-// maxBitop bounds the bytes of BITOP's strings together: one may be named any number of times.
+// maxBitop limits the total size of BITOP's input strings, because the same key can be given any
+// number of times.
 const maxBitop = 1 << 30
 
 var errLongBitop = fmt.Sprintf("ERR the strings of BITOP may have at most %d MiB together", maxBitop>>20)
@@ -230,7 +231,8 @@ func bitop(c *Call) {
 	}
 }
 
-// combineBits returns a string as long as the longest; zeros follow the others.
+// combineBits returns a result as long as the longest source. Shorter sources are padded with
+// zeros.
 func combineBits(op []byte, sources [][]byte) []byte {
 	shortest, longest := len(sources[0]), 0
 	for _, b := range sources {

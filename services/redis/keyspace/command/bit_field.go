@@ -7,16 +7,16 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// bitField is a step of BITFIELD, and the integer that it concerns.
+// bitField is one BITFIELD operation and the integer field that it applies to.
 type bitField struct {
 	offset, width int
 	signed        bool
-	sets, adds    bool // neither: GET
+	sets, adds    bool // both false for GET
 	operand       int64
 	overflow      overflowRule
 }
 
-// overflowRule says what comes of a value that does not fit.
+// overflowRule determines what happens to a value that does not fit its field.
 type overflowRule uint8
 
 const (
@@ -25,7 +25,7 @@ const (
 	overflowFails
 )
 
-// bitFields reads the steps, and how many bytes the string needs for those that write.
+// bitFields parses the operations, and returns the string length that the writing operations need.
 func (c *Call) bitFields() (fields []bitField, length int, ok bool) {
 	rule := overflowWraps
 	for i := 2; i < len(c.Args); {
@@ -64,7 +64,7 @@ func (c *Call) overflowRule(i int) (rule overflowRule, ok bool) {
 	return 0, false
 }
 
-// placeField reads a type, which is argument i, and the offset behind it.
+// placeField parses the type in argument i and the offset in the following argument.
 func (c *Call) placeField(f *bitField, i int) (ok bool) {
 	digits, signed := bytes.CutPrefix(c.Args[i], []byte("i"))
 	if ok = signed; !signed {
@@ -84,7 +84,7 @@ func (c *Call) placeField(f *bitField, i int) (ok bool) {
 	return ok
 }
 
-// wrap keeps the lower bits of n.
+// wrap truncates n to the width of the field.
 func (f *bitField) wrap(n int64) int64 {
 	spare := 64 - f.width
 	if f.signed {
@@ -106,19 +106,21 @@ func (f *bitField) put(b []byte, n int64) {
 	}
 }
 
-// next returns what the step makes of a value, unless it fails.
+// next returns the field's value after the operation. ok is false if it overflows under OVERFLOW
+// FAIL.
 func (f *bitField) next(old int64) (n int64, ok bool) {
 	least, most := int64(0), int64(uint64(math.MaxUint64)>>(64-f.width))
 	if f.signed {
 		least = -1 << (f.width - 1)
 		most = ^least
 	}
-	var high bool // if it does not fit
+	var high bool // direction of an overflow
 	if f.adds {
 		n, high = old+f.operand, f.operand > 0
 		ok = n < old == (f.operand < 0)
 	} else {
-		// To Redis no operand of an unsigned field is negative, nor one whose distance from most overflows.
+		// Redis treats an operand as too high, even if it is negative, when the field is unsigned or
+		// the operand's distance from most overflows.
 		n, high, ok = f.operand, !f.signed || most-f.operand < 0, true
 	}
 	switch {
@@ -164,7 +166,8 @@ func bitfield(c *Call) {
 	}
 }
 
-// stepFields writes BITFIELD's reply. It tells whether a value was written, and one that was not there.
+// stepFields executes the operations and writes BITFIELD's reply. It reports whether any field was
+// written, and whether any field changed.
 func (c *Call) stepFields(b []byte, fields []bitField) (written, altered bool) {
 	c.Array(len(fields))
 	for _, f := range fields {

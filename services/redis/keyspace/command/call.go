@@ -14,37 +14,40 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Call is a command under way, and takes its reply. One Call serves any number, one after the other.
+// Call holds the state of an executing command and collects its reply. A Call can be reused for any
+// number of commands in sequence.
 type Call struct {
 	resp.Writer
 	DB DB
 	// Rights are the user's privileges on the keyspace.
 	Rights catalog.Privileges
-	// Spread tells that the keyspace is, so that DB has some of its keys only.
+	// Spread is set for a spread keyspace, of which DB contains only some keys.
 	Spread bool
-	// Args begin with the name. They are good until the command ends, and must not be changed.
+	// Args holds the command name and its arguments. They are valid until the command ends and must
+	// not be modified.
 	Args [][]byte
 
-	// Brief, unless 0, is the length of a reply at which a unit ends with ErrNotBrief.
+	// Brief, if not 0, is the reply size at which a unit fails with ErrNotBrief.
 	Brief int
-	// Afford, unless nil, is the script.Afford of scripts. Where it is false, DB.Err has to say why.
+	// Afford, if not nil, is the script.Afford callback for scripts. When it returns false, DB.Err
+	// must return the reason.
 	Afford func(bytes int) bool
-	// Took tells that a command has removed what it replied with.
+	// Took is set when a command has removed the data that it returned.
 	Took bool
-	// Of a command that has blocked: see keyspace.Outcome.
+	// Retry and Timeout are set when a command blocks. See keyspace.Outcome.
 	Retry   []byte
 	Timeout time.Duration
 
 	spec       *Spec
-	args, keys [][]byte // memory of Args; the keys among them
-	atOnce     bool     // within EXEC or a script
+	args, keys [][]byte // buffer for Args, and the arguments that are keys
+	atOnce     bool     // inside EXEC or a script, where commands cannot block
 	stopped    error
 	pace       pace
-	patience   time.Duration // in place of unitTime, unless 0
-	waiting    *Waiting      // of Spec.Ready
+	patience   time.Duration // overrides unitTime if not 0
+	waiting    *Waiting      // set while Spec.Ready runs
 }
 
-// Redis's words.
+// These error messages match Redis's.
 const (
 	errSyntax     = "ERR syntax error"
 	errWrongType  = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -56,7 +59,7 @@ const (
 
 var errLongKey = fmt.Sprintf("ERR a key may have at most %d bytes", keyspace.MaxKey)
 
-// Unknown returns the error reply for a command that is none.
+// Unknown returns the error reply for an unknown command.
 func Unknown(args [][]byte) string {
 	const shown = 128
 	var some []byte
@@ -68,12 +71,12 @@ func Unknown(args [][]byte) string {
 	return fmt.Sprintf("ERR unknown command '%s', with args beginning with: %s", args[0][:min(len(args[0]), shown)], some)
 }
 
-// UnknownSubcommand returns the error reply for a second argument that is no part of a command.
+// UnknownSubcommand returns the error reply for an unknown subcommand in args[1].
 func UnknownSubcommand(args [][]byte) string {
 	return fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", upToZero(args[1][:min(len(args[1]), 128)]), strings.ToUpper(string(args[0])))
 }
 
-// upToZero is what Redis's errors show of an argument.
+// upToZero truncates an argument at its first zero byte, as Redis's error messages do.
 func upToZero(arg []byte) []byte {
 	arg, _, _ = bytes.Cut(arg, []byte{0})
 	return arg
@@ -89,7 +92,7 @@ func Forbidden(name string) string {
 	return "NOPERM this user has no permissions to run the '" + name + "' command"
 }
 
-// Is tells whether an argument is a word, which is in lower case, in whatever case.
+// Is reports whether arg equals word, ignoring case. word must be lower case.
 func Is(arg []byte, word string) bool {
 	if len(arg) != len(word) {
 		return false
@@ -107,7 +110,7 @@ func Is(arg []byte, word string) bool {
 
 func parseInt(b []byte) (int64, bool) { return resp.ParseInt(b) }
 
-// parseFloat reads what Redis takes for a number: no NaN, and nothing that is too large or too small.
+// parseFloat parses a number as Redis does. It rejects NaN and values that overflow or underflow.
 func parseFloat(b []byte) (float64, bool) {
 	text := string(b)
 	if digits := strings.TrimLeft(text, "+-"); len(digits) > 2 && Is([]byte(digits[:2]), "0x") && !strings.ContainsAny(digits, "pP") {
@@ -120,9 +123,9 @@ func parseFloat(b []byte) (float64, bool) {
 	return f, err == nil && !math.IsNaN(f) && !strings.Contains(text, "_")
 }
 
-// Methods that return ok have written an error reply where it is false.
+// When a method below returns ok == false, it has already written an error reply.
 
-// integer returns argument i.
+// integer parses argument i as an integer.
 func (c *Call) integer(i int) (n int64, ok bool) {
 	if n, ok = parseInt(c.Args[i]); !ok {
 		c.Error(errNotInteger)
@@ -130,7 +133,7 @@ func (c *Call) integer(i int) (n int64, ok bool) {
 	return n, ok
 }
 
-// float returns argument i.
+// float parses argument i as a floating-point number.
 func (c *Call) float(i int) (f float64, ok bool) {
 	if f, ok = parseFloat(c.Args[i]); !ok {
 		c.Error(errNotFloat)
@@ -138,7 +141,7 @@ func (c *Call) float(i int) (f float64, ok bool) {
 	return f, ok
 }
 
-// seconds returns argument i, which says how long the command may block.
+// seconds parses argument i as the timeout of a blocking command, in seconds.
 func (c *Call) seconds(i int) (d time.Duration, ok bool) {
 	switch f, ok := parseFloat(c.Args[i]); {
 	case !ok:
@@ -153,7 +156,8 @@ func (c *Call) seconds(i int) (d time.Duration, ok bool) {
 	return 0, false
 }
 
-// milliseconds makes a timeout; one of centuries is none.
+// milliseconds converts n to a timeout. A timeout of more than a century becomes 0, which means no
+// timeout.
 func milliseconds(n int64) time.Duration {
 	if n > math.MaxInt64/int64(2*time.Millisecond) {
 		return 0
@@ -161,8 +165,8 @@ func milliseconds(n int64) time.Duration {
 	return time.Duration(n) * time.Millisecond
 }
 
-// Block has the client wait until the command retry is Ready, which is carried out then. Within EXEC and
-// scripts it is false, and the command replies as after its timeout.
+// Block makes the client wait until the command retry is Ready, and then execute it. Inside EXEC or
+// a script Block returns false, and the command must reply as if it had timed out.
 func (c *Call) Block(timeout time.Duration, retry [][]byte) bool {
 	if !c.atOnce {
 		c.Retry, c.Timeout, c.stopped = keyspace.AppendCommand(c.Retry[:0], retry...), timeout, ErrBlocked
@@ -170,12 +174,13 @@ func (c *Call) Block(timeout time.Duration, retry [][]byte) bool {
 	return !c.atOnce
 }
 
-// items returns the items of a key; nil if there is none. A command that Grows and Removes nothing is going
-// to add to them; one that does both asks mayGrow of its target, unless it replaces that.
+// items returns the elements of a key, or nil if the key does not exist. It checks the key's size
+// limit for a command that has the effect Grows but not Removes. A command with both effects must
+// call mayGrow on its destination itself, unless it replaces the destination.
 func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	o := c.DB.Get(key)
 	if o == nil {
-		if c.spec.Does&(Writes|Blocks) == 0 { // one that blocks would miss it again and again
+		if c.spec.Does&(Writes|Blocks) == 0 { // a blocking command would report a miss on every retry
 			c.DB.Notify(keyspace.MissEvents, "keymiss", key)
 		}
 		return t, true
@@ -189,12 +194,14 @@ func items[T object.Items](c *Call, key []byte) (t T, ok bool) {
 	return t, ok
 }
 
-// create gives a key that is not there items without elements. Call.changed must follow.
+// create adds a new key with an empty container of the given kind. The caller must call
+// Call.changed afterwards.
 func create[T object.Items](c *Call, key []byte, k object.Kind) T {
 	return c.DB.Put(key, object.Object{Items: object.New(k)}).Items.(T)
 }
 
-// changed follows a change of a key's items, and tells of it. A key without elements is removed.
+// changed records that a key's elements were modified and publishes the event. It deletes the key
+// if no elements are left.
 func (c *Call) changed(key []byte, items object.Items, class keyspace.Events, event string) {
 	c.DB.Changed(key)
 	c.DB.Notify(class, event, key)

@@ -5,46 +5,49 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// DB is a keyspace as commands see it: a shard's, or the keys that a gateway's transaction has locked.
-// It keeps no bytes that it is given.
+// DB is the view of a keyspace that commands run against: either a shard's keys, or the keys that a
+// gateway's transaction has locked. A DB does not retain byte slices that are passed to it.
 //
-// No method fails. What cannot be had is not there, and Err says why; all that the unit has done is
-// undone then, whatever it goes on to do.
+// No method fails. A key that cannot be accessed appears not to exist, and Err returns the reason.
+// In that case the whole unit is rolled back, whatever it does afterwards.
 type DB interface {
 	Err() error
-	// Now is the time in milliseconds since 1970. It stands still during a unit.
+	// Now returns the Unix time in milliseconds. It is constant during a unit.
 	Now() int64
 
-	// Expect names a key that the unit is going to use, before that has done anything.
+	// Expect announces a key that the unit will use, before the unit has made any change.
 	Expect(key []byte)
-	// Get returns the object of a key; nil if there is none, or it has expired. It is that key's until
-	// the next Put or Delete of the key, or Flush.
+	// Get returns the object of a key, or nil if the key does not exist or has expired. The object
+	// is valid until the next Put or Delete of the key, or Flush.
 	Get(key []byte) *object.Object
-	// Changed follows a change of what Get has returned.
+	// Changed must be called after modifying an object that Get returned.
 	Changed(key []byte)
-	// Put gives the key another object, and returns what Get would. Items must be no other key's.
+	// Put replaces the key's object and returns what Get would return. The Items must not be shared
+	// with another key.
 	Put(key []byte, o object.Object) *object.Object
-	// Delete removes the key, and tells whether it was there. Its Items may be Put elsewhere afterwards.
+	// Delete removes the key and reports whether it existed. Its Items may then be Put under another
+	// key.
 	Delete(key []byte) bool
-	// Space is an error while the disk is full.
+	// Space returns an error while the disk is full.
 	Space() error
-	// Largest is the Items.Size beyond which an object stops growing.
+	// Largest returns the Items.Size above which an object may not grow.
 	Largest() int64
-	// Mark returns a number that is another one once the key has changed.
+	// Mark returns the key's version, which changes whenever the key does.
 	Mark(key []byte) int64
 
-	// Scan visits about count keys or more, in the order of their keyspace.Hash, from the one that is
-	// cursor on. It returns where to go on; 0 at the end. visit does not use the DB.
+	// Scan visits roughly count keys or more, in keyspace.Hash order, starting at the hash cursor.
+	// It returns the next cursor, or 0 at the end. visit must not use the DB.
 	Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32
-	// Census counts the keys, and those of them that expire.
+	// Census returns the number of keys, and the number of keys with an expiry time.
 	Census() (keys, expiring int64)
 	// Flush removes all keys.
 	Flush()
 
-	// Notify tells of an event, if the keyspace is to tell those of the class.
+	// Notify publishes a keyspace event if its class is enabled for the keyspace.
 	Notify(class keyspace.Events, event string, key []byte)
-	// Publish sends a message of this keyspace once the unit stands, and returns how many will get it.
+	// Publish sends a message in this keyspace once the unit commits, and returns the number of
+	// recipients.
 	Publish(m keyspace.Message) int
-	// Subscriptions yields the topics that have clients.
+	// Subscriptions yields the topics that have subscribers.
 	Subscriptions(yield func(keyspace.Subscription) bool)
 }

@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// caller is a client of a Scratch who has all rights.
+// caller is a client of a Scratch that has all privileges.
 type caller struct {
 	command.Call
 	db command.Scratch
@@ -32,7 +32,7 @@ func newCaller(lines ...string) *caller {
 	return c
 }
 
-// send returns the reply, with spaces for the ends of lines, or the unit's error.
+// send returns the reply with spaces in place of line endings, or the unit's error.
 func (c *caller) send(args ...string) string {
 	c.Buf = c.Buf[:0]
 	if _, err := c.Unit(keyspace.Turn{Commands: keyspace.AppendCommand(nil, args...)}); err != nil {
@@ -43,7 +43,7 @@ func (c *caller) send(args ...string) string {
 
 func (c *caller) say(line string) string { return c.send(strings.Fields(line)...) }
 
-// roomy notes whether it was asked for room on the disk, and in a key.
+// roomy records whether a command checked for disk space and for the key size limit.
 type roomy struct {
 	command.DB
 	asked, measured bool
@@ -59,7 +59,8 @@ func (r *roomy) Largest() int64 {
 	return r.DB.Largest()
 }
 
-// A shard stores what it is told has changed, and a door repeats what is said not to write.
+// A shard stores only changes that are reported to it, and commands declared as read-only may be
+// retried.
 func TestChangesAreDeclared(t *testing.T) {
 	c, commands, dumps := newCaller(), redisdiff.Samples(12), map[string][]byte{}
 	rand.New(rand.NewPCG(seed.Of(t, 1), 0)).Shuffle(len(commands), func(i, j int) { commands[i], commands[j] = commands[j], commands[i] })
@@ -177,7 +178,7 @@ func TestBounds(t *testing.T) {
 func TestWhoWaitsForAList(t *testing.T) {
 	for _, tt := range []struct {
 		line, key string
-		ready     int // once that key has five values
+		ready     int // expected once the key has five values
 		reply     string
 	}{
 		{"BLPOP a b 1.5", "b", 5, "*2 $1 b $1 1"},

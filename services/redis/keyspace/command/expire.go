@@ -22,10 +22,10 @@ func init() {
 	})
 }
 
-// clock is a way to say when a key expires.
+// clock is a format for expiry times: a unit and an origin.
 type clock struct {
 	unit    int64 // in milliseconds
-	fromNow bool  // or from 1970
+	fromNow bool  // otherwise relative to the Unix epoch
 }
 
 var (
@@ -35,7 +35,7 @@ var (
 	atMillisecond  = clock{1, false}
 )
 
-// clockOf reads an option of SET.
+// clockOf parses an expiry option of SET (EX, PX, EXAT or PXAT).
 func clockOf(word []byte) (k clock, is bool) {
 	switch {
 	case Is(word, "ex"):
@@ -48,7 +48,7 @@ func clockOf(word []byte) (k clock, is bool) {
 	return atMillisecond, Is(word, "pxat")
 }
 
-// origin returns the time from which it counts.
+// origin returns the Unix time, in milliseconds, that values in this format are relative to.
 func (k clock) origin(c *Call) int64 {
 	if k.fromNow {
 		return c.DB.Now()
@@ -56,7 +56,8 @@ func (k clock) origin(c *Call) int64 {
 	return 0
 }
 
-// expiry returns the time of argument i, which is least or more, in milliseconds since 1970.
+// expiry parses argument i, which must not be below least, and returns it as Unix time in
+// milliseconds.
 func (c *Call) expiry(i int, k clock, least int64) (at int64, ok bool) {
 	n, ok := c.integer(i)
 	if !ok {
@@ -70,7 +71,8 @@ func (c *Call) expiry(i int, k clock, least int64) (at int64, ok bool) {
 	return origin + n*k.unit, true
 }
 
-// expireAt has the key of o expire; at once if the time has come.
+// expireAt sets the expiry time of a key whose object is o. It deletes the key if that time has
+// passed.
 func (c *Call) expireAt(key []byte, o *object.Object, at int64) {
 	if at <= c.DB.Now() {
 		c.deleteKey(key)
@@ -81,7 +83,7 @@ func (c *Call) expireAt(key []byte, o *object.Object, at int64) {
 	c.DB.Notify(keyspace.GenericEvents, "expire", key)
 }
 
-// persist keeps the key of o for ever, and tells whether it was going to expire.
+// persist removes the expiry time of a key whose object is o, and reports whether it had one.
 func (c *Call) persist(key []byte, o *object.Object) bool {
 	if o == nil || o.Expires == 0 {
 		return false

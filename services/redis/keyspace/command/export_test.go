@@ -2,5 +2,5 @@ package command
 
 import "time"
 
-// SetPatience gives units another time.
+// SetPatience overrides the time limit of units.
 func (c *Call) SetPatience(d time.Duration) { c.patience = d }

@@ -28,7 +28,8 @@ func init() {
 	})
 }
 
-// georadiusKeys finds the last STORE among the options, which begin at an argument.
+// georadiusKeys returns a KeySpec that includes the key of the last STORE or STOREDIST option. The
+// options start at the given argument index.
 func georadiusKeys(options int) KeySpec {
 	return KeySpec{First: 1, Last: 1, Step: 1, More: func(args [][]byte) (keys [][]byte) {
 		for i := options; i+1 < len(args); i++ {
@@ -41,7 +42,7 @@ func georadiusKeys(options int) KeySpec {
 	}}
 }
 
-// point returns arguments i and i+1.
+// point parses arguments i and i+1 as longitude and latitude.
 func (c *Call) point(i int) (p geoPoint, ok bool) {
 	if p.lon, ok = c.float(i); ok {
 		p.lat, ok = c.float(i + 1)
@@ -54,7 +55,7 @@ func (c *Call) point(i int) (p geoPoint, ok bool) {
 	return p, ok
 }
 
-// metres returns the length of the unit that is argument i.
+// metres parses argument i as a distance unit and returns its length in metres.
 func (c *Call) metres(i int) (float64, bool) {
 	switch unit := c.Args[i]; {
 	case Is(unit, "m"):
@@ -109,7 +110,7 @@ func geoadd(c *Call) {
 	o.add(c, scores, first+2, 3)
 }
 
-// replyPlaces writes an array with a reply for each member that is named.
+// replyPlaces writes an array with one reply for each member in the arguments.
 func (c *Call) replyPlaces(place func(geoPoint), missing func()) {
 	z, ok := c.zsetOf(c.Args[1])
 	if !ok {
@@ -161,7 +162,7 @@ func geodist(c *Call) {
 	}
 }
 
-// geoQuery is what GEOSEARCH and GEORADIUS ask for.
+// geoQuery holds the parsed arguments of GEOSEARCH or GEORADIUS.
 type geoQuery struct {
 	geoArea
 	places *object.ZSet
@@ -171,20 +172,21 @@ type geoQuery struct {
 	withDist, withHash, withCoord bool
 
 	order int   // by distance: 1, -1, or 0 for none
-	count int64 // 0: all
+	count int64 // 0 means no limit
 	any   bool
 
-	target    int // the argument that is the key to store at; 0: none
+	target    int // argument index of the destination key, or 0
 	storeDist bool
 }
 
-// geoMatch is a place that was found.
+// geoMatch is a member that lies within the search area.
 type geoMatch struct {
 	object.Scored
 	distance float64
 }
 
-// aroundMember takes the centre from argument i. A key that is not there lacks no member.
+// aroundMember sets the centre to the member in argument i. A missing member is not an error if the
+// key does not exist.
 func (q *geoQuery) aroundMember(c *Call, i int) bool {
 	score, found := q.places.Score(c.Args[i])
 	if q.fromMember, q.centre = true, geoPointOf(score); !found && q.places != noZSet {
@@ -200,7 +202,7 @@ func (q *geoQuery) aroundPoint(c *Call, i int) (ok bool) {
 	return ok
 }
 
-// byRadius takes the shape from arguments i and i+1.
+// byRadius parses the radius and its unit from arguments i and i+1.
 func (q *geoQuery) byRadius(c *Call, i int) bool {
 	switch radius, ok := parseFloat(c.Args[i]); {
 	case !ok:
@@ -215,7 +217,7 @@ func (q *geoQuery) byRadius(c *Call, i int) bool {
 	return false
 }
 
-// byBox takes the shape from arguments i to i+2.
+// byBox parses the width, height and unit from arguments i to i+2.
 func (q *geoQuery) byBox(c *Call, i int) bool {
 	width, isWidth := parseFloat(c.Args[i])
 	switch height, ok := parseFloat(c.Args[i+1]); {
@@ -233,7 +235,8 @@ func (q *geoQuery) byBox(c *Call, i int) bool {
 	return false
 }
 
-// option reads one at argument i that all commands have, and returns how many arguments that has.
+// option parses an option common to all geo searches at argument i, and returns the number of
+// arguments consumed.
 func (q *geoQuery) option(c *Call, i int) (n int, ok bool) {
 	switch word := c.Args[i]; {
 	case Is(word, "withdist"):
@@ -313,7 +316,8 @@ func geosearch(c *Call) {
 	}
 }
 
-// check follows the last option. storing is what an error calls that.
+// check validates the combination of options after parsing. storing is the name that error messages
+// use for the store variant.
 func (q *geoQuery) check(c *Call, storing string) bool {
 	switch {
 	case q.target > 0 && (q.withDist || q.withHash || q.withCoord):

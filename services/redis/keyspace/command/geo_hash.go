@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// A place is kept as a score of 52 bits: longitude and latitude are each halved 26 times, and their bits take
-// turns, longitude first (Niemeyer's geohash, within the latitudes of EPSG:3857). So the places of a cell of
-// any depth are a range of scores. Products are converted lest they be fused, which would round otherwise.
+// A location is stored as a 52-bit score. The longitude and latitude ranges are each halved 26
+// times, and the resulting bits are interleaved, longitude first (Niemeyer's geohash, limited to
+// the latitudes of EPSG:3857). A cell of any depth is therefore a contiguous range of scores. The
+// explicit float64 conversions around products prevent fused multiply-add, which rounds
+// differently.
 const (
 	geoDepth    = 26
 	maxLon      = 180
@@ -18,7 +20,7 @@ const (
 	radian = float64(math.Pi) / 180
 )
 
-// geoPoint is in degrees.
+// geoPoint is a location in degrees.
 type geoPoint struct{ lon, lat float64 }
 
 // geoCell is column x and row y of a grid that has 2^depth of each.
@@ -27,7 +29,7 @@ type geoCell struct {
 	depth int
 }
 
-// cell returns where p lies, in a grid that ends at a latitude.
+// cell returns the cell that contains p, in a grid that covers latitudes up to ±pole.
 func (p geoPoint) cell(depth int, pole float64) geoCell {
 	index := func(v, limit float64) uint32 { return uint32(math.Ldexp((v+limit)/(2*limit), depth)) }
 	return geoCell{index(p.lon, maxLon), index(p.lat, pole), depth}
@@ -52,7 +54,7 @@ func evenBits(b uint64) uint32 {
 	return uint32(b | b>>16)
 }
 
-// corners returns the south-west and the north-east one.
+// corners returns the south-west and north-east corners of the cell.
 func (c geoCell) corners() (low, high geoPoint) {
 	edge := func(i uint32, limit float64) float64 {
 		return float64(math.Ldexp(float64(i), -c.depth)*(2*limit)) - limit
@@ -67,7 +69,7 @@ func geoPointOf(score float64) geoPoint {
 	return geoPoint{min(max((low.lon+high.lon)/2, -maxLon), maxLon), min(max((low.lat+high.lat)/2, -maxLat), maxLat)}
 }
 
-// moved returns a neighbour. The grid wraps around.
+// moved returns a neighbouring cell. The grid wraps around.
 func (c geoCell) moved(east, north int) geoCell {
 	if east != 0 {
 		c.x = (c.x + uint32(east)) % (1 << c.depth)
@@ -78,7 +80,7 @@ func (c geoCell) moved(east, north int) geoCell {
 	return c
 }
 
-// scores returns the least of the cell, and of the next one.
+// scores returns the half-open range of scores in the cell.
 func (c geoCell) scores() (from, to float64) {
 	shift := 2 * (geoDepth - c.depth)
 	return float64(c.bits() << shift), float64((c.bits() + 1) << shift)
@@ -86,7 +88,7 @@ func (c geoCell) scores() (from, to float64) {
 
 func radians(degrees float64) float64 { return float64(degrees * radian) }
 
-// distance is in metres, by the haversine formula.
+// distance returns the distance in metres, by the haversine formula.
 func (p geoPoint) distance(q geoPoint) float64 {
 	north := radians(q.lat) - radians(p.lat)
 	u, v := math.Sin(north/2), math.Sin((radians(q.lon)-radians(p.lon))/2)
@@ -101,11 +103,11 @@ func (p geoPoint) distance(q geoPoint) float64 {
 type geoArea struct {
 	centre geoPoint
 	box    bool
-	// east and north are how far it reaches, in metres.
+	// east and north are the area's extent from the centre, in metres.
 	east, north float64
 }
 
-// has tells whether a point lies within, and how far from the centre.
+// has reports whether p is inside the area, and returns its distance from the centre.
 func (a *geoArea) has(p geoPoint) (distance float64, within bool) {
 	if !a.box {
 		distance = a.centre.distance(p)
@@ -118,7 +120,7 @@ func (a *geoArea) has(p geoPoint) (distance float64, within bool) {
 	return a.centre.distance(p), true
 }
 
-// bounds returns the south-west and the north-east corner of what encloses the area.
+// bounds returns the south-west and north-east corners of the area's bounding box.
 func (a *geoArea) bounds() (low, high geoPoint) {
 	lat := a.north / earthRadius / radian
 	widest := a.centre.lat + lat // in degrees: the edge that is nearer to its pole
@@ -129,7 +131,8 @@ func (a *geoArea) bounds() (low, high geoPoint) {
 	return geoPoint{a.centre.lon - lon, a.centre.lat - lat}, geoPoint{a.centre.lon + lon, a.centre.lat + lat}
 }
 
-// middle returns the centre's cell, of a size at which it covers the area together with its neighbours.
+// middle returns the cell that contains the centre, at a size where the cell and its neighbours
+// cover the area.
 func (a *geoArea) middle() geoCell {
 	reach, depth := a.north, -1
 	if a.box {
@@ -153,7 +156,7 @@ func (a *geoArea) middle() geoCell {
 	return c
 }
 
-// cells returns those that are to be searched, in the order in which Redis has results that are not sorted.
+// cells returns the cells to search, in the order in which Redis returns unsorted results.
 func (a *geoArea) cells() (cells []geoCell) {
 	middle := a.middle()
 	low, high := a.bounds()

@@ -29,7 +29,8 @@ func init() {
 	})
 }
 
-// onHash makes a command that begins with the hash of its key, which may be nil.
+// onHash builds a command that first looks up the hash at its key. The hash is nil if the key does
+// not exist.
 func onHash(run func(*Call, *object.Hash)) func(*Call) {
 	return func(c *Call) {
 		if h, ok := items[*object.Hash](c, c.Args[1]); ok {
@@ -38,7 +39,7 @@ func onHash(run func(*Call, *object.Hash)) func(*Call) {
 	}
 }
 
-// setFields sets pairs of a field and a value in the hash h of the key, or in a new one.
+// setFields stores field-value pairs in the key's hash h, creating the hash if h is nil.
 func (c *Call) setFields(h *object.Hash, event string, pairs ...[]byte) (added int) {
 	if h == nil {
 		h = create[*object.Hash](c, c.Args[1], object.KindHash)
@@ -157,7 +158,7 @@ func hstrlen(c *Call, h *object.Hash) {
 	c.Count(len(value))
 }
 
-// tellField writes the field at a place, its value, or both.
+// tellField writes the field at index i, its value, or both.
 func (c *Call) tellField(h *object.Hash, i int, withField, withValue bool) {
 	field, value := h.At(i)
 	if withField {

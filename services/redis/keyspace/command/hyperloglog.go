@@ -17,7 +17,7 @@ func init() {
 
 const errDamagedSketch = "INVALIDOBJ Corrupted HLL object detected"
 
-// sketchOf returns the HyperLogLog that an object is, or nil.
+// sketchOf returns the HyperLogLog stored in o, or nil if o is nil.
 func (c *Call) sketchOf(o *object.Object) (s sketch, ok bool) {
 	if s, ok = c.stringOf(o); ok && o != nil && !s.valid() {
 		c.Error("WRONGTYPE Key is not a valid HyperLogLog string value.")
@@ -26,7 +26,7 @@ func (c *Call) sketchOf(o *object.Object) (s sketch, ok bool) {
 	return s, ok
 }
 
-// putSketch follows the change of s, which was the object of a key, or new.
+// putSketch stores a modified sketch. o is the key's existing object, or nil for a new key.
 func (c *Call) putSketch(key []byte, o *object.Object, s sketch) {
 	if s.forgetCount(); o == nil {
 		c.DB.Put(key, object.Object{Bytes: s})
@@ -45,11 +45,11 @@ func pfadd(c *Call) {
 	}
 	if o == nil {
 		s = newSketch()
-	} else if !s.dense() { // it may turn out to be damaged
+	} else if !s.dense() { // work on a copy, because a sparse sketch may turn out to be corrupt
 		s = bytes.Clone(s)
 	}
 	changed := o == nil
-	var done sketchRegisters // a sparse one is read anew for each value
+	var done sketchRegisters // avoids rescanning a sparse sketch for each value
 	for _, value := range c.Args[2:] {
 		i, least := sketchRegister(value)
 		if done[i] >= least {
@@ -68,7 +68,7 @@ func pfadd(c *Call) {
 	}
 }
 
-// unite raises r to the registers of all keys, and tells whether one of them is dense.
+// unite merges the registers of all keys into r, and reports whether any of the sketches is dense.
 func (c *Call) unite(r *sketchRegisters) (dense, ok bool) {
 	seen := map[*object.Object]bool{}
 	for _, key := range c.Args[1:] {
@@ -89,7 +89,8 @@ func (c *Call) unite(r *sketchRegisters) (dense, ok bool) {
 	return dense, true
 }
 
-// pfcount leaves the string alone, in which Redis notes the count: a read would become a write.
+// pfcount does not cache the count in the string as Redis does, because that would turn a read into
+// a write.
 func pfcount(c *Call) {
 	if o := c.DB.Get(c.Args[1]); o != nil && len(c.Args) == 2 {
 		if n, noted := sketch(o.Bytes).notedCount(); noted {

@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-// sketch is a HyperLogLog of 16,384 registers, in the form in which Redis keeps it in a string:
+// sketch is a HyperLogLog with 16,384 registers, in Redis's string format:
 //
 //	"HYLL" sparse(1) unused(3) count(8) registers
 //
-// The count is little-endian, and out of date if it is negative. Dense registers have six bits each, lowest
-// first. Sparse ones are runs of n+1 equal registers:
+// The cached count is little-endian, and stale if it is negative. Dense registers have six bits
+// each, lowest bit first. Sparse registers are encoded as runs of n+1 equal values:
 //
 //	00nnnnnn           zeros
 //	01nnnnnn nnnnnnnn  zeros
@@ -22,7 +22,7 @@ type sketch []byte
 const (
 	sketchIndexBits = 14
 	sketchLength    = 1 << sketchIndexBits
-	sketchHashBits  = 64 - sketchIndexBits // that are left for a register's value
+	sketchHashBits  = 64 - sketchIndexBits // hash bits that determine a register's value
 
 	sketchHead      = 16
 	denseBytes      = sketchHead + sketchLength*6/8
@@ -37,7 +37,7 @@ func newSketch() sketch {
 	return appendSparseRun(s, 0, sketchLength)
 }
 
-// valid looks at the head alone.
+// valid checks only the header and the length.
 func (s sketch) valid() bool {
 	return len(s) >= sketchHead && string(s[:4]) == "HYLL" && (s[4] == 1 || s[4] == 0 && len(s) == denseBytes)
 }
@@ -53,7 +53,8 @@ func (s sketch) notedCount() (n int64, noted bool) {
 	return n, n >= 0
 }
 
-// sketchRegister returns which register a value concerns, and what that is at least.
+// sketchRegister returns the register that a value hashes to, and the minimum that it implies for
+// that register.
 func sketchRegister(value []byte) (i int, least byte) {
 	h := murmur64A(value, 0xadc83b19)
 	return int(h % sketchLength), byte(bits.TrailingZeros64(h>>sketchIndexBits|1<<sketchHashBits) + 1)
@@ -76,7 +77,7 @@ func murmur64A(b []byte, seed uint64) uint64 {
 	return h ^ h>>r
 }
 
-// denseAt returns a register.
+// denseAt returns register i of a dense sketch.
 func (s sketch) denseAt(i int) byte {
 	at, shift := sketchHead+i*6/8, i*6%8
 	value := s[at] >> shift
@@ -99,7 +100,8 @@ func (s sketch) raiseDense(i int, least byte) bool {
 	return true
 }
 
-// sparseRun reads the run that begins at a byte, and returns where it ends; 0 if it is not there whole.
+// sparseRun decodes the run that starts at byte at. end is the offset after it, or 0 if the run is
+// truncated.
 func (s sketch) sparseRun(at int) (value byte, n, end int) {
 	switch {
 	case at >= len(s):
@@ -125,7 +127,8 @@ func appendSparseRun(dst []byte, value byte, n int) []byte {
 	return binary.BigEndian.AppendUint16(dst, 0x4000|uint16(n-1))
 }
 
-// raise makes a register at least some value. It tells whether that was less, and that it has met no damage.
+// raise increases register i to least. raised reports whether the register changed, and whole is
+// false if the sketch is corrupt.
 func (s *sketch) raise(i int, least byte) (raised, whole bool) {
 	if !s.dense() && least <= maxSparseValue {
 		if raised, whole, fits := s.raiseSparse(i, least); fits {
@@ -138,7 +141,8 @@ func (s *sketch) raise(i int, least byte) (raised, whole bool) {
 	return s.raiseDense(i, least), true
 }
 
-// raiseSparse is raise, unless the sketch would become too long. It parts the run of the register.
+// raiseSparse is raise for a sparse sketch. It splits the run that contains the register. fits is
+// false if the sketch would become too long.
 func (s *sketch) raiseSparse(i int, least byte) (raised, whole, fits bool) {
 	previous, at := sketchHead, sketchHead
 	value, n, end := s.sparseRun(at)
@@ -159,7 +163,8 @@ func (s *sketch) raiseSparse(i int, least byte) (raised, whole, fits bool) {
 	return true, true, true
 }
 
-// joinRuns makes one of equal neighbours, for as many steps from a byte on as Redis does: the strings are the same.
+// joinRuns merges adjacent runs of equal value, starting at byte at. It takes as many steps as
+// Redis does, so that both produce identical strings.
 func (s *sketch) joinRuns(at int) {
 	for range 5 {
 		value, n, end := s.sparseRun(at)
@@ -175,7 +180,8 @@ func (s *sketch) joinRuns(at int) {
 	}
 }
 
-// makeDense changes the form of a sparse sketch, unless that is damaged.
+// makeDense converts a sparse sketch to the dense format. It returns false if the sketch is
+// corrupt.
 func (s *sketch) makeDense() (whole bool) {
 	var r sketchRegisters
 	if !r.unite(*s) {
@@ -191,10 +197,11 @@ func (s *sketch) makeDense() (whole bool) {
 	return true
 }
 
-// sketchRegisters are those of a sketch, a byte each.
+// sketchRegisters holds the registers of a sketch, one per byte.
 type sketchRegisters [sketchLength]byte
 
-// unite raises r to the registers of s, and tells whether that has as many.
+// unite merges the registers of s into r. It returns false if s does not have the right number of
+// registers.
 func (r *sketchRegisters) unite(s sketch) (whole bool) {
 	if s.dense() {
 		for i := range r {
@@ -216,8 +223,9 @@ func (r *sketchRegisters) unite(s sketch) (whole bool) {
 	return i == len(r)
 }
 
-// estimate is algorithm 6 of Otmar Ertl, New cardinality estimation algorithms for HyperLogLog sketches,
-// arXiv:1702.01284. Conversions keep compilers from fusing operations, which would round otherwise.
+// estimate implements algorithm 6 of Otmar Ertl, New cardinality estimation algorithms for
+// HyperLogLog sketches, arXiv:1702.01284. The explicit conversions prevent fused multiply-add,
+// which rounds differently.
 func (r *sketchRegisters) estimate() int64 {
 	const m, alpha = sketchLength, 0.5 / math.Ln2
 	var having [64]float64

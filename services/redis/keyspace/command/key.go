@@ -40,7 +40,7 @@ func init() {
 
 func unsupported(c *Call) { c.Error("ERR " + strings.ToUpper(c.spec.Name) + " is not supported") }
 
-// deleteKey removes a key, and tells of it.
+// deleteKey removes a key and publishes the del event.
 func (c *Call) deleteKey(key []byte) (was bool) {
 	if was = c.DB.Delete(key); was {
 		c.DB.Notify(keyspace.GenericEvents, "del", key)
@@ -87,7 +87,8 @@ func rename(c *Call) {
 	moves := !bytes.Equal(from, to) && (!nx || c.DB.Get(to) == nil)
 	if moves {
 		c.DB.Delete(to)
-		// Items are never two keys', and Bytes may go with theirs.
+		// Two keys must never share Items, so a container's source is deleted first. A string's
+		// source is deleted last, because deleting it may invalidate its Bytes.
 		if moved.Items != nil {
 			c.DB.Delete(from)
 		}
@@ -183,8 +184,8 @@ func matchKeys(c *Call) {
 	c.ArrayAt(at, total)
 }
 
-// randomKey takes one of the keys behind a random hash, or else of the first. Several are looked at, since
-// the gaps before them differ.
+// randomKey picks one of the keys that follow a random hash, or one of the first keys if none
+// follow. It chooses among several, because the gaps between hashes are uneven.
 func randomKey(c *Call) {
 	var chosen []byte
 	seen := 0

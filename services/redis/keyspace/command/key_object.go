@@ -27,14 +27,15 @@ func tellObject(c *Call) {
 		c.String(encodingOf(o))
 	case sub == "refcount":
 		c.Int(1)
-	case sub == "idletime": // nobody notes when a key is used
+	case sub == "idletime": // access times are not tracked
 		c.Int(0)
 	default:
 		c.Error(errNoFrequency)
 	}
 }
 
-// encodingOf returns Redis's word for how it would keep the object if it were given it now.
+// encodingOf returns the name of the encoding that Redis would choose for the object if it were
+// created now.
 func encodingOf(o *object.Object) string {
 	short := func(name, value []byte) bool { return max(len(name), len(value)) <= 64 }
 	integer := func(name, _ []byte) bool { _, is := parseInt(name); return is }
@@ -85,9 +86,9 @@ func tellMemory(c *Call) {
 	}
 }
 
-// memoryUsage needs no samples: objects know their size.
+// memoryUsage ignores SAMPLES, because objects track their size.
 func memoryUsage(c *Call) {
-	const perKey = 96 // about what a shard needs to find one
+	const perKey = 96 // approximate overhead of a key in a shard's table
 	for i := 3; i < len(c.Args); i += 2 {
 		if !Is(c.Args[i], "samples") || i+1 == len(c.Args) {
 			c.Error(errSyntax)

@@ -25,7 +25,7 @@ func init() {
 	})
 }
 
-// push adds values to the list l of a key, or to a new one, and returns its length.
+// push adds values to the key's list l, creating the list if l is nil, and returns the new length.
 func (c *Call) push(key []byte, l *object.List, at object.End, values ...[]byte) int {
 	if l == nil {
 		l = create[*object.List](c, key, object.KindList)
@@ -83,7 +83,8 @@ func linsert(c *Call) {
 	c.Count(l.Len())
 }
 
-// listPlace returns argument 2, which counts from the end if it is negative; -1 if l has no such place.
+// listPlace parses argument 2 as a list index, which counts from the end if negative. It returns -1
+// if the index is out of range.
 func (c *Call) listPlace(l *object.List) (place int, ok bool) {
 	i, ok := c.integer(2)
 	if i < 0 {
@@ -150,7 +151,7 @@ func lrem(c *Call) {
 	}
 }
 
-// listPart returns the list of the key, and the n values that arguments 2 and 3 mean.
+// listPart returns the key's list and the range of n values that arguments 2 and 3 select.
 func (c *Call) listPart() (l *object.List, from, n int, ok bool) {
 	first, last, ok := c.twoIntegers(2)
 	if ok {
@@ -200,7 +201,8 @@ func ltrim(c *Call) {
 	}
 }
 
-// lposOptions has 0 for no bound, and a count of -1 if there is none.
+// lposOptions holds the options of LPOS. A count or maxlen of 0 means no limit, and a count of -1
+// means that COUNT was not given.
 type lposOptions struct{ rank, count, maxlen int64 }
 
 func (c *Call) lposOptions() (o lposOptions, ok bool) {
@@ -225,7 +227,7 @@ func (c *Call) lposOptions() (o lposOptions, ok bool) {
 	return o, ok
 }
 
-// negatable returns argument i, an integer whose opposite is one too.
+// negatable parses argument i as an integer that can be negated without overflow.
 func (c *Call) negatable(i int) (n int64, ok bool) {
 	if n, ok = c.integer(i); ok && n == math.MinInt64 {
 		c.Error("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")

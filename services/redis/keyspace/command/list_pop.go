@@ -25,7 +25,7 @@ func init() {
 	})
 }
 
-// listEnd returns argument i.
+// listEnd parses argument i as LEFT or RIGHT.
 func (c *Call) listEnd(i int) (e object.End, ok bool) {
 	right := Is(c.Args[i], "right")
 	if ok = right || Is(c.Args[i], "left"); !ok {
@@ -41,7 +41,7 @@ func valueAt(l *object.List, e object.End) string {
 	return l.At(l.Len() - 1)
 }
 
-// popped follows the removal of values at an end of a key's list.
+// popped must be called after values were removed from one end of a key's list.
 func (c *Call) popped(key []byte, l *object.List, at object.End) {
 	if at == object.Left {
 		c.changed(key, l, keyspace.ListEvents, "lpop")
@@ -50,14 +50,14 @@ func (c *Call) popped(key []byte, l *object.List, at object.End) {
 	}
 }
 
-// popOne takes a value, and writes it.
+// popOne pops a value and writes it.
 func (c *Call) popOne(key []byte, l *object.List, at object.End) {
 	c.String(valueAt(l, at))
 	l.Trim(at, 1)
 	c.popped(key, l, at)
 }
 
-// popSome takes at most count values, and writes their array.
+// popSome pops up to count values and writes them as an array.
 func (c *Call) popSome(key []byte, l *object.List, at object.End, count int64) {
 	n := int(min(count, int64(l.Len())))
 	if c.tellValues(l, at, 0, n); n > 0 {
@@ -91,8 +91,8 @@ func popList(at object.End) func(*Call) {
 	}
 }
 
-// firstList finds the first of some keys that has a list, and begins the reply with it. If l is nil
-// nothing is left to do: the reply is written, or the command waits.
+// firstList finds the first key that holds a list, and starts the reply with that key. If l is nil,
+// the reply is already complete or the command has blocked.
 func (c *Call) firstList(keys [][]byte, timeout time.Duration) (key []byte, l *object.List) {
 	for _, key := range keys {
 		if l, ok := items[*object.List](c, key); !ok {
@@ -120,7 +120,7 @@ func awaitList(at object.End) func(*Call) {
 	}
 }
 
-// listLength is 0 for what is no list: who waits goes on waiting.
+// listLength returns 0 for a key that is not a list, so that blocked clients keep waiting.
 func listLength(c *Call, key []byte) int {
 	if o := c.DB.Get(key); o != nil && o.Kind() == object.KindList {
 		return o.Items.Elements()
@@ -128,14 +128,14 @@ func listLength(c *Call, key []byte) int {
 	return 0
 }
 
-// lmpopOptions are what LMPOP asks for.
+// lmpopOptions holds the parsed arguments of LMPOP.
 type lmpopOptions struct {
 	keys  [][]byte
 	end   object.End
 	count int64
 }
 
-// lmpopOptions reads them from the number of keys on.
+// lmpopOptions parses the arguments starting with numkeys, which is argument at.
 func (c *Call) lmpopOptions(at int) (o lmpopOptions, ok bool) {
 	n, ok := c.notBelow(at, 1, "ERR numkeys should be greater than 0")
 	if !ok {
@@ -196,7 +196,8 @@ func lmove(c *Call) {
 
 func rpoplpush(c *Call) { c.moveValue(object.Right, object.Left) }
 
-// moveValue moves one from the first key to the second. Of commands that block, the timeout comes last.
+// moveValue moves one value from the first key to the second. For the blocking variants, the last
+// argument is the timeout.
 func (c *Call) moveValue(from, to object.End) {
 	timeout, ok, blocks := time.Duration(0), true, c.spec.Does&Blocks != 0
 	if blocks {

@@ -9,13 +9,16 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// A unit holds up its shard. So what sorts, makes an object of others, or can take longer than its arguments and
-// its objects are large counts its work from its first loop on, and is undone when its time is up.
+// A unit blocks its shard while it runs. Any command that sorts, builds an object from other
+// objects, or can take more than linear time in its input must therefore count its work in every
+// loop. It is rolled back when it exceeds unitTime.
 const (
 	unitTime = 5 * time.Second
-	// stride is how many steps, of some nanoseconds, lie between two looks at the clock. Most units take none.
+	// stride is the number of steps, of a few nanoseconds each, between two clock reads. Most units
+	// never read the clock.
 	stride = 1 << 16
-	// maxMatch bounds the steps for one name and a pattern, during which nobody looks.
+	// maxMatch limits the steps for matching one name against a pattern, because the clock is not
+	// checked during a match.
 	maxMatch = 1 << 27
 )
 
@@ -24,13 +27,13 @@ var (
 	errLongMatch = Undone("ERR the pattern takes too long to compare, so nothing was done: use a shorter one")
 )
 
-// pace is how long a unit has worked.
+// pace tracks how long a unit has been running.
 type pace struct {
-	steps int       // since the last look at the clock
-	began time.Time // the first
+	steps int       // since the last clock read
+	began time.Time // time of the first clock read
 }
 
-// elapsed looks at the clock.
+// elapsed reads the clock and returns the time since the first read.
 func (p *pace) elapsed() time.Duration {
 	if p.steps = 0; p.began.IsZero() {
 		p.began = time.Now()
@@ -39,7 +42,7 @@ func (p *pace) elapsed() time.Duration {
 	return time.Since(p.began)
 }
 
-// InTime tells whether the unit may go on, and ends one whose time is up.
+// InTime reports whether the unit may continue, and stops it if it has exceeded its time limit.
 func (c *Call) InTime() bool {
 	if c.stopped == nil && c.pace.elapsed() > cmp.Or(c.patience, unitTime) {
 		c.stopped = errLongUnit
@@ -47,7 +50,7 @@ func (c *Call) InTime() bool {
 	return c.stopped == nil
 }
 
-// spend counts work, and tells whether to go on.
+// spend counts work and reports whether the unit may continue.
 func (c *Call) spend(steps int) bool {
 	if c.pace.steps += steps; c.pace.steps >= stride {
 		return c.InTime()
@@ -55,20 +58,22 @@ func (c *Call) spend(steps int) bool {
 	return c.stopped == nil
 }
 
-// handle is spend for an element of a length that is looked up, compared or copied.
+// handle calls spend for looking up, comparing or copying an element of the given length.
 func (c *Call) handle(length int) bool { return c.spend(16 + length/16) }
 
-// sortPaced is a stable sort that gives up once the unit is ended. length tells what comparing an element reads.
+// sortPaced is a stable sort that ends early once the unit is stopped. length returns the number of
+// bytes that comparing an element reads.
 func sortPaced[E any](c *Call, all []E, length func(E) int, compare func(a, b E) int) {
 	slices.SortStableFunc(all, func(a, b E) int {
 		if !c.handle(length(a)) {
-			return 0 // nothing is moved any more
+			return 0 // equal elements are not moved, so the sort ends quickly
 		}
 		return compare(a, b)
 	})
 }
 
-// match is keyspace.Match for names and patterns of any length. None fits once the unit is ended.
+// match is keyspace.Match for names and patterns of any length. It returns false once the unit is
+// stopped.
 func match[S string | []byte](c *Call, pattern []byte, name S) bool {
 	if c.stopped != nil {
 		return false

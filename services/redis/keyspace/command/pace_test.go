@@ -34,7 +34,7 @@ func TestWhatTakesLongIsEnded(t *testing.T) {
 		c.send("SADD", "many", number)
 		c.send("GEOADD", "places", strconv.Itoa(i%7), "1", number)
 	}
-	for i := range 1500 { // so few that only sorting them counts
+	for i := range 1500 { // few enough that only sorting them reaches the limit
 		c.send("RPUSH", "few", strconv.Itoa(i*7919%1500))
 		c.send("GEOADD", "near", "2."+strconv.Itoa(i*7919%1500), "1."+strconv.Itoa(i), strconv.Itoa(i))
 	}
@@ -76,7 +76,7 @@ func TestWhatTakesLongIsEnded(t *testing.T) {
 	}
 }
 
-// Each of these would take hours if it took the product of two lengths.
+// Each of these would take hours if its cost were the product of two lengths.
 func TestWhatIsNamedOftenIsNotReadAsOften(t *testing.T) {
 	const n = 100_000
 	c := newCaller()

@@ -62,7 +62,7 @@ func pubsub(c *Call) {
 	}
 }
 
-// subscribers counts the clients of the topics of a kind, by name.
+// subscribers returns the number of clients for each topic of a kind.
 func (c *Call) subscribers(kind keyspace.TopicKind) map[string]int {
 	clients := map[string]int{}
 	for s := range c.DB.Subscriptions {

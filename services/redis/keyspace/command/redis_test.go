@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// scratchTarget is commands over a Scratch, as a target of redisdiff.
+// scratchTarget is a redisdiff target that runs commands on a Scratch.
 type scratchTarget struct{ db command.Scratch }
 
 func (s *scratchTarget) do(v3 bool, commands [][]string) ([]byte, error) {
@@ -29,7 +29,7 @@ func (s *scratchTarget) do(v3 bool, commands [][]string) ([]byte, error) {
 		s.db.Time, turn.Commands = time.Now().UnixMilli(), keyspace.AppendCommand(turn.Commands[:0], args...)
 		var undone command.Undone
 		switch _, err := c.Unit(turn); {
-		case errors.Is(err, command.ErrBlocked): // and nobody else writes
+		case errors.Is(err, command.ErrBlocked): // no other client writes, so the command would time out
 			c.NullArray()
 		case errors.As(err, &undone):
 			c.Error(string(undone))
@@ -49,7 +49,7 @@ func (s *scratchTarget) events() (events []string, err error) {
 	return events, err
 }
 
-// Replies, events and contents are those of redis-server.
+// Replies, events and stored data must match redis-server.
 func TestAgainstRedis(t *testing.T) {
 	for _, group := range append(redisdiff.Groups(), "all") {
 		t.Run(group, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestAgainstRedis(t *testing.T) {
 	}
 }
 
-// notCompared says why a command is in no template.
+// notCompared lists the commands that no template covers, with the reason.
 var notCompared = map[string]string{
 	"publish":  "a Scratch has no subscribers",
 	"spublish": "a Scratch has no subscribers",
@@ -113,7 +113,8 @@ func TestSpecsAreThoseOfRedis(t *testing.T) {
 			t.Errorf("%s has the arity %d; Redis says %q", s.Name, s.Arity, info[:min(2, len(info))])
 			continue
 		}
-		// Flags lie between the arity and the places. The keys of subcommands are compared below.
+		// The flags come between the arity and the key positions. The keys of subcommands are
+		// compared below.
 		places := slices.DeleteFunc(info[2:], func(text string) bool { return strings.Trim(text, "-0123456789") != "" })[:3]
 		if got := fmt.Sprint([]int{s.Keys.First, s.Keys.Last, s.Keys.Step}); got != fmt.Sprint(places) && places[0] != "0" && s.Name != "spublish" {
 			t.Errorf("%s has its keys at %s, want %s", s.Name, got, places)

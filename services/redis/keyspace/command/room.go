@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// hasSpace tells whether the disk can take more.
+// hasSpace reports whether the disk has free space, and writes an error reply if not.
 func (c *Call) hasSpace() bool {
 	err := c.DB.Space()
 	if err != nil {
@@ -15,13 +15,14 @@ func (c *Call) hasSpace() bool {
 	return err == nil
 }
 
-// atLimit tells that an object, which may be nil, is to get no more elements.
+// atLimit reports whether an object, which may be nil, has reached the size limit.
 func (c *Call) atLimit(o *object.Object) bool {
 	return o != nil && o.Items != nil && int64(o.Items.Size()) > c.DB.Largest()
 }
 
-// mayGrow is asked of the object that is to get elements, and of no other: what is at its limit can be
-// read, emptied into another, and replaced.
+// mayGrow checks the size limit of an object that is about to receive elements. It must not be
+// called for other objects, because an object at the limit can still be read, moved from and
+// replaced.
 func (c *Call) mayGrow(o *object.Object) bool {
 	if c.atLimit(o) {
 		c.Error(fmt.Sprintf("OOM the %s has reached %d MiB, which is what one key may have: raise --kv-memory", o.Kind(), c.DB.Largest()>>20))

@@ -11,21 +11,21 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// Scan is what SCAN, HSCAN, SSCAN and ZSCAN ask for.
+// Scan holds the parsed arguments of SCAN, HSCAN, SSCAN and ZSCAN.
 type Scan struct {
 	Cursor uint64
 	Count  int
-	// Pattern and Type are nil where all will do.
+	// Pattern and Type are nil if there is no such filter.
 	Pattern, Type []byte
 }
 
-// matches tells whether a name is among those that a scan asks for.
+// matches reports whether a name matches the scan's pattern.
 func matches[S string | []byte](c *Call, s *Scan, name S) bool {
-	// To Redis a name without bytes fits no stars but a single one.
+	// In Redis the empty name matches "*" but not "**".
 	return s.Pattern == nil || match(c, s.Pattern, name) && (len(name) > 0 || len(s.Pattern) <= 1)
 }
 
-// cursor returns argument i, which is read as by C's strtoul.
+// cursor parses argument i as C's strtoul does.
 func (c *Call) cursor(i int) (cursor uint64, ok bool) {
 	text, _, _ := bytes.Cut(c.Args[i], []byte{0})
 	digits, negative := bytes.CutPrefix(text, []byte("-"))
@@ -43,7 +43,8 @@ func (c *Call) cursor(i int) (cursor uint64, ok bool) {
 	return cursor, true
 }
 
-// scanOptions reads what follows the cursor, which is argument at. Only SCAN, whose first it is, has TYPE.
+// scanOptions parses the options after the cursor, which is argument at. TYPE is allowed only for
+// SCAN, where at is 1.
 func (c *Call) scanOptions(cursor uint64, at int) (s Scan, ok bool) {
 	s = Scan{Cursor: cursor, Count: 10}
 	for i := at + 1; i < len(c.Args); i += 2 {
@@ -69,7 +70,8 @@ func (c *Call) scanOptions(cursor uint64, at int) (s Scan, ok bool) {
 	return s, true
 }
 
-// scanItems begins HSCAN, SSCAN and ZSCAN. Unless ok the reply is written: an error, or that for no key.
+// scanItems does the common setup of HSCAN, SSCAN and ZSCAN. If ok is false, it has written an
+// error or the reply for a missing key.
 func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
 	cursor, ok := c.cursor(2)
 	if !ok {
@@ -85,7 +87,7 @@ func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
 	return t, s, ok
 }
 
-// scanned makes a scan's reply of the n strings that were written since Buf had the length at.
+// scanned turns the n strings written after offset at into a scan reply.
 func (c *Call) scanned(at, n int, cursor uint64) {
 	var digits [20]byte
 	var head [64]byte
@@ -96,8 +98,8 @@ func (c *Call) scanned(at, n int, cursor uint64) {
 	c.Buf = slices.Insert(c.Buf[:end], at, append(head[:0], c.Buf[end:]...)...)
 }
 
-// randomCount reads the count of HRANDFIELD, ZRANDMEMBER and SRANDMEMBER, which is argument 2, and tells
-// whether the word follows that asks for pairs.
+// randomCount parses the count (argument 2) of HRANDFIELD, ZRANDMEMBER or SRANDMEMBER. pairs is
+// true if it is followed by word, which is WITHVALUES or WITHSCORES.
 func (c *Call) randomCount(word string) (count int64, pairs, ok bool) {
 	if count, ok = c.negatable(2); !ok {
 		return 0, false, false
@@ -113,8 +115,8 @@ func (c *Call) randomCount(word string) (count int64, pairs, ok bool) {
 	return 0, false, false
 }
 
-// sample writes the array that answers a randomCount, of places below n: different ones, or for a negative
-// count any. write writes one reply for a place, or two for pairs.
+// sample writes an array of random elements with indexes below n. They are distinct, unless count
+// is negative. write writes one reply for an index, or two if pairs is set.
 func (c *Call) sample(n int, count int64, pairs bool, write func(i int)) {
 	const shortest = len("$0\r\n\r\n")
 	size := min(count, int64(n))
@@ -130,7 +132,7 @@ func (c *Call) sample(n int, count int64, pairs bool, write func(i int)) {
 	} else {
 		c.Array(int(size))
 	}
-	var moved map[int]int // in a shuffle of all places: how far from each its content has come
+	var moved map[int]int // sparse Fisher-Yates shuffle: offset of the element now at each index
 	if count > 0 && count < int64(n) {
 		moved = make(map[int]int, size)
 	}

@@ -12,14 +12,16 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Scratch is a DB of keys that were fetched from elsewhere, and are stored there afterwards. It knows no
-// other keys, and no subscriptions.
+// Scratch is an in-memory DB for keys that are fetched from elsewhere and written back afterwards.
+// It knows no other keys and no subscriptions.
 type Scratch struct {
 	Keyspace *catalog.Collection
 	Time     int64 // see DB.Now
-	// Fetch returns the object of a key that Keys lacks, nil if it has none, and its mark.
+	// Fetch returns the object (nil if the key does not exist) and the version of a key that is not
+	// in Keys.
 	Fetch func(key []byte) (*object.Object, int64, error)
-	// Keys are those that were used, Messages what was published (see keyspace.Message).
+	// Keys holds the keys that were accessed, and Messages the published messages (see
+	// keyspace.Message).
 	Keys     map[string]*Fetched
 	Messages []byte
 
@@ -28,7 +30,7 @@ type Scratch struct {
 
 // Fetched is a key of a Scratch.
 type Fetched struct {
-	Object  *object.Object // nil: none
+	Object  *object.Object // nil if the key does not exist
 	Mark    int64
 	Changed bool
 }

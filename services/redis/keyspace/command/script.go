@@ -18,12 +18,13 @@ func init() {
 	})
 }
 
-// maxScriptWrites bounds the bytes of a script's writing commands, which are kept until it has ended.
+// maxScriptWrites limits the total size of a script's write commands, because their changes are
+// kept in memory until the script ends.
 const maxScriptWrites = 128 << 20
 
 var errScriptWrites = fmt.Sprintf("ERR the script writes more than %d MiB, so it was ended and nothing was done", maxScriptWrites>>20)
 
-// EvalKeys returns how many of the arguments of an EVAL are keys, or the error reply.
+// EvalKeys returns the number of key arguments of an EVAL, or an error reply.
 func EvalKeys(args [][]byte) (n int64, refusal string) {
 	switch n, ok := resp.ParseInt(args[2]); {
 	case !ok:
@@ -43,7 +44,7 @@ func eval(c *Call) {
 		c.Error(refusal)
 		return
 	}
-	if c.Afford != nil { // any number of these run at once, and must not all be parsed at once
+	if c.Afford != nil { // on a gateway many scripts run concurrently, and Check limits concurrent parsing
 		if err := script.Check(c.Args[1]); err != nil {
 			c.Error(err.Error())
 			return
@@ -65,7 +66,7 @@ func eval(c *Call) {
 	}
 }
 
-// scripted carries out the commands of a script.
+// scripted executes the commands that a script calls.
 type scripted struct {
 	call     *Call
 	readOnly bool
@@ -105,12 +106,14 @@ func asksToBlock(xread [][]byte) bool {
 	return r.blocks
 }
 
-// blockingNotScripted are those that Redis 7.0 refuses; the others answer at once.
+// blockingNotScripted lists the blocking commands that Redis 7.0 rejects in scripts. The others
+// return immediately.
 var blockingNotScripted = []string{"blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"}
 
 const errNotScripted = "ERR This Redis command is not allowed from script"
 
-// unknownToScripts returns the error reply for a command that no table has: it may be the door's.
+// unknownToScripts returns the error reply for a command that this package does not implement. It
+// may be one that the listener handles.
 func unknownToScripts(command []byte) string {
 	switch name := strings.ToLower(string(command[:min(len(command), 32)])); name {
 	case "auth", "hello", "quit", "reset", "client", "config", "acl", "debug", "monitor", "save", "bgsave", "shutdown", "wait",

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// stores is what a command does that replaces one key by what it has made of others.
+// stores is the Effect of a command that replaces one key with a result computed from others.
 const stores = Reads | Grows | Removes
 
 func init() {
@@ -37,7 +37,8 @@ func init() {
 	})
 }
 
-// notBelow returns argument i, for which anything but an integer of at least some size has one error.
+// notBelow parses argument i as an integer that is not below least. Any other value produces the
+// error reply problem.
 func (c *Call) notBelow(i int, least int64, problem string) (n int64, ok bool) {
 	if n, ok = parseInt(c.Args[i]); !ok || n < least {
 		c.Error(problem)
@@ -46,7 +47,7 @@ func (c *Call) notBelow(i int, least int64, problem string) (n int64, ok bool) {
 	return n, true
 }
 
-// storeMembers replaces a key by a set or a sorted set, and answers with the size of that.
+// storeMembers replaces a key with a set or sorted set, and replies with its size.
 func (c *Call) storeMembers(key []byte, members object.Items, class keyspace.Events, event string) {
 	c.Count(members.Elements())
 	if !members.Empty() {
@@ -57,7 +58,7 @@ func (c *Call) storeMembers(key []byte, members object.Items, class keyspace.Eve
 	}
 }
 
-// noSet stands for a key that is not there. It is never changed.
+// noSet represents a missing key. It is never modified.
 var noSet = new(object.Set)
 
 // setOf returns the set of a key, or noSet.
@@ -66,7 +67,7 @@ func (c *Call) setOf(key []byte) (*object.Set, bool) {
 	return cmp.Or(s, noSet), ok
 }
 
-// addToSet returns how many members are new to what setOf has returned.
+// addToSet adds members to a set returned by setOf, and returns how many were new.
 func (c *Call) addToSet(key []byte, s *object.Set, members [][]byte) (added int) {
 	if s == noSet {
 		s = create[*object.Set](c, key, object.KindSet)
@@ -222,7 +223,8 @@ func sscan(c *Call) {
 	c.scanned(at, n, cursor)
 }
 
-// setsOf returns the sets of some keys. Behind the first, each is there once, however often it is named.
+// setsOf returns the sets of the given keys. Duplicates among the keys after the first are returned
+// only once.
 func (c *Call) setsOf(keys [][]byte) (sets []*object.Set, ok bool) {
 	seen := map[*object.Set]bool{}
 	for i, key := range keys {
@@ -237,7 +239,8 @@ func (c *Call) setsOf(keys [][]byte) (sets []*object.Set, ok bool) {
 	return sets, true
 }
 
-// setAlgebra yields the members of a result, some perhaps more than once. It stops once the unit is ended.
+// setAlgebra yields the members of a set operation's result, possibly with duplicates. It ends
+// early once the unit is stopped.
 type setAlgebra func(c *Call, sets []*object.Set) iter.Seq[[]byte]
 
 func setUnion(c *Call, sets []*object.Set) iter.Seq[[]byte] {
@@ -266,7 +269,8 @@ func setInter(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 }
 
 func setDiff(c *Call, sets []*object.Set) iter.Seq[[]byte] {
-	// Those that are smaller than the first are joined, lest each of its members be looked up in many.
+	// Merge the sets that are smaller than the first, so that its members are not looked up in many
+	// sets.
 	small, others := new(object.Set), []*object.Set(nil)
 	for _, s := range sets[1:] {
 		if s.Len() >= sets[0].Len() || len(sets) <= 3 {
@@ -291,7 +295,7 @@ func setDiff(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	}
 }
 
-// combineSets returns a new set; nil after an error.
+// combineSets returns the result as a new set, or nil after an error.
 func (c *Call) combineSets(keys [][]byte, algebra setAlgebra) *object.Set {
 	sets, ok := c.setsOf(keys)
 	if !ok {

@@ -19,7 +19,8 @@ func init() {
 	})
 }
 
-// maxSortWork bounds the keys that patterns make, and what is stored: their bytes, and sortStep for each.
+// maxSortWork limits the keys that patterns generate and the values that are stored. Each counts as
+// its length plus sortStep.
 const (
 	maxSortWork = 1 << 30
 	sortStep    = 64
@@ -27,34 +28,35 @@ const (
 
 var errLongSort = Undone(fmt.Sprintf("ERR SORT would handle more than %d MiB of keys and values, so nothing was done: ask for less", maxSortWork>>20))
 
-// sorting is a SORT under way.
+// sorting is the state of a running SORT.
 type sorting struct {
 	descending, alpha, unsorted bool
 	offset, count               int64
 	by                          *sortPattern
 	gets                        []sortPattern
-	store                       int // the argument; 0: none
+	store                       int // argument index of the destination, or 0
 
-	key  []byte // memory for those of patterns
+	key  []byte // buffer for keys generated from patterns
 	work int
 }
 
-// sortPattern says where to find a value for an element: in the key that has it between two texts.
+// sortPattern is a BY or GET pattern. It names the key that consists of the element between a
+// prefix and a suffix.
 type sortPattern struct {
 	self, starred bool
 	before, after []byte
-	field         []byte // of a hash; none: the key is a string
+	field         []byte // the hash field; nil if the key is a string
 }
 
 type sortElement struct {
 	value string
-	// What it is sorted by: a number, or with ALPHA a text, if it has one.
+	// The sort key is a number or, with ALPHA, a text, which may be missing.
 	number  float64
 	text    string
 	hasText bool
 }
 
-// sortTarget is KeySpec.More. The keys of patterns are not known in advance.
+// sortTarget implements KeySpec.More. The keys that patterns generate are not known in advance.
 func sortTarget(args [][]byte) (target [][]byte) {
 	for i := 2; i+1 < len(args); i++ {
 		switch {
@@ -110,7 +112,7 @@ func (s *sorting) options(c *Call) (ok bool) {
 	return true
 }
 
-// spend counts a key or a value, and tells whether to go on.
+// spend accounts for a key or value, and reports whether the command may continue.
 func (s *sorting) spend(c *Call, bytes int) bool {
 	if s.work += sortStep + bytes; s.work > maxSortWork {
 		c.stopped = errLongSort
@@ -118,7 +120,7 @@ func (s *sorting) spend(c *Call, bytes int) bool {
 	return c.spend(sortStep+bytes) && !c.Stopped()
 }
 
-// lookup returns the value that a pattern has for an element.
+// lookup returns the value that a pattern selects for an element.
 func (s *sorting) lookup(c *Call, p *sortPattern, element string) (value string, found bool) {
 	length := len(p.before) + len(element) + len(p.after)
 	if !s.spend(c, length+len(p.field)) || !p.starred || length > keyspace.MaxKey {
@@ -137,7 +139,7 @@ func (s *sorting) lookup(c *Call, p *sortPattern, element string) (value string,
 	return value, s.spend(c, len(value)) && found
 }
 
-// sortElements returns those of an object in its own order.
+// sortElements returns the elements of an object in its natural order.
 func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) {
 	if o == nil {
 		return nil, true
@@ -172,7 +174,7 @@ func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) 
 	return elements, true
 }
 
-// weigh finds what an element is sorted by. It is false for a number that is none.
+// weigh computes the sort key of an element. It returns false for an invalid number.
 func (s *sorting) weigh(c *Call, e *sortElement) bool {
 	text, found := e.value, true
 	if s.by != nil {
@@ -181,7 +183,7 @@ func (s *sorting) weigh(c *Call, e *sortElement) bool {
 	if !found {
 		return true
 	}
-	// What C takes for the end of a text is that, unless the result is stored.
+	// As in Redis, the text ends at a zero byte, except for ALPHA with STORE.
 	if !s.alpha || s.store == 0 {
 		text, _, _ = strings.Cut(text, "\x00")
 	}
@@ -230,7 +232,7 @@ func (s *sorting) order(c *Call, elements []sortElement) (part []sortElement, ok
 	return part, true
 }
 
-// results yields what GET asks for, for each element.
+// results yields the values of the GET patterns for each element.
 func (s *sorting) results(c *Call, elements []sortElement, yield func(value string, found bool)) {
 	for _, e := range elements {
 		for i := range s.gets {
@@ -256,7 +258,8 @@ func sortKey(c *Call) {
 	if !ok {
 		return
 	}
-	// A set has no order of its own, so what is kept, or what scripts and EXEC see, is given one.
+	// A set has no order, so it is sorted anyway if the result is stored, or is used in a script or
+	// EXEC.
 	if s.unsorted && o != nil && o.Kind() == object.KindSet {
 		if s.store != 0 || c.atOnce {
 			s.unsorted, s.alpha, s.by = false, true, nil
@@ -284,7 +287,7 @@ func sortKey(c *Call) {
 	})
 }
 
-// keep is STORE.
+// keep implements the STORE option.
 func (s *sorting) keep(c *Call, elements []sortElement) {
 	key, l := c.Args[s.store], new(object.List)
 	s.results(c, elements, func(value string, _ bool) { l.Push(object.Right, []byte(value)) })

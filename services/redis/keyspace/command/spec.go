@@ -1,8 +1,8 @@
-// Package command carries out Redis's commands on a keyspace, with the replies of Redis 7.0. A file has
-// the commands of one subject, and a table of them.
+// Package command executes Redis commands on a keyspace, with the same replies as Redis 7.0. Each
+// file implements one group of commands and registers a table of their specs.
 //
-// Doors and gateways ask the tables which keys a command names and what it does. What concerns a
-// connection (AUTH, SELECT, MULTI, SUBSCRIBE, INFO) is the door's own.
+// Listeners and gateways use the specs to find a command's keys and effects. Commands about the
+// connection, such as AUTH, SELECT, MULTI, SUBSCRIBE and INFO, are handled by the listener.
 package command
 
 import (
@@ -15,53 +15,58 @@ import (
 // Spec describes a command.
 type Spec struct {
 	Name string // in lower case
-	// Arity counts the arguments, the name included; -n is n or more.
+	// Arity is the number of arguments, including the name. A negative value -n means at least n.
 	Arity int
-	// Subcommands, unless nil, has the Arity for each word that argument 1 may be, in lower case.
+	// Subcommands, if not nil, maps each lower-case subcommand name to its arity.
 	Subcommands map[string]int
 	Does        Effect
 	Keys        KeySpec
-	// Run writes one reply, or calls Call.Block with success.
+	// Run must either write one reply or call Call.Block successfully.
 	Run func(*Call)
-	// Ready, of a command that Blocks, tells how many such commands would have a reply now because of
-	// one of its keys. It changes nothing, and writes no reply.
+	// Ready is set for blocking commands. It returns the number of such commands that the given key
+	// could serve now. It must not modify anything or write a reply.
 	Ready func(c *Call, key []byte) int
-	// Group is Redis's word for its subject, Summary a sentence for COMMAND DOCS.
+	// Group is Redis's name for the command's group, and Summary is the description for COMMAND
+	// DOCS.
 	Group, Summary string
 }
 
-// Effect is what a command may do. It says which privileges it needs.
+// Effect is a set of things that a command may do. It determines the required privileges.
 type Effect uint16
 
 const (
-	// Reads: its reply, or what it writes, tells of values. SELECT.
+	// Reads means that the reply, or the data written, reveals stored values. It requires SELECT.
 	Reads Effect = 1 << iota
-	// Grows: it makes keys or elements. INSERT and UPDATE; it is refused while the disk is full.
+	// Grows means that the command creates keys or elements. It requires INSERT and UPDATE, and is
+	// rejected while the disk is full.
 	Grows
-	// Alters: it changes what is there, and needs no room for that. UPDATE.
+	// Alters means that the command modifies existing data without needing space. It requires
+	// UPDATE.
 	Alters
-	// Removes keys or elements. DELETE.
+	// Removes means that the command deletes keys or elements. It requires DELETE.
 	Removes
-	// Flushes: it removes all keys. TRUNCATE.
+	// Flushes means that the command deletes all keys. It requires TRUNCATE.
 	Flushes
-	// Publishes messages. INSERT.
+	// Publishes means that the command publishes messages. It requires INSERT.
 	Publishes
-	// Scripted: it does what its script does, which needs the privileges.
+	// Scripted means that the command runs a script. Privileges are checked for each command that
+	// the script calls.
 	Scripted
-	// Blocks: it may wait for a key.
+	// Blocks means that the command may wait for a key.
 	Blocks
-	// Signals: it may end the wait of others, who must find what its client has written before.
+	// Signals means that the command may wake other clients, which must then see this client's
+	// earlier writes.
 	Signals
-	// Sweeps: it concerns all keys, and names none.
+	// Sweeps means that the command applies to all keys and names none.
 	Sweeps
-	// Internal commands are those of package keyspace, which clients cannot name.
+	// Internal marks the commands defined in package keyspace, which clients cannot send.
 	Internal
 
-	// Writes are the effects for which a command must not be carried out twice.
+	// Writes is the set of effects that make it unsafe to execute a command twice.
 	Writes = Grows | Alters | Removes | Flushes | Publishes | Scripted
 )
 
-// Needs returns the privileges on the keyspace without which it is refused.
+// Needs returns the privileges on the keyspace that the effects require.
 func (e Effect) Needs() (p catalog.Privileges) {
 	if e&Reads != 0 {
 		p |= catalog.SelectRight
@@ -83,20 +88,22 @@ func (e Effect) Needs() (p catalog.Privileges) {
 
 // KeySpec says which arguments are keys.
 type KeySpec struct {
-	// From First to Last, which counts from the end if it is negative, every Step-th; First 0: none.
+	// The keys are every Step-th argument from First to Last. A negative Last counts from the end,
+	// and a First of 0 means that there are no such keys.
 	First, Last, Step int
-	// More, unless nil, returns further ones: some of args. Arguments that make no sense have none.
+	// More, if not nil, returns the arguments that are additional keys. It returns none for invalid
+	// arguments.
 	More func(args [][]byte) [][]byte
 }
 
-// The usual places of keys.
+// Common key positions.
 var (
 	oneKey  = KeySpec{First: 1, Last: 1, Step: 1}
 	twoKeys = KeySpec{First: 1, Last: 2, Step: 1}
 	allKeys = KeySpec{First: 1, Last: -1, Step: 1}
 )
 
-// counted is More for keys that follow their number, which is argument at.
+// counted returns a More function for keys that follow their count, which is argument at.
 func counted(at int) func([][]byte) [][]byte {
 	return func(args [][]byte) [][]byte {
 		n, ok := parseInt(args[at])
@@ -107,11 +114,11 @@ func counted(at int) func([][]byte) [][]byte {
 	}
 }
 
-// Fits tells whether a command may have so many arguments.
+// Fits reports whether n is a valid number of arguments for the command.
 func (s *Spec) Fits(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s.Arity }
 
-// Mistake returns the error reply for arguments that are too few or too many, or name no subcommand; "" for
-// others. Within MULTI such a command is not queued.
+// Mistake returns the error reply for a wrong number of arguments or an unknown subcommand, and ""
+// otherwise. Such a command is not queued inside MULTI.
 func (s *Spec) Mistake(args [][]byte) string {
 	if !s.Fits(len(args)) {
 		return WrongArity(s.Name)
@@ -131,7 +138,7 @@ func (s *Spec) Mistake(args [][]byte) string {
 	return UnknownSubcommand(args)
 }
 
-// AppendKeys appends the keys among arguments that fit.
+// AppendKeys appends the arguments that are keys. The number of arguments must be valid.
 func (s *Spec) AppendKeys(keys, args [][]byte) [][]byte {
 	if k := &s.Keys; k.First > 0 {
 		last := k.Last
@@ -148,17 +155,18 @@ func (s *Spec) AppendKeys(keys, args [][]byte) [][]byte {
 	return keys
 }
 
-// specs has the commands by bucket. Door and shard look each one up, and a map took a twentieth of a GET.
+// specs is a hash table of all commands. The listener and the shard both look up every command, and
+// a Go map would take a twentieth of the time of a GET.
 var specs [1024][]*Spec
 
-// bucket is the same for a name in whatever case, and for few others.
+// bucket is a cheap case-insensitive hash of a command name.
 func bucket(name []byte) int {
 	n := len(name)
 	return (n + 13*int(name[0]|0x20) + 61*int(name[n/2]|0x20) + 199*int(name[n-1]|0x20)) % len(specs)
 }
 
-// register is called by the init of each file: scripts look commands up, so that no variable could
-// have all tables.
+// register is called from each file's init function. A variable that lists all tables would be an
+// initialization cycle, because scripts look up commands.
 func register(group string, table []Spec) {
 	for i := range table {
 		s := &table[i]
@@ -167,7 +175,7 @@ func register(group string, table []Spec) {
 	}
 }
 
-// Lookup returns the command of a name, in whatever case; nil if there is none.
+// Lookup returns the command with the given name, ignoring case, or nil if there is none.
 func Lookup(name []byte) *Spec {
 	if len(name) == 0 {
 		return nil
@@ -180,7 +188,7 @@ func Lookup(name []byte) *Spec {
 	return nil
 }
 
-// All returns the commands that clients may name, by name.
+// All returns the commands that clients can send, sorted by name.
 func All() []*Spec {
 	all := slices.DeleteFunc(slices.Concat(specs[:]...), func(s *Spec) bool { return s.Does&Internal != 0 })
 	slices.SortFunc(all, func(a, b *Spec) int { return strings.Compare(a.Name, b.Name) })

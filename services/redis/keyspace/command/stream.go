@@ -24,18 +24,19 @@ func init() {
 const (
 	errStreamID = "ERR Invalid stream ID specified as stream command argument"
 
-	// trimStep is how many entries go together where trimming need not be exact, and trimLimit how many
-	// at most, unless the command says so.
+	// Approximate trimming removes entries in multiples of trimStep, and at most trimLimit entries
+	// unless the command gives a LIMIT.
 	trimStep  = 100
 	trimLimit = 100 * trimStep
 )
 
-// mayAlso tells whether the command may have further effects on a key, which only some of its forms have.
+// mayAlso checks the privileges and space for additional effects on a key, which only some forms of
+// the command have.
 func (c *Call) mayAlso(e Effect, key []byte) bool {
 	return c.may(e.Needs()) && (e&Grows == 0 || c.hasSpace() && c.mayGrow(c.DB.Get(key)))
 }
 
-// parseIDPart reads half an ID, as leniently as C's strtoull.
+// parseIDPart parses one half of an ID, as leniently as C's strtoull.
 func parseIDPart(b []byte) (uint64, bool) {
 	if n, ok := parseInt(b); ok {
 		return uint64(n), n >= 0
@@ -51,7 +52,7 @@ func parseIDPart(b []byte) (uint64, bool) {
 	return n, err == nil
 }
 
-// parseStreamID reads an ID. seq is its second half if it has none.
+// parseStreamID parses an ID. seq is the default for a missing sequence number.
 func parseStreamID(b []byte, seq uint64) (id object.StreamID, ok bool) {
 	if len(b) > 127 {
 		return id, false
@@ -64,7 +65,7 @@ func parseStreamID(b []byte, seq uint64) (id object.StreamID, ok bool) {
 	return id, ok
 }
 
-// streamID returns an argument that is an ID.
+// streamID parses an argument as an ID.
 func (c *Call) streamID(arg []byte, seq uint64) (id object.StreamID, ok bool) {
 	if id, ok = parseStreamID(arg, seq); !ok {
 		c.Error(errStreamID)
@@ -72,7 +73,7 @@ func (c *Call) streamID(arg []byte, seq uint64) (id object.StreamID, ok bool) {
 	return id, ok
 }
 
-// streamIDs tells whether all of some arguments are IDs.
+// streamIDs reports whether all arguments are valid IDs.
 func (c *Call) streamIDs(args [][]byte) bool {
 	for _, arg := range args {
 		if _, ok := c.streamID(arg, 0); !ok {
@@ -82,7 +83,7 @@ func (c *Call) streamIDs(args [][]byte) bool {
 	return true
 }
 
-// streamPlace is streamID, and takes - and + for the least and the greatest.
+// streamPlace is like streamID, but also accepts - and + for the smallest and largest ID.
 func (c *Call) streamPlace(arg []byte, seq uint64) (id object.StreamID, ok bool) {
 	switch string(arg) {
 	case "-":
@@ -138,7 +139,8 @@ func (c *Call) replyEntry(e object.StreamEntry) {
 	}
 }
 
-// replyEntries writes an array of the entries from a rank up to another; of count at most, unless that is 0.
+// replyEntries writes an array of the entries with ranks in [from, to), limited to count entries
+// unless count is 0.
 func (c *Call) replyEntries(s *object.Stream, from, to int, count int64, reverse bool) {
 	n := atMost(max(to-from, 0), count)
 	if reverse {
@@ -150,7 +152,7 @@ func (c *Call) replyEntries(s *object.Stream, from, to int, count int64, reverse
 	}
 }
 
-// atMost applies a COUNT, of which 0 means all.
+// atMost limits n to a COUNT option, where 0 means no limit.
 func atMost(n int, count int64) int {
 	if count > 0 && count < int64(n) {
 		return int(count)
@@ -158,17 +160,18 @@ func atMost(n int, count int64) int {
 	return n
 }
 
-// trimming is the options that XADD and XTRIM share.
+// trimming holds the options that XADD and XTRIM share.
 type trimming struct {
 	byLength, byID bool
 	length         int64
 	id             object.StreamID
 	roughly        bool
-	limit          int64 // 0: none
+	limit          int64 // 0 means no limit
 	limited        bool
 }
 
-// option reads the option at argument i, and returns how many arguments that has: none if it is no such.
+// option parses the option at argument i and returns the number of arguments consumed, or 0 if it
+// is not a trimming option.
 func (t *trimming) option(c *Call, i int) (n int, ok bool) {
 	word, left := c.Args[i], len(c.Args)-i-1
 	if left > 0 && Is(word, "limit") {
@@ -201,7 +204,7 @@ func (t *trimming) option(c *Call, i int) (n int, ok bool) {
 	return n, ok
 }
 
-// check follows the last option.
+// check validates the combination of options after parsing.
 func (t *trimming) check(c *Call, required bool) bool {
 	switch none := !t.byLength && !t.byID; {
 	case none && t.limit != 0:
@@ -216,7 +219,7 @@ func (t *trimming) check(c *Call, required bool) bool {
 	return false
 }
 
-// trim returns how many entries it has removed.
+// trim trims the stream and returns the number of entries removed.
 func (t *trimming) trim(c *Call, s *object.Stream) (n int) {
 	if t.byID {
 		_, n, _ = s.Find(t.id)
@@ -240,7 +243,7 @@ func (t *trimming) trim(c *Call, s *object.Stream) (n int) {
 	return n
 }
 
-// wantedID is what XADD is told of its entry's ID.
+// wantedID is the ID argument of XADD, in which parts may be wildcards.
 type wantedID struct {
 	id            object.StreamID
 	anyMS, anySeq bool
@@ -257,7 +260,7 @@ func (c *Call) wantedID(arg []byte) (w wantedID, ok bool) {
 	return w, ok
 }
 
-// behind returns the ID of the entry that follows last, unless there is none as it is wanted.
+// behind returns the ID for the entry that follows last, and false if no such ID matches w.
 func (w wantedID) behind(last object.StreamID) (object.StreamID, bool) {
 	if last.Less(w.id) {
 		return w.id, true
@@ -266,7 +269,7 @@ func (w wantedID) behind(last object.StreamID) (object.StreamID, bool) {
 	return next, w.anyMS || w.anySeq && next.MS == w.id.MS
 }
 
-// xaddOptions returns what stands before the fields, and these.
+// xaddOptions parses the arguments of XADD, and returns its options, ID and fields.
 func xaddOptions(c *Call) (t trimming, mustExist bool, w wantedID, fields [][]byte, ok bool) {
 	for i, n := 2, 0; i < len(c.Args); i += max(n, 1) {
 		if n, ok = t.option(c, i); !ok {
@@ -301,7 +304,7 @@ func xadd(c *Call) {
 	if o := c.DB.Get(key); c.atLimit(o) && o.Kind() == object.KindStream {
 		s := o.Items.(*object.Stream)
 		if _, ok := wanted.behind(s.Head().Last); ok && s.Head().Last != object.MaxStreamID {
-			t.trim(c, s) // else one that only XADD trims would stay full
+			t.trim(c, s) // otherwise a stream that is trimmed only by XADD would stay full
 		}
 	}
 	s, ok := items[*object.Stream](c, key)
@@ -311,7 +314,7 @@ func xadd(c *Call) {
 	case s == nil && mustExist:
 		c.Null()
 		return
-	case s == nil: // which takes any ID
+	case s == nil: // a new stream accepts any ID
 		s = create[*object.Stream](c, key, object.KindStream)
 	}
 	switch id, ok := wanted.behind(s.Head().Last); {
@@ -410,7 +413,8 @@ func xdel(c *Call) {
 	c.Count(before - s.Len())
 }
 
-// xsetidOptions returns the head as it is wanted: Added -1 and MaxDeleted 0-0 leave what there is.
+// xsetidOptions returns the requested stream head. An Added of -1 and a MaxDeleted of 0-0 keep the
+// current values.
 func xsetidOptions(c *Call) (h object.StreamHead, ok bool) {
 	h.Added = -1
 	h.Last, ok = c.streamID(c.Args[2], 0)

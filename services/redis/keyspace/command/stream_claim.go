@@ -15,21 +15,21 @@ func init() {
 	})
 }
 
-// claim is an XCLAIM or XAUTOCLAIM under way.
+// claim is the state of a running XCLAIM or XAUTOCLAIM.
 type claim struct {
 	stream   *object.Stream
 	group    *object.Group
-	consumer *object.Consumer // nil until it has got something
+	consumer *object.Consumer // nil until an entry is claimed
 
 	minIdle, delivered int64
-	deliveries         int64 // negative: one more
+	deliveries         int64 // if negative, the delivery count is incremented
 	justID, force      bool
 
 	taken   int
-	dropped []object.StreamID // were pending, and the stream has lost them
+	dropped []object.StreamID // pending entries that are no longer in the stream
 }
 
-// claimNumber returns argument i, of which Redis's error says what it is.
+// claimNumber parses argument i as an integer. what names the argument in the error message.
 func (c *Call) claimNumber(i int, what string) (n int64, ok bool) {
 	if n, ok = parseInt(c.Args[i]); !ok {
 		c.Error("ERR Invalid " + what + " argument for " + strings.ToUpper(c.spec.Name))
@@ -37,7 +37,7 @@ func (c *Call) claimNumber(i int, what string) (n int64, ok bool) {
 	return n, ok
 }
 
-// take writes the entry of an ID if the consumer gets it.
+// take claims the entry with the given ID if it qualifies, and writes it to the reply.
 func (cl *claim) take(c *Call, id object.StreamID) {
 	p, _ := cl.group.Find(id)
 	e, _, found := cl.stream.Find(id)
@@ -68,7 +68,7 @@ func (cl *claim) take(c *Call, id object.StreamID) {
 	}
 }
 
-// options reads those of XCLAIM, from argument i on, and returns its LASTID.
+// options parses the options of XCLAIM starting at argument i, and returns the LASTID.
 func (cl *claim) options(c *Call, i int) (last object.StreamID, ok bool) {
 	now := c.DB.Now()
 	for ok = true; ok && i < len(c.Args); i++ {
@@ -126,7 +126,7 @@ func xclaim(c *Call) {
 		cl.group.Move(last, cl.group.Read)
 	}
 	at := len(c.Buf)
-	for i := 0; i < len(ids) && !c.Full() && c.InTime(); i++ { // one entry may be named any number of times
+	for i := 0; i < len(ids) && !c.Full() && c.InTime(); i++ { // the same entry can be given any number of times
 		cl.take(c, ids[i])
 	}
 	if c.ArrayAt(at, cl.taken); moves || cl.taken+len(cl.dropped) > 0 {
@@ -134,7 +134,7 @@ func xclaim(c *Call) {
 	}
 }
 
-// autoOptions reads those of XAUTOCLAIM.
+// autoOptions parses the options of XAUTOCLAIM.
 func (cl *claim) autoOptions(c *Call) (start object.StreamID, count int64, ok bool) {
 	if cl.minIdle, ok = c.claimNumber(4, "min-idle-time"); ok {
 		start, ok = c.streamStart(c.Args[5])
@@ -159,7 +159,7 @@ func (cl *claim) autoOptions(c *Call) (start object.StreamID, count int64, ok bo
 }
 
 func xautoclaim(c *Call) {
-	const attempts = 10 // for each entry that is asked for
+	const attempts = 10 // per requested entry
 	cl := claim{delivered: c.DB.Now(), deliveries: -1}
 	start, count, ok := cl.autoOptions(c)
 	if !ok {
@@ -168,7 +168,7 @@ func xautoclaim(c *Call) {
 	if cl.stream, cl.group, ok = c.streamGroup(); !ok || !c.mayConsume(cl.stream, cl.group, c.Args[3]) {
 		return
 	}
-	// The cursor stands first in the reply and is known last.
+	// The cursor comes first in the reply, but is known only at the end.
 	at := len(c.Buf)
 	_, rank := cl.group.Find(start)
 	next := func() int { return rank - len(cl.dropped) }

@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// Consuming alters a stream, and needs no room: a full disk must not keep a queue from being worked off.
-// See mayConsume.
+// Consuming has the effect Alters, not Grows, because a full disk must not prevent workers from
+// draining a queue. See mayConsume.
 func init() {
 	register("stream", []Spec{
 		{Name: "xgroup", Arity: -2, Subcommands: xgroupArities, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
@@ -28,7 +28,7 @@ func noGroup(key, group []byte) string {
 	return fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", upToZero(group), upToZero(key))
 }
 
-// groupName tells whether a group or a consumer may have a name.
+// groupName checks the length of a group or consumer name.
 func (c *Call) groupName(name []byte) bool {
 	if len(name) > object.MaxGroupName {
 		c.Error(fmt.Sprintf("ERR the name of a group or a consumer may have at most %d bytes", object.MaxGroupName))
@@ -47,8 +47,9 @@ func (c *Call) streamGroup() (s *object.Stream, g *object.Group, ok bool) {
 	return s, g, g != nil
 }
 
-// mayConsume tells whether a group has a consumer, or may get it. A new worker must be able to work off a
-// stream that has no room, so the consumers of that may have a quarter of its limit.
+// mayConsume reports whether a consumer exists in the group or may be created. A new worker must be
+// able to drain a full stream, so consumers may use up to a quarter of the size limit even when the
+// stream or the disk is full.
 func (c *Call) mayConsume(s *object.Stream, g *object.Group, name []byte) bool {
 	most := c.DB.Largest()
 	if int64(s.ConsumersSize()) > most/4 && g.Consumer(name) == nil && (int64(s.Size()) > most || c.DB.Space() != nil) {
@@ -58,7 +59,8 @@ func (c *Call) mayConsume(s *object.Stream, g *object.Group, name []byte) bool {
 	return c.groupName(name)
 }
 
-// seeConsumer returns a consumer, which may be new. DB.Changed must follow.
+// seeConsumer returns a consumer, creating it if necessary. The caller must call DB.Changed
+// afterwards.
 func (c *Call) seeConsumer(key []byte, g *object.Group, name []byte) *object.Consumer {
 	consumer, created := g.See(name, c.DB.Now())
 	if created {
@@ -135,7 +137,7 @@ func xgroupOptions(c *Call, sub string) (read int64, makes, ok bool) {
 	return read, makes, ok
 }
 
-// xgroupCreate makes the stream too, if that is nil.
+// xgroupCreate also creates the stream if s is nil.
 func xgroupCreate(c *Call, s *object.Stream, read int64) {
 	key, name := c.Args[2], c.Args[3]
 	if len(c.Args) > 8 {
@@ -259,7 +261,8 @@ func xpending(c *Call) {
 	}
 }
 
-// idle returns the milliseconds since a time, which another leader's clock may have told.
+// idle returns the milliseconds since a time, but never a negative number, because the time may
+// come from another leader's clock.
 func (c *Call) idle(since int64) int64 { return max(c.DB.Now()-since, 0) }
 
 func (c *Call) replyPending(list *object.PendingList, first, last object.StreamID, count, minIdle int64) {

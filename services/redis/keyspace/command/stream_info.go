@@ -45,7 +45,7 @@ func xinfo(c *Call) {
 	}
 }
 
-// named writes the name of a pair, whose value follows.
+// named writes the name of a map entry. The caller writes the value.
 func (c *Call) named(name string) *Call {
 	c.String(name)
 	return c
@@ -62,7 +62,7 @@ func xinfoGroups(c *Call, s *object.Stream) {
 	}
 }
 
-// xinfoProgress writes three pairs.
+// xinfoProgress writes three map entries.
 func xinfoProgress(c *Call, g *object.Group) {
 	c.named("last-delivered-id").replyID(g.Last)
 	if c.named("entries-read"); g.Read == object.UnknownRead {
@@ -91,7 +91,7 @@ func xinfoConsumers(c *Call, g *object.Group) {
 	}
 }
 
-// xinfoHead writes seven pairs. There is no radix tree, but clients insist on its numbers.
+// xinfoHead writes seven map entries. There is no radix tree, but clients require its statistics.
 func xinfoHead(c *Call, s *object.Stream) {
 	steps := (s.Len() + trimStep - 1) / trimStep
 	c.named("length").Count(s.Len())
@@ -116,7 +116,7 @@ func xinfoStream(c *Call, s *object.Stream) {
 	c.named("last-entry").replyEntry(s.At(s.Len() - 1))
 }
 
-// xinfoFull shows count entries of each list; all for 0.
+// xinfoFull shows count entries of each list, or all entries if count is 0.
 func xinfoFull(c *Call, s *object.Stream, count int64) {
 	if count < 0 {
 		count = 10
@@ -140,7 +140,7 @@ func xinfoFull(c *Call, s *object.Stream, count int64) {
 	}
 }
 
-// xinfoPending writes two pairs.
+// xinfoPending writes two map entries.
 func xinfoPending(c *Call, list *object.PendingList, count int64, whose bool) {
 	n := atMost(list.Len(), count)
 	c.named("pel-count").Count(list.Len())

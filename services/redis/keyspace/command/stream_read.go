@@ -16,10 +16,11 @@ func init() {
 	})
 }
 
-// allReaders is what Spec.Ready says where a reply takes nothing from others.
+// allReaders is the result of Spec.Ready when serving one reader does not take data from the
+// others.
 const allReaders = 1 << 30
 
-// streamReadKeys passes over options as parseStreamRead does, whatever their values are.
+// streamReadKeys skips options as parseStreamRead does, without validating their values.
 func streamReadKeys(args [][]byte) [][]byte {
 	for i := 1; i < len(args); i++ {
 		switch word, rest := args[i], args[i+1:]; {
@@ -36,17 +37,17 @@ func streamReadKeys(args [][]byte) [][]byte {
 	return nil
 }
 
-// streamRead is the arguments of XREAD or XREADGROUP.
+// streamRead holds the parsed arguments of XREAD or XREADGROUP.
 type streamRead struct {
 	keys, ids       [][]byte
-	count           int64 // 0: all
+	count           int64 // 0 means no limit
 	blocks          bool
 	timeout         int64 // in milliseconds
 	grouped, noAck  bool
 	group, consumer []byte
 }
 
-// parseStreamRead returns an error reply, and no keys, for arguments that make no sense.
+// parseStreamRead returns an error reply, and no keys, for invalid arguments.
 func parseStreamRead(args [][]byte) (r streamRead, problem string) {
 	wantsGroup := Is(args[0], "xreadgroup")
 	for i := 1; i < len(args); i++ {
@@ -88,15 +89,16 @@ func parseStreamRead(args [][]byte) (r streamRead, problem string) {
 	return r, errSyntax
 }
 
-// streamSource is a stream that is read.
+// streamSource is one of the streams that a command reads.
 type streamSource struct {
-	stream *object.Stream // nil: none
+	stream *object.Stream // nil if the key does not exist
 	group  *object.Group
-	// after is the ID behind which entries are wanted. Of a group, the greatest means those that are new.
+	// after is the ID after which entries are returned. For a group, MaxStreamID stands for ">", the
+	// undelivered entries.
 	after object.StreamID
 }
 
-// source looks at key i.
+// source resolves key i and its ID.
 func (r *streamRead) source(c *Call, i int) (s streamSource, ok bool) {
 	if s.stream, ok = items[*object.Stream](c, r.keys[i]); !ok {
 		return s, false
@@ -127,7 +129,7 @@ func (r *streamRead) source(c *Call, i int) (s streamSource, ok bool) {
 
 func (s streamSource) history() bool { return s.group != nil && s.after != object.MaxStreamID }
 
-// unread counts the entries that are new to the reader: the last ones of the stream.
+// unread returns the number of entries at the end of the stream that are new to the reader.
 func (s streamSource) unread() int {
 	switch {
 	case s.stream == nil:
@@ -173,7 +175,7 @@ func xread(c *Call) {
 	}
 }
 
-// retry returns the command with the IDs for which $ stands now.
+// retry returns the command with each $ replaced by the stream's current last ID.
 func (r *streamRead) retry(args [][]byte, sources []streamSource) [][]byte {
 	args = slices.Clone(args)
 	for i, ids := 0, args[len(args)-len(sources):]; i < len(ids); i++ {
@@ -204,7 +206,7 @@ func (r *streamRead) serve(c *Call, key []byte, s streamSource) {
 	c.DB.Changed(key)
 }
 
-// deliver gives a consumer the entries from a rank on.
+// deliver delivers entries to a consumer, starting at rank from.
 func (r *streamRead) deliver(c *Call, s streamSource, to *object.Consumer, from int) {
 	n, last, read := atMost(s.stream.Len()-from, r.count), s.group.Last, s.group.Read
 	c.Array(n)
@@ -217,7 +219,7 @@ func (r *streamRead) deliver(c *Call, s streamSource, to *object.Consumer, from 
 	s.group.Move(last, read)
 }
 
-// redeliver gives a consumer its pending entries once more.
+// redeliver delivers a consumer's pending entries again.
 func (r *streamRead) redeliver(c *Call, s streamSource, to *object.Consumer) {
 	_, from := to.Find(s.after.Next())
 	n := atMost(to.Len()-from, r.count)
@@ -235,10 +237,11 @@ func (r *streamRead) redeliver(c *Call, s streamSource, to *object.Consumer) {
 	}
 }
 
-// awaitedStreams is the arguments of a read that waits. They are read once, since Ready is asked for each key.
+// awaitedStreams holds the arguments of a blocked read. They are parsed once, because Ready is
+// called for each key.
 type awaitedStreams struct {
 	streamRead
-	after map[string]object.StreamID // the least of each key, unless it is a group's
+	after map[string]object.StreamID // the smallest ID for each key; unused for a group read
 }
 
 func (w *Waiting) awaitedStreams() *awaitedStreams {
@@ -274,7 +277,7 @@ func xreadReady(c *Call, key []byte) (ready int) {
 		s.group = s.stream.Group(r.group)
 	}
 	if s.group == nil {
-		return allReaders // of an error
+		return allReaders // every reader gets an error
 	}
 	if ready = s.unread(); ready == 0 {
 		return 0

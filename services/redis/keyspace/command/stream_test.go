@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// desk is a keyspace whose disk can be full, and a user of it.
+// desk is a keyspace whose disk can be made full, together with a client.
 type desk struct {
 	Scratch
 	call Call
@@ -93,7 +93,7 @@ func TestReadersAndPoppersWait(t *testing.T) {
 var someMembers = []string{"SADD k a 1 2", "ZADD k 1 a 2 b 3e15 c", "XADD k 1-1 a b", "XADD k 2-1 a b", "XADD k 3-1 c d",
 	"XGROUP CREATE k g 0", "XREADGROUP GROUP g ann COUNT 2 STREAMS k >"}
 
-// deskOf has a key k of a kind.
+// deskOf returns a keyspace with a key k of the given kind.
 func deskOf(k object.Kind) *desk { return newDesk(someMembers[k-object.KindSet:]...) }
 
 func TestQueuesAreWorkedOffWhileTheDiskIsFull(t *testing.T) {
@@ -142,7 +142,7 @@ func TestDrawsWithoutEndAreRefused(t *testing.T) {
 	}
 }
 
-// tally is a Journal that counts.
+// tally is a Journal that counts changes.
 type tally int
 
 func (n *tally) Set(_, _ []byte) { *n++ }
@@ -167,7 +167,8 @@ func TestStreamsJournalFewAndTrimInSteps(t *testing.T) {
 	}
 }
 
-// damaged returns what is accepted of the elements of some items, of which a few are spoilt.
+// damaged corrupts a few elements of items, and returns an object built from the elements that Add
+// accepts.
 func damaged(r *rand.Rand, items object.Items) object.Items {
 	got := object.New(items.Kind())
 	for name, value := range items.Each {

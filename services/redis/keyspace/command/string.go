@@ -36,7 +36,7 @@ func init() {
 
 const errLongString = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
-// read is DB.Get for who wants the value, and tells of a miss.
+// read is DB.Get for commands that read the value. It publishes a keymiss event for a missing key.
 func (c *Call) read(key []byte) *object.Object {
 	o := c.DB.Get(key)
 	if o == nil {
@@ -45,7 +45,7 @@ func (c *Call) read(key []byte) *object.Object {
 	return o
 }
 
-// stringOf returns the bytes of an object that is a string, or nil.
+// stringOf returns the bytes of a string object, or nil if o is nil.
 func (c *Call) stringOf(o *object.Object) (b []byte, ok bool) {
 	switch {
 	case o == nil:
@@ -68,13 +68,14 @@ func (c *Call) tellString(o *object.Object) (ok bool) {
 	return ok
 }
 
-// putString makes a key a string.
+// putString sets a key to a string.
 func (c *Call) putString(key, value []byte, expires int64) {
 	c.DB.Put(key, object.Object{Bytes: value, Expires: expires})
 	c.DB.Notify(keyspace.StringEvents, "set", key)
 }
 
-// rewrite gives a key that has the string o, or nothing, other bytes. Its expiry stays.
+// rewrite replaces the bytes of the key's string o, creating the key if o is nil. The expiry time
+// is kept.
 func (c *Call) rewrite(key []byte, o *object.Object, value []byte) {
 	if o == nil {
 		o = c.DB.Put(key, object.Object{})
@@ -83,7 +84,8 @@ func (c *Call) rewrite(key []byte, o *object.Object, value []byte) {
 	c.DB.Changed(key)
 }
 
-// lengthen returns the string o of a key, or a new one, with zeros up to a length. DB.Changed must follow.
+// lengthen pads the key's string o with zeros to the given length, creating the key if o is nil.
+// The caller must call DB.Changed afterwards.
 func (c *Call) lengthen(key []byte, o *object.Object, length int) *object.Object {
 	if o == nil {
 		o = c.DB.Put(key, object.Object{})
@@ -94,7 +96,7 @@ func (c *Call) lengthen(key []byte, o *object.Object, length int) *object.Object
 	return o
 }
 
-// may tells whether the user has what an option needs beyond its command's Effect.
+// may checks privileges that an option requires in addition to the command's Effect.
 func (c *Call) may(rights catalog.Privileges) (ok bool) {
 	if ok = rights&^c.Rights == 0; !ok {
 		c.Error(Forbidden(c.spec.Name))
@@ -102,16 +104,16 @@ func (c *Call) may(rights catalog.Privileges) (ok bool) {
 	return ok
 }
 
-// stringOptions are those of SET and GETEX.
+// stringOptions holds the options of SET and GETEX.
 type stringOptions struct {
 	nx, xx, get bool
-	// otherwise is KEEPTTL or PERSIST: what is asked for instead of a time.
+	// otherwise is set for KEEPTTL or PERSIST, the alternatives to an expiry time.
 	otherwise bool
-	time      int // the argument; 0: none
+	time      int // argument index of the expiry time, or 0
 	clock     clock
 }
 
-// stringOptions reads them from an argument on.
+// stringOptions parses the options starting at argument from.
 func (c *Call) stringOptions(from int, set bool) (o stringOptions, ok bool) {
 	for i := from; i < len(c.Args); i++ {
 		word := c.Args[i]
@@ -219,7 +221,7 @@ func mget(c *Call) {
 	}
 }
 
-// paired tells whether the arguments from one on are pairs.
+// paired checks that the arguments starting at from come in pairs.
 func (c *Call) paired(from int) (ok bool) {
 	if ok = len(c.Args[from:])%2 == 0; !ok {
 		c.Error(WrongArity(c.spec.Name))
@@ -278,7 +280,8 @@ func setrange(c *Call) {
 	}
 }
 
-// overwrite puts bytes into the string o of the first key, or into a new one, and replies with its length.
+// overwrite writes b at an offset of the first key's string o, creating the key if o is nil, and
+// replies with the new length.
 func (c *Call) overwrite(o *object.Object, offset int64, b []byte, event string) {
 	if offset > int64(keyspace.MaxValue-len(b)) {
 		c.Error(errLongString)
@@ -298,7 +301,7 @@ func strlen(c *Call) {
 	}
 }
 
-// twoIntegers returns argument i and the next.
+// twoIntegers parses arguments i and i+1 as integers.
 func (c *Call) twoIntegers(i int) (a, b int64, ok bool) {
 	if a, ok = c.integer(i); ok {
 		b, ok = c.integer(i + 1)
@@ -306,8 +309,8 @@ func (c *Call) twoIntegers(i int) (a, b int64, ok bool) {
 	return a, b, ok
 }
 
-// stringSpan returns the places of a string of n from first to last, which count from its end if they are
-// negative. What lies before the string means its first place.
+// stringSpan converts the inclusive range from first to last to a half-open range in a string of
+// length n. Negative positions count from the end, and positions before the start are clamped to 0.
 func stringSpan(first, last, n int64) (from, to int64) {
 	if first < 0 {
 		first = max(first+n, 0)

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// maxLCS bounds the product of the two lengths, which is the work. The shorter one fits 16 bits then.
+// maxLCS limits the product of the two lengths, which determines the work. It also ensures that the
+// shorter length fits in 16 bits.
 const maxLCS = 1 << 24
 
 var errLongLCS = fmt.Sprintf("ERR Insufficient memory, the product of the lengths of LCS's strings may be at most %d", maxLCS)
@@ -98,13 +99,14 @@ func (c *Call) tellRuns(runs []commonRun, withLengths bool) {
 	}
 }
 
-// commonRun is bytes that follow each other in both strings.
+// commonRun is a run of bytes that is contiguous in both strings.
 type commonRun struct {
 	at     [2]int
 	length int
 }
 
-// commonRuns returns a longest common subsequence, from its end (Wagner and Fischer, 1974).
+// commonRuns returns a longest common subsequence as runs, last run first (Wagner and Fischer,
+// 1974).
 func commonRuns(a, b []byte) (runs []commonRun) {
 	table := make([]uint16, len(a)*len(b))
 	longest := func(i, j int) uint16 { // of a[:i+1] and b[:j+1]

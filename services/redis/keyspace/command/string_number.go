@@ -69,7 +69,8 @@ func incrbyfloat(c *Call) {
 	}
 }
 
-// Redis adds fractions as C's long double, which is this on x86. Exponents are those of big.Float.MantExp.
+// Redis adds floating-point numbers as C long doubles. These constants describe that type on x86,
+// with exponents as in big.Float.MantExp.
 const (
 	longMantissa    = 64
 	longMaxExponent = 16384
@@ -78,7 +79,7 @@ const (
 	longDecimals    = 17
 )
 
-// parseLongDouble is parseFloat for those; nil if b is none.
+// parseLongDouble is like parseFloat for a long double. It returns nil for invalid input.
 func parseLongDouble(b []byte) *big.Float {
 	digits, negative := bytes.CutPrefix(b, []byte("-"))
 	if !negative {
@@ -98,7 +99,7 @@ func parseLongDouble(b []byte) *big.Float {
 	if err != nil || f.IsInf() || f.MantExp(nil) > longMaxExponent || f.MantExp(nil) < longMinExponent {
 		return nil
 	}
-	if rest := bytes.TrimLeft(digits, "0."); f.Sign() == 0 && len(rest) > 0 && rest[0] <= '9' { // too small even for big
+	if rest := bytes.TrimLeft(digits, "0."); f.Sign() == 0 && len(rest) > 0 && rest[0] <= '9' { // underflows even a big.Float
 		return nil
 	}
 	if negative {
@@ -107,7 +108,7 @@ func parseLongDouble(b []byte) *big.Float {
 	return f
 }
 
-// longSum returns the text of a sum, which has no exponent.
+// longSum returns the sum of a and b, formatted without an exponent.
 func (c *Call) longSum(a, b *big.Float) (text []byte, ok bool) {
 	if a.IsInf() || b.IsInf() || a.Add(a, b).MantExp(nil) > longMaxExponent {
 		c.Error("ERR increment would produce NaN or Infinity")

@@ -9,24 +9,25 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// Undone is the error of a unit that has gone too far. All that it did is to be undone, and its client
-// gets this as an error reply.
+// Undone is the error of a unit that exceeded a limit or cannot complete. All its changes must be
+// rolled back, and the client gets the text as an error reply.
 type Undone string
 
 func (u Undone) Error() string { return string(u) }
 
-// ErrBlocked is the error of a command that has found nothing to take: see Call.Retry and Call.Timeout.
-// What it has done stands.
+// ErrBlocked is the error of a blocking command that found no data. See Call.Retry and
+// Call.Timeout. Its changes are kept.
 var ErrBlocked = errors.New("the command waits for a key")
 
-// ErrNotBrief is the error of a unit whose reply is longer than Call.Brief. All that it did is to be undone.
+// ErrNotBrief is the error of a unit whose reply is longer than Call.Brief. All its changes must be
+// rolled back.
 var ErrNotBrief = errors.New("the reply is long")
 
 var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB, so nothing was done: ask for less", keyspace.MaxReply>>20))
 
-// Unit carries out the first unit of a turn, appends its reply to c.Buf, and returns how many bytes of
-// the turn's commands it has. With an error there is no reply: that is ErrBlocked, ErrNotBrief, Undone,
-// DB.Err, or keyspace.ErrMalformed.
+// Unit executes the first unit of a pipeline segment, appends its reply to c.Buf, and returns the
+// unit's length in bytes. If it fails, it writes no reply and returns ErrBlocked, ErrNotBrief, an
+// Undone, DB.Err or keyspace.ErrMalformed.
 func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 	before := len(c.Buf)
 	c.V3, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, false, nil
@@ -55,12 +56,12 @@ func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 	return n, err
 }
 
-// Quick tells that the last unit was one command on one string.
+// Quick reports whether the last unit was a single command on a single string.
 func (c *Call) Quick() bool {
 	return !c.atOnce && c.spec != nil && c.spec.Group == "string" && len(c.keys) == 1
 }
 
-// Release lets go of the commands, their replies and the DB.
+// Release drops the references to the commands, their replies and the DB.
 func (c *Call) Release() {
 	if cap(c.args) > 1024 || cap(c.keys) > 1024 || cap(c.Retry) > 1024 {
 		c.args, c.keys, c.Retry = nil, nil, nil
@@ -68,7 +69,7 @@ func (c *Call) Release() {
 	c.Buf, c.DB, c.Args = nil, nil, nil
 }
 
-// next makes the first of some commands the call's.
+// next decodes the first command and makes it the current one.
 func (c *Call) next(commands []byte) (rest []byte, err error) {
 	if c.args, rest, err = keyspace.NextCommand(commands, c.args[:0]); err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func (c *Call) set(args [][]byte) {
 	}
 }
 
-// expect names the command's keys to the DB, and tells whether it has them.
+// expect announces the command's keys to the DB, and reports whether they are available.
 func (c *Call) expect() bool {
 	for _, key := range c.keys {
 		if len(key) <= keyspace.MaxKey {
@@ -94,7 +95,7 @@ func (c *Call) expect() bool {
 	return c.DB.Err() == nil
 }
 
-// atomic carries out the commands between MULTI and EXEC.
+// atomic executes the commands between MULTI and EXEC.
 func (c *Call) atomic(commands []byte) (err error) {
 	count, changed := 0, false
 	for rest := commands; len(rest) > 0; {
@@ -119,7 +120,7 @@ func (c *Call) atomic(commands []byte) (err error) {
 	return nil
 }
 
-// run carries out the call's command, if it may be.
+// run validates the current command and executes it.
 func (c *Call) run() {
 	s := c.spec
 	switch {
@@ -132,7 +133,7 @@ func (c *Call) run() {
 	case s.Does.Needs()&^c.Rights != 0:
 		c.Error(Forbidden(s.Name))
 		return
-	case c.Spread && c.atOnce && (s.Does&Sweeps != 0 || s.Name == "pubsub"): // only a gateway asks all shards
+	case c.Spread && c.atOnce && (s.Does&Sweeps != 0 || s.Name == "pubsub"): // only a gateway can query all shards
 		c.Undo("ERR " + strings.ToUpper(s.Name) + " is not supported within MULTI or a script of a spread keyspace, so nothing was done")
 		return
 	}
@@ -142,7 +143,7 @@ func (c *Call) run() {
 			return
 		}
 	}
-	onlyReads := s.Keys.More != nil && len(c.keys) == 1 // SORT and its like, without STORE
+	onlyReads := s.Keys.More != nil && len(c.keys) == 1 // SORT or GEORADIUS without STORE
 	if s.Does&Grows != 0 && !onlyReads && !c.hasSpace() {
 		return
 	}
@@ -150,7 +151,7 @@ func (c *Call) run() {
 	s.Run(c)
 }
 
-// Nested carries out a command of a script within the call, and appends its reply to c.Buf.
+// Nested executes a command called by a script, and appends its reply to c.Buf.
 func (c *Call) Nested(args [][]byte) {
 	outer, spec, atOnce := c.Args, c.spec, c.atOnce
 	c.set(args)
@@ -161,10 +162,10 @@ func (c *Call) Nested(args [][]byte) {
 	c.Args, c.spec, c.atOnce = outer, spec, atOnce
 }
 
-// Undo ends the unit with an error reply, and has all undone that it did.
+// Undo stops the unit with an error reply. All its changes will be rolled back.
 func (c *Call) Undo(reply string) { c.stopped = Undone(reply) }
 
-// Stopped tells that the unit will not stand, and need not go on.
+// Stopped reports whether the unit is going to be rolled back, so that further work is pointless.
 func (c *Call) Stopped() bool { return c.stopped != nil || c.DB.Err() != nil || c.Full() }
 
 // Waiting is a command that has blocked.
@@ -172,10 +173,10 @@ type Waiting struct {
 	spec    *Spec
 	args    [][]byte
 	Keys    [][]byte
-	streams *awaitedStreams // nil until xreadReady has read the arguments
+	streams *awaitedStreams // nil until xreadReady has parsed the arguments
 }
 
-// NewWaiting reads an Outcome's Retry, within which the result lies.
+// NewWaiting parses the Retry field of an Outcome. The result aliases command.
 func NewWaiting(command []byte) (*Waiting, error) {
 	args, _, err := keyspace.NextCommand(command, nil)
 	if err != nil {
@@ -188,7 +189,7 @@ func NewWaiting(command []byte) (*Waiting, error) {
 	return &Waiting{spec: s, args: args, Keys: s.AppendKeys(nil, args)}, nil
 }
 
-// Ready tells how many commands like w would have a reply now because of one of its keys.
+// Ready returns the number of commands like w that the given key could serve now.
 func (w *Waiting) Ready(db DB, key []byte) int {
 	return w.spec.Ready(&Call{DB: db, Args: w.args, spec: w.spec, waiting: w}, key)
 }

@@ -39,7 +39,7 @@ func init() {
 	})
 }
 
-// noZSet stands for a key that is not there. It is never changed.
+// noZSet represents a missing key. It is never modified.
 var noZSet = new(object.ZSet)
 
 // zsetOf returns the sorted set of a key, or noZSet.
@@ -48,10 +48,10 @@ func (c *Call) zsetOf(key []byte) (*object.ZSet, bool) {
 	return cmp.Or(z, noZSet), ok
 }
 
-// zaddOptions are those of ZADD, and of GEOADD, which has fewer.
+// zaddOptions holds the options of ZADD, and the subset that GEOADD has.
 type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
-// take tells whether an argument is an option that both have.
+// take parses an option that ZADD and GEOADD share, and returns false for any other argument.
 func (o *zaddOptions) take(arg []byte) bool {
 	nx, xx, ch := Is(arg, "nx"), Is(arg, "xx"), Is(arg, "ch")
 	o.nx, o.xx, o.ch = o.nx || nx, o.xx || xx, o.ch || ch
@@ -88,7 +88,7 @@ func zadd(c *Call) {
 	}
 }
 
-// add gives scores to the members that are argument first and every step-th behind it.
+// add sets the scores of the members, which are every step-th argument starting at first.
 func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
 	key := c.Args[1]
 	z, ok := c.zsetOf(key)
@@ -131,7 +131,8 @@ func (o zaddOptions) add(c *Call, scores []float64, first, step int) {
 	}
 }
 
-// keptScore is what a score becomes among n members: Redis's form for up to 128 has no -0.
+// keptScore returns the score as stored in a set of n members. Redis's encoding for up to 128
+// members turns -0 into 0.
 func keptScore(score float64, n int) float64 {
 	if score == 0 && n <= 128 {
 		return 0
@@ -237,7 +238,8 @@ func zscan(c *Call) {
 	c.scanned(at, n, cursor)
 }
 
-// zsetEnd is where members are popped. It is the name of the event.
+// zsetEnd is the end of a sorted set from which members are popped. Its value is the name of the
+// keyspace event.
 type zsetEnd string
 
 const (
@@ -245,7 +247,7 @@ const (
 	zsetHigh zsetEnd = "zpopmax"
 )
 
-// take pops n members, and writes each with its score: as an array of the two, if nested.
+// take pops n members and writes each with its score, as a two-element array if nested is set.
 func (end zsetEnd) take(c *Call, key []byte, z *object.ZSet, n int, nested bool) {
 	for range n {
 		rank := 0
@@ -288,7 +290,7 @@ func (end zsetEnd) pop(c *Call) {
 	end.take(c, c.Args[1], z, n, nested)
 }
 
-// firstZSet returns the first of some keys that is there, or noZSet.
+// firstZSet returns the first key that exists and its sorted set, or noZSet.
 func (c *Call) firstZSet(keys [][]byte) (key []byte, z *object.ZSet, ok bool) {
 	for _, key = range keys {
 		if z, ok = c.zsetOf(key); !ok || z != noZSet {
@@ -314,7 +316,7 @@ func (end zsetEnd) await(c *Call) {
 	}
 }
 
-// zmpopOptions reads the arguments from at on, which counts the keys.
+// zmpopOptions parses the arguments starting with numkeys, which is argument at.
 func zmpopOptions(c *Call, at int) (keys [][]byte, end zsetEnd, count int64, ok bool) {
 	n, ok := c.notBelow(at, 1, "ERR numkeys should be greater than 0")
 	if !ok {
@@ -339,7 +341,7 @@ func zmpopOptions(c *Call, at int) (keys [][]byte, end zsetEnd, count int64, ok 
 	return keys, end, count, ok
 }
 
-// zmpop is BZMPOP where the timeout stands before argument at.
+// zmpop implements ZMPOP, and BZMPOP if a timeout precedes argument at.
 func zmpop(c *Call, at int) {
 	keys, end, count, ok := zmpopOptions(c, at)
 	timeout := milliseconds(0)

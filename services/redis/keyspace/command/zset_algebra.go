@@ -22,7 +22,7 @@ func init() {
 	})
 }
 
-// zsetOperation is what is made of some sorted sets.
+// zsetOperation is an operation that combines sorted sets.
 type zsetOperation uint8
 
 const (
@@ -32,11 +32,12 @@ const (
 	zsetInterCount
 )
 
-// maxZSetSteps bounds how many members one command visits and looks up. Weights make each mention of a key
-// count, so that a short command could ask for hours of work.
+// maxZSetSteps limits how many members one command visits and looks up. Because of weights,
+// repeated keys cannot be deduplicated, so a short command could otherwise request hours of work.
 const maxZSetSteps = 1 << 26
 
-// zsetOperand is a sorted set, or a set, whose members have the score 1. One of the two is empty.
+// zsetOperand is a sorted set, or a plain set whose members have the score 1. One of the two fields
+// is empty.
 type zsetOperand struct {
 	zset   *object.ZSet
 	set    *object.Set
@@ -65,17 +66,17 @@ func (o zsetOperand) each(yield func(member []byte, score float64) bool) {
 	}
 }
 
-// zsetAlgebra is the arguments of a command of this file.
+// zsetAlgebra holds the parsed arguments of a command in this file.
 type zsetAlgebra struct {
 	call       *Call
 	operands   []zsetOperand
-	min, max   bool // else scores are summed
+	min, max   bool // if neither is set, scores are summed
 	withScores bool
 	limit      int64
 	steps      int
 }
 
-// arguments reads those from at on, which counts the keys.
+// arguments parses the arguments starting with numkeys, which is argument at.
 func (op zsetOperation) arguments(c *Call, at int) (a zsetAlgebra, ok bool) {
 	a.call = c
 	n, ok := c.integer(at)
@@ -99,7 +100,7 @@ func (op zsetOperation) arguments(c *Call, at int) (a zsetAlgebra, ok bool) {
 		a.operands = append(a.operands, operand)
 	}
 	if ok = a.options(c, op, at+1+int(n), at > 1); ok && op != zsetDiff {
-		// Sums are rounded as Redis's are, which begins with the smallest too.
+		// Start with the smallest set as Redis does, so that sums are rounded identically.
 		slices.SortStableFunc(a.operands, func(x, y zsetOperand) int { return x.len() - y.len() })
 	}
 	return a, ok
@@ -138,7 +139,8 @@ func (a *zsetAlgebra) options(c *Call, op zsetOperation, i int, stored bool) (ok
 	return true
 }
 
-// orZero is what becomes of infinities that cancel each other, or are weighed with 0.
+// orZero replaces NaN with 0. NaN results from adding opposite infinities, or from weighting an
+// infinity with 0.
 func orZero(score float64) float64 {
 	if math.IsNaN(score) {
 		return 0
@@ -156,13 +158,13 @@ func (a *zsetAlgebra) aggregate(sofar, score float64) float64 {
 	return sofar
 }
 
-// step tells whether there may be another.
+// step counts the work for one member and reports whether the command may continue.
 func (a *zsetAlgebra) step(member []byte) bool {
 	a.steps++
 	return a.steps <= maxZSetSteps && a.call.handle(len(member))
 }
 
-// finished tells that no step was refused.
+// finished reports whether the operation completed within its limits.
 func (a *zsetAlgebra) finished(c *Call) bool {
 	if a.steps > maxZSetSteps {
 		c.Error(fmt.Sprintf("ERR the command would look at more than %d members: name fewer keys", maxZSetSteps))
@@ -189,7 +191,8 @@ func (a *zsetAlgebra) union(yield func([]byte, float64) bool) {
 	}
 }
 
-// sift yields the members of the first operand that all others have, or else those that all others lack.
+// sift yields the members of the first operand that are in all other operands or, if shared is
+// false, in none of them.
 func (a *zsetAlgebra) sift(shared bool, yield func([]byte, float64) bool) {
 members:
 	for member, score := range a.operands[0].each {
@@ -211,7 +214,7 @@ members:
 	}
 }
 
-// result returns a new sorted set; nil after an error.
+// result returns the result as a new sorted set, or nil after an error.
 func (op zsetOperation) result(c *Call, at int) (z *object.ZSet, withScores bool) {
 	a, ok := op.arguments(c, at)
 	if !ok {

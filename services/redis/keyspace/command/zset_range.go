@@ -29,7 +29,8 @@ func init() {
 	})
 }
 
-// zsetMeasure is what the bounds of a range are. Strings make sense only where all scores are equal.
+// zsetMeasure is the type of a range's bounds. Lexicographic bounds make sense only if all scores
+// are equal.
 type zsetMeasure uint8
 
 const (
@@ -43,11 +44,11 @@ type zsetBound struct {
 	rank      int64
 	score     float64
 	text      []byte
-	infinite  byte // of strings: - or +
+	infinite  byte // '-' or '+' for an infinite lexicographic bound
 	exclusive bool
 }
 
-// parseScoreBound reads a number as C's strtod does, which takes more than parseFloat.
+// parseScoreBound parses a number as C's strtod does, which accepts more than parseFloat.
 func parseScoreBound(b []byte) (float64, bool) {
 	if b, _, _ = bytes.Cut(b, []byte{0}); len(b) == 0 {
 		return 0, true
@@ -83,9 +84,9 @@ func (by zsetMeasure) bound(c *Call, i int) (b zsetBound, ok bool) {
 	return b, true
 }
 
-// edge returns the rank at which a range begins, or the one behind its upper end.
+// edge returns the first rank of a range or, if upper is set, the rank after its end.
 func (by zsetMeasure) edge(z *object.ZSet, b zsetBound, upper bool) int {
-	beyond := b.exclusive != upper // what equals the bound lies before the edge
+	beyond := b.exclusive != upper // members equal to the bound come before the edge
 	switch n := int64(z.Len()); {
 	case by == byRank:
 		if b.rank < 0 {
@@ -105,7 +106,8 @@ func (by zsetMeasure) edge(z *object.ZSet, b zsetBound, upper bool) int {
 	return z.Search(func(s object.Scored) bool { return s.Member > string(b.text) || !beyond && s.Member == string(b.text) })
 }
 
-// ranks returns a key's sorted set, and the ranks from and up to which lies what is between arguments low and high.
+// ranks returns a key's sorted set, and the half-open range of ranks between the bounds in
+// arguments low and high.
 func (by zsetMeasure) ranks(c *Call, key []byte, low, high int) (z *object.ZSet, from, to int, ok bool) {
 	lower, ok := by.bound(c, low)
 	if !ok {
@@ -141,16 +143,16 @@ func (by zsetMeasure) remove(c *Call) {
 	}
 }
 
-// zrange is what a command of that family asks for.
+// zrange holds the parsed arguments of a command in the ZRANGE family.
 type zrange struct {
 	by            zsetMeasure
 	reverse       bool
-	open          bool // options may choose the two above
+	open          bool // options may set by and reverse
 	withScores    bool
-	offset, limit int64 // a negative limit is none
+	offset, limit int64 // a negative limit means no limit
 }
 
-// options reads the arguments from i on.
+// options parses the options starting at argument i.
 func (q *zrange) options(c *Call, i int, stored bool) (ok bool) {
 	for q.limit = -1; i < len(c.Args); i++ {
 		switch word := c.Args[i]; {
@@ -185,7 +187,7 @@ func (q *zrange) options(c *Call, i int, stored bool) (ok bool) {
 	return false
 }
 
-// ranks returns what is asked for of the key that is argument at.
+// ranks returns the sorted set whose key is argument at, and the requested range of ranks.
 func (q *zrange) ranks(c *Call, at int) (z *object.ZSet, from, to int, ok bool) {
 	if !q.options(c, at+3, at > 1) {
 		return nil, 0, 0, false
