@@ -8,14 +8,14 @@ import (
 	"unsafe"
 )
 
-// Dict has names, and a value for each, at the places 0 to Len()-1. While there are no more than
-// SmallDict they stay in the order in which they came. The zero Dict is empty.
+// Dict maps names to values, which are stored at the indexes 0 to Len()-1. Up to SmallDict entries
+// keep their insertion order. The zero Dict is empty.
 type Dict[V any] struct {
 	entries []dictEntry[V]
-	// buckets has the first link of the chain for each value of a hash's upper bits; nil for few entries.
-	// A link is a place + 1, and 0 ends a chain.
+	// buckets holds the first link of each hash chain, indexed by the upper bits of the hash. It is
+	// nil while there are few entries. A link is an entry index plus 1, and 0 ends a chain.
 	buckets []uint32
-	names   int // their bytes
+	names   int // total size of the names
 }
 
 type dictEntry[V any] struct {
@@ -25,18 +25,19 @@ type dictEntry[V any] struct {
 }
 
 const (
-	// SmallDict is how many names keep their order, and are scanned at once.
+	// SmallDict is the size up to which a Dict keeps its insertion order and is scanned in one call.
 	SmallDict = 512
-	// unindexed is how many names are compared one by one.
+	// unindexed is the size up to which lookups use a linear search.
 	unindexed = 8
 
-	// A cursor is dictEpoch and then a hash: 53 bits, which JavaScript and Lua can tell apart.
+	// A cursor consists of dictEpoch followed by a hash. It has 53 bits, so that JavaScript and Lua
+	// numbers can represent it exactly.
 	hashBits  = 28
 	epochBits = 25
 )
 
-// Hashes are a secret of the process, so that nobody can choose names of one bucket. The epoch tells its
-// cursors from those of other processes, and is never 0.
+// The hash seed is random per process, so that clients cannot choose names that collide. The epoch
+// distinguishes this process's cursors from those of other processes, and is never 0.
 var (
 	dictSeed  = maphash.MakeSeed()
 	dictEpoch = 1 + rand.Uint64N(1<<epochBits-1)
@@ -47,18 +48,18 @@ func dictHash(name []byte) uint32 { return uint32(maphash.Bytes(dictSeed, name) 
 // Len counts the names.
 func (d *Dict[V]) Len() int { return len(d.entries) }
 
-// Size is the bytes of memory, without what values point to.
+// Size returns the memory used in bytes, excluding anything that the values point to.
 func (d *Dict[V]) Size() int {
 	return cap(d.entries)*int(unsafe.Sizeof(dictEntry[V]{})) + 4*len(d.buckets) + d.names
 }
 
-// Name returns the name at a place.
+// Name returns the name at index i.
 func (d *Dict[V]) Name(i int) string { return d.entries[i].name }
 
-// Value returns the value at a place. The pointer is good until the next Put or Remove.
+// Value returns a pointer to the value at index i. It is valid until the next Put or Remove.
 func (d *Dict[V]) Value(i int) *V { return &d.entries[i].value }
 
-// Find returns the place of a name; -1 if it has none.
+// Find returns the index of a name, or -1.
 func (d *Dict[V]) Find(name []byte) int {
 	if d.buckets == nil {
 		for i := range d.entries {
@@ -77,7 +78,7 @@ func (d *Dict[V]) Find(name []byte) int {
 	return -1
 }
 
-// Put returns the place of a name. One that is added comes last, and has the zero value.
+// Put returns the index of a name. A new name is added at the end, with the zero value.
 func (d *Dict[V]) Put(name []byte) (i int, added bool) {
 	if i = d.Find(name); i >= 0 {
 		return i, false
@@ -93,7 +94,7 @@ func (d *Dict[V]) Put(name []byte) (i int, added bool) {
 	return i, true
 }
 
-// Remove takes out the name at a place. Those at lower places stay where they are.
+// Remove deletes the entry at index i. Entries at lower indexes do not move.
 func (d *Dict[V]) Remove(i int) {
 	last := len(d.entries) - 1
 	d.names -= len(d.entries[i].name)
@@ -117,9 +118,9 @@ func (d *Dict[V]) Remove(i int) {
 	}
 }
 
-// Scan visits about count places, and returns the cursor with which to go on; 0 begins and ends. A name
-// that is there throughout is visited, whatever else changes and however often the Dict is made anew.
-// With the cursor of another process it begins again. visit does not change the Dict.
+// Scan visits about count entries and returns the next cursor. A scan starts and ends with cursor
+// 0. A name that is present during the whole scan is always visited, even if the Dict is modified
+// or rebuilt. A cursor from another process restarts the scan. visit must not modify the Dict.
 func (d *Dict[V]) Scan(cursor uint64, count int, visit func(i int)) uint64 {
 	if len(d.entries) <= SmallDict {
 		for i := range d.entries {
@@ -148,7 +149,7 @@ func (d *Dict[V]) Scan(cursor uint64, count int, visit func(i int)) uint64 {
 func (d *Dict[V]) shift() int                 { return hashBits - bits.TrailingZeros(uint(len(d.buckets))) }
 func (d *Dict[V]) bucket(hash uint32) *uint32 { return &d.buckets[hash>>d.shift()] }
 
-// index makes the buckets anew, more than there are entries.
+// index rebuilds the buckets, with more buckets than entries.
 func (d *Dict[V]) index() {
 	if d.buckets = nil; len(d.entries) > unindexed {
 		d.buckets = make([]uint32, 1<<min(bits.Len(uint(len(d.entries))), hashBits))
@@ -163,7 +164,7 @@ func (d *Dict[V]) link(i int) {
 	d.entries[i].next, *first = *first, uint32(i+1)
 }
 
-// linkTo returns the link that leads to a place.
+// linkTo returns the link that points to entry i.
 func (d *Dict[V]) linkTo(i int) *uint32 {
 	link := d.bucket(d.entries[i].hash)
 	for *link != uint32(i+1) {

@@ -2,7 +2,7 @@ package object
 
 import "encoding/binary"
 
-// Extent counts the bytes of a string, and the elements of any other object.
+// Extent returns the number of bytes in a string, or the number of elements in any other object.
 func (o *Object) Extent() int64 {
 	if o.Items == nil {
 		return int64(len(o.Bytes))
@@ -10,7 +10,7 @@ func (o *Object) Extent() int64 {
 	return int64(o.Items.Elements())
 }
 
-// Extent returns what a piece adds to that of its object.
+// Extent returns the amount that a dump piece adds to its object's extent.
 func Extent(piece []byte) (int64, error) {
 	k, _, rest, err := Head(piece)
 	if k == KindString {

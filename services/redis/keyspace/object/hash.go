@@ -2,11 +2,12 @@ package object
 
 import "unsafe"
 
-// Hash is fields with values, at the places of a Dict. An element is a field and its value.
+// Hash is a Redis hash, whose fields are indexed as in a Dict. Each element is a field and its
+// value.
 type Hash struct {
 	followed
 	fields Dict[string]
-	values int // their bytes
+	values int // total size of the values
 }
 
 var _ Items = (*Hash)(nil)
@@ -46,7 +47,7 @@ func (h *Hash) Add(name, value []byte) error {
 	return nil
 }
 
-// At returns what is at a place.
+// At returns the field and value at index i.
 func (h *Hash) At(i int) (field, value string) { return h.fields.Name(i), *h.fields.Value(i) }
 
 // Get returns the value of a field. A nil Hash has none.
@@ -59,7 +60,7 @@ func (h *Hash) Get(field []byte) (value string, found bool) {
 	return "", false
 }
 
-// Set gives a field a value, and tells whether it is a new one.
+// Set sets the value of a field and reports whether the field is new.
 func (h *Hash) Set(field, value []byte) (added bool) {
 	i, added := h.fields.Put(field)
 	h.set(i, field, value)
@@ -74,7 +75,7 @@ func (h *Hash) set(i int, field, value []byte) {
 	}
 }
 
-// Delete removes a field, and tells whether it was there.
+// Delete removes a field and reports whether it existed.
 func (h *Hash) Delete(field []byte) bool {
 	i := h.fields.Find(field)
 	if i < 0 {

@@ -71,7 +71,8 @@ func TestHashRefusesAFieldTwice(t *testing.T) {
 	}
 }
 
-// Between the steps of a scan the hash grows, shrinks, is loaded in another order, or is another process's.
+// Between the steps of a scan the hash grows, shrinks, is reloaded in a different order, or moves
+// to another process.
 func TestScanFindsWhatStays(t *testing.T) {
 	const staying, coming, count = SmallDict + 100, 5000, 30
 	for s := range seed.Each(t, seed.First(length.Of(4, 8, 200))...) {

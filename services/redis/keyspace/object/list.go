@@ -7,17 +7,17 @@ import (
 	"unsafe"
 )
 
-// List is values in a row, at the places 0 to Len()-1.
+// List is a Redis list, with values at the indexes 0 to Len()-1.
 //
-// An element's name is its position, eight bytes big-endian. Positions rise with the places and have gaps,
-// so that a change leaves the names of other elements alone: see list_position.go.
+// An element's name is its position, an eight-byte big-endian number. Positions increase with the
+// index and have gaps, so that a change rarely renames other elements. See list_position.go.
 type List struct {
 	followed
-	// No chunk is empty, and none is long: no change moves much.
+	// The list is a chain of short, non-empty chunks, so that no change moves much data.
 	first, last *listChunk
 	length      int
-	size        int     // of chunks and values
-	name        [8]byte // for the journal
+	size        int     // memory of chunks and values
+	name        [8]byte // buffer for the journal
 }
 
 type listChunk struct {
@@ -80,11 +80,12 @@ func (l *List) Add(name, value []byte) error {
 	return nil
 }
 
-// At returns the value at a place. It takes a step for each chunk between that and the nearer end.
+// At returns the value at index i. Its cost is linear in the number of chunks between i and the
+// nearer end.
 func (l *List) At(i int) string { return l.entry(i).value }
 
-// Values yields places and their values, away from an end, of which it skips some. The list must not
-// change meanwhile.
+// Values yields indexes and values starting at one end, after skipping skip values. The list must
+// not be modified during the iteration.
 func (l *List) Values(from End, skip int) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		start := skip
@@ -99,7 +100,7 @@ func (l *List) Values(from End, skip int) iter.Seq2[int, string] {
 	}
 }
 
-// Set replaces the value at a place.
+// Set replaces the value at index i.
 func (l *List) Set(i int, value []byte) {
 	e := l.entry(i)
 	l.size += len(value) - len(e.value)
@@ -116,10 +117,10 @@ func (l *List) Push(at End, value []byte) {
 	}
 }
 
-// Insert adds a value before a place, which may be Len().
+// Insert adds a value before index i, which may be Len().
 func (l *List) Insert(i int, value []byte) { l.insert(i, l.positionBefore(i), value) }
 
-// Trim removes n values at an end, of which there are as many.
+// Trim removes n values from one end. The list must have at least n values.
 func (l *List) Trim(at End, n int) {
 	for n > 0 {
 		c := l.end(at)
@@ -137,7 +138,8 @@ func (l *List) Trim(at End, n int) {
 	}
 }
 
-// Remove removes values that are this one, at most limit from an end on, and tells how many.
+// Remove removes up to limit occurrences of value, starting at one end, and returns the number
+// removed.
 func (l *List) Remove(value []byte, from End, limit int) (n int) {
 	var thinned []*listChunk
 	for c := l.end(from); c != nil && n < limit; c = c.away(from) {
@@ -158,7 +160,7 @@ func (l *List) Remove(value []byte, from End, limit int) (n int) {
 		}
 	}
 	for _, c := range thinned {
-		if c.entries != nil { // else a neighbour has taken it in
+		if c.entries != nil { // otherwise it was merged into a neighbour
 			l.tidy(c)
 		}
 	}
@@ -180,7 +182,8 @@ func (c *listChunk) away(from End) *listChunk {
 	return c.prev
 }
 
-// find returns the chunk of a place, and the place within it. Len() is behind the last entry.
+// find returns the chunk that contains index i, and the index within that chunk. For Len() it
+// returns the end of the last chunk.
 func (l *List) find(i int) (*listChunk, int) {
 	if i < l.length/2 {
 		c := l.first
@@ -201,7 +204,7 @@ func (l *List) entry(i int) *listEntry {
 	return &c.entries[k]
 }
 
-// walk yields the entries from a place on, away from an end.
+// walk yields the entries starting at index i, moving away from the given end.
 func (l *List) walk(i int, from End) iter.Seq2[int, *listEntry] {
 	return func(yield func(int, *listEntry) bool) {
 		if i < 0 || i >= l.length {
@@ -238,7 +241,8 @@ func (l *List) insert(i int, position uint64, value []byte) {
 	l.tellSet(position, value)
 }
 
-// makeRoom returns where to insert instead of at a place of a full chunk. Pushes leave chunks full.
+// makeRoom returns a new insertion point in place of index k of a full chunk. Pushes leave full
+// chunks intact.
 func (l *List) makeRoom(c *listChunk, k int) (*listChunk, int) {
 	const half = listChunkLength / 2
 	switch {
@@ -255,7 +259,7 @@ func (l *List) makeRoom(c *listChunk, k int) (*listChunk, int) {
 	return c, k
 }
 
-// tidy gives back the memory of a chunk that has lost entries.
+// tidy merges or shrinks a chunk after entries were removed from it.
 func (l *List) tidy(c *listChunk) {
 	small := func(other *listChunk) bool {
 		return other != nil && len(other.entries)+len(c.entries) <= listChunkLength/2
@@ -272,19 +276,19 @@ func (l *List) tidy(c *listChunk) {
 	}
 }
 
-// merge has a chunk take the next one in.
+// merge moves the entries of the next chunk into c.
 func (l *List) merge(c *listChunk) {
 	l.fill(c, append(c.entries, c.next.entries...))
 	l.unlink(c.next)
 }
 
-// fill gives a chunk entries that may lie in other memory.
+// fill sets a chunk's entries, and accounts for any change in capacity.
 func (l *List) fill(c *listChunk, entries []listEntry) {
 	l.size += (cap(entries) - cap(c.entries)) * int(unsafe.Sizeof(listEntry{}))
 	c.entries = entries
 }
 
-// link makes a chunk between two neighbours, of which nil is an end.
+// link inserts a new chunk between two neighbours, where nil stands for an end of the list.
 func (l *List) link(prev, next *listChunk) *listChunk {
 	c := new(listChunk)
 	l.join(prev, c)
@@ -312,7 +316,7 @@ func (l *List) join(prev, next *listChunk) {
 	}
 }
 
-// forget precedes the removal of an entry from its chunk.
+// forget must be called before an entry is removed from its chunk.
 func (l *List) forget(e listEntry) {
 	l.length--
 	l.size -= len(e.value)

@@ -2,19 +2,20 @@ package object
 
 import "math"
 
-// A list begins in the middle of all positions, and grows by listGap at its ends: a queue arrives at the last
-// one after 2^47 pushes, and is moved back then. Between two elements a new one takes the middle. Where there is
-// none, neighbours are spread out: the more of them, the wider, so that an insertion moves O(log n) on average
-// (Bender et al., Two Simplified Algorithms for Maintaining Order in a List, 2002).
+// A list starts in the middle of the position space and grows by listGap at either end. A queue
+// reaches the last position after 2^47 pushes, and is then moved back. An element inserted between
+// two others takes the midpoint. If no position is free, neighbours are spread out, with wider gaps
+// for larger groups, so that an insertion moves O(log n) elements on average (Bender et al., Two
+// Simplified Algorithms for Maintaining Order in a List, 2002).
 const (
 	listGap = 1 << 16
-	// All positions lie between these two.
+	// All positions are strictly between these two.
 	noPosition, pastPositions uint64 = 0, math.MaxUint64
 )
 
 func isPosition(p uint64) bool { return p != noPosition && p != pastPositions }
 
-// positionBefore returns a free position for an element that is inserted before a place.
+// positionBefore returns a free position for an element that is inserted before index i.
 func (l *List) positionBefore(i int) uint64 {
 	for reach, wanted := 0, 1.0; ; reach, wanted = max(1, 2*reach), min(wanted*1.4+1, listGap/2) {
 		from, to := max(i-reach, 0), min(i+reach, l.length)
@@ -23,7 +24,7 @@ func (l *List) positionBefore(i int) uint64 {
 		if gap < uint64(wanted) {
 			continue
 		}
-		// An open end is not used up, but left to later pushes.
+		// Do not use up the free positions at an end, because later pushes need them.
 		if from == 0 || to == l.length {
 			gap = min(gap, listGap)
 		}
@@ -39,7 +40,7 @@ func (l *List) positionBefore(i int) uint64 {
 	}
 }
 
-// bounds returns the positions around the places from one up to, and without, another.
+// bounds returns the positions just outside the index range [from, to).
 func (l *List) bounds(from, to int) (below, above uint64) {
 	below, above = noPosition, pastPositions
 	if from > 0 {
@@ -51,9 +52,10 @@ func (l *List) bounds(from, to int) (below, above uint64) {
 	return below, above
 }
 
-// spread gives those places even gaps behind a position, and leaves one free before the place hole.
+// spread gives the elements in [from, to) evenly spaced positions after position, leaving one free
+// before index hole.
 func (l *List) spread(from, to, hole int, position, gap uint64) {
-	// All old names go first: one of them may be the new name of a neighbour.
+	// Delete all old names first, because one of them may be the new name of a neighbour.
 	for i, e := range l.walk(from, Left) {
 		if i == to {
 			break

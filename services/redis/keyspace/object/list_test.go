@@ -41,10 +41,10 @@ func checkList(t *testing.T, l *List, want []string) {
 	}
 }
 
-// changeList does the same to a list and to a slice.
+// changeList applies the same random change to a list and to a slice.
 func changeList(r *rand.Rand, l *List, model []string, growing bool) []string {
 	value, end := strconv.Itoa(r.IntN(12)), End(r.IntN(2) == 0)
-	if end == Right { // so that the model has one end
+	if end == Right { // the model always operates on its left end
 		slices.Reverse(model)
 		defer func() { slices.Reverse(model) }()
 	}
@@ -58,7 +58,7 @@ func changeList(r *rand.Rand, l *List, model []string, growing bool) []string {
 	case op < 2 || growing && op == 2:
 		l.Push(end, []byte(value))
 		model = slices.Insert(model, 0, value)
-	case growing && op < 5: // often enough to use a gap up
+	case growing && op < 5: // enough insertions to exhaust a gap
 		for range r.IntN(40) {
 			l.Insert(place(i, len(model)+1), []byte(value))
 			model, value = slices.Insert(model, i, value), strconv.Itoa(r.IntN(12))
@@ -88,7 +88,7 @@ func changeList(r *rand.Rand, l *List, model []string, growing bool) []string {
 func TestListIsASlice(t *testing.T) {
 	for s := range seed.Each(t, seed.First(length.Of(6, 12, 600))...) {
 		r, l, model := rand.New(rand.NewPCG(s, 0)), new(List), []string{"first"}
-		// A queue comes to the last position in the end.
+		// Also start at the extreme positions, which a queue eventually reaches.
 		position := []uint64{1 << 63, noPosition + 1, pastPositions - 1}[s%3]
 		if err := l.Add(binary.BigEndian.AppendUint64(nil, position), []byte(model[0])); err != nil {
 			t.Fatal(err)
@@ -112,7 +112,7 @@ func TestListJournalsLittle(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(l *List, i int)
-		most   int // elements for a change, on average
+		most   int // average journal elements per change
 	}{
 		{"a queue", func(l *List, _ int) { l.Push(Left, nil); l.Trim(Right, 1) }, 2},
 		{"insertions behind one value", func(l *List, _ int) { l.Insert(n/2, nil) }, 60},

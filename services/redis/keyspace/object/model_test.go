@@ -36,7 +36,7 @@ func (s *storedElements) Delete(name []byte) {
 	s.changes++
 }
 
-// load makes items of the elements, in the order of their names.
+// load rebuilds an object from the elements, in name order.
 func (s *storedElements) load(k Kind) Items {
 	items := New(k)
 	for _, name := range slices.Sorted(maps.Keys(s.elements)) {
@@ -47,7 +47,7 @@ func (s *storedElements) load(k Kind) Items {
 	return items
 }
 
-// throughDump returns what comes of items that are dumped in pieces.
+// throughDump returns items after a round trip through a multi-piece dump.
 func throughDump(t *testing.T, items Items) Items {
 	t.Helper()
 	before := Object{Items: items, Expires: 7}
@@ -62,7 +62,7 @@ func throughDump(t *testing.T, items Items) Items {
 	return after.Items
 }
 
-// What is taken for a dump is an object whose own dump is taken too.
+// Any accepted dump must produce an object whose own dump is accepted too.
 func FuzzDecode(f *testing.F) {
 	l, h := new(List), new(Hash)
 	for _, s := range []string{"a", "", "bc"} {
@@ -88,7 +88,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%d elements, of which %d are counted", n, o.Items.Elements())
 		}
 		throughDump(t, o.Items)
-		if l, is := o.Items.(*List); is { // whatever its positions are
+		if l, is := o.Items.(*List); is { // insertion must work with any positions
 			for _, i := range []int{0, n + 1, n/2 + 1} {
 				l.Insert(i, nil)
 			}

@@ -1,12 +1,13 @@
-// Package object holds what the keys of a keyspace have: strings, lists, hashes, sets, sorted sets and
-// streams. Nothing here is safe for concurrent use.
+// Package object implements the values of a keyspace's keys: strings, lists, hashes, sets, sorted
+// sets and streams. Nothing in it is safe for concurrent use.
 //
-// To be stored, all but strings are elements, each a name and a value, of which a change concerns few.
-// The file of a kind says what its elements are. A dump is an object in one piece or several:
+// For storage, every kind except strings is divided into elements, each with a name and a value, so
+// that a change affects only a few elements. The file of each kind describes its elements. A dump
+// is a serialized object, in one or more pieces of the form
 //
 //	kind(1) varint(expiry) (bytes | {uvarint(length) name uvarint(length) value}...)
 //
-// Dumps and elements are kept by shards and in backups: their forms never change.
+// Dumps and elements are stored by shards and in backups, so their formats must never change.
 package object
 
 import (
@@ -15,7 +16,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Kind is the type of an object. Never renumber.
+// Kind is the type of an object. The values are stored and must never be renumbered.
 type Kind uint8
 
 // The kinds.
@@ -29,16 +30,16 @@ const (
 	kinds
 )
 
-// String returns what TYPE answers.
+// String returns the name that the TYPE command reports.
 func (k Kind) String() string {
 	return [...]string{"string", "list", "hash", "set", "zset", "stream"}[k]
 }
 
 // Object is the value of a key.
 type Object struct {
-	Bytes []byte // of a string
-	Items Items  // of any other kind
-	// Expires is the last millisecond, since 1970, in which it is there; 0: for ever.
+	Bytes []byte // set for a string
+	Items Items  // set for any other kind
+	// Expires is the last Unix millisecond in which the key exists, or 0 if it never expires.
 	Expires int64
 }
 
@@ -50,39 +51,41 @@ func (o *Object) Kind() Kind {
 	return o.Items.Kind()
 }
 
-// Items is an object that has elements. It keeps no bytes that it is given, but copies.
+// Items is an object that consists of elements. It copies all byte slices that are passed to it.
 type Items interface {
 	Kind() Kind
-	// Empty tells that its key is to be removed. A stream never is.
+	// Empty reports whether the key should be deleted. A stream is never empty in this sense.
 	Empty() bool
-	// Elements counts them, and Size the bytes of memory; neither looks at any.
+	// Elements returns the number of elements, and Size the memory used in bytes. Both take constant
+	// time.
 	Elements() int
 	Size() int
-	// Each yields the elements, which are good until it goes on.
+	// Each yields the elements. The slices are valid only until yield returns.
 	Each(yield func(name, value []byte) bool)
-	// Add takes an element back. They come in the order of Each, or in that of their names. What Each
-	// could not have yielded is ErrDamaged.
+	// Add restores an element. Elements must be added in the order of Each or in name order. It
+	// returns ErrDamaged for an element that Each could not have produced.
 	Add(name, value []byte) error
-	// Follow has all changes of elements told from now on, those by Add too; nil ends that.
+	// Follow sets the Journal that receives all later element changes, including those made by Add.
+	// A nil Journal stops the reporting.
 	Follow(Journal)
 }
 
-// Journal is told of changes. It keeps no bytes that it is given.
+// Journal receives element changes. It must not retain the byte slices.
 type Journal interface {
 	Set(name, value []byte)
 	Delete(name []byte)
 }
 
-// followed is what all Items have.
+// followed is embedded in all implementations of Items.
 type followed struct{ journal Journal }
 
 // Follow implements Items.
 func (f *followed) Follow(j Journal) { f.journal = j }
 
-// ErrDamaged refuses bytes that are no dump, or no element.
+// ErrDamaged is returned for a corrupt dump or element.
 var ErrDamaged error = dberr.New(dberr.DataCorrupted, "the value of a key has an unknown form")
 
-// New returns Items of a kind, without elements; nil for a string.
+// New returns an empty Items of the given kind, or nil for a string.
 func New(k Kind) Items {
 	switch k {
 	case KindList:
@@ -110,7 +113,7 @@ func (o *Object) Append(dst []byte) []byte {
 
 func (o *Object) appendHead(dst []byte) []byte { return AppendHead(dst, o.Kind(), o.Expires) }
 
-// AppendHead appends what a piece begins with.
+// AppendHead appends the header of a dump piece.
 func AppendHead(dst []byte, k Kind, expires int64) []byte {
 	return binary.AppendVarint(append(dst, byte(k)), expires)
 }
@@ -128,8 +131,8 @@ func AppendElement(dst, name, value []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(value))), value...)
 }
 
-// Pieces returns the object's dump in at least one piece. Each but the last ends with the element
-// by which it has size bytes.
+// Pieces returns the object's dump in one or more pieces. Each piece except the last ends with the
+// element that brings it to size bytes.
 func (o *Object) Pieces(size int) (pieces [][]byte) {
 	piece := o.appendHead(nil)
 	if o.Items == nil {
@@ -148,7 +151,7 @@ func (o *Object) Pieces(size int) (pieces [][]byte) {
 	return append(pieces, piece)
 }
 
-// Head reads what a piece begins with.
+// Head decodes the header of a dump piece.
 func Head(piece []byte) (k Kind, expires int64, rest []byte, err error) {
 	if len(piece) == 0 || Kind(piece[0]) >= kinds {
 		return 0, 0, nil, ErrDamaged
@@ -160,7 +163,7 @@ func Head(piece []byte) (k Kind, expires int64, rest []byte, err error) {
 	return Kind(piece[0]), expires, piece[1+n:], nil
 }
 
-// Decode makes an object of the first piece of a dump. The Bytes of a string lie within it.
+// Decode creates an object from the first piece of a dump. The Bytes of a string alias the piece.
 func Decode(piece []byte) (Object, error) {
 	k, expires, rest, err := Head(piece)
 	if err != nil || k == KindString {

@@ -8,15 +8,15 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// Set is members without an order, at the places 0 to Len()-1. Each is the name of an element without a
-// value. Members that are returned must not be changed.
+// Set is a Redis set, with unordered members at the indexes 0 to Len()-1. Each member is the name
+// of an element with an empty value. Callers must not modify returned members.
 type Set struct {
 	followed
 	dict  Dict[struct{}]
-	texts int // members that are no integers
+	texts int // number of members that are not integers
 }
 
-// memberBytes spares a copy of what nobody changes.
+// memberBytes converts s without copying. The result must not be modified.
 func memberBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 func (s *Set) Kind() Kind    { return KindSet }
@@ -27,16 +27,17 @@ func (s *Set) Size() int     { return int(unsafe.Sizeof(*s)) + s.dict.Size() }
 // Len counts the members.
 func (s *Set) Len() int { return s.dict.Len() }
 
-// Has tells whether something is a member.
+// Has reports whether member is in the set.
 func (s *Set) Has(member []byte) bool { return s.dict.Find(member) >= 0 }
 
-// At returns the member at a place.
+// At returns the member at index i.
 func (s *Set) At(i int) []byte { return memberBytes(s.dict.Name(i)) }
 
-// Integers tells that the members are few, and all integers. Members and Scan have them in ascending order then.
+// Integers reports whether the set is small and contains only integers. Members and Scan return
+// such a set in ascending order.
 func (s *Set) Integers() bool { return s.texts == 0 && s.Len() <= SmallDict }
 
-// Insert tells whether the member is new.
+// Insert adds a member and reports whether it is new.
 func (s *Set) Insert(member []byte) bool {
 	if _, added := s.dict.Put(member); !added {
 		return false
@@ -50,7 +51,7 @@ func (s *Set) Insert(member []byte) bool {
 	return true
 }
 
-// Remove tells whether it was a member.
+// Remove deletes a member and reports whether it existed.
 func (s *Set) Remove(member []byte) bool {
 	i := s.dict.Find(member)
 	if i < 0 {
@@ -66,7 +67,7 @@ func (s *Set) Remove(member []byte) bool {
 	return true
 }
 
-// Members yields all. The set must not change meanwhile.
+// Members yields all members. The set must not be modified during the iteration.
 func (s *Set) Members(yield func([]byte) bool) {
 	if !s.Integers() {
 		for i := 0; i < s.Len() && yield(s.At(i)); i++ {

@@ -27,7 +27,8 @@ func ledgerOf(items Items) ledger {
 	return l
 }
 
-// check makes sure that the items have what the ledger has, and come back from it and from their dump.
+// check verifies that items matches the recorded elements, and can be rebuilt both from them and
+// from its dump.
 func (l ledger) check(t *testing.T, items Items) {
 	t.Helper()
 	replayed, told := New(items.Kind()), ledger{}

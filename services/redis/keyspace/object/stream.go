@@ -9,25 +9,28 @@ import (
 	"strconv"
 )
 
-// Stream is entries in the order of their IDs, and the groups that consume them. Its elements are
+// Stream is a Redis stream: entries in ID order, and the consumer groups that read them. Its
+// elements are
 //
-//	'a'                              last ID, greatest deleted ID, added(8); left out while all are 0
-//	'e' ID                           {uvarint(length) field uvarint(length) value}...
-//	'g' group                        last ID, read(8)
-//	'h' length(2) group consumer     seen(8)
-//	'p' length(2) group ID           delivered(8) deliveries(8) consumer
+//	name                          value
+//	'a'                           last ID, greatest deleted ID, added(8); omitted while all are 0
+//	'e' ID                        {uvarint(length) field uvarint(length) value}...
+//	'g' group                     last ID, read(8)
+//	'h' length(2) group consumer  seen(8)
+//	'p' length(2) group ID        delivered(8) deliveries(8) consumer
 //
-// An ID is milliseconds(8) sequence(8); numbers are big-endian. An element rests only on those of lesser letters.
+// An ID is milliseconds(8) sequence(8), and numbers are big-endian. An element depends only on
+// elements with earlier letters, so they can be loaded in name order.
 type Stream struct {
 	followed
 	head    StreamHead
 	entries tree[StreamEntry]
 	groups  tree[*Group]
 
-	grouped int    // elements of the groups
-	size    int    // of entries and groups
-	members int    // the part of it that consumers have
-	scratch []byte // of an element for the journal
+	grouped int    // number of elements that belong to groups
+	size    int    // memory of entries and groups
+	members int    // the part of size that consumers use
+	scratch []byte // buffer for journal elements
 }
 
 // The first byte of an element's name.
@@ -39,7 +42,7 @@ const (
 	pendingElement  = 'p'
 )
 
-// Bytes of memory, beside those of names and fields.
+// Memory overheads in bytes, excluding names and fields.
 const (
 	streamSize      = 288
 	streamEntrySize = 64
@@ -51,7 +54,7 @@ const (
 // StreamID names an entry.
 type StreamID struct{ MS, Seq uint64 }
 
-// MaxStreamID is the greatest.
+// MaxStreamID is the largest possible ID.
 var MaxStreamID = StreamID{math.MaxUint64, math.MaxUint64}
 
 const idLen = 16
@@ -67,10 +70,10 @@ func (id StreamID) Compare(other StreamID) int {
 // Less tells whether id comes before other.
 func (id StreamID) Less(other StreamID) bool { return id.Compare(other) < 0 }
 
-// IsZero tells that it is 0-0, which no entry has.
+// IsZero reports whether id is 0-0, which no entry can have.
 func (id StreamID) IsZero() bool { return id == StreamID{} }
 
-// Next returns the ID that follows; that of MaxStreamID is 0-0.
+// Next returns the following ID. MaxStreamID wraps around to 0-0.
 func (id StreamID) Next() StreamID {
 	if id.Seq++; id.Seq == 0 {
 		id.MS++
@@ -99,9 +102,9 @@ func readID(b []byte) StreamID {
 	return StreamID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-// StreamHead is what a stream remembers of entries that may be gone.
+// StreamHead is the stream metadata that outlives deleted entries.
 type StreamHead struct {
-	Last       StreamID // no entry has a greater one
+	Last       StreamID // no entry has a greater ID
 	MaxDeleted StreamID
 	Added      int64
 }
@@ -112,7 +115,7 @@ type StreamEntry struct {
 	fields []byte
 }
 
-// Fields yields fields and values in turn.
+// Fields yields alternating field names and values.
 func (e StreamEntry) Fields(yield func([]byte) bool) {
 	for rest := e.fields; len(rest) > 0; {
 		n, w := binary.Uvarint(rest)
@@ -123,7 +126,7 @@ func (e StreamEntry) Fields(yield func([]byte) bool) {
 	}
 }
 
-// Len counts fields and values; it is 0 for bytes that are none.
+// Len returns the number of field names and values, or 0 if the encoding is corrupt.
 func (e StreamEntry) Len() (count int) {
 	for rest := e.fields; len(rest) > 0; count++ {
 		n, w := binary.Uvarint(rest)
@@ -149,10 +152,10 @@ func (s *Stream) Elements() int {
 // Len counts the entries.
 func (s *Stream) Len() int { return s.entries.len }
 
-// Head returns what SetHead and Append have left.
+// Head returns the stream's metadata.
 func (s *Stream) Head() StreamHead { return s.head }
 
-// SetHead must not be given a last ID that is less than an entry's.
+// SetHead replaces the stream's metadata. h.Last must not be less than the ID of any entry.
 func (s *Stream) SetHead(h StreamHead) {
 	switch old := s.head; {
 	case h == old:
@@ -165,7 +168,8 @@ func (s *Stream) SetHead(h StreamHead) {
 	}
 }
 
-// Append adds an entry whose ID is greater than the last. Fields and values take turns.
+// Append adds an entry, whose ID must be greater than the last. fields holds alternating names and
+// values.
 func (s *Stream) Append(id StreamID, fields [][]byte) {
 	b := s.scratch[:0]
 	for i := 0; i < len(fields); i += 2 {
@@ -217,14 +221,16 @@ func (s *Stream) First() StreamID {
 	return s.At(0).ID
 }
 
-// Range yields the entries from a rank up to another, which is left out. None may be added or removed meanwhile.
+// Range yields the entries with ranks in [from, to). No entries may be added or removed during the
+// iteration.
 func (s *Stream) Range(from, to int, reverse bool) iter.Seq[StreamEntry] {
 	return func(yield func(StreamEntry) bool) { s.entries.walk(from, to, reverse, yield) }
 }
 
 func (e StreamEntry) appendName(dst []byte) []byte { return e.ID.append(append(dst, entryElement)) }
 
-// streamPart is what has an element, but for entries, whose value is at hand.
+// streamPart is a part of a stream that is stored as an element. Entries do not implement it,
+// because their value is already encoded.
 type streamPart interface {
 	appendName(dst []byte) []byte
 	appendValue(dst []byte) []byte
@@ -236,7 +242,7 @@ func (h *StreamHead) appendValue(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(h.MaxDeleted.append(h.Last.append(dst)), uint64(h.Added))
 }
 
-// keep makes b the scratch, unless that would hold on to much.
+// keep keeps b as the scratch buffer, unless it is large.
 func (s *Stream) keep(b []byte) {
 	if cap(b) <= 1<<10 {
 		s.scratch = b

@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// MaxGroupName bounds the names of groups and consumers, in bytes: each pending entry's element has both.
+// MaxGroupName limits the length of group and consumer names in bytes, because the element of every
+// pending entry contains both.
 const MaxGroupName = 1 << 10
 
-// UnknownRead is Group.Read where that cannot be told.
+// UnknownRead is the value of Group.Read when the number cannot be determined.
 const UnknownRead = -1
 
-// Group shares the entries of a stream among consumers. Its fields, and those of Consumer and Pending,
-// are changed by its methods only.
+// Group is a consumer group, which distributes a stream's entries among consumers. Only its methods
+// may modify its fields and those of Consumer and Pending.
 type Group struct {
 	Name string
-	Last StreamID // of the last entry that was delivered
-	Read int64    // how many entries were ever added up to that one
+	Last StreamID // ID of the last delivered entry
+	Read int64    // number of entries ever added up to and including Last
 
 	PendingList
 	stream    *Stream
@@ -33,7 +34,8 @@ type Consumer struct {
 	group *Group
 }
 
-// Pending is an entry that was delivered and is not acknowledged. The stream may have lost it since.
+// Pending is an entry that was delivered but not acknowledged. It may have been deleted from the
+// stream since.
 type Pending struct {
 	ID         StreamID
 	Consumer   *Consumer
@@ -56,7 +58,8 @@ func (l *PendingList) Find(id StreamID) (*Pending, int) {
 	return p, rank
 }
 
-// From yields the pending entries whose ID is not less. None may join or leave the list meanwhile.
+// From yields the pending entries whose ID is at least id. No entries may be added or removed
+// during the iteration.
 func (l *PendingList) From(id StreamID) iter.Seq[*Pending] {
 	return func(yield func(*Pending) bool) {
 		_, rank := l.Find(id)
@@ -74,7 +77,7 @@ func (l *PendingList) remove(p *Pending) {
 	l.pending.remove(rank)
 }
 
-// count notes that so many elements of groups, of a size each, have come or gone.
+// count accounts for n added group elements of the given size. n is negative for removed elements.
 func (s *Stream) count(n, size int) { s.grouped, s.size = s.grouped+n, s.size+n*size }
 
 func (s *Stream) findGroup(name string) (*Group, int) {
@@ -94,10 +97,11 @@ func (s *Stream) Groups(yield func(*Group) bool) { s.groups.all(yield) }
 // GroupCount counts the groups.
 func (s *Stream) GroupCount() int { return s.groups.len }
 
-// ConsumersSize is the part of Size that the consumers of all groups have, without their pending entries.
+// ConsumersSize returns the memory used by the consumers of all groups, excluding their pending
+// entries.
 func (s *Stream) ConsumersSize() int { return s.members }
 
-// CreateGroup adds a group; nil if there is one of that name.
+// CreateGroup adds a group. It returns nil if the name is already in use.
 func (s *Stream) CreateGroup(name []byte, last StreamID, read int64) *Group {
 	g := &Group{Name: string(name), stream: s}
 	other, rank := s.findGroup(g.Name)
@@ -144,7 +148,7 @@ func (g *Group) Consumers(yield func(*Consumer) bool) { g.consumers.all(yield) }
 // ConsumerCount counts the consumers.
 func (g *Group) ConsumerCount() int { return g.consumers.len }
 
-// See notes that a consumer has shown itself, which is created if need be.
+// See updates the time at which a consumer was last seen, creating the consumer if necessary.
 func (g *Group) See(name []byte, now int64) (c *Consumer, created bool) {
 	c, rank := g.findConsumer(string(name))
 	if created = c == nil; created {
@@ -170,7 +174,7 @@ func (g *Group) RemoveConsumer(c *Consumer) {
 	g.stream.tellDelete(c)
 }
 
-// Deliver makes an entry pending as to says, whether it was or not.
+// Deliver adds a pending entry, or replaces the one with the same ID.
 func (g *Group) Deliver(to Pending) {
 	p, rank := g.Find(to.ID)
 	switch {
@@ -187,7 +191,7 @@ func (g *Group) Deliver(to Pending) {
 	g.stream.tellSet(p)
 }
 
-// Acknowledge ends that an entry is pending.
+// Acknowledge removes a pending entry.
 func (g *Group) Acknowledge(p *Pending) {
 	g.remove(p)
 	p.Consumer.remove(p)
@@ -206,7 +210,8 @@ func (g *Group) appendPrefix(dst []byte, letter byte) []byte {
 	return append(binary.BigEndian.AppendUint16(append(dst, letter), uint16(len(g.Name))), g.Name...)
 }
 
-// cutGroup reads what appendPrefix has put behind the letter; nil if that is no group.
+// cutGroup decodes the group name that appendPrefix wrote after the letter. g is nil if there is no
+// such group.
 func (s *Stream) cutGroup(b []byte) (g *Group, rest []byte) {
 	if len(b) < 2 || int(binary.BigEndian.Uint16(b)) > len(b)-2 {
 		return nil, nil
@@ -260,8 +265,8 @@ func (g *Group) addPending(id, value []byte) bool {
 	return true
 }
 
-// ReadAt returns how many entries were ever added up to an ID, or UnknownRead: that can be told at the
-// stream's ends only.
+// ReadAt returns the number of entries ever added up to an ID. That can be determined only at the
+// ends of the stream, so it returns UnknownRead elsewhere.
 func (s *Stream) ReadAt(id StreamID) int64 {
 	h, first := s.head, s.First()
 	switch {
@@ -277,13 +282,14 @@ func (s *Stream) ReadAt(id StreamID) int64 {
 	return h.Added - int64(s.Len())
 }
 
-// holeFrom tells whether an entry may have been deleted from among those that there are, at an ID or behind it.
+// holeFrom reports whether an entry may have been deleted from the middle of the stream, at or
+// after id.
 func (s *Stream) holeFrom(id StreamID) bool {
 	hole := s.head.MaxDeleted
 	return s.Len() > 0 && !hole.Less(id) && !hole.Less(s.First())
 }
 
-// ReadNext returns what Read becomes when the entry of an ID is the next that is delivered.
+// ReadNext returns the new value of Group.Read after the entry with the given ID is delivered.
 func (s *Stream) ReadNext(read int64, id StreamID) int64 {
 	if read != UnknownRead && !s.holeFrom(id) {
 		return read + 1
@@ -291,7 +297,7 @@ func (s *Stream) ReadNext(read int64, id StreamID) int64 {
 	return s.ReadAt(id)
 }
 
-// Lag returns how many entries the group is behind, if that can be told.
+// Lag returns the number of entries that the group has not read, if it can be determined.
 func (g *Group) Lag() (lag int64, known bool) {
 	s, read := g.stream, g.Read
 	if s.head.Added == 0 || read == UnknownRead || s.holeFrom(g.Last) {

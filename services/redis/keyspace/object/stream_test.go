@@ -39,7 +39,7 @@ func modelOfStream(t *testing.T, s *Stream) streamModel {
 	return m
 }
 
-// changeGroup does something to a group, and to the model.
+// changeGroup applies the same random change to a group and to the model.
 func (m streamModel) changeGroup(r *rand.Rand, g *Group, id StreamID) {
 	name := []string{"", "a", "ab", "b"}[r.IntN(4)]
 	switch n := r.IntN(200); {
@@ -69,7 +69,7 @@ func TestStreamIsItsModel(t *testing.T) {
 	s, journal, model := new(Stream), ledger{}, streamModel{}
 	s.Follow(journal)
 	for step := range 6000 {
-		// As names, the elements of these groups have another order than the groups.
+		// The element names of these groups sort in a different order than the groups.
 		group, id := []byte([]string{"", "ab", "b"}[r.IntN(3)]), StreamID{MS: r.Uint64N(s.Head().Last.MS + 1)}
 		switch n := r.IntN(10); {
 		case n < 2:

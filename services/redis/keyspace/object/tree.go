@@ -2,17 +2,18 @@ package object
 
 import "slices"
 
-// fanout is the most items of a node. One that has less than a quarter of it joins a neighbour.
+// fanout is the maximum number of items in a node. A node with less than a quarter of that is
+// merged with a neighbour.
 const fanout = 64
 
-// tree is a sequence in which reaching, inserting and removing the item of a rank take O(log n): a B+ tree
-// that counts. Its users keep it in order. The zero tree is empty.
+// tree is a counted B+ tree: a sequence with O(log n) access, insertion and removal by rank.
+// Callers are responsible for keeping it sorted. The zero tree is empty.
 type tree[T any] struct {
 	root treeNode[T]
 	len  int
 }
 
-// treeNode is a leaf, or has for each of its branches the first item that lies below that.
+// treeNode is a leaf or an inner node. In an inner node, items holds the first item of each branch.
 type treeNode[T any] struct {
 	items    []T
 	branches []treeBranch[T]
@@ -23,7 +24,8 @@ type treeBranch[T any] struct {
 	len int
 }
 
-// search returns the rank of the first item that has reached something, as all behind it must have.
+// search returns the rank of the first item for which reached is true. It must also be true for all
+// later items.
 func (t *tree[T]) search(reached func(T) bool) (rank int) {
 	for n := &t.root; ; {
 		i, end := 0, len(n.items)
@@ -64,7 +66,7 @@ func (t *tree[T]) at(rank int) T {
 	return n.items[rank]
 }
 
-// branch returns in which branch a rank lies, and where in that.
+// branch returns the branch that contains a rank, and the rank within that branch.
 func (n *treeNode[T]) branch(rank int) (i, within int) {
 	for ; i < len(n.branches)-1 && rank >= n.branches[i].len; i++ {
 		rank -= n.branches[i].len
@@ -94,8 +96,8 @@ func (n *treeNode[T]) insert(rank int, item T) {
 	n.split(i)
 }
 
-// split halves branch i if it has too many items. Both halves are copies, without room to spare: where
-// items are only appended, none would be used.
+// split halves branch i if it has too many items. Both halves are copied without spare capacity,
+// which an append-only workload would never use.
 func (n *treeNode[T]) split(i int) {
 	left := &n.branches[i]
 	if len(left.items) <= fanout {
@@ -139,7 +141,7 @@ func (n *treeNode[T]) remove(rank int) (item T) {
 	return item
 }
 
-// join makes one branch of i and the next, or two of equal size.
+// join merges branch i with the next one, and splits the result evenly if it is too large.
 func (n *treeNode[T]) join(i int) {
 	left, right := &n.branches[i], n.branches[i+1]
 	left.items, left.branches = append(left.items, right.items...), append(left.branches, right.branches...)
@@ -148,14 +150,14 @@ func (n *treeNode[T]) join(i int) {
 	n.split(i)
 }
 
-// walk yields the items of the ranks from one up to another, which is left out. yield must not change the tree.
+// walk yields the items with ranks in [from, to). yield must not modify the tree.
 func (t *tree[T]) walk(from, to int, reverse bool, yield func(T) bool) {
 	t.root.walk(from, to, t.len, reverse, yield)
 }
 
 func (t *tree[T]) all(yield func(T) bool) { t.walk(0, t.len, false, yield) }
 
-// walk is given how many items lie below n. The ranks may lie outside of these.
+// walk visits the subtree n, which has below items. from and to may be outside the subtree.
 func (n *treeNode[T]) walk(from, to, below int, reverse bool, yield func(T) bool) bool {
 	if n.branches == nil {
 		from, to = max(from, 0), min(to, below)

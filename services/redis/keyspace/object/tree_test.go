@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// checkNode returns how many items lie below a node, and how many levels.
+// checkNode verifies a subtree and returns its number of items and its depth.
 func checkNode(t *testing.T, n *treeNode[int], root bool) (count, depth int) {
 	if len(n.items) > fanout || !root && len(n.items) < fanout/4 {
 		t.Fatalf("a node has %d items", len(n.items))

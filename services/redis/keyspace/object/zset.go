@@ -7,13 +7,13 @@ import (
 	"unsafe"
 )
 
-// ZSet is members in the order of their scores, and of their bytes where those are equal. A member is the
-// name of an element whose value is the score: IEEE 754, 8 bytes, big-endian, never NaN.
+// ZSet is a Redis sorted set, ordered by score and then by member bytes. Each member is the name of
+// an element whose value is the score as an 8-byte big-endian IEEE 754 number, never NaN.
 type ZSet struct {
 	followed
 	scores Dict[float64]
 	order  tree[Scored]
-	value  [8]byte // for the journal
+	value  [8]byte // buffer for the journal
 }
 
 // Scored is a member of a ZSet.
@@ -25,7 +25,7 @@ type Scored struct {
 // Bytes returns the member, which must not be changed.
 func (s Scored) Bytes() []byte { return memberBytes(s.Member) }
 
-// scoredSize is the bytes of memory that a member has in the tree, whose nodes are not full.
+// scoredSize is the memory per member in the tree, allowing for partly filled nodes.
 const scoredSize = 40
 
 func (z *ZSet) Kind() Kind    { return KindZSet }
@@ -36,7 +36,7 @@ func (z *ZSet) Size() int     { return int(unsafe.Sizeof(*z)) + z.scores.Size() 
 // Len counts the members.
 func (z *ZSet) Len() int { return z.order.len }
 
-// Score returns that of a member.
+// Score returns the score of a member.
 func (z *ZSet) Score(member []byte) (score float64, found bool) {
 	if i := z.scores.Find(member); i >= 0 {
 		return *z.scores.Value(i), true
@@ -44,7 +44,7 @@ func (z *ZSet) Score(member []byte) (score float64, found bool) {
 	return 0, false
 }
 
-// Rank returns how many members come before one.
+// Rank returns the number of members that sort before member.
 func (z *ZSet) Rank(member []byte) (rank int, found bool) {
 	if i := z.scores.Find(member); i >= 0 {
 		return z.rank(z.scored(i)), true
@@ -58,18 +58,20 @@ func (z *ZSet) rank(s Scored) int {
 	return z.order.search(func(x Scored) bool { return x.Score > s.Score || x.Score == s.Score && x.Member >= s.Member })
 }
 
-// Search returns the rank of the first member that has reached something, as all behind it should have.
+// Search returns the rank of the first member for which reached is true. It should also be true for
+// all later members.
 func (z *ZSet) Search(reached func(Scored) bool) int { return z.order.search(reached) }
 
 // At returns the member of a rank.
 func (z *ZSet) At(rank int) Scored { return z.order.at(rank) }
 
-// Range yields the members from a rank up to another, which is left out. The set must not change meanwhile.
+// Range yields the members with ranks in [from, to). The set must not be modified during the
+// iteration.
 func (z *ZSet) Range(from, to int, reverse bool) iter.Seq[Scored] {
 	return func(yield func(Scored) bool) { z.order.walk(from, to, reverse, yield) }
 }
 
-// Set gives a member, which may be new, a score that is a number.
+// Set sets the score of a member, adding the member if necessary. score must not be NaN.
 func (z *ZSet) Set(member []byte, score float64) {
 	i, added := z.scores.Put(member)
 	s := z.scored(i)
@@ -96,7 +98,7 @@ func (z *ZSet) Remove(rank int) Scored {
 	return s
 }
 
-// Scan is Dict.Scan. Few members come in their order.
+// Scan is like Dict.Scan. A small set is returned in sorted order.
 func (z *ZSet) Scan(cursor uint64, count int, visit func(Scored)) uint64 {
 	if z.Len() > SmallDict {
 		return z.scores.Scan(cursor, count, func(i int) { visit(z.scored(i)) })
