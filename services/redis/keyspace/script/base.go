@@ -63,7 +63,7 @@ func raise(c call) {
 	c.throw(v, 0)
 }
 
-// try pushes true and what a function returns, or else false.
+// try calls f and pushes true and its results, or false if it fails.
 func (c call) try(f value, args []value) *thrown {
 	c.pushAll(true, f)
 	at := len(c.stack) - 1
@@ -78,7 +78,7 @@ func pcall(c call) {
 	if e == nil {
 		return
 	}
-	// Scripts from before Redis 7 expect the error of a command as a string.
+	// Scripts written before Redis 7 expect a command's error to be a string.
 	if t, ok := e.value.(*table); ok && isText(t.get("err")) {
 		e.value = t.get("err")
 	}
@@ -190,7 +190,7 @@ func loadstring(c call) {
 	c.push(f)
 }
 
-// collectgarbage has no say over the process's collector.
+// collectgarbage does not affect Go's garbage collector.
 func collectgarbage(c call) {
 	switch c.arg(0) {
 	case "count":

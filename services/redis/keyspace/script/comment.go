@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// plainComments returns source without the bracket of line comments that begin with "--[=", which the lexer
-// would take for long ones and refuse.
+// plainComments blanks the bracket in line comments that start with "--[=", which the lexer would
+// reject as malformed long comments.
 func plainComments(source []byte) []byte {
 	if !bytes.Contains(source, []byte("--[=")) {
 		return source
@@ -40,7 +40,7 @@ func plainComments(source []byte) []byte {
 	return source
 }
 
-// longBracket returns the length of the long string with which b begins, or 0.
+// longBracket returns the length of the long string at the start of b, or 0.
 func longBracket(b []byte) int {
 	rest, opens := bytes.CutPrefix(b, []byte("["))
 	text := bytes.TrimLeft(rest, "=")

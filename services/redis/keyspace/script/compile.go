@@ -12,47 +12,50 @@ import (
 
 const (
 	maxSource = 8 << 20
-	maxTokens = 128 << 10 // the parser may take half a KiB for each
-	maxLocals = 200       // of a function, at one time
-	maxCells  = 60        // variables of other functions that one uses
-	nodeSize  = 128       // about the bytes of a compiled expression or statement
+	maxTokens = 128 << 10 // the parser may allocate half a KiB per token
+	maxLocals = 200       // live local variables per function
+	maxCells  = 60        // upvalues per function
+	nodeSize  = 128       // approximate bytes per compiled expression or statement
 )
 
-// chunk is what was compiled at once.
+// chunk is a compilation unit.
 type chunk struct{ size int }
 
-// proto is the code of a function. It does not change, and is shared by all who run its script.
+// proto is the compiled code of a function. It is immutable, and shared by all executions of its
+// script.
 type proto struct {
 	chunk    *chunk
 	params   []*variable
 	variadic bool
-	// arg follows the parameters of a variadic function. It has the further arguments as a table, unless the
-	// function spreads them with "...".
+	// arg is the implicit variable after the parameters of a variadic function. It holds the extra
+	// arguments as a table, unless the function uses "...".
 	arg     *variable
 	spreads bool
 	slots   int
-	// height is about how many of Go's frames a call needs.
+	// height is the approximate number of Go stack frames that a call needs.
 	height int
-	// captures say where a new closure finds its cells.
+	// captures lists where a new closure finds its upvalues.
 	captures []capture
 	body     stmt
 }
 
-// variable is a local one. Its slot has a *cell if it is captured, which is known only behind its scope.
+// variable is a local variable. Its slot holds a *cell if a closure captures it, which is known
+// only at the end of its scope.
 type variable struct {
 	name     string
 	slot     int
 	captured bool
 }
 
-// capture is a variable of an outer function: a local one of the next, or else one of that's cells.
+// capture is an upvalue: either a local variable of the enclosing function, or one of that
+// function's own upvalues.
 type capture struct {
 	*variable
-	cell int // -1: local
+	cell int // index of the upvalue, or -1 for a local variable
 }
 
-// stmt runs a statement. The stack ends with the frame's slots before it, and has behind them afterwards
-// only what is returned, or the function and the arguments of a tail call.
+// stmt executes a statement. Beforehand, the stack ends with the frame's slots. Afterwards, only
+// return values, or the function and arguments of a tail call, may follow them.
 type stmt func(*machine) flow
 
 type flow uint8
@@ -71,7 +74,8 @@ type compiler struct {
 	visible []*variable
 	around  int // variables of outer functions
 	loops   int
-	// nesting counts the nodes above the present one; floor those above the function.
+	// nesting is the depth of the current syntax node, and floor is the depth of the function's
+	// node.
 	nesting, floor int
 }
 
@@ -151,10 +155,10 @@ func (c *compiler) declare(at ast.PositionHolder, names ...string) []*variable {
 	return slices.Clone(c.visible[first:])
 }
 
-// leave ends the scope of all variables but the first n.
+// leave ends the scope of all variables except the first n.
 func (c *compiler) leave(n int) { c.visible = c.visible[:n] }
 
-// resolve finds a variable; it is nil for a global one.
+// resolve looks up a name. The result has a nil variable for a global.
 func (c *compiler) resolve(e *ast.IdentExpr) capture {
 	for _, v := range slices.Backward(c.visible) {
 		if v.name == e.Value {
@@ -178,7 +182,8 @@ func (c *compiler) resolve(e *ast.IdentExpr) capture {
 	return capture{from.variable, len(c.captures) - 1}
 }
 
-// declare begins the life of a variable: closures that have an earlier one keep that.
+// declare creates a new instance of a variable. Closures that captured an earlier instance keep
+// that one.
 func (m *machine) declare(v *variable, x value) {
 	if v.captured {
 		m.charge(cellSize)
@@ -187,7 +192,7 @@ func (m *machine) declare(v *variable, x value) {
 	m.stack[m.base+v.slot] = x
 }
 
-// declareAll gives variables the values from at on, and takes those off the stack.
+// declareAll pops the values starting at stack index at into new instances of vars.
 func (m *machine) declareAll(vars []*variable, at int) {
 	m.resize(at + len(vars))
 	for i, v := range vars {
@@ -201,7 +206,7 @@ func (c *compiler) block(stmts []ast.Stmt) stmt {
 	return c.sequence(stmts)
 }
 
-// sequence is a block whose scope goes on.
+// sequence compiles a block without ending its scope.
 func (c *compiler) sequence(stmts []ast.Stmt) stmt {
 	all := make([]stmt, len(stmts))
 	for i, s := range stmts {
@@ -256,7 +261,7 @@ func (c *compiler) stmt(s ast.Stmt) stmt {
 }
 
 func (c *compiler) local(s *ast.LocalAssignStmt) stmt {
-	// Only "local function", which sees its own name, is given a last line by the parser.
+	// The parser sets a last line only for "local function", whose body can refer to its own name.
 	if s.LastLine() != 0 {
 		v := c.declare(s, s.Names...)[0]
 		f := c.expr(s.Exprs[0])
@@ -289,7 +294,8 @@ func (m *machine) setLocal(v *variable, x value) {
 	}
 }
 
-// target is what is assigned to. Unless it is a variable, it has a table and a key, which store is given.
+// target is the left side of an assignment. Unless it is a variable, it has table and key
+// expressions, whose values are passed to store.
 type target struct {
 	table, key expr
 	store      func(m *machine, table, key, v value)

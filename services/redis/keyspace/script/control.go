@@ -2,7 +2,7 @@ package script
 
 import "github.com/yuin/gopher-lua/ast"
 
-// choice compiles if with all its elseifs, which the parser nests.
+// choice compiles an if statement with all its elseif branches, which the parser nests.
 func (c *compiler) choice(s *ast.IfStmt) stmt {
 	var conditions []expr
 	var branches []stmt
@@ -25,7 +25,7 @@ func (c *compiler) choice(s *ast.IfStmt) stmt {
 	}
 }
 
-// loop compiles the body of one; its caller ends the scope.
+// loop compiles a loop body. The caller ends its scope.
 func (c *compiler) loop(stmts []ast.Stmt) stmt {
 	c.loops++
 	body := c.sequence(stmts)
@@ -33,7 +33,7 @@ func (c *compiler) loop(stmts []ast.Stmt) stmt {
 	return body
 }
 
-// behindLoop returns how it goes on behind a loop whose body has not.
+// behindLoop returns the control flow after a loop whose body ended with how.
 func behindLoop(how flow) flow {
 	if how == breaks {
 		return goesOn
@@ -66,7 +66,7 @@ func (c *compiler) repeat(s *ast.RepeatStmt) stmt {
 	}
 }
 
-// count compiles the for with numbers.
+// count compiles a numeric for loop.
 func (c *compiler) count(s *ast.NumberForStmt) stmt {
 	defer c.leave(len(c.visible))
 	line := s.Line()
@@ -97,7 +97,7 @@ func (c *compiler) count(s *ast.NumberForStmt) stmt {
 	}
 }
 
-// iterate compiles the for with in.
+// iterate compiles a generic for loop.
 func (c *compiler) iterate(s *ast.GenericForStmt) stmt {
 	defer c.leave(len(c.visible))
 	values, where := c.list(s.Exprs), c.site(s)

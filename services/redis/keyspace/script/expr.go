@@ -5,7 +5,8 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// expr returns the one value of an expression, and leaves the stack as it was; it may move it.
+// expr evaluates an expression to a single value. It leaves the stack's contents unchanged, but may
+// reallocate the stack.
 type expr func(*machine) value
 
 // pusher pushes any number of values.
@@ -112,7 +113,7 @@ func (c *compiler) name(e *ast.IdentExpr) expr {
 	}
 }
 
-// global returns one that is not the same for all scripts.
+// global returns a global variable whose value differs between scripts.
 func (m *machine) global(name string, line int) value {
 	switch name {
 	case "KEYS":
@@ -126,7 +127,7 @@ func (m *machine) global(name string, line int) value {
 	return nil
 }
 
-// several compiles a call or "..." for all its values.
+// several compiles a call or "..." so that it pushes all its values.
 func (c *compiler) several(e ast.Expr) pusher {
 	if call, ok := e.(*ast.FuncCallExpr); ok {
 		prepare, s := c.callee(call)
@@ -146,7 +147,8 @@ func (c *compiler) several(e ast.Expr) pusher {
 	}
 }
 
-// spreads tells whether the last expression of a list may have other than one value.
+// spreads reports whether e can produce a variable number of values as the last expression of a
+// list.
 func spreads(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
@@ -180,7 +182,7 @@ func (c *compiler) list(list []ast.Expr) pusher {
 	}
 }
 
-// callee compiles what comes before a call: its function and its arguments are pushed.
+// callee compiles the setup of a call, which pushes the function and its arguments.
 func (c *compiler) callee(e *ast.FuncCallExpr) (pusher, *site) {
 	if e.Func != nil {
 		f, args := c.expr(e.Func), c.list(e.Args)
@@ -199,10 +201,10 @@ func (c *compiler) callee(e *ast.FuncCallExpr) (pusher, *site) {
 	}, &site{e.Line(), [2]origin{{"method", e.Method}}}
 }
 
-// operands are two expressions.
+// operands holds the two operands of a binary expression.
 type operands struct {
 	left, right expr
-	plain       bool // right runs no other code
+	plain       bool // evaluating right cannot run other code
 }
 
 func (c *compiler) operands(left, right ast.Expr) *operands {
@@ -324,7 +326,7 @@ func (c *compiler) constructor(e *ast.TableExpr) expr {
 		}
 		for field, rest := 0, m.stack[at:]; field < len(keyed) && len(rest) > 0; field, rest = field+1, rest[1:] {
 			if keyed[field] {
-				if place(rest[0], items) < 0 { // else the item of that place counts
+				if place(rest[0], items) < 0 { // otherwise the positional item with that index wins
 					m.rawSet(t, rest[0], rest[1], line)
 				}
 				rest = rest[1:]

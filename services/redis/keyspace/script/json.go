@@ -9,10 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// jsonOptions are the settings of Lua CJSON 2.1. They last as long as the script.
+// jsonOptions holds the settings of Lua CJSON 2.1. They are reset for each script.
 type jsonOptions struct {
 	digits, encodeDepth, decodeDepth int
-	// An array of more than safe places, and more than ratio for each value, is an error, or an object.
+	// An array is excessively sparse if its length exceeds both sparseSafe and sparseRatio times its
+	// number of values. It is then an error, or is encoded as an object if sparseAsObject is set.
 	sparseAsObject          bool
 	sparseRatio, sparseSafe int
 }
@@ -41,7 +42,7 @@ func jsonLibrary() fields {
 	return all
 }
 
-// option sets one if there is the argument, and pushes it.
+// option sets an option from argument i, if present, and pushes its value.
 func (c call) option(i int, option *int, least, most int) {
 	n := c.integerOr(i, *option)
 	c.check(n >= least && n <= most, i, fmt.Sprintf("expected integer between %d and %d", least, most))
@@ -106,7 +107,8 @@ func (m *machine) appendJSONTable(buf []byte, t *table, nesting int) []byte {
 	return append(buf, '}')
 }
 
-// indexes tells whether all keys are positive integers, and if so the greatest and their number.
+// indexes reports whether all keys are positive integers, and if so returns the largest key and the
+// number of keys.
 func (m *machine) indexes(t *table) (last, count int, ok bool) {
 	for key := range m.pairs(t) {
 		i := place(key, math.MaxInt32)
@@ -142,14 +144,15 @@ func (m *machine) appendJSONString(buf []byte, s string) []byte {
 	return append(m.add(buf, s[from:]), '"')
 }
 
-// jsonReader reads a text token by token.
+// jsonReader parses JSON text token by token.
 type jsonReader struct {
 	*machine
 	s string
-	// The present token lies from from to at. Its kind is CJSON's name for it, or else what is wrong.
+	// The current token is s[from:at]. kind is CJSON's name for the token, or a description of the
+	// error.
 	from, at int
 	kind     string
-	value    value // of a scalar
+	value    value // set for a scalar token
 }
 
 func decodeJSON(c call) {
@@ -174,7 +177,7 @@ func (r *jsonReader) expect(kind, wanted string) {
 	r.scan()
 }
 
-// read returns the value that begins with the present token.
+// read parses the value that starts at the current token.
 func (r *jsonReader) read(nesting int) value {
 	if v := r.value; v != nil {
 		r.scan()
@@ -268,10 +271,11 @@ func (r *jsonReader) scanString() {
 	}
 }
 
-// quote returns where the string begins that is being scanned: at is still the end of the token before.
+// quote returns the start of the string being scanned. At this point r.at is still the end of the
+// previous token.
 func (r *jsonReader) quote() int { return r.at + strings.IndexByte(r.s[r.at:], '"') }
 
-// unescape reads what begins with a backslash.
+// unescape decodes the escape sequence at the start of s.
 func unescape(s string) (char rune, length int, wrong string) {
 	if len(s) > 1 && s[1] != 'u' {
 		if n := strings.IndexByte(escapes, s[1]); n >= 0 {

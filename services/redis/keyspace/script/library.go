@@ -7,16 +7,18 @@ import (
 	"strings"
 )
 
-// call is one of a library's function, which pushes its results. Arguments are counted from 0.
+// call is an invocation of a library function, which pushes its results. Arguments are numbered
+// from 0.
 type call struct {
 	*machine
 	self *function
 	args []value
-	// method tells that the first argument stood before a colon, and is not counted in errors.
+	// method is set for a call with colon syntax, whose first argument is not counted in error
+	// messages.
 	method bool
 }
 
-// fields are those of a library: values, or func(call).
+// fields holds the members of a library, each a value or a func(call).
 type fields = map[string]any
 
 // globals and stringMeta do not change after init.
@@ -48,8 +50,8 @@ func library(all fields) *table {
 	return t
 }
 
-// caller returns the line that has called the library's function at level 1, the function with that line
-// at level 2, and so on; 0 if there is none.
+// caller returns the line of the call at the given level, or 0 if there is none. Level 1 is the
+// call of the library function, level 2 is the call of its caller, and so on.
 func (c call) caller(level int) int {
 	if level < 1 || level > len(c.callers) {
 		return 0
@@ -93,14 +95,14 @@ func (c call) any(i int) value {
 	return c.args[i]
 }
 
-// text returns a string, and counts the work of reading it once.
+// text returns argument i as a string, and counts the work of reading it once.
 func (c call) text(i int) string {
 	s := c.peek(i)
 	c.spend(len(s) >> 4)
 	return s
 }
 
-// peek is text for who looks at a part only.
+// peek is like text but counts no work, for callers that read only part of the string.
 func (c call) peek(i int) string {
 	s, ok := asString(c.arg(i))
 	c.expect(ok, i, "string")
@@ -113,7 +115,7 @@ func (c call) number(i int) float64 {
 	return f
 }
 
-// integer returns one that is small enough to calculate with.
+// integer returns argument i, clamped so that arithmetic on it cannot overflow.
 func (c call) integer(i int) int { return int(max(-1<<53, min(truncate(c.number(i)), 1<<53))) }
 
 func (c call) integerOr(i, otherwise int) int {
@@ -132,7 +134,7 @@ func (c call) table(i int) *table {
 // pushAll pushes several results.
 func (c call) pushAll(all ...value) { c.stack = append(c.stack, all...) }
 
-// part returns a copy of a part of a string, which would keep all of that alive, uncounted.
+// part copies a substring, which would otherwise keep the whole string alive without being counted.
 func (m *machine) part(s string) value {
 	m.charge(len(s))
 	return strings.Clone(s)

@@ -9,10 +9,11 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// limits are those at which a script is ended and undone.
+// limits holds the limits at which a script is stopped and rolled back.
 type limits struct {
 	time, spent time.Duration
-	// memory bounds the bytes that it can reach; garbage may take as much again. A string may have half.
+	// memory limits the bytes that the script can reach. Garbage may use the same amount again, and
+	// a single string may use half.
 	memory int
 	afford Afford
 }
@@ -21,14 +22,15 @@ var usualLimits = limits{time: 5 * time.Second, memory: 128 << 20}
 
 // Limits whose errors a script can catch.
 const (
-	maxDepth   = 200_000 // Go's frames, of 100 to 300 bytes: see proto.height
-	maxNatives = 200     // calls of library functions within each other
+	maxDepth   = 200_000 // Go stack frames of 100 to 300 bytes; see proto.height
+	maxNatives = 200     // nested calls of library functions
 	maxStack   = 1 << 20 // values
-	maxResults = 8000    // of unpack and its like
-	maxNesting = 1000    // of syntax, replies and JSON
+	maxResults = 8000    // results of unpack and similar functions
+	maxNesting = 1000    // depth of syntax, replies and JSON
 )
 
-// About how many bytes things take, with what an interface needs to hold a number or a string.
+// Approximate sizes in bytes, including the allocation that an interface needs to hold a number or
+// a string.
 const (
 	tableSize    = 96
 	slotSize     = 32
@@ -40,21 +42,23 @@ const (
 
 // machine runs one script at a time.
 type machine struct {
-	// stack has the variables of all calls, and whatever else the script can still reach: a value that is
-	// held while other code of the script runs must be here, or in held, to be counted.
+	// stack holds the variables of all calls, and everything else that the script can reach. To be
+	// counted, a value that is kept while other script code runs must be on the stack or included in
+	// held.
 	stack []value
 	frame
-	// callers has for each call under way the line that made it; 0 for a library.
+	// callers holds the source line of each active call, or 0 for a call made by a library.
 	callers        []int
 	depth, natives int
 
 	limits
 	began time.Time
-	fuel  int // work until the clock is read again
-	// used is what measure has found and what was taken since; at due it measures again.
+	fuel  int // work left until the next clock read
+	// used is the last result of measure plus everything charged since. Memory is measured again
+	// when used exceeds due.
 	used, due, held int
 	epoch           uint32
-	// ended is why the script is being ended by a panic that it cannot catch.
+	// ended is the reason for a panic that stops the script and that pcall cannot catch.
 	ended error
 
 	w          *resp.Writer
@@ -62,19 +66,19 @@ type machine struct {
 	keys, argv *table
 	v3         bool // redis.setresp
 	json       jsonOptions
-	seed       uint64 // of math.random; 0 until that is used
+	seed       uint64 // state of math.random; 0 until first used
 	args       [][]byte
-	buf        []byte // of args
+	buf        []byte // backing memory of args
 }
 
-// frame is the call of a script's function that is running.
+// frame is the active call of a Lua function.
 type frame struct {
 	cells   []*cell
-	base    int // of its variables, in the stack
-	varargs int // how many values before base are its ...
+	base    int // stack index of the function's variables
+	varargs int // number of values before base that make up "..."
 }
 
-// thrown is the panic of an error that pcall catches.
+// thrown is the panic value of an error that pcall can catch.
 type thrown struct {
 	value value
 	line  int
@@ -87,7 +91,7 @@ func (m *machine) begin(w *resp.Writer, do Do, l limits) {
 	m.began, m.fuel, m.due = time.Now().Add(-l.spent), tank, l.memory/2
 }
 
-// reset forgets all but some empty memory.
+// reset clears the machine for reuse, keeping only small empty buffers.
 func (m *machine) reset() {
 	buf := m.buf[:0]
 	if cap(buf) > 64<<10 {
@@ -109,7 +113,7 @@ func (m *machine) end(err error) {
 	panic(err)
 }
 
-// spend counts work, in steps of some nanoseconds.
+// spend counts work, in steps of a few nanoseconds.
 func (m *machine) spend(steps int) {
 	if m.fuel -= steps; m.fuel < 0 {
 		m.refuel()
@@ -132,7 +136,7 @@ func (m *machine) touch(v value) {
 	}
 }
 
-// charge counts memory, before it is taken.
+// charge accounts for memory before it is allocated.
 func (m *machine) charge(bytes int) {
 	if m.used += bytes; m.used > 2*m.memory {
 		m.outOfMemory()
@@ -145,7 +149,7 @@ func (m *machine) outOfMemory() {
 		m.memory>>20, m.memory>>21))
 }
 
-// grow charges for more bytes of a string that has some already.
+// grow charges for adding more bytes to a string whose current length is has.
 func (m *machine) grow(has, more int) {
 	if has+more > m.memory/2 {
 		m.outOfMemory()
@@ -153,20 +157,21 @@ func (m *machine) grow(has, more int) {
 	m.charge(more)
 }
 
-// add appends to a string that is being made.
+// add appends to a string under construction, and charges for it.
 func (m *machine) add(dst []byte, s string) []byte {
 	m.grow(len(dst), len(s))
 	return append(dst, s...)
 }
 
-// pause is spend at a place where all that the script can reach is in the stack.
+// pause is like spend for a safe point, where everything that the script can reach is on the stack.
+// It may measure memory.
 func (m *machine) pause(steps int) {
 	if m.spend(steps); m.used > m.due {
 		m.measure()
 	}
 }
 
-// measure finds how much of what was charged is not garbage.
+// measure computes how much of the charged memory is still reachable.
 func (m *machine) measure() {
 	clear(m.stack[len(m.stack):cap(m.stack)])
 	m.epoch++
@@ -205,7 +210,7 @@ func (c *census) once(p unsafe.Pointer, size int) {
 
 func (c *census) note(v value) {
 	switch x := v.(type) {
-	case string: // none is a part of another
+	case string: // no string shares memory with a different string
 		if len(x) < 256 {
 			c.size += len(x)
 		} else {
@@ -218,7 +223,7 @@ func (c *census) note(v value) {
 			x.mark, c.todo = c.epoch, append(c.todo, v)
 		}
 	case *function:
-		// Those without cells may be other scripts' too, and must not be marked.
+		// Functions without upvalues may be shared with other scripts, so they must not be marked.
 		if x.proto != nil {
 			c.once(unsafe.Pointer(x.proto.chunk), x.proto.chunk.size)
 		}
@@ -252,7 +257,7 @@ func (c *census) open(v value) {
 
 func (m *machine) push(v value) { m.stack = append(m.stack, v) }
 
-// resize cuts the stack, or fills it with nils.
+// resize truncates the stack, or extends it with nils.
 func (m *machine) resize(n int) {
 	has := len(m.stack)
 	if n > has {
@@ -262,7 +267,7 @@ func (m *machine) resize(n int) {
 	m.stack = m.stack[:n]
 }
 
-// result takes the values from at on off the stack, and returns the first.
+// result pops the values starting at stack index at, and returns the first.
 func (m *machine) result(at int) (v value) {
 	if len(m.stack) > at {
 		v = m.stack[at]
@@ -271,7 +276,8 @@ func (m *machine) result(at int) (v value) {
 	return v
 }
 
-// call calls the value at a place of the stack with those behind it, and leaves the results instead.
+// call calls the value at stack index at with the values above it as arguments, and replaces them
+// all with the results.
 func (m *machine) call(at int, s *site) {
 	outer, depth := m.frame, m.depth
 	m.callers = append(m.callers, s.line)
@@ -319,7 +325,7 @@ func (m *machine) callNative(f *function, at int, s *site) {
 	m.natives--
 }
 
-// enter makes the frame of a function.
+// enter sets up the frame for a call of f.
 func (m *machine) enter(f *function, at int) {
 	p := f.proto
 	m.frame = frame{cells: f.cells, base: at + 1}
@@ -353,7 +359,7 @@ func (m *machine) apply(line int, f value, args ...value) value {
 	return m.result(at)
 }
 
-// protect is call that returns an error, and leaves no results then.
+// protect is like call, but catches an error and returns it. It leaves no results in that case.
 func (m *machine) protect(at int) (e *thrown) {
 	outer, callers, depth, natives, held := m.frame, len(m.callers), m.depth, m.natives, m.held
 	defer func() {
@@ -381,7 +387,7 @@ func (m *machine) throw(v value, line int) {
 	panic(&thrown{v, line})
 }
 
-// failAt raises an error that names its line, unless that is 0.
+// failAt raises an error that is prefixed with the line number, unless line is 0.
 func (m *machine) failAt(line int, text string) {
 	if line > 0 {
 		text = fmt.Sprintf("user_script:%d: %s", line, text)

@@ -38,7 +38,7 @@ func mathLibrary() fields {
 	return all
 }
 
-// log10 is exact for powers of ten, by which scripts count digits.
+// log10 is exact for powers of ten, because scripts use it to count digits.
 func log10(x float64) float64 {
 	y := math.Log10(x)
 	if whole := math.Round(y); math.Abs(whole) < 300 && math.Pow10(int(whole)) == x {
@@ -57,7 +57,7 @@ func extreme(c call, sign float64) {
 	c.push(number(found))
 }
 
-// random is POSIX's lrand48, so that a seed gives the numbers that it gives in Redis.
+// random implements POSIX's lrand48, so that a seed produces the same numbers as in Redis.
 func random(c call) {
 	if c.seed == 0 {
 		c.seed = rand.Uint64()
@@ -113,7 +113,8 @@ func bitLibrary() fields {
 	return all
 }
 
-// bits returns the low 32 of a number: the sum has them at the end of its mantissa.
+// bits returns the low 32 bits of argument i. Adding the constant moves them to the low end of the
+// mantissa.
 func (c call) bits(i int) uint32 { return uint32(math.Float64bits(c.number(i) + (1<<52 + 1<<51))) }
 
 func (c call) pushBits(b uint32) { c.push(integer(int(int32(b)))) }

@@ -13,7 +13,7 @@ func msgpackLibrary() fields {
 	}
 }
 
-// maxPacked is the nesting from which on tables are written as nil.
+// maxPacked is the nesting depth at which tables are encoded as nil.
 const maxPacked = 16
 
 func packAll(c call) {
@@ -25,7 +25,7 @@ func packAll(c call) {
 	c.push(string(buf))
 }
 
-// appendTagged appends a byte, and the last bytes of n.
+// appendTagged appends a tag, followed by the given number of low bytes of n in big-endian order.
 func appendTagged(buf []byte, tag byte, n uint64, bytes int) []byte {
 	buf = append(buf, tag)
 	for i := bytes - 1; i >= 0; i-- {
@@ -34,8 +34,8 @@ func appendTagged(buf []byte, tag byte, n uint64, bytes int) []byte {
 	return buf
 }
 
-// appendLength appends one that is within the tag short if it is below fits, else behind the tag long or
-// the next.
+// appendLength appends the length n. If n is below fits, it is embedded in the tag short. Otherwise
+// it follows the tag long (16 bits) or long+1 (32 bits).
 func appendLength(buf []byte, n, fits int, short, long byte) []byte {
 	switch {
 	case n < fits:
@@ -101,8 +101,8 @@ func packNumber(buf []byte, f float64) []byte {
 	}
 }
 
-// unpackSome pushes the values from an offset on. If that or the limit is not 0, the offset of the rest
-// comes first: -1 for none.
+// unpackSome pushes the values starting at offset. If offset or limit is not 0, it first pushes the
+// offset of the remaining input, or -1 if nothing remains.
 func unpackSome(c call, limit, offset int) {
 	s := c.peek(0)
 	if limit < 0 || offset < 0 {
@@ -171,7 +171,7 @@ func (u *unpacker) read(nesting int) value {
 	case tag == 0xcb:
 		return math.Float64frombits(u.uint(8))
 	case tag >= 0xcc && tag <= 0xcf:
-		return float64(int64(u.uint(1 << (tag - 0xcc)))) // the greatest are negative in Redis too
+		return float64(int64(u.uint(1 << (tag - 0xcc)))) // the largest values become negative, as in Redis
 	case tag >= 0xd0 && tag <= 0xd3:
 		bytes := uint64(1) << (tag - 0xd0)
 		return float64(int64(u.uint(bytes)<<(64-8*bytes)) >> (64 - 8*bytes))

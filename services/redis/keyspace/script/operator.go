@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// site is the place of an operation in a script.
+// site is the source location of an operation, for error messages.
 type site struct {
 	line     int
 	operands [2]origin
 }
 
-// origin tells in an error where a value is from: local 'x'.
+// origin describes the source of a value in an error message, for example local 'x'.
 type origin struct{ kind, name string }
 
 func (m *machine) wrongType(s *site, operand int, verb string, v value) {
@@ -39,7 +39,7 @@ func metamethod(v, event value) value {
 	return nil
 }
 
-// maxChain bounds the tables that one access asks, by __index or __newindex.
+// maxChain limits the length of an __index or __newindex chain.
 const maxChain = 100
 
 func (m *machine) index(v, key value, s *site) value {
@@ -114,7 +114,7 @@ func calculate(op byte, a, b float64) float64 {
 	case '/':
 		return a / b
 	case '%':
-		return a - float64(math.Floor(a/b)*b) // the conversion forbids a fused operation
+		return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
 	case '^':
 		return power(a, b)
 	}
@@ -201,8 +201,8 @@ func isText(v value) bool {
 	return false
 }
 
-// concat joins the values from at on, from the right, and takes them off the stack. There is a site
-// between each two.
+// concat pops the values starting at stack index at and concatenates them from the right. sites has
+// one entry per operator.
 func (m *machine) concat(at int, sites []site) value {
 	for last := len(m.stack) - 1; last > at; last = len(m.stack) - 1 {
 		m.pause(4)

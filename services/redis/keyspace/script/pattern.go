@@ -2,8 +2,8 @@ package script
 
 import "strings"
 
-// matcher matches Lua's patterns (Lua 5.1 Reference Manual, 5.4.1) by backtracking. Places are indexes
-// of s, and -1 is no match.
+// matcher matches Lua patterns (Lua 5.1 Reference Manual, 5.4.1) by backtracking. Positions are
+// indexes into s, and -1 means no match.
 type matcher struct {
 	*machine
 	s, pattern string
@@ -12,7 +12,7 @@ type matcher struct {
 	nesting    int
 }
 
-// Lengths of captures that have none.
+// Special values for the length of a capture.
 const (
 	unclosed  = -1
 	placeOnly = -2
@@ -23,7 +23,7 @@ func (p *matcher) matchAt(i int) int {
 	return p.match(i, 0)
 }
 
-// match returns where the pattern from j on ends in s, if it begins at i.
+// match matches pattern[j:] at s[i:] and returns the end of the match.
 func (p *matcher) match(i, j int) int {
 	if p.nesting++; p.nesting > maxNesting {
 		p.fail("pattern too complex")
@@ -68,7 +68,8 @@ func (p *matcher) items(i, j int) int {
 	return -1
 }
 
-// repeated matches the class from j to end, which a quantifier follows, and the rest.
+// repeated matches the class pattern[j:end] with the quantifier that follows it, and then the rest
+// of the pattern.
 func (p *matcher) repeated(i, j, end int) int {
 	least, most := i, len(p.s)
 	switch p.pattern[end] {
@@ -163,7 +164,7 @@ func (p *matcher) frontier(i, j int) (_, end int) {
 	return i, end
 }
 
-// again matches what a capture has.
+// again matches a back-reference to capture n.
 func (p *matcher) again(i, n int) int {
 	if n < 0 || n >= p.count || p.captures[n].length == unclosed {
 		p.fail("invalid capture index")
@@ -175,7 +176,7 @@ func (p *matcher) again(i, n int) int {
 	return i + c.length
 }
 
-// classEnd returns where the class ends that begins at j.
+// classEnd returns the end of the character class that starts at j.
 func (p *matcher) classEnd(j int) int {
 	switch p.pattern[j] {
 	case '%':
@@ -199,7 +200,7 @@ func (p *matcher) classEnd(j int) int {
 	return j + 1
 }
 
-// fits tells whether the byte at i is in the class from j to end.
+// fits reports whether s[i] is in the class pattern[j:end].
 func (p *matcher) fits(i, j, end int) bool {
 	if p.spend(end - j); i >= len(p.s) {
 		return false
@@ -268,7 +269,8 @@ func inClass(b, class byte) bool {
 	return in == (class >= 'a')
 }
 
-// capture returns one; the first of a pattern that has none is the match, from from to end.
+// capture returns capture n. If the pattern has no captures, capture 0 is the whole match,
+// s[from:end].
 func (p *matcher) capture(n, from, end int) value {
 	if n == 0 && p.count == 0 {
 		return p.part(p.s[from:end])

@@ -24,7 +24,7 @@ func redisLibrary() fields {
 	}
 }
 
-// refuse raises an error as commands do.
+// refuse raises an error in the form that a failed Redis command has.
 func (c call) refuse(text string) { c.throw(c.record("err", "ERR "+text), 0) }
 
 func redisCall(c call) {
@@ -35,7 +35,8 @@ func redisCall(c call) {
 	c.push(v)
 }
 
-// command carries out the one that the arguments are, and returns its reply, and that it is no error.
+// command executes the Redis command in the arguments and returns its reply. ok is false for an
+// error reply.
 func (c call) command() (v value, ok bool) {
 	args, refusal := c.commandArgs()
 	if refusal != "" {
@@ -48,7 +49,7 @@ func (c call) command() (v value, ok bool) {
 	if w.V3 = v3; !goesOn {
 		c.end(ErrStopped)
 	}
-	c.refuel() // a command takes any time
+	c.refuel() // a command can take any amount of time, so check the clock
 	reply := w.Buf[at:]
 	v, _ = c.fromReply(reply)
 	w.Buf = w.Buf[:at]
@@ -78,7 +79,8 @@ func (c call) commandArgs() (args [][]byte, refusal string) {
 		}
 		m.args = append(m.args, m.buf[at:])
 	}
-	// The buffer may have moved, and commands may take a nil argument for none.
+	// Rebuild the slices, because the buffer may have moved. It must not be nil, because commands
+	// may treat a nil argument as missing.
 	rest := append(m.buf, 0)
 	m.buf = rest
 	for i, a := range m.args {
@@ -87,7 +89,8 @@ func (c call) commandArgs() (args [][]byte, refusal string) {
 	return m.args, ""
 }
 
-// fromReply converts the first reply of some, which commands nest a few levels at most.
+// fromReply converts the first reply in b to a Lua value. The recursion is shallow, because replies
+// nest only a few levels.
 func (m *machine) fromReply(b []byte) (v value, rest []byte) {
 	t, rest, err := resp.Next(b)
 	if err != nil {
@@ -146,7 +149,7 @@ func (m *machine) fromUnordered(t resp.Token, rest []byte) (value, []byte) {
 	return m.record(kind, all), rest
 }
 
-// reply writes what a script has returned.
+// reply writes a script's return value as a reply.
 func (m *machine) reply(v value, nesting int) {
 	w := m.w
 	if m.spend(4); w.Full() {
@@ -190,7 +193,7 @@ func (m *machine) replyArray(t *table, nesting int) {
 
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
 
-// replyLine writes a table that stands for a reply without others in it, if it is one.
+// replyLine writes a table that represents a scalar reply, and returns false for any other table.
 func (m *machine) replyLine(t *table) bool {
 	w := m.w
 	if s, ok := t.get("err").(string); ok {
@@ -217,7 +220,8 @@ func (m *machine) replyLine(t *table) bool {
 	return true
 }
 
-// replyUnordered writes a table that stands for a map or a set, if it is one.
+// replyUnordered writes a table that represents a map or a set, and returns false for any other
+// table.
 func (m *machine) replyUnordered(t *table, nesting int) bool {
 	all, isMap := t.get("map").(*table)
 	if !isMap {
@@ -276,7 +280,7 @@ func redisSHA1(c call) {
 	c.push(sha1hex([]byte(s)))
 }
 
-// redisLog writes nothing: the server's log is not its users'.
+// redisLog only validates its arguments, because users must not write to the server's log.
 func redisLog(c call) {
 	switch level, ok := c.asNumber(c.arg(0)); {
 	case len(c.args) < 2:
@@ -299,7 +303,7 @@ func setResp(c call) {
 	}
 }
 
-// setRepl changes nothing: all that is written is on all replicas.
+// setRepl only validates its argument, because every write is replicated.
 func setRepl(c call) {
 	if flags, _ := c.asNumber(c.arg(0)); len(c.args) != 1 {
 		c.refuse("redis.set_repl() requires two arguments.")

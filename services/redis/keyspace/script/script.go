@@ -1,12 +1,13 @@
-// Package script runs Lua 5.1 scripts as Redis 7.0 does. It knows no commands: who runs a script carries
-// out those that it calls. All of it is safe for concurrent use.
+// Package script runs Lua 5.1 scripts as Redis 7.0 does. It does not implement Redis commands: the
+// caller executes the commands that a script calls. The package is safe for concurrent use.
 //
-// A script runs within the database, so none may take memory, stack or time without bound, nor leave
-// anything for the next. gopher-lua parses; its virtual machine can promise neither, so the tree is
-// compiled to closures here (compile.go, expr.go), whose machine counts what they take (machine.go).
-// Globals and libraries are frozen tables, which all scripts share.
+// Scripts run inside the database, so their memory, stack and time must be bounded, and they must
+// not leave state behind for the next script. gopher-lua's virtual machine guarantees neither, so
+// only its parser is used. The syntax tree is compiled to closures (compile.go, expr.go), which run
+// on a machine that accounts for their resources (machine.go). Globals and libraries are frozen
+// tables that all scripts share.
 //
-// There are no coroutines, and pairs visits keys in the order in which they came.
+// Coroutines are not supported, and pairs visits keys in insertion order.
 package script
 
 import (
@@ -24,15 +25,17 @@ import (
 
 // Program is a compiled script.
 type Program struct {
-	// Declared tells that it begins with #!lua, and NoWrites that it has this flag there.
+	// Declared is set if the script starts with #!lua, and NoWrites if that line has the no-writes
+	// flag.
 	Declared, NoWrites bool
 
 	sha  string
 	main *function
 }
 
-// Long scripts are checked one at a time: parsing takes hundreds of times their length in memory, and any
-// number of clients may send one. Those that are run come one at a time anyway, and must not wait for these.
+// Check compiles scripts longer than longScript one at a time, because parsing takes hundreds of
+// times their length in memory and any number of clients may send one. A shard runs scripts one at
+// a time anyway, and must not wait for these checks.
 const longScript = 8 << 10
 
 var checking sync.Mutex
@@ -47,7 +50,7 @@ func Check(body []byte) error {
 	return err
 }
 
-// maxCached bounds the memory of the programs that are kept, in bytes.
+// maxCached limits the memory of cached programs, in bytes.
 const maxCached = 64 << 20
 
 var cache = struct {
@@ -56,8 +59,8 @@ var cache = struct {
 	size     int
 }{programs: map[string]*Program{}}
 
-// Compile returns the program of a script, which it may have from an earlier call. The text of its error
-// is the error reply.
+// Compile returns the program for a script, possibly from the cache. The text of its error is the
+// error reply.
 func Compile(body []byte) (*Program, error) {
 	cache.RLock()
 	p := cache.programs[string(body)]
@@ -100,7 +103,8 @@ func sha1hex(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// shebang reads a first line that begins with #!, and returns the rest with the lines that it has in body.
+// shebang parses a first line that starts with #!, and returns the rest of the script with its line
+// numbers preserved.
 func (p *Program) shebang(body []byte) ([]byte, error) {
 	if !bytes.HasPrefix(body, []byte("#!")) {
 		return body, nil
@@ -132,22 +136,23 @@ func (p *Program) shebang(body []byte) ([]byte, error) {
 	return body[end:], nil
 }
 
-// Do carries out a command of a script, and appends its reply to the writer that Run was given. It keeps
-// none of the arguments. False ends the script at once.
+// Do executes a command that a script calls, and appends its reply to the writer that was passed to
+// Run. It must not retain the arguments. Returning false stops the script immediately.
 type Do func(args [][]byte) bool
 
-// Afford is told now and then, and before each large piece, how many bytes a script takes. False ends it at once.
+// Afford is called periodically, and before each large allocation, with the script's memory use in
+// bytes. Returning false stops the script immediately.
 type Afford func(bytes int) bool
 
-// ErrStopped tells that Do or Afford has ended the script.
+// ErrStopped means that Do or Afford stopped the script.
 var ErrStopped = errors.New("the script was stopped")
 
 var machines = sync.Pool{New: func() any { return new(machine) }}
 
-// Run runs the script and writes its reply, which may tell of its own error. Where Run returns an error,
-// what it wrote is not whole, and what the script did is to be undone: that is ErrStopped, or the reply
-// that tells which limit it has passed. Of its time so much is spent, by what came before it in an EXEC.
-// afford may be nil.
+// Run runs the script and writes its reply, which is an error reply if the script raises an error.
+// If Run itself returns an error, the output is incomplete and the script's changes must be rolled
+// back. That error is ErrStopped, or the reply that names the exceeded limit. spent is the part of
+// the time limit that earlier commands of the same EXEC have used. afford may be nil.
 func (p *Program) Run(w *resp.Writer, do Do, afford Afford, keys, argv [][]byte, spent time.Duration) error {
 	l := usualLimits
 	l.spent, l.afford = spent, afford
@@ -176,7 +181,7 @@ func (p *Program) run(w *resp.Writer, do Do, keys, argv [][]byte, l limits) (err
 	return nil
 }
 
-// errorReply returns what the client is told of an error that nobody has caught.
+// errorReply returns the error reply for an uncaught error.
 func errorReply(v value) string {
 	t, ok := v.(*table)
 	if !ok {

@@ -10,7 +10,8 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// outcome returns the reply to a script, whose commands all answer OK, or why it has none.
+// outcome runs a script in which every Redis command returns OK, and returns its reply or its
+// error.
 func outcome(body string, l limits) string {
 	p, err := Compile([]byte(body))
 	w := resp.Writer{Limit: 1 << 20}
@@ -130,7 +131,7 @@ func TestSettingsEndWithTheirScript(t *testing.T) {
 	expectAll(t, small, "0.33333333333333\r\n$-1", "return {cjson.encode(1/3), false}")
 }
 
-// No function of a library fails but by an error that the script can catch, whatever it is given.
+// Whatever its arguments, a library function may fail only with an error that the script can catch.
 func TestLibrariesTakeAnyArguments(t *testing.T) {
 	expectAll(t, limits{time: time.Minute, memory: 16 << 20}, ":1\r\n", `
 		local values = {false, 0, -1, 3, 0/0, 2^63, '', '%', '[^', 'c0i0!2s', '\220\0\1\129', {2, 1}, string, type}

@@ -24,7 +24,7 @@ func stringLibrary() fields {
 	}
 }
 
-// position returns one that counts from 1, of one that may count from the end.
+// position converts a position that may be negative (relative to the end) to a 1-based position.
 func position(i int, s string) int {
 	if i < 0 {
 		return max(i+len(s)+1, 0)
@@ -70,7 +70,7 @@ func stringRep(c call) {
 	c.push(strings.Repeat(s, n))
 }
 
-// changeCase changes that of the 26 letters from one on.
+// changeCase flips the case of the 26 ASCII letters starting at from, which is 'a' or 'A'.
 func changeCase(c call, from byte) {
 	b := c.add(nil, c.text(0))
 	for i := range b {
@@ -109,7 +109,7 @@ func format(c call) {
 	c.push(string(buf))
 }
 
-// directive is one of C's printf.
+// directive is a conversion specification of C's printf.
 type directive struct {
 	flags            string
 	width, precision int // -1: no precision
@@ -168,7 +168,7 @@ func (d directive) format(c call, i int) string {
 		if d.precision >= 0 {
 			s = s[:min(len(s), d.precision)]
 		}
-		if len(s) < 100 { // Lua hands only these to C
+		if len(s) < 100 { // Lua passes only short strings through C's sprintf
 			s = untilZero(s)
 		}
 		return d.pad(s)
@@ -184,7 +184,7 @@ func (d directive) print(verb byte, v any) string {
 	return fmt.Sprintf("%"+d.flags+"*.*"+string(verb), d.width, d.precision, v)
 }
 
-// pad counts bytes, where fmt counts runes.
+// pad pads s to the width in bytes. Package fmt would count runes.
 func (d directive) pad(s string) string {
 	fill := strings.Repeat(" ", max(d.width-len(s), 0))
 	if strings.Contains(d.flags, "-") {
@@ -210,7 +210,7 @@ func (c call) quote(buf []byte, s string) []byte {
 	return append(buf, '"')
 }
 
-// find is string.find or, without the places, string.match.
+// find implements string.find, or string.match if places is false.
 func find(c call, places bool) {
 	s, pattern := c.peek(0), c.text(1)
 	from := min(max(position(c.integerOr(2, 1), s)-1, 0), len(s))
@@ -240,8 +240,8 @@ func find(c call, places bool) {
 	c.push(nil)
 }
 
-// search is strings.Index from a place on, in steps that are counted: for long strings that may take
-// the product of their lengths.
+// search is strings.Index starting at from, with step accounting, because on long strings the cost
+// can reach the product of their lengths.
 func (m *machine) search(s, wanted string, from int) int {
 	for head := wanted[:min(len(wanted), 32)]; ; from++ {
 		i := strings.Index(s[from:], head)
@@ -298,7 +298,7 @@ func gsub(c call) {
 	c.pushAll(string(c.add(buf, s[from:])), integer(count))
 }
 
-// replace appends what gsub puts in the place of a match.
+// replace appends gsub's replacement for a match.
 func (p *matcher) replace(buf []byte, from, end int, with value) []byte {
 	if text, ok := asString(with); ok {
 		return p.expand(buf, from, end, text)
@@ -324,7 +324,7 @@ func (p *matcher) replace(buf []byte, from, end int, with value) []byte {
 	return p.add(buf, text)
 }
 
-// expand appends a text in which %1 stands for the first capture.
+// expand appends a replacement string, substituting captures for %1, %2 and so on.
 func (p *matcher) expand(buf []byte, from, end int, text string) []byte {
 	for {
 		before, behind, found := strings.Cut(text, "%")

@@ -5,19 +5,20 @@ import (
 	"strings"
 )
 
-// structLibrary is Roberto Ierusalimschy's (inf.puc-rio.br/~roberto/struct), on a little-endian machine
-// of 64 bits.
+// structLibrary implements Roberto Ierusalimschy's struct library (inf.puc-rio.br/~roberto/struct)
+// as it behaves on a 64-bit little-endian machine.
 func structLibrary() fields {
 	return fields{"pack": structPack, "unpack": structUnpack, "size": structSize}
 }
 
-// layout reads a format.
+// layout parses a struct format string.
 type layout struct {
 	call
 	rest      string
 	bigEndian bool
 	alignment int
-	// Of the present field: its letter, its bytes, and those before it that align it.
+	// These describe the current field: its format letter, its size, and the alignment padding
+	// before it.
 	letter        byte
 	size, padding int
 }
@@ -36,7 +37,7 @@ func (l *layout) digits(otherwise int) (n int) {
 	return n
 }
 
-// field goes to the next one, which follows so many bytes.
+// field advances to the next field, which follows offset bytes of data.
 func (l *layout) field(offset int) bool {
 	for l.rest != "" {
 		l.spend(4)
@@ -83,7 +84,7 @@ func (l *layout) control() {
 	}
 }
 
-// shift returns the place of byte i of the present field in a number, in bits.
+// shift returns the bit position of byte i of the current field within its numeric value.
 func (l *layout) shift(i int) int {
 	if l.bigEndian {
 		i = l.size - 1 - i
@@ -131,7 +132,7 @@ func structUnpack(c call) {
 		if len(c.stack)-first >= maxResults {
 			c.fail("stack overflow (too many results)")
 		}
-		if l.letter == 'c' && l.size == 0 { // the value before is its length
+		if l.letter == 'c' && l.size == 0 { // the previous value is the length
 			length, ok := c.asNumber(c.result(max(first, len(c.stack)-1)))
 			if !ok {
 				c.fail("format 'c0' needs a previous size")
@@ -158,7 +159,7 @@ func structUnpack(c call) {
 	c.push(integer(at + 1))
 }
 
-// read returns the present field, which is a number.
+// read decodes the current field as a number.
 func (l *layout) read(data string) float64 {
 	var n uint64
 	for b := range l.size {

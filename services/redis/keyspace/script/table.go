@@ -2,12 +2,12 @@ package script
 
 import "math"
 
-// table has the keys from 1 on in an array, which grows by one at a time, and the others in the order in
-// which they came. Either may have nil values.
+// table is a Lua table. Consecutive integer keys from 1 are stored in an array that grows one
+// element at a time. Other keys are stored in insertion order. Both parts can contain nil values.
 type table struct {
 	array   []value
 	entries []entry
-	index   map[value]int // of entries, once there are more than a few
+	index   map[value]int // index into entries, built above fewEntries
 	gone    int           // entries whose value is nil
 	meta    *table
 	frozen  bool
@@ -16,7 +16,7 @@ type table struct {
 
 type entry struct{ key, v value }
 
-// fewEntries are searched faster than hashed.
+// fewEntries is the size up to which a linear search is faster than hashing.
 const fewEntries = 8
 
 func (m *machine) newTable(items int) *table {
@@ -30,7 +30,7 @@ func (m *machine) record(key, v value) *table {
 	return &table{entries: []entry{{key, v}}}
 }
 
-// place returns the index in an array of length n that a key has; -1 if none.
+// place returns the index of key in an array part of length n, or -1 if it is not in that range.
 func place(key value, n int) int {
 	if f, ok := key.(float64); ok && f >= 1 && f <= float64(n) && f == float64(int(f)) {
 		return int(f) - 1
@@ -73,7 +73,8 @@ func (t *table) at(i int) value {
 	return t.get(integer(i))
 }
 
-// set takes a key that is neither nil nor NaN, and returns by how many bytes the table has grown.
+// set stores a value and returns the number of bytes by which the table grew. The key must not be
+// nil or NaN.
 func (t *table) set(key, v value) int {
 	switch i := place(key, len(t.array)+1); {
 	case i == len(t.array) && v != nil:
@@ -95,7 +96,7 @@ func (t *table) set(key, v value) int {
 	if v == nil {
 		return 0
 	}
-	if t.gone > len(t.entries)/2 { // only here: keys may be removed during a traversal
+	if t.gone > len(t.entries)/2 { // compact only on insert, because a traversal may remove keys
 		old := t.entries
 		t.entries, t.index, t.gone = nil, nil, 0
 		for _, e := range old {
@@ -120,7 +121,7 @@ func (t *table) add(e entry) {
 	}
 }
 
-// absorb moves the entries that follow the array into it.
+// absorb moves entries whose keys directly follow the array part into the array.
 func (t *table) absorb() (grown int) {
 	for len(t.entries) > t.gone {
 		i := t.find(integer(len(t.array) + 1))
@@ -135,7 +136,7 @@ func (t *table) absorb() (grown int) {
 	return grown
 }
 
-// length returns an index whose value is not nil while that of the next is; or 0.
+// length returns a border: an index whose value is not nil while the next value is nil, or 0.
 func (t *table) length() int {
 	low, high := 0, len(t.array)
 	if high == 0 || t.array[high-1] != nil {
@@ -151,7 +152,8 @@ func (t *table) length() int {
 	return low
 }
 
-// next returns the first pair from a position on, and the position behind it. The key is nil at the end.
+// next returns the first pair at or after position, and the position that follows it. The key is
+// nil at the end.
 func (m *machine) next(t *table, position int) (key, v value, behind int) {
 	for ; position < len(t.array); position++ {
 		if m.spend(1); t.array[position] != nil {
@@ -167,7 +169,7 @@ func (m *machine) next(t *table, position int) (key, v value, behind int) {
 	return nil, nil, position
 }
 
-// pairs yields what a table has.
+// pairs yields the keys and values of a table.
 func (m *machine) pairs(t *table) func(yield func(key, v value) bool) {
 	return func(yield func(key, v value) bool) {
 		for key, v, at := m.next(t, 0); key != nil && yield(key, v); {
@@ -178,7 +180,8 @@ func (m *machine) pairs(t *table) func(yield func(key, v value) bool) {
 
 const errReadOnly = "Attempt to modify a readonly table"
 
-// rawSet is table.set for scripts; line is 0 in libraries.
+// rawSet is table.set with the checks and accounting that scripts need. line is 0 in library
+// functions.
 func (m *machine) rawSet(t *table, key, v value, line int) {
 	if f, ok := key.(float64); ok && math.IsNaN(f) {
 		m.failAt(line, "table index is NaN")

@@ -55,7 +55,7 @@ func tableInsert(c call) {
 }
 
 func tableRemove(c call) {
-	t := c.table(0) // the frozen ones have no items
+	t := c.table(0) // frozen tables have no array part
 	end := t.length()
 	if at := c.integerOr(1, end); at >= 1 && at <= end {
 		c.push(t.array[at-1])
@@ -68,7 +68,7 @@ func tableSort(c call) {
 	t, before := c.table(0), c.arg(1)
 	_, ok := before.(*function)
 	c.expect(ok || before == nil, 1, "function")
-	// The function may change the table.
+	// Sort a copy, because the comparison function may modify the table.
 	n := t.length()
 	sorted := c.newTable(n)
 	items := append(sorted.array, t.array[:n]...)
@@ -79,15 +79,15 @@ func tableSort(c call) {
 	c.stack = c.stack[:len(c.stack)-1]
 }
 
-// sorter is the quicksort of Lua 5.1 (Sedgewick, Algorithms in Modula-3), so that items that are equal end up
-// where they do in Redis.
+// sorter implements the quicksort of Lua 5.1 (Sedgewick, Algorithms in Modula-3), so that equal
+// items end up in the same order as in Redis.
 type sorter struct {
 	call
 	items  []value
 	before value // a function, or nil
 }
 
-// at is nil beside the items, where a function that is no order leads.
+// at returns nil for an index out of range, which an inconsistent comparison function can produce.
 func (s sorter) at(i int) value {
 	if i < 0 || i >= len(s.items) {
 		return nil
@@ -133,7 +133,8 @@ func (s sorter) sort(low, high int) {
 	}
 }
 
-// partition puts the last item but one in its place, and returns that.
+// partition moves the pivot, the second-to-last item, to its final position and returns that
+// position.
 func (s sorter) partition(low, high int) int {
 	const errOrder = "invalid order function for sorting"
 	pivot := high - 1

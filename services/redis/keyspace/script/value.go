@@ -14,13 +14,13 @@ type value = any
 // null is cjson.null, the only userdata.
 type null struct{}
 
-// function is one of a library, which has native, or a closure of a script.
+// function is either a library function, with native set, or a Lua closure.
 type function struct {
 	name   string
 	native func(call)
 
 	proto *proto
-	cells []*cell // of a native one: what it keeps alive
+	cells []*cell // for a native function, the values that it keeps alive
 	mark  uint32  // see machine.measure
 }
 
@@ -50,7 +50,7 @@ func truthy(v value) bool {
 	return b || !ok && v != nil
 }
 
-// smallNumbers spare counters and indexes an allocation.
+// smallNumbers holds preallocated values, so that counters and indexes do not allocate.
 var smallNumbers = func() (all [1024]value) {
 	for i := range all {
 		all[i] = float64(i)
@@ -72,7 +72,7 @@ func number(f float64) value {
 	return f
 }
 
-// truncate is C's cast on amd64, so that no reply depends on the processor.
+// truncate converts f as C's cast does on amd64, so that replies do not depend on the processor.
 func truncate(f float64) int64 {
 	if f >= -(1<<63) && f < 1<<63 {
 		return int64(f)
@@ -80,7 +80,7 @@ func truncate(f float64) int64 {
 	return math.MinInt64
 }
 
-// unsigned is the cast to 64 bits without a sign.
+// unsigned converts f as C's cast to an unsigned 64-bit integer does.
 func unsigned(f float64) uint64 {
 	if f >= 1<<63 && f < 1<<64 {
 		return uint64(f)
@@ -90,7 +90,7 @@ func unsigned(f float64) uint64 {
 
 func finite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
-// appendNumber is C's %.*g.
+// appendNumber formats f like C's %.*g.
 func appendNumber(dst []byte, f float64, digits int) []byte {
 	switch {
 	case digits >= 14 && f != 0 && math.Abs(f) < 1e14 && f == math.Trunc(f):
@@ -108,7 +108,7 @@ func appendNumber(dst []byte, f float64, digits int) []byte {
 
 const spaces = " \t\n\v\f\r"
 
-// parseNumber reads what C's strtod does.
+// parseNumber accepts the same syntax as C's strtod.
 func parseNumber(s string) (float64, bool) {
 	s = strings.Trim(s, spaces)
 	if strings.Contains(s, "_") {
@@ -159,7 +159,7 @@ func describe(v value) string {
 	return s
 }
 
-// untilZero returns what C takes a string for.
+// untilZero truncates s at its first zero byte, as C string functions do.
 func untilZero(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s
