@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Unknown begins the error reply to a command that may have been carried out. No client sends that again by itself.
+// Unknown is the error prefix for a command that may or may not have been executed. No client
+// library retries it automatically.
 const Unknown = "UNKNOWN"
 
 // Failure returns the text of the error reply to a command that has failed with err.
@@ -18,7 +19,7 @@ func Failure(err error) string {
 	switch {
 	case info.Safety == dberr.Unknown:
 		word = Unknown
-	case word == "MOVED": // clients would look for an address in it
+	case word == "MOVED": // clients would expect an address after MOVED
 		word = "TRYAGAIN"
 	case word == "OK":
 		word = "ERR"

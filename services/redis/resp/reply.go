@@ -7,23 +7,24 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Token is a reply, or the beginning of one that has others in it.
+// Token is a simple reply, or the header of an aggregate reply.
 type Token struct {
-	// Kind is the first byte: one of + - : $ * and, in RESP3, of _ , # ( = ! % ~ >. RESP2's two nulls
-	// are '_' too.
+	// Kind is the first byte: one of + - : $ * and, in RESP3, _ , # ( = ! % ~ >. The two RESP2 nulls
+	// are also reported as '_'.
 	Kind byte
-	// Text is the line or the string; it lies within what was read.
+	// Text is the content of the line or bulk string. It aliases the input.
 	Text []byte
-	// N is the integer, or how many replies follow that belong to this one: two for each pair of a map.
+	// N is the value of an integer, or the number of nested replies that follow (two for each pair
+	// of a map).
 	N int64
 }
 
-// Nests tells whether N replies follow that belong to t.
+// Nests reports whether t is an aggregate header, followed by N nested replies.
 func (t Token) Nests() bool { return t.Kind == '*' || t.Kind == '%' || t.Kind == '~' || t.Kind == '>' }
 
 var errReply = dberr.New(dberr.ProtocolViolation, "malformed RESP reply")
 
-// Next takes the first token off b. It is io.ErrUnexpectedEOF that asks for more bytes.
+// Next decodes the first token in b. It returns io.ErrUnexpectedEOF if more bytes are needed.
 func Next(b []byte) (t Token, rest []byte, err error) {
 	end := bytes.IndexByte(b, '\n')
 	if end < 0 {
@@ -59,7 +60,7 @@ func Next(b []byte) (t Token, rest []byte, err error) {
 	return t, rest, nil
 }
 
-// Cut takes the first reply off b, with all that is in it.
+// Cut splits b after the first complete reply, including its nested replies.
 func Cut(b []byte) (reply, rest []byte, err error) {
 	rest = b
 	for left := int64(1); left > 0; left-- {
@@ -74,8 +75,8 @@ func Cut(b []byte) (reply, rest []byte, err error) {
 	return b[:len(b)-len(rest)], rest, nil
 }
 
-// ParseInt reads an integer as Redis does: only the one way in which it is written, without spaces,
-// plus or leading zeros.
+// ParseInt parses an integer as Redis does. It accepts only the canonical form, without spaces, a
+// plus sign or leading zeros.
 func ParseInt[S string | []byte](s S) (int64, bool) {
 	digits, limit := s, uint64(1<<63-1)
 	if len(s) > 0 && s[0] == '-' {

@@ -1,5 +1,6 @@
-// Package resp writes and reads the replies of Redis's protocol, RESP2 and RESP3
-// (redis.io/docs/latest/develop/reference/protocol-spec). What clients send is read by their door.
+// Package resp encodes and decodes replies in the Redis protocol, RESP2 and RESP3
+// (redis.io/docs/latest/develop/reference/protocol-spec). Client requests are parsed by
+// frontend-svc/internal/listener/resp.
 package resp
 
 import (
@@ -8,20 +9,22 @@ import (
 	"strconv"
 )
 
-// Writer appends replies to Buf. What RESP2 lacks is written as Redis writes it there.
+// Writer appends replies to Buf. In RESP2 it writes RESP3-only types with the same fallbacks as
+// Redis.
 type Writer struct {
 	Buf []byte
 	V3  bool
-	// Limit, unless 0, is the length of Buf from which on strings are left out. It is -1 once one was.
+	// Limit, if not 0, is the length of Buf at which bulk strings start being omitted. It becomes -1
+	// once a string was omitted.
 	Limit int
-	// Left counts the bytes of those.
+	// Left counts the bytes of the omitted strings.
 	Left int
 }
 
-// Full tells that Limit was reached: what was written is not whole.
+// Full reports whether Limit was reached, in which case Buf is incomplete.
 func (w *Writer) Full() bool { return w.Limit != 0 && len(w.Buf) >= w.Limit }
 
-// OK writes the status that most commands answer with.
+// OK writes the status reply OK.
 func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
 
 // Status writes a simple string.
@@ -30,7 +33,8 @@ func (w *Writer) Status(s string) { w.line('+', s) }
 // Error writes an error, whose first word is its code: "ERR syntax error".
 func (w *Writer) Error(s string) { w.line('-', s) }
 
-// line keeps users' text within its line.
+// line writes a one-line reply. It replaces CR and LF with spaces, so that user input cannot end
+// the line.
 func (w *Writer) line(kind byte, s string) {
 	at := len(w.Buf) + 1
 	w.Buf = append(append(w.Buf, kind), s...)
@@ -52,7 +56,7 @@ func appendHead(dst []byte, kind byte, n int64) []byte {
 // Int writes an integer.
 func (w *Writer) Int(n int64) { w.Buf = appendHead(w.Buf, ':', n) }
 
-// Count writes an integer that is an int.
+// Count is Int for a value of type int.
 func (w *Writer) Count(n int) { w.Int(int64(n)) }
 
 // Flag writes the integer 1 or 0.
@@ -84,13 +88,13 @@ func bulk[S string | []byte](w *Writer, s S) {
 	w.Buf = append(append(appendHead(w.Buf, '$', int64(len(s))), s...), '\r', '\n')
 }
 
-// Bulk writes a string of any bytes.
+// Bulk writes a binary-safe bulk string.
 func (w *Writer) Bulk(b []byte) { bulk(w, b) }
 
 // String is Bulk for a string.
 func (w *Writer) String(s string) { bulk(w, s) }
 
-// Verbatim writes text that is shown as it is; format has three letters: "txt".
+// Verbatim writes a verbatim string. format has three letters, for example "txt".
 func (w *Writer) Verbatim(format, s string) {
 	if !w.V3 {
 		w.String(s)
@@ -111,7 +115,7 @@ func (w *Writer) Double(f float64) {
 	}
 }
 
-// AppendDouble appends f as Redis 7.0 shows it, by C's %.17g.
+// AppendDouble formats f as Redis 7.0 does, with C's %.17g.
 func AppendDouble(dst []byte, f float64) []byte {
 	switch {
 	case math.IsInf(f, 1):
@@ -126,10 +130,10 @@ func AppendDouble(dst []byte, f float64) []byte {
 	return strconv.AppendFloat(dst, f, 'g', 17, 64)
 }
 
-// Null writes that there is no string.
+// Null writes a null bulk string.
 func (w *Writer) Null() { w.null("$-1\r\n") }
 
-// NullArray writes that there is no array.
+// NullArray writes a null array.
 func (w *Writer) NullArray() { w.null("*-1\r\n") }
 
 func (w *Writer) null(v2 string) {
@@ -145,10 +149,10 @@ func (w *Writer) Array(n int) { w.Buf = appendHead(w.Buf, '*', int64(n)) }
 // Map begins n pairs, which are a flat array in RESP2.
 func (w *Writer) Map(n int) { w.aggregate('%', n, 2*n) }
 
-// Set begins n replies without an order.
+// Set begins an unordered set of n replies.
 func (w *Writer) Set(n int) { w.aggregate('~', n, n) }
 
-// Push begins n replies that no command has asked for.
+// Push begins an out-of-band push message of n elements.
 func (w *Writer) Push(n int) { w.aggregate('>', n, n) }
 
 func (w *Writer) aggregate(kind byte, n, v2 int) {
@@ -159,7 +163,8 @@ func (w *Writer) aggregate(kind byte, n, v2 int) {
 	}
 }
 
-// ArrayAt makes an array of the n replies that were written since Buf had the length at.
+// ArrayAt inserts an array header at offset at, in front of the n replies that were written after
+// that offset.
 func (w *Writer) ArrayAt(at, n int) {
 	var buf [24]byte
 	w.Buf = slices.Insert(w.Buf, at, appendHead(buf[:0], '*', int64(n))...)
