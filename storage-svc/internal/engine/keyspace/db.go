@@ -25,7 +25,7 @@ func (t *table) Expect(key []byte) {
 
 func (t *table) Get(key []byte) *object.Object { return t.object(t.find(key)) }
 
-// object returns what a slot has, with its elements.
+// object returns the object in a slot, loading its elements if necessary.
 func (t *table) object(s *slot) *object.Object {
 	if s == nil || !s.is(there) {
 		return nil
@@ -39,7 +39,8 @@ func (t *table) object(s *slot) *object.Object {
 	return &s.Object
 }
 
-// Changed does not ask find, which gives nothing once the unit has failed: the change has to be undone then.
+// Changed does not use find, which returns nil once the unit has failed. The change must still be
+// recorded so that it is rolled back.
 func (t *table) Changed(key []byte) {
 	s := t.last
 	if s == nil || s.key != string(key) {
@@ -63,7 +64,7 @@ func (t *table) Put(key []byte, o object.Object) *object.Object {
 	}
 	t.dropElements(s)
 	room := s.Bytes[:0]
-	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 || s.is(packed) { // a dump may be being decoded
+	if n := len(o.Bytes); n > cap(room) || n < cap(room)/2 || s.is(packed) { // a background load may be decoding a packed dump
 		room = nil
 	}
 	s.Bytes, s.Items, s.Expires = append(room, o.Bytes...), o.Items, o.Expires
@@ -108,7 +109,7 @@ func (t *table) Notify(class keyspace.Events, event string, key []byte) {
 
 func (t *table) Publish(m keyspace.Message) int {
 	st := t.st
-	if c := &st.call; c.DB != nil && !c.InTime() { // a command may have a million events, each for all patterns
+	if c := &st.call; c.DB != nil && !c.InTime() { // a command can produce a million events, each matched against all patterns
 		return 0
 	}
 	clients, wanted := st.hub.audience(m)

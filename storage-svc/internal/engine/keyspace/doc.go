@@ -1,27 +1,33 @@
-// Package keyspace is the engine of the collections that Redis's clients use. A shard's leader has their
-// objects in memory, as far as there is room, carries out commands on them (services/redis/keyspace/command), and
-// puts the bytes that have changed into the log. Followers only store these.
+// Package keyspace is the storage engine for keyspaces, the collections that Redis clients use. A
+// shard's leader caches their objects in memory, executes commands on them
+// (services/redis/keyspace/command), and writes the changed bytes to the Raft log. Followers only
+// store those bytes.
 //
-//	Store    a shard's keyspaces during one run; one step at a time   store.go run.go tend.go stall.go
-//	table    one keyspace: slots by key, and the DB of commands       table.go slots.go db.go sweep.go prefetch.go
-//	         what is read from the store, and written to it           layout.go load.go walk.go
-//	         what leaves memory, and what expires                     evict.go wheel.go
-//	         keys of transactions; reads of SQL and backups           lend.go read.go
-//	         clients that wait for keys                               waiters.go
-//	hub      feeds of frontends, and their subscriptions              hub.go
-//	leader   the Store as the shard sees it (engine.Leader)           leader.go
-//	Engine   how transactions lock and write heads                    engine.go
+//	Store    a shard's keyspaces during one leader epoch      store.go run.go tend.go stall.go
+//	table    one keyspace: its slots, and the command.DB      table.go slots.go db.go sweep.go prefetch.go
+//	         loading from and writing to Pebble               layout.go load.go walk.go
+//	         eviction and expiry                              evict.go wheel.go
+//	         keys locked by transactions; SQL and backups     lend.go read.go
+//	         clients that are blocked on keys                 waiters.go
+//	hub      pub/sub feeds and subscriptions of frontends     hub.go
+//	leader   the Store as the shard sees it (engine.Leader)   leader.go
+//	Engine   how transactions lock and write heads            engine.go
 //
-// What always holds: a slot stays in its table until its last change is applied, so a key without a slot is
-// as the store has it. While a table is whole, such a key is not there at all.
+// All work is done in steps. A step holds the Store's mutex, runs a batch or a bounded portion of
+// other work, and proposes at most one log entry. A slot is the in-memory state of one key.
 //
-// # Stored form
+// The central invariant is that a slot stays in its table until its last change is applied, so a
+// key without a slot has its current value on disk. While a table is fully cached (table.whole), a
+// key without a slot does not exist.
 //
-// Each key has a head in index mvcc.Heads, at hash(4) key. A small object is its dump there (package
-// object). A large one is
+// # Stored format
+//
+// Each key has a record called its head in the index mvcc.Heads, at hash(4) key. The head of a
+// small object is the object's dump (see package object). The head of a large object is
 //
 //	0xff uvarint(bytes of memory) kind(1) varint(expiry)
 //
-// and has each element in index mvcc.Elements, at length(4) key name. Transactions write dumps of any size;
-// such an object is packed until a command changes it.
+// and each of its elements is stored in the index mvcc.Elements, at length(4) key name.
+// Transactions write dumps of any size into the head. Such an object is called packed, and stays so
+// until a command modifies it.
 package keyspace

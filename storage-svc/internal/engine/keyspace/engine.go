@@ -15,20 +15,20 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Engine evaluates what transactions do to keyspaces: they lock heads, and write them as they write rows.
-// All else is the Store's.
+// Engine evaluates transactional operations on keyspaces, which lock and write heads in the same
+// way as rows. The Store handles all other operations.
 type Engine struct{}
 
 func (Engine) Name() catalog.Engine { return catalog.Keyspace }
 func (Engine) Noun() string         { return "a keyspace" }
 
-// Open makes a keyspace ready.
+// Open returns the engine.Table for a keyspace.
 func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
 	rows, err := document.NewTable(c, nil)
 	return collection{rows}, err
 }
 
-// collection has no rows.
+// collection is the engine.Table of a keyspace. It rejects row reads.
 type collection struct{ rows *document.Table }
 
 func (c collection) Desc() *catalog.Collection { return c.rows.Desc() }
@@ -71,7 +71,8 @@ func (c collection) Writer(op plan.Op, shard uint32, _ *expr.Ctx, _ int64) (engi
 	return w, nil
 }
 
-// check refuses a key that nobody would find again.
+// check rejects a key that could never be looked up again, because it is too long or in the wrong
+// vshard.
 func (l layout) check(k plan.Key) error {
 	switch {
 	case len(k.Key) > keyspace.MaxKey:
@@ -82,7 +83,7 @@ func (l layout) check(k plan.Key) error {
 	return nil
 }
 
-// stored returns the value of a head that a transaction writes.
+// stored returns the stored value of a head that a transaction writes.
 func stored(r plan.Row) ([]byte, error) {
 	if len(r.Tuple) == 0 {
 		return mvcc.AppendTombstone(nil, r.VShard), nil
@@ -93,7 +94,7 @@ func stored(r plan.Row) ([]byte, error) {
 	return mvcc.AppendValue(nil, r.VShard, r.Tuple), nil
 }
 
-// writer locks heads, and writes them if it has values.
+// writer locks heads, and also writes them if values is set.
 type writer struct {
 	result        engine.Result
 	heads, values [][]byte

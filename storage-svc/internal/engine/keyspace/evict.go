@@ -2,16 +2,16 @@ package keyspace
 
 import "sync/atomic"
 
-// Memory is what the keyspaces of a process may have of it. It is safe for concurrent use.
+// Memory is the memory budget that all keyspaces of a process share. It is safe for concurrent use.
 type Memory struct {
 	bytes   int64
-	largest int64 // what one object may have
-	least   int64 // of entry
+	largest int64 // size limit of one object
+	least   int64 // lower bound for the entry limit
 	used    atomic.Int64
-	wheels  atomic.Int64 // the part of it that no eviction gives back
+	wheels  atomic.Int64 // the part of used that expiry wheels hold, which eviction cannot free
 }
 
-// NewMemory returns a budget of so many bytes.
+// NewMemory returns a budget of the given number of bytes.
 func NewMemory(bytes int64) *Memory {
 	return &Memory{bytes: bytes, largest: max(bytes/4, 16<<20), least: 128 << 20}
 }
@@ -19,23 +19,26 @@ func NewMemory(bytes int64) *Memory {
 // Used returns the bytes of the keys and objects in memory.
 func (m *Memory) Used() int64 { return m.used.Load() }
 
-// limit is what they may have: Go's collector lets as much garbage gather as is in use.
+// limit returns the memory available for live data. It is half the budget, because Go's collector
+// lets garbage grow to the size of the live heap.
 func (m *Memory) limit() int64 { return m.bytes / 2 }
 
-// easy is up to where nobody gives anything back. Beyond it idle shards do, so that busy ones find room.
+// easy returns the soft limit. Above it, background maintenance evicts keys even in idle shards, so
+// that busy shards find free memory.
 func (m *Memory) easy() int64 { return m.limit() / 10 * 9 }
 
-// entry is what one step may write.
+// entry returns the number of bytes that one step may write.
 func (m *Memory) entry() int64 { return min(max(m.bytes/8, m.least), 512<<20) }
 
-// volume is what one step may load and write.
+// volume returns the number of bytes that one step may load and write in total.
 func (m *Memory) volume() int64 { return max(m.limit(), 2*m.least) }
 
-// evictBuckets is how many buckets of a table one step looks at, at most.
+// evictBuckets is the maximum number of buckets per table that one step examines.
 const evictBuckets = 1 << 13
 
-// evict removes the traces that are needed no more, and, while more than some bytes are in use, the slots
-// that nobody has used since it last came by. It tells whether it is worth calling again.
+// evict removes the slots of missing keys that are no longer needed. While memory use exceeds
+// bytes, it also evicts slots that were not used since its last pass (the clock algorithm). It
+// reports whether another call may free more.
 func (st *Store) evict(bytes int64) (more bool) {
 	var near []*slot
 	for _, t := range st.tables {
@@ -71,7 +74,7 @@ func (t *table) forgetTraces() {
 	}
 }
 
-// forget removes a slot whose changes are applied, unless it has gone already.
+// forget removes a slot whose changes are applied, unless it was already removed.
 func (t *table) forget(s *slot) {
 	if !t.slots.remove(s) {
 		return

@@ -23,8 +23,8 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// stage is a Host whose test says when entries are applied, and what time it is. It writes behind as late
-// as it may.
+// stage is a fake Host that lets the test control the clock and when entries are applied. It
+// flushes its write-behind buffer as late as allowed.
 type stage struct {
 	t      *testing.T
 	desc   *catalog.Collection
@@ -32,9 +32,9 @@ type stage struct {
 	store  *Store
 	stop   context.CancelFunc
 	clock  atomic.Int64
-	rests  bool // of the last proposal
-	given  int  // bytes, to Set and Delete
-	// Unless nil, disk comes before AwaitApplied and WriteBehind, and looking before LockState.
+	rests  bool // ReadUnapplied of the last proposal
+	given  int  // bytes passed to Set and Delete
+	// If not nil, disk is called before AwaitApplied and WriteBehind, and looking before LockState.
 	disk    func(context.Context) error
 	looking func()
 
@@ -47,7 +47,7 @@ type stage struct {
 	pending   map[string]int
 	full      error
 	undecided bool
-	tick      int64 // by which the clock goes on whenever it is read
+	tick      int64 // added to the clock on every read
 }
 
 func newStage(t *testing.T, memory int64) *stage {
@@ -87,7 +87,7 @@ func (h *stage) end() {
 	h.apply(-1)
 }
 
-// apply applies so many entries; -1: all.
+// apply applies n entries, or all of them if n is -1.
 func (h *stage) apply(n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -195,7 +195,7 @@ func (h *stage) AwaitPrepared(context.Context, catalog.ID) error {
 
 func (h *stage) head(key string) []byte { return layout{1, h.desc}.head(nil, []byte(key)) }
 
-// lend gives keys to a transaction.
+// lend locks keys for a transaction.
 func (h *stage) lend(keys ...string) {
 	for _, key := range keys {
 		_, err := h.borrow(0, key)
@@ -203,7 +203,7 @@ func (h *stage) lend(keys ...string) {
 	}
 }
 
-// commit ends a transaction that has a key. A dump that is nil leaves it as it is.
+// commit ends the transaction that holds a key. A nil dump leaves the key unchanged.
 func (h *stage) commit(key string, dump []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -222,7 +222,7 @@ func (h *stage) commit(key string, dump []byte) {
 	})
 }
 
-// turn makes one of commands, whose arguments have spaces between them.
+// turn builds a segment from commands with space-separated arguments.
 func turn(flags keyspace.Flags, commands ...string) keyspace.Turn {
 	t := keyspace.Turn{Flags: flags}
 	for _, c := range commands {
@@ -250,7 +250,7 @@ func (h *stage) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Out
 	return outcomes
 }
 
-// do returns the reply to a command, without the ends of its lines.
+// do returns the reply to a command, with spaces in place of line endings.
 func (h *stage) do(format string, args ...any) string {
 	h.t.Helper()
 	o := h.run(true, turn(keyspace.Permit, fmt.Sprintf(format, args...)))[0]
@@ -284,7 +284,7 @@ func named(names ...string) (keys plan.Keys) {
 	return keys
 }
 
-// borrow has a transaction lock keys and read them.
+// borrow locks keys for a transaction and reads them.
 func (h *stage) borrow(limit int64, names ...string) (rows []*value.Batch, err error) {
 	for _, name := range names {
 		h.locks[string(h.head(name))] = true

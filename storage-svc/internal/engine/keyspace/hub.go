@@ -14,47 +14,49 @@ import (
 
 const (
 	feedLife  = 10 * time.Second
-	feedBytes = 64 << 20 // of messages that wait; while a feed has more, further ones stay in the outbox
-	takeBytes = 1 << 20  // beyond which an answer takes no further message
+	feedBytes = 64 << 20 // queued bytes above which a feed is full, and new messages stay in the outbox
+	takeBytes = 1 << 20  // a response takes no more messages beyond this size
 	maxFeeds  = 4096
-	// topicBytes bounds the names that the clients of one frontend have subscribed to.
+	// topicBytes limits the total size of the names that one frontend's clients subscribe to.
 	topicBytes = 256 << 20
-	// feedPatience is how long a feed that is full may take nothing, before it is given up.
+	// feedPatience is how long a full feed may go unread before it is closed.
 	feedPatience = time.Second
 )
 
-// hub hands messages to the feeds of frontends, if its shard is that of keyspace.Home; else it sends them
-// there. It keeps nothing beyond the run.
+// hub distributes pub/sub messages. On the home shard, which has keyspace.Home, it appends them to
+// the feeds of frontends. On other shards it forwards them to the home shard. Its state lasts for
+// one leader epoch.
 type hub struct {
 	home      bool
 	feedBytes int
-	more      chan struct{} // outbox has messages
+	more      chan struct{} // signaled when the outbox has messages
 
-	out    sync.Mutex // guards what follows it; it is taken under the shard's mutex, and under mu
+	out    sync.Mutex // guards the fields up to mu; acquired after the shard's mutex and after mu
 	outbox []byte
-	lost   time.Time // when messages were last, unless home has heard of it
-	// carried is closed when the messages that are in the outbox now have gone home; nil: nobody waits for
-	// that. Nobody does while home is away.
+	lost   time.Time // time of the last message loss not yet reported to the home shard
+	// carried is closed when the messages now in the outbox have been forwarded. It is nil if no
+	// publisher is waiting. Publishers do not wait while away is set, which means that the home
+	// shard is unreachable.
 	carried chan struct{}
 	away    bool
 
-	mu     sync.Mutex // guards all below; it is taken under Store.mu
+	mu     sync.Mutex // guards the fields below; acquired after Store.mu
 	feeds  map[uint64]*feed
 	closed bool
-	behind time.Time     // since when the outbox has waited for feeds, without having been empty
-	room   chan struct{} // closed when a feed has less, or has ended; nil: nobody waits
+	behind time.Time     // since when the outbox has been continuously waiting for full feeds
+	room   chan struct{} // closed when a feed is read or closed; nil if there is no waiter
 }
 
-// feed is what a frontend has subscribed to, and has not got yet.
+// feed holds a frontend's subscriptions and the messages that it has not acknowledged yet.
 type feed struct {
-	topics        [keyspace.ShardChannel + 1]map[string]int // clients
-	bytes         int                                       // of topics
+	topics        [keyspace.ShardChannel + 1]map[string]int // number of clients per topic
+	bytes         int                                       // size of topics
 	messages      []byte
-	taken         uint64 // bytes before messages
+	taken         uint64 // stream offset of messages[0]
 	opened, heard time.Time
-	full          time.Time     // since when it has kept messages waiting, and taken nothing
-	number        uint64        // of the last subscriptions
-	news          chan struct{} // closed when there are messages, or it has ended; nil: nobody waits
+	full          time.Time     // since when the feed has been full and unread
+	number        uint64        // sequence number of the last subscription update
+	news          chan struct{} // closed when messages arrive or the feed ends; nil if there is no waiter
 }
 
 func (h *hub) init(home bool) {
@@ -75,8 +77,8 @@ func (f *feed) audience(m keyspace.Message) int {
 	return n
 }
 
-// audience counts who has subscribed to a message, as far as that is known here, and tells whether it is
-// worth sending.
+// audience returns the number of subscribers to a message that this shard knows of, and whether the
+// message needs to be sent.
 func (h *hub) audience(m keyspace.Message) (clients int, wanted bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -100,14 +102,15 @@ func (h *hub) subscriptions(yield func(keyspace.Subscription) bool) {
 	}
 }
 
-// post takes messages that stand. It is called as their entry is applied, and so waits for nobody.
+// post adds committed messages to the outbox. It is called while their log entry is applied, so it
+// must not block.
 func (h *hub) post(messages []byte) {
 	if len(messages) == 0 {
 		return
 	}
 	h.out.Lock()
 	defer h.out.Unlock()
-	if h.home || len(h.outbox) < h.feedBytes { // at home who publishes waits for deliver
+	if h.home || len(h.outbox) < h.feedBytes { // on the home shard, publishers wait in Deliver, which bounds the outbox
 		h.outbox = append(h.outbox, messages...)
 	} else {
 		h.lost = time.Now()
@@ -122,7 +125,7 @@ func (h *hub) stir() {
 	}
 }
 
-// posted takes the first messages out of the outbox.
+// posted removes and returns the first messages of the outbox.
 func (h *hub) posted() []byte {
 	h.out.Lock()
 	defer h.out.Unlock()
@@ -133,14 +136,15 @@ func (h *hub) posted() []byte {
 	return next
 }
 
-// Deliver returns once the feeds have what was published in this shard by entries that are applied, or
-// will be ended for it: what a client publishes next, elsewhere, must not overtake it.
+// Deliver returns once the messages of all applied entries of this shard are in the feeds, or the
+// feeds are going to be closed for missing them. This keeps a message that the client publishes
+// next, on another shard, from overtaking them.
 func (st *Store) Deliver(ctx context.Context) {
 	h := &st.hub
 	if h.home {
 		for room := h.handOut(); room != nil; room = h.handOut() {
 			if _, err := park(ctx, room, feedPatience/4); err != nil {
-				break // carry goes on
+				break // drainOutbox continues in the background
 			}
 		}
 		return
@@ -160,7 +164,7 @@ func (st *Store) Deliver(ctx context.Context) {
 	}
 }
 
-// handOut empties the outbox into the feeds, or returns what to wait for while one is full.
+// handOut moves the outbox into the feeds. If a feed is full, it returns a channel to wait on.
 func (h *hub) handOut() (room chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -183,7 +187,8 @@ func (h *hub) pending() bool {
 	return len(h.outbox) > 0
 }
 
-// crowded tells whether a feed is full, and ends those that have been waited for long enough. Caller holds h.mu.
+// crowded reports whether any feed is full, after closing the feeds that have been full for too
+// long. The caller holds h.mu.
 func (h *hub) crowded() (full bool) {
 	for id, f := range h.feeds {
 		if len(f.messages) <= h.feedBytes {
@@ -200,7 +205,7 @@ func (h *hub) crowded() (full bool) {
 	return full
 }
 
-// eased wakes who waits for room. Caller holds h.mu.
+// eased wakes the publishers that are waiting for a full feed. The caller holds h.mu.
 func (h *hub) eased() {
 	if h.room != nil {
 		close(h.room)
@@ -208,7 +213,7 @@ func (h *hub) eased() {
 	}
 }
 
-// whole returns messages up to the first that is none.
+// whole returns the messages that precede the first malformed one.
 func whole(messages []byte) []byte {
 	for rest := messages; ; {
 		_, behind, err := keyspace.NextMessage(rest)
@@ -219,7 +224,8 @@ func whole(messages []byte) []byte {
 	}
 }
 
-// send hands out messages, up to the first that is none. Caller holds h.mu.
+// send appends messages to the subscribed feeds, stopping at the first malformed one. The caller
+// holds h.mu.
 func (h *hub) send(messages []byte) {
 	for {
 		m, rest, err := keyspace.NextMessage(messages)
@@ -244,7 +250,7 @@ func (f *feed) tell() {
 	}
 }
 
-// some returns the first messages, about takeBytes of them.
+// some returns the first messages, about takeBytes in total.
 func some(messages []byte) []byte {
 	rest := messages
 	for len(rest) > 0 && len(messages)-len(rest) < takeBytes {
@@ -254,7 +260,8 @@ func some(messages []byte) []byte {
 	return messages[:n:n]
 }
 
-// carry empties the outbox until the run ends. Messages go home at most once.
+// carry delivers or forwards the outbox until the leader epoch ends. Each message is forwarded at
+// most once.
 func (st *Store) carry() {
 	for {
 		select {
@@ -271,7 +278,8 @@ func (st *Store) carry() {
 	}
 }
 
-// Lost has the feeds ended that are from before a time: messages for them may have been lost until then.
+// Lost reports that messages may have been lost up to the given time. The feeds that were opened
+// before then will be closed.
 func (st *Store) Lost(until time.Time) {
 	h := &st.hub
 	h.out.Lock()
@@ -282,7 +290,8 @@ func (st *Store) Lost(until time.Time) {
 	h.stir()
 }
 
-// forward tells home of a loss, and sends it all messages so far. It is false if there is neither.
+// forward reports any loss to the home shard and then sends it the outbox. It returns false if
+// there was nothing to do.
 func (st *Store) forward() bool {
 	h := &st.hub
 	h.out.Lock()
@@ -321,7 +330,7 @@ func (st *Store) forward() bool {
 	return true
 }
 
-// expire ends the feeds of frontends that have gone.
+// expire closes the feeds of frontends that have stopped polling.
 func (h *hub) expire(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -351,14 +360,15 @@ func (h *hub) close() {
 
 var errNoFeed error = dberr.New(dberr.UndefinedObject, "messages may have been missed")
 
-// Feed carries out a plan.Feed.
+// Feed executes a plan.Feed.
 func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
 	h := &st.hub
 	switch {
 	case !h.home:
 		return nil, keyspace.ErrMalformed
 	case op.Verb == plan.FeedPublish:
-		// The outbox keeps their order, and their sender must not take a long wait for a loss.
+		// The outbox preserves the order of the messages. The wait is limited, because the sender
+		// would treat a long delay as a loss.
 		soon, cancel := context.WithTimeout(ctx, feedPatience)
 		defer cancel()
 		h.post(whole(op.Data))
@@ -376,7 +386,8 @@ func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
 	return messages, err
 }
 
-// serve does what can be done at once. Who takes and finds nothing gets something to wait for.
+// serve performs the non-blocking part of an operation. For a FeedTake that finds no messages, it
+// returns a channel to wait on.
 func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -424,7 +435,7 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 }
 
 func (f *feed) subscribe(number uint64, data []byte) (err error) {
-	if number < f.number { // its sender has given it up, and sent it again
+	if number < f.number { // a delayed request that the sender has already superseded
 		return nil
 	}
 	f.number = number

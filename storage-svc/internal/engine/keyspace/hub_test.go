@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// astray is a Host that loses all messages, and the first word of that.
+// astray is a Host that loses all messages, and also the first report of that loss.
 type astray struct {
 	engine.Host
 	home  *Store
@@ -74,7 +74,7 @@ func TestLateSubscriptionsUndoNothing(t *testing.T) {
 	}
 }
 
-// slow is a Host whose messages take a second to get home.
+// slow is a Host whose messages take a second to reach the home shard.
 type slow struct {
 	engine.Host
 	got chan []byte
@@ -92,14 +92,15 @@ func TestWhoPublishesWaitsUntilHomeHasIt(t *testing.T) {
 		st := NewStore(t.Context(), 2, false, host, nil)
 		go st.carry()
 		st.hub.post(keyspace.Message{}.Append(nil))
-		synctest.Wait() // it is on its way
+		synctest.Wait() // the message is in flight
 		if st.Deliver(t.Context()); len(host.got) == 0 {
 			t.Error("the client's next message may overtake this one")
 		}
 	})
 }
 
-// A frontend that keeps asking gets all of a burst, and one that has gone holds it up only for a moment.
+// A frontend that keeps polling receives a whole burst, and a frontend that has stopped delays it
+// only briefly.
 func TestABurstWaitsForTheFeeds(t *testing.T) {
 	for _, forwarded := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -134,7 +135,7 @@ func TestABurstWaitsForTheFeeds(t *testing.T) {
 	}
 }
 
-// distant is a Host whose messages take a second to get to its home.
+// distant is a Host whose messages take a second to reach its home Store.
 type distant struct{ astray }
 
 func (d *distant) Send(ctx context.Context, vshard uint16, op func() plan.Op) error {
@@ -156,7 +157,7 @@ func TestNoMessageFollowsOneThatTheOutboxHasDropped(t *testing.T) {
 		_, err := home.Feed(t.Context(), &plan.Feed{Verb: plan.FeedOpen, Data: keyspace.Subscription{Clients: 1}.Append(nil)})
 		must(t, err)
 		go func() {
-			for i := range byte(20) { // the first is on its way, the second waits, and the third is dropped
+			for i := range byte(20) { // the first is in flight, the second waits, and the third is dropped
 				other.hub.post(keyspace.Message{Payload: []byte{i}}.Append(nil))
 				park(t.Context(), nil, 300*time.Millisecond)
 			}

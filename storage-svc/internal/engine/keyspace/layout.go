@@ -11,20 +11,22 @@ import (
 )
 
 const (
-	// An object becomes large with more elements, or more bytes of memory, and stays so.
+	// An object becomes large when it exceeds either limit, the number of elements or the bytes of
+	// memory, and then stays large.
 	smallElements = 128
 	smallBytes    = 8 << 10
 
 	largeMark = 0xff
 )
 
-// layout says where a keyspace lies in a shard. What it returns are prefixes (see package mvcc).
+// layout computes the storage keys of a keyspace in a shard. Unless noted, its methods return
+// prefixes (see package mvcc).
 type layout struct {
 	shard uint32
 	desc  *catalog.Collection
 }
 
-// position appends the prefix with which the heads of a hash begin.
+// position appends the prefix that all heads with the given hash share.
 func (l layout) position(dst []byte, hash uint32) []byte {
 	return binary.BigEndian.AppendUint32(mvcc.AppendHeader(dst, l.shard, l.desc.ID, mvcc.Heads), hash)
 }
@@ -33,7 +35,7 @@ func (l layout) head(dst, key []byte) []byte {
 	return append(l.position(dst, keyspace.Hash(l.desc, key)), key...)
 }
 
-// keyOf takes the prefix of a head apart.
+// keyOf splits the prefix of a head into hash and key.
 func keyOf(prefix []byte) (hash uint32, key []byte, err error) {
 	at := mvcc.UserKey(prefix)
 	if len(at) < 4 {
@@ -42,23 +44,23 @@ func keyOf(prefix []byte) (hash uint32, key []byte, err error) {
 	return binary.BigEndian.Uint32(at), at[4:], nil
 }
 
-// heads returns the bounds, as keys, of the heads from a hash on.
+// heads returns iterator bounds (full keys) for the heads starting at a hash.
 func (l layout) heads(from uint32) (lower, upper []byte) {
 	return mvcc.AppendBare(nil, l.position(nil, from)), mvcc.AppendBare(nil, mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Heads+1))
 }
 
-// all returns the bounds, as keys, of heads and elements.
+// all returns iterator bounds (full keys) for all heads and elements.
 func (l layout) all() (lower, upper []byte) {
 	lower, _ = l.heads(0)
 	return lower, mvcc.AppendBare(nil, mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Elements+1))
 }
 
-// elements returns what the prefixes of a key's elements begin with.
+// elements returns the prefix that all elements of a key share.
 func (l layout) elements(key string) []byte {
 	return append(binary.BigEndian.AppendUint32(mvcc.AppendHeader(nil, l.shard, l.desc.ID, mvcc.Elements), uint32(len(key))), key...)
 }
 
-// bounds returns those, as keys, of all that begins with a prefix.
+// bounds returns iterator bounds (full keys) for everything that starts with prefix.
 func bounds(prefix []byte) (lower, upper []byte) {
 	upper = bytes.Clone(prefix)
 	for upper[len(upper)-1] == 0xff {
@@ -68,12 +70,12 @@ func bounds(prefix []byte) (lower, upper []byte) {
 	return mvcc.AppendBare(bytes.Clone(prefix), nil), mvcc.AppendBare(upper, nil)
 }
 
-// head is the value of a head, taken apart.
+// head is the decoded value of a head.
 type head struct {
 	kind    object.Kind
 	expires int64
-	dump    []byte // of a small object
-	size    uint64 // of a large one, in memory
+	dump    []byte // set for a small or packed object
+	size    uint64 // memory size of a large object
 }
 
 func decodeHead(val []byte) (h head, err error) {
@@ -96,12 +98,13 @@ func decodeHead(val []byte) (h head, err error) {
 	return h, err
 }
 
-// bulky tells whether an object is to be stored as elements.
+// bulky reports whether an object is big enough to be stored as separate elements.
 func bulky(items object.Items) bool {
 	return items != nil && (items.Elements() > smallElements || items.Size() > smallBytes)
 }
 
-// measure returns the bytes of the names and values of elements, with some more for each. It stops beyond most.
+// measure returns the total size of the elements' names and values, plus each bytes per element. It
+// stops once the total exceeds most.
 func measure(items object.Items, each int, most int64) (n int64) {
 	for name, value := range items.Each {
 		if n += int64(each + len(name) + len(value)); n > most {
@@ -111,8 +114,9 @@ func measure(items object.Items, each int, most int64) (n int64) {
 	return n
 }
 
-// journal writes the changes of a large object's elements. Once the step has written too much it only
-// counts: the unit is undone then, but its command goes on to its end.
+// journal writes the changes to a large object's elements. Once the step has exceeded its write
+// limit, the journal only counts bytes: the unit will be rolled back, but its current command runs
+// to completion.
 type journal struct {
 	t      *table
 	prefix []byte
@@ -145,8 +149,9 @@ func (j *journal) set(name, value []byte) {
 	j.t.st.host.Set(j.key(name), j.t.st.val)
 }
 
-// meter counts what a bulky object gains that is not large yet: its elements are written when the step ends,
-// and no unit can fail any more. Each of them repeats the key.
+// meter counts the growth of an object that is bulky but not yet stored as elements. Its elements
+// are written at the end of the step, when no unit can fail any more, so they must be charged in
+// advance. Each stored element repeats the key.
 type meter struct {
 	t   *table
 	key int
@@ -155,11 +160,12 @@ type meter struct {
 func (m meter) Set(name, value []byte) { m.t.spendWriting(int64(m.key + len(name) + len(value))) }
 func (m meter) Delete([]byte)          {}
 
-// fewElements is how many are deleted one by one: a range costs every later read of the store something.
+// fewElements is the maximum number of elements that are deleted individually, because a range
+// tombstone slows down later reads.
 const fewElements = 1024
 
-// dropElements removes those of an object that is large no more. It does so whatever the step has written,
-// since the removal of a key that has expired is never undone.
+// dropElements deletes the stored elements of a large object. It ignores the step's write limit,
+// because the removal of an expired key is never rolled back.
 func (t *table) dropElements(s *slot) {
 	if !s.is(large) {
 		return
@@ -180,16 +186,17 @@ func (t *table) dropElements(s *slot) {
 	}
 }
 
-// repeated returns the bytes that its key takes in the elements of an object.
+// repeated returns the total size of the copies of the key in an object's stored elements.
 func (s *slot) repeated() int64 { return int64(s.Items.Elements()) * int64(len(s.key)) }
 
-// staysPacked tells that no step could write the elements of an object that a transaction has left in its head.
+// staysPacked reports whether the elements of a packed object are too big for any step to write
+// separately.
 func (t *table) staysPacked(s *slot) bool {
 	return s.is(packed) && s.Items != nil && s.repeated() > t.st.memory.entry()
 }
 
-// write adds a slot that has changed to the entry. No unit has paid for the elements of one that is packed:
-// they are written if the step has room left.
+// write adds a modified slot to the log entry. No unit was charged for the elements of a packed
+// object, so it is unpacked only if the step is still within its write limit.
 func (t *table) write(s *slot) {
 	switch st := t.st; {
 	case s.is(large):
@@ -206,7 +213,7 @@ func (t *table) write(s *slot) {
 	t.writeHead(s)
 }
 
-// unpack makes an object large, and returns the bytes of its elements.
+// unpack stores an object as separate elements and returns their size in bytes.
 func (t *table) unpack(s *slot) (n int64) {
 	j := t.journal(s)
 	for name, value := range s.Items.Each {

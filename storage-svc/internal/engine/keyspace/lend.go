@@ -15,11 +15,13 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// A transaction writes heads as it writes rows, past the table. So before it reads a key, which it has
-// locked, the key is made a head without elements, and its slot says that it is lent. Who finds such a slot
-// asks whether the lock is still held, and then reads the head again.
+// A transaction writes heads like rows, bypassing the in-memory table. So before it reads a key
+// that it has locked, the key is packed into its head and its slot is marked as lent. A command
+// that finds a lent slot checks whether the lock is still held, and reloads the head once it is
+// not.
 
-// Lend yields the rows of keys that a transaction has locked. own has what it has written.
+// Lend yields the rows for keys that a transaction has locked, and marks them as lent. own holds
+// the transaction's uncommitted writes.
 func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceLend, own Own, propose Propose, yield Yield) error {
 	left := cmp.Or(op.Limit, math.MaxInt64)
 	return st.readKeys(ctx, c, op.Keys, propose, yield, func(t *table, key []byte, out *rows) {
@@ -32,7 +34,7 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 		}
 		digest := uint64(0)
 		defer func() {
-			if _, waits := st.err.(notYet); st.err == nil || !waits && !s.is(large) { // else the transaction has not read it
+			if _, waits := st.err.(notYet); st.err == nil || !waits && !s.is(large) { // otherwise the transaction has not read the key
 				t.lend(s, digest)
 			}
 		}()
@@ -43,7 +45,7 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 			}
 			t.takeBack(s)
 		}
-		if !s.is(packed) { // the transaction may have read that, and then nobody else may get at it meanwhile
+		if !s.is(packed) { // the transaction may have read a packed key before, so it must stay lent and cannot be loaded in the background
 			t.Expect(key)
 		}
 		if t.see(s) == nil {
@@ -67,8 +69,8 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 	})
 }
 
-// lendable returns about the bytes of a key and its dump, but never more. It refuses one that has more than
-// are left, or that cannot be packed.
+// lendable returns a close lower bound for the size of a key and its dump. It fails if that exceeds
+// left, or if the object cannot be packed.
 func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
 	st := t.st
 	if s.is(large) && t.object(s) == nil {
@@ -84,7 +86,7 @@ func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
 	case max(size, int64(s.Items.Size())) > most:
 		return 0, dberr.New(dberr.ProgramLimitExceeded, "key %.100q of keyspace %q has more than the %d MiB that a transaction can lock", s.key, t.desc.Name, most>>20).
 			WithHint("Use the commands of Redis for it, such as DEL.")
-	case size > pieceBytes: // less is written even on a full disk, since a DELETE begins so
+	case size > pieceBytes: // smaller objects are packed even on a full disk, because DELETE starts this way
 		if err := st.host.Space(); err != nil {
 			return 0, dberr.Wrap(err, dberr.CodeOf(err), "key %.100q of keyspace %q cannot be locked", s.key, t.desc.Name).
 				WithHint("The command DEL of Redis needs no room.")
@@ -93,7 +95,7 @@ func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
 	return size, nil
 }
 
-// pack has all of a key in its head, whose digest it returns.
+// pack stores a whole object in its head and returns the digest of the dump.
 func (t *table) pack(s *slot) uint64 {
 	st := t.st
 	if s.is(large) {
@@ -111,7 +113,8 @@ func (t *table) pack(s *slot) uint64 {
 	return digestOf(st.val)
 }
 
-// Storing comes before a transaction writes keys, which must be lent. They count as changed, whatever it writes.
+// Storing must be called before a transaction writes keys, which must be lent. The keys then count
+// as changed for WATCH, whatever is written.
 func (st *Store) Storing(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose) error {
 	return st.step(ctx, c, propose, func(t *table) error {
 		for _, k := range keys {
@@ -125,10 +128,11 @@ func (st *Store) Storing(ctx context.Context, c *catalog.Collection, keys plan.K
 	})
 }
 
-// digestOf tells dumps apart; it is never 0.
+// digestOf returns a hash of a dump that is never 0.
 func digestOf(dump []byte) uint64 { return xxhash.Sum64(dump) | 1 }
 
-// lend forgets what a slot has. Unless that has the same digest when it is recalled, the key has changed.
+// lend discards a slot's contents and marks it as lent. The key counts as changed unless it has the
+// same digest when it is reloaded.
 func (t *table) lend(s *slot, digest uint64) {
 	if s.Items != nil {
 		s.Items.Follow(nil)
@@ -139,8 +143,8 @@ func (t *table) lend(s *slot, digest uint64) {
 	t.st.hurry()
 }
 
-// recall reads the head of a key that is lent, and takes it back, unless its lock is held. Then it only
-// reads if it is asked to peek.
+// recall reloads the head of a lent key, and clears the lent flag if the lock was released. While
+// the lock is held it reads the committed value only if peek is set.
 func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 	if t.st.peeked {
 		return true, nil
@@ -186,10 +190,12 @@ func (t *table) takeBack(s *slot) {
 	}
 }
 
-// errUndecided stops a unit about all keys until the transactions are decided that have prepared some.
+// errUndecided stops a unit that covers all keys until the transactions that have prepared any of
+// them are resolved.
 var errUndecided = errors.New("the command has to wait for transactions")
 
-// decided fails where a transaction whose client may have heard of its commit has yet to be resolved.
+// decided fails the unit if a prepared transaction is unresolved, because its client may already
+// have seen it commit.
 func (t *table) decided() bool {
 	if st := t.st; len(t.lent) > 0 && !st.awaited && st.host.Undecided(t.desc.ID, false) {
 		t.fail(errUndecided)
@@ -197,14 +203,15 @@ func (t *table) decided() bool {
 	return t.st.err == nil
 }
 
-// recallPortion is how many keys one step asks about.
+// recallPortion is the number of lent keys that one step checks.
 const recallPortion = 1000
 
-// recallSome takes back keys whose transactions have ended, and tells whether there may be more.
+// recallSome reloads lent keys whose transactions have ended, and reports whether there may be
+// more.
 func (t *table) recallSome() (more bool) {
 	asked, before := 0, len(t.lent)
 	for s := range t.lent {
-		_, _ = t.recall(s, false) // one that cannot be read is left to who asks for it
+		_, _ = t.recall(s, false) // a read error is reported when the key is next used
 		if asked++; asked == recallPortion {
 			return len(t.lent) < before
 		}

@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// hugeBytes is about what takes a millisecond to load.
+	// hugeBytes is roughly the object size that takes a millisecond to load.
 	hugeBytes = 256 << 10
-	// loadsAside is how many such objects a store loads at once.
+	// loadsAside is the number of huge objects that a Store loads concurrently in the background.
 	loadsAside = 2
 )
 
-// load makes a slot of a key's head; a trace if it has none, since a command asks several times.
+// load creates a slot from a key's head. A missing key also gets a slot, because a command looks up
+// its key several times.
 func (t *table) load(hash uint32, key []byte) *slot {
 	val, err := t.st.host.Applied(mvcc.AppendVersion(nil, t.head(nil, key), 0))
 	if val == nil && err == nil {
@@ -37,13 +38,13 @@ func (t *table) load(hash uint32, key []byte) *slot {
 		t.fail(err)
 		return nil
 	}
-	s.flags |= s.census() // it was counted before
+	s.flags |= s.census() // the key is already included in the counts
 	t.slots.add(s)
 	t.spend(t.weigh(s))
 	return s
 }
 
-// fill gives an empty slot what its head says.
+// fill initializes an empty slot from the value of its head.
 func (l layout) fill(s *slot, val []byte) error {
 	h, err := decodeHead(val)
 	brief := h.dump != nil && (h.kind == object.KindString || len(h.dump) <= smallBytes)
@@ -73,7 +74,8 @@ func (l layout) damaged(key string, err error) error {
 	return dberr.Wrap(err, dberr.CodeOf(err), "key %q of keyspace %q cannot be read", key, l.desc.Name)
 }
 
-// written makes iterators see all keys that have no slot, and the elements of those that are cold.
+// written flushes the write-behind buffer if necessary, so that iterators see all keys without a
+// slot and the elements of cold slots.
 func (t *table) written() error {
 	if !t.unwritten {
 		return nil
@@ -83,11 +85,11 @@ func (t *table) written() error {
 	return err
 }
 
-// warm loads the elements of a slot that is cold.
+// warm loads the elements of a cold slot.
 func (t *table) warm(s *slot) error {
 	if s.is(packed) {
 		items, err := t.decodeElements(s.key, s.Bytes)
-		if err == nil { // whatever memory it takes, it can be read
+		if err == nil { // cap the charge, so that an object of any size can be read
 			t.spend(min(t.warmed(s, items), t.st.memory.volume()/2))
 		}
 		return err
@@ -112,7 +114,7 @@ func (t *table) warmed(s *slot, items object.Items) (grown int64) {
 	return t.weigh(s)
 }
 
-// notYet stops a unit until something has happened.
+// notYet is an error that stops a unit until the channel is closed.
 type notYet chan struct{}
 
 func (notYet) Error() string { return "the command has to wait" }
@@ -126,7 +128,8 @@ func (w notYet) await(ctx context.Context) error {
 	}
 }
 
-// loadAside is warm while others go on. Should it fail, who has waited tries by himself.
+// loadAside loads the elements of a slot in the background, so that other commands can proceed. If
+// it fails, the waiting request repeats the load within its own step.
 func (t *table) loadAside(s *slot) notYet {
 	if done := t.loading[s]; done != nil {
 		return done
@@ -187,7 +190,8 @@ func (l layout) readElements(ctx context.Context, host engine.Host, key string, 
 	return items, nil
 }
 
-// each calls f with the prefixes and values of an iterator as long as that asks for more, and closes it.
+// each calls f with each prefix and value of an iterator until f returns false, and then closes the
+// iterator.
 func each(it *pebble.Iterator, f func(prefix, val []byte) (more bool, err error)) (err error) {
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for more := it.First(); more; more = more && it.Next() {

@@ -21,13 +21,14 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// trial does the same to a store and to a map, while entries are applied late, slots leave, leaders change,
-// units are undone, steps run out of room or patience, and transactions borrow keys.
+// trial applies the same operations to a Store and to a map. Meanwhile entries are applied late,
+// slots are evicted, leaders change, units are rolled back, steps hit their limits or time out, and
+// transactions lock keys.
 type trial struct {
 	*stage
 	rand  *rand.Rand
 	model *command.Scratch
-	held  map[string]bool // by transactions
+	held  map[string]bool // keys locked by transactions
 	marks map[string][2]int64
 }
 
@@ -50,7 +51,7 @@ func TestAStoreIsAMap(t *testing.T) {
 	}
 }
 
-// stalling is a disk for which some steps wait in vain.
+// stalling simulates a disk on which some steps time out.
 func stalling(r *rand.Rand) func(context.Context) error {
 	over := make(notYet)
 	close(over)
@@ -62,7 +63,7 @@ func stalling(r *rand.Rand) func(context.Context) error {
 	}
 }
 
-// tightly has f take steps that may write little, unless there is plenty of memory.
+// tightly runs f with a low write limit per step, unless memory is plentiful.
 func (x *trial) tightly(f func()) {
 	least := x.memory.least
 	x.memory.least = 4 << 10 << x.rand.IntN(6)
@@ -101,7 +102,7 @@ func (x *trial) act() {
 	}
 }
 
-// key returns one that no transaction has.
+// key returns a random key that is not locked.
 func (x *trial) key() string {
 	for {
 		if k := fmt.Sprint("k", x.rand.IntN(12), [...]string{"", "\xff", longKey[:100]}[x.rand.IntN(3)]); !x.held[k] {
@@ -165,7 +166,8 @@ func (x *trial) batch() {
 	}
 }
 
-// compare has the model do as much of a turn as the store has, but for the units that had no room.
+// compare executes on the model the part of a segment that the Store executed, except for units
+// that ran out of memory.
 func (x *trial) compare(t keyspace.Turn, o keyspace.Outcome) {
 	c := command.Call{DB: x.model, Rights: allRights}
 	for t.Commands = t.Commands[:o.Done]; len(t.Commands) > 0; {
@@ -185,11 +187,11 @@ func (x *trial) compare(t keyspace.Turn, o keyspace.Outcome) {
 	}
 }
 
-// undone has a unit fail late, behind one that stands.
+// undone makes a unit fail after it has made changes, following a segment that succeeds.
 func (x *trial) undone() {
 	k := x.key()
 	first := turn(0, x.command(), x.command())
-	const cutOff = "\x01\x00\x05" // a piece of a list
+	const cutOff = "\x01\x00\x05" // a truncated piece of a list dump
 	failing := []string{x.command(), x.command(), "del " + k, "rpush " + k + " e", keyspace.Restore + " " + k + " " + cutOff + " 1"}
 	if len(x.held) == 0 && x.rand.IntN(5) == 0 {
 		failing[1] = "flushdb"
@@ -224,7 +226,7 @@ func (x *trial) same(batches []*value.Batch) (keys []string) {
 	return keys
 }
 
-// show returns what a dump has, in whatever order.
+// show formats a dump independently of the order of its elements.
 func (x *trial) show(dump string) string {
 	o, err := object.Decode([]byte(dump))
 	if err != nil || o.Items == nil {
@@ -278,7 +280,8 @@ func (x *trial) transact() {
 	}
 }
 
-// object returns what a transaction writes: a string, or what is packed then, and perhaps huge.
+// object returns a value for a transaction to write: a string, or an object that will be packed and
+// may be huge.
 func (x *trial) object() object.Object {
 	var fill string
 	switch n := x.rand.IntN(12); {
@@ -297,7 +300,7 @@ func (x *trial) object() object.Object {
 	return *c.DB.Get([]byte("k"))
 }
 
-// watch sees that a key which has changed has another mark.
+// watch checks that a modified key has a new version.
 func (x *trial) watch() {
 	for _, k := range slices.Sorted(maps.Keys(x.marks))[:min(3, len(x.marks))] {
 		if was := x.marks[k]; !x.held[k] && was[1] != x.model.Mark([]byte(k)) && x.do("%s %s", keyspace.Mark, k) == fmt.Sprint(":", was[0]) {
@@ -347,13 +350,13 @@ func (x *trial) sweep() {
 	if !slices.Equal(read, want) || !slices.Equal(slices.Sorted(slices.Values(scanned)), slices.Sorted(slices.Values(want))) {
 		x.t.Fatalf("SCAN finds %q and a read %q, want %q", scanned, read, want)
 	}
-	if len(x.held) == 0 { // else one may have expired, and count
+	if len(x.held) == 0 { // otherwise a locked key may have expired but still be counted
 		keys, expiring := x.model.Census()
 		x.expect(keyspace.Census, fmt.Sprintf("*2 :%d :%d", keys, expiring))
 	}
 }
 
-// finish lets everything expire that nobody asks for, and sees that nothing is left behind.
+// finish lets keys expire in the background, and checks that nothing is left in storage.
 func (x *trial) finish() {
 	for k := range x.held {
 		x.commit(k, nil)
@@ -374,7 +377,7 @@ func (x *trial) finish() {
 	}
 }
 
-// tendAll tends the keyspace until the wheel has nothing more to do.
+// tendAll runs maintenance until the expiry wheel has nothing left to do.
 func (h *stage) tendAll() {
 	for {
 		h.store.tend(h.desc)

@@ -6,12 +6,13 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// prefetched is how many commands are looked at ahead.
+// prefetched is the number of commands that prefetch looks ahead.
 const prefetched = 32
 
-// prefetch brings the first keys of some commands into the processor's cache, and returns how many bytes
-// these commands have. Bucket, slot, key and value are four misses one behind the other, a third of what a
-// GET costs; in loops that wait for nothing those of many commands overlap.
+// prefetch loads the first key of each upcoming command into the CPU cache, and returns the total
+// length of those commands. A lookup has four dependent cache misses (bucket, slot, key and value),
+// which are a third of the cost of a GET. In loops without dependencies, the misses of many
+// commands overlap.
 func (t *table) prefetch(commands []byte) (n int) {
 	var hashes [prefetched]uint32
 	count, rest := 0, commands
@@ -26,7 +27,8 @@ func (t *table) prefetch(commands []byte) (n int) {
 	return len(commands) - len(rest)
 }
 
-// secondArgument takes the first command off some; all of them if it is malformed.
+// secondArgument returns the second argument of the first command, and the remaining commands. It
+// returns nil for both if the input is malformed.
 func secondArgument(b []byte) (arg, rest []byte) {
 	args, w := binary.Uvarint(b)
 	for i := uint64(0); w > 0; i++ {
@@ -45,7 +47,8 @@ func secondArgument(b []byte) (arg, rest []byte) {
 	return nil, nil
 }
 
-// fetch reads what get would, and returns a sum of it, so that the compiler keeps the reads.
+// fetch touches the memory that get would read. It returns a checksum so that the compiler does not
+// remove the reads.
 func (m *slots) fetch(hashes []uint32) (sum byte) {
 	var found [prefetched]*slot
 	for i, hash := range hashes {

@@ -14,21 +14,21 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Own is what a transaction has written, the latest first.
+// Own holds a transaction's uncommitted writes, newest layer first.
 type Own []*mvcc.Layer
 
-// pieceBytes is the size of the pieces of a dump, and of batches.
+// pieceBytes is the target size of dump pieces and of row batches.
 const pieceBytes = 1 << 20
 
 var rowTypes = []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8), value.Of(value.Int8), value.Of(value.Int8)}
 
-// rows are those that plan.KeyspaceGet describes.
+// rows collects result rows in the format that plan.KeyspaceGet describes.
 type rows struct {
 	batches     []*value.Batch
-	last, bytes int // of the last batch, and of all
+	last, bytes int // size of the last batch, and of all batches
 }
 
-// add adds an object; nil as a row without a piece.
+// add appends the rows for an object. A nil object produces one row without a piece.
 func (r *rows) add(t *table, key []byte, o *object.Object, mark int64, bare bool) {
 	switch {
 	case o == nil:
@@ -58,8 +58,8 @@ func (r *rows) addPiece(t *table, key, piece []byte, number int, mark int64) {
 	r.last, r.bytes = r.last+size, r.bytes+size
 }
 
-// addOwn adds a key as the transaction has written it, and tells whether it has. One that it has removed
-// gets a row only if always.
+// addOwn appends a key as the transaction has written it, and reports whether the transaction wrote
+// it. A key that it deleted gets a row only if always is set.
 func (r *rows) addOwn(t *table, own Own, key []byte, mark int64, bare, always bool) bool {
 	for _, l := range own {
 		v, ok := l.Get(t.head(nil, key))
@@ -82,7 +82,7 @@ func (r *rows) addOwn(t *table, own Own, key []byte, mark int64, bare, always bo
 	return false
 }
 
-// addCommitted adds a key, if it is there. It waits for no lock.
+// addCommitted appends the committed value of a key, if it exists. It does not wait for locks.
 func (r *rows) addCommitted(t *table, key []byte, marked bool) {
 	s := t.see(t.lookup(key))
 	if s == nil {
@@ -99,11 +99,11 @@ func (r *rows) addCommitted(t *table, key []byte, marked bool) {
 	}
 }
 
-// Yield takes the rows of a step, perhaps none, before the next one begins.
+// Yield receives the rows of one step, possibly none, before the next step begins.
 type Yield func([]*value.Batch) error
 
-// readKeys calls read for each key, in as few steps as others can bear. A key for which it fails with notYet
-// it gets again.
+// readKeys calls read for each key, in steps that are short enough not to delay other requests. If
+// read fails with notYet, it is called again for the same key.
 func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose, yield Yield, read func(*table, []byte, *rows)) error {
 	var wait notYet
 	for len(keys) > 0 {
@@ -135,7 +135,7 @@ func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.
 	return nil
 }
 
-// typed makes an error for SQL of what ends a unit.
+// typed converts an error that ends a unit to a SQL error.
 func typed(err error) error {
 	if err == errVolume {
 		return dberr.New(dberr.OutOfMemory, "the keys need more memory than the shard has for them").WithHint("Raise --kv-memory.")
@@ -143,7 +143,7 @@ func typed(err error) error {
 	return err
 }
 
-// Get carries out a plan.KeyspaceGet. Each key is as it is when it is read.
+// Get executes a plan.KeyspaceGet. Each key is returned as of the moment when it is read.
 func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys, own Own, propose Propose, yield Yield) error {
 	if err := st.host.AwaitPrepared(ctx, c.ID); err != nil {
 		return err
@@ -161,17 +161,17 @@ func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys,
 	})
 }
 
-// scanKeys is how many keys a step reads.
+// scanKeys is the number of keys that one step reads.
 const scanKeys = 512
 
-// Scan is a plan.KeyspaceScan under way.
+// Scan is the state of a running plan.KeyspaceScan.
 type Scan struct {
 	st    *Store
 	desc  *catalog.Collection
 	bare  bool
 	own   Own
-	mine  []listed // the keys of own that are still to come, in order
-	from  uint64   // the hash from which on keys are
+	mine  []listed // the remaining keys of own, in order
+	from  uint64   // the hash at which the scan continues
 	after *listed  // the last key that was read
 	wait  notYet
 }
@@ -195,10 +195,10 @@ func (st *Store) Scan(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 	return sc, st.host.AwaitPrepared(ctx, c.ID)
 }
 
-// Done tells that all keys were read.
+// Done reports whether all keys were read.
 func (sc *Scan) Done() bool { return sc.from >= hashes }
 
-// Next returns further rows, perhaps none.
+// Next returns the next rows, possibly none.
 func (sc *Scan) Next(ctx context.Context, propose Propose) ([]*value.Batch, error) {
 	patient := sc.wait != nil
 	if patient {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// fill sends a command with one number after the other, until its key has reached its limit.
+// fill sends a command with increasing numbers until its key reaches the size limit.
 func (h *stage) fill(format string) {
 	h.t.Helper()
 	for i := 1; i < 1000; i++ {
@@ -19,7 +19,7 @@ func (h *stage) fill(format string) {
 	h.t.Fatalf("%s is never refused", format)
 }
 
-// begins is expect for the beginning of the replies to some commands.
+// begins checks that the reply to each command starts with want.
 func (h *stage) begins(want string, commands ...string) {
 	h.t.Helper()
 	for _, command := range commands {
@@ -29,7 +29,7 @@ func (h *stage) begins(want string, commands ...string) {
 	}
 }
 
-// narrowStage has objects stop growing at 16 KiB.
+// narrowStage returns a test host whose objects stop growing at 16 KiB.
 func narrowStage(t *testing.T) *stage {
 	h := newStage(t, 1<<20)
 	h.memory.largest = 16 << 10
@@ -59,7 +59,7 @@ func TestOnlyWhatGrowsIsRefusedOfAFullKey(t *testing.T) {
 	}
 	h.begins("+OK", "rename z old", "set h x")
 
-	// Nor does a key grow that has to be read first.
+	// The limit also applies to a key that has to be loaded first.
 	h.fill("rpush l %d" + padding)
 	h.memory.largest /= 2
 	h.end()
@@ -72,7 +72,7 @@ func TestAFullStreamIsTrimmedByWhoAdds(t *testing.T) {
 	h.fill("xadd x %d f " + padding)
 	h.begins("-OOM the stream has reached", "xadd x minid 1 1000 f v", "xgroup create x g 0")
 	length := h.do("xlen x")
-	h.begins("-OOM", "xadd x maxlen 1 1 f v") // its ID is taken
+	h.begins("-OOM", "xadd x maxlen 1 1 f v") // the ID is too low
 	h.expect("xlen x", length)
 	h.expect("xadd x minid 10 1000 f v", "$6 1000-0")
 }

@@ -12,21 +12,24 @@ import (
 )
 
 const (
-	// A turn stops once it has so many bytes of replies; a batch once it has, or has loaded and written, so many.
+	// A segment stops when its replies exceed turnReplies. A batch stops when its replies exceed
+	// batchReplies, or when it has loaded and written more than batchVolume.
 	turnReplies  = 256 << 10
 	batchReplies = 4 << 20
 	batchVolume  = 16 << 20
-	// batchMillis is after how long it begins no further unit.
+	// batchMillis is the running time after which a batch starts no more units.
 	batchMillis = 20
-	// quickUnits is how many that take no time share a look at the clock, which costs a tenth of a GET.
+	// quickUnits is the number of cheap units that share one clock read, which costs a tenth of a
+	// GET.
 	quickUnits = 32
 
-	// An answer is remembered up to a length, which is greater if it has elements that are nowhere else.
+	// A response is stored for retries only up to a size limit. The limit is higher if the response
+	// contains popped elements, which exist nowhere else.
 	rememberedBytes = 16 << 10
 	rememberedTaken = 3 << 20
 )
 
-// Run carries out a batch, and returns its answer.
+// Run executes a batch and returns its response.
 func (st *Store) Run(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceRun, propose Propose) ([]byte, error) {
 	b := batch{op: op}
 	defer func() {
@@ -45,7 +48,8 @@ func (st *Store) Run(ctx context.Context, c *catalog.Collection, op *plan.Keyspa
 	}
 }
 
-// await readies another step after one that has failed, unless that is the batch's error.
+// await prepares to retry after a failed step, waiting if necessary. It returns an error if the
+// batch has failed.
 func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err error) error {
 	switch e := err.(type) {
 	case *cut:
@@ -56,14 +60,14 @@ func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err
 		return e.await(ctx)
 	}
 	switch err {
-	case errUndecided, errLocks: // of a transaction that is about to end, perhaps
+	case errUndecided, errLocks: // the transaction may be about to end
 		b.asked = true
 		return st.host.AwaitPrepared(ctx, c.ID)
 	case command.ErrNotBrief:
 		select {
 		case st.long <- struct{}{}:
 			b.long, b.room = true, make([]byte, min(b.expected, keyspace.MaxReply))
-			for i := 0; i < len(b.room); i += 4 << 10 { // fresh memory is slow, and others need not wait for it
+			for i := 0; i < len(b.room); i += 4 << 10 { // fault in the pages now, outside the step
 				b.room[i] = 0
 			}
 			return nil
@@ -74,22 +78,23 @@ func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err
 	return err
 }
 
-// batch is a plan.KeyspaceRun under way.
+// batch is the state of a running plan.KeyspaceRun.
 type batch struct {
 	op     *plan.KeyspaceRun
 	answer []byte
 	cut    *cut
-	began  int64 // its step, by the shard's clock
+	began  int64 // start of the current step, by the shard's clock
 	units  int
-	// room is for a long reply, of which so many bytes are expected.
+	// room is a preallocated buffer for a large reply, and expected is that reply's estimated size.
 	room     []byte
 	expected int
-	// Of one that is Alone: it has waited for a load, for transactions, and for Store.long, which it has.
+	// These apply to an unbatched request. patient is set once it has waited for a load, asked once
+	// it has waited for transactions, and long while it holds Store.long.
 	patient, asked, long bool
 }
 
-// cut is a unit that has failed when it had changed something. The whole step is undone then, and taken
-// again up to that unit, which spares all others a log of what they do.
+// cut identifies a unit that failed after it had made changes. The whole step is then rolled back
+// and repeated up to that unit, so units that succeed need no undo log.
 type cut struct {
 	turn, at, length int
 	err              error
@@ -131,11 +136,11 @@ func (b *batch) run(t *table) error {
 	return nil
 }
 
-// turn carries out the batch's turn i, as far as it can be.
+// turn executes as much as possible of the batch's segment i.
 func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
 	st := t.st
 	c, commands := &st.call, turn.Commands
-	if b.op.Alone && turn.Flags&keyspace.Permit == 0 { // few batches are shared, but every client may come alone
+	if b.op.Alone && turn.Flags&keyspace.Permit == 0 { // shared batches are few, but every client may send an unbatched request
 		c.Brief = turnReplies
 	}
 	for begin, fetched := len(c.Buf), 0; o.Stop == keyspace.Finished && o.Done < len(commands); {
@@ -172,7 +177,8 @@ func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, e
 	return o, nil
 }
 
-// stop answers a unit of n bytes that has failed, unless its error is the batch's.
+// stop converts the failure of a unit of n bytes to an outcome. It returns an error if the whole
+// step must fail.
 func (b *batch) stop(c *command.Call, o *keyspace.Outcome, flags keyspace.Flags, n int, err error) error {
 	var undone command.Undone
 	_, waits := err.(notYet)

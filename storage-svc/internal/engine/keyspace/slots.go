@@ -7,35 +7,36 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// slot is what a table knows of a key. One that is not there is the trace of a key, or a guard of one
-// that is lent.
+// slot is the in-memory state of a key. A slot without the flag there either records that the key
+// does not exist (a trace), or stands in for a key that is lent to a transaction.
 type slot struct {
 	next *slot
 	object.Object
 	key string
-	// version is that of its last change, or a later one that no other change of the key has had.
+	// version is the version of the key's last change, or a later one that no other change of the
+	// key has had.
 	version int64
 	hash    uint32
-	size    uint32 // of memory, as it is accounted, in grains
-	due     uint32 // the second at which the wheel has it; 0: not known
+	size    uint32 // accounted memory, in units of grain
+	due     uint32 // the second at which the expiry wheel has the key; 0 if unknown
 	flags   flags
-	kind    object.Kind // of one that is cold
+	kind    object.Kind // the object's kind while the slot is cold
 }
 
 type flags uint16
 
 const (
 	there   flags = 1 << iota
-	large         // it is stored as elements
-	packed        // bulky, but a transaction has left all of it in its head
-	metered       // bulky since the step under way, which has paid for its elements
-	cold          // its elements are not loaded: it is large, or packed and has its dump in Bytes
-	huge          // cold, and nobody else is to wait while they are
-	lent          // the store may have something else: see table.recall
-	dirty         // changed by the step under way
-	novel         // changed since it was read, so that the store may have it late
-	used          // since eviction last came by
-	// What it adds to the table's census.
+	large         // stored as separate elements
+	packed        // bulky, but stored whole in its head by a transaction
+	metered       // became bulky in the current step, which was charged for its elements
+	cold          // elements not loaded: the object is large, or packed with its dump in Bytes
+	huge          // cold, and so big that it is loaded in the background
+	lent          // a transaction may have changed the stored value; see table.reloadLent
+	dirty         // modified by the current step
+	novel         // modified since it was loaded, so Pebble may not have it yet
+	used          // accessed since the last eviction pass
+	// These record whether the slot is included in table.keys and table.expiring.
 	counted
 	countedExpiring
 )
@@ -51,7 +52,7 @@ func (s *slot) kindOf() object.Kind {
 
 const grain = 16
 
-// grains returns the memory of a slot, with its share of the buckets.
+// grains returns the memory of a slot, including its share of the buckets, in units of grain.
 func (s *slot) grains() uint32 {
 	n := int(unsafe.Sizeof(*s)) + 2*grain + len(s.key) + cap(s.Bytes)
 	if s.Items != nil {
@@ -60,8 +61,8 @@ func (s *slot) grains() uint32 {
 	return uint32(n / grain)
 }
 
-// slots is a hash table whose buckets are in the order of the hashes, which makes a hash a cursor. It has
-// segments that grow each by itself, so that none takes long for it.
+// slots is a hash table whose buckets are ordered by hash, so that a hash can serve as a cursor. It
+// is divided into segments that resize independently, which keeps each resize short.
 type slots [segments]struct {
 	buckets []*slot
 	count   int
@@ -73,7 +74,8 @@ const (
 	hashes      = 1 << 32
 )
 
-// shift returns how many low bits the hashes in one of n buckets differ in.
+// shift returns the number of low hash bits that vary within one bucket, for a segment of n
+// buckets.
 func shift(n int) int { return 32 - segmentBits - bits.TrailingZeros(uint(n)) }
 
 func (m *slots) bucket(hash uint32) **slot {
@@ -105,7 +107,7 @@ func (m *slots) add(s *slot) {
 	s.next, *b = *b, s
 }
 
-// remove tells whether the slot was there.
+// remove removes a slot and reports whether it was in the table.
 func (m *slots) remove(s *slot) bool {
 	at := m.bucket(s.hash)
 	for at != nil && *at != nil && *at != s {
@@ -134,7 +136,8 @@ func (m *slots) resize(hash uint32, n int) {
 	}
 }
 
-// neighbours appends the slots from a hash on to the end of its bucket, and returns the first hash behind that.
+// neighbours appends the slots of from's bucket whose hash is at least from, and returns the first
+// hash of the next bucket.
 func (m *slots) neighbours(dst []*slot, from uint32) (_ []*slot, end uint64) {
 	low := shift(max(1, len(m[from>>(32-segmentBits)].buckets)))
 	if b := m.bucket(from); b != nil {

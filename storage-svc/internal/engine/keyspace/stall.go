@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// A step waits for the log or the disk so long at first, and at most.
+// These are the initial and maximum timeouts for a step that waits for the log or the disk.
 const (
 	leastPatience = 100 * time.Millisecond
 	mostPatience  = 5 * time.Second
 )
 
-// patience bounds how long steps wait for something that may be stalled, since all others wait with them.
-// Then the wait goes on beside the steps, and who needs it tries again afterwards. Meanwhile others make
-// new work, so that only a wait within a step is sure to catch up: the next one is twice as long.
-// Guarded by Store.mu.
+// patience limits how long a step waits for an operation that may be stalled, because all other
+// requests wait for the step. After the timeout the wait continues in the background, and the
+// request retries when it ends. Other steps add new work in the meantime, so only a wait inside a
+// step is certain to catch up. The timeout therefore doubles with each failure. It is guarded by
+// Store.mu.
 type patience struct {
-	spent time.Duration // by the last wait, if that was in vain
-	aside notYet        // nil unless one goes on
+	spent time.Duration // the last timeout, if that wait timed out
+	aside notYet        // the background wait, or nil
 }
 
-// await calls wait for the step under way. Its error may be a notYet.
+// await calls wait within the current step. It may return a notYet error.
 func (p *patience) await(st *Store, wait func(context.Context) error) error {
 	if p.aside != nil {
 		return p.aside
@@ -39,7 +40,7 @@ func (p *patience) await(st *Store, wait func(context.Context) error) error {
 	p.spent, p.aside = most, done
 	st.tasks.Go(func() {
 		defer close(done)
-		_ = wait(st.ctx) // who has waited tries by himself
+		_ = wait(st.ctx) // the waiting request sees any error when it retries
 		st.mu.Lock()
 		defer st.mu.Unlock()
 		p.aside = nil
@@ -47,6 +48,7 @@ func (p *patience) await(st *Store, wait func(context.Context) error) error {
 	return done
 }
 
-// settle and writeBehind are those of the Host within a step. Their errors may be a notYet.
+// settle and writeBehind call the Host's AwaitApplied and WriteBehind within a step. They may
+// return a notYet error.
 func (st *Store) settle() error      { return st.settling.await(st, st.host.AwaitApplied) }
 func (st *Store) writeBehind() error { return st.writingBehind.await(st, st.host.WriteBehind) }

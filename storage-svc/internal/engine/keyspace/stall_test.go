@@ -12,7 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// crowded returns a stage from whose memory keys have left, among them the list l. Those named e expire.
+// crowded returns a test host that has evicted keys, including the list l. The keys whose names
+// start with e expire.
 func crowded(t *testing.T) *stage {
 	h := newStage(t, 64<<10)
 	h.do("rpush l%s", strings.Repeat(" e", 200))
@@ -96,7 +97,7 @@ func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
 		h.store.mu.Lock()
 		tb := h.store.tables[h.desc.ID]
 		tb.growWheel(-tb.wheel.bytes)
-		clear(tb.wheel.due) // it has come to its horizon
+		clear(tb.wheel.due) // the wheel has reached its horizon
 		h.store.mu.Unlock()
 		lift := h.stall()
 		go h.store.tend(h.desc)
@@ -107,15 +108,16 @@ func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
 	})
 }
 
-// stall has all that needs the disk wait.
+// stall blocks all operations that need the disk.
 func (h *stage) stall() (lift func()) {
-	h.store.tasks.Wait() // time would stand still while the walk waits for the mutex
+	h.store.tasks.Wait() // fake time would not advance while the walk waits for the mutex
 	lifted := make(chan struct{})
 	h.disk = func(ctx context.Context) error { return notYet(lifted).await(ctx) }
 	return func() { close(lifted) }
 }
 
-// expectAnswers sees that a key in memory is read, once who waits has done so for a while.
+// expectAnswers checks that a cached key can be read after another request has been stalled for a
+// while.
 func (h *stage) expectAnswers() {
 	h.t.Helper()
 	if time.Sleep(time.Second); !h.store.mu.TryLock() {
@@ -126,7 +128,7 @@ func (h *stage) expectAnswers() {
 	h.expect("get hot", "$1 1")
 }
 
-// Under steady writes there is always as much to be written.
+// Under steady writes the backlog never shrinks, so every flush takes equally long.
 func TestWhoNeedsASlowDiskGetsHisTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := crowded(t)

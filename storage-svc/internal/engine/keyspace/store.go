@@ -11,60 +11,63 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// Propose puts the writes that the host has collected into an entry, behind those of all steps before. After
-// an error they never will be.
+// Propose puts the writes that the host has collected into a log entry, ordered after those of all
+// earlier steps. If it fails, the writes are never applied.
 type Propose func(engine.Proposal) error
 
-// Store has the keyspaces of a shard in memory while one run of its leader lasts. It is safe for
-// concurrent use, and takes one step at a time: a batch, a portion of a scan or of its own work. The
-// shard's own mutex is taken within a step, never around one, so that a long step holds up no table of SQL.
+// Store caches the keyspaces of a shard for one leader epoch. It is safe for concurrent use, and
+// runs one step at a time: a batch, a portion of a scan, or a portion of background work. The
+// shard's mutex is acquired inside a step and never held around one, so that a long step does not
+// block SQL tables.
 type Store struct {
 	shard  uint32
 	host   engine.Host
 	memory *Memory
-	ctx    context.Context // ends with the run
+	ctx    context.Context // ends with the leader epoch
 	tasks  sync.WaitGroup
 	hub    hub
-	loads  chan struct{} // has those of table.loadAside that are under way
-	// long has the unit that may have a long reply: such wait for each other, and all others for one of them.
+	loads  chan struct{} // semaphore for table.loadAside
+	// long is held by the one unit that may produce a large reply. Such units run one at a time, so
+	// other requests wait for at most one of them.
 	long chan struct{}
 	wake chan struct{} // see Tend
-	// applied is the version up to which changes are applied.
+	// applied is the latest version whose changes are applied.
 	applied atomic.Int64
 
-	mu     sync.Mutex // guards all below, and the tables
+	mu     sync.Mutex // guards the fields below, and the tables
 	tables map[catalog.ID]*table
-	// version counts changes. It begins anywhere, so that marks of other runs are none of this one.
+	// version counts changes. It starts at a random value, so that WATCH versions from other epochs
+	// do not match.
 	version  int64
-	proposed int64 // version at the last entry
+	proposed int64 // version at the last proposal
 
 	settling, writingBehind patience
 
 	stepping
 	call     command.Call
-	key, val []byte // memory of what is written
-	// ratios are about how much longer answers are than their batches, of those that read and that write.
+	key, val []byte // scratch buffers for writes
+	// ratios estimates the size of a response relative to its batch, for reads and for writes.
 	ratios  [2]float64
 	fetched byte // see slots.fetch
 }
 
-// stepping is what belongs to the step under way.
+// stepping is the state of the current step.
 type stepping struct {
 	request  context.Context
 	dirty    []*slot
 	messages []byte
-	wrote    bool  // something that is no dirty slot
-	spacious bool  // the disk was not full
-	awaited  bool  // its request has waited for the transactions that were prepared when it came
-	flushed  bool  // its table
-	rests    int64 // the newest version that it has seen
-	volume   int64 // bytes that it has loaded or written
-	writing  int64 // those that it has written
-	changes  int   // counts what a unit that fails would have to undo
+	wrote    bool  // has writes other than dirty slots
+	spacious bool  // the disk was checked and is not full
+	awaited  bool  // the request has waited for the transactions that were prepared when it arrived
+	flushed  bool  // the table was flushed
+	rests    int64 // the newest version that the step has read
+	volume   int64 // bytes loaded or written
+	writing  int64 // bytes written
+	changes  int   // counts the changes that a failed unit would have to roll back
 	answer   []byte
 
-	// Of the unit under way.
-	now    int64 // 0 until it is asked for
+	// The following fields belong to the current unit.
+	now    int64 // 0 until first used
 	err    error
 	peeked bool // see table.peekAll
 
@@ -72,7 +75,7 @@ type stepping struct {
 	patient     bool   // huge objects are loaded within the step
 }
 
-// NewStore returns the store of a run, which ends with ctx. Tend must follow.
+// NewStore returns the Store for a leader epoch that ends with ctx. The caller must then run Tend.
 func NewStore(ctx context.Context, shard uint32, home bool, host engine.Host, memory *Memory) *Store {
 	st := &Store{
 		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
@@ -85,7 +88,7 @@ func NewStore(ctx context.Context, shard uint32, home bool, host engine.Host, me
 	return st
 }
 
-// step has f work on a keyspace, and proposes what it has changed. After an error it has changed nothing.
+// step runs f on a keyspace and proposes its changes. If it returns an error, nothing was changed.
 func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propose, f func(*table) error) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -95,7 +98,7 @@ func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propos
 	}
 	ended := false
 	defer func() {
-		if !ended { // by a panic: nobody knows what its objects are like
+		if !ended { // after a panic the objects are in an unknown state
 			st.host.Discard()
 			t.drop()
 		}
@@ -111,7 +114,7 @@ func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propos
 	return err
 }
 
-// begin begins a step. Caller holds st.mu, which is let go while the table cannot be opened yet.
+// begin starts a step. The caller holds st.mu, which is released while waiting to open the table.
 func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, error) {
 	for st.ctx.Err() == nil {
 		st.stepping = stepping{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
@@ -129,7 +132,7 @@ func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, erro
 	return nil, engine.ErrStopped
 }
 
-// table returns that of a keyspace, which it opens if need be.
+// table returns the table of a keyspace, opening it if necessary.
 func (st *Store) table(c *catalog.Collection) (*table, error) {
 	t := st.tables[c.ID]
 	if t == nil {
@@ -141,7 +144,7 @@ func (st *Store) table(c *catalog.Collection) (*table, error) {
 	return t, nil
 }
 
-// propose ends a step that stands.
+// propose completes a successful step.
 func (t *table) propose(propose Propose) error {
 	st := t.st
 	t.signalDirty()
@@ -171,10 +174,11 @@ func (t *table) propose(propose Propose) error {
 	return nil
 }
 
-// inFlight tells whether the change of a version is in an entry that is not applied yet.
+// inFlight reports whether the change with the given version is proposed but not yet applied.
 func (st *Store) inFlight(version int64) bool { return min(version, st.proposed) > st.applied.Load() }
 
-// undo takes back all that the step has done, by forgetting what it has changed: the store has that as it was.
+// undo rolls back the step by discarding the slots that it modified. They are reloaded from
+// storage, which has the old values.
 func (t *table) undo() {
 	st := t.st
 	st.host.Discard()
@@ -190,10 +194,10 @@ func (t *table) undo() {
 	st.dirty, st.messages, st.wrote, st.flushed = st.dirty[:0], nil, false, false
 }
 
-// keepBuffer is how much memory stays for the next step.
+// keepBuffer is the maximum size of a buffer that is kept for the next step.
 const keepBuffer = 1 << 20
 
-// trim gives back memory at the end of a step.
+// trim releases memory at the end of a step.
 func (st *Store) trim() {
 	if cap(st.key) > keepBuffer || cap(st.val) > keepBuffer || cap(st.dirty) > keepBuffer/8 {
 		st.key, st.val, st.dirty = nil, nil, nil

@@ -142,14 +142,14 @@ func TestAUnitThatWritesTooMuchIsUndone(t *testing.T) {
 	h.expect("dbsize", ":0")
 }
 
-// tightStage is one whose steps may write a megabyte.
+// tightStage returns a test host whose steps may write one megabyte.
 func tightStage(t *testing.T) *stage {
 	h := newStage(t, 1<<20)
 	h.memory.least = 1 << 20
 	return h
 }
 
-// longKey has 256 elements in a megabyte.
+// longKey is so long that 256 of its stored elements fill a megabyte.
 var longKey = strings.Repeat("k", 4<<10)
 
 func numbered(format string, n int) string {
@@ -218,7 +218,7 @@ func TestAKeyWithLongElementsCanBeRemoved(t *testing.T) {
 	}
 }
 
-// storeSet has a transaction write a set of the numbers below n.
+// storeSet writes a set of the numbers below n in a transaction.
 func (h *stage) storeSet(key string, n int) {
 	h.t.Helper()
 	set := new(object.Set)

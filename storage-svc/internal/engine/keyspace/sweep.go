@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// listed is a key that is there, or was until it expired.
+// listed is a key that exists, although it may have expired.
 type listed struct {
 	hash    uint32
 	key     string
@@ -20,11 +20,11 @@ func (a listed) compare(b listed) int {
 	return cmp.Or(cmp.Compare(a.hash, b.hash), strings.Compare(a.key, b.key))
 }
 
-// maxListed bounds what is looked at for one call of list.
+// maxListed limits the number of keys that one call of list examines.
 const maxListed = 1 << 14
 
-// list returns the keys whose hashes lie from one on and before end, about count of them, in no order.
-// Of keys that are lent it has what is committed.
+// list returns about count keys, unordered: all keys whose hash is in [from, end). For lent keys it
+// returns the committed state.
 func (t *table) list(from uint32, count int) (keys []listed, end uint64, err error) {
 	t.st.rests = t.st.version
 	count, end = min(max(count, 1), maxListed), hashes
@@ -78,7 +78,7 @@ func (t *table) listStored(from uint32, count int) (keys []listed, end uint64, e
 	return keys, end, err
 }
 
-// expired tells whether a key that was listed has, and removes it then.
+// expired reports whether a listed key has expired, and deletes it if so.
 func (t *table) expired(k listed) bool {
 	if k.expires == 0 || k.expires >= t.Now() {
 		return false
@@ -88,7 +88,7 @@ func (t *table) expired(k listed) bool {
 }
 
 func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32 {
-	if !t.decided() || cursor == 0 && !t.peekAll() { // KEYS begins there
+	if !t.decided() || cursor == 0 && !t.peekAll() { // KEYS starts at cursor 0
 		return 0
 	}
 	var key []byte
@@ -126,9 +126,9 @@ func (t *table) Census() (keys, expiring int64) {
 	return t.keys, t.expiring
 }
 
-// peekAll reads the keys that are lent as they were at one moment, and has them stay so for the rest of the
-// unit. A commit needs no step, and may fall between two of them: so they are read until none has changed.
-// That ends, since no transaction gets a key meanwhile.
+// peekAll reads a consistent snapshot of the lent keys, which is used for the rest of the unit.
+// Commits do not run as steps and may happen between two reads, so it rereads the keys until none
+// has changed. This terminates because no transaction can fetch a key in the meantime.
 func (t *table) peekAll() bool {
 	for again := false; !t.st.peeked; again = true {
 		same := again
@@ -146,7 +146,8 @@ func (t *table) peekAll() bool {
 	return true
 }
 
-// Flush ends the transactions that have keys: what they would write rests on what is gone.
+// Flush aborts the transactions that have locked keys, because their writes would be based on
+// deleted data.
 func (t *table) Flush() {
 	st := t.st
 	if len(t.lent) > 0 && st.err == nil && st.host.Undecided(t.desc.ID, true) {
@@ -156,7 +157,7 @@ func (t *table) Flush() {
 		return
 	}
 	st.changes++
-	if t.whole && t.keys == 0 && len(t.lent) == 0 { // tests flush all the time, and ranges slow down the store
+	if t.whole && t.keys == 0 && len(t.lent) == 0 { // skip an empty keyspace: test suites flush often, and range tombstones slow down reads
 		st.rests = st.version
 		return
 	}

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// A transaction removes a and makes b. It commits just before the store's nth look at a lock, and the next
-// one may have the locks at once.
+// A transaction deletes a and creates b. It commits just before the Store's nth lock check, and
+// another transaction may take the locks immediately.
 func TestWhoSweepsSeesATransactionWholeOrNotAtAll(t *testing.T) {
 	for _, c := range []struct {
 		unit          []string

@@ -10,38 +10,39 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// table is a keyspace in memory. Guarded by Store.mu.
+// table is the in-memory state of a keyspace. It is guarded by Store.mu.
 type table struct {
 	layout
 	st     *Store
 	events keyspace.Events
-	ctx    context.Context // ends when it is dropped
+	ctx    context.Context // ends when the table is dropped
 	cancel context.CancelFunc
 
 	slots slots
-	last  *slot // that was looked for; a command asks for its key several times
+	last  *slot // caches the last lookup, because a command looks up its key several times
 	bytes int64
-	// whole: every key that is there has a slot. While it is warming no slot has left since the walk
-	// began, so that what the walk finds is the newest of a key that has none.
+	// whole is set when every existing key has a slot. warming is set while no slot was evicted
+	// since the first walk began, so that the walk's value is current for any key without a slot.
 	whole, warming bool
-	// unwritten: a slot has left whose change iterators may not see yet.
+	// unwritten is set when a slot was evicted whose last change iterators may not see yet.
 	unwritten bool
-	// floor is the version of keys that have not changed since it was opened or flushed; gone has the
-	// newest of the slots that have left, by hash.
+	// floor is the version of keys that have not changed since the table was opened or flushed. gone
+	// holds the newest version of the evicted slots, bucketed by hash.
 	floor int64
 	gone  [8192]int64
-	// keys and expiring are the census, once the first walk has ended.
+	// keys and expiring count all keys and the keys with an expiry time. They are valid once the
+	// first walk has ended.
 	keys, expiring int64
-	walk           *walk // under way
+	walk           *walk // the running walk, or nil
 	counted        bool
 
-	traces  []*slot // oldest first
-	hand    uint32  // where eviction goes on
+	traces  []*slot // slots of missing keys, oldest first
+	hand    uint32  // the hash at which eviction continues
 	wheel   wheel
-	lent    map[*slot]uint64 // with the digest of what they had
+	lent    map[*slot]uint64 // lent slots, with the digest of their last value
 	loading map[*slot]chan struct{}
 	lines   map[string]*line
-	recheck map[string]struct{} // keys for which somebody was woken
+	recheck map[string]struct{} // keys for which a blocked client was woken
 }
 
 func (t *table) describe(c *catalog.Collection) {
@@ -49,7 +50,7 @@ func (t *table) describe(c *catalog.Collection) {
 	t.events, _ = keyspace.ParseEvents(c.Events)
 }
 
-// empty forgets all keys.
+// empty discards all slots.
 func (t *table) empty() {
 	st := t.st
 	if t.walk != nil {
@@ -63,7 +64,7 @@ func (t *table) empty() {
 	t.lent, t.loading = map[*slot]uint64{}, map[*slot]chan struct{}{}
 }
 
-// drop gives the table up. The next step opens another one.
+// drop discards the table. The next step opens a new one.
 func (t *table) drop() {
 	t.cancel()
 	t.empty()
@@ -78,7 +79,7 @@ func (t *table) account(bytes int64) {
 	t.st.memory.used.Add(bytes)
 }
 
-// weigh accounts for a slot as it is now.
+// weigh updates the accounted memory of a slot.
 func (t *table) weigh(s *slot) (grown int64) {
 	size := s.grains()
 	if grown = (int64(size) - int64(s.size)) * grain; grown != 0 {
@@ -88,7 +89,7 @@ func (t *table) weigh(s *slot) (grown int64) {
 	return grown
 }
 
-// census returns what a slot has to add to the census.
+// census returns the flags that say which key counts should include the slot.
 func (s *slot) census() (f flags) {
 	if s.is(there) {
 		if f = counted; s.Expires != 0 {
@@ -98,7 +99,7 @@ func (s *slot) census() (f flags) {
 	return f
 }
 
-// recount makes the census follow a slot.
+// recount updates the key counts after a slot has changed.
 func (t *table) recount(s *slot) {
 	add := func(f flags, n int64) {
 		if f&counted != 0 {
@@ -116,7 +117,7 @@ func (t *table) recount(s *slot) {
 // versionOf returns the version of a key without a slot.
 func (t *table) versionOf(hash uint32) int64 { return max(t.floor, t.gone[hash%uint32(len(t.gone))]) }
 
-// add gives a key a slot, as one that is not there.
+// add creates a slot for a key that does not exist.
 func (t *table) add(hash uint32, key []byte) *slot {
 	s := &slot{key: string(key), hash: hash, version: t.versionOf(hash)}
 	t.slots.add(s)
@@ -124,17 +125,19 @@ func (t *table) add(hash uint32, key []byte) *slot {
 	return s
 }
 
-// errLocks stops a unit that needs a key which is another shard's, or a transaction's.
+// errLocks stops a unit that needs a key which belongs to another shard or is locked by a
+// transaction.
 var errLocks = errors.New("the command has to be a transaction")
 
-// fail notes why the unit cannot go on.
+// fail records the first error of the current unit.
 func (t *table) fail(err error) {
 	if t.st.err == nil {
 		t.st.err = err
 	}
 }
 
-// find returns the slot of a key as commands may use it; nil if it has none, and after a failure.
+// find returns the slot of a key for use by a command. It returns nil if the key has no slot or the
+// unit has failed.
 func (t *table) find(key []byte) *slot {
 	s := t.lookup(key)
 	if s != nil && s.is(lent) {
@@ -147,7 +150,7 @@ func (t *table) find(key []byte) *slot {
 	return t.see(s)
 }
 
-// lookup returns the slot of a key, which it makes of the key's head if need be.
+// lookup returns the slot of a key, loading it from the key's head if necessary.
 func (t *table) lookup(key []byte) *slot {
 	st := t.st
 	if s := t.last; s != nil && s.key == string(key) && !t.desc.Spread {
@@ -166,8 +169,8 @@ func (t *table) lookup(key []byte) *slot {
 	return s
 }
 
-// see notes that the answer rests on a slot, and removes its key if that has expired. Readers do that too:
-// the clock of the next leader may stand before the expiry.
+// see records that the response depends on a slot, and deletes its key if it has expired. Reads
+// delete expired keys too, because the next leader's clock may be earlier than the expiry time.
 func (t *table) see(s *slot) *slot {
 	st := t.st
 	if st.rests = max(st.rests, t.floor); s == nil || st.err != nil {
@@ -177,14 +180,14 @@ func (t *table) see(s *slot) *slot {
 		changes := st.changes
 		t.remove(s)
 		t.Notify(keyspace.ExpiredEvents, "expired", []byte(s.key))
-		st.changes = changes // that stands whatever becomes of the unit
+		st.changes = changes // an expiry does not count as a change of the unit
 	}
 	st.rests = max(st.rests, s.version)
 	s.flags |= used
 	return s
 }
 
-// remove deletes a key that is there.
+// remove deletes an existing key.
 func (t *table) remove(s *slot) {
 	t.dropElements(s)
 	s.clear()
@@ -196,7 +199,7 @@ func (s *slot) clear() {
 	s.flags &^= there | large | packed | metered | cold | huge
 }
 
-// touch follows each change of a slot.
+// touch must be called after every change to a slot.
 func (t *table) touch(s *slot) {
 	st := t.st
 	st.version++
@@ -207,16 +210,16 @@ func (t *table) touch(s *slot) {
 	if t.staysPacked(s) && measure(s.Items, 2, st.memory.entry()) > st.memory.entry() {
 		t.fail(errVolume)
 	}
-	if s.is(dirty) && s.is(packed|metered) { // its meter has the rest
+	if s.is(dirty) && s.is(packed|metered) { // its meter counts the bytes to be written
 		t.spend(grown)
 		return
 	}
 	size := int64(s.size) * grain
 	if !s.is(dirty) {
 		st.dirty = append(st.dirty, s)
-		if s.is(packed) { // however large it is, it can be changed
+		if s.is(packed) { // cap the charge, so that an object of any size can be modified
 			grown = min(size, st.memory.entry()/2)
-		} else if !s.is(large) { // all of it is written
+		} else if !s.is(large) { // the whole object is written
 			grown = size
 		}
 	}
@@ -231,7 +234,7 @@ func (t *table) touch(s *slot) {
 
 var errVolume = command.Undone("OOM the command needs more memory than the shard has for keys, so nothing was done: raise --kv-memory")
 
-// spend counts memory that cannot be given back before the step ends.
+// spend accounts for memory that cannot be released before the step ends.
 func (t *table) spend(bytes int64) {
 	st := t.st
 	if st.volume += max(bytes, 0); st.volume > st.memory.volume() {
@@ -239,8 +242,8 @@ func (t *table) spend(bytes int64) {
 	}
 }
 
-// spendWriting is spend for what goes into the entry, and is copied several times on its way through the log.
-// It tells whether the entry has room for that.
+// spendWriting is like spend for bytes that go into the log entry, which are copied several times
+// on their way through the log. It reports whether the entry is still within its limit.
 func (t *table) spendWriting(bytes int64) bool {
 	st := t.st
 	if st.writing += max(bytes, 0); st.writing > st.memory.entry() {
@@ -250,7 +253,7 @@ func (t *table) spendWriting(bytes int64) bool {
 	return st.writing <= st.memory.entry()
 }
 
-// file notes what is to become of a slot that has changed.
+// file schedules the cleanup or expiry of a modified slot.
 func (t *table) file(s *slot) {
 	switch {
 	case s.is(lent):

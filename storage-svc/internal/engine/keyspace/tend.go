@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// The store looks after itself so often, and sooner while keys are lent, or clients were woken.
+	// Background maintenance runs every tendEvery, or after tendSoon while keys are lent or after
+	// blocked clients were woken.
 	tendEvery = 500 * time.Millisecond
 	tendSoon  = 25 * time.Millisecond
 )
 
-// hurry has the next round of Tend come soon.
+// hurry schedules the next round of Tend early.
 func (st *Store) hurry() {
 	select {
 	case st.wake <- struct{}{}:
@@ -23,7 +24,8 @@ func (st *Store) hurry() {
 	}
 }
 
-// Tend does what nobody asks for until the run ends, and then gives up all that the store has.
+// Tend runs background maintenance (eviction, expiry and message forwarding) until the leader epoch
+// ends, and then releases the Store's resources.
 func (st *Store) Tend() {
 	defer st.close()
 	st.tasks.Go(st.carry)
@@ -43,7 +45,7 @@ func (st *Store) Tend() {
 	}
 }
 
-// tendPortions is how many steps a keyspace gets before it is the turn of the next.
+// tendPortions is the maximum number of maintenance steps for one keyspace per round.
 const tendPortions = 64
 
 func (st *Store) tend(c *catalog.Collection) {
@@ -69,7 +71,7 @@ func (st *Store) tend(c *catalog.Collection) {
 	st.hurry()
 }
 
-// dropOthers gives up the tables of keyspaces that are no more.
+// dropOthers discards the tables of keyspaces that are not in the list.
 func (st *Store) dropOthers(keyspaces []*catalog.Collection) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -13,19 +13,19 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// waiter is a client whose command has blocked. He is given nothing, only told to try again: so nothing is
-// lost with a client that has gone, and a wake-up need not be durable.
+// waiter is a client whose command has blocked. A waiter is never handed data, only told to retry.
+// Nothing is lost if the client has disconnected, and a wake-up does not need to be durable.
 type waiter struct {
 	command *command.Waiting
-	keys    []string // in this shard
+	keys    []string // the command's keys in this shard
 	since   int64
 	woken   chan struct{}
 }
 
-// line has those who wait for a key, the first to have begun first.
+// line holds the waiters for a key, longest-waiting first.
 type line []*waiter
 
-// Await carries out a plan.KeyspaceAwait.
+// Await executes a plan.KeyspaceAwait.
 func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceAwait) (ready bool, err error) {
 	cmd, err := command.NewWaiting(op.Command)
 	if err != nil {
@@ -61,7 +61,8 @@ func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.Keys
 	return park(ctx, w.woken, op.Wait)
 }
 
-// park waits for an event, or for some time. If that is not brief its request takes no capacity any more.
+// park waits up to most for an event. If the wait is not brief, it releases the request's admission
+// capacity.
 func park(ctx context.Context, event <-chan struct{}, most time.Duration) (happened bool, err error) {
 	timer := time.NewTimer(min(most, capacity.Briefly))
 	defer timer.Stop()
@@ -83,7 +84,7 @@ func park(ctx context.Context, event <-chan struct{}, most time.Duration) (happe
 	}
 }
 
-// ready tells how many like w would get something of a key.
+// ready returns the number of commands like w's that the key could serve now.
 func (t *table) ready(w *waiter, key string) (n int) {
 	st := t.st
 	st.err = nil
@@ -91,7 +92,7 @@ func (t *table) ready(w *waiter, key string) (n int) {
 		n = w.command.Ready(t, []byte(key))
 	}
 	if st.err != nil && st.err != errLocks {
-		n = 1 // his try will tell
+		n = 1 // the retry reports the error
 	}
 	st.err = nil
 	return n
@@ -127,8 +128,8 @@ func (t *table) wake(w *waiter) {
 	close(w.woken)
 }
 
-// signal wakes as many as a key has something for. Those behind them are looked at again a moment later,
-// since who was woken may not come.
+// signal wakes as many waiters as the key can serve. The remaining waiters are checked again
+// shortly afterwards, because a woken client may never retry.
 func (t *table) signal(key string) {
 	l := t.lines[key]
 	if l == nil {
@@ -149,10 +150,10 @@ func (t *table) signal(key string) {
 	}
 }
 
-// signalDirty signals the keys that the step has changed.
+// signalDirty signals the keys that the step has modified.
 func (t *table) signalDirty() {
 	for i := 0; i < len(t.st.dirty) && len(t.lines) > 0; i++ {
-		if s := t.st.dirty[i]; !s.is(lent) { // it is signalled when it is back
+		if s := t.st.dirty[i]; !s.is(lent) { // a lent key is signaled when it is reloaded
 			t.signal(s.key)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// walk goes through the heads of a keyspace as they were at one moment, while commands go on. It fills the
-// wheel. The first one of a table also counts its keys, and brings them into memory as far as there is room.
+// walk is a background scan over a snapshot of a keyspace's heads, which fills the expiry wheel. A
+// table's first walk also counts the keys, and caches as many as fit in memory.
 type walk struct {
 	first  bool
 	cancel context.CancelFunc
@@ -20,9 +20,9 @@ type walk struct {
 	err    error
 }
 
-// open makes the table of a keyspace.
+// open creates the table for a keyspace.
 func (st *Store) open(c *catalog.Collection) (*table, error) {
-	locked := st.host.LockedPrefixes(c.ID, mvcc.Heads) // before the moment: what commits later is among them
+	locked := st.host.LockedPrefixes(c.ID, mvcc.Heads) // read before the snapshot, so that it includes every key that commits later
 	t := &table{st: st, layout: layout{shard: st.shard}, warming: true, lines: map[string]*line{}, recheck: map[string]struct{}{}}
 	t.describe(c)
 	it, err := t.moment()
@@ -42,7 +42,7 @@ func (st *Store) open(c *catalog.Collection) (*table, error) {
 	return t, nil
 }
 
-// moment returns an iterator over the heads that all steps so far have left.
+// moment returns an iterator over the heads that reflects all earlier steps.
 func (t *table) moment() (*pebble.Iterator, error) {
 	st := t.st
 	if err := st.settle(); err != nil {
@@ -54,7 +54,8 @@ func (t *table) moment() (*pebble.Iterator, error) {
 	return st.host.Iterate(t.heads(0))
 }
 
-// guard gives a key that is locked a slot, which counts as the first walk will count it.
+// guard creates a lent slot for a locked key. The slot is marked as counted if the first walk will
+// count the key.
 func (t *table) guard(it *pebble.Iterator, prefix []byte) error {
 	hash, key, err := keyOf(prefix)
 	if err != nil {
@@ -76,7 +77,7 @@ func (t *table) guard(it *pebble.Iterator, prefix []byte) error {
 }
 
 const (
-	walkKeys  = 512 // of a portion
+	walkKeys  = 512 // keys per portion
 	walkBytes = 1 << 20
 )
 
@@ -109,8 +110,9 @@ func (t *table) beginWalk(it *pebble.Iterator, first bool) {
 	})
 }
 
-// glance returns a slot for a head. Unless all is wanted it has the key and its expiry, and is nil without one.
-// A key that cannot be read is left to who asks for it.
+// glance returns a slot for a head. Unless all is set, the slot has only the key and its expiry
+// time, and is nil for a key that does not expire. A corrupt value is reported when the key is next
+// used.
 func (l layout) glance(prefix, val []byte, all bool) (*slot, error) {
 	hash, key, err := keyOf(prefix)
 	if err != nil {
@@ -131,7 +133,8 @@ func (l layout) glance(prefix, val []byte, all bool) (*slot, error) {
 	return nil, nil
 }
 
-// takeFound takes what a walk has found, and tells whether it still wants all.
+// takeFound adds the slots that a walk has read to the table, and reports whether the table still
+// wants complete slots.
 func (t *table) takeFound(ctx context.Context, found []*slot) bool {
 	t.st.mu.Lock()
 	defer t.st.mu.Unlock()
@@ -156,8 +159,8 @@ func (t *table) endWalk(w *walk, keys, expiring int64, err error) {
 	t.st.mu.Lock()
 	defer t.st.mu.Unlock()
 	switch {
-	case t.walk != w || t.ctx.Err() != nil: // flushed, or dropped
-	case err != nil: // it stays, for who asks for the census
+	case t.walk != w || t.ctx.Err() != nil: // the table was flushed or dropped
+	case err != nil: // keep the walk, so that Census reports the error
 		w.err, t.warming = err, false
 	case w.first:
 		t.keys, t.expiring, t.counted = t.keys+keys, t.expiring+expiring, true

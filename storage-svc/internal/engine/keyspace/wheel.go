@@ -8,9 +8,10 @@ import (
 	"nodedb.internal/services/redis/keyspace"
 )
 
-// wheel has the keys that expire, each at least once at a second that is not behind its expiry's. A key
-// may have changed since. Where they are too many it has only those before a horizon, at which a walk
-// fills it again: an index of expiries in the store would double the writes of a cache.
+// wheel is a timing wheel for expiry. Every key with an expiry time is listed at least once, no
+// later than the second after it expires, although the key may have changed since. If there are too
+// many keys, the wheel keeps only those before a horizon, and a walk refills it at that time. An
+// expiry index on disk would double the writes of a cache workload.
 type wheel struct {
 	due     map[uint32][]string
 	next    uint32 // the first second that may have keys
@@ -26,7 +27,7 @@ func newWheel(now int64) wheel {
 
 func wheelBytes(key string) int64 { return int64(len(key)) + 2*grain }
 
-// schedule has the wheel come by a key that expires.
+// schedule adds a key with an expiry time to the wheel.
 func (t *table) schedule(s *slot) {
 	w := &t.wheel
 	second := max(w.next, uint32(min(s.Expires/1000+1, never)))
@@ -46,7 +47,8 @@ func (t *table) growWheel(bytes int64) {
 	t.account(bytes)
 }
 
-// cutWheel brings the horizon nearer. Of the first second it keeps what it has.
+// cutWheel shrinks the wheel to the given size by moving the horizon closer. It always keeps the
+// keys of the first second.
 func (t *table) cutWheel(bytes int64) {
 	w := &t.wheel
 	for i, second := range slices.Backward(slices.Sorted(maps.Keys(w.due))) {
@@ -65,10 +67,10 @@ func (t *table) cutWheel(bytes int64) {
 	}
 }
 
-// expirePortion is how many keys one step looks at.
+// expirePortion is the number of keys that one expiry step examines.
 const expirePortion = 1000
 
-// expire removes keys that have expired, and tells whether there are more.
+// expire deletes expired keys and reports whether more are due.
 func (t *table) expire() (more bool, err error) {
 	st, w := t.st, &t.wheel
 	now := uint32(t.Now() / 1000)
@@ -79,7 +81,7 @@ func (t *table) expire() (more bool, err error) {
 		second := w.next
 		keys := w.due[second]
 		if len(keys) == 0 {
-			if delete(w.due, second); second == now { // it takes what a walk finds overdue
+			if delete(w.due, second); second == now { // stay on the current second, which receives the overdue keys that a walk finds
 				break
 			}
 			w.next++
@@ -91,7 +93,8 @@ func (t *table) expire() (more bool, err error) {
 		key := keys[len(keys)-1]
 		w.due[second] = keys[:len(keys)-1]
 		t.growWheel(-wheelBytes(key))
-		// One that is lent is filed when it is back, one that cannot be read is left to who asks for it.
+		// A lent key is scheduled again when it is reloaded. A read error is reported when the key is
+		// next used.
 		s := t.see(t.lookup([]byte(key)))
 		if st.err = nil; s != nil && s.due <= second {
 			if s.due = 0; s.is(there) && !s.is(lent) && s.Expires != 0 {
