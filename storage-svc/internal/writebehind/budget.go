@@ -5,30 +5,31 @@ import (
 	"sync/atomic"
 )
 
-// DefaultBytes is the memory of all maps of a process.
+// DefaultBytes is the default memory budget for all tables of a process.
 const DefaultBytes = 64 << 20
 
-// Budget is the memory that buffers share. Each may exceed it by one entry.
+// Budget is the memory limit that buffers share. Each buffer may exceed it by one entry.
 type Budget struct {
 	limit   int64
-	filling atomic.Int64 // bytes of the maps that take writes
-	used    atomic.Int64 // and of those that are being written
+	filling atomic.Int64 // bytes in the tables that accept writes
+	used    atomic.Int64 // the same, plus the tables that are being flushed
 
 	mu      sync.Mutex // guards buffers; taken before Buffer.mu
 	buffers map[*Buffer]struct{}
 }
 
-// NewBudget returns a Budget of some bytes.
+// NewBudget returns a Budget of the given number of bytes.
 func NewBudget(bytes int64) *Budget {
 	return &Budget{limit: bytes, buffers: map[*Buffer]struct{}{}}
 }
 
-// Used returns how many bytes the maps have.
+// Used returns the number of bytes in all tables.
 func (g *Budget) Used() int64 { return g.used.Load() }
 
 func (g *Budget) spent() bool { return g.used.Load() >= g.limit }
 
-// tight tells that it is time to write: the other half is for what comes meanwhile.
+// tight reports whether a flush should start. The other half of the budget takes the writes that
+// arrive during the flush.
 func (g *Budget) tight() bool { return g.filling.Load() >= g.limit/2 }
 
 func (g *Budget) join(b *Buffer) {
@@ -43,7 +44,8 @@ func (g *Budget) leave(b *Buffer) {
 	delete(g.buffers, b)
 }
 
-// relieve has the largest map written, if it is time. Caller holds no Buffer.mu.
+// relieve starts a flush of the largest table if one is needed. The caller must not hold any
+// Buffer.mu.
 func (g *Budget) relieve() {
 	if !g.tight() {
 		return

@@ -18,43 +18,46 @@ import (
 )
 
 const (
-	// lieFor is how long a map takes writes at most.
+	// lieFor is the maximum time that a table accepts writes before it is flushed.
 	lieFor = 5 * time.Second
-	// maxCuts is how many range deletes make a map full: each moves those behind it.
+	// maxCuts is the number of range deletes at which a table is full, because inserting one shifts
+	// those after it.
 	maxCuts = 4096
-	// Portion is the size of the batches that the store is given. Those of other shards wait for each.
+	// Portion is the size of the batches written to the store. Writes of other shards wait for each
+	// batch.
 	Portion = 64 << 10
 )
 
-// Buffer has what a replica has applied of keyspaces and the store lacks.
+// Buffer holds the keyspace writes that a replica has applied but not yet written to the store.
 type Buffer struct {
 	db     *state.Store
 	shard  uint32
 	budget *Budget
 	fatal  func(error)
-	size   atomic.Int64 // of filling, as far as the budget knows
+	size   atomic.Int64 // the size of filling that is charged to the budget
 	closed atomic.Bool
 	writer sync.WaitGroup
 
-	// marking is held while the store's Behind is changed, and what it stands for: that a map begins, or
-	// is written. It is taken before mu.
+	// marking makes an update of the store's Behind record atomic with its cause, the start or
+	// completed flush of a table. It is acquired before mu.
 	marking sync.Mutex
 
-	mu              sync.Mutex // guards all below; never held while the store is written to
-	filling, frozen *table     // nil: there is none
-	begun, written  uint64     // maps so far
-	// open: filling has entries that the applied position does not count yet. Who applies them alone
-	// changes it, and so reads it, and meanwhile filling, without mu.
+	mu              sync.Mutex // guards the fields below; never held while writing to the store
+	filling, frozen *table     // nil if there is no such table
+	begun, written  uint64     // number of tables started and flushed
+	// open is set while filling has entries that the applied position does not include yet. Only the
+	// applying goroutine changes open, so that goroutine may read it without mu, and may also read
+	// filling while it is set.
 	open    bool
-	due     bool // filling is frozen as soon as it can be
-	held    int  // callers of Still
+	due     bool // filling must be frozen as soon as possible
+	held    int  // number of running calls of Still
 	lying   *time.Timer
-	err     error         // why nothing is written any more
-	changed chan struct{} // closed at the next change; nil if nobody waits
+	err     error         // the reason why flushing has stopped
+	changed chan struct{} // closed at the next state change; nil if there is no waiter
 }
 
-// New returns the empty buffer of a shard, whose store has no Behind. Without a budget it has one of its
-// own. fatal is told if the store fails.
+// New returns an empty buffer for a shard whose store has no Behind record. If budget is nil, the
+// buffer gets its own. fatal is called if a write to the store fails.
 func New(db *state.Store, shard uint32, budget *Budget, fatal func(error)) *Buffer {
 	if budget == nil {
 		budget = NewBudget(DefaultBytes)
@@ -62,10 +65,11 @@ func New(db *state.Store, shard uint32, budget *Budget, fatal func(error)) *Buff
 	return &Buffer{db: db, shard: shard, budget: budget, fatal: fatal}
 }
 
-// Open tells that Begin was called, and Settle not since.
+// Open reports whether Begin was called since the last Settle.
 func (b *Buffer) Open() bool { return b.open }
 
-// Begin comes before the writes of an entry, which at names, unless the buffer is open. It waits for room.
+// Begin must be called before the writes of the entry identified by at, unless the buffer is
+// already open. It blocks until there is free memory.
 func (b *Buffer) Begin(at state.Behind) error {
 	if begins, err := b.admit(); !begins {
 		return err
@@ -85,7 +89,8 @@ func (b *Buffer) Begin(at state.Behind) error {
 	return b.db.SetBehind(b.shard, at)
 }
 
-// admit opens the buffer once it may take more, and tells whether that needs a new map.
+// admit waits until the buffer can accept writes and opens it. It reports whether a new table is
+// needed.
 func (b *Buffer) admit() (begins bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -93,22 +98,24 @@ func (b *Buffer) admit() (begins bool, err error) {
 		if b.full() {
 			b.demand()
 		}
-		// What comes after Close stays here; the log has it.
+		// Writes after Close stay in memory. They are replayed from the log.
 		return b.closed.Load() || b.held == 0 && (b.frozen == nil || !b.full())
 	})
 	b.open = err == nil
 	return b.open && b.filling == nil, err
 }
 
-// full tells that no more should be taken. Caller holds b.mu, or has the buffer open.
+// full reports whether the buffer should accept no more entries. The caller holds b.mu or has the
+// buffer open.
 func (b *Buffer) full() bool {
 	return b.budget.spent() || b.filling != nil && len(b.filling.cuts) >= maxCuts
 }
 
-// Crowded tells that the buffer is open, and should be settled before the next entry.
+// Crowded reports whether the buffer is open and the caller should call Settle before the next
+// entry.
 func (b *Buffer) Crowded() bool { return b.open && (b.full() || b.budget.tight()) }
 
-// Set takes a write; a nil value deletes. The buffer is open.
+// Set buffers a write. A nil value deletes the key. The buffer must be open.
 func (b *Buffer) Set(key, val []byte) {
 	b.mu.Lock()
 	b.filling.put(key, val)
@@ -116,7 +123,7 @@ func (b *Buffer) Set(key, val []byte) {
 	b.mu.Unlock()
 }
 
-// DeleteRange takes the removal of a span that Clip has returned. The buffer is open.
+// DeleteRange buffers the deletion of a span returned by Clip. The buffer must be open.
 func (b *Buffer) DeleteRange(lower, upper []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -124,7 +131,7 @@ func (b *Buffer) DeleteRange(lower, upper []byte) {
 	b.charge()
 }
 
-// charge tells the budget what filling has grown by. Caller holds b.mu.
+// charge charges the growth of filling to the budget. The caller holds b.mu.
 func (b *Buffer) charge() {
 	if more := b.filling.size - b.size.Load(); more != 0 && b.err == nil {
 		b.size.Add(more)
@@ -133,7 +140,7 @@ func (b *Buffer) charge() {
 	}
 }
 
-// Settle says that the store's applied position counts all entries so far.
+// Settle declares that the store's applied position includes all entries so far.
 func (b *Buffer) Settle() {
 	if !b.open {
 		return
@@ -145,15 +152,15 @@ func (b *Buffer) Settle() {
 	b.budget.relieve()
 }
 
-// Has tells whether keys of a collection are yet to be written.
+// Has reports whether the buffer holds unflushed keys of a collection.
 func (b *Buffer) Has(coll catalog.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.filling.has(coll) || b.frozen.has(coll)
 }
 
-// Get returns a copy of the value at a key, from the maps or else the store; nil if there is none. It waits
-// for no write.
+// Get returns a copy of a key's value from the buffer or else from the store, or nil if the key
+// does not exist. It does not wait for a flush.
 func (b *Buffer) Get(key []byte) ([]byte, error) {
 	b.mu.Lock()
 	val, touched := b.filling.get(key)
@@ -165,7 +172,7 @@ func (b *Buffer) Get(key []byte) ([]byte, error) {
 	if touched {
 		return val, nil
 	}
-	// Pebble's Get does not ask the filters of the last level, and many keys that are asked for are new.
+	// Pebble's Get skips the Bloom filters of the last level, and many lookups are for new keys.
 	it, err := b.db.NewIter(&pebble.IterOptions{UseL6Filters: true})
 	if err != nil {
 		return nil, err
@@ -177,8 +184,8 @@ func (b *Buffer) Get(key []byte) ([]byte, error) {
 	return val, errors.Join(err, it.Close())
 }
 
-// Write returns once the store has all that the buffer had when it was called. It may have any part of
-// what came later. Who applies entries settles before.
+// Write returns once everything that was buffered at the time of the call is in the store. Any part
+// of later writes may be there too. The applying goroutine must call Settle first.
 func (b *Buffer) Write(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -187,10 +194,10 @@ func (b *Buffer) Write(ctx context.Context) error {
 	return b.await(ctx, func() bool { return b.written >= begun })
 }
 
-// Still calls look while the store has all that its applied position counts, and no more. Entries that
-// write to keyspaces wait meanwhile.
+// Still calls look while the store contains exactly the entries that its applied position includes.
+// Entries that write to keyspaces wait until it returns.
 func (b *Buffer) Still(ctx context.Context, look func() error) error {
-	if err := b.Write(ctx); err != nil { // most of it, while nobody waits
+	if err := b.Write(ctx); err != nil { // flush most of the data before blocking new entries
 		return err
 	}
 	b.mu.Lock()
@@ -210,8 +217,9 @@ func (b *Buffer) Still(ctx context.Context, look func() error) error {
 	return err
 }
 
-// Close writes what is left, up to the end of ctx; the rest is repeated from the log at the next start.
-// Once it has returned the store gets nothing but, after an error, the one write in which it is stalled.
+// Close flushes the remaining writes until ctx ends. Anything left is replayed from the log at the
+// next start. After Close returns, nothing more is written to the store, except for one stalled
+// write if Close failed.
 func (b *Buffer) Close(ctx context.Context) error {
 	err := b.Write(ctx)
 	b.mu.Lock()
@@ -234,7 +242,8 @@ func (b *Buffer) Close(ctx context.Context) error {
 	return err
 }
 
-// fail ends the writing, and gives the budget back what will never be written. Caller holds b.mu.
+// fail stops flushing and returns the memory of the unflushed tables to the budget. The caller
+// holds b.mu.
 func (b *Buffer) fail(err error) {
 	if b.err != nil {
 		return
@@ -252,7 +261,7 @@ func (b *Buffer) fail(err error) {
 	b.wake()
 }
 
-// await waits until something holds. Caller holds b.mu, which is let go meanwhile.
+// await waits until holds returns true. The caller holds b.mu, which is released while waiting.
 func (b *Buffer) await(ctx context.Context, holds func() bool) error {
 	for !holds() {
 		if b.err != nil {
@@ -275,7 +284,7 @@ func (b *Buffer) await(ctx context.Context, holds func() bool) error {
 	return nil
 }
 
-// wake tells those who wait. Caller holds b.mu.
+// wake wakes all goroutines in await. The caller holds b.mu.
 func (b *Buffer) wake() {
 	if b.changed != nil {
 		close(b.changed)
@@ -283,26 +292,27 @@ func (b *Buffer) wake() {
 	}
 }
 
-// hurry is demand for who does not hold b.mu.
+// hurry is requestFlushLocked for callers that do not hold b.mu.
 func (b *Buffer) hurry() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.demand()
 }
 
-// demand has the map that is filling written as soon as it can be. Caller holds b.mu.
+// demand schedules the filling table to be flushed as soon as possible. The caller holds b.mu.
 func (b *Buffer) demand() {
 	b.due = b.filling != nil
 	b.freeze()
 }
 
-// advance follows a change by which a map may be frozen, or somebody go on. Caller holds b.mu.
+// advance is called after a state change that may allow a flush to start or a waiter to proceed.
+// The caller holds b.mu.
 func (b *Buffer) advance() {
 	b.freeze()
 	b.wake()
 }
 
-// freeze begins to write the map that is filling, if it is due and can be. Caller holds b.mu.
+// freeze starts flushing the filling table, if a flush is due and possible. The caller holds b.mu.
 func (b *Buffer) freeze() {
 	if !b.due || b.open || b.frozen != nil || b.closed.Load() || b.err != nil {
 		return
@@ -329,7 +339,8 @@ func (b *Buffer) freeze() {
 
 var errClosed = errors.New("the buffer is closed")
 
-// store gives the store a frozen map: its range deletes, then the keys that they have left.
+// store writes a frozen table to the store: first its range deletes, then the keys that they do not
+// hide.
 func (b *Buffer) store(t *table) error {
 	batch := b.db.NewBatch()
 	defer batch.Close()
@@ -365,14 +376,14 @@ func (b *Buffer) store(t *table) error {
 	return b.db.Apply(batch, pebble.NoSync)
 }
 
-// retire forgets a map that the store has, and moves Behind on.
+// retire releases a flushed table and advances the Behind record.
 func (b *Buffer) retire(t *table) (err error) {
 	b.marking.Lock()
 	defer b.marking.Unlock()
 	b.mu.Lock()
 	next := b.filling
 	b.mu.Unlock()
-	if b.closed.Load() { // Behind may be the next replica's by now
+	if b.closed.Load() { // Behind may already belong to the next replica
 		return errClosed
 	}
 	if next != nil {
@@ -385,9 +396,9 @@ func (b *Buffer) retire(t *table) (err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.frozen = nil // also after a failure: Begin takes a frozen map to mean that the store has a Behind
+	b.frozen = nil // even after a failure, because Begin assumes that a frozen table implies a Behind record
 	b.written++
-	if b.err == nil { // else fail has given its memory back
+	if b.err == nil { // otherwise fail has already released the memory
 		b.budget.used.Add(-t.size)
 	}
 	t.release()

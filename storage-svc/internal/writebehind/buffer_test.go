@@ -49,7 +49,7 @@ func prefix(shard uint32, n int) []byte {
 
 func key(shard uint32, n int) []byte { return mvcc.AppendVersion(nil, prefix(shard, n), 0) }
 
-// entry applies one that sets a key.
+// entry applies a log entry that sets one key.
 func (b *Buffer) entry(n, size int) error {
 	if err := b.Begin(state.Behind{First: uint64(n)}); err != nil {
 		return err
@@ -63,7 +63,7 @@ func TestATableAgreesWithAMap(t *testing.T) {
 	const keys = 600
 	for s := range seed.Each(t, seed.First(10)...) {
 		rng := rand.New(rand.NewPCG(s, 0))
-		tb, want := newTable(state.Behind{}), map[int][]byte{} // nil: it is known to be gone
+		tb, want := newTable(state.Behind{}), map[int][]byte{} // a nil value means deleted
 		for i := range 3000 {
 			switch n := rng.IntN(keys); rng.IntN(20) {
 			case 0:
@@ -162,7 +162,8 @@ func TestAMapThatLiesIsWritten(t *testing.T) {
 	})
 }
 
-// Who finds the budget tight has the largest map written, which need not be its own.
+// A buffer that finds the budget half used flushes the largest table, which may belong to another
+// buffer.
 func TestTheLargestMapIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db, budget := store(t, vfs.NewMem()), NewBudget(1<<20)
@@ -178,7 +179,8 @@ func TestTheLargestMapIsWritten(t *testing.T) {
 	})
 }
 
-// On a full disk the maps stay within their budget: entries wait, readers do not, and nothing is lost.
+// On a full disk the tables stay within their budget: entries wait, readers do not, and nothing is
+// lost.
 func TestEntriesWaitForAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const entries, size, limit = 400, 16 << 10, 1 << 20
@@ -238,7 +240,8 @@ func TestCloseDoesNotWaitForAStalledStore(t *testing.T) {
 	})
 }
 
-// Close may give up while Behind is being removed. The keys of an entry that comes then stay in memory.
+// Close may time out while Behind is being removed. The keys of an entry that arrives after that
+// stay in memory.
 func TestAnEntryBehindALateWriteIsRepeated(t *testing.T) {
 	db, budget := store(t, vfs.NewMem()), NewBudget(DefaultBytes)
 	b := New(db, 1, budget, func(err error) { t.Error(err) })
@@ -246,7 +249,7 @@ func TestAnEntryBehindALateWriteIsRepeated(t *testing.T) {
 	b.marking.Lock()
 	b.mu.Lock()
 	b.demand()
-	b.fail(errClosed) // all of Close that the writer notices once it is within the store
+	b.fail(errClosed) // the only effect of Close that the writer sees once it is inside the store
 	b.mu.Unlock()
 	b.marking.Unlock()
 	b.writer.Wait()
@@ -256,7 +259,7 @@ func TestAnEntryBehindALateWriteIsRepeated(t *testing.T) {
 	}
 }
 
-// BenchmarkSet writes 100,000 keys of 64 bytes over and over, 256 an entry.
+// BenchmarkSet repeatedly writes 100,000 keys with 64-byte values, 256 per entry.
 func BenchmarkSet(b *testing.B) {
 	keys, val := make([][]byte, 100_000), make([]byte, 64)
 	for i := range keys {

@@ -1,30 +1,34 @@
-// Package writebehind keeps in memory what entries write to keyspaces, and brings it to the store later:
-// each key once, however often it was written, and in the order of the keys.
+// Package writebehind buffers the keyspace writes of applied log entries in memory and flushes them
+// to Pebble later. Each key is flushed once, however often it was written, and keys are flushed in
+// order.
 //
-// Every replica has a Buffer. What it takes goes into a map. That is frozen when the maps of the process
-// have half of their Budget, when it has lain for some seconds, or when somebody needs the store whole,
-// and is then written in the background while the next one fills. Where the budget is spent, entries
-// wait for that. A range delete is part of its map: it hides the keys that came before it, and is written
-// before those that came after it.
+// Every replica has a Buffer, which collects writes in an in-memory table. The table is frozen when
+// the tables of the process use half of their Budget, when it is a few seconds old, or when a
+// caller needs the store to be complete. It is then flushed in the background while the next table
+// fills. When the budget is exhausted, applying entries waits for the flush. A range delete is part
+// of its table: it hides the keys written before it, and is flushed before the keys written after
+// it.
 //
-// # Crashes
+// # Crash recovery
 //
-// All else that an entry writes reaches the store at once, with the applied position, so the store says
-// that entries are applied whose keys it lacks. For as long as that may be so it has a state.Behind, which
-// names the first such entry. A crash leaves a beginning of what was given to Pebble, and three rules
-// make every beginning good:
+// All other writes of an entry reach the store immediately, together with the applied position, so
+// the store can report an entry as applied although its keyspace writes are missing. While that is
+// possible, the store has a state.Behind record that names the first such entry. A crash preserves
+// a prefix of the writes given to Pebble, and three rules make every prefix recoverable:
 //
-//   - Behind is stored before the applied position counts the first entry of a map.
-//   - A map is frozen only when the applied position counts all its entries.
-//   - Behind moves on to the next map, or is removed, after the last key of a map.
+//   - Behind is stored before the applied position includes the first entry of a table.
+//   - A table is frozen only when the applied position includes all its entries.
+//   - Behind advances to the next table, or is removed, only after the last key of a table is
+//     written.
 //
-// The log is not cut beyond a durable Behind (state.Store.Durable). Who opens a replica that has one
-// repeats, from the log, what these entries wrote to keyspaces (package shard). They are bytes, so it
-// does not matter which of them the store has already. A replica at rest, or closed in order, has no
-// Behind, and is stored as if there were no buffers.
+// The log is never truncated beyond a durable Behind (see state.Store.Durable). When package shard
+// opens a replica that has a Behind record, it replays the keyspace writes of those entries from
+// the log. The writes are plain bytes, so it does not matter which of them the store already has.
+// An idle or cleanly closed replica has no Behind record, and is stored as if there were no
+// buffers.
 //
-// # Who calls
+// # Concurrency
 //
-// Begin, Set, DeleteRange, Settle, Open and Crowded are for the one goroutine that applies
-// entries. All else is safe for concurrent use.
+// Only the goroutine that applies entries may call Begin, Set, DeleteRange, Settle, Open and
+// Crowded. All other methods are safe for concurrent use.
 package writebehind

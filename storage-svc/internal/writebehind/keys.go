@@ -7,17 +7,18 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// compare is the order of the store.
+// compare is the key order of the store.
 var compare = mvcc.Comparer.Compare
 
-// Takes tells whether a key of a shard is one of a keyspace.
+// Takes reports whether a shard's storage key belongs to a keyspace.
 func Takes(key []byte) bool {
 	index := mvcc.IndexOf(key)
 	return index == mvcc.Heads || index == mvcc.Elements
 }
 
-// Clip returns the part of [lower, upper), keys of a shard, in which a keyspace may have keys, nil if there
-// is none, and whether that is all of it. A span that could have those of two keyspaces is refused.
+// Clip returns the part of the span [lower, upper) that can contain keyspace keys, or nil if there
+// is none, and whether that part is the whole span. It fails for a span that could cover two
+// keyspaces.
 func Clip(lower, upper []byte) (lo, hi []byte, all bool, err error) {
 	shard, coll := binary.BigEndian.Uint32(lower), mvcc.CollectionOf(lower)
 	if next, _ := mvcc.KeyspaceBounds(shard, coll+1); coll+1 != 0 && compare(upper, next) > 0 {

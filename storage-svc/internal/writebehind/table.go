@@ -16,56 +16,57 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// table is a map: records in chunks of bytes, and an index of them with open addressing. Neither has
-// pointers. A slot of the index is 0, or has the bits
+// table is a hash map made of records in byte chunks and an open-addressing index. Neither contains
+// pointers. An index slot is 0 or has the bits
 //
 //	hash(28) chunk(20) offset(16)
 //
-// with chunks counted from 1.
+// where chunks are numbered from 1.
 type table struct {
-	from   state.Behind // its first entry
+	from   state.Behind // the table's first log entry
 	seed   maphash.Seed
-	slots  []uint64 // a power of two, at most half of them taken
+	slots  []uint64 // length is a power of two; at most half full
 	keys   int
 	chunks [][]byte
 	tail   int   // the chunk that takes small records, 0 if there is none
-	cuts   []cut // in order, and apart from each other
+	cuts   []cut // sorted and non-overlapping
 	era    uint32
-	size   int64 // of the memory that it takes, that for sorting included
+	size   int64 // memory used, including the memory needed for sorting
 
-	collections map[catalog.ID]bool // of its keys
-	lastOf      catalog.ID          // one of them, or 0
+	collections map[catalog.ID]bool // the collections that have keys in the table
+	lastOf      catalog.ID          // the collection of the last new key, or 0
 }
 
 const (
 	offsetBits = 16
 	placeBits  = 36
 	chunkBytes = 1 << offsetBits
-	ownChunk   = chunkBytes / 8 // a longer record has one of its own
+	ownChunk   = chunkBytes / 8 // a longer record gets its own chunk
 	firstSlots = 256
-	slotBytes  = 8 + 24/2 // a slot, and its share of what a key needs to be sorted
+	slotBytes  = 8 + 24/2 // a slot, plus its share of the memory for sorting
 	cutBytes   = 64
 )
 
-// spare are chunks of tables that were written.
+// spare holds the chunks of flushed tables for reuse.
 var spare = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
-// cut is a range delete, or what later ones have left of it. It hides the records of eras before its own.
+// cut is a range delete, or the part of it that later ones do not cover. It hides records with a
+// lower era, a counter that increases with every range delete.
 type cut struct {
 	lower, upper []byte
 	era          uint32
 }
 
-// record is the last write of a key, and what lies behind it in its chunk:
+// record is the latest write of a key. The slice extends to the end of its chunk. The format is
 //
 //	era(4) len(key)(4) room(4) len(value)(4) key value
 //
-// A later value takes the place of this one if it has room there.
+// A later value overwrites this one in place if it fits in room bytes.
 type record []byte
 
 const (
 	recordHead = 16
-	deleted    = math.MaxUint32 // as the length of a value
+	deleted    = math.MaxUint32 // the value length that marks a delete
 )
 
 func (r record) era() uint32 { return binary.LittleEndian.Uint32(r) }
@@ -101,7 +102,7 @@ func (t *table) record(slot uint64) record {
 	return t.chunks[slot&(1<<placeBits-1)>>offsetBits][slot&(chunkBytes-1):]
 }
 
-// find returns the slot that a key has, or would get.
+// find returns the index slot of a key, or the empty slot where it would be inserted.
 func (t *table) find(key []byte) (slot *uint64, hash uint64) {
 	hash = maphash.Bytes(t.seed, key) >> placeBits
 	for i := hash; ; i++ {
@@ -112,7 +113,7 @@ func (t *table) find(key []byte) (slot *uint64, hash uint64) {
 	}
 }
 
-// put notes a write; a nil value deletes.
+// put records a write. A nil value deletes the key.
 func (t *table) put(key, val []byte) {
 	slot, hash := t.find(key)
 	if *slot == 0 {
@@ -124,7 +125,7 @@ func (t *table) put(key, val []byte) {
 		r.set(t.era, val)
 		return
 	}
-	room := (len(val) + 7) &^ 7 // counters grow by a digit
+	room := (len(val) + 7) &^ 7 // leave space for counters to grow by a digit
 	*slot = hash<<placeBits | t.allot(recordHead+len(key)+room)
 	r := t.record(*slot)
 	binary.LittleEndian.PutUint32(r[4:], uint32(len(key)))
@@ -136,7 +137,7 @@ func (t *table) put(key, val []byte) {
 	}
 }
 
-// allot returns the place of n new bytes.
+// allot allocates n bytes and returns their chunk number and offset.
 func (t *table) allot(n int) uint64 {
 	if n > ownChunk {
 		t.chunks = append(t.chunks, make([]byte, n))
@@ -170,7 +171,7 @@ func (t *table) grow() {
 	}
 }
 
-// cut notes a range delete, which is not empty. It looks at no key.
+// cut records a non-empty range delete, without visiting any keys.
 func (t *table) cut(lower, upper []byte) {
 	t.era++
 	t.size += int64(cutBytes + len(lower) + len(upper))
@@ -191,12 +192,12 @@ func (t *table) cut(lower, upper []byte) {
 	t.cuts = slices.Replace(t.cuts, i, j, with...)
 }
 
-// cutBehind returns the number of the first cut that ends behind a key.
+// cutBehind returns the index of the first range delete that ends after key.
 func (t *table) cutBehind(key []byte) int {
 	return sort.Search(len(t.cuts), func(i int) bool { return compare(key, t.cuts[i].upper) < 0 })
 }
 
-// cutAt returns the era of the last range delete over a key, 0 if there was none.
+// cutAt returns the era of the latest range delete that covers key, or 0 if there is none.
 func (t *table) cutAt(key []byte) uint32 {
 	if i := t.cutBehind(key); i < len(t.cuts) && compare(t.cuts[i].lower, key) <= 0 {
 		return t.cuts[i].era
@@ -204,7 +205,8 @@ func (t *table) cutAt(key []byte) uint32 {
 	return 0
 }
 
-// get returns what the table has left at a key, nil for nothing, if it has touched it. t may be nil.
+// get returns the buffered value of a key, or nil if it was deleted. touched is false if the table
+// has no write for the key. t may be nil.
 func (t *table) get(key []byte) (val []byte, touched bool) {
 	if t == nil {
 		return nil, false
@@ -218,12 +220,13 @@ func (t *table) get(key []byte) (val []byte, touched bool) {
 	return nil, era > 0
 }
 
-// has tells whether there are keys of a collection. t may be nil.
+// has reports whether the table has keys of a collection. t may be nil.
 func (t *table) has(coll catalog.ID) bool { return t != nil && t.collections[coll] }
 
-// sorted yields the keys that no cut hides, in order, with their values; nil is a delete.
+// sorted yields, in order, the keys that no range delete hides, with their values. A nil value is a
+// delete.
 func (t *table) sorted() iter.Seq2[[]byte, []byte] {
-	// Most comparisons are decided by the beginnings of the keys, without a look at the records.
+	// Most comparisons are decided by key prefixes, without reading the records.
 	type item struct{ index, begins, slot uint64 }
 	items := make([]item, 0, t.keys)
 	for _, slot := range t.slots {
@@ -232,7 +235,7 @@ func (t *table) sorted() iter.Seq2[[]byte, []byte] {
 		}
 		if r := t.record(slot); r.era() >= t.cutAt(r.key()) {
 			key := r.key()
-			var head [20]byte // shard, collection and index, and 8 more
+			var head [20]byte // shard, collection and index, and 8 more bytes
 			copy(head[:], key[:mvcc.Comparer.Split(key)])
 			items = append(items, item{binary.BigEndian.Uint64(head[4:]), binary.BigEndian.Uint64(head[12:]), slot})
 		}
@@ -255,7 +258,7 @@ func (t *table) sorted() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// release hands the memory on. Nobody may look at t any more.
+// release returns the chunks to the pool. t must not be used afterwards.
 func (t *table) release() {
 	for _, c := range t.chunks {
 		if cap(c) == chunkBytes {
