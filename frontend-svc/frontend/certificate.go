@@ -50,7 +50,7 @@ func (c *Config) certificate(dir string, now time.Time) (*tls.Certificate, error
 	}
 	cert, err := tls.X509KeyPair(both, both)
 	if err != nil {
-		return nil, fmt.Errorf("certificate for PostgreSQL clients in %s: %w; delete the file to have a new one made", file, err)
+		return nil, fmt.Errorf("certificate for PostgreSQL clients in %s: %w; delete the file to generate a new one", file, err)
 	}
 	return &cert, nil
 }

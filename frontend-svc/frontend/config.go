@@ -40,10 +40,10 @@ func DefaultConfig() Config {
 // Validate refuses what cannot work.
 func (c *Config) Validate() error {
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		return fmt.Errorf("pg-tls-cert and pg-tls-key go together")
+		return fmt.Errorf("pg-tls-cert and pg-tls-key must be set together")
 	}
 	if c.Login.ClientCA != "" && !c.TLS {
-		return fmt.Errorf("client-ca needs pg-tls")
+		return fmt.Errorf("client-ca requires pg-tls")
 	}
 	if c.PG.Addr == listener.Off { // backups, and the other commands, come through it
 		return fmt.Errorf("pg-addr %q: want host:port", c.PG.Addr)

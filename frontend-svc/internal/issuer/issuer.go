@@ -60,13 +60,13 @@ func (c *Config) Validate() error {
 	case c.Keys == "":
 		return nil
 	case c.Issuer == "" || c.Audience == "" || c.UserClaim == "":
-		return errors.New("jwt-keys needs jwt-issuer, jwt-audience and jwt-user-claim")
+		return errors.New("jwt-keys requires jwt-issuer, jwt-audience and jwt-user-claim")
 	case c.Refresh <= 0:
 		return errors.New("jwt-refresh must be positive")
 	}
 	for a := range strings.SplitSeq(c.Algorithms, ",") {
 		if !slices.Contains(algorithms, a) {
-			return fmt.Errorf("jwt-algorithms %q: want some of %s", c.Algorithms, strings.Join(algorithms, ","))
+			return fmt.Errorf("jwt-algorithms %q: want one or more of %s", c.Algorithms, strings.Join(algorithms, ","))
 		}
 	}
 	return checkSource(c.Keys)
@@ -109,7 +109,7 @@ func IsToken(s string) bool { return strings.HasPrefix(s, "eyJ") && strings.Coun
 func (i *Issuer) User(token string) (string, error) {
 	switch {
 	case i == nil:
-		return "", errors.New("this frontend has no --jwt-keys")
+		return "", errors.New("--jwt-keys is not set on this frontend")
 	case len(token) > maxToken:
 		return "", errors.New("the token is too long")
 	}
@@ -119,7 +119,7 @@ func (i *Issuer) User(token string) (string, error) {
 		return "", err
 	}
 	if _, ok := t.Header["crit"]; ok { // RFC 7515, section 4.1.11
-		return "", errors.New("the token depends on extensions")
+		return "", errors.New("the token requires unsupported extensions (crit header)")
 	}
 	user, _ := claims[i.cfg.UserClaim].(string)
 	if user == "" {
@@ -128,7 +128,7 @@ func (i *Issuer) User(token string) (string, error) {
 	return user, nil
 }
 
-var errNoKeys = errors.New("the keys cannot be read")
+var errNoKeys = errors.New("the keys from --jwt-keys cannot be loaded")
 
 // key returns what has signed a token. Keys that are due are read by one client, while others go on.
 func (i *Issuer) key(t *jwt.Token) (any, error) {
@@ -165,7 +165,7 @@ func (i *Issuer) refresh() error {
 	}
 	keys, err := readKeys(i.cfg.Keys)
 	if i.tried = time.Now(); err != nil {
-		i.log.Warn("cannot read the keys of JWTs", "err", err)
+		i.log.Warn("cannot load the keys that verify JWTs", "err", err)
 		return errNoKeys
 	}
 	i.keys.Store(keys)

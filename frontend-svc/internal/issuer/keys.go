@@ -44,7 +44,7 @@ func checkSource(source string) error {
 			return nil
 		}
 	}
-	return errors.New("jwt-keys: want a file, an https URL, or an http URL with an address of loopback")
+	return errors.New("jwt-keys: want a file, an https URL, or an http URL with a loopback address")
 }
 
 func open(source string) (io.ReadCloser, error) {
@@ -62,7 +62,7 @@ func open(source string) (io.ReadCloser, error) {
 	}
 	if resp.StatusCode != http.StatusOK {
 		resp.Body.Close()
-		return nil, fmt.Errorf("the server answers with status %d", resp.StatusCode)
+		return nil, fmt.Errorf("the server responded with status %d", resp.StatusCode)
 	}
 	return resp.Body, nil
 }

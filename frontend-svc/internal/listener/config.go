@@ -78,7 +78,7 @@ func (c *Config) Validate(p Protocol) error {
 	case c.MaxMessage < 64<<10 || c.MaxMessage > maxClaim:
 		return fmt.Errorf("%s-max-message must be between 64KiB and 1GiB", p.Prefix)
 	case c.LargeMemory < c.MaxMessage:
-		return fmt.Errorf("the memory for long messages must hold one of them")
+		return fmt.Errorf("%[1]s-message-memory must be at least %[1]s-max-message", p.Prefix)
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func (c *Conn) Guard(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			panics.Log(c.Door.Logger, "a connection", panics.Capture(v), "remote", c.Remote)
-			err = dberr.New(dberr.Internal, "internal error, the connection ends")
+			err = dberr.New(dberr.Internal, "terminating connection due to an internal error")
 		}
 	}()
 	return f()

@@ -259,7 +259,7 @@ func (d *Door) watchClients(ctx context.Context) {
 		}
 		d.each(func(c *Conn) {
 			if c.busySinceLastCheck() && hungUp(c.raw) {
-				d.Logger.Debug("a client with a running statement is gone", "remote", c.Remote)
+				d.Logger.Debug("a client disconnected while its statement was running", "remote", c.Remote)
 				d.Metrics.vanished.Inc()
 				c.cancel()
 			}

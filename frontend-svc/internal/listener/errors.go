@@ -11,7 +11,7 @@ import (
 var (
 	ErrStarting = dberr.New(dberr.CannotConnectNow, "the database system is starting up")
 	ErrStopping = dberr.New(dberr.CannotConnectNow, "the database system is shutting down").
-			WithHint("Connect again when it is back.")
+			WithHint("Reconnect after the server has restarted.")
 	ErrTooMany  = dberr.New(dberr.TooManyConnections, "sorry, too many clients already")
 	errReserved = dberr.New(dberr.TooManyConnections, "remaining connection slots are reserved for non-replication superuser connections")
 	ErrShutdown = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
@@ -19,7 +19,7 @@ var (
 
 // ErrQuiet ends a connection without a word: there is nobody to tell, or all has
 // been said.
-var ErrQuiet = errors.New("the connection is over")
+var ErrQuiet = errors.New("the connection has ended")
 
 // ErrInterrupted is what Receive returns for Interrupt.
 var ErrInterrupted = errors.New("the wait for the client was interrupted")

@@ -30,7 +30,7 @@ func CheckSurrogates(text []byte) error {
 		case utf16.DecodeRune(first, unit(text[at+6:])) != utf8.RuneError:
 			text = text[at+12:]
 		default:
-			return dberr.New(dberr.InvalidTextRepresentation, "a string has half of a Unicode surrogate pair")
+			return dberr.New(dberr.InvalidTextRepresentation, "a JSON string contains an unpaired Unicode surrogate")
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-var errGuessing = dberr.New(dberr.TooManyConnections, "too many logins of this user have failed from this address").
+var errGuessing = dberr.New(dberr.TooManyConnections, "too many failed logins for this user from this address").
 	WithHint("Try again in a few seconds.")
 
 // Claim is a client's word of who it is. One of its methods proves it, and returns the Login for
@@ -31,8 +31,8 @@ type Claim struct {
 // Claim begins the login of a client that says it is user.
 func (c *Conn) Claim(user string) (*Claim, error) {
 	if _, secret := security.KeyName(user); secret { // and would be logged
-		return nil, dberr.New(dberr.InvalidAuthorization, "an API key is no user name").
-			WithHint("Give it as the password of the user %sNAME.", security.KeyUser)
+		return nil, dberr.New(dberr.InvalidAuthorization, "an API key cannot be used as the user name").
+			WithHint("Send the key as the password, with the user name %sNAME.", security.KeyUser)
 	}
 	cl, err := c.claim(user)
 	switch {
@@ -124,8 +124,8 @@ func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Lo
 	}
 	login, key, err := cl.byPassword(ctx, secret)
 	if err == nil && user != "" && user != name && user != login.Role.Name {
-		return nil, nil, dberr.New(dberr.InvalidAuthorization, "the API key is of role \"%s\", not of the user that was given", login.Role.Name).
-			WithHint("Give %s as the user.", name)
+		return nil, nil, dberr.New(dberr.InvalidAuthorization, "the API key belongs to role \"%s\", not to the specified user", login.Role.Name).
+			WithHint("Use %s as the user name.", name)
 	}
 	return login, key, err
 }
@@ -174,7 +174,7 @@ func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
 	case name == "":
 		return nil, dberr.New(dberr.InvalidAuthorization, "connection requires a valid client certificate")
 	case name != cl.login.Name:
-		return nil, cl.fail(ctx, fmt.Sprintf("the certificate is of %.63q", name))
+		return nil, cl.fail(ctx, fmt.Sprintf("the certificate was issued to %.63q", name))
 	}
 	return cl.admit()
 }
@@ -190,7 +190,7 @@ func (cl *Claim) byJWT(ctx context.Context, token string) (*security.Login, erro
 	case err != nil:
 		return nil, cl.fail(ctx, fmt.Sprintf("%.200s", err))
 	case cl.login.Name != "" && cl.login.Name != user:
-		return nil, cl.fail(ctx, fmt.Sprintf("the token is of %.63q", user))
+		return nil, cl.fail(ctx, fmt.Sprintf("the token was issued to %.63q", user))
 	default:
 		cl.login.Account = security.Account{Name: user, Method: catalog.ByJWT, Role: cl.rights.Role(user)}
 	}
@@ -249,7 +249,7 @@ func (cl *Claim) fail(ctx context.Context, why string) error {
 	case catalog.ByCertificate:
 		return dberr.New(dberr.InvalidAuthorization, "certificate authentication failed for user %q", user)
 	case catalog.ByJWT:
-		return dberr.New(dberr.InvalidAuthorization, "JWT authentication failed").WithHint("Get a new token. The server's log says what is wrong.")
+		return dberr.New(dberr.InvalidAuthorization, "JWT authentication failed").WithHint("Get a new token. See the server log for details.")
 	}
 	return dberr.New(dberr.InvalidPassword, "password authentication failed for user %.63q", l.Name)
 }

@@ -78,7 +78,7 @@ func NewLogins(cfg LoginConfig, rs *security.Registries, o Options) (_ *Logins, 
 		o.Metrics.MustRegister(l.failures, l.slowed, l.ended)
 	}
 	if cfg.Rescue {
-		o.Logger.Warn("--login-rescue is on: start again without it once the rules are mended")
+		o.Logger.Warn("--login-rescue is on: restart without it after you have fixed the login rules")
 	}
 	if l.authorities, err = readAuthorities(cfg.ClientCA); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func readAuthorities(file string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("client-ca: %s has no certificate", file)
+		return nil, fmt.Errorf("client-ca: %s contains no certificate", file)
 	}
 	return pool, nil
 }
@@ -138,7 +138,7 @@ func (l *Logins) standing(login *security.Login, log *slog.Logger) func() *dberr
 		}
 		if !told.Swap(true) {
 			l.ended.Inc()
-			log.Info("a session is ended", "user", login.Name, "host", login.Addr, "err", err)
+			log.Info("terminating a session that has lost access", "user", login.Name, "host", login.Addr, "err", err)
 		}
 		return dberr.New(dberr.AdminShutdown, "%s", ErrShutdown.Message).WithDetail("%s", dberr.From(err).Message).
 			WithHint("Ask a superuser for access.")

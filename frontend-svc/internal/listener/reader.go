@@ -123,8 +123,8 @@ func (r *reader) fill(n int) error {
 
 func (r *reader) grow(n int) error {
 	if !r.reserve(n - len(r.buf)) {
-		return dberr.New(dberr.OutOfMemory, "the memory for long messages is used up").
-			WithHint("Send the data in smaller pieces, or again later.")
+		return dberr.New(dberr.OutOfMemory, "out of memory for receiving large messages").
+			WithHint("Send the data in smaller pieces, or retry later.")
 	}
 	buf := make([]byte, n)
 	r.w = copy(buf, r.buf[r.r:r.w])

@@ -150,7 +150,7 @@ func (d *Door) Full() error {
 	if n < d.Config.MaxConnections-d.Config.Reserved {
 		return nil
 	}
-	return dberr.New(dberr.TooManyConnections, "it turns %s away: %d are connected", d.Protocol.Clients, n).
+	return dberr.New(dberr.TooManyConnections, "the connection limit for %s is reached: %d are connected", d.Protocol.Clients, n).
 		WithHint("Close idle connections, add a frontend, or raise --%s-max-connections.", d.Protocol.Prefix)
 }
 

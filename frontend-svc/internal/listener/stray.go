@@ -18,7 +18,7 @@ func (c *Conn) sendAway(first byte) {
 	}
 	c.farewell(err, func(error) error {
 		fields := "SFATAL\x00VFATAL\x00C" + err.Code.SQLState() + "\x00M" + err.Message +
-			"\x00HPostgreSQL's clients connect to --pg-addr, port 6432 by default.\x00\x00"
+			"\x00HPostgreSQL clients connect to --pg-addr, port 6432 by default.\x00\x00"
 		_, failed := c.Write(append(binary.BigEndian.AppendUint32([]byte{'E'}, uint32(4+len(fields))), fields...))
 		return failed
 	})

@@ -9,7 +9,7 @@ import (
 // Discard is an Output that keeps nothing and refuses COPY. Others embed it.
 type Discard struct{}
 
-var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is supported by PostgreSQL's protocol only")
+var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is supported only over the PostgreSQL protocol")
 
 func (Discard) Columns([]rpcclient.Column) error       { return nil }
 func (Discard) BinaryColumns([]rpcclient.Column) error { return nil }

@@ -61,6 +61,6 @@ func (s *Session) refuseDeaf(res *rpcclient.Result) {
 	if res.Tag == "LISTEN" && s.backend.client.Wake == nil {
 		delete(res.Settings, wire.Listening)
 		res.Err = dberr.New(dberr.FeatureNotSupported, "LISTEN is not supported over this protocol").
-			WithHint("Use PostgreSQL's protocol, or WebSocket.")
+			WithHint("Use the PostgreSQL protocol or a WebSocket.")
 	}
 }

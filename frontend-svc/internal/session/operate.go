@@ -60,7 +60,7 @@ func checkNames(names ...string) error {
 			return err
 		}
 		if value.TruncateName(name) != name {
-			return dberr.New(dberr.NameTooLong, "a name has at most 63 bytes")
+			return dberr.New(dberr.NameTooLong, "name exceeds the limit of 63 bytes")
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ func checkNames(names ...string) error {
 func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []Outcome, err error) {
 	err = s.Atomically(ctx, func() error {
 		if len(ops) > MaxBatch {
-			return dberr.New(dberr.ProgramLimitExceeded, "a batch has at most %d operations", MaxBatch)
+			return dberr.New(dberr.ProgramLimitExceeded, "the batch exceeds the limit of %d operations", MaxBatch)
 		}
 		bytes := 0
 		for i := range ops {
@@ -83,7 +83,7 @@ func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []O
 				bytes += len(d.JSON)
 			}
 			if bytes > batchBytes {
-				return dberr.New(dberr.ProgramLimitExceeded, "a batch yields at most %d bytes", batchBytes)
+				return dberr.New(dberr.ProgramLimitExceeded, "the results of the batch exceed the limit of %d bytes", batchBytes)
 			}
 			all = append(all, o)
 		}
@@ -123,7 +123,7 @@ func errNotAtomic(sql string) error {
 	if sqlword.Commits(sql) {
 		what = "COMMIT"
 	}
-	return dberr.New(dberr.InvalidTransactionState, "a request that is one transaction cannot have a %s of its own", what)
+	return dberr.New(dberr.InvalidTransactionState, "%s is not allowed in a request that runs as one transaction", what)
 }
 
 // documents is the Output of an operation.

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-var errNotQuery = dberr.New(dberr.FeatureNotSupported, "only queries can be read in parts")
+var errNotQuery = dberr.New(dberr.FeatureNotSupported, "only queries can be executed with a row limit")
 
 // Portal is a statement with its parameters, ready to run or running: of the
 // protocol's Bind, or of DECLARE.
@@ -331,7 +331,7 @@ func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclie
 		if p.stream.over {
 			s.stopStream(p)
 			return dberr.New(dberr.ProgramLimitExceeded, "the rows of cursor %q do not fit into memory", c.Name).
-				WithHint("A cursor WITH HOLD may have %d bytes; without HOLD there is no limit.", s.limits.HeldBytes)
+				WithHint("A cursor WITH HOLD is limited to %d bytes. A cursor without HOLD has no limit.", s.limits.HeldBytes)
 		}
 		if _, err := s.endStream(ctx, p, out); err != nil {
 			s.stopStream(p)
@@ -416,7 +416,7 @@ func errCursorExists(name string) error {
 func (s *Session) errPortals() error {
 	s.limits.Counts.PortalsRefused.Add(1)
 	return dberr.New(dberr.ConfigurationLimitExceeded, "too many open portals in one session").
-		WithHint("A session may have %d.", s.limits.Portals)
+		WithHint("The limit is %d per session.", s.limits.Portals)
 }
 
 var errInFailed = dberr.New(dberr.InFailedTransaction,

@@ -48,13 +48,13 @@ type parcel = wire.Letter
 
 func missed(why string) *dberr.Error {
 	return dberr.New(dberr.AdminShutdown, "terminating connection because notifications may have been missed").
-		WithDetail("%s", why).WithHint("Connect again, LISTEN, and read what may have changed.")
+		WithDetail("%s", why).WithHint("Reconnect, run LISTEN again, and reread the data that may have changed.")
 }
 
 var (
-	errInDoubt = missed("It is not known whether a transaction that sent some has committed.")
-	errCutOff  = missed("This frontend could not be reached for too long.")
-	errBehind  = missed("Too many were waiting for this session.")
+	errInDoubt = missed("It is unknown whether a transaction that sent notifications has committed.")
+	errCutOff  = missed("This frontend was unreachable for too long.")
+	errBehind  = missed("Too many notifications were queued for this session.")
 )
 
 func (p *post) init() {

@@ -85,7 +85,7 @@ func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclien
 	before, at := 0, 0 // characters in front of byte at
 	for i, span := range spans {
 		if span.Start < at || span.End < span.Start || span.End > len(sql) {
-			return dberr.New(dberr.Internal, "the gateway cut a script at %d to %d of %d bytes", span.Start, span.End, len(sql))
+			return dberr.New(dberr.Internal, "the gateway returned the invalid statement range %d to %d for a script of %d bytes", span.Start, span.End, len(sql))
 		}
 		before += utf8.RuneCountInString(sql[at:span.Start])
 		at = span.Start

@@ -137,11 +137,11 @@ func (s *Session) room(st *Statement) (err error) {
 	}()
 	if len(s.statements) >= s.limits.Statements {
 		return dberr.New(dberr.ConfigurationLimitExceeded, "too many prepared statements in one session").
-			WithHint("Deallocate statements that are not needed; a session may have %d.", s.limits.Statements)
+			WithHint("Deallocate statements that are not needed. The limit is %d per session.", s.limits.Statements)
 	}
 	if s.statementBytes+len(st.prepared.SQL) > s.limits.StatementBytes {
 		return dberr.New(dberr.ConfigurationLimitExceeded, "the text of the session's prepared statements is too long").
-			WithHint("Deallocate statements that are not needed; all of a session's may have %d bytes.", s.limits.StatementBytes)
+			WithHint("Deallocate statements that are not needed. The limit is %d bytes per session.", s.limits.StatementBytes)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ const (
 )
 
 var errTempLost = dberr.New(dberr.AdminShutdown, "terminating connection because its temporary tables were dropped").
-	WithDetail("The cluster took its frontend for dead, or somebody dropped its temporary schema.")
+	WithDetail("The cluster declared the session's frontend dead, or another session dropped its temporary schema.")
 
 // DropTemporaries drops temporary schemas that no session has any more, until ctx ends: those of
 // this frontend, of its earlier starts too, and those of frontends that are gone. The catalog
@@ -35,7 +35,7 @@ func (r *Registry) DropTemporaries(ctx context.Context, gw rpcclient.Gateway, lo
 			for _, name := range some {
 				drops.Go(func() {
 					if err := dropSchema(ctx, gw, name); err != nil && ctx.Err() == nil {
-						log.Debug("a temporary schema is not dropped yet", "schema", name, "error", err)
+						log.Debug("cannot drop a temporary schema yet", "schema", name, "error", err)
 						time.AfterFunc(dropPause, r.tidy)
 					}
 				})

@@ -118,7 +118,7 @@ func (v visit) statements() {
 
 	v.write("textarea", "SELECT 1; DROP TABLE orders")
 	v.use("button", "Explain")
-	v.see("[role=alert]", "one statement")
+	v.see("[role=alert]", "a single statement")
 	v.run("SELECT '😀',\n  nope FROM orders")
 	v.see("mark", "nope")
 	v.run("SELECT '<u>x</u>'::int")
@@ -159,7 +159,7 @@ func (v visit) collections() {
 	v.see("textarea", "Lovelace")
 	check(v.t, v.exec("UPSERT INTO users { id: 'ada', name: 'Countess' }"))
 	v.use("button", "Save")
-	v.see("[role=alert]", "meanwhile")
+	v.see("[role=alert]", "changed since you opened it")
 	v.press("Escape")
 
 	v.use("td button", markup)

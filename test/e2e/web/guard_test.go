@@ -81,8 +81,8 @@ func TestStalledMessagesEndTheirSockets(t *testing.T) {
 	w, err = long.Writer(t.Context(), websocket.MessageText)
 	must(t, err)
 	io.WriteString(w, strings.Repeat(" ", 200<<10))
-	short.expect("", "too slowly")
-	long.expect("", "too slowly")
+	short.expect("", "timed out reading the message")
+	long.expect("", "timed out reading the message")
 }
 
 func TestRequestsOfBalancers(t *testing.T) {

@@ -36,11 +36,11 @@ export function activity({user, signal}) {
     refill(running, sessionTable(sessions.filter(s => idle.checked || s.state !== 'idle'), now));
     refill(slow, tallyTable(tallies, order));
   });
-  const reset = () => ask('Reset the figures?', 'All gateways forget what statements have cost so far.', 'Reset',
+  const reset = () => ask('Reset the statistics?', 'This clears the statement statistics on all gateways.', 'Reset',
     () => query('SELECT pg_stat_statements_reset() AS nodedb_console').then(now));
   return [
     heading('Activity', state), errors, top,
-    card('Sessions', h('label.row', idle, 'Idle ones too'), running),
+    card('Sessions', h('label.row', idle, 'Show idle sessions'), running),
     card('Slow statements', h('div.row',
       choice('Order', Object.keys(orders), 0, i => { order = Object.values(orders)[i]; now(); }),
       user.superuser && button('Reset…', reset),
@@ -58,11 +58,11 @@ function sessionTable(sessions, changed) {
   async function interrupt(s, verb, since, done) {
     const [row] = await select(`SELECT pg_${verb}_backend(pid) AS done FROM pg_stat_activity nodedb_console
       WHERE pid = $1 AND ${since} = $2`, {params: [Number(s.pid), s[since]]});
-    toast(row?.done === 't' ? done : 'It was over already.');
+    toast(row?.done === 't' ? done : 'It had already finished.');
     changed();
   }
   const cancel = s => interrupt(s, 'cancel', 'query_start', 'Canceled.').catch(error => toast(error.message));
-  const end = s => ask(`End session ${s.pid}?`, `${s.usename} is disconnected, and an open transaction is rolled back.`,
+  const end = s => ask(`End session ${s.pid}?`, `${s.usename} will be disconnected, and any open transaction will be rolled back.`,
     'End session', () => interrupt(s, 'terminate', 'backend_start', 'Ended.'));
   return h('div.sessions', table('Sessions', ['Session', 'State', 'Statement', numeric('Actions')], sessions.map(s => [
     [h('strong', s.usename), ' ', s.application_name, h('small', `${s.pid} · ${s.protocol ?? ''} · ${s.frontend ?? ''}`)],

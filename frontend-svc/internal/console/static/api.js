@@ -8,7 +8,7 @@ export async function request(method, path, {body, headers, signal} = {}) {
       method, body, signal, headers: {'Content-Type': 'application/json', ...headers},
     });
   } catch (error) {
-    throw signal?.aborted ? error : new Error('The server does not answer.');
+    throw signal?.aborted ? error : new Error('The server is not responding.');
   }
   if (response.ok) return response;
   if (response.status === 401) dispatchEvent(new Event('unauthorized'));

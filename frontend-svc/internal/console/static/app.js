@@ -60,7 +60,7 @@ function login() {
   document.title = 'Log in · NodeDB';
   fill(app, h('main.login', h('form.card', {onsubmit},
     h('h1', brand()), h('label', 'User', name), h('label', 'Password', password), errors, h('button.primary', 'Log in'),
-    h('p.muted', 'A first start that is given no password writes one to the file ', h('code', 'password'),
+    h('p.muted', 'If you set no password at the first start, the server generated one and wrote it to the file ', h('code', 'password'),
       ' in its data directory.'))));
 }
 

@@ -22,16 +22,16 @@ function overview({status, nodes, shards, findings}) {
       'Metadata leader': status.leader || 'none',
     }),
     findings.map(f => note(tones[f.severity] ?? '', `${f.subject}: ${f.problem}`, f.advice)),
-    findings.length === 0 && note('good', 'Nothing is wrong.'),
+    findings.length === 0 && note('good', 'No problems found.'),
     card('Processes', null, table('Processes',
-      ['Name', 'Role', 'Liveness', 'Phase', {name: 'Replicas', numeric: true}, {name: 'Leads', numeric: true}, 'Address'],
+      ['Name', 'Role', 'Liveness', 'Phase', {name: 'Replicas', numeric: true}, {name: 'Leaders', numeric: true}, 'Address'],
       nodes.map(n => [
         h('strong', n.name), n.role, badge(n.liveness, tones[n.liveness]), phase(n),
         n.replicas, shards.filter(s => s.leader === n.name).length, n.control || '–',
       ]))),
     card('Shards', null, table('Shards', ['Shard', 'Vshards', 'Leader', {name: 'Term', numeric: true}, 'Replicas'],
       shards.map(s => [
-        [h('strong', s.id), s.split_into && [' ', badge('splits', 'warn')]], `${s.first}–${s.last}`,
+        [h('strong', s.id), s.split_into && [' ', badge('splitting', 'warn')]], `${s.first}–${s.last}`,
         s.leader || badge('none', 'bad'), s.term,
         h('div.row', [...new Set([...s.replicas, s.learner])].filter(Boolean).map(name => replica(s, name))),
       ]))),
@@ -39,18 +39,18 @@ function overview({status, nodes, shards, findings}) {
 }
 
 function phase(n) {
-  if (n.error) return h('span', {title: n.error}, badge(n.phase ? 'failed' : 'no answer', 'bad'));
+  if (n.error) return h('span', {title: n.error}, badge(n.phase ? 'failed' : 'no response', 'bad'));
   const state = n.draining ? 'draining' : n.decommissioning ? 'decommissioning' : n.ready ? 'ready' : 'not ready';
   if (!n.phase) return n.state;
   return h('div.row', badge(state, state === 'ready' ? 'good' : 'warn'),
-    h('span.muted', n.phase, n.waiting && `, waits for ${n.waiting.join(', ')}`));
+    h('span.muted', n.phase, n.waiting && `, waiting for ${n.waiting.join(', ')}`));
 }
 
 function replica(shard, name) {
   const lag = shard.lags?.[name];
   if (name === shard.leader) return badge(name, 'good');
-  if (name === shard.learner) return badge(`${name} joins`, 'warn');
-  if (name === shard.leaving) return badge(`${name} leaves`, 'warn');
-  if (lag === undefined) return badge(`${name} is silent`, 'bad');
+  if (name === shard.learner) return badge(`${name} is joining`, 'warn');
+  if (name === shard.leaving) return badge(`${name} is leaving`, 'warn');
+  if (lag === undefined) return badge(`${name} is unresponsive`, 'bad');
   return badge(lag > 0 ? `${name}, ${number(lag)} behind` : name);
 }

@@ -14,7 +14,7 @@ export function collections({params, signal}) {
   all(signal).then(list => {
     const chosen = list.find(c => c.name === params.get('name') && c.schema === params.get('schema')) ?? list[0];
     fill(content, chosen ? h('div.split', index(list, chosen), browser(chosen, signal)) :
-      h('div.card', empty(['There are none yet. Try ', h('code', 'CREATE COLLECTION users'), ' under SQL.'])));
+      h('div.card', empty(['There are no collections yet. Try ', h('code', 'CREATE COLLECTION users'), ' on the SQL page.'])));
     if (params.size) content.querySelector('[aria-current]')?.focus();
   }, error => fill(content, problem(error)));
   return [heading('Collections'), content];
@@ -44,8 +44,8 @@ function browser(c, signal) {
   if (keyspace || !c.key?.length) {
     query(`SELECT ${keyspace ? 'key, kind, expires' : '*'} FROM ${qualified(c)} LIMIT ${pageSize}`, {signal}).then(({results: [r]}) => fill(content,
       table('Rows', r.columns, r.rows),
-      h('footer.muted', keyspace ? `Up to ${pageSize} keys. They are read and changed by SQL, or by a client for Redis.` :
-        `Up to ${pageSize} rows. Without a primary key they are changed by SQL.`)), failed);
+      h('footer.muted', keyspace ? `Up to ${pageSize} keys. Use SQL or a Redis client to read and change them.` :
+        `Up to ${pageSize} rows. The table has no primary key, so use SQL to change them.`)), failed);
     return card(title(c), size, content);
   }
 

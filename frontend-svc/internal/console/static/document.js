@@ -8,7 +8,7 @@ import {action, ask, button, dialog, problem, toast} from './widgets.js';
 export function address({schema, name}, key, params) {
   const path = [name, ...key];
   // A browser would resolve these, and reach something else.
-  if (path.some(part => /^\.{0,2}$/.test(part))) throw new Error('No URL has a part that is empty, "." or "..": use SQL.');
+  if (path.some(part => /^\.{0,2}$/.test(part))) throw new Error('A name or key that is empty, "." or ".." cannot be part of a URL. Use SQL instead.');
   return `collections/${path.map(encodeURIComponent).join('/')}?${new URLSearchParams({schema, ...params})}`;
 }
 
@@ -28,7 +28,7 @@ export async function edit(collection, key, changed) {
   }
   async function send(method, body, done) {
     await request(method, address(collection, key ?? []), {headers, body}).catch(error => {
-      throw error.status === 412 ? new Error('Somebody has changed this document meanwhile. Open it again.') : error;
+      throw error.status === 412 ? new Error('This document has changed since you opened it. Open it again.') : error;
     });
     box.close();
     toast(done);

@@ -23,7 +23,7 @@ export function series({params, signal}) {
     const chosen = list.find(c => c.collection_name === params.get('name') && c.schema_name === params.get('schema')) ?? list[0];
     fill(content, chosen ? [explorer(chosen, signal), overview(list, chosen)] :
       h('div.card', empty(['There are no time series that you can read. Try ',
-        h('code', 'CREATE TIMESERIES cpu (time timestamptz, host text TAG, usage float8)'), ' under SQL.'])));
+        h('code', 'CREATE TIMESERIES cpu (time timestamptz, host text TAG, usage float8)'), ' on the SQL page.'])));
   }, error => fill(content, problem(error)));
   return [heading('Time series'), content];
 }

@@ -30,8 +30,8 @@ function newDesk() {
   const {element, area, set, know} = editor(explains => run(explains ? 'FORMAT JSON' : ''));
   const learn = () => loadColumns().then(know, () => {}); // keywords are completed without
   const status = h('span.muted', {role: 'status'});
-  const output = h('div.stack', empty('Ctrl+Enter runs the text, or what is selected; Ctrl+Space completes names. ' +
-    'Each run is a session of its own.'));
+  const output = h('div.stack', empty('Ctrl+Enter runs the text or the selection. Ctrl+Space completes names. ' +
+    'Each run uses a new session.'));
   const stop = () => running?.abort();
   const go = button('Run', () => running ? stop() : run(''), {class: 'primary'});
 
@@ -51,7 +51,7 @@ function newDesk() {
       if (answer.results.some(r => /^(CREATE|ALTER|DROP)/.test(r.tag))) learn();
     } catch (error) {
       const at = error.position > prefix.length && [...text].slice(0, error.position - prefix.length - 1).join('').length;
-      if (running.signal.aborted) fill(output, note('warn', 'Canceled.', 'What had committed by then stays.'));
+      if (running.signal.aborted) fill(output, note('warn', 'Canceled.', 'Changes that were already committed are kept.'));
       else fill(output, problem(error), at !== false && place(text, at));
       if (at !== false && !selected) area.setSelectionRange(at, at);
     }
@@ -82,7 +82,7 @@ function newDesk() {
 function explain(sql, options) {
   const all = tokens(sql).filter(t => t.kind !== 'comment' && t.text.trim());
   if (all.some((t, i) => t.text !== ';' && all[i - 1]?.text === ';')) {
-    throw new Error('Select the one statement that is to be explained.');
+    throw new Error('Select a single statement to explain.');
   }
   return query(sql, options);
 }

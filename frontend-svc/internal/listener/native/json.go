@@ -23,7 +23,7 @@ const (
 // loses no digit.
 func fromJSON(body []byte) ([]byte, error) {
 	if !utf8.Valid(body) || !json.Valid(body) {
-		return nil, errors.New("it is not JSON")
+		return nil, errors.New("the body is not valid JSON")
 	}
 	if err := listener.CheckSurrogates(body); err != nil {
 		return nil, err

@@ -138,7 +138,7 @@ func FuzzRequests(f *testing.F) {
 			t.Skip()
 		}
 		for _, in := range [][]byte{in, slices.Concat(hello, in)} {
-			if got := exchange(t, d, in); strings.Contains(got, "internal error, the connection ends") {
+			if got := exchange(t, d, in); strings.Contains(got, "terminating connection due to an internal error") {
 				t.Error(got)
 			}
 		}

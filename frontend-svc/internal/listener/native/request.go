@@ -67,7 +67,7 @@ func (c *conn) query(ctx context.Context) error {
 func (c *conn) prepare(ctx context.Context) error {
 	name := c.req.Name
 	if value.TruncateName(name) != name {
-		return dberr.New(dberr.NameTooLong, "a name has at most 63 bytes")
+		return dberr.New(dberr.NameTooLong, "name exceeds the limit of 63 bytes")
 	}
 	c.s.CloseStatement(name)
 	if err := c.s.Parse(ctx, name, c.req.SQL, nil); err != nil {
@@ -113,7 +113,7 @@ func (c *conn) begin(ctx context.Context) error {
 	case "read uncommitted", "read committed", "repeatable read", "serializable":
 		text += " ISOLATION LEVEL " + level
 	default:
-		return dberr.New(dberr.InvalidParameterValue, "%.32q is no level of isolation", level)
+		return dberr.New(dberr.InvalidParameterValue, "invalid isolation level %.32q", level)
 	}
 	if c.req.ReadOnly {
 		text += " READ ONLY"
@@ -127,7 +127,7 @@ func (c *conn) commit(ctx context.Context) error {
 	err := c.s.Script(ctx, "COMMIT", &c.out)
 	if err == nil && failed {
 		return dberr.New(dberr.InFailedTransaction, "the transaction has failed, and was rolled back").
-			WithHint("One of its statements had an error.")
+			WithHint("An earlier statement in the transaction failed.")
 	}
 	return err
 }

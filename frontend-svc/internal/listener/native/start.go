@@ -22,10 +22,10 @@ func (c *conn) start() error {
 	hello := c.req
 	switch {
 	case hello.Version != protocol.Version:
-		return dberr.New(dberr.FeatureNotSupported, "unsupported version %d of the native protocol: the server has %d",
+		return dberr.New(dberr.FeatureNotSupported, "unsupported version %d of the native protocol: the server supports version %d",
 			hello.Version, protocol.Version)
 	case hello.User == "" && (hello.SCRAM != "" || hello.Password == "" && c.CommonName() == ""):
-		return dberr.New(dberr.InvalidAuthorization, "no user name was given")
+		return dberr.New(dberr.InvalidAuthorization, "no user name was specified")
 	}
 	if err := c.Admit(); err != nil {
 		return err

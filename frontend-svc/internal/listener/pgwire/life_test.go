@@ -315,7 +315,7 @@ func TestPanic(t *testing.T) {
 	r := start(t, nil, nil)
 	s := r.script(t)
 	query(t, s, "PANIC")
-	expectEnd(t, s, "Error FATAL XX000 internal error, the connection ends hint=This is a server error. See the server log for details.\nend\n")
+	expectEnd(t, s, "Error FATAL XX000 terminating connection due to an internal error hint=This is a server error. See the server log for details.\nend\n")
 	s = r.script(t)
 	s.F.Send(&pgproto3.Parse{Query: "ROWS 1"})
 	s.F.Send(&pgproto3.Bind{})

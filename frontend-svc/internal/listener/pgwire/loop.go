@@ -58,7 +58,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	case 'X':
 		return listener.ErrQuiet
 	case 'F':
-		err := c.extended(dberr.New(dberr.FeatureNotSupported, "function calls by message are not supported").
+		err := c.extended(dberr.New(dberr.FeatureNotSupported, "fast-path function calls are not supported").
 			WithHint("Call the function in a SELECT."))
 		if err != nil {
 			return err

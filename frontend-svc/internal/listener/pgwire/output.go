@@ -67,7 +67,7 @@ func (o *output) Columns(cols []rpcclient.Column) error {
 // Rows encodes rows, and writes when there are many.
 func (o *output) Rows(b *value.Batch, from, to int) error {
 	if len(b.Cols) != len(o.rows.binary) {
-		return dberr.New(dberr.Internal, "rows of %d columns came where %d were announced", len(b.Cols), len(o.rows.binary))
+		return dberr.New(dberr.Internal, "received rows with %d columns, but %d columns were described", len(b.Cols), len(o.rows.binary))
 	}
 	w := &o.c.w
 	w.room()

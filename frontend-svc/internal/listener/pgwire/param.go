@@ -43,7 +43,7 @@ func param(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.C
 }
 
 func errBinaryArray(cs *charset.Charset) error {
-	return dberr.New(dberr.FeatureNotSupported, "text within a binary array is not converted to or from %s", cs.Name()).
+	return dberr.New(dberr.FeatureNotSupported, "text in a binary array cannot be converted to or from encoding %s", cs.Name()).
 		WithHint("Set client_encoding to UTF8, or use the text format.")
 }
 

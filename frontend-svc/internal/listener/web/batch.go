@@ -38,7 +38,7 @@ func (k *key) UnmarshalJSON(text []byte) error {
 	for i, part := range parts {
 		switch part[0] {
 		case '[', '{', 'n':
-			return malformed("the parts of a key are strings, numbers or booleans")
+			return malformed("the parts of a key must be strings, numbers or booleans")
 		case '"':
 			if err := json.Unmarshal(part, &(*k)[i]); err != nil {
 				return err

@@ -45,7 +45,7 @@ func (c *call) readBody() ([]byte, error) {
 	coding := c.r.Header.Get("Content-Encoding")
 	switch {
 	case coding != "" && coding != "gzip":
-		return nil, refusal(http.StatusUnsupportedMediaType, "the only Content-Encoding is gzip")
+		return nil, refusal(http.StatusUnsupportedMediaType, "the only supported Content-Encoding is gzip")
 	case c.r.ContentLength > int64(limit):
 		return nil, errTooLong(limit)
 	}
@@ -66,9 +66,9 @@ func (c *call) readBody() ([]byte, error) {
 	case typed:
 		return nil, err
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, refusal(http.StatusRequestTimeout, "the body comes too slowly")
+		return nil, refusal(http.StatusRequestTimeout, "timed out reading the request body")
 	}
-	return nil, malformed("the body cannot be read: %v", err)
+	return nil, malformed("cannot read the request body: %v", err)
 }
 
 // read decodes the body into v.
@@ -89,7 +89,7 @@ func decode(text []byte, v any) error {
 	err := d.Decode(v)
 	if err == nil {
 		if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
-			return malformed("something follows the request's JSON")
+			return malformed("unexpected data after the request's JSON")
 		}
 		return listener.CheckSurrogates(text)
 	}
@@ -122,7 +122,7 @@ func (l *list[T]) UnmarshalJSON(text []byte) error {
 	_, err := d.Token()
 	for *l = (list[T]{}); err == nil && d.More(); {
 		if len(*l) == session.MaxBatch {
-			return dberr.New(dberr.ProgramLimitExceeded, "a list of a request has at most %d elements", session.MaxBatch)
+			return dberr.New(dberr.ProgramLimitExceeded, "an array in the request exceeds the limit of %d elements", session.MaxBatch)
 		}
 		var one T
 		err = d.Decode(&one)

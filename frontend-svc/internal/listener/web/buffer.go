@@ -44,7 +44,7 @@ func (b *buffer) free() {
 	}
 }
 
-var errNoMemory = dberr.New(dberr.Busy, "too many long requests and answers are under way")
+var errNoMemory = dberr.New(dberr.Busy, "too many large requests and responses are in progress")
 
 // account asks the door for what the buffer has grown by.
 func (b *buffer) account() error {

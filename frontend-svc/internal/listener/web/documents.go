@@ -27,7 +27,7 @@ func document(verb rpcclient.Verb) func(*call) error {
 			return c.operate(op, unless)
 		}
 		if op.IfAbsent = unless != nil; op.IfAbsent && unless[0] != "*" {
-			return dberr.New(dberr.FeatureNotSupported, "If-None-Match of a write can only be *")
+			return dberr.New(dberr.FeatureNotSupported, "If-None-Match must be * in a write request")
 		}
 		if verb != rpcclient.Delete {
 			body, err := c.body()

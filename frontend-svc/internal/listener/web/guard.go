@@ -31,8 +31,8 @@ func (s *server) checkHost(r *http.Request) error {
 	if _, err := netip.ParseAddr(name); err == nil {
 		return nil
 	}
-	return &withStatus{dberr.New(dberr.InsufficientPrivilege, "this server is not known by that name").
-		WithHint("Call it by its address, or add the name to --http-hosts."), http.StatusMisdirectedRequest}
+	return &withStatus{dberr.New(dberr.InsufficientPrivilege, "the host name in the request is not allowed for this server").
+		WithHint("Use the server's IP address, or add the name to --http-hosts."), http.StatusMisdirectedRequest}
 }
 
 // checkOrigin refuses what a browser sends for another's page, be it of another port only. The
@@ -41,7 +41,7 @@ func checkOrigin(r *http.Request) error {
 	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
 	_, host, _ := strings.Cut(origin, "://")
 	if origin != "" && !strings.EqualFold(host, r.Host) || site == "cross-site" || site == "same-site" {
-		return dberr.New(dberr.InsufficientPrivilege, "pages of other origins may not use this server")
+		return dberr.New(dberr.InsufficientPrivilege, "cross-origin requests are not allowed")
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ func checkOrigin(r *http.Request) error {
 // literally refuses the paths that mux would redirect: a DELETE would go on to another key.
 func (s *server) literally(mux *http.ServeMux) http.HandlerFunc {
 	refuse := s.handler(func(*call) error {
-		return dberr.New(dberr.ProtocolViolation, "the path has a segment that is empty, or of dots").
+		return dberr.New(dberr.ProtocolViolation, "the path contains an empty segment or a dot segment").
 			WithHint("Escape the key, or use /v1/batch.")
 	})
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +73,7 @@ func checkQuery(r *http.Request) error {
 	for name := range params {
 		known := name == "schema" && r.PathValue("name") != "" || r.URL.Path == ingestPath && (name == "schema" || name == "precision")
 		if r.Method != http.MethodGet && r.Method != http.MethodHead && !known {
-			return malformed("this request has no parameter %.40q", name)
+			return malformed("unknown query parameter %.40q", name)
 		}
 	}
 	return nil

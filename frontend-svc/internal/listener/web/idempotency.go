@@ -126,7 +126,7 @@ func (c *call) tendAnswers(key string) error {
 		todo = []string{createSchema, createTable}
 	} else if owner := snap.User(table.Owner); owner != nil && !owner.Superuser {
 		if !untouched(snap, table) {
-			return dberr.New(dberr.ObjectNotInPrerequisiteState, "role \"%s\" has changed %s, where answers are kept", owner.Name, answers).
+			return dberr.New(dberr.ObjectNotInPrerequisiteState, "role \"%s\" has modified %s, which stores the responses for idempotency keys", owner.Name, answers).
 				WithHint("Have a superuser run DROP SCHEMA %s CASCADE.", answersSchema)
 		}
 		todo = []string{takeOver}
@@ -139,7 +139,7 @@ func (c *call) tendAnswers(key string) error {
 	}
 	if c.s.keyed.Add(1)%sweepEvery == 1 {
 		if err := c.session().Query(c.ctx, sweepKeys, fmt.Sprintf("[%q]", key), session.Discard{}); err != nil {
-			c.s.door.Logger.Warn("cannot remove old answers", "request", c.id, "err", err)
+			c.s.door.Logger.Warn("cannot delete expired idempotency keys", "request", c.id, "err", err)
 		}
 	}
 	return nil
@@ -161,10 +161,10 @@ func untouched(snap *catalog.Snapshot, t *catalog.Collection) bool {
 
 func (c *call) keep(row *rpcclient.Operation, request string) error {
 	if len(c.out.b) > maxKept {
-		return dberr.New(dberr.ProgramLimitExceeded, "the answer to a request with an Idempotency-Key has at most %d bytes", maxKept)
+		return dberr.New(dberr.ProgramLimitExceeded, "the response to a request with an Idempotency-Key exceeds the limit of %d bytes", maxKept)
 	}
 	if bytes.Contains(c.out.b, []byte(`"tag":"CREATE API KEY"`)) {
-		return dberr.New(dberr.FeatureNotSupported, "CREATE API KEY cannot have an Idempotency-Key: the key would be kept")
+		return dberr.New(dberr.FeatureNotSupported, "CREATE API KEY cannot be used with an Idempotency-Key, because the API key would be stored with the response")
 	}
 	k := kept{Request: request, Status: c.status, Header: map[string]string{}, Body: string(c.out.b)}
 	for _, name := range answerHeaders {
@@ -186,7 +186,7 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 		return err
 	}
 	if !o.Found {
-		return dberr.New(dberr.SerializationFailure, "the Idempotency-Key has just been used, or forgotten")
+		return dberr.New(dberr.SerializationFailure, "the Idempotency-Key was used or expired concurrently")
 	}
 	var k kept
 	switch err := json.Unmarshal([]byte(o.Documents[0].JSON), &k); {
@@ -195,7 +195,7 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 	case k.Request != request:
 		return refusal(http.StatusUnprocessableEntity, "the Idempotency-Key was used for another request")
 	case k.Status/100 != 2: // SQL has changed the row
-		return dberr.New(dberr.StatementCompletionUnknown, "the answer for this Idempotency-Key is lost")
+		return dberr.New(dberr.StatementCompletionUnknown, "the stored response for this Idempotency-Key is lost")
 	}
 	for _, name := range answerHeaders {
 		if v := k.Header[name]; v != "" {

@@ -96,7 +96,7 @@ func (c *call) listCollections() error {
 	}
 	text, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil {
-		return dberr.New(dberr.InvalidParameterValue, "this is no cursor")
+		return dberr.New(dberr.InvalidParameterValue, "invalid cursor")
 	}
 	var last collection
 	last.Schema, last.Name, _ = strings.Cut(string(text), "\x00")

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-var errNoLogin = dberr.New(dberr.InvalidAuthorization, "the request does not say whose it is").
-	WithHint("Send name and password (Basic), or an API key or a token of POST /v1/login (Bearer).")
+var errNoLogin = dberr.New(dberr.InvalidAuthorization, "the request has no credentials").
+	WithHint("Send a user name and password (Basic), or an API key or a token from POST /v1/login (Bearer).")
 
 func (c *call) authenticate() (*security.Login, error) {
 	if name, password, ok := c.r.BasicAuth(); ok {

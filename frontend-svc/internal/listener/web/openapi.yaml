@@ -2,24 +2,24 @@ openapi: 3.1.0
 info:
   title: NodeDB
   version: "1"
-  description: SQL, documents and keys over HTTP. Every answer has an X-Request-Id, the request's if it had one.
+  description: SQL, documents and keys over HTTP. Every response has an X-Request-Id header, which repeats that of the request if it had one.
 security: [{basic: []}, {bearer: []}, {certificate: []}]
 paths:
   /v1/status:
     get:
       operationId: getStatus
-      summary: How the process is, in every phase of its life
+      summary: Get the state of the process, also during startup and shutdown
       security: []
       responses:
         "200":
-          description: It is ready.
+          description: The server is ready.
           content: &status {application/json: {schema: {$ref: "#/components/schemas/Status"}}}
-        "503": {description: It starts or stops., content: *status}
+        "503": {description: The server is not ready., content: *status}
         default: &problem {$ref: "#/components/responses/Problem"}
   /v1/openapi.json:
     get:
       operationId: getOpenAPI
-      summary: This description
+      summary: Get this API description
       security: []
       responses:
         "200": {description: OpenAPI 3.1, content: {application/json: {schema: {type: object}}}}
@@ -27,7 +27,7 @@ paths:
   /v1/login:
     post:
       operationId: login
-      summary: Get a token, or a cookie
+      summary: Log in and get a token or a cookie
       security: []
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Credentials"}}}}
       responses: &identity
@@ -36,15 +36,15 @@ paths:
   /v1/logout:
     post:
       operationId: logout
-      summary: Have the browser forget the cookie
+      summary: Delete the login cookie
       security: []
       responses: {"204": {description: Done}, default: *problem}
   /v1/session:
-    get: {operationId: getSession, summary: Whose the request is, responses: *identity}
+    get: {operationId: getSession, summary: Get the authenticated user, responses: *identity}
   /v1/cluster:
     get:
       operationId: getCluster
-      summary: Processes, shards, and what is wrong; for superusers
+      summary: List processes, shards and problems (superusers only)
       responses:
         "200": {description: The cluster, content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
         default: *problem
@@ -69,12 +69,12 @@ paths:
   /v1/query/stream:
     post:
       operationId: stream
-      summary: Run SQL, and get rows as they come
+      summary: Run SQL and stream the rows
       requestBody: *query
       responses:
         "200":
           description: >-
-            For each statement a line with "columns" and an array for each row, if it yields rows, and a line with
+            A statement that returns rows produces a line with "columns" and one array per row. Every statement ends with a line with
             "tag". The last line has "done", or a problem as "error".
           content: {application/x-ndjson: {schema: {type: string}}}
         default: *problem
@@ -122,10 +122,10 @@ paths:
   /v1/collections:
     get:
       operationId: listCollections
-      summary: Tables and collections, by schema and name
+      summary: List tables and collections, ordered by schema and name
       parameters: &page
         - {name: limit, in: query, schema: &limit {type: integer, minimum: 1, maximum: 1000, default: 100}}
-        - {name: cursor, in: query, description: The "next" of the page before, schema: {type: string}}
+        - {name: cursor, in: query, description: The "next" value of the previous page, schema: {type: string}}
       responses:
         "200":
           description: A page
@@ -140,17 +140,17 @@ paths:
   /v1/collections/{name}:
     parameters:
       - &name {name: name, in: path, required: true, schema: {type: string}}
-      - &schema {name: schema, in: query, description: Without it the search path, schema: {type: string}}
+      - &schema {name: schema, in: query, description: The default is the search path, schema: {type: string}}
     get:
       operationId: listDocuments
-      summary: Documents in the order of their keys
+      summary: List documents in key order
       parameters: *page
       responses:
         "200": {description: A page, content: {application/json: {schema: {$ref: "#/components/schemas/Page"}}}}
         default: *problem
     post:
       operationId: insertDocument
-      summary: Add a document, whose key is among its fields or a default
+      summary: Insert a document, taking its key from its fields or from column defaults
       parameters: [*once]
       requestBody: &object {required: true, content: {application/json: {schema: {type: object}}}}
       responses: {"201": &document {$ref: "#/components/responses/Document"}, default: *problem}
@@ -158,22 +158,22 @@ paths:
     parameters:
       - *name
       - *schema
-      - {name: key, in: path, required: true, description: A segment for each column of the key, schema: {type: string}}
-      - {name: If-Match, in: header, description: "ETags, or * for any; else 412", schema: {type: string}}
+      - {name: key, in: path, required: true, description: One path segment per key column, schema: {type: string}}
+      - {name: If-Match, in: header, description: "Fail with 412 unless the document has one of these ETags; * matches any ETag", schema: {type: string}}
     get:
       operationId: getDocument
       summary: Read a document
       parameters: [{name: If-None-Match, in: header, schema: {type: string}}]
-      responses: {"200": *document, "304": {description: It has that ETag.}, default: *problem}
+      responses: {"200": *document, "304": {description: The document matches If-None-Match.}, default: *problem}
     put:
       operationId: putDocument
       summary: Write a whole document
-      parameters: [*once, {name: If-None-Match, in: header, description: Only if there is none, schema: {const: "*"}}]
+      parameters: [*once, {name: If-None-Match, in: header, description: Write only if the document does not exist, schema: {const: "*"}}]
       requestBody: *object
       responses: {"200": *document, "201": *document, default: *problem}
     patch:
       operationId: patchDocument
-      summary: Change fields, as RFC 7396 says
+      summary: Update fields with a JSON merge patch (RFC 7396)
       parameters: [*once]
       requestBody:
         required: true
@@ -181,24 +181,24 @@ paths:
       responses: {"200": *document, default: *problem}
     delete:
       operationId: deleteDocument
-      summary: Remove a document
+      summary: Delete a document
       parameters: [*once]
-      responses: {"204": {description: It is gone.}, default: *problem}
+      responses: {"204": {description: The document was deleted.}, default: *problem}
   /v1/ws:
     get:
       operationId: upgrade
-      summary: A session over WebSocket, with JSON-RPC 2.0
+      summary: Open a WebSocket session that uses JSON-RPC 2.0
       responses: {"101": {description: The socket is open.}, default: *problem}
 components:
   securitySchemes:
     basic: {type: http, scheme: basic}
-    bearer: {type: http, scheme: bearer, description: "A token of /v1/login, an API key, or a JWT"}
-    certificate: {type: mutualTLS, description: Its common name is the user}
+    bearer: {type: http, scheme: bearer, description: "A token from /v1/login, an API key, or a JWT"}
+    certificate: {type: mutualTLS, description: The common name of the certificate is the user name}
   parameters:
     IdempotencyKey:
       name: Idempotency-Key
       in: header
-      description: For 24 hours the same request gets the first good answer again, and does nothing.
+      description: For 24 hours, repeating the request with the same key returns the first successful response and has no other effect.
       schema: {type: string}
   responses:
     Problem:
@@ -208,7 +208,7 @@ components:
       description: The document as it is stored
       headers:
         ETag: {schema: {type: string}}
-        Location: {description: With 201, schema: {type: string}}
+        Location: {description: Sent with status 201, schema: {type: string}}
       content: {application/json: {schema: {type: object}}}
   schemas:
     Status:
@@ -223,9 +223,9 @@ components:
       type: object
       required: [password]
       properties:
-        user: {type: string, description: An API key needs none}
+        user: {type: string, description: Not required with an API key}
         password: {type: string, format: password, description: A password or an API key}
-        cookie: {type: boolean, description: Set a cookie in place of returning the token}
+        cookie: {type: boolean, description: Set a cookie instead of returning the token}
     Identity:
       type: object
       required: [user, superuser]
@@ -236,7 +236,7 @@ components:
         token: {type: string}
     Cluster:
       type: object
-      description: What the commands status, nodes, shards and explain of `nodedb cluster` print as JSON
+      description: The JSON output of the `nodedb cluster` commands status, nodes, shards and explain
       properties:
         status: {type: object}
         nodes: &objects {type: array, items: {type: object}}
@@ -246,7 +246,7 @@ components:
       type: object
       required: [sql]
       properties:
-        sql: &sql {type: string, description: Without parameters it may be a script}
+        sql: &sql {type: string, description: May contain several statements if there are no parameters}
         params: &params {type: array, items: {}, description: "Values for $1, $2, ..."}
     Query:
       type: object
@@ -255,9 +255,9 @@ components:
         sql: *sql
         params: *params
         statements: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Statement"}}
-        transaction: {type: boolean, description: All statements or none}
+        transaction: {type: boolean, description: Run all statements in one transaction}
         settings: {type: object, additionalProperties: {type: string}}
-        max_rows: {type: integer, minimum: 0, description: Of each statement; 0 is all}
+        max_rows: {type: integer, minimum: 0, description: Row limit per statement; 0 means no limit}
         format: {enum: [json, text], default: json}
     Result:
       type: object
@@ -329,12 +329,12 @@ components:
         type: {type: string, format: uri}
         title: {type: string}
         status: {type: integer}
-        detail: {type: string, description: The message}
+        detail: {type: string, description: The error message}
         code: {type: string}
         sqlstate: {type: string}
         retry: {enum: ["no", request, transaction, unknown]}
-        position: {type: integer, description: "The character of the SQL, from 1"}
-        index: {type: integer, description: "The statement or operation, from 0"}
+        position: {type: integer, description: "Character position in the SQL text, starting at 1"}
+        index: {type: integer, description: "Index of the failed statement or operation, starting at 0"}
         details: {type: string}
         advice: {type: string}
         schema: {type: string}

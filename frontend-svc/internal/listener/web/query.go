@@ -34,7 +34,7 @@ type shape struct {
 
 func (s shape) check() error {
 	if s.Format != "" && s.Format != "json" && s.Format != "text" {
-		return malformed(`the format is "json" or "text"`)
+		return malformed(`"format" must be "json" or "text"`)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (s *settings) UnmarshalJSON(text []byte) error {
 // prepare checks the query and gives its settings to the session.
 func (q *query) prepare(ctx context.Context, s *session.Session) error {
 	if (q.Statements == nil) == (q.SQL == nil) || q.SQL == nil && q.Params != nil {
-		return malformed(`a query has either "sql" or "statements"`)
+		return malformed(`a query must have either "sql" or "statements"`)
 	}
 	if err := q.check(); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (c *call) leftOpen(err error) error {
 		return err
 	}
 	return dberr.New(dberr.ActiveTransaction, "the request has left a transaction open, which is rolled back").
-		WithHint("End it in the same request, or use /v1/ws.")
+		WithHint("Commit or roll back in the same request, or use /v1/ws.")
 }
 
 func (c *call) query() error {
@@ -149,7 +149,7 @@ func (c *call) stream() error {
 		return err
 	}
 	if c.idempotencyKey() != "" {
-		return dberr.New(dberr.FeatureNotSupported, "a stream cannot have an Idempotency-Key").WithHint("Use /v1/query.")
+		return dberr.New(dberr.FeatureNotSupported, "a streamed query cannot have an Idempotency-Key").WithHint("Use /v1/query.")
 	}
 	lines := &lines{c: c, w: c.w}
 	r := &results{shape: q.shape, s: c.session(), out: c.out, flush: lines.flush}
@@ -195,7 +195,7 @@ func (l *lines) flush() error {
 		err = http.NewResponseController(c.w).Flush()
 	}
 	if err != nil {
-		return dberr.Wrap(err, dberr.ConnectionFailure, "the client is gone")
+		return dberr.Wrap(err, dberr.ConnectionFailure, "the client has disconnected")
 	}
 	return nil
 }

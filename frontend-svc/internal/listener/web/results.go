@@ -156,10 +156,10 @@ func (r *results) Complete(tag string) error {
 }
 
 func (r *results) errFull() error {
-	e := dberr.New(dberr.ProgramLimitExceeded, "there is no room for an answer of %d bytes and more", len(r.out.b)).
+	e := dberr.New(dberr.ProgramLimitExceeded, "the response is too large to buffer (at least %d bytes)", len(r.out.b)).
 		WithHint(`Use /v1/query/stream, LIMIT or "max_rows".`)
 	if r.s.Status() == rpcclient.Idle {
-		return e.WithDetail("If the statement has changed rows, they stay changed.")
+		return e.WithDetail("Any changes that the statement made have been committed.")
 	}
 	return e
 }

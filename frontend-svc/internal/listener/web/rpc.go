@@ -36,7 +36,7 @@ type request struct {
 func (r *request) parse() bool {
 	r.err = decode(r.text.b, r)
 	if r.err == nil && (r.Version != "2.0" || r.Method == "") {
-		r.err = malformed(`a request has "jsonrpc": "2.0" and a "method"`)
+		r.err = malformed(`a request must have "jsonrpc": "2.0" and a "method"`)
 	}
 	if r.code = rpcDatabase; r.err == nil {
 		return true
@@ -97,7 +97,7 @@ func (s *socket) answer(r *request) error {
 	switch f := procedures[r.Method]; {
 	case r.err != nil:
 	case f == nil:
-		r.code, r.err = rpcMethod, malformed("there is no method %.40q", r.Method)
+		r.code, r.err = rpcMethod, malformed("unknown method %.40q", r.Method)
 	default:
 		r.err = f(s, r, out.raw(`,"result":{`))
 	}
@@ -188,7 +188,7 @@ func (s *socket) begin(m *transactionModes, _ *buffer) error {
 	case "READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE":
 		sql += " ISOLATION LEVEL " + level
 	default:
-		return dberr.New(dberr.InvalidParameterValue, "there is no isolation level %.40q", m.Isolation)
+		return dberr.New(dberr.InvalidParameterValue, "invalid isolation level %.40q", m.Isolation)
 	}
 	if m.ReadOnly {
 		sql += " READ ONLY"
@@ -202,7 +202,7 @@ func (s *socket) commit(*struct{}, *buffer) error {
 	if err := s.sess.Script(s.ctx, "COMMIT", &end); err != nil || end.tag == "COMMIT" {
 		return err
 	}
-	return dberr.New(dberr.InFailedTransaction, "the transaction had failed, and was rolled back").WithHint("Run it again.")
+	return dberr.New(dberr.InFailedTransaction, "the transaction had failed, and was rolled back").WithHint("Run the transaction again.")
 }
 
 type channel struct {

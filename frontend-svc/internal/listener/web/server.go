@@ -134,13 +134,13 @@ func (r route) serve(c *call) error {
 	}
 	if f == nil {
 		c.header.Set("Allow", strings.Join(slices.Sorted(maps.Keys(r.methods)), ", "))
-		return refusal(http.StatusMethodNotAllowed, "this path does not take that method")
+		return refusal(http.StatusMethodNotAllowed, "the method is not allowed for this path")
 	}
 	if err := checkQuery(c.r); err != nil {
 		return err
 	}
 	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
-		return malformed("a request has one Idempotency-Key that is not empty, or none") // its client counts on it
+		return malformed("the Idempotency-Key header must not be empty or repeated") // its client counts on it
 	}
 	if err := c.admit(r.access); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (r route) serve(c *call) error {
 
 func (c *call) console() error {
 	if c.s.deps.Console == nil || strings.HasPrefix(c.r.URL.Path, "/v1/") || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
-		return dberr.New(dberr.UndefinedObject, "there is no such path").WithHint("/v1/openapi.json lists them.")
+		return dberr.New(dberr.UndefinedObject, "there is no such path").WithHint("/v1/openapi.json lists all paths.")
 	}
 	c.sent = true
 	c.header["Content-Security-Policy"] = pagePolicy

@@ -34,7 +34,7 @@ type socket struct {
 func (c *call) upgrade() error {
 	if !strings.EqualFold(c.r.Header.Get("Upgrade"), "websocket") {
 		c.header.Set("Upgrade", "websocket")
-		return refusal(http.StatusUpgradeRequired, "this path is for WebSockets")
+		return refusal(http.StatusUpgradeRequired, "this path requires a WebSocket upgrade")
 	}
 	c.sent = true
 	ws, err := websocket.Accept(c.w, c.r, nil)
@@ -89,7 +89,7 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 // fill reads a message that has begun, and ends the socket if the rest stops arriving.
 func (s *socket) fill(b *buffer, message io.Reader) error {
 	timeout := s.s.cfg.StartTimeout
-	deadline := time.AfterFunc(timeout, func() { s.terminate(malformed("the message comes too slowly")) })
+	deadline := time.AfterFunc(timeout, func() { s.terminate(malformed("timed out reading the message")) })
 	defer deadline.Stop()
 	return b.fill(message, int(s.s.cfg.MaxMessage), func() { deadline.Reset(timeout) })
 }

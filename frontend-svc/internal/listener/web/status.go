@@ -48,7 +48,7 @@ func (c *call) getOpenAPI() error {
 
 func (c *call) getCluster() error {
 	if !c.user.Superuser {
-		return dberr.New(dberr.InsufficientPrivilege, "must be superuser to look at the cluster")
+		return dberr.New(dberr.InsufficientPrivilege, "must be superuser to view the cluster status")
 	}
 	o, err := c.s.overview.get(c.ctx, c.s.deps.Overview)
 	c.out.json(o)

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-var errToken = dberr.New(dberr.InvalidAuthorization, "the token is not valid, or not any more").WithHint("Log in again.")
+var errToken = dberr.New(dberr.InvalidAuthorization, "the token is invalid or has expired").WithHint("Log in again.")
 
 // newToken returns a proof, time of expiry and name, in base64. The proof is made as SCRAM's
 // (RFC 5802, section 3): the user's verifier, which every frontend has, is enough to check it,
