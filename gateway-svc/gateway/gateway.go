@@ -1,6 +1,6 @@
-// Package gateway is the service that plans and executes SQL: for frontends,
-// which find it as rpcclient.Gateway. It keeps no data; what it knows of tables
-// and shards it follows through the membership service.
+// Package gateway is the service that plans and executes SQL for frontends, which call it through
+// rpcclient.Gateway. It stores no data. It follows the catalog of tables and shards through the
+// membership service.
 package gateway
 
 import (
@@ -31,7 +31,7 @@ type Config struct{ API executor.Config }
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{API: executor.DefaultConfig()} }
 
-// Validate says what is wrong with a Config.
+// Validate returns an error if the Config is invalid.
 func (c *Config) Validate() error {
 	if c.API.Plans < 1 || c.API.OpenSessions < 1 || c.API.Text < 1 {
 		return fmt.Errorf("gateway-plans, gateway-sessions and the length of statements must be above 0")
@@ -68,7 +68,7 @@ func (g *Gateway) Configure(set *config.Set) {
 	set.Check(g.cfg.Validate)
 }
 
-// Build connects the parts.
+// Build creates the gateway's components and registers their background tasks.
 func (g *Gateway) Build(env *process.Env) error {
 	if err := g.cfg.Validate(); err != nil {
 		return &process.UsageError{Cause: err}
@@ -109,7 +109,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		_, err := g.catalog.Newer(ctx, 0)
 		return err
 	})
-	// A cluster has none before enough storage processes have joined.
+	// A cluster has no shards until enough storage processes have joined.
 	env.Hold(lifecycle.GatewayEnable, "shards", func(ctx context.Context) error {
 		for snap := g.catalog.Current(); len(snap.Shards()) == 0; {
 			var err error
@@ -135,7 +135,7 @@ func (g *Gateway) Build(env *process.Env) error {
 		env.Go(lifecycle.RegistryWarmup, "locked tables", held.Watch, process.StopIn(lifecycle.DrainingControlPlane))
 		env.Go(lifecycle.RegistryWarmup, "former locks", held.Inherit, process.StopIn(lifecycle.DrainingControlPlane))
 		env.Go(lifecycle.RegistryWarmup, "abandoned sessions", server.Sweep, process.StopIn(lifecycle.DrainingControlPlane))
-		// Other gateways take what this one refuses.
+		// Other gateways take over the sessions that this one refuses.
 		env.Leave("open transactions", server.Leave)
 	}
 	buildTasks(env, coordinator)
