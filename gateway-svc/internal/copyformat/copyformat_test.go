@@ -24,7 +24,7 @@ func options(t *testing.T, set ...string) Options {
 	return o
 }
 
-// read reads text cut after every n bytes.
+// read parses text in chunks of n bytes.
 func read(o Options, columns []string, text string, n int) (string, error) {
 	r, err := NewReader(o, "t", columns, 1<<20)
 	if err != nil {
@@ -80,7 +80,7 @@ func TestReader(t *testing.T) {
 		{"UTF-16", csv, "\xff\xfe1\x00,\x00a\x00\n\x00", "", `invalid byte sequence for encoding "UTF8": 0xff`},
 		{"a header in Latin-1", options(t, "format", "csv", "header", "true"), "a,Stra\xdfe\n1,2\n", "", `invalid byte sequence for encoding "UTF8": 0xdf 0x65`},
 		{"Latin-1", options(t, "encoding", "LATIN1"), "1\tJos\xe9\n", `"1"|"José";`, ""},
-		// Its second byte is a backslash.
+		// The character's second byte is a backslash.
 		{"Shift JIS", options(t, "encoding", "SJIS"), "1\t\x95\\\n", `"1"|"表";`, ""},
 		{"null and empty", text, "\\N\t\n", `NULL|"";`, ""},
 		{"escapes", text, "a\\tb\\n\\\\\\x41\\101\\q\tx\n", `"a\tb\n\\AAq"|"x";`, ""},
@@ -131,7 +131,7 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// Errors say where in the data they lie, as PostgreSQL's do.
+// Errors include the position in the data, as PostgreSQL's do.
 func TestPlaces(t *testing.T) {
 	text, csv := options(t), options(t, "format", "csv")
 	for _, c := range [...]struct {
@@ -158,7 +158,7 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// What a Writer writes a Reader reads.
+// A Reader parses the output of a Writer back into the same values.
 func TestRoundTrip(t *testing.T) {
 	for _, o := range []Options{options(t), options(t, "format", "csv"), options(t, "format", "binary")} {
 		b := value.NewBatch([]value.Type{value.Of(value.Text), value.Of(value.Text)}, 3)

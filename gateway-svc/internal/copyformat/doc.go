@@ -1,7 +1,7 @@
-// Package copyformat reads and writes the formats of COPY: text, csv and binary,
-// as PostgreSQL defines them (manual, SQL COPY).
+// Package copyformat reads and writes the text, CSV and binary formats of COPY, as defined in the
+// PostgreSQL manual.
 //
-// A Reader takes the client's bytes cut anywhere and yields rows of fields; what
-// the fields mean is the caller's. It keeps no more than one unfinished row. A
-// Writer appends rows. Both belong to one goroutine.
+// A Reader accepts the client's bytes in arbitrary chunks and produces rows of raw fields, which
+// the caller interprets. It buffers at most one incomplete row. A Writer appends encoded rows to a
+// buffer. Neither is safe for concurrent use.
 package copyformat

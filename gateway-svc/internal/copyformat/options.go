@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/charset"
 )
 
-// Format is one of the formats.
+// Format is a COPY data format.
 type Format uint8
 
 const (
@@ -16,25 +16,26 @@ const (
 	Binary
 )
 
-// Options are those of COPY.
+// Options holds the options of a COPY statement.
 type Options struct {
 	Format        Format
 	Delimiter     byte
 	Null          string
 	Quote, Escape byte
 	Header        bool
-	// HeaderMatch: the header's names must be the columns'.
+	// HeaderMatch requires the names in the header to match the columns.
 	HeaderMatch bool
 	// ForceQuote, ForceNotNull and ForceNull name columns; ForceQuoteAll is *.
 	ForceQuote, ForceNotNull, ForceNull []string
 	ForceQuoteAll                       bool
-	// Charset is the encoding of the data; nil until Complete: the client's.
+	// Charset is the encoding of the data. If it is nil, Complete sets it to the client's encoding.
 	Charset *charset.Charset
 
 	given map[string]bool
 }
 
-// Set applies an option. val is its text, list its names, star tells *.
+// Set applies an option. val is its value if given is true, list is its column list, and star is
+// true for *.
 func (o *Options) Set(name, val string, given bool, list []string, star bool) error {
 	if o.given == nil {
 		o.given = map[string]bool{}
@@ -92,15 +93,15 @@ func (o *Options) Set(name, val string, given bool, list []string, star bool) er
 			err = dberr.New(dberr.InvalidParameterValue, "argument to option \"encoding\" must be a valid encoding name")
 		}
 		return err
-	case "freeze": // rows are always visible to all once they are committed
+	case "freeze": // Ignored, because committed rows are always visible to all sessions.
 	default:
 		return dberr.New(dberr.SyntaxError, "option \"%s\" not recognized", name)
 	}
 	return nil
 }
 
-// Complete fills in defaults and checks what does not go together. in tells COPY
-// FROM; client is the client's encoding.
+// Complete fills in the defaults and rejects conflicting options. in is true for COPY FROM, and
+// client is the client's encoding.
 func (o *Options) Complete(in bool, client *charset.Charset) error {
 	csv := o.Format == CSV
 	if o.Charset == nil {

@@ -10,29 +10,29 @@ import (
 	"nodedb.internal/services/sql/charset"
 )
 
-// Field is one column of a row. Its bytes are good until the next call.
+// Field is one column of a row. Its bytes are valid only until the row callback returns.
 type Field struct {
 	Data []byte
 	Null bool
 }
 
-// Reader takes a row apart. Its errors say where in the data they lie.
+// Reader parses COPY data into rows. Its errors include the position in the data.
 type Reader struct {
 	o       Options
 	table   string
 	columns []string
 	limit   int
 
-	raw     []byte // the beginning of a character whose rest is to come
-	buf     []byte // not read yet; text is UTF-8
-	scan    int    // buf is known to hold no end of a row before it
-	ends    string // how lines end; "" before the first has
-	quoted  bool   // csv: scan lies within quotes
-	escaped bool   // csv: the byte before scan is an escape that is open
-	line    int    // of the row that is being read, from 1
-	inLine  bool   // line has begun
-	text    []byte // the row's, once all of it is there
-	begun   bool   // header or signature were read
+	raw     []byte // leading bytes of an incomplete character
+	buf     []byte // unparsed input; text has been converted to UTF-8
+	scan    int    // buf contains no row terminator before this offset
+	ends    string // the line terminator; "" until the first line has ended
+	quoted  bool   // CSV: scan is inside quotes
+	escaped bool   // CSV: the byte before scan is an unconsumed escape character
+	line    int    // line number of the current row, starting at 1
+	inLine  bool   // line has already been incremented for the current row
+	text    []byte // text of the current row, once it is complete
+	begun   bool   // the header or signature has been read
 	ended   bool   // the end marker was read
 	fields  []Field
 	arena   []byte
@@ -40,8 +40,8 @@ type Reader struct {
 	notNull, null []bool
 }
 
-// NewReader returns a Reader for rows of these columns of a table. A row may have
-// limit bytes.
+// NewReader returns a Reader for the given columns of a table. limit is the maximum size of a row
+// in bytes.
 func NewReader(o Options, table string, columns []string, limit int) (*Reader, error) {
 	r := &Reader{o: o, table: table, columns: columns, limit: limit}
 	for _, f := range [...]struct {
@@ -64,9 +64,9 @@ func NewReader(o Options, table string, columns []string, limit int) (*Reader, e
 	return r, nil
 }
 
-// Feed hands rows to row, as far as p completes them. last says that nothing
-// follows. A row may have fewer fields than there are columns: whoever takes it
-// refuses it with Missing, once it has read those that are there.
+// Feed parses the next chunk of data and calls row for each complete row. last is true for the
+// final chunk. A row may have fewer fields than there are columns. The caller should parse the
+// fields that are present and then reject the row with Missing.
 func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 	if r.ended {
 		if len(p) > 0 && r.o.Format == Binary {
@@ -115,7 +115,7 @@ func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 	return nil
 }
 
-// decode appends to buf what p has of characters that are whole.
+// decode converts the complete characters in p to UTF-8 and appends them to buf.
 func (r *Reader) decode(p []byte, last bool) (err error) {
 	if r.o.Format == Binary {
 		r.buf = append(r.buf, p...)
@@ -154,7 +154,7 @@ func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, er
 				return r.buf[at:i], len(r.buf), true, nil
 			}
 			if !csv {
-				i++ // what follows is no end of a line
+				i++ // The escaped byte cannot end the line.
 				continue
 			}
 		case b == '\r' && i+1 == len(r.buf) && !last:
@@ -185,8 +185,7 @@ func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, er
 	return nil, 0, false, nil
 }
 
-// quote follows the quotes of the csv format over a byte, and counts the lines
-// within them.
+// quote updates the CSV quoting state for one byte, and counts the line breaks inside quotes.
 func (r *Reader) quote(b byte) {
 	escape := b == r.o.Escape && b != r.o.Quote
 	if escape && r.quoted {
@@ -203,9 +202,9 @@ func (r *Reader) quote(b byte) {
 	}
 }
 
-// marker tells whether the backslash at i begins the end marker, \., or whether
-// that depends on what is to come. In the text format a backslash and a point can
-// be nothing else; a line of the csv format may begin with them.
+// marker reports whether the backslash at i begins the end-of-data marker \., or whether more input
+// is needed to decide. In the text format, a backslash followed by a period is always the marker.
+// In CSV, an ordinary line may begin with those characters.
 func (r *Reader) marker(i int, last bool) (is, wait bool, err error) {
 	rest := r.buf[i+1:]
 	if !last && len(rest) < 1 {
@@ -242,7 +241,7 @@ func (r *Reader) marker(i int, last bool) (is, wait bool, err error) {
 	return false, false, bad("end-of-copy marker corrupt")
 }
 
-// stray is the error for the end of a line that does not end as those before.
+// stray returns the error for a line terminator that differs from the earlier ones.
 func (r *Reader) stray(b byte) error {
 	what, escape := "newline", `\n`
 	if b == '\r' {
@@ -254,7 +253,7 @@ func (r *Reader) stray(b byte) error {
 	return dberr.New(dberr.BadCopyFileFormat, "literal %s found in data", what).WithHint("Use \"%s\" to represent %s.", escape, what)
 }
 
-// oneLine takes a line apart.
+// oneLine parses one line into fields and passes them to row.
 func (r *Reader) oneLine(line []byte, row func([]Field) error) error {
 	header := !r.begun && r.o.Header
 	r.begun, r.text = true, line
@@ -309,7 +308,7 @@ func (r *Reader) textFields(line []byte) error {
 		end, escaped := start, false
 		for end < len(line) && line[end] != r.o.Delimiter {
 			if line[end] == '\\' {
-				if end+1 == len(line) { // the data end before what it escapes
+				if end+1 == len(line) { // The data ends right after the backslash.
 					line = line[:end]
 					break
 				}
@@ -325,7 +324,7 @@ func (r *Reader) textFields(line []byte) error {
 		case !escaped:
 			r.fields = append(r.fields, Field{Data: raw})
 		default:
-			data, err := charset.UTF8.Text(r.unescape(raw)) // they can make bytes that are no text
+			data, err := charset.UTF8.Text(r.unescape(raw)) // Escapes can produce invalid UTF-8.
 			if err != nil {
 				return err
 			}
@@ -338,7 +337,7 @@ func (r *Reader) textFields(line []byte) error {
 	}
 }
 
-// unescape applies the backslashes of the text format.
+// unescape decodes the backslash escapes of the text format.
 func (r *Reader) unescape(raw []byte) []byte {
 	begin := len(r.arena)
 	for i := 0; i < len(raw); i++ {
@@ -444,7 +443,7 @@ func (r *Reader) csvFields(line []byte) error {
 // signature begins the binary format.
 const signature = "PGCOPY\n\377\r\n\x00"
 
-// binary reads the binary format as far as it is there.
+// binary parses the buffered data in the binary format.
 func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
 	if !r.begun {
 		const head = len(signature) + 8
@@ -522,7 +521,7 @@ func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
 	}
 	if last {
 		if *at == len(r.buf) {
-			return nil // the end marker may be missing
+			return nil // The end marker is optional.
 		}
 		return r.place(bad("unexpected EOF in COPY data"))
 	}
@@ -532,7 +531,7 @@ func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
 	return nil
 }
 
-// Place adds to an error that comes instead of more data where the Reader is.
+// Place adds the current position to an error that the client sent in place of more data.
 func (r *Reader) Place(err error) error {
 	if !r.inLine {
 		r.line, r.inLine, r.text = r.line+1, true, nil
@@ -540,7 +539,7 @@ func (r *Reader) Place(err error) error {
 	return r.place(err)
 }
 
-// place adds to an error where the Reader is, unless it says so.
+// place adds the current position to an error, unless it already has a context.
 func (r *Reader) place(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Context != "" || r.line == 0 {
@@ -549,13 +548,14 @@ func (r *Reader) place(err error) error {
 	return e.WithContext("%s", r.AppendText(r.AppendLine(nil)))
 }
 
-// AppendLine appends where the Reader is, as the Context of PostgreSQL's errors says it.
+// AppendLine appends the current position, in the form of PostgreSQL's error context.
 func (r *Reader) AppendLine(dst []byte) []byte {
 	dst = append(append(append(dst, "COPY "...), r.table...), ", line "...)
 	return strconv.AppendInt(dst, int64(r.line), 10)
 }
 
-// AppendText appends what goes behind the line: its text, if all of it was read.
+// AppendText appends an excerpt of the current row, which follows the position in an error context.
+// It appends nothing if the row is incomplete.
 func (r *Reader) AppendText(dst []byte) []byte {
 	if r.text == nil {
 		return dst
@@ -563,7 +563,7 @@ func (r *Reader) AppendText(dst []byte) []byte {
 	return appendExcerpt(dst, r.text)
 }
 
-// ContextOf says where a field of the row is, and what it has.
+// ContextOf returns the error context for a field of the current row: its position and its content.
 func (r *Reader) ContextOf(column int, data []byte) string {
 	dst := append(append(r.AppendLine(nil), ", column "...), r.columns[column]...)
 	if r.o.Format != Binary {
@@ -572,7 +572,7 @@ func (r *Reader) ContextOf(column int, data []byte) string {
 	return string(dst)
 }
 
-// appendExcerpt appends text, cut where it is too long for an error.
+// appendExcerpt appends text for an error message, truncating it if it is long.
 func appendExcerpt(dst, text []byte) []byte {
 	const most = 100
 	dst = append(dst, `: "`...)

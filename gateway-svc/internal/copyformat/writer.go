@@ -94,8 +94,8 @@ func (w *Writer) appendBinary(dst []byte, b *value.Batch, i int) ([]byte, error)
 	return dst, nil
 }
 
-// appendText appends a field of the text or csv format. alone: it is the row's
-// only one.
+// appendText appends a field in the text or CSV format. alone is true if it is the row's only
+// field.
 func (w *Writer) appendText(dst, s []byte, force, alone bool) []byte {
 	if w.o.Format == CSV {
 		return w.appendCSV(dst, s, force, alone)
