@@ -21,11 +21,11 @@ var (
 	_ pgcatalog.Monitor = (*sessionView)(nil)
 )
 
-// peerPatience is how long a process may take to tell of itself.
+// peerPatience is how long another process may take to respond to a monitoring request.
 const peerPatience = 3 * time.Second
 
-// askAll asks the processes of a role at once. One that does not answer is left out with a
-// warning: an operator needs the others most just then.
+// askAll sends a request to all processes of a role in parallel. A process that does not respond is
+// omitted with a warning, because an outage is when an operator most needs the other responses.
 func askAll[T any](ctx context.Context, x *execution, role catalog.Role, ask func(context.Context, rpcclient.Conn) (T, error)) ([]T, error) {
 	if x.g.deps.Peers == nil {
 		return nil, nil
@@ -49,7 +49,8 @@ func askAll[T any](ctx context.Context, x *execution, role catalog.Role, ask fun
 	return answers, nil
 }
 
-// warnOnce warns of what may come up for each row.
+// warnOnce adds a warning unless the result already has it. It is for conditions that can recur
+// with every row.
 func (x *execution) warnOnce(message string) {
 	const most = 100
 	if len(x.res.Notices) < most && !slices.ContainsFunc(x.res.Notices, func(n rpcclient.Notice) bool { return n.Message == message }) {
@@ -57,7 +58,7 @@ func (x *execution) warnOnce(message string) {
 	}
 }
 
-// Sessions returns those of all frontends.
+// Sessions returns the sessions of all frontends.
 func (v *sessionView) Sessions(ctx context.Context) (wire.Activities, error) {
 	lists, err := askAll(ctx, v.x, catalog.RoleFrontend, func(ctx context.Context, c rpcclient.Conn) (wire.Activities, error) {
 		return rpcclient.NewFrontend(c).Sessions(ctx)
@@ -67,11 +68,11 @@ func (v *sessionView) Sessions(ctx context.Context) (wire.Activities, error) {
 	return all, err
 }
 
-// Interrupt cancels the statement of a session, or terminates it, whichever frontend has it.
+// Interrupt cancels a session's statement or terminates the session, on whichever frontend it is.
 func (v *sessionView) Interrupt(ctx context.Context, pid int32, terminate bool, wait time.Duration) (bool, error) {
 	req := &wire.Interruption{PID: pid, Terminate: terminate, User: v.User()}
 	if terminate && pid == v.BackendPID() {
-		wait = peerPatience // the statement is not to end well before its session does
+		wait = peerPatience // The statement must not succeed before its session is terminated.
 	}
 	for deadline, first := time.Now().Add(wait), true; ; first = false {
 		answers, err := askAll(ctx, v.x, catalog.RoleFrontend, func(ctx context.Context, c rpcclient.Conn) (bool, error) {

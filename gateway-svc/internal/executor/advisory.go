@@ -13,10 +13,11 @@ import (
 
 var _ fn.Locks = (*sessionView)(nil)
 
-// sessionLocks returns those of the session, for a statement that is about to change them.
+// sessionLocks returns the session-level advisory locks, for a statement that is about to change
+// them.
 func (x *execution) sessionLocks(ctx context.Context) (*locks.Session, error) {
 	r, _ := ctx.Value(runningKey{}).(*running)
-	if r == nil || x.input != nil { // no answer would tell the frontend
+	if r == nil || x.input != nil { // No response would report the change to the frontend.
 		return nil, unsupported("an advisory lock of the session in such a statement")
 	}
 	if x.sets = true; r.locks == nil {
@@ -25,7 +26,7 @@ func (x *execution) sessionLocks(ctx context.Context) (*locks.Session, error) {
 	return r.locks, nil
 }
 
-// handOverLocks puts what has become of the session's locks into the result.
+// handOverLocks adds the new state of the session's locks to the result.
 func (x *execution) handOverLocks(ctx context.Context) {
 	r, _ := ctx.Value(runningKey{}).(*running)
 	if r == nil || r.locks == nil {
@@ -37,7 +38,7 @@ func (x *execution) handOverLocks(ctx context.Context) {
 	}
 }
 
-// tend renews or releases the locks of a session for its frontend.
+// tend renews or releases a session's locks on behalf of its frontend.
 func (g *Gateway) tend(ctx context.Context, req *rpcclient.GatewayRequest) *rpcclient.Result {
 	res := &rpcclient.Result{TxnStatus: rpcclient.Idle}
 	if req.Tend != lock.Renew && req.Tend != lock.Release {
@@ -64,7 +65,7 @@ func (v *sessionView) Lock(ctx context.Context, k lock.Key, m lock.Mode, xact, t
 	return err == nil, err
 }
 
-// Unlock gives an advisory lock of the session back.
+// Unlock releases a session-level advisory lock.
 func (v *sessionView) Unlock(ctx context.Context, k lock.Key, m lock.Mode) (bool, error) {
 	s, err := v.x.sessionLocks(ctx)
 	if err != nil {
@@ -77,7 +78,7 @@ func (v *sessionView) Unlock(ctx context.Context, k lock.Key, m lock.Mode) (bool
 	return had, nil
 }
 
-// UnlockAll gives all of them back.
+// UnlockAll releases all session-level advisory locks.
 func (v *sessionView) UnlockAll(ctx context.Context) error {
 	s, err := v.x.sessionLocks(ctx)
 	if err == nil {
@@ -86,7 +87,7 @@ func (v *sessionView) UnlockAll(ctx context.Context) error {
 	return err
 }
 
-// AllLocks returns what the keeper has.
+// AllLocks returns all locks that the lock manager knows.
 func (v *sessionView) AllLocks(ctx context.Context) ([]lock.Claim, error) {
 	return v.x.g.deps.Locks.Ask(ctx, &plan.Locking{Verb: lock.List})
 }

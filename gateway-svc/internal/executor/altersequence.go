@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// alterSequence runs ALTER SEQUENCE. It is not planned: its rules look at where the
-// sequence stands.
+// alterSequence runs ALTER SEQUENCE. The statement is not planned, because its checks depend on the
+// current value of the sequence.
 func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) error {
 	const command = "ALTER SEQUENCE"
 	c, err := x.view.table(ctx, s.Name)
@@ -44,7 +44,7 @@ func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) err
 	return x.setSequence(ctx, command, c, change)
 }
 
-// setSequence changes the options of a sequence, and where it stands.
+// setSequence changes the options and the current value of a sequence.
 func (x *execution) setSequence(ctx context.Context, command string, c *catalog.Collection, change sequence.Change) error {
 	by, err := x.authorize([]plan.Need{on(c, 0)})
 	if err != nil {
@@ -74,7 +74,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	if len(a.Actions) > 0 {
 		p.Changes = append(p.Changes, &catalog.Change{AlterCollection: a})
 	}
-	if changed && !called { // one that nobody has used would begin at its new START
+	if changed && !called { // Otherwise an unused sequence would begin at its new START.
 		if err := x.g.deps.Sequences.Keep(ctx, c.ID); err != nil {
 			return err
 		}
@@ -93,8 +93,9 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	return nil
 }
 
-// holdBack gives out no values of the sequences that begin anew with a plan's tables, until held
-// is called. So the change need not wait for what this gateway has drawn.
+// holdBack stops this gateway from issuing values of the sequences that restart with the plan's
+// tables, until the caller runs the release functions in held. The change then does not have to
+// wait for the values that this gateway has cached.
 func (x *execution) holdBack(ctx context.Context, p *physical.Prepared, held map[catalog.ID]func()) error {
 	for _, c := range p.Changes {
 		e := c.EmptyCollections

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// applyPlanned makes the changes of one statement, which it completes on the way.
+// applyPlanned applies the catalog changes of one statement, and fills in the parts that are known
+// only at execution time.
 func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change) error {
 	if err := x.checkReplacedKeys(ctx, changes); err != nil {
 		return err
@@ -28,15 +29,15 @@ func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change)
 			continue
 		}
 		old := before.Collection(a.ID)
-		if now := x.view.snap.Lookup(old.Schema, old.Name); now != nil { // which may be a copy
+		if now := x.view.snap.Lookup(old.Schema, old.Name); now != nil { // The table may have been replaced by a copy.
 			redirect(changes[i+1:], old.ID, now.ID)
 		}
 	}
 	return nil
 }
 
-// checkReplacedKeys looks at what the block has deferred for the foreign keys that a new type makes anew.
-// Those that are NOT VALID will not look at its rows again.
+// checkReplacedKeys runs the block's deferred checks for foreign keys that a column type change
+// re-creates as NOT VALID, because such keys will not check the block's rows again.
 func (x *execution) checkReplacedKeys(ctx context.Context, changes []*catalog.Change) error {
 	for _, c := range changes {
 		for i := 0; c.AlterCollection != nil && i < len(c.AlterCollection.Actions); i++ {
@@ -50,8 +51,8 @@ func (x *execution) checkReplacedKeys(ctx context.Context, changes []*catalog.Ch
 	return nil
 }
 
-// forOldRows settles what the rows that are there get in new columns, and in those of new types. A
-// default that is not volatile is evaluated once for all of them.
+// forOldRows determines the values that existing rows get in new columns and in columns whose type
+// changes. A default that is not volatile is evaluated once for all rows.
 func (x *execution) forOldRows(ctx context.Context, a *catalog.AlterCollection) (err error) {
 	for i := 0; a != nil && i < len(a.Actions) && err == nil; i++ {
 		switch col, set := a.Actions[i].AddColumn, a.Actions[i].SetType; {
@@ -68,7 +69,8 @@ func (x *execution) forOldRows(ctx context.Context, a *catalog.AlterCollection) 
 	return err
 }
 
-// forJob evaluates as much of an expression as is the same for all rows.
+// forJob prepares an expression for a schema job, by evaluating the parts that are the same for all
+// rows.
 func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, error) {
 	e, _, err := expr.Decode(f.Bound)
 	if err != nil {
@@ -84,8 +86,8 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 		}
 	}
 	if expr.VolatilityOf(e) == expr.Volatile {
-		expr.Relations(e, func(oid uint32) { // so that the rows go on where this gateway is
-			if x.block.count(catalog.ID(oid), func(*counter) {}) { // the job would draw from the sequence itself
+		expr.Relations(e, func(oid uint32) { // Return cached values, so that the rows continue without a gap.
+			if x.block.count(catalog.ID(oid), func(*counter) {}) { // The job would use the real sequence, not the counter.
 				err = dberr.New(dberr.FeatureNotSupported, "old rows cannot get values of a sequence that the transaction has restarted").
 					WithHint("Use setval() in place of RESTART.")
 				return
@@ -96,7 +98,7 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	return e, err
 }
 
-// redirect makes changes mean the table that has replaced another one.
+// redirect points the changes at the table to, which has replaced the table from.
 func redirect(changes []*catalog.Change, from, to catalog.ID) {
 	follow := func(id *catalog.ID) {
 		if *id == from {
@@ -118,7 +120,8 @@ func redirect(changes []*catalog.Change, from, to catalog.ID) {
 	}
 }
 
-// setsType tells whether a plan changes the type of a column, by a copy of the rows or without.
+// setsType reports whether a plan changes the type of a column, with or without copying the rows as
+// copies says.
 func setsType(p *physical.Prepared, copies bool) bool {
 	for _, c := range p.Changes {
 		for i := 0; c.AlterCollection != nil && i < len(c.AlterCollection.Actions); i++ {
@@ -130,8 +133,9 @@ func setsType(p *physical.Prepared, copies bool) bool {
 	return false
 }
 
-// rewrites tells whether a plan has failed since stored values are none of their column's new type,
-// which only membership can tell. The next plan copies the rows.
+// rewrites reports whether a plan failed because the stored values are not valid for their column's
+// new type, which only the membership service can determine. If so, it makes the next plan copy the
+// rows.
 func (x *execution) rewrites(p *physical.Prepared, err error) bool {
 	if x.view.rewrite || dberr.CodeOf(err) != dberr.FeatureNotSupported || !setsType(p, false) {
 		return false

@@ -24,14 +24,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// cluster is a cluster without storage: its catalog is changed by what a test
-// puts into it, and its oracle counts.
+// cluster is a fake cluster without storage. Tests modify its catalog directly, and its timestamp
+// oracle is a counter.
 type cluster struct {
 	follower catalog.Follower
 	ts       atomic.Uint64
-	oldest   atomic.Uint64 // that was reported last
+	oldest   atomic.Uint64 // the oldest read timestamp that was last reported
 	changes  []*catalog.Change
-	execute  func(*wire.ExecuteRequest) (*wire.ExecuteReply, error) // nil: there is no storage
+	execute  func(*wire.ExecuteRequest) (*wire.ExecuteReply, error) // if nil, storage requests fail
 }
 
 func (c *cluster) Membership() rpcclient.Membership                           { return c }
@@ -70,7 +70,7 @@ func (c *cluster) Execute(_ context.Context, req *wire.ExecuteRequest, _ func(*v
 	return nil, dberr.New(dberr.FeatureNotSupported, "there is no storage")
 }
 
-// client is a session as a frontend keeps it.
+// client is the session state that a frontend would keep.
 type client struct {
 	session  rpcclient.Session
 	prepared map[string]*rpcclient.PreparedStatement
@@ -146,7 +146,7 @@ func (p *printer) CopyOutData(b []byte) error {
 	return nil
 }
 
-// result prints a result and applies what it says to the client.
+// result prints a result and applies its session changes to the client.
 func (k *client) result(p *printer, res *rpcclient.Result) {
 	for _, n := range res.Notices {
 		fmt.Fprintf(p, "%s %s %s\n", strings.ToLower(n.Severity), n.SQLState, n.Message)
@@ -282,7 +282,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// waiter is a Sink whose first batch tells that it came and then waits.
+// waiter is a Sink that signals the arrival of the first batch and then blocks.
 type waiter struct {
 	printer
 	came, go_ chan struct{}
@@ -294,8 +294,8 @@ func (w *waiter) Batch(*value.Batch) error {
 	return rpcclient.ErrEnough
 }
 
-// A statement that waits in its Sink holds up nobody, is not canceled, and does
-// not fail when the client wants no more.
+// A statement that is blocked in its Sink does not block other statements, is not canceled, and
+// does not fail when the client wants no more rows.
 func TestSuspendedPortal(t *testing.T) {
 	h := newHarness(t)
 	k := h.client("a")
@@ -326,8 +326,8 @@ func TestSuspendedPortal(t *testing.T) {
 	}
 }
 
-// A cursor's query runs ahead of its client: what fails it leaves the block as it is, until
-// the frontend says that the client has come to it.
+// A cursor's query runs ahead of its client. Its error does not fail the block until the frontend
+// reports that the client has received the error.
 func TestErrorAhead(t *testing.T) {
 	h := newHarness(t)
 	k := h.client("a")
@@ -357,7 +357,8 @@ func TestErrorAhead(t *testing.T) {
 	}
 }
 
-// notifier tells when rows have come, so that there is something to cancel.
+// notifier is a Sink that signals the first batch, so that the test knows that there is a statement
+// to cancel.
 type notifier struct {
 	printer
 	came chan struct{}
@@ -395,12 +396,13 @@ func TestCancel(t *testing.T) {
 				t.Errorf("got %v", res.Err)
 			}
 			return
-		default: // it may just have been in its Sink
+		default: // The statement may have been in its Sink, where Cancel skips it.
 		}
 	}
 }
 
-// A gateway that does not get the catalog has its clients ask another one, and begins nothing.
+// A gateway whose catalog is stale runs nothing, and returns an error that makes the frontend try
+// another gateway.
 func TestAnOldCatalogKeepsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)
@@ -415,7 +417,7 @@ func TestAnOldCatalogKeepsNobody(t *testing.T) {
 	})
 }
 
-// What a session has left behind begins no transaction that nobody would end.
+// A block whose session has ended must not begin a transaction that would stay open forever.
 func TestABlockWithoutASessionBeginsNothing(t *testing.T) {
 	h := newHarness(t)
 	b := &block{}

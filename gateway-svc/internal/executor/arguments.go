@@ -9,12 +9,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// readArguments makes Params of the request's Arguments.
+// readArguments decodes the request's JSON Arguments into Params.
 func (x *execution) readArguments(ctx context.Context) error {
 	if x.req.Arguments == "" {
 		return nil
 	}
-	req := *x.req // the frontend's stays as it is
+	req := *x.req // The frontend's request must not be modified.
 	d, err := x.g.describe(ctx, x.s, &rpcclient.DescribeRequest{Session: req.Session, SQL: req.SQL, ParamTypes: req.ParamTypes}, req.Own)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func (x *execution) readArguments(ctx context.Context) error {
 	env.Meter, decoded = meter, given.Size()
 	req.Params = make([]value.Value, len(d.Params))
 	for i, t := range d.Params {
-		if t.Kind.IsReg() { // bind looks names up
+		if t.Kind.IsReg() { // Object names are resolved when the parameters are bound.
 			t = value.Of(value.Text)
 		}
 		if req.Params[i], err = json.FromNode(list.Elem(i), t.Bare(), &env); err != nil {

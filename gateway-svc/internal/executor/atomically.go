@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/base/panics"
 )
 
-// atomically has all that do does be one transaction: the open one, or one of its own.
+// atomically runs do in one transaction: the open one, or else a new one that it commits.
 func (x *execution) atomically(ctx context.Context, do func() error) error {
 	if x.block != nil {
 		return do()

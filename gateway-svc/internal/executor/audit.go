@@ -58,7 +58,7 @@ func auditColumns(s *ast.ShowAudit) []rpcclient.Column {
 	return textColumns("number", "time", "user", "session_user", "address", "outcome", "actions", "statement")
 }
 
-// showAudit runs SHOW AUDIT LOG and SHOW AUDIT CHAIN. Both have the oldest entry first.
+// showAudit runs SHOW AUDIT LOG and SHOW AUDIT CHAIN. Both list the oldest entry first.
 func (x *execution) showAudit(ctx context.Context, s *ast.ShowAudit) (err error) {
 	if err := x.superuser("read the audit log"); err != nil {
 		return err
@@ -88,10 +88,11 @@ func (x *execution) showAudit(ctx context.Context, s *ast.ShowAudit) (err error)
 	return x.yieldAll(auditColumns(s), rows, "SHOW")
 }
 
-// audited returns the statement as the audit log has it: constants may be passwords, keys, or anybody's data.
+// audited returns the statement text for the audit log. Constants are removed, because they may be
+// passwords, keys or user data.
 func (x *execution) audited() string { return sql.Normalize(x.text, audit.MaxStatement) }
 
-// auditedTables returns those of tables whose rows a statement must not use without an entry.
+// auditedTables returns the names of the tables whose use requires an audit log entry.
 func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []string) {
 	all, _ := x.view.snap.Setting(audit.DataSetting)
 	for _, t := range tables {
@@ -103,15 +104,15 @@ func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []str
 	return names
 }
 
-// logged is what the audit log has of the plan that a statement runs, if that writes.
+// logged records what the audit log contains about the writing plan that a statement is running.
 type logged struct {
 	trail    *trail
 	step     int
 	cascades []catalog.ID
 }
 
-// logUse makes the entry durable without which a statement does not use some tables, if there are
-// any. logEnd must follow one that writes.
+// logUse writes a durable audit log entry before a statement uses audited tables. It does nothing
+// if tables is nil. For a statement that writes, the caller must call logEnd afterwards.
 func (x *execution) logUse(ctx context.Context, command string, tables []string, writes bool) error {
 	if tables == nil {
 		return nil
@@ -138,7 +139,7 @@ func (x *execution) logUse(ctx context.Context, command string, tables []string,
 	return nil
 }
 
-// logEnd tells the log that the plan has ended with err, which it returns.
+// logEnd records in the audit log that the plan has ended with err, and returns err.
 func (x *execution) logEnd(ctx context.Context, err error) error {
 	l := x.logged
 	x.logged = logged{}
@@ -147,19 +148,21 @@ func (x *execution) logEnd(ctx context.Context, err error) error {
 	case x.block == nil && !x.refused:
 		l.trail.finish(ctx, err)
 	case x.block != nil && err != nil:
-		err = cmp.Or(l.trail.end(ctx, l.step-1, audit.RolledBack), err) // no other try may commit in its name
+		err = cmp.Or(l.trail.end(ctx, l.step-1, audit.RolledBack), err) // A retry must not commit under this entry.
 	}
 	return err
 }
 
-// keyTables gives a statement the tables that foreign keys lead to, which its plan does not name.
+// keyTables gives a statement access to the tables that it reaches through foreign keys, which its
+// plan does not list.
 type keyTables struct{ *execution }
 
-// UseTable locks a table, and logs that rows of it are about to be deleted or changed along.
+// UseTable locks a table, and audits that a referential action is about to delete or change its
+// rows.
 func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
 	x := k.execution
 	defer func(as string) { x.view.as = as }(x.view.as)
-	x.view.as = "" // the log names who runs the statement, not the owner for whom an action runs
+	x.view.as = "" // Log the user who runs the statement, not the owner that the action runs as.
 	if err := x.UseTable(ctx, id, m); err != nil || m != lock.RowExclusive || slices.Contains(x.logged.cascades, id) {
 		return err
 	}
@@ -170,14 +173,15 @@ func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) err
 	return x.logUse(ctx, "cascade to", tables, true)
 }
 
-// trail is a transaction that has entries about rows in the audit log. Methods of nil do nothing.
+// trail identifies a transaction that has data access entries in the audit log. Its methods do
+// nothing on a nil receiver.
 type trail struct {
 	id    string
 	g     *Gateway
 	steps int // guarded by its block's mu
 }
 
-// nextStep returns the trail of the statement's transaction, and the statement's place in it.
+// nextStep returns the trail of the statement's transaction and the statement's step number in it.
 func (x *execution) nextStep() (*trail, int) {
 	b := x.block
 	if b == nil {
@@ -199,20 +203,21 @@ func (t *trail) step() int {
 	return t.steps
 }
 
-// finish tells the log what a commit came to, if that is known.
+// finish records the outcome of a commit in the audit log, if the outcome is known.
 func (t *trail) finish(ctx context.Context, err error) {
 	switch code := dberr.CodeOf(err); {
 	case err == nil:
-		_ = t.end(ctx, 0, audit.Done) // else it stays open
+		_ = t.end(ctx, 0, audit.Done) // On failure, the outcome stays open in the log.
 	case ctx.Err() == nil && code != dberr.Internal && code.Safety() != dberr.Unknown:
 		_ = t.end(ctx, 0, audit.RolledBack)
 	}
 }
 
-// endingTime is how long a client waits for the log to know how its transaction has ended.
+// endingTime is how long a client waits for the outcome of its transaction to be written to the
+// audit log.
 const endingTime = 3 * time.Second
 
-// end tells the log what has become of the steps behind one.
+// end records the outcome of all steps after the given one in the audit log.
 func (t *trail) end(ctx context.Context, behind int, how audit.Outcome) error {
 	if t == nil {
 		return nil

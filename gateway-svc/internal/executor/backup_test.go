@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// What a backup reads is not removed: the oracle hears of its time. Only superusers back
-// up, and not within a transaction.
+// A backup reports its timestamp to the oracle, so that the versions it reads are not garbage
+// collected. Only superusers can back up, and not within a transaction.
 func TestBackupsHoldTheirVersions(t *testing.T) {
 	h := newHarness(t)
 	run := func(name, sql string, args ...any) error {

@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// A query that its client closes while a shard falls silent does not fail the block: COMMIT
-// would roll back what was acknowledged. What writes or locks has failed.
+// If a client closes a query while a shard is unresponsive, the block must not fail, because COMMIT
+// would then roll back acknowledged writes. A statement that writes or locks does fail.
 func TestAClosedQueryFailsNothing(t *testing.T) {
 	silent := dberr.New(dberr.SerializationFailure, "a shard did not answer")
 	closed, end := context.WithCancelCause(t.Context())
@@ -37,8 +37,8 @@ func TestAClosedQueryFailsNothing(t *testing.T) {
 	}
 }
 
-// A query lost its transaction before its client closed it: COMMIT says to run that again, and
-// not that somebody has canceled it.
+// If a query lost its transaction before the client closed it, the error is a serialization failure
+// and not a cancellation.
 func TestAClosedQueryIsNotCanceled(t *testing.T) {
 	lost := dberr.New(dberr.SerializationFailure, "a shard changed under the transaction")
 	closed, end := context.WithCancelCause(t.Context())

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// concealed returns an error whose detail has no values that the current user may not read.
+// concealed removes from an error's detail the values that the current user may not read.
 func (x *execution) concealed(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Row == nil && !strings.HasPrefix(e.Detail, "Key (") {
@@ -34,15 +34,15 @@ func (x *execution) concealed(err error) error {
 	return &told
 }
 
-// mayRead tells whether the current user may read some columns of a table, without any all of
-// them, in every row.
+// mayRead reports whether the current user may read the given columns in every row of a table. An
+// empty list means all columns.
 func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
 	n := on(c, catalog.SelectRight)
 	n.Columns = columns
 	return x.require(n) == nil && !x.boundBy(c)
 }
 
-// partOfRow shows the values of a row that the user may read, or has given himself.
+// partOfRow formats those values of a row that the user may read or that the statement supplied.
 func (x *execution) partOfRow(c *catalog.Collection, row []string) string {
 	var names, texts []string
 	for i := 0; i+1 < len(row); i += 2 {
@@ -56,15 +56,16 @@ func (x *execution) partOfRow(c *catalog.Collection, row []string) string {
 	return "Failing row contains (" + strings.Join(names, ", ") + ") = (" + strings.Join(texts, ", ") + ")."
 }
 
-// gives tells whether the statement says what a column is to have.
+// gives reports whether the statement supplies the value of a column.
 func (x *execution) gives(c *catalog.Collection, column uint32) bool {
 	return x.plan != nil && slices.Contains(x.plan.Given, catalog.ColumnRef{Collection: c.ID, Column: column})
 }
 
-// brokenReference returns the detail of an error of one of a table's foreign keys.
+// brokenReference returns the error detail that the user may see for a violation of one of child's
+// foreign keys.
 func (x *execution) brokenReference(child *catalog.Collection, e *dberr.Error) string {
 	k := child.ForeignKeyNamed(e.Constraint)
-	if k == nil { // it was to be added
+	if k == nil { // The key was being added.
 		if x.mayRead(child) {
 			return e.Detail
 		}
@@ -82,7 +83,8 @@ func (x *execution) brokenReference(child *catalog.Collection, e *dberr.Error) s
 	return e.Detail
 }
 
-// uniqueColumns returns those of a unique key; none, which stands for all, if it has an expression.
+// uniqueColumns returns the columns of a unique key. If the key contains an expression it returns
+// nil, which means all columns.
 func uniqueColumns(c *catalog.Collection, name string) (columns []uint32) {
 	if name == c.PrimaryKeyName {
 		return c.PrimaryKey

@@ -36,7 +36,8 @@ func (x *execution) setConstraints(ctx context.Context, s *ast.SetConstraints) e
 	return t.SetConstraints(ctx, keys, s.Deferred)
 }
 
-// constrained returns the tables with a constraint of a name, in the first schema that has any.
+// constrained returns the tables that have a constraint named n, from the first schema that
+// contains any.
 func (v *sessionView) constrained(n ast.Name) (tables []*catalog.Collection) {
 	for _, schema := range v.searched(n.Schema) {
 		for _, c := range v.snap.Collections() {
@@ -51,7 +52,7 @@ func (v *sessionView) constrained(n ast.Name) (tables []*catalog.Collection) {
 	return tables
 }
 
-// deferrable returns the ID of a constraint, 0 unless it is deferrable.
+// deferrable returns the ID of the named constraint, or 0 if it is not deferrable.
 func deferrable(c *catalog.Collection, name string) catalog.ID {
 	if k := c.ForeignKeyNamed(name); k != nil && k.Deferrable {
 		return k.ID

@@ -41,7 +41,7 @@ func (x *execution) copy(ctx context.Context, s *ast.Copy) error {
 	return x.copyTo(ctx, s, o)
 }
 
-// copyTo runs COPY TO STDOUT: a query whose rows go out in the format.
+// copyTo runs COPY TO STDOUT as a query whose rows are encoded in the COPY format.
 func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Options) error {
 	out := &copySink{x: x, o: o, query: s.Query != nil}
 	inner := &execution{g: x.g, s: x.s, req: x.req, res: x.res, sink: out, text: x.text, view: x.view, block: x.block, meter: x.meter}
@@ -49,7 +49,7 @@ func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Option
 	err := inner.attempts(ctx, func() (*physical.Prepared, error) { return inner.view.plan(ctx, x.text, s, nil) }, nil)
 	x.view.snap = inner.view.snap
 	if err != nil {
-		_ = out.flush() // the rows before the error; it says what is wrong
+		_ = out.flush() // Send the rows that precede the error. err takes precedence.
 		return err
 	}
 	if err := out.end(); err != nil && !errors.Is(err, rpcclient.ErrEnough) {
@@ -58,14 +58,14 @@ func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Option
 	return x.tagged("COPY " + strconv.FormatInt(out.rows, 10))
 }
 
-// copySink writes rows in the format of a COPY.
+// copySink is a Sink that encodes rows in a COPY format.
 type copySink struct {
 	x     *execution
 	o     copyformat.Options
 	query bool // copies a query's rows, not a table's
 	w     *copyformat.Writer
-	buf   []byte // rows as CopyOutData takes them
-	at    int    // where the last one begins in buf
+	buf   []byte // length-prefixed rows for CopyOutData
+	at    int    // offset of the last row in buf
 	rows  int64
 }
 
@@ -91,7 +91,7 @@ func (k *copySink) Columns(cols []rpcclient.Column) error {
 	k.begin()
 	k.buf = k.w.AppendBegin(k.buf, names)
 	if k.o.Format == copyformat.Binary {
-		return nil // the first row's message has it, too
+		return nil // The binary header is sent in the first row's message.
 	}
 	if !k.o.Header {
 		k.buf = k.buf[:0]
@@ -100,13 +100,13 @@ func (k *copySink) Columns(cols []rpcclient.Column) error {
 	return k.finish()
 }
 
-// begin begins a row.
+// begin starts a row by reserving space for its length.
 func (k *copySink) begin() {
 	k.at = len(k.buf)
 	k.buf = append(k.buf, 0, 0, 0, 0)
 }
 
-// finish gives the row its length, in the encoding of the data.
+// finish converts the row to the COPY's character encoding and fills in its length.
 func (k *copySink) finish() (err error) {
 	row := k.at + 4
 	if k.o.Charset.Converts() && k.o.Format != copyformat.Binary {

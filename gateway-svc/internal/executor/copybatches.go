@@ -19,7 +19,7 @@ import (
 // transaction can be retried. It implements physical.Input.
 type copyBatch struct {
 	parts []copyRows
-	next  int // of parts
+	next  int // index into parts
 }
 
 func (b *copyBatch) Next(_ context.Context, dst *value.Batch) error {

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// A COPY that is canceled as it commits is not called undone if it was committed.
+// A COPY that is canceled while it commits is reported as successful if it did commit.
 func TestCopyThatIsCanceledTooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)

@@ -16,9 +16,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// copyIn is a COPY FROM STDIN on its way: an insert that runs in a goroutine of
-// its own and takes the rows that CopyData makes of the client's bytes. Rows wait
-// in a short queue, so that neither side gets far ahead.
+// copyIn is a COPY FROM STDIN in progress. An insert runs in its own goroutine and consumes the
+// rows that CopyData parses from the client's bytes. The queue between them is short, so that
+// neither side gets far ahead.
 type copyIn struct {
 	plan    *physical.Prepared
 	text    string
@@ -26,37 +26,38 @@ type copyIn struct {
 	types   []value.Type
 	reader  *copyformat.Reader
 	binary  bool
-	charset *charset.Charset // of the data
+	charset *charset.Charset // encoding of the data
 	block   *block
-	env     *value.Env // that the text of values depends on
+	env     *value.Env // settings that affect how values are parsed
 
 	batch  *value.Batch // being filled
-	places *places      // of its rows
+	places *places      // input positions of the rows in batch
 	rows   chan copyRows
-	taken  *places // of the rows that the insert has taken last
-	wrong  error   // ends the rows; good once rows is closed
+	taken  *places // input positions of the rows that the insert received last
+	wrong  error   // input error that ended the rows; valid once rows is closed
 	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when the insert has ended; then tag and err are good
+	done   chan struct{} // closed when the insert has ended; tag and err are valid from then on
 	tag    string
 	err    error
-	// committed is the place of the last row that a COPY in batches has committed. It is valid once
-	// done is closed.
+	// committed is the input position of the last row that a batched COPY has committed. It is valid
+	// once done is closed.
 	committed string
 }
 
-// copyRows are rows on their way to the insert.
+// copyRows is a batch of rows queued for the insert.
 type copyRows struct {
 	batch  *value.Batch
 	places *places
 }
 
-// places say where in the data the rows of a batch were.
+// places records the input position of each row of a batch, for the context of error messages.
 type places struct {
-	text []byte // of all, one after the other
+	text []byte // descriptions of all rows, concatenated
 	rows []placed
 }
 
-// placed is where the place of a row ends in text, without and with what the row was.
+// placed holds two end offsets in places.text: of a row's line number, and of the row's content
+// that follows it.
 type placed struct{ line, row int }
 
 func (p *places) add(r *copyformat.Reader) {
@@ -76,13 +77,13 @@ func (p *places) begin(i int) int {
 func (p *places) Line(i int) string { return string(p.text[p.begin(i):p.rows[i].line]) }
 func (p *places) Row(i int) string  { return string(p.text[p.begin(i):p.rows[i].row]) }
 
-// Bounds of a batch of rows.
+// Limits on the size of a batch of rows.
 const (
 	mostCopyRows  = 1000
 	mostCopyBytes = 256 << 10
 )
 
-// abandon ends the insert; it rolls back what it did.
+// abandon cancels the insert and waits until it has rolled back.
 func (c *copyIn) abandon() {
 	c.cancel(errClosed)
 	<-c.done
@@ -119,7 +120,7 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 		return dberr.New(dberr.ProtocolViolation, "a COPY is on its way already")
 	}
 	x.s.copy = c
-	// The insert lives longer than this call.
+	// The insert outlives this call.
 	ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	go x.insert(ctx, c, s, p)
 	x.res.CopyIn = &rpcclient.CopyIn{Columns: len(names), Binary: c.binary}
@@ -143,7 +144,7 @@ func (x *execution) insert(ctx context.Context, c *copyIn, s *ast.Copy, p *physi
 	c.tag = inner.res.Tag
 }
 
-// Next yields the rows that the client has sent: copyIn is the insert's input.
+// Next returns the next rows that the client has sent. It makes copyIn the input of the insert.
 func (c *copyIn) Next(ctx context.Context, b *value.Batch) error {
 	select {
 	case in, ok := <-c.rows:
@@ -161,7 +162,7 @@ func (c *copyIn) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// Places says where in the data the rows were that Next has yielded last.
+// Places returns the input positions of the rows that Next returned last.
 func (c *copyIn) Places() physical.Places { return c.taken }
 
 // CopyData feeds rows to the COPY FROM STDIN of the session.
@@ -203,7 +204,8 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	return x.res, nil
 }
 
-// take takes a piece of the client's data; at its end it waits for the insert.
+// take parses a chunk of the client's data. After the last chunk or an input error, it waits for
+// the insert to end.
 func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyDataRequest) error {
 	var wrong error
 	if req.Fail != "" {
@@ -214,7 +216,8 @@ func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyData
 	if wrong == nil && !req.Done {
 		return nil
 	}
-	// The rows before one that is wrong may be refused as well: the first error counts.
+	// The insert may also reject a row that precedes the malformed one. The earliest error is
+	// reported.
 	if err := c.flush(ctx); err != nil {
 		return err
 	}
@@ -225,7 +228,7 @@ func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyData
 	case <-c.done:
 	case <-ctx.Done():
 		c.cancel(context.Cause(ctx))
-		<-c.done // it may have been committed, or nobody may know
+		<-c.done // The insert may have committed, or its outcome may be unknown.
 	}
 	if c.err == nil {
 		return wrong
@@ -233,7 +236,7 @@ func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyData
 	return c.err
 }
 
-// row takes a row.
+// row parses the fields of one row and appends it to the current batch.
 func (x *execution) row(ctx context.Context, c *copyIn, fields []copyformat.Field) error {
 	for i, t := range c.types {
 		var v value.Value
@@ -283,12 +286,12 @@ func (c *copyIn) flush(ctx context.Context) error {
 	}
 }
 
-// waits has a request give back its capacity if it waits for the insert for long, until the
-// returned function is called: the insert may wait for a row's lock, under a request that
-// has ended.
+// waits releases the request's admission capacity if it waits long for the insert. The caller calls
+// done when the wait is over. This is needed because the insert may be blocked on a row lock, and
+// the request that started it has already ended.
 func waits(ctx context.Context) (done func() bool) {
 	return time.AfterFunc(capacity.Briefly, func() {
-		_ = capacity.GiveBack(ctx) // if too many wait already it keeps its capacity
+		_ = capacity.GiveBack(ctx) // If too many requests are waiting, this one keeps its capacity.
 	}).Stop
 }
 

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// A session that is dropped with a COPY keeps no other waiting, however long the shard takes
-// that has its rows.
+// Closing a session with a running COPY does not block other sessions, however long the shard takes
+// to respond.
 func TestADroppedCopyHoldsNobodyUp(t *testing.T) {
 	h := newHarness(t)
 	h.table()
@@ -59,7 +59,8 @@ func (h holder) GiveBack() error {
 	return nil
 }
 
-// A COPY whose insert waits for a row's lock makes room for who has it.
+// A COPY whose insert waits for a row lock releases its admission capacity, so that the lock's
+// owner can proceed.
 func TestACopyThatWaitsMakesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)

@@ -13,17 +13,17 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// counter stands for a sequence in a block that has restarted it. Others go on with
-// the sequence itself, which is put where the counter is once the block is committed.
+// counter replaces a sequence within a transaction block that has restarted it. Other sessions keep
+// using the sequence itself, which is set to the counter's value when the block commits.
 type counter struct {
 	id catalog.ID
 	sequence.State
 }
 
-// maxCounters bounds a block's, those that savepoints keep included.
+// maxCounters limits the counters of a block, including those that are kept for savepoints.
 const maxCounters = 16384
 
-// restart gives the block new counters for the sequences that some tables own.
+// restart gives the block new counters for the sequences that the given tables own.
 func (b *block) restart(s *catalog.Snapshot, tables []*catalog.Collection) error {
 	for _, q := range s.Collections() {
 		if q.OwnedBy == nil || !slices.ContainsFunc(tables, func(c *catalog.Collection) bool { return c.ID == q.OwnedBy.Collection }) {
@@ -52,7 +52,8 @@ func (b *block) countFrom(id catalog.ID, at sequence.State) error {
 	return nil
 }
 
-// count calls f with the counter of a sequence, if there is a block and it has one.
+// count calls f with the block's counter for a sequence, and reports whether there is one. b may be
+// nil.
 func (b *block) count(id catalog.ID, f func(*counter)) bool {
 	if b == nil {
 		return false
@@ -68,7 +69,7 @@ func (b *block) count(id catalog.ID, f func(*counter)) bool {
 	return false
 }
 
-// counted returns where the block's counters stand.
+// counted returns the current state of the block's counters.
 func (b *block) counted() map[catalog.ID]sequence.State {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -82,7 +83,7 @@ func (b *block) counted() map[catalog.ID]sequence.State {
 	return all
 }
 
-// moveSequence puts a sequence somewhere, or the counter that stands for it.
+// moveSequence sets the value of a sequence, or of the block's counter if it has one.
 func (x *execution) moveSequence(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
 	if x.block.count(id, func(k *counter) { k.State = k.Set(last, called) }) {
 		return nil
@@ -90,8 +91,9 @@ func (x *execution) moveSequence(ctx context.Context, by wire.Authority, id cata
 	return x.g.deps.Sequences.Set(ctx, by, id, last, called)
 }
 
-// catchUp draws from sequences that their counters have overtaken, before the commit. If the
-// gateway dies between that and adopt, they have not begun anew, but stand behind the block's rows.
+// catchUp advances, before the commit, each sequence that its counter has overtaken. If the gateway
+// dies between the commit and publishCounters, the sequences are not restarted, but they are at
+// least past the values in the block's rows.
 func (x *execution) catchUp(ctx context.Context, counters map[catalog.ID]sequence.State) error {
 	for id, own := range counters {
 		c, d := x.g.deps.Catalog.Current().Collection(id), x.g.deps.Sequences
@@ -99,10 +101,10 @@ func (x *execution) catchUp(ctx context.Context, counters map[catalog.ID]sequenc
 			continue
 		}
 		at, err := d.Storage.State(ctx, id)
-		if err == nil { // one at least, so that nothing can be given back
+		if err == nil { // Allocate at least one value, so that no earlier range can be returned.
 			_, err = d.Storage.Draw(ctx, id, max(at.Behind(c.Sequence, own), 1))
 		}
-		if err == nil { // what gateways have in stock may be numbers of the block's rows
+		if err == nil { // Values that gateways have cached may collide with the block's rows.
 			err = d.Keep(ctx, id)
 		}
 		if err != nil {
@@ -112,8 +114,8 @@ func (x *execution) catchUp(ctx context.Context, counters map[catalog.ID]sequenc
 	return nil
 }
 
-// adopt puts sequences where their counters are, after the commit. All at once: each may wait for
-// the leases of other gateways.
+// adopt sets the sequences to the values of their counters, after the commit. It does so in
+// parallel, because each may have to wait for the leases of other gateways.
 func (x *execution) adopt(ctx context.Context, counters map[catalog.ID]sequence.State) {
 	if len(counters) == 0 {
 		return
@@ -128,7 +130,7 @@ func (x *execution) adopt(ctx context.Context, counters map[catalog.ID]sequence.
 			if err := x.g.deps.Sequences.Set(ctx, wire.Authority{}, id, own.Last, own.Called); dberr.CodeOf(err) != dberr.UndefinedTable {
 				return err
 			}
-			return nil // it was dropped
+			return nil // The sequence was dropped.
 		})
 	}
 	if err := all.Wait(); err != nil {

@@ -12,7 +12,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// createSchema runs a CREATE SCHEMA that has elements: they are its owner's, and find its names first.
+// createSchema runs a CREATE SCHEMA that contains statements. They run as the schema's owner, with
+// the new schema first in the search path.
 func (x *execution) createSchema(ctx context.Context, s *ast.CreateSchema) error {
 	elements := slices.Clone(s.Elements)
 	slices.SortStableFunc(elements, func(a, b ast.Stmt) int { return elementOf(a).turn - elementOf(b).turn })
@@ -55,7 +56,8 @@ func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt ast.St
 	})
 }
 
-// element is a statement within CREATE SCHEMA: when it runs, and the name that has to lie there.
+// element describes a statement within CREATE SCHEMA: its execution order, and the name that must
+// be in the new schema.
 type element struct {
 	turn int
 	name *ast.Name

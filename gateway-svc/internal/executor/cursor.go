@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// prepare runs PREPARE: the statement is planned now, so that its errors come
-// now, and the frontend keeps its text.
+// prepare runs PREPARE. It plans the statement now in order to report errors early. The frontend
+// stores the text.
 func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
 	oids := make([]uint32, len(s.Types))
 	for i, n := range s.Types {
@@ -32,7 +32,7 @@ func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
 	if err != nil {
 		return err
 	}
-	oids = oids[:0] // as they are known now, whatever becomes of the tables
+	oids = oids[:0] // Fix the parameter types now, even if the tables change later.
 	for _, t := range p.Params {
 		oids = append(oids, t.OID())
 	}
@@ -47,7 +47,8 @@ func (x *execution) execute(ctx context.Context, s *ast.Execute) error {
 	return x.executeBy(ctx, s, x.dispatch)
 }
 
-// executeBy makes the request that of a prepared statement with its arguments, and has it run.
+// executeBy replaces the request by the prepared statement with its evaluated arguments, and calls
+// run.
 func (x *execution) executeBy(ctx context.Context, s *ast.Execute, run func(context.Context, ast.Stmt) error) error {
 	prepared := x.req.Prepared
 	if prepared == nil || prepared.Name != s.Name {
@@ -110,7 +111,7 @@ func (x *execution) arguments(ctx context.Context, s *ast.Execute, types []value
 	return row, nil
 }
 
-// collect is a Sink for rows that stay here.
+// collect is a Sink for rows that the gateway consumes itself.
 type collect func(*value.Batch)
 
 func (collect) Columns([]rpcclient.Column) error { return nil }
@@ -153,10 +154,10 @@ func (x *execution) declare(s *ast.DeclareCursor) error {
 	return x.tagged("DECLARE CURSOR")
 }
 
-// mayRunAhead tells whether the statement may come further than its client: as the
-// query of the cursor that was declared last, or as that of a portal that is read in
-// parts, which is asked for as if the block were an implicit one. Others may look the
-// same: if one fails, the block keeps its locks until the client ends it.
+// mayRunAhead reports whether the statement may produce rows before its client has fetched them.
+// That is true for the query of the most recently declared cursor, and for a portal that is fetched
+// in parts, whose request is flagged Implicit although the block is explicit. Other statements can
+// look the same. If one of those fails, the block keeps its locks until the client ends it.
 func (x *execution) mayRunAhead() bool {
 	b := x.block
 	if b == nil {
@@ -170,12 +171,12 @@ func (x *execution) mayRunAhead() bool {
 	return !implicit && (x.req.Implicit || x.req.SQL == b.cursor)
 }
 
-// errAhead is an error that a query has met, maybe before its client has come that far.
-// It does not fail the block: the frontend says that it has failed when the client gets
-// the error, and it may never get there.
+// errAhead wraps an error in a query that may have run ahead of its client. It does not fail the
+// block, because the client may never fetch that far. The frontend marks the block as failed when
+// it delivers the error.
 type errAhead struct{ error }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the underlying error.
 func (e errAhead) Unwrap() error { return e.error }
 
 // fetch runs FETCH and MOVE. Cursors go forward only.

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// changeAll runs a plan that changes the catalog, all of it or nothing.
+// changeAll runs a plan that changes the catalog, atomically.
 func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 	if err := x.mayChange(p.Changes); err != nil {
 		return err
@@ -26,7 +26,7 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 		}
 		for _, s := range p.Sequences {
 			c := s.Sequence(x.view.snap)
-			if c == nil { // dropped while the table changed
+			if c == nil { // It was dropped while the table was being changed.
 				return dberr.New(dberr.UndefinedTable, "the identity sequence of table \"%s\" was dropped", s.Table)
 			}
 			if err := x.setSequence(ctx, p.Command, c, s.Change); err != nil {
@@ -41,7 +41,7 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 	return all()
 }
 
-// change carries out the Changes of a plan.
+// change applies the Changes of a plan and sets the command tag.
 func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 	if err := x.applyPlanned(ctx, p.Changes); err != nil {
 		return err
@@ -51,7 +51,8 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 	return nil
 }
 
-// apply changes the catalog, in a block as a part of that, and waits until this gateway sees it.
+// apply changes the catalog and waits until this gateway sees the result. In a transaction block,
+// the changes become part of the transaction.
 func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
 	defer func(before *catalog.Snapshot, all []*catalog.Change) {
 		if x.block == nil && err == nil {
@@ -61,7 +62,7 @@ func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err 
 	for len(changes) > 0 && err == nil {
 		if c := changes[0]; x.block != nil {
 			err = x.draft(ctx, c)
-		} else { // a wait at membership would know neither deadlocks nor lock_timeout
+		} else { // Wait for locks here, because membership has no deadlock detection or lock_timeout.
 			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.client()}})
 		}
 		if id, held := catalog.HeldBy(err); held {
@@ -73,7 +74,8 @@ func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err 
 	return err
 }
 
-// awaitNew waits for a draft of which this gateway may not have heard yet.
+// awaitNew waits for another transaction's uncommitted DDL to end. This gateway's catalog may not
+// contain that DDL yet.
 func (x *execution) awaitNew(ctx context.Context, id catalog.DraftID) error {
 	if !slices.Contains(x.view.snap.Unseen(), id) {
 		if _, err := x.g.deps.Catalog.Newer(ctx, x.view.snap.Version); err != nil {
@@ -87,8 +89,8 @@ func (x *execution) awaitNew(ctx context.Context, id catalog.DraftID) error {
 	return dberr.New(dberr.SchemaChanged, "could not serialize access: a type was altered")
 }
 
-// redefined tells whether a domain or composite type has changed: what a plan has as values of it may be
-// none any more.
+// redefined reports whether a domain or composite type has changed. If so, constants of that type
+// in a plan may no longer be valid.
 func redefined(before, now *catalog.Snapshot) bool {
 	return before.TypesStamp() != now.TypesStamp() && slices.ContainsFunc(catalog.Types.All(before), func(t *catalog.Type) bool {
 		n := now.Type(t.ID)
@@ -96,13 +98,13 @@ func redefined(before, now *catalog.Snapshot) bool {
 	})
 }
 
-// ask sends a change to membership.
+// ask sends a change to the membership service and waits until this gateway's catalog contains it.
 func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
 	if c.Drafted != nil {
 		c.Drafted.Text = x.audited()
 	}
 	version, err := x.g.deps.Members.Change(ctx, c)
-	if dberr.CodeOf(err) == dberr.ConnectionFailure { // not the client's
+	if dberr.CodeOf(err) == dberr.ConnectionFailure { // It is not the client's connection that failed.
 		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 	return d, nil
 }
 
-// describe is Describe for a session that has entered. own is GatewayRequest.Own.
+// describe implements Describe for a session that is already registered. own is GatewayRequest.Own.
 func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.DescribeRequest, own bool) (*rpcclient.Description, error) {
 	if err := g.catalogAt(ctx, req.Catalog); err != nil {
 		return nil, err

@@ -54,7 +54,8 @@ func (x *execution) runCreateSchema(ctx context.Context, s *ast.CreateSchema) er
 	return x.planned(ctx, s)
 }
 
-// truncate runs TRUNCATE. Its plan is not kept: in a block it is another one.
+// truncate runs TRUNCATE. Its plan is not cached, because it differs inside and outside a
+// transaction block.
 func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 	held := map[catalog.ID]func(){}
 	defer func() {
@@ -76,7 +77,8 @@ func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 	return x.block.restart(x.view.snap, p.Root.(*physical.Truncate).Colls)
 }
 
-// alone refuses in a transaction block, that of a script too, what PostgreSQL refuses there.
+// alone rejects a command that PostgreSQL does not allow in a transaction block, including the
+// implicit block of a multi-statement query.
 func (x *execution) alone(what string) error {
 	if x.block != nil {
 		return dberr.New(dberr.ActiveTransaction, "%s cannot run inside a transaction block", what)

@@ -1,13 +1,14 @@
-// Package executor is the gateway's face: rpcclient.Gateway over the parser, the
-// planner, the plan cache and the transaction coordinator.
+// Package executor is the entry point of the gateway. It implements rpcclient.Gateway on top of the
+// parser, the planner, the plan cache and the transaction coordinator.
 //
-// It dispatches statements: those of transactions, settings and cursors are
-// answered here, queries and writes are planned and run, changes of the catalog
-// go to the membership service, COPY feeds rows to planned inserts. What a
-// session is between two statements (settings, prepared statements, portals) is
-// its frontend's; the gateway keeps the open transaction block, found by session
-// ID, and forgets a session that has none.
+// The executor dispatches each statement by its type. It handles transaction control, settings and
+// cursors itself. It plans and runs queries and writes, sends catalog changes to the membership
+// service, and feeds the rows of COPY to a planned insert.
 //
-// A Gateway is safe for concurrent use. Statements of one session may overlap
-// only in so far as one waits in its Sink.
+// The frontend owns the session state that lasts between statements: settings, prepared statements
+// and portals. The gateway keeps only the open transaction block, under the session ID, and forgets
+// a session that has none.
+//
+// A Gateway is safe for concurrent use. Statements of one session may overlap only while one of
+// them is blocked in its Sink.
 package executor

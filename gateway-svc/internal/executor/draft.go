@@ -12,17 +12,19 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// afterTime is how long a statement goes on with what must not be left half done, even if its
-// client has given up.
+// afterTime is how long a statement continues with work that must not be left half done, even if
+// its client has canceled it.
 const afterTime = 15 * time.Second
 
-// lockAltered takes PostgreSQL's locks for the changes of a block. A draft keeps others out by itself;
-// by these it waits for those who are in, where a floor would end them.
+// lockAltered takes the table locks that PostgreSQL takes for DDL in a transaction block.
+// Uncommitted DDL already keeps new transactions away from the table. The locks make it wait for
+// transactions that are using the table, which raising the minimum schema version would otherwise
+// abort.
 func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err error) {
 	if x.block == nil {
 		return nil
 	}
-	x.txn() // by which it is known in deadlocks
+	x.txn() // Deadlock detection identifies the block by its transaction.
 	known := x.g.deps.Catalog.Current().Committed()
 	p.EachAltered(x.view.snap, func(id catalog.ID, m lock.Mode) {
 		if c := known.Collection(id); err == nil && c != nil && !c.IsView() && !catalog.IsTemp(c.Schema) {
@@ -35,7 +37,7 @@ func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err 
 	return x.stillPlanned(ctx, p)
 }
 
-// ongoing returns the transaction of the statement's block; nil if it has none yet.
+// ongoing returns the transaction of the statement's block, or nil if none has begun.
 func (x *execution) ongoing() *txn.Txn {
 	b := x.block
 	if b == nil {
@@ -55,7 +57,7 @@ func (b *block) ongoing() *txn.Txn {
 	return b.txn
 }
 
-// draft makes a change that counts if the statement's block is committed.
+// draft records an uncommitted catalog change, which takes effect if the statement's block commits.
 func (x *execution) draft(ctx context.Context, c *catalog.Change) error {
 	b, t := x.block, x.txn()
 	b.mu.Lock()
@@ -79,8 +81,9 @@ func (x *execution) draft(ctx context.Context, c *catalog.Change) error {
 	return nil
 }
 
-// askFor is ask for a transaction. That ends where the request may still be on its way: no savepoint
-// would take back what comes after ROLLBACK TO.
+// askFor sends a catalog change that belongs to a transaction. If the request may still be in
+// flight after an error, it rolls back the whole transaction, because a change that arrives after
+// ROLLBACK TO would not be undone.
 func (x *execution) askFor(ctx context.Context, t *txn.Txn, c *catalog.Change) error {
 	err := x.ask(ctx, c)
 	switch {
@@ -96,7 +99,7 @@ func (x *execution) askFor(ctx context.Context, t *txn.Txn, c *catalog.Change) e
 	return errors.Join(err, t.Rollback(ctx))
 }
 
-// revert takes back what a block has changed of the catalog since a savepoint.
+// revert undoes the catalog changes that a block has made since a savepoint.
 func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Mark) error {
 	back, before := t.Revert(to), x.view.snap
 	if back == nil {
@@ -110,17 +113,18 @@ func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Ma
 	return x.givenUp(b)
 }
 
-// dropDraft ends the draft of a block that has failed and has no savepoint: others wait for it.
+// dropDraft rolls back the uncommitted DDL of a failed block that has no savepoint, because other
+// sessions are waiting for it.
 func (x *execution) dropDraft(b *block) {
 	b.mu.Lock()
 	t, saved := b.txn, len(b.saved) > 0
 	b.mu.Unlock()
 	if t.Drafted() && !saved {
-		_ = t.Rollback(context.Background()) // else its anchor gives it up
+		_ = t.Rollback(context.Background()) // If this fails, the primary shard aborts the transaction.
 	}
 }
 
-// givenUp fails if the changes that a block has made have left the catalog.
+// givenUp fails if the block's uncommitted DDL has been removed from the catalog.
 func (x *execution) givenUp(b *block) error {
 	if b != nil && b.drafted.Load() && x.view.snap.Viewer() == "" {
 		return catalog.ErrGivenUp
@@ -128,8 +132,9 @@ func (x *execution) givenUp(b *block) error {
 	return nil
 }
 
-// settleDraft waits until the catalog knows how a transaction has ended, so that the session's next
-// statement finds it so at whatever gateway. It gets there without this one, too.
+// settleDraft waits until the catalog reflects the outcome of a transaction, so that the session's
+// next statement sees it on any gateway. The catalog would eventually learn the outcome without
+// this call.
 func (x *execution) settleDraft(ctx context.Context, t *txn.Txn) {
 	if !t.Drafted() {
 		return
@@ -143,7 +148,8 @@ func (x *execution) settleDraft(ctx context.Context, t *txn.Txn) {
 	x.redraw(ctx, before)
 }
 
-// redraw has gateways forget what they drew of sequences by options that were taken back.
+// redraw makes gateways discard the sequence values that they allocated under options that were
+// rolled back.
 func (x *execution) redraw(ctx context.Context, before *catalog.Snapshot) {
 	for _, r := range catalog.Changes(before, x.view.snap) {
 		c, ok := r.Value.(*catalog.Collection)

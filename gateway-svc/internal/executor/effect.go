@@ -8,11 +8,12 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// errUnexpected ends a statement, before it has done anything, that its frontend would repeat or
-// call undone, wrongly, if this gateway went away.
+// errUnexpected stops a statement, before it has done anything, if it can have more effect than the
+// frontend declared. If this gateway failed, the frontend would wrongly retry the statement or
+// report that it had no effect.
 var errUnexpected = errors.New("the statement has more of an effect than its frontend expects")
 
-// unexpected makes an answer of errUnexpected.
+// unexpected converts errUnexpected into the Unexpected flag of the result.
 func (x *execution) unexpected(err error) error {
 	if x.res.Unexpected = errors.Is(err, errUnexpected); x.res.Unexpected {
 		return nil
@@ -54,8 +55,8 @@ func transactionEffect(x *execution, stmt ast.Stmt) wire.Effect {
 	return wire.KeyedEffect
 }
 
-// restarts reports whether the session's block has restarted sequences. These follow its commit,
-// whose record therefore does not tell another gateway that all is done.
+// restarts reports whether the session's block has restarted sequences. They are updated after the
+// commit, so the commit record does not prove to another gateway that all work is done.
 func (s *session) restarts() bool {
 	s.mu.Lock()
 	b := s.block

@@ -38,12 +38,13 @@ type Config struct {
 	OpenSessions int
 	// Text limits the length of a statement in bytes.
 	Text int
-	// Replans is how often a statement is planned anew because the catalog, or a
-	// shard's leader, changed under it.
+	// Replans is the maximum number of times that a statement is planned again because the catalog
+	// or a shard's leader changed while it ran.
 	Replans int
-	// CopyMemory limits the unread bytes of a COPY FROM.
+	// CopyMemory limits the buffered, unparsed bytes of a COPY FROM.
 	CopyMemory int
-	// Slow is log_min_duration_statement of sessions that have not set it; 0 logs nothing.
+	// Slow is the log_min_duration_statement of sessions that have not set it. Zero disables the
+	// logging.
 	Slow time.Duration
 }
 
@@ -52,28 +53,30 @@ func DefaultConfig() Config {
 	return Config{Plans: 4096, OpenSessions: 10_000, Text: 16 << 20, Replans: 10, CopyMemory: 16 << 20}
 }
 
-// Deps are what a Gateway works with.
+// Deps are the dependencies of a Gateway.
 type Deps struct {
 	Catalog     *catalog.Follower
-	Registries  *security.Registries // nil: its own
+	Registries  *security.Registries // if nil, the Gateway creates its own
 	Members     rpcclient.Membership
-	Steward     rpcclient.Steward // nil: nobody confirms changes of rights
+	Steward     rpcclient.Steward // if nil, privilege changes are not confirmed
 	Lease       *security.Lease
 	Coordinator *txn.Coordinator
 	Plans       *plancache.Cache
-	Stats       *statcache.Cache // nil: there are no statistics
-	// Virtual has the tables of pg_catalog and information_schema; nil: none.
+	Stats       *statcache.Cache // if nil, there are no statistics
+	// Virtual provides the tables of pg_catalog and information_schema. It may be nil.
 	Virtual physical.VirtualSchema
-	// Objects answers the functions about schema objects; nil: none.
+	// Objects implements the SQL functions that inspect schema objects. It may be nil.
 	Objects   func(snap *catalog.Snapshot, s expr.Session) expr.Catalog
 	Sequences Sequences
-	Locks     *locks.Client // nil: those of a gateway that is alone, which nobody renews
-	// Peers finds the processes of a role, Office sends notifications; nil: there is nobody.
+	Locks     *locks.Client // if nil, a standalone client whose leases are not renewed
+	// Peers lists the processes of a role, and Office sends notifications. Both may be nil.
 	Peers  func(catalog.Role) []rpcclient.Peer
 	Office *notify.Office
-	// Secrets returns the catalog with its secrets, for a superuser; nil: Catalog has them.
+	// Secrets returns the catalog including its secrets, for a superuser. If it is nil, Catalog
+	// already contains them.
 	Secrets func(ctx context.Context, superuser string) (*catalog.Snapshot, error)
-	// Memory is what the executions of the process share; nil is unlimited.
+	// Memory is the pool that all statements of the process share. If it is nil, memory is
+	// unlimited.
 	Memory  *exec.Pool
 	Metrics *Metrics
 	Logger  *slog.Logger
@@ -124,44 +127,46 @@ func New(cfg Config, deps Deps) *Gateway {
 	return g
 }
 
-// execution is one statement on its way.
+// execution is the state of one running statement.
 type execution struct {
 	g    *Gateway
 	s    *session
 	req  *rpcclient.GatewayRequest
 	res  *rpcclient.Result
 	sink rpcclient.Sink
-	// text is what positions and spans of the statement refer to.
+	// text is the SQL that the statement's positions and spans refer to.
 	text string
 	view sessionView
 	// meter counts the memory for parsing and planning. It is nil for the gateway's own statements.
 	meter *planmem.Meter
-	// readAt is the timestamp that the statement reads at, once a plan turned out to
-	// use an index that is younger; 0: now, or whatever its plan can do.
+	// readAt is the statement's read timestamp. It is set when a plan turns out to use an index that
+	// is newer than that timestamp, so that the next plan avoids the index. Zero puts no restriction
+	// on the plan.
 	readAt uint64
-	// figuresBy is until when it waits for statistics, once it has needed some.
+	// figuresBy is the deadline for waiting for statistics. It is set when they are first needed.
 	figuresBy time.Time
-	// block is the transaction block that the statement runs in; nil: none.
+	// block is the transaction block that the statement runs in, or nil.
 	block *block
-	// locks are those of a statement outside of a block, within is its transaction.
+	// locks holds the locks of a statement outside a block, and within is the statement's
+	// transaction.
 	locks  locks.Holder
 	within *txn.Txn
-	waited bool // for a table
-	// plan is the one that it has come to, by is what that runs with at storage.
+	waited bool // the statement had to wait for a table lock
+	// plan is the plan being run, and by is the authorization that its storage requests carry.
 	plan *physical.Prepared
 	by   wire.Authority
-	// logged is what the audit log has of that plan.
+	// logged is what the audit log contains about that plan.
 	logged logged
 	// input yields the rows of COPY FROM.
 	input physical.Input
-	// raised are the notifications of the statement, until it ends.
+	// raised collects the statement's notifications until it ends.
 	raised *notify.Pending
-	// described: Columns went to the sink.
+	// described is set once the columns have been sent to the sink.
 	described bool
 	columns   []rpcclient.Column
-	delivered bool // rows, too
-	sets      bool // it has called setval(), or changed the session's locks: that must not happen twice
-	refused   bool // the sink takes no more rows: its client is gone
+	delivered bool // rows have been sent to the sink
+	sets      bool // the statement called setval() or changed session locks, so it must not be retried
+	refused   bool // the sink accepts no more rows because the client is gone
 }
 
 // Execute runs one statement.
@@ -173,7 +178,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	s, err := g.enter(ctx, req.Session)
 	if err != nil {
 		block := req.Session.Block
-		if req.Idempotency.Tried() { // a COMMIT, which ends its block either way
+		if req.Idempotency.Tried() { // It is a COMMIT, which ends its block whatever the outcome.
 			block = rpcclient.NoBlock
 		}
 		return refused(unknownIfTried(req, err), block)
@@ -185,7 +190,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	defer x.meter.Close()
 	err = g.catalogAt(ctx, req.Catalog)
 	if (errors.Is(err, error(errOld)) || errors.Is(err, error(security.ErrLeaseOver))) && !req.Idempotency.Tried() {
-		return nil, err // another one may be asked
+		return nil, err // The frontend can try another gateway.
 	}
 	err = unknownIfTried(req, err)
 	x.view.init(x)
@@ -200,36 +205,38 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	return x.res, nil
 }
 
-// enter finds or makes what is known of a session; leave must follow.
+// enter finds or creates the gateway's state for a session. The caller must call leave afterwards.
 func (g *Gateway) enter(ctx context.Context, info *rpcclient.Session) (*session, error) {
 	if err := g.denied(info); err != nil {
 		return nil, err
 	}
 	s, left, err := g.open.enter(ctx, info)
-	// First, since the session's next statement may need the rows that it has locked.
+	// Roll back the old transaction first, because the new statement may need the rows that it has
+	// locked.
 	g.rollback(ctx, left)
 	return s, err
 }
 
 func (g *Gateway) leave(ctx context.Context, s *session) { g.rollback(ctx, g.open.leave(s)) }
 
-// rollback ends what a session has left behind. Where that fails shards end it, since
-// nobody renews it.
+// rollback ends the transaction and COPY that a session has left open. If that fails, the shards
+// abort the transaction because it is no longer renewed.
 func (g *Gateway) rollback(ctx context.Context, left remains) {
 	if err := g.end(ctx, left); err != nil {
 		g.log.Warn("cannot roll back what a session has left behind", "error", err)
 	}
 }
 
-// Took is the time that all statements and batches have taken together.
+// Took returns the total time spent on all statements and command batches.
 func (g *Gateway) Took() time.Duration { return time.Duration(g.took.Load()) }
 
-// catalogPatience is how long a gateway may lag behind what its clients know of the catalog.
+// catalogPatience is how long a gateway waits for its catalog to catch up with the version that a
+// client has seen.
 const catalogPatience = 2 * time.Second
 
-// catalogAt waits until the gateway has a version of the catalog that its client
-// knows of, by another gateway: which is to be asked where it takes too long here, or the
-// lease of its rights has run out.
+// catalogAt waits until the gateway has the catalog version that the client has seen through
+// another gateway. It fails if that takes too long or if the privilege lease has expired. The
+// frontend should then try another gateway.
 func (g *Gateway) catalogAt(ctx context.Context, version uint64) error {
 	if err := g.deps.Lease.Check(); err != nil {
 		return err
@@ -248,8 +255,9 @@ func (g *Gateway) catalogAt(ctx context.Context, version uint64) error {
 
 var errOld = dberr.New(dberr.CannotConnectNow, "this gateway does not hear how the catalog changes")
 
-// refused answers who was not let in. A gateway that is stopping was not reached:
-// another one may be asked. A block that the client believes open has failed.
+// refused builds the response to a request that was not admitted. A draining gateway returns a call
+// error, so that the frontend tries another gateway. Otherwise, a block that the client believes to
+// be open is reported as failed.
 func refused(err error, block rpcclient.Block) (*rpcclient.Result, error) {
 	if dberr.CodeOf(err) == dberr.Draining {
 		return nil, err
@@ -261,8 +269,8 @@ func refused(err error, block rpcclient.Block) (*rpcclient.Result, error) {
 	return &rpcclient.Result{Err: err, TxnStatus: status}, nil
 }
 
-// unknownIfTried returns the error that keeps a statement from being looked at. If it was tried
-// before, at a gateway that is gone, nobody knows what became of it.
+// unknownIfTried adapts an error that prevented a statement from starting. If the statement was
+// already attempted on a gateway that has failed, its outcome is unknown.
 func unknownIfTried(req *rpcclient.GatewayRequest, err error) error {
 	if err == nil || !req.Idempotency.Tried() || dberr.CodeOf(err) == dberr.Draining {
 		return err
@@ -270,10 +278,10 @@ func unknownIfTried(req *rpcclient.GatewayRequest, err error) error {
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody could be asked what became of the statement")
 }
 
-// Keep notes that sessions have their frontend.
+// Keep records that the frontend of these sessions is still alive.
 func (g *Gateway) Keep(ids []rpcclient.SessionID) { g.open.keep(ids) }
 
-// Sweep ends sessions that their frontend has left behind, until ctx ends.
+// Sweep periodically closes the sessions whose frontend has stopped renewing them, until ctx ends.
 func (g *Gateway) Sweep(ctx context.Context) error {
 	for {
 		select {
@@ -297,8 +305,8 @@ func (g *Gateway) Sweep(ctx context.Context) error {
 	}
 }
 
-// close completes the result: the error as the client is to see it, and how the
-// transaction stands.
+// close completes the result with the error that the client should see and with the transaction
+// status.
 func (x *execution) close(ctx context.Context, err error) {
 	if err != nil {
 		x.res.Err = x.revealed(x.concealed(canceled(ctx, err)))
@@ -313,11 +321,12 @@ func (x *execution) close(ctx context.Context, err error) {
 	}
 }
 
-// canceled says why a statement ended whose context did.
+// canceled returns the error to report for a statement. If the context has ended, that is usually
+// the reason for the cancellation.
 func canceled(ctx context.Context, err error) error {
 	if e, ok := dberr.As(err); ok && e.Code != dberr.Internal {
-		// What is final, or not known, says more than that the client hung up; and who closed a
-		// query has canceled nothing.
+		// A final error or an unknown outcome is more informative than the cancellation. A client
+		// that only closed a query has not canceled anything.
 		closed := errors.Is(context.Cause(ctx), rpcclient.ErrEnough)
 		if s := e.Code.Safety(); ctx.Err() == nil || closed || s == dberr.Final || s == dberr.Unknown {
 			return err
@@ -339,7 +348,8 @@ func canceled(ctx context.Context, err error) error {
 	return dberr.Wrap(err, dberr.QueryCanceled, "canceling statement due to user request")
 }
 
-// run parses and dispatches, or runs a plan that the cache knows.
+// run executes the request from a cached plan if there is one, and otherwise parses and dispatches
+// it.
 func (x *execution) run(ctx context.Context) error {
 	lost := x.s.lost(x.req.Session)
 	if x.req.Idempotency.Tried() && !x.ingests() { // An ingestion resolves its outcome shard by shard.
@@ -388,10 +398,10 @@ func (g *Gateway) newMeter(ctx context.Context) *planmem.Meter {
 	return planmem.New(ctx, g.deps.Memory.Budget(math.MaxInt64))
 }
 
-// reportLost answers the first statement of a transaction that was lost with its
-// gateway. To roll it back is no error, and a COMMIT ends it.
+// reportLost responds to the first statement after a transaction was lost with its gateway.
+// ROLLBACK succeeds. Every other statement fails, and COMMIT also ends the block.
 func (x *execution) reportLost(ctx context.Context) error {
-	if len(x.req.SQL) < 1024 { // as those are
+	if len(x.req.SQL) < 1024 { // COMMIT and ROLLBACK are short.
 		if all, err := sql.Parse(x.req.SQL); err == nil && len(all) == 1 {
 			switch t, _ := all[0].Stmt.(*ast.Transaction); {
 			case t == nil:
@@ -407,7 +417,7 @@ func (x *execution) reportLost(ctx context.Context) error {
 	return errLost
 }
 
-// statement runs a statement.
+// statement runs a parsed statement.
 func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 	h := handlerOf(stmt)
 	if h.effectOf(x, stmt).Exceeds(x.req.Expected) {
@@ -427,8 +437,8 @@ func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 	return h.runStatement(ctx, x, stmt)
 }
 
-// enter finds the block that the statement runs in, beginning an implicit one
-// where the request asks for it.
+// enter finds the block that the statement runs in. It begins an implicit block if the request asks
+// for one.
 func (x *execution) enter() error {
 	b, err := x.s.current(x.req.Implicit, x.view.beginOptions)
 	x.block = b
@@ -453,7 +463,7 @@ func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
 func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
 	s, err := g.enter(ctx, session)
 	if err != nil {
-		return refused(err, rpcclient.NoBlock) // an implicit one is over with this
+		return refused(err, rpcclient.NoBlock) // An implicit block ends here in any case.
 	}
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
@@ -485,7 +495,7 @@ func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bo
 	default:
 		undone := b.undone()
 		if err = x.rollback(ctx, b); err == nil && commit && undone {
-			err = errInFailed // its frontend has not heard of the failure, nor has the client
+			err = errInFailed // Neither the frontend nor the client knows of the failure yet.
 		}
 	}
 	x.close(ctx, err)

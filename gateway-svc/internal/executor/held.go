@@ -10,8 +10,9 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// held returns the ErrHeld of another transaction's draft for which a plan has to wait. In a block it
-// waits ahead for the other ends of foreign keys, since a statement cannot begin anew there.
+// held returns an ErrHeld if the plan must wait for another transaction's uncommitted DDL. In a
+// block it also checks the tables at the other end of foreign keys in advance, because a statement
+// cannot be restarted there.
 func (v *sessionView) held(ctx context.Context, p *physical.Prepared) (err error) {
 	s := v.snap
 	if len(s.Unseen()) == 0 {
@@ -34,12 +35,13 @@ func (v *sessionView) held(ctx context.Context, p *physical.Prepared) (err error
 		}
 	}
 	if err == nil && (p.Root == nil || slices.ContainsFunc(p.Tables, func(t plan.Table) bool { return t.ID < catalog.FirstID })) {
-		return v.behind(ctx) // it is about the catalog itself
+		return v.behind(ctx) // The plan reads or changes the catalog itself.
 	}
 	return err
 }
 
-// behind returns the ErrHeld of a draft that is committed: who has seen its rows must find its tables.
+// behind returns an ErrHeld for DDL that has committed but is not yet final in the catalog. A
+// session that has seen the rows of that transaction must also see its tables.
 func (v *sessionView) behind(ctx context.Context) error {
 	if len(v.snap.Unseen()) == 0 {
 		return nil
@@ -47,7 +49,8 @@ func (v *sessionView) behind(ctx context.Context) error {
 	return v.x.g.deps.Coordinator.Unsettled(ctx, v.snap)
 }
 
-// await waits for the end of a draft, and gives the view the snapshot behind it.
+// await waits until a transaction's uncommitted DDL has ended, and then refreshes the view's
+// catalog snapshot.
 func (v *sessionView) await(ctx context.Context, id catalog.DraftID) error {
 	err := v.x.g.deps.Coordinator.AwaitDraft(ctx, v.x.ongoing(), v.x.req.Session.ID.Short(), id, v.duration("lock_timeout"))
 	v.see(v.x.g.deps.Catalog.Current())

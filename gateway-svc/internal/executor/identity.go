@@ -9,19 +9,21 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// The settings that say who a session is. What they name is judged anew for each statement: a session
-// that may not be that role any more is nobody, and not the mightier one that it was before.
+// These settings determine the identity of a session. They are authorized again for each statement.
+// A session that may no longer assume the role has no privileges at all, and does not fall back to
+// the more powerful role that it had before.
 const (
 	authorizationSetting = "session_authorization"
 	roleSetting          = "role"
-	superuserSetting     = "is_superuser" // for the frontend, which tells its client
+	superuserSetting     = "is_superuser" // reported to the client by the frontend
 	noRole               = "none"
 )
 
-// rights returns who may do what, as the statement sees it.
+// rights returns the privileges of all roles in the statement's catalog snapshot.
 func (x *execution) rights() *security.Rights { return x.g.deps.Registries.For(x.view.snap) }
 
-// role returns the current user; nil, who may do nothing, if there is none any more.
+// role returns the current user. It returns nil, which has no privileges, if that role is no longer
+// valid.
 func (x *execution) role() *security.Role {
 	rights := x.rights()
 	if x.view.as != "" {
@@ -38,7 +40,7 @@ func (x *execution) role() *security.Role {
 	return nil
 }
 
-// loginRole returns who logged in.
+// loginRole returns the role that logged in.
 func (x *execution) loginRole(rights *security.Rights) *security.Role {
 	return rights.Known(x.req.Session.User, catalog.ID(x.req.Session.UserID))
 }
@@ -62,17 +64,18 @@ func nameOf(role *security.Role) string {
 	return role.Name
 }
 
-// User returns the current user, whose rights count; empty if there is none any more.
+// User returns the name of the current user, whose privileges apply. It is empty if that role is no
+// longer valid.
 func (v *sessionView) User() string { return nameOf(v.x.role()) }
 
-// SessionUser returns the session's user, likewise.
+// SessionUser returns the name of the session user. It is empty if that role is no longer valid.
 func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.rights())) }
 
 // requireRole fails if the session's current role was dropped, or is no longer granted to it.
 func (x *execution) requireRole() error {
 	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."
 	switch rights := x.rights(); {
-	case x.role() != nil, x.req.Session.User == "": // a frontend, which clears away temporary schemas
+	case x.role() != nil, x.req.Session.User == "": // A frontend that cleans up temporary schemas has no user.
 		return nil
 	case x.loginRole(rights) == nil:
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: role \"%s\" was dropped", x.req.Session.User)
@@ -89,12 +92,13 @@ func (x *execution) superuser(what string) error {
 	return nil
 }
 
-// isIdentity tells the settings that become changes.
+// isIdentity reports whether name is one of the settings that setIdentity changes.
 func isIdentity(name string) bool {
 	return strings.EqualFold(name, roleSetting) || strings.EqualFold(name, authorizationSetting)
 }
 
-// become runs SET ROLE or SET SESSION AUTHORIZATION; without a user, their RESET.
+// become runs SET ROLE or SET SESSION AUTHORIZATION. If user is nil, it runs the corresponding
+// RESET.
 func (x *execution) become(setting string, user *string, local bool) error {
 	if x.view.as != "" {
 		return dberr.New(dberr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-restricted operation", setting)
@@ -112,10 +116,10 @@ func (x *execution) become(setting string, user *string, local bool) error {
 	}
 	v := &x.view
 	if _, other := v.current[authorizationSetting]; other && setting == roleSetting {
-		user = cmp.Or(user, new(noRole)) // the role that the session began with was another user's
+		user = cmp.Or(user, new(noRole)) // The session's initial role belonged to a different session user.
 	}
 	v.assign(setting, user, local)
-	if user == nil { // the frontend knows what the session began with
+	if user == nil { // The frontend knows the session's initial values.
 		v.assign(roleSetting, nil, local)
 		v.assign(superuserSetting, nil, local)
 		return nil

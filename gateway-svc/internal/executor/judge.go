@@ -7,10 +7,11 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// client returns who asks for the statement's changes of the catalog.
+// client identifies the session on whose behalf the statement changes the catalog.
 func (x *execution) client() *catalog.Client {
 	s := x.req.Session
-	// A session whose role is gone must not pass for a frontend that clears away temporary schemas.
+	// A session whose role was dropped must not be mistaken for a frontend that cleans up temporary
+	// schemas, which has no user.
 	return &catalog.Client{
 		User: x.view.User(), SessionUser: cmp.Or(x.view.SessionUser(), s.User),
 		Database: s.Database, Address: s.RemoteAddr, Temp: x.view.tempName(),
@@ -21,7 +22,8 @@ func (x *execution) judge() *authorize.Judge {
 	return authorize.New(x.view.snap, x.rights(), *x.client())
 }
 
-// mayChange refuses changes that membership would refuse, before anybody has to wait for them.
+// mayChange rejects changes that the membership service would not authorize, before they take locks
+// that others would wait for.
 func (x *execution) mayChange(changes []*catalog.Change) error {
 	j := x.judge()
 	for _, c := range changes {

@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// key returns the statement's key, which its evaluations count on; nil: it has
-// none.
+// key returns the statement's idempotency key, or nil if it has none. Each evaluation of the
+// statement advances the key's counter.
 func (x *execution) key() *wire.Idempotency {
 	if !x.req.Idempotency.Given() {
 		return nil
@@ -22,8 +22,9 @@ func (x *execution) key() *wire.Idempotency {
 	return &x.req.Idempotency
 }
 
-// settled answers a statement that was tried before, here or at a gateway that is
-// gone, if it was carried out then. Otherwise that try never will be.
+// settled resolves an earlier attempt at the statement, on this gateway or on one that has failed.
+// If that attempt was executed, it produces the response and returns true. Otherwise the attempt is
+// guaranteed never to take effect.
 func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	s, err := x.g.deps.Coordinator.Settle(ctx, x.req.Idempotency)
 	if s == nil || err != nil {
@@ -35,7 +36,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 		}
 		return true, err
 	}
-	if rpcclient.TakesLocks(x.req.SQL) { // only the other gateway knew which
+	if rpcclient.TakesLocks(x.req.SQL) { // Only the other gateway knew which locks the statement took.
 		return true, rpcclient.ErrLocksLost
 	}
 	all, err := sql.Parse(x.req.SQL)
@@ -55,7 +56,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	return true, nil
 }
 
-// replay gives the answer of a statement that was carried out before.
+// replay produces the response to a statement that an earlier attempt executed.
 func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.Settled) error {
 	if err := x.readArguments(ctx); err != nil {
 		return err
@@ -67,7 +68,7 @@ func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.Settled) e
 	return x.replayed(ctx, p, x.req.Params, s)
 }
 
-// replayed is replay for one who has the plan.
+// replayed is like replay, for a caller that already has the plan.
 func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
 	switch err := x.permit(p); {
 	case err != nil:

@@ -14,7 +14,7 @@ import (
 // Keyspace implements rpcclient.Gateway.
 func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
 	remote := rpcclient.IsRemote(ctx)
-	if remote { // the frontend beside this gateway has no other
+	if remote { // A frontend in this process has no other gateway, so it is never refused.
 		if !g.visitors.enter() {
 			return nil, errLeaving
 		}
@@ -45,18 +45,21 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	return answer, nil
 }
 
-// Warn has the subscribers cut off whose messages were lost here, until ctx ends.
+// Warn disconnects the subscribers whose messages were lost on this gateway. It runs until ctx
+// ends.
 func (g *Gateway) Warn(ctx context.Context) error { return g.keyspaces.Run(ctx) }
 
-// polls tells which operations wait at a shard until there is something for them.
+// polls reports whether op is a long poll, which waits at a shard until there is something to
+// return.
 func polls(op plan.Op) bool {
 	f, ok := op.(*plan.Feed)
 	return ok && f.Verb == plan.FeedTake || op.Kind() == plan.KindKeyspaceAwait
 }
 
-// poll carries out such an operation without capacity, and until the gateway leaves.
+// poll runs a long poll. It releases the request's admission capacity, and cancels the poll when
+// the gateway starts draining.
 func (g *Gateway) poll(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
-	// A frontend has one feed, which must not end because many of its clients wait.
+	// A frontend has only one feed, which must not fail because many of its clients are waiting.
 	if err := capacity.GiveBack(ctx); err != nil && req.Op.Kind() != plan.KindFeed {
 		return nil, err
 	}

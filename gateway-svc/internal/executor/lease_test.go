@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Its error, which is no result, has the frontend ask another gateway.
+// The gateway returns a call error instead of a result, so that the frontend tries another gateway.
 func TestAGatewayRefusesWhenItsLeaseHasRunOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)

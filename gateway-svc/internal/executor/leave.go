@@ -8,26 +8,26 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Leave refuses sessions that have nothing here, and requests without a session. It waits until all
-// others are through, or ctx ends.
+// Leave drains the gateway. It refuses new sessions and requests without a session, and waits until
+// the remaining work has finished or ctx ends.
 func (g *Gateway) Leave(ctx context.Context) error {
 	g.visitors.refuse()
 	return cmp.Or(g.open.leaveAll(ctx), g.visitors.await(ctx))
 }
 
-// visitors are the requests of other processes that are under way and have no session.
+// visitors counts the running requests from other processes that have no session.
 type visitors struct {
-	leaving context.Context // ends with refuse
+	leaving context.Context // canceled by refuse
 	refuse  context.CancelFunc
 
 	mu    sync.Mutex // guards count and idle
 	count int
-	idle  chan struct{} // nil: nobody waits for the last one
+	idle  chan struct{} // nil unless await is waiting for count to reach zero
 }
 
 func (v *visitors) init() { v.leaving, v.refuse = context.WithCancel(context.Background()) }
 
-// enter tells whether a request is let in; then leave must follow.
+// enter reports whether a request is admitted. If so, the caller must call leave afterwards.
 func (v *visitors) enter() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -46,7 +46,7 @@ func (v *visitors) leave() {
 	}
 }
 
-// await returns when those are through that came before refuse.
+// await waits until the requests that were admitted before refuse have finished.
 func (v *visitors) await(ctx context.Context) error {
 	v.mu.Lock()
 	if v.count == 0 {

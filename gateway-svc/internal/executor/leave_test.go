@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// A gateway that leaves finishes what is open and takes nothing else.
+// A draining gateway finishes open transactions and accepts no new sessions.
 func TestLeave(t *testing.T) {
 	h := newHarness(t)
 	run := func(id byte, sql string) error {
@@ -45,7 +45,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// A session of another process that its frontend does not name any more is ended.
+// A remote session is closed when its frontend stops renewing it.
 func TestAbandonedSessionsEnd(t *testing.T) {
 	h := newHarness(t)
 	for id, ctx := range map[byte]context.Context{1: t.Context(), 2: rpcclient.Remote(t.Context()), 3: rpcclient.Remote(t.Context())} {

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A statement begins anew in its block where a table was altered under it, unless the block
-// has locked rows: what the client has read of them may have changed since.
+// A statement in a block is retried if its table was altered, unless the block has locked rows. A
+// retry would lose the locks, and the rows that the client has read could then change.
 func TestLocksAreNotLostInSilence(t *testing.T) {
 	for first, want := range map[string]dberr.Code{
 		"SELECT a FROM t WHERE a = 1":            dberr.SuccessfulCompletion,
@@ -47,7 +47,7 @@ func TestLocksAreNotLostInSilence(t *testing.T) {
 	}
 }
 
-// A savepoint leads back also where the statement behind it had begun anew.
+// ROLLBACK TO works even if the statement after the savepoint was retried in a new transaction.
 func TestSavepointsOfWhatBeganAnew(t *testing.T) {
 	h := newHarness(t)
 	h.table()
@@ -74,7 +74,7 @@ func TestSavepointsOfWhatBeganAnew(t *testing.T) {
 	}
 }
 
-// table gives the catalog a table.
+// table adds the table t to the catalog.
 func (h *harness) table() {
 	h.c.follower.Put(catalog.Edit(h.c.follower.Current()).PutCollection(&catalog.Collection{
 		ID: 20000, Version: 1, Schema: "public", Name: "t", Engine: catalog.Document,

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// holder has the locks that end with the statement's transaction.
+// holder returns the owner of the locks that last until the statement's transaction ends.
 func (x *execution) holder() *locks.Holder {
 	if x.block != nil {
 		return &x.block.locks
@@ -32,7 +32,7 @@ func (x *execution) tableClaim(id catalog.ID, m lock.Mode, implicit bool) lock.C
 	return c
 }
 
-// lockWait says how the statement waits for a lock.
+// lockWait returns the options with which the statement waits for a lock.
 func (x *execution) lockWait(nowait bool) locks.Patience {
 	p := locks.Patience{NoWait: nowait, Timeout: x.view.duration("lock_timeout"), Born: clock.Now().UnixMicro()}
 	t := x.within
@@ -47,7 +47,8 @@ func (x *execution) lockWait(nowait bool) locks.Patience {
 	return p
 }
 
-// lockTables runs LOCK TABLE. It takes no snapshot: a later one has what was waited for.
+// lockTables runs LOCK TABLE. It takes no snapshot, so that a later snapshot includes the writes
+// that it waited for.
 func (x *execution) lockTables(ctx context.Context, s *ast.LockTable) error {
 	if x.block == nil {
 		return needBlock(nil, "LOCK TABLE")
@@ -60,10 +61,12 @@ func (x *execution) lockTables(ctx context.Context, s *ast.LockTable) error {
 	return x.tagged("LOCK TABLE")
 }
 
-// lockNamed locks what has a name, which may be another table after the wait.
+// lockNamed locks a relation by name. It repeats the lookup after locking, because the name may
+// then refer to another table.
 func (x *execution) lockNamed(ctx context.Context, n ast.Name, m lock.Mode, nowait bool) error {
 	for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
-		// Who changes the table has a lock on it, too, and that is where NOWAIT counts.
+		// Do not wait for uncommitted DDL in the lookup. Its transaction also holds a table lock, and
+		// NOWAIT applies to that.
 		c, err := x.view.find(n)
 		if err != nil && (c == nil || locked != 0) {
 			if c, err = x.view.table(ctx, n); err != nil {
@@ -89,11 +92,13 @@ func (x *execution) lockNamed(ctx context.Context, n ast.Name, m lock.Mode, nowa
 
 func lockable(c *catalog.Collection) bool { return c.Kind() == "table" || c.Kind() == "view" }
 
-// lockTable locks a table until the transaction ends, or a view with all that it reads.
+// lockTable locks a table until the transaction ends. For a view, it also locks all relations that
+// the view reads.
 func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock.Mode, nowait bool) error {
 	building := slices.ContainsFunc(c.Indexes, func(ix catalog.Index) bool { return ix.State == catalog.Backfilling })
 	if t := x.block.ongoing(); building && m > lock.RowShare && !nowait && t != nil && t.Wrote() {
-		// The job may be waiting for the block's rows, and nobody would find that deadlock.
+		// The index build may be waiting for the block's rows, and that deadlock would not be
+		// detected.
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
 	}
 	claim := x.tableClaim(c.ID, m, false)
@@ -113,13 +118,13 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 	return err
 }
 
-// UseTable takes the lock that comes with using a table.
+// UseTable takes the implicit lock that a statement needs to use a table.
 func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
 	claim := x.tableClaim(id, m, true)
 	if x.g.deps.Locks.Quick(x.holder(), &claim) {
 		return nil
 	}
-	if x.waited = true; x.block != nil { // as in PostgreSQL it is older than the wait
+	if x.waited = true; x.block != nil { // As in PostgreSQL, the snapshot is taken before the wait.
 		if err := x.txn().FixSnapshot(ctx); err != nil {
 			return err
 		}
@@ -127,10 +132,11 @@ func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) er
 	return x.g.deps.Locks.Take(ctx, x.holder(), new(claim), x.lockWait(false))
 }
 
-// errReplan tells that a table of a plan has changed while the statement waited for it.
+// errReplan means that a table of the plan changed while the statement waited for its lock.
 var errReplan = dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
 
-// useTables takes the locks of a plan, and sees that the transaction has not lost earlier ones.
+// useTables takes the table locks of a plan, and checks that the transaction has not lost its
+// earlier locks.
 func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
 	err := x.g.deps.Locks.Check(ctx, x.holder())
 	p.EachLock(x.view.snap, func(id catalog.ID, m lock.Mode) {
@@ -148,7 +154,8 @@ func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
 	return x.stillPlanned(ctx, p)
 }
 
-// stillPlanned returns errReplan if a table of a plan, or a type, has changed during a wait, or is changing.
+// stillPlanned returns errReplan if a table of the plan or a type has changed during a wait, or is
+// being changed.
 func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) error {
 	before := x.view.snap
 	x.view.see(x.g.deps.Catalog.Current())
@@ -163,7 +170,8 @@ func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) erro
 	return nil
 }
 
-// giveWay lets go of the rows of a block that did not get a lock, and returns why.
+// giveWay fails a block that did not get a lock, and releases its row locks. It returns the error
+// why.
 func (x *execution) giveWay(ctx context.Context, why error) error {
 	b := x.block
 	if b == nil {
@@ -179,7 +187,7 @@ func (x *execution) giveWay(ctx context.Context, why error) error {
 	return errors.Join(why, t.Rollback(ctx))
 }
 
-// unlockFailed releases what a block that has failed has locked since its last savepoint.
+// unlockFailed releases the locks that a failed block has taken since its last savepoint.
 func (x *execution) unlockFailed() {
 	x.s.mu.Lock()
 	b := x.s.block
@@ -197,7 +205,7 @@ func (x *execution) unlockFailed() {
 	x.g.deps.Locks.Back(&b.locks, to)
 }
 
-// end ends what a session has left behind, its locks last.
+// end rolls back what a session has left open, and then releases its locks.
 func (g *Gateway) end(ctx context.Context, left remains) error {
 	if left.block != nil {
 		defer g.deps.Locks.End(&left.block.locks)

@@ -15,18 +15,19 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// denied refuses the session of a denied user, of which its frontend may not have heard.
+// denied rejects the session of a user on the deny list, in case its frontend has not received the
+// entry yet.
 func (g *Gateway) denied(s *rpcclient.Session) error {
 	rights := g.deps.Registries.For(g.deps.Catalog.Current().Committed())
 	return rights.DeniedUser(rights.Known(s.User, catalog.ID(s.UserID)))
 }
 
-// mayChangeLogins refuses a command that says who may log in.
+// mayChangeLogins checks that the session may run a command that controls logins.
 func (x *execution) mayChangeLogins(command string) error {
 	return cmp.Or(x.writable(command), x.superuser("execute "+command))
 }
 
-// changeLogins puts or drops a record, and ends the command.
+// changeLogins stores or deletes a catalog record, and sets the command tag.
 func (x *execution) changeLogins(ctx context.Context, command string, r catalog.Record) error {
 	if err := x.apply(ctx, &catalog.Change{Record: &r}); err != nil {
 		return err
@@ -34,7 +35,8 @@ func (x *execution) changeLogins(ctx context.Context, command string, r catalog.
 	return x.tagged(command)
 }
 
-// absent answers a command that finds nothing to drop.
+// absent reports that the object to drop does not exist: as an error, or as a notice with IF
+// EXISTS.
 func (x *execution) absent(command string, ifExists bool, format string, name any) error {
 	err := dberr.New(dberr.UndefinedObject, format+" does not exist", name)
 	if !ifExists {
@@ -46,7 +48,7 @@ func (x *execution) absent(command string, ifExists bool, format string, name an
 	return x.tagged(command)
 }
 
-// namedRole finds the role of a key or a denial.
+// namedRole looks up the role that an API key or a deny list entry names.
 func (x *execution) namedRole(name string) (*catalog.User, error) {
 	switch name {
 	case "current_user", "current_role":
@@ -62,7 +64,7 @@ func (x *execution) namedRole(name string) (*catalog.User, error) {
 
 var keyColumns = []rpcclient.Column{textColumn("user"), textColumn("key"), textColumn("expires")}
 
-// createKey runs CREATE API KEY, whose row is the only place where the key ever is.
+// createKey runs CREATE API KEY. The key appears only in the returned row and is never stored.
 func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 	const command = "CREATE API KEY"
 	if err := cmp.Or(x.mayChangeLogins(command), security.CheckKeyName(s.Name)); err != nil {
@@ -97,7 +99,7 @@ func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 	return x.yield(t, command)
 }
 
-// expiry reads an interval from now, or a time.
+// expiry parses an expiration time, given either as an interval from now or as a timestamp.
 func (x *execution) expiry(text string, now int64) (*int64, error) {
 	env := x.view.environment()
 	at, err := value.Parse(value.Of(value.Interval), text, env)
@@ -140,7 +142,8 @@ func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 	if err != nil {
 		return err
 	}
-	// Also what changes nothing goes to membership: this gateway may be behind.
+	// Even a change that seems to have no effect is sent to membership, because this gateway's
+	// catalog may be stale.
 	entry := catalog.Denials.Get(x.view.snap, who.Key())
 	switch {
 	case s.Allow:
@@ -157,7 +160,7 @@ func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 	return x.changeLogins(ctx, command, catalog.Denials.Put(entry))
 }
 
-// whom returns whom DENY or ALLOW names.
+// whom returns the user, key or network that DENY or ALLOW names.
 func (x *execution) whom(s *ast.Deny) (who catalog.Denied, err error) {
 	switch s.What {
 	case "USER":
@@ -176,7 +179,7 @@ func (x *execution) whom(s *ast.Deny) (who catalog.Denied, err error) {
 	return who, err
 }
 
-// among tells whether the session is of that user, or from that network.
+// among reports whether a deny list entry matches the session's user or address.
 func (x *execution) among(who catalog.Denied) bool {
 	role := x.loginRole(x.rights())
 	return role != nil && role.ID == who.Role || who.Network.Contains(security.Address(x.req.Session.RemoteAddr))
@@ -244,7 +247,8 @@ func (x *execution) dropLoginRule(ctx context.Context, s *ast.DropLoginRule) err
 	return x.putRules(ctx, command, slices.Delete(slices.Clone(old), at, at+1))
 }
 
-// putRules replaces the rules, unless the session's user could then not come back from where he is.
+// putRules replaces the login rules, unless they would prevent the session's user from logging in
+// again from the same address.
 func (x *execution) putRules(ctx context.Context, command string, rules []catalog.LoginRule) error {
 	user, from := nameOf(x.loginRole(x.rights())), security.Address(x.req.Session.RemoteAddr)
 	const anyhow = ^catalog.Methods(0)

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// loginLists are what SHOW tells superusers about who may log in.
+// loginLists defines the SHOW commands that list login settings for superusers.
 var loginLists = map[string]struct {
 	columns []string
 	fill    func(*table, *catalog.Snapshot)
@@ -79,7 +79,7 @@ func namesOfRoles(snap *catalog.Snapshot) map[catalog.ID]string {
 	return names
 }
 
-// timeText writes a timestamptz, of which nil is never.
+// timeText formats a timestamptz. It formats nil as "never".
 func timeText(at *int64) string {
 	if at == nil {
 		return "never"

@@ -11,13 +11,13 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// A block whose gateway is gone takes along the settings that were made in it, as a
-// rollback does, and at its COMMIT that went through those that were LOCAL.
+// When a block is lost with its gateway, the settings changed in it are undone as by a rollback. A
+// successful COMMIT undoes only those of SET LOCAL.
 func TestSettingsOfALostBlock(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		ended []string // at the other gateway
-		last  string   // what it answers
+		ended []string // statements sent to the second gateway
+		last  string   // expected response to the last of them
 		want  string
 	}{
 		{"rollback at once", []string{"ROLLBACK"}, "ROLLBACK I", "datestyle=ISO, YMD my.own=before"},

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// A gateway that is asked to go on with a block that another one had says that
-// the transaction is lost, once, and never runs the rest of it alone.
+// A gateway that is asked to continue another gateway's block reports once that the transaction is
+// lost. It never runs the remaining statements in autocommit mode.
 func TestBlockOfAGatewayThatIsGone(t *testing.T) {
 	type step struct {
 		sql    string
@@ -17,7 +17,7 @@ func TestBlockOfAGatewayThatIsGone(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		block  rpcclient.Block
-		failed bool // the frontend knows already
+		failed bool // the frontend already knows that the block has failed
 		steps  []step
 	}{
 		"statement, then rollback": {rpcclient.ExplicitBlock, false, []step{
@@ -72,8 +72,8 @@ func TestBlockOfAGatewayThatIsGone(t *testing.T) {
 	})
 }
 
-// A gateway without a place for a session whose block was lost does not say that it is over:
-// its client would have the next statements committed one by one.
+// A gateway that is at its session limit must not report a lost block as ended. Otherwise the
+// client's next statements would each be committed separately.
 func TestNoPlaceForALostBlock(t *testing.T) {
 	h := newHarness(t)
 	h.g.open.limit = 0

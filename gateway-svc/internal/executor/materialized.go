@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// materialize runs CREATE MATERIALIZED VIEW: the view and its rows come together.
+// materialize runs CREATE MATERIALIZED VIEW. It creates and fills the view in one transaction.
 func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error {
 	return x.atomically(ctx, func() error {
 		var view *physical.Prepared
@@ -30,8 +30,8 @@ func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error
 	})
 }
 
-// refresh runs REFRESH MATERIALIZED VIEW. One transaction deletes the rows and inserts the new
-// ones, so that who reads meanwhile has the old ones; the lock lets one follow the other.
+// refresh runs REFRESH MATERIALIZED VIEW. One transaction deletes the old rows and inserts the new
+// ones, so concurrent readers see the old rows. The table lock serializes concurrent refreshes.
 func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 	mode, steps := lock.AccessExclusive, []planner.RefreshStep{planner.Empty, planner.Fill, planner.Populate}
 	if s.Concurrently {
@@ -58,7 +58,7 @@ func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 			if err := x.lockTable(ctx, c, mode, false); err != nil {
 				return x.giveWay(ctx, err)
 			}
-			locked = c.ID // after the wait another one may have the name
+			locked = c.ID // After the wait, the name may refer to another view.
 		}
 	})
 }

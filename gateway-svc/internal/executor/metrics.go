@@ -38,7 +38,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// Watch registers gauges of what the Gateway has open.
+// Watch registers the gauges for the Gateway's sessions and plan cache.
 func (g *Gateway) Watch(r prometheus.Registerer) {
 	gauge := func(name, help string, f func() float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

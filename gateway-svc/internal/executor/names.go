@@ -9,17 +9,18 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// names puts the names of objects, and labels, in the place of their numbers: frontends do not
-// know the catalog. A column becomes Text, or Bytea with its binary form.
+// names converts result values that only the catalog can format, such as object identifiers and
+// enum values, because frontends do not have the catalog. A converted column becomes Text, or Bytea
+// for the binary format.
 type names struct {
-	columns []int // that have to be replaced
+	columns []int // indexes of the columns to convert
 	cols    []rpcclient.Column
 	formats []int16
 	env     value.Env
 	out     value.Batch
 }
 
-// namer returns the names for rows of these columns; nil if there are none.
+// namer returns the converter for rows with these columns, or nil if no column needs conversion.
 func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
 	var columns []int
 	for i := range cols {
@@ -39,14 +40,14 @@ func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
 	return n
 }
 
-// keepDefined leaves columns of users' types as they are, for a sink that knows these.
+// keepDefined leaves columns of user-defined types unconverted, for a sink that knows those types.
 func (n *names) keepDefined() {
 	if n != nil {
 		n.columns = slices.DeleteFunc(n.columns, func(i int) bool { return n.cols[i].Type.Ref != 0 })
 	}
 }
 
-// formats are those in which the rows go out.
+// formats returns the format codes in which the rows are sent.
 func (x *execution) formats() []int16 {
 	switch k, copies := x.sink.(*copySink); {
 	case !copies:
@@ -68,7 +69,7 @@ func inBinary(formats []int16, i int) bool {
 	return false
 }
 
-// batch returns b with names; it is good until the next call.
+// batch returns b with its columns converted. The result is valid until the next call.
 func (n *names) batch(b *value.Batch) (_ *value.Batch, err error) {
 	if n == nil {
 		return b, nil
@@ -78,7 +79,7 @@ func (n *names) batch(b *value.Batch) (_ *value.Batch, err error) {
 	for _, i := range n.columns {
 		t, as := n.cols[i].Type, value.Of(value.Text)
 		switch {
-		case t.Kind == value.Enum: // both its forms are the label
+		case t.Kind == value.Enum: // The label is both the text and the binary form.
 		case inBinary(n.formats, i):
 			as = value.Of(value.Bytea)
 		case slices.Equal(n.formats, []int16{rpcclient.EitherFormat}):

@@ -12,7 +12,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// maxChannels is how many a session may listen to: their names come with each of its statements.
+// maxChannels limits the channels that a session listens to, because their names are sent with each
+// of its statements.
 const maxChannels = 1000
 
 // listen runs LISTEN.
@@ -45,10 +46,10 @@ func (x *execution) listenTo(channels []string) {
 	}
 }
 
-// Channels returns what the session listens to.
+// Channels returns the channels that the session listens to.
 func (v *sessionView) Channels() []string { return v.x.req.Session.Channels() }
 
-// Notify notes a notification of the statement.
+// Notify queues a notification until the statement ends.
 func (v *sessionView) Notify(channel, payload string) (err error) {
 	n := wire.Notification{PID: v.BackendPID(), Channel: strings.Clone(channel), Payload: strings.Clone(payload)}
 	v.x.raised, err = v.x.raised.With(n)
@@ -61,9 +62,9 @@ func (x *execution) notify(s *ast.Notify) error {
 	return x.raise(x.view.Notify(s.Channel, s.Payload), func(err error) error { return err })
 }
 
-// finish ends a planned statement that has come as far as err says.
+// finish ends a planned statement whose execution returned err.
 func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, err error) error {
-	if err == nil && x.raised != nil && x.block == nil { // what is announced holds up all behind it
+	if err == nil && x.raised != nil && x.block == nil { // Do all waiting first: an announcement delays all later notifications.
 		if err = remote.SettleKeys(ctx); err == nil {
 			err = x.within.Ready(ctx)
 		}
@@ -71,14 +72,15 @@ func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, er
 	return x.raise(err, func(err error) error { return remote.Finish(ctx, rows, err) })
 }
 
-// raise hands on the notifications of a statement: to its block, or to
-// the frontends around end, which then is its commit.
+// raise calls end and passes on the statement's notifications. In a block, it adds them to the
+// block. Outside a block, end commits the statement, so the notifications are announced to the
+// frontends before it and confirmed or withdrawn after it.
 func (x *execution) raise(err error, end func(error) error) error {
 	raised, b := x.raised, x.block
 	x.raised = nil
 	switch {
 	case raised == nil:
-	case b == nil: // also with an error, which may leave the outcome open
+	case b == nil: // Announce even after an error, because the outcome may be unknown.
 		decide := x.g.announce(raised)
 		defer func() { decide(err) }()
 	case err == nil:
@@ -90,7 +92,8 @@ func (x *execution) raise(err error, end func(error) error) error {
 	return err
 }
 
-// onlyNotifies tells whether the session has a block of whose commit listeners would know, but no shard.
+// onlyNotifies reports whether the session's block has notifications but will leave no commit
+// record on any shard.
 func (s *session) onlyNotifies() bool {
 	s.mu.Lock()
 	b := s.block
@@ -103,7 +106,7 @@ func (s *session) onlyNotifies() bool {
 	return len(b.raised.All()) > 0 && (b.txn == nil || !b.txn.Recorded())
 }
 
-// announceBlock is announce for a block.
+// announceBlock announces the notifications of a block.
 func (g *Gateway) announceBlock(b *block) (decide func(error)) {
 	b.mu.Lock()
 	raised := b.raised
@@ -112,7 +115,8 @@ func (g *Gateway) announceBlock(b *block) (decide func(error)) {
 	return g.announce(raised)
 }
 
-// announce tells frontends what a commit is about to send; decide takes its error.
+// announce sends the frontends the notifications of a commit that is about to happen. The caller
+// must call decide with the commit's error.
 func (g *Gateway) announce(p *notify.Pending) (decide func(error)) {
 	if len(p.All()) == 0 || g.deps.Office == nil {
 		return func(error) {}

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// objectColumns are what SHOW of objects yields.
+// objectColumns returns the result columns of a SHOW command that lists objects.
 func objectColumns(s *ast.ShowObjects) []rpcclient.Column {
 	names := loginLists[s.What].columns
 	switch s.What {
@@ -34,7 +34,7 @@ func objectColumns(s *ast.ShowObjects) []rpcclient.Column {
 	return textColumns(names...)
 }
 
-// showObjects runs SHOW COLLECTIONS and its kin.
+// showObjects runs SHOW COLLECTIONS and the related commands.
 func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 	cols := objectColumns(s)
 	if len(cols) == 0 {
@@ -98,7 +98,7 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 	return x.yield(t, "SHOW")
 }
 
-// engineName is how CREATE COLLECTION calls what a collection is.
+// engineName returns the collection's type as CREATE COLLECTION spells it.
 func engineName(c *catalog.Collection) string {
 	switch {
 	case c.Engine.Word() != "":
@@ -144,7 +144,7 @@ var describeColumns = []rpcclient.Column{
 	textColumn("column"), textColumn("type"), textColumn("nullable"), textColumn("default"), textColumn("key"),
 }
 
-// keeps reports whether an index keeps the values of one column unique in all rows.
+// keeps reports whether an index enforces that a single column is unique across all rows.
 func keeps(x *catalog.Index, column uint32) bool {
 	return x.Enforced() && x.Where == nil && len(x.Parts) == 1 && x.Parts[0].Column == column
 }

@@ -12,11 +12,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// errReshaped tells that the statement of an operation was made for an older version of its
+// errReshaped means that the SQL of an operation was generated for an older version of its
 // collection.
 var errReshaped = dberr.New(dberr.SchemaChanged, "the collection was altered")
 
-// operate runs the request's operation. settled is its outcome if it was carried out before.
+// operate runs the request's operation. If an earlier attempt executed it, settled is the outcome.
 func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err error) {
 	if err := x.enter(); err != nil {
 		return err

@@ -31,7 +31,8 @@ func (v *sessionView) eachNamed(f func(schema string)) {
 	})
 }
 
-// passedOver returns the schemas that NamedPath leaves out for want of a right, as one text.
+// passedOver returns, as one string, the schemas that NamedPath omits because the user lacks the
+// USAGE privilege.
 func (v *sessionView) passedOver() (names string) {
 	if role := v.x.role(); role != nil && role.Superuser {
 		return ""
@@ -44,8 +45,8 @@ func (v *sessionView) passedOver() (names string) {
 	return names
 }
 
-// SearchPath returns the schemas that are searched. A temporary one that is not named comes
-// first, even before pg_catalog.
+// SearchPath returns the schemas that are searched. If search_path does not name the temporary
+// schema, that schema comes first, even before pg_catalog.
 func (v *sessionView) SearchPath() []string {
 	if v.path == nil {
 		v.path = v.NamedPath()
@@ -60,7 +61,7 @@ func (v *sessionView) SearchPath() []string {
 	}
 }
 
-// searched returns where a name with that qualifier, or with none, is looked for.
+// searched returns the schemas in which a name is looked up. The qualifier may be empty.
 func (v *sessionView) searched(qualifier string) []string {
 	switch {
 	case qualifier == "":
@@ -73,12 +74,12 @@ func (v *sessionView) searched(qualifier string) []string {
 	return []string{qualifier}
 }
 
-// foreign tells the temporary schema of another session.
+// foreign reports whether schema is the temporary schema of another session.
 func (v *sessionView) foreign(schema string) bool {
 	return catalog.IsTemp(schema) && schema != v.tempName()
 }
 
-// collections returns those in use, without the temporary ones of other sessions.
+// collections returns the collections in use, except the temporary tables of other sessions.
 func (v *sessionView) collections() []*catalog.Collection {
 	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.foreign(c.Schema) })
 }
@@ -93,7 +94,7 @@ func (v *sessionView) TempSchema() string {
 
 func (v *sessionView) tempName() string { return catalog.TempName(v.x.req.Session.ID) }
 
-// locate tells the planner where the session's names lead.
+// locate passes the session's search path and temporary schema to the planner.
 func (v *sessionView) locate(c *planner.Context) {
 	c.SearchPath = v.SearchPath()
 	c.Implied = len(c.SearchPath) - len(v.path)

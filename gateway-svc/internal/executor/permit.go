@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// authorize refuses unless the current user meets some needs, and returns what storage is to
-// check again. It allocates nothing.
+// authorize fails unless the current user has the required privileges. It returns the authorization
+// that storage checks again. It does not allocate.
 func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 	rights, role, snap := x.rights(), x.role(), x.view.snap
 	if n := rights.Unmet(snap, role, needs); n != nil {
@@ -36,8 +36,8 @@ func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 	return by, nil
 }
 
-// permit makes p the plan that the execution runs, if the current user may. A plan is shared and
-// outlives grants, so that is asked each time.
+// permit makes p the execution's plan and checks that the current user may run it. The check is
+// repeated on every execution, because plans are shared and outlive grants.
 func (x *execution) permit(p *physical.Prepared) (err error) {
 	x.plan = p
 	if x.by, err = x.authorize(p.Needs); x.by.User == "" && p.Root != nil {
@@ -46,7 +46,7 @@ func (x *execution) permit(p *physical.Prepared) (err error) {
 	return err
 }
 
-// require refuses unless the current user meets one need.
+// require fails unless the current user has one required privilege.
 func (x *execution) require(n plan.Need) error {
 	if x.rights().Unmet(x.view.snap, x.role(), []plan.Need{n}) != nil {
 		return security.Refusal(x.view.snap, &n)
@@ -54,14 +54,15 @@ func (x *execution) require(n plan.Need) error {
 	return nil
 }
 
-// has tells whether the current user has the rights of a predefined role. Users of versions without
-// rights could do what those allow that are asked for here.
+// has reports whether the current user has the privileges of a predefined role. Members of
+// OwnAllObjects also pass, because users of releases without privileges could run the commands that
+// are checked this way.
 func (x *execution) has(predefined catalog.ID) bool {
 	role := x.role()
 	return role.Inherits(predefined) || role.Inherits(catalog.OwnAllObjects)
 }
 
-// maySet refuses the settings that are for superusers.
+// maySet fails if the setting is reserved for superusers and the current user may not change it.
 func (x *execution) maySet(name string) error {
 	if name = strings.ToLower(name); !grant.MaySet(x.role(), name) {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
@@ -76,18 +77,19 @@ func (x *execution) checkpoint() error {
 	return x.tagged("CHECKPOINT")
 }
 
-// on is the need for one of some privileges on all of a relation; without any, to own it.
+// on returns the requirement to hold one of the given privileges on a whole relation. With no
+// privileges, it requires ownership.
 func on(c *catalog.Collection, privileges catalog.Privileges) plan.Need {
 	return plan.Need{Table: plan.Table{ID: c.ID, Version: c.Version}, Privileges: privileges}
 }
 
-// mayUse tells whether the current user may look for names in a schema.
+// mayUse reports whether the current user may look up names in a schema.
 func (v *sessionView) mayUse(schema string) bool {
 	return v.x.rights().MayUse(v.snap, v.x.role(), schema)
 }
 
-// mayLock refuses LOCK TABLE of a table, or of a view with all that it reads, to a role; the
-// empty one is the current user.
+// mayLock checks that the role as may run LOCK TABLE on a table, or on a view and all relations
+// that it reads. An empty role means the current user.
 func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen map[[2]string]bool) error {
 	n := on(c, catalog.UpdateRight|catalog.DeleteRight|catalog.TruncateRight)
 	switch n.As = as; m {
@@ -111,7 +113,7 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 	return err
 }
 
-// mayKnow refuses to describe a relation to who has nothing to do with it.
+// mayKnow fails if the current user has no privilege on a relation and so may not describe it.
 func (x *execution) mayKnow(c *catalog.Collection) error {
 	if !x.rights().Concerns(x.view.snap, x.role(), c) {
 		return security.Refusal(x.view.snap, new(on(c, catalog.SelectRight)))
@@ -124,7 +126,8 @@ func (x *execution) known() []*catalog.Collection {
 	return slices.DeleteFunc(x.view.collections(), func(c *catalog.Collection) bool { return x.mayKnow(c) != nil })
 }
 
-// AsOwner has do run with the owner of a relation for the current user, if he meets some needs.
+// AsOwner runs do with the relation's owner as the current user. It fails if the owner lacks the
+// required privileges.
 func (x *execution) AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
 	v, before := &x.view, x.view.as
 	v.as, v.path = viewdef.Owner(v.snap, c), nil
@@ -135,7 +138,8 @@ func (x *execution) AsOwner(c *catalog.Collection, needs []plan.Need, do func() 
 	return do()
 }
 
-// asGuest is AsOwner in a block, where what do sets ends with it: the session is not the owner's.
+// asGuest is like AsOwner, but also undoes the settings that do changes, because the session does
+// not belong to the owner. It must be called in a block.
 func (x *execution) asGuest(c *catalog.Collection, do func() error) error {
 	b := x.block
 	b.mu.Lock()

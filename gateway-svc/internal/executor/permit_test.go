@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// check returns what is done for each point select of a user who has SELECT by a role.
+// check returns a function that performs the privilege check of one point select. The user ada has
+// SELECT through a role.
 func check(t testing.TB, user string) func() {
 	table := &catalog.Collection{ID: 50_000, Version: 1, Schema: "public", Name: "t", Owner: "root", Engine: catalog.Document}
 	snap := catalog.Edit(nil).Put(catalog.Collections.Put(table)).
@@ -43,7 +44,7 @@ func TestACheckCostsNextToNothing(t *testing.T) {
 		if n := testing.AllocsPerRun(100, f); n != 0 {
 			t.Errorf("%s: %v allocations", user, n)
 		}
-		// The best of many short rounds is one that nobody has interrupted.
+		// Take the best of many short rounds, which is unlikely to have been interrupted.
 		const rounds, each = 2000, 20
 		best := time.Hour
 		for range rounds {

@@ -22,7 +22,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// cached runs the request's text if a plan of it is kept.
+// cached runs the request from the plan cache, and reports whether a plan was found.
 func (x *execution) cached(ctx context.Context) (bool, error) {
 	e := x.g.deps.Plans.Get(x.view.key(x.req.SQL, x.req.ParamTypes), x.view.snap)
 	if e == nil {
@@ -36,8 +36,9 @@ func (x *execution) cached(ctx context.Context) (bool, error) {
 	}, x.req.Params)
 }
 
-// lifted runs the request's text by the plan of one that has parameters for its
-// constants. It is false if there is none, and the first time that such a text comes.
+// lifted replaces the integer constants of the request by parameters and runs the shared plan of
+// the resulting text. It returns false if the text cannot be parameterized, or if its parameterized
+// form is seen for the first time.
 func (x *execution) lifted(ctx context.Context) (bool, error) {
 	if len(x.req.Params)+len(x.req.ParamTypes) > 0 {
 		return false, nil
@@ -62,7 +63,7 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 		if _, err := plan(); err != nil {
-			return false, nil // the statement as it was written fails too, and its error names the place
+			return false, nil // The original text fails too, with the correct error position.
 		}
 		e = cache.Get(k, x.view.snap)
 	}
@@ -72,15 +73,15 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 	return true, x.attempts(ctx, plan, params)
 }
 
-// planned runs the request's text, a statement that is planned.
+// planned plans and runs the request's statement.
 func (x *execution) planned(ctx context.Context, stmt ast.Stmt) error {
 	return x.attempts(ctx, func() (*physical.Prepared, error) {
 		return x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
 	}, x.req.Params)
 }
 
-// attempts plans and runs a statement, and again where the catalog or a leader
-// changed under it and nothing of it has happened.
+// attempts plans and runs a statement. It retries if the catalog or a leader changed and the
+// statement has had no effect yet.
 func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepared, error), params []value.Value) error {
 	for attempt := 0; ; attempt++ {
 		p, err := plan()
@@ -88,7 +89,7 @@ func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepare
 			return err
 		}
 		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) || errors.Is(err, error(errReplan)) {
-			continue // x.readAt is known now, or a newer catalog
+			continue // x.readAt is now set, or the catalog snapshot is newer.
 		}
 		if err == nil || !x.rewrites(p, err) && !x.again(ctx, p, err, attempt) {
 			return err
@@ -101,14 +102,14 @@ func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepare
 	}
 }
 
-// errYounger tells that a plan uses an index that lacks versions which the
-// statement sees: x.readAt says how old they are.
+// errYounger means that a plan uses an index that was built after the statement's snapshot, and so
+// lacks row versions that the statement must see. x.readAt is set to the snapshot's timestamp.
 var errYounger = dberr.New(dberr.SchemaChanged, "an index is younger than the statement's snapshot")
 
-// again reports whether a statement that failed with err is run again, and
-// readies what it needs for that.
+// again reports whether a statement that failed with err should be retried. If so, it backs off and
+// refreshes the catalog snapshot.
 func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, attempt int) bool {
-	copied := errors.Is(err, error(catalog.ErrRewriting)) // by a name that was looked up while the plan ran
+	copied := errors.Is(err, error(catalog.ErrRewriting)) // from a name lookup while the plan was running
 	_, held := catalog.HeldBy(err)
 	if attempt >= x.g.cfg.Replans && !copied && !held || x.delivered || x.sets || ctx.Err() != nil {
 		return false
@@ -118,7 +119,7 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 	case dberr.SchemaChanged, dberr.ShardMoved:
 		changed = true
 	case dberr.SerializationFailure, dberr.NotLeader:
-		// A statement of its own sees what is newest: it begins anew.
+		// Only an autocommit statement can restart with a newer snapshot.
 		if x.block != nil {
 			return false
 		}
@@ -129,7 +130,7 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 		b.mu.Lock()
 		fresh := !b.txn.Drafted() && b.wrote == 0 && !b.locked && (b.ran == 0 || b.options.level == txn.ReadCommitted)
 		if fresh {
-			b.anew(x.g.deps.Coordinator) // the failure has ended it, and nothing was in it
+			b.anew(x.g.deps.Coordinator) // The failure ended the transaction, which was still empty.
 		}
 		b.mu.Unlock()
 		if !fresh {
@@ -137,17 +138,17 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 		}
 	}
 	wait := backoff.Delay(attempt, time.Millisecond, 100*time.Millisecond)
-	if changed { // the news is on its way: it may take the slowest member's time
+	if changed { // The catalog update may take as long as the slowest member.
 		wait = backoff.Delay(attempt, 100*time.Millisecond, 2*time.Second)
 	}
 	pause, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	switch {
-	case held: // the caller waits
+	case held: // The caller waits.
 	case copied:
-		x.g.deps.Catalog.Newer(ctx, x.view.snap.Version) //nolint: ctx tells
+		x.g.deps.Catalog.Newer(ctx, x.view.snap.Version) //nolint: cancellation is detected through ctx below
 	case changed:
-		x.g.deps.Catalog.Newer(pause, x.view.snap.Version) //nolint: either way the next attempt tells
+		x.g.deps.Catalog.Newer(pause, x.view.snap.Version) //nolint: the next attempt shows whether the change has arrived
 	default:
 		<-pause.Done()
 	}
@@ -155,7 +156,7 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 	return ctx.Err() == nil
 }
 
-// once runs a plan.
+// once authorizes a plan, takes its locks and runs it, without retrying.
 func (x *execution) once(ctx context.Context, p *physical.Prepared, params []value.Value) error {
 	if x.effectOfPlan(p).Exceeds(x.req.Expected) {
 		return errUnexpected
@@ -195,8 +196,8 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	return x.logEnd(ctx, x.bound(ctx, p, params, nil))
 }
 
-// bound runs a plan with parameters that fit it. s is the outcome of the statement
-// if it was carried out before.
+// bound runs a plan with parameters that are already bound. If an earlier attempt executed the
+// statement, s is its outcome.
 func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) (err error) {
 	c := x.context(ctx, params)
 	st := txn.Statement{
@@ -214,10 +215,10 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	case x.block != nil || x.view.defaultLevel() != txn.Serializable:
 	case p.Shape.Writes != physical.None:
 		t = x.g.deps.Coordinator.AutoSerializable()
-	default: // at a timestamp: the newest rows may lack a transaction that has its place before them
+	default: // Read at a timestamp: the newest state may lack a transaction that is serialized earlier.
 		st.Shape.Reads = physical.Many
 	}
-	if p.Once && p.Shape.Writes != physical.None { // no shard may commit before notifications are announced
+	if p.Once && p.Shape.Writes != physical.None { // No shard may commit before the notifications are announced.
 		st.Shape.Writes = physical.Many
 	}
 	x.within = t
@@ -229,7 +230,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 		if st.AsOf != 0 {
 			return dberr.New(dberr.SnapshotTooOld, "what table \"%s\" had at that time was truncated or rewritten", c.Name)
 		}
-		if x.view.snap.Viewer() != "" && x.g.deps.Catalog.Current().Committed().Collection(c.ID) == nil { // no other try would help
+		if x.view.snap.Viewer() != "" && x.g.deps.Catalog.Current().Committed().Collection(c.ID) == nil { // A retry would not help.
 			return dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be used: the transaction has rewritten it after taking its snapshot", c.Name).
 				WithHint("Use READ COMMITTED, or alter the table before the first query.")
 		}
@@ -269,18 +270,17 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	return nil
 }
 
-// enough tells whether a statement ended with err since its client wants no more of it.
+// enough reports whether a statement ended with err only because its client wants no more rows.
 func enough(ctx context.Context, s physical.Shape, err error) bool {
 	if errors.Is(err, rpcclient.ErrEnough) || !errors.Is(context.Cause(ctx), rpcclient.ErrEnough) {
 		return errors.Is(err, rpcclient.ErrEnough)
 	}
-	// It was closed while it waited. What a mere read met then, as a shard that did not answer
-	// any more, is nobody's business.
+	// The query was closed while it was waiting. Any error that a plain read met at that point, such
+	// as an unresponsive shard, is irrelevant.
 	return errors.Is(err, context.Canceled) || s.Writes == physical.None && !s.Locks
 }
 
-// apart reports whether what the statement reads has to be kept apart from what
-// it writes.
+// apart reports whether the statement's reads must be isolated from its own writes.
 func (x *execution) apart(p *physical.Prepared) bool {
 	b := x.block
 	if b == nil || p.Shape.Writes == physical.None || p.Shape.Reads == physical.None {
@@ -291,7 +291,7 @@ func (x *execution) apart(p *physical.Prepared) bool {
 	return b.wrote > 0
 }
 
-// feed runs the plan into the sink.
+// feed runs the plan and sends its rows to the sink.
 func (x *execution) feed(ctx context.Context, p *physical.Prepared, remote *txn.Stmt, run *physical.Execution) (int64, error) {
 	if p.Columns == nil {
 		return p.Run(ctx, run, nil)
@@ -314,7 +314,8 @@ func (x *execution) feed(ctx context.Context, p *physical.Prepared, remote *txn.
 	})
 }
 
-// describe tells the sink what the rows look like, once.
+// describe sends the result columns to the sink. On a retry, it only checks that they are
+// unchanged.
 func (x *execution) describe(cols []rpcclient.Column) error {
 	if x.described {
 		same := slices.EqualFunc(cols, x.columns, func(a, b rpcclient.Column) bool { return a.Name == b.Name && a.Type == b.Type })
@@ -356,7 +357,7 @@ func (x *execution) txn() *txn.Txn {
 	return x.block.transaction(c)
 }
 
-// ended counts a statement that ended well.
+// ended records a successful statement in its block.
 func (x *execution) ended(p *physical.Prepared) {
 	b := x.block
 	if b == nil {
@@ -379,7 +380,7 @@ func (x *execution) ended(p *physical.Prepared) {
 	}
 }
 
-// allowed refuses writes in a read-only transaction.
+// allowed rejects a plan that writes or locks rows in a read-only transaction.
 func (x *execution) allowed(p *physical.Prepared) error {
 	if p.Root != nil && (p.ReadOnly || p.Shape.Writes == physical.None && !p.Shape.Locks) {
 		return nil
@@ -387,7 +388,7 @@ func (x *execution) allowed(p *physical.Prepared) error {
 	return x.writable(p.Command)
 }
 
-// writable refuses a command, or a function, if the transaction is read-only.
+// writable rejects a command or function if the transaction is read-only.
 func (x *execution) writable(command string) error {
 	if x.view.options().readOnly {
 		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", command)
@@ -395,7 +396,7 @@ func (x *execution) writable(command string) error {
 	return nil
 }
 
-// bind checks the parameters, and reads those that need the catalog.
+// bind checks the number of parameters, and parses those whose types need the catalog.
 func (x *execution) bind(p *physical.Prepared, params []value.Value) ([]value.Value, error) {
 	if len(params) == 0 && p.NoParams != nil {
 		return nil, p.NoParams
@@ -434,7 +435,7 @@ func (x *execution) objects() expr.Catalog {
 	return nil
 }
 
-// context makes what expressions look at.
+// context returns the evaluation context for expressions.
 func (x *execution) context(ctx context.Context, params []value.Value) *expr.Ctx {
 	now := clock.Now()
 	c := &expr.Ctx{
@@ -447,7 +448,8 @@ func (x *execution) context(ctx context.Context, params []value.Value) *expr.Ctx
 	return c
 }
 
-// zone is the session's time zone as storage finds it; empty is UTC.
+// zone returns the name of the session's time zone for storage requests. The empty string means
+// UTC.
 func (v *sessionView) zone() string {
 	if z := v.current["timezone"]; z != "UTC" {
 		return z
@@ -455,12 +457,12 @@ func (v *sessionView) zone() string {
 	return ""
 }
 
-// epoch is PostgreSQL's.
+// epoch is the origin of PostgreSQL's timestamps.
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func micros(t time.Time) int64 { return t.Sub(epoch).Microseconds() }
 
-// asOf evaluates AS OF SYSTEM TIME: a time, or an interval from now back.
+// asOf evaluates AS OF SYSTEM TIME, which is either a timestamp or a negative interval from now.
 func asOf(c *expr.Ctx, e *exec.Compiled) (uint64, error) {
 	v, err := e.Eval(c, nil, 0)
 	if err != nil {

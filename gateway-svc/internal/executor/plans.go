@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// key names the plan of a text in this session.
+// key returns the plan cache key for a statement text in this session.
 func (v *sessionView) key(text string, types []uint32) plancache.Key {
 	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
 	k.PassedOver = v.passedOver()
@@ -31,7 +31,7 @@ func (v *sessionView) key(text string, types []uint32) plancache.Key {
 	return k
 }
 
-// joins returns what the settings say about joins.
+// joins returns the settings that affect join planning.
 func (v *sessionView) joins() (writtenOrder bool, lookupKeys int32) {
 	n, _ := strconv.Atoi(v.get("lookup_join_keys"))
 	return v.get("join_collapse_limit") == "1", int32(n)
@@ -58,17 +58,18 @@ func (v *sessionView) paramTypes(oids []uint32) ([]value.Type, error) {
 	return types, nil
 }
 
-// planFor returns the plan of a statement: a cached one, or a new one. stmt is nil where
-// the text was not parsed yet. Without the values of its parameters the plan only tells
-// what the statement takes and yields.
+// planFor returns a cached or new plan for a statement. stmt is nil if the text has not been parsed
+// yet. Without parameter values, the plan only describes the statement's parameters and result
+// columns.
 func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, stmt ast.Stmt, params []value.Value) (*physical.Prepared, error) {
 	k := v.key(text, types)
 	return v.planFrom(ctx, v.x.g.deps.Plans.Get(k, v.snap), text, types, stmt, params)
 }
 
-// planFrom is planFor for one who has asked the cache: e is what it had, or nil.
+// planFrom is like planFor, for a caller that has already consulted the cache. e is the cache
+// entry, or nil.
 func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text string, types []uint32, stmt ast.Stmt, params []value.Value) (*physical.Prepared, error) {
-	past := v.x.readAt != 0 // such plans are not kept
+	past := v.x.readAt != 0 // Plans for an old snapshot are not cached.
 	known := e != nil
 	if len(params) == 0 {
 		params = nil
@@ -104,7 +105,8 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 		if err != nil || e != nil || params == nil || len(p.Guards) == 0 {
 			return p, err
 		}
-		// The values count: they must be those that it runs with, and it will be one of several.
+		// The plan depends on the parameter values. Plan again with the bound values. The result is
+		// cached as one of several variants.
 		bound, err := v.x.bind(p, params)
 		if err != nil {
 			return nil, err
@@ -118,7 +120,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	}
 	_, explains := stmt.(*ast.Explain)
 	switch cache, k, size := v.x.g.deps.Plans, v.key(text, types), v.x.meter.Used(); {
-	case p.Root == nil || past || explains: // a change of the catalog runs once; estimates are those of now
+	case p.Root == nil || past || explains: // DDL runs only once, and EXPLAIN must show current estimates.
 	case len(p.Params) == 0 && !known:
 		cache.Offer(k, plancache.NewEntry(p, v.snap, basis...).Sized(size))
 	case params == nil:
@@ -129,7 +131,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	return p, nil
 }
 
-// cloneValues returns values that a plan may keep.
+// cloneValues returns a deep copy of vals, which a plan may retain.
 func cloneValues(vals []value.Value) []value.Value {
 	own := slices.Clone(vals)
 	for i := range own {
@@ -144,7 +146,8 @@ func (v *sessionView) plan(ctx context.Context, text string, stmt ast.Stmt, type
 	return p, err
 }
 
-// planBy has f plan for the view's snapshot; once more if statistics that it asked for come in time.
+// planBy calls f to plan against the view's snapshot. It plans a second time if the statistics that
+// f requested arrive in time.
 func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, _ []statcache.Basis, err error) {
 	figures := &consulted{cache: v.x.g.deps.Stats}
 	written, keys := v.joins()

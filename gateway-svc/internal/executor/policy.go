@@ -5,12 +5,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// RowSecurityActive tells whether the policies of a table bind the current user.
+// RowSecurityActive reports whether the row-level security policies of a table apply to the current
+// user.
 func (v *sessionView) RowSecurityActive(oid uint32) bool {
 	return v.x.boundBy(v.snap.Collection(catalog.ID(oid)))
 }
 
-// boundBy is RowSecurityActive for a descriptor, which may be nil.
+// boundBy is like RowSecurityActive, but takes a descriptor, which may be nil.
 func (x *execution) boundBy(c *catalog.Collection) bool {
 	if c == nil {
 		return false
@@ -21,7 +22,7 @@ func (x *execution) boundBy(c *catalog.Collection) bool {
 
 func (v *sessionView) noRowSecurity() bool { return v.get("row_security") == "off" }
 
-// samePolicies tells whether a kept plan has the policies that a new one would.
+// samePolicies reports whether a cached plan contains the policies that a new plan would.
 func (v *sessionView) samePolicies(p *physical.Prepared) bool {
 	s := &p.Security
 	return s.Rights == nil || s.Rights == v.x.rights() && !(s.Binding && v.noRowSecurity())

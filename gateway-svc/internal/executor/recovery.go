@@ -51,8 +51,9 @@ func (x *execution) showQuarantine(ctx context.Context) error {
 	return x.yieldAll(quarantineColumns, rows, "SHOW")
 }
 
-// confirmSince waits for all processes if the catalog has come to allow somebody less than it did. A REVOKE
-// does in any case: so it can be repeated until nobody is missing.
+// confirmSince waits for all processes to acknowledge the catalog if any access has been removed
+// since before. It always waits after a REVOKE, so that the user can repeat the command until every
+// process has confirmed it.
 func (x *execution) confirmSince(ctx context.Context, before *catalog.Snapshot, changes []*catalog.Change) {
 	if slices.ContainsFunc(changes, revokes) || security.Narrows(before.Committed(), x.g.deps.Catalog.Current().Committed()) {
 		x.confirm(ctx)
@@ -64,13 +65,13 @@ func revokes(c *catalog.Change) bool {
 	return r != nil && (r.Grant != nil && r.Grant.Revoke || r.GrantRoles != nil && r.GrantRoles.Revoke)
 }
 
-// narrows tells whether the commit of a transaction takes access away.
+// narrows reports whether committing the transaction removes any access.
 func (x *execution) narrows(t *txn.Txn) bool {
 	now := x.g.deps.Catalog.Current()
 	return t.Drafted() && security.Narrows(now.Committed(), now.SeenBy(t.DraftID()))
 }
 
-// confirmDraft is confirm for a transaction that has committed.
+// confirmDraft is like confirm, for a transaction that has committed.
 func (x *execution) confirmDraft(ctx context.Context, id catalog.DraftID) {
 	if catalog.Drafts.Get(x.g.deps.Catalog.Current(), id.Key()) != nil {
 		x.unconfirmed("any process")
@@ -79,7 +80,8 @@ func (x *execution) confirmDraft(ctx context.Context, id catalog.DraftID) {
 	}
 }
 
-// confirm waits until all processes have the catalog that this one has, and warns of those that have not.
+// confirm waits until all processes have this gateway's catalog version, and warns about those that
+// do not.
 func (x *execution) confirm(ctx context.Context) {
 	if x.g.deps.Steward == nil {
 		return

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Statements that name a table which is being copied wait for the copy, as for
-// PostgreSQL's lock: until there is one, they are canceled, or lock_timeout.
+// Statements on a table that is being rewritten wait as they would for PostgreSQL's lock: until the
+// rewrite ends, they are canceled, or lock_timeout expires.
 func TestStatementsWaitForACopy(t *testing.T) {
 	table := func(id catalog.ID, life catalog.Life) *catalog.Collection {
 		return &catalog.Collection{
@@ -59,7 +59,7 @@ func TestStatementsWaitForACopy(t *testing.T) {
 						done <- err
 					}()
 					synctest.Wait()
-					put() // something else changes
+					put() // an unrelated catalog change
 					synctest.Wait()
 					select {
 					case err := <-done:
@@ -73,7 +73,7 @@ func TestStatementsWaitForACopy(t *testing.T) {
 					case "canceled":
 						want = dberr.QueryCanceled
 						h.g.Cancel(t.Context(), k.session.ID)
-					case "lock_timeout": // the clock goes on by itself
+					case "lock_timeout": // The fake clock advances by itself.
 						want = dberr.LockNotAvailable
 					}
 					if err := <-done; (err != nil || want != dberr.SuccessfulCompletion) && dberr.CodeOf(err) != want {

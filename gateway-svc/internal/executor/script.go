@@ -32,8 +32,8 @@ func (x *execution) parseRequest() (single ast.Stmt, spans []rpcclient.Statement
 	return single, nil, err
 }
 
-// refuseRoutine refuses a script for a statement of it that is about functions, procedures or
-// triggers, or a DO: before anything has run, so that no migration stops halfway.
+// refuseRoutine rejects a whole script if stmt is a DO or concerns functions, procedures or
+// triggers. This happens before any statement runs, so that a migration does not stop halfway.
 func refuseRoutine(script string, at int, stmt ast.Stmt) error {
 	name := ""
 	switch s := stmt.(type) {

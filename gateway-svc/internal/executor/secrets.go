@@ -7,8 +7,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// withSecrets returns all records of the statement's catalog, for a superuser. Those that have
-// secrets are as membership has them now: a gateway by itself has none.
+// withSecrets returns all records of the statement's catalog snapshot, for a superuser. Records
+// that contain secrets are fetched from the membership service in their current state, because a
+// separate gateway process has no secrets.
 func (x *execution) withSecrets(ctx context.Context) ([]catalog.Record, error) {
 	all := catalog.Changes(nil, x.view.snap)
 	if x.g.deps.Secrets == nil {

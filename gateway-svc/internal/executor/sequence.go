@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// sequenceFuncs answers nextval() and its kin for one statement. What the session has of
-// sequences is its frontend's to keep.
+// sequenceFuncs implements nextval() and the related functions for one statement. The frontend
+// stores the session's state for currval() and lastval().
 type sequenceFuncs struct{ x *execution }
 
 var _ expr.Sequences = sequenceFuncs{}
 
-// maxDrawn is of how many sequences a session remembers what it has got.
+// maxDrawn limits the number of sequences whose last value a session remembers.
 const maxDrawn = 4096
 
 func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
@@ -32,7 +32,8 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 	return c, s.x.view.snap.Held(c.ID, true)
 }
 
-// reachable is find for who changes a sequence: an OID must not lead where no name does.
+// reachable is like find, for callers that change the sequence. It rejects temporary sequences of
+// other sessions, so that an OID gives no more access than a name.
 func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
 	c, err := s.find(oid)
 	if err == nil && s.x.view.foreign(c.Schema) {
@@ -41,7 +42,7 @@ func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
 	return c, err
 }
 
-// usable finds a sequence on which the current user has one of some privileges.
+// usable finds a sequence and checks that the current user has one of the given privileges on it.
 func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catalog.Collection, error) {
 	c, err := s.find(oid)
 	if err != nil {
@@ -81,7 +82,8 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	return v[0], nil
 }
 
-// drawn returns what the session has, to be changed.
+// drawn returns a modifiable copy of the session's last sequence values, which is part of the
+// result.
 func (s sequenceFuncs) drawn() []rpcclient.Drawn {
 	if !s.x.res.Drew {
 		s.x.res.Drew, s.x.res.Drawn = true, slices.Clone(s.x.req.Session.Drawn)
@@ -89,7 +91,7 @@ func (s sequenceFuncs) drawn() []rpcclient.Drawn {
 	return s.x.res.Drawn
 }
 
-// got notes a value; last tells whether it is lastval()'s from now on.
+// got records a value for currval(). If last is set, lastval() returns it as well.
 func (s sequenceFuncs) got(oid uint32, v int64, last bool) {
 	all := s.drawn()
 	d := rpcclient.Drawn{Sequence: oid, Value: v}
@@ -118,7 +120,7 @@ func (s sequenceFuncs) has() []rpcclient.Drawn {
 	return s.x.req.Session.Drawn
 }
 
-// Current returns what the session got last of a sequence.
+// Current implements currval().
 func (s sequenceFuncs) Current(oid uint32) (int64, error) {
 	c, err := s.usable(oid, toLook)
 	if err != nil {
@@ -132,7 +134,7 @@ func (s sequenceFuncs) Current(oid uint32) (int64, error) {
 	return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "currval of sequence \"%s\" is not yet defined in this session", c.Name)
 }
 
-// Last returns what the session got last of any sequence.
+// Last implements lastval().
 func (s sequenceFuncs) Last() (int64, error) {
 	all := s.has()
 	if len(all) == 0 || s.x.view.snap.Collection(catalog.ID(all[len(all)-1].Sequence)) == nil {
@@ -145,7 +147,7 @@ func (s sequenceFuncs) Last() (int64, error) {
 	return last.Value, nil
 }
 
-// Set is setval().
+// Set implements setval().
 func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool) error {
 	c, err := s.reachable(oid)
 	if err != nil {
@@ -171,7 +173,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 	return nil
 }
 
-// Standing returns the value that anybody has drawn last.
+// Standing returns the last value that any session has allocated from a sequence.
 func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, error) {
 	if c, err := s.usable(oid, toLook); err != nil || s.x.view.foreign(c.Schema) {
 		return 0, false, err
@@ -190,7 +192,7 @@ func (s sequenceFuncs) Read(ctx context.Context, oid uint32) (int64, bool, error
 		return own.Last, own.Called, nil
 	}
 	d := s.x.g.deps.Sequences
-	if err := d.Cache.GiveBack(ctx, c.ID); err != nil { // so that gateways of their own agree with PostgreSQL
+	if err := d.Cache.GiveBack(ctx, c.ID); err != nil { // With a single gateway, the result then matches PostgreSQL's.
 		return 0, false, err
 	}
 	state, err := d.Storage.State(ctx, c.ID)

@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A statement that has called setval() is not run again by itself, whatever its shards say:
-// others may have drawn values since.
+// A statement that has called setval() is never retried automatically, because other sessions may
+// have allocated values since.
 func TestSetvalIsCalledOnce(t *testing.T) {
 	h := newHarness(t)
 	table := &catalog.Collection{

@@ -14,24 +14,25 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Sequences is a gateway's way to sequences: the values that it has drawn, and the shards
-// that keep where each stands.
+// Sequences gives a gateway access to sequences: to its cache of allocated values, and to the
+// shards that store each sequence's state.
 type Sequences struct {
 	Cache   *sequence.Cache
 	Storage *SequenceStorage
 }
 
-// Set puts a sequence somewhere. Nothing comes any more of what was drawn before.
+// Set sets the value of a sequence. Values that were cached earlier are no longer issued.
 func (s Sequences) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
 	return s.moved(ctx, id, s.Storage.Set(ctx, by, id, last, called))
 }
 
-// Keep lets a sequence stand where it does, under its new options, as Set would.
+// Keep applies a sequence's new options at its current value. Like Set, it invalidates cached
+// values.
 func (s Sequences) Keep(ctx context.Context, id catalog.ID) error {
 	return s.moved(ctx, id, s.Storage.Keep(ctx, id))
 }
 
-// moved makes the cache forget what is of an older epoch, unless the change ended with err.
+// moved discards the cached values of older epochs, unless the change failed with err.
 func (s Sequences) moved(ctx context.Context, id catalog.ID, err error) error {
 	if err != nil {
 		return err
@@ -44,7 +45,7 @@ func (s Sequences) moved(ctx context.Context, id catalog.ID, err error) error {
 	return nil
 }
 
-// SequenceStorage asks the shards that keep sequences, in the name of a gateway.
+// SequenceStorage sends a gateway's requests to the shards that store sequences.
 type SequenceStorage struct {
 	Router  *router.Router
 	Catalog *catalog.Follower
@@ -53,7 +54,8 @@ type SequenceStorage struct {
 
 var _ sequence.Drawer = (*SequenceStorage)(nil)
 
-// Draw takes values, or, with a count of 0, has those that the gateway holds confirmed.
+// Draw allocates count values. With a count of 0, it only confirms that the gateway's cached values
+// are still valid.
 func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) (r sequence.Range, err error) {
 	if count == 0 {
 		st, err := s.read(ctx, id, s.Gateway)
@@ -67,12 +69,12 @@ func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) 
 	return r, err
 }
 
-// GiveBack returns what is left of the newest range.
+// GiveBack returns the unused values of the most recently allocated range.
 func (s *SequenceStorage) GiveBack(ctx context.Context, id catalog.ID, rest sequence.Rest) error {
 	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
 }
 
-// State returns where a sequence stands.
+// State returns the current state of a sequence.
 func (s *SequenceStorage) State(ctx context.Context, id catalog.ID) (state.State, error) {
 	return s.read(ctx, id, "")
 }
@@ -84,20 +86,21 @@ func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway strin
 	return st, err
 }
 
-// Set puts a sequence somewhere. If the answer is lost, so is the knowledge whether it
-// was done: it must not be done twice, since others may have drawn in between.
+// Set sets the value of a sequence. If the response is lost, the outcome is unknown. The request
+// must not be repeated, because other gateways may have allocated values in between.
 func (s *SequenceStorage) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
 	return s.ask(ctx, by, id, func(t plan.Table) plan.Op {
 		return &plan.SetSequence{Table: t, Gateway: s.Gateway, Last: last, Called: called}
 	}, nil)
 }
 
-// Keep makes new options of a sequence count from where it stands.
+// Keep makes the new options of a sequence apply from its current value.
 func (s *SequenceStorage) Keep(ctx context.Context, id catalog.ID) error {
 	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
 }
 
-// ask sends an operation on the newest version of a sequence that is known here.
+// ask sends an operation for the newest known version of a sequence, and retries if the schema has
+// changed.
 func (s *SequenceStorage) ask(ctx context.Context, by wire.Authority, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
 	for snap := s.Catalog.Current(); ; {
 		c := snap.Collection(id)

@@ -17,42 +17,43 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// sessions are those that run something or have a block open.
+// sessions is the set of sessions that are running a statement or have a block open.
 type sessions struct {
 	mu    sync.Mutex
 	limit int
-	full  atomic.Uint64 // how often there was no place
+	full  atomic.Uint64 // number of sessions rejected because of limit
 	byID  map[rpcclient.SessionID]*session
-	// leaving: sessions that have nothing here are refused. idle is closed when no
-	// session has anything here any more.
+	// leaving is set while the gateway drains and refuses new sessions. idle is closed when the last
+	// session is gone.
 	leaving bool
 	idle    chan struct{}
 }
 
-// session is what a gateway knows of a client session while it has to.
+// session is the gateway's state for a client session. It exists only while the session has
+// something open.
 type session struct {
 	id    rpcclient.SessionID
-	visit uint64 // that it is here for
-	users int    // executions that have it; guarded by sessions.mu
-	// remote: its frontend is another process, which has not named it for so many seconds;
-	// guarded by sessions.mu.
+	visit uint64 // generation number of the session's binding to this gateway
+	users int    // executions that are using the session; guarded by sessions.mu
+	// remote is set if the frontend is another process. unheard counts the sweeps since that
+	// frontend last renewed the session. Both are guarded by sessions.mu.
 	remote  bool
 	unheard int
 
 	mu      sync.Mutex
-	over    bool // it was dropped: nothing begins any more
+	over    bool // the session was dropped, so nothing new may begin
 	block   *block
 	copy    *copyIn
 	running map[*running]struct{}
 }
 
-// running is a statement that runs.
+// running represents a running statement.
 type running struct {
 	cancel context.CancelCauseFunc
-	// waits is how many of its calls wait in the Sink, for a client that may
-	// never ask for more: Cancel does not mean those.
+	// waits counts the statement's calls that are blocked in the Sink, waiting for a client that may
+	// never fetch more rows. Cancel skips such a statement.
 	waits int
-	// locks are those of the session, once the statement has to do with them.
+	// locks holds the session's advisory locks, once the statement has used them.
 	locks *locks.Session
 }
 
@@ -61,8 +62,8 @@ func (g *sessions) init(limit int) {
 	g.byID = map[rpcclient.SessionID]*session{}
 }
 
-// enter finds or makes a session; leave must follow. What an earlier visit has left behind
-// is for the caller to end.
+// enter finds or creates a session. The caller must call leave afterwards, and must end whatever an
+// earlier binding of the session has left open.
 func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *session, left remains, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -73,7 +74,7 @@ func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *sessi
 		s = nil
 	}
 	if s == nil {
-		if g.leaving && rpcclient.IsRemote(ctx) { // the frontend beside this gateway has no other
+		if g.leaving && rpcclient.IsRemote(ctx) { // A frontend in this process has no other gateway.
 			return nil, left, errLeaving
 		}
 		if len(g.byID) >= g.limit {
@@ -91,8 +92,8 @@ func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *sessi
 
 var errLate = dberr.New(dberr.TooOld, "the session has gone on without this request")
 
-// leave forgets a session that has nothing open. It returns what has begun in one that was
-// dropped before, for the caller to end.
+// leave forgets a session that has nothing open. If the session was already dropped, it returns
+// anything that has begun since, which the caller must end.
 func (g *sessions) leave(s *session) (left remains) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -111,7 +112,7 @@ func (g *sessions) leave(s *session) (left remains) {
 	return left
 }
 
-// keep notes that sessions have their frontend.
+// keep records that the frontend of these sessions is still alive.
 func (g *sessions) keep(ids []rpcclient.SessionID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -122,11 +123,11 @@ func (g *sessions) keep(ids []rpcclient.SessionID) {
 	}
 }
 
-// keepFor is how often a frontend may fail to name a session.
+// keepFor is the number of sweeps that a session survives without being renewed by its frontend.
 const keepFor = 5
 
-// abandoned counts how long sessions were not named, and returns those for which it is too
-// long. It counts calls, not time: after a pause of this process others need a moment.
+// abandoned returns the sessions that have not been renewed for too long. It counts calls instead
+// of time, so that frontends get a chance to renew after this process has been paused.
 func (g *sessions) abandoned() (ids []rpcclient.SessionID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -141,7 +142,7 @@ func (g *sessions) abandoned() (ids []rpcclient.SessionID) {
 	return ids
 }
 
-// emptied tells Leave when the last session is gone. Caller holds g.mu.
+// emptied wakes Leave if the last session is gone. The caller holds g.mu.
 func (g *sessions) emptied() {
 	if g.leaving && len(g.byID) == 0 {
 		select {
@@ -152,8 +153,8 @@ func (g *sessions) emptied() {
 	}
 }
 
-// leaveAll refuses new sessions from now on, and waits until those that have
-// something here are through, or ctx ends.
+// leaveAll refuses new sessions from now on, and waits until the existing ones have finished or ctx
+// ends.
 func (g *sessions) leaveAll(ctx context.Context) error {
 	g.mu.Lock()
 	if !g.leaving {
@@ -173,7 +174,7 @@ func (g *sessions) leaveAll(ctx context.Context) error {
 
 var errLeaving = dberr.New(dberr.Draining, "this gateway is stopping")
 
-// drop forgets a session whatever it has, which is for the caller to end.
+// drop removes a session and returns what it has open, which the caller must end.
 func (g *sessions) drop(id rpcclient.SessionID) (left remains) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -184,7 +185,7 @@ func (g *sessions) drop(id rpcclient.SessionID) (left remains) {
 	return g.take(s)
 }
 
-// take takes a session from those that are known, and what it has from it. Caller holds
+// take removes a session, cancels its statements and returns what it has open. The caller holds
 // g.mu.
 func (g *sessions) take(s *session) remains {
 	delete(g.byID, s.id)
@@ -198,15 +199,15 @@ func (g *sessions) take(s *session) remains {
 	return s.empty()
 }
 
-// empty takes what the session has. Caller holds s.mu.
+// empty detaches and returns the session's block and COPY. The caller holds s.mu.
 func (s *session) empty() remains {
 	left := remains{s.block, s.copy}
 	s.block, s.copy = nil, nil
 	return left
 }
 
-// remains are what a session has left behind. To end them takes as long as shards do, and
-// must not be waited for under a mutex.
+// remains holds the block and COPY that a session has left open. Ending them waits for shards, so
+// it must not happen under a mutex.
 type remains struct {
 	block *block
 	copy  *copyIn
@@ -245,7 +246,7 @@ func (g *sessions) cancel(id rpcclient.SessionID) {
 		}
 	}
 	if s.copy != nil {
-		s.copy.cancel(errCanceled) // if it waits for rows
+		s.copy.cancel(errCanceled) // It may be waiting for rows.
 	}
 }
 
@@ -263,7 +264,7 @@ func (g *sessions) count() (all, open int) {
 	return len(g.byID), open
 }
 
-// copied returns how many batches of COPY wait to be inserted.
+// copied returns the number of COPY batches that are waiting to be inserted.
 func (g *sessions) copied() (n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -277,7 +278,8 @@ func (g *sessions) copied() (n int64) {
 	return n
 }
 
-// run makes the context of a statement, which Cancel ends.
+// run registers a statement and returns its context, which Cancel can end, and a function that
+// unregisters it.
 func (s *session) run(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	r := &running{cancel: cancel}
@@ -297,8 +299,7 @@ func (s *session) run(ctx context.Context) (context.Context, func()) {
 
 type runningKey struct{}
 
-// waiting notes that a statement waits in its Sink until the returned function is
-// called.
+// waiting marks a statement as blocked in its Sink until the returned function is called.
 func (s *session) waiting(ctx context.Context) func() {
 	r, _ := ctx.Value(runningKey{}).(*running)
 	if r == nil {
@@ -314,32 +315,32 @@ func (s *session) waiting(ctx context.Context) func() {
 	}
 }
 
-// block is a transaction block: from BEGIN on, or an implicit one.
+// block is a transaction block, either started by BEGIN or implicit.
 type block struct {
 	implicit bool
 	began    time.Time
-	drafted  atomic.Bool // it has changed the catalog
+	drafted  atomic.Bool // the block has changed the catalog
 	locks    locks.Holder
 
 	mu       sync.Mutex
 	options  beginOptions
 	txn      *txn.Txn            // nil until a statement needs it
 	bad      bool                // a statement failed
-	ran      int                 // planned statements that ended well
-	wrote    int                 // those of them that wrote
+	ran      int                 // number of planned statements that succeeded
+	wrote    int                 // how many of those wrote
 	locked   bool                // one of them locked rows
-	tables   map[catalog.ID]bool // that those were about which wrote or locked
-	rows     int64               // that they have added or removed
+	tables   map[catalog.ID]bool // tables used by the statements that wrote or locked
+	rows     int64               // rows that those statements added or removed
 	changes  []settingChange
-	counters []counter // of one sequence the last one counts
+	counters []counter // the last entry for a sequence is the current one
 	saved    []savepoint
 	raised   *notify.Pending
-	trail    *trail // nil: the audit log has nothing of its rows
+	trail    *trail // nil if the block has no data access entries in the audit log
 	cursor   string // the query of the last DECLARE
-	over     bool   // its session is gone
+	over     bool   // the session is gone
 }
 
-// beginOptions are how a block is to be.
+// beginOptions are the transaction modes of a block.
 type beginOptions struct {
 	level    txn.Level
 	readOnly bool
@@ -357,7 +358,7 @@ func (o beginOptions) levelName() string {
 	return o.level.String()
 }
 
-// savepoint is where ROLLBACK TO leads.
+// savepoint is the state that ROLLBACK TO restores.
 type savepoint struct {
 	name     string
 	mark     *txn.Mark
@@ -370,8 +371,8 @@ type savepoint struct {
 	readOnly bool // the block's mode, which both ROLLBACK TO and RELEASE restore
 }
 
-// current returns the block that a statement runs in: the open one, a new
-// implicit one, or none. A failed block takes no statements.
+// current returns the block that a statement runs in: the open one, a new implicit one, or nil. It
+// fails if the block has failed.
 func (s *session) current(implicit bool, options func() beginOptions) (*block, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -384,8 +385,8 @@ func (s *session) current(implicit bool, options func() beginOptions) (*block, e
 	return s.block, nil
 }
 
-// lost reports that the session has no block here although it should have one,
-// and gives it one, which failed, with the changes of settings that are to be undone.
+// lost reports whether the frontend expects a block that this gateway does not have. If so, it
+// creates a failed block that carries the setting changes to undo.
 func (s *session) lost(was *rpcclient.Session) bool {
 	if was.Block == rpcclient.NoBlock {
 		return false
@@ -408,7 +409,7 @@ var errLost = dberr.New(dberr.SerializationFailure, "the gateway that had the tr
 var errInFailed = dberr.New(dberr.InFailedTransaction,
 	"current transaction is aborted, commands ignored until end of transaction block")
 
-// fail makes the open block a failed one.
+// fail marks the open block as failed.
 func (s *session) fail() {
 	s.mu.Lock()
 	b := s.block
@@ -420,7 +421,8 @@ func (s *session) fail() {
 	}
 }
 
-// status tells how the transaction stands after a statement that ended with err.
+// status returns the transaction status after a statement that ended with err, and whether an
+// implicit block is open. An error fails the block.
 func (s *session) status(err error) (rpcclient.TxnStatus, bool) {
 	if err != nil && !errors.As(err, new(errAhead)) {
 		s.fail()
@@ -446,14 +448,14 @@ func (b *block) transaction(c *txn.Coordinator) *txn.Txn {
 	return b.txn
 }
 
-// begin gives the block a transaction. Caller holds b.mu.
+// begin starts the block's transaction. The caller holds b.mu.
 func (b *block) begin(c *txn.Coordinator) {
 	readOnly := b.options.readOnly
-	if len(b.saved) > 0 { // a mode that was set after a savepoint does not last
+	if len(b.saved) > 0 { // A mode that was set after a savepoint does not last.
 		readOnly = b.saved[0].readOnly
 	}
 	b.txn = c.Begin(b.options.level, readOnly)
-	if b.over { // a statement that goes on for a moment has nobody who would end another one
+	if b.over { // The session is gone, so nothing would end this transaction later.
 		_ = b.txn.Rollback(context.Background())
 	}
 }
@@ -464,7 +466,7 @@ func (b *block) failed() bool {
 	return b.bad
 }
 
-// undone tells whether a rollback takes anything back that a client was told of.
+// undone reports whether a rollback would undo anything that was acknowledged to the client.
 func (b *block) undone() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -40,7 +40,7 @@ func (x *execution) set(s *ast.SetVar) error {
 	return x.view.SetSetting(s.Name, val, local)
 }
 
-// unset gives a setting its default again.
+// unset resets a setting to its default.
 func (x *execution) unset(name string, local bool) error {
 	p := settings.Lookup(name)
 	switch {
@@ -59,7 +59,7 @@ func (x *execution) unset(name string, local bool) error {
 	return nil
 }
 
-// setInBlock is SET of what belongs to the transaction.
+// setInBlock runs SET for a setting that is a mode of the current transaction.
 func (x *execution) setInBlock(name, val string) error {
 	canonical, err := settings.Check(name, "", val)
 	if err != nil {
@@ -176,7 +176,7 @@ func textColumn(name string) rpcclient.Column {
 	return rpcclient.Column{Name: name, Type: value.Of(value.Text)}
 }
 
-// showColumns are what SHOW yields.
+// showColumns returns the result columns of SHOW.
 func showColumns(s *ast.Show) []rpcclient.Column {
 	if s.All {
 		return []rpcclient.Column{textColumn("name"), textColumn("setting"), textColumn("description")}

@@ -14,8 +14,8 @@ import (
 
 var grantColumns = []string{"type", "schema", "name", "column", "grantee", "privileges", "grantable", "grantor"}
 
-// showGrants adds the memberships and the grants that there are; with a role, those by which that has
-// something, or could have it by SET ROLE.
+// showGrants adds all role memberships and grants to t. If role is given, it adds only those that
+// the role benefits from, directly or through SET ROLE.
 func (x *execution) showGrants(t *table, role string) error {
 	snap, names := x.view.snap, map[catalog.ID]string{catalog.Everybody: catalog.EverybodyName}
 	for _, u := range snap.Roles() {
@@ -58,7 +58,7 @@ func (x *execution) showGrants(t *table, role string) error {
 	return nil
 }
 
-// grantees returns which ones SHOW GRANTS FOR a role means.
+// grantees returns a predicate for the grantees that SHOW GRANTS FOR name covers.
 func (x *execution) grantees(name string) (func(catalog.ID) bool, error) {
 	var role *security.Role
 	switch name {

@@ -16,10 +16,10 @@ import (
 
 var _ expr.Sizes = (*sessionView)(nil)
 
-// sizePatience is how long shards may take to find a leader and to measure.
+// sizePatience is how long shards may take to elect a leader and measure their data.
 const sizePatience = 30 * time.Second
 
-// Size answers pg_relation_size and its kin.
+// Size implements pg_relation_size and the related functions.
 func (v *sessionView) Size(ctx context.Context, function string, object value.Value) (int64, bool, error) {
 	ops, exists, err := pgcatalog.Measured(v.snap, v, function, object)
 	if err != nil {

@@ -18,14 +18,14 @@ import (
 	"nodedb.internal/services/schema/stats"
 )
 
-// consulted is the figures that the planner has asked for.
+// consulted records the statistics that the planner has requested.
 type consulted struct {
 	cache   *statcache.Cache
 	basis   []statcache.Basis
-	figures []*stats.Table // beside basis
+	figures []*stats.Table // parallel to basis
 }
 
-// table answers the planner with what is there: planning waits for nothing.
+// table returns the statistics that are already cached, so that planning never blocks.
 func (c *consulted) table(coll *catalog.Collection) *stats.Table {
 	if c.cache == nil || !coll.HasRows() || coll.Engine.Lacks(catalog.Figures) {
 		return nil
@@ -38,7 +38,7 @@ func (c *consulted) table(coll *catalog.Collection) *stats.Table {
 	return t
 }
 
-// newer waits for the figures that are on their way, and reports whether any have come.
+// newer waits for the statistics that are being collected, and reports whether any have arrived.
 func (c *consulted) newer(ctx context.Context, deadline time.Time) (came bool) {
 	for i, old := range c.figures {
 		c.figures[i], c.basis[i] = c.cache.Table(ctx, c.basis[i].ID, deadline)
@@ -47,7 +47,7 @@ func (c *consulted) newer(ctx context.Context, deadline time.Time) (came bool) {
 	return came
 }
 
-// patience returns until when the statement waits for figures.
+// patience returns the deadline until which the statement waits for statistics.
 func (x *execution) patience() time.Time {
 	if x.figuresBy.IsZero() {
 		x.figuresBy = time.Now().Add(statcache.Patience)
@@ -55,12 +55,13 @@ func (x *execution) patience() time.Time {
 	return x.figuresBy
 }
 
-// outgrown reports whether the figures that cached plans rest on have moved too far.
+// outgrown reports whether the statistics that a cached plan is based on have changed too much.
 func (x *execution) outgrown(ctx context.Context, e *plancache.Entry) bool {
 	return len(e.Basis) > 0 && !x.g.deps.Stats.Holds(ctx, e.Basis, x.patience())
 }
 
-// wrote notes how many rows a statement has written. Those of a block count when it commits.
+// wrote reports the number of rows that a statement has written to the statistics cache. In a
+// block, the rows are reported at commit.
 func (x *execution) wrote(p *physical.Prepared, rows int64) {
 	if x.g.deps.Stats == nil || p.Shape.Writes == physical.None || p.Command == "UPDATE" {
 		return
@@ -76,7 +77,7 @@ func (x *execution) wrote(p *physical.Prepared, rows int64) {
 	}
 }
 
-// wroteBlock is wrote for a block that has committed.
+// wroteBlock reports the rows of a committed block to the statistics cache.
 func (x *execution) wroteBlock(b *block) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -87,7 +88,7 @@ func (x *execution) wroteBlock(b *block) {
 	}
 }
 
-// vacuum runs VACUUM, which has nothing to do but what its option ANALYZE says.
+// vacuum runs VACUUM, which does nothing unless it has the ANALYZE option.
 func (x *execution) vacuum(ctx context.Context, s *ast.Vacuum) error {
 	if err := x.alone("VACUUM"); err != nil {
 		return err
@@ -101,7 +102,7 @@ func (x *execution) vacuum(ctx context.Context, s *ast.Vacuum) error {
 	return x.tagged("VACUUM")
 }
 
-// analyze runs ANALYZE: of all columns, whichever are named.
+// analyze runs ANALYZE. It analyzes all columns, even if only some are named.
 func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumTable) error {
 	tables, err := x.owned(ctx, tag, names)
 	if err != nil {
@@ -124,7 +125,7 @@ func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumT
 	return x.tagged(tag)
 }
 
-// owned is named without the tables of others, each of which gets a warning.
+// owned returns the named tables that the current user owns, and warns about the others.
 func (x *execution) owned(ctx context.Context, command string, names []ast.VacuumTable) ([]*catalog.Collection, error) {
 	tables, err := x.named(ctx, names)
 	return slices.DeleteFunc(tables, func(c *catalog.Collection) bool {
@@ -138,7 +139,7 @@ func (x *execution) owned(ctx context.Context, command string, names []ast.Vacuu
 	}), err
 }
 
-// named finds the tables of VACUUM and ANALYZE: all, if none is named.
+// named looks up the tables of VACUUM or ANALYZE. It returns all tables if none is named.
 func (x *execution) named(ctx context.Context, names []ast.VacuumTable) (tables []*catalog.Collection, err error) {
 	if len(names) == 0 {
 		return x.view.collections(), nil
@@ -146,7 +147,7 @@ func (x *execution) named(ctx context.Context, names []ast.VacuumTable) (tables 
 	for _, t := range names {
 		c, err := x.view.table(ctx, t.Name)
 		if dberr.CodeOf(err) == dberr.UndefinedTable && x.isSystemTable(t.Name) {
-			continue // it has no stored rows
+			continue // A system table has no stored rows.
 		}
 		if err != nil {
 			return nil, err

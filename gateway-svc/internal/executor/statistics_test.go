@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// counted are shards that know how many rows each of them has.
+// counted is a fake set of shards that each report the same row count.
 type counted struct {
 	snap *catalog.Snapshot
 	rows int64

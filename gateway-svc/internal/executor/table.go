@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// table finds the collection that a name means.
+// table resolves a name to a collection.
 func (v *sessionView) table(ctx context.Context, n ast.Name) (c *catalog.Collection, err error) {
 	err = v.unlocked(ctx, func() error {
 		c, err = v.find(n)
@@ -41,13 +41,14 @@ func (v *sessionView) find(n ast.Name) (*catalog.Collection, error) {
 	return nil, dberr.New(dberr.UndefinedTable, "relation \"%s\" does not exist", full)
 }
 
-// unlocked does something with the view's snapshot; while that says that a table
-// is being copied, or held by a draft, it waits for the next snapshot, as for a lock, and does it anew.
+// unlocked calls do with the view's snapshot. If do finds a table that is being rewritten or is
+// locked by uncommitted DDL, unlocked waits for a newer snapshot as it would for a lock, and calls
+// do again.
 func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
 	patience := ctx
 	for {
 		err := do()
-		if err != nil && dberr.CodeOf(err) != dberr.SchemaChanged { // maybe for want of a name
+		if err != nil && dberr.CodeOf(err) != dberr.SchemaChanged { // A name may be missing only because the snapshot is stale.
 			err = cmp.Or(v.x.givenUp(v.x.block), v.behind(ctx), err)
 		}
 		if id, held := catalog.HeldBy(err); held {
@@ -74,7 +75,7 @@ func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
 	}
 }
 
-// see gives the view a newer snapshot, without what other transactions have not committed.
+// see switches the view to a newer snapshot, hiding the uncommitted DDL of other transactions.
 func (v *sessionView) see(s *catalog.Snapshot) {
 	if v.snap, v.path = s.Committed(), nil; v.snap != s {
 		v.snap = s.SeenBy(v.x.ongoing().DraftID())

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// tableAs runs CREATE TABLE AS and SELECT INTO: the table and its rows come together.
+// tableAs runs CREATE TABLE AS and SELECT INTO. It creates and fills the table in one transaction.
 func (x *execution) tableAs(ctx context.Context, s *ast.CreateTableAs) error {
 	query, ok := s.Query.(*ast.Select)
 	if !ok {
@@ -41,7 +41,7 @@ func (x *execution) planTableAs(ctx context.Context, s *ast.CreateTableAs) (*phy
 	return p, err
 }
 
-// describeTableAs tells the parameters of the query.
+// describeTableAs returns the parameter types of the query.
 func (x *execution) describeTableAs(ctx context.Context, s *ast.CreateTableAs) (*rpcclient.Description, error) {
 	query, ok := s.Query.(*ast.Select)
 	if !ok {
@@ -69,7 +69,7 @@ func (x *execution) tableAsPrepared(ctx context.Context, s ast.CreateTableAs, e 
 	})
 }
 
-// carryOut runs what f plans, with the request's parameters. The plan is not kept.
+// carryOut runs the plan that f returns, with the request's parameters. The plan is not cached.
 func (x *execution) carryOut(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) error {
 	return x.attempts(ctx, func() (*physical.Prepared, error) {
 		p, _, err := x.view.planBy(ctx, f)

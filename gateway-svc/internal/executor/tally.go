@@ -21,14 +21,14 @@ var _ rpcclient.Tallier = (*Gateway)(nil)
 
 const (
 	slowSetting = grant.SlowSetting
-	loggedBytes = 4096 // of a statement
+	loggedBytes = 4096 // maximum length of a logged statement
 )
 
-// account counts a statement that has ended, and logs it if it was slow.
+// account adds a finished statement to the statement statistics, and logs it if it was slow.
 func (x *execution) account(text string, took time.Duration) {
 	tag, s := x.res.Tag, x.req.Session
 	if tag == "" && x.res.Err == nil {
-		return // nothing has run yet
+		return // Nothing has run yet.
 	}
 	var rows int64
 	if n := tag[strings.LastIndexByte(tag, ' ')+1:]; n != "" && n[0] <= '9' {
@@ -60,16 +60,16 @@ func (v *sessionView) slow() string {
 	return strconv.FormatInt(v.x.g.cfg.Slow.Milliseconds(), 10) + "ms"
 }
 
-// Tallies returns what statements have cost here.
+// Tallies returns this gateway's statement statistics.
 func (g *Gateway) Tallies(context.Context) (wire.Tallies, error) { return g.tallies.All(), nil }
 
-// ResetTallies forgets some of that.
+// ResetTallies deletes the statement statistics that match f.
 func (g *Gateway) ResetTallies(_ context.Context, f *wire.TallyFilter) error {
 	g.tallies.Reset(f)
 	return nil
 }
 
-// Statements returns what statements have cost at all gateways.
+// Statements returns the merged statement statistics of all gateways.
 func (v *sessionView) Statements(ctx context.Context) (wire.Tallies, error) {
 	lists, err := askAll(ctx, v.x, catalog.RoleGateway, func(ctx context.Context, c rpcclient.Conn) (wire.Tallies, error) {
 		return rpcclient.NewTallier(c).Tallies(ctx)
@@ -77,7 +77,8 @@ func (v *sessionView) Statements(ctx context.Context) (wire.Tallies, error) {
 	return stmtstats.Merge(lists), err
 }
 
-// ResetStatements has all gateways forget some of that. Its function is not everybody's.
+// ResetStatements deletes the matching statement statistics on all gateways. Access is restricted
+// by the privileges on the SQL function that calls it.
 func (v *sessionView) ResetStatements(ctx context.Context, user, database uint32, query int64) error {
 	f := pgcatalog.Chosen(v.snap, user, database, query)
 	if f == nil {

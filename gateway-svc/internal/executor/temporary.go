@@ -11,17 +11,18 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// ON COMMIT is carried out between a session's transactions, before its next one begins: nobody
-// else sees the tables, and so it holds even where a gateway dies just behind a commit.
+// ON COMMIT actions run between a session's transactions, before the next one begins. That is
+// enough because no other session sees the tables, and it works even if a gateway dies right after
+// a commit.
 
-// fleeting are the tables of a snapshot that have an ON COMMIT, by their schemas.
+// fleeting indexes the tables of a snapshot that have an ON COMMIT action by their schema.
 type fleeting struct {
 	snap   *catalog.Snapshot
 	tables map[string][]*catalog.Collection
 }
 
-// due returns the session's tables to which the end of its last transaction does that; none
-// within a block.
+// due returns the session's tables that have the given ON COMMIT action. It returns nil inside a
+// block.
 func (x *execution) due(what catalog.OnCommit) (names []ast.Name) {
 	schema := x.view.TempSchema()
 	if schema == "" {
@@ -48,7 +49,7 @@ func (x *execution) due(what catalog.OnCommit) (names []ast.Name) {
 	return names
 }
 
-// dropFleeting carries out ON COMMIT DROP.
+// dropFleeting performs ON COMMIT DROP.
 func (x *execution) dropFleeting(ctx context.Context) error {
 	if names := x.due(catalog.DropTable); names != nil {
 		return x.aside(ctx, &ast.Drop{Type: "TABLE", Names: names, IfExists: true, Cascade: true})
@@ -56,7 +57,7 @@ func (x *execution) dropFleeting(ctx context.Context) error {
 	return nil
 }
 
-// onCommit carries out all that ON COMMIT asks for.
+// onCommit performs all ON COMMIT actions.
 func (x *execution) onCommit(ctx context.Context) error {
 	if x.view.TempSchema() == "" {
 		return nil
@@ -74,17 +75,18 @@ func (x *execution) onCommit(ctx context.Context) error {
 	return x.aside(ctx, &ast.Truncate{Tables: tables})
 }
 
-// behindBlock drops at once what has ended with a block, so that it is in nobody's way.
+// behindBlock drops the ON COMMIT DROP tables right after a block, so that they do not obstruct
+// other sessions. Before a chained transaction, it performs all ON COMMIT actions.
 func (x *execution) behindBlock(ctx context.Context, chained bool) error {
 	if !chained {
-		_ = x.dropFleeting(ctx) // the next statement tries again
+		_ = x.dropFleeting(ctx) // The next statement tries again.
 	} else if err := x.onCommit(ctx); err != nil {
 		return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "the transaction has ended as it should, but no other one was begun")
 	}
 	return nil
 }
 
-// aside runs a statement of which the client hears nothing, in a transaction of its own.
+// aside runs an internal statement in its own transaction, invisibly to the client.
 func (x *execution) aside(ctx context.Context, stmt ast.Stmt) error {
 	session := *x.req.Session
 	session.Settings = map[string]string{"default_transaction_read_only": "off"}
@@ -92,14 +94,14 @@ func (x *execution) aside(ctx context.Context, stmt ast.Stmt) error {
 	inner.view.init(inner)
 	err := inner.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) {
 		c.Tidying = true
-		c.Alone = false // rows are deleted: the catalog of all is not to change with each transaction
+		c.Alone = false // Delete the rows, so that the shared catalog does not change with every transaction.
 		return planner.Plan(c, "", stmt, nil)
 	})
 	x.view.see(x.g.deps.Catalog.Current())
 	return err
 }
 
-// discardTemp drops all that is temporary in the session.
+// discardTemp drops all temporary objects of the session.
 func (x *execution) discardTemp(ctx context.Context) error {
 	if x.view.TempSchema() == "" {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// transaction runs BEGIN, COMMIT and their kin.
+// transaction runs BEGIN, COMMIT and the other transaction control statements.
 func (x *execution) transaction(ctx context.Context, t *ast.Transaction) error {
 	x.s.mu.Lock()
 	b := x.s.block
@@ -77,7 +77,7 @@ func (x *execution) begin(b *block, t *ast.Transaction) error {
 	return b.setOptions(options)
 }
 
-// applyModes changes options as the modes say.
+// applyModes updates o with the transaction modes in m.
 func applyModes(o *beginOptions, m ast.TxnModes) error {
 	switch m.Isolation {
 	case ast.ReadCommitted, ast.ReadUncommitted:
@@ -100,8 +100,8 @@ func applyModes(o *beginOptions, m ast.TxnModes) error {
 	return nil
 }
 
-// setOptions changes what an open block is, which is possible before its first
-// query.
+// setOptions changes the modes of an open block. After its first query, the only change allowed is
+// to make it read-only.
 func (b *block) setOptions(o beginOptions) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -155,7 +155,7 @@ func (x *execution) end(ctx context.Context, b *block, t *ast.Transaction, commi
 	return err
 }
 
-// leave takes the block from the session.
+// leave detaches the block from the session.
 func (x *execution) leave(b *block) {
 	x.s.mu.Lock()
 	defer x.s.mu.Unlock()
@@ -164,12 +164,12 @@ func (x *execution) leave(b *block) {
 	}
 }
 
-// commit ends the block's transaction; whatever comes of it, the block is over.
+// commit commits the block's transaction. The block ends whatever the outcome.
 func (x *execution) commit(ctx context.Context, b *block) (err error) {
-	if t := b.ongoing(); t != nil { // first: no announcement is to wait, no lease to grow old
+	if t := b.ongoing(); t != nil { // Do all waiting first, before notifications are announced and leases are checked.
 		t.WaitAtMost(x.view.duration("lock_timeout"))
 		if err := t.Ready(ctx); err != nil {
-			err = x.concealed(err) // from the role that the block has set, while it is that
+			err = x.concealed(err) // Do this while the role that the block has set is still in effect.
 			return errors.Join(err, x.rollback(ctx, b))
 		}
 	}
@@ -210,7 +210,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	return nil
 }
 
-// rollback ends the block without a trace.
+// rollback ends the block and undoes its writes, settings and locks.
 func (x *execution) rollback(ctx context.Context, b *block) error {
 	defer x.g.deps.Locks.End(&b.locks)
 	x.leave(b)
@@ -267,7 +267,7 @@ func (x *execution) release(b *block, name string) error {
 	return nil
 }
 
-// forget forgets the savepoints from a number on. Caller holds b.mu.
+// forget discards the savepoints from the given index on. The caller holds b.mu.
 func (b *block) forget(from int) {
 	for range b.saved[from:] {
 		b.txn.Unmark()
@@ -275,8 +275,8 @@ func (b *block) forget(from int) {
 	b.saved = b.saved[:from]
 }
 
-// anew gives the block another transaction, whose savepoints are those of the one before, and
-// what SET CONSTRAINTS said. Caller holds b.mu.
+// anew gives the block a new transaction, which inherits the savepoints and the SET CONSTRAINTS
+// modes of the old one. The caller holds b.mu.
 func (b *block) anew(c *txn.Coordinator) {
 	old := b.txn
 	b.begin(c)
@@ -288,8 +288,8 @@ func (b *block) anew(c *txn.Coordinator) {
 	}
 }
 
-// letGo takes back what was written since the last savepoint, after a statement
-// failed: nothing else can become of it, and others may wait for its rows.
+// letGo rolls back to the last savepoint after a statement has failed. Those writes can no longer
+// commit, and other sessions may be waiting for their rows.
 func (b *block) letGo(ctx context.Context) {
 	if b == nil {
 		return
@@ -302,11 +302,11 @@ func (b *block) letGo(ctx context.Context) {
 	}
 	mark, t := b.saved[n-1].mark, b.txn
 	b.mu.Unlock()
-	// Its error, if there is one, comes again at ROLLBACK TO.
+	// An error is ignored here, because it recurs at ROLLBACK TO.
 	t.RollbackTo(context.WithoutCancel(ctx), mark)
 }
 
-// rollbackTo goes back to a savepoint, which stays.
+// rollbackTo runs ROLLBACK TO SAVEPOINT. The savepoint remains.
 func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error {
 	if err := needBlock(b, "ROLLBACK TO SAVEPOINT"); err != nil {
 		return err
@@ -323,7 +323,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	if err := t.RollbackTo(ctx, to.mark); err != nil {
 		return err
 	}
-	if audited > to.audited { // unless the log knows, it would take these statements for committed
+	if audited > to.audited { // Otherwise the audit log would show these statements as committed.
 		if err := trail.end(ctx, to.audited, audit.RolledBack); err != nil {
 			return err
 		}

@@ -13,8 +13,8 @@ import (
 // catalogLag is how long a catalog change may take to reach this gateway.
 const catalogLag = 5 * time.Second
 
-// statementTypes are users' types as a statement has them. Rows may be younger than its catalog, so
-// that labels are looked for in later ones, too.
+// statementTypes gives a statement access to user-defined types. Rows may be newer than the
+// statement's catalog snapshot, so enum labels are also looked up in later snapshots.
 type statementTypes struct {
 	*catalog.Snapshot
 	ctx   context.Context
@@ -23,7 +23,7 @@ type statementTypes struct {
 
 var noTypes = new(catalog.Snapshot).TypesStamp()
 
-// typesFor returns those of the statement.
+// typesFor returns the user-defined types as the statement sees them.
 func (x *execution) typesFor(ctx context.Context) value.Types {
 	if x.view.snap.TypesStamp() == noTypes {
 		return x.view.snap
@@ -53,7 +53,7 @@ type shownTypes struct {
 	objects expr.Catalog
 }
 
-// TypeName has quotes and the schema where they are needed.
+// TypeName returns a type's name, quoted and schema-qualified where necessary.
 func (t shownTypes) TypeName(ref uint32) string {
 	if t.objects == nil {
 		return t.Snapshot.TypeName(ref)
@@ -61,7 +61,8 @@ func (t shownTypes) TypeName(ref uint32) string {
 	return t.objects.RegName(value.Regtype, ref)
 }
 
-// revealed puts the names of users' types, and labels, into an error of somebody who knew neither.
+// revealed replaces the placeholders for user-defined type names and enum labels in an error that
+// was created without access to the catalog.
 func (x *execution) revealed(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || x.view.snap == nil {
@@ -75,7 +76,7 @@ func (x *execution) revealed(err error) error {
 	return &n
 }
 
-// typeByOID finds any type; of a domain it is the one below.
+// typeByOID looks up a built-in or user-defined type. For a domain, it returns the base type.
 func typeByOID(snap *catalog.Snapshot, oid uint32) (value.Type, bool) {
 	if t, ok := value.ByOID(oid); ok {
 		return t, true
@@ -89,14 +90,14 @@ func typeByOID(snap *catalog.Snapshot, oid uint32) (value.Type, bool) {
 	return col.Type.Bare(), ok
 }
 
-// unread reports whether a frontend has left a parameter as the client sent it, since only the
-// catalog tells what it means: Text, or Bytea for the binary form.
+// unread reports whether the frontend left a parameter unparsed because parsing it requires the
+// catalog. Such a value is Text, or Bytea for the binary format.
 func unread(t value.Type, v value.Value) bool {
 	k := v.Kind()
 	return t.Kind.IsReg() && k == value.Text || t.Ref != 0 && (k == value.Text || k == value.Bytea)
 }
 
-// readParam reads such a parameter.
+// readParam parses a parameter that the frontend left unparsed.
 func (x *execution) readParam(t value.Type, v value.Value) (value.Value, error) {
 	env := *x.view.environment()
 	if o := x.objects(); o != nil {

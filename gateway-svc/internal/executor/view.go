@@ -19,15 +19,16 @@ import (
 type sessionView struct {
 	x       *execution
 	snap    *catalog.Snapshot
-	current map[string]string // of the session; copied before it is changed
-	changed map[string]bool   // names that go into the result
+	current map[string]string // the session's settings; copied before the first change
+	changed map[string]bool   // names of the settings to report in the result
 	path    []string
-	// as is the current user while that is not the session's: see AsOwner, and GatewayRequest.Own.
+	// as overrides the session's current user unless it is empty. See AsOwner and
+	// GatewayRequest.Own.
 	as  string
 	env *value.Env
-	// rewrite: a change of a column's type has turned out to need a copy of the rows.
+	// rewrite is set when a column type change turns out to require copying the rows.
 	rewrite bool
-	// altered: the statement has changed the catalog within its block.
+	// altered is set when the statement has changed the catalog within its block.
 	altered bool
 }
 
@@ -36,9 +37,9 @@ var _ expr.Session = (*sessionView)(nil)
 // settingChange is a setting that changed in a block.
 type settingChange struct {
 	name  string
-	old   *string // nil: it had its default
+	old   *string // nil if the setting had its default
 	value *string
-	local bool // until the end of the block
+	local bool // lasts only until the end of the block
 }
 
 func (v *sessionView) init(x *execution) {
@@ -81,7 +82,7 @@ func (v *sessionView) memory(name string) int64 {
 	return kb << 10
 }
 
-// beginOptions are how a new block is unless it says otherwise.
+// beginOptions returns the default modes of a new block.
 func (v *sessionView) beginOptions() beginOptions {
 	return beginOptions{
 		level: v.defaultLevel(), readOnly: v.get("default_transaction_read_only") == "on",
@@ -96,10 +97,10 @@ func (v *sessionView) defaultLevel() txn.Level {
 // Database returns the database's name.
 func (v *sessionView) Database() string { return v.x.req.Session.Database }
 
-// BackendPID returns the process ID that the client was told.
+// BackendPID returns the process ID that was reported to the client.
 func (v *sessionView) BackendPID() int32 { return v.x.req.Session.PID }
 
-// TransactionID returns a number that grows with the time of the transaction.
+// TransactionID returns a number that increases with the transaction's start time.
 func (v *sessionView) TransactionID() int64 {
 	if b := v.x.block; b != nil {
 		return b.began.UnixMicro()
@@ -107,7 +108,8 @@ func (v *sessionView) TransactionID() int64 {
 	return clock.Now().UnixMicro()
 }
 
-// eachName reads a list of names, quoted or not. For the usual ones it allocates nothing.
+// eachName calls f for each name in a comma-separated list of quoted or unquoted names. It does not
+// allocate for typical names.
 func eachName(s string, f func(string)) {
 	for i := 0; i < len(s); {
 		switch {
@@ -158,7 +160,7 @@ func (v *sessionView) Setting(name string) (string, bool) {
 	return v.settings().Show(name)
 }
 
-// options are those of the block, or of one that would begin now.
+// options returns the modes of the open block, or the defaults if there is none.
 func (v *sessionView) options() beginOptions {
 	v.x.s.mu.Lock()
 	b := v.x.s.block
@@ -171,7 +173,7 @@ func (v *sessionView) options() beginOptions {
 	return b.options
 }
 
-// SetSetting gives a setting a value, checked.
+// SetSetting validates a value and assigns it to a setting.
 func (v *sessionView) SetSetting(name, val string, local bool) error {
 	if isIdentity(name) {
 		return v.x.become(strings.ToLower(name), &val, local)
@@ -187,14 +189,15 @@ func (v *sessionView) SetSetting(name, val string, local bool) error {
 	return nil
 }
 
-// assign changes a setting, nil is its default; in a block it is noted.
+// assign changes a setting, or resets it if val is nil. In a block, it records the change so that
+// it can be undone.
 func (v *sessionView) assign(name string, val *string, local bool) {
 	b := v.x.block
 	if _, known := v.settings().Get(name); !known && val != nil && strings.Contains(name, ".") {
-		v.put(name, new("")) // as in PostgreSQL, a custom setting stays known when its value has ended
+		v.put(name, new("")) // As in PostgreSQL, a custom setting stays defined after its value is undone.
 	}
 	if local && b == nil {
-		return // it would end with the statement
+		return // The value would end with the statement.
 	}
 	if b != nil {
 		b.mu.Lock()
@@ -229,8 +232,8 @@ func (v *sessionView) put(name string, val *string) {
 	v.path, v.env = nil, nil
 }
 
-// restore gives the settings that changed in a block the values that they have
-// behind it: after a commit those of SET, after a rollback those before.
+// restore finalizes the settings that changed in a block. A commit keeps the values of SET but not
+// of SET LOCAL. A rollback restores the earlier values.
 func (v *sessionView) restore(b *block, committed bool) {
 	b.mu.Lock()
 	changes := b.changes
@@ -245,7 +248,7 @@ func (v *sessionView) restore(b *block, committed bool) {
 	}
 }
 
-// outcomes tells what becomes of the settings that changed.
+// outcomes returns the value of each changed setting after a rollback and after a commit.
 func outcomes(changes []settingChange) (all []wire.SettingChange) {
 	at := map[string]int{}
 	for _, c := range changes {
@@ -262,7 +265,7 @@ func outcomes(changes []settingChange) (all []wire.SettingChange) {
 	return all
 }
 
-// undo takes back the changes of a block from a number on.
+// undo reverts the block's setting changes from the given index on.
 func (v *sessionView) undo(b *block, from int) {
 	b.mu.Lock()
 	changes := b.changes[from:]
@@ -273,7 +276,7 @@ func (v *sessionView) undo(b *block, from int) {
 	}
 }
 
-// settle puts what changed into the result.
+// settle adds the changed settings to the result.
 func (v *sessionView) settle() {
 	for name := range v.changed {
 		if s, ok := v.current[name]; ok {
@@ -295,12 +298,13 @@ func (v *sessionView) settle() {
 	}
 }
 
-// environment returns what text input and output depend on.
+// environment returns the settings that affect the text input and output of values.
 func (v *sessionView) environment() *value.Env {
 	if v.env == nil {
 		env, err := value.NewEnv(v.current)
 		if err != nil {
-			// Values were checked when they were set; a newer server may know more.
+			// The values were validated when they were set, but possibly by a newer release that
+			// accepts more.
 			v.x.g.log.Warn("a session's settings cannot be read", "error", err)
 			env = &value.Env{ExtraFloatDigits: 1}
 		}

@@ -8,8 +8,9 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// A client's session left a block at a gateway that it took for dead, and comes back. The
-// block is over: nothing runs in it, whatever it was, and what comes late of it is refused.
+// A session returns to a gateway that its frontend had considered dead, and where it had left a
+// block open. That block must end, whatever its state, and delayed requests from the earlier
+// binding must be refused.
 func TestBlocksOfEarlierVisitsAreOver(t *testing.T) {
 	for name, left := range map[string][]string{
 		"block":          {"BEGIN", "SELECT 1"},
@@ -56,7 +57,7 @@ func TestBlocksOfEarlierVisitsAreOver(t *testing.T) {
 	}
 }
 
-// What has entered when its session is dropped begins nothing that stays.
+// A request that entered before its session was dropped leaves nothing open.
 func TestDroppedSessionsKeepNothing(t *testing.T) {
 	h := newHarness(t)
 	info := &rpcclient.Session{ID: rpcclient.SessionID{1}, User: "root"}

@@ -10,11 +10,11 @@ import (
 
 var _ pgcatalog.Warden = (*sessionView)(nil)
 
-// Rights returns who may do what, as the statement sees it.
+// Rights returns the privileges of all roles in the statement's catalog snapshot.
 func (v *sessionView) Rights() *security.Rights { return v.x.rights() }
 
-// Verifiers returns those of all passwords. A gateway that has none gets the committed ones from
-// membership, which gives them to superusers.
+// Verifiers returns the SCRAM verifiers of all roles. A gateway that does not have them fetches the
+// committed ones from the membership service, which returns them only for superusers.
 func (v *sessionView) Verifiers(ctx context.Context) (map[catalog.ID]string, error) {
 	from := v.snap
 	if secrets := v.x.g.deps.Secrets; secrets != nil {

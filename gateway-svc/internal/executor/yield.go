@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// table is a small result of texts that is made in memory.
+// table is a small in-memory result whose columns are all text.
 type table struct {
 	columns []rpcclient.Column
 	batch   *value.Batch
@@ -30,7 +30,7 @@ func (t *table) add(texts ...string) {
 	t.batch.AppendRow(row)
 }
 
-// yield hands a table to the sink.
+// yield sends a table to the sink and sets the command tag.
 func (x *execution) yield(t *table, tag string) error {
 	if err := x.describe(t.columns); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (x *execution) yield(t *table, tag string) error {
 	return nil
 }
 
-// yieldAll hands any number of rows to the sink.
+// yieldAll sends any number of rows to the sink, in batches.
 func (x *execution) yieldAll(cols []rpcclient.Column, rows [][]string, tag string) error {
 	const atOnce = 1024
 	err := x.yield(newTable(cols...), tag)
