@@ -21,10 +21,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// backupCatalog yields the catalog, and a timestamp at which it was so. Every backup and
-// every restore begins with it.
+// backupCatalog returns the catalog and a timestamp at which it was current. Every backup and every
+// restore begins with this statement.
 func (x *statement) backupCatalog(ctx context.Context) error {
-	format, _ := strconv.Atoi(x.session.Setting(backup.FormatSetting)) // 0 if none is told
+	format, _ := strconv.Atoi(x.session.Setting(backup.FormatSetting)) // 0 if the client did not set it
 	if err := backup.SameFormat(format, catalog.Format); err != nil {
 		return err
 	}
@@ -49,14 +49,15 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 			if ts, err = x.Coordinator.Timestamp(ctx); err != nil {
 				return err
 			}
-			// Read behind the timestamp, they cover what rows have; unless one was set back.
+			// Sequence values that are read after the timestamp cover all values in the rows, unless a
+			// sequence was set back in between.
 			if standing, err = x.standing(ctx); err != nil {
 				return err
 			}
 			now := x.Catalog.Current()
 			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= patientAttempts
 			if still && !slices.ContainsFunc(catalog.Changes(x.session.Snapshot(), now.SeenBy(x.session.DraftID())), x.backedUp) {
-				x.session.UseSnapshot(now) // a draft may have begun and committed meanwhile
+				x.session.UseSnapshot(now) // DDL may have begun and committed in the meantime.
 				return x.session.CheckCommittedDDL(ctx)
 			}
 			x.session.UseSnapshot(now)
@@ -86,7 +87,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 			}
 		case *catalog.Type:
 			t := *v
-			t.Version = 0 // so that it is restored, and not taken for a change
+			t.Version = 0 // Version 0 makes the restore create the type instead of altering it.
 			objects = append(objects, backup.Object{Record: new(catalog.Types.Put(&t))})
 		case *catalog.User:
 			objects = append(objects, backup.Object{User: v})
@@ -116,8 +117,9 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 	return nil
 }
 
-// backedUp tells that a change of the catalog concerns a backup. Temporary tables may come and go
-// all the time, and so may the columns of a collection whose rows are not read at the timestamp.
+// backedUp reports whether a catalog change affects a backup. Changes to temporary tables do not.
+// Neither do changes to a collection whose rows are not read at the timestamp, which may gain
+// columns at any time.
 func (x *statement) backedUp(r catalog.Record) bool {
 	switch r.Kind {
 	case catalog.Schemas.Name():
@@ -132,13 +134,13 @@ func (x *statement) backedUp(r catalog.Record) bool {
 	return !r.Places()
 }
 
-// patientAttempts is how often a moment is looked for in which nobody sets a sequence: some
-// clients do so all the time.
+// patientAttempts limits the attempts to find a moment in which no sequence is being set, because
+// some clients call setval() constantly.
 const patientAttempts = 20
 
 func sameEpoch(a, b sequence.State) bool { return a.Epoch == b.Epoch }
 
-// standing returns where all sequences stand, but for those that are gone meanwhile.
+// standing returns the state of all sequences, except those that were dropped in the meantime.
 func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State, error) {
 	all := map[catalog.ID]sequence.State{}
 	var mu sync.Mutex // guards all
@@ -151,7 +153,7 @@ func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State
 		g.Go(func() (err error) {
 			defer panics.Recover(&err)
 			var at sequence.State
-			err = x.Sequences.GiveBack(ctx, c.ID) // so that fewer values are left out after a restore
+			err = x.Sequences.GiveBack(ctx, c.ID) // This reduces the gap in values after a restore.
 			if err == nil {
 				at, err = x.Sequences.State(ctx, c.ID)
 			}
@@ -169,11 +171,11 @@ func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State
 	return all, g.Wait()
 }
 
-// sequencesAtOnce is how many sequences are asked at a time.
+// sequencesAtOnce is the number of sequences that are read concurrently.
 const sequencesAtOnce = 16
 
-// asSeen returns a collection without what changes of the schema have begun to make, or
-// to remove.
+// asSeen returns a collection without the columns, indexes and checks that a schema change is still
+// adding or removing.
 func asSeen(c *catalog.Collection) *catalog.Collection {
 	n := *c
 	n.Columns = slices.DeleteFunc(slices.Clone(c.Columns), func(c catalog.Column) bool { return c.State != catalog.Public })

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// restoreCatalog makes objects of a backup.
+// restoreCatalog creates catalog objects from a backup.
 func (x *statement) restoreCatalog(ctx context.Context) error {
 	var objects []backup.Object
 	if err := x.argument(&objects); err != nil {
@@ -49,7 +49,7 @@ func (x *statement) restoreCatalog(ctx context.Context) error {
 // catalogLag is how long a catalog change may take to reach this gateway.
 const catalogLag = 5 * time.Second
 
-// restoredBy returns an error unless it is that restorer who restores the cluster now.
+// restoredBy fails unless who is the client that is currently restoring the cluster.
 func (x *statement) restoredBy(ctx context.Context, who string) error {
 	there, err := x.sees(ctx, func() bool {
 		now, _ := x.session.Snapshot().Setting(backup.RestoreSetting)
@@ -62,7 +62,7 @@ func (x *statement) restoredBy(ctx context.Context, who string) error {
 	return err
 }
 
-// restored returns the collection of that name, which was created before.
+// restored returns the named collection, which an earlier step of the restore has created.
 func (x *statement) restored(ctx context.Context, n backup.Name) (c *catalog.Collection, err error) {
 	there, err := x.sees(ctx, func() bool { c = x.session.Snapshot().Lookup(n.Schema, n.Name); return c != nil })
 	if err == nil && !there {
@@ -71,7 +71,8 @@ func (x *statement) restored(ctx context.Context, n backup.Name) (c *catalog.Col
 	return c, err
 }
 
-// sees waits until the catalog is so, if a change may yet be on its way here.
+// sees waits up to catalogLag until the condition so holds for the catalog, and reports whether it
+// does.
 func (x *statement) sees(ctx context.Context, so func() bool) (bool, error) {
 	wait, cancel := context.WithTimeout(ctx, catalogLag)
 	defer cancel()

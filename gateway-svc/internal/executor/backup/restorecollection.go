@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// restoreCollection creates a collection of a backup, or completes it. What is there
-// already stays as it is, so that both can be repeated.
+// restoreCollection creates a collection from a backup, or completes it. Anything that already
+// exists is left unchanged, so both steps can be repeated.
 func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, roles restoredRoles) error {
 	c, err := backup.Relocate(o.Collection, func(id catalog.ID) (catalog.ID, error) { return x.restoredID(ctx, o, id) })
 	if err != nil {
@@ -50,7 +50,8 @@ func (x *statement) restoredID(ctx context.Context, o *backup.Object, id catalog
 	return c.ID, nil
 }
 
-// advance puts a sequence where it stood, unless it has come further since it was restored.
+// advance sets a sequence to its value in the backup, unless it has advanced further since it was
+// restored.
 func (x *statement) advance(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
 	c, err := x.restored(ctx, backup.NameOf(c))
 	if err != nil {
@@ -66,8 +67,8 @@ func (x *statement) advance(ctx context.Context, c *catalog.Collection, to backu
 	return x.Sequences.Set(ctx, wire.Authority{User: x.session.User()}, c.ID, to.Last, to.Called)
 }
 
-// completeCollection adds what a collection lacks of c: its owner, defaults that name what
-// was created behind it, unique indexes and foreign keys.
+// completeCollection adds the parts of c that the restored collection still lacks: its owning
+// column, defaults that refer to objects created after it, unique indexes and foreign keys.
 func (x *statement) completeCollection(ctx context.Context, c *catalog.Collection) error {
 	now, err := x.restored(ctx, backup.NameOf(c))
 	if err != nil {
@@ -94,7 +95,7 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 			continue
 		}
 		err := x.session.Apply(ctx, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: now.ID, Index: i}})
-		if dberr.CodeOf(err) == dberr.DuplicateTable { // it was under way, and is there now, or another one is
+		if dberr.CodeOf(err) == dberr.DuplicateTable { // An earlier attempt may still be building the index.
 			there, failed := x.sees(ctx, func() bool {
 				c := x.session.Snapshot().Collection(now.ID)
 				return c != nil && c.IndexNamed(i.Name) != nil && c.IndexNamed(i.Name).State == catalog.Public
@@ -110,8 +111,8 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 	return x.completeForeignKeys(ctx, c)
 }
 
-// completeForeignKeys adds those that are not there, or not as they were: their rows are
-// being looked at, and the change is refused until that has ended.
+// completeForeignKeys adds the foreign keys that are missing or differ in validity. The latter are
+// still being validated, and the change is refused until the validation has ended.
 func (x *statement) completeForeignKeys(ctx context.Context, c *catalog.Collection) error {
 	for i := range c.ForeignKeys {
 		k := &c.ForeignKeys[i]
@@ -130,7 +131,7 @@ func (x *statement) completeForeignKeys(ctx context.Context, c *catalog.Collecti
 	return nil
 }
 
-// restorePolicies adds those of c that are not there.
+// restorePolicies adds the policies of c that do not exist yet.
 func (x *statement) restorePolicies(ctx context.Context, c *catalog.Collection, roles restoredRoles) error {
 	for _, p := range c.Policies {
 		now, err := x.restored(ctx, backup.NameOf(c))

@@ -10,8 +10,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// withNames readies the objects of a backup for a cluster that has other IDs: users come before all
-// that names them, and ACLs last, when owners are as they were, each with the name of its object.
+// withNames prepares the objects of a backup for a cluster with different IDs. Roles come first,
+// before anything that refers to them. ACLs come last, after ownership is restored, and each
+// carries the name of its object.
 func withNames(snap *catalog.Snapshot, objects []backup.Object) []backup.Object {
 	names := map[catalog.Object]*backup.Name{}
 	for _, t := range grant.Things(snap) {
@@ -52,15 +53,15 @@ func valueOf(r *catalog.Record) any {
 	return r.Value
 }
 
-// keepsID tells the objects that are restored with the IDs that they had.
+// keepsID reports whether objects of this kind are restored with their original IDs.
 func keepsID(k catalog.ObjectKind) bool {
 	return k == catalog.TypeObject || k == catalog.FunctionObject || k == catalog.DatabaseObject
 }
 
-// restoredRoles has the IDs of roles by those that they have in a backup.
+// restoredRoles maps the role IDs in a backup to the IDs in this cluster.
 type restoredRoles map[catalog.ID]catalog.ID
 
-// of returns what an ID has become. Those that the system gives out stay.
+// of returns a role's ID in this cluster. Built-in IDs do not change.
 func (r restoredRoles) of(id catalog.ID) (catalog.ID, error) {
 	if now, ok := r[id]; ok {
 		return now, nil
@@ -71,7 +72,8 @@ func (r restoredRoles) of(id catalog.ID) (catalog.ID, error) {
 	return id, nil
 }
 
-// restoreUser creates or replaces a role. Who restores stays able to.
+// restoreUser creates or replaces a role. The user who runs the restore keeps the SUPERUSER and
+// LOGIN attributes.
 func (x *statement) restoreUser(ctx context.Context, u catalog.User, roles restoredRoles) error {
 	if u.Name == x.session.User() || u.Name == x.session.LoginUser() {
 		now := x.session.Snapshot().User(u.Name)
@@ -89,7 +91,7 @@ func (x *statement) relocate(ctx context.Context, o *backup.Object, roles restor
 	if o.Record == nil {
 		return nil
 	}
-	var subject catalog.ID // of what o.On names
+	var subject catalog.ID // ID of the object that o.On names
 	var ownerless bool
 	acl, isACL := o.Record.Value.(*catalog.ACL)
 	if o.On != nil {
@@ -124,12 +126,12 @@ func (x *statement) reconcileLogins(ctx context.Context, r *catalog.Record) erro
 	switch v := r.Value.(type) {
 	case *catalog.APIKey:
 		if old := catalog.APIKeys.Get(x.session.Snapshot(), v.Name); old != nil && old.SCRAM != v.SCRAM {
-			return x.session.Apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // replaced, as a password is
+			return x.session.Apply(ctx, &catalog.Change{Record: new(catalog.APIKeys.Drop(v.Name))}) // The key is replaced, like a password.
 		}
 	case *catalog.RuleList:
-		v.Version = x.session.Snapshot().Rules().Version + 1 // they replace those that the cluster has
+		v.Version = x.session.Snapshot().Rules().Version + 1 // The rules replace the cluster's current rules.
 	case *catalog.Denial:
-		if x.session.Matches(v.Denied) { // it would end the restore
+		if x.session.Matches(v.Denied) { // This entry would disconnect the restore.
 			x.session.Warn("the backup denies the user or the address of this restore: that is left out")
 			*r = catalog.Denials.Drop(v.Key())
 		}
@@ -137,7 +139,7 @@ func (x *statement) reconcileLogins(ctx context.Context, r *catalog.Record) erro
 	return nil
 }
 
-// restoredAs returns the ID of a collection or, without its name, of a schema.
+// restoredAs returns the ID of the named collection, or of the schema if n.Name is empty.
 func (x *statement) restoredAs(ctx context.Context, n backup.Name) (id catalog.ID, ownerless bool, _ error) {
 	if n.Name != "" {
 		c, err := x.restored(ctx, n)
