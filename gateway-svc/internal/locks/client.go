@@ -1,8 +1,37 @@
-// Package locks takes locks on tables and advisory locks for the sessions of a gateway.
+// Package locks takes table locks and advisory locks for the sessions of a gateway. Row locks
+// belong to the shards and are not handled here. A Client and its Holders are safe for concurrent
+// use.
 //
-// All are kept by the leader of the first shard, but for those that statements take by using a
-// table: these are only noted here, until somebody wants the table with LOCK TABLE. See
-// docs/internals/locks.md. A Client is safe for concurrent use, and so are its Holders.
+// The lock manager runs on the leader of the shard that contains vshard 0. Each lock request (a
+// lock.Claim) that it grants is a lease, which Run renews every lock.RenewEvery. A lock whose
+// release is lost therefore expires by itself. Before a statement and before COMMIT, Check verifies
+// that the transaction's leases are still valid, so an owner stops relying on a lock before the
+// lock manager can grant it to another.
+//
+// # Implicit table locks
+//
+// Every statement locks the tables that it uses, but these implicit locks rarely conflict. They are
+// normally only recorded in the gateway's memory, and reach the lock manager only when an explicit
+// lock such as LOCK TABLE needs them:
+//
+//  1. Each gateway holds a lease of its own and keeps a long poll open at the lock manager (Watch).
+//  2. When an explicit lock is requested, the lock manager announces it in its response to every
+//     gateway's poll.
+//  3. The gateway records the announcement in Client.wanted. From then on, Quick refuses implicit
+//     locks that conflict with it, so those statements queue at the lock manager.
+//  4. The gateway registers the conflicting implicit locks that it has already granted
+//     (registerContested). It then acknowledges the announcement in its next poll.
+//  5. The lock manager grants the explicit lock once every gateway has acknowledged it and the
+//     conflicting locks are released.
+//
+// The invariant is that a gateway grants an implicit lock locally only while the lock manager would
+// wait for its acknowledgement, which is for lock.Trust after it sent its last successful poll.
+// Steps 3 and 4 are in this order so that no local grant can be missed.
+//
+// There is one exception, so that the loss of one shard does not stop the whole cluster. A gateway
+// that cannot reach the lock manager keeps serving tables that it has never seen locked in SHARE
+// mode or higher. A standalone server does not poll, and announces explicit locks to itself. See
+// docs/internals/locks.md for the limits of these guarantees.
 package locks
 
 import (
@@ -22,33 +51,34 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Client has the locks of a gateway.
+// Client manages the locks of one gateway.
 type Client struct {
 	router *router.Router
-	// alone: there is no other process, so nobody else announces anything.
+	// alone is set in a standalone server, where no other process announces locks.
 	alone    bool
 	node     string
-	imposing sync.Mutex // held while the keeper is told of implicit claims
+	imposing sync.Mutex // held while implicit locks are registered with the lock manager
 
-	mu      sync.Mutex // guards all below, and all Holders
-	holders []*Holder  // that have something
+	mu      sync.Mutex // guards the fields below and all Holders
+	holders []*Holder  // Holders that have at least one lock
 	leases  map[uint64]*lease
-	wanted  map[lock.Key][]lock.Claim // by LOCK TABLE
+	wanted  map[lock.Key][]lock.Claim // announced explicit locks, such as LOCK TABLE
 	watch   watch
-	number  uint32 // in the ID of the last claim of a transaction
-	// unreleased are claims whose release has failed. Each new leader would keep them for a lease.
+	number  uint32 // counter for the IDs of transaction-level lock requests
+	// unreleased holds the IDs of locks whose release has failed and must be retried. Otherwise each
+	// new leader would keep them for another lease period.
 	unreleased []uint64
 }
 
-// lease is what is known of a claim that the keeper may have.
+// lease is the local state of a lock request that the lock manager may know about.
 type lease struct {
 	id      uint64
 	granted bool
 	lost    bool
-	renewed time.Time // when the last request was sent that found it
+	renewed time.Time // send time of the last request that confirmed the lock
 }
 
-// New returns the Client of a node. In a cluster Watch and Inherit have to run.
+// New returns the Client of a node. In a cluster, the caller must run Watch and Inherit.
 func New(r *router.Router, node string, clustered bool) *Client {
 	return &Client{
 		router: r, alone: !clustered, node: node, number: rand.Uint32(),
@@ -57,10 +87,10 @@ func New(r *router.Router, node string, clustered bool) *Client {
 	}
 }
 
-// pause is between requests that have failed.
+// pause is the delay before a failed request is retried.
 const pause = 20 * time.Millisecond
 
-// Ask asks the keeper, and again while answers are lost.
+// Ask sends a request to the lock manager, and retries while responses are lost.
 func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
 	for {
 		d := c.router.Snapshot().ShardOf(0)
@@ -78,7 +108,7 @@ func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error
 			}
 			return nil
 		})
-		if ctx.Err() != nil { // a part of the answer may be missing
+		if ctx.Err() != nil { // Part of the response may be missing.
 			return nil, ctx.Err()
 		}
 		if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown && !router.Patience(err) {
@@ -88,7 +118,7 @@ func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error
 	}
 }
 
-// Release ends claims, even for a statement that was canceled. Where that fails Run tries again.
+// Release releases locks, even if their statement was canceled. If that fails, Run retries it.
 func (c *Client) Release(ids []uint64) { c.release(context.Background(), ids) }
 
 func (c *Client) release(ctx context.Context, ids []uint64) {
@@ -104,7 +134,7 @@ func (c *Client) release(ctx context.Context, ids []uint64) {
 	}
 }
 
-// Run renews claims until ctx ends.
+// Run renews the leases until ctx ends.
 func (c *Client) Run(ctx context.Context) error {
 	for {
 		select {
@@ -116,7 +146,7 @@ func (c *Client) Run(ctx context.Context) error {
 		all, unreleased := slices.Collect(maps.Values(c.leases)), c.unreleased
 		c.unreleased = nil
 		c.mu.Unlock()
-		_ = c.renew(ctx, all, 2*lock.RenewEvery) // Holder.Check tells those whom it concerns
+		_ = c.renew(ctx, all, 2*lock.RenewEvery) // Check reports a failure to the affected transactions.
 		c.release(ctx, unreleased)
 	}
 }
@@ -126,7 +156,7 @@ func (c *Client) renew(ctx context.Context, leases []*lease, within time.Duratio
 		return nil
 	}
 	op, sent := &plan.Locking{Verb: lock.Renew}, time.Now()
-	granted := map[uint64]*lease{} // others may not have arrived yet
+	granted := map[uint64]*lease{} // The other requests may not have reached the lock manager yet.
 	c.mu.Lock()
 	for _, l := range leases {
 		if op.IDs = append(op.IDs, l.id); l.granted {
@@ -144,7 +174,7 @@ func (c *Client) renew(ctx context.Context, leases []*lease, within time.Duratio
 	return nil
 }
 
-// confirm notes that the keeper has claims, but for those that are gone.
+// confirm records that the lock manager has confirmed the leases, and marks those in gone as lost.
 func (c *Client) confirm(leases map[uint64]*lease, gone []lock.Claim, sent time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// newID returns the ID of a claim of h. That of a transaction begins with the stamp of its node.
-// Caller holds c.mu.
+// newID returns the ID for a lock request of h. The ID of a transaction-level lock begins with a
+// hash of the node name, so that Inherit can recognize it. The caller holds c.mu.
 func (c *Client) newID(h *Holder) uint64 {
 	if h.lasting {
 		return rand.Uint64()
@@ -26,16 +26,16 @@ func (c *Client) stamp() uint64 {
 	return uint64(uint32(id) ^ uint32(id>>32))
 }
 
-// Inherit releases what transactions of the node's former process have left, once their lease is
-// surely over. The keeper cannot know when that is: each new leader counts anew, and while leaders
-// keep changing they would never end.
+// Inherit releases the transaction-level locks that the node's previous process left behind, once
+// their leases have certainly expired. The lock manager cannot know when that is, because each new
+// leader restarts the lease timers. With frequent leader changes, the locks would never expire.
 func (c *Client) Inherit(ctx context.Context) error {
 	select {
 	case <-time.After(lock.Lease):
 	case <-ctx.Done():
 		return nil
 	}
-	all, _ := c.Ask(ctx, &plan.Locking{Verb: lock.List}) // else they are left to the keeper
+	all, _ := c.Ask(ctx, &plan.Locking{Verb: lock.List}) // On failure, they expire at the lock manager.
 	c.mu.Lock()
 	left := slices.DeleteFunc(lock.IDs(all), func(id uint64) bool { return id>>32 != c.stamp() || c.leases[id] != nil })
 	c.mu.Unlock()

@@ -18,7 +18,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// youngKeeper grants everything, and never leads long enough for a lease to end.
+// youngKeeper is a fake lock manager that grants everything and is never the leader long enough for
+// a lease to expire.
 type youngKeeper struct {
 	rpcclient.Directory
 	mu     sync.Mutex

@@ -11,40 +11,42 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// Holder has locks that end together: those of a transaction. The zero Holder has none.
+// Holder owns a set of locks that are released together, usually those of a transaction. The zero
+// Holder has no locks.
 type Holder struct {
 	holds   []hold
-	first   [1]hold // so that most statements allocate nothing
-	at      int     // in Client.holders
+	first   [1]hold // inline storage, so that most statements do not allocate
+	at      int     // index in Client.holders
 	taken   Mark
 	ended   bool
-	lasting bool        // they are a session's, and outlive this gateway
-	leased  atomic.Bool // the keeper has heard of one of them
+	lasting bool        // the locks belong to a session and can outlive this gateway
+	leased  atomic.Bool // at least one lock was sent to the lock manager
 }
 
-// Mark is a moment in the life of a Holder; 0 is its beginning.
+// Mark is a position in the sequence of a Holder's locks, for savepoints. 0 is the beginning.
 type Mark uint32
 
 type hold struct {
 	lock.Claim
-	lease *lease // nil: only this gateway knows of it
-	mark  Mark   // before it
+	lease *lease // nil if only this gateway knows of the lock
+	mark  Mark   // the Holder's position before this lock
 	waits bool
 }
 
-// Patience says how a lock is waited for.
+// Patience holds the options for waiting for a lock.
 type Patience struct {
 	NoWait  bool
-	Timeout time.Duration // 0: none
-	// Txn and Born name the transaction that waits, if there is one, and its age.
+	Timeout time.Duration // 0 means no limit
+	// Txn and Born are the ID and start time of the waiting transaction, if any, for deadlock
+	// detection.
 	Txn  plan.TxnID
 	Born int64
 }
 
-// ErrTaken says that a lock would have to be waited for.
+// ErrTaken means that a lock is not available without waiting.
 var ErrTaken = dberr.New(dberr.LockNotAvailable, "could not obtain lock")
 
-// ErrTooMany says that a session or a transaction has all the locks that it may.
+// ErrTooMany means that a session or transaction has reached its maximum number of locks.
 var ErrTooMany = dberr.New(dberr.OutOfMemory, "out of shared memory").
 	WithDetail("A session may have %d locks, and so may a transaction.", lock.MaxOwned)
 
@@ -55,7 +57,8 @@ var (
 			WithHint("Run the transaction again.")
 )
 
-// Quick takes a lock if nobody has to be asked for it, and tells whether h has it.
+// Quick takes a lock if that is possible without contacting the lock manager, and reports whether h
+// holds it.
 func (c *Client) Quick(h *Holder, claim *lock.Claim) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +74,7 @@ func (c *Client) Quick(h *Holder, claim *lock.Claim) bool {
 	return true
 }
 
-// add gives h a hold, which is good while the caller holds c.mu.
+// add adds a lock to h. The returned pointer is valid only while the caller holds c.mu.
 func (c *Client) add(h *Holder, claim *lock.Claim) *hold {
 	if len(h.holds) == 0 {
 		h.holds, h.at = h.first[:0], len(c.holders)
@@ -82,7 +85,8 @@ func (c *Client) add(h *Holder, claim *lock.Claim) *hold {
 	return &h.holds[len(h.holds)-1]
 }
 
-// enlist makes a hold one that the keeper can be told of. Caller holds c.mu.
+// enlist gives a lock an ID and a lease, so that it can be sent to the lock manager. The caller
+// holds c.mu.
 func (c *Client) enlist(h *Holder, x *hold) {
 	x.ID, x.Volatile = c.newID(h), c.alone
 	x.lease = &lease{id: x.ID}
@@ -90,9 +94,9 @@ func (c *Client) enlist(h *Holder, x *hold) {
 	h.leased.Store(true)
 }
 
-// Take takes a lock. If the keeper was asked for it, claim gets its ID.
+// Take takes a lock, waiting if necessary. If it contacts the lock manager, it sets claim.ID.
 func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
-	if p.Timeout > 0 { // the keeper sees to it, unless there is none
+	if p.Timeout > 0 { // The lock manager enforces the timeout. This covers the case that it is unreachable.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout+lock.Trust/2, errTimeout)
 		defer cancel()
@@ -129,7 +133,7 @@ func (c *Client) take(ctx context.Context, h *Holder, claim *lock.Claim, p Patie
 	return err
 }
 
-// want notes a claim that h is about to wait for.
+// want records a lock that h is about to wait for.
 func (c *Client) want(h *Holder, claim *lock.Claim) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +151,8 @@ func (c *Client) want(h *Holder, claim *lock.Claim) error {
 	return nil
 }
 
-// acquire waits at the keeper, and returns when the request was sent that succeeded.
+// acquire waits for a lock at the lock manager. It returns the time at which the successful request
+// was sent.
 func (c *Client) acquire(ctx context.Context, claim *lock.Claim, p Patience) (sent time.Time, err error) {
 	if c.alone && claim.Announced() {
 		if err := c.impose(ctx); err != nil {
@@ -173,7 +178,8 @@ func (c *Client) acquire(ctx context.Context, claim *lock.Claim, p Patience) (se
 	}
 }
 
-// drop forgets holds, and returns the IDs of those that the keeper may have. Caller holds c.mu.
+// drop removes the locks of h that match which, and returns the IDs of those that the lock manager
+// may know about. The caller holds c.mu.
 func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
 	if len(h.holds) == 0 {
 		return nil
@@ -194,14 +200,14 @@ func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
 	return ids
 }
 
-// Mark returns where Back leads.
+// Mark returns the current position of h, for a later call to Back.
 func (c *Client) Mark(h *Holder) Mark {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return h.taken
 }
 
-// Back releases what was taken since a mark.
+// Back releases the locks that were taken since a mark.
 func (c *Client) Back(h *Holder, to Mark) {
 	c.mu.Lock()
 	ids := c.drop(h, func(x hold) bool { return x.mark >= to })
@@ -209,10 +215,11 @@ func (c *Client) Back(h *Holder, to Mark) {
 	c.Release(ids)
 }
 
-// End releases all locks of h, which takes none any more.
+// End releases all locks of h. h cannot take further locks.
 func (c *Client) End(h *Holder) { c.Release(c.abandon(h)) }
 
-// abandon is End that leaves it to others to renew or release the claims.
+// abandon is like End, but only returns the IDs. Renewing or releasing the locks is left to the
+// caller or the frontend.
 func (c *Client) abandon(h *Holder) []uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -220,10 +227,10 @@ func (c *Client) abandon(h *Holder) []uint64 {
 	return c.drop(h, func(hold) bool { return true })
 }
 
-// fresh is how old a renewal may be that Check relies on.
+// fresh is the maximum age of a renewal that Check relies on.
 const fresh = 2 * lock.RenewEvery
 
-// Check fails unless h has all its locks, and will have them for lock.Trust.
+// Check fails unless h still has all its locks and will keep them for at least lock.Trust.
 func (c *Client) Check(ctx context.Context, h *Holder) error {
 	for h.leased.Load() {
 		stale, lost := c.stale(h)

@@ -8,9 +8,9 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// Session has the advisory locks of a session during one statement, and belongs to its goroutine.
-// They come from the frontend, which hears at the end what has changed; until then the new ones are
-// renewed here.
+// Session holds the advisory locks of a session during one statement, and belongs to the
+// statement's goroutine. The frontend sends the locks with the request and receives the changes
+// with the result. Until then, the gateway renews the newly taken locks.
 type Session struct {
 	c       *Client
 	claims  []lock.Claim
@@ -18,7 +18,7 @@ type Session struct {
 	taken   Holder
 }
 
-// Session begins a statement of a session that has claims. End must follow.
+// Session begins a statement of a session that holds the given locks. The caller must call End.
 func (c *Client) Session(claims []lock.Claim) *Session {
 	return &Session{c: c, claims: slices.Clone(claims), changed: map[uint64]lock.Claim{}, taken: Holder{lasting: true}}
 }
@@ -27,7 +27,7 @@ func (s *Session) find(k lock.Key, m lock.Mode) int {
 	return slices.IndexFunc(s.claims, func(c lock.Claim) bool { return c.Key == k && c.Mode == m })
 }
 
-// Lock takes a lock, or counts it once more.
+// Lock takes a lock, or increments its count if the session already holds it.
 func (s *Session) Lock(ctx context.Context, claim *lock.Claim, p Patience) error {
 	i := s.find(claim.Key, claim.Mode)
 	if i < 0 {
@@ -44,7 +44,7 @@ func (s *Session) Lock(ctx context.Context, claim *lock.Claim, p Patience) error
 	return nil
 }
 
-// Unlock counts a lock once less, and tells whether the session had it.
+// Unlock decrements the count of a lock, and reports whether the session held it.
 func (s *Session) Unlock(k lock.Key, m lock.Mode) bool {
 	i := s.find(k, m)
 	if i < 0 {
@@ -70,13 +70,13 @@ func (s *Session) release(from, to int) {
 	}
 	s.c.mu.Lock()
 	for _, id := range s.c.drop(&s.taken, func(x hold) bool { return s.changed[x.ID].Count == 0 }) {
-		delete(s.changed, id) // the frontend has never heard of it
+		delete(s.changed, id) // The frontend never knew of this lock.
 	}
 	s.c.mu.Unlock()
 	s.c.Release(ids)
 }
 
-// End returns the claims whose counts have changed. With an error some may be lost.
+// End returns the locks whose counts have changed. An error means that some of them may be lost.
 func (s *Session) End() ([]lock.Claim, error) {
 	defer s.c.abandon(&s.taken)
 	return slices.Collect(maps.Values(s.changed)), s.c.Check(context.Background(), &s.taken)

@@ -12,31 +12,33 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// watch is how well a gateway knows which tables others want.
+// watch tracks whether the gateway's knowledge of announced locks is current.
 type watch struct {
-	until    time.Time         // no LOCK TABLE is granted before without this gateway
-	failures int               // in a row
-	tried    chan struct{}     // closed, and replaced, after each request
-	ever     map[lock.Key]bool // tables that somebody has wanted
+	until    time.Time         // until then, no explicit lock is granted without this gateway's acknowledgement
+	failures int               // consecutive failed polls
+	tried    chan struct{}     // closed and replaced after each poll
+	ever     map[lock.Key]bool // tables that were ever announced in SHARE mode or higher
 }
 
-// cutOff is after how many failures the keeper counts as out of reach. One may come of a pause.
+// cutOff is the number of consecutive failures after which the lock manager counts as unreachable.
+// A single failure may be caused by a process pause.
 const cutOff = 2
 
-// informed tells whether c.wanted can be relied on for a table. While the keeper is out of reach
-// tables that nobody has ever locked stay in service. Caller holds c.mu.
+// informed reports whether c.wanted can be relied on for a table. While the lock manager is
+// unreachable, tables that have never been locked explicitly stay in service. The caller holds
+// c.mu.
 func (c *Client) informed(table lock.Key) bool {
 	w := &c.watch
 	return c.alone || time.Until(w.until) > 0 || w.failures >= cutOff && !w.ever[table]
 }
 
-// inform waits until the gateway is informed of the table of a claim.
+// inform waits until c.wanted can be relied on for the table of a lock request.
 func (c *Client) inform(ctx context.Context, claim *lock.Claim) error {
 	var began time.Time
 	for !c.alone && claim.Key.Space == lock.Table {
 		c.mu.Lock()
 		informed, tried := c.informed(claim.Key), c.watch.tried
-		if claim.Announced() { // the keeper has to wait for this gateway, too
+		if claim.Announced() { // An explicit lock requires that the lock manager also waits for this gateway.
 			informed = time.Until(c.watch.until) > 0
 		}
 		c.mu.Unlock()
@@ -58,12 +60,12 @@ func (c *Client) inform(ctx context.Context, claim *lock.Claim) error {
 	return nil
 }
 
-// contested tells whether a LOCK TABLE conflicts with a claim. Caller holds c.mu.
+// contested reports whether an announced explicit lock conflicts with claim. The caller holds c.mu.
 func (c *Client) contested(claim *lock.Claim) bool {
 	return slices.ContainsFunc(c.wanted[claim.Key], func(w lock.Claim) bool { return w.Conflicts(claim) })
 }
 
-// withdraw takes back what a gateway that is alone has announced to itself. Caller holds c.mu.
+// withdraw removes a lock that a standalone gateway has announced to itself. The caller holds c.mu.
 func (c *Client) withdraw(claim *lock.Claim) {
 	if !c.alone || !claim.Announced() {
 		return
@@ -74,13 +76,14 @@ func (c *Client) withdraw(claim *lock.Claim) {
 	}
 }
 
-// Watch heeds what the keeper announces, until ctx ends. A node that is started again takes over its
-// claim, so that nobody waits for the former process.
+// Watch polls the lock manager for announcements and acknowledges them, until ctx ends. A restarted
+// node takes over the lease of its previous process, so that no lock request waits for that
+// process.
 func (c *Client) Watch(ctx context.Context) error {
 	self := []lock.Claim{{ID: rpcclient.WatchID(c.node), Key: lock.Key{Space: lock.Gateway}}}
 	op := &plan.Locking{Verb: lock.Watch, Claims: self}
 	for ctx.Err() == nil {
-		if c.router.Snapshot().ShardOf(0) == nil { // a keeper that is yet to come is not out of reach
+		if c.router.Snapshot().ShardOf(0) == nil { // A lock manager that does not exist yet must not count as unreachable.
 			time.Sleep(pause)
 			continue
 		}
@@ -97,11 +100,12 @@ func (c *Client) Watch(ctx context.Context) error {
 	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*pause)
 	defer cancel()
-	_, _ = c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: lock.IDs(self)}) // else it is waited for, for a lease
+	_, _ = c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: lock.IDs(self)}) // On failure, explicit locks wait until the lease expires.
 	return nil
 }
 
-// look asks for the announcements once, and returns their IDs when they are heeded.
+// look polls for announcements once. It registers the conflicting implicit locks and returns the
+// IDs to acknowledge.
 func (c *Client) look(ctx context.Context, op *plan.Locking) ([]uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, op.Wait+2*lock.RenewEvery)
 	defer cancel()
@@ -116,7 +120,7 @@ func (c *Client) look(ctx context.Context, op *plan.Locking) ([]uint64, error) {
 		}
 		for _, a := range announced {
 			c.wanted[a.Key] = append(c.wanted[a.Key], a)
-			w.ever[a.Key] = w.ever[a.Key] || a.Mode >= lock.Share // weaker ones keep no query or write out
+			w.ever[a.Key] = w.ever[a.Key] || a.Mode >= lock.Share // Weaker modes block no query or write.
 		}
 	}
 	close(w.tried)
@@ -128,7 +132,8 @@ func (c *Client) look(ctx context.Context, op *plan.Locking) ([]uint64, error) {
 	return lock.IDs(announced), c.impose(ctx)
 }
 
-// impose tells the keeper of the claims that were granted here and are contested now.
+// impose registers with the lock manager the locally granted locks that conflict with an announced
+// lock.
 func (c *Client) impose(ctx context.Context) error {
 	c.imposing.Lock()
 	defer c.imposing.Unlock()
@@ -154,7 +159,8 @@ func (c *Client) impose(ctx context.Context) error {
 	if err == nil {
 		c.confirm(leases, refused, sent)
 	}
-	// The release of one that has ended meanwhile may have come first.
+	// If a lock ended in the meantime, its release may have overtaken the registration. Release it
+	// again.
 	c.mu.Lock()
 	maps.DeleteFunc(leases, func(id uint64, _ *lease) bool { return c.leases[id] != nil })
 	c.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// slowKeeper answers after a while.
+// slowKeeper is a fake lock manager that responds after a delay.
 type slowKeeper struct{ rpcclient.Directory }
 
 func (k slowKeeper) Storage(string) rpcclient.Storage { return k }
@@ -24,7 +24,7 @@ func (slowKeeper) Execute(context.Context, *wire.ExecuteRequest, func(*value.Bat
 	return &wire.ExecuteReply{}, nil
 }
 
-// A LOCK TABLE overlooks the statements of a gateway that the keeper does not know.
+// LOCK TABLE would miss the statements of a gateway that the lock manager does not know about.
 func TestAGatewayOfANewClusterUsesNoTableBeforeTheKeeperKnowsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		follower := new(catalog.Follower)
