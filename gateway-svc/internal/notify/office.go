@@ -1,8 +1,9 @@
-// Package notify sends the notifications of a gateway's transactions to all frontends: announced
-// before the commit, and its outcome afterwards. Frontends know who listens; see
-// docs/internals/notifications.md.
+// Package notify sends the notifications of a gateway's transactions to all frontends. It announces
+// them before the commit, and sends the outcome afterwards. The frontends track which sessions
+// listen. See docs/internals/notifications.md.
 //
-// An Office is safe for concurrent use, and does nothing while nobody notifies.
+// An Office is the gateway's notifier, and a wire.Letter is one of its messages. An Office is safe
+// for concurrent use, and is idle while there are no notifications.
 package notify
 
 import (
@@ -20,17 +21,19 @@ import (
 )
 
 const (
-	// patience is how long a frontend may take to answer, again how long it is left alone then.
+	// patience is how long a frontend may take to respond, and retryDelay is the pause after a
+	// failed request.
 	patience, again = 3 * time.Second, 100 * time.Millisecond
-	// beat is how often frontends hear of a gateway that owes them an outcome.
+	// beat is the interval of the heartbeats that a gateway sends to frontends while an outcome is
+	// pending.
 	beat = time.Second
-	// postBytes is the size beyond which a post takes no more letters.
+	// postBytes is the size at which no more messages are added to a request.
 	postBytes = 1 << 20
-	// maxBacklog is how many bytes wait for a frontend that does not answer.
+	// maxBacklog limits the bytes that are queued for an unresponsive frontend.
 	maxBacklog = 2 * MaxBytes
 )
 
-// Office sends the letters of one gateway.
+// Office sends the notification messages of one gateway.
 type Office struct {
 	id        uint64
 	frontends func() []rpcclient.Peer
@@ -39,10 +42,10 @@ type Office struct {
 	stop      context.CancelFunc
 
 	mu        sync.Mutex // guards the fields below, and the routes
-	last      uint64     // number of a letter
+	last      uint64     // number of the last message
 	undecided int
 	routes    map[address]*route
-	progress  chan struct{} // closed and replaced when a route has made some
+	progress  chan struct{} // closed and replaced whenever a route completes a request
 }
 
 type address struct {
@@ -50,25 +53,25 @@ type address struct {
 	epoch uint64
 }
 
-// route is the way to a frontend, for as long as there is something to tell it.
+// route is the message queue for one frontend. It exists only while there is something to send.
 type route struct {
-	letters []wire.Letter // that it has not taken
+	letters []wire.Letter // messages that the frontend has not acknowledged
 	bytes   int
-	away    bool // its last post failed: nobody waits for it
+	away    bool // the last request failed, so senders do not wait for this frontend
 	more    chan struct{}
 }
 
-// New returns an Office that writes to these frontends.
+// New returns an Office that sends to the given frontends.
 func New(frontends func() []rpcclient.Peer, log *slog.Logger) *Office {
 	o := &Office{log: log, id: rand.Uint64(), frontends: frontends, routes: map[address]*route{}, progress: make(chan struct{})}
 	o.ctx, o.stop = context.WithCancel(context.Background())
 	return o
 }
 
-// Stop gives up what frontends have not taken.
+// Stop abandons the messages that frontends have not acknowledged.
 func (o *Office) Stop() { o.stop() }
 
-// Waiting returns the bytes that frontends have not taken.
+// Waiting returns the size of the unacknowledged messages, in bytes.
 func (o *Office) Waiting() (n int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -78,8 +81,9 @@ func (o *Office) Waiting() (n int64) {
 	return n
 }
 
-// Announce tells of a transaction that is about to commit. decide must follow, with the commit's
-// error. Both return when all frontends know that can be reached.
+// Announce sends the notifications of a transaction that is about to commit. The caller must then
+// call decide with the commit's error. Both return when all reachable frontends have received the
+// message.
 func (o *Office) Announce(all []wire.Notification) (decide func(error)) {
 	number := o.send(wire.Letter{Notifications: all}, +1)
 	return func(err error) {
@@ -94,7 +98,8 @@ func (o *Office) Announce(all []wire.Notification) (decide func(error)) {
 	}
 }
 
-// send returns the number of a letter when it has arrived.
+// send queues a message for all frontends, waits until the reachable ones have received it, and
+// returns its number.
 func (o *Office) send(l wire.Letter, undecided int) uint64 {
 	frontends, size := o.frontends(), l.Size()
 	o.mu.Lock()
@@ -128,7 +133,7 @@ func (o *Office) onItsWay(number uint64) bool {
 	return false
 }
 
-// carry takes a route's letters to its frontend until there are none to come, or it is no more.
+// carry delivers a route's messages until no more are expected or the frontend is gone.
 func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
 	for {
 		o.mu.Lock()
@@ -163,7 +168,7 @@ func (o *Office) post(f rpcclient.Frontend, letters []wire.Letter) error {
 	return err
 }
 
-// posted notes what became of letters, and tells whether the route goes on.
+// posted records the result of a request, and reports whether the route is still needed.
 func (o *Office) posted(to address, r *route, letters []wire.Letter, err error) bool {
 	gone := o.ctx.Err() != nil ||
 		err != nil && !slices.ContainsFunc(o.frontends(), func(f rpcclient.Peer) bool { return to == address{f.Node, f.Epoch} })
@@ -197,7 +202,7 @@ func (r *route) wake() {
 	}
 }
 
-// next returns the letters of the next post.
+// next returns the messages for the next request.
 func (r *route) next() []wire.Letter {
 	select {
 	case <-r.more:
@@ -210,7 +215,7 @@ func (r *route) next() []wire.Letter {
 	return r.letters[:n]
 }
 
-// taken forgets the letters up to a number.
+// taken removes the acknowledged messages, up to the given number.
 func (r *route) taken(number uint64) {
 	for len(r.letters) > 0 && r.letters[0].Number <= number {
 		r.letters, r.bytes = r.letters[1:], r.bytes-r.letters[0].Size()

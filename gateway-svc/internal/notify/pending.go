@@ -5,20 +5,20 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// MaxBytes bounds the notifications of a transaction.
+// MaxBytes limits the total size of a transaction's notifications.
 const MaxBytes = 16 << 20
 
-// PostgreSQL's bounds, in bytes.
+// These are PostgreSQL's limits, in bytes.
 const maxChannel, maxPayload = 63, 7999
 
-// Pending are notifications that wait for a commit, each once. Nil has none.
+// Pending is the deduplicated list of notifications that wait for a commit. A nil Pending is empty.
 type Pending struct {
 	all   []wire.Notification
 	has   map[wire.Notification]bool
 	bytes int
 }
 
-// All returns them in their order.
+// All returns the notifications in order.
 func (p *Pending) All() []wire.Notification {
 	if p == nil {
 		return nil
@@ -26,7 +26,7 @@ func (p *Pending) All() []wire.Notification {
 	return p.all
 }
 
-// With adds those that are new, and returns p or what takes the place of nil.
+// With adds the notifications that are not duplicates. It returns p, or a new Pending if p is nil.
 func (p *Pending) With(more ...wire.Notification) (*Pending, error) {
 	if p == nil {
 		p = &Pending{has: map[wire.Notification]bool{}}
@@ -50,7 +50,7 @@ func (p *Pending) With(more ...wire.Notification) (*Pending, error) {
 	return p, nil
 }
 
-// Keep takes back all but the first n.
+// Keep discards all notifications except the first n.
 func (p *Pending) Keep(n int) {
 	if p == nil {
 		return
