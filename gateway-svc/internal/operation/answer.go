@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// pageBytes is from how many bytes of documents on a page ends.
+// pageBytes is the total document size at which a page ends.
 const pageBytes = 4 << 20
 
 var (
@@ -21,29 +21,29 @@ var (
 	}
 )
 
-// Answer is the sink of a Statement. It keeps the documents until the statement has ended well.
+// Answer is the sink of a Statement. It buffers the documents until the statement has succeeded.
 type Answer struct {
-	rpcclient.Sink // the client's
+	rpcclient.Sink // the client's sink
 
 	s     *Statement
 	env   *value.Env
 	rows  [][4]value.Value
-	last  []string // key
+	last  []string // key of the last document
 	bytes int
 }
 
-// Answer returns the sink for s, whose documents are to go to client.
+// Answer returns the sink for s, which will send the documents to client.
 func (s *Statement) Answer(client rpcclient.Sink, env *value.Env) *Answer {
 	return &Answer{Sink: client, s: s, env: env}
 }
 
-// Columns has nothing to learn.
+// Columns does nothing, because the columns are already known.
 func (a *Answer) Columns([]rpcclient.Column) error { return nil }
 
-// Batch makes documents of rows.
+// Batch converts rows to documents.
 func (a *Answer) Batch(b *value.Batch) error {
 	var row []value.Value
-	keyEnv := &value.Env{ExtraFloatDigits: 1, Types: a.env.Types} // every session reads these keys alike
+	keyEnv := &value.Env{ExtraFloatDigits: 1, Types: a.env.Types} // Keys are formatted independently of session settings.
 	for i := range b.N {
 		if len(a.rows) == a.s.limit || a.bytes >= pageBytes {
 			a.rows[len(a.rows)-1][3] = value.NewText(cursorOf(a.last))
@@ -89,7 +89,8 @@ func (a *Answer) document(row []value.Value) (doc []byte, err error) {
 	return append(doc, '}'), nil
 }
 
-// Send hands the documents to the client. Of the statement's tag it makes the operation's.
+// Send sends the documents to the client, and converts the statement's command tag to the
+// operation's.
 func (a *Answer) Send(tag string) (string, error) {
 	op, found := a.s.op, len(a.rows)
 	if op.Verb == rpcclient.Delete && tag != "DELETE 0" {
@@ -123,12 +124,13 @@ func textArray(texts []string) value.Value {
 	return value.NewArray(text, elems)
 }
 
-// cursorOf returns the cursor behind a key: its parts, each ended by what no text has.
+// cursorOf returns the cursor that continues after a key. Each part of the key is terminated by a
+// zero byte, which text cannot contain.
 func cursorOf(key []string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(strings.Join(key, "\x00") + "\x00"))
 }
 
-// keyOfCursor returns nil for what is no cursor.
+// keyOfCursor decodes a cursor. It returns nil if the cursor is invalid.
 func keyOfCursor(cursor string) []string {
 	b, err := base64.RawURLEncoding.DecodeString(cursor)
 	parts, ok := strings.CutSuffix(string(b), "\x00")

@@ -31,7 +31,7 @@ func (s *Statement) Plan(p *physical.Prepared) (*physical.Prepared, error) {
 	return p, nil
 }
 
-// replace is update for an engine with engine.KeyAccess, which has no UPDATE.
+// replace generates an update for an engine with engine.KeyAccess, which has no UPDATE.
 func (w *writer) replace(values []string) string {
 	w.locks = true
 	var names, from []string
@@ -45,7 +45,8 @@ func (w *writer) replace(values []string) string {
 	return fmt.Sprintf("UPSERT INTO %s (%s) SELECT %s FROM %[1]s%[4]s RETURNING %s", w.table, list(names), list(from), w.where, w.row)
 }
 
-// deleteEntry is delete for an entry of which an ETag is demanded: SQL deletes those by key only.
+// deleteEntry generates a delete with an ETag condition for an engine with engine.KeyAccess, whose
+// DELETE accepts only a key.
 func (w *writer) deleteEntry() string {
 	w.locks = true
 	names, params := w.keyed()

@@ -1,9 +1,10 @@
-// Package operation makes statements of operations without SQL, and documents of their rows.
+// Package operation translates document operations, such as get, put and patch, into SQL
+// statements, and converts the resulting rows to documents.
 //
-// The text of such a statement has names of the catalog only; all that the client gave is in
-// parameters. So its plan is cached, and constraints, indexes, locks and retries are those of
-// SQL. A document has a field for each column; in a schemaless collection the fields of column
-// doc stand in its place.
+// The generated SQL contains only names from the catalog. All client input is passed as parameters.
+// The plan can therefore be cached, and constraints, indexes, locks and retries work as they do for
+// SQL. A document has one field per column. In a schemaless collection, the fields of the column
+// doc appear in place of that column.
 package operation
 
 import (
@@ -20,7 +21,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The rows of a page.
+// The default and maximum number of rows in a page.
 const (
 	defaultLimit = 100
 	maxLimit     = 1000
@@ -28,23 +29,23 @@ const (
 
 // Statement is an operation on one version of a collection.
 type Statement struct {
-	// SQL yields all columns and their ETag, unless it deletes.
+	// SQL returns all columns and the row's ETag, unless it is a delete.
 	SQL string
 
 	op      *rpcclient.Operation
 	coll    *catalog.Collection
 	byKey   engine.KeyAccess // nil unless SQL reaches rows only by key
 	columns []*catalog.Column
-	keyAt   []int           // where the key is among columns
-	rest    *catalog.Column // that has the other fields of a schemaless document
+	keyAt   []int           // positions of the key in columns
+	rest    *catalog.Column // column that holds the remaining fields of a schemaless document
 	doc     value.Node
 	limit   int
 	key     []string     // the first parameters
-	args    []value.Node // the others
+	args    []value.Node // the remaining parameters
 	locks   bool         // it reads a row and then writes it, and byKey must lock the key
 }
 
-// New returns the statement that carries out op on c.
+// New returns the statement that executes op on c.
 func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
 	e := engines.Of(c)
 	if err := e.CheckUse(c, engine.DocumentOperation); err != nil {
@@ -77,7 +78,7 @@ func invalid(format string, args ...any) error {
 	return dberr.New(dberr.InvalidParameterValue, format, args...)
 }
 
-// check refuses what does not fit the verb, and reads document and cursor.
+// check rejects arguments that do not fit the verb, and parses the document and the cursor.
 func (s *Statement) check() (err error) {
 	op := s.op
 	keyless := op.Verb == rpcclient.Insert || op.Verb == rpcclient.List
@@ -124,7 +125,7 @@ func (s *Statement) param(n value.Node) string {
 	return "$" + strconv.Itoa(len(s.key)+len(s.args))
 }
 
-// Params returns the parameters, in the types that the plan of SQL takes.
+// Params returns the parameter values, converted to the types that the plan expects.
 func (s *Statement) Params(types []value.Type, env *value.Env) (params []value.Value, err error) {
 	params = make([]value.Value, len(s.key)+len(s.args))
 	for i := range params {
@@ -140,7 +141,8 @@ func (s *Statement) Params(types []value.Type, env *value.Env) (params []value.V
 	return params, nil
 }
 
-// keyPart reads a column of the key. The document may repeat it.
+// keyPart parses one column of the key. If the document also has that field, the values must be
+// equal.
 func (s *Statement) keyPart(i int, t value.Type, env *value.Env) (value.Value, error) {
 	name := s.columns[s.keyAt[i]].Name
 	v, err := value.Parse(t, s.key[i], env)

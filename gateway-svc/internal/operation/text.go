@@ -13,14 +13,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// writer puts the text of a statement together.
+// writer generates the SQL text of a statement.
 type writer struct {
 	*Statement
 	table string
-	names []string // of columns
+	names []string // quoted column names
 	etag  string
-	row   string // what is returned
-	where string // finds the key, if its ETag is as demanded
+	row   string // the select or RETURNING list
+	where string // matches the key, and the ETag if one is required
 }
 
 func list(items []string) string { return strings.Join(items, ", ") }
@@ -84,10 +84,11 @@ func (w *writer) condition() (string, error) {
 
 func (w *writer) get() string { return "SELECT " + w.row + " FROM " + w.table + w.where }
 
-// page reads one row beyond the page, which tells whether there is another.
+// page generates the query for a page. It reads one extra row to find out whether another page
+// follows.
 func (w *writer) page() string {
 	if w.byKey != nil {
-		return w.get() // for its types: see Plan
+		return w.get() // Only the types of this query are used. See Plan.
 	}
 	names, params := w.keyed()
 	text := "SELECT " + w.row + " FROM " + w.table
@@ -108,20 +109,20 @@ func (w *writer) delete() string {
 	return "DELETE FROM " + w.table + w.where
 }
 
-// drawsKey tells whether new rows cannot be given their key.
+// drawsKey reports whether the key is generated, so that a new row cannot be given one.
 func (w *writer) drawsKey() bool {
 	return slices.ContainsFunc(w.keyAt, func(at int) bool { return computed(w.columns[at]) })
 }
 
 func computed(c *catalog.Column) bool { return c.Generated != nil || c.Identity == catalog.Always }
 
-// settable tells whether a document says what a column has. What it says of the others is
-// passed over, so that one that was read can be written.
+// settable reports whether a document can set a column. Fields for other columns are ignored, so
+// that a document that was read can be written back.
 func (w *writer) settable(c *catalog.Column) bool {
 	return !computed(c) && (w.op.Verb == rpcclient.Insert || !w.coll.IsKey(c.ID))
 }
 
-// values returns the expression for each column; none where the document has no such field.
+// values returns the SQL expression for each column, or "" if the document has no such field.
 func (w *writer) values() ([]string, error) {
 	rest, err := w.otherFields()
 	if err != nil {
@@ -149,14 +150,14 @@ func merged(column string, t value.Type, patch string) string {
 	switch t.Kind {
 	case value.JSON, value.JSONB:
 		return fmt.Sprintf("jsonb_merge_patch(coalesce(%s::jsonb, '{}'), %s)", column, patch)
-	case value.Record: // CASE is a NULL of its type
+	case value.Record: // The CASE expression is a NULL of the column's type.
 		return fmt.Sprintf("jsonb_populate_record(CASE WHEN false THEN %s END, %s)",
 			column, merged("to_jsonb("+column+")", value.Of(value.JSONB), patch))
 	}
 	return patch
 }
 
-// otherFields returns the fields of the document that are no columns.
+// otherFields returns the fields of the document that are not columns.
 func (w *writer) otherFields() (value.Node, error) {
 	var b value.JSONBuilder
 	b.BeginObject()
@@ -184,7 +185,7 @@ func (s *Statement) isColumn(field string) bool {
 	return c != nil && c != s.rest
 }
 
-// insert writes a row that need not be there.
+// insert generates a write of a row that may not exist yet.
 func (w *writer) insert(values []string) string {
 	names, params := w.keyed()
 	for i := range w.key {
@@ -204,7 +205,7 @@ func (w *writer) insert(values []string) string {
 	case w.op.Verb == rpcclient.Insert:
 	case w.op.IfAbsent:
 		conflict = " ON CONFLICT (" + list(names) + ") DO NOTHING"
-	case set != nil && w.coll.Engine.Has(catalog.Updates) && slices.ContainsFunc(w.columns, computed): // an identity stays
+	case set != nil && w.coll.Engine.Has(catalog.Updates) && slices.ContainsFunc(w.columns, computed): // Keep the identity value of an existing row.
 		conflict = " ON CONFLICT (" + list(names) + ") DO UPDATE SET " + list(set)
 	default:
 		verb = "UPSERT"
@@ -212,7 +213,7 @@ func (w *writer) insert(values []string) string {
 	return fmt.Sprintf("%s INTO %s (%s) VALUES (%s)%s RETURNING %s", verb, w.table, list(w.names), list(values), conflict, w.row)
 }
 
-// update writes a row that is there.
+// update generates a write of an existing row.
 func (w *writer) update(values []string) string {
 	if w.byKey != nil {
 		return w.replace(values)
