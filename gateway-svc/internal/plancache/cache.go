@@ -1,11 +1,10 @@
-// Package plancache keeps plans by what they were made of: the text, the types
-// of its parameters, and what of the session its names depend on.
+// Package plancache caches query plans. The key consists of the statement text, its parameter
+// types, and the session state that name resolution depends on.
 //
-// An entry says which collections, in which versions, and which names it rests
-// on. Whoever takes one checks it against the catalog snapshot that he runs on
-// (Valid); EvictStale drops entries whose collections changed, so that they
-// hold no memory. A Cache is bounded, the least recently used entry goes first,
-// and safe for concurrent use.
+// An entry records the collection versions and names that its plans depend on. Before use, it is
+// checked against the statement's catalog snapshot (Valid). EvictStale also drops entries whose
+// collections have changed, to free their memory. A Cache is bounded, evicts the least recently
+// used entry first, and is safe for concurrent use.
 package plancache
 
 import (
@@ -16,22 +15,22 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Key names a plan.
+// Key identifies a cached statement.
 type Key struct {
 	SQL        string
 	Params     string // OIDs, 4 bytes each
 	SearchPath string
-	PassedOver string // those of its schemas that the user may not use
+	PassedOver string // schemas in SearchPath that the user may not use
 	Temp       string // the session's temporary schema, if it has one
-	Draft      string // whose changes of the schema the plan sees
+	Draft      string // transaction whose uncommitted DDL the plan sees
 	User       string
 	Database   string
-	// What the session's settings tell the planner.
+	// These are the session settings that affect planning.
 	LookupKeys   int32
 	WrittenOrder bool
 }
 
-// Stats counts what a Cache was good for.
+// Stats holds the counters of a Cache.
 type Stats struct{ Hits, Misses, Invalid, Evicted uint64 }
 
 // These limit the estimated memory of all cached plans, and of those of one statement, in bytes.
@@ -40,18 +39,18 @@ const (
 	maxEntryBytes = maxBytes / 4
 )
 
-// Cache is the cache.
+// Cache is a bounded LRU cache of plans.
 type Cache struct {
 	limit int
 	seed  maphash.Seed
 
 	mu      sync.Mutex
-	entries map[Key]*list.Element // of *item
+	entries map[Key]*list.Element // values are *item
 	order   *list.List            // most recently used first
 	tables  map[catalog.ID]map[*list.Element]struct{}
 	stats   Stats
 	bytes   int // the sum of the items' sizes
-	// seen has hashes of keys that were offered once: see Offer.
+	// seen holds the hashes of recently offered keys. See Offer.
 	seen [8192]uint64
 }
 
@@ -71,7 +70,7 @@ func New(limit int) *Cache {
 	}
 }
 
-// Get returns the plan of that key, if there is one that is good for snap.
+// Get returns the entry for k, or nil if there is none that is valid for snap.
 func (c *Cache) Get(k Key, snap *catalog.Snapshot) *Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,15 +91,15 @@ func (c *Cache) Get(k Key, snap *catalog.Snapshot) *Entry {
 	return e
 }
 
-// Offer keeps a plan if it is the second time that its key comes: texts with
-// their constants written out come once, and would push out all others.
+// Offer caches a plan only if its key has been seen before. Texts with inline constants usually
+// occur once, and would otherwise evict all other plans.
 func (c *Cache) Offer(k Key, e *Entry) {
 	if c.Again(k) {
 		c.Put(k, e)
 	}
 }
 
-// Again tells whether a key comes again, lately and as far as is remembered.
+// Again records a key and reports whether it was seen recently. It may forget keys.
 func (c *Cache) Again(k Key) bool {
 	h := maphash.Comparable(c.seed, k)
 	c.mu.Lock()
@@ -111,7 +110,7 @@ func (c *Cache) Again(k Key) bool {
 	return again
 }
 
-// Put keeps a plan, unless it is too large.
+// Put caches a plan, unless it is too large.
 func (c *Cache) Put(k Key, e *Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +138,7 @@ func (c *Cache) Put(k Key, e *Entry) {
 	}
 }
 
-// Drop forgets the plans that rest on a collection.
+// Drop removes the plans that depend on a collection.
 func (c *Cache) Drop(id catalog.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,7 +148,7 @@ func (c *Cache) Drop(id catalog.ID) {
 	}
 }
 
-// Clear forgets everything.
+// Clear removes all plans.
 func (c *Cache) Clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,7 +158,7 @@ func (c *Cache) Clear() {
 	c.bytes = 0
 }
 
-// Len returns how many plans there are.
+// Len returns the number of entries.
 func (c *Cache) Len() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,7 +172,7 @@ func (c *Cache) Stats() Stats {
 	return c.stats
 }
 
-// remove takes an element out. Caller holds c.mu.
+// remove deletes an element. The caller holds c.mu.
 func (c *Cache) remove(el *list.Element) {
 	it := el.Value.(*item)
 	c.order.Remove(el)

@@ -53,7 +53,7 @@ func TestSecondOfferIsKept(t *testing.T) {
 	}
 }
 
-// A change makes the plans useless that rest on what changed, and no others.
+// A catalog change invalidates exactly the plans that depend on the changed collection.
 func TestChangesInvalidatePrecisely(t *testing.T) {
 	const a, b = catalog.FirstID, catalog.FirstID + 1
 	old := catalog.Build(coll(a, 1, "a"), coll(b, 1, "b"))
@@ -77,7 +77,8 @@ func TestChangesInvalidatePrecisely(t *testing.T) {
 	}
 }
 
-// A plan is refused that was not invalidated yet, or whose names lead elsewhere.
+// A stale plan is refused even before it has been evicted, and so is a plan whose names now resolve
+// differently.
 func TestValid(t *testing.T) {
 	const a = catalog.FirstID
 	old := catalog.Build(coll(a, 1, "a"))

@@ -10,20 +10,21 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// maxPlans is how many plans of one statement are kept.
+// maxPlans limits the cached plans per statement.
 const maxPlans = 4
 
-// Entry is the plans of a statement. It is immutable but for what Valid remembers.
+// Entry holds the plans of one statement. It is immutable, except for the result that Valid caches.
 type Entry struct {
-	// Plan is the newest. It says what all take and yield; For says which one to run.
+	// Plan is the newest plan. Its parameters and result columns apply to all plans. Use For to
+	// choose the plan to run.
 	Plan *physical.Prepared
-	// Basis is the statistics that they were made with.
+	// Basis identifies the statistics that the plans were made with.
 	Basis []statcache.Basis
-	// guarded are those that were made for certain values, the oldest first.
+	// guarded holds the plans that were made for particular parameter values, oldest first.
 	guarded []guarded
-	// valid is the catalog version at which the plans were last found good.
+	// valid is the catalog version at which the plans were last found valid.
 	valid atomic.Uint64
-	// types is the TypesStamp of that catalog: no plan outlives a change of any type.
+	// types is the TypesStamp of that catalog. A change to any type invalidates all plans.
 	types any
 	// planSize is the estimated memory of one of the plans, in bytes.
 	planSize int
@@ -31,7 +32,7 @@ type Entry struct {
 
 type guarded struct {
 	plan *physical.Prepared
-	rows float64 // that its nodes are expected to yield
+	rows float64 // sum of the estimated rows of the plan's nodes
 }
 
 // NewEntry returns an entry for a plan that was made with snap.
@@ -47,8 +48,8 @@ func (e *Entry) Sized(bytes int) *Entry {
 	return e
 }
 
-// With returns an entry with the plans of e, which may be nil, and one that was made
-// with snap for the values of an execution. Of too many the last one goes.
+// With returns an entry with the plans of e, which may be nil, plus a plan that was made with snap
+// for particular parameter values. If the entry is full, the new plan replaces the most recent one.
 func (e *Entry) With(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
 	next := NewEntry(p, snap, basis...)
 	if e != nil && e.Valid(snap) {
@@ -68,9 +69,9 @@ func (e *Entry) With(p *physical.Prepared, snap *catalog.Snapshot, basis ...stat
 	return next
 }
 
-// For returns the plan to run with these values; nil if one is to be made. When no
-// more are kept, the one for most rows serves the values that none suits: it wastes
-// a known time on few rows, where one for few may take any time on many.
+// For returns the plan to run with these parameter values, or nil if a new plan is needed. When the
+// entry is full and no plan suits the values, it returns the plan for the most rows. That plan
+// wastes a bounded time on few rows, whereas a plan for few rows can take arbitrarily long on many.
 func (e *Entry) For(params []value.Value) *physical.Prepared {
 	for _, g := range e.guarded {
 		if g.plan.Suits(params) {
@@ -91,8 +92,8 @@ func (e *Entry) For(params []value.Value) *physical.Prepared {
 	return most.plan
 }
 
-// Valid reports whether the plan is what planning with snap would yield: its
-// collections have the versions, and its names lead where they led.
+// Valid reports whether the plans are still correct for snap: their collections have the same
+// versions, and their names resolve to the same objects.
 func (e *Entry) Valid(snap *catalog.Snapshot) bool {
 	if e.valid.Load() == snap.Version {
 		return true
@@ -102,7 +103,7 @@ func (e *Entry) Valid(snap *catalog.Snapshot) bool {
 	}
 	for _, t := range e.Plan.Tables {
 		if t.ID < catalog.FirstID {
-			continue // a virtual table: those do not change
+			continue // Virtual tables never change.
 		}
 		if c := snap.Collection(t.ID); c == nil || c.Version != t.Version {
 			return false

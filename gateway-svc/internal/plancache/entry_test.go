@@ -12,7 +12,7 @@ import (
 
 func values(n int64) []value.Value { return []value.Value{value.NewInt(value.Int8, n)} }
 
-// madeFor is a plan for n rows, which is wrong for values of the other sign.
+// madeFor returns a plan for n rows, which is incorrect for values of the opposite sign.
 func madeFor(n int64) *physical.Prepared {
 	return &physical.Prepared{
 		Params:    []value.Type{value.Of(value.Int8)},
@@ -26,9 +26,9 @@ func madeFor(n int64) *physical.Prepared {
 
 func TestPlansByGuards(t *testing.T) {
 	snap := catalog.Build()
-	e := NewEntry(madeFor(0), snap) // as Describe leaves it: it takes no place
+	e := NewEntry(madeFor(0), snap) // As left by Describe. It does not count towards maxPlans.
 	made := map[*physical.Prepared]int64{}
-	for _, c := range []struct{ value, plan int64 }{ // plan 0: a new one
+	for _, c := range []struct{ value, plan int64 }{ // A plan of 0 means that a new plan is needed.
 		{1, 0}, {1, 1}, {900, 0}, {20, 0}, {1, 1}, {50, 0}, {7, 900}, {50, 50}, {-1, 0}, {-2, -1}, {50, 900}, {20, 20},
 	} {
 		p := e.For(values(c.value))
