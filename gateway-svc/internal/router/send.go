@@ -31,8 +31,8 @@ type Router struct {
 	hints map[uint32]hint
 }
 
-// hint is where a shard's leader was last. One of an older term replaces one of a newer
-// only where that is refuted (see denied).
+// hint is the last known leader of a shard. A hint from an older term replaces a newer one only if
+// the newer one has been refuted (see followRedirect).
 type hint struct {
 	node string
 	term uint64
@@ -43,11 +43,11 @@ func New(d rpcclient.Directory, c *catalog.Follower) *Router {
 	return &Router{directory: d, catalog: c, hints: map[uint32]hint{}}
 }
 
-// Snapshot returns the catalog that routes are found in.
+// Snapshot returns the catalog that contains the shard map.
 func (r *Router) Snapshot() *catalog.Snapshot { return r.catalog.Current() }
 
-// Try sends req once to the leader of a shard; a read that any replica may serve first to
-// the one in this process, if there is one. Rows go to sink.
+// Try sends req once to the leader of a shard, and passes the rows to sink. A read that any replica
+// may serve goes first to the replica in this process, if there is one.
 func (r *Router) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	node := r.leader(d)
 	if node == "" {
@@ -57,7 +57,7 @@ func (r *Router) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteReq
 	if here := r.near(d); here != "" && here != node && newest(req) {
 		reply, err := r.directory.Storage(here).Execute(ctx, req, sink)
 		switch dberr.CodeOf(err) {
-		case dberr.NotLeader, dberr.NoLeader: // the leader has to judge
+		case dberr.NotLeader, dberr.NoLeader: // Fall back to the leader.
 			r.failed(d, here, err)
 		default:
 			return reply, err
@@ -74,7 +74,7 @@ func errNoReplica(d *catalog.Shard) error {
 	return dberr.New(dberr.NoLeader, "shard %d has no replica", d.ID)
 }
 
-// address makes req one for a shard, with the time that is left.
+// address sets the target shard and the remaining timeout in req.
 func address(ctx context.Context, req *wire.ExecuteRequest, d *catalog.Shard) {
 	req.Shard, req.Epoch = d.ID, d.Epoch
 	req.TimeoutMS = wire.MaxTimeoutMS
@@ -83,7 +83,7 @@ func address(ctx context.Context, req *wire.ExecuteRequest, d *catalog.Shard) {
 	}
 }
 
-// near returns this process if it has a replica of a shard, or "".
+// near returns the name of this node if it has a replica of the shard, or "".
 func (r *Router) near(d *catalog.Shard) string {
 	if c, ok := r.directory.(interface{ Here() string }); ok {
 		if here := c.Here(); here != "" && d.On(here) {
@@ -93,21 +93,22 @@ func (r *Router) near(d *catalog.Shard) string {
 	return ""
 }
 
-// newest tells whether any replica may serve a request: one that reads the newest state
-// and belongs to no transaction.
+// newest reports whether any replica may serve a request. That is true for a read of the newest
+// state outside a transaction.
 func newest(req *wire.ExecuteRequest) bool {
 	return req.ReadTS == 0 && req.Txn.ID == (plan.TxnID{}) && req.Txn.Snapshot == 0 && reads(req.Op) && !req.Op.About().AtLeader
 }
 
-// Send sends req to the leader of the shard that owns vshard, and again, until
-// the deadline, while the error proves that nothing was done and more patience
-// may help; a read also where its answer was lost. Once rows have come nothing is
-// sent again. Send fails with LeaderTimeout if it finds no leader for r.LeaderTimeout.
+// Send sends req to the leader of the shard that owns p.VShard. It retries until the deadline as
+// long as the error is temporary and proves that nothing was executed. A read is also retried if
+// its response was lost. Nothing is retried once rows have been delivered. Send fails with
+// LeaderTimeout if it finds no leader for r.LeaderTimeout.
 func (r *Router) Send(ctx context.Context, p *Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	return r.SendUntil(ctx, time.Time{}, p, req, sink)
 }
 
-// SendUntil is Send that does not ask again after a time, unless that is zero. Unlike a deadline it ends no request.
+// SendUntil is like Send, but starts no retry after until, unless that is zero. Unlike a deadline,
+// it does not cancel a request in flight.
 func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	streamed := false
 	pass := sink
@@ -137,8 +138,8 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 		}
 		snap := r.Snapshot()
 		if now := snap.ShardOf(p.VShard); now != nil {
-			// What a transaction has at a shard that was split is lost with it, so that its
-			// next statement must not succeed.
+			// A transaction's state on a shard is lost when the shard is split, so its next statement
+			// must not succeed.
 			if now.ID != d.ID && (req.Txn.ID != (plan.TxnID{}) || !whole(snap, p.Op)) {
 				return nil, dberr.Wrap(err, dberr.ShardMoved, "shard %d was split", d.ID)
 			}
@@ -147,11 +148,11 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 	}
 }
 
-// reads tells which operations change nothing and lock nothing.
+// reads reports whether an operation neither writes nor locks.
 func reads(op plan.Op) bool { return op.About().Class == plan.Reads }
 
-// Patience tells whether an error proves that nothing was done, and goes away by
-// itself.
+// Patience reports whether an error is temporary and proves that nothing was executed, so that the
+// request can be retried.
 func Patience(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.Draining, dberr.Busy, dberr.Overloaded, dberr.ShardMoved, dberr.CannotConnectNow:
@@ -160,8 +161,8 @@ func Patience(err error) bool {
 	return false
 }
 
-// leader returns whom to ask: the leader as far as is known, or, while that one
-// cannot be reached, another replica, which may know better.
+// leader returns the node to send to: the last known leader or, while that is unreachable, another
+// replica, which may know the new leader.
 func (r *Router) leader(d *catalog.Shard) string {
 	r.mu.RLock()
 	h, ok := r.hints[d.ID]
@@ -182,8 +183,8 @@ func (r *Router) leader(d *catalog.Shard) string {
 	return node
 }
 
-// behind returns the next replica behind node that can be reached, or just the
-// next.
+// behind returns the first reachable replica after node, or simply the next one if none is
+// reachable.
 func (r *Router) behind(d *catalog.Shard, node string) string {
 	i := slices.Index(d.Replicas, node)
 	for n := 1; n < len(d.Replicas); n++ {
@@ -194,14 +195,14 @@ func (r *Router) behind(d *catalog.Shard, node string) string {
 	return d.Replicas[(i+1)%len(d.Replicas)]
 }
 
-// connected tells whether a node can be reached, as far as that is known.
+// connected reports whether a node is believed to be reachable.
 func (r *Router) connected(node string) bool {
 	c, ok := r.directory.(interface{ Connected(node string) bool })
 	return !ok || c.Connected(node)
 }
 
-// failed learns from an error of a replica who else may lead the shard: the one
-// that it names, or, where it does not know or cannot be reached, the next one.
+// failed updates a shard's leader hint after an error from one of its replicas. The new hint is the
+// leader that the replica named. If it named none or is unreachable, the hint is the next replica.
 func (r *Router) failed(d *catalog.Shard, node string, err error) {
 	e, ok := dberr.As(err)
 	if !ok {
@@ -225,8 +226,8 @@ func (r *Router) failed(d *catalog.Shard, node string, err error) {
 	}
 }
 
-// denied takes whom a replica names that does not lead. Where it is the one that was taken
-// for the leader, what is known is wrong, whatever its term: nobody else would correct it.
+// denied adopts the leader that a follower has named. If that follower was itself the presumed
+// leader, the old hint is replaced whatever its term, because nothing else would correct it.
 func (r *Router) denied(d *catalog.Shard, node string, named hint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -235,22 +236,22 @@ func (r *Router) denied(d *catalog.Shard, node string, named hint) {
 	}
 }
 
-// Learn takes what a storage process says that it leads, so that nobody has to be asked
-// who does not any more.
+// Learn records the shards that a storage process reports to lead, so that requests do not go to a
+// former leader first.
 func (r *Router) Learn(l *wire.Leads) {
 	for _, s := range l.Shards {
 		r.learn(s.Shard, l.Node, s.Term)
 	}
 }
 
-// Follow forgets what is known of processes that die or leave, until ctx ends.
+// Follow removes the hints for processes that die or leave, until ctx ends.
 func (r *Router) Follow(ctx context.Context, t *liveness.Tracker) error {
 	events := t.Subscribe()
 	defer events.Close()
 	for {
 		e, err := events.Next(ctx)
 		if err != nil {
-			return nil // the end of ctx
+			return nil // ctx has ended.
 		}
 		if e.To != liveness.Dead && e.To != liveness.Left {
 			continue

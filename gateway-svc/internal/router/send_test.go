@@ -15,15 +15,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// replicas are storage processes that answer by script.
+// replicas is a set of fake storage processes with scripted responses.
 type replicas struct {
 	rpcclient.Directory
-	answers map[string]error // by node; nil: it leads
+	answers map[string]error // by node; nil means that the node is the leader
 	silent  map[string]bool
 	asked   []string
 }
 
-// Connected tells who is not silent.
+// Connected reports whether a node is responsive.
 func (r *replicas) Connected(node string) bool { return !r.silent[node] }
 
 // Storage returns the process of a node.
@@ -34,7 +34,7 @@ type replica struct {
 	node string
 }
 
-// Execute answers by script.
+// Execute returns the scripted response.
 func (s replica) Execute(context.Context, *wire.ExecuteRequest, func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.r.asked = append(s.r.asked, s.node)
 	return &wire.ExecuteReply{}, s.r.answers[s.node]
@@ -46,7 +46,7 @@ func notLeader(leader string, term uint64) error {
 	return e
 }
 
-// A replica that cannot be reached is not waited for, whoever still names it as the
+// The router does not wait for an unreachable replica, even if other replicas still name it as the
 // leader.
 func TestReplicasThatAreSilentAreNotAsked(t *testing.T) {
 	down := dberr.New(dberr.CannotConnectNow, "it is down")
@@ -54,7 +54,7 @@ func TestReplicasThatAreSilentAreNotAsked(t *testing.T) {
 		name    string
 		answers map[string]error
 		silent  []string
-		want    []string // who is asked, one Try after the other
+		want    []string // the node that each successive Try contacts
 	}{
 		{"the leader is known", map[string]error{"b": notLeader("a", 1), "c": notLeader("a", 1)}, nil,
 			[]string{"a", "a"}},
@@ -79,7 +79,7 @@ func TestReplicasThatAreSilentAreNotAsked(t *testing.T) {
 			r := New(d, new(catalog.Follower))
 			shard := &catalog.Shard{ID: 1, Replicas: []string{"a", "b", "c"}}
 			for range c.want {
-				r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: who is asked counts
+				r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 			}
 			if !slices.Equal(d.asked, c.want) {
 				t.Errorf("asked %v, want %v", d.asked, c.want)
@@ -88,7 +88,7 @@ func TestReplicasThatAreSilentAreNotAsked(t *testing.T) {
 	}
 }
 
-// Who says that it leads is asked next, unless it is known that another one came after.
+// A node that announces its leadership is contacted next, unless a leader of a later term is known.
 func TestAnnouncedLeadersAreAskedFirst(t *testing.T) {
 	d := &replicas{}
 	r := New(d, new(catalog.Follower))
@@ -98,15 +98,15 @@ func TestAnnouncedLeadersAreAskedFirst(t *testing.T) {
 		term uint64
 	}{{"b", 5}, {"c", 7}, {"b", 6}} {
 		r.Learn(&wire.Leads{Node: l.node, Shards: []wire.Lead{{Shard: 2, Term: 9}, {Shard: 1, Term: l.term}}})
-		r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: who is asked counts
+		r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 	}
 	if want := []string{"b", "c", "c"}; !slices.Equal(d.asked, want) {
 		t.Errorf("asked %v, want %v", d.asked, want)
 	}
 }
 
-// Who is wrongly taken for the leader, with a term that the shard has not come to, says who
-// it is, and is believed.
+// A wrong hint is replaced when the hinted node names the real leader, even if the hint has a
+// higher term.
 func TestWrongHintsAreRefuted(t *testing.T) {
 	for _, wrong := range []string{"b", "of no replica"} {
 		d := &replicas{answers: map[string]error{"a": notLeader("c", 2), "b": notLeader("c", 2)}}
@@ -114,7 +114,7 @@ func TestWrongHintsAreRefuted(t *testing.T) {
 		shard := &catalog.Shard{ID: 1, Replicas: []string{"a", "b", "c"}}
 		r.Learn(&wire.Leads{Node: wrong, Shards: []wire.Lead{{Shard: 1, Term: 3}}})
 		for range 3 {
-			r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: who is asked counts
+			r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 		}
 		if !slices.Equal(d.asked[1:], []string{"c", "c"}) {
 			t.Errorf("%s is taken for the leader: asked %v, want c from the second time on", wrong, d.asked)
@@ -122,7 +122,7 @@ func TestWrongHintsAreRefuted(t *testing.T) {
 	}
 }
 
-// A leader that died or left is nobody's hint any more; one that is only suspected is.
+// The hint for a leader that has died or left is removed. The hint for a suspected leader stays.
 func TestRoutesFollowTheFailureDetector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, members := &replicas{}, new(liveness.Tracker)
@@ -135,7 +135,7 @@ func TestRoutesFollowTheFailureDetector(t *testing.T) {
 		for _, s := range []liveness.State{liveness.Alive, liveness.Suspect, liveness.Dead} {
 			members.Put("b", 1, s, "c")
 			synctest.Wait()
-			r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: who is asked counts
+			r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 		}
 		if want := []string{"b", "b", "a"}; !slices.Equal(d.asked, want) {
 			t.Errorf("asked %v, want %v", d.asked, want)

@@ -1,9 +1,8 @@
 // Package router sends plan operations to the shards that own their keys.
 //
-// It neither plans nor decides what a transaction is: Split says which shards an
-// operation concerns, Send carries one part to its shard's leader and asks again
-// while that is proven safe, until the deadline. A Router is safe for concurrent
-// use.
+// It knows nothing about planning or transactions. Split divides an operation among the shards that
+// it concerns. Send delivers one part to its shard's leader, and retries until the deadline as long
+// as that is provably safe. A Router is safe for concurrent use.
 package router
 
 import (
@@ -18,15 +17,15 @@ import (
 type Part struct {
 	Shard catalog.Shard
 	Op    plan.Op
-	// VShard is the first vshard that the operation names, the shard's first one
-	// if it names none.
+	// VShard is the first vshard that the operation names, or the shard's first vshard if it names
+	// none.
 	VShard uint16
 }
 
-// Split cuts an operation into parts. One that names what it touches is cut by
-// that, whose order is kept, and into several for one shard where it is large; others
-// go to every shard that owns one of vshards, nil being all. The operation itself
-// is not changed.
+// Split divides an operation into parts, without modifying it. An operation that lists its keys or
+// rows is divided by shard, keeping their order, and a large share for one shard is divided
+// further. Any other operation goes to every shard that owns one of vshards, or to all shards if
+// vshards is nil.
 func Split(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, error) {
 	if n, ok := op.(plan.Named); ok {
 		return byItem(snap, n)
@@ -34,17 +33,17 @@ func Split(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, error)
 	return everywhere(snap, op, vshards)
 }
 
-// whole tells whether one shard has all that an operation concerns which was sent to a
-// shard that is split by now.
+// whole reports whether an operation still concerns only one shard, after the shard that it was
+// sent to has been split.
 func whole(snap *catalog.Snapshot, op plan.Op) bool {
 	if c := op.About().Class; c == plan.Ends || c == plan.Asks {
-		return true // they name a vshard
+		return true // These operations address a single vshard.
 	}
 	parts, err := Split(snap, op, nil)
 	return err == nil && len(parts) == 1
 }
 
-// Anew returns the parts in place of one whose shard was split since.
+// Anew returns the parts that replace p after its shard has been split.
 func Anew(snap *catalog.Snapshot, p *Part) []Part {
 	var parts []Part
 	for _, d := range snap.Shards() {
@@ -63,12 +62,11 @@ func owner(snap *catalog.Snapshot, vshard uint16) (*catalog.Shard, error) {
 	return d, nil
 }
 
-// partBytes is the size from which the items for one shard are cut into several
-// parts.
+// partBytes is the size above which the items for one shard are divided into several parts.
 const partBytes = 1 << 20
 
-// byItem collects what an operation names by the shard of its vshard, in the order
-// of first use. Parts of one shard follow each other.
+// byItem groups the items of an operation by shard, in order of first appearance. The parts for one
+// shard are adjacent.
 func byItem(snap *catalog.Snapshot, op plan.Named) ([]Part, error) {
 	items := op.Items()
 	count := items.Len()
@@ -128,7 +126,7 @@ func byItem(snap *catalog.Snapshot, op plan.Named) ([]Part, error) {
 	return parts, nil
 }
 
-// ByShard cuts parts into those of one shard each.
+// ByShard groups adjacent parts that belong to the same shard.
 func ByShard(parts []Part) [][]Part {
 	var out [][]Part
 	for i := range parts {

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// four is a map of four shards of 256 vshards.
+// four returns a shard map with four shards of 256 vshards each.
 func four() *catalog.Snapshot {
 	return catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(4, "n1")).Snapshot(1)
 }
@@ -21,8 +21,8 @@ func keys(vshards ...uint16) (ks []plan.Key) {
 	return ks
 }
 
-// Keys go to their shards in the order in which they were named; an operation of
-// one shard is sent as it is.
+// Keys go to their shards in their original order. An operation for a single shard is sent
+// unchanged.
 func TestSplitByKey(t *testing.T) {
 	op := &plan.PointGet{Keys: keys(700, 3, 701, 255, 256)}
 	parts, err := Split(four(), op, nil)
@@ -57,7 +57,7 @@ func TestSplitByKey(t *testing.T) {
 	}
 }
 
-// Scans go to every shard, or once to each that owns one of some vshards.
+// A scan goes to every shard, or once to each shard that owns one of the given vshards.
 func TestSplitOfScans(t *testing.T) {
 	for _, c := range []struct {
 		vshards []uint16
@@ -101,8 +101,8 @@ func TestHintsKeepTheNewestLeader(t *testing.T) {
 	}
 }
 
-// Who does not know the leader, or cannot be reached, is not asked again before
-// the others were.
+// A replica that is unreachable or does not know the leader is not contacted again before the
+// others.
 func TestReplicasAreAskedInTurn(t *testing.T) {
 	r := New(nil, &catalog.Follower{})
 	d := &catalog.Shard{ID: 1, Replicas: []string{"n1", "n2", "n3"}}
@@ -128,8 +128,8 @@ func TestReplicasAreAskedInTurn(t *testing.T) {
 	}
 }
 
-// Large keys of one shard go in several parts, which follow each other; so do
-// rows. A single one that is larger than a part goes alone.
+// Large keys or rows for one shard are sent in several adjacent parts. An item that exceeds the
+// part size gets a part of its own.
 func TestSplitBySize(t *testing.T) {
 	var ks []plan.Key
 	for i := range 5 {

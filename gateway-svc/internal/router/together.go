@@ -8,13 +8,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Group is parts of a read whose shards one node leads, as far as is known.
+// Group is a set of parts of a read whose shards are believed to have the same leader node.
 type Group struct {
 	Parts []*Part
 	node  string
 }
 
-// ByNode collects parts, each of another shard, into groups that one request can read.
+// ByNode groups parts so that one request can read each group. Each part must be for a different
+// shard.
 func (r *Router) ByNode(parts []Part) []Group {
 	var groups []Group
 	for i := range parts {
@@ -29,9 +30,9 @@ func (r *Router) ByNode(parts []Part) []Group {
 	return groups
 }
 
-// TryTogether sends req once, as a small read of a group's shards. req.Op is what the parts
-// were cut from; txn returns the transaction as a shard knows it. An error does not tell which
-// shard has moved: that is learned by asking each.
+// TryTogether sends req once, as a small read of a group's shards. req.Op is the operation before
+// it was split, and txn returns the transaction descriptor for a shard. An error does not say which
+// shard has moved, so the caller must then ask each shard separately.
 func (r *Router) TryTogether(ctx context.Context, g Group, req *wire.ExecuteRequest, txn func(shard uint32) wire.Txn, sink func(*value.Batch) error) (err error) {
 	req.Together = make([]wire.ReadPart, len(g.Parts))
 	for i, p := range g.Parts {
