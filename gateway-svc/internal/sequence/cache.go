@@ -16,42 +16,41 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// What the cache of a gateway and the shard of a sequence exchange.
+// These types are exchanged between a gateway's cache and the shard that stores a sequence.
 type (
 	Range = sequence.Range
 	Rest  = sequence.Rest
 )
 
-// Drawer asks the shard that keeps a sequence. It has patience with a shard whose leader
-// changes. Where an answer is lost it says so, by ConnectionFailure or
-// StatementCompletionUnknown, and does not ask again: the Cache does.
+// Drawer sends requests to the shard that stores a sequence, and waits through leader changes. If a
+// response is lost, it returns ConnectionFailure or StatementCompletionUnknown and leaves the retry
+// to the Cache.
 type Drawer interface {
-	// Draw takes up to count values. A count of 0 takes none: it reads the epoch, from
-	// the newest state.
+	// Draw allocates up to count values. With a count of 0, it only reads the current epoch.
 	Draw(ctx context.Context, id catalog.ID, count int64) (Range, error)
-	// GiveBack returns what is left of the newest range.
+	// GiveBack returns the unused values of the most recently allocated range.
 	GiveBack(ctx context.Context, id catalog.ID, rest Rest) error
 }
 
-// Sequence is one as the catalog has it.
+// Sequence is the catalog's definition of a sequence.
 type Sequence struct {
 	ID   catalog.ID
 	Name string
 	Options
 }
 
-// Cache holds the values that a gateway has drawn, for all its sessions. It is safe for
+// Cache holds the sequence values that a gateway has allocated for all its sessions. It is safe for
 // concurrent use.
 type Cache struct {
 	drawer Drawer
-	ctx    context.Context // of draws: they outlive the statements that wait for them
+	ctx    context.Context // for allocations, which outlive the statements that wait for them
 	cancel context.CancelFunc
 
-	mu   sync.Mutex // guards held, and all within
+	mu   sync.Mutex // guards held and its contents
 	held map[catalog.ID]*held
 }
 
-// draw is one that sessions may wait for.
+// draw is an allocation request in flight, which sessions may wait for.
 type draw struct {
 	done chan struct{} // closed when the fields below are set
 	sent time.Time
@@ -65,11 +64,12 @@ func New(d Drawer) *Cache {
 	return c
 }
 
-// Next fills dst with the next values of a sequence, in the order in which they follow.
-// After an error, those that were taken already are lost, as in PostgreSQL.
+// Next fills dst with the next values of a sequence, in order. After an error, the values that were
+// already taken are lost, as in PostgreSQL.
 func (c *Cache) Next(ctx context.Context, q *Sequence, dst []int64) error {
-	// What counts is when nextval began. A setval that is answered later may be seen or
-	// not; one that was answered before had waited for the end of our lease.
+	// The lease is checked against the time at which nextval began. A setval that completes later
+	// may or may not be seen. One that completed earlier has waited for this gateway's lease to
+	// expire.
 	began := time.Now()
 	for len(dst) > 0 {
 		r, d := c.take(q, int64(len(dst)), began)
@@ -91,8 +91,8 @@ func (c *Cache) Next(ctx context.Context, q *Sequence, dst []int64) error {
 	return nil
 }
 
-// take cuts up to n values off what is held, for a nextval that began at began. Where
-// there are none, the draw that comes with them will tell more.
+// take removes up to n cached values for a nextval that began at began. If it returns none, the
+// caller waits for the returned allocation and tries again.
 func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 		}
 	}
 	if h.draw == nil {
-		count := int64(0) // the values are good if the epoch still is
+		count := int64(0) // Only confirm the epoch. If it is unchanged, the cached values are valid.
 		if !over {
 			count = max(h.grow(q), n-r.Count)
 		}
@@ -118,7 +118,7 @@ func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 	return r, h.draw
 }
 
-// fetch draws until there is an answer that counts, and keeps what it brings.
+// fetch repeats an allocation until it gets a usable response, and caches the values.
 func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
 	for attempt := 0; ; attempt++ {
 		sent := time.Now()
@@ -134,7 +134,7 @@ func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
 	}
 }
 
-// lost tells whether a request was answered by nobody.
+// lost reports whether err means that the response was lost.
 func lost(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.ConnectionFailure, dberr.StatementCompletionUnknown:
@@ -143,7 +143,8 @@ func lost(err error) bool {
 	return false
 }
 
-// answered ends a draw, unless its answer is older than what is known.
+// answered completes an allocation. It returns false, without completing it, if the response is
+// from an outdated epoch.
 func (c *Cache) answered(q *Sequence, h *held, d *draw, sent time.Time, count int64, r Range, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,8 +167,8 @@ func (c *Cache) answered(q *Sequence, h *held, d *draw, sent time.Time, count in
 	return true
 }
 
-// Learn takes note of the epoch that setval, RESTART or ALTER SEQUENCE has begun. The
-// session that made the change calls it before its client gets the answer.
+// Learn records the epoch that setval, RESTART or ALTER SEQUENCE has started. The session that made
+// the change calls it before responding to its client.
 func (c *Cache) Learn(id catalog.ID, epoch uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,8 +177,8 @@ func (c *Cache) Learn(id catalog.ID, epoch uint64) {
 	}
 }
 
-// Hold throws away what was drawn of a sequence, and lets everybody wait who wants a value,
-// until release is called.
+// Hold discards the cached values of a sequence, and blocks all requests for its values until
+// release is called.
 func (c *Cache) Hold(ctx context.Context, id catalog.ID) (release func(), err error) {
 	for {
 		c.mu.Lock()
@@ -188,7 +189,7 @@ func (c *Cache) Hold(ctx context.Context, id catalog.ID) (release func(), err er
 		}
 		d := h.draw
 		if d == nil {
-			// It is as if a draw went on that long.
+			// Pretend that an allocation is in flight until release is called.
 			d = &draw{done: make(chan struct{})}
 			h.now, h.ahead, h.draw = Range{}, Range{}, d
 			c.mu.Unlock()
@@ -208,15 +209,15 @@ func (c *Cache) Hold(ctx context.Context, id catalog.ID) (release func(), err er
 	}
 }
 
-// GiveBack gives back what is left of a sequence's values. Where no other gateway uses
-// the sequence, its State then is PostgreSQL's: so this comes before the State is read,
-// and before ALTER SEQUENCE and DROP.
+// GiveBack returns the unused values of a sequence to its shard. If no other gateway uses the
+// sequence, its State then matches PostgreSQL's. Call it before reading the State, and before ALTER
+// SEQUENCE and DROP.
 func (c *Cache) GiveBack(ctx context.Context, id catalog.ID) error {
 	for {
 		c.mu.Lock()
 		h := c.held[id]
 		if h == nil || h.draw == nil {
-			delete(c.held, id) // before it is given back: nothing is used twice
+			delete(c.held, id) // Remove the values before returning them, so that none is used twice.
 			c.mu.Unlock()
 			if h == nil {
 				return nil
@@ -236,8 +237,8 @@ func (c *Cache) GiveBack(ctx context.Context, id catalog.ID) error {
 	}
 }
 
-// Stop gives everything back, when no session is left. What it cannot give back until
-// ctx ends is a gap.
+// Stop returns all unused values. Call it when no session is left. Values that cannot be returned
+// before ctx ends become a gap in the sequence.
 func (c *Cache) Stop(ctx context.Context) error {
 	defer c.cancel()
 	c.mu.Lock()

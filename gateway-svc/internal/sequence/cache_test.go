@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// next is nextval for n rows.
+// next calls nextval for n rows.
 func next(t *testing.T, c *Cache, q *Sequence, n int) []int64 {
 	t.Helper()
 	dst := make([]int64, n)
@@ -31,8 +31,7 @@ func count(from, to int64) (all []int64) {
 	return all
 }
 
-// One gateway counts 1, 2, 3, whatever is drawn behind its back, and leaves no gap when
-// it stops.
+// A single gateway issues consecutive values despite prefetching, and leaves no gap when it stops.
 func TestOneGatewayHasNoGaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := numbers()
@@ -42,7 +41,7 @@ func TestOneGatewayHasNoGaps(t *testing.T) {
 			c := New(client{s, "a"})
 			for _, n := range rows {
 				got = append(got, next(t, c, q, n)...)
-				synctest.Wait() // for what is fetched ahead
+				synctest.Wait() // Wait for the prefetch.
 			}
 			if err := c.Stop(t.Context()); err != nil {
 				t.Fatal(err)
@@ -57,8 +56,8 @@ func TestOneGatewayHasNoGaps(t *testing.T) {
 	})
 }
 
-// Ranges double while they last less than 100 ms, and begin small after a pause; values
-// that wait longer than a lease are confirmed by a read.
+// Ranges double while they last less than 100 ms, and start small again after a pause. Values that
+// are cached for longer than a lease are confirmed by a read.
 func TestRangesFollowTheDemand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := numbers()
@@ -120,7 +119,7 @@ func TestRangesFollowTheDemand(t *testing.T) {
 	})
 }
 
-// A sequence ends with PostgreSQL's error, and goes on after setval.
+// An exhausted sequence fails with PostgreSQL's error, and continues after setval.
 func TestExhaustion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := numbers()
@@ -163,8 +162,8 @@ func TestExhaustion(t *testing.T) {
 	})
 }
 
-// Who gives up leaves the draw to the others; an answer that is lost is asked for again;
-// other errors reach whoever waits, and nobody later.
+// A canceled caller leaves the allocation running for the others. A lost response is retried. Other
+// errors reach the callers that are waiting, but no later ones.
 func TestDrawsThatFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := numbers()
@@ -207,7 +206,7 @@ func TestDrawsThatFail(t *testing.T) {
 	})
 }
 
-// Interleaving 21: setval(1000) at one gateway, then nextval at another that holds values.
+// After setval(1000) on one gateway, nextval on another gateway must not use its cached values.
 func TestSetvalIsSeenEverywhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := numbers()
@@ -231,7 +230,7 @@ func TestSetvalIsSeenEverywhere(t *testing.T) {
 	})
 }
 
-// BenchmarkNext is nextval from the cache, by one session and by many.
+// BenchmarkNext measures nextval from the cache, with one session and with many.
 func BenchmarkNext(b *testing.B) {
 	q := numbers()
 	b.Run("one", func(b *testing.B) {

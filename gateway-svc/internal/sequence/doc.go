@@ -1,7 +1,7 @@
-// Package sequence is a gateway's side of sequences: PostgreSQL's rules about their
-// options (Change), and the values that all sessions of the gateway share (Cache).
+// Package sequence is the gateway's side of sequences. Change implements PostgreSQL's rules for
+// sequence options. Cache holds the allocated values that all sessions of the gateway share.
 //
-// Where a sequence stands is kept by a shard, by the rules of services/sql/sequence. The
-// planner decides which sequence is meant and who may use it; sessions keep what
-// currval and lastval return.
+// A shard stores the state of each sequence, following the rules in services/sql/sequence. The
+// planner resolves sequence names and privileges. Sessions keep the values that currval and lastval
+// return.
 package sequence

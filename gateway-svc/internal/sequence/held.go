@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	leastRange = 32     // values that a gateway draws at once, where CACHE does not say more
-	mostRange  = 65_536 // and what that grows to
-	// shortest is how long a range should last: the next is twice as long after one
-	// that did not.
+	leastRange = 32     // smallest allocation, unless CACHE is set
+	mostRange  = 65_536 // largest size that allocations grow to
+	// shortest is the minimum time that a range should last. If a range is used up sooner, the next
+	// one is twice as large.
 	shortest = 100 * time.Millisecond
 )
 
-// held is what a gateway holds of one sequence.
+// held is a gateway's cached state for one sequence.
 type held struct {
 	now, ahead Range     // ahead is used when now is empty
-	epoch      uint64    // the newest known, that of both ranges
-	sent       time.Time // when the last request was sent whose answer was of this epoch
-	size       int64     // of the last range
-	drawn      time.Time // when that was asked for
-	draw       *draw     // under way; nil if none
+	epoch      uint64    // newest known epoch, to which both ranges belong
+	sent       time.Time // send time of the last request that confirmed the epoch
+	size       int64     // size of the last range
+	drawn      time.Time // when the last range was requested
+	draw       *draw     // allocation in flight, or nil
 }
 
-// cut takes up to n values off the front.
+// cut removes up to n values from the front.
 func (h *held) cut(n int64) Range {
 	if h.now.Count == 0 && h.ahead.Count > 0 {
 		h.now, h.ahead = h.ahead, Range{}
@@ -32,15 +32,15 @@ func (h *held) cut(n int64) Range {
 	return h.now.Cut(n)
 }
 
-// learn throws away what is of an older epoch.
+// learn discards the cached values if epoch is newer than theirs.
 func (h *held) learn(epoch uint64) {
 	if epoch > h.epoch {
 		h.epoch, h.now, h.ahead = epoch, Range{}, Range{}
 	}
 }
 
-// grow returns how many values to draw now: as many as last a while. A crash loses them,
-// so that they are no more than a thousandth of all that a sequence has.
+// grow returns how many values to allocate, based on recent demand. A crash loses them, so a range
+// grows to at most a thousandth of the sequence's values.
 func (h *held) grow(q *Sequence) int64 {
 	least := int64(leastRange)
 	if q.Cache > 1 {
@@ -59,14 +59,14 @@ func (h *held) grow(q *Sequence) int64 {
 	return h.size
 }
 
-// rest is what can be given back, if anything can. The range now was used, or else it
-// had not come to the front.
+// rest returns the values that can be given back, if there are any. At least one value of h.now has
+// been used, because a range moves to the front only when it is needed.
 func (h *held) rest() (r Rest, ok bool) {
 	last := h.now.First - h.now.Step
 	switch {
 	case h.ahead.Count == 0:
 		return Rest{Stamp: h.now.Stamp, Last: last, Called: true}, h.now.Count > 0
-	case h.now.Step != 0 && h.now.Stamp+1 == h.ahead.Stamp: // nobody drew between the two
+	case h.now.Step != 0 && h.now.Stamp+1 == h.ahead.Stamp: // No other gateway allocated between the two ranges.
 		return Rest{Stamp: h.ahead.Stamp, Last: last, Called: true}, true
 	}
 	return Rest{Stamp: h.ahead.Stamp, Last: h.ahead.First}, true

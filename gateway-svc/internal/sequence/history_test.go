@@ -13,24 +13,24 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// epochWidth is how far the values are apart that two setvals of a history begin with, so
-// that a value tells which setval it follows.
+// epochWidth is the distance between the values of two setval calls in a history, so that each
+// value identifies the setval that it follows.
 const epochWidth = 1_000_000
 
-// history is who got what, and when: by a clock that ticks at each event.
+// history records the result of each call, with times from a logical clock.
 type history struct {
 	clock atomic.Int64
 
-	mu     sync.Mutex // guards what follows
-	values []event    // of nextval, n the value
-	sets   []event    // of setval, n the value in epochWidths
+	mu     sync.Mutex // guards the fields below
+	values []event    // nextval calls; n is the value
+	sets   []event    // setval calls; n is the value divided by epochWidth
 }
 
-// event is a call; end is 0 if there was no answer.
+// event is one call. end is 0 if it got no response.
 type event struct{ begin, end, n int64 }
 
-// check finds values that came twice, and those of a setval that another had replaced
-// before their nextval began.
+// check reports duplicate values, and values that follow a setval which was superseded before their
+// nextval began.
 func (h *history) check(t *testing.T) {
 	seen := map[int64]bool{}
 	for _, v := range h.values {
@@ -52,9 +52,9 @@ func (h *history) check(t *testing.T) {
 	}
 }
 
-// Sessions of several gateways call nextval, setval to places above and below, and give
-// ranges back, while messages are late or lost: no value comes twice, and a setval that
-// was answered holds everywhere.
+// Sessions on several gateways call nextval, call setval with higher and lower values, and return
+// ranges, while messages are delayed or lost. No value may be issued twice, and an acknowledged
+// setval must apply on all gateways.
 func TestHistories(t *testing.T) {
 	for s := range seed.Each(t, seed.First(60)...) {
 		synctest.Test(t, func(t *testing.T) { runHistory(t, s) })
@@ -70,7 +70,7 @@ func runHistory(t *testing.T, seed uint64) {
 	h := &history{sets: make([]event, sets+1)}
 	h.sets[0] = event{begin: 0, end: 1} // CREATE SEQUENCE
 	h.clock.Store(1)
-	places := rng.Perm(sets) // each is set once, in no order
+	places := rng.Perm(sets) // Each value is set once, in random order.
 	var caches []*Cache
 	var wg sync.WaitGroup
 	for g := range gateways {
@@ -107,7 +107,7 @@ func runHistory(t *testing.T, seed uint64) {
 	}
 }
 
-// nextval takes values for a batch of rows, or gives up early.
+// nextval takes values for a batch of rows, and is sometimes canceled.
 func (h *history) nextval(t *testing.T, c *Cache, q *Sequence, rng *rand.Rand) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -131,14 +131,14 @@ func (h *history) nextval(t *testing.T, c *Cache, q *Sequence, rng *rand.Rand) {
 	}
 }
 
-// setval begins a place of its own.
+// setval moves the sequence to a range of values that no other setval uses.
 func (h *history) setval(me client, c *Cache, place int64) {
 	begin := h.clock.Add(1)
 	h.mu.Lock()
 	h.sets[place] = event{begin: begin, n: place}
 	h.mu.Unlock()
 	if me.setval(c, place*epochWidth, true) != nil {
-		return // lost: it may have been carried out
+		return // The response was lost, so the call may have been executed.
 	}
 	end := h.clock.Add(1)
 	h.mu.Lock()

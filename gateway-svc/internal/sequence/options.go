@@ -9,15 +9,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Options are what the catalog keeps of a sequence.
+// Options are the sequence options that the catalog stores.
 type Options = sequence.Options
 
-// Change is what a statement says about a sequence: its options by their names.
+// Change holds the sequence options that a statement specifies, by name.
 type Change map[string]*ast.SequenceOption
 
-// Read collects the options of a statement. An error is about the text at the offset
-// that comes with it. An identity column's sequence may have a SEQUENCE NAME, and its
-// type is the column's.
+// Read collects the options of a statement. With an error, it returns the offset in the statement
+// text, or -1. The sequence of an identity column may have a SEQUENCE NAME, and takes its type from
+// the column.
 func Read(list []ast.SequenceOption, identity bool) (Change, int, error) {
 	c := Change{}
 	for i := range list {
@@ -39,8 +39,8 @@ func Read(list []ast.SequenceOption, identity bool) (Change, int, error) {
 	return c, -1, nil
 }
 
-// Create returns the options of a new sequence, and the value that it begins with: its
-// START, unless RESTART says otherwise. The type is an identity column's, else Int8.
+// Create returns the options of a new sequence and its first value, which is START unless RESTART
+// is given. t is the type of the identity column, or Int8.
 func (c Change) Create(t value.Kind) (Options, int64, error) {
 	if lo, hi := bounds(t); lo == hi {
 		return Options{}, 0, dberr.New(dberr.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
@@ -48,8 +48,8 @@ func (c Change) Create(t value.Kind) (Options, int64, error) {
 	return c.apply(Options{Type: t, Increment: 1, Cache: 1}, true, 0)
 }
 
-// Alter returns the options as they are after the statement, and the last value: as it
-// is, or what RESTART makes it. PostgreSQL refuses bounds that exclude it.
+// Alter returns the new options and the last value, which changes only with RESTART. As in
+// PostgreSQL, bounds that exclude that value are rejected.
 func (c Change) Alter(o Options, last int64) (Options, int64, error) {
 	return c.apply(o, false, last)
 }
@@ -78,8 +78,8 @@ func (c Change) apply(o Options, created bool, last int64) (Options, int64, erro
 		o.Cycle = !cycle.No
 	}
 
-	// A bound that was the old type's is the new one's. Else the bound that a sequence
-	// moves away from is 1, or -1.
+	// A bound that was the old type's limit becomes the new type's limit. Otherwise, the default for
+	// the bound that the sequence moves away from is 1 or -1.
 	typeHi := !created && c["as"] != nil && o.Max == oldHi
 	typeLo := !created && c["as"] != nil && o.Min == oldLo
 	if created || typeHi || c["maxvalue"] != nil {
@@ -137,7 +137,7 @@ func (c Change) apply(o Options, created bool, last int64) (Options, int64, erro
 	return o, last, nil
 }
 
-// number reads the number of an option, if it is there and has one.
+// number parses the value of an option, if the option is present and has one.
 func (c Change) number(name string, into *int64) error {
 	o := c[name]
 	if o == nil || o.Value == nil {
@@ -150,7 +150,7 @@ func (c Change) number(name string, into *int64) error {
 	return err
 }
 
-// within refuses a value outside of the bounds.
+// within rejects a value outside the sequence's bounds.
 func within(what string, v int64, o *Options) error {
 	switch {
 	case v < o.Min:
@@ -161,8 +161,8 @@ func within(what string, v int64, o *Options) error {
 	return nil
 }
 
-// bounds returns a type's least and greatest value; the same for one that no sequence
-// can have.
+// bounds returns the minimum and maximum of a type. They are equal for a type that a sequence
+// cannot have.
 func bounds(t value.Kind) (lo, hi int64) {
 	switch t {
 	case value.Int2:

@@ -18,13 +18,13 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// model is a sequence as this package says it is.
+// model is the state of a sequence according to this package.
 type model struct {
 	Options
 	last int64
 }
 
-// run carries out CREATE or ALTER SEQUENCE.
+// run executes CREATE SEQUENCE or ALTER SEQUENCE.
 func (m *model) run(text string) error {
 	stmt, err := sql.ParseOne(text)
 	if err != nil {
@@ -61,8 +61,8 @@ func (m *model) String() string {
 		value.FormatType(value.Of(m.Type)), m.Start, m.Increment, m.Min, m.Max, m.Cache, m.Cycle, m.last)
 }
 
-// Options and what PostgreSQL finds wrong about them, in statements that are errors and
-// in random ones.
+// The resulting options and errors must match PostgreSQL's, for known invalid statements and for
+// random ones.
 func TestOptionsAgreeWithPostgreSQL(t *testing.T) {
 	ctx := context.Background()
 	conn, err := pgconn.Connect(ctx, peer.StartPostgres(t, "lc_messages=C", "fsync=off").DSN())

@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Owner returns the column that OWNED BY names, as find knows its table: the zero
-// column for NONE, nil if the option is not there.
+// Owner returns the column that OWNED BY names, using find to look up its table. It returns the
+// zero ColumnRef for NONE, and nil if the option is absent.
 func (c Change) Owner(find func(*ast.Name) (*catalog.Collection, error)) (*catalog.ColumnRef, error) {
 	o := c["owned by"]
 	switch {

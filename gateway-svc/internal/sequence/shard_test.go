@@ -13,30 +13,30 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// numbers is what CREATE SEQUENCE numbers makes.
+// numbers returns the sequence that CREATE SEQUENCE numbers creates.
 func numbers() *Sequence {
 	return &Sequence{ID: 16384, Name: "numbers", Options: Options{
 		Type: value.Int8, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}}
 }
 
-// shard keeps one sequence as storage does.
+// shard is a fake shard that stores one sequence.
 type shard struct {
 	q *Sequence
-	// net says, before and behind each step, how long a message takes; it fails with what
-	// the gateway sees where the message is lost.
+	// net simulates the network before and after each step. It delays the message, and returns the
+	// gateway's error if the message is lost.
 	net func() error
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	state  sequence.State
 	leases *sequence.Leases
-	asked  []int64 // counts of the draws
+	asked  []int64 // count of each Draw request
 }
 
 func newShard(q *Sequence) *shard {
 	return &shard{q: q, net: func() error { return nil }, leases: sequence.NewLeases(time.Now().Add(-sequence.Lease))}
 }
 
-// client is a gateway's way to the shard.
+// client is one gateway's connection to the shard.
 type client struct {
 	*shard
 	gateway string
@@ -86,7 +86,7 @@ func (c client) setval(cache *Cache, last int64, called bool) error {
 
 var errLost = dberr.New(dberr.ConnectionFailure, "the answer was lost")
 
-// weather is a net of random delays, some of them longer than leases, and losses.
+// weather returns a network with message loss and random delays, some of which exceed a lease.
 func weather(rng *rand.Rand) func() error {
 	var mu sync.Mutex
 	return func() error {
