@@ -15,7 +15,7 @@ func invalid(p *Param, v string) error {
 	return dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", p.Name, v)
 }
 
-// boolean reads a truth value as PostgreSQL does, unique prefixes included.
+// boolean validates a Boolean as PostgreSQL does, including unique prefixes.
 func boolean(p *Param, v string) (string, error) {
 	b, ok := Bool(v)
 	switch {
@@ -27,7 +27,7 @@ func boolean(p *Param, v string) (string, error) {
 	return "off", nil
 }
 
-// withoutOIDs takes what old dumps begin with.
+// withoutOIDs accepts default_with_oids = off, which old dumps set at their start.
 func withoutOIDs(p *Param, v string) (string, error) {
 	v, err := boolean(p, v)
 	if v == "on" {
@@ -36,8 +36,8 @@ func withoutOIDs(p *Param, v string) (string, error) {
 	return v, err
 }
 
-// Bool reads a truth value: on, yes, true, 1 and their opposites, and prefixes
-// of the words that say which is meant.
+// Bool parses a Boolean: on, yes, true, 1, their opposites, and unambiguous prefixes of these
+// words.
 func Bool(v string) (b, ok bool) {
 	v = strings.ToLower(strings.TrimSpace(v))
 	if v == "" {
@@ -56,7 +56,8 @@ func Bool(v string) (b, ok bool) {
 	return false, false
 }
 
-// oneOf makes a check for words; the first of each group is the canonical one.
+// oneOf returns a check for an enumeration. Each group lists synonyms separated by "|", the
+// canonical one first.
 func oneOf(groups ...string) func(*Param, string) (string, error) {
 	return func(p *Param, v string) (string, error) {
 		for _, g := range groups {
@@ -77,7 +78,7 @@ func oneOf(groups ...string) func(*Param, string) (string, error) {
 	}
 }
 
-// integer makes a check for numbers within bounds.
+// integer returns a check for integers within the given bounds.
 func integer(low, high int64) func(*Param, string) (string, error) {
 	return func(p *Param, v string) (string, error) {
 		n, err := strconv.ParseInt(strings.TrimSpace(v), 0, 64)
@@ -102,7 +103,7 @@ var timeUnits = [...]struct {
 }{{"us", time.Microsecond}, {"ms", time.Millisecond}, {"min", time.Minute}, {"s", time.Second}, {"h", time.Hour},
 	{"d", 24 * time.Hour}}
 
-// Duration reads a time; a number without a unit counts milliseconds.
+// Duration parses a duration. A number without a unit is in milliseconds.
 func Duration(v string) (time.Duration, bool) {
 	v = strings.TrimSpace(v)
 	unit := time.Millisecond
@@ -119,7 +120,7 @@ func Duration(v string) (time.Duration, bool) {
 	return time.Duration(f * float64(unit)), true
 }
 
-// duration checks a time and keeps it in PostgreSQL's shortest form.
+// duration validates a duration and returns it in PostgreSQL's shortest form.
 func duration(p *Param, v string) (string, error) {
 	return checkDuration(p, v, (1<<31-1)*time.Millisecond)
 }
@@ -146,7 +147,7 @@ func checkDuration(p *Param, v string, limit time.Duration) (string, error) {
 	return formatDuration(d), nil
 }
 
-// durationOrNever checks a time that may be -1.
+// durationOrNever is like duration, but also accepts -1.
 func durationOrNever(p *Param, v string) (string, error) {
 	if strings.TrimSpace(v) == "-1" {
 		return "-1", nil
@@ -154,7 +155,7 @@ func durationOrNever(p *Param, v string) (string, error) {
 	return duration(p, v)
 }
 
-// formatDuration writes a time with the largest unit that divides it.
+// formatDuration formats a duration in the largest unit that divides it.
 func formatDuration(d time.Duration) string {
 	if d == 0 {
 		return "0"
@@ -170,7 +171,7 @@ func formatDuration(d time.Duration) string {
 	return strconv.FormatInt(d.Milliseconds(), 10) + "ms"
 }
 
-// memory checks a size in kB and keeps it in the shortest form.
+// memory validates a size, by default in kB, and returns it in its shortest form.
 func memory(p *Param, v string) (string, error) { return checkMemory(p, v, 64) }
 
 // memoryFrom is memory with another minimum.
@@ -202,7 +203,7 @@ func checkMemory(p *Param, v string, minKB int64) (string, error) {
 	return strconv.FormatInt(kb, 10) + "kB", nil
 }
 
-// Memory reads a size and returns kB; a number without a unit counts kB.
+// Memory parses a size and returns it in kB. A number without a unit is in kB.
 func Memory(v string) (kb int64, ok bool) {
 	v = strings.TrimSpace(v)
 	unit := float64(1)
@@ -264,7 +265,7 @@ func encoding(p *Param, v string) (string, error) {
 	return e.Name(), nil
 }
 
-// onlyOn refuses to switch off what cannot be.
+// onlyOn validates a Boolean parameter that cannot be switched off.
 func onlyOn(p *Param, v string) (string, error) {
 	s, err := boolean(p, v)
 	if err == nil && s != "on" {
@@ -273,13 +274,12 @@ func onlyOn(p *Param, v string) (string, error) {
 	return s, err
 }
 
-// Isolation reads an isolation level.
+// isolation validates an isolation level.
 func isolation(p *Param, v string) (string, error) {
 	return oneOf("read committed", "read uncommitted", "repeatable read", "serializable")(p, v)
 }
 
-// printable replaces what is not printable ASCII, as PostgreSQL does with names of
-// applications.
+// printable replaces bytes that are not printable ASCII, as PostgreSQL does for application_name.
 func printable(_ *Param, v string) (string, error) {
 	b := []byte(v)
 	for i, c := range b {

@@ -1,7 +1,7 @@
-// Package settings knows the parameters of a session: their names, defaults,
-// which values they take, and how PostgreSQL spells them.
+// Package settings defines the session parameters: their names, defaults, valid values and
+// PostgreSQL spelling.
 //
-// A frontend keeps the values of a session that differ from the defaults; this
-// package checks a value before it is kept, and reads it for the gateway.
-// Everything here is immutable and safe for concurrent use.
+// The frontend stores a session's values that differ from the defaults. This package validates a
+// value before it is stored, and parses it for the gateway. Everything here is immutable and safe
+// for concurrent use.
 package settings

@@ -12,17 +12,19 @@ import (
 type Param struct {
 	Name    string // PostgreSQL's spelling
 	Default string
-	// Short is what SHOW ALL says of it.
+	// Short is the description in SHOW ALL.
 	Short string
 	// check returns the value in its canonical form.
 	check func(p *Param, v string) (string, error)
-	// amend is check for a value that may name only what changes of the present one.
+	// amend replaces check for a parameter whose new value may specify only the parts of the current
+	// value that change.
 	amend func(now, v string) (string, error)
-	// show returns the value as SHOW prints it; nil: as it is.
+	// show formats the value for SHOW. If it is nil, the value is shown unchanged.
 	show func(v string) string
-	// fixed: it cannot be changed, or only at the server's start.
+	// fixed is set if the parameter cannot be changed in a session. It is the end of the error
+	// message.
 	fixed string
-	// list: several values are joined by commas.
+	// list is set if the parameter takes several values, separated by commas.
 	list bool
 }
 
@@ -34,10 +36,10 @@ var byName = func() map[string]*Param {
 	return m
 }()
 
-// Lookup finds a parameter by name, whatever its case; nil if there is none.
+// Lookup finds a parameter by its case-insensitive name. It returns nil if there is none.
 func Lookup(name string) *Param { return byName[strings.ToLower(name)] }
 
-// All returns all parameters by name.
+// All returns all parameters, sorted by name.
 func All() []*Param {
 	all := make([]*Param, 0, len(params))
 	for i := range params {
@@ -50,19 +52,19 @@ func All() []*Param {
 // List reports whether SET takes several values, separated by commas.
 func (p *Param) List() bool { return p.list }
 
-// Custom reports whether name is one of a client's own: with a dot in it. Any
-// value goes.
+// Custom reports whether name is a custom parameter, which contains a dot and accepts any value.
 func Custom(name string) bool { return strings.IndexByte(name, '.') > 0 }
 
 // customName matches identifiers that are separated by dots.
 var customName = regexp.MustCompile(`^[A-Za-z_[:^ascii:]][\w$[:^ascii:]]*(\.[A-Za-z_[:^ascii:]][\w$[:^ascii:]]*)+$`)
 
-// Unknown is the error for a name that is no parameter.
+// Unknown returns the error for an unrecognized parameter name.
 func Unknown(name string) error {
 	return dberr.New(dberr.UndefinedObject, "unrecognized configuration parameter \"%s\"", name)
 }
 
-// Check returns the canonical form of a value that the parameter is to have instead of now.
+// Check validates v as the new value of a parameter whose current value is now, and returns its
+// canonical form.
 func Check(name, now, v string) (string, error) {
 	p := Lookup(name)
 	if p == nil {
@@ -87,8 +89,8 @@ func Check(name, now, v string) (string, error) {
 	return p.check(p, v)
 }
 
-// Changeable reports whether RESET may touch the parameter; RESET ALL leaves the
-// others as they are.
+// Changeable reports whether a session can change or reset the parameter. RESET ALL skips the
+// others.
 func (p *Param) Changeable() bool { return p.fixed == "" }
 
 // Show returns a value as SHOW prints it.
@@ -99,16 +101,16 @@ func (p *Param) Show(v string) string {
 	return v
 }
 
-// View is the parameters of one session: what differs from the defaults, by
-// lower-case name, over what the server says.
+// View gives access to the parameters of one session. Session holds the values that differ from the
+// defaults, by lower-case name.
 type View struct {
 	Session map[string]string
-	// Cluster are settings of the cluster; they are defaults of the session's.
+	// Cluster holds the cluster-wide settings, which are the defaults for sessions.
 	Cluster map[string]string
 }
 
-// Get returns a parameter's value; false if there is no such parameter. name is
-// in lower case.
+// Get returns a parameter's value, or false if there is no such parameter. name must be in lower
+// case.
 func (v View) Get(name string) (string, bool) {
 	if s, ok := v.Session[name]; ok {
 		return s, true
@@ -123,7 +125,7 @@ func (v View) Get(name string) (string, bool) {
 	return p.Default, true
 }
 
-// Show returns what SHOW prints; the name's case does not matter.
+// Show returns a parameter's value as SHOW prints it. name is case-insensitive.
 func (v View) Show(name string) (string, bool) {
 	lower := strings.ToLower(name)
 	s, ok := v.Get(lower)

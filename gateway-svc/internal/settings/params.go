@@ -7,8 +7,8 @@ const (
 	never   = "cannot be changed"
 )
 
-// params are all parameters. Those that NodeDB has no use for are here because
-// clients set them: they are kept, and change nothing.
+// params lists all parameters. Many have no effect in NodeDB, and are accepted and stored only
+// because clients set them.
 var params = [...]Param{
 	{Name: "application_name", check: printable, Short: "Sets the application name to be reported in statistics and logs."},
 	{Name: "array_nulls", Default: "on", check: boolean, Short: "Enables input of NULL elements in arrays."},

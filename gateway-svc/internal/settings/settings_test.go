@@ -29,8 +29,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// What DateStyle does not name stays as it is, but for what German and DEFAULT say. The values
-// are PostgreSQL 15's.
+// The part of DateStyle that a new value omits stays unchanged, except as implied by German and
+// DEFAULT. The expected values are from PostgreSQL 15.
 func TestDateStyle(t *testing.T) {
 	for _, c := range [...]struct{ now, value, want string }{
 		{"ISO, MDY", "dmy", "ISO, DMY"}, {"ISO, YMD", "SQL", "SQL, YMD"},
@@ -48,7 +48,7 @@ func TestDateStyle(t *testing.T) {
 	}
 }
 
-// Every default is a value that the parameter takes, in canonical form.
+// Every default is a valid value of its parameter, in canonical form.
 func TestDefaults(t *testing.T) {
 	for _, p := range All() {
 		if p.fixed != "" || p.check == nil {

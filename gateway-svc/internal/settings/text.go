@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Text returns the text of SET's values.
+// Text returns the values of a SET statement as one string.
 func Text(s *ast.SetVar) (string, error) {
 	p := Lookup(s.Name)
 	list := p != nil && p.List()
