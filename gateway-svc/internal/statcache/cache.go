@@ -1,8 +1,8 @@
-// Package statcache keeps the statistics of the tables that a gateway plans for.
+// Package statcache caches the table statistics that a gateway plans with.
 //
-// Shards are asked only while figures are used, and in the background: a statement waits
-// for them Patience at most, and never fails for them. A Cache is bounded and safe for
-// concurrent use. See docs/internals/planner.md.
+// Statistics are requested from the shards in the background, and only for tables that are in use.
+// A statement waits for them for at most Patience, and never fails because they are missing. A
+// Cache is bounded and safe for concurrent use. See docs/internals/planner.md.
 package statcache
 
 import (
@@ -20,57 +20,59 @@ import (
 )
 
 const (
-	// Patience is how long a statement waits for figures, of all its tables together.
+	// Patience is the total time that a statement waits for the statistics of all its tables.
 	Patience = 50 * time.Millisecond
 
-	// Figures in use are asked for anew after minAge, or with many shards after agePerShard for each.
+	// Statistics in use are refreshed after minAge, or after agePerShard times the number of shards
+	// if that is longer.
 	minAge      = 2 * time.Second
 	agePerShard = 100 * time.Millisecond
 
 	maxTables = 4096
-	maxBytes  = 32 << 20 // of summaries, as they travel
+	maxBytes  = 32 << 20 // total encoded size of the summaries
 
 	minSlack, maxSlack = 16, 1 << 16
 )
 
-// Shards are who is asked: *router.Router.
+// Shards sends requests to shards. *router.Router implements it.
 type Shards interface {
 	Snapshot() *catalog.Snapshot
 	Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error)
 }
 
-// Cache is the cache.
+// Cache holds the statistics of recently used tables.
 type Cache struct {
 	shards Shards
 	log    *slog.Logger
-	ctx    context.Context // of the rounds; ends under mu
+	ctx    context.Context // for background rounds; canceled while mu is held
 	stop   context.CancelFunc
 	rounds sync.WaitGroup
 
-	mu     sync.Mutex // guards tables, and what is in them
+	mu     sync.Mutex // guards tables and their contents
 	tables map[catalog.ID]*table
 	bytes  int
 }
 
-// table is what is known of one.
+// table is the cached state of one table.
 type table struct {
-	figures  *stats.Table // nil: no shard has answered
+	figures  *stats.Table // nil until a shard has responded
 	answers  map[keys]answer
 	bytes    int
-	analyses int // grows with every ANALYZE that is heard of
+	analyses int // incremented for every ANALYZE that this gateway learns of
 
-	due   time.Time // of the next round
-	round *round    // the newest, while it is under way
-	late  bool      // the last one lacked a shard for longer than Patience
-	// written is how many rows this gateway has written since the last glance. More than half
-	// the rows and slack call for another; slack grows while those find nothing new.
+	due   time.Time // time of the next round
+	round *round    // the newest round, while it is running
+	late  bool      // a shard was slow or missing in the last round
+	// written is the number of rows that this gateway has written since the last round began. When
+	// it exceeds half the table's rows plus slack, a quick sample is requested. slack grows while
+	// those samples find no change.
 	written, slack float64
 }
 
-// Basis is what a plan knew of a table.
+// Basis summarizes the statistics of a table that a plan was made with.
 type Basis struct {
 	ID       catalog.ID
-	rows     float64 // 0: nothing
+	rows     float64 // 0 if there were no statistics
 	analyses int
 }
 
@@ -88,7 +90,7 @@ func New(s Shards, log *slog.Logger) *Cache {
 	return c
 }
 
-// Run waits for the end of ctx, and then ends the questions under way.
+// Run waits until ctx ends, and then cancels the running rounds.
 func (c *Cache) Run(ctx context.Context) error {
 	<-ctx.Done()
 	c.mu.Lock()
@@ -98,14 +100,14 @@ func (c *Cache) Run(ctx context.Context) error {
 	return nil
 }
 
-// Table returns the figures that a new plan is to be made with, nil if there are none. It waits
-// for newer ones no longer than until deadline.
+// Table returns the statistics for a new plan, or nil if there are none. It waits for newer ones
+// until deadline at the latest.
 func (c *Cache) Table(ctx context.Context, id catalog.ID, deadline time.Time) (*stats.Table, Basis) {
 	return c.use(ctx, id, time.Now(), deadline, true)
 }
 
-// Holds reports whether a plan may stay: none of its tables was analyzed since, or has grown or
-// shrunk by a factor of 4. It waits no longer than until deadline.
+// Holds reports whether a cached plan is still appropriate: none of its tables has since been
+// analyzed, or has grown or shrunk by a factor of 4. It waits until deadline at the latest.
 func (c *Cache) Holds(ctx context.Context, basis []Basis, deadline time.Time) bool {
 	now := time.Now()
 	for _, then := range basis {
@@ -117,8 +119,9 @@ func (c *Cache) Holds(ctx context.Context, basis []Basis, deadline time.Time) bo
 	return true
 }
 
-// use returns the figures of a table, and has shards asked if it is time. It waits for them where
-// the figures are missing or known to be wrong; who plans, also where they are old.
+// use returns the statistics of a table, and starts a refresh if one is due. It waits for the
+// refresh if the statistics are missing or known to be wrong. If plans is set, it also waits if
+// they are merely old.
 func (c *Cache) use(ctx context.Context, id catalog.ID, now, deadline time.Time, plans bool) (*stats.Table, Basis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,7 +140,7 @@ func (c *Cache) use(ctx context.Context, id catalog.ID, now, deadline time.Time,
 	return t.figures, Basis{id, t.rows(), t.analyses}
 }
 
-// Wrote takes note that up to so many rows of a table were written and committed.
+// Wrote records that up to the given number of rows were written to a table and committed.
 func (c *Cache) Wrote(id catalog.ID, rows int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,8 +149,8 @@ func (c *Cache) Wrote(id catalog.ID, rows int64) {
 	}
 }
 
-// Rows returns about how many rows a table has, or -1, and asks nobody. As in PostgreSQL it is -1
-// for a table that has no more than 50 and was never analyzed. c may be nil.
+// Rows returns the cached estimate of a table's row count, or -1 if there is none. As in
+// PostgreSQL, it is also -1 for a table with at most 50 rows that was never analyzed. c may be nil.
 func (c *Cache) Rows(id catalog.ID) float64 {
 	if c == nil {
 		return -1
@@ -160,7 +163,8 @@ func (c *Cache) Rows(id catalog.ID) float64 {
 	return -1
 }
 
-// Analyze has all shards survey a table. It returns how many of them did not answer.
+// Analyze makes all shards take a full sample of a table. It returns the number of shards that did
+// not respond.
 func (c *Cache) Analyze(ctx context.Context, id catalog.ID) (missing int) {
 	ctx, cancel := context.WithTimeout(ctx, analyzeTimeout)
 	defer cancel()
@@ -171,7 +175,7 @@ func (c *Cache) Analyze(ctx context.Context, id catalog.ID) (missing int) {
 	return c.run(ctx, t, r)
 }
 
-// table finds or adds one. Caller holds c.mu.
+// table returns the state of a table, creating it if necessary. The caller holds c.mu.
 func (c *Cache) table(id catalog.ID) *table {
 	if c.tables[id] == nil {
 		c.tables[id] = &table{slack: minSlack}
@@ -180,7 +184,8 @@ func (c *Cache) table(id catalog.ID) *table {
 	return c.tables[id]
 }
 
-// trim forgets dropped tables, and any but one that the limits have no room for. Caller holds c.mu.
+// trim evicts dropped tables, and arbitrary others while the cache exceeds its limits. It never
+// evicts keep. The caller holds c.mu.
 func (c *Cache) trim(keep catalog.ID) {
 	snap := c.shards.Snapshot()
 	for id, t := range c.tables {

@@ -20,16 +20,16 @@ import (
 
 const id = catalog.FirstID
 
-// world is shards with equal parts of one table, in virtual time.
+// world simulates shards that hold equal parts of one table, in virtual time.
 type world struct {
 	*Cache
 	t *testing.T
 
-	lock           sync.Mutex // guards all below
+	lock           sync.Mutex // guards the fields below
 	snap           *catalog.Snapshot
 	rows, analyzed int64
 	asked          int
-	silent, gone   uint32 // shards up to these numbers
+	silent, gone   uint32 // Shards up to these IDs hang or have no leader, respectively.
 	panics         bool   // Every request to a shard panics.
 }
 
@@ -80,7 +80,7 @@ func (w *world) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequ
 	return &wire.ExecuteReply{}, sink(b)
 }
 
-// plans expects what a new plan sees, and how long it waits.
+// plans checks the row count that a new plan sees and how long it waits.
 func (w *world) plans(rows float64, wait time.Duration) []Basis {
 	w.t.Helper()
 	begin := time.Now()
@@ -91,7 +91,7 @@ func (w *world) plans(rows float64, wait time.Duration) []Basis {
 	return []Basis{b}
 }
 
-// holds asks for a cached plan when the news has come.
+// holds reports whether a cached plan is still valid after the statistics have been refreshed.
 func (w *world) holds(b []Basis) bool {
 	time.Sleep(time.Minute)
 	w.Holds(w.t.Context(), b, time.Time{})
@@ -135,7 +135,7 @@ func TestShardsAreLeftAlone(t *testing.T) {
 		if time.Sleep(time.Hour); w.asked != 4 {
 			t.Errorf("4 idle shards were asked %d times", w.asked)
 		}
-		for range 1000 { // a queue: rows come and go
+		for range 1000 { // As in a queue, rows are added and removed.
 			w.Wrote(id, 100)
 			w.plans(1000, 0)
 		}

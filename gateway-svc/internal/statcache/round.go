@@ -21,25 +21,25 @@ import (
 const (
 	roundTimeout   = 10 * time.Second
 	analyzeTimeout = 5 * time.Minute
-	leaderTimeout  = time.Second // for which a shard's leader is looked for
-	maxAsking      = 16          // shards at a time, about one table
+	leaderTimeout  = time.Second // how long to search for a shard's leader
+	maxAsking      = 16          // concurrent requests per table
 )
 
-// round asks every shard about a table.
+// round is one request to every shard for the statistics of a table.
 type round struct {
 	id     catalog.ID
 	effort plan.Effort
 	began  time.Time
-	rows   float64         // that the table had then
-	had    map[keys]answer // by then
-	cancel func()          // nil: it runs for a statement
-	ready  chan struct{}   // closed when the table has figures of this round, or will get none
+	rows   float64         // the table's row count when the round began
+	had    map[keys]answer // the responses known when the round began
+	cancel func()          // nil if the round runs for an ANALYZE statement
+	ready  chan struct{}   // closed when the round has published statistics, or never will
 }
 
-// keys are the vshards of a shard: its answer does not outlive a split.
+// keys identifies a shard by its vshard range, so that its response is discarded after a split.
 type keys struct{ first, last uint16 }
 
-// answer is what a shard said. Without a summary: nothing.
+// answer is a shard's response. A nil summary means that the shard did not respond.
 type answer struct {
 	keys            keys
 	stamp, analyzed int64
@@ -47,7 +47,7 @@ type answer struct {
 	bytes           int
 }
 
-// newRound takes the place of a round that is under way. Caller holds Cache.mu.
+// newRound creates a round, which replaces any running one. The caller holds Cache.mu.
 func (t *table) newRound(id catalog.ID, e plan.Effort, cancel func()) *round {
 	t.endRound()
 	t.written = 0
@@ -72,7 +72,7 @@ func (c *Cache) begin(id catalog.ID, t *table, e plan.Effort) {
 	c.rounds.Go(func() { c.run(ctx, t, r) })
 }
 
-// await waits for figures; not for those of a round that has used up its Patience.
+// await waits for the round's statistics, unless the round is already older than Patience.
 func (r *round) await(ctx context.Context, deadline time.Time) {
 	if left := min(time.Until(deadline), Patience-time.Since(r.began)); left > 0 {
 		select {
@@ -83,8 +83,8 @@ func (r *round) await(ctx context.Context, deadline time.Time) {
 	}
 }
 
-// run carries out a round, and returns how many shards did not answer. Where some are slow,
-// what the others have said serves meanwhile.
+// run executes a round and returns the number of shards that did not respond. If some shards are
+// slow, it publishes the responses of the others in the meantime.
 //
 // After a panic the table keeps its previous statistics, and every shard counts as missing.
 func (c *Cache) run(ctx context.Context, t *table, r *round) (missing int) {
@@ -146,7 +146,7 @@ func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (
 	return missing
 }
 
-// finish says when a table is asked about next.
+// finish ends a round and schedules the table's next refresh.
 func (c *Cache) finish(t *table, r *round, shards int, late bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +162,7 @@ func (c *Cache) finish(t *table, r *round, shards int, late bool) {
 	}
 }
 
-// publish gives the table the figures that follow from the answers so far.
+// publish merges the responses so far into the table's statistics.
 func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys]answer) {
 	answers, analyzed := r.complete(shards, got)
 	if len(got) == 0 || maps.Equal(answers, r.had) {
@@ -193,8 +193,9 @@ func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys
 	}
 }
 
-// complete adds what silent shards said before, unless the others have changed so much since
-// that they are the better guess. It tells whether one of those was analyzed meanwhile.
+// complete fills in the previous responses of unresponsive shards, unless the other shards have
+// changed so much that extrapolating from them is the better estimate. It also reports whether a
+// responding shard was analyzed in the meantime.
 func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[keys]answer, analyzed bool) {
 	var before, now float64
 	for k, a := range got {
@@ -214,7 +215,7 @@ func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[k
 	return all, analyzed
 }
 
-// ask asks one shard.
+// ask requests the statistics of one shard.
 func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *catalog.Shard) answer {
 	k := keys{d.First, d.Last}
 	op := &plan.Statistics{Table: plan.Table{ID: coll.ID, Version: coll.Version}, Effort: r.effort, Have: r.had[k].stamp}
@@ -238,7 +239,7 @@ func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *
 	return answer{}
 }
 
-// read takes the row of plan.Statistics.
+// read decodes the result row of plan.Statistics.
 func (a *answer) read(b *value.Batch) (err error) {
 	for i := range b.N {
 		row := b.Row(nil, i)
