@@ -1,5 +1,6 @@
-// Package stmtstats counts what a gateway's statements cost, for pg_stat_statements: together
-// those of a user that differ in constants alone. It keeps no constant, and nothing on disk.
+// Package stmtstats collects a gateway's statement statistics for pg_stat_statements. Statements of
+// one user that differ only in their constants are counted together. The package stores no
+// constants and writes nothing to disk.
 //
 // A Book is safe for concurrent use.
 package stmtstats
@@ -19,12 +20,12 @@ import (
 )
 
 const (
-	pages, pageLines = 16, 320 // a Book has so many statements
-	textBytes        = 2048    // of each
-	knownBytes       = 8192    // of a text whose fingerprint is remembered
+	pages, pageLines = 16, 320 // A Book holds pages * pageLines statements.
+	textBytes        = 2048    // maximum stored length of a statement
+	knownBytes       = 8192    // maximum length of a text whose fingerprint is cached
 )
 
-// Book has the tallies. The zero Book is empty.
+// Book holds the statistics of all statements. The zero Book is empty.
 type Book struct {
 	pages [pages]page
 	known [512]atomic.Pointer[known]
@@ -37,7 +38,7 @@ type page struct {
 
 type line struct {
 	wire.Tally
-	use float64 // calls, of which the old ones count less
+	use float64 // call count, in which older calls have less weight
 }
 
 type known struct {
@@ -47,7 +48,8 @@ type known struct {
 
 var seed = maphash.MakeSeed()
 
-// fingerprint reads a text that is likely to come again only once.
+// fingerprint returns the fingerprint of a text. It caches the result for prepared statements,
+// which are likely to recur.
 func (b *Book) fingerprint(text string, prepared bool) int64 {
 	if !prepared || len(text) > knownBytes {
 		return sql.Fingerprint(text)
@@ -61,7 +63,7 @@ func (b *Book) fingerprint(text string, prepared bool) int64 {
 	return k.id
 }
 
-// Count counts a statement that has ended well; prepared: it has parameters.
+// Count records a successful statement. prepared is true if it has parameters.
 func (b *Book) Count(user, text string, prepared bool, took time.Duration, rows int64) {
 	k := wire.TallyFilter{User: user, ID: b.fingerprint(text, prepared)}
 	p := &b.pages[uint64(k.ID)>>32%pages]
@@ -78,7 +80,7 @@ func (b *Book) Count(user, text string, prepared bool, took time.Duration, rows 
 	l.use++
 }
 
-// makeRoom forgets the tenth of a full page that is used least.
+// makeRoom evicts the least used tenth of a full page.
 func (p *page) makeRoom() {
 	if p.lines == nil {
 		p.lines = map[wire.TallyFilter]*line{}
@@ -93,8 +95,8 @@ func (p *page) makeRoom() {
 	}
 }
 
-// add adds b to a; the squares as Chan, Golub and LeVeque do (1979, "Updating formulae and a
-// pairwise algorithm for computing sample variances").
+// add adds b to a. It combines the sums of squares as in Chan, Golub and LeVeque (1979), "Updating
+// formulae and a pairwise algorithm for computing sample variances".
 func add(a, b *wire.Tally) {
 	if a.Calls == 0 {
 		a.Min = b.Min
@@ -107,7 +109,7 @@ func add(a, b *wire.Tally) {
 	a.Min, a.Max = min(a.Min, b.Min), max(a.Max, b.Max)
 }
 
-// All returns the tallies.
+// All returns the statistics of all statements.
 func (b *Book) All() (all wire.Tallies) {
 	for i := range b.pages {
 		p := &b.pages[i]
@@ -120,7 +122,7 @@ func (b *Book) All() (all wire.Tallies) {
 	return all
 }
 
-// Reset forgets the tallies that f chooses.
+// Reset deletes the statistics that match f.
 func (b *Book) Reset(f *wire.TallyFilter) {
 	for i := range b.pages {
 		p := &b.pages[i]
@@ -132,7 +134,7 @@ func (b *Book) Reset(f *wire.TallyFilter) {
 	}
 }
 
-// Merge makes one list of those of several gateways.
+// Merge combines the statistics of several gateways into one list.
 func Merge(lists []wire.Tallies) (all wire.Tallies) {
 	at := map[wire.TallyFilter]int{}
 	for _, t := range slices.Concat(lists...) {
