@@ -12,17 +12,17 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// loss is keys that one write took from the parents of a foreign key.
+// loss is the set of referenced keys that one write removed from the parent table of a foreign key.
 type loss struct {
 	link
 	keys [][]byte
-	rows [][]byte // for each key a tuple with what its row has in its place; nil: the rows are deleted
+	rows [][]byte // for each key, the tuple that its row has now; nil if the rows were deleted
 }
 
-// maxCascades ends keys that change each other in a circle.
+// maxCascades stops keys that update each other in a cycle.
 const maxCascades = 1 << 14
 
-// act does what a foreign key says about the rows that refer to lost keys.
+// act performs a foreign key's referential action on the rows that refer to the lost keys.
 func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	action, columns := l.Key.OnDelete, l.Key.SetColumns
 	var next map[string][]value.Value
@@ -44,10 +44,10 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 		}
 		s.unheld = append(s.unheld, l)
 		return nil
-	case catalog.RefSetDefault: // the default may be what went
+	case catalog.RefSetDefault: // The default may be the key that was removed.
 		s.unheld = append(s.unheld, l)
 	case catalog.RefCascade:
-		if l.rows != nil && l.converts() { // the new key may be rounded or cut to the old one
+		if l.rows != nil && l.converts() { // The new key may be rounded or truncated to the old one.
 			s.unheld = append(s.unheld, l)
 		}
 	}
@@ -72,15 +72,16 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	return s.x.asOwner(l.Child, a.Needs, func() error { return s.update(ctx, l, a, next) })
 }
 
-// converts reports whether a column of the children has another type than that of the parents.
+// converts reports whether any referencing column has a different type from the column that it
+// references.
 func (l loss) converts() bool {
 	return !slices.EqualFunc(l.Key.Columns, l.to(), func(from, to uint32) bool {
 		return l.Child.KeyType(from) == l.parent.KeyType(to)
 	})
 }
 
-// changed returns the keys in whose place rows have others, and these by them. A row that got a
-// new primary key may have kept the key of an index.
+// changed returns the keys that were actually changed, and their new values indexed by the old key.
+// A row that got a new primary key may have kept its key in a unique index.
 func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error) {
 	src := plan.SourceOf(l.parent, l.to())
 	next = make(map[string][]value.Value, len(l.keys))
@@ -100,8 +101,8 @@ func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error
 	return keys, next, nil
 }
 
-// update carries out an action that changes children. next has the keys that it passes on, by
-// the old ones.
+// update performs a referential action that updates child rows. For ON UPDATE CASCADE, next maps
+// each old key to the new one.
 func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, next map[string][]value.Value) error {
 	x := s.x
 	if a.InPlace != nil && len(next) <= 1 {
@@ -116,7 +117,8 @@ func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, nex
 		}
 		return s.children(ctx, l.link, l.keys, childWork{src: a.InPlace.Source, op: update, params: next[string(l.keys[0])]})
 	}
-	// All are read before one is written: the new key of some may be the old one of others.
+	// Read all rows before writing any, because the new key of some rows may be the old key of
+	// others.
 	run := &physical.Execution{C: x.s.C, Remote: x, Snapshot: x.s.Snapshot, Memory: x.s.Memory}
 	return a.Run(ctx, run, func(sink func(*value.Batch) error) error {
 		return s.children(ctx, l.link, l.keys, childWork{src: a.Source, op: readOf, sink: sink})

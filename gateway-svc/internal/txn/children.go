@@ -17,20 +17,21 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// childKeys is how many keys one request looks for.
+// childKeys is the maximum number of keys that one request searches for.
 const childKeys = 256
 
-// childWork is what is done with the rows that refer to some keys.
+// childWork describes an operation on the rows that refer to a set of keys.
 type childWork struct {
 	src plan.Source
-	// op makes the operation of src with a filter, and an access.
+	// op builds the operation from src, with its filter set, and an access path.
 	op     func(plan.Source, plan.Access) plan.Op
 	params []value.Value
 	sink   func(*value.Batch) error
 }
 
-// children does work on the rows that refer to some keys. They are looked for at s.ts, which is fetched
-// after their parents were locked: whoever refers to one has held that lock before, and is committed.
+// children applies w to the rows that refer to the given keys. It reads at s.ts, which is fetched
+// after the parent rows were locked. Any transaction that added a child held that lock earlier, so
+// it has committed and its row is visible.
 func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w childWork) (err error) {
 	if len(keys) == 0 {
 		return nil
@@ -83,8 +84,8 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w chil
 	return nil
 }
 
-// withRows leaves out the parts whose shards have none of the rows, so that the transaction
-// does not depend on their leaders. It takes no locks.
+// withRows drops the parts whose shards have no matching rows, so that the transaction does not
+// depend on the leaders of those shards. It takes no locks.
 func (s *settlement) withRows(ctx context.Context, parts []router.Part, src plan.Source, a plan.Access) ([]router.Part, error) {
 	if len(parts) < 2 {
 		return parts, nil
@@ -108,7 +109,7 @@ func (s *settlement) withRows(ctx context.Context, parts []router.Part, src plan
 	return slices.DeleteFunc(parts, func(p router.Part) bool { return !has[p.Shard.ID] }), err
 }
 
-// childless fails, with the error that violation makes, if a row refers to one of some keys.
+// childless fails with the error from violation if any row refers to one of the keys.
 func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, violation func(*catalog.Collection, []value.Value) error) error {
 	src := plan.SourceOf(l.Child, l.Key.Columns)
 	src.Lock, src.Limit = plan.ForKeyShare, 1
@@ -119,7 +120,7 @@ func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, viola
 		}
 		return nil
 	}}
-	for some := range slices.Chunk(keys, childKeys) { // the first child ends the search
+	for some := range slices.Chunk(keys, childKeys) { // The first child row ends the search.
 		if err := s.children(ctx, l, some, look); err != nil || found != nil {
 			return cmp.Or(err, found)
 		}
@@ -134,7 +135,8 @@ func readOf(src plan.Source, a plan.Access) plan.Op {
 	return &plan.Expand{Source: src, Index: a.Index, Spans: a.Spans}
 }
 
-// childValues returns those of some keys that the child's columns can have, with their types.
+// childValues converts keys to the types of the child's columns. It omits keys that those columns
+// cannot represent.
 func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
 	for _, key := range keys {
 		vals, err := l.values(key)
@@ -172,7 +174,7 @@ func (l link) index(ts uint64) *catalog.Index {
 	return nil
 }
 
-// access finds the rows that have some keys by an index; without one, all rows.
+// access returns the index spans that contain the given keys. If ix is nil, it returns a full scan.
 func (l link) access(ix *catalog.Index, keys [][]value.Value) (a plan.Access, err error) {
 	if ix == nil {
 		return a, nil

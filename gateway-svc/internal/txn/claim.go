@@ -11,23 +11,25 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// claims are the keys that a statement's writes have changed, of unique indexes and
-// foreign keys, until SettleKeys has seen to them. Of an UPDATE all wait for its end: one
-// row's old key may be another's new one.
+// claims collects the changes that a statement's writes have made to one table's unique keys and
+// foreign keys, until SettleKeys processes them. The changes of an UPDATE all wait until it ends,
+// because one row's old key may be another row's new key.
 type claims struct {
 	table plan.Table
 	keys  plan.OwnedKeys
-	later int // how many of the first keys claimNow has left for the statement's end
+	later int // number of leading keys that claimNow has left for the end of the statement
 }
 
-// maxClaims is how many keys wait for the end of their statement; soonClaims from how
-// many on those are claimed at once that need not wait.
+// maxClaims limits the keys that wait for the end of a statement. Once soonClaims keys have
+// accumulated, those that do not have to wait are processed early.
 const (
 	maxClaims  = 1 << 20
 	soonClaims = 4096
 )
 
-// heed passes on what a write returns, and keeps the keys that follow it.
+// heed wraps the sink of a write. A shard's response consists of the result rows, a batch without
+// columns as a separator, and the changed keys. The wrapper forwards the rows and collects the
+// keys.
 func (x *Stmt) heed(sink func(*value.Batch) error) func(*value.Batch) error {
 	behind := false
 	return func(b *value.Batch) error {
@@ -52,7 +54,7 @@ func (x *Stmt) heed(sink func(*value.Batch) error) func(*value.Batch) error {
 	}
 }
 
-// expect makes room for the keys of a write to a table.
+// expect prepares to collect the changed keys of a write to a table.
 func (x *Stmt) expect(t plan.Table) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -61,8 +63,8 @@ func (x *Stmt) expect(t plan.Table) {
 	}
 }
 
-// claimSoon claims the keys of an operation that only adds rows, or only removes them,
-// once they are many; those of an ON CONFLICT on a unique index at once.
+// claimSoon processes the collected keys early, if there are many and the operation only adds or
+// only removes rows. The keys of an ON CONFLICT on a unique index are always processed immediately.
 func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 	if w := a.Write; w != nil && w.Conflict != nil && w.Conflict.Arbiter != 0 {
 		return x.claimNow(ctx)
@@ -73,7 +75,7 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 		n += len(x.claims[i].keys)
 	}
 	x.mu.Unlock()
-	if x.settling.Load() || x.s.Shape.Parts || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // by rows that the statement may yet remove
+	if x.settling.Load() || x.s.Shape.Parts || (a.Write == nil || x.s.Shape.Moves) && x.s.Snapshot.Collection(a.Table.ID).Referenced { // The statement may still remove the referencing rows.
 		return nil
 	}
 	if n < soonClaims+2*waiting || a.Update != nil || a.Write != nil && (a.Write.Overwrite || a.Write.Conflict != nil) {
@@ -82,8 +84,8 @@ func (x *Stmt) claimSoon(ctx context.Context, a *plan.About) error {
 	return x.settleKeys(ctx, true)
 }
 
-// claimNow claims the unique keys that the rows so far have changed: the next row of an ON CONFLICT
-// asks whose they are.
+// claimNow writes the unique-key entries for the rows written so far, because the next row of an ON
+// CONFLICT must see which row owns each key.
 func (x *Stmt) claimNow(ctx context.Context) error {
 	for i := range x.claims {
 		if err := x.claimOf(ctx, &x.claims[i]); err != nil {
@@ -111,14 +113,15 @@ func (x *Stmt) claimOf(ctx context.Context, c *claims) error {
 	return x.claim(ctx, c.table, now)
 }
 
-// claim makes keys the rows' that the statement has written. It waits for one shard after
-// the other, in the order of vshards, so that two statements never wait for each other.
+// claim writes the unique-key entries for the statement's rows. It visits one shard at a time in
+// vshard order, so that two statements cannot deadlock on the entries.
 func (x *Stmt) claim(ctx context.Context, t plan.Table, keys plan.OwnedKeys) error {
 	return x.inTurn(ctx, &plan.Claim{Table: t, Keys: netted(keys)}, nil)
 }
 
-// netted keeps the last of what each row did about a key, and orders keys by their vshards. Rows
-// that give a key up come before those that take it: the second of these will fail.
+// netted keeps only the last change that each row made to a key, and sorts the result by vshard.
+// For each key, the rows that release it come before the rows that acquire it. If two rows acquire
+// it, the second one fails.
 func netted(keys plan.OwnedKeys) plan.OwnedKeys {
 	byKey := func(a, b plan.OwnedKey) int {
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), cmp.Compare(a.Index, b.Index), bytes.Compare(a.Key, b.Key))

@@ -14,12 +14,47 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// commit has all shards prepare but the anchor's, whose own commit then decides for all.
-// parts are in the order of their vshards.
+// commit runs the commit protocol. parts are the shards where the transaction has written or locked
+// rows, in vshard order. The protocol is a two-phase commit in the style of Percolator. The
+// participant that owns the vshard t.anchor is the primary shard, and the commit record in its log
+// alone decides the outcome.
+//
+// Before the commit, the transaction's writes and row locks exist only at each shard's leader,
+// which loses them on a leader change. Every Prepare and Commit therefore carries the number of
+// statements that the gateway sent to that shard, and the shard refuses if it has not seen all of
+// them.
+//
+//  1. Prepare. The gateway sends Prepare to all participants except the primary, in parallel. Each
+//     logs a prepare record that contains its writes as intents. From then on it cannot abort on
+//     its own. A transaction with one participant skips this step.
+//  2. Commit. The gateway sends Commit to the primary, with the list of prepare records. The
+//     primary fetches the commit timestamp and logs its own writes and the commit record in one
+//     entry. That entry is the commit point, and the client is then acknowledged.
+//  3. Resolve. In the background, the resolver sends the outcome to the other participants, which
+//     turn their intents into row versions. These messages may be lost, because a shard with
+//     unresolved intents asks the primary itself.
+//
+// The protocol keeps these invariants:
+//
+//   - The first outcome that the primary records is final. To abort, the gateway asks the primary
+//     to record an abort and accepts whichever outcome it gets back.
+//   - Nothing commits without a commit record. A failure before Commit is sent is therefore always
+//     an abort, even if the primary is unreachable.
+//   - Once Commit may have arrived, only the primary knows the outcome. If it does not respond, the
+//     error is statement_completion_unknown (40003), never a reported abort.
+//   - Prepare, Commit and Decide are idempotent, so they are resent when a response is lost.
+//   - Coordinator.Run renews open transactions. If the gateway dies, the renewals stop, and the
+//     primary aborts the transaction when a participant asks about it.
+//
+// In two variants, every participant prepares and Decide records the outcome. commitSerial needs
+// the commit timestamp in advance, to validate the reads of a SERIALIZABLE transaction. commitDraft
+// handles a transaction with DDL, whose primary shard is fixed. See docs/internals/transactions.md
+// for the shards' side of the protocol.
 func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 	for i, x := range parts[min(1, len(parts)):] {
-		// What is sent to a shard that was split goes to its successor, which would take its own
-		// statements for those that are lost.
+		// If two participants overlap, a shard was split during the transaction. A request for the
+		// old shard would reach its successor, which would mistake its own statements for the lost
+		// ones.
 		if parts[i].owns(x.shard.First) {
 			t.release(parts)
 			return lost(dberr.New(dberr.ShardMoved, "a shard was split"))
@@ -29,7 +64,7 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 		return t.commitDraft(ctx, parts)
 	}
 	at := slices.IndexFunc(parts, func(x *participant) bool { return x.owns(t.anchor) })
-	if at < 0 { // what it had was taken back
+	if at < 0 { // The primary's writes were rolled back to a savepoint.
 		at, t.anchor = 0, parts[0].vshards[0]
 	}
 	parts[0], parts[at] = parts[at], parts[0]
@@ -44,10 +79,11 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 	if dberr.CodeOf(err) == dberr.StatementCompletionUnknown && ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return lost(unanswered(err)) // without a record nothing commits
+	return lost(unanswered(err)) // Nothing commits without a commit record.
 }
 
-// prepare has shards prepare at the same time, unless they did with their statement.
+// prepare sends Prepare to the participants in parallel. It skips those that prepared together with
+// their statement.
 func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(x *participant) bool { return len(x.marks) > 0 })
 	return cmp.Or(each(len(parts), func(i int) error {
@@ -61,7 +97,7 @@ func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
 	})...)
 }
 
-// each calls f for 0 to n-1 at the same time.
+// each calls f concurrently for 0 to n-1 and returns the errors.
 func each(n int, f func(i int) error) []error {
 	errs := make([]error, n)
 	var wg panics.WaitGroup
@@ -75,8 +111,8 @@ func each(n int, f func(i int) error) []error {
 	return errs
 }
 
-// decide commits at the anchor's shard, the first of parts, and has the others told. An
-// outcome that was recorded before is the answer.
+// decide sends Commit to the primary shard, which is parts[0]. If the primary has already recorded
+// an outcome, that outcome stands.
 func (t *Txn) decide(ctx context.Context, parts []*participant) error {
 	op := &plan.Commit{Txn: t.id, Anchor: t.anchor, Statements: parts[0].statements, Affected: t.affected}
 	for _, x := range parts[1:] {
@@ -85,7 +121,8 @@ func (t *Txn) decide(ctx context.Context, parts []*participant) error {
 	return t.conclude(ctx, parts, op)
 }
 
-// conclude sends what records the commit.
+// conclude sends op, which writes the commit record, to the primary shard. It then passes the
+// outcome on to the other participants.
 func (t *Txn) conclude(ctx context.Context, parts []*participant, op plan.Op) error {
 	reply, err := t.c.settle(ctx, &router.Part{Shard: parts[0].shard, VShard: t.anchor, Op: op}, t.commitKey(), nil)
 	switch {
@@ -105,12 +142,12 @@ func (t *Txn) conclude(ctx context.Context, parts []*participant, op plan.Op) er
 		t.release(parts)
 		return lost(err)
 	}
-	return errUnknown(err) // the record decides, whenever it comes; recovery sees to the rest
+	return errUnknown(err) // The commit record decides, whenever it is written. The shards resolve the rest.
 }
 
-// abort asks the anchor to record that the transaction is aborted, and returns the outcome,
-// which the participants are told. Only if a Commit is under way it may be another one, or not
-// be known.
+// abort asks the primary shard to record an abort, passes the outcome on to the participants and
+// returns it. The outcome can be Committed or unknown only if a Commit may be in flight, which
+// underWay indicates.
 func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -126,18 +163,18 @@ func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 	reply, err := t.c.settle(ctx, &p, wire.Idempotency{}, nil)
 	if err != nil {
 		if t.c.log.Debug("cannot abort a transaction", "error", err); underWay {
-			return wire.UnknownOutcome // its shards will ask
+			return wire.UnknownOutcome // The participants will ask the primary themselves.
 		}
 		reply = &wire.ExecuteReply{Outcome: wire.Aborted}
 	}
 	if t.tell(reply.CommitTS, parts); reply.Outcome == wire.Aborted {
-		t.release(parts) // those that did not prepare
+		t.release(parts) // for the participants that did not prepare
 	}
 	return reply.Outcome
 }
 
-// tell hands the outcome to the resolver for every participant but the anchor's
-// shard, which has carried it out with the record.
+// tell queues the outcome for every participant except the primary shard, which applied it together
+// with the commit record.
 func (t *Txn) tell(commit uint64, parts []*participant) {
 	for _, x := range parts {
 		if !x.owns(t.anchor) {
@@ -146,7 +183,7 @@ func (t *Txn) tell(commit uint64, parts []*participant) {
 	}
 }
 
-// ending names how a commit at so many shards ended, for the metrics.
+// ending returns the metric label for the outcome of a commit on the given number of shards.
 func ending(shards int, err error) string {
 	switch {
 	case err == nil && shards == 1:

@@ -1,11 +1,14 @@
-// Package txn coordinates transactions: which timestamp a statement reads at,
-// which shards a transaction has written to, and how it commits on all of them
-// or on none.
+// Package txn coordinates transactions. It chooses the timestamp that a statement reads at, tracks
+// the shards that a transaction has written to, and commits on all of them or on none. It also
+// enforces unique keys and foreign keys across shards.
 //
-// A Coordinator serves one gateway. It begins a Txn for each transaction block
-// and for each statement outside of one; a Txn's Stmt is the physical.Remote of
-// one statement. A Txn belongs to one session; a Coordinator is safe for
-// concurrent use. The protocol is described in docs/internals/transactions.md.
+// A Coordinator serves one gateway and is safe for concurrent use. It begins a Txn for each
+// transaction block and for each autocommit statement. A Txn belongs to one session. Each of its
+// statements runs through a Stmt, which implements physical.Remote.
+//
+// The comment on Txn.commit walks through the commit protocol, and docs/internals/transactions.md
+// describes the whole design. In identifiers, an "anchor" is the vshard that identifies the primary
+// shard, a "claim" is a unique-key entry, and a "draft" is a transaction's uncommitted DDL.
 package txn
 
 import (
@@ -29,7 +32,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Oracle hands out fresh timestamps: *tso.Client.
+// Oracle issues fresh timestamps. *tso.Client implements it.
 type Oracle interface {
 	Fetch(ctx context.Context) (uint64, error)
 }
@@ -39,18 +42,18 @@ type Oracle interface {
 // transaction without this package importing the planner.
 type ActionPlanner func(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (*physical.Action, error)
 
-// Deps are what a Coordinator works with.
+// Deps are the dependencies of a Coordinator.
 type Deps struct {
 	Directory rpcclient.Directory
 	Catalog   *catalog.Follower
 	Oracle    Oracle
 	Logger    *slog.Logger
-	Metrics   prometheus.Registerer // nil: none
+	Metrics   prometheus.Registerer // may be nil
 	// PlanAction is required if the Coordinator writes to tables that foreign keys refer to.
 	PlanAction ActionPlanner
-	// Near tells that all shards are in this process.
+	// Near is set if all shards are in this process.
 	Near bool
-	// Lossless tells that no answer of a shard is ever lost.
+	// Lossless is set if a shard's response can never be lost.
 	Lossless bool
 	// LeaderTimeout is how long a request waits for a shard to have a leader. Zero means no limit.
 	LeaderTimeout time.Duration
@@ -66,15 +69,15 @@ type Coordinator struct {
 	lossless bool
 	resolver *resolver
 	renewals sync.WaitGroup
-	lanes    *idempotency.Lanes // of statements that come without a key
-	ahead    atomic.Int64       // bytes of rows that shards have sent and nobody has taken
+	lanes    *idempotency.Lanes // idempotency keys for statements that arrive without one
+	ahead    atomic.Int64       // bytes of rows received from shards and not yet consumed
 
 	planAction ActionPlanner
 
 	mu       sync.Mutex
-	open     map[plan.TxnID]*Txn // that have written or locked something
+	open     map[plan.TxnID]*Txn // transactions that have written or locked something
 	reading  map[any]uint64      // timestamps that statements and snapshots read at
-	renewing map[uint32]bool     // shards with a renewal under way
+	renewing map[uint32]bool     // shards with a renewal in flight
 	outcome  map[string]prometheus.Counter
 }
 
@@ -113,14 +116,14 @@ func New(d Deps) *Coordinator {
 // Router returns the Coordinator's router.
 func (c *Coordinator) Router() *router.Router { return c.router }
 
-// Lanes returns those of writes that come without a key.
+// Lanes returns the allocator of idempotency keys for writes that arrive without one.
 func (c *Coordinator) Lanes() *idempotency.Lanes { return c.lanes }
 
-// Lossless: see Deps.
+// Lossless returns Deps.Lossless.
 func (c *Coordinator) Lossless() bool { return c.lossless }
 
-// Oldest returns the lowest timestamp that is still read at here, 0 if there is
-// none. It goes to the oracle with each fetch, so that the versions stay.
+// Oldest returns the lowest timestamp that this gateway is still reading at, or 0 if there is none.
+// It is sent to the oracle with each fetch, so that those versions are not garbage collected.
 func (c *Coordinator) Oldest() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -133,10 +136,11 @@ func (c *Coordinator) Oldest() uint64 {
 	return oldest
 }
 
-// Timestamp returns a fresh timestamp. The oracle learns with it what is still read at.
+// Timestamp returns a fresh timestamp. The request also reports Oldest to the oracle.
 func (c *Coordinator) Timestamp(ctx context.Context) (uint64, error) { return c.oracle.Fetch(ctx) }
 
-// hold keeps versions for reads at ts until drop; who is their key.
+// hold protects the versions visible at ts from garbage collection, until unpinTimestamp is called
+// with the same key who.
 func (c *Coordinator) hold(who any, ts uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,8 +153,9 @@ func (c *Coordinator) drop(who any) {
 	delete(c.reading, who)
 }
 
-// renewEvery is how often shards hear of open transactions. They drop what was
-// not renewed for 5 s, and give up on an asked-for one after 3 s.
+// renewEvery is the interval at which open transactions are renewed at their shards. A shard drops
+// a write buffer after 5 s without renewal. The primary aborts a transaction after 3 s if another
+// party has asked for its outcome.
 const renewEvery = time.Second
 
 // Run renews open transactions until ctx ends.
@@ -190,7 +195,7 @@ func (c *Coordinator) renew(ctx context.Context) {
 		if len(ids) == 0 || !c.beginRenewal(d.ID) {
 			continue
 		}
-		// A shard that is busy keeps no other one waiting.
+		// Renew in parallel, so that a busy shard does not delay the others.
 		c.renewals.Go(func() {
 			defer c.endRenewal(d.ID)
 			ctx, cancel := context.WithTimeout(ctx, 5*renewEvery)
@@ -202,8 +207,7 @@ func (c *Coordinator) renew(ctx context.Context) {
 	}
 }
 
-// beginRenewal reports whether no renewal at the shard is under way, and notes
-// that one is now.
+// beginRenewal marks a renewal at the shard as in flight. It returns false if one already is.
 func (c *Coordinator) beginRenewal(shard uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -220,8 +224,8 @@ func (c *Coordinator) endRenewal(shard uint32) {
 	delete(c.renewing, shard)
 }
 
-// newID returns a new transaction ID: random behind 6 bytes of milliseconds, so
-// that IDs of about the same time lie together in the records.
+// newID returns a new transaction ID: 6 bytes of milliseconds followed by random bytes. The time
+// prefix keeps the records of concurrent transactions close together in storage.
 func newID(now time.Time) (id plan.TxnID) {
 	rand.Read(id[:])
 	ms := uint64(now.UnixMilli())

@@ -15,20 +15,22 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// deferred is a key of a parent that a deferred foreign key is about: at the end of the
-// transaction it is there, or no row refers to it. Whether rows or the parent came first,
-// or went, does not matter, so that savepoints leave nothing to be undone.
+// deferred is a parent key that a deferred foreign key must check. At the end of the transaction,
+// either the key exists or no row refers to it. The check does not depend on the order in which
+// parent and child rows were added or removed, so ROLLBACK TO does not have to undo these entries.
 type deferred struct {
 	key    catalog.ID
 	parent string
 }
 
-// maxDeferred is how many keys wait for the end of a transaction.
+// maxDeferred limits the keys whose check is deferred to the end of a transaction.
 const maxDeferred = 1 << 20
 
-// deferrals is what ROLLBACK TO puts back. Savepoints share it: nothing in it is overwritten.
+// deferrals is the state of deferred constraints that ROLLBACK TO restores. Savepoints share its
+// memory, so its contents are never modified in place.
 type deferrals struct {
-	// constraints is what SET CONSTRAINTS said, under 0 of all.
+	// constraints holds the modes from SET CONSTRAINTS, where true means deferred. The key 0 stands
+	// for ALL.
 	constraints map[catalog.ID]bool
 	// unclaimed are the changes to keys of deferred unique indexes, in order.
 	unclaimed []unclaimed
@@ -39,7 +41,7 @@ type unclaimed struct {
 	plan.OwnedKey
 }
 
-// defers reports whether a constraint is looked at when the transaction ends.
+// defers reports whether a constraint's check is currently deferred to the end of the transaction.
 func (t *Txn) defers(constraint catalog.ID, deferrable, initially bool) bool {
 	if t.auto || !deferrable {
 		return false
@@ -54,7 +56,8 @@ func (t *Txn) defers(constraint catalog.ID, deferrable, initially bool) bool {
 	return initially
 }
 
-// deferKeys leaves keys of a foreign key to the end: parents have lost them, or rows want them.
+// deferKeys defers the check of a foreign key's parent keys. lost is true if the keys were removed
+// from the parent, and false if child rows now refer to them.
 func (t *Txn) deferKeys(key catalog.ID, parents [][]byte, lost bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,8 +73,9 @@ func (t *Txn) deferKeys(key catalog.ID, parents [][]byte, lost bool) error {
 	return t.withinLimit()
 }
 
-// deferClaims leaves to the end the keys that rows take in deferred unique indexes, and returns
-// the others. Keys are given up at once, so that who wants them waits for the transaction.
+// deferClaims defers the keys that rows acquire in deferred unique indexes, and returns the other
+// keys. Keys are released immediately, so that another transaction that wants one waits for this
+// one.
 func (t *Txn) deferClaims(c *catalog.Collection, keys plan.OwnedKeys) (now plan.OwnedKeys, err error) {
 	var later []unclaimed
 	now = keys[:0]
@@ -91,7 +95,7 @@ func (t *Txn) deferClaims(c *catalog.Collection, keys plan.OwnedKeys) (now plan.
 	return now, t.withinLimit()
 }
 
-// withinLimit bounds what is deferred. Caller holds t.mu.
+// withinLimit fails if too many checks are deferred. The caller holds t.mu.
 func (t *Txn) withinLimit() error {
 	if max(len(t.deferred), len(t.unclaimed)) <= maxDeferred {
 		return nil
@@ -100,15 +104,16 @@ func (t *Txn) withinLimit() error {
 		WithHint("Begin it with SET CONSTRAINTS ALL IMMEDIATE, or commit in smaller portions.")
 }
 
-// WaitAtMost limits how long SetConstraints and Commit wait for the lock of a deferred key; 0: not.
+// WaitAtMost limits how long SetConstraints and Commit wait for the lock on a deferred key. Zero
+// means no limit.
 func (t *Txn) WaitAtMost(d time.Duration) { t.lockTimeout = d }
 
-// SetConstraints is SET CONSTRAINTS: whether deferrable constraints, all without a list,
-// wait for the end of the transaction from now on. Those that have waited are looked at if
-// not.
+// SetConstraints implements SET CONSTRAINTS. It makes the listed constraints, or all if keys is
+// empty, deferred if wait is true and immediate otherwise. Making a constraint immediate runs its
+// pending checks.
 func (t *Txn) SetConstraints(ctx context.Context, keys []catalog.ID, wait bool) error {
 	t.mu.Lock()
-	said := map[catalog.ID]bool{} // a new one: savepoints keep the old
+	said := map[catalog.ID]bool{} // Use a new map, because savepoints share the old one.
 	if len(keys) == 0 {
 		said[0] = wait
 	} else {
@@ -125,12 +130,12 @@ func (t *Txn) SetConstraints(ctx context.Context, keys []catalog.ID, wait bool) 
 	return t.checkDeferred(ctx, keys)
 }
 
-// CheckNow looks at what a constraint has deferred so far.
+// CheckNow runs the pending checks of a deferred constraint.
 func (t *Txn) CheckNow(ctx context.Context, constraint catalog.ID) error {
 	return t.checkDeferred(ctx, []catalog.ID{constraint})
 }
 
-// ConstrainLike makes t keep to what SET CONSTRAINTS said in the transaction that it replaces.
+// ConstrainLike copies the SET CONSTRAINTS modes from the transaction that t replaces.
 func (t *Txn) ConstrainLike(old *Txn) {
 	old.mu.Lock()
 	said := old.constraints
@@ -140,11 +145,11 @@ func (t *Txn) ConstrainLike(old *Txn) {
 	t.constraints = said
 }
 
-// epoch is that of SQL's times.
+// epoch is the origin of SQL timestamps.
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// checkDeferred looks at what some constraints have deferred, without a list all. The keys of
-// parents stay: ROLLBACK TO may take back what they were found with.
+// checkDeferred runs the pending checks of the listed constraints, or of all if the list is empty.
+// The parent keys remain pending, because ROLLBACK TO may undo the writes that satisfied them.
 func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) (err error) {
 	defer panics.Recover(&err) // Commit must still roll back.
 	due := func(id catalog.ID) bool { return len(constraints) == 0 || slices.Contains(constraints, id) }
@@ -153,7 +158,7 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) (err 
 		t.mu.Unlock()
 		return nil
 	}
-	parents, claims := map[catalog.ID][][]byte{}, map[catalog.ID]plan.OwnedKeys{} // by foreign key, by table
+	parents, claims := map[catalog.ID][][]byte{}, map[catalog.ID]plan.OwnedKeys{} // by foreign key and by table, respectively
 	for d := range t.deferred {
 		if due(d.key) {
 			parents[d.key] = append(parents[d.key], []byte(d.parent))
@@ -190,7 +195,8 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) (err 
 	return nil
 }
 
-// claimDeferred claims the keys that rows still have after some changes.
+// claimDeferred writes the unique-key entries for the keys that rows still have after a series of
+// changes.
 func (x *Stmt) claimDeferred(ctx context.Context, c *catalog.Collection, keys plan.OwnedKeys) error {
 	if c == nil || c.Life != catalog.InUse {
 		return catalog.ErrRewriting
@@ -199,16 +205,16 @@ func (x *Stmt) claimDeferred(ctx context.Context, c *catalog.Collection, keys pl
 	return x.claim(ctx, tableOf(c), keys)
 }
 
-// checkDeferred looks at parents that the rows of a foreign key refer to, or did.
+// checkDeferred checks that each of the parent keys either exists or has no referencing rows.
 func (s *settlement) checkDeferred(ctx context.Context, r catalog.Reference, parents [][]byte) error {
 	if r.Child == nil {
-		return nil // dropped
+		return nil // The foreign key was dropped.
 	}
 	t, l := s.x.t, link{r, s.x.s.Snapshot.Collection(r.Key.Parent)}
 	if l.parent == nil {
 		return nil
 	}
-	slices.SortFunc(parents, bytes.Compare) // so that the same key is named each time
+	slices.SortFunc(parents, bytes.Compare) // Sort so that the error always names the same key.
 	missing, err := s.x.lockParents(ctx, l, parents)
 	if err != nil {
 		return err
@@ -224,8 +230,8 @@ func (s *settlement) checkDeferred(ctx context.Context, r catalog.Reference, par
 	})
 }
 
-// reference finds a foreign key with the table that has it, which may have replaced another
-// since the key was put off.
+// reference finds a foreign key and its table by the key's ID. The table may have been replaced by
+// a rewrite since the check was deferred.
 func reference(s *catalog.Snapshot, key catalog.ID) catalog.Reference {
 	for _, c := range s.AllCollections() {
 		for i := range c.ForeignKeys {

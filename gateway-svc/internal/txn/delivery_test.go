@@ -24,7 +24,7 @@ import (
 type splittingStorage struct {
 	rpcclient.Directory
 	follower *catalog.Follower
-	// fault decides about a plan.Ingest. It calls store to carry it out.
+	// fault handles a plan.Ingest. It calls store to execute it.
 	fault func(s *splittingStorage, shard uint32, store func()) error
 
 	mu       sync.Mutex

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// DraftID names the transaction's changes of the catalog; t may be nil.
+// DraftID returns the ID of the transaction's uncommitted DDL. t may be nil.
 func (t *Txn) DraftID() catalog.DraftID {
 	if t == nil {
 		return catalog.DraftID{}
@@ -22,8 +22,9 @@ func (t *Txn) DraftID() catalog.DraftID {
 	return catalog.DraftID(t.id)
 }
 
-// Draft makes a change of the catalog one of the transaction, whose savepoints are marks. From now on
-// the transaction is renewed at catalog.DraftAnchor, and ends by a record there.
+// Draft wraps a catalog change as part of the transaction. marks are the current savepoints. From
+// now on, the transaction is also renewed at catalog.DraftAnchor, and its outcome is recorded
+// there.
 func (t *Txn) Draft(c *catalog.Change, marks []*Mark) (*catalog.Drafted, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,10 +47,11 @@ func (t *Txn) Draft(c *catalog.Change, marks []*Mark) (*catalog.Drafted, error) 
 	return d, nil
 }
 
-// Drafted tells whether Draft was called; t may be nil.
+// Drafted reports whether Draft has been called. t may be nil.
 func (t *Txn) Drafted() bool { return t != nil && t.Revert(&Mark{}) != nil }
 
-// Revert returns what takes back the changes of the catalog since a mark; nil: there were none.
+// Revert returns the request that undoes the catalog changes made since a savepoint, or nil if
+// there were none.
 func (t *Txn) Revert(m *Mark) *catalog.Revert {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +61,8 @@ func (t *Txn) Revert(m *Mark) *catalog.Revert {
 	return &catalog.Revert{Draft: t.DraftID(), Mark: m.changes}
 }
 
-// commitDraft has all shards prepare, since the anchor was chosen before any was known.
+// commitDraft commits a transaction with DDL. All participants prepare, because its primary shard
+// is fixed and need not be one of them.
 func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
 	t.anchor = catalog.DraftAnchor
 	op := &plan.Decide{Txn: t.id, Anchor: t.anchor, Affected: t.affected}
@@ -98,11 +101,11 @@ func (c *Coordinator) atDraftAnchor(op plan.Op) *router.Part {
 	return p
 }
 
-// inquiryTime is how long Unsettled waits for the anchor.
+// inquiryTime is how long Unsettled waits for the primary shard.
 const inquiryTime = time.Second
 
-// Unsettled returns the ErrHeld of a draft that a snapshot lacks although its transaction has
-// committed; nil if there is none, or nobody says.
+// Unsettled returns an ErrHeld if the snapshot hides DDL whose transaction has already committed.
+// It returns nil if there is no such DDL or if the primary shard does not respond.
 func (c *Coordinator) Unsettled(ctx context.Context, s *catalog.Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, inquiryTime)
 	defer cancel()
@@ -115,8 +118,9 @@ func (c *Coordinator) Unsettled(ctx context.Context, s *catalog.Snapshot) error 
 	return nil
 }
 
-// AwaitDraft waits until a draft has left the catalog, as for a lock: at most for limit, unless that
-// is 0. The transaction that waits, if there is one, is rolled back where it has to give way.
+// AwaitDraft waits, as for a lock, until the uncommitted DDL id has ended. It waits at most for
+// limit, unless that is 0. The waiting transaction t may be nil. It is rolled back if it is chosen
+// as the victim of a deadlock.
 func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id catalog.DraftID, limit time.Duration) error {
 	var wg panics.WaitGroup
 	defer wg.Wait()
@@ -125,7 +129,7 @@ func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id
 	if limit > 0 {
 		defer time.AfterFunc(limit, func() { end(dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")) }).Stop()
 	}
-	if t == nil { // its session may have locks
+	if t == nil { // The session may still hold locks, and so be part of a deadlock.
 		t = c.Auto()
 	}
 	wg.Go(func() { end(t.standBehind(ctx, session, id)) })
@@ -141,7 +145,8 @@ func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id
 	return nil
 }
 
-// standBehind lets those who look for deadlocks know of a wait, until they find one or ctx ends.
+// standBehind keeps reporting the wait to deadlock detection, until a deadlock is found or ctx
+// ends.
 func (t *Txn) standBehind(ctx context.Context, session uint64, id catalog.DraftID) error {
 	for {
 		ask := t.c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor})
@@ -157,8 +162,8 @@ func (t *Txn) standBehind(ctx context.Context, session uint64, id catalog.DraftI
 	}
 }
 
-// catalogFor returns what the transaction sees of the catalog, once the parents of some foreign keys
-// can be looked at.
+// catalogFor returns the catalog as the transaction sees it. It first waits until no other
+// transaction's DDL locks the parent tables of the given foreign keys.
 func (t *Txn) catalogFor(ctx context.Context, keys []catalog.ID) (*catalog.Snapshot, error) {
 	for {
 		s := t.c.catalog.Current().SeenBy(t.DraftID())
@@ -178,8 +183,8 @@ func (t *Txn) catalogFor(ctx context.Context, keys []catalog.ID) (*catalog.Snaps
 	}
 }
 
-// ForgetDropped forgets the deferred keys of tables that a change of the transaction has dropped, or has
-// copied: all keys of a copy are claimed.
+// ForgetDropped discards the deferred unique keys of tables that the transaction has dropped or
+// rewritten. A rewrite creates the unique-key entries for all rows of the new table.
 func (t *Txn) ForgetDropped(s *catalog.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,18 +16,19 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The short way of an INSERT in autocommit. Its keys follow from its rows, so that each shard
-// can get all its work at once, as a plan.Bundle. Whatever is unusual, must wait or goes wrong
-// leaves nothing behind, and takes the long way with the same rows: rows, claims, parents, one
-// after the other. So it is there that errors are worded.
+// This file implements the fast path for an autocommit INSERT. The unique keys and foreign key
+// parents can be computed from the new rows, so each shard gets all its work in one plan.Bundle. If
+// anything is unusual, has to wait or fails, the attempt leaves nothing behind. The same rows then
+// take the general path, which writes the rows, writes the unique-key entries and locks the parents
+// in separate steps. Constraint errors are therefore worded only on the general path.
 
-// errLongWay says that nothing was done.
+// errLongWay means that the fast path did nothing, and that the insert must take the general path.
 var errLongWay = dberr.New(dberr.Spreads, "the statement has to go step by step")
 
-// bundleBytes is how large rows and keys may be together: no shard gets two requests for them.
+// bundleBytes limits the combined size of rows and keys, so that no shard needs two requests.
 const bundleBytes = 256 << 10
 
-// insert carries out and commits an insert that is all of its transaction.
+// insert executes and commits an insert that is the only statement of its transaction.
 func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
 	parts, ok := x.bundles(ctx, op)
 	if !ok {
@@ -49,9 +50,10 @@ func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
 	return rows, x.spread(ctx, parts, rows)
 }
 
-// spread commits bundles by two rounds. In the first all shards evaluate, and prepare but for
-// that of the first row, which decides in the second. They are a transaction of their own:
-// what comes late of it must not meet the long way.
+// spread commits bundles on several shards in two round trips. In the first, all shards evaluate
+// their bundles, and all except the first row's shard prepare. In the second, that shard commits as
+// the primary. The attempt uses its own transaction ID, so that a delayed request cannot interfere
+// with a retry on the general path.
 func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) error {
 	t := x.t.c.Auto()
 	defer t.close()
@@ -62,7 +64,7 @@ func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) erro
 		if req.Txn = t.enlist(p); i > 0 {
 			req.Prepare = &plan.Prepare{Txn: t.id, Anchor: req.Txn.Anchor, Statements: 1}
 		}
-		reply, err := t.c.router.Try(ctx, &p.Shard, req, nil) // once: others are prepared meanwhile
+		reply, err := t.c.router.Try(ctx, &p.Shard, req, nil) // Do not retry, because other shards are prepared and waiting.
 		if err == nil {
 			t.mu.Lock()
 			defer t.mu.Unlock()
@@ -85,7 +87,7 @@ func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) erro
 	return cmp.Or(ctx.Err(), error(errLongWay))
 }
 
-// bundles returns what each shard has to do for an insert, that of the first row first.
+// bundles returns each shard's work for an insert, starting with the shard of the first row.
 func (x *Stmt) bundles(ctx context.Context, insert plan.Op) (parts []router.Part, ok bool) {
 	w := insert.About().Write
 	k, ok := newRowKeys(x.s.Snapshot, w)
@@ -93,7 +95,7 @@ func (x *Stmt) bundles(ctx context.Context, insert plan.Op) (parts []router.Part
 		return nil, false
 	}
 	c := &expr.Ctx{Context: ctx}
-	keys := map[uint16]uint32{} // by the vshard of their rows
+	keys := map[uint16]uint32{} // number of keys, by the vshard of their rows
 	for i := range w.Rows {
 		n, ok := k.add(c, &w.Rows[i])
 		if !ok || k.bytes > bundleBytes {
@@ -125,20 +127,21 @@ func (x *Stmt) bundles(ctx context.Context, insert plan.Op) (parts []router.Part
 	return parts, true
 }
 
-// rowKeys finds the unique keys and the parents of new rows, as their shards would.
+// rowKeys computes the unique keys and parent keys of new rows, in the same way as their shards do.
 type rowKeys struct {
 	table   *catalog.Collection
-	ids     []uint32 // of its columns
+	ids     []uint32 // column IDs
 	types   []value.Type
 	unique  []*index.Index
 	parents []*catalog.Collection // by foreign key
 
 	claims plan.OwnedKeys
-	wanted []plan.Keys // of parents
-	bytes  int         // of rows and keys
+	wanted []plan.Keys // parent keys, by foreign key
+	bytes  int         // total size of rows and keys
 }
 
-// newRowKeys is false unless the insert is a plain one, and its constraints are plain and in use.
+// newRowKeys returns false unless the insert is a plain one and all its constraints are simple and
+// fully built.
 func newRowKeys(snap *catalog.Snapshot, w *plan.Write) (*rowKeys, bool) {
 	c := snap.Collection(w.Table.ID)
 	if w.Conflict != nil || w.Overwrite || w.Returning != nil ||
@@ -171,7 +174,8 @@ func newRowKeys(snap *catalog.Snapshot, w *plan.Write) (*rowKeys, bool) {
 	return k, true
 }
 
-// add notes the keys of a row and returns how many it has; false if one cannot be made.
+// add records the keys of a row and returns their number. It returns false if a key cannot be
+// computed.
 func (k *rowKeys) add(c *expr.Ctx, r *plan.Row) (n uint32, ok bool) {
 	k.bytes += len(r.Key) + len(r.Tuple)
 	vals := make([]value.Value, len(k.ids))
@@ -197,7 +201,7 @@ func (k *rowKeys) add(c *expr.Ctx, r *plan.Row) (n uint32, ok bool) {
 			own[j] = vals[slices.Index(k.ids, id)]
 		}
 		if slices.ContainsFunc(own, value.Value.IsNull) {
-			continue // MATCH FULL is judged by the row's shard
+			continue // The row's shard checks MATCH FULL.
 		}
 		theirs, ok := fk.ParentKey(p, own)
 		if !ok {
@@ -210,8 +214,9 @@ func (k *rowKeys) add(c *expr.Ctx, r *plan.Row) (n uint32, ok bool) {
 	return n, true
 }
 
-// behind returns the insert, and behind it what its keys ask for. One shard alone may wait
-// for them: they are in the order in which everybody does.
+// behind returns the insert followed by the operations that write its unique-key entries and lock
+// its parents. A bundle for a single shard may wait for locks, so the keys are sorted in the order
+// that all statements use.
 func (k *rowKeys) behind(insert plan.Op) []plan.Op {
 	slices.SortStableFunc(k.claims, func(a, b plan.OwnedKey) int {
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), cmp.Compare(a.Index, b.Index), bytes.Compare(a.Key, b.Key))

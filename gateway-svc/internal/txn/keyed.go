@@ -15,13 +15,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// settleGrace is how long an outcome is asked for after the statement's time is
-// over.
+// settleGrace is how long the gateway keeps asking for a write's outcome after the statement's
+// deadline.
 const settleGrace = 2 * time.Second
 
-// alone carries out a statement that is one request to one shard. Where the answer
-// is lost the shard is asked for the outcome; without one it is certain that the
-// request is not carried out any more, and it is sent again.
+// alone executes an autocommit statement that is a single request to one shard. If the response is
+// lost, it asks the shard for the outcome. If the shard has not executed the request, it guarantees
+// that it never will, and the request is sent again.
 func (x *Stmt) alone(ctx context.Context, p *router.Part, params []value.Value, sink func(*value.Batch) error) (int64, error) {
 	if s := x.s.Settled; s != nil {
 		return s.answer(sink)
@@ -58,12 +58,12 @@ func (x *Stmt) alone(ctx context.Context, p *router.Part, params []value.Value, 
 	}
 }
 
-// Stands reports that what the statement wrote is committed already,
-// whatever becomes of its rows.
+// Stands reports whether the statement's write has already committed, even if delivering its rows
+// fails.
 func (x *Stmt) Stands() bool { return x.stands }
 
-// uncertain reports whether a write that failed with err may have been, or may yet
-// be, carried out. A context's own error comes from this side of a call.
+// uncertain reports whether a write that failed with err may have been executed, or may still be. A
+// plain context error is not uncertain, because it originates on the caller's side.
 func uncertain(err error) bool {
 	e, ok := dberr.As(err)
 	if !ok {
@@ -76,8 +76,8 @@ func uncertain(err error) bool {
 	return e.Code.Safety() == dberr.Unknown
 }
 
-// SettleAt asks the shard of p how a statement ended. rows returns what takes the rows of one answer.
-// An error is StatementCompletionUnknown.
+// SettleAt asks the shard of p for the outcome of a statement. It calls rows to get a sink for each
+// response. Any error is a StatementCompletionUnknown.
 func (c *Coordinator) SettleAt(ctx context.Context, p *router.Part, op *plan.Settle, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	ctx, cancel := beyond(ctx, settleGrace)
 	defer cancel()
@@ -100,7 +100,7 @@ func errUnknown(err error) error {
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the statement is not known")
 }
 
-// beyond returns a context that ends some time after ctx.
+// beyond returns a context that ends the given duration after ctx does.
 func beyond(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
@@ -110,26 +110,26 @@ func beyond(ctx context.Context, by time.Duration) (context.Context, context.Can
 	}
 }
 
-// resumed passes rows on once, whatever is asked for again.
+// resumed delivers each row exactly once, even if the response is requested again.
 type resumed struct {
 	sink   func(*value.Batch) error
 	passed int
 }
 
-// all passes on every row.
+// all returns a sink that forwards every row.
 func (r *resumed) all() func(*value.Batch) error {
 	if r.sink == nil {
 		return nil
 	}
 	return func(b *value.Batch) error {
-		n := b.N // the sink may keep the batch
+		n := b.N // The sink may take over the batch.
 		err := r.sink(b)
 		r.passed += n
 		return err
 	}
 }
 
-// rest passes on the rows of the same answer that were not passed on before.
+// rest returns a sink for a repeated response, which skips the rows that were already forwarded.
 func (r *resumed) rest() func(*value.Batch) error {
 	if r.sink == nil {
 		return nil
@@ -149,16 +149,16 @@ func (r *resumed) rest() func(*value.Batch) error {
 	}
 }
 
-// Settled is the outcome of a statement that was carried out before.
+// Settled is the outcome of a statement that an earlier attempt executed.
 type Settled struct {
 	Affected int64
 	rows     []*value.Batch
 }
 
-// HasRows reports whether RETURNING's rows were remembered.
+// HasRows reports whether the RETURNING rows were stored with the outcome.
 func (s *Settled) HasRows() bool { return len(s.rows) > 0 }
 
-// answer is what the statement's only write is answered with.
+// answer replays the stored outcome as the response to the statement's only write.
 func (s *Settled) answer(sink func(*value.Batch) error) (int64, error) {
 	rows := s.rows
 	s.rows = nil
@@ -173,9 +173,9 @@ func (s *Settled) answer(sink func(*value.Batch) error) (int64, error) {
 	return s.Affected, nil
 }
 
-// Settle finds out how the tries before k of its statement ended, at whatever
-// gateway they were: nil if the statement was not carried out, and will not be by
-// them. Any shard may have decided it, so all are asked.
+// Settle resolves the attempts at a statement that preceded k, on any gateway. It returns nil if
+// none of them was executed, in which case none ever will be. It asks all shards, because any of
+// them may hold the outcome.
 func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled, error) {
 	op := &plan.Settle{Session: k.Session, First: k.First(), Last: k.Sequence - 1}
 	var mu sync.Mutex
@@ -212,10 +212,9 @@ func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled,
 	return found, nil
 }
 
-// settle sends what may be sent any number of times (Commit, Prepare, Decide,
-// Settle) and asks again when the answer was lost, until the deadline. That the
-// last attempt did nothing says nothing about those before it. rows returns what
-// takes the rows of one answer; it may be nil.
+// settle sends an idempotent request (Commit, Prepare, Decide or Settle), and resends it until the
+// deadline if the response is lost. Once a response has been lost, a later attempt that reaches no
+// leader leaves the outcome unknown. rows returns a sink for each response, and may be nil.
 func (c *Coordinator) settle(ctx context.Context, p *router.Part, k wire.Idempotency, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	unknown := false
 	for attempt := 0; ; attempt++ {

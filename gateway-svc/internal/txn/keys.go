@@ -10,26 +10,26 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// SettleKeys sees to the keys that a statement has changed, until nothing is left to do:
-// rows that are deleted along have keys of their own. It comes before a client gets the first
-// row: from then on the client may want no more, which ends ctx, and has to find what it was
-// told of.
+// SettleKeys enforces the unique keys and foreign keys that a statement has changed. It repeats
+// until nothing is left to do, because cascaded deletes and updates change further keys. It must
+// run before the client gets the first row. After that, the client may close the statement, which
+// cancels ctx, and the rows that it has seen must still be written.
 func (x *Stmt) SettleKeys(ctx context.Context) error { return x.settleKeys(ctx, false) }
 
-// settlement is what foreign keys have yet to do about a statement. Actions come first, checks
-// last: these judge the rows as the statement leaves them.
+// settlement is the remaining foreign key work of a statement. Referential actions run first and
+// checks last, so that the checks see the rows in their final state.
 type settlement struct {
 	x        *Stmt
-	losses   []loss   // to be acted on, in the order in which they came about
-	unheld   []loss   // to which no row may refer in the end
-	refers   []claims // the parents that written rows want
-	acted    bool     // a row that wanted a parent may be gone, or want another
-	cascades int      // how often new keys were passed on
-	ts       uint64   // above the locks of all parents that lost keys; 0: to be fetched
+	losses   []loss   // removed keys that await their referential action, in order of removal
+	unheld   []loss   // removed keys that no row may refer to at the end
+	refers   []claims // parent keys that the written rows refer to
+	acted    bool     // an action has run, so a referencing row may have been deleted or changed
+	cascades int      // number of ON UPDATE CASCADE steps so far
+	ts       uint64   // fetched after all parents that lost keys were locked; 0 if not fetched yet
 }
 
-// settleKeys leaves for later, if the statement goes on, rows that refer to others of their
-// own table which are not there yet.
+// settleKeys implements SettleKeys. If goesOn is set, the statement is not finished, so references
+// to missing rows of the same table are checked later.
 func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	defer panics.Recover(&err) // Finish must still end the statement.
 	x.settling.Store(true)
@@ -70,7 +70,8 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	return nil
 }
 
-// gather takes the keys that writes have told of. Those of unique indexes are claimed at once.
+// gather takes over the keys that writes have reported. It writes the unique-key entries
+// immediately and queues the rest.
 func (s *settlement) gather(ctx context.Context) error {
 	x := s.x
 	x.mu.Lock()
@@ -97,7 +98,8 @@ func (s *settlement) gather(ctx context.Context) error {
 	return nil
 }
 
-// parted tells apart the keys of unique indexes, those of foreign keys, and those that are gone.
+// parted splits keys into unique keys, references to parents, and referenced keys that were
+// removed.
 func parted(c *catalog.Collection, keys plan.OwnedKeys) (own, refers, gone plan.OwnedKeys) {
 	for _, k := range keys {
 		switch {
@@ -112,13 +114,13 @@ func parted(c *catalog.Collection, keys plan.OwnedKeys) (own, refers, gone plan.
 	return own, refers, gone
 }
 
-// isGone reports whether k is a key that others may refer to, and that its row has no more.
+// isGone reports whether k is a key that other rows may refer to and that its row no longer has.
 func isGone(c *catalog.Collection, k *plan.OwnedKey) bool {
 	return k.Index == c.PrimaryKeyID || len(k.From) > 0 && c.Index(k.Index) == nil
 }
 
-// lose notes keys that rows of a parent have no more, for each foreign key that is about them: the
-// oldest first, as PostgreSQL goes through them.
+// lose queues the keys that were removed from a parent table, for each foreign key that references
+// them. As in PostgreSQL, the oldest foreign key comes first.
 func (s *settlement) lose(parent *catalog.Collection, gone plan.OwnedKeys) {
 	s.ts = 0
 	all := s.x.s.Snapshot.Referring(parent.ID)
@@ -146,7 +148,8 @@ func (s *settlement) lose(parent *catalog.Collection, gone plan.OwnedKeys) {
 	}
 }
 
-// Moved tells that the rows which the last write deleted come back under other keys.
+// Moved records that the rows which the last write deleted are reinserted under new keys, so that
+// foreign keys treat them as updated.
 func (x *Stmt) Moved(c *catalog.Collection, from []plan.Key, to []plan.Row) {
 	if !c.Referenced {
 		return
@@ -160,7 +163,7 @@ func (x *Stmt) Moved(c *catalog.Collection, from []plan.Key, to []plan.Row) {
 	keys := x.claims[len(x.claims)-1].keys
 	for i := range keys {
 		switch k := &keys[i]; {
-		case len(k.To) > 0: // of an earlier part of the statement
+		case len(k.To) > 0: // The key belongs to an earlier part of the statement.
 		case k.Index == c.PrimaryKeyID:
 			k.To = tuples[string(k.Key)]
 		case isGone(c, k):

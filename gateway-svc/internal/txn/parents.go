@@ -21,14 +21,14 @@ type link struct {
 	parent *catalog.Collection
 }
 
-// to are the parent's columns.
+// to returns the IDs of the referenced columns of the parent.
 func (l link) to() []uint32 { return l.Key.ParentColumns(l.parent) }
 
 func (l link) values(key []byte) ([]value.Value, error) { return l.parent.DecodeKey(l.to(), key) }
 
-// refer locks the parents that written rows refer to, so that they stay until the transaction
-// ends, and fails if one is not there. If the statement goes on it may be a row of the same table
-// that is yet to come: left are the keys that want it.
+// refer locks the parent rows that the written rows refer to, so that they remain until the
+// transaction ends. It fails if a parent is missing. If the statement goes on, a missing parent in
+// the same table may still be inserted, so those references are returned in left.
 func (s *settlement) refer(ctx context.Context, wanted claims, goesOn bool) (left plan.OwnedKeys, err error) {
 	x := s.x
 	c := x.s.Snapshot.Collection(wanted.table.ID)
@@ -36,7 +36,7 @@ func (s *settlement) refer(ctx context.Context, wanted claims, goesOn bool) (lef
 		k := &c.ForeignKeys[i]
 		l := link{catalog.Reference{Child: c, Key: k}, x.s.Snapshot.Collection(k.Parent)}
 		if l.parent == nil {
-			continue // it is being dropped with its foreign keys
+			continue // The parent is being dropped together with its foreign keys.
 		}
 		keys, by, err := l.wanted(wanted.keys)
 		if err != nil {
@@ -70,7 +70,8 @@ func (s *settlement) refer(ctx context.Context, wanted claims, goesOn bool) (lef
 	return left, nil
 }
 
-// wanted returns the distinct keys that rows want by this foreign key, and for each who does.
+// wanted returns the distinct parent keys that rows refer to through this foreign key, and one
+// reference for each key.
 func (l link) wanted(all plan.OwnedKeys) (keys [][]byte, by map[string]plan.OwnedKey, err error) {
 	by = map[string]plan.OwnedKey{}
 	for _, o := range all {
@@ -93,12 +94,12 @@ func (l link) wanted(all plan.OwnedKeys) (keys [][]byte, by map[string]plan.Owne
 	return keys, by, nil
 }
 
-// lockParents locks the rows that have some keys, and returns the keys that none has.
+// lockParents locks the parent rows that have the given keys, and returns the keys that no row has.
 func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing [][]byte, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	if l.parent.Life == catalog.Rewriting { // a row that is locked there may be gone in what replaces it
+	if l.parent.Life == catalog.Rewriting { // A row that is locked in the old table may be missing from its replacement.
 		return nil, catalog.ErrRewriting
 	}
 	if err := x.use(ctx, l.parent.ID, lock.RowShare); err != nil {
@@ -125,7 +126,7 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	}
 	if at := x.t.Snapshot(); at != 0 && len(wanted) > 0 && (l.parent.Since > at || l.Key.Index != 0 && !l.parent.Index(l.Key.Index).Readable(at)) {
 		known := x.t.c.catalog.Current().Committed().Collection(l.parent.ID)
-		if x.t.Drafted() && (known == nil || l.Key.Index != 0 && known.Index(l.Key.Index) == nil) { // no other try would help
+		if x.t.Drafted() && (known == nil || l.Key.Index != 0 && known.Index(l.Key.Index) == nil) { // A retry would not help.
 			return nil, dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be referred to: the transaction has made its keys after taking its snapshot", l.parent.Name).
 				WithHint("Use READ COMMITTED, or alter the table before the first query.")
 		}
@@ -137,9 +138,9 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	return missing, nil
 }
 
-// lockRows locks rows of the parent, and returns those of the wanted keys that they do not have.
+// lockRows locks the given parent rows, and returns the wanted keys that none of them has.
 func (x *Stmt) lockRows(ctx context.Context, l link, rows, wanted plan.Keys) (plan.Keys, error) {
-	slices.SortFunc(rows, func(a, b plan.Key) int { // as everybody does, so that no two wait for each other
+	slices.SortFunc(rows, func(a, b plan.Key) int { // All statements lock in this order, to avoid deadlocks.
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), bytes.Compare(a.Key, b.Key))
 	})
 	src := plan.SourceOf(l.parent, l.to())
@@ -156,10 +157,11 @@ func (x *Stmt) lockRows(ctx context.Context, l link, rows, wanted plan.Keys) (pl
 	return slices.DeleteFunc(wanted, func(k plan.Key) bool { return found[string(k.Key)] }), err
 }
 
-// lockOwners is lockRows for the keys of a unique index. One whose row has it no more by the
-// time that it is locked may be another's, or that of the same row under a new primary key.
+// lockOwners is like lockRows, for the keys of a unique index. A row may have lost its key by the
+// time it is locked. The key may then belong to another row, or to the same row under a new primary
+// key, so the lookup is repeated.
 func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.Keys, error) {
-	asked := map[string]string{} // the owner that each key had at the last look
+	asked := map[string]string{} // each key's owner at the previous lookup
 	for len(wanted) > 0 {
 		op := &plan.Owners{Table: tableOf(l.parent), Index: l.Key.Index, Keys: slices.Clone(wanted)}
 		parts, err := router.Split(x.s.Snapshot, op, nil)
@@ -194,14 +196,14 @@ func (x *Stmt) lockOwners(ctx context.Context, l link, wanted plan.Keys) (plan.K
 
 func tableOf(c *catalog.Collection) plan.Table { return plan.Table{ID: c.ID, Version: c.Version} }
 
-// now returns a statement for the reads of foreign keys, which see what this one has written and claimed so far.
+// now returns a Stmt for foreign key lookups, which sees everything that x has written so far.
 func (x *Stmt) now() *Stmt {
 	now := &Stmt{t: x.t, s: x.s, before: x.t.written()}
 	now.settling.Store(true)
 	return now
 }
 
-// inTurn carries out an operation that writes or locks at one shard after the other.
+// inTurn executes an operation that writes or locks, on one shard at a time.
 func (x *Stmt) inTurn(ctx context.Context, op plan.Op, sink func(*value.Batch) error) error {
 	parts, err := router.Split(x.s.Snapshot, op, nil)
 	if err != nil {

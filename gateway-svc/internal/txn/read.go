@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Read starts r at all its shards and returns the rows as they come.
+// Read starts r on all its shards and returns the rows in order of arrival.
 func (x *Stmt) Read(ctx context.Context, r *physical.Request) (exec.Operator, error) {
 	if err := x.note(r); err != nil {
 		return nil, err
@@ -55,7 +55,8 @@ func (x *Stmt) stream(producers int) *stream {
 	return s
 }
 
-// ReadEach starts r at all its shards and returns streams that are each in its order.
+// ReadEach starts r on all its shards and returns several streams, each of which is in the order
+// that r specifies.
 func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operator, error) {
 	if err := x.note(r); err != nil {
 		return nil, err
@@ -85,8 +86,8 @@ func (x *Stmt) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Operat
 	return ops, nil
 }
 
-// start runs the parts of a read in the background. With mixed the order of rows does
-// not matter: then a shard may be split before it has answered.
+// start runs the parts of a read in the background. If mixed is set, the order of rows does not
+// matter, so a part whose shard was split can be read from its successors.
 func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request, to func(i int) *stream, mixed bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	x.mu.Lock()
@@ -103,7 +104,8 @@ func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *phy
 	for _, parts := range router.ByShard(parts) {
 		first := next
 		next += len(parts)
-		// One after the other: those that lock are statements of the transaction.
+		// A shard's parts run sequentially, because locking reads are numbered statements of the
+		// transaction.
 		x.wg.Go(func() {
 			var err error
 			for i := range parts {
@@ -127,7 +129,7 @@ func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *phy
 	}
 }
 
-// halt ends what runs in the background, and waits for it.
+// halt cancels the background reads and waits for them.
 func (x *Stmt) halt() {
 	x.mu.Lock()
 	for _, cancel := range x.running {
@@ -141,8 +143,8 @@ func (x *Stmt) halt() {
 	x.streams = nil
 }
 
-// read runs one part of a read. A read that locks rows is a write statement of
-// the transaction.
+// read runs one part of a read. A read that locks rows counts as a write statement of the
+// transaction.
 func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err) // Reads run in goroutines of their own.
 	req := x.request(params)
@@ -151,7 +153,7 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 		reply, err := x.locked(ctx, p, req, sink)
 		if err == nil {
 			x.t.count(p.Shard.ID, reply.VShards)
-			err = ctx.Err() // rows may be missing then
+			err = ctx.Err() // After a cancellation, rows may be missing.
 		}
 		return err
 	}
@@ -167,7 +169,7 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 	return unanswered(err)
 }
 
-// reader returns the transaction as the statement's reads of a shard name it.
+// reader returns the transaction descriptor for the statement's reads from a shard.
 func (x *Stmt) reader(shard uint32) wire.Txn {
 	n := x.before[shard]
 	if n == 0 {
@@ -180,7 +182,7 @@ func (x *Stmt) reader(shard uint32) wire.Txn {
 	return t
 }
 
-// readAnew reads a part whose shard was split at the shards that came out of it.
+// readAnew reads a part whose shard was split from the successors of that shard.
 func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err)
 	for _, p := range router.Anew(x.t.c.catalog.Current(), p) {
@@ -191,16 +193,16 @@ func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params [
 	return nil
 }
 
-// fetched is a read of few rows, made at the first Next.
+// fetched is a read of a few rows, which is performed synchronously by the first call to Next.
 type fetched struct {
 	x       *Stmt
-	parts   []router.Part // not asked yet
+	parts   []router.Part // not yet requested
 	ts      uint64
 	params  []value.Value
 	batches []value.Batch
 }
 
-// Next yields what came back.
+// Next returns the next batch of the result.
 func (f *fetched) Next(ctx context.Context, b *value.Batch) error {
 	for ; len(f.parts) > 0; f.parts = f.parts[1:] {
 		err := f.x.read(ctx, &f.parts[0], f.ts, f.params, func(in *value.Batch) error {

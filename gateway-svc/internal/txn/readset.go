@@ -11,31 +11,32 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// readSet is what a SERIALIZABLE transaction has read, also behind savepoints that it went back to:
-// its client has seen that. Guarded by Txn.mu.
+// readSet records what a SERIALIZABLE transaction has read. It includes reads that were rolled back
+// to a savepoint, because the client has seen their results. It is guarded by Txn.mu.
 type readSet struct {
 	tables map[catalog.ID]*tableReads
 	bytes  int
-	writes bool // the transaction has tried to
+	writes bool // the transaction has attempted a write
 }
 
-// Beyond these a table counts as read as a whole.
+// Above these limits, the whole table counts as read.
 const (
-	readSetBytes = 1 << 20 // of all tables
+	readSetBytes = 1 << 20 // across all tables
 	tableScans   = 64
 )
 
 type tableReads struct {
 	version uint32
 	whole   bool
-	// inserted: a row that is changed now may be another one than was read under its key.
+	// inserted is set after an insert. A row that is changed later may then differ from the row that
+	// was read under its key.
 	inserted bool
-	keys     map[string]uint16 // with their vshards
+	keys     map[string]uint16 // maps each key to its vshard
 	scans    []pastRead
 	bytes    int
 }
 
-// pastRead finds the rows that a read has depended on.
+// pastRead is a request that finds the rows that an earlier read depended on.
 type pastRead struct {
 	op      plan.Op
 	vshards []uint16
@@ -43,8 +44,8 @@ type pastRead struct {
 	zone    string
 }
 
-// note adds what a request reads to the read set. Unique and foreign keys need no note: locks keep
-// them.
+// note adds what a request reads to the read set. Lookups for unique keys and foreign keys are not
+// recorded, because locks protect them.
 func (x *Stmt) note(r *physical.Request) error {
 	if x.t.level != Serializable || x.s.AsOf != 0 {
 		return nil
@@ -58,7 +59,8 @@ func (x *Stmt) note(r *physical.Request) error {
 	defer x.t.mu.Unlock()
 	s := &x.t.reads
 	s.writes = s.writes || a.Class == plan.Writes || a.Class == plan.Removes
-	// Behind a savepoint the client may go on after it has learnt that a key is taken.
+	// After a savepoint, the client can continue with the knowledge that a key exists, so an insert
+	// counts as a read.
 	if a.Write != nil && (a.Write.Conflict != nil || x.t.marks > 0) {
 		for _, row := range a.Write.Rows {
 			a.Keys = append(a.Keys, plan.Key{VShard: row.VShard, Key: row.Key})
@@ -73,7 +75,8 @@ func (x *Stmt) note(r *physical.Request) error {
 	return nil
 }
 
-// made tells whether a table that the transaction sees is there for nobody else. Caller holds t.mu.
+// made reports whether a table was created by uncommitted DDL and so is invisible to other
+// transactions. The caller holds t.mu.
 func (t *Txn) made(id catalog.ID) bool {
 	all := t.c.catalog.Current()
 	return t.changes > 0 && all.Collection(id) != nil && all.Committed().Collection(id) == nil
@@ -120,8 +123,8 @@ func (s *readSet) add(a *plan.About, r *physical.Request, zone string) {
 	s.bytes += t.bytes
 }
 
-// overwrote takes rows out of the read set that a statement has changed, if these are all that it
-// names: they were as in the snapshot, and are locked for good.
+// overwrote removes a statement's keys from the read set if it changed all of them. Those rows were
+// unchanged since the snapshot, and stay locked until the transaction ends.
 func (t *Txn) overwrote(a *plan.About, affected int64) {
 	if t.level != Serializable || affected != int64(len(a.Keys)) {
 		return

@@ -12,16 +12,16 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// resolver tells participants how transactions ended. While one message to a
-// shard is under way, further outcomes gather for the next. What is lost here is
-// found by the participants themselves.
+// resolver sends transaction outcomes to participants in the background. While one message to a
+// shard is in flight, further outcomes are batched for the next. Delivery is best effort, because
+// participants can ask the primary shard themselves.
 type resolver struct {
 	router *router.Router
 	log    *slog.Logger
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	full   atomic.Uint64 // outcomes that were left to their shard
+	full   atomic.Uint64 // outcomes dropped because the queue was full
 
 	mu      sync.Mutex
 	waiting map[uint32][]plan.Outcome
@@ -30,8 +30,8 @@ type resolver struct {
 }
 
 const (
-	maxOutcomes = 256    // in one message
-	maxWaiting  = 65_536 // for one shard; further ones are left to the shard
+	maxOutcomes = 256    // per message
+	maxWaiting  = 65_536 // per shard; the shard has to resolve further transactions itself
 )
 
 func newResolver(r *router.Router, log *slog.Logger) *resolver {
@@ -58,7 +58,7 @@ func (x *resolver) add(shard uint32, o plan.Outcome) {
 	}
 }
 
-// length returns how many outcomes wait.
+// length returns the number of queued outcomes.
 func (x *resolver) length() (n int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -102,7 +102,7 @@ func (x *resolver) tell(shard uint32, batch []plan.Outcome) {
 	}
 }
 
-// close waits for what is under way, briefly.
+// close waits briefly for the messages in flight, and then cancels them.
 func (x *resolver) close() {
 	x.mu.Lock()
 	x.closed = true

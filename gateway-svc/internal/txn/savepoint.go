@@ -9,15 +9,16 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Mark is a savepoint: how many statements each shard had seen, and what was deferred.
+// Mark is a savepoint. It records how many statements each shard had executed, and the state of
+// deferred constraints.
 type Mark struct {
 	statements map[uint32]uint32
 	deferrals
-	changes int // of the catalog
+	changes int // number of catalog changes
 }
 
-// Mark sets a savepoint. As long as there is one, a statement that fails leaves
-// the transaction as it is, for RollbackTo; Unmark must follow.
+// Mark sets a savepoint. While there is one, a failed statement does not abort the transaction, so
+// that RollbackTo is possible. The caller must call Unmark later.
 func (t *Txn) Mark() *Mark {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -29,7 +30,7 @@ func (t *Txn) Mark() *Mark {
 	return m
 }
 
-// MarkLike sets a savepoint that takes the place of one of an earlier transaction.
+// MarkLike sets a savepoint that replaces one from an earlier transaction.
 func (t *Txn) MarkLike(old *Mark) *Mark {
 	m := t.Mark()
 	m.constraints = old.constraints
@@ -43,8 +44,8 @@ func (t *Txn) Unmark() {
 	t.marks--
 }
 
-// RollbackTo takes back what was written since the mark, also after a statement
-// failed. Locks stay until the end of the transaction.
+// RollbackTo undoes the writes since the savepoint, even after a failed statement. Locks remain
+// until the end of the transaction.
 func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
 	type undo struct {
 		x    *participant
@@ -77,7 +78,7 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
 	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
-			// Nobody knows what is left of it where.
+			// It is unknown which shards have rolled back, so abort the whole transaction.
 			t.mu.Lock()
 			t.failed = true
 			t.mu.Unlock()
@@ -96,9 +97,9 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
 	return nil
 }
 
-// intact reports whether a statement that failed with err has left the rest of
-// its transaction whole. What asks for the transaction to be run again has not,
-// and what gave way in a deadlock must let go of its locks.
+// intact reports whether the rest of the transaction can continue after a statement failed with
+// err. It cannot after an error that calls for a retry of the transaction, or after a deadlock,
+// whose victim must release its locks.
 func intact(err error) bool {
 	switch c := dberr.CodeOf(err); c {
 	case dberr.LockNotAvailable, dberr.QueryCanceled, dberr.StatementTimeout:

@@ -12,11 +12,13 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// A SERIALIZABLE transaction that writes happens at its commit timestamp: what it has read is the
-// same there as in its snapshot. One that only reads happens at its snapshot.
+// A SERIALIZABLE transaction that writes is serialized at its commit timestamp, so everything that
+// it read must be unchanged between its snapshot and that timestamp. A read-only transaction is
+// serialized at its snapshot.
 
-// commitSerial has all shards prepare, since the timestamp has to be known before the outcome, checks
-// the reads at that timestamp, and has the anchor's shard, the first of parts, record the commit.
+// commitSerial commits a SERIALIZABLE transaction. All participants prepare, because the commit
+// timestamp must be known before the outcome is. It then validates the reads at that timestamp, and
+// asks the primary shard, parts[0], to record the commit.
 func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pastRead) error {
 	op := &plan.Decide{Txn: t.id, Anchor: t.anchor, Affected: t.affected}
 	err := t.prepare(ctx, parts)
@@ -33,10 +35,10 @@ func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pa
 	return t.conclude(ctx, parts, op)
 }
 
-// validations is how many reads are checked at the same time.
+// validations is the number of reads that are validated concurrently.
 const validations = 8
 
-// validate returns a fresh timestamp, up to which reads hold.
+// validate fetches a fresh timestamp and checks that the reads are unchanged up to it.
 func (t *Txn) validate(ctx context.Context, reads []pastRead) (uint64, error) {
 	at, err := t.c.oracle.Fetch(ctx)
 	if err != nil {
@@ -52,7 +54,7 @@ func (t *Txn) validate(ctx context.Context, reads []pastRead) (uint64, error) {
 	})...)
 }
 
-// unchanged checks a read at the shards that have its rows now.
+// unchanged validates one read on the shards that currently own its rows.
 func (t *Txn) unchanged(ctx context.Context, r *pastRead, at uint64) error {
 	all := t.c.catalog.Current()
 	if t.dropped(all, r.op.About().Table.ID) {
@@ -70,8 +72,8 @@ func (t *Txn) unchanged(ctx context.Context, r *pastRead, at uint64) error {
 	})...)
 }
 
-// dropped tells whether somebody else has taken a table out of use: its rows change no more, but
-// those of its successor may.
+// dropped reports whether another transaction has taken a table out of use. Its rows no longer
+// change, but the rows of its replacement may, so validating it would prove nothing.
 func (t *Txn) dropped(all *catalog.Snapshot, id catalog.ID) bool {
 	inUse := func(s *catalog.Snapshot) bool {
 		return s.Collection(id) != nil && s.Collection(id).Life == catalog.InUse
@@ -79,8 +81,9 @@ func (t *Txn) dropped(all *catalog.Snapshot, id catalog.ID) bool {
 	return !inUse(all) && (!inUse(all.Committed()) || inUse(all.SeenBy(t.DraftID())))
 }
 
-// explain returns the error of a statement. A key that was free when the transaction looked is no
-// mistake of its client, who is to try again.
+// explain turns a unique violation into a serialization failure if the transaction's reads have
+// changed. The key may have been free when the client checked, in which case the client should
+// retry.
 func (t *Txn) explain(ctx context.Context, err error) error {
 	if t.level != Serializable || dberr.CodeOf(err) != dberr.UniqueViolation {
 		return err
@@ -91,7 +94,8 @@ func (t *Txn) explain(ctx context.Context, err error) error {
 	return err
 }
 
-// serial tells whether an operation that is all of its statement is SERIALIZABLE without a check.
+// serial reports whether an operation that makes up a whole statement is serializable without
+// validation.
 func serial(a *plan.About) bool {
 	if a.Write != nil {
 		return a.Write.Conflict == nil || len(a.Write.Rows) == 1

@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// scripted is a storage process that answers what the test says.
+// scripted is a fake storage process that returns a fixed sequence of responses.
 type scripted struct {
 	rpcclient.Directory
 	answers []error // the last one is repeated
@@ -34,8 +34,8 @@ func (s *scripted) Execute(context.Context, *wire.ExecuteRequest, func(*value.Ba
 	return &wire.ExecuteReply{Outcome: wire.Committed}, nil
 }
 
-// A Commit whose answer was lost is not taken for refused because nobody could
-// be asked again.
+// A Commit whose response was lost must not be reported as aborted just because later attempts
+// reached no leader.
 func TestWhatWasUnknownOnceStaysSo(t *testing.T) {
 	unknown := dberr.New(dberr.StatementCompletionUnknown, "lost")
 	none := dberr.New(dberr.NoLeader, "none")
@@ -76,8 +76,8 @@ func TestWhatWasUnknownOnceStaysSo(t *testing.T) {
 	}
 }
 
-// A statement that goes on for a moment after the end of its transaction does not open that
-// again: its locks would be renewed for ever.
+// A statement that runs briefly after its transaction has ended must not reopen it, or its locks
+// would be renewed forever.
 func TestEndedTransactionsAreNotRenewed(t *testing.T) {
 	follower := &catalog.Follower{}
 	follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(1, "n1")).Snapshot(2))
@@ -92,7 +92,7 @@ func TestEndedTransactionsAreNotRenewed(t *testing.T) {
 	}
 }
 
-// spanning returns a transaction with one statement at each of some shards.
+// spanning returns a transaction that has executed one statement on each of the given shards.
 func spanning(dir *scripted, shards ...catalog.Shard) *Txn {
 	follower := &catalog.Follower{}
 	follower.Put(catalog.Edit(catalog.Build()).SetShards(catalog.EvenShards(2, "n1")).Snapshot(2))
@@ -106,7 +106,8 @@ func spanning(dir *scripted, shards ...catalog.Shard) *Txn {
 	return tx
 }
 
-// Once a Commit is under way, the outcome is what the anchor says when it is asked to abort.
+// Once a Commit may be in flight, the outcome is the primary shard's response to the request to
+// abort.
 func TestTheAbortsAnswerIsTheOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shards, givenUp := catalog.EvenShards(2, "n1"), dberr.New(dberr.StatementTimeout, "given up")
@@ -120,8 +121,8 @@ func TestTheAbortsAnswerIsTheOutcome(t *testing.T) {
 	})
 }
 
-// What was written to a shard before its split is lost, although its successor has as many
-// statements of the transaction and would prepare for both.
+// Writes to a shard before its split are lost. The commit must fail even though the successor has
+// the same number of statements and would prepare for both.
 func TestNoCommitAcrossASplit(t *testing.T) {
 	shards := catalog.EvenShards(2, "n1")
 	half := shards[0]

@@ -14,11 +14,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// small tries a read with one request a node, and returns the whole answer of each. It returns
-// nil if the read is not small, or anything fails: no row has been passed on then, and the
-// streams of single shards find leaders, follow splits and report errors.
+// small attempts a read with one request per node, and returns each node's complete response. It
+// returns nil if the read is not small or if anything fails. No row has been delivered in that
+// case, and the caller falls back to one stream per shard, which finds leaders, follows splits and
+// reports errors.
 func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *physical.Request) []exec.Batches {
-	// A time that the client chose has to be checked before leads are confirmed.
+	// A timestamp that the client chose must be checked before leadership is confirmed, so it rules
+	// out a small read.
 	if x.s.AsOf != 0 || r.Many || !maybeSmall(r.Op, parts) {
 		return nil
 	}
@@ -52,10 +54,11 @@ func (x *Stmt) small(ctx context.Context, parts []router.Part, ts uint64, r *phy
 	return answers
 }
 
-// quickRows is up to how many rows take less time than the goroutines that would share them.
+// quickRows is the number of rows up to which sequential execution is cheaper than starting
+// goroutines.
 const quickRows = 8
 
-// quick reports whether the parts of an operation are best done one after the other.
+// quick reports whether the parts of an operation are faster to run sequentially.
 func (x *Stmt) quick(parts []router.Part) bool {
 	rows := 0
 	for i := range parts {
@@ -72,10 +75,10 @@ func (x *Stmt) quick(parts []router.Part) bool {
 
 var errWide = dberr.New(dberr.Spreads, "the rows are too wide for a small read")
 
-// smallSpans is how many spans a small read may have: each is taken to have a few rows.
+// smallSpans limits the spans of a small read. Each span is assumed to contain a few rows.
 const smallSpans = wire.SmallRows / 4
 
-// maybeSmall tells whether something bounds the rows that a read looks at.
+// maybeSmall reports whether keys, spans or a limit bound the rows that a read visits.
 func maybeSmall(op plan.Op, parts []router.Part) bool {
 	a := op.About()
 	if a.Class != plan.Reads || a.Source == nil || len(parts) == 0 {
@@ -86,7 +89,7 @@ func maybeSmall(op plan.Op, parts []router.Part) bool {
 		for _, k := range a.Keys {
 			bytes += len(k.Key)
 		}
-		return len(a.Keys) <= wire.SmallRows && bytes <= exec.BatchBytes // so no shard has two parts
+		return len(a.Keys) <= wire.SmallRows && bytes <= exec.BatchBytes // This ensures that no shard has two parts.
 	}
 	src, span := a.Source, a.Access.Span
 	if src.Limit > 0 && src.Limit <= wire.SmallRows && (src.Sorted > 0 || src.Aggregate == nil && len(src.OrderBy) == 0) {

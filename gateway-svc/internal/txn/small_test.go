@@ -16,7 +16,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// leaders are storage processes whose shards each have one row: their ID.
+// leaders is a set of fake storage processes. Each shard has one row, which contains the shard's
+// ID.
 type leaders struct {
 	rpcclient.Directory
 	of    map[uint32]string

@@ -32,17 +32,18 @@ type Statement struct {
 	TimeZone string
 	// Now is the transaction's time in microseconds since 2000-01-01 UTC.
 	Now         int64
-	LockTimeout time.Duration // 0: none
-	AsOf        uint64        // timestamp to read at; 0: now
-	// Key is that of the client's statement, which each evaluation takes a number
-	// of; nil: none.
+	LockTimeout time.Duration // 0 means no limit
+	AsOf        uint64        // timestamp to read at; 0 means now
+	// Key is the idempotency key of the client's statement, or nil. Each evaluation uses the next
+	// sequence number.
 	Key *wire.Idempotency
-	// Settled is the outcome of an earlier evaluation, which is the answer.
+	// Settled is the outcome of an earlier attempt. If it is set, it is replayed as the response.
 	Settled *Settled
-	// Ahead: the statement reads before its client asks for the rows, and touches
-	// nothing. An error of it leaves the transaction as it is.
+	// Ahead is set if the statement reads before its client asks for the rows, and neither writes
+	// nor locks. Its errors do not fail the transaction.
 	Ahead bool
-	// C and Memory are those of its execution, for the rows that foreign keys change.
+	// C and Memory are the statement's evaluation context and memory budget. Referential actions use
+	// them.
 	C      *expr.Ctx
 	Memory *exec.Budget
 	// Session is wire.ExecuteRequest.Session. Tables may be nil.
@@ -55,29 +56,30 @@ type Statement struct {
 type Stmt struct {
 	t      *Txn
 	s      Statement
-	wg     sync.WaitGroup // of streams
-	readTS uint64         // 0: the newest, or not chosen yet
+	wg     sync.WaitGroup // waits for the background reads
+	readTS uint64         // 0 means the newest state, or not chosen yet
 	chosen bool
 	stands bool
 	reads  int
 	ids    rowIDs
-	// before is how many statements of the transaction each shard had when this one
-	// began: where it had none, there is nothing of its own to see.
+	// before is the number of the transaction's statements that each shard had executed when this
+	// one began. On a shard with none, there are no own writes to see.
 	before map[uint32]uint32
-	// settling: what is written is the doing of foreign keys.
+	// settling is set while the requests enforce constraints and do not come from the statement
+	// itself.
 	settling atomic.Bool
 
 	mu      sync.Mutex
 	started int
-	running map[int]context.CancelFunc // of reads in the background
-	streams []*stream                  // that these fill
+	running map[int]context.CancelFunc // cancel the background reads
+	streams []*stream                  // filled by the background reads
 	claims  []claims
-	waiting int // how many of them have waited for parents already
+	waiting int // number of keys in claims that were postponed because their parent is missing
 }
 
 var _ physical.Remote = (*Stmt)(nil)
 
-// Statement begins a statement. Its streams end with Finish.
+// Statement begins a statement. The caller must call Finish, which also ends its streams.
 func (t *Txn) Statement(ctx context.Context, s Statement) (*Stmt, error) {
 	if t.Failed() {
 		return nil, dberr.New(dberr.InFailedTransaction, "current transaction is aborted, commands ignored until end of transaction block")
@@ -125,8 +127,9 @@ func (x *Stmt) choose(ts uint64) {
 	x.t.c.hold(x, ts)
 }
 
-// at returns the timestamp for a read in parts: the transaction's snapshot, the
-// statement's own, or, where one shard answers all of the statement, none.
+// at returns the timestamp for a read with the given number of parts. That is the transaction's
+// snapshot, or else a timestamp for the statement. It is 0, for the newest state, if one shard
+// serves the whole statement.
 func (x *Stmt) at(ctx context.Context, parts int) (uint64, error) {
 	if x.chosen {
 		return x.readTS, nil
@@ -162,9 +165,9 @@ func withOp(req *wire.ExecuteRequest, op plan.Op) *wire.ExecuteRequest {
 
 func locks(op plan.Op) bool { return op.About().Class == plan.Locks }
 
-// locked sends a write statement of the transaction to one shard. A shard that
-// already has statements of it is asked once: another leader knows nothing of
-// them.
+// locked sends a write statement of the transaction to one shard. If the shard already has
+// statements of the transaction, the request does not follow a leader change, because a new leader
+// would not have them.
 func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	again := !x.t.begun(p.Shard.ID)
 	req.Txn = x.t.enlist(p)
@@ -175,7 +178,7 @@ func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequ
 	for attempt := 0; ; attempt++ {
 		reply, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
 		switch dberr.CodeOf(err) {
-		case dberr.Busy, dberr.Overloaded: // the same leader, later
+		case dberr.Busy, dberr.Overloaded: // Retry at the same leader later.
 			if backoff.Sleep(ctx, backoff.Delay(attempt, 2*time.Millisecond, 100*time.Millisecond)) {
 				continue
 			}
@@ -187,7 +190,7 @@ func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequ
 	}
 }
 
-// Write carries out r at all its shards.
+// Write executes r on all its shards and returns the number of affected rows.
 func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.Batch) error) (int64, error) {
 	parts, err := router.Split(x.s.Snapshot, r.Op, r.VShards)
 	if err != nil || len(parts) == 0 {
@@ -225,7 +228,7 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 		x.expect(about.Table)
 	}
 	ts := uint64(0)
-	if about.Scans { // what it finds is the statement's snapshot
+	if about.Scans { // The write must find its rows in the statement's snapshot.
 		if ts, err = x.at(ctx, len(parts)); err != nil {
 			return 0, err
 		}
@@ -240,8 +243,8 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	return n, err
 }
 
-// unique tells whether an operation may change keys that more than its shard has to do
-// with: those of unique indexes and foreign keys.
+// unique reports whether an operation may change keys that concern other shards, namely unique keys
+// and foreign keys.
 func (x *Stmt) unique(a *plan.About) bool {
 	c := x.s.Snapshot.Collection(a.Table.ID)
 	return c != nil && (c.Referenced || len(c.ForeignKeys) > 0) || c != nil && slices.ContainsFunc(c.Indexes, func(x catalog.Index) bool { return x.Unique })
@@ -250,7 +253,7 @@ func (x *Stmt) unique(a *plan.About) bool {
 func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error, unique bool) (affected int64, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var mu sync.Mutex // guards the results, and makes calls of sink one at a time
+	var mu sync.Mutex // guards the results and serializes calls to sink
 	one := func(p *router.Part) bool {
 		out := sink
 		if sink != nil {
@@ -269,7 +272,7 @@ func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, p
 		if e != nil {
 			if err == nil {
 				err = e
-				cancel() // the statement has failed: nobody need wait for a lock any more
+				cancel() // The statement has failed, so the other parts can stop waiting for locks.
 			}
 			return false
 		}
@@ -305,14 +308,14 @@ func (x *Stmt) writePart(ctx context.Context, p *router.Part, ts uint64, params 
 	}
 	x.t.count(p.Shard.ID, reply.VShards)
 	if sink != nil && ctx.Err() != nil {
-		return 0, ctx.Err() // rows may be missing then
+		return 0, ctx.Err() // After a cancellation, rows may be missing.
 	}
 	return reply.Affected, nil
 }
 
-// Finish ends the statement, which ended with err or affected so many rows. In
-// autocommit it commits what was written; in a block an error leaves the block
-// failed. It returns what to report.
+// Finish ends the statement, given its error or its number of affected rows. In autocommit mode it
+// commits the writes. In a block, an error fails the transaction. Finish returns the error to
+// report.
 func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 	x.halt()
 	x.t.c.drop(x)
@@ -336,22 +339,22 @@ func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 	if keep {
 		return err
 	}
-	// What the block holds goes now, so that nobody waits for a client that has
-	// yet to say ROLLBACK.
+	// Release the block's locks now, so that other sessions do not wait until the client sends
+	// ROLLBACK.
 	return errors.Join(err, x.t.Rollback(ctx))
 }
 
-// rowIDs are hidden row IDs in stock.
+// rowIDs is a supply of hidden row IDs.
 type rowIDs struct {
-	base    int64 // unique, above the vshard's bits
+	base    int64 // unique prefix, in the bits above the vshard
 	vshards []uint16
 }
 
-// fewRows is up to how many rows are kept together.
+// fewRows is the number of new rows up to which all are placed in one shard.
 const fewRows = 64
 
-// RowIDs fills dst with new hidden row IDs. A fresh timestamp makes them unique,
-// once for every vshard.
+// RowIDs fills dst with new hidden row IDs. Each ID combines a fresh timestamp with a vshard, so
+// one timestamp yields one ID per vshard.
 func (x *Stmt) RowIDs(ctx context.Context, dst []int64) error {
 	wide := len(dst) > fewRows
 	for i := range dst {
@@ -369,8 +372,8 @@ func (x *Stmt) RowIDs(ctx context.Context, dst []int64) error {
 	return nil
 }
 
-// stock gets a timestamp and the vshards to combine it with: those of one shard,
-// or all.
+// stock fetches a timestamp and chooses the vshards to combine it with: all of them if wide is set,
+// and otherwise those of one shard.
 func (x *Stmt) stock(ctx context.Context, wide bool) error {
 	ts, err := x.t.c.oracle.Fetch(ctx)
 	if err != nil {

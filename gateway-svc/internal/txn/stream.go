@@ -11,13 +11,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// stream hands batches from shards to the operator that reads them, a few ahead
-// of it.
+// stream passes batches from shards to the operator that reads them, buffering a few.
 type stream struct {
 	batches chan value.Batch
-	room    *semaphore.Weighted // bytes that may yet wait in batches
-	waiting *atomic.Int64       // bytes in batches, of all streams
-	ends    chan error          // one a producer
+	room    *semaphore.Weighted // remaining byte capacity of batches
+	waiting *atomic.Int64       // bytes buffered in all streams
+	ends    chan error          // receives one result per producer
 	left    int                 // producers that have not ended
 	err     error
 }
@@ -25,8 +24,8 @@ type stream struct {
 const (
 	// ahead is how many batches each shard may be ahead of the reader.
 	ahead = 2
-	// aheadBytes is how much may wait for the reader of a stream. A limit in batches alone
-	// would let slow readers hold a few large ones for each shard.
+	// aheadBytes limits the bytes that are buffered for the reader of a stream. With only a limit on
+	// the number of batches, slow readers could hold a few large ones per shard.
 	aheadBytes = 2 * exec.BatchBytes
 )
 
@@ -39,11 +38,11 @@ func newStream(producers int, waiting *atomic.Int64) *stream {
 	}
 }
 
-// weight is what a batch takes of a stream's room. One that is larger than all
-// of it waits alone.
+// weight returns how much of a stream's byte capacity a batch uses. A batch that exceeds the
+// capacity uses all of it.
 func weight(b *value.Batch) int64 { return int64(min(b.Bytes(), aheadBytes)) }
 
-// put hands a batch over, and leaves an empty one.
+// put moves the contents of b into the stream and leaves b empty.
 func (s *stream) put(ctx context.Context, b *value.Batch) error {
 	n := weight(b)
 	if err := s.room.Acquire(ctx, n); err != nil {
@@ -60,7 +59,7 @@ func (s *stream) put(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// drop gives up what nobody has taken, once its producers have ended.
+// drop discards the unread batches. The producers must have ended.
 func (s *stream) drop() {
 	for {
 		select {
@@ -78,7 +77,7 @@ func (s *stream) taken(b *value.Batch) {
 	s.room.Release(n)
 }
 
-// end says that a producer has nothing more.
+// end reports that a producer has finished.
 func (s *stream) end(err error) { s.ends <- err }
 
 // Next yields the next batch of any producer.

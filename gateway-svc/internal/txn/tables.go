@@ -8,16 +8,17 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// Tables is asked about the tables that a statement's foreign keys lead to, which shows as it runs.
-// Those that it names are locked before it begins.
+// Tables gives access to the tables that a statement reaches through foreign keys, which are
+// discovered while it runs. The tables that the statement names are locked before it begins.
 type Tables interface {
 	UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error
-	// AsOwner has do run with the table's owner for the current user, if he meets the needs.
+	// AsOwner runs do with the table's owner as the current user. It fails if the owner lacks the
+	// required privileges.
 	AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error
 }
 
-// asOwner has do evaluate what a table's owner has written, who must not borrow the rights of the
-// statement's user.
+// asOwner runs do as the table's owner. do evaluates expressions that the owner wrote, which must
+// not run with the privileges of the statement's user.
 func (x *Stmt) asOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
 	if x.s.Tables == nil {
 		return do()
@@ -33,10 +34,11 @@ func (x *Stmt) use(ctx context.Context, id catalog.ID, m lock.Mode) error {
 	return x.s.Tables.UseTable(ctx, id, m)
 }
 
-// Waiter returns the name and the age that the transaction has in deadlocks.
+// Waiter returns the transaction's ID and start time, which deadlock detection uses.
 func (t *Txn) Waiter() (plan.TxnID, int64) { return t.id, t.born }
 
-// FixSnapshot takes the snapshot, if the transaction is to have one and has none yet.
+// FixSnapshot takes the transaction's snapshot, if its isolation level needs one and it has none
+// yet.
 func (t *Txn) FixSnapshot(ctx context.Context) error {
 	if t.level == ReadCommitted {
 		return nil

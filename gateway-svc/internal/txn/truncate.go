@@ -8,8 +8,9 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// seesAll fails if others have written to a table since the transaction's snapshot: emptying it would
-// leave their rows. The statement has locked the table, so that no more of them come.
+// seesAll fails if other transactions have written to a table since this one's snapshot, because
+// TRUNCATE would leave their rows behind. The statement has locked the table, so no further writes
+// can arrive.
 func (x *Stmt) seesAll(ctx context.Context, table plan.Table) error {
 	c := x.s.Snapshot.Collection(table.ID)
 	if x.t.Snapshot() == 0 || !c.Versioned() || catalog.IsTemp(c.Schema) {

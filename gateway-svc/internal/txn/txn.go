@@ -28,7 +28,7 @@ const (
 
 var levels = []string{"read committed", "repeatable read", "serializable"}
 
-// String is the level as a setting has it.
+// String returns the level as it is spelled in settings.
 func (l Level) String() string { return levels[l] }
 
 // LevelOf returns the level that a setting means.
@@ -43,28 +43,27 @@ type Txn struct {
 	readOnly bool
 	auto     bool
 
-	lockTimeout time.Duration // for deferred keys; 0: none
+	lockTimeout time.Duration // for deferred constraint checks; 0 means no limit
 
 	mu       sync.Mutex
-	snapshot uint64 // of REPEATABLE READ, from its first statement on
+	snapshot uint64 // set by the first statement, except in READ COMMITTED
 	anchored bool
 	anchor   uint16
 	shards   map[uint32]*participant
-	marks    int    // that RollbackTo may lead to
-	changes  int    // of the catalog that it has asked for
-	user     string // who has run its last statement
+	marks    int    // number of active savepoints
+	changes  int    // number of catalog changes requested
+	user     string // user who ran the last statement
 	failed   bool
 	ended    bool
-	deferred map[deferred]bool // true: the parent lost it; false: a row wanted it
+	deferred map[deferred]bool // true if the key was removed from the parent, false if a row referred to it
 	deferrals
 	reads    readSet
-	session  atomic.Uint64     // that its statements came with
-	key      *wire.Idempotency // that the commit goes under; nil: none
-	affected int64             // remembered with it
+	session  atomic.Uint64     // session of the transaction's statements
+	key      *wire.Idempotency // idempotency key of the commit, or nil
+	affected int64             // row count that is stored with the outcome
 }
 
-// Under makes the commit go under a key, with how many rows are remembered as the
-// answer.
+// Under sets the idempotency key of the commit, and the row count to store with its outcome.
 func (t *Txn) Under(k *wire.Idempotency, affected int64) { t.key, t.affected = k, affected }
 
 func (t *Txn) commitKey() wire.Idempotency {
@@ -79,7 +78,7 @@ type participant struct {
 	shard      catalog.Shard
 	statements uint32
 	vshards    []uint16 // written or locked
-	marks      []uint16 // once it has prepared
+	marks      []uint16 // vshards of its prepare records, once it has prepared
 }
 
 func (x *participant) takesPart() bool { return x.statements > 0 && len(x.vshards) > 0 }
@@ -95,27 +94,28 @@ func (c *Coordinator) Begin(level Level, readOnly bool) *Txn {
 	return t
 }
 
-// Auto begins the transaction of one statement.
+// Auto begins the transaction of an autocommit statement.
 func (c *Coordinator) Auto() *Txn {
 	now := clock.Now()
 	return &Txn{c: c, id: newID(now), born: now.UnixMicro(), auto: true}
 }
 
-// AutoSerializable is Auto for a statement that writes, at that level.
+// AutoSerializable is like Auto, for a SERIALIZABLE statement that writes.
 func (c *Coordinator) AutoSerializable() *Txn {
 	t := c.Auto()
 	t.level = Serializable
 	return t
 }
 
-// upkeep is the authority for what the transaction does between its statements.
+// upkeep returns the authorization for requests that the transaction makes between its statements.
 func (t *Txn) upkeep() wire.Authority {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return wire.Authority{User: t.user, Upkeep: true}
 }
 
-// Failed reports whether a statement of the block failed: only Rollback is left.
+// Failed reports whether a statement of the block has failed, so that the transaction can only be
+// rolled back.
 func (t *Txn) Failed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,14 +142,15 @@ func (t *Txn) shardIDs() []uint32 {
 	return ids
 }
 
-// enlist gives a write statement for a shard its number, and the transaction its
-// anchor. The number counts once the statement has succeeded (see count).
+// enlist registers a shard as a participant and numbers the next write statement for it. The first
+// participant becomes the primary shard. The number is consumed only when the statement succeeds
+// (see countStatement).
 func (t *Txn) enlist(p *router.Part) wire.Txn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.shards == nil {
 		t.shards = map[uint32]*participant{}
-		if !t.ended { // else nobody would end it again, and it would be renewed for ever
+		if !t.ended { // An ended transaction must not be reopened, or it would be renewed forever.
 			t.c.mu.Lock()
 			t.c.open[t.id] = t
 			t.c.mu.Unlock()
@@ -166,16 +167,16 @@ func (t *Txn) enlist(p *router.Part) wire.Txn {
 	return wire.Txn{ID: t.id, Anchor: t.anchor, Statement: x.statements + 1, Snapshot: t.snapshot, Born: t.born}
 }
 
-// Snapshot is the timestamp that the transaction reads at: of REPEATABLE READ,
-// from its first statement on; else 0.
+// Snapshot returns the timestamp that the transaction reads at. It is 0 before the first statement,
+// and always in READ COMMITTED.
 func (t *Txn) Snapshot() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.snapshot
 }
 
-// count notes that a write statement succeeded at a shard. The anchor follows the statements:
-// its locks are the first to go, and the rows that many want tend to be taken last.
+// count records that a write statement has succeeded on a shard, and makes that shard the primary.
+// The primary releases its locks first, and the most contended rows tend to be written last.
 func (t *Txn) count(shard uint32, vshards []uint16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -191,8 +192,8 @@ func (t *Txn) count(shard uint32, vshards []uint16) {
 	}
 }
 
-// reader returns the transaction as a read of a shard names it: the zero Txn
-// where it has nothing to see.
+// reader returns the transaction descriptor for a read from a shard. It contains only the snapshot
+// if the transaction has no writes there.
 func (t *Txn) reader(shard uint32) wire.Txn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -203,7 +204,7 @@ func (t *Txn) reader(shard uint32) wire.Txn {
 	return wire.Txn{ID: t.id, Anchor: t.anchor, Statement: x.statements, Snapshot: t.snapshot, Born: t.born}
 }
 
-// written returns how many statements of the transaction each shard has.
+// written returns the number of the transaction's statements that each shard has executed.
 func (t *Txn) written() map[uint32]uint32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -217,8 +218,7 @@ func (t *Txn) written() map[uint32]uint32 {
 	return m
 }
 
-// begun reports whether a shard holds something of the transaction that a change
-// of its leader loses.
+// begun reports whether a shard holds state of the transaction that a leader change would lose.
 func (t *Txn) begun(shard uint32) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -226,8 +226,8 @@ func (t *Txn) begun(shard uint32) bool {
 	return x != nil && x.statements > 0
 }
 
-// take ends the transaction for others and returns its participants: those that
-// wrote or locked, and those that only have to be told to forget it.
+// take marks the transaction as ended and returns its participants. parts have written or locked
+// rows, and are in vshard order. idle only need to be released. Later calls return nothing.
 func (t *Txn) take() (parts []*participant, idle []*participant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -246,7 +246,7 @@ func (t *Txn) take() (parts []*participant, idle []*participant) {
 	return parts, idle
 }
 
-// close forgets the transaction.
+// close stops renewing the transaction and releases its snapshot.
 func (t *Txn) close() {
 	t.c.mu.Lock()
 	delete(t.c.open, t.id)
@@ -254,7 +254,8 @@ func (t *Txn) close() {
 	t.c.drop(t)
 }
 
-// Recorded tells whether a commit would leave a record, by which others find out about it.
+// Recorded reports whether a commit would write a commit record, from which another gateway could
+// learn the outcome.
 func (t *Txn) Recorded() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -266,7 +267,8 @@ func (t *Txn) Recorded() bool {
 	return t.changes > 0
 }
 
-// Ready does the part of Commit that may wait for other sessions. Commit or Rollback comes next.
+// Ready performs the part of Commit that may wait for other sessions. The caller must call Commit
+// or Rollback next.
 func (t *Txn) Ready(ctx context.Context) error {
 	if err := t.checkDeferred(ctx, nil); err != nil {
 		return err
@@ -277,12 +279,12 @@ func (t *Txn) Ready(ctx context.Context) error {
 	return nil
 }
 
-// commitPatience is how long a COMMIT may take. It waits for no lock: only for shards that
-// have no leader, or no quorum, and its client wants to know.
+// commitPatience limits the duration of a COMMIT. It waits for no locks, only for shards that lack
+// a leader or a quorum, and the client needs a response eventually.
 const commitPatience = 30 * time.Second
 
-// Commit commits the transaction. An error means that it is aborted, except
-// StatementCompletionUnknown: then nobody knows yet.
+// Commit commits the transaction. An error means that the transaction is aborted, except for
+// StatementCompletionUnknown, which means that the outcome is not known yet.
 func (t *Txn) Commit(ctx context.Context) error {
 	if t.Failed() {
 		return errors.Join(dberr.New(dberr.InFailedTransaction, "current transaction is aborted"), t.Rollback(ctx))
@@ -312,8 +314,8 @@ func (t *Txn) Commit(ctx context.Context) error {
 	return err
 }
 
-// Rollback aborts the transaction. Nothing was prepared, so the shards only
-// forget it; the catalog waits for a record.
+// Rollback aborts the transaction. Nothing has been prepared, so the shards only discard its state.
+// A transaction with DDL also needs an abort record, which the catalog waits for.
 func (t *Txn) Rollback(context.Context) error {
 	defer t.close()
 	parts, idle := t.take()
@@ -323,8 +325,8 @@ func (t *Txn) Rollback(context.Context) error {
 	return nil
 }
 
-// release makes shards forget the transaction. It need not succeed: what is not
-// renewed is dropped.
+// release asks shards to discard the transaction. Failures are harmless, because shards drop a
+// transaction that is not renewed.
 func (t *Txn) release(xs []*participant) {
 	if len(xs) == 0 {
 		return
@@ -343,8 +345,8 @@ func (t *Txn) release(xs []*participant) {
 	wg.Wait()
 }
 
-// lost turns the errors of shards that moved or changed their leader under a
-// transaction into what a client acts on.
+// lost converts errors that mean that a shard, its leader or a table changed during the transaction
+// into a serialization failure, which clients retry.
 func lost(err error) error {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.SchemaChanged, dberr.WouldWait, dberr.TooOld:
@@ -353,9 +355,8 @@ func lost(err error) error {
 	return err
 }
 
-// unanswered turns the error of a read, or of a statement of a transaction, whose
-// answer was lost into one that says what becomes of it: it may be run again, as
-// without a Commit nothing of it counts.
+// unanswered converts a lost response to a read, or to a statement within a transaction, into a
+// serialization failure. Retrying is safe, because nothing takes effect without a Commit.
 func unanswered(err error) error {
 	if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown {
 		return err
