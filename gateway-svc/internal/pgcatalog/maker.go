@@ -78,7 +78,7 @@ func convert(x any, t value.Type) value.Value {
 		}
 		return value.NewArray(t.ElemType(), elems)
 	}
-	panic(fmt.Sprintf("pgcatalog: a column of type %T", x))
+	panic(fmt.Sprintf("pgcatalog: unsupported column value of Go type %T", x))
 }
 
 func number(n int64, t value.Type) value.Value {

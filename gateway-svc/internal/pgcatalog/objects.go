@@ -270,7 +270,7 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 		}
 		return 0, noRole(last)
 	}
-	return 0, dberr.New(dberr.FeatureNotSupported, "names of type %s are not known here", k)
+	return 0, dberr.New(dberr.FeatureNotSupported, "cannot look up a name of type %s in this context", k)
 }
 
 func (o *Objects) class(parts []string) (uint32, error) {

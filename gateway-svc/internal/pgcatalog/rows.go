@@ -69,7 +69,7 @@ func (m *maker) lines() error {
 		}
 		texts := strings.Split(line, "\t")
 		if len(texts) != len(m.t.lineColumns) {
-			return fmt.Errorf("table %s: %d columns in %q", m.t.name, len(texts), line)
+			return fmt.Errorf("table %s: unexpected number of columns (%d) in line %q", m.t.name, len(texts), line)
 		}
 		for i, text := range texts {
 			name := m.t.lineColumns[i]

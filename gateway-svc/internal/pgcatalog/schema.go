@@ -119,7 +119,7 @@ func (s *Schema) named(name string) *table {
 	}
 	t := s.tables[[2]string{schema, rest}]
 	if t == nil {
-		panic("pgcatalog: no table " + name)
+		panic("pgcatalog: unknown system table " + name)
 	}
 	return t
 }

@@ -195,7 +195,7 @@ func (o *Objects) SerialSequence(table uint32, column string) (string, error) {
 func (o *Objects) SequenceOptions(oid uint32) (*sequence.Options, error) {
 	switch r, ok := o.relation(oid); {
 	case !ok:
-		return nil, dberr.New(dberr.UndefinedTable, "there is no sequence %d", oid)
+		return nil, dberr.New(dberr.UndefinedTable, "sequence with OID %d does not exist", oid)
 	case r.table == nil || !r.table.IsSequence():
 		return nil, notSequence(r)
 	case !o.may(guardedRelation(r.table), anyRight):

@@ -28,4 +28,4 @@ func (p *Prepared) holds(params []value.Value, all bool) bool {
 	return true
 }
 
-var errGuard = dberr.New(dberr.Internal, "the plan was made for other values of its parameters")
+var errGuard = dberr.New(dberr.Internal, "cached plan is not valid for these parameter values")

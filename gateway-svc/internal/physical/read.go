@@ -50,7 +50,7 @@ type Selection interface {
 func (r *Read) Types() []value.Type { return r.Out }
 
 func tooManyKeys() error {
-	return dberr.New(dberr.ProgramLimitExceeded, "a list of keys cannot have more than %d", maxKeys)
+	return dberr.New(dberr.ProgramLimitExceeded, "cannot look up more than %d keys in one key list", maxKeys)
 }
 
 // Open asks the shards.

@@ -40,7 +40,7 @@ func (b *binder) guard(col *catalog.Column, x expr.Expr, budget *int) (expr.Expr
 // rules returns what values of a type obey, in the order in which PostgreSQL asks.
 func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err error) {
 	if *budget -= 1 + len(t.Checks); *budget < 0 {
-		return nil, b.errorf(-1, dberr.StatementTooComplex, "a type is made of more than %d types and constraints", maxGuarded)
+		return nil, b.errorf(-1, dberr.StatementTooComplex, "type is too complex: it contains more than %d nested types and constraints", maxGuarded)
 	}
 	self, _ := t.Column(false)
 	whole := expr.Guarded(self.Type)

@@ -126,7 +126,7 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 		return b.lockScans(r.Input, ids, l)
 	case *logical.Group, *logical.Distinct, *logical.Window, *logical.SetOp:
 		if ids == nil || optimize.Overlap(ids, logical.ColumnsOf(r)) {
-			return b.unsupported(-1, "%s is not allowed with a subquery or view whose rows are made of several", lockName(l.Strength))
+			return b.unsupported(-1, "%s is not allowed with a subquery or view that uses grouping, DISTINCT, window functions or set operations", lockName(l.Strength))
 		}
 	}
 	return nil

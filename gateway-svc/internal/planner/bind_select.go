@@ -23,7 +23,7 @@ func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (logical.Rel,
 		return nil, b.unsupported(q.Pos(), "SELECT ... INTO is not supported")
 	}
 	if q.AsOf != nil && s.parent != nil {
-		return nil, b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is allowed in the outermost query only")
+		return nil, b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is allowed only in the outermost query")
 	}
 	if q.WithTies {
 		return nil, b.unsupported(q.Pos(), "WITH TIES is not supported")

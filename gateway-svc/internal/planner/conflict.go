@@ -17,7 +17,7 @@ import (
 func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error {
 	oc, c := ins.stmt.OnConflict, ins.coll
 	if ins.stmt.Upsert {
-		return b.errorf(oc.Pos(), dberr.SyntaxError, "UPSERT does not take ON CONFLICT")
+		return b.errorf(oc.Pos(), dberr.SyntaxError, "UPSERT cannot have an ON CONFLICT clause")
 	}
 	if err := b.arbiters(n, ins.stmt, b.face(c)); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 		}
 		ok, dynamic := optimize.CanPushDown(y)
 		if !ok {
-			return nil, b.unsupported(oc.Pos(), "%s of ON CONFLICT DO UPDATE uses a function that is not supported there", what)
+			return nil, b.unsupported(oc.Pos(), "%s of ON CONFLICT DO UPDATE uses a function that is not supported in that clause", what)
 		}
 		n.Dynamic = n.Dynamic || dynamic
 		return y, nil

@@ -16,7 +16,7 @@ import (
 func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) ([]catalog.Action, error) {
 	d := a.Column
 	if c.Schemaless {
-		return nil, b.unsupported(d.Pos(), "columns cannot be added to a schemaless collection: any field may be written")
+		return nil, b.unsupported(d.Pos(), "columns cannot be added to a schemaless collection: it already accepts any field")
 	}
 	if c.ColumnNamed(d.Name) != nil {
 		if a.IfNotExists {

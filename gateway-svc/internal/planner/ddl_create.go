@@ -114,10 +114,10 @@ func (b *binder) refuseTable(q *ast.CreateTable, schema string) error {
 	case q.OfType != nil:
 		return b.unsupported(q.OfType.Pos(), "typed tables are not supported")
 	case q.PartitionOf != nil:
-		return b.unsupported(-1, "PARTITION OF is not supported: tables are sharded by themselves")
+		return b.unsupported(-1, "PARTITION OF is not supported: tables are sharded automatically")
 	case q.PartitionBy != nil && !q.Collection:
-		return b.unsupported(q.PartitionBy.Pos(), "PARTITION BY %s is not supported: tables are sharded by themselves", strings.ToUpper(q.PartitionBy.Strategy)).
-			WithHint("Use CREATE COLLECTION ... PARTITION BY (columns) to choose which rows lie together.")
+		return b.unsupported(q.PartitionBy.Pos(), "PARTITION BY %s is not supported: tables are sharded automatically", strings.ToUpper(q.PartitionBy.Strategy)).
+			WithHint("Use CREATE COLLECTION ... PARTITION BY (columns) to choose which rows are stored together.")
 	case q.OnCommit != "" && !catalog.IsTemp(schema):
 		return b.errorf(-1, dberr.InvalidTableDefinition, "ON COMMIT can only be used on temporary tables")
 	case q.Using != "" && q.Using != "heap":
@@ -141,7 +141,7 @@ func (b *binder) engine(c *creation) error {
 		}
 	case "DOCUMENT STRICT":
 		if !q.HasElements {
-			return b.errorf(q.Pos(), dberr.InvalidTableDefinition, "a strict collection needs columns")
+			return b.errorf(q.Pos(), dberr.InvalidTableDefinition, "a strict collection requires a column list")
 		}
 	default:
 		e, ok := catalog.EngineOf(q.Type)

@@ -30,7 +30,7 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtensio
 		for _, e := range extension.All {
 			names = append(names, e.Name)
 		}
-		return b.unsupported(-1, "extension \"%s\" is not available", q.Name).WithHint("Built in are %s.", strings.Join(names, ", "))
+		return b.unsupported(-1, "extension \"%s\" is not available", q.Name).WithHint("The available extensions are %s.", strings.Join(names, ", "))
 	case there && q.IfNotExists:
 		notice(p, dberr.DuplicateObject, "extension \"%s\" already exists, skipping", q.Name)
 		return nil
@@ -199,7 +199,7 @@ func (b *binder) callable(e *ast.Func) error {
 	}
 	switch there := catalog.Extensions.Get(b.Snapshot, of.Name); {
 	case there == nil:
-		return missing.WithHint("It belongs to an extension: CREATE EXTENSION %s.", expr.QuoteIdent(of.Name))
+		return missing.WithHint("It is provided by an extension. Run CREATE EXTENSION %s.", expr.QuoteIdent(of.Name))
 	case e.Schema != "" && e.Schema != there.Schema:
 		return missing
 	case !expr.Known(e.Name):

@@ -32,7 +32,7 @@ func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
 		return col != nil && col.Name == name && col.Type.Kind == kind
 	}
 	if coll.Schemaless && !(has(1, "id", value.Text) && has(2, "doc", value.JSONB) && slices.Equal(key.Columns, []string{"id"})) {
-		return true, b.errorf(k.Pos(), dberr.InvalidTableDefinition, "a schemaless collection begins with its key id text, and doc jsonb")
+		return true, b.errorf(k.Pos(), dberr.InvalidTableDefinition, "the first two columns of a schemaless collection must be id text (the primary key) and doc jsonb")
 	}
 	return true, b.primaryKey(c, key)
 }

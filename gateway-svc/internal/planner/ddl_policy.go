@@ -179,7 +179,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 		return err
 	})
 	if code := dberr.CodeOf(err); err != nil && code != dberr.StatementTooComplex && code != dberr.SchemaChanged {
-		return nil, b.unsupported(-1, "this condition is not supported in a policy").WithDetail("Its stored form fails: %v.", err)
+		return nil, b.unsupported(-1, "this condition is not supported in a policy").WithDetail("The stored form of the condition cannot be read back: %v.", err)
 	}
 	return v, err
 }

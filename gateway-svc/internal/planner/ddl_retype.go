@@ -102,7 +102,7 @@ func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, err
 	r.binder = newBinder(r.Context, "SELECT "+text)
 	bound, err := bind(q.Targets[0].X)
 	if dberr.CodeOf(err) == dberr.UndefinedColumn || err == nil && !slices.Equal(columnsOf(e), columnsOf(bound)) {
-		return nil, r.unsupported(-1, "expression %s cannot follow the new type, since its columns were renamed", text)
+		return nil, r.unsupported(-1, "cannot convert expression %s to the new column type because its columns were renamed", text)
 	}
 	if e, ok := dberr.As(err); ok {
 		bare := *e

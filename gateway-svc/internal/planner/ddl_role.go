@@ -197,11 +197,11 @@ func verifier(p *physical.Prepared, password string) (string, error) {
 	switch v, made := security.ParseVerifier(password); {
 	case password == "":
 	case len(password) == 35 && strings.HasPrefix(password, "md5") && strings.Trim(password[3:], "0123456789abcdef") == "":
-		return "", dberr.New(dberr.FeatureNotSupported, "MD5 hashes of passwords are not supported").WithHint("Give the password itself, or its SCRAM verifier.")
+		return "", dberr.New(dberr.FeatureNotSupported, "MD5 hashes of passwords are not supported").WithHint("Specify the password in plain text or as a SCRAM verifier.")
 	case !made:
 		return security.ScramVerifier(password)
 	case v.Iterations > maxIterations || len(v.Salt) > maxSalt:
-		return "", dberr.New(dberr.ProgramLimitExceeded, "a password has at most %d iterations and %d bytes of salt", maxIterations, maxSalt)
+		return "", dberr.New(dberr.ProgramLimitExceeded, "a SCRAM verifier can have at most %d iterations and %d bytes of salt", maxIterations, maxSalt)
 	default:
 		if key, _, err := security.ScramKeys("", v.Salt, v.Iterations); err != nil || !v.Accepts(key) {
 			return password, err
@@ -246,7 +246,7 @@ func (b *binder) setForRole(q *ast.AlterRole) (*catalog.SetForRole, error) {
 	case q.Reset != nil || q.Set.Default:
 		return x, nil
 	case strings.HasPrefix(x.Setting, "transaction_"):
-		return nil, b.unsupported(-1, "a role cannot set %s", x.Setting).WithHint("Set default_%s.", x.Setting)
+		return nil, b.unsupported(-1, "parameter %s cannot be set for a role", x.Setting).WithHint("Set default_%s.", x.Setting)
 	}
 	now := b.Setting(x.Setting)
 	text, err := settings.Text(q.Set)

@@ -47,7 +47,7 @@ func (b *binder) freeSchemaName(name string) error {
 			WithDetail("The prefix \"pg_\" is reserved for system schemas.")
 	case name == wire.OwnSchema && (me == nil || !me.Superuser):
 		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
-			WithDetail("The server keeps answers to HTTP requests there.")
+			WithDetail("The server uses this schema to store responses to HTTP requests.")
 	case b.hasSchema(name):
 		return b.errorf(-1, dberr.DuplicateSchema, "schema \"%s\" already exists", name)
 	}

@@ -112,7 +112,7 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 	set.Using = &catalog.Fill{Bound: stored.Bound}
 	switch {
 	case (draws || looksUp(using)) && len(columnsOf(stored)) > 0:
-		err = b.unsupported(-1, "USING cannot look at both the row and a sequence, the catalog or the session")
+		err = b.unsupported(-1, "a USING expression that refers to columns cannot also use a sequence, the catalog or session state")
 	case col.Generated != nil:
 		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
 	case col.Identity != catalog.NoIdentity:

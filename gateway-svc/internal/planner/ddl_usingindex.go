@@ -38,8 +38,8 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.
 		ix.Name, ix.Constraint = key.Name, true
 		return nil, []*catalog.Change{{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: adopt}}}, nil
 	case slices.ContainsFunc(b.Snapshot.Referring(c.ID), func(r catalog.Reference) bool { return r.Key.Index == ix.ID }):
-		return nil, nil, dberr.New(dberr.FeatureNotSupported, "index \"%s\" cannot become this constraint while foreign keys lead to it", ix.Name).
-			WithHint("Drop the foreign keys, and add them afterwards.")
+		return nil, nil, dberr.New(dberr.FeatureNotSupported, "index \"%s\" cannot be used for this constraint while foreign keys reference it", ix.Name).
+			WithHint("Drop the foreign keys, add the constraint, and then add the foreign keys again.")
 	}
 	drop := []catalog.Action{{DropIndex: ix.ID}}
 	foresee(c, drop)

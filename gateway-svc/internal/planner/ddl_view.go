@@ -102,9 +102,9 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	case code == dberr.StatementTooComplex || code == dberr.SchemaChanged:
 		return err
 	case err != nil:
-		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form fails: %v.", err)
+		return b.unsupported(-1, "this query is not supported in a view").WithDetail("The stored form of the query cannot be read back: %v.", err)
 	case !slices.Equal(logical.TypesOf(back.Columns()), logical.TypesOf(cols)):
-		return b.unsupported(-1, "this query is not supported in a view").WithDetail("Its stored form has other columns.")
+		return b.unsupported(-1, "this query is not supported in a view").WithDetail("The stored form of the query returns different columns.")
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func (b *binder) checkEnginePolicy(c *catalog.Collection, row []logical.Column, 
 	for _, col := range row {
 		if def := c.Column(col.Attr); def != nil && used.Has(col.ID) && e.ColumnKind(def) != engine.GroupColumn {
 			return b.unsupported(-1, "a policy on %s collection \"%s\" cannot refer to column \"%s\"", c.Engine.Noun(), c.Name, def.Name).
-				WithHint("Use only tags.")
+				WithHint("Refer only to tag columns.")
 		}
 	}
 	return nil
@@ -135,10 +135,10 @@ func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *
 		p.Columns = append(p.Columns, rpcclient.Column{Name: col.Name, Type: col.Type})
 	}
 	if !slices.IsSorted(ids) {
-		return b.unsupported(-1, "columns of %s collection \"%s\" are copied in their own order only", c.Engine.Noun(), c.Name)
+		return b.unsupported(-1, "columns of %s collection \"%s\" must be listed in table order in COPY", c.Engine.Noun(), c.Name)
 	}
 	if c.TTL > 0 {
-		warning(p, dberr.Warning, "entries of \"%s\" are copied without the time at which they expire", c.Name)
+		warning(p, dberr.Warning, "entries of \"%s\" are copied without their expiration times", c.Name)
 	}
 	b.depend(c)
 	b.need(b.use(c), catalog.SelectRight, ids...)

@@ -99,7 +99,7 @@ func (b *binder) storedOver(s *catalog.Expr, pos map[int]int) (*exec.Compiled, e
 func decodeStored(s *catalog.Expr) (expr.Expr, error) {
 	e, _, err := expr.Decode(s.Bound)
 	if err != nil {
-		return nil, dberr.Wrap(err, dberr.Internal, "stored expression %s", s.SQL)
+		return nil, dberr.Wrap(err, dberr.Internal, "could not decode stored expression %s", s.SQL)
 	}
 	return e, nil
 }

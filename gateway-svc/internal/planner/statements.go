@@ -89,5 +89,5 @@ func (b *binder) statement(p *physical.Prepared, stmt ast.Stmt) error {
 	if plan := planFuncs[reflect.TypeOf(stmt)]; plan != nil {
 		return plan(b, p, stmt)
 	}
-	return b.unsupported(-1, "statement is not planned")
+	return b.unsupported(-1, "this kind of statement is not supported by the planner")
 }

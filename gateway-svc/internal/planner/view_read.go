@@ -22,7 +22,7 @@ const (
 // inView calls bind with the query of a view.
 func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) error {
 	if b.views, b.viewText = b.views+1, b.viewText+len(c.View.Query); b.views > maxViews || b.viewText > maxViewText {
-		return dberr.New(dberr.StatementTooComplex, "the statement reads too many views, or too long ones")
+		return dberr.New(dberr.StatementTooComplex, "the statement reads too many views, or their definitions are too long")
 	}
 	text, err := viewdef.Text(b.Snapshot, c, nil)
 	if err != nil {

@@ -283,7 +283,7 @@ func (p *parser) enter() bool {
 
 func (p *parser) tooDeep() {
 	p.stop(dberr.New(dberr.StatementTooComplex, "statement is nested too deeply").
-		WithHint("At most %d levels are possible.", MaxDepth).At(charPos(p.text, int(p.here()))))
+		WithHint("The maximum nesting depth is %d.", MaxDepth).At(charPos(p.text, int(p.here()))))
 }
 
 func (p *parser) leave() { p.depth-- }

@@ -145,7 +145,7 @@ func collections(t *testing.T, postgres string) {
 		CREATE COLLECTION visits TYPE KEY_VALUE (who text, day int, n int, PRIMARY KEY (day, who)) WITH (ttl = '1 day');
 		INSERT INTO visits VALUES ('a', 1, NULL), ('b', 1, 2);`)
 	carry(t, from, postgres, custom)
-	if _, said := run(t, "", "pg_dump", from, "--verbose"); !strings.Contains(said, `entries of "visits" are copied without the time`) {
+	if _, said := run(t, "", "pg_dump", from, "--verbose"); !strings.Contains(said, `entries of "visits" are copied without their expiration times`) {
 		t.Errorf("pg_dump said %q, and nothing of expiry", said)
 	}
 	same(t, psql(t, postgres, "SELECT count(*) FROM people, blobs, visits"), "80\n")
