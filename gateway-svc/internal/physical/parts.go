@@ -20,6 +20,14 @@ type Parts struct {
 	Query bool
 }
 
+// RangeDelete is a DELETE that removes every matching row written before it, including rows that it
+// cannot see. It must run before the other parts of its statement insert into the collection.
+type RangeDelete interface {
+	Node
+	// DeletesRange only marks the type.
+	DeletesRange()
+}
+
 // changed are the keys of the rows that the parts of a statement have updated or deleted.
 type changed struct {
 	keys  map[catalog.ID]map[string]bool

@@ -44,7 +44,7 @@ func withOf(stmt ast.Stmt) *ast.With {
 }
 
 // planParts plans a statement whose WITH writes. As in PostgreSQL, writes whose rows nobody reads
-// come last, and the last of them first.
+// come last, and the last of them first. A physical.RangeDelete is the exception.
 func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	q, query := stmt.(*ast.Select)
 	if query && q.AsOf != nil {
@@ -56,11 +56,12 @@ func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	}
 	n := &physical.Parts{Main: p.Root, Query: query}
 	for _, c := range b.allCTEs {
-		switch {
-		case c.write == nil:
-		case c.Uses > 0:
+		if c.write == nil {
+			continue
+		}
+		if _, deletesRange := p.CTEs[c.Number].(physical.RangeDelete); deletesRange || c.Uses > 0 {
 			n.Before = append(n.Before, c.Number)
-		default:
+		} else {
 			n.After = append(n.After, c.Number)
 		}
 	}

@@ -51,6 +51,22 @@ func TestFailedInsertStoresNothing(t *testing.T) {
 	s.want(`SELECT count(*) FROM cpu`, "0")
 }
 
+func TestDeleteInWithKeepsRowsOfItsOwnStatement(t *testing.T) {
+	s := start(t).sql(t)
+	s.do(createCPU, `INSERT INTO cpu (time, host, usage) VALUES ('2030-01-01', 'a', 1), ('2030-01-02', 'a', 2)`)
+	const gone = `gone AS (DELETE FROM cpu WHERE host = 'a')`
+	const shift = `INSERT INTO cpu (time, host, usage) SELECT time + interval '1 day', host, usage * 10 FROM cpu`
+	s.want(`WITH `+gone+` `+shift, "INSERT 0 2")
+	s.want(`SELECT usage FROM cpu ORDER BY time`, "10; 20")
+	s.want(`WITH `+gone+`, added AS (`+shift+`) SELECT sum(usage) FROM cpu`, "30")
+	s.want(`SELECT usage FROM cpu ORDER BY time`, "100; 200")
+	s.do(`BEGIN`)
+	s.want(`WITH added AS (`+shift+`) DELETE FROM cpu WHERE host = 'a'`, "DELETE 2")
+	s.want(`WITH added AS (`+shift+`), `+gone+` SELECT sum(usage) FROM cpu`, "3000")
+	s.do(`COMMIT`)
+	s.want(`SELECT usage FROM cpu ORDER BY time`, "10000; 20000")
+}
+
 func TestWritesThroughViewsAndWith(t *testing.T) {
 	s := start(t).sql(t)
 	s.do(createCPU, `CREATE TABLE staged (time timestamptz, host text)`, `INSERT INTO staged VALUES ('2030-01-01', 'a'), ('2030-01-01', 'b')`,

@@ -32,7 +32,10 @@ func (Engine) DeleteAll(c *catalog.Collection) plan.Op {
 // remove is the node of DELETE.
 type remove struct{ *engine.SelectionDelete }
 
+var _ physical.RangeDelete = (*remove)(nil)
+
 func (*remove) Types() []value.Type { return nil }
+func (*remove) DeletesRange()       {}
 
 func (n *remove) Explain(*physical.Explainer) *physical.ExplainNode {
 	return explainSelection((&physical.ExplainNode{Name: "series delete"}).Add("on", n.Coll.Name), n.Selection)
