@@ -216,6 +216,7 @@ func (b *binder) columns(c *creation) error {
 		}
 	}
 	for _, l := range c.likes {
+		l.copySeriesRoles(c.coll)
 		if err := b.likeConstraints(c, l); err != nil {
 			return err
 		}

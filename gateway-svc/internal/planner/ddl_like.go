@@ -101,6 +101,17 @@ func (b *binder) model(n *ast.Name) (*catalog.Collection, error) {
 	return c, err
 }
 
+// copySeriesRoles gives the copied columns of a time-series collection the roles of their originals.
+// Without its tags, the copy would merge all series into one.
+func (l *likeness) copySeriesRoles(to *catalog.Collection) {
+	if to.Series == nil {
+		return
+	}
+	for old, id := range l.ids {
+		to.Column(id).SeriesRole = l.of.Column(old).SeriesRole
+	}
+}
+
 func (b *binder) likeColumn(l *likeness, old catalog.Column) catalog.Column {
 	col := typedLike(&old)
 	col.NotNull, col.Comment = old.NotNull, l.comment(old.Comment)

@@ -131,3 +131,12 @@ func TestDumpKeepsRolesOptionsAndNullTags(t *testing.T) {
 		restored.want(query, original.do(query))
 	}
 }
+
+func TestLikeKeepsTagsOnlyInATimeSeries(t *testing.T) {
+	s := start(t).sql(t)
+	s.do(createCPU, `INSERT INTO cpu (time, host, usage) VALUES ('2030-01-01', 'a', 1), ('2030-01-01', 'b', 2)`,
+		`CREATE TIMESERIES archive (loaded timestamptz, LIKE cpu)`, `INSERT INTO archive SELECT NULL, * FROM cpu`,
+		`CREATE TABLE plain (LIKE cpu INCLUDING ALL)`, `INSERT INTO plain TABLE cpu`, `INSERT INTO plain TABLE cpu`)
+	s.want(`SELECT host, usage FROM archive ORDER BY 1`, "a|1; b|2")
+	s.want(`SELECT count(*) FROM plain`, "4")
+}
