@@ -3,6 +3,8 @@ package catalog
 import (
 	"cmp"
 	"math"
+	"strconv"
+	"strings"
 	"time"
 
 	"nodedb.internal/services/base/dberr"
@@ -38,8 +40,13 @@ type RetentionPolicy struct {
 }
 
 // ParseRetention converts the text of an interval to a retention period in seconds. As in
-// extract(epoch FROM interval), a year has 365.25 days and a month has 30.
+// extract(epoch FROM interval), a year has 365.25 days and a month has 30. A number without a unit
+// is refused: as an interval it means seconds, so a user who meant days would lose almost all rows.
 func ParseRetention(text string) (int64, error) {
+	if _, err := strconv.ParseFloat(strings.TrimSpace(text), 64); err == nil {
+		return 0, dberr.New(dberr.InvalidParameterValue, "the retention period \"%s\" has no unit", text).
+			WithHint("Write an interval such as '30 days'.")
+	}
 	v, err := value.Parse(value.Of(value.Interval), text, nil)
 	if err != nil {
 		return 0, err
