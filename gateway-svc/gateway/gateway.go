@@ -34,7 +34,7 @@ func DefaultConfig() Config { return Config{API: executor.DefaultConfig()} }
 // Validate returns an error if the Config is invalid.
 func (c *Config) Validate() error {
 	if c.API.Plans < 1 || c.API.OpenSessions < 1 || c.API.Text < 1 {
-		return fmt.Errorf("gateway-plans, gateway-sessions and the length of statements must be above 0")
+		return fmt.Errorf("gateway-plans, gateway-sessions and the maximum statement length must be greater than 0")
 	}
 	return nil
 }

@@ -154,7 +154,7 @@ func TestRevokingReachesWhoIsCutOff(t *testing.T) {
 	for _, p := range cutOff {
 		c.Cut(p, member)
 	}
-	const named = "WARNING: the change of rights is made, but not confirmed by frontend-2, frontend-3, gateway-2, gateway-3:"
+	const named = "WARNING: the privilege change is committed, but not confirmed by frontend-2, frontend-3, gateway-2, gateway-3:"
 	if got := admin.says(t, "BEGIN; REVOKE SELECT ON t FROM ada; CREATE TABLE later (); COMMIT"); !strings.HasPrefix(got, named) {
 		t.Errorf("REVOKE says %q", got)
 	}

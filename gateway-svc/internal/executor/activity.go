@@ -43,7 +43,7 @@ func askAll[T any](ctx context.Context, x *execution, role catalog.Role, ask fun
 		if ctx.Err() != nil || dberr.CodeOf(err) == dberr.InsufficientPrivilege {
 			return nil, cmp.Or(ctx.Err(), err)
 		} else if err != nil {
-			x.warnOnce(fmt.Sprintf("%s %s does not answer, and is left out", role, peers[i].Node))
+			x.warnOnce(fmt.Sprintf("%s %s did not respond and is omitted from the result", role, peers[i].Node))
 		}
 	}
 	return answers, nil

@@ -18,7 +18,7 @@ var _ fn.Locks = (*sessionView)(nil)
 func (x *execution) sessionLocks(ctx context.Context) (*locks.Session, error) {
 	r, _ := ctx.Value(runningKey{}).(*running)
 	if r == nil || x.input != nil { // No response would report the change to the frontend.
-		return nil, unsupported("an advisory lock of the session in such a statement")
+		return nil, unsupported("using a session-level advisory lock in this kind of statement")
 	}
 	if x.sets = true; r.locks == nil {
 		r.locks = x.g.deps.Locks.Session(x.req.Locks)
@@ -42,7 +42,7 @@ func (x *execution) handOverLocks(ctx context.Context) {
 func (g *Gateway) tend(ctx context.Context, req *rpcclient.GatewayRequest) *rpcclient.Result {
 	res := &rpcclient.Result{TxnStatus: rpcclient.Idle}
 	if req.Tend != lock.Renew && req.Tend != lock.Release {
-		res.Err = dberr.New(dberr.ProtocolViolation, "locks of a session can be renewed or released")
+		res.Err = dberr.New(dberr.ProtocolViolation, "invalid request: session locks can only be renewed or released")
 		return res
 	}
 	res.Locks, res.Err = g.deps.Locks.Ask(ctx, &plan.Locking{Verb: req.Tend, IDs: lock.IDs(req.Locks)})

@@ -88,7 +88,7 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	if expr.VolatilityOf(e) == expr.Volatile {
 		expr.Relations(e, func(oid uint32) { // Return cached values, so that the rows continue without a gap.
 			if x.block.count(catalog.ID(oid), func(*counter) {}) { // The job would use the real sequence, not the counter.
-				err = dberr.New(dberr.FeatureNotSupported, "old rows cannot get values of a sequence that the transaction has restarted").
+				err = dberr.New(dberr.FeatureNotSupported, "cannot fill existing rows from a sequence that was restarted in this transaction").
 					WithHint("Use setval() in place of RESTART.")
 				return
 			}

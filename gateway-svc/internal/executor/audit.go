@@ -133,7 +133,7 @@ func (x *execution) logUse(ctx context.Context, command string, tables []string,
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return dberr.Wrap(err, dberr.CannotConnectNow, "the statement was not run, since the audit log cannot be written")
+		return dberr.Wrap(err, dberr.CannotConnectNow, "the statement was not run because the audit log cannot be written")
 	}
 	x.logged = l
 	return nil
@@ -226,7 +226,7 @@ func (t *trail) end(ctx context.Context, behind int, how audit.Outcome) error {
 	defer cancel()
 	err := t.g.deps.Steward.Audit(ctx, audit.Event{Txn: t.id, Step: behind, Ends: how})
 	if err != nil {
-		t.g.log.Warn("the audit log does not know how a transaction has ended", "txn", t.id, "outcome", how, "error", err)
+		t.g.log.Warn("cannot record a transaction's outcome in the audit log", "txn", t.id, "outcome", how, "error", err)
 		return dberr.Wrap(err, dberr.CannotConnectNow, "the audit log cannot be written")
 	}
 	return nil

@@ -19,8 +19,8 @@ import (
 // copy runs COPY.
 func (x *execution) copy(ctx context.Context, s *ast.Copy) error {
 	if s.HasFile {
-		return dberr.New(dberr.FeatureNotSupported, "COPY to or from a file of the server is not supported").
-			WithHint("Use COPY ... FROM STDIN or TO STDOUT; psql's \\copy does it with a file of the client.")
+		return dberr.New(dberr.FeatureNotSupported, "COPY to or from a file on the server is not supported").
+			WithHint("Use COPY ... FROM STDIN or TO STDOUT, or psql's \\copy for a file on the client.")
 	}
 	var o copyformat.Options
 	for i := range s.Options {

@@ -117,7 +117,7 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	x.s.mu.Lock()
 	defer x.s.mu.Unlock()
 	if x.s.copy != nil {
-		return dberr.New(dberr.ProtocolViolation, "a COPY is on its way already")
+		return dberr.New(dberr.ProtocolViolation, "another COPY is already in progress in this session")
 	}
 	x.s.copy = c
 	// The insert outlives this call.
@@ -180,7 +180,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	c := s.copy
 	s.mu.Unlock()
 	if c == nil {
-		x.close(ctx, dberr.New(dberr.ProtocolViolation, "there is no COPY that takes data"))
+		x.close(ctx, dberr.New(dberr.ProtocolViolation, "received COPY data, but no COPY is in progress"))
 		return x.res, nil
 	}
 	x.block, x.plan = c.block, c.plan
@@ -278,7 +278,7 @@ func (c *copyIn) flush(ctx context.Context) error {
 		return nil
 	case <-c.done:
 		if c.err == nil {
-			return dberr.New(dberr.Internal, "the insert of COPY ended before its rows")
+			return dberr.New(dberr.Internal, "the insert of a COPY ended before it had read all rows")
 		}
 		return c.err
 	case <-ctx.Done():

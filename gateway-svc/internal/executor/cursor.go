@@ -119,7 +119,7 @@ func (f collect) Batch(b *value.Batch) error     { f(b); return nil }
 func (collect) CopyOut(int, bool) error          { return errNoCopy }
 func (collect) CopyOutData([]byte) error         { return errNoCopy }
 
-var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY cannot stand here")
+var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is not allowed in this context")
 
 // deallocate runs DEALLOCATE.
 func (x *execution) deallocate(s *ast.Deallocate) error {

@@ -105,7 +105,7 @@ func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
 	}
 	version, err := x.g.deps.Members.Change(ctx, c)
 	if dberr.CodeOf(err) == dberr.ConnectionFailure { // It is not the client's connection that failed.
-		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "membership did not answer: the schema change is completed or undone later")
+		return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the membership service did not respond: the schema change will be completed or undone later")
 	}
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 // Describe plans one statement without running it.
 func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
 	if len(req.SQL) > g.cfg.Text {
-		return nil, dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, at most %d are possible",
+		return nil, dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, which exceeds the limit of %d bytes",
 			len(req.SQL), g.cfg.Text)
 	}
 	s, err := g.enter(ctx, req.Session)

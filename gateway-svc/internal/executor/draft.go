@@ -92,7 +92,7 @@ func (x *execution) askFor(ctx context.Context, t *txn.Txn, c *catalog.Change) e
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case dberr.CodeOf(err).Safety() == dberr.Unknown:
-		err = dberr.New(dberr.SerializationFailure, "could not serialize access: membership did not answer")
+		err = dberr.New(dberr.SerializationFailure, "could not serialize access: the membership service did not respond")
 	default:
 		return err
 	}
@@ -143,7 +143,7 @@ func (x *execution) settleDraft(ctx context.Context, t *txn.Txn) {
 	defer cancel()
 	before := x.view.snap
 	if err := x.ask(ctx, &catalog.Change{Settled: new(t.DraftID())}); err != nil {
-		x.warn(dberr.Warning, "the transaction has ended, but the tables that it has changed are locked until membership hears of it")
+		x.warn(dberr.Warning, "the transaction has ended, but the tables that it changed stay locked until the membership service learns its outcome")
 	}
 	x.redraw(ctx, before)
 }

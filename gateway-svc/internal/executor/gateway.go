@@ -223,7 +223,7 @@ func (g *Gateway) leave(ctx context.Context, s *session) { g.rollback(ctx, g.ope
 // abort the transaction because it is no longer renewed.
 func (g *Gateway) rollback(ctx context.Context, left remains) {
 	if err := g.end(ctx, left); err != nil {
-		g.log.Warn("cannot roll back what a session has left behind", "error", err)
+		g.log.Warn("cannot roll back the open transaction of an ended session", "error", err)
 	}
 }
 
@@ -253,7 +253,7 @@ func (g *Gateway) catalogAt(ctx context.Context, version uint64) error {
 	return err
 }
 
-var errOld = dberr.New(dberr.CannotConnectNow, "this gateway does not hear how the catalog changes")
+var errOld = dberr.New(dberr.CannotConnectNow, "this gateway is not receiving catalog updates")
 
 // refused builds the response to a request that was not admitted. A draining gateway returns a call
 // error, so that the frontend tries another gateway. Otherwise, a block that the client believes to
@@ -275,7 +275,7 @@ func unknownIfTried(req *rpcclient.GatewayRequest, err error) error {
 	if err == nil || !req.Idempotency.Tried() || dberr.CodeOf(err) == dberr.Draining {
 		return err
 	}
-	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody could be asked what became of the statement")
+	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the statement is not known: the gateway could not check its earlier attempt")
 }
 
 // Keep records that the frontend of these sessions is still alive.
@@ -292,12 +292,12 @@ func (g *Gateway) Sweep(ctx context.Context) error {
 		var wg sync.WaitGroup
 		ids := g.open.abandoned()
 		if len(ids) > 0 {
-			g.log.Info("sessions whose frontend is gone are ended", "sessions", len(ids))
+			g.log.Info("closing sessions whose frontend is gone", "sessions", len(ids))
 		}
 		for _, id := range ids {
 			wg.Go(func() {
 				if err := g.Close(ctx, id); err != nil {
-					g.log.Warn("cannot roll back", "error", err)
+					g.log.Warn("cannot roll back the transaction of an abandoned session", "error", err)
 				}
 			})
 		}
@@ -366,7 +366,7 @@ func (x *execution) run(ctx context.Context) error {
 		return err
 	}
 	if len(x.req.SQL) > x.g.cfg.Text {
-		return dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, at most %d are possible",
+		return dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, which exceeds the limit of %d bytes",
 			len(x.req.SQL), x.g.cfg.Text)
 	}
 	if x.req.Operation != nil {

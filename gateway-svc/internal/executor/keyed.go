@@ -32,7 +32,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	}
 	if x.req.Operation != nil {
 		if err = x.operate(ctx, s); err != nil && dberr.CodeOf(err) != dberr.PreconditionFailed {
-			err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the operation was carried out, but its answer is lost")
+			err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the operation was executed, but its response was lost")
 		}
 		return true, err
 	}
@@ -41,7 +41,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	}
 	all, err := sql.Parse(x.req.SQL)
 	if err != nil || len(all) != 1 {
-		return true, dberr.New(dberr.Internal, "a statement was carried out that cannot be")
+		return true, dberr.New(dberr.Internal, "an outcome is recorded for a request that is not a single valid statement")
 	}
 	if t, ok := all[0].Stmt.(*ast.Transaction); ok && t.Kind == ast.Commit {
 		x.res.Tag = "COMMIT"
@@ -51,7 +51,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 		return true, nil
 	}
 	if err := x.replay(ctx, all[0].Stmt, s); err != nil {
-		return true, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the statement was carried out, but its answer is lost")
+		return true, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the statement was executed, but its response was lost")
 	}
 	return true, nil
 }
@@ -74,12 +74,12 @@ func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params [
 	case err != nil:
 		return err
 	case p.Root == nil:
-		return dberr.New(dberr.Internal, "a change of the schema has no such outcome")
+		return dberr.New(dberr.Internal, "cannot replay the outcome of a schema change")
 	case p.Columns == nil:
 		x.res.Tag = p.Tag(s.Affected)
 		return nil
 	case s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
-		return dberr.New(dberr.FeatureNotSupported, "what this statement returned is not remembered")
+		return dberr.New(dberr.FeatureNotSupported, "the rows that this statement returned were not stored")
 	}
 	params, err := x.bind(p, params)
 	if err != nil {

@@ -22,7 +22,7 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	}
 	if err := g.catalogAt(ctx, req.Catalog); err != nil {
 		if req.Idempotency.Tried() {
-			return nil, dberr.Wrap(err, dberr.StatementCompletionUnknown, "nobody could be asked what became of the command")
+			return nil, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the command is not known: the gateway could not check its earlier attempt")
 		}
 		return nil, canceled(ctx, err)
 	}

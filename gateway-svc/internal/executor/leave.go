@@ -62,6 +62,6 @@ func (v *visitors) await(ctx context.Context) error {
 	case <-idle:
 		return nil
 	case <-ctx.Done():
-		return dberr.New(dberr.AdminShutdown, "commands of keyspaces are still under way")
+		return dberr.New(dberr.AdminShutdown, "keyspace commands are still running")
 	}
 }

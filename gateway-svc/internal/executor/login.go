@@ -92,7 +92,7 @@ func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 		return err
 	}
 	if role.NoLogin {
-		x.warn(dberr.Warning, "the key is of no use until role \""+role.Name+"\" has LOGIN")
+		x.warn(dberr.Warning, "the key cannot be used until role \""+role.Name+"\" has LOGIN")
 	}
 	t := newTable(keyColumns...)
 	t.add(security.KeyUser+k.Name, key, timeText(k.Expires))
@@ -111,7 +111,7 @@ func (x *execution) expiry(text string, now int64) (*int64, error) {
 	switch {
 	case err != nil || at.Int() <= now:
 		return nil, dberr.New(dberr.InvalidParameterValue, "invalid value for EXPIRES: %.80q", text).
-			WithHint("Give an interval, as '90d', or a time to come.")
+			WithHint("Specify an interval such as '90d', or a time in the future.")
 	case !value.IsFinite(at):
 		return nil, nil
 	}
@@ -223,7 +223,7 @@ func loginRule(s *ast.CreateLoginRule) (catalog.LoginRule, error) {
 		bit := slices.Index(security.MethodNames[:], name)
 		if bit < 0 {
 			return rule, dberr.New(dberr.InvalidParameterValue, "invalid authentication method \"%s\"", name).
-				WithHint("There are PASSWORD, KEY, CERTIFICATE and JWT.")
+				WithHint("Valid methods are PASSWORD, KEY, CERTIFICATE and JWT.")
 		}
 		rule.Methods |= 1 << bit
 	}
@@ -254,7 +254,7 @@ func (x *execution) putRules(ctx context.Context, command string, rules []catalo
 	const anyhow = ^catalog.Methods(0)
 	if r := x.rights(); r.Open(user, from, anyhow) && !r.WithRules(rules).Open(user, from, anyhow) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the login rules would lock user \"%s\" out at %s", user, from).
-			WithHint("Who has no rule is refused once there is one. Make a rule for yourself first, and drop it last.")
+			WithHint("Once any rule exists, logins that match no rule are refused. Create a rule for yourself first, and drop it last.")
 	}
 	return x.changeLogins(ctx, command, catalog.LoginRules.Put(&catalog.RuleList{Version: x.view.snap.Rules().Version + 1, Rules: rules}))
 }

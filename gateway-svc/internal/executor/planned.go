@@ -104,7 +104,7 @@ func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepare
 
 // errYounger means that a plan uses an index that was built after the statement's snapshot, and so
 // lacks row versions that the statement must see. x.readAt is set to the snapshot's timestamp.
-var errYounger = dberr.New(dberr.SchemaChanged, "an index is younger than the statement's snapshot")
+var errYounger = dberr.New(dberr.SchemaChanged, "an index is newer than the statement's snapshot")
 
 // again reports whether a statement that failed with err should be retried. If so, it backs off and
 // refreshes the catalog snapshot.
@@ -228,7 +228,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	}
 	if c := p.Replaced(x.view.snap, at); c != nil {
 		if st.AsOf != 0 {
-			return dberr.New(dberr.SnapshotTooOld, "what table \"%s\" had at that time was truncated or rewritten", c.Name)
+			return dberr.New(dberr.SnapshotTooOld, "table \"%s\" was truncated or rewritten after the requested time", c.Name)
 		}
 		if x.view.snap.Viewer() != "" && x.g.deps.Catalog.Current().Committed().Collection(c.ID) == nil { // A retry would not help.
 			return dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be used: the transaction has rewritten it after taking its snapshot", c.Name).
@@ -495,7 +495,7 @@ func asOf(c *expr.Ctx, e *exec.Compiled) (uint64, error) {
 		us = v.Int()
 	}
 	if us <= 0 || us > micros(c.StmtTime) {
-		return 0, dberr.New(dberr.InvalidParameterValue, "AS OF SYSTEM TIME must lie in the past")
+		return 0, dberr.New(dberr.InvalidParameterValue, "AS OF SYSTEM TIME must be in the past")
 	}
 	return uint64(us) * tso.Step, nil
 }

@@ -97,6 +97,6 @@ func (x *execution) confirm(ctx context.Context) {
 }
 
 func (x *execution) unconfirmed(who string) {
-	x.g.log.Warn("a change of rights is not confirmed", "by", who)
-	x.warn(dberr.Warning, fmt.Sprintf("the change of rights is made, but not confirmed by %s: until a process hears of it, it goes by the rights that it knows", who))
+	x.g.log.Warn("a privilege change was not confirmed", "by", who)
+	x.warn(dberr.Warning, fmt.Sprintf("the privilege change is committed, but not confirmed by %s: a process uses the old privileges until it receives the change", who))
 }

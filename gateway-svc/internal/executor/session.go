@@ -80,7 +80,7 @@ func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *sessi
 		if len(g.byID) >= g.limit {
 			g.full.Add(1)
 			return nil, left, dberr.New(dberr.ConfigurationLimitExceeded, "too many sessions have statements or transactions open").
-				WithHint("This gateway takes %d; end transactions sooner.", g.limit)
+				WithHint("This gateway allows %d. End transactions sooner, or raise --gateway-sessions.", g.limit)
 		}
 		s = &session{id: info.ID, visit: info.Visit, running: map[*running]struct{}{}, remote: rpcclient.IsRemote(ctx)}
 		g.byID[info.ID] = s
@@ -90,7 +90,7 @@ func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *sessi
 	return s, left, nil
 }
 
-var errLate = dberr.New(dberr.TooOld, "the session has gone on without this request")
+var errLate = dberr.New(dberr.TooOld, "the request is outdated because the session has reconnected to the gateway")
 
 // leave forgets a session that has nothing open. If the session was already dropped, it returns
 // anything that has begun since, which the caller must end.
@@ -403,7 +403,7 @@ func (s *session) lost(was *rpcclient.Session) bool {
 	return true
 }
 
-var errLost = dberr.New(dberr.SerializationFailure, "the gateway that had the transaction is gone; nothing of it was kept").
+var errLost = dberr.New(dberr.SerializationFailure, "the transaction was rolled back because its gateway is gone").
 	WithHint("Run the transaction again.")
 
 var errInFailed = dberr.New(dberr.InFailedTransaction,

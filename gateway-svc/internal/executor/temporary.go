@@ -81,7 +81,7 @@ func (x *execution) behindBlock(ctx context.Context, chained bool) error {
 	if !chained {
 		_ = x.dropFleeting(ctx) // The next statement tries again.
 	} else if err := x.onCommit(ctx); err != nil {
-		return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "the transaction has ended as it should, but no other one was begun")
+		return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "the transaction ended normally, but the chained transaction could not be started")
 	}
 	return nil
 }

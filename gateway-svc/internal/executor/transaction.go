@@ -40,7 +40,7 @@ func (x *execution) transaction(ctx context.Context, t *ast.Transaction) error {
 		return x.rollbackTo(ctx, b, t.Name)
 	}
 	return dberr.New(dberr.ObjectNotInPrerequisiteState, "prepared transactions are disabled").
-		WithHint("NodeDB has no two-phase commit of its clients'.")
+		WithHint("NodeDB does not support client-controlled two-phase commit.")
 }
 
 func (x *execution) warn(code dberr.Code, message string) {

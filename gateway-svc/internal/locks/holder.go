@@ -48,7 +48,7 @@ var ErrTaken = dberr.New(dberr.LockNotAvailable, "could not obtain lock")
 
 // ErrTooMany means that a session or transaction has reached its maximum number of locks.
 var ErrTooMany = dberr.New(dberr.OutOfMemory, "out of shared memory").
-	WithDetail("A session may have %d locks, and so may a transaction.", lock.MaxOwned)
+	WithDetail("A session or a transaction can hold at most %d locks.", lock.MaxOwned)
 
 var (
 	errTimeout = dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")

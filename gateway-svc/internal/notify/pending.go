@@ -42,7 +42,7 @@ func (p *Pending) With(more ...wire.Notification) (*Pending, error) {
 		case p.has[n]:
 		case p.bytes+n.Size() > MaxBytes:
 			return p, dberr.New(dberr.ProgramLimitExceeded, "too many notifications in the NOTIFY queue").
-				WithHint("Those of one transaction may have %d bytes.", MaxBytes)
+				WithHint("The notifications of one transaction are limited to %d bytes.", MaxBytes)
 		default:
 			p.all, p.has[n], p.bytes = append(p.all, n), true, p.bytes+n.Size()
 		}

@@ -98,7 +98,7 @@ func (a *Answer) Send(tag string) (string, error) {
 	}
 	switch {
 	case found == 0 && op.IfAbsent:
-		return "", dberr.New(dberr.PreconditionFailed, "there is a document with this key already")
+		return "", dberr.New(dberr.PreconditionFailed, "a document with this key already exists")
 	case found == 0 && len(op.IfMatch) > 0:
 		return "", dberr.New(dberr.PreconditionFailed, "there is no document with this key and ETag")
 	}

@@ -85,20 +85,20 @@ func (s *Statement) check() (err error) {
 	stores := op.Writes() && op.Verb != rpcclient.Delete
 	switch {
 	case op.Verb.String() == "":
-		return invalid("there is no such operation")
+		return invalid("unknown operation")
 	case keyless && len(op.Key)+len(op.IfMatch) > 0:
 		return invalid("%s takes neither a key nor an ETag", op.Verb)
 	case !keyless && len(op.Key) != len(s.keyAt):
 		return invalid("the key of \"%s\" has %d parts, not %d", s.coll.Name, len(s.keyAt), len(op.Key))
 	case op.IfAbsent && (op.Verb != rpcclient.Put || len(op.IfMatch) > 0):
-		return invalid("only a put without an ETag can demand that a key is absent")
+		return invalid("only a put without an ETag can require that the key is absent")
 	case !stores && op.Document != "":
 		return invalid("%s takes no document", op.Verb)
 	case s.limit < 1 || s.limit > maxLimit:
 		return invalid("the limit must be between 1 and %d", maxLimit)
 	case op.Verb == rpcclient.List && op.Cursor != "":
 		if s.key = keyOfCursor(op.Cursor); len(s.key) != len(s.keyAt) {
-			return invalid("this is no cursor of \"%s\"", s.coll.Name)
+			return invalid("invalid cursor for \"%s\"", s.coll.Name)
 		}
 	}
 	for _, text := range slices.Concat(s.key, op.IfMatch, []string{op.Document}) {

@@ -244,7 +244,7 @@ func (a *answer) read(b *value.Batch) (err error) {
 	for i := range b.N {
 		row := b.Row(nil, i)
 		if len(row) != 3 {
-			return dberr.New(dberr.ProtocolViolation, "statistics come in %d columns", len(row))
+			return dberr.New(dberr.ProtocolViolation, "the statistics response has %d columns, expected 3", len(row))
 		}
 		if a.stamp, a.analyzed = row[0].Int(), row[1].Int(); !row[2].IsNull() {
 			a.bytes = len(row[2].Str())

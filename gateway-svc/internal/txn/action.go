@@ -62,8 +62,8 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	if action != catalog.RefCascade {
 		next = nil
 	} else if s.cascades++; s.cascades > maxCascades {
-		return dberr.New(dberr.ProgramLimitExceeded, "a changed key is passed on more than %d times", maxCascades).
-			WithHint("Look for foreign keys with ON UPDATE CASCADE that lead in a circle.").WithConstraint(l.Key.Name)
+		return dberr.New(dberr.ProgramLimitExceeded, "a key update cascaded more than %d times", maxCascades).
+			WithHint("Check for a cycle of foreign keys with ON UPDATE CASCADE.").WithConstraint(l.Key.Name)
 	}
 	a, err := s.x.t.c.planAction(s.x.s.Snapshot, l.Reference, action, columns)
 	if err != nil {

@@ -100,8 +100,8 @@ func (t *Txn) withinLimit() error {
 	if max(len(t.deferred), len(t.unclaimed)) <= maxDeferred {
 		return nil
 	}
-	return dberr.New(dberr.ProgramLimitExceeded, "the transaction leaves more than %d keys to its end", maxDeferred).
-		WithHint("Begin it with SET CONSTRAINTS ALL IMMEDIATE, or commit in smaller portions.")
+	return dberr.New(dberr.ProgramLimitExceeded, "the transaction defers the checks of more than %d keys", maxDeferred).
+		WithHint("Begin it with SET CONSTRAINTS ALL IMMEDIATE, or commit in smaller batches.")
 }
 
 // WaitAtMost limits how long SetConstraints and Commit wait for the lock on a deferred key. Zero

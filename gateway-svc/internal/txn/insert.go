@@ -23,7 +23,7 @@ import (
 // in separate steps. Constraint errors are therefore worded only on the general path.
 
 // errLongWay means that the fast path did nothing, and that the insert must take the general path.
-var errLongWay = dberr.New(dberr.Spreads, "the statement has to go step by step")
+var errLongWay = dberr.New(dberr.Spreads, "the insert cannot use the fast path")
 
 // bundleBytes limits the combined size of rows and keys, so that no shard needs two requests.
 const bundleBytes = 256 << 10

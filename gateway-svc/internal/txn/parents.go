@@ -127,10 +127,10 @@ func (x *Stmt) lockParents(ctx context.Context, l link, keys [][]byte) (missing 
 	if at := x.t.Snapshot(); at != 0 && len(wanted) > 0 && (l.parent.Since > at || l.Key.Index != 0 && !l.parent.Index(l.Key.Index).Readable(at)) {
 		known := x.t.c.catalog.Current().Committed().Collection(l.parent.ID)
 		if x.t.Drafted() && (known == nil || l.Key.Index != 0 && known.Index(l.Key.Index) == nil) { // A retry would not help.
-			return nil, dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be referred to: the transaction has made its keys after taking its snapshot", l.parent.Name).
+			return nil, dberr.New(dberr.FeatureNotSupported, "table \"%s\" cannot be referenced: the transaction created its keys after taking its snapshot", l.parent.Name).
 				WithHint("Use READ COMMITTED, or alter the table before the first query.")
 		}
-		return nil, dberr.New(dberr.SerializationFailure, "could not serialize access: the keys of table \"%s\" are younger than the transaction's snapshot", l.parent.Name)
+		return nil, dberr.New(dberr.SerializationFailure, "could not serialize access: the keys of table \"%s\" are newer than the transaction's snapshot", l.parent.Name)
 	}
 	for _, k := range wanted {
 		missing = append(missing, k.Key)

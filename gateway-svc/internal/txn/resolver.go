@@ -97,7 +97,7 @@ func (x *resolver) tell(shard uint32, batch []plan.Outcome) {
 		}
 		p := router.Part{Shard: d, VShard: d.First, Op: &plan.Resolve{Outcomes: batch, Lazy: true}}
 		if _, err := x.router.Send(ctx, &p, &wire.ExecuteRequest{}, nil); err != nil && x.ctx.Err() == nil {
-			x.log.Debug("cannot tell a shard how transactions ended", "shard", shard, "error", err)
+			x.log.Debug("cannot send transaction outcomes to a shard", "shard", shard, "error", err)
 		}
 	}
 }

@@ -309,7 +309,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 	}
 	t.c.outcome[ending(len(parts), err)].Inc()
 	if ctx.Err() == nil && errors.Is(err, context.Canceled) && dberr.CodeOf(err) != dberr.StatementCompletionUnknown {
-		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: shards did not answer for %v", commitPatience)
+		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: shards did not respond for %v", commitPatience)
 	}
 	return err
 }
@@ -350,7 +350,7 @@ func (t *Txn) release(xs []*participant) {
 func lost(err error) error {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.SchemaChanged, dberr.WouldWait, dberr.TooOld:
-		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard or a table changed under the transaction")
+		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard or a table changed during the transaction")
 	}
 	return err
 }
@@ -365,10 +365,10 @@ func unanswered(err error) error {
 	if errors.As(errors.Unwrap(err), &cause) && cause.Code == dberr.LeaderTimeout {
 		return cause // A serialization failure would be retried, and wait all over again.
 	}
-	return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard did not answer")
+	return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: a shard did not respond")
 }
 
 func errAborted() error {
 	return dberr.New(dberr.SerializationFailure, "could not serialize access: the transaction was aborted").
-		WithDetail("Its gateway was not heard of for too long.")
+		WithDetail("Its gateway did not renew it in time.")
 }

@@ -57,7 +57,7 @@ func (x *statement) restoredBy(ctx context.Context, who string) error {
 	})
 	if err == nil && !there {
 		err = dberr.New(dberr.ObjectNotInPrerequisiteState, "another restore has taken over, or has ended").
-			WithHint("Let one run to its end.")
+			WithHint("Run only one restore at a time, and let it finish.")
 	}
 	return err
 }

@@ -67,7 +67,7 @@ func (r restoredRoles) of(id catalog.ID) (catalog.ID, error) {
 		return now, nil
 	}
 	if id >= catalog.FirstID {
-		return 0, dberr.New(dberr.DataCorrupted, "the backup names role %d, and does not have it", id)
+		return 0, dberr.New(dberr.DataCorrupted, "the backup refers to role %d, but does not contain it", id)
 	}
 	return id, nil
 }
@@ -132,7 +132,7 @@ func (x *statement) reconcileLogins(ctx context.Context, r *catalog.Record) erro
 		v.Version = x.session.Snapshot().Rules().Version + 1 // The rules replace the cluster's current rules.
 	case *catalog.Denial:
 		if x.session.Matches(v.Denied) { // This entry would disconnect the restore.
-			x.session.Warn("the backup denies the user or the address of this restore: that is left out")
+			x.session.Warn("skipping a deny list entry in the backup, because it matches the user or address of this restore")
 			*r = catalog.Denials.Drop(v.Key())
 		}
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 var errAltered = dberr.New(dberr.ObjectNotInPrerequisiteState, "a table was altered, truncated or dropped while it was backed up").
-	WithHint("Run the backup again: it goes on with what has not changed.")
+	WithHint("Run the backup again. It resumes, and reuses the tables that have not changed.")
 
 // now returns the current time in microseconds since 2000, the epoch of stored timestamps.
 func now() int64 { return clock.Now().Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).Microseconds() }
