@@ -312,7 +312,7 @@ func TestSuspendedPortal(t *testing.T) {
 	go func() { done <- exec("SELECT * FROM generate_series(1, 100000)", w) }()
 	<-w.came
 	if res := exec("SELECT 1", &printer{}); res.Err != nil || res.TxnStatus != rpcclient.Open {
-		t.Errorf("beside a suspended portal: %v, %c", res.Err, res.TxnStatus)
+		t.Errorf("statement concurrent with a suspended portal: %v, %c", res.Err, res.TxnStatus)
 	}
 	if err := h.g.Cancel(t.Context(), k.session.ID); err != nil {
 		t.Fatal(err)
@@ -349,7 +349,7 @@ func TestErrorAhead(t *testing.T) {
 	}
 	k.session.Failed = true
 	if res := exec("SELECT 1"); dberr.CodeOf(res.Err) != dberr.InFailedTransaction || res.TxnStatus != rpcclient.Failed {
-		t.Errorf("after the client has come to it: %v, %c", res.Err, res.TxnStatus)
+		t.Errorf("after the client received the error: %v, %c", res.Err, res.TxnStatus)
 	}
 	k.session.Failed = false
 	if res := exec("ROLLBACK TO s"); res.Err != nil || res.TxnStatus != rpcclient.Open {
@@ -425,7 +425,7 @@ func TestABlockWithoutASessionBeginsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if tx := b.transaction(h.g.deps.Coordinator); tx.Mark() == nil || tx.RollbackTo(t.Context(), tx.Mark()) == nil {
-		t.Error("the block has a transaction that goes on")
+		t.Error("the ended block has an open transaction")
 	}
 }
 

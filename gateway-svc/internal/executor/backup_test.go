@@ -36,10 +36,10 @@ func TestBackupsHoldTheirVersions(t *testing.T) {
 	}
 	at := uint64(77 * tso.Step)
 	if err := run("root", "BACKUP ROWS", backup.Part{Time: at}); err != nil || h.c.oldest.Load() != at {
-		t.Errorf("%v; the oracle has heard of %d, want %d", err, h.c.oldest.Load(), at)
+		t.Errorf("%v; the oldest timestamp reported to the oracle is %d, want %d", err, h.c.oldest.Load(), at)
 	}
 	if err := run("root", "BACKUP CATALOG"); err != nil || h.c.oldest.Load() != 0 {
-		t.Errorf("%v; the oracle has heard of %d after the backup", err, h.c.oldest.Load())
+		t.Errorf("%v; the oracle was still sent %d after the backup", err, h.c.oldest.Load())
 	}
 	for sql, want := range map[string]dberr.Code{
 		"BACKUP CATALOG": dberr.InsufficientPrivilege, "RESTORE CATALOG": dberr.InsufficientPrivilege,
@@ -56,7 +56,7 @@ func TestBackupsHoldTheirVersions(t *testing.T) {
 		t.Errorf("rows of a table that is gone: %v", err)
 	}
 	if err := run("root", "BACKUP ROWS", "x"); dberr.CodeOf(err) != dberr.InvalidParameterValue {
-		t.Errorf("an argument of another form: %v", err)
+		t.Errorf("a malformed argument: %v", err)
 	}
 	if err := run("root", "BEGIN"); err != nil {
 		t.Fatal(err)

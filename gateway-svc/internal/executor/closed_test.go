@@ -12,7 +12,7 @@ import (
 // If a client closes a query while a shard is unresponsive, the block must not fail, because COMMIT
 // would then roll back acknowledged writes. A statement that writes or locks does fail.
 func TestAClosedQueryFailsNothing(t *testing.T) {
-	silent := dberr.New(dberr.SerializationFailure, "a shard did not answer")
+	silent := dberr.New(dberr.SerializationFailure, "a shard did not respond")
 	closed, end := context.WithCancelCause(t.Context())
 	end(rpcclient.ErrEnough)
 	canceled, end := context.WithCancelCause(t.Context())
@@ -23,13 +23,13 @@ func TestAClosedQueryFailsNothing(t *testing.T) {
 		err   error
 		want  bool
 	}{
-		"a closed read":            {closed, physical.Shape{}, silent, true},
-		"a closed read that locks": {closed, physical.Shape{Locks: true}, silent, false},
-		"it waited for a lock":     {closed, physical.Shape{Locks: true}, context.Canceled, true},
-		"a canceled read":          {canceled, physical.Shape{}, context.Canceled, false},
-		"a read":                   {t.Context(), physical.Shape{}, silent, false},
-		"the client takes no more": {t.Context(), physical.Shape{}, rpcclient.ErrEnough, true},
-		"no error":                 {t.Context(), physical.Shape{}, nil, false},
+		"a closed read":                 {closed, physical.Shape{}, silent, true},
+		"a closed read that locks":      {closed, physical.Shape{Locks: true}, silent, false},
+		"it waited for a lock":          {closed, physical.Shape{Locks: true}, context.Canceled, true},
+		"a canceled read":               {canceled, physical.Shape{}, context.Canceled, false},
+		"a read":                        {t.Context(), physical.Shape{}, silent, false},
+		"the client wants no more rows": {t.Context(), physical.Shape{}, rpcclient.ErrEnough, true},
+		"no error":                      {t.Context(), physical.Shape{}, nil, false},
 	} {
 		if got := enough(c.ctx, c.shape, c.err); got != c.want {
 			t.Errorf("%s: got %v", name, got)
@@ -40,7 +40,7 @@ func TestAClosedQueryFailsNothing(t *testing.T) {
 // If a query lost its transaction before the client closed it, the error is a serialization failure
 // and not a cancellation.
 func TestAClosedQueryIsNotCanceled(t *testing.T) {
-	lost := dberr.New(dberr.SerializationFailure, "a shard changed under the transaction")
+	lost := dberr.New(dberr.SerializationFailure, "a shard changed during the transaction")
 	closed, end := context.WithCancelCause(t.Context())
 	end(rpcclient.ErrEnough)
 	if got := canceled(closed, lost); dberr.CodeOf(got) != dberr.SerializationFailure {

@@ -43,7 +43,7 @@ func TestADroppedCopyHoldsNobodyUp(t *testing.T) {
 	select {
 	case <-others:
 	case <-time.After(2 * time.Second):
-		t.Error("other sessions wait")
+		t.Error("closing the session blocks other sessions")
 	}
 	close(answer)
 	if err := <-closed; err != nil {

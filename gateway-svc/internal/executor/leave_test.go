@@ -64,6 +64,6 @@ func TestAbandonedSessionsEnd(t *testing.T) {
 	}
 	h.g.Keep([]rpcclient.SessionID{{3}})
 	if gone := h.g.open.abandoned(); len(gone) != 1 || gone[0] != (rpcclient.SessionID{2}) {
-		t.Errorf("abandoned are %v, want the second only", gone)
+		t.Errorf("abandoned sessions are %v, want only the second", gone)
 	}
 }

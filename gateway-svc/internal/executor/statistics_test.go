@@ -59,16 +59,16 @@ func TestCachedPlansFollowTheirTables(t *testing.T) {
 
 		shards.rows = 300
 		if x.wrote(insert, 400); plan(join) != joined {
-			t.Error("three times the rows make a new plan")
+			t.Error("the query was planned again after the table grew only threefold")
 		}
 		shards.rows, x.block = 1000, &block{}
 		x.ended(insert)
 		x.wrote(insert, 1400)
 		if x.wroteBlock(x.block); plan(join) == joined {
-			t.Error("ten times the rows leave the plan")
+			t.Error("the plan was kept after the table grew tenfold")
 		}
 		if plan(point) != pointed {
-			t.Error("a read by key rests on statistics")
+			t.Error("the plan of a point read depends on statistics")
 		}
 		for name, v := range map[string]string{"lookup_join_keys": "-1", "join_collapse_limit": "1"} {
 			if session.Settings = map[string]string{name: v}; plan(point) == pointed {

@@ -41,14 +41,14 @@ func TestBlocksOfEarlierVisitsAreOver(t *testing.T) {
 				t.Fatalf("%d blocks are open, want 1", open)
 			}
 			if res := run(3, rpcclient.NoBlock, "SELECT 1"); res.Err != nil || res.TxnStatus != rpcclient.Idle {
-				t.Errorf("a statement of its own: %v, status %c", res.Err, res.TxnStatus)
+				t.Errorf("an autocommit statement: %v, status %c", res.Err, res.TxnStatus)
 			}
 			if all, open := h.g.open.count(); all != 0 || open != 0 {
-				t.Errorf("%d sessions are known still, %d with a block", all, open)
+				t.Errorf("%d sessions remain, %d with a block", all, open)
 			}
 			run(3, rpcclient.NoBlock, "BEGIN")
 			if res := run(2, rpcclient.ExplicitBlock, "COMMIT"); dberr.CodeOf(res.Err) != dberr.TooOld {
-				t.Errorf("a request of an earlier visit: %v", res.Err)
+				t.Errorf("a request from an earlier binding: %v", res.Err)
 			}
 			if res := run(4, rpcclient.ExplicitBlock, "SELECT 1"); dberr.CodeOf(res.Err) != dberr.SerializationFailure {
 				t.Errorf("a block that is not here: %v", res.Err)
@@ -76,6 +76,6 @@ func TestDroppedSessionsKeepNothing(t *testing.T) {
 	s.block = &block{}
 	h.g.leave(t.Context(), s)
 	if s.block != nil {
-		t.Error("its block stays")
+		t.Error("the dropped session still has its block")
 	}
 }

@@ -52,7 +52,7 @@ func (k *youngKeeper) want(t *testing.T, when string, keys ...uint64) {
 		got = append(got, c.Key.Number)
 	}
 	if slices.Sort(got); !slices.Equal(got, keys) {
-		t.Errorf("%s the keeper has %v, want %v", when, got, keys)
+		t.Errorf("%s the lock manager has %v, want %v", when, got, keys)
 	}
 }
 

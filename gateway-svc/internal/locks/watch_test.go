@@ -39,10 +39,10 @@ func TestAGatewayOfANewClusterUsesNoTableBeforeTheKeeperKnowsIt(t *testing.T) {
 		time.Sleep(time.Minute)
 		_ = follower.Put(catalog.Build())
 		if time.Sleep(lock.RenewEvery / 2); uses() {
-			t.Error("a table is used before the keeper has answered")
+			t.Error("a table is used before the lock manager has responded")
 		}
 		if time.Sleep(lock.RenewEvery); !uses() {
-			t.Error("no table is used after the keeper has answered")
+			t.Error("no table is used after the lock manager has responded")
 		}
 		stop()
 		<-done

@@ -24,7 +24,7 @@ func TestLeastRecentlyUsedGoes(t *testing.T) {
 	c.Get(k(1), snap)
 	c.Put(k(3), NewEntry(on(), snap))
 	if c.Get(k(2), snap) != nil || c.Get(k(1), snap) == nil || c.Get(k(3), snap) == nil || c.Len() != 2 {
-		t.Error("not the least recently used plan went")
+		t.Error("the evicted plan was not the least recently used one")
 	}
 }
 
@@ -89,7 +89,7 @@ func TestValid(t *testing.T) {
 		next *catalog.Snapshot
 		want bool
 	}{
-		{"nothing of it", catalog.Edit(old).PutCollection(coll(a+1, 1, "b")).Snapshot(2), true},
+		{"an unrelated change", catalog.Edit(old).PutCollection(coll(a+1, 1, "b")).Snapshot(2), true},
 		{"a new version", catalog.Edit(old).PutCollection(coll(a, 2, "a")).Snapshot(2), false},
 		{"dropped", catalog.Edit(old).DropCollection(a).Snapshot(2), false},
 		{"hidden by another", catalog.Edit(old).PutCollection(&catalog.Collection{

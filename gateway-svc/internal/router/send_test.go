@@ -60,15 +60,15 @@ func TestReplicasThatAreSilentAreNotAsked(t *testing.T) {
 			[]string{"a", "a"}},
 		{"another one was elected", map[string]error{"a": down, "b": nil}, []string{"a"},
 			[]string{"b", "b"}},
-		{"the first that is asked knows the old leader only", map[string]error{"a": down, "b": notLeader("a", 1)}, []string{"a"},
+		{"the first replica knows only the old leader", map[string]error{"a": down, "b": notLeader("a", 1)}, []string{"a"},
 			[]string{"b", "c", "c"}},
-		{"the first that is asked knows none", map[string]error{"a": down, "b": dberr.New(dberr.NoLeader, "none")}, []string{"a"},
+		{"the first replica knows no leader", map[string]error{"a": down, "b": dberr.New(dberr.NoLeader, "none")}, []string{"a"},
 			[]string{"b", "c", "c"}},
-		{"nobody knows yet", map[string]error{"a": down, "b": notLeader("a", 1), "c": notLeader("a", 1)}, []string{"a"},
+		{"no replica knows the new leader yet", map[string]error{"a": down, "b": notLeader("a", 1), "c": notLeader("a", 1)}, []string{"a"},
 			[]string{"b", "c", "b", "c"}},
 		{"a follower names the new one", map[string]error{"a": down, "b": notLeader("c", 2)}, []string{"a"},
 			[]string{"b", "c", "c"}},
-		{"nobody can be reached", map[string]error{"a": down, "b": down, "c": down}, []string{"a", "b", "c"},
+		{"no replica is reachable", map[string]error{"a": down, "b": down, "c": down}, []string{"a", "b", "c"},
 			[]string{"a", "b", "c", "a"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -117,7 +117,7 @@ func TestWrongHintsAreRefuted(t *testing.T) {
 			r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 		}
 		if !slices.Equal(d.asked[1:], []string{"c", "c"}) {
-			t.Errorf("%s is taken for the leader: asked %v, want c from the second time on", wrong, d.asked)
+			t.Errorf("with the wrong hint %q: asked %v, want c from the second time on", wrong, d.asked)
 		}
 	}
 }

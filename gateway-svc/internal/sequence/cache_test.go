@@ -92,7 +92,7 @@ func TestRangesFollowTheDemand(t *testing.T) {
 		}
 		next(t, c, q, 65_536)
 		if synctest.Wait(); slices.Max(s.asked) != mostRange {
-			t.Errorf("in a hurry it drew %d", s.asked)
+			t.Errorf("under high demand it allocated %d", s.asked)
 		}
 
 		small := numbers()
@@ -103,7 +103,7 @@ func TestRangesFollowTheDemand(t *testing.T) {
 			synctest.Wait()
 		}
 		if got := slices.Max(s.asked); got != 32 {
-			t.Errorf("of a smallint's values it drew %d at once", got)
+			t.Errorf("allocated %d values of a smallint sequence at once", got)
 		}
 
 		all := numbers()
@@ -175,13 +175,13 @@ func TestDrawsThatFail(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			if err := c.Next(ctx, q, make([]int64, 1)); !errors.Is(err, context.Canceled) {
-				t.Errorf("who gave up got %v", err)
+				t.Errorf("the canceled caller got %v", err)
 			}
 		})
 		synctest.Wait()
 		wg.Go(func() {
 			if got := next(t, c, q, 1); got[0] != 33 {
-				t.Errorf("behind the range that was lost came %d", got)
+				t.Errorf("got %d after the lost range", got)
 			}
 		})
 		synctest.Wait()
@@ -225,7 +225,7 @@ func TestSetvalIsSeenEverywhere(t *testing.T) {
 			t.Errorf("the other gateway went on with %d", got)
 		}
 		if got := next(t, a, q, 1); got[0] != 1033 {
-			t.Errorf("its own went on with %d", got)
+			t.Errorf("the gateway that called setval continued with %d", got)
 		}
 	})
 }

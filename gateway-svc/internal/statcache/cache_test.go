@@ -165,7 +165,7 @@ func TestWithoutShardsOneStatementWaits(t *testing.T) {
 			t.Errorf("ANALYZE misses %d shards", missing)
 		}
 		if w.with(func() { w.gone = 0 }); w.holds(b) {
-			t.Error("a plan that was made without figures stays")
+			t.Error("a plan that was made without statistics was kept")
 		}
 	})
 }

@@ -30,7 +30,7 @@ func TestAFullBookKeepsWhatIsUsed(t *testing.T) {
 		b.Count("ada", "COMMIT", false, 0, 0)
 	}
 	if all := b.All(); len(all) > pages*pageLines || !slices.ContainsFunc(all, func(t wire.Tally) bool { return t.Calls == n }) {
-		t.Errorf("%d tallies, or none with all calls of COMMIT", len(all))
+		t.Errorf("got %d entries: too many, or none has all calls of COMMIT", len(all))
 	}
 }
 

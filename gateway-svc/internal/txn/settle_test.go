@@ -46,7 +46,7 @@ func TestWhatWasUnknownOnceStaysSo(t *testing.T) {
 		"lost, then no leader to the end": {[]error{unknown, none}, dberr.StatementCompletionUnknown},
 		"no leader from the beginning":    {[]error{none}, dberr.SerializationFailure},
 		"lost, then found":                {[]error{unknown, none, nil}, dberr.SuccessfulCompletion},
-		"lost, then refused by one who knows": {
+		"lost, then refused by the leader": {
 			[]error{unknown, dberr.New(dberr.SerializationFailure, "not whole")}, dberr.SerializationFailure,
 		},
 	} {
@@ -112,11 +112,11 @@ func TestTheAbortsAnswerIsTheOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shards, givenUp := catalog.EvenShards(2, "n1"), dberr.New(dberr.StatementTimeout, "given up")
 		if err := spanning(&scripted{answers: []error{nil, givenUp, nil}}, shards...).Commit(t.Context()); err != nil {
-			t.Errorf("the anchor has committed: %v", err)
+			t.Errorf("the primary shard has committed: %v", err)
 		}
 		err := spanning(&scripted{answers: []error{nil, givenUp}}, shards...).Commit(t.Context())
 		if dberr.CodeOf(err) != dberr.StatementCompletionUnknown {
-			t.Errorf("the anchor does not answer: %v", err)
+			t.Errorf("the primary shard does not respond: %v", err)
 		}
 	})
 }

@@ -85,7 +85,7 @@ func TestSmallReadsAskEachNodeOnce(t *testing.T) {
 	}
 	read("one node", 1, 1, 2, 3, 4)
 	l.of[2], l.of[4] = "b", "b"
-	read("two leads have moved", 1+4+2, 1, 2, 3, 4)
+	read("two leaders have moved", 1+4+2, 1, 2, 3, 4)
 	read("two nodes", 2, 1, 2, 3, 4)
 
 	low, high := shards[3], shards[3]
