@@ -102,7 +102,7 @@ const (
 )
 
 // ErrMalformed is returned for a batch, response or message that cannot be decoded.
-var ErrMalformed error = dberr.New(dberr.ProtocolViolation, "malformed message: commands of a keyspace")
+var ErrMalformed error = dberr.New(dberr.ProtocolViolation, "malformed keyspace batch, response or message")
 
 // AppendCommand appends the encoding of a command to dst.
 func AppendCommand[S string | []byte](dst []byte, args ...S) []byte {

@@ -92,7 +92,7 @@ func TestChangesAreDeclared(t *testing.T) {
 			case f.Object != nil && f.Object.Items != nil && f.Object.Items.Empty():
 				t.Fatalf("%q leaves %q without elements", args, key)
 			case !f.Changed && !bytes.Equal(dump, dumps[key]):
-				t.Fatalf("%q changes %q, and does not tell", args, key)
+				t.Fatalf("%q changes %q, and does not call Changed", args, key)
 			case f.Changed && s.Does&command.Writes == 0:
 				t.Fatalf("%q changes %q, and is said to read", args, key)
 			case dump != nil && dumps[key] == nil && !db.asked:

@@ -10,15 +10,15 @@ import (
 
 func init() {
 	register("generic", []Spec{
-		{Name: "expire", Arity: -3, Does: Alters, Keys: oneKey, Run: inSeconds.expire, Summary: "Has a key expire in some seconds."},
-		{Name: "pexpire", Arity: -3, Does: Alters, Keys: oneKey, Run: inMilliseconds.expire, Summary: "Has a key expire in some milliseconds."},
-		{Name: "expireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atSecond.expire, Summary: "Has a key expire at a second since 1970."},
-		{Name: "pexpireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atMillisecond.expire, Summary: "Has a key expire at a millisecond since 1970."},
+		{Name: "expire", Arity: -3, Does: Alters, Keys: oneKey, Run: inSeconds.expire, Summary: "Sets a key's time to live in seconds."},
+		{Name: "pexpire", Arity: -3, Does: Alters, Keys: oneKey, Run: inMilliseconds.expire, Summary: "Sets a key's time to live in milliseconds."},
+		{Name: "expireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atSecond.expire, Summary: "Sets a key's expiry time as a Unix time in seconds."},
+		{Name: "pexpireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atMillisecond.expire, Summary: "Sets a key's expiry time as a Unix time in milliseconds."},
 		{Name: "ttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inSeconds.tell, Summary: "Returns the seconds that a key has left."},
 		{Name: "pttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inMilliseconds.tell, Summary: "Returns the milliseconds that a key has left."},
 		{Name: "expiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atSecond.tell, Summary: "Returns the second at which a key expires."},
 		{Name: "pexpiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atMillisecond.tell, Summary: "Returns the millisecond at which a key expires."},
-		{Name: "persist", Arity: 2, Does: Alters, Keys: oneKey, Run: func(c *Call) { c.Flag(c.persist(c.Args[1], c.DB.Get(c.Args[1]))) }, Summary: "Keeps a key for ever."},
+		{Name: "persist", Arity: 2, Does: Alters, Keys: oneKey, Run: func(c *Call) { c.Flag(c.persist(c.Args[1], c.DB.Get(c.Args[1]))) }, Summary: "Removes a key's expiry time."},
 	})
 }
 

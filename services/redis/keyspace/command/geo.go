@@ -13,18 +13,18 @@ import (
 
 func init() {
 	register("geo", []Spec{
-		{Name: "geoadd", Arity: -5, Does: Grows | Signals, Keys: oneKey, Run: geoadd, Summary: "Adds places to a sorted set."},
-		{Name: "geopos", Arity: -2, Does: Reads, Keys: oneKey, Run: geopos, Summary: "Returns longitude and latitude of places."},
-		{Name: "geodist", Arity: -4, Does: Reads, Keys: oneKey, Run: geodist, Summary: "Returns how far two places are apart."},
-		{Name: "geohash", Arity: -2, Does: Reads, Keys: oneKey, Run: geohash, Summary: "Returns the geohashes of places."},
-		{Name: "geosearch", Arity: -7, Does: Reads, Keys: oneKey, Run: geosearch, Summary: "Returns the places within a circle or a box."},
+		{Name: "geoadd", Arity: -5, Does: Grows | Signals, Keys: oneKey, Run: geoadd, Summary: "Adds locations to a geospatial index."},
+		{Name: "geopos", Arity: -2, Does: Reads, Keys: oneKey, Run: geopos, Summary: "Returns longitude and latitude of locations."},
+		{Name: "geodist", Arity: -4, Does: Reads, Keys: oneKey, Run: geodist, Summary: "Returns the distance between two locations."},
+		{Name: "geohash", Arity: -2, Does: Reads, Keys: oneKey, Run: geohash, Summary: "Returns the geohashes of locations."},
+		{Name: "geosearch", Arity: -7, Does: Reads, Keys: oneKey, Run: geosearch, Summary: "Returns the locations within a circle or a box."},
 		{Name: "geosearchstore", Arity: -8, Does: stores | Signals, Keys: twoKeys, Run: geosearch, Summary: "Stores what GEOSEARCH returns."},
 		{Name: "georadius", Arity: -6, Does: stores | Signals, Keys: georadiusKeys(6), Run: georadius,
-			Summary: "Returns or stores the places around a point."},
+			Summary: "Returns or stores the locations within a radius of a point."},
 		{Name: "georadiusbymember", Arity: -5, Does: stores | Signals, Keys: georadiusKeys(5), Run: georadius,
-			Summary: "Returns or stores the places around another."},
-		{Name: "georadius_ro", Arity: -6, Does: Reads, Keys: oneKey, Run: georadius, Summary: "Returns the places around a point."},
-		{Name: "georadiusbymember_ro", Arity: -5, Does: Reads, Keys: oneKey, Run: georadius, Summary: "Returns the places around another."},
+			Summary: "Returns or stores the locations within a radius of a member."},
+		{Name: "georadius_ro", Arity: -6, Does: Reads, Keys: oneKey, Run: georadius, Summary: "Returns the locations within a radius of a point."},
+		{Name: "georadiusbymember_ro", Arity: -5, Does: Reads, Keys: oneKey, Run: georadius, Summary: "Returns the locations within a radius of a member."},
 	})
 }
 

@@ -12,20 +12,20 @@ func init() {
 	register("hash", []Spec{
 		{Name: "hset", Arity: -4, Does: Grows, Keys: oneKey, Run: hset, Summary: "Sets fields of a hash, and counts the new ones."},
 		{Name: "hmset", Arity: -4, Does: Grows, Keys: oneKey, Run: hset, Summary: "Sets fields of a hash."},
-		{Name: "hsetnx", Arity: 4, Does: Grows, Keys: oneKey, Run: onHash(hsetnx), Summary: "Sets a field unless it is there."},
+		{Name: "hsetnx", Arity: 4, Does: Grows, Keys: oneKey, Run: onHash(hsetnx), Summary: "Sets a field only if it does not exist."},
 		{Name: "hincrby", Arity: 4, Does: Reads | Grows, Keys: oneKey, Run: hincrby, Summary: "Adds to the integer in a field."},
 		{Name: "hincrbyfloat", Arity: 4, Does: Reads | Grows, Keys: oneKey, Run: hincrbyfloat, Summary: "Adds to the number in a field."},
 		{Name: "hdel", Arity: -3, Does: Removes, Keys: oneKey, Run: onHash(hdel), Summary: "Removes fields of a hash."},
 		{Name: "hget", Arity: 3, Does: Reads, Keys: oneKey, Run: onHash(hget), Summary: "Returns the value of a field."},
 		{Name: "hmget", Arity: -3, Does: Reads, Keys: oneKey, Run: onHash(hmget), Summary: "Returns the values of several fields."},
-		{Name: "hexists", Arity: 3, Does: Reads, Keys: oneKey, Run: onHash(hexists), Summary: "Tells whether a hash has a field."},
+		{Name: "hexists", Arity: 3, Does: Reads, Keys: oneKey, Run: onHash(hexists), Summary: "Checks whether a hash has a field."},
 		{Name: "hstrlen", Arity: 3, Does: Reads, Keys: oneKey, Run: onHash(hstrlen), Summary: "Counts the bytes of a field's value."},
 		{Name: "hlen", Arity: 2, Does: Reads, Keys: oneKey, Run: onHash(func(c *Call, h *object.Hash) { c.Count(h.Len()) }), Summary: "Counts the fields of a hash."},
 		{Name: "hkeys", Arity: 2, Does: Reads, Keys: oneKey, Run: tellHash(true, false), Summary: "Returns all fields of a hash."},
 		{Name: "hvals", Arity: 2, Does: Reads, Keys: oneKey, Run: tellHash(false, true), Summary: "Returns all values of a hash."},
 		{Name: "hgetall", Arity: 2, Does: Reads, Keys: oneKey, Run: tellHash(true, true), Summary: "Returns all fields of a hash with their values."},
-		{Name: "hrandfield", Arity: -2, Does: Reads, Keys: oneKey, Run: hrandfield, Summary: "Returns fields of a hash by chance."},
-		{Name: "hscan", Arity: -3, Does: Reads, Keys: oneKey, Run: hscan, Summary: "Returns some fields of a hash, and where to go on."},
+		{Name: "hrandfield", Arity: -2, Does: Reads, Keys: oneKey, Run: hrandfield, Summary: "Returns random fields of a hash."},
+		{Name: "hscan", Arity: -3, Does: Reads, Keys: oneKey, Run: hscan, Summary: "Iterates over the fields of a hash."},
 	})
 }
 

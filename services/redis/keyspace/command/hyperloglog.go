@@ -11,7 +11,7 @@ func init() {
 	register("hyperloglog", []Spec{
 		{Name: "pfadd", Arity: -2, Does: Grows, Keys: oneKey, Run: pfadd, Summary: "Adds values to a HyperLogLog."},
 		{Name: "pfcount", Arity: -2, Does: Reads, Keys: allKeys, Run: pfcount, Summary: "Estimates how many different values HyperLogLogs have seen."},
-		{Name: "pfmerge", Arity: -2, Does: Reads | Grows, Keys: allKeys, Run: pfmerge, Summary: "Adds to a HyperLogLog what others have seen."},
+		{Name: "pfmerge", Arity: -2, Does: Reads | Grows, Keys: allKeys, Run: pfmerge, Summary: "Merges HyperLogLogs into one."},
 	})
 }
 

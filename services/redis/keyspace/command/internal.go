@@ -42,7 +42,7 @@ func restore(c *Call) {
 		}
 	case o == nil && expires != 0 && expires < c.DB.Now():
 	case o == nil || o.Extent() < before:
-		err = errors.New("the key lacks pieces that come before this one")
+		err = errors.New("earlier pieces of the key's dump are missing")
 	case o.Extent() == before:
 		err := o.Extend(piece)
 		if c.DB.Changed(key); err != nil {

@@ -12,16 +12,16 @@ func init() {
 	register("list", []Spec{
 		{Name: "lpush", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Left, true), Summary: "Adds values at the left end of a list."},
 		{Name: "rpush", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Right, true), Summary: "Adds values at the right end of a list."},
-		{Name: "lpushx", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Left, false), Summary: "Is LPUSH for a list that is there."},
-		{Name: "rpushx", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Right, false), Summary: "Is RPUSH for a list that is there."},
-		{Name: "linsert", Arity: 5, Does: pushes, Keys: oneKey, Run: linsert, Summary: "Adds a value to a list beside another."},
-		{Name: "lset", Arity: 4, Does: Grows, Keys: oneKey, Run: lset, Summary: "Replaces the value at a place of a list."},
-		{Name: "lrem", Arity: 4, Does: Removes, Keys: oneKey, Run: lrem, Summary: "Removes a value from a list, once or more often."},
+		{Name: "lpushx", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Left, false), Summary: "Like LPUSH, but only if the list exists."},
+		{Name: "rpushx", Arity: -3, Does: pushes, Keys: oneKey, Run: pushList(object.Right, false), Summary: "Like RPUSH, but only if the list exists."},
+		{Name: "linsert", Arity: 5, Does: pushes, Keys: oneKey, Run: linsert, Summary: "Inserts a value before or after another value in a list."},
+		{Name: "lset", Arity: 4, Does: Grows, Keys: oneKey, Run: lset, Summary: "Replaces the value at an index of a list."},
+		{Name: "lrem", Arity: 4, Does: Removes, Keys: oneKey, Run: lrem, Summary: "Removes occurrences of a value from a list."},
 		{Name: "ltrim", Arity: 4, Does: Removes, Keys: oneKey, Run: ltrim, Summary: "Removes all but a part of a list."},
 		{Name: "llen", Arity: 2, Does: Reads, Keys: oneKey, Run: llen, Summary: "Counts the values of a list."},
-		{Name: "lindex", Arity: 3, Does: Reads, Keys: oneKey, Run: lindex, Summary: "Returns the value at a place of a list."},
+		{Name: "lindex", Arity: 3, Does: Reads, Keys: oneKey, Run: lindex, Summary: "Returns the value at an index of a list."},
 		{Name: "lrange", Arity: 4, Does: Reads, Keys: oneKey, Run: lrange, Summary: "Returns a part of a list."},
-		{Name: "lpos", Arity: -3, Does: Reads, Keys: oneKey, Run: lpos, Summary: "Finds the places of a value in a list."},
+		{Name: "lpos", Arity: -3, Does: Reads, Keys: oneKey, Run: lpos, Summary: "Returns the indexes of a value in a list."},
 	})
 }
 

@@ -12,16 +12,16 @@ func init() {
 	const pops, moves = Reads | Removes, Reads | Removes | Grows | Signals
 	beforeTimeout := KeySpec{First: 1, Last: -2, Step: 1}
 	register("list", []Spec{
-		{Name: "lpop", Arity: -2, Does: pops, Keys: oneKey, Run: popList(object.Left), Summary: "Takes values from the left end of a list."},
-		{Name: "rpop", Arity: -2, Does: pops, Keys: oneKey, Run: popList(object.Right), Summary: "Takes values from the right end of a list."},
-		{Name: "blpop", Arity: -3, Does: pops | Blocks, Keys: beforeTimeout, Run: awaitList(object.Left), Ready: listLength, Summary: "Is LPOP of the first of some lists, and waits for one."},
-		{Name: "brpop", Arity: -3, Does: pops | Blocks, Keys: beforeTimeout, Run: awaitList(object.Right), Ready: listLength, Summary: "Is RPOP of the first of some lists, and waits for one."},
-		{Name: "lmpop", Arity: -4, Does: pops, Keys: KeySpec{More: counted(1)}, Run: lmpop, Summary: "Takes values from the first of some lists."},
-		{Name: "blmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: counted(2)}, Run: blmpop, Ready: blmpopReady, Summary: "Is LMPOP, and waits for a list."},
+		{Name: "lpop", Arity: -2, Does: pops, Keys: oneKey, Run: popList(object.Left), Summary: "Pops values from the left end of a list."},
+		{Name: "rpop", Arity: -2, Does: pops, Keys: oneKey, Run: popList(object.Right), Summary: "Pops values from the right end of a list."},
+		{Name: "blpop", Arity: -3, Does: pops | Blocks, Keys: beforeTimeout, Run: awaitList(object.Left), Ready: listLength, Summary: "Pops from the left of the first non-empty list, blocking if all are empty."},
+		{Name: "brpop", Arity: -3, Does: pops | Blocks, Keys: beforeTimeout, Run: awaitList(object.Right), Ready: listLength, Summary: "Pops from the right of the first non-empty list, blocking if all are empty."},
+		{Name: "lmpop", Arity: -4, Does: pops, Keys: KeySpec{More: counted(1)}, Run: lmpop, Summary: "Pops values from the first non-empty list."},
+		{Name: "blmpop", Arity: -5, Does: pops | Blocks, Keys: KeySpec{More: counted(2)}, Run: blmpop, Ready: blmpopReady, Summary: "Blocking variant of LMPOP."},
 		{Name: "lmove", Arity: 5, Does: moves, Keys: twoKeys, Run: lmove, Summary: "Moves a value from an end of a list to an end of another."},
-		{Name: "blmove", Arity: 6, Does: moves | Blocks, Keys: twoKeys, Run: lmove, Ready: lmoveReady, Summary: "Is LMOVE, and waits for a value."},
-		{Name: "rpoplpush", Arity: 3, Does: moves, Keys: twoKeys, Run: rpoplpush, Summary: "Is LMOVE from right to left."},
-		{Name: "brpoplpush", Arity: 4, Does: moves | Blocks, Keys: twoKeys, Run: rpoplpush, Ready: lmoveReady, Summary: "Is BLMOVE from right to left."},
+		{Name: "blmove", Arity: 6, Does: moves | Blocks, Keys: twoKeys, Run: lmove, Ready: lmoveReady, Summary: "Blocking variant of LMOVE."},
+		{Name: "rpoplpush", Arity: 3, Does: moves, Keys: twoKeys, Run: rpoplpush, Summary: "Like LMOVE with RIGHT LEFT."},
+		{Name: "brpoplpush", Arity: 4, Does: moves | Blocks, Keys: twoKeys, Run: rpoplpush, Ready: lmoveReady, Summary: "Like BLMOVE with RIGHT LEFT."},
 	})
 }
 

@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	errLongUnit  = Undone(fmt.Sprintf("ERR the command has run for more than %v, so it was ended and nothing was done: ask for less", unitTime))
+	errLongUnit  = Undone(fmt.Sprintf("ERR the command has run for more than %v, so it was stopped and rolled back: request less data", unitTime))
 	errLongMatch = Undone("ERR the pattern takes too long to compare, so nothing was done: use a shorter one")
 )
 

@@ -9,9 +9,9 @@ import (
 
 func init() {
 	register("pubsub", []Spec{
-		{Name: "publish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to those who have subscribed to a channel."},
-		{Name: "spublish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to those who have subscribed by SSUBSCRIBE."},
-		{Name: "pubsub", Arity: -2, Subcommands: pubsubArities, Does: Reads, Run: pubsub, Summary: "Tells who has subscribed to what."},
+		{Name: "publish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to the subscribers of a channel."},
+		{Name: "spublish", Arity: 3, Does: Publishes | Signals, Run: publish, Summary: "Sends a message to the subscribers of a shard channel."},
+		{Name: "pubsub", Arity: -2, Subcommands: pubsubArities, Does: Reads, Run: pubsub, Summary: "Reports channels and their subscriber counts."},
 	})
 }
 

@@ -25,7 +25,7 @@ func (c *Call) atLimit(o *object.Object) bool {
 // replaced.
 func (c *Call) mayGrow(o *object.Object) bool {
 	if c.atLimit(o) {
-		c.Error(fmt.Sprintf("OOM the %s has reached %d MiB, which is what one key may have: raise --kv-memory", o.Kind(), c.DB.Largest()>>20))
+		c.Error(fmt.Sprintf("OOM the %s has reached %d MiB, the size limit for one key: raise --kv-memory", o.Kind(), c.DB.Largest()>>20))
 		return false
 	}
 	return true

@@ -13,7 +13,7 @@ import (
 func init() {
 	keys := KeySpec{More: counted(2)}
 	register("scripting", []Spec{
-		{Name: "eval", Arity: -3, Does: Scripted | Signals, Keys: keys, Run: eval, Summary: "Runs a Lua script as one unit."},
+		{Name: "eval", Arity: -3, Does: Scripted | Signals, Keys: keys, Run: eval, Summary: "Runs a Lua script atomically."},
 		{Name: "eval_ro", Arity: -3, Does: Reads, Keys: keys, Run: eval, Summary: "Runs a Lua script that only reads."},
 	})
 }
@@ -22,7 +22,7 @@ func init() {
 // kept in memory until the script ends.
 const maxScriptWrites = 128 << 20
 
-var errScriptWrites = fmt.Sprintf("ERR the script writes more than %d MiB, so it was ended and nothing was done", maxScriptWrites>>20)
+var errScriptWrites = fmt.Sprintf("ERR the script writes more than %d MiB, so it was stopped and rolled back", maxScriptWrites>>20)
 
 // EvalKeys returns the number of key arguments of an EVAL, or an error reply.
 func EvalKeys(args [][]byte) (n int64, refusal string) {

@@ -8,7 +8,7 @@ func init() {
 		{Name: "echo", Arity: 2, Run: func(c *Call) { c.Bulk(c.Args[1]) }, Summary: "Answers with its argument."},
 	})
 	register("server", []Spec{
-		{Name: "time", Arity: 1, Run: tellTime, Summary: "Returns the time by which keys expire."},
+		{Name: "time", Arity: 1, Run: tellTime, Summary: "Returns the server time that key expiry uses."},
 	})
 }
 

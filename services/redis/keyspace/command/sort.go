@@ -14,8 +14,8 @@ import (
 func init() {
 	register("generic", []Spec{
 		{Name: "sort", Arity: -2, Does: Reads | Grows | Removes | Signals, Keys: KeySpec{First: 1, Last: 1, Step: 1, More: sortTarget}, Run: sortKey,
-			Summary: "Returns or stores a list, set or sorted set in some order."},
-		{Name: "sort_ro", Arity: -2, Does: Reads, Keys: oneKey, Run: sortKey, Summary: "Is SORT without STORE."},
+			Summary: "Sorts a list, set or sorted set, and returns or stores the result."},
+		{Name: "sort_ro", Arity: -2, Does: Reads, Keys: oneKey, Run: sortKey, Summary: "Read-only variant of SORT."},
 	})
 }
 
@@ -26,7 +26,7 @@ const (
 	sortStep    = 64
 )
 
-var errLongSort = Undone(fmt.Sprintf("ERR SORT would handle more than %d MiB of keys and values, so nothing was done: ask for less", maxSortWork>>20))
+var errLongSort = Undone(fmt.Sprintf("ERR SORT would handle more than %d MiB of keys and values, so nothing was done: request less data", maxSortWork>>20))
 
 // sorting is the state of a running SORT.
 type sorting struct {

@@ -11,13 +11,13 @@ import (
 
 func init() {
 	register("stream", []Spec{
-		{Name: "xadd", Arity: -5, Does: Grows | Signals, Keys: oneKey, Run: xadd, Summary: "Adds an entry to a stream, and may trim that."},
+		{Name: "xadd", Arity: -5, Does: Grows | Signals, Keys: oneKey, Run: xadd, Summary: "Adds an entry to a stream, and optionally trims the stream."},
 		{Name: "xlen", Arity: 2, Does: Reads, Keys: oneKey, Run: xlen, Summary: "Counts the entries of a stream."},
 		{Name: "xrange", Arity: -4, Does: Reads, Keys: oneKey, Run: func(c *Call) { xrange(c, false) }, Summary: "Returns the entries between two IDs."},
 		{Name: "xrevrange", Arity: -4, Does: Reads, Keys: oneKey, Run: func(c *Call) { xrange(c, true) }, Summary: "Returns the entries between two IDs, newest first."},
 		{Name: "xdel", Arity: -3, Does: Removes, Keys: oneKey, Run: xdel, Summary: "Removes entries by their IDs."},
 		{Name: "xtrim", Arity: -4, Does: Removes, Keys: oneKey, Run: xtrim, Summary: "Removes the oldest entries of a stream."},
-		{Name: "xsetid", Arity: -3, Does: Alters, Keys: oneKey, Run: xsetid, Summary: "Sets the ID behind which a stream goes on."},
+		{Name: "xsetid", Arity: -3, Does: Alters, Keys: oneKey, Run: xsetid, Summary: "Sets the last ID of a stream."},
 	})
 }
 

@@ -15,8 +15,8 @@ func init() {
 	register("stream", []Spec{
 		{Name: "xgroup", Arity: -2, Subcommands: xgroupArities, Does: Alters | Signals, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Run: xgroup,
 			Summary: "Creates, moves and removes the groups of a stream, and their consumers."},
-		{Name: "xack", Arity: -4, Does: Alters, Keys: oneKey, Run: xack, Summary: "Ends that entries are pending in a group."},
-		{Name: "xpending", Arity: -3, Does: Reads, Keys: oneKey, Run: xpending, Summary: "Tells which entries were delivered and not acknowledged."},
+		{Name: "xack", Arity: -4, Does: Alters, Keys: oneKey, Run: xack, Summary: "Acknowledges pending entries of a consumer group."},
+		{Name: "xpending", Arity: -3, Does: Reads, Keys: oneKey, Run: xpending, Summary: "Lists the entries that were delivered but not acknowledged."},
 	})
 }
 

@@ -10,7 +10,7 @@ func init() {
 	keys := KeySpec{More: streamReadKeys}
 	register("stream", []Spec{
 		{Name: "xread", Arity: -4, Does: Reads | Blocks, Keys: keys, Run: xread, Ready: xreadReady,
-			Summary: "Returns the entries of streams that lie behind IDs, and may wait for some."},
+			Summary: "Returns the stream entries after the given IDs, and optionally blocks."},
 		{Name: "xreadgroup", Arity: -7, Does: Reads | Alters | Blocks, Keys: keys, Run: xread, Ready: xreadReady,
 			Summary: "Delivers entries to a consumer of a group, and may wait for some."},
 	})

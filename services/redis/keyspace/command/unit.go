@@ -23,7 +23,7 @@ var ErrBlocked = errors.New("the command waits for a key")
 // rolled back.
 var ErrNotBrief = errors.New("the reply is long")
 
-var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB, so nothing was done: ask for less", keyspace.MaxReply>>20))
+var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB, so nothing was done: request less data", keyspace.MaxReply>>20))
 
 // Unit executes the first unit of a pipeline segment, appends its reply to c.Buf, and returns the
 // unit's length in bytes. If it fails, it writes no reply and returns ErrBlocked, ErrNotBrief, an

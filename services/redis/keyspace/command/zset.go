@@ -18,8 +18,8 @@ func init() {
 		{Name: "zcard", Arity: 2, Does: Reads, Keys: oneKey, Run: zcard, Summary: "Counts the members of a sorted set."},
 		{Name: "zscore", Arity: 3, Does: Reads, Keys: oneKey, Run: zscore, Summary: "Returns the score of a member."},
 		{Name: "zmscore", Arity: -3, Does: Reads, Keys: oneKey, Run: zscore, Summary: "Returns the scores of members."},
-		{Name: "zrank", Arity: 3, Does: Reads, Keys: oneKey, Run: zrank, Summary: "Counts the members that come before one."},
-		{Name: "zrevrank", Arity: 3, Does: Reads, Keys: oneKey, Run: zrank, Summary: "Counts the members that come behind one."},
+		{Name: "zrank", Arity: 3, Does: Reads, Keys: oneKey, Run: zrank, Summary: "Returns the rank of a member, from the lowest score."},
+		{Name: "zrevrank", Arity: 3, Does: Reads, Keys: oneKey, Run: zrank, Summary: "Returns the rank of a member, from the highest score."},
 		{Name: "zrandmember", Arity: -2, Does: Reads, Keys: oneKey, Run: zrandmember, Summary: "Returns random members of a sorted set."},
 		{Name: "zscan", Arity: -3, Does: Reads, Keys: oneKey, Run: zscan, Summary: "Returns members and their scores, some at a time."},
 	})

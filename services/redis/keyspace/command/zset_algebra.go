@@ -12,8 +12,8 @@ import (
 func init() {
 	read, stored := KeySpec{More: counted(1)}, KeySpec{First: 1, Last: 1, Step: 1, More: counted(2)}
 	register("sorted-set", []Spec{
-		{Name: "zunion", Arity: -3, Does: Reads, Keys: read, Run: zsetUnion.reply, Summary: "Returns the members that any of some sorted sets has."},
-		{Name: "zinter", Arity: -3, Does: Reads, Keys: read, Run: zsetInter.reply, Summary: "Returns the members that all of some sorted sets have."},
+		{Name: "zunion", Arity: -3, Does: Reads, Keys: read, Run: zsetUnion.reply, Summary: "Returns the members that are in any of the given sorted sets."},
+		{Name: "zinter", Arity: -3, Does: Reads, Keys: read, Run: zsetInter.reply, Summary: "Returns the members that are in all of the given sorted sets."},
 		{Name: "zdiff", Arity: -3, Does: Reads, Keys: read, Run: zsetDiff.reply, Summary: "Returns the members of a sorted set that others lack."},
 		{Name: "zunionstore", Arity: -4, Does: stores | Signals, Keys: stored, Run: zsetUnion.store, Summary: "Stores what ZUNION returns."},
 		{Name: "zinterstore", Arity: -4, Does: stores | Signals, Keys: stored, Run: zsetInter.store, Summary: "Stores what ZINTER returns."},
@@ -167,7 +167,7 @@ func (a *zsetAlgebra) step(member []byte) bool {
 // finished reports whether the operation completed within its limits.
 func (a *zsetAlgebra) finished(c *Call) bool {
 	if a.steps > maxZSetSteps {
-		c.Error(fmt.Sprintf("ERR the command would look at more than %d members: name fewer keys", maxZSetSteps))
+		c.Error(fmt.Sprintf("ERR the command would look at more than %d members: use fewer keys", maxZSetSteps))
 	}
 	return a.steps <= maxZSetSteps && !c.Stopped()
 }

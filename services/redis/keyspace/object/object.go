@@ -83,7 +83,7 @@ type followed struct{ journal Journal }
 func (f *followed) Follow(j Journal) { f.journal = j }
 
 // ErrDamaged is returned for a corrupt dump or element.
-var ErrDamaged error = dberr.New(dberr.DataCorrupted, "the value of a key has an unknown form")
+var ErrDamaged error = dberr.New(dberr.DataCorrupted, "the value of a key has an unknown format")
 
 // New returns an empty Items of the given kind, or nil for a string.
 func New(k Kind) Items {

@@ -122,7 +122,7 @@ func (m *machine) spend(steps int) {
 
 func (m *machine) refuel() {
 	if m.fuel = tank; time.Since(m.began) > m.time {
-		m.end(fmt.Errorf("ERR the script has run for more than %v, so it was ended and nothing was done", m.time))
+		m.end(fmt.Errorf("ERR the script has run for more than %v, so it was stopped and rolled back", m.time))
 	}
 	if m.afford != nil && !m.afford(m.used+len(m.stack)*slotSize+m.depth*frameSize) {
 		m.end(ErrStopped)
@@ -145,7 +145,7 @@ func (m *machine) charge(bytes int) {
 }
 
 func (m *machine) outOfMemory() {
-	m.end(fmt.Errorf("ERR the script needs more than %d MiB of memory, or %d for a string, so it was ended and nothing was done",
+	m.end(fmt.Errorf("ERR the script needs more than %d MiB of memory, or %d for a string, so it was stopped and rolled back",
 		m.memory>>20, m.memory>>21))
 }
 

@@ -166,7 +166,7 @@ func (p *Program) run(w *resp.Writer, do Do, keys, argv [][]byte, l limits) (err
 		if r := recover(); m.ended != nil {
 			err = m.ended
 		} else if r != nil {
-			err = fmt.Errorf("ERR the script has met an internal error, so nothing was done: %v", r)
+			err = fmt.Errorf("ERR the script failed with an internal error, so nothing was done: %v", r)
 		}
 		m.reset()
 		machines.Put(m)
