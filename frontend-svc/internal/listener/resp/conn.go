@@ -80,7 +80,7 @@ func (c *conn) start() error {
 	c.spool.direct = false
 	if c.CommonName() != "" && c.Admit() == nil {
 		if err := c.logIn("", ""); err != nil { // the client may still send a password
-			c.door.Logger.Debug("a certificate is no login", "remote", c.Remote, "err", err)
+			c.door.Logger.Debug("login by client certificate failed", "remote", c.Remote, "err", err)
 		}
 	}
 	return c.loop(true)
@@ -150,7 +150,7 @@ func (c *conn) receive() error {
 	return err
 }
 
-var errSilent = protocolError("the rest of a long command has not come")
+var errSilent = protocolError("timed out waiting for the rest of a large command")
 
 // read calls ReceiveBytes. In the middle of a large command it applies a timeout, because the
 // command holds memory that other connections need.
@@ -209,7 +209,7 @@ func (c *conn) dispatch(args [][]byte) {
 func (c *conn) examine(spec *command.Spec, args [][]byte) {
 	o, refusal := find(spec, args)
 	if o == nil && (command.Is(args[0], "post") || command.Is(args[0], "host:")) {
-		c.door.Logger.Info("a request of HTTP at the port for Redis clients: a web page may have sent it", "remote", c.Remote)
+		c.door.Logger.Info("received an HTTP request on the Redis port, possibly from a web page; closing the connection", "remote", c.Remote)
 		c.w.Buf, c.turn = nil, nil
 		c.end(listener.ErrQuiet)
 		return

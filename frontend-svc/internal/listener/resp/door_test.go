@@ -201,7 +201,7 @@ func TestWhatStopsATurn(t *testing.T) {
 		{"a lost write is not sent again", "GET f;INCR f", []step{{err: dberr.Wrap(dberr.SchemaChanged, dberr.StatementCompletionUnknown, "lost")}},
 			"2", []string{"-UNKNOWN", "-UNKNOWN"}},
 		{"a lost read may be", "GET f", []step{{err: dberr.New(dberr.ConnectionFailure, "lost")}}, "1", []string{"-TRYAGAIN"}},
-		{"an answer that is none", "INCR f", []step{{stop: keyspace.Finished}}, "1", []string{"-UNKNOWN"}},
+		{"a malformed response", "INCR f", []step{{stop: keyspace.Finished}}, "1", []string{"-UNKNOWN"}},
 		{"no other address", "GET f", []step{{err: dberr.New(dberr.NotLeader, "not here")}}, "1", []string{"-TRYAGAIN"}},
 	} {
 		sent := make(chan string, 10)

@@ -53,7 +53,7 @@ func ofBatch(err error, writes, unsure bool) error {
 	e := dberr.From(err)
 	switch unknown := e.Code.Safety() == dberr.Unknown; {
 	case writes && !unknown && (unsure || e.Code == dberr.Internal):
-		return dberr.New(dberr.StatementCompletionUnknown, "nobody says what became of the command: %s", e.Message)
+		return dberr.New(dberr.StatementCompletionUnknown, "the outcome of the command is unknown: %s", e.Message)
 	case !writes && unknown:
 		return dberr.New(dberr.Busy, "%s", e.Message).WithHint("Send the command again.")
 	}

@@ -66,7 +66,7 @@ func TestMemoryGrowsWithWhatHasCome(t *testing.T) {
 	await(t, "its memory is back", func() bool { return s.door.Reserve(2 << 20) })
 	defer s.door.Reserve(-2 << 20)
 	go p.Write(set)
-	p.want("", "-OOM the memory for long commands is used up")
+	p.want("", "-OOM out of memory for large commands")
 	s.connect(t).want("STRLEN k", ":1024000")
 }
 
@@ -140,7 +140,7 @@ func TestWriteTimeoutEndsWhoStopsWithinALongCommand(t *testing.T) {
 		s.publish("news", 1) // outgoing messages do not count as progress
 		return s.door.Sessions() == 1
 	})
-	silent.want("", "-ERR Protocol error: the rest of a long command has not come", "closed")
+	silent.want("", "-ERR Protocol error: timed out waiting for the rest of a large command", "closed")
 	short.Write(multibulk("SET", "k", "v")[10:])
 	short.want("", "+OK")
 }
@@ -157,7 +157,7 @@ func TestSingleBytesDoNotKeepALongCommandAlive(t *testing.T) {
 			}
 		}
 	}()
-	p.want("", "-ERR Protocol error: the rest of a long command has not come")
+	p.want("", "-ERR Protocol error: timed out waiting for the rest of a large command")
 	p.Close()
 }
 

@@ -30,7 +30,7 @@ const (
 )
 
 var errTopics = dberr.New(dberr.ConfigurationLimitExceeded,
-	"too many subscriptions: a frontend has at most %d patterns and %d MiB of names, and a user there %d and %d",
+	"too many subscriptions: the limit is %d patterns and %d MiB of names per frontend, and %d patterns and %d MiB per user",
 	maxPatterns, maxTopicBytes>>20, listener.RoleShare(maxPatterns), listener.RoleShare(maxTopicBytes)>>20)
 
 // hub holds the subscriptions of a listener. While there are any, it keeps a feed (a message queue)
@@ -283,7 +283,7 @@ func (h *hub) lose(f *feed, why error) {
 	clear(h.roles)
 	h.feed, h.untold, h.bytes = nil, nil, 0
 	h.mu.Unlock()
-	h.door.Logger.Info("subscribers are cut off: they may have missed messages", "err", why)
+	h.door.Logger.Info("disconnecting subscribers because they may have missed messages", "err", why)
 	h.close(f)
 }
 

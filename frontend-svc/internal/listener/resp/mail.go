@@ -68,7 +68,7 @@ func (c *conn) post(l letter) {
 	switch {
 	case c.Context().Err() != nil:
 	case in.bytes.Load()+c.spool.bytes.Load() > maxLag:
-		c.door.Logger.Info("a subscriber is cut off: it does not take its messages", "remote", c.Remote)
+		c.door.Logger.Info("disconnecting a subscriber that is not reading its messages", "remote", c.Remote)
 		c.Cut()
 	default:
 		in.bytes.Add(l.size())
@@ -141,7 +141,7 @@ func (d *door) trimMail() {
 		if out == nil {
 			return
 		}
-		d.Logger.Info("a subscriber is cut off: the memory for messages is used up", "remote", out.Remote)
+		d.Logger.Info("disconnecting a subscriber because the memory for messages is exhausted", "remote", out.Remote)
 		out.Cut()
 		out.sub.inbox.close(m, true)
 	}

@@ -56,12 +56,12 @@ func row(name string, arity int, is trait, run func(*conn, [][]byte), summary st
 var connectionCommands = []own{
 	row("auth", -2, public|solitary, (*conn).auth, "Logs in with a password, an API key or a JWT."),
 	row("hello", -1, public|solitary, (*conn).hello, "Chooses the protocol, and may log in."),
-	row("reset", 1, public|listening|steering, (*conn).reset, "Makes the connection a new one."),
+	row("reset", 1, public|listening|steering, (*conn).reset, "Resets the connection to its initial state."),
 	row("quit", -1, public|listening|steering, (*conn).quit, "Closes the connection."),
 	row("ping", -1, listening, (*conn).ping, "Answers PONG, or with its argument."),
 	row("echo", 2, 0, func(c *conn, args [][]byte) { c.w.Bulk(args[1]) }, "Answers with its argument."),
 	row("select", 2, 0, (*conn).selectDB, "Chooses a database by its number, or any keyspace by its name."),
-	row("client", -2, 0, nil, "Tells of connections, and changes them."),
+	row("client", -2, 0, nil, "Inspects and manages connections."),
 	row("client|id", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(int64(c.PID)) }, "Returns the process ID of the session."),
 	row("client|setname", 3, 0, (*conn).setName, "Names the connection."),
 	row("client|getname", 2, 0, (*conn).getName, "Returns the name of the connection."),
@@ -75,15 +75,15 @@ var connectionCommands = []own{
 
 var transactionCommands = []own{
 	row("multi", 1, steering, (*conn).multi, "Begins a transaction."),
-	row("exec", 1, steering, (*conn).exec, "Carries out the commands since MULTI as one."),
-	row("discard", 1, steering, (*conn).discard, "Forgets the commands since MULTI."),
-	row("watch", -2, steering, (*conn).watchKeys, "Has the next EXEC do nothing if one of these keys changes."),
-	row("unwatch", 1, 0, (*conn).unwatch, "Forgets the keys of WATCH."),
+	row("exec", 1, steering, (*conn).exec, "Executes the queued commands atomically."),
+	row("discard", 1, steering, (*conn).discard, "Discards the queued commands."),
+	row("watch", -2, steering, (*conn).watchKeys, "Aborts the next EXEC if one of the keys changes."),
+	row("unwatch", 1, 0, (*conn).unwatch, "Stops watching all keys."),
 }
 
 var pubsubCommands = []own{
 	row("subscribe", -2, listening|solitary, (*conn).subscribe, "Listens to channels."),
-	row("psubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to the channels that fit patterns."),
+	row("psubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to the channels that match patterns."),
 	row("ssubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to channels of SPUBLISH."),
 	row("unsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends SUBSCRIBE."),
 	row("punsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends PSUBSCRIBE."),
@@ -94,9 +94,9 @@ var scriptCommands = []own{
 	row("evalsha", -3, 0, nil, "Runs the script that has a digest."),
 	row("evalsha_ro", -3, 0, nil, "Runs the script that has a digest, and lets it only read."),
 	row("script", -2, 0, nil, "Manages the scripts that this frontend knows."),
-	row("script|load", 3, 0, (*conn).scriptLoad, "Keeps a script, and returns its digest."),
-	row("script|exists", -3, 0, (*conn).scriptExists, "Tells which digests are known."),
-	row("script|flush", -2, 0, (*conn).scriptFlush, "Forgets all scripts."),
+	row("script|load", 3, 0, (*conn).scriptLoad, "Caches a script, and returns its digest."),
+	row("script|exists", -3, 0, (*conn).scriptExists, "Checks which scripts are cached."),
+	row("script|flush", -2, 0, (*conn).scriptFlush, "Removes all cached scripts."),
 	row("script|kill", 2, 0, func(c *conn, _ [][]byte) { c.w.Error("NOTBUSY No scripts in execution right now.") },
 		"Does nothing: a script that runs too long is undone."),
 }
@@ -106,7 +106,7 @@ func serverCommands() []own {
 	return []own{
 		row("flushall", -1, solitary, (*conn).flushAll, "Removes the keys of all numbered databases."),
 		row("info", -1, 0, (*conn).info, "Describes the server."),
-		row("role", 1, 0, (*conn).role, "Says that writes are taken here."),
+		row("role", 1, 0, (*conn).role, "Always reports the role master."),
 		row("wait", 3, 0, (*conn).wait, "Returns how many more replicas have what was acknowledged."),
 		row("save", 1, 0, ok, "Does nothing: what was acknowledged is on disk."),
 		row("bgsave", -1, 0, ok, "Does nothing: what was acknowledged is on disk."),
@@ -116,7 +116,7 @@ func serverCommands() []own {
 		row("slowlog|len", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(0) }, "Returns 0."),
 		row("slowlog|reset", 2, 0, ok, "Does nothing."),
 		row("config", -2, 0, nil, "Reads and changes settings."),
-		row("config|get", -3, 0, (*conn).configGet, "Returns the settings that fit patterns."),
+		row("config|get", -3, 0, (*conn).configGet, "Returns the settings that match patterns."),
 		row("config|set", -4, solitary, (*conn).configSet, "Sets notify-keyspace-events."),
 		row("command", -1, 0, (*conn).commandInfo, "Describes commands."),
 		row("command|count", 2, 0, func(c *conn, _ [][]byte) { c.w.Count(len(described())) }, "Counts the commands."),
@@ -138,15 +138,15 @@ var absent = map[string]string{}
 
 func init() {
 	for advice, names := range map[string]string{
-		"every frontend serves all keys; connect as to a single server":     "cluster readonly readwrite asking sentinel",
-		"NodeDB replicates by itself; `nodedb import redis` copies a Redis": "replicaof slaveof sync psync replconf failover",
+		"every frontend serves all keys; connect as to a single server":                         "cluster readonly readwrite asking sentinel",
+		"NodeDB manages its own replication; use `nodedb import redis` to copy data from Redis": "replicaof slaveof sync psync replconf failover",
 		"use EVAL and EVALSHA":                                                 "function fcall fcall_ro",
 		"see pg_stat_activity and the metrics":                                 "monitor latency acl|log config|resetstat",
 		"stop the process with SIGTERM":                                        "shutdown",
 		"in SQL, use CREATE ROLE name LOGIN PASSWORD '...', ALTER ROLE, GRANT": "acl|setuser acl|load acl|save",
 		"in SQL, use DROP ROLE":                                                "acl|deluser",
 		"in SQL, use CREATE API KEY":                                           "acl|genpass",
-		"turn the client's cache off":                                          "client|tracking client|caching client|trackinginfo client|getredir",
+		"disable client-side caching":                                          "client|tracking client|caching client|trackinginfo client|getredir",
 		"": "module debug lolwut bgrewriteaof pfdebug pfselftest config|rewrite script|debug acl|dryrun " +
 			"client|pause client|unpause client|unblock command|getkeysandflags",
 	} {

@@ -202,8 +202,8 @@ func unescape(b []byte, quote byte) (c byte, n int) {
 	return b[1], 2
 }
 
-var errNoMemory = dberr.New(dberr.OutOfMemory, "the memory for long commands is used up").
-	WithHint("Send the data in smaller pieces, or again later.")
+var errNoMemory = dberr.New(dberr.OutOfMemory, "out of memory for large commands").
+	WithHint("Send the data in smaller pieces, or retry later.")
 
 // room returns the free part of the buffer after next has found no command. The caller reads into
 // it and advances r.w.

@@ -178,7 +178,7 @@ func await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for began, tick := time.Now(), time.Tick(time.Millisecond); !holds(); <-tick {
 		if time.Since(began) > aMinute {
-			t.Fatalf("waited in vain until %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -189,7 +189,7 @@ func receive[T any](t testing.TB, from <-chan T) (v T) {
 	select {
 	case v = <-from:
 	case <-time.After(aMinute):
-		t.Fatal("nothing has come")
+		t.Fatal("timed out waiting for a value")
 	}
 	return v
 }

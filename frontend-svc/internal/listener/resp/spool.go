@@ -174,7 +174,7 @@ func (s *spool) await(ctx context.Context, most int64) bool {
 	return true
 }
 
-var errDropped = errors.New("the client's replies were dropped for those of others")
+var errDropped = errors.New("the client's unread replies were dropped to free memory for other clients")
 
 // dropOther frees memory for the spool but by closing another connection. It returns false if no
 // other spool holds more than one chunk.

@@ -128,7 +128,7 @@ func beforeTaking(t keyspace.Turn) []byte {
 	return t.Commands
 }
 
-var errStalled = dberr.New(dberr.Busy, "the command could not be begun within %v", patience)
+var errStalled = dberr.New(dberr.Busy, "the command could not be started within %v", patience)
 
 // attempt sends a segment once.
 func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
@@ -153,7 +153,7 @@ func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspac
 // each hold such a reply in memory in full.
 const permits = 2
 
-var errNoPermit = dberr.New(dberr.Busy, "the reply is long, and those of others have come first for %v", patience)
+var errNoPermit = dberr.New(dberr.Busy, "the reply is large, and timed out after %v waiting for other clients' large replies", patience)
 
 // takePermit waits for a large-reply slot. The next write releases the slot before it waits for the
 // client.
