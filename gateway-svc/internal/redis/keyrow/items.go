@@ -146,7 +146,7 @@ func (r *reader) score(n value.Node) float64 {
 	text, _ := n.Text()
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(f) {
-		r.fail("\"%.64s\" is no score", text)
+		r.fail("\"%.64s\" is not a valid score", text)
 		return 0
 	}
 	return f

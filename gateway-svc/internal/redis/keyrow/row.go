@@ -83,7 +83,7 @@ func Expiring(dump []byte, expires value.Value) ([]byte, error) {
 	return bounded(append(binary.AppendVarint([]byte{byte(kind)}, expiry(expires)), rest...))
 }
 
-var errTooLarge error = dberr.New(dberr.ProgramLimitExceeded, "SQL writes no key that holds more than %d MiB", keyspace.MaxValue>>20)
+var errTooLarge error = dberr.New(dberr.ProgramLimitExceeded, "SQL cannot write a key whose value is larger than %d MiB", keyspace.MaxValue>>20)
 
 func bounded(dump []byte) ([]byte, error) {
 	if len(dump) > keyspace.MaxValue+maxHead {
@@ -97,16 +97,16 @@ func kindOf(row []value.Value) (object.Kind, error) {
 	kind := object.KindString
 	for !row[kindAt].IsNull() && kind.String() != row[kindAt].Str() {
 		if kind++; kind > object.KindStream {
-			return 0, invalid("there is no kind \"%.64s\"", row[kindAt].Str()).WithHint("Kinds are string, list, hash, set, zset and stream.")
+			return 0, invalid("unknown key kind \"%.64s\"", row[kindAt].Str()).WithHint("Kinds are string, list, hash, set, zset and stream.")
 		}
 	}
 	switch hasValue, hasItems := !row[valueAt].IsNull(), !row[itemsAt].IsNull(); {
 	case row[kindAt].IsNull() && hasItems:
 		return 0, invalid("a key with items needs a kind")
 	case kind == object.KindString && (!hasValue || hasItems):
-		return 0, invalid("a string has a value, and no items")
+		return 0, invalid("a key of kind string must have a value and no items")
 	case kind != object.KindString && (hasValue || !hasItems):
-		return 0, invalid("a %s has items, and no value", kind)
+		return 0, invalid("a key of kind %s must have items and no value", kind)
 	}
 	return kind, nil
 }

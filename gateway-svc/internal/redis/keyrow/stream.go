@@ -102,7 +102,7 @@ func (r *reader) id(n value.Node, otherwise object.StreamID) object.StreamID {
 	first, bad := strconv.ParseUint(ms, 10, 64)
 	second, err := strconv.ParseUint(seq, 10, 64)
 	if bad != nil || err != nil {
-		r.fail("\"%.64s\" is no ID of a stream's entry", text)
+		r.fail("\"%.64s\" is not a valid stream entry ID", text)
 	}
 	return object.StreamID{MS: first, Seq: second}
 }
@@ -114,7 +114,7 @@ func (r *reader) number(n value.Node, otherwise int64) int64 {
 	}
 	i, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		r.fail("\"%.64s\" is no integer", text)
+		r.fail("\"%.64s\" is not an integer", text)
 	}
 	return i
 }
@@ -155,7 +155,7 @@ func (r *reader) entry(s *object.Stream, n value.Node) {
 	case !s.Head().Last.Less(id):
 		r.fail("each entry of a stream needs an \"id\" that is greater than 0-0 and than the one before")
 	case len(fields) == 0 || len(fields)%2 != 0:
-		r.fail("\"fields\" of an entry are names and values in turn")
+		r.fail("\"fields\" of an entry must be alternating names and values")
 	default:
 		s.Append(id, fields)
 	}
@@ -182,7 +182,7 @@ func (r *reader) group(g *object.Group, n value.Node) {
 			Delivered: r.number(n.Field("delivered"), 0), Deliveries: r.number(n.Field("deliveries"), 1),
 		}
 		if other, _ := g.Find(p.ID); other != nil || p.ID.IsZero() || p.Consumer == nil {
-			r.fail("a pending entry needs an \"id\" of its own, and one of the group's \"consumers\"")
+			r.fail("a pending entry needs a unique \"id\" and a consumer from the group's \"consumers\"")
 			return
 		}
 		g.Deliver(p)

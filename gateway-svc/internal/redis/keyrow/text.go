@@ -39,7 +39,7 @@ func Bytes(text string) (string, error) {
 	b, err := hex.DecodeString(digits)
 	if err != nil || Text(string(b)) != text {
 		return "", dberr.New(dberr.InvalidTextRepresentation, "invalid bytes for a keyspace: \"%.64s\"", text).
-			WithHint(`\x and lower-case hex stand for bytes that are no UTF-8, have a zero byte or begin with \x, and for no others.`)
+			WithHint(`Use \x with lower-case hex only for bytes that are not valid UTF-8, contain a zero byte or begin with \x.`)
 	}
 	return string(b), nil
 }

@@ -94,7 +94,7 @@ func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire
 	p := &router.Part{Shard: *d, VShard: keyspace.Home}
 	answer, err := a.settle(ctx, p, &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1})
 	if op.Alone && locked(answer) {
-		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command's transaction may still be under way at another gateway")
+		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command's transaction may still be running at another gateway")
 	}
 	return setAside(answer), err
 }

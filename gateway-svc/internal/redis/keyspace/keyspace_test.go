@@ -74,7 +74,7 @@ func (s *shards) door(t *testing.T, turns ...keyspace.Turn) []string {
 				o, _, _ = keyspace.NextOutcome(send(true, unit))
 			}
 			if o.Stop == keyspace.Locks {
-				t.Fatal("a door sees Locks")
+				t.Fatal("the listener received the stop reason Locks")
 			}
 			if len(turns[i].Commands) == 0 {
 				turns[i].Flags = 0

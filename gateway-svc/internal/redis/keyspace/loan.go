@@ -46,11 +46,11 @@ const (
 )
 
 var (
-	errTooLarge = command.Undone(fmt.Sprintf("ERR the keys are locked or lie in several shards, and have more than %d MiB, so nothing "+
+	errTooLarge = command.Undone(fmt.Sprintf("ERR the keys are locked or span several shards, and are larger than %d MiB, so nothing "+
 		"was done: give keys that are used together the same {tag}", keyspace.MaxValue>>20))
-	errNoMemory = command.Undone("OOM the keys are locked or lie in several shards, and --query-memory is used up, so nothing was done")
-	errSweeps   = dberr.New(dberr.FeatureNotSupported, "a transaction knows only the keys that it has locked")
-	errRow      = dberr.New(dberr.ProtocolViolation, "malformed message: a key that was lent")
+	errNoMemory = command.Undone("OOM the keys are locked or span several shards, and --query-memory is exhausted, so nothing was done")
+	errSweeps   = dberr.New(dberr.FeatureNotSupported, "a transaction can access only the keys that it has locked")
+	errRow      = dberr.New(dberr.ProtocolViolation, "malformed message: invalid row for a locked key")
 )
 
 func newLoan(ctx context.Context, a *access) *loan {

@@ -27,9 +27,9 @@ func (r *Runner) refusal(replies [][]byte, writes bool) []byte {
 	}
 	switch {
 	case first != nil && writes && some:
-		return errorReply(resp.Unknown + " the command may have been carried out in part: " + string(text(first)))
+		return errorReply(resp.Unknown + " the command may have been partially executed: " + string(text(first)))
 	case first == nil && size > r.maxReply:
-		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: ask for less", r.maxReply>>20))
+		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: request less data", r.maxReply>>20))
 	}
 	return first
 }

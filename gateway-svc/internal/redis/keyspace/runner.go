@@ -59,7 +59,7 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	case *plan.Feed:
 		return r.feed(ctx, op)
 	}
-	return nil, dberr.New(dberr.ProtocolViolation, "operation %d is none that a frontend asks of a keyspace", req.Op.Kind())
+	return nil, dberr.New(dberr.ProtocolViolation, "operation %d is not a valid keyspace request", req.Op.Kind())
 }
 
 // Restore is like Do for a batch that no other clients share. It waits for a leader as long as a
@@ -87,7 +87,7 @@ func unknown(cause error) error {
 	if cause != nil && dberr.CodeOf(cause) == dberr.StatementCompletionUnknown {
 		return cause
 	}
-	return dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the outcome of the command is not known")
+	return dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the outcome of the command is unknown")
 }
 
 // access holds a keyspace and a user's privileges on it, as of one catalog version. Each goroutine

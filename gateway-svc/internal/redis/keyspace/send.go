@@ -96,7 +96,7 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 		case !lost(err):
 			return nil, err
 		case attempt >= attempts || ctx.Err() != nil:
-			return nil, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not answer, and has done nothing", d.ID)
+			return nil, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not respond, and the command was not executed", d.ID)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (a *access) settle(ctx context.Context, p *router.Part, op *plan.Settle) ([
 	case err != nil || reply.Outcome != wire.Committed:
 		return nil, err
 	case remembered.bytes == nil:
-		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command was carried out, but its reply is lost")
+		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command was executed, but its reply was lost")
 	}
 	return remembered.bytes, nil
 }

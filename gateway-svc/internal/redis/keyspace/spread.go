@@ -315,7 +315,7 @@ func (b *batch) explain(ctx context.Context, shares []*share) {
 	}
 }
 
-var errUnanswered = dberr.New(dberr.SerializationFailure, "the answer of a shard is lost")
+var errUnanswered = dberr.New(dberr.SerializationFailure, "a shard's response was lost")
 
 // gaps returns the pieces that were not executed although a write of the same unit or a later one
 // was.
@@ -369,7 +369,7 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 		case putOff && (b.shared && time.Since(since) > election || ctx.Err() != nil):
 			err = errPutOff
 		case idle > contests:
-			err = dberr.New(dberr.Busy, "a shard keeps putting the command off")
+			err = dberr.New(dberr.Busy, "a shard deferred the command too many times")
 		case idle > 1 && err == nil && !putOff:
 			err = pause(ctx, idle)
 		}
@@ -385,7 +385,7 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 	return added
 }
 
-var errLongPipeline = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not carried out")
+var errLongPipeline = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not executed")
 
 // permit executes the next unit of a segment with the Permit flag, for a large reply that cannot go
 // back to the listener for a slot. It does nothing if the batch's replies already exceed the limit.

@@ -23,7 +23,7 @@ import (
 // client gets an error.
 const contests = 300
 
-var errKeptLocked = dberr.New(dberr.LockNotAvailable, "transactions keep keys of the keyspace locked")
+var errKeptLocked = dberr.New(dberr.LockNotAvailable, "keys of the keyspace are still locked by other transactions")
 
 // transact executes the first unit of a segment as a transaction. The idempotency key may be empty.
 // Otherwise it is advanced to an unused evaluation.
