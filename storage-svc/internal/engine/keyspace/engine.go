@@ -34,7 +34,7 @@ type collection struct{ rows *document.Table }
 func (c collection) Desc() *catalog.Collection { return c.rows.Desc() }
 
 func (c collection) refuse() error {
-	return dberr.New(dberr.FeatureNotSupported, "this is not supported on keyspace %q", c.Desc().Name)
+	return dberr.New(dberr.FeatureNotSupported, "this operation is not supported on keyspace %q", c.Desc().Name)
 }
 
 func (c collection) Reader(plan.Op, *expr.Ctx, int64) (engine.Reader, error) { return nil, c.refuse() }

@@ -409,7 +409,7 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	case op.Verb != plan.FeedOpen:
 		return nil, nil, errNoFeed
 	case len(h.feeds) >= maxFeeds:
-		return nil, nil, dberr.New(dberr.TooManyConnections, "%d frontends have subscribers", maxFeeds)
+		return nil, nil, dberr.New(dberr.TooManyConnections, "too many frontends have subscribers (the limit is %d)", maxFeeds)
 	default:
 		f = &feed{topics: [...]map[string]int{{}, {}, {}}, opened: time.Now()}
 		h.feeds[op.ID] = f
@@ -453,7 +453,7 @@ func (f *feed) subscribe(number uint64, data []byte) (err error) {
 			continue
 		}
 		if f.bytes+size > topicBytes {
-			return dberr.New(dberr.ProgramLimitExceeded, "the clients of this frontend have subscribed to too much")
+			return dberr.New(dberr.ProgramLimitExceeded, "the subscriptions of this frontend's clients exceed the size limit")
 		}
 		topics[s.Name], f.bytes = s.Clients, f.bytes+size
 	}

@@ -185,7 +185,7 @@ func (l *leader) scan(ctx context.Context, r engine.Request, op *plan.KeyspaceSc
 // requireTransaction refuses a request that locks or writes keys outside a transaction.
 func requireTransaction(r engine.Request) error {
 	if r.Wire().Txn.ID == (plan.TxnID{}) {
-		return dberr.New(dberr.ProtocolViolation, "keys are lent to transactions only")
+		return dberr.New(dberr.ProtocolViolation, "keys can be locked or written only in a transaction")
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (l *leader) lend(ctx context.Context, r engine.Request, op *plan.KeyspaceLe
 		return nil, err
 	}
 	if r.Wire().Prepare != nil {
-		return nil, dberr.New(dberr.ProtocolViolation, "keys are lent by a request of its own")
+		return nil, dberr.New(dberr.ProtocolViolation, "a request that locks keys cannot also prepare the transaction")
 	}
 	reply, err := r.Write(ctx)
 	if err != nil {
@@ -238,7 +238,7 @@ func (l *leader) readLocked(ctx context.Context, r engine.Request, op *plan.Keys
 	}
 	err = r.Confirm(ctx, err)
 	if code := dberr.CodeOf(err); sent && (code == dberr.Busy || code == dberr.Overloaded) { // A retry would repeat rows.
-		return dberr.Wrap(err, dberr.SerializationFailure, "shard %d has lent only some of the keys", l.store.shard)
+		return dberr.Wrap(err, dberr.SerializationFailure, "shard %d returned only some of the locked keys", l.store.shard)
 	}
 	return err
 }

@@ -81,15 +81,15 @@ func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
 	}
 	switch most := st.memory.entry(); {
 	case size > left:
-		return 0, dberr.New(dberr.ProgramLimitExceeded, "the keys of keyspace %q have more bytes than the transaction takes", t.desc.Name)
+		return 0, dberr.New(dberr.ProgramLimitExceeded, "the keys of keyspace %q exceed the transaction's size limit", t.desc.Name)
 	case !s.is(large):
 	case max(size, int64(s.Items.Size())) > most:
-		return 0, dberr.New(dberr.ProgramLimitExceeded, "key %.100q of keyspace %q has more than the %d MiB that a transaction can lock", s.key, t.desc.Name, most>>20).
-			WithHint("Use the commands of Redis for it, such as DEL.")
+		return 0, dberr.New(dberr.ProgramLimitExceeded, "key %.100q of keyspace %q is larger than the %d MiB that a transaction can lock", s.key, t.desc.Name, most>>20).
+			WithHint("Use Redis commands for this key, such as DEL.")
 	case size > pieceBytes: // smaller objects are packed even on a full disk, because DELETE starts this way
 		if err := st.host.Space(); err != nil {
 			return 0, dberr.Wrap(err, dberr.CodeOf(err), "key %.100q of keyspace %q cannot be locked", s.key, t.desc.Name).
-				WithHint("The command DEL of Redis needs no room.")
+				WithHint("The Redis command DEL does not need disk space.")
 		}
 	}
 	return size, nil
@@ -120,7 +120,7 @@ func (st *Store) Storing(ctx context.Context, c *catalog.Collection, keys plan.K
 		for _, k := range keys {
 			s := t.slots.get(keyspace.Hash(c, k.Key), k.Key)
 			if s == nil || !s.is(lent) {
-				return dberr.New(dberr.SerializationFailure, "could not serialize access: keys of keyspace %q are the transaction's no more", c.Name)
+				return dberr.New(dberr.SerializationFailure, "could not serialize access: transaction lost its key locks in keyspace %q", c.Name)
 			}
 			t.lent[s] = 0
 		}

@@ -257,7 +257,7 @@ func (x *trial) transact() {
 		}
 		must(x.t, err)
 		if lent := x.same(rows); !slices.Equal(lent, keys) {
-			x.t.Fatalf("%q are lent, want %q", lent, keys)
+			x.t.Fatalf("locked keys are %q, want %q", lent, keys)
 		}
 		if o := x.run(false, turn(0, "get "+keys[0]))[0]; o.Stop != keyspace.Locks {
 			x.t.Fatalf("a key that is locked answers %q", o.Replies)

@@ -121,7 +121,7 @@ func (h *stage) stall() (lift func()) {
 func (h *stage) expectAnswers() {
 	h.t.Helper()
 	if time.Sleep(time.Second); !h.store.mu.TryLock() {
-		h.t.Error("all others are held up")
+		h.t.Error("the stalled request blocks all other requests")
 		return
 	}
 	h.store.mu.Unlock()

@@ -95,10 +95,10 @@ func TestWaitersAreWokenInLine(t *testing.T) {
 		h.do("lpop l")
 		h.store.tend(h.desc)
 		if synctest.Wait(); len(woken) > 0 {
-			t.Fatal("somebody is woken for nothing")
+			t.Fatal("a waiter was woken although no data is available")
 		}
 		h.do("rpush other a")
-		expect("his other key", 3)
+		expect("the waiter's other key", 3)
 	})
 }
 

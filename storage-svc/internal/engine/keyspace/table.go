@@ -127,7 +127,7 @@ func (t *table) add(hash uint32, key []byte) *slot {
 
 // errLocks stops a unit that needs a key which belongs to another shard or is locked by a
 // transaction.
-var errLocks = errors.New("the command has to be a transaction")
+var errLocks = errors.New("the command must run as a transaction")
 
 // fail records the first error of the current unit.
 func (t *table) fail(err error) {
