@@ -22,7 +22,7 @@ func Takes(key []byte) bool {
 func Clip(lower, upper []byte) (lo, hi []byte, all bool, err error) {
 	shard, coll := binary.BigEndian.Uint32(lower), mvcc.CollectionOf(lower)
 	if next, _ := mvcc.KeyspaceBounds(shard, coll+1); coll+1 != 0 && compare(upper, next) > 0 {
-		return nil, nil, false, dberr.New(dberr.DataCorrupted, "entry removes the keys from %x to %x, of several collections", lower, upper)
+		return nil, nil, false, dberr.New(dberr.DataCorrupted, "log entry deletes the key range %x to %x, which spans several collections", lower, upper)
 	}
 	lo, hi = mvcc.KeyspaceBounds(shard, coll)
 	begins, ends := compare(lower, lo) >= 0, compare(upper, hi) <= 0
