@@ -12,13 +12,13 @@ import (
 // userNamed maps a user name given by a client to a role name.
 func (c *conn) userNamed(arg []byte) string {
 	if string(arg) == "default" {
-		return c.door.defaultUser
+		return c.listener.defaultUser
 	}
-	return shown(arg)
+	return truncateArg(arg)
 }
 
 func (c *conn) whoAmI([][]byte) {
-	if c.look(&c.db); c.db.role != nil {
+	if c.resolveTarget(&c.db); c.db.role != nil {
 		c.w.String(c.db.role.Name)
 	} else {
 		c.w.String(c.user.Name)
@@ -28,8 +28,8 @@ func (c *conn) whoAmI([][]byte) {
 // users returns the login roles that the current user can see: all of them for a superuser,
 // otherwise the roles whose privileges the user inherits.
 func (c *conn) users() (all []*security.Role) {
-	c.look(&c.db)
-	rights := c.door.Logins.Rights(c.db.snap)
+	c.resolveTarget(&c.db)
+	rights := c.listener.Logins.Rights(c.db.snap)
 	for _, u := range c.db.snap.Users() {
 		if role := rights.Role(u.Name); role != nil && !role.NoLogin && c.db.role.Inherits(role.ID) {
 			all = append(all, role)
@@ -39,17 +39,17 @@ func (c *conn) users() (all []*security.Role) {
 	return all
 }
 
-// rules describes, in Redis ACL syntax, whether a role may log in and which commands it may run in
+// aclRules describes, in Redis ACL syntax, whether a role may log in and which commands it may run in
 // the selected keyspace.
-func (c *conn) rules(role *security.Role) (state, commands string) {
-	rights := c.door.Logins.Rights(c.db.snap)
+func (c *conn) aclRules(role *security.Role) (state, commands string) {
+	rights := c.listener.Logins.Rights(c.db.snap)
 	if state = "on"; rights.DeniedUser(role) != nil {
 		state = "off"
 	}
 	var has catalog.Privileges
 	if role.Superuser {
 		has = ^has
-	} else if c.db.line != nil {
+	} else if c.db.queues != nil {
 		has = privileges(rights, c.db.snap, role, c.db.space)
 	}
 	lacks := commandNames(func(s *command.Spec) bool { return s.Does.Needs()&^has != 0 })
@@ -67,7 +67,7 @@ func (c *conn) aclUsers([][]byte) {
 func (c *conn) aclList([][]byte) {
 	var lines []string
 	for _, role := range c.users() {
-		state, commands := c.rules(role)
+		state, commands := c.aclRules(role)
 		lines = append(lines, "user "+role.Name+" "+state+" ~* &* "+commands)
 	}
 	c.list(lines...)
@@ -80,7 +80,7 @@ func (c *conn) aclGetUser(args [][]byte) {
 		c.w.Null()
 		return
 	}
-	state, commands := c.rules(all[i])
+	state, commands := c.aclRules(all[i])
 	c.w.Map(6)
 	c.w.String("flags")
 	c.w.Set(1)
@@ -98,15 +98,15 @@ func (c *conn) aclCat(args [][]byte) {
 				all[category] = true
 			}
 		}
-		c.list(chosenWords(all)...)
+		c.list(sortedTrueKeys(all)...)
 		return
 	}
-	category := strings.ToLower(shown(args[2]))
+	category := strings.ToLower(truncateArg(args[2]))
 	switch names := commandNames(func(s *command.Spec) bool { return slices.Contains(categoriesOf(s), category) }); {
 	case len(args) > 3:
 		c.w.Error(command.WrongArity("acl|cat"))
 	case len(names) == 0:
-		c.w.Error("ERR Unknown category '" + shown(args[2]) + "'")
+		c.w.Error("ERR Unknown category '" + truncateArg(args[2]) + "'")
 	default:
 		c.list(names...)
 	}

@@ -25,8 +25,8 @@ const (
 // block handles a blocking command that found no data. It writes the reply when a retry succeeds or
 // the timeout expires.
 func (c *conn) block(o keyspace.Outcome) {
-	c.door.blocked.Add(1)
-	defer c.door.blocked.Add(-1)
+	c.listener.blocked.Add(1)
+	defer c.listener.blocked.Add(-1)
 	since, until := clock.Now().UnixMicro(), time.Time{}
 	if o.Timeout > 0 {
 		until = time.Now().Add(o.Timeout)
@@ -38,13 +38,13 @@ func (c *conn) block(o keyspace.Outcome) {
 			c.w.Error(c.failure(keyspace.ErrMalformed))
 			return
 		}
-		if !c.work(spec.Name) || !c.await(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
-			if c.over == nil {
+		if !c.beginCommand(spec.Name) || !c.await(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
+			if c.endReason == nil {
 				c.w.NullArray()
 			}
 			return
 		}
-		_, o = c.advance(&c.db, keyspace.Turn{Flags: c.flags(), Commands: retry}, spec.Does&command.Writes != 0)
+		_, o = c.executeSegment(&c.db, keyspace.Turn{Flags: c.flags(), Commands: retry}, spec.Does&command.Writes != 0)
 	}
 }
 
@@ -61,20 +61,20 @@ func specOf(commands []byte) *command.Spec {
 // connection ends. A second goroutine polls the shard while this one reads from the socket, so that
 // a disconnect is noticed immediately.
 func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.Context(), batchTimeout)
 	defer cancel()
 	req := &rpcclient.KeyspaceRequest{Op: op, User: c.db.role.Name, Catalog: c.db.snap.Version}
 	go func() {
-		c.Guard(func() error { c.door.await(ctx, req); return nil })
+		c.Guard(func() error { c.listener.await(ctx, req); return nil })
 		cancel()
 		c.Interrupt()
 	}()
 	for ctx.Err() == nil {
 		c.deliver()
-		if c.flush(); c.over != nil {
+		if c.flush(); c.endReason != nil {
 			return false
 		}
-		switch err := c.watch(ctx, until); err {
+		switch err := c.waitForInput(ctx, until); err {
 		case nil, listener.ErrInterrupted:
 		case context.DeadlineExceeded:
 			return false
@@ -85,12 +85,12 @@ func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
 	if c.Context().Err() != nil || c.HungUp() {
 		c.end(c.Lost())
 	}
-	return c.over == nil && (until.IsZero() || time.Now().Before(until))
+	return c.endReason == nil && (until.IsZero() || time.Now().Before(until))
 }
 
-// watch waits for input from the client or for ctx to end. It appends input without moving the
+// waitForInput waits for input from the client or for ctx to end. It appends input without moving the
 // buffered bytes, because the arguments of the next command may point into them.
-func (c *conn) watch(ctx context.Context, until time.Time) error {
+func (c *conn) waitForInput(ctx context.Context, until time.Time) error {
 	if room := c.in.buf[c.in.w:]; len(room) > 0 {
 		n, err := c.ReceiveBytes(room, listener.Wait{Idle: true, Until: until, Late: context.DeadlineExceeded})
 		c.in.w += n
@@ -105,7 +105,7 @@ func (c *conn) watch(ctx context.Context, until time.Time) error {
 		return nil
 	case <-late:
 		return context.DeadlineExceeded
-	case <-c.door.Draining():
+	case <-c.listener.Draining():
 		return listener.ErrShutdown
 	}
 }
@@ -113,7 +113,7 @@ func (c *conn) watch(ctx context.Context, until time.Time) error {
 // await returns when a blocked command should be retried, or after awaitTime. It ignores errors,
 // such as revoked privileges or a deleted consumer group, because the retry reports them to the
 // client.
-func (d *door) await(ctx context.Context, req *rpcclient.KeyspaceRequest) {
+func (d *redisListener) await(ctx context.Context, req *rpcclient.KeyspaceRequest) {
 	poll := time.NewTimer(pollTime)
 	defer poll.Stop()
 	select {

@@ -33,24 +33,24 @@ type client struct {
 	addr, local            string
 	name, library, version string
 	opened                 time.Time
-	db                     place
+	db                     keyspaceName
 	topics                 [topicKinds]int
 	protocol               int64
 }
 
-// show publishes the connection's current state for CLIENT LIST. It must be called after every
+// publishClientInfo publishes the connection's current state for CLIENT LIST. It must be called after every
 // change of that state.
-func (c *conn) show() {
+func (c *conn) publishClientInfo() {
 	v := client{
-		s: c.s, user: c.user.ID, addr: c.Remote, local: c.LocalAddr().String(), opened: c.opened, db: c.db.place,
+		s: c.s, user: c.user.ID, addr: c.Remote, local: c.LocalAddr().String(), opened: c.opened, db: c.db.keyspaceName,
 		name: c.about.name, library: c.about.library, version: c.about.version, protocol: c.protocol(),
 	}
 	for kind, names := range c.sub.topics {
 		v.topics[kind] = len(names)
 	}
-	c.door.mu.Lock()
-	defer c.door.mu.Unlock()
-	c.door.clients[c] = v
+	c.listener.mu.Lock()
+	defer c.listener.mu.Unlock()
+	c.listener.clients[c] = v
 }
 
 // kind returns the value that the TYPE filter compares.
@@ -79,12 +79,12 @@ func (v *client) String() string {
 		word(cmp.Or(a.Query, "NULL")), word(a.User), v.protocol, v.library, v.version)
 }
 
-// visible returns the clients whose activity the user could also see in SQL, sorted by ID.
-func (c *conn) visible() []client {
-	c.look(&c.db)
-	c.door.mu.Lock()
-	all := slices.Collect(maps.Values(c.door.clients))
-	c.door.mu.Unlock()
+// visibleClients returns the clients whose activity the user could also see in SQL, sorted by ID.
+func (c *conn) visibleClients() []client {
+	c.resolveTarget(&c.db)
+	c.listener.mu.Lock()
+	all := slices.Collect(maps.Values(c.listener.clients))
+	c.listener.mu.Unlock()
 	if role := c.db.role; !role.Inherits(catalog.ReadAllStats) {
 		all = slices.DeleteFunc(all, func(v client) bool { return !role.Inherits(v.user) })
 	}
@@ -93,21 +93,21 @@ func (c *conn) visible() []client {
 }
 
 func (c *conn) superuser() bool {
-	c.look(&c.db)
+	c.resolveTarget(&c.db)
 	return c.db.role != nil && c.db.role.Superuser
 }
 
-func plain(name []byte) bool {
+func isValidClientName(name []byte) bool {
 	return len(name) <= maxName && !bytes.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' })
 }
 
 func (c *conn) rename(name []byte) (refusal string) {
-	if !plain(name) {
+	if !isValidClientName(name) {
 		return "ERR Client names cannot contain spaces, newlines or special characters."
 	}
 	c.about.name = string(name)
 	c.s.Name(c.about.name)
-	c.show()
+	c.publishClientInfo()
 	return ""
 }
 
@@ -133,15 +133,15 @@ func (c *conn) setInfo(args [][]byte) {
 	case command.Is(args[2], "lib-ver"):
 		field = &c.about.version
 	case !command.Is(args[2], "lib-name"):
-		c.w.Error("ERR Unrecognized option '" + shown(args[2]) + "'")
+		c.w.Error("ERR Unrecognized option '" + truncateArg(args[2]) + "'")
 		return
 	}
-	if !plain(args[3]) {
-		c.w.Error("ERR " + shown(args[2]) + " cannot contain spaces, newlines or special characters.")
+	if !isValidClientName(args[3]) {
+		c.w.Error("ERR " + truncateArg(args[2]) + " cannot contain spaces, newlines or special characters.")
 		return
 	}
 	*field = string(args[3])
-	c.show()
+	c.publishClientInfo()
 	c.w.OK()
 }
 
@@ -154,14 +154,14 @@ func (c *conn) onOrOff(args [][]byte) {
 }
 
 func (c *conn) clientInfo([][]byte) {
-	c.door.mu.Lock()
-	v := c.door.clients[c]
-	c.door.mu.Unlock()
+	c.listener.mu.Lock()
+	v := c.listener.clients[c]
+	c.listener.mu.Unlock()
 	c.w.Verbatim("txt", v.String())
 }
 
 func (c *conn) clientList(args [][]byte) {
-	all, refusal := c.visible(), ""
+	all, refusal := c.visibleClients(), ""
 	switch {
 	case len(args) == 2:
 	case len(args) == 4 && command.Is(args[2], "type"):
@@ -186,7 +186,7 @@ func (c *conn) clientList(args [][]byte) {
 	for _, v := range all {
 		size += lineBytes + len(v.name) + len(v.library) + len(v.version)
 	}
-	c.lengthy(2*(size-keptBuffer), func() { // once for the text and once for the reply
+	c.writeLargeReply(2*(size-keptBuffer), func() { // once for the text and once for the reply
 		var text strings.Builder
 		text.Grow(size)
 		for _, v := range all {
@@ -214,7 +214,7 @@ func (c *conn) filter(all []client, by, arg []byte) (_ []client, refusal string)
 		want, of = c.userNamed(arg), func(v client) string { return v.s.Activity().User }
 	case "type":
 		if want = strings.ToLower(want); !slices.Contains([]string{"normal", "pubsub", "master", "replica", "slave"}, want) {
-			return nil, "ERR Unknown client type '" + shown(arg) + "'"
+			return nil, "ERR Unknown client type '" + truncateArg(arg) + "'"
 		}
 		of = func(v client) string { return v.kind() }
 	default:
@@ -223,12 +223,12 @@ func (c *conn) filter(all []client, by, arg []byte) (_ []client, refusal string)
 	return slices.DeleteFunc(all, func(v client) bool { return of(v) != want }), ""
 }
 
-// victims returns the clients that match the filters of CLIENT KILL, or an error reply.
-func (c *conn) victims(filters [][]byte) (all []client, refusal string) {
+// clientsToKill returns the clients that match the filters of CLIENT KILL, or an error reply.
+func (c *conn) clientsToKill(filters [][]byte) (all []client, refusal string) {
 	if len(filters)%2 != 0 || len(filters) > 32 {
 		return nil, errSyntax
 	}
-	all, skipMe := c.visible(), true
+	all, skipMe := c.visibleClients(), true
 	for f := range slices.Chunk(filters, 2) {
 		if command.Is(f[0], "skipme") && (command.Is(f[1], "yes") || command.Is(f[1], "no")) {
 			skipMe = command.Is(f[1], "yes")
@@ -245,14 +245,14 @@ func (c *conn) clientKill(args [][]byte) {
 	if old {
 		filters = [][]byte{[]byte("addr"), args[2], []byte("skipme"), []byte("no")}
 	}
-	all, refusal := c.victims(filters)
+	all, refusal := c.clientsToKill(filters)
 	for _, v := range all {
 		if v.s == c.s {
 			c.end(listener.ErrQuiet)
 			continue
 		}
 		kill := &wire.Interruption{PID: v.s.PID(), User: c.db.role.Name, Terminate: true}
-		if _, err := c.door.Config.Session.Registry.Interrupt(c.Context(), kill); err != nil {
+		if _, err := c.listener.Config.Session.Registry.Interrupt(c.Context(), kill); err != nil {
 			refusal = c.failure(err)
 		}
 	}
@@ -284,10 +284,10 @@ func (c *conn) clientReply(args [][]byte) {
 	}
 }
 
-// skipped is called after each command while CLIENT REPLY SKIP is in effect.
-func (c *conn) skipped() {
+// countSkippedReply is called after each command while CLIENT REPLY SKIP is in effect.
+func (c *conn) countSkippedReply() {
 	if c.skips--; c.skips == 0 {
-		c.settle()
+		c.flushSegment()
 		c.unmute()
 	}
 }

@@ -15,18 +15,18 @@ const eventsSetting = "notify-keyspace-events"
 // settings returns the Redis settings that have a meaningful value in NodeDB.
 func (c *conn) settings() map[string]string {
 	t := &c.db
-	if first := numbered(0); !c.look(t) && c.look(&first) { // a new database inherits the events of database 0
+	if first := numbered(0); !c.resolveTarget(t) && c.resolveTarget(&first) { // a new database inherits the events of database 0
 		t = &first
 	}
 	var events keyspace.Events
-	if t.line != nil {
+	if t.queues != nil {
 		events, _ = keyspace.ParseEvents(t.space.Events)
 	}
 	idle, _ := c.s.IdleTimeout()
 	return map[string]string{
 		"save": "", "appendonly": "yes", "appendfsync": "always", "maxmemory": "0", "maxmemory-policy": "noeviction",
 		"cluster-enabled": "no", "slowlog-log-slower-than": "-1", "slowlog-max-len": "0",
-		"databases": strconv.Itoa(keyspace.Databases), "maxclients": strconv.Itoa(c.door.Config.MaxConnections),
+		"databases": strconv.Itoa(keyspace.Databases), "maxclients": strconv.Itoa(c.listener.Config.MaxConnections),
 		"proto-max-bulk-len": strconv.Itoa(c.in.max), "timeout": strconv.Itoa(int(idle.Seconds())), "port": c.port(),
 		eventsSetting: events.String(),
 	}
@@ -35,7 +35,7 @@ func (c *conn) settings() map[string]string {
 func (c *conn) configGet(args [][]byte) {
 	all, found := c.settings(), map[string]bool{}
 	for _, pattern := range args[2:] {
-		pattern := strings.ToLower(shown(pattern))
+		pattern := strings.ToLower(truncateArg(pattern))
 		for name := range all {
 			if keyspace.Match(pattern, name) {
 				found[name] = true
@@ -58,11 +58,11 @@ func (c *conn) configSet(args [][]byte) {
 	all := c.settings()
 	var events *keyspace.Events
 	for pair := range slices.Chunk(args[2:], 2) {
-		name := strings.ToLower(shown(pair[0]))
+		name := strings.ToLower(truncateArg(pair[0]))
 		failed := "ERR CONFIG SET failed (possibly related to argument '" + name + "') - "
 		switch is, known := all[name]; {
 		case !known:
-			c.w.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + shown(pair[0]) + "'")
+			c.w.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + truncateArg(pair[0]) + "'")
 			return
 		case name == eventsSetting:
 			e, ok := keyspace.ParseEvents(string(pair[1]))
@@ -88,15 +88,15 @@ func (c *conn) configSet(args [][]byte) {
 // creates database 0 if necessary, because databases created later inherit its events.
 func (c *conn) setEvents(events keyspace.Events) error {
 	if first := numbered(0); events != 0 {
-		if err := c.open(&first); err != nil {
+		if err := c.openTarget(&first); err != nil {
 			return err
 		}
 	}
 	all := c.databases()
-	if c.db.number < 0 && c.look(&c.db) {
+	if c.db.number < 0 && c.resolveTarget(&c.db) {
 		all = append(all, &c.db)
 	}
-	all = slices.DeleteFunc(all, func(t *target) bool { return tells(t.space, events) })
+	all = slices.DeleteFunc(all, func(t *target) bool { return hasEvents(t.space, events) })
 	if len(all) == 0 {
 		return nil
 	}
@@ -104,18 +104,18 @@ func (c *conn) setEvents(events keyspace.Events) error {
 	for _, t := range all {
 		sql = append(sql, t.setEvents(events))
 	}
-	if err := c.script(strings.Join(sql, ";")); err != nil {
+	if err := c.runSQL(strings.Join(sql, ";")); err != nil {
 		return err
 	}
 	before := all[0].space
-	c.door.awaitCatalog(c.Context(), patience, func(s *catalog.Snapshot) bool {
+	c.listener.awaitCatalog(c.Context(), batchTimeout, func(s *catalog.Snapshot) bool {
 		now := s.Collection(before.ID)
 		return now == nil || now.Version > before.Version
 	})
 	return nil
 }
 
-func tells(space *catalog.Collection, events keyspace.Events) bool {
+func hasEvents(space *catalog.Collection, events keyspace.Events) bool {
 	has, _ := keyspace.ParseEvents(space.Events)
 	return has == events
 }

@@ -17,12 +17,12 @@ import (
 // conn is one client's connection.
 type conn struct {
 	*listener.Conn
-	door  *door
-	in    reader
-	w     resp.Writer // replies not yet written to the socket
-	spool *spool
-	// over is the reason why the connection is ending. No command starts once it is set.
-	over error
+	listener *redisListener
+	in       reader
+	w        resp.Writer // replies not yet written to the socket
+	spool    *spool
+	// endReason is the reason why the connection is ending. No command starts once it is set.
+	endReason error
 
 	// s and user are nil until the client logs in, which it must do before loginBy.
 	s       *session.Session
@@ -34,15 +34,15 @@ type conn struct {
 	arrived int
 
 	db target // the keyspace chosen with SELECT
-	// turn is the pending pipeline segment: the commands for shards that were not sent yet. writes
+	// segment is the pending pipeline segment: the commands for shards that were not sent yet. writes
 	// is set if any of them writes, and last is the name of the last one.
-	turn   []byte
-	writes bool
-	last   string
-	bodies int // bytes of script bodies in turn that EVALSHA expanded
-	ticket ticket
-	hurry  context.Context // if not nil, cancels the requests of this connection
-	permit bool            // holds a large-reply slot
+	segment      []byte
+	writes       bool
+	last         string
+	bodies       int // bytes of script bodies in turn that EVALSHA expanded
+	request      batchEntry
+	requestCtx   context.Context // if not nil, cancels the requests of this connection
+	hasReplySlot bool            // holds a large-reply slot
 
 	txn transaction
 	sub subscriber
@@ -58,14 +58,14 @@ type conn struct {
 	skips       int
 }
 
-func (d *door) serve(lc *listener.Conn) {
+func (d *redisListener) serve(lc *listener.Conn) {
 	d.connections.Add(1)
-	c := &conn{Conn: lc, door: d, spool: newSpool(lc.Conn, &d.spools), db: numbered(0), opened: time.Now()}
+	c := &conn{Conn: lc, listener: d, spool: newSpool(lc.Conn, &d.spools), db: numbered(0), opened: time.Now()}
 	lc.Conn = c.spool
 	c.in = reader{max: int(d.Config.MaxMessage), reserve: c.Reserve}
 	c.loginBy = c.opened.Add(d.Config.StartTimeout)
-	c.ticket.wake = make(chan bool, 1)
-	c.Run(c.start, func() error { return c.loop(false) }, c.farewell)
+	c.request.wake = make(chan bool, 1)
+	c.Run(c.start, func() error { return c.loop(false) }, c.sendFinalError)
 	c.logOut()
 	c.in.resize(0)
 	c.holdBodies(0)
@@ -80,7 +80,7 @@ func (c *conn) start() error {
 	c.spool.direct = false
 	if c.CommonName() != "" && c.Admit() == nil {
 		if err := c.logIn("", ""); err != nil { // the client may still send a password
-			c.door.Logger.Debug("login by client certificate failed", "remote", c.Remote, "err", err)
+			c.listener.Logger.Debug("login by client certificate failed", "remote", c.Remote, "err", err)
 		}
 	}
 	return c.loop(true)
@@ -90,8 +90,8 @@ func (c *conn) start() error {
 // session.
 func (c *conn) loop(starting bool) error {
 	count := uint64(0)
-	defer func() { c.door.commands.Add(count) }()
-	for c.over == nil {
+	defer func() { c.listener.commands.Add(count) }()
+	for c.endReason == nil {
 		if starting && c.s != nil {
 			return nil
 		}
@@ -101,31 +101,31 @@ func (c *conn) loop(starting bool) error {
 			c.dispatch(args)
 			continue
 		}
-		c.settle()
-		c.door.commands.Add(count)
+		c.flushSegment()
+		c.listener.commands.Add(count)
 		if count = 0; err == nil {
 			err = c.receive()
 		}
 		c.end(err)
 	}
-	if c.flush(); c.over == listener.ErrQuiet && c.s != nil { // the client may have only half-closed the socket
+	if c.flush(); c.endReason == listener.ErrQuiet && c.s != nil { // the client may have only half-closed the socket
 		c.spool.await(c.Context(), 0)
 	}
-	return c.over
+	return c.endReason
 }
 
 // end records why the connection ends. Only the first non-nil reason is kept.
 func (c *conn) end(why error) {
-	if c.over == nil {
-		c.over = why
+	if c.endReason == nil {
+		c.endReason = why
 	}
 }
 
 // receive flushes the replies, and waits for more input or a pub/sub message.
 func (c *conn) receive() error {
 	c.deliver()
-	if c.flush(); c.over != nil {
-		return c.over
+	if c.flush(); c.endReason != nil {
+		return c.endReason
 	}
 	wait := listener.Wait{Until: c.loginBy, Late: listener.ErrQuiet}
 	if c.s != nil {
@@ -135,11 +135,11 @@ func (c *conn) receive() error {
 			wait.Until, wait.Late = time.Now().Add(timeout), late
 		}
 	}
-	if c.ticket.company { // yield first: input is more likely once the batch's other clients have been served
-		c.ticket.company = false
+	if c.request.sharedLast { // yield first: input is more likely once the batch's other clients have been served
+		c.request.sharedLast = false
 		runtime.Gosched()
 	}
-	room, err := c.in.room()
+	room, err := c.in.freeSpace()
 	if err != nil {
 		return err
 	}
@@ -150,19 +150,19 @@ func (c *conn) receive() error {
 	return err
 }
 
-var errSilent = protocolError("timed out waiting for the rest of a large command")
+var errCommandTimeout = protocolError("timed out waiting for the rest of a large command")
 
 // read calls ReceiveBytes. In the middle of a large command it applies a timeout, because the
 // command holds memory that other connections need.
 func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
-	timeout := c.door.Config.WriteTimeout
+	timeout := c.listener.Config.WriteTimeout
 	if c.in.w-c.in.r < keptBuffer || timeout == 0 {
 		c.stalled, c.arrived = 0, 0
 		return c.ReceiveBytes(room, wait)
 	}
 	began := time.Now()
 	if until := began.Add(timeout - c.stalled); wait.Until.IsZero() || until.Before(wait.Until) {
-		wait.Until, wait.Late = until, errSilent
+		wait.Until, wait.Late = until, errCommandTimeout
 	}
 	n, err := c.ReceiveBytes(room, wait)
 	c.stalled += time.Since(began)
@@ -172,9 +172,9 @@ func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
 	return n, err
 }
 
-// lengthy calls reply with more bytes reserved, for a reply that exceeds the connection's
+// writeLargeReply calls reply with more bytes reserved, for a reply that exceeds the connection's
 // unaccounted buffer by that much. It writes an error if the memory is not available.
-func (c *conn) lengthy(more int, reply func()) {
+func (c *conn) writeLargeReply(more int, reply func()) {
 	if more = max(more, 0); !c.Reserve(more) {
 		c.w.Error(c.failure(errNoMemory))
 		return
@@ -193,67 +193,67 @@ func (c *conn) dispatch(args [][]byte) {
 	}
 	// Fast path. No command that the listener handles itself has a key at a fixed position.
 	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.restricted() && !c.s.ReadOnly() {
-		c.add(spec, args)
+		c.addCommand(spec, args)
 	} else {
-		c.examine(spec, args)
+		c.dispatchSlow(spec, args)
 	}
 	if c.skips > 0 {
-		c.skipped()
+		c.countSkippedReply()
 	}
 	if len(c.w.Buf) >= keptBuffer {
 		c.flush()
 	}
 }
 
-// examine is the slow path of dispatch.
-func (c *conn) examine(spec *command.Spec, args [][]byte) {
+// dispatchSlow is the slow path of dispatch.
+func (c *conn) dispatchSlow(spec *command.Spec, args [][]byte) {
 	o, refusal := find(spec, args)
 	if o == nil && (command.Is(args[0], "post") || command.Is(args[0], "host:")) {
-		c.door.Logger.Info("received an HTTP request on the Redis port, possibly from a web page; closing the connection", "remote", c.Remote)
-		c.w.Buf, c.turn = nil, nil
+		c.listener.Logger.Info("received an HTTP request on the Redis port, possibly from a web page; closing the connection", "remote", c.Remote)
+		c.w.Buf, c.segment = nil, nil
 		c.end(listener.ErrQuiet)
 		return
 	}
 	if refusal == "" {
-		refusal = c.refusal(o, spec)
+		refusal = c.checkAllowed(o, spec)
 	}
 	switch {
 	case refusal != "":
-		c.settle()
+		c.flushSegment()
 		c.refuse(o, refusal)
-	case c.txn.open && (o == nil || o.is&steering == 0):
+	case c.txn.open && (o == nil || o.is&notQueued == 0):
 		c.enqueue(o, spec, args)
 	case o == nil || o.run == nil:
 		if spec, refusal = c.translate(o, spec, args); refusal != "" {
-			c.settle()
+			c.flushSegment()
 			c.w.Error(refusal)
 		} else if o != nil {
 			c.addScript(spec, args)
 		} else {
-			c.add(spec, args)
+			c.addCommand(spec, args)
 		}
 	default:
-		if c.settle(); c.work(o.name) {
+		if c.flushSegment(); c.beginCommand(o.name) {
 			o.run(c, args)
 		}
 	}
 }
 
-// refusal returns an error reply if the command is not allowed in the connection's current state,
+// checkAllowed returns an error reply if the command is not allowed in the connection's current state,
 // and "" otherwise.
-func (c *conn) refusal(o *own, spec *command.Spec) string {
+func (c *conn) checkAllowed(o *localCommand, spec *command.Spec) string {
 	if o == nil {
-		o = &own{name: spec.Name}
+		o = &localCommand{name: spec.Name}
 	}
 	if c.s == nil && o.name != "quit" {
 		if err := c.Admit(); err != nil {
-			return c.turnAway(err)
+			return c.rejectLogin(err)
 		}
 		if o.is&public == 0 {
 			return "NOAUTH Authentication required."
 		}
 	}
-	if c.restricted() && o.is&listening == 0 {
+	if c.restricted() && o.is&whileSubscribed == 0 {
 		return "ERR Can't execute '" + o.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
 	changes := o.name == "flushall" || o.name == "evalsha" || spec != nil && spec.Does&command.Writes&^command.Publishes != 0
@@ -263,13 +263,13 @@ func (c *conn) refusal(o *own, spec *command.Spec) string {
 	return ""
 }
 
-// work records the current command in the session's activity. It returns false if the connection is
+// beginCommand records the current command in the session's activity. It returns false if the connection is
 // ending.
-func (c *conn) work(name string) bool {
+func (c *conn) beginCommand(name string) bool {
 	if c.s != nil {
 		c.end(c.s.Work(name))
 	}
-	return c.over == nil
+	return c.endReason == nil
 }
 
 // emit appends replies to the output buffer. Large replies bypass the buffer.
@@ -287,7 +287,7 @@ func (c *conn) flush() {
 		return
 	}
 	c.write(c.w.Buf)
-	c.w.Buf = emptied(c.w.Buf)
+	c.w.Buf = resetBuffer(c.w.Buf)
 }
 
 // write sends b. It blocks only while the client has too many unread replies, which stops the
@@ -297,8 +297,8 @@ func (c *conn) write(b []byte) {
 		return
 	}
 	_, err := c.Write(b)
-	c.returnPermit()
-	ctx, most := c.Context(), c.door.spools.limit/2
+	c.releaseReplySlot()
+	ctx, most := c.Context(), c.listener.spools.limit/2
 	if c.s == nil && c.spool.bytes.Load() > 0 { // unauthenticated clients may not use spool memory
 		late, cancel := context.WithDeadline(ctx, c.loginBy)
 		defer cancel()
@@ -309,20 +309,20 @@ func (c *conn) write(b []byte) {
 	}
 }
 
-// emptied truncates a buffer for reuse, or returns nil if it is too large to keep.
-func emptied(b []byte) []byte {
+// resetBuffer truncates a buffer for reuse, or returns nil if it is too large to keep.
+func resetBuffer(b []byte) []byte {
 	if cap(b) > 2*keptBuffer {
 		return nil
 	}
 	return b[:0]
 }
 
-// farewell sends the error that ends the connection. As in Redis, a client that is disconnected by
+// sendFinalError sends the error that ends the connection. As in Redis, a client that is disconnected by
 // a shutdown or idle timeout gets no error. It would mistake the error for a reply, whereas a
 // closed socket makes it reconnect.
-func (c *conn) farewell(err error) error {
+func (c *conn) sendFinalError(err error) error {
 	if code := dberr.CodeOf(err); code != dberr.AdminShutdown && code != dberr.IdleSessionTimeout {
-		c.w.Error(tell(err))
+		c.w.Error(errorReply(err))
 	}
 	c.held, c.muted = false, false
 	c.flush()

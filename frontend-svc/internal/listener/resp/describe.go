@@ -18,7 +18,7 @@ var described = sync.OnceValue(func() map[string]*command.Spec {
 	for _, s := range command.All() {
 		all[s.Name] = s
 	}
-	for name, o := range owns {
+	for name, o := range localCommands {
 		if !strings.Contains(name, "|") {
 			all[name] = o.spec()
 		}
@@ -27,7 +27,7 @@ var described = sync.OnceValue(func() map[string]*command.Spec {
 })
 
 // spec returns a Spec with the fields that COMMAND reports.
-func (o *own) spec() *command.Spec {
+func (o *localCommand) spec() *command.Spec {
 	s := &command.Spec{Name: o.name, Arity: o.arity, Group: o.group, Summary: o.summary}
 	switch like := command.Lookup(evalNames[o.name]); {
 	case like != nil:
@@ -41,7 +41,7 @@ func (o *own) spec() *command.Spec {
 }
 
 func subcommands(s *command.Spec) (subs []*command.Spec) {
-	if o := owns[s.Name]; o != nil {
+	if o := localCommands[s.Name]; o != nil {
 		for _, sub := range o.subs {
 			subs = append(subs, sub.spec())
 		}
@@ -53,16 +53,16 @@ func subcommands(s *command.Spec) (subs []*command.Spec) {
 // than names.
 const maxNamed = 4096
 
-// named returns the specs of the named commands, with nil for unknown names. Without arguments it
+// specsNamed returns the specs of the named commands, with nil for unknown names. Without arguments it
 // returns all commands.
-func named(args [][]byte) (specs []*command.Spec) {
+func specsNamed(args [][]byte) (specs []*command.Spec) {
 	if len(args) == 0 {
 		return slices.SortedFunc(maps.Values(described()), func(a, b *command.Spec) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	for _, arg := range args[:min(len(args), maxNamed)] {
-		name := strings.ToLower(shown(arg))
+		name := strings.ToLower(truncateArg(arg))
 		s := described()[name]
-		if o := owns[name]; s == nil && o != nil {
+		if o := localCommands[name]; s == nil && o != nil {
 			s = o.spec()
 		}
 		specs = append(specs, s)
@@ -72,15 +72,15 @@ func named(args [][]byte) (specs []*command.Spec) {
 
 const changes = command.Grows | command.Alters | command.Removes | command.Flushes
 
-// chosenWords returns the keys whose value is true, sorted.
-func chosenWords(words map[string]bool) []string {
+// sortedTrueKeys returns the keys whose value is true, sorted.
+func sortedTrueKeys(words map[string]bool) []string {
 	maps.DeleteFunc(words, func(_ string, is bool) bool { return !is })
 	return slices.Sorted(maps.Keys(words))
 }
 
 func flagsOf(s *command.Spec) []string {
-	o := owns[s.Name]
-	return chosenWords(map[string]bool{
+	o := localCommands[s.Name]
+	return sortedTrueKeys(map[string]bool{
 		"write": s.Does&changes != 0, "readonly": s.Does&command.Reads != 0 && s.Does&command.Writes == 0,
 		"denyoom": s.Does&command.Grows != 0, "blocking": s.Does&command.Blocks != 0, "pubsub": s.Group == "pubsub",
 		"movablekeys": s.Keys.More != nil, "noscript": o != nil && command.Lookup([]byte(s.Name)) == nil,
@@ -92,15 +92,15 @@ func flagsOf(s *command.Spec) []string {
 var groupCategories = map[string]string{"generic": "keyspace", "sorted-set": "sortedset", "transactions": "transaction", "server": "admin"}
 
 func categoriesOf(s *command.Spec) []string {
-	return chosenWords(map[string]bool{
+	return sortedTrueKeys(map[string]bool{
 		cmp.Or(groupCategories[s.Group], s.Group): true, "write": s.Does&changes != 0,
 		"read": s.Does&command.Reads != 0 && s.Does&command.Writes == 0, "blocking": s.Does&command.Blocks != 0,
 	})
 }
 
 func (c *conn) commandInfo(args [][]byte) {
-	specs := named(args[min(2, len(args)):])
-	c.lengthy(excess(specs), func() {
+	specs := specsNamed(args[min(2, len(args)):])
+	c.writeLargeReply(extraDescribeBytes(specs), func() {
 		c.w.Array(len(specs))
 		for _, s := range specs {
 			c.describe(s)
@@ -108,17 +108,17 @@ func (c *conn) commandInfo(args [][]byte) {
 	})
 }
 
-// excess estimates how much more memory it takes to describe specs than to describe every command
+// extraDescribeBytes estimates how much more memory it takes to describe specs than to describe every command
 // once.
-func excess(specs []*command.Spec) int {
+func extraDescribeBytes(specs []*command.Spec) int {
 	const each = 256 // bytes
 	n := len(specs)
 	for _, s := range specs {
-		if s != nil && owns[s.Name] != nil {
-			n += len(owns[s.Name].subs)
+		if s != nil && localCommands[s.Name] != nil {
+			n += len(localCommands[s.Name].subs)
 		}
 	}
-	return (n - len(described()) - len(owns)) * each
+	return (n - len(described()) - len(localCommands)) * each
 }
 
 func (c *conn) describe(s *command.Spec) {
@@ -150,8 +150,8 @@ func (c *conn) describe(s *command.Spec) {
 }
 
 func (c *conn) commandDocs(args [][]byte) {
-	specs := slices.DeleteFunc(named(args[2:]), func(s *command.Spec) bool { return s == nil })
-	c.lengthy(excess(specs), func() { c.document(specs) })
+	specs := slices.DeleteFunc(specsNamed(args[2:]), func(s *command.Spec) bool { return s == nil })
+	c.writeLargeReply(extraDescribeBytes(specs), func() { c.document(specs) })
 }
 
 func (c *conn) document(specs []*command.Spec) {
@@ -169,7 +169,7 @@ func (c *conn) document(specs []*command.Spec) {
 
 // commandNames returns the names of the commands and subcommands for which keep returns true.
 func commandNames(keep func(*command.Spec) bool) (names []string) {
-	for _, s := range named(nil) {
+	for _, s := range specsNamed(nil) {
 		for _, s := range append([]*command.Spec{s}, subcommands(s)...) {
 			if keep(s) {
 				names = append(names, s.Name)
@@ -188,7 +188,7 @@ func (c *conn) commandList(args [][]byte) {
 		c.w.Error(errSyntax)
 		return
 	}
-	switch arg := strings.ToLower(shown(args[4])); {
+	switch arg := strings.ToLower(truncateArg(args[4])); {
 	case command.Is(args[3], "pattern"):
 		c.list(commandNames(func(s *command.Spec) bool { return keyspace.Match(arg, s.Name) })...)
 	case command.Is(args[3], "aclcat"):
@@ -202,7 +202,7 @@ func (c *conn) commandList(args [][]byte) {
 
 func (c *conn) commandKeys(args [][]byte) {
 	args = args[2:]
-	switch s := named(args[:1])[0]; {
+	switch s := specsNamed(args[:1])[0]; {
 	case s == nil:
 		c.w.Error("ERR Invalid command specified")
 	case s.Keys.First == 0 && s.Keys.More == nil:

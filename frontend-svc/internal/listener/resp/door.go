@@ -76,52 +76,52 @@ func (c *Config) Configure(set *config.Set) {
 	set.Size(&c.ReplyMemory, "resp-reply-memory", "total memory for replies that Redis clients have not read yet")
 }
 
-// patience is the timeout of a batch.
-const patience = 30 * time.Second
+// batchTimeout is the timeout of a batch.
+const batchTimeout = 30 * time.Second
 
-// door is the Redis listener: the state that all its connections share.
-type door struct {
+// redisListener is the Redis listener: the state that all its connections share.
+type redisListener struct {
 	*listener.Door
 	defaultUser string
 	follower    *catalog.Follower
 	opened      time.Time
 
-	spools   spools
-	scripts  scripts
-	hub      hub
-	awaits   chan struct{}                     // semaphore for long polls at shards
-	permits  chan struct{}                     // semaphore for large replies that are not in a spool yet
-	creating [keyspace.Databases]chan struct{} // held while that database is being created
-	shared   atomic.Pointer[period]
+	spools          spools
+	scripts         scripts
+	hub             hub
+	awaits          chan struct{}                     // semaphore for long polls at shards
+	largeReplySlots chan struct{}                     // semaphore for large replies that are not in a spool yet
+	creating        [keyspace.Databases]chan struct{} // held while that database is being created
+	shared          atomic.Pointer[period]
 
 	connections, commands, batches atomic.Uint64
 	blocked                        atomic.Int64
 
 	mu      sync.Mutex // guards lines and clients
-	lines   map[lineKey]*line
+	queues  map[queueKey]*queueSet
 	clients map[*conn]client // the connections that have a session
 }
 
 // New returns a listener for Redis clients. f must be the follower that o.Catalog reads its
 // snapshots from.
 func New(cfg Config, o listener.Options, f *catalog.Follower) (*listener.Door, error) {
-	d, err := newDoor(cfg, o, f)
+	d, err := newListener(cfg, o, f)
 	if err != nil {
 		return nil, err
 	}
 	return d.Door, nil
 }
 
-func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err error) {
+func newListener(cfg Config, o listener.Options, f *catalog.Follower) (_ *redisListener, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	d := &door{
+	d := &redisListener{
 		defaultUser: cfg.DefaultUser, follower: f, opened: time.Now(), awaits: make(chan struct{}, maxAwaits),
-		permits: make(chan struct{}, permits), lines: map[lineKey]*line{}, clients: map[*conn]client{},
+		largeReplySlots: make(chan struct{}, maxLargeReplies), queues: map[queueKey]*queueSet{}, clients: map[*conn]client{},
 	}
-	d.spools.limit, d.spools.timeout, d.hub.door = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
-	d.hub.roles, d.hub.mail.limit = map[catalog.ID]*audience{}, max(int64(cfg.ReplyMemory), 2*maxLag)
+	d.spools.limit, d.spools.timeout, d.hub.listener = int64(cfg.ReplyMemory), cfg.WriteTimeout, d
+	d.hub.roles, d.hub.inboxes.limit = map[catalog.ID]*roleSubscriptions{}, max(int64(cfg.ReplyMemory), 2*maxLag)
 	for i := range d.creating {
 		d.creating[i] = make(chan struct{}, 1)
 	}
@@ -134,7 +134,7 @@ func newDoor(cfg Config, o listener.Options, f *catalog.Follower) (_ *door, err 
 	return d, nil
 }
 
-func (d *door) register(r prometheus.Registerer) {
+func (d *redisListener) register(r prometheus.Registerer) {
 	counter := func(name, help string, n *atomic.Uint64) {
 		r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(n.Load()) }))
 	}
@@ -153,19 +153,19 @@ type period struct {
 	began   time.Time
 }
 
-// bounded returns the context for a request that no single client may cancel.
-func (d *door) bounded() context.Context {
+// sharedContext returns the context for a request that no single client may cancel.
+func (d *redisListener) sharedContext() context.Context {
 	p := d.shared.Load()
 	if p == nil || time.Since(p.began) > time.Second {
 		p = &period{began: time.Now()}
-		p.Context, p.release = context.WithTimeout(d.Context(), patience)
+		p.Context, p.release = context.WithTimeout(d.Context(), batchTimeout)
 		d.shared.Store(p)
 	}
 	return p.Context
 }
 
 // awaitCatalog waits up to most for the catalog to satisfy holds, and reports whether it does.
-func (d *door) awaitCatalog(ctx context.Context, most time.Duration, holds func(*catalog.Snapshot) bool) bool {
+func (d *redisListener) awaitCatalog(ctx context.Context, most time.Duration, holds func(*catalog.Snapshot) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	for {

@@ -24,7 +24,7 @@ import (
 func TestConversations(t *testing.T) {
 	s, id := start(t), regexp.MustCompile(`id :\d+`)
 	datadriven.RunTest(t, "testdata/conversations", func(t *testing.T, d *datadriven.TestData) string {
-		p := s.stranger(t)
+		p := s.dialWithoutLogin(t)
 		if d.Cmd != "stranger" {
 			p.want("AUTH "+d.Cmd+" pencil", "+OK")
 		}
@@ -54,13 +54,13 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 		return nil, nil
 	})
 	var peers []*peer
-	for i := range places + 10 {
+	for i := range maxInFlight + 10 {
 		peers = append(peers, s.connect(t))
-		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < places { // each is sent immediately, in its own batch
+		if peers[i].send(fmt.Sprintf("SET k%d %[1]d;GET k%[1]d", i)); i < maxInFlight { // each is sent immediately, in its own batch
 			receive(t, arrived)
 		}
 	}
-	q := &s.door.line(lineKey{10, 30001}).writes
+	q := &s.listener.queuesFor(queueKey{10, 30001}).writes
 	await(t, "ten wait", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -100,7 +100,7 @@ func TestLongRepliesHoldUpNoOthers(t *testing.T) {
 	p.Write(multibulk("SET", "long", strings.Repeat("v", batchBytes)))
 	p.want("", "+OK")
 	var greedy []*peer
-	for range places + 1 {
+	for range maxInFlight + 1 {
 		g := s.connect(t)
 		g.want("GET long", "$1048576")
 		greedy = append(greedy, g)
@@ -117,7 +117,7 @@ func TestLongRepliesHoldUpNoOthers(t *testing.T) {
 	for _, g := range greedy {
 		g.send("GET long")
 	}
-	for range places {
+	for range maxInFlight {
 		receive(t, arrived)
 	}
 	p.want("GET short", "$-1")
@@ -142,7 +142,7 @@ func (s *server) permitted(f func()) {
 func TestFewLongRepliesAreUnderWay(t *testing.T) {
 	s := start(t)
 	var peers []*peer
-	for range 4 * permits {
+	for range 4 * maxLargeReplies {
 		peers = append(peers, s.connect(t))
 	}
 	arrived, pass := make(chan struct{}, len(peers)), make(chan struct{})
@@ -153,11 +153,11 @@ func TestFewLongRepliesAreUnderWay(t *testing.T) {
 	for _, p := range peers {
 		p.send("GET k")
 	}
-	for range permits {
+	for range maxLargeReplies {
 		receive(t, arrived)
 	}
-	if len(s.door.permits) != permits || len(arrived) > 0 {
-		t.Errorf("%d permits are out, and %d more replies are under way", len(s.door.permits), len(arrived))
+	if len(s.listener.largeReplySlots) != maxLargeReplies || len(arrived) > 0 {
+		t.Errorf("%d permits are out, and %d more replies are under way", len(s.listener.largeReplySlots), len(arrived))
 	}
 	close(pass)
 	for _, p := range peers {
@@ -173,7 +173,7 @@ func TestWhoWaitsHasNoPermit(t *testing.T) {
 	deaf.send("GET k")
 	blocked.send("BLPOP q 0")
 	await(t, "both wait without one", func() bool {
-		return s.door.spools.bytes.Load() > 1<<20 && s.door.blocked.Load() == 1 && len(s.door.permits) == 0
+		return s.listener.spools.bytes.Load() > 1<<20 && s.listener.blocked.Load() == 1 && len(s.listener.largeReplySlots) == 0
 	})
 }
 
@@ -232,7 +232,7 @@ func TestBlocking(t *testing.T) {
 	s := start(t)
 	p, other := s.connect(t), s.connect(t)
 	blocked := func(n int64) {
-		await(t, fmt.Sprint(n, " are blocked"), func() bool { return s.door.blocked.Load() == n })
+		await(t, fmt.Sprint(n, " are blocked"), func() bool { return s.listener.blocked.Load() == n })
 	}
 	p.want("BLPOP q 0.01;PING", "*-1", "+PONG")
 	// Replies before the blocking command are written, and commands that arrive while it blocks run
@@ -250,7 +250,7 @@ func TestBlocking(t *testing.T) {
 
 	other.send("BLPOP none 0")
 	blocked(1)
-	s.door.Leave(context.Background())
+	s.listener.Leave(context.Background())
 	other.want("", "closed")
 }
 
@@ -277,16 +277,16 @@ func TestSubscribersThatMayMissSomethingAreCutOff(t *testing.T) {
 	slow, quick, plain := s.connect(t), s.connect(t), s.connect(t)
 	slow.want("SUBSCRIBE news", "*3")
 	quick.want("PSUBSCRIBE n*", "*3")
-	h := &s.door.hub
+	h := &s.listener.hub
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
 	m := keyspace.Message{Keyspace: 30001, Channel: []byte("news"), Payload: make([]byte, 256<<10)}
-	for i := 0; s.door.Sessions() == 3 && i < 4*maxLag/len(m.Payload); i++ {
-		h.pass(f, h.view(), m)
+	for i := 0; s.listener.Sessions() == 3 && i < 4*maxLag/len(m.Payload); i++ {
+		h.distribute(f, h.view(), m)
 		quick.want("", "*4 $8 pmessage $2 n* $4 news")
 	}
-	await(t, "the slow one is gone", func() bool { return s.door.Sessions() == 2 })
+	await(t, "the slow one is gone", func() bool { return s.listener.Sessions() == 2 })
 	close(s.lost)
 	quick.want("", "closed")
 	plain.want("PING", "+PONG")
@@ -297,23 +297,23 @@ func TestAPatternThatTakesLongCostsItsSubscriber(t *testing.T) {
 	costly, plain := s.connect(t), s.connect(t)
 	costly.want("PSUBSCRIBE *["+strings.Repeat("b", 1000)+"]", "*3")
 	plain.want("PSUBSCRIBE *[0-9a-z]", "*3")
-	h := &s.door.hub
+	h := &s.listener.hub
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
-	h.pass(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(strings.Repeat("a", 100))})
+	h.distribute(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(strings.Repeat("a", 100))})
 	plain.want("", "*4 $8 pmessage")
 	costly.want("", "closed")
 }
 
 func TestAMessageOfAKeyspaceThatIsNotKnownCutsOff(t *testing.T) {
 	s := start(t)
-	p, h := s.connect(t), &s.door.hub
+	p, h := s.connect(t), &s.listener.hub
 	p.want("SUBSCRIBE news", "*3")
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
-	h.pass(f, h.view(), keyspace.Message{Keyspace: 40000, Channel: []byte("news")})
+	h.distribute(f, h.view(), keyspace.Message{Keyspace: 40000, Channel: []byte("news")})
 	p.want("", "closed")
 }
 
@@ -325,8 +325,8 @@ func TestNothingIsPoppedForWhoHasLeftWhileThereWasNoLeader(t *testing.T) {
 	p.send("BRPOP q 0")
 	p.Close()
 	began := time.Now()
-	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
-	if s.intercept(nil); time.Since(began) >= patience {
+	await(t, "it is gone", func() bool { return s.listener.Sessions() == 1 })
+	if s.intercept(nil); time.Since(began) >= batchTimeout {
 		t.Error("it was sent again to the end")
 	}
 	other.want("LLEN q", ":1")
@@ -343,7 +343,7 @@ func TestWhoHasLeftWhileThereWasNoLeaderDoesNotComeAlone(t *testing.T) {
 		return keyspace.Outcome{Stop: keyspace.Alone}.Append(nil), nil
 	})
 	io.WriteString(p, "BRPOP q 0\r\n")
-	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
+	await(t, "it is gone", func() bool { return s.listener.Sessions() == 1 })
 	other.want("LLEN q", ":1")
 }
 
@@ -351,8 +351,8 @@ func TestWhoHasLeftWhileWaitingForAPermitTakesNothing(t *testing.T) {
 	s := start(t)
 	p, other := s.connect(t), s.connect(t)
 	other.want("RPUSH q job", ":1")
-	for range permits {
-		s.door.permits <- struct{}{}
+	for range maxLargeReplies {
+		s.listener.largeReplySlots <- struct{}{}
 	}
 	refused := make(chan struct{})
 	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
@@ -364,8 +364,8 @@ func TestWhoHasLeftWhileWaitingForAPermitTakesNothing(t *testing.T) {
 	receive(t, refused)
 	<-time.After(pollTime) // simulates waiting for other clients' large replies
 	p.Close()
-	<-s.door.permits
-	await(t, "it is gone", func() bool { return s.door.Sessions() == 1 })
+	<-s.listener.largeReplySlots
+	await(t, "it is gone", func() bool { return s.listener.Sessions() == 1 })
 	other.want("LLEN q", ":1")
 }
 
@@ -388,7 +388,7 @@ func TestAUserWhoOnlyReads(t *testing.T) {
 	snap := s.catalog.Current()
 	user := &catalog.User{ID: 20001, Name: "bob", Superuser: true, SCRAM: pencil, Settings: []string{"default_transaction_read_only=on"}}
 	s.catalog.Put(catalog.Edit(snap).PutUser(user).Snapshot(snap.Version + 1))
-	s.stranger(t).want("AUTH bob pencil;SET a 1;GET a;FLUSHALL;EVAL return 0;EVALSHA x 0;PUBLISH c m;MULTI;DEL a;EXEC",
+	s.dialWithoutLogin(t).want("AUTH bob pencil;SET a 1;GET a;FLUSHALL;EVAL return 0;EVALSHA x 0;PUBLISH c m;MULTI;DEL a;EXEC",
 		"+OK", "-READONLY", "$-1", "-READONLY", "-READONLY", "-READONLY", ":0", "+OK", "-READONLY", "-EXECABORT")
 }
 
@@ -450,7 +450,7 @@ func TestADoorThatStopsAnswersWhatItHasDone(t *testing.T) {
 	p.want("", "+OK")
 	release := s.detain(p, "GET k;INCR n")
 	p.send("INCR n") // the listener never reads this command
-	go s.door.Leave(t.Context())
+	go s.listener.Leave(t.Context())
 	other.want("", "closed")
 	release()
 	replies, err := io.ReadAll(p)

@@ -16,8 +16,8 @@ const (
 	errMaxClients = "ERR max number of clients reached"
 )
 
-// tell returns the error reply for err, using Redis's message where there is one.
-func tell(err error) string {
+// errorReply returns the error reply for err, using Redis's message where there is one.
+func errorReply(err error) string {
 	switch {
 	case dberr.CodeOf(err) == dberr.InvalidPassword:
 		return errWrongPass
@@ -29,27 +29,27 @@ func tell(err error) string {
 
 // failure records an error in the metrics and returns its reply.
 func (c *conn) failure(err error) string {
-	c.door.Metrics.Failure(err)
+	c.listener.Metrics.Failure(err)
 	if errors.Is(err, dberr.Internal) {
-		c.door.Logger.Error("internal error", "remote", c.Remote, "err", err)
+		c.listener.Logger.Error("internal error", "remote", c.Remote, "err", err)
 	}
-	return tell(err)
+	return errorReply(err)
 }
 
-// turnAway is like failure for a rejected connection or login. It also closes a connection without
+// rejectLogin is like failure for a rejected connection or login. It also closes a connection without
 // a session if the listener is full or stopping.
-func (c *conn) turnAway(err error) string {
-	c.door.Metrics.Refuse(err)
+func (c *conn) rejectLogin(err error) string {
+	c.listener.Metrics.Refuse(err)
 	if c.s == nil && (err == error(listener.ErrStopping) || errors.Is(err, dberr.TooManyConnections)) {
 		c.end(listener.ErrQuiet)
 	}
-	return tell(err)
+	return errorReply(err)
 }
 
-// ofBatch converts the error of a batch to the error that its clients see. unsure means that the
+// batchError converts the error of a batch to the error that its clients see. unsure means that the
 // request was canceled or its response was malformed, so the outcome of a write is unknown. A read
 // with an unknown outcome is always safe to retry.
-func ofBatch(err error, writes, unsure bool) error {
+func batchError(err error, writes, unsure bool) error {
 	e := dberr.From(err)
 	switch unknown := e.Code.Safety() == dberr.Unknown; {
 	case writes && !unknown && (unsure || e.Code == dberr.Internal):
@@ -60,5 +60,5 @@ func ofBatch(err error, writes, unsure bool) error {
 	return err
 }
 
-// shown truncates an argument for use in an error message.
-func shown(arg []byte) string { return string(arg[:min(len(arg), 128)]) }
+// truncateArg truncates an argument for use in an error message.
+func truncateArg(arg []byte) string { return string(arg[:min(len(arg), 128)]) }

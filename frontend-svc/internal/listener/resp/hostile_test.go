@@ -38,9 +38,9 @@ func TestWhatIsNoCommand(t *testing.T) {
 		{true, "GET 'a'b\r\n", "unbalanced quotes in request"},
 		{false, "*11\r\n", "unauthenticated multibulk length"},
 		{false, "*1\r\n$16385\r\n", "unauthenticated bulk length"},
-		{false, string(multibulk(slices.Repeat([]string{long[:strangerBulk]}, 5)...)[:keptBuffer]), "unauthenticated command length"},
+		{false, string(multibulk(slices.Repeat([]string{long[:maxBulkBeforeLogin]}, 5)...)[:keptBuffer]), "unauthenticated command length"},
 	} {
-		p := s.stranger(t)
+		p := s.dialWithoutLogin(t)
 		if c.known {
 			p.want("AUTH pencil", "+OK")
 		}
@@ -63,8 +63,8 @@ func TestMemoryGrowsWithWhatHasCome(t *testing.T) {
 	p.Write(slices.Concat(set, set))
 	p.want("EXEC", "+QUEUED", "-ERR the commands and watched keys of a transaction may have at most", "-EXECABORT")
 
-	await(t, "its memory is back", func() bool { return s.door.Reserve(2 << 20) })
-	defer s.door.Reserve(-2 << 20)
+	await(t, "its memory is back", func() bool { return s.listener.Reserve(2 << 20) })
+	defer s.listener.Reserve(-2 << 20)
 	go p.Write(set)
 	p.want("", "-OOM out of memory for large commands")
 	s.connect(t).want("STRLEN k", ":1024000")
@@ -103,20 +103,20 @@ func TestClientsThatNeverRead(t *testing.T) {
 	s := start(t, func(c *Config) { c.ReplyMemory = limit })
 	p := s.connect(t)
 	p.want("SET k "+strings.Repeat("v", 10_000), "+OK")
-	flood(s.stranger(t), "GET k")
+	flood(s.dialWithoutLogin(t), "GET k")
 	first := flood(s.connect(t), "GET k")
-	await(t, "it has its share", func() bool { return s.door.spools.bytes.Load() > limit/2 })
+	await(t, "it has its share", func() bool { return s.listener.spools.bytes.Load() > limit/2 })
 	for range 4 {
 		flood(s.connect(t), "GET k")
 	}
 	receive(t, first)
 	for range 100 {
 		p.want("STRLEN k", ":10000")
-		if n := s.door.spools.bytes.Load(); n > 2*limit {
+		if n := s.listener.spools.bytes.Load(); n > 2*limit {
 			t.Fatalf("%d bytes wait", n)
 		}
 	}
-	if s.door.spools.dropped.Load() == 0 {
+	if s.listener.spools.dropped.Load() == 0 {
 		t.Error("nobody was dropped")
 	}
 }
@@ -124,7 +124,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 func TestWriteTimeoutEndsWhoNeverReads(t *testing.T) {
 	s := start(t, func(c *Config) { c.ReplyMemory, c.WriteTimeout = 1<<20, 20*time.Millisecond })
 	flood(s.connect(t), "COMMAND")
-	await(t, "it is gone", func() bool { return s.door.Sessions() == 0 })
+	await(t, "it is gone", func() bool { return s.listener.Sessions() == 0 })
 }
 
 func TestWriteTimeoutEndsWhoStopsWithinALongCommand(t *testing.T) {
@@ -138,7 +138,7 @@ func TestWriteTimeoutEndsWhoStopsWithinALongCommand(t *testing.T) {
 	go io.Copy(io.Discard, subscriber)
 	await(t, "both are gone", func() bool {
 		s.publish("news", 1) // outgoing messages do not count as progress
-		return s.door.Sessions() == 1
+		return s.listener.Sessions() == 1
 	})
 	silent.want("", "-ERR Protocol error: timed out waiting for the rest of a large command", "closed")
 	short.Write(multibulk("SET", "k", "v")[10:])
@@ -163,7 +163,7 @@ func TestSingleBytesDoNotKeepALongCommandAlive(t *testing.T) {
 
 // commands returns what a reader parses from input that arrives step bytes at a time.
 func commands(in []byte, step int) string {
-	r := reader{max: 1 << 20, known: true, reserve: func(int) bool { return true }}
+	r := reader{max: 1 << 20, loggedIn: true, reserve: func(int) bool { return true }}
 	for out := []byte(nil); ; {
 		switch args, err := r.next(); {
 		case args != nil:
@@ -171,7 +171,7 @@ func commands(in []byte, step int) string {
 		case err != nil, len(in) == 0:
 			return fmt.Sprintf("%s %v", out, err)
 		default:
-			room, _ := r.room()
+			room, _ := r.freeSpace()
 			n := copy(room, in[:min(step, len(in))])
 			r.w, in = r.w+n, in[n:]
 		}
@@ -223,7 +223,7 @@ func FuzzCommands(f *testing.F) {
 			t.Skip()
 		}
 		client := &recorded{in: bytes.NewReader(append([]byte("AUTH pencil\n"), in...))}
-		s.door.serve(s.door.NewConn(client))
+		s.listener.serve(s.listener.NewConn(client))
 		for rest := client.out.Bytes(); len(rest) > 0; {
 			reply, behind, err := resp.Cut(rest)
 			if rest = behind; err != nil || bytes.HasPrefix(reply, []byte("-ERR internal error")) {
@@ -236,7 +236,7 @@ func FuzzCommands(f *testing.F) {
 // The fast path of dispatch sends any command with a key at a fixed position to a shard, so the
 // listener's own commands must not have one.
 func TestNoOwnCommandIsTakenForAShards(t *testing.T) {
-	for name := range owns {
+	for name := range localCommands {
 		if spec := command.Lookup([]byte(name)); spec != nil && spec.Keys.First > 0 {
 			t.Error(name)
 		}
@@ -274,7 +274,7 @@ func TestARoleLeavesMemoryToOthers(t *testing.T) {
 func TestTheScriptOfADigestCountsAsALongCommand(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxMessage, c.LargeMemory = 1<<20, 1<<20 })
 	load := func(size int) string {
-		d, _ := s.door.scripts.keep(&s.door.scripts.loaded, []byte("return 1 --"+strings.Repeat("x", size)))
+		d, _ := s.listener.scripts.keep(&s.listener.scripts.loaded, []byte("return 1 --"+strings.Repeat("x", size)))
 		return fmt.Sprintf("EVALSHA %x 0", d)
 	}
 	long, short := load(1<<20-100), load(40<<10)
@@ -295,19 +295,19 @@ func TestALongListOfClientsCounts(t *testing.T) {
 	for range 25 {
 		s.connect(t).want("CLIENT SETNAME "+name+";CLIENT SETINFO lib-name "+name+";CLIENT SETINFO lib-ver "+name, "+OK", "+OK", "+OK")
 	}
-	p, all := s.connect(t), int(s.door.Config.LargeMemory)
+	p, all := s.connect(t), int(s.listener.Config.LargeMemory)
 	p.want("CLIENT LIST;PING", "$", "+PONG")
-	await(t, "its memory is back", func() bool { return s.door.Reserve(all) })
-	defer s.door.Reserve(-all)
+	await(t, "its memory is back", func() bool { return s.listener.Reserve(all) })
+	defer s.listener.Reserve(-all)
 	p.want("CLIENT LIST;CLIENT LIST TYPE pubsub", "-OOM", "$0")
 }
 
 func TestManyDescriptionsCount(t *testing.T) {
 	s := start(t)
-	p, all, many := s.connect(t), int(s.door.Config.LargeMemory), strings.Repeat(" client", 200)
+	p, all, many := s.connect(t), int(s.listener.Config.LargeMemory), strings.Repeat(" client", 200)
 	p.want("COMMAND INFO"+many+";COMMAND DOCS"+many+";PING", "*200", "*400", "+PONG")
-	await(t, "its memory is back", func() bool { return s.door.Reserve(all) })
-	defer s.door.Reserve(-all)
+	await(t, "its memory is back", func() bool { return s.listener.Reserve(all) })
+	defer s.listener.Reserve(-all)
 	p.want("COMMAND INFO"+many+";COMMAND DOCS"+many, "-OOM", "-OOM")
 	p.want("MULTI;COMMAND INFO"+many+";EXEC", "+OK", "+QUEUED", "*1 -OOM")
 	p.want("COMMAND;COMMAND DOCS", "*", "*")

@@ -37,18 +37,18 @@ var errTopics = dberr.New(dberr.ConfigurationLimitExceeded,
 // open at the leader of keyspace.Home. If the feed is lost, all subscribers are disconnected,
 // because that is the only way for them to learn that they may have missed messages.
 type hub struct {
-	door    *door
-	refused atomic.Uint64
-	mail    mail
+	listener *redisListener
+	refused  atomic.Uint64
+	inboxes  inboxMemory
 
-	telling sync.Mutex // held while sending changes to the leader; acquired before mu
+	syncMu sync.Mutex // held while sending changes to the leader; acquired before mu
 
-	mu     sync.Mutex // guards the fields below
-	topics [topicKinds]topics
-	bytes  int
-	roles  map[catalog.ID]*audience    // the roles that have subscriptions
-	untold map[keyspace.Topic]struct{} // topics whose client count the leader has not received
-	feed   *feed                       // nil if no feed is open
+	mu       sync.Mutex // guards the fields below
+	topics   [topicKinds]topics
+	bytes    int
+	roles    map[catalog.ID]*roleSubscriptions // the roles that have subscriptions
+	unsynced map[keyspace.Topic]struct{}       // topics whose client count the leader has not received
+	feed     *feed                             // nil if no feed is open
 }
 
 const topicKinds = keyspace.ShardChannel + 1
@@ -83,8 +83,8 @@ func (t *topics) with(names []string) int {
 	return n
 }
 
-// audience holds the subscriptions of one role's clients.
-type audience struct {
+// roleSubscriptions holds the subscriptions of one role's clients.
+type roleSubscriptions struct {
 	user     *security.Role
 	bytes    int
 	patterns topics
@@ -96,9 +96,9 @@ type audience struct {
 }
 
 type feed struct {
-	id   uint64
-	stop context.CancelFunc
-	told uint64 // see plan.Feed.Number; guarded by hub.telling
+	id         uint64
+	stop       context.CancelFunc
+	syncNumber uint64 // see plan.Feed.Number; guarded by hub.telling
 }
 
 func (h *hub) size() int64 {
@@ -112,7 +112,7 @@ func (h *hub) size() int64 {
 func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	a := cmp.Or(h.roles[c.user.ID], new(audience))
+	a := cmp.Or(h.roles[c.user.ID], new(roleSubscriptions))
 	size := 0
 	for _, name := range names {
 		size += len(name) + topicOverhead
@@ -133,7 +133,7 @@ func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
 	a := h.roles[c.user.ID]
 	if a == nil {
-		a = &audience{user: c.user}
+		a = &roleSubscriptions{user: c.user}
 		h.roles[c.user.ID] = a
 	}
 	if h.topics[kind].put(name, c); kind == keyspace.Pattern {
@@ -145,7 +145,7 @@ func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
 
 // leave removes a subscription that is charged to a, and returns false if it does not exist. The
 // caller holds h.mu.
-func (h *hub) leave(c *conn, a *audience, kind keyspace.TopicKind, name string) bool {
+func (h *hub) leave(c *conn, a *roleSubscriptions, kind keyspace.TopicKind, name string) bool {
 	if _, ok := h.topics[kind][name][c]; !ok {
 		return false
 	}
@@ -190,30 +190,30 @@ func (h *hub) remove(c *conn, kind keyspace.TopicKind, names []string) {
 
 // changed marks a topic for the next syncSubscriptions. The caller holds h.mu.
 func (h *hub) changed(kind keyspace.TopicKind, name string) {
-	if h.untold == nil {
-		h.untold = map[keyspace.Topic]struct{}{}
+	if h.unsynced == nil {
+		h.unsynced = map[keyspace.Topic]struct{}{}
 	}
-	h.untold[keyspace.Topic{Kind: kind, Name: name}] = struct{}{}
+	h.unsynced[keyspace.Topic{Kind: kind, Name: name}] = struct{}{}
 }
 
-func (h *hub) ask(ctx context.Context, op plan.Feed) ([]byte, error) {
-	return h.door.Gateway.Keyspace(ctx, &rpcclient.KeyspaceRequest{Op: &op})
+func (h *hub) sendFeedOp(ctx context.Context, op plan.Feed) ([]byte, error) {
+	return h.listener.Gateway.Keyspace(ctx, &rpcclient.KeyspaceRequest{Op: &op})
 }
 
-// tell sends all pending subscription changes, including those of other clients, to the leader. It
+// syncSubscriptions sends all pending subscription changes, including those of other clients, to the leader. It
 // opens or closes the feed as needed. When it returns, either the leader has the changes or the
 // subscribers were disconnected.
-func (h *hub) tell() (err error) {
-	h.telling.Lock()
-	defer h.telling.Unlock()
+func (h *hub) syncSubscriptions() (err error) {
+	h.syncMu.Lock()
+	defer h.syncMu.Unlock()
 	h.mu.Lock()
-	f, data, unused := h.feed, h.takeUntold(), h.bytes == 0
+	f, data, unused := h.feed, h.takeUnsynced(), h.bytes == 0
 	var taking context.Context
 	if unused {
 		h.feed = nil
 	} else if f == nil {
 		f = &feed{id: rand.Uint64()}
-		taking, f.stop = context.WithCancel(h.door.Context())
+		taking, f.stop = context.WithCancel(h.listener.Context())
 		h.feed = f
 	}
 	h.mu.Unlock()
@@ -224,49 +224,49 @@ func (h *hub) tell() (err error) {
 	case unused:
 		return nil
 	case taking != nil:
-		if _, err = h.ask(h.door.bounded(), plan.Feed{Verb: plan.FeedOpen, ID: f.id}); err == nil {
-			p := &past{now: h.view(), dropped: map[catalog.ID]view{}}
+		if _, err = h.sendFeedOp(h.listener.sharedContext(), plan.Feed{Verb: plan.FeedOpen, ID: f.id}); err == nil {
+			p := &catalogHistory{now: h.view(), dropped: map[catalog.ID]view{}}
 			go func() {
-				err := panics.Catch(func() error { return h.take(taking, f, p) })
-				panics.Log(h.door.Logger, "the delivery of published messages", err)
-				h.lose(f, err)
+				err := panics.Catch(func() error { return h.pollFeed(taking, f, p) })
+				panics.Log(h.listener.Logger, "the delivery of published messages", err)
+				h.disconnectAll(f, err)
 			}()
 		}
 	}
 	for ; err == nil && len(data) > 0; data = data[1:] {
-		f.told++
-		_, err = h.ask(h.door.bounded(), plan.Feed{Verb: plan.FeedSubscribe, ID: f.id, Number: f.told, Data: data[0]})
+		f.syncNumber++
+		_, err = h.sendFeedOp(h.listener.sharedContext(), plan.Feed{Verb: plan.FeedSubscribe, ID: f.id, Number: f.syncNumber, Data: data[0]})
 	}
 	if err != nil {
-		h.lose(f, err)
+		h.disconnectAll(f, err)
 	}
 	return err
 }
 
-// takeUntold encodes and clears the pending changes, split into one chunk per request. The caller
+// takeUnsynced encodes and clears the pending changes, split into one chunk per request. The caller
 // holds h.mu.
-func (h *hub) takeUntold() (data [][]byte) {
-	for t := range h.untold {
+func (h *hub) takeUnsynced() (data [][]byte) {
+	for t := range h.unsynced {
 		if len(data) == 0 || len(data[len(data)-1]) > batchBytes {
 			data = append(data, nil)
 		}
 		last := &data[len(data)-1]
 		*last = keyspace.Subscription{Topic: t, Clients: len(h.topics[t.Kind][t.Name])}.Append(*last)
 	}
-	h.untold = nil
+	h.unsynced = nil
 	return data
 }
 
 // close closes a feed. If the request does not reach the leader, the feed expires there later.
 func (h *hub) close(f *feed) {
 	f.stop()
-	ctx, cancel := context.WithTimeout(h.door.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(h.listener.Context(), time.Second)
 	defer cancel()
-	_, _ = h.ask(ctx, plan.Feed{Verb: plan.FeedClose, ID: f.id})
+	_, _ = h.sendFeedOp(ctx, plan.Feed{Verb: plan.FeedClose, ID: f.id})
 }
 
-// lose disconnects all subscribers, unless f is no longer the current feed.
-func (h *hub) lose(f *feed, why error) {
+// disconnectAll disconnects all subscribers, unless f is no longer the current feed.
+func (h *hub) disconnectAll(f *feed, why error) {
 	h.mu.Lock()
 	if h.feed != f {
 		h.mu.Unlock()
@@ -281,31 +281,31 @@ func (h *hub) lose(f *feed, why error) {
 		h.topics[kind] = nil
 	}
 	clear(h.roles)
-	h.feed, h.untold, h.bytes = nil, nil, 0
+	h.feed, h.unsynced, h.bytes = nil, nil, 0
 	h.mu.Unlock()
-	h.door.Logger.Info("disconnecting subscribers because they may have missed messages", "err", why)
+	h.listener.Logger.Info("disconnecting subscribers because they may have missed messages", "err", why)
 	h.close(f)
 }
 
-// take polls the feed and distributes its messages until the feed ends.
-func (h *hub) take(ctx context.Context, f *feed, p *past) error {
+// pollFeed polls the feed and distributes its messages until the feed ends.
+func (h *hub) pollFeed(ctx context.Context, f *feed, p *catalogHistory) error {
 	var known catalog.ID // the keyspace of the last message
 	for taken := uint64(0); ; {
-		bounded, cancel := context.WithTimeout(ctx, patience)
-		data, err := h.ask(bounded, plan.Feed{Verb: plan.FeedTake, ID: f.id, Taken: taken, Wait: awaitTime})
+		bounded, cancel := context.WithTimeout(ctx, batchTimeout)
+		data, err := h.sendFeedOp(bounded, plan.Feed{Verb: plan.FeedTake, ID: f.id, Taken: taken, Wait: awaitTime})
 		cancel()
-		p.follow(h)
+		p.refresh(h)
 		for taken += uint64(len(data)); err == nil && len(data) > 0; {
 			var m keyspace.Message
 			if m, data, err = keyspace.NextMessage(data); err != nil {
 				break
 			}
-			if m.Keyspace != known && p.of(m.Keyspace).snap.Collection(m.Keyspace) == nil { // the keyspace may have just been created
-				h.door.awaitCatalog(ctx, time.Second, func(s *catalog.Snapshot) bool { return s.Collection(m.Keyspace) != nil })
+			if m.Keyspace != known && p.viewFor(m.Keyspace).snap.Collection(m.Keyspace) == nil { // the keyspace may have just been created
+				h.listener.awaitCatalog(ctx, time.Second, func(s *catalog.Snapshot) bool { return s.Collection(m.Keyspace) != nil })
 			}
 			known = m.Keyspace
-			p.follow(h)
-			h.pass(f, p.of(m.Keyspace), m)
+			p.refresh(h)
+			h.distribute(f, p.viewFor(m.Keyspace), m)
 		}
 		if err != nil {
 			return err
@@ -313,13 +313,13 @@ func (h *hub) take(ctx context.Context, f *feed, p *past) error {
 	}
 }
 
-// pass queues a message for its subscribers, which share one copy. Subscribers without the
+// distribute queues a message for its subscribers, which share one copy. Subscribers without the
 // privilege to receive it are not affected in any way, because even a disconnect would reveal
 // something about the channel name.
-func (h *hub) pass(f *feed, v view, m keyspace.Message) {
+func (h *hub) distribute(f *feed, v view, m keyspace.Message) {
 	m.Channel, m.Payload = bytes.Clone(m.Channel), bytes.Clone(m.Payload)
-	p := &parcel{Message: m, number: h.mail.numbers.Add(1)}
-	defer h.door.trimMail()
+	p := &sharedMessage{Message: m, number: h.inboxes.numbers.Add(1)}
+	defer h.listener.trimInboxes()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.feed != f {
@@ -330,23 +330,23 @@ func (h *hub) pass(f *feed, v view, m keyspace.Message) {
 		kind = keyspace.ShardChannel
 	}
 	for c := range h.topics[kind][string(m.Channel)] {
-		if c.sub.among.hears(v, m.Keyspace) {
-			c.post(letter{parcel: p, by: keyspace.Topic{Kind: kind}})
+		if c.sub.among.mayReceive(v, m.Keyspace) {
+			c.queueMessage(delivery{sharedMessage: p, by: keyspace.Topic{Kind: kind}})
 		}
 	}
 	if m.Sharded || len(h.topics[keyspace.Pattern]) == 0 {
 		return
 	}
 	for _, a := range h.roles {
-		if len(a.patterns) > 0 && a.hears(v, m.Keyspace) {
-			a.compare(p)
+		if len(a.patterns) > 0 && a.mayReceive(v, m.Keyspace) {
+			a.matchPatterns(p)
 		}
 	}
 }
 
-// compare queues a message for the clients whose patterns match it, and disconnects clients whose
+// matchPatterns queues a message for the clients whose patterns match it, and disconnects clients whose
 // patterns are too expensive to match. The caller holds hub.mu.
-func (a *audience) compare(m *parcel) {
+func (a *roleSubscriptions) matchPatterns(m *sharedMessage) {
 	var effort keyspace.Effort
 	for pattern, clients := range a.patterns {
 		if may, sure := effort.Concerns(pattern, m.Channel); !sure {
@@ -355,15 +355,15 @@ func (a *audience) compare(m *parcel) {
 			}
 		} else if may {
 			for c := range clients {
-				c.post(letter{parcel: m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
+				c.queueMessage(delivery{sharedMessage: m, by: keyspace.Topic{Kind: keyspace.Pattern, Name: pattern}})
 			}
 		}
 	}
 }
 
-// hears returns false if the role is known to lack the privilege to receive a keyspace's messages.
+// mayReceive returns false if the role is known to lack the privilege to receive a keyspace's messages.
 // The caller holds hub.mu.
-func (a *audience) hears(v view, id catalog.ID) bool {
+func (a *roleSubscriptions) mayReceive(v view, id catalog.ID) bool {
 	if a.snap != v.snap || a.keyspace != id {
 		role, space := v.rights.Known(a.user.Name, a.user.ID), v.snap.Collection(id)
 		a.snap, a.keyspace = v.snap, id
@@ -380,25 +380,25 @@ type view struct {
 }
 
 func (h *hub) view() view {
-	snap := h.door.Catalog()
-	return view{snap: snap, rights: h.door.Logins.Rights(snap)}
+	snap := h.listener.Catalog()
+	return view{snap: snap, rights: h.listener.Logins.Rights(snap)}
 }
 
-// past holds the current view, and the last view of each recently dropped keyspace, whose messages
+// catalogHistory holds the current view, and the last view of each recently dropped keyspace, whose messages
 // may still arrive.
-type past struct {
+type catalogHistory struct {
 	now     view
 	dropped map[catalog.ID]view
 }
 
-// follow updates p to the current catalog.
-func (p *past) follow(h *hub) {
-	if h.door.Catalog() == p.now.snap {
+// refresh updates p to the current catalog.
+func (p *catalogHistory) refresh(h *hub) {
+	if h.listener.Catalog() == p.now.snap {
 		return
 	}
 	before := p.now
 	p.now, before.ended = h.view(), time.Now()
-	maps.DeleteFunc(p.dropped, func(_ catalog.ID, v view) bool { return before.ended.Sub(v.ended) > patience })
+	maps.DeleteFunc(p.dropped, func(_ catalog.ID, v view) bool { return before.ended.Sub(v.ended) > batchTimeout })
 	for _, c := range before.snap.AllCollections() {
 		if c.Engine == catalog.Keyspace && p.now.snap.Collection(c.ID) == nil {
 			p.dropped[c.ID] = before
@@ -406,8 +406,8 @@ func (p *past) follow(h *hub) {
 	}
 }
 
-// of returns the view that decides which roles receive the messages of a keyspace.
-func (p *past) of(id catalog.ID) view {
+// viewFor returns the view that decides which roles receive the messages of a keyspace.
+func (p *catalogHistory) viewFor(id catalog.ID) view {
 	if v, ok := p.dropped[id]; ok && p.now.snap.Collection(id) == nil {
 		return v
 	}

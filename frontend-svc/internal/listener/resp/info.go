@@ -28,14 +28,14 @@ var sections = []struct {
 }{
 	{"Server", (*conn).serverInfo},
 	{"Clients", func(c *conn) []any {
-		return []any{"connected_clients", c.door.Sessions(), "maxclients", c.door.Config.MaxConnections, "blocked_clients", c.door.blocked.Load()}
+		return []any{"connected_clients", c.listener.Sessions(), "maxclients", c.listener.Config.MaxConnections, "blocked_clients", c.listener.blocked.Load()}
 	}},
 	{"Memory", memoryInfo},
 	{"Persistence", func(*conn) []any {
 		return []any{"loading", 0, "async_loading", 0, "rdb_bgsave_in_progress", 0, "aof_enabled", 1, "aof_rewrite_in_progress", 0}
 	}},
 	{"Stats", func(c *conn) []any {
-		return []any{"total_connections_received", c.door.connections.Load(), "total_commands_processed", c.door.commands.Load(), "evicted_keys", 0}
+		return []any{"total_connections_received", c.listener.connections.Load(), "total_commands_processed", c.listener.commands.Load(), "evicted_keys", 0}
 	}},
 	{"Replication", func(*conn) []any { return []any{"role", "master", "connected_slaves", 0} }},
 	{"Cluster", func(*conn) []any { return []any{"cluster_enabled", 0} }},
@@ -54,8 +54,8 @@ func (c *conn) info(args [][]byte) {
 	all := len(args) == 1 || asked("default") || asked("all") || asked("everything")
 	if !asked("keyspace") {
 		var cancel context.CancelFunc
-		c.hurry, cancel = context.WithTimeout(c.Context(), countTime)
-		defer func() { cancel(); c.hurry = nil }()
+		c.requestCtx, cancel = context.WithTimeout(c.Context(), countTime)
+		defer func() { cancel(); c.requestCtx = nil }()
 	}
 	var parts []string
 	for _, s := range sections {
@@ -77,7 +77,7 @@ func (c *conn) port() string {
 }
 
 func (c *conn) serverInfo() []any {
-	up := int64(time.Since(c.door.opened).Seconds())
+	up := int64(time.Since(c.listener.opened).Seconds())
 	return []any{
 		"redis_version", redisVersion, "nodedb_version", product.Version, "redis_mode", "standalone", "os", runtime.GOOS + " " + runtime.GOARCH,
 		"arch_bits", strconv.IntSize, "process_id", os.Getpid(), "tcp_port", c.port(), "server_time_usec", clock.Now().UnixMicro(),
@@ -105,7 +105,7 @@ func (c *conn) keyspaceInfo() (fields []any) {
 		if t.rights&catalog.SelectRight == 0 {
 			continue
 		}
-		head, rest, _ := resp.Next(c.ask(t, keyspace.AppendCommand(nil, keyspace.Census), false))
+		head, rest, _ := resp.Next(c.executeInternal(t, keyspace.AppendCommand(nil, keyspace.Census), false))
 		if head.Kind != '*' {
 			break // the other databases would take as long to fail
 		}
@@ -138,7 +138,7 @@ func (c *conn) wait(args [][]byte) {
 	case timeout < 0:
 		c.w.Error("ERR timeout is negative")
 	default:
-		spread := c.look(&c.db) && c.db.space.Spread
+		spread := c.resolveTarget(&c.db) && c.db.space.Spread
 		var others []int
 		for _, s := range c.db.snap.Shards() {
 			if spread || s.First == keyspace.Home {

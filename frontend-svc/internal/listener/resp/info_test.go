@@ -20,7 +20,7 @@ func TestInfoDoesNotWaitUntilKeysAreCounted(t *testing.T) {
 	})
 	began := time.Now()
 	p.send("INFO")
-	if got := p.next(); !strings.Contains(got, "loading:0") || time.Since(began) >= patience {
+	if got := p.next(); !strings.Contains(got, "loading:0") || time.Since(began) >= batchTimeout {
 		t.Errorf("after %v INFO says %q", time.Since(began), got)
 	}
 	s.intercept(nil)
@@ -42,7 +42,7 @@ func TestInfoDoesNotWaitForALeader(t *testing.T) {
 	p, began := s.connect(t), time.Now()
 	s.stuck.Store(true)
 	p.send("INFO")
-	if got := p.next(); !strings.Contains(got, "loading:0") || time.Since(began) >= patience/2 {
+	if got := p.next(); !strings.Contains(got, "loading:0") || time.Since(began) >= batchTimeout/2 {
 		t.Errorf("after %v INFO says %q", time.Since(began), got)
 	}
 }

@@ -14,33 +14,33 @@ import (
 )
 
 const (
-	// places is the maximum number of batches in flight per queue.
-	places = 2
+	// maxInFlight is the maximum number of batches in flight per queue.
+	maxInFlight = 2
 	// batchBytes is the size limit of a pipeline segment and of a batch. A larger command is sent by
 	// itself.
-	batchBytes = 1 << 20
-	maxLines   = 4096
+	batchBytes   = 1 << 20
+	maxQueueSets = 4096
 )
 
-type lineKey struct{ user, keyspace catalog.ID }
+type queueKey struct{ user, keyspace catalog.ID }
 
-// line holds the batching queues of one user and keyspace. Read-only segments have their own queue,
+// queueSet holds the batching queues of one user and keyspace. Read-only segments have their own queue,
 // so that they do not wait for the disk. Segments of clients with large replies are sent one per
 // batch, because a shard defers everything that follows a large reply.
-type line struct{ reads, writes, bulky queue }
+type queueSet struct{ reads, writes, bulky queue }
 
-// line returns the batching queues for a user and keyspace. An evicted entry is safe to use; its
+// queuesFor returns the batching queues for a user and keyspace. An evicted entry is safe to use; its
 // batches are just smaller.
-func (d *door) line(key lineKey) *line {
+func (d *redisListener) queuesFor(key queueKey) *queueSet {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	l := d.lines[key]
+	l := d.queues[key]
 	if l == nil {
-		if len(d.lines) >= maxLines {
-			clear(d.lines)
+		if len(d.queues) >= maxQueueSets {
+			clear(d.queues)
 		}
-		l = new(line)
-		d.lines[key] = l
+		l = new(queueSet)
+		d.queues[key] = l
 	}
 	return l
 }
@@ -81,22 +81,22 @@ func (d *door) line(key lineKey) *line {
 //   - The listener never resends a write whose outcome is unknown. The client receives an UNKNOWN
 //     error.
 type queue struct {
-	lonely atomic.Uint32 // batches since the last one with several segments
+	singleBatches atomic.Uint32 // batches since the last one with several segments
 
-	mu      sync.Mutex // guards taken and waiting
-	taken   int        // batches in flight
-	waiting []*ticket
+	mu       sync.Mutex // guards taken and waiting
+	inFlight int        // batches in flight
+	waiting  []*batchEntry
 }
 
-// ticket is a pipeline segment that is queued or in flight. From when it is queued until its
+// batchEntry is a pipeline segment that is queued or in flight. From when it is queued until its
 // connection is woken, only the sender of the batch may access it.
-type ticket struct {
+type batchEntry struct {
 	keyspace.Turn
-	ctx           context.Context // the client's context
-	to            *target
-	writes, alone bool
-	bulky         bool // the client's last replies were large
-	company       bool // the client's last batch included other clients
+	ctx               context.Context // the client's context
+	to                *target
+	writes, unbatched bool
+	bulky             bool // the client's last replies were large
+	sharedLast        bool // the client's last batch included other clients
 
 	wake    chan bool // true: become the sender; false: outcome and err are set
 	outcome keyspace.Outcome
@@ -105,7 +105,7 @@ type ticket struct {
 
 // batch holds the reusable buffers of one request.
 type batch struct {
-	tickets []*ticket
+	entries []*batchEntry
 	buf     []byte
 	op      plan.KeyspaceRun
 	req     rpcclient.KeyspaceRequest
@@ -113,64 +113,64 @@ type batch struct {
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-// share executes a segment in a shared batch, and returns when t has its outcome.
-func (d *door) share(t *ticket) {
-	q := &t.to.line.reads
+// sendBatched executes a segment in a shared batch, and returns when t has its outcome.
+func (d *redisListener) sendBatched(t *batchEntry) {
+	q := &t.to.queues.reads
 	if t.bulky {
-		q = &t.to.line.bulky
+		q = &t.to.queues.bulky
 	} else if t.writes {
-		q = &t.to.line.writes
+		q = &t.to.queues.writes
 	}
 	if !q.enter(t) && !<-t.wake {
 		return
 	}
-	if q.crowded() {
+	if q.shouldYield() {
 		runtime.Gosched()
 	}
 	b := batches.Get().(*batch)
-	b.tickets = q.gather(append(b.tickets, t))
-	t.company = len(b.tickets) > 1
+	b.entries = q.gather(append(b.entries, t))
+	t.sharedLast = len(b.entries) > 1
 	defer func() { // also runs after a panic, which must end only this connection
 		q.leave()
-		for _, other := range b.tickets[1:] {
-			other.company = true
+		for _, other := range b.entries[1:] {
+			other.sharedLast = true
 			other.wake <- false
 		}
 		b.release()
 	}()
-	d.send(d.bounded(), b)
+	d.sendBatch(d.sharedContext(), b)
 }
 
-// sendAlone executes a segment unbatched. The request may wait at the shard, and is canceled with
+// sendUnbatched executes a segment unbatched. The request may wait at the shard, and is canceled with
 // the client's context.
-func (d *door) sendAlone(t *ticket) {
-	ctx, cancel := context.WithTimeout(t.ctx, patience)
+func (d *redisListener) sendUnbatched(t *batchEntry) {
+	ctx, cancel := context.WithTimeout(t.ctx, batchTimeout)
 	defer cancel()
-	d.send(ctx, &batch{tickets: []*ticket{t}})
+	d.sendBatch(ctx, &batch{entries: []*batchEntry{t}})
 }
 
 // enter returns true if the caller may send a batch now. Otherwise it queues t.
-func (q *queue) enter(t *ticket) bool {
+func (q *queue) enter(t *batchEntry) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.taken < places {
-		q.taken++
+	if q.inFlight < maxInFlight {
+		q.inFlight++
 		return true
 	}
 	q.waiting = append(q.waiting, t)
 	return false
 }
 
-// crowded reports whether the sender should yield the processor so that other clients can join its
+// shouldYield reports whether the sender should yield the processor so that other clients can join its
 // batch. A read served in the same process never blocks, so it would otherwise never be batched. If
 // recent batches had only one segment, the sender rarely yields, which keeps a single client fast.
-func (q *queue) crowded() bool {
-	n := q.lonely.Add(1)
+func (q *queue) shouldYield() bool {
+	n := q.singleBatches.Add(1)
 	return n <= 8 || n%32 == 0
 }
 
 // gather appends waiting segments to a batch that has one segment, as long as they fit.
-func (q *queue) gather(tickets []*ticket) []*ticket {
+func (q *queue) gather(tickets []*batchEntry) []*batchEntry {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	size := len(tickets[0].Commands)
@@ -182,7 +182,7 @@ func (q *queue) gather(tickets []*ticket) []*ticket {
 	}
 	if len(tickets) > 1 {
 		q.waiting = slices.Delete(q.waiting, 0, len(tickets)-1)
-		q.lonely.Store(0)
+		q.singleBatches.Store(0)
 	}
 	return tickets
 }
@@ -191,19 +191,19 @@ func (q *queue) leave() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) == 0 {
-		q.taken--
+		q.inFlight--
 		return
 	}
 	q.waiting[0].wake <- true
 	q.waiting = slices.Delete(q.waiting, 0, 1)
 }
 
-// send sends a batch and stores an outcome or an error in each of its entries. It leaves out the
+// sendBatch sends a batch and stores an outcome or an error in each of its entries. It leaves out the
 // segments of disconnected clients.
-func (d *door) send(ctx context.Context, b *batch) {
-	first, to := b.tickets[0], b.tickets[0].to
+func (d *redisListener) sendBatch(ctx context.Context, b *batch) {
+	first, to := b.entries[0], b.entries[0].to
 	buf := b.buf
-	for _, t := range b.tickets {
+	for _, t := range b.entries {
 		if t.err = t.ctx.Err(); t.err != nil {
 			continue
 		}
@@ -215,32 +215,32 @@ func (d *door) send(ctx context.Context, b *batch) {
 		return
 	}
 	d.batches.Add(1)
-	b.op = plan.KeyspaceRun{Table: to.table(), Batch: buf, Writes: first.writes, Alone: first.alone}
+	b.op = plan.KeyspaceRun{Table: to.table(), Batch: buf, Writes: first.writes, Alone: first.unbatched}
 	b.req = rpcclient.KeyspaceRequest{Op: &b.op, User: to.role.Name, Catalog: to.snap.Version}
 	b.buf = nil // a canceled request may still be reading the buffer
 	answer, err := d.Gateway.Keyspace(ctx, &b.req)
 	if err == nil {
 		b.buf = buf
 	} else {
-		err = ofBatch(err, first.writes, ctx.Err() != nil)
+		err = batchError(err, first.writes, ctx.Err() != nil)
 	}
-	for _, t := range b.tickets {
+	for _, t := range b.entries {
 		if t.err != errUnanswered {
 			continue
 		}
 		if err == nil {
-			if t.outcome, answer, err = keyspace.NextOutcome(answer); err != nil || !t.fits() {
-				err = ofBatch(keyspace.ErrMalformed, first.writes, true)
+			if t.outcome, answer, err = keyspace.NextOutcome(answer); err != nil || !t.outcomeIsValid() {
+				err = batchError(keyspace.ErrMalformed, first.writes, true)
 			}
 		}
 		t.err = err
 	}
 }
 
-var errUnanswered = ofBatch(keyspace.ErrMalformed, true, true)
+var errUnanswered = batchError(keyspace.ErrMalformed, true, true)
 
-// fits reports whether the outcome is consistent with the length of the segment.
-func (t *ticket) fits() bool {
+// outcomeIsValid reports whether the outcome is consistent with the length of the segment.
+func (t *batchEntry) outcomeIsValid() bool {
 	if t.outcome.Stop == keyspace.Finished {
 		return t.outcome.Done == len(t.Commands)
 	}
@@ -251,8 +251,8 @@ func (b *batch) release() {
 	if b.buf == nil {
 		return
 	}
-	clear(b.tickets)
-	*b = batch{tickets: b.tickets[:0], buf: b.buf[:0]}
+	clear(b.entries)
+	*b = batch{entries: b.entries[:0], buf: b.buf[:0]}
 	if cap(b.buf) <= 2*batchBytes {
 		batches.Put(b)
 	}

@@ -23,10 +23,10 @@ func (c *conn) logIn(user, secret string) error {
 		if _, key := security.KeyName(secret); key || issuer.IsToken(secret) {
 			user = ""
 		} else {
-			user = c.door.defaultUser
+			user = c.listener.defaultUser
 		}
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), c.door.Config.StartTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), c.listener.Config.StartTimeout)
 	defer cancel()
 	login, err := c.Login(ctx, user, secret)
 	if err == nil {
@@ -38,14 +38,14 @@ func (c *conn) logIn(user, secret string) error {
 	if c.s != nil {
 		c.CloseSession(c.s)
 	}
-	c.s, c.user, c.in.known, c.db.snap = c.NewSession(), login.Role, true, nil
+	c.s, c.user, c.in.loggedIn, c.db.snap = c.NewSession(), login.Role, true, nil
 	if c.sub.total > 0 {
-		c.door.hub.move(c)
+		c.listener.hub.move(c)
 	}
 	if c.Started(); c.about.name != "" {
 		c.s.Name(c.about.name)
 	}
-	c.show()
+	c.publishClientInfo()
 	return nil
 }
 
@@ -56,13 +56,13 @@ func (c *conn) logOut() {
 	if c.s == nil {
 		return
 	}
-	c.door.mu.Lock()
-	delete(c.door.clients, c)
-	c.door.mu.Unlock()
+	c.listener.mu.Lock()
+	delete(c.listener.clients, c)
+	c.listener.mu.Unlock()
 	c.CloseSession(c.s)
 	c.Logout()
 	c.leaveTopics()
-	c.s, c.user, c.in.known = nil, nil, false
+	c.s, c.user, c.in.loggedIn = nil, nil, false
 }
 
 func (c *conn) auth(args [][]byte) {
@@ -75,20 +75,20 @@ func (c *conn) auth(args [][]byte) {
 		user = string(args[1])
 	}
 	if err := c.logIn(user, string(args[len(args)-1])); err != nil {
-		c.w.Error(c.turnAway(err))
+		c.w.Error(c.rejectLogin(err))
 		return
 	}
 	c.w.OK()
 }
 
 func (c *conn) hello(args [][]byte) {
-	version, refusal := c.greet(args[1:])
+	version, refusal := c.applyHelloArgs(args[1:])
 	if refusal != "" {
 		c.w.Error(refusal)
 		return
 	}
 	c.w.V3 = version == 3
-	c.show()
+	c.publishClientInfo()
 	c.w.Map(7)
 	c.strings("server", "redis", "version", redisVersion, "proto")
 	c.w.Int(version)
@@ -98,8 +98,8 @@ func (c *conn) hello(args [][]byte) {
 	c.w.Array(0)
 }
 
-// greet applies the arguments of HELLO, and returns the protocol version or an error reply.
-func (c *conn) greet(args [][]byte) (version int64, refusal string) {
+// applyHelloArgs applies the arguments of HELLO, and returns the protocol version or an error reply.
+func (c *conn) applyHelloArgs(args [][]byte) (version int64, refusal string) {
 	if version = c.protocol(); len(args) > 0 {
 		var ok bool
 		if version, ok = resp.ParseInt(args[0]); !ok {
@@ -117,12 +117,12 @@ func (c *conn) greet(args [][]byte) (version int64, refusal string) {
 		case command.Is(args[0], "setname") && len(args) >= 2:
 			name, args = args[1:2], args[2:]
 		default:
-			return 0, "ERR Syntax error in HELLO option '" + shown(args[0]) + "'"
+			return 0, "ERR Syntax error in HELLO option '" + truncateArg(args[0]) + "'"
 		}
 	}
 	if auth != nil {
 		if err := c.logIn(string(auth[0]), string(auth[1])); err != nil {
-			return 0, c.turnAway(err)
+			return 0, c.rejectLogin(err)
 		}
 	}
 	switch {
@@ -145,7 +145,7 @@ func (c *conn) protocol() int64 {
 // reset returns the connection to its initial state, so the client has to log in again.
 func (c *conn) reset([][]byte) {
 	if c.s != nil {
-		c.loginBy = time.Now().Add(c.door.Config.StartTimeout)
+		c.loginBy = time.Now().Add(c.listener.Config.StartTimeout)
 	}
 	c.logOut()
 	c.unmute()

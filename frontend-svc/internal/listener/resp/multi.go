@@ -17,7 +17,7 @@ type transaction struct {
 	queued  []byte // the commands as the client sent them
 
 	watches []byte // a keyspace.Unchanged command for each watched key
-	watched place
+	watched keyspaceName
 	in      catalog.ID // the ID of the watched keyspace at the time of WATCH
 	unsure  bool       // a WATCH failed, so its keys count as changed
 
@@ -28,7 +28,7 @@ const errAbort = "EXECABORT Transaction discarded because of: "
 
 // refuse writes the error reply for a command that is rejected before execution. Inside MULTI this
 // aborts the transaction.
-func (c *conn) refuse(o *own, reply string) {
+func (c *conn) refuse(o *localCommand, reply string) {
 	switch {
 	case o != nil && o.name == "exec":
 		c.discardAll()
@@ -42,8 +42,8 @@ func (c *conn) refuse(o *own, reply string) {
 	c.w.Error(reply)
 }
 
-// hold reserves memory for a transaction of the given size, or returns an error reply.
-func (c *conn) hold(size int) (refusal string) {
+// reserveTxnMemory reserves memory for a transaction of the given size, or returns an error reply.
+func (c *conn) reserveTxnMemory(size int) (refusal string) {
 	if size > c.in.max {
 		return fmt.Sprintf("ERR the commands and watched keys of a transaction may have at most %d bytes", c.in.max)
 	}
@@ -58,7 +58,7 @@ func (c *conn) hold(size int) (refusal string) {
 
 func (c *conn) discardAll() {
 	c.Reserve(-c.txn.reserved)
-	c.txn = transaction{queued: emptied(c.txn.queued), watches: emptied(c.txn.watches)}
+	c.txn = transaction{queued: resetBuffer(c.txn.queued), watches: resetBuffer(c.txn.watches)}
 }
 
 func (c *conn) multi([][]byte) {
@@ -80,25 +80,25 @@ func (c *conn) discard([][]byte) {
 }
 
 // enqueue queues a command between MULTI and EXEC.
-func (c *conn) enqueue(o *own, spec *command.Spec, args [][]byte) {
+func (c *conn) enqueue(o *localCommand, spec *command.Spec, args [][]byte) {
 	refusal := ""
 	switch {
 	case o == nil:
-		if c.look(&c.db) && spec.Does.Needs()&^c.db.rights != 0 {
+		if c.resolveTarget(&c.db) && spec.Does.Needs()&^c.db.rights != 0 {
 			refusal = command.Forbidden(spec.Name)
 		}
-	case o.name == "flushall" && c.db.number >= 0 && !slices.ContainsFunc(c.databases(), func(t *target) bool { return t.place != c.db.place }):
+	case o.name == "flushall" && c.db.number >= 0 && !slices.ContainsFunc(c.databases(), func(t *target) bool { return t.keyspaceName != c.db.keyspaceName }):
 		args[0] = []byte("flushdb")
 	case o.name == "select":
-		if t, _ := c.chosen(args[1]); t.place != c.db.place {
+		if t, _ := c.parseSelectArg(args[1]); t.keyspaceName != c.db.keyspaceName {
 			refusal = "ERR SELECT of another database within MULTI is not supported"
 		}
-	case o.is&solitary != 0:
+	case o.is&notInMulti != 0:
 		refusal = "ERR '" + o.name + "' within MULTI is not supported"
 	}
 	if refusal == "" && !c.txn.refused {
 		c.txn.queued = keyspace.AppendCommand(c.txn.queued, args...)
-		refusal = c.hold(len(c.txn.watches) + len(c.txn.queued))
+		refusal = c.reserveTxnMemory(len(c.txn.watches) + len(c.txn.queued))
 	}
 	if refusal != "" {
 		c.refuse(o, refusal)
@@ -116,20 +116,20 @@ func (c *conn) exec([][]byte) {
 	switch watches := len(c.txn.watches) > 0; {
 	case c.txn.refused:
 		c.w.Error("EXECABORT Transaction discarded because of previous errors.")
-	case watches && c.txn.watched != c.db.place:
+	case watches && c.txn.watched != c.db.keyspaceName:
 		c.w.Error(errAbort + "keys that are watched in another database are not supported")
-	case c.txn.unsure, watches && (!c.look(&c.db) || c.db.space.ID != c.txn.in):
+	case c.txn.unsure, watches && (!c.resolveTarget(&c.db) || c.db.space.ID != c.txn.in):
 		c.w.NullArray()
 	case !watches && len(c.txn.queued) == 0:
 		c.w.Array(0)
 	default:
-		commands, writes, refusal := c.prepare(append(c.turn, c.txn.watches...))
+		commands, writes, refusal := c.prepare(append(c.segment, c.txn.watches...))
 		if refusal != "" {
 			c.w.Error(errAbort + refusal)
 			return
 		}
-		c.advance(&c.db, keyspace.Turn{Flags: c.flags() | keyspace.Atomic, Commands: commands}, writes)
-		c.turn = emptied(commands)
+		c.executeSegment(&c.db, keyspace.Turn{Flags: c.flags() | keyspace.Atomic, Commands: commands}, writes)
+		c.segment = resetBuffer(commands)
 	}
 }
 
@@ -137,7 +137,7 @@ func (c *conn) exec([][]byte) {
 // handles itself run now, and keyspace.Echo commands with their replies take their places.
 func (c *conn) prepare(commands []byte) (_ []byte, writes bool, refusal string) {
 	var args [][]byte
-	for rest := c.txn.queued; len(rest) > 0 && refusal == ""; refusal = c.hold(len(commands)) {
+	for rest := c.txn.queued; len(rest) > 0 && refusal == ""; refusal = c.reserveTxnMemory(len(commands)) {
 		args, rest, _ = keyspace.NextCommand(rest, args[:0]) // cannot fail, because enqueue encoded it
 		spec := command.Lookup(args[0])
 		o, _ := find(spec, args)
@@ -162,11 +162,11 @@ func (c *conn) watchKeys(args [][]byte) {
 	switch {
 	case c.txn.open:
 		c.w.Error("ERR WATCH inside MULTI is not allowed")
-	case len(c.txn.watches) > 0 && c.txn.watched != c.db.place:
+	case len(c.txn.watches) > 0 && c.txn.watched != c.db.keyspaceName:
 		c.txn.unsure = true
 		c.w.Error("ERR WATCH in more than one database is not supported")
 	default:
-		if refusal := c.mark(args[1:]); refusal != "" {
+		if refusal := c.recordWatchVersions(args[1:]); refusal != "" {
 			c.txn.unsure = true
 			c.w.Error(refusal)
 			return
@@ -175,31 +175,31 @@ func (c *conn) watchKeys(args [][]byte) {
 	}
 }
 
-// mark records the current versions of keys for WATCH, or returns an error reply.
-func (c *conn) mark(keys [][]byte) (refusal string) {
+// recordWatchVersions records the current versions of keys for WATCH, or returns an error reply.
+func (c *conn) recordWatchVersions(keys [][]byte) (refusal string) {
 	var commands []byte
 	size := len(c.txn.watches)
 	for _, key := range keys {
 		commands = keyspace.AppendCommand(commands, []byte(keyspace.Mark), key)
 		size += len(key) + 48
-		if refusal := c.hold(size); refusal != "" {
+		if refusal := c.reserveTxnMemory(size); refusal != "" {
 			return refusal
 		}
 	}
-	replies := c.ask(&c.db, commands, false)
+	replies := c.executeInternal(&c.db, commands, false)
 	for _, key := range keys {
 		mark, rest, err := resp.Next(replies)
 		switch {
 		case err != nil:
-			return tell(keyspace.ErrMalformed)
+			return errorReply(keyspace.ErrMalformed)
 		case string(mark.Text) == command.Forbidden(keyspace.Mark):
 			return command.Forbidden("watch")
 		case mark.Kind != ':':
 			return string(mark.Text)
 		case c.db.space == nil: // the keyspace was dropped in the meantime
-			return tell(c.db.missing())
+			return errorReply(c.db.missing())
 		case len(c.txn.watches) == 0:
-			c.txn.watched, c.txn.in = c.db.place, c.db.space.ID
+			c.txn.watched, c.txn.in = c.db.keyspaceName, c.db.space.ID
 		}
 		c.txn.watches, replies = keyspace.AppendCommand(c.txn.watches, []byte(keyspace.Unchanged), key, mark.Text), rest
 	}

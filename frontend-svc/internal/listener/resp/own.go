@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/redis/keyspace/command"
 )
 
-// own is a command or subcommand that the listener handles itself.
-type own struct {
+// localCommand is a command or subcommand that the listener handles itself.
+type localCommand struct {
 	name  string // lower case, for example "client|list"
 	arity int    // as in command.Spec
 	is    trait
@@ -18,47 +18,47 @@ type own struct {
 	summary string
 
 	group string
-	subs  []*own
+	subs  []*localCommand
 }
 
 type trait uint8
 
 const (
-	public    trait = 1 << iota // allowed before login
-	listening                   // allowed for a subscribed RESP2 client
-	steering                    // runs immediately inside MULTI
-	solitary                    // rejected inside MULTI
+	public          trait = 1 << iota // allowed before login
+	whileSubscribed                   // allowed for a subscribed RESP2 client
+	notQueued                         // runs immediately inside MULTI
+	notInMulti                        // rejected inside MULTI
 )
 
-var owns = map[string]*own{}
+var localCommands = map[string]*localCommand{}
 
 // The table is filled in init to avoid an initialization cycle, because COMMAND is in the table and
 // also reads it.
 func init() {
-	for group, table := range map[string][]own{
+	for group, table := range map[string][]localCommand{
 		"connection": connectionCommands, "transactions": transactionCommands, "pubsub": pubsubCommands,
 		"scripting": scriptCommands, "server": serverCommands(),
 	} {
 		for i := range table {
 			o := &table[i]
-			o.group, owns[o.name] = group, o
+			o.group, localCommands[o.name] = group, o
 			if parent, _, ok := strings.Cut(o.name, "|"); ok {
-				owns[parent].subs = append(owns[parent].subs, o)
+				localCommands[parent].subs = append(localCommands[parent].subs, o)
 			}
 		}
 	}
 }
 
-func row(name string, arity int, is trait, run func(*conn, [][]byte), summary string) own {
-	return own{name: name, arity: arity, is: is, run: run, summary: summary}
+func row(name string, arity int, is trait, run func(*conn, [][]byte), summary string) localCommand {
+	return localCommand{name: name, arity: arity, is: is, run: run, summary: summary}
 }
 
-var connectionCommands = []own{
-	row("auth", -2, public|solitary, (*conn).auth, "Logs in with a password, an API key or a JWT."),
-	row("hello", -1, public|solitary, (*conn).hello, "Chooses the protocol, and may log in."),
-	row("reset", 1, public|listening|steering, (*conn).reset, "Resets the connection to its initial state."),
-	row("quit", -1, public|listening|steering, (*conn).quit, "Closes the connection."),
-	row("ping", -1, listening, (*conn).ping, "Answers PONG, or with its argument."),
+var connectionCommands = []localCommand{
+	row("auth", -2, public|notInMulti, (*conn).auth, "Logs in with a password, an API key or a JWT."),
+	row("hello", -1, public|notInMulti, (*conn).hello, "Chooses the protocol, and may log in."),
+	row("reset", 1, public|whileSubscribed|notQueued, (*conn).reset, "Resets the connection to its initial state."),
+	row("quit", -1, public|whileSubscribed|notQueued, (*conn).quit, "Closes the connection."),
+	row("ping", -1, whileSubscribed, (*conn).ping, "Answers PONG, or with its argument."),
 	row("echo", 2, 0, func(c *conn, args [][]byte) { c.w.Bulk(args[1]) }, "Answers with its argument."),
 	row("select", 2, 0, (*conn).selectDB, "Chooses a database by its number, or any keyspace by its name."),
 	row("client", -2, 0, nil, "Inspects and manages connections."),
@@ -68,29 +68,29 @@ var connectionCommands = []own{
 	row("client|setinfo", 4, 0, (*conn).setInfo, "Says which library the client uses."),
 	row("client|info", 2, 0, (*conn).clientInfo, "Describes the connection."),
 	row("client|list", -2, 0, (*conn).clientList, "Describes the connections of this frontend."),
-	row("client|kill", -3, solitary, (*conn).clientKill, "Closes connections of this frontend."),
+	row("client|kill", -3, notInMulti, (*conn).clientKill, "Closes connections of this frontend."),
 	row("client|no-evict", 3, 0, (*conn).onOrOff, "Changes nothing."),
-	row("client|reply", 3, solitary, (*conn).clientReply, "Turns replies off or on."),
+	row("client|reply", 3, notInMulti, (*conn).clientReply, "Turns replies off or on."),
 }
 
-var transactionCommands = []own{
-	row("multi", 1, steering, (*conn).multi, "Begins a transaction."),
-	row("exec", 1, steering, (*conn).exec, "Executes the queued commands atomically."),
-	row("discard", 1, steering, (*conn).discard, "Discards the queued commands."),
-	row("watch", -2, steering, (*conn).watchKeys, "Aborts the next EXEC if one of the keys changes."),
+var transactionCommands = []localCommand{
+	row("multi", 1, notQueued, (*conn).multi, "Begins a transaction."),
+	row("exec", 1, notQueued, (*conn).exec, "Executes the queued commands atomically."),
+	row("discard", 1, notQueued, (*conn).discard, "Discards the queued commands."),
+	row("watch", -2, notQueued, (*conn).watchKeys, "Aborts the next EXEC if one of the keys changes."),
 	row("unwatch", 1, 0, (*conn).unwatch, "Stops watching all keys."),
 }
 
-var pubsubCommands = []own{
-	row("subscribe", -2, listening|solitary, (*conn).subscribe, "Listens to channels."),
-	row("psubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to the channels that match patterns."),
-	row("ssubscribe", -2, listening|solitary, (*conn).subscribe, "Listens to channels of SPUBLISH."),
-	row("unsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends SUBSCRIBE."),
-	row("punsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends PSUBSCRIBE."),
-	row("sunsubscribe", -1, listening|solitary, (*conn).unsubscribe, "Ends SSUBSCRIBE."),
+var pubsubCommands = []localCommand{
+	row("subscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to channels."),
+	row("psubscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to the channels that match patterns."),
+	row("ssubscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to channels of SPUBLISH."),
+	row("unsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends SUBSCRIBE."),
+	row("punsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends PSUBSCRIBE."),
+	row("sunsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends SSUBSCRIBE."),
 }
 
-var scriptCommands = []own{
+var scriptCommands = []localCommand{
 	row("evalsha", -3, 0, nil, "Runs the script that has a digest."),
 	row("evalsha_ro", -3, 0, nil, "Runs the script that has a digest, and lets it only read."),
 	row("script", -2, 0, nil, "Manages the scripts that this frontend knows."),
@@ -101,10 +101,10 @@ var scriptCommands = []own{
 		"Does nothing: a script that runs too long is undone."),
 }
 
-func serverCommands() []own {
+func serverCommands() []localCommand {
 	ok := func(c *conn, _ [][]byte) { c.w.OK() }
-	return []own{
-		row("flushall", -1, solitary, (*conn).flushAll, "Removes the keys of all numbered databases."),
+	return []localCommand{
+		row("flushall", -1, notInMulti, (*conn).flushAll, "Removes the keys of all numbered databases."),
 		row("info", -1, 0, (*conn).info, "Describes the server."),
 		row("role", 1, 0, (*conn).role, "Always reports the role master."),
 		row("wait", 3, 0, (*conn).wait, "Returns how many more replicas have what was acknowledged."),
@@ -117,7 +117,7 @@ func serverCommands() []own {
 		row("slowlog|reset", 2, 0, ok, "Does nothing."),
 		row("config", -2, 0, nil, "Reads and changes settings."),
 		row("config|get", -3, 0, (*conn).configGet, "Returns the settings that match patterns."),
-		row("config|set", -4, solitary, (*conn).configSet, "Sets notify-keyspace-events."),
+		row("config|set", -4, notInMulti, (*conn).configSet, "Sets notify-keyspace-events."),
 		row("command", -1, 0, (*conn).commandInfo, "Describes commands."),
 		row("command|count", 2, 0, func(c *conn, _ [][]byte) { c.w.Count(len(described())) }, "Counts the commands."),
 		row("command|list", -2, 0, (*conn).commandList, "Names the commands."),
@@ -173,15 +173,15 @@ func appendLower(dst, name []byte) []byte {
 
 // find returns the listener's command for args, or nil if args is the shard command spec. It
 // returns an error reply for an unknown command or a wrong number of arguments.
-func find(spec *command.Spec, args [][]byte) (o *own, refusal string) {
+func find(spec *command.Spec, args [][]byte) (o *localCommand, refusal string) {
 	var buf [64]byte
 	name := appendLower(buf[:0], args[0])
-	if o = owns[string(name)]; o != nil && o.subs != nil && len(args) > 1 {
+	if o = localCommands[string(name)]; o != nil && o.subs != nil && len(args) > 1 {
 		if command.Is(args[1], "help") {
-			return &own{name: o.name + "|help", run: o.help}, ""
+			return &localCommand{name: o.name + "|help", run: o.help}, ""
 		}
 		name, spec = appendLower(append(name, '|'), args[1]), nil
-		if o = owns[string(name)]; o == nil && absent[string(name)] == "" {
+		if o = localCommands[string(name)]; o == nil && absent[string(name)] == "" {
 			return nil, command.UnknownSubcommand(args)
 		}
 	}
@@ -198,9 +198,9 @@ func find(spec *command.Spec, args [][]byte) (o *own, refusal string) {
 	return nil, command.Unknown(args)
 }
 
-func (o *own) fits(n int) bool { return n == o.arity || o.arity < 0 && n >= -o.arity }
+func (o *localCommand) fits(n int) bool { return n == o.arity || o.arity < 0 && n >= -o.arity }
 
-func (o *own) help(c *conn, _ [][]byte) {
+func (o *localCommand) help(c *conn, _ [][]byte) {
 	c.w.Array(len(o.subs))
 	for _, sub := range o.subs {
 		c.w.Status(strings.ToUpper(strings.Replace(sub.name, "|", " ", 1)) + ": " + sub.summary)

@@ -21,7 +21,7 @@ const (
 	maxLine = 64 << 10 // limit for an inline command or a length line
 	maxArgs = 1 << 20
 	// These limits apply before login, as in Redis.
-	strangerArgs, strangerBulk = 10, 16 << 10
+	maxArgsBeforeLogin, maxBulkBeforeLogin = 10, 16 << 10
 )
 
 // reader parses a client's input into commands. Its memory grows with the bytes actually received,
@@ -30,8 +30,8 @@ type reader struct {
 	buf  []byte
 	r, w int // buf[r:w] was received but not consumed
 	// max is the maximum length of a command. known is set once the client has logged in.
-	max   int
-	known bool
+	max      int
+	loggedIn bool
 	// reserve accounts for memory beyond keptBuffer, and returns false if it is not available.
 	reserve func(n int) bool
 
@@ -83,7 +83,7 @@ func (r *reader) multibulk(b []byte) (int, error) {
 		return 0, nil
 	case !ok || count > maxArgs:
 		return 0, protocolError("invalid multibulk length")
-	case count > strangerArgs && !r.known:
+	case count > maxArgsBeforeLogin && !r.loggedIn:
 		return 0, protocolError("unauthenticated multibulk length")
 	}
 	r.checked, r.missing = n, int(max(count, 0))
@@ -108,7 +108,7 @@ func (r *reader) bulks(b []byte, keep bool) error {
 			return protocolError("expected '$', got '%s'", rest[:1])
 		case !ok || size < 0 || size > 512<<20:
 			return protocolError("invalid bulk length")
-		case size > strangerBulk && !r.known:
+		case size > maxBulkBeforeLogin && !r.loggedIn:
 			return protocolError("unauthenticated bulk length")
 		case r.checked+n+int(size)+2 > r.max:
 			return protocolError("invalid bulk length: a command may have at most %d bytes", r.max)
@@ -205,18 +205,18 @@ func unescape(b []byte, quote byte) (c byte, n int) {
 var errNoMemory = dberr.New(dberr.OutOfMemory, "out of memory for large commands").
 	WithHint("Send the data in smaller pieces, or retry later.")
 
-// room returns the free part of the buffer after next has found no command. The caller reads into
+// freeSpace returns the free part of the buffer after next has found no command. The caller reads into
 // it and advances r.w.
-func (r *reader) room() ([]byte, error) {
+func (r *reader) freeSpace() ([]byte, error) {
 	size, left := len(r.buf), r.w-r.r
 	switch filled := r.w == size; {
-	case filled && left == size && size >= keptBuffer && !r.known: // unauthenticated clients may not reserve memory
+	case filled && left == size && size >= keptBuffer && !r.loggedIn: // unauthenticated clients may not reserve memory
 		return nil, protocolError("unauthenticated command length")
 	case filled && left == size:
 		if !r.resize(min(max(2*size, firstBuffer), r.max+2*maxLine)) {
 			return nil, errNoMemory
 		}
-	case filled && size < pipelineBuffer && r.known && r.resize(2*size):
+	case filled && size < pipelineBuffer && r.loggedIn && r.resize(2*size):
 	case size > keptBuffer && left < keptBuffer && (!filled || size > pipelineBuffer):
 		r.resize(keptBuffer)
 	case r.r > 0:

@@ -23,18 +23,18 @@ type digest [sha1.Size]byte
 // that generate a new script for every EVAL do not evict the scripts from SCRIPT LOAD.
 type scripts struct {
 	mu           sync.RWMutex
-	loaded, seen shelf
+	loaded, seen scriptCache
 }
 
-// shelf is a script cache that evicts the oldest entry first.
-type shelf struct {
+// scriptCache is a script cache that evicts the oldest entry first.
+type scriptCache struct {
 	bodies  map[digest][]byte
 	digests map[string]digest // saves EVAL from computing the SHA-1
 	order   []digest
 	bytes   int
 }
 
-func (s *shelf) put(d digest, body []byte) {
+func (s *scriptCache) put(d digest, body []byte) {
 	if s.bodies == nil {
 		s.bodies, s.digests = map[digest][]byte{}, map[string]digest{}
 	}
@@ -68,7 +68,7 @@ func (s *scripts) get(text []byte) []byte {
 }
 
 // keep adds a script to a cache, or returns an error reply if it does not compile.
-func (s *scripts) keep(on *shelf, body []byte) (d digest, refusal string) {
+func (s *scripts) keep(on *scriptCache, body []byte) (d digest, refusal string) {
 	s.mu.RLock()
 	d, known := on.digests[string(body)]
 	s.mu.RUnlock()
@@ -89,8 +89,8 @@ var evalNames = map[string][]byte{"evalsha": []byte("eval"), "evalsha_ro": []byt
 
 // translate rewrites EVALSHA in args to EVAL, because shards do not know digests, and caches the
 // script of an EVAL. It returns the spec of the resulting command, or an error reply.
-func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.Spec, refusal string) {
-	s := &c.door.scripts
+func (c *conn) translate(o *localCommand, spec *command.Spec, args [][]byte) (_ *command.Spec, refusal string) {
+	s := &c.listener.scripts
 	if o == nil {
 		if spec.Name == "eval" || spec.Name == "eval_ro" {
 			s.keep(&s.seen, args[1]) // the shard reports compile errors
@@ -108,17 +108,17 @@ func (c *conn) translate(o *own, spec *command.Spec, args [][]byte) (_ *command.
 // addScript is addCommand for a translated EVALSHA. The script is charged to the connection's
 // memory as if the client had sent it.
 func (c *conn) addScript(spec *command.Spec, args [][]byte) {
-	size := len(c.turn) + binary.MaxVarintLen32
+	size := len(c.segment) + binary.MaxVarintLen32
 	for _, arg := range args {
 		size += binary.MaxVarintLen32 + len(arg)
 	}
 	if size > batchBytes || !c.holdBodies(c.bodies+len(args[1])) { // addCommand must not start a new segment
-		if c.settle(); !c.holdBodies(len(args[1])) {
+		if c.flushSegment(); !c.holdBodies(len(args[1])) {
 			c.w.Error(c.failure(errNoMemory))
 			return
 		}
 	}
-	c.add(spec, args)
+	c.addCommand(spec, args)
 }
 
 // holdBodies sets the memory reserved for script bodies in the pending segment to n bytes. It
@@ -141,7 +141,7 @@ func noScript(args [][]byte) string {
 }
 
 func (c *conn) scriptLoad(args [][]byte) {
-	if d, refusal := c.door.scripts.keep(&c.door.scripts.loaded, args[2]); refusal != "" {
+	if d, refusal := c.listener.scripts.keep(&c.listener.scripts.loaded, args[2]); refusal != "" {
 		c.w.Error(refusal)
 	} else {
 		c.w.String(hex.EncodeToString(d[:]))
@@ -151,21 +151,21 @@ func (c *conn) scriptLoad(args [][]byte) {
 func (c *conn) scriptExists(args [][]byte) {
 	c.w.Array(len(args[2:]))
 	for _, text := range args[2:] {
-		c.w.Flag(c.door.scripts.get(text) != nil)
+		c.w.Flag(c.listener.scripts.get(text) != nil)
 	}
 }
 
 // scriptFlush requires the privilege to flush the selected keyspace.
 func (c *conn) scriptFlush(args [][]byte) {
-	switch c.look(&c.db); {
+	switch c.resolveTarget(&c.db); {
 	case len(args) > 3 || len(args) == 3 && !command.Is(args[2], "sync") && !command.Is(args[2], "async"):
 		c.w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	case c.db.rights&catalog.TruncateRight == 0 && !c.superuser():
 		c.w.Error(command.Forbidden("script|flush"))
 	default:
-		s := &c.door.scripts
+		s := &c.listener.scripts
 		s.mu.Lock()
-		s.loaded, s.seen = shelf{}, shelf{}
+		s.loaded, s.seen = scriptCache{}, scriptCache{}
 		s.mu.Unlock()
 		c.w.OK()
 	}

@@ -36,10 +36,10 @@ const (
 // subscriptions.
 type server struct {
 	*fakegateway.Gateway
-	door    *door
-	catalog catalog.Follower
-	lost    chan struct{} // closing it ends the feed
-	fed     chan []byte   // messages for the feed
+	listener *redisListener
+	catalog  catalog.Follower
+	lost     chan struct{} // closing it ends the feed
+	fed      chan []byte   // messages for the feed
 
 	mu     sync.Mutex
 	spaces map[catalog.ID]*command.Scratch
@@ -62,7 +62,7 @@ func newServer(t testing.TB, cfg Config) *server {
 	s.create("jobs")
 	cfg.Session.Registry = session.NewRegistry("", &s.catalog)
 	var err error
-	if s.door, err = newDoor(cfg, listener.Options{Gateway: s, Catalog: s.catalog.Current}, &s.catalog); err != nil {
+	if s.listener, err = newListener(cfg, listener.Options{Gateway: s, Catalog: s.catalog.Current}, &s.catalog); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -75,16 +75,16 @@ func start(t testing.TB, change ...func(*Config)) *server {
 		f(&cfg)
 	}
 	s := newServer(t, cfg)
-	if err := s.door.Listen("127.0.0.1:0"); err != nil {
+	if err := s.listener.Listen("127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { s.door.Serve(t.Context(), t.Context()) })
+	wg.Go(func() { s.listener.Serve(t.Context(), t.Context()) })
 	t.Cleanup(func() {
 		wg.Wait()
-		await(t, "the spools are empty", func() bool { return s.door.spools.bytes.Load() == 0 })
-		if all := int(cfg.LargeMemory); !s.door.Reserve(all) || s.door.Reserve(1) || s.door.RolesWithMemory() > 0 || len(s.door.clients) > 0 || s.door.hub.size() != 0 ||
-			s.door.hub.mail.bytes.Load() != 0 {
+		await(t, "the spools are empty", func() bool { return s.listener.spools.bytes.Load() == 0 })
+		if all := int(cfg.LargeMemory); !s.listener.Reserve(all) || s.listener.Reserve(1) || s.listener.RolesWithMemory() > 0 || len(s.listener.clients) > 0 || s.listener.hub.size() != 0 ||
+			s.listener.hub.inboxes.bytes.Load() != 0 {
 			t.Error("connections that have ended still count")
 		}
 	})
@@ -201,8 +201,8 @@ type peer struct {
 	unread []byte
 }
 
-func (s *server) stranger(t testing.TB) *peer {
-	nc, err := net.Dial("tcp", s.door.Addr().String())
+func (s *server) dialWithoutLogin(t testing.TB) *peer {
+	nc, err := net.Dial("tcp", s.listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func (s *server) stranger(t testing.TB) *peer {
 }
 
 func (s *server) connect(t testing.TB) *peer {
-	p := s.stranger(t)
+	p := s.dialWithoutLogin(t)
 	p.want("AUTH pencil", "+OK")
 	return p
 }

@@ -120,7 +120,7 @@ func (s *spool) setBusy(busy bool) {
 }
 
 func (s *spool) write() {
-	for b := s.take(0); b != nil; b = s.take(len(b)) {
+	for b := s.nextChunk(0); b != nil; b = s.nextChunk(len(b)) {
 		now := time.Now()
 		if s.since.Store(now.UnixNano()); s.all.timeout > 0 {
 			s.Conn.SetWriteDeadline(now.Add(s.all.timeout))
@@ -131,9 +131,9 @@ func (s *spool) write() {
 	}
 }
 
-// take accounts for the bytes just written and returns the next chunk. A nil result ends the writer
+// nextChunk accounts for the bytes just written and returns the next chunk. A nil result ends the writer
 // goroutine.
-func (s *spool) take(written int) (b []byte) {
+func (s *spool) nextChunk(written int) (b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {

@@ -14,7 +14,7 @@ import (
 type subscriber struct {
 	topics [topicKinds]map[string]bool
 	total  int
-	among  *audience // set while the client has subscriptions; guarded by hub.mu
+	among  *roleSubscriptions // set while the client has subscriptions; guarded by hub.mu
 	inbox  inbox
 }
 
@@ -45,16 +45,16 @@ func (c *conn) subscribe(args [][]byte) {
 			fresh[string(name)] = true
 		}
 	}
-	if err := c.door.hub.add(c, kind, slices.Collect(maps.Keys(fresh))); err != nil {
+	if err := c.listener.hub.add(c, kind, slices.Collect(maps.Keys(fresh))); err != nil {
 		c.w.Error(c.failure(err))
 		return
 	}
-	if err := c.door.hub.tell(); err != nil || c.Context().Err() != nil {
+	if err := c.listener.hub.syncSubscriptions(); err != nil || c.Context().Err() != nil {
 		if err != nil {
-			c.w.Error(c.failure(ofBatch(err, false, false)))
+			c.w.Error(c.failure(batchError(err, false, false)))
 		}
-		c.door.hub.remove(c, kind, slices.Collect(maps.Keys(fresh)))
-		_ = c.door.hub.tell() // an error disconnects the subscribers
+		c.listener.hub.remove(c, kind, slices.Collect(maps.Keys(fresh)))
+		_ = c.listener.hub.syncSubscriptions() // an error disconnects the subscribers
 		c.end(c.Lost())
 		return
 	}
@@ -65,7 +65,7 @@ func (c *conn) subscribe(args [][]byte) {
 		c.sub.topics[kind][string(name)] = true
 		c.confirm(kind, "subscribe", name)
 	}
-	c.show()
+	c.publishClientInfo()
 }
 
 func (c *conn) unsubscribe(args [][]byte) {
@@ -77,9 +77,9 @@ func (c *conn) unsubscribe(args [][]byte) {
 	if len(args) == 1 {
 		names = slices.Sorted(maps.Keys(c.sub.topics[kind]))
 	}
-	c.door.hub.remove(c, kind, names)
-	_ = c.door.hub.tell() // an error disconnects the subscribers
-	c.deliver()           // no message may follow the last confirmation
+	c.listener.hub.remove(c, kind, names)
+	_ = c.listener.hub.syncSubscriptions() // an error disconnects the subscribers
+	c.deliver()                            // no message may follow the last confirmation
 	for _, name := range names {
 		delete(c.sub.topics[kind], name)
 		c.confirm(kind, "unsubscribe", []byte(name))
@@ -87,7 +87,7 @@ func (c *conn) unsubscribe(args [][]byte) {
 	if len(names) == 0 {
 		c.confirm(kind, "unsubscribe", nil)
 	}
-	c.show()
+	c.publishClientInfo()
 }
 
 // confirm writes a subscription confirmation with the client's current number of topics. SSUBSCRIBE
@@ -111,10 +111,10 @@ func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
 // leaveTopics cancels all subscriptions without sending confirmations.
 func (c *conn) leaveTopics() {
 	for kind, names := range c.sub.topics {
-		c.door.hub.remove(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
+		c.listener.hub.remove(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
 	}
-	if c.sub.inbox.close(&c.door.hub.mail, true); c.sub.total > 0 {
-		_ = c.door.hub.tell() // an error disconnects the subscribers
+	if c.sub.inbox.close(&c.listener.hub.inboxes, true); c.sub.total > 0 {
+		_ = c.listener.hub.syncSubscriptions() // an error disconnects the subscribers
 	}
 	c.sub.topics, c.sub.total = [topicKinds]map[string]bool{}, 0
 }
@@ -128,7 +128,7 @@ func (c *conn) deliver() {
 	if in.bytes.Load() == 0 {
 		return
 	}
-	if c.door.Lease.Check() != nil {
+	if c.listener.Lease.Check() != nil {
 		c.end(listener.ErrShutdown)
 	}
 	if c.muted { // CLIENT REPLY suppresses only replies, not messages
@@ -147,19 +147,19 @@ func (c *conn) deliver() {
 			break
 		}
 		if l.Keyspace != from {
-			from, hears = l.Keyspace, c.hears(l.Keyspace)
+			from, hears = l.Keyspace, c.mayReceive(l.Keyspace)
 		}
-		if hears && c.over == nil {
+		if hears && c.endReason == nil {
 			c.message(l)
 		}
-		in.close(&c.door.hub.mail, false)
+		in.close(&c.listener.hub.inboxes, false)
 	}
 	if in.bytes.Load() > 0 { // these arrived while the inbox was not empty, so post did not interrupt
 		c.Interrupt()
 	}
 }
 
-func (c *conn) message(l letter) {
+func (c *conn) message(l delivery) {
 	if l.by.Kind == keyspace.Pattern {
 		c.w.Push(4)
 		c.strings(messageNames[l.by.Kind], l.by.Name)
@@ -168,17 +168,17 @@ func (c *conn) message(l letter) {
 		c.w.String(messageNames[l.by.Kind])
 	}
 	c.w.Bulk(l.Channel)
-	if c.payload(l.Payload); len(c.w.Buf) >= keptBuffer {
+	if c.writePayload(l.Payload); len(c.w.Buf) >= keptBuffer {
 		c.flush()
 	}
 }
 
-func (c *conn) hears(id catalog.ID) bool {
-	c.look(&c.db)
+func (c *conn) mayReceive(id catalog.ID) bool {
+	c.resolveTarget(&c.db)
 	snap, role := c.db.snap, c.db.role
 	space := snap.Collection(id)
 	if space == nil { // privileges cannot be checked, so the client might miss a message
 		c.end(listener.ErrShutdown)
 	}
-	return role != nil && space != nil && privileges(c.door.Logins.Rights(snap), snap, role, space)&catalog.SelectRight != 0
+	return role != nil && space != nil && privileges(c.listener.Logins.Rights(snap), snap, role, space)&catalog.SelectRight != 0
 }

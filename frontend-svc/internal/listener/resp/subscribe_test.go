@@ -14,16 +14,16 @@ import (
 
 // publish makes the listener deliver a message published in db0.
 func (s *server) publish(channel string, payload int) {
-	h := &s.door.hub
+	h := &s.listener.hub
 	h.mu.Lock()
 	f := h.feed
 	h.mu.Unlock()
-	h.pass(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(channel), Payload: make([]byte, payload)})
+	h.distribute(f, h.view(), keyspace.Message{Keyspace: 30001, Channel: []byte(channel), Payload: make([]byte, payload)})
 }
 
 // as returns a RESP3 client that is logged in as user.
 func (s *server) as(t testing.TB, user string) *peer {
-	p := s.stranger(t)
+	p := s.dialWithoutLogin(t)
 	p.want("HELLO 3 AUTH "+user+" pencil", "%7")
 	return p
 }
@@ -121,9 +121,9 @@ func TestSubscribersShareALongMessage(t *testing.T) {
 	s.publish("news", size)
 	s.publish("news", 1)
 	await(t, "their sockets are full", func() bool {
-		s.door.spools.mu.Lock()
-		defer s.door.spools.mu.Unlock()
-		return len(s.door.spools.writing) == len(peers) || s.door.spools.dropped.Load() > 0
+		s.listener.spools.mu.Lock()
+		defer s.listener.spools.mu.Unlock()
+		return len(s.listener.spools.writing) == len(peers) || s.listener.spools.dropped.Load() > 0
 	})
 	for _, p := range peers {
 		head := fmt.Sprintf("*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$%d\r\n", size)
@@ -139,14 +139,14 @@ func TestSubscribersShareALongMessage(t *testing.T) {
 
 func TestWhoHasTheOldestMessageMakesRoom(t *testing.T) {
 	s := start(t)
-	s.door.hub.mail.limit = 1 << 20
+	s.listener.hub.inboxes.limit = 1 << 20
 	older, younger := s.as(t, "nodedb"), s.as(t, "nodedb")
 	older.want("SUBSCRIBE a both", ">3", ">3")
 	younger.want("SUBSCRIBE b both", ">3", ">3")
 	releaseOlder, releaseYounger := s.detain(older, "GET k"), s.detain(younger, "GET k")
 	s.publish("a", 300<<10)
 	s.publish("both", 400<<10)
-	if n := s.door.hub.mail.bytes.Load(); n>>10 != 700 {
+	if n := s.listener.hub.inboxes.bytes.Load(); n>>10 != 700 {
 		t.Errorf("%d bytes wait, want each message once", n)
 	}
 	s.publish("b", 500<<10)
@@ -184,11 +184,11 @@ func TestMessagesAreNoReplies(t *testing.T) {
 }
 
 func TestNothingFollowsHalfAMessage(t *testing.T) {
-	d, client := newServer(t, DefaultConfig()).door, &recorded{}
-	c := &conn{Conn: d.NewConn(client), door: d, spool: newSpool(client, &d.spools)}
+	d, client := newServer(t, DefaultConfig()).listener, &recorded{}
+	c := &conn{Conn: d.NewConn(client), listener: d, spool: newSpool(client, &d.spools)}
 	c.Conn.Conn = c.spool
 	c.Cut()
-	c.payload(make([]byte, keptBuffer))
+	c.writePayload(make([]byte, keptBuffer))
 	c.confirm(keyspace.Channel, "unsubscribe", nil)
 	if c.flush(); client.out.String() != fmt.Sprintf("$%d\r\n", keptBuffer) {
 		t.Errorf("got %.200q", client.out.String())

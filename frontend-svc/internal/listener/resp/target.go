@@ -17,28 +17,30 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// place names a keyspace.
-type place struct {
+// keyspaceName names a keyspace.
+type keyspaceName struct {
 	schema, name string
 	number       int // -1 if it is not a numbered database
 }
 
 // target is a keyspace resolved for one user in one catalog snapshot.
 type target struct {
-	place
+	keyspaceName
 	snap   *catalog.Snapshot // nil until the first lookup
 	role   *security.Role    // nil if the user was dropped
 	space  *catalog.Collection
 	rights catalog.Privileges
-	line   *line // nil unless both the keyspace and the user exist
+	queues *queueSet // nil unless both the keyspace and the user exist
 }
 
-func numbered(n int) target { return target{place: place{keyspace.Schema, keyspace.Name(n), n}} }
+func numbered(n int) target {
+	return target{keyspaceName: keyspaceName{keyspace.Schema, keyspace.Name(n), n}}
+}
 
 func (t *target) table() plan.Table { return plan.Table{ID: t.space.ID, Version: t.space.Version} }
 
 // sql returns the qualified name for use in SQL statements.
-func (p place) sql() string {
+func (p keyspaceName) sql() string {
 	if p.number >= 0 {
 		return p.schema + "." + p.name
 	}
@@ -46,18 +48,18 @@ func (p place) sql() string {
 	return quote(p.schema) + "." + quote(p.name)
 }
 
-// look resolves a target in the current catalog, and reports whether the keyspace exists.
-func (c *conn) look(t *target) bool {
-	snap := c.door.Catalog()
+// resolveTarget resolves a target in the current catalog, and reports whether the keyspace exists.
+func (c *conn) resolveTarget(t *target) bool {
+	snap := c.listener.Catalog()
 	if snap == t.snap {
-		return t.line != nil
+		return t.queues != nil
 	}
-	rights := c.door.Logins.Rights(snap)
-	*t = target{place: t.place, snap: snap, role: rights.Known(c.user.Name, c.user.ID), space: snap.Lookup(t.schema, t.name)}
+	rights := c.listener.Logins.Rights(snap)
+	*t = target{keyspaceName: t.keyspaceName, snap: snap, role: rights.Known(c.user.Name, c.user.ID), space: snap.Lookup(t.schema, t.name)}
 	if t.role == nil || t.space == nil || t.space.Engine != catalog.Keyspace {
 		return false
 	}
-	t.rights, t.line = privileges(rights, snap, t.role, t.space), c.door.line(lineKey{t.role.ID, t.space.ID})
+	t.rights, t.queues = privileges(rights, snap, t.role, t.space), c.listener.queuesFor(queueKey{t.role.ID, t.space.ID})
 	return true
 }
 
@@ -69,19 +71,19 @@ func privileges(r *security.Rights, snap *catalog.Snapshot, role *security.Role,
 	return r.Privileges(role, space.Object(), space.Owner)
 }
 
-// open is like resolveTarget for a caller that needs the keyspace. It creates a numbered database
+// openTarget is like resolveTarget for a caller that needs the keyspace. It creates a numbered database
 // that does not exist.
-func (c *conn) open(t *target) error {
-	if c.look(t) {
+func (c *conn) openTarget(t *target) error {
+	if c.resolveTarget(t) {
 		return nil
 	}
 	if t.snap.Rewriting(t.schema, t.name) != nil {
-		if c.door.awaitCatalog(c.Context(), patience, func(s *catalog.Snapshot) bool { return s.Rewriting(t.schema, t.name) == nil }); c.look(t) {
+		if c.listener.awaitCatalog(c.Context(), batchTimeout, func(s *catalog.Snapshot) bool { return s.Rewriting(t.schema, t.name) == nil }); c.resolveTarget(t) {
 			return nil
 		}
 	}
 	if t.role != nil && t.space == nil && t.number >= 0 {
-		if err := c.create(t); !c.look(t) && err != nil {
+		if err := c.createDatabase(t); !c.resolveTarget(t) && err != nil {
 			return err
 		}
 	}
@@ -91,7 +93,7 @@ func (c *conn) open(t *target) error {
 // missing returns the reason why resolveTarget failed, or nil if it succeeded.
 func (t *target) missing() error {
 	switch {
-	case t.line != nil:
+	case t.queues != nil:
 		return nil
 	case t.role == nil:
 		return listener.ErrShutdown
@@ -103,48 +105,48 @@ func (t *target) missing() error {
 		WithHint("In SQL: CREATE COLLECTION %s TYPE KEYSPACE.", t.sql())
 }
 
-// create creates a numbered database as the client's user. The database inherits the keyspace
+// createDatabase creates a numbered database as the client's user. The database inherits the keyspace
 // events of database 0.
-func (c *conn) create(t *target) error {
+func (c *conn) createDatabase(t *target) error {
 	select {
-	case c.door.creating[t.number] <- struct{}{}:
-		defer func() { <-c.door.creating[t.number] }()
+	case c.listener.creating[t.number] <- struct{}{}:
+		defer func() { <-c.listener.creating[t.number] }()
 	case <-c.Context().Done():
 		return c.Context().Err()
 	}
-	if c.look(t); t.space != nil {
+	if c.resolveTarget(t); t.space != nil {
 		return nil
 	}
 	create := "CREATE COLLECTION IF NOT EXISTS " + t.sql() + " TYPE KEYSPACE"
 	sql := create
-	if first := numbered(0); c.look(&first) && first.space.Events != "" {
+	if first := numbered(0); c.resolveTarget(&first) && first.space.Events != "" {
 		events, _ := keyspace.ParseEvents(first.space.Events)
 		sql += ";" + t.setEvents(events)
 	}
-	err := c.script(sql)
+	err := c.runSQL(sql)
 	if errors.Is(err, dberr.InsufficientPrivilege) {
 		return dberr.New(dberr.InsufficientPrivilege, "database %d does not exist, and this user may not create it", t.number).
 			WithHint("As a superuser, in SQL: %s; GRANT ALL ON %s TO %s.", create, t.sql(), t.role.Name)
 	}
 	// Another frontend may have been creating it at the same time.
-	wait := patience
+	wait := batchTimeout
 	if err != nil {
 		wait = pollTime
 	}
-	c.door.awaitCatalog(c.Context(), wait, func(s *catalog.Snapshot) bool { return s.Lookup(t.schema, t.name) != nil })
+	c.listener.awaitCatalog(c.Context(), wait, func(s *catalog.Snapshot) bool { return s.Lookup(t.schema, t.name) != nil })
 	if err != nil {
-		err = ofBatch(err, false, false) // the client's command was not started
+		err = batchError(err, false, false) // the client's command was not started
 	}
 	return err
 }
 
-func (p place) setEvents(e keyspace.Events) string {
+func (p keyspaceName) setEvents(e keyspace.Events) string {
 	return fmt.Sprintf("ALTER COLLECTION %s SET (events = '%s')", p.sql(), e)
 }
 
-// script runs statements in the client's session.
-func (c *conn) script(sql string) error {
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+// runSQL runs statements in the client's session.
+func (c *conn) runSQL(sql string) error {
+	ctx, cancel := context.WithTimeout(c.Context(), batchTimeout)
 	defer cancel()
 	return c.s.Script(ctx, sql, session.Discard{})
 }
@@ -152,48 +154,48 @@ func (c *conn) script(sql string) error {
 // databases returns the numbered databases that exist.
 func (c *conn) databases() (all []*target) {
 	for n := range keyspace.Databases {
-		if t := numbered(n); c.look(&t) {
+		if t := numbered(n); c.resolveTarget(&t) {
 			all = append(all, &t)
 		}
 	}
 	return all
 }
 
-// chosen resolves the argument of SELECT, or returns an error reply.
-func (c *conn) chosen(arg []byte) (t target, refusal string) {
+// parseSelectArg resolves the argument of SELECT, or returns an error reply.
+func (c *conn) parseSelectArg(arg []byte) (t target, refusal string) {
 	if n, ok := resp.ParseInt(arg); ok {
 		if n < 0 || n >= keyspace.Databases {
 			return t, "ERR DB index is out of range"
 		}
 		return numbered(int(n)), ""
 	}
-	schema, name, ok := strings.Cut(shown(arg), ".")
+	schema, name, ok := strings.Cut(truncateArg(arg), ".")
 	if !ok {
 		schema, name = keyspace.Schema, schema
 	}
-	t.place = place{schema, name, -1}
+	t.keyspaceName = keyspaceName{schema, name, -1}
 	if n, ok := keyspace.Number(&catalog.Collection{Schema: schema, Name: name}); ok {
 		return numbered(n), ""
 	}
-	switch c.look(&t); {
+	switch c.resolveTarget(&t); {
 	case catalog.IsTemp(schema), t.space == nil && !strings.ContainsAny(name, "_abcdefghijklmnopqrstuvwxyz"):
 		return t, errNotInteger
-	case !c.door.Logins.Rights(t.snap).MayUse(t.snap, t.role, schema):
+	case !c.listener.Logins.Rights(t.snap).MayUse(t.snap, t.role, schema):
 		return t, "NOPERM permission denied for schema " + schema
-	case t.line == nil:
-		return t, tell(t.missing())
+	case t.queues == nil:
+		return t, errorReply(t.missing())
 	}
 	return t, ""
 }
 
 func (c *conn) selectDB(args [][]byte) {
-	t, refusal := c.chosen(args[1])
+	t, refusal := c.parseSelectArg(args[1])
 	if refusal != "" {
 		c.w.Error(refusal)
 		return
 	}
 	c.db = t
-	c.show()
+	c.publishClientInfo()
 	c.w.OK()
 }
 
@@ -211,7 +213,7 @@ func (c *conn) flushAll(args [][]byte) {
 		}
 	}
 	for _, t := range all {
-		if reply := c.ask(t, keyspace.AppendCommand(nil, "flushdb"), true); string(reply) != "+OK\r\n" {
+		if reply := c.executeInternal(t, keyspace.AppendCommand(nil, "flushdb"), true); string(reply) != "+OK\r\n" {
 			c.emit(reply)
 			return
 		}

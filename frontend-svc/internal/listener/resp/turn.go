@@ -11,67 +11,67 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// add appends a command to the pending segment. It first sends the segment if the command would
+// addCommand appends a command to the pending segment. It first sends the segment if the command would
 // make it too large.
-func (c *conn) add(spec *command.Spec, args [][]byte) {
-	before := len(c.turn)
-	c.turn = keyspace.AppendCommand(c.turn, args...)
-	if len(c.turn) > batchBytes && before > 0 {
-		c.turn = c.turn[:before]
-		c.settle()
-		c.turn = keyspace.AppendCommand(c.turn, args...)
+func (c *conn) addCommand(spec *command.Spec, args [][]byte) {
+	before := len(c.segment)
+	c.segment = keyspace.AppendCommand(c.segment, args...)
+	if len(c.segment) > batchBytes && before > 0 {
+		c.segment = c.segment[:before]
+		c.flushSegment()
+		c.segment = keyspace.AppendCommand(c.segment, args...)
 	}
 	c.writes, c.last = c.writes || spec.Does&command.Writes != 0, spec.Name
 }
 
-// settle executes the pending segment and appends its replies to the output.
-func (c *conn) settle() {
-	if len(c.turn) > 0 && c.work(c.last) {
-		for t := (keyspace.Turn{Flags: c.flags(), Commands: c.turn}); len(t.Commands) > 0 && c.over == nil; {
+// flushSegment executes the pending segment and appends its replies to the output.
+func (c *conn) flushSegment() {
+	if len(c.segment) > 0 && c.beginCommand(c.last) {
+		for t := (keyspace.Turn{Flags: c.flags(), Commands: c.segment}); len(t.Commands) > 0 && c.endReason == nil; {
 			var o keyspace.Outcome
-			if t.Commands, o = c.advance(&c.db, t, c.writes); o.Stop == keyspace.Blocked {
+			if t.Commands, o = c.executeSegment(&c.db, t, c.writes); o.Stop == keyspace.Blocked {
 				t.Commands = t.Commands[len(firstUnit(t)):]
 				c.block(o)
 			}
 		}
 	}
-	c.turn, c.writes = emptied(c.turn), false
+	c.segment, c.writes = resetBuffer(c.segment), false
 	if c.bodies > 0 {
 		c.holdBodies(0)
 	}
 }
 
-// ask executes non-blocking commands on the listener's own behalf, and returns their replies in
+// executeInternal executes non-blocking commands on the listener's own behalf, and returns their replies in
 // RESP2.
-func (c *conn) ask(to *target, commands []byte, writes bool) []byte {
+func (c *conn) executeInternal(to *target, commands []byte, writes bool) []byte {
 	w, held := c.w, c.held
 	c.w.Buf, c.held = nil, true
-	c.advance(to, keyspace.Turn{Commands: commands}, writes)
+	c.executeSegment(to, keyspace.Turn{Commands: commands}, writes)
 	replies := c.w.Buf
 	c.w, c.held = w, held
 	return replies
 }
 
-// advance executes a segment and appends its replies to the output. If a command blocks, it returns
+// executeSegment executes a segment and appends its replies to the output. If a command blocks, it returns
 // the commands from that one on, and the outcome with Stop set to Blocked.
-func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, blocked keyspace.Outcome) {
+func (c *conn) executeSegment(to *target, t keyspace.Turn, writes bool) (rest []byte, blocked keyspace.Outcome) {
 	var stalled time.Time // start of the current period without progress
 	var began time.Time   // set for a segment that writes, which may pop elements
 	if writes {
 		began = time.Now()
 	}
-	defer c.returnPermit()
-	for stop := keyspace.Finished; len(t.Commands) > 0 && c.over == nil; {
+	defer c.releaseReplySlot()
+	for stop := keyspace.Finished; len(t.Commands) > 0 && c.endReason == nil; {
 		var o keyspace.Outcome
 		var err error
 		if stop == keyspace.Long {
-			err = c.takePermit()
+			err = c.acquireReplySlot()
 		}
 		// Do not pop elements for a client that disconnected while waiting. The commands before the
 		// pop still run, because the client may have only half-closed the socket.
 		late := !stalled.IsZero() && stop == keyspace.Again || writes && time.Since(began) > pollTime
 		if late && c.HungUp() {
-			if before := beforeTaking(t); len(before) < len(t.Commands) {
+			if before := beforeBlockingPop(t); len(before) < len(t.Commands) {
 				defer c.end(listener.ErrQuiet)
 				if t.Commands = before; len(before) == 0 {
 					break
@@ -80,15 +80,15 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		}
 		// A request with its own deadline is sent unbatched, because one client cannot cancel a
 		// shared batch.
-		sent, alone := t, stop != keyspace.Finished && stop != keyspace.Again || c.hurry != nil
+		sent, alone := t, stop != keyspace.Finished && stop != keyspace.Again || c.requestCtx != nil
 		if alone {
 			sent.Commands = firstUnit(t)
 		}
-		if c.permit {
+		if c.hasReplySlot {
 			sent.Flags |= keyspace.Permit
 		}
 		if err == nil {
-			o, err = c.attempt(to, sent, writes, alone)
+			o, err = c.sendSegment(to, sent, writes, alone)
 		}
 		changed := err != nil && (dberr.CodeOf(err) == dberr.SchemaChanged || dberr.CodeOf(err) == dberr.UndefinedTable && to.space != nil)
 		switch {
@@ -96,10 +96,10 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 			stalled = time.Time{}
 		case stalled.IsZero():
 			stalled, err = time.Now(), nil
-		case time.Since(stalled) > patience:
+		case time.Since(stalled) > batchTimeout:
 			sent, err = t, errStalled // fail all remaining units, which might each take as long
 		case changed:
-			c.door.awaitCatalog(c.Context(), 50*time.Millisecond, func(s *catalog.Snapshot) bool { return s != to.snap })
+			c.listener.awaitCatalog(c.Context(), 50*time.Millisecond, func(s *catalog.Snapshot) bool { return s != to.snap })
 			err = nil
 		}
 		if err != nil {
@@ -109,7 +109,7 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 		replies := o.Replies
 		o.Replies = nil // do not retain the replies while the client is blocked
 		c.emit(replies)
-		c.returnPermit()
+		c.releaseReplySlot()
 		if t.Commands, stop = t.Commands[o.Done:], o.Stop; stop == keyspace.Blocked {
 			return t.Commands, o
 		}
@@ -117,9 +117,9 @@ func (c *conn) advance(to *target, t keyspace.Turn, writes bool) (rest []byte, b
 	return nil, blocked
 }
 
-// beforeTaking returns the commands of a segment that precede the first blocking command that
+// beforeBlockingPop returns the commands of a segment that precede the first blocking command that
 // writes, such as BLPOP.
-func beforeTaking(t keyspace.Turn) []byte {
+func beforeBlockingPop(t keyspace.Turn) []byte {
 	for rest := t; t.Flags&keyspace.Atomic == 0 && len(rest.Commands) > 0; rest.Commands = rest.Commands[len(firstUnit(rest)):] {
 		if s := specOf(rest.Commands); s != nil && s.Does&command.Blocks != 0 && s.Does&command.Writes != 0 {
 			return t.Commands[:len(t.Commands)-len(rest.Commands)]
@@ -128,54 +128,54 @@ func beforeTaking(t keyspace.Turn) []byte {
 	return t.Commands
 }
 
-var errStalled = dberr.New(dberr.Busy, "the command could not be started within %v", patience)
+var errStalled = dberr.New(dberr.Busy, "the command could not be started within %v", batchTimeout)
 
-// attempt sends a segment once.
-func (c *conn) attempt(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
-	if err := c.open(to); err != nil {
+// sendSegment sends a segment once.
+func (c *conn) sendSegment(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
+	if err := c.openTarget(to); err != nil {
 		return keyspace.Outcome{}, err
 	}
-	k := &c.ticket
-	k.Turn, k.ctx, k.to, k.writes, k.alone = t, cmp.Or(c.hurry, c.Context()), to, writes, alone
+	k := &c.request
+	k.Turn, k.ctx, k.to, k.writes, k.unbatched = t, cmp.Or(c.requestCtx, c.Context()), to, writes, alone
 	if alone {
-		c.door.sendAlone(k)
+		c.listener.sendUnbatched(k)
 	} else {
-		c.door.share(k)
+		c.listener.sendBatched(k)
 	}
 	o, err := k.outcome, k.err
-	if *k = (ticket{wake: k.wake, bulky: len(o.Replies) > batchBytes, company: k.company}); err != nil {
+	if *k = (batchEntry{wake: k.wake, bulky: len(o.Replies) > batchBytes, sharedLast: k.sharedLast}); err != nil {
 		return keyspace.Outcome{}, err
 	}
 	return o, nil
 }
 
-// permits is the maximum number of large replies in flight. The shard, the gateway and the listener
+// maxLargeReplies is the maximum number of large replies in flight. The shard, the gateway and the listener
 // each hold such a reply in memory in full.
-const permits = 2
+const maxLargeReplies = 2
 
-var errNoPermit = dberr.New(dberr.Busy, "the reply is large, and timed out after %v waiting for other clients' large replies", patience)
+var errNoReplySlot = dberr.New(dberr.Busy, "the reply is large, and timed out after %v waiting for other clients' large replies", batchTimeout)
 
-// takePermit waits for a large-reply slot. The next write releases the slot before it waits for the
+// acquireReplySlot waits for a large-reply slot. The next write releases the slot before it waits for the
 // client.
-func (c *conn) takePermit() error {
-	if c.flush(); c.over != nil {
-		return c.over
+func (c *conn) acquireReplySlot() error {
+	if c.flush(); c.endReason != nil {
+		return c.endReason
 	}
 	select {
-	case c.door.permits <- struct{}{}:
-		c.permit = true
+	case c.listener.largeReplySlots <- struct{}{}:
+		c.hasReplySlot = true
 		return nil
-	case <-time.After(patience):
-		return errNoPermit
+	case <-time.After(batchTimeout):
+		return errNoReplySlot
 	case <-c.Context().Done():
 		return c.Context().Err()
 	}
 }
 
-func (c *conn) returnPermit() {
-	if c.permit {
-		c.permit = false
-		<-c.door.permits
+func (c *conn) releaseReplySlot() {
+	if c.hasReplySlot {
+		c.hasReplySlot = false
+		<-c.listener.largeReplySlots
 	}
 }
 
