@@ -14,8 +14,8 @@ import (
 // writer builds the JSON value of the items column.
 type writer struct{ value.JSONBuilder }
 
-// shownItems returns the items column for the dump of a key that is not a string.
-func shownItems(dump []byte) (value.Value, error) {
+// itemsColumn returns the items column for the dump of a key that is not a string.
+func itemsColumn(dump []byte) (value.Value, error) {
 	o, err := object.Decode(dump)
 	if err != nil {
 		return value.Value{}, err

@@ -50,9 +50,9 @@ func Append(row []value.Value, columns []uint32, key string, dump []byte) ([]val
 		case id == catalog.ValueColumn && kind == object.KindString:
 			v = value.NewString(value.Bytea, string(rest))
 		case id == catalog.ItemsColumn && kind != object.KindString:
-			v, err = shownItems(dump)
+			v, err = itemsColumn(dump)
 		case id == catalog.ExpiresColumn && expires != 0:
-			v = shownTime(expires)
+			v = expiresColumn(expires)
 		}
 		row = append(row, v)
 	}
@@ -71,7 +71,7 @@ func Dump(row []value.Value) ([]byte, error) {
 	} else if o.Items, err = readItems(kind, value.JSONRoot(row[itemsAt])); err != nil {
 		return nil, err
 	}
-	return bounded(o.Append(nil))
+	return checkDumpSize(o.Append(nil))
 }
 
 // Expiring returns a copy of a dump with a new value for the expires column.
@@ -80,12 +80,12 @@ func Expiring(dump []byte, expires value.Value) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return bounded(append(binary.AppendVarint([]byte{byte(kind)}, expiry(expires)), rest...))
+	return checkDumpSize(append(binary.AppendVarint([]byte{byte(kind)}, expiry(expires)), rest...))
 }
 
 var errTooLarge error = dberr.New(dberr.ProgramLimitExceeded, "SQL cannot write a key whose value is larger than %d MiB", keyspace.MaxValue>>20)
 
-func bounded(dump []byte) ([]byte, error) {
+func checkDumpSize(dump []byte) ([]byte, error) {
 	if len(dump) > keyspace.MaxValue+maxHead {
 		return nil, errTooLarge
 	}
@@ -122,7 +122,7 @@ const (
 	endOfTime = 9_223_371_331_200_000
 )
 
-func shownTime(expires int64) value.Value {
+func expiresColumn(expires int64) value.Value {
 	if expires-epoch >= endOfTime {
 		return value.NewInt(value.Timestamptz, value.TimestampInfinity)
 	}
