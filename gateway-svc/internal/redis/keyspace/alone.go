@@ -13,32 +13,32 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// alone executes the next unit of a segment in a spread keyspace, unbatched, so the unit may wait
+// executeUnbatched executes the next unit of a segment in a spread keyspace, unbatched, so the unit may wait
 // for what it needs.
-func (b *batch) alone(ctx context.Context, t *turn) {
+func (b *batch) executeUnbatched(ctx context.Context, t *segment) {
 	if t.outcome.Stop == keyspace.Finished {
 		return
 	}
 	var r route
-	unit := t.rest()
+	unit := t.remaining()
 	if err := r.find(&b.access, unit); err != nil {
-		b.answer(t, len(t.Commands), failure(err))
+		b.recordReply(t, len(t.Commands), failure(err))
 		return
 	}
 	unit.Commands = unit.Commands[:r.size]
-	switch o, err := b.follow(ctx, &r, unit); {
+	switch o, err := b.executeRoute(ctx, &r, unit); {
 	case err != nil:
-		b.answer(t, t.outcome.Done+len(unit.Commands), failure(err))
+		b.recordReply(t, t.outcome.Done+len(unit.Commands), failure(err))
 	case o.Stop == keyspace.Finished:
-		b.answer(t, t.outcome.Done+len(unit.Commands), o.Replies)
+		b.recordReply(t, t.outcome.Done+len(unit.Commands), o.Replies)
 	default:
-		t.halt(&o)
+		t.recordStop(&o)
 	}
 }
 
-// follow executes a unit according to its route, and routes it again if a shard was split.
-func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
-	switch r.way {
+// executeRoute executes a unit according to its route, and routes it again if a shard was split.
+func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
+	switch r.strategy {
 	case echoed:
 		return keyspace.Outcome{Replies: r.args[1]}, nil
 	case byShard:
@@ -54,24 +54,24 @@ func (b *batch) follow(ctx context.Context, r *route, unit keyspace.Turn) (o key
 	case transaction:
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	}
-	switch o, err = b.runAlone(ctx, regather(), r, r.shard, unit); {
-	case err == errPutOff: // nothing was executed, and only the listener knows whether the client is still connected
+	switch o, err = b.sendUnbatched(ctx, deferDeadline(), r, r.shard, unit); {
+	case err == errDeferred: // nothing was executed, and only the listener knows whether the client is still connected
 		return keyspace.Outcome{Stop: keyspace.Alone}, nil
 	case err == nil && o.Stop == keyspace.Locks:
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	case err == nil:
 		return o, nil
 	}
-	if err = b.renew(ctx, err, b.attempt); err == nil {
+	if err = b.refreshForRetry(ctx, err, b.attempt); err == nil {
 		err = r.find(&b.access, unit)
 	}
 	if b.attempt++; err != nil {
 		return o, err
 	}
-	return b.follow(ctx, r, unit)
+	return b.executeRoute(ctx, r, unit)
 }
 
-func (b *batch) runAlone(ctx context.Context, until time.Time, r *route, d *catalog.Shard, unit keyspace.Turn) (keyspace.Outcome, error) {
+func (b *batch) sendUnbatched(ctx context.Context, until time.Time, r *route, d *catalog.Shard, unit keyspace.Turn) (keyspace.Outcome, error) {
 	op := plan.KeyspaceRun{Batch: unit.Append(nil), Writes: b.writes && r.does&command.Writes != 0, Alone: true}
 	answer, err := b.run(ctx, until, d, op, new(wire.Idempotency))
 	if err != nil {
@@ -101,7 +101,7 @@ func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) keysp
 	pieces, replies := make([]piece, len(c.commands)), make([][]byte, len(c.commands))
 	b.askEach(flags, len(pieces), func(i int) int {
 		pieces[i].command = c.commands[i]
-		b.replied.Add(-b.fork().fill(ctx, flags, []*piece{&pieces[i]}, c.writes))
+		b.replied.Add(-b.fork().fillGaps(ctx, flags, []*piece{&pieces[i]}, c.writes))
 		replies[i] = pieces[i].reply
 		return len(replies[i])
 	})
@@ -120,7 +120,7 @@ func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o k
 	for _, key := range r.keys {
 		try := keyspace.Turn{Flags: unit.Flags, Commands: r.withKey(key)}
 		if err = one.find(&b.access, try); err == nil {
-			o, err = b.follow(ctx, &one, try)
+			o, err = b.executeRoute(ctx, &one, try)
 		}
 		if err != nil || o.Stop != keyspace.Blocked {
 			return o, err
@@ -150,11 +150,11 @@ func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, 
 
 // sweepAt returns the reply of one shard, or the replies of the shards that it was split into.
 func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Turn, d *catalog.Shard) [][]byte {
-	for waited := range contests {
-		o, err := b.runAlone(ctx, time.Time{}, r, d, unit)
+	for waited := range maxConflictRetries {
+		o, err := b.sendUnbatched(ctx, time.Time{}, r, d, unit)
 		switch {
 		case err != nil:
-			if err = b.renew(ctx, err, b.attempt); err == nil {
+			if err = b.refreshForRetry(ctx, err, b.attempt); err == nil {
 				b.attempt++
 				return b.sweep(ctx, r, unit, d.First, d.Last)
 			}

@@ -13,11 +13,11 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// home executes a batch for a keyspace that is not spread.
-func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
+// executeOnHome executes a batch for a keyspace that is not spread.
+func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
 	var until time.Time
 	if op.Writes && !op.Alone {
-		until = regather()
+		until = deferDeadline()
 	}
 	if op.Writes && key.Tried() {
 		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
@@ -34,23 +34,23 @@ func (a *access) home(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempo
 		}
 		answer, err := a.run(ctx, until, d, *op, &key)
 		switch {
-		case err == errPutOff:
+		case err == errDeferred:
 			return keyspace.PutOff(op.Batch)
 		case err != nil:
-			if err = a.renew(ctx, err, attempt); err != nil {
+			if err = a.refreshForRetry(ctx, err, attempt); err != nil {
 				return nil, err
 			}
 			attempt++
 			continue
 		case !op.Alone || !locked(answer):
-			return setAside(answer), nil
+			return unbatchLocked(answer), nil
 		}
 		if answer, err = a.homeUnit(ctx, op.Batch, &key); !errors.Is(err, error(errSweeps)) {
 			return answer, err
 		}
 		// A unit that needs all keys can run only on the shard, so it waits until no lock conflicts
 		// with it.
-		if waited++; waited > contests {
+		if waited++; waited > maxConflictRetries {
 			return nil, errKeptLocked
 		}
 		if err = pause(ctx, waited); err != nil {
@@ -92,11 +92,11 @@ func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire
 		return nil, unknown(err)
 	}
 	p := &router.Part{Shard: *d, VShard: keyspace.Home}
-	answer, err := a.settle(ctx, p, &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1})
+	answer, err := a.resolveOutcome(ctx, p, &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1})
 	if op.Alone && locked(answer) {
 		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command's transaction may still be running at another gateway")
 	}
-	return setAside(answer), err
+	return unbatchLocked(answer), err
 }
 
 // locked reports whether the response to an unbatched request asks for a transaction.
@@ -105,9 +105,9 @@ func locked(answer []byte) bool {
 	return err == nil && o.Stop == keyspace.Locks && o.Done == 0
 }
 
-// setAside changes the outcomes that need a transaction from Locks to Alone, so that the other
+// unbatchLocked changes the outcomes that need a transaction from Locks to Alone, so that the other
 // clients of the batch do not wait for the transaction.
-func setAside(answer []byte) []byte {
+func unbatchLocked(answer []byte) []byte {
 	for at := answer; len(at) > 0; {
 		o, rest, err := keyspace.NextOutcome(at)
 		if err != nil {

@@ -42,9 +42,9 @@ func (s *shards) request(alone bool, turns ...keyspace.Turn) *wire.KeyspaceReque
 	return &wire.KeyspaceRequest{Op: op, User: owner}
 }
 
-// door executes segments as the listener does, and returns the replies of each. A blocking command
+// runAsListener executes segments as the listener does, and returns the replies of each. A blocking command
 // times out immediately.
-func (s *shards) door(t *testing.T, turns ...keyspace.Turn) []string {
+func (s *shards) runAsListener(t *testing.T, turns ...keyspace.Turn) []string {
 	t.Helper()
 	turns, replies := slices.Clone(turns), make([]string, len(turns))
 	send := func(alone bool, turns ...keyspace.Turn) []byte {
@@ -86,7 +86,7 @@ func (s *shards) door(t *testing.T, turns ...keyspace.Turn) []string {
 
 func (s *shards) say(t *testing.T, lines ...string) string {
 	t.Helper()
-	return s.door(t, turnOf(lines...))[0]
+	return s.runAsListener(t, turnOf(lines...))[0]
 }
 
 // apart returns one key from each shard.
@@ -162,7 +162,7 @@ func TestAsIfAllKeysWereInOnePlace(t *testing.T) {
 			model := &command.Scratch{Keyspace: s.keyspace, Time: clock}
 			for range 40 {
 				turns := []keyspace.Turn{randomTurn(rng, 0), randomTurn(rng, 1), randomTurn(rng, 2)}[:1+rng.IntN(3)]
-				for i, got := range s.door(t, turns...) {
+				for i, got := range s.runAsListener(t, turns...) {
 					if want := plainly(model, turns[i]); got != want {
 						t.Fatalf("%q:\n got %q\nwant %q", turns[i].Commands, got, want)
 					}
@@ -322,7 +322,7 @@ func TestAShardWithoutALeaderHoldsUpNoOthers(t *testing.T) {
 				s.leaderless(1, 0, false)
 				s.say(t, "DEL "+keys[0], "DEL "+keys[1])
 				s.leaderless(1, 4*time.Second, c.dying)
-				if got := firstWords(s.door(t, turn)[0]); got != c.elected {
+				if got := firstWords(s.runAsListener(t, turn)[0]); got != c.elected {
 					t.Errorf("with an election: got %q, want %q", got, c.elected)
 				}
 				answer, _ := s.runner.Do(t.Context(), s.request(false, turn))
@@ -338,7 +338,7 @@ func TestARestoreOutlastsALongElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShards(t, 1, true)
 		req := s.request(false, turnOf("INCR "+s.apart()[1]))
-		s.leaderless(1, 2*election, true)
+		s.leaderless(1, 2*electionTimeout, true)
 		answer, err := s.runner.Restore(t.Context(), req.User, req.Op.(*plan.KeyspaceRun))
 		if o, _, _ := keyspace.NextOutcome(answer); err != nil || bytes.HasPrefix(o.Replies, []byte("-")) {
 			t.Errorf("got %q, %v", o.Replies, err)
@@ -568,7 +568,7 @@ func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
 		"a script's calls":  {eval("local function f(n) return n > 0 and 1 + f(n - 1) or 0 end return f(15000)"), "-OOM"},
 		"replies":           {turnOf("MULTI", "SET "+keys[1]+" v", "MGET"+strings.Repeat(" "+keys[0], 6)), "-OOM"},
 	} {
-		if got := s.door(t, c.turn)[0]; !strings.HasPrefix(got, c.want) || s.runner.memory.Used() != 0 {
+		if got := s.runAsListener(t, c.turn)[0]; !strings.HasPrefix(got, c.want) || s.runner.memory.Used() != 0 {
 			t.Errorf("%s: got %.60q, and %d bytes stay in use", name, got, s.runner.memory.Used())
 		}
 	}

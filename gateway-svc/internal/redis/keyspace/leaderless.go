@@ -9,13 +9,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// election is how long a shared batch of a spread keyspace waits for a leader when it cannot be
+// electionTimeout is how long a shared batch of a spread keyspace waits for a leader when it cannot be
 // deferred: to resolve the outcome of a write, or to fill a gap.
-const election = 5 * time.Second
+const electionTimeout = 5 * time.Second
 
-// errPutOff means that a shard had no leader, or no capacity, until the deadline. Nothing was
+// errDeferred means that a shard had no leader, or no capacity, until the deadline. Nothing was
 // executed.
-var errPutOff error = dberr.New(dberr.NoLeader, "the shard has no leader")
+var errDeferred error = dberr.New(dberr.NoLeader, "the shard has no leader")
 
 // leaderless is the set of shards whose last batch was deferred or had an unknown outcome. Commands
 // for these shards are left out of shared batches and sent unbatched. A concurrent update of the
@@ -34,7 +34,7 @@ func (l *leaderless) has(d *catalog.Shard) bool { return d != nil && slices.Cont
 // note updates the set with the result of a batch.
 func (l *leaderless) note(d *catalog.Shard, err error) {
 	switch has := l.has(d); {
-	case (err == errPutOff || lost(err)) && !has:
+	case (err == errDeferred || isOutcomeUnknown(err)) && !has:
 		l.ids.Store(new(append(slices.Clone(l.all()), d.ID)))
 	case err == nil && has:
 		l.ids.Store(new(slices.DeleteFunc(slices.Clone(l.all()), func(id uint32) bool { return id == d.ID })))

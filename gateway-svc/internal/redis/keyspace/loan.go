@@ -21,20 +21,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// loan is a command.DB over the keys that a transaction has locked and fetched from their shards.
-type loan struct {
+// lockedKeys is a command.DB over the keys that a transaction has locked and fetched from their shards.
+type lockedKeys struct {
 	command.Scratch
 	ctx  context.Context
 	a    *access
 	stmt *txn.Stmt
 
-	met     [][]byte       // keys that the unit used without declaring them
-	lent    int            // bytes fetched, plus keyWeight per key
-	sizes   map[string]int // memory size of each modified object
-	grown   int            // sum of sizes
-	memory  *exec.Budget   // charged with lent, grown, working and the messages
-	working int            // bytes used by a script and the reply
-	err     error
+	undeclared   [][]byte       // keys that the unit used without declaring them
+	fetchedBytes int            // bytes fetched, plus keyWeight per key
+	sizes        map[string]int // memory size of each modified object
+	grown        int            // sum of sizes
+	memory       *exec.Budget   // charged with lent, grown, working and the messages
+	working      int            // bytes used by a script and the reply
+	err          error
 }
 
 const (
@@ -53,15 +53,15 @@ var (
 	errRow      = dberr.New(dberr.ProtocolViolation, "malformed message: invalid row for a locked key")
 )
 
-func newLoan(ctx context.Context, a *access) *loan {
-	l := &loan{ctx: ctx, a: a, sizes: map[string]int{}, memory: a.memory.Budget(math.MaxInt64)}
+func newLockedKeys(ctx context.Context, a *access) *lockedKeys {
+	l := &lockedKeys{ctx: ctx, a: a, sizes: map[string]int{}, memory: a.memory.Budget(math.MaxInt64)}
 	l.Scratch = command.Scratch{Keyspace: a.keyspace, Fetch: l.fetch, Keys: map[string]*command.Fetched{}}
 	return l
 }
 
-// lendAll locks and fetches keys one shard at a time. All units use the same order, so units that
+// lockAll locks and fetches keys one shard at a time. All units use the same order, so units that
 // declare their keys cannot deadlock. The unit's current time is the time at which it has all keys.
-func (l *loan) lendAll(names [][]byte) error {
+func (l *lockedKeys) lockAll(names [][]byte) error {
 	keys := make(plan.Keys, 0, len(names))
 	for _, name := range names {
 		if len(name) <= keyspace.MaxKey { // the command itself rejects longer keys
@@ -73,20 +73,20 @@ func (l *loan) lendAll(names [][]byte) error {
 	parts, err := router.Split(l.a.snap, &plan.KeyspaceLend{Table: l.a.table, Keys: keys}, nil)
 	for i := 0; err == nil && i < len(parts); i++ {
 		var now int64
-		now, err = l.lend(parts[i].Op.(*plan.KeyspaceLend))
+		now, err = l.lockAndFetch(parts[i].Op.(*plan.KeyspaceLend))
 		l.Time = max(l.Time, now)
 	}
 	return err
 }
 
 // fetch implements Scratch.Fetch.
-func (l *loan) fetch(key []byte) (*object.Object, int64, error) {
+func (l *lockedKeys) fetch(key []byte) (*object.Object, int64, error) {
 	if len(key) > keyspace.MaxKey || l.err != nil { // SORT patterns can produce such names
 		return nil, 0, nil
 	}
 	key = bytes.Clone(key)
-	l.met = append(l.met, key)
-	if _, err := l.lend(&plan.KeyspaceLend{Table: l.a.table, Keys: plan.Keys{{VShard: l.a.vshard(key), Key: key}}}); err != nil {
+	l.undeclared = append(l.undeclared, key)
+	if _, err := l.lockAndFetch(&plan.KeyspaceLend{Table: l.a.table, Keys: plan.Keys{{VShard: l.a.vshard(key), Key: key}}}); err != nil {
 		return nil, 0, err
 	}
 	f := l.Keys[string(key)]
@@ -96,16 +96,16 @@ func (l *loan) fetch(key []byte) (*object.Object, int64, error) {
 	return f.Object, f.Mark, nil
 }
 
-// lend locks and fetches keys at one shard, and returns that shard's time.
-func (l *loan) lend(op *plan.KeyspaceLend) (now int64, err error) {
+// lockAndFetch locks and fetches keys at one shard, and returns that shard's time.
+func (l *lockedKeys) lockAndFetch(op *plan.KeyspaceLend) (now int64, err error) {
 	var refused error
-	op.Limit = int64(max(keyspace.MaxValue-l.lent, 1))
+	op.Limit = int64(max(keyspace.MaxValue-l.fetchedBytes, 1))
 	_, err = l.stmt.Write(l.ctx, &physical.Request{Op: op}, func(b *value.Batch) error {
 		if len(b.Cols) < 5 {
 			refused = errRow
 		}
 		for i := 0; i < b.N && refused == nil; i++ {
-			refused = l.take(b.Cols[0].At(i).Str(), b.Cols[1].At(i).Str(), b.Cols[2].At(i).Int(), b.Cols[3].At(i).Int())
+			refused = l.addPiece(b.Cols[0].At(i).Str(), b.Cols[1].At(i).Str(), b.Cols[2].At(i).Int(), b.Cols[3].At(i).Int())
 			now = b.Cols[4].At(i).Int()
 		}
 		return refused
@@ -116,9 +116,9 @@ func (l *loan) lend(op *plan.KeyspaceLend) (now int64, err error) {
 	return now, cmp.Or(refused, err)
 }
 
-// take adds a piece of a key's dump.
-func (l *loan) take(key, piece string, number, mark int64) error {
-	if l.lent += keyWeight + len(key) + len(piece); l.lent > keyspace.MaxValue {
+// addPiece adds a piece of a key's dump.
+func (l *lockedKeys) addPiece(key, piece string, number, mark int64) error {
+	if l.fetchedBytes += keyWeight + len(key) + len(piece); l.fetchedBytes > keyspace.MaxValue {
 		return errTooLarge
 	}
 	if err := l.charge(); err != nil {
@@ -140,29 +140,29 @@ func (l *loan) take(key, piece string, number, mark int64) error {
 }
 
 // Err implements command.DB.
-func (l *loan) Err() error { return cmp.Or(l.Scratch.Err(), l.err) }
+func (l *lockedKeys) Err() error { return cmp.Or(l.Scratch.Err(), l.err) }
 
 // Changed implements command.DB.
-func (l *loan) Changed(key []byte) {
+func (l *lockedKeys) Changed(key []byte) {
 	l.Scratch.Changed(key)
-	l.weigh(key, l.Keys[string(key)].Object)
+	l.recordSize(key, l.Keys[string(key)].Object)
 }
 
 // Put implements command.DB.
-func (l *loan) Put(key []byte, o object.Object) *object.Object {
-	l.weigh(key, &o)
+func (l *lockedKeys) Put(key []byte, o object.Object) *object.Object {
+	l.recordSize(key, &o)
 	return l.Scratch.Put(key, o)
 }
 
 // Publish implements command.DB.
-func (l *loan) Publish(m keyspace.Message) int {
+func (l *lockedKeys) Publish(m keyspace.Message) int {
 	l.Scratch.Publish(m)
 	l.limit()
 	return 0
 }
 
-// weigh records the new size of an object.
-func (l *loan) weigh(key []byte, o *object.Object) {
+// recordSize records the new size of an object.
+func (l *lockedKeys) recordSize(key []byte, o *object.Object) {
 	size := 0
 	if o != nil && o.Items != nil {
 		size = o.Items.Size()
@@ -174,7 +174,7 @@ func (l *loan) weigh(key []byte, o *object.Object) {
 	l.limit()
 }
 
-func (l *loan) limit() {
+func (l *lockedKeys) limit() {
 	if l.grown > maxGrown || len(l.Messages) > keyspace.MaxValue {
 		l.err = errTooLarge
 	} else if l.err == nil {
@@ -184,15 +184,15 @@ func (l *loan) limit() {
 
 // afford records the memory used by a script and the reply, and reports whether the unit may
 // continue.
-func (l *loan) afford(bytes int) bool {
+func (l *lockedKeys) afford(bytes int) bool {
 	l.working = bytes
 	l.limit()
 	return l.err == nil
 }
 
 // charge charges the unit's current memory use to the gateway's query memory.
-func (l *loan) charge() error {
-	if l.memory.Use(l.lent+l.grown+l.working+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
+func (l *lockedKeys) charge() error {
+	if l.memory.Use(l.fetchedBytes+l.grown+l.working+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
 		return errNoMemory
 	}
 	return nil
@@ -200,7 +200,7 @@ func (l *loan) charge() error {
 
 // Only shards know the full set of keys and the subscriptions, so the following methods fail.
 
-func (l *loan) Scan(uint32, int, func([]byte, object.Kind)) uint32 { l.err = errSweeps; return 0 }
-func (l *loan) Census() (keys, expiring int64)                     { l.err = errSweeps; return 0, 0 }
-func (l *loan) Flush()                                             { l.err = errSweeps }
-func (l *loan) Subscriptions(func(keyspace.Subscription) bool)     { l.err = errSweeps }
+func (l *lockedKeys) Scan(uint32, int, func([]byte, object.Kind)) uint32 { l.err = errSweeps; return 0 }
+func (l *lockedKeys) Census() (keys, expiring int64)                     { l.err = errSweeps; return 0, 0 }
+func (l *lockedKeys) Flush()                                             { l.err = errSweeps }
+func (l *lockedKeys) Subscriptions(func(keyspace.Subscription) bool)     { l.err = errSweeps }

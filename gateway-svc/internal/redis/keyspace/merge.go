@@ -13,9 +13,9 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// refusal returns the error reply for a command that was split across shards, or nil if all parts
+// mergeErrors returns the error reply for a command that was split across shards, or nil if all parts
 // succeeded and their total size is within the limit.
-func (r *Runner) refusal(replies [][]byte, writes bool) []byte {
+func (r *Runner) mergeErrors(replies [][]byte, writes bool) []byte {
 	var first []byte
 	size, some := 0, false // some: at least one shard executed its part, or may have
 	for _, reply := range replies {
@@ -36,7 +36,7 @@ func (r *Runner) refusal(replies [][]byte, writes bool) []byte {
 
 // mergeCut combines the replies to c.commands into one.
 func (r *Runner) mergeCut(c *cut, replies [][]byte) []byte {
-	if reply := r.refusal(replies, c.writes); reply != nil {
+	if reply := r.mergeErrors(replies, c.writes); reply != nil {
 		return reply
 	}
 	var w resp.Writer
@@ -67,7 +67,7 @@ func sum(replies [][]byte) (n int64) {
 
 // merge combines the replies of all shards to a command that covers the whole keyspace.
 func (b *batch) merge(r *route, replies [][]byte) []byte {
-	if reply := b.refusal(replies, r.does&command.Writes != 0); reply != nil {
+	if reply := b.mergeErrors(replies, r.does&command.Writes != 0); reply != nil {
 		return reply
 	}
 	var w resp.Writer

@@ -8,26 +8,26 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// way is the strategy for executing a unit in a spread keyspace.
-type way uint8
+// strategy is the strategy for executing a unit in a spread keyspace.
+type strategy uint8
 
 const (
-	oneShard    way = iota
-	echoed          // keyspace.Echo, which carries its own reply
-	byShard         // each shard gets the command with its own keys, and the replies are merged
-	keyByKey        // a blocking pop, answered by the first key that has data
-	allShards       // a command that covers the whole keyspace
-	transaction     // an atomic unit whose keys are in several shards
+	oneShard    strategy = iota
+	echoed               // keyspace.Echo, which carries its own reply
+	byShard              // each shard gets the command with its own keys, and the replies are merged
+	keyByKey             // a blocking pop, answered by the first key that has data
+	allShards            // a command that covers the whole keyspace
+	transaction          // an atomic unit whose keys are in several shards
 )
 
 // route describes where the first unit of a segment is executed. A route can be reused.
 type route struct {
-	way   way
-	size  int // of the unit, in bytes
-	does  command.Effect
-	shard *catalog.Shard // the destination for oneShard
-	// roams is set if the unit may access keys that it does not declare.
-	roams bool
+	strategy strategy
+	size     int // of the unit, in bytes
+	does     command.Effect
+	shard    *catalog.Shard // the destination for oneShard
+	// undeclaredKeys is set if the unit may access keys that it does not declare.
+	undeclaredKeys bool
 
 	// These describe the unit's last command. name is empty if the command is unknown or has the
 	// wrong number of arguments.
@@ -44,18 +44,18 @@ func (r *route) find(a *access, t keyspace.Turn) (err error) {
 			return err
 		}
 		for _, key := range r.keys {
-			several = r.meet(a, a.vshard(key)) || several
+			several = r.addVShard(a, a.vshard(key)) || several
 		}
 	}
 	switch {
 	case atomic && several:
-		r.way = transaction
+		r.strategy = transaction
 	case !atomic && r.does&command.Sweeps != 0:
-		r.way = allShards
+		r.strategy = allShards
 	case several:
-		r.way = r.overShards()
+		r.strategy = r.overShards()
 	case !atomic && r.name == keyspace.Echo:
-		r.way = echoed
+		r.strategy = echoed
 	case r.shard == nil:
 		r.shard, err = shardOf(a.snap, keyspace.Home)
 	}
@@ -70,14 +70,14 @@ func (r *route) next(commands []byte) (rest []byte, err error) {
 	r.name, r.keys = "", r.keys[:0]
 	if s := command.Lookup(r.args[0]); s != nil && s.Fits(len(r.args)) {
 		r.name, r.keys, r.does = s.Name, s.AppendKeys(r.keys, r.args), r.does|s.Does
-		r.roams = r.roams || s.Group == "scripting" || s.Name == "sort" || s.Name == "sort_ro"
+		r.undeclaredKeys = r.undeclaredKeys || s.Group == "scripting" || s.Name == "sort" || s.Name == "sort_ro"
 	}
 	return rest, nil
 }
 
-// meet records that the unit needs a vshard, and reports whether it is in a different shard than
+// addVShard records that the unit needs a vshard, and reports whether it is in a different shard than
 // the unit's first key.
-func (r *route) meet(a *access, vshard uint16) bool {
+func (r *route) addVShard(a *access, vshard uint16) bool {
 	if r.shard == nil {
 		r.shard = a.snap.ShardOf(vshard)
 	}
@@ -85,7 +85,7 @@ func (r *route) meet(a *access, vshard uint16) bool {
 }
 
 // overShards returns the strategy for a command whose keys are in several shards.
-func (r *route) overShards() way {
+func (r *route) overShards() strategy {
 	if slices.ContainsFunc(r.keys, func(key []byte) bool { return len(key) > keyspace.MaxKey }) {
 		return transaction // a transaction rejects the command before any part is executed
 	}

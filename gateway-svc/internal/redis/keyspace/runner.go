@@ -49,10 +49,10 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
 		a := access{Runner: r, user: req.User, table: op.Table}
-		return a.carry(ctx, op, req.Idempotency, !op.Alone)
+		return a.executeBatch(ctx, op, req.Idempotency, !op.Alone)
 	case *plan.KeyspaceAwait:
 		a := access{Runner: r, user: req.User, table: op.Table}
-		if err := a.judge(); err != nil {
+		if err := a.authorize(); err != nil {
 			return nil, err
 		}
 		return nil, a.await(ctx, op)
@@ -66,20 +66,20 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 // SQL statement would.
 func (r *Runner) Restore(ctx context.Context, user string, op *plan.KeyspaceRun) ([]byte, error) {
 	a := access{Runner: r, user: user, table: op.Table}
-	return a.carry(ctx, op, wire.Idempotency{}, false)
+	return a.executeBatch(ctx, op, wire.Idempotency{}, false)
 }
 
-func (a *access) carry(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency, shared bool) ([]byte, error) {
-	switch err := a.judge(); {
+func (a *access) executeBatch(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency, shared bool) ([]byte, error) {
+	switch err := a.authorize(); {
 	case op.Writes && key.Tried() && (err != nil || a.keyspace.Spread):
 		return nil, unknown(err)
 	case err != nil:
 		return nil, err
 	case a.keyspace.Spread:
 		a.shared = shared
-		return a.spread(ctx, op)
+		return a.executeSpread(ctx, op)
 	}
-	return a.home(ctx, op, key)
+	return a.executeOnHome(ctx, op, key)
 }
 
 // unknown returns the error for a write that may or may not have been executed. cause may be nil.
@@ -109,9 +109,9 @@ type access struct {
 // commandRights are all privileges that any command can require.
 const commandRights = catalog.SelectRight | catalog.InsertRight | catalog.UpdateRight | catalog.DeleteRight | catalog.TruncateRight
 
-// judge resolves the keyspace and the user's privileges in the latest catalog. It fails if the user
+// authorize resolves the keyspace and the user's privileges in the latest catalog. It fails if the user
 // may not run any command.
-func (a *access) judge() error {
+func (a *access) authorize() error {
 	snap := a.catalog.Current().Committed()
 	rights := a.registries.For(snap)
 	role, c := rights.Role(a.user), snap.Collection(a.table.ID)
@@ -147,8 +147,8 @@ func (a *access) judge() error {
 // that name now.
 var errGone = dberr.New(dberr.SchemaChanged, "the keyspace was dropped")
 
-// attempts limits the retries after a catalog mismatch or a lost response.
-const attempts = 10
+// maxAttempts limits the retries after a catalog mismatch or a lost response.
+const maxAttempts = 10
 
 // outdated reports whether err means that the shard has a different catalog version. Nothing was
 // executed in that case.
@@ -157,10 +157,10 @@ func outdated(err error) bool {
 	return err != nil && (code == dberr.SchemaChanged || code == dberr.ShardMoved)
 }
 
-// renew refreshes the catalog and privileges after an attempt that failed with err. It returns nil
+// refreshForRetry refreshes the catalog and privileges after an attempt that failed with err. It returns nil
 // if the caller should retry.
-func (a *access) renew(ctx context.Context, err error, attempt int) error {
-	if _, held := catalog.HeldBy(err); !outdated(err) || attempt >= attempts && !held {
+func (a *access) refreshForRetry(ctx context.Context, err error, attempt int) error {
+	if _, held := catalog.HeldBy(err); !outdated(err) || attempt >= maxAttempts && !held {
 		return err
 	}
 	// Either the gateway or the shard may be behind, so retry even if no newer catalog arrives.
@@ -169,7 +169,7 @@ func (a *access) renew(ctx context.Context, err error, attempt int) error {
 	if _, _ = a.catalog.Newer(soon, a.snap.Version); ctx.Err() != nil {
 		return err
 	}
-	return a.judge()
+	return a.authorize()
 }
 
 // pause waits before a retry, with exponential backoff.

@@ -32,21 +32,23 @@ func (r *Runner) exchange(ctx context.Context, until time.Time, p *router.Part, 
 	return reply.Data, reply.Affected, nil
 }
 
-func lost(err error) bool { return err != nil && dberr.CodeOf(err).Safety() == dberr.Unknown }
+func isOutcomeUnknown(err error) bool {
+	return err != nil && dberr.CodeOf(err).Safety() == dberr.Unknown
+}
 
-// ask is like exchange for an idempotent operation, which it retries. It never returns an
+// exchangeWithRetry is like exchange for an idempotent operation, which it retries. It never returns an
 // unknown-outcome error, because a frontend would interpret ConnectionFailure as a failure of this
 // gateway.
-func (r *Runner) ask(ctx context.Context, until time.Time, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
+func (r *Runner) exchangeWithRetry(ctx context.Context, until time.Time, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
 	for attempt := 0; ; attempt++ {
 		answer, affected, err := r.exchange(ctx, until, p, &wire.ExecuteRequest{By: *by})
-		if putsOff(until, err) || lost(err) && passed(until) {
-			return nil, 0, errPutOff
+		if deadlineExpired(until, err) || isOutcomeUnknown(err) && passed(until) {
+			return nil, 0, errDeferred
 		}
-		if !lost(err) {
+		if !isOutcomeUnknown(err) {
 			return answer, affected, err
 		}
-		if attempt >= attempts || pause(ctx, attempt) != nil {
+		if attempt >= maxAttempts || pause(ctx, attempt) != nil {
 			return nil, 0, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not answer", p.Shard.ID)
 		}
 	}
@@ -60,7 +62,7 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 	op.Table, op.Rights, op.First, op.Last = a.table, a.rights, d.First, d.Last
 	p := &router.Part{Shard: *d, VShard: d.First, Op: &op}
 	if !op.Writes {
-		answer, _, err := a.ask(ctx, until, p, &a.by)
+		answer, _, err := a.exchangeWithRetry(ctx, until, p, &a.by)
 		return answer, err
 	}
 	if !key.Given() && !a.txns.Lossless() {
@@ -70,12 +72,12 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 	}
 	for attempt := 0; ; attempt++ {
 		if passed(until) { // after a long wait for the last attempt's outcome, or for the catalog
-			return nil, errPutOff
+			return nil, errDeferred
 		}
 		used := *key
 		answer, _, err := a.exchange(ctx, until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
-		if putsOff(until, err) {
-			return nil, errPutOff
+		if deadlineExpired(until, err) {
+			return nil, errDeferred
 		}
 		if err != nil && !uncertain(err) {
 			return nil, err
@@ -89,40 +91,40 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 		case !used.Given():
 			return nil, unknown(err)
 		}
-		answer, failed := a.settle(ctx, p, &plan.Settle{Session: used.Session, First: used.Sequence, Last: used.Sequence})
+		answer, failed := a.resolveOutcome(ctx, p, &plan.Settle{Session: used.Session, First: used.Sequence, Last: used.Sequence})
 		switch {
 		case answer != nil || failed != nil:
 			return answer, failed
-		case !lost(err):
+		case !isOutcomeUnknown(err):
 			return nil, err
-		case attempt >= attempts || ctx.Err() != nil:
+		case attempt >= maxAttempts || ctx.Err() != nil:
 			return nil, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not respond, and the command was not executed", d.ID)
 		}
 	}
 }
 
-// regather returns the deadline after which a batch that is sent now is deferred.
-func regather() time.Time { return time.Now().Add(keyspace.Regather) }
+// deferDeadline returns the deadline after which a batch that is sent now is deferred.
+func deferDeadline() time.Time { return time.Now().Add(keyspace.Regather) }
 
 func passed(until time.Time) bool { return !until.IsZero() && time.Now().After(until) }
 
-// putsOff reports whether an exchange failed only because its deadline passed.
-func putsOff(until time.Time, err error) bool {
+// deadlineExpired reports whether an exchange failed only because its deadline passed.
+func deadlineExpired(until time.Time, err error) bool {
 	return !until.IsZero() && err != nil && router.Patience(err) && !outdated(err)
 }
 
 // uncertain reports whether a write that failed with err may have been executed, or may still be.
 func uncertain(err error) bool {
 	e, ok := dberr.As(err)
-	return !ok || e.Code == dberr.Internal || e.Code == dberr.QueryCanceled || e.Code == dberr.StatementTimeout || lost(err)
+	return !ok || e.Code == dberr.Internal || e.Code == dberr.QueryCanceled || e.Code == dberr.StatementTimeout || isOutcomeUnknown(err)
 }
 
-// settle resolves the unknown outcome of a batch. It returns the response if the batch was
+// resolveOutcome resolves the unknown outcome of a batch. It returns the response if the batch was
 // executed, and nil if it was not and never will be.
-func (a *access) settle(ctx context.Context, p *router.Part, op *plan.Settle) ([]byte, error) {
+func (a *access) resolveOutcome(ctx context.Context, p *router.Part, op *plan.Settle) ([]byte, error) {
 	if a.shared {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, election)
+		ctx, cancel = context.WithTimeout(ctx, electionTimeout)
 		defer cancel()
 	}
 	var remembered pieces

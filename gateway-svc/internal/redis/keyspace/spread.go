@@ -32,8 +32,8 @@ type batch struct {
 	attempt int           // number of rounds that hit a catalog mismatch
 }
 
-// turn is one client's pipeline segment within a batch.
-type turn struct {
+// segment is one client's pipeline segment within a batch.
+type segment struct {
 	keyspace.Turn
 	outcome keyspace.Outcome // progress so far, without replies; Stop is Again until it is known
 	replies [][]byte         // one for each unit
@@ -59,25 +59,25 @@ const (
 	enough = 4 << 20
 )
 
-// spread executes a batch for a spread keyspace. Once any command may have been executed, failures
+// executeSpread executes a batch for a spread keyspace. Once any command may have been executed, failures
 // are reported as error replies.
-func (a *access) spread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
-	var turns []*turn
+func (a *access) executeSpread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
+	var turns []*segment
 	for rest := op.Batch; len(rest) > 0; {
 		t, more, err := keyspace.NextTurn(rest)
 		if err != nil {
 			return nil, err
 		}
-		turns, rest = append(turns, newTurn(t)), more
+		turns, rest = append(turns, newSegment(t)), more
 	}
 	b := &batch{access: *a, writes: op.Writes, replied: new(atomic.Int64), long: new(sync.Mutex)}
 	switch {
 	case op.Alone && len(turns) != 1:
 		return nil, keyspace.ErrMalformed
 	case op.Alone:
-		b.alone(ctx, turns[0])
+		b.executeUnbatched(ctx, turns[0])
 	default:
-		b.together(ctx, turns)
+		b.executeShared(ctx, turns)
 	}
 	answer := make([]byte, 0, int(b.replied.Load())+len(turns)*keyspace.OutcomeHead)
 	for _, t := range turns {
@@ -91,22 +91,22 @@ func (a *access) spread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, erro
 	return answer, nil
 }
 
-func newTurn(t keyspace.Turn) *turn {
+func newSegment(t keyspace.Turn) *segment {
 	if len(t.Commands) == 0 && t.Flags&keyspace.Atomic == 0 {
-		return &turn{Turn: t}
+		return &segment{Turn: t}
 	}
-	return &turn{Turn: t, outcome: keyspace.Outcome{Stop: keyspace.Again}}
+	return &segment{Turn: t, outcome: keyspace.Outcome{Stop: keyspace.Again}}
 }
 
-// rest returns the commands that were not executed yet.
-func (t *turn) rest() keyspace.Turn {
+// remaining returns the commands that were not executed yet.
+func (t *segment) remaining() keyspace.Turn {
 	return keyspace.Turn{Flags: t.Flags, Commands: t.Commands[t.outcome.Done:]}
 }
 
-func (t *turn) goesOn() bool { return t.outcome.Stop == keyspace.Again }
+func (t *segment) isPending() bool { return t.outcome.Stop == keyspace.Again }
 
-// answer records the reply to the segment's next unit, which ends at offset end.
-func (b *batch) answer(t *turn, end int, reply []byte) {
+// recordReply records the reply to the segment's next unit, which ends at offset end.
+func (b *batch) recordReply(t *segment, end int, reply []byte) {
 	b.replied.Add(int64(len(reply)))
 	t.replies, t.outcome = append(t.replies, reply), keyspace.Outcome{Stop: keyspace.Again, Done: end}
 	if end == len(t.Commands) {
@@ -114,14 +114,14 @@ func (b *batch) answer(t *turn, end int, reply []byte) {
 	}
 }
 
-// together runs rounds of a shared batch until a client is waiting for its outcome, or a limit is
+// executeShared runs rounds of a shared batch until a client is waiting for its outcome, or a limit is
 // reached.
-func (b *batch) together(ctx context.Context, turns []*turn) {
-	until := regather()
+func (b *batch) executeShared(ctx context.Context, turns []*segment) {
+	until := deferDeadline()
 	for range rounds {
 		before := b.attempt
-		b.round(ctx, turns)
-		waits := slices.ContainsFunc(turns, func(t *turn) bool { return !t.goesOn() })
+		b.runRound(ctx, turns)
+		waits := slices.ContainsFunc(turns, func(t *segment) bool { return !t.isPending() })
 		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || passed(until) {
 			return
 		}
@@ -132,34 +132,34 @@ func (b *batch) together(ctx context.Context, turns []*turn) {
 type share struct {
 	shard  *catalog.Shard
 	turns  [][]*piece
-	last   *turn // the last segment that added pieces
+	last   *segment // the last segment that added pieces
 	flags  []keyspace.Flags
 	writes bool
 	err    error
 }
 
-func (b *batch) round(ctx context.Context, turns []*turn) {
+func (b *batch) runRound(ctx context.Context, turns []*segment) {
 	var r route
 	var shares []*share
 	for _, t := range turns {
-		if t.pieces = t.pieces[:0]; t.goesOn() {
-			b.plan(t, &r)
-			shares = deal(shares, t)
+		if t.pieces = t.pieces[:0]; t.isPending() {
+			b.planRound(t, &r)
+			shares = assignPieces(shares, t)
 		}
 	}
 	each(len(shares), func(i int) { shares[i].err = b.send(ctx, shares[i]) })
-	b.explain(ctx, shares)
+	b.reportShardErrors(ctx, shares)
 	var filling panics.WaitGroup
 	var filled atomic.Int64
 	for _, t := range turns {
 		if gaps := t.gaps(); len(gaps) > 0 {
-			filling.Go(func() { filled.Add(b.fork().fill(ctx, t.Flags, gaps, true)) })
+			filling.Go(func() { filled.Add(b.fork().fillGaps(ctx, t.Flags, gaps, true)) })
 		}
 	}
 	filling.Wait()
 	b.replied.Add(-filled.Load()) // they are counted again with their units
 	for _, t := range turns {
-		b.conclude(t)
+		b.collectReplies(t)
 	}
 }
 
@@ -177,32 +177,32 @@ func each(n int, f func(i int)) {
 	wg.Wait()
 }
 
-// plan splits the next units of a segment into pieces, as far as the units may run concurrently.
-func (b *batch) plan(t *turn, r *route) {
+// planRound splits the next units of a segment into pieces, as far as the units may run concurrently.
+func (b *batch) planRound(t *segment, r *route) {
 	var only *catalog.Shard // the shard of all pieces so far, unless scattered is set
 	scattered, roaming := false, false
-	for rest, end := t.rest(), t.outcome.Done; len(rest.Commands) > 0 || len(t.pieces) == 0; rest.Commands = t.Commands[end:] {
+	for rest, end := t.remaining(), t.outcome.Done; len(rest.Commands) > 0 || len(t.pieces) == 0; rest.Commands = t.Commands[end:] {
 		if err := r.find(&b.access, rest); err != nil {
 			t.pieces = append(t.pieces, piece{end: len(t.Commands), reply: failure(err)})
 			return
 		}
 		// A command that wakes other clients must not overtake earlier writes. A command with
 		// undeclared keys may touch any key, so it must stay in order too.
-		inLine := !scattered && r.way == oneShard && (only == nil || only == r.shard)
-		if r.way != echoed && !inLine && (roaming || r.roams || r.does&command.Signals != 0) && len(t.pieces) > 0 {
+		inLine := !scattered && r.strategy == oneShard && (only == nil || only == r.shard)
+		if r.strategy != echoed && !inLine && (roaming || r.undeclaredKeys || r.does&command.Signals != 0) && len(t.pieces) > 0 {
 			return
 		}
 		p := piece{shard: r.shard, command: rest.Commands[:r.size], end: end + r.size, writes: r.does&command.Writes != 0}
-		if r.way == byShard {
+		if r.strategy == byShard {
 			p.cut = r.cut(&b.access)
 		}
 		switch {
-		case r.way == echoed:
+		case r.strategy == echoed:
 			p.reply = append([]byte{}, r.args[1]...)
 			t.pieces = append(t.pieces, p)
-		case r.way == oneShard && !b.leaderless.has(r.shard):
-			t.pieces, only, scattered, roaming = append(t.pieces, p), r.shard, !inLine, roaming || r.roams
-		case r.way == byShard && !slices.ContainsFunc(p.cut.shards, b.leaderless.has):
+		case r.strategy == oneShard && !b.leaderless.has(r.shard):
+			t.pieces, only, scattered, roaming = append(t.pieces, p), r.shard, !inLine, roaming || r.undeclaredKeys
+		case r.strategy == byShard && !slices.ContainsFunc(p.cut.shards, b.leaderless.has):
 			scattered = true
 			for i, d := range p.cut.shards {
 				p.shard, p.command = d, p.cut.commands[i]
@@ -220,8 +220,8 @@ func (b *batch) plan(t *turn, r *route) {
 	}
 }
 
-// deal adds the pieces of a segment to the shares of their shards.
-func deal(shares []*share, t *turn) []*share {
+// assignPieces adds the pieces of a segment to the shares of their shards.
+func assignPieces(shares []*share, t *segment) []*share {
 	for i := range t.pieces {
 		p := &t.pieces[i]
 		if p.reply != nil {
@@ -251,8 +251,8 @@ func (b *batch) send(ctx context.Context, s *share) error {
 		}
 		op.Batch = keyspace.Turn{Flags: s.flags[i], Commands: commands}.Append(op.Batch)
 	}
-	answer, err := b.run(ctx, regather(), s.shard, op, new(wire.Idempotency))
-	if err == errPutOff {
+	answer, err := b.run(ctx, deferDeadline(), s.shard, op, new(wire.Idempotency))
+	if err == errDeferred {
 		for _, pieces := range s.turns {
 			pieces[0].stop = &keyspace.Outcome{Stop: keyspace.Alone}
 		}
@@ -264,7 +264,7 @@ func (b *batch) send(ctx context.Context, s *share) error {
 	for _, pieces := range s.turns {
 		var o keyspace.Outcome
 		if o, answer, err = keyspace.NextOutcome(answer); err == nil {
-			err = hand(o, pieces)
+			err = distributeReplies(o, pieces)
 		}
 		if err != nil {
 			return unknown(err)
@@ -273,8 +273,8 @@ func (b *batch) send(ctx context.Context, s *share) error {
 	return nil
 }
 
-// hand distributes a shard's outcome for one segment over that segment's pieces.
-func hand(o keyspace.Outcome, pieces []*piece) (err error) {
+// distributeReplies distributes a shard's outcome for one segment over that segment's pieces.
+func distributeReplies(o keyspace.Outcome, pieces []*piece) (err error) {
 	for _, p := range pieces {
 		if o.Done -= len(p.command); o.Done < 0 || len(o.Replies) == 0 && o.Stop != keyspace.Finished {
 			p.stop = new(o)
@@ -289,11 +289,11 @@ func hand(o keyspace.Outcome, pieces []*piece) (err error) {
 	return nil
 }
 
-// explain stores an error reply in the pieces of failed shards, unless another round may succeed.
-func (b *batch) explain(ctx context.Context, shares []*share) {
+// reportShardErrors stores an error reply in the pieces of failed shards, unless another round may succeed.
+func (b *batch) reportShardErrors(ctx context.Context, shares []*share) {
 	var renewed error
 	if i := slices.IndexFunc(shares, func(s *share) bool { return outdated(s.err) }); i >= 0 {
-		renewed = b.renew(ctx, shares[i].err, b.attempt)
+		renewed = b.refreshForRetry(ctx, shares[i].err, b.attempt)
 		b.attempt++
 	}
 	for _, s := range shares {
@@ -306,7 +306,7 @@ func (b *batch) explain(ctx context.Context, shares []*share) {
 		for _, p := range slices.Concat(s.turns...) {
 			switch {
 			case p.reply != nil:
-			case lost(s.err) && !p.writes:
+			case isOutcomeUnknown(s.err) && !p.writes:
 				p.reply = failure(errUnanswered)
 			default:
 				p.reply = failure(s.err)
@@ -319,7 +319,7 @@ var errUnanswered = dberr.New(dberr.SerializationFailure, "a shard's response wa
 
 // gaps returns the pieces that were not executed although a write of the same unit or a later one
 // was.
-func (t *turn) gaps() (gaps []*piece) {
+func (t *segment) gaps() (gaps []*piece) {
 	written := 0
 	for i := range t.pieces {
 		if p := &t.pieces[i]; p.writes && p.reply != nil {
@@ -334,16 +334,16 @@ func (t *turn) gaps() (gaps []*piece) {
 	return gaps
 }
 
-// fill executes pieces, waiting for whatever they need. Each piece is a single non-blocking
+// fillGaps executes pieces, waiting for whatever they need. Each piece is a single non-blocking
 // command. owed means that a write was already executed, so every piece must get a reply. Otherwise
 // fill stops at the first piece that is deferred or has a large reply, and sets its stop field. It
 // returns the number of bytes that it added to b.replied.
-func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) (added int64) {
+func (b *batch) fillGaps(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) (added int64) {
 	all := keyspace.Turn{Flags: flags}
 	for _, p := range gaps {
 		all.Commands = append(all.Commands, p.command...)
 	}
-	t := newTurn(all)
+	t := newSegment(all)
 	var err error
 	for idle, since := 0, time.Now(); len(t.replies) < len(gaps) && err == nil; {
 		before, putOff := len(t.replies), false
@@ -354,11 +354,11 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 			gaps[before].stop, gaps = &keyspace.Outcome{Stop: keyspace.Long}, gaps[:before]
 			continue
 		case t.outcome.Stop == keyspace.Long:
-			b.permit(ctx, t)
-		case t.goesOn():
-			b.round(ctx, []*turn{t})
+			b.executeLargeReply(ctx, t)
+		case t.isPending():
+			b.runRound(ctx, []*segment{t})
 		default:
-			b.alone(ctx, t)
+			b.executeUnbatched(ctx, t)
 			putOff = t.outcome.Stop == keyspace.Alone
 		}
 		switch idle++; {
@@ -366,9 +366,9 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 			idle, since = 0, time.Now()
 		case putOff && !owed:
 			gaps[before].stop, gaps = &keyspace.Outcome{Stop: keyspace.Alone}, gaps[:before]
-		case putOff && (b.shared && time.Since(since) > election || ctx.Err() != nil):
-			err = errPutOff
-		case idle > contests:
+		case putOff && (b.shared && time.Since(since) > electionTimeout || ctx.Err() != nil):
+			err = errDeferred
+		case idle > maxConflictRetries:
 			err = dberr.New(dberr.Busy, "a shard deferred the command too many times")
 		case idle > 1 && err == nil && !putOff:
 			err = pause(ctx, idle)
@@ -387,27 +387,27 @@ func (b *batch) fill(ctx context.Context, flags keyspace.Flags, gaps []*piece, o
 
 var errLongPipeline = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not executed")
 
-// permit executes the next unit of a segment with the Permit flag, for a large reply that cannot go
+// executeLargeReply executes the next unit of a segment with the Permit flag, for a large reply that cannot go
 // back to the listener for a slot. It does nothing if the batch's replies already exceed the limit.
-func (b *batch) permit(ctx context.Context, t *turn) {
+func (b *batch) executeLargeReply(ctx context.Context, t *segment) {
 	b.long.Lock()
 	defer b.long.Unlock()
 	if flags := t.Flags; b.replied.Load() <= int64(b.maxReply) {
 		t.Flags |= keyspace.Permit
-		b.alone(ctx, t)
+		b.executeUnbatched(ctx, t)
 		t.Flags = flags
 	}
 }
 
-// conclude appends the replies of a round to the segment, up to the first incomplete unit.
-func (b *batch) conclude(t *turn) {
+// collectReplies appends the replies of a round to the segment, up to the first incomplete unit.
+func (b *batch) collectReplies(t *segment) {
 	for rest := t.pieces; len(rest) > 0; {
 		unit := rest[:1]
 		if c := rest[0].cut; c != nil {
 			unit = rest[:len(c.shards)]
 		}
 		if i := slices.IndexFunc(unit, func(p piece) bool { return p.reply == nil }); i >= 0 {
-			t.halt(unit[i].stop)
+			t.recordStop(unit[i].stop)
 			return
 		}
 		reply := unit[0].reply
@@ -418,13 +418,13 @@ func (b *batch) conclude(t *turn) {
 			}
 			reply = b.mergeCut(c, replies)
 		}
-		b.answer(t, unit[0].end, reply)
+		b.recordReply(t, unit[0].end, reply)
 		rest = rest[len(unit):]
 	}
 }
 
-// halt records why the next unit was not executed. If why is nil, the unit is simply sent again.
-func (t *turn) halt(why *keyspace.Outcome) {
+// recordStop records why the next unit was not executed. If why is nil, the unit is simply sent again.
+func (t *segment) recordStop(why *keyspace.Outcome) {
 	switch {
 	case why == nil || why.Stop == keyspace.Finished:
 		t.outcome.Stop = keyspace.Again

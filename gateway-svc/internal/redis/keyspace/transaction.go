@@ -19,9 +19,9 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// contests is how many times a unit is retried after conflicts with other transactions before its
+// maxConflictRetries is how many times a unit is retried after conflicts with other transactions before its
 // client gets an error.
-const contests = 300
+const maxConflictRetries = 300
 
 var errKeptLocked = dberr.New(dberr.LockNotAvailable, "keys of the keyspace are still locked by other transactions")
 
@@ -34,8 +34,8 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 	}
 	unit, named := keyspace.Turn{Flags: t.Flags, Commands: t.Commands[:n]}, len(keys)
 	for attempt, contest := 0, 0; ; {
-		l := newLoan(ctx, a)
-		o, err := l.carryOut(unit, keys, key)
+		l := newLockedKeys(ctx, a)
+		o, err := l.execute(unit, keys, key)
 		l.memory.Close()
 		var undone command.Undone
 		if errors.As(err, &undone) {
@@ -49,18 +49,18 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 			return o, nil
 		case errors.Is(err, command.ErrNotBrief):
 			return keyspace.Outcome{Stop: keyspace.Long}, nil
-		case (code == dberr.DeadlockDetected || code == dberr.SerializationFailure) && contest < contests:
+		case (code == dberr.DeadlockDetected || code == dberr.SerializationFailure) && contest < maxConflictRetries:
 			contest++
-			err = cmp.Or(pause(ctx, contest), a.judge())
+			err = cmp.Or(pause(ctx, contest), a.authorize())
 		default:
-			err = a.renew(ctx, err, attempt)
+			err = a.refreshForRetry(ctx, err, attempt)
 			attempt++
 		}
 		if err != nil {
 			return keyspace.Outcome{}, err
 		}
 		// The next attempt locks the undeclared keys up front, in the standard order.
-		keys = append(keys[:named], l.met...)
+		keys = append(keys[:named], l.undeclared...)
 	}
 }
 
@@ -79,8 +79,8 @@ func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
 	return keys, n, nil
 }
 
-// carryOut makes one attempt to execute a unit.
-func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
+// execute makes one attempt to execute a unit.
+func (l *lockedKeys) execute(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
 	s := txn.Statement{Snapshot: l.a.snap, By: l.a.by, Shape: physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}}
 	if key.Given() {
 		s.Key, *key = new(*key), key.Evaluation()
@@ -94,11 +94,11 @@ func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency
 	}
 	// A read-only transaction commits too, which proves that it held all its locks to the end.
 	switch err = l.stmt.Finish(l.ctx, 0, err); {
-	case lost(err) && !wrote:
+	case isOutcomeUnknown(err) && !wrote:
 		return o, dberr.Wrap(err, dberr.SerializationFailure, "a shard did not answer")
 	case len(l.Messages) == 0:
-	case lost(err): // the transaction may have committed
-		l.a.miss()
+	case isOutcomeUnknown(err): // the transaction may have committed
+		l.a.reportLostMessages()
 	case err == nil && wrote:
 		err = l.a.publish(l.ctx, l.Messages, new(wire.Idempotency))
 	case err == nil: // a read-only commit did not record the idempotency key
@@ -108,9 +108,9 @@ func (l *loan) carryOut(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency
 }
 
 // evaluate locks the known keys and runs the unit.
-func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
+func (l *lockedKeys) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
 	defer panics.Recover(&err) // Otherwise the transaction's locks would be renewed for ever.
-	if err = l.lendAll(keys); err == nil && l.Time == 0 {
+	if err = l.lockAll(keys); err == nil && l.Time == 0 {
 		l.Time, err = l.a.now(l.ctx)
 	}
 	if err != nil {
@@ -131,7 +131,7 @@ func (l *loan) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, 
 }
 
 // store writes the modified keys and reports whether there were any.
-func (l *loan) store() (bool, error) {
+func (l *lockedKeys) store() (bool, error) {
 	if l.a.rights&(catalog.UpdateRight|catalog.DeleteRight) == 0 {
 		return false, nil // the only possible changes are expirations, which the shards handle
 	}
@@ -155,29 +155,29 @@ func (l *loan) store() (bool, error) {
 	return len(rows) > 0, err
 }
 
-// publishPatience is how long the messages of a committed transaction wait for a leader.
-const publishPatience = 2 * time.Second
+// publishTimeout is how long the messages of a committed transaction wait for a leader.
+const publishTimeout = 2 * time.Second
 
 // publish forwards messages at most once. If that fails, Run disconnects the subscribers. The
 // idempotency key may be empty. Otherwise it is advanced to an unused evaluation.
 func (r *Runner) publish(ctx context.Context, messages []byte, key *wire.Idempotency) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishPatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishTimeout)
 	defer cancel()
 	used := *key
 	if used.Given() {
 		*key = used.Evaluation()
 	}
-	err := r.tellHome(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages}, used)
+	err := r.sendToHome(ctx, &plan.Feed{Verb: plan.FeedPublish, Data: messages}, used)
 	if err != nil && dberr.CodeOf(err) == dberr.TooOld { // another gateway has taken over the unit
 		return err
 	}
 	if err != nil {
-		r.miss()
+		r.reportLostMessages()
 	}
 	return nil
 }
 
-func (r *Runner) miss() {
+func (r *Runner) reportLostMessages() {
 	select {
 	case r.missed <- struct{}{}:
 	default:
@@ -193,8 +193,8 @@ func (r *Runner) Run(ctx context.Context) error {
 			return nil
 		}
 		for attempt, at := 0, time.Now(); ctx.Err() == nil; attempt++ {
-			soon, cancel := context.WithTimeout(ctx, publishPatience)
-			err := r.tellHome(soon, &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(at)}, wire.Idempotency{})
+			soon, cancel := context.WithTimeout(ctx, publishTimeout)
+			err := r.sendToHome(soon, &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(at)}, wire.Idempotency{})
 			if cancel(); err == nil || pause(ctx, attempt) != nil {
 				break
 			}

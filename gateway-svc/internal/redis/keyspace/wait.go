@@ -17,18 +17,18 @@ import (
 // feed forwards an operation to the home shard, which keeps the pub/sub feeds.
 func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err error) {
 	if op.Verb == plan.FeedPublish {
-		return nil, r.tellHome(ctx, op, wire.Idempotency{})
+		return nil, r.sendToHome(ctx, op, wire.Idempotency{})
 	}
 	d, err := shardOf(r.catalog.Current(), keyspace.Home)
 	if err != nil {
 		return nil, err
 	}
-	answer, _, err = r.ask(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Authority{})
+	answer, _, err = r.exchangeWithRetry(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Authority{})
 	return answer, err
 }
 
-// tellHome executes a feed operation on the home shard, at most once.
-func (r *Runner) tellHome(ctx context.Context, op *plan.Feed, key wire.Idempotency) error {
+// sendToHome executes a feed operation on the home shard, at most once.
+func (r *Runner) sendToHome(ctx context.Context, op *plan.Feed, key wire.Idempotency) error {
 	d, err := shardOf(r.catalog.Current(), keyspace.Home)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) error {
 		if ready || err == nil {
 			return nil
 		}
-		if err = a.renew(ctx, err, attempt); err != nil {
+		if err = a.refreshForRetry(ctx, err, attempt); err != nil {
 			return err
 		}
 	}
@@ -99,6 +99,6 @@ func (a *access) awaitAny(ctx context.Context, parts []router.Part, op *plan.Key
 
 func (a *access) awaitAt(ctx context.Context, d *catalog.Shard, op plan.KeyspaceAwait) (bool, error) {
 	op.Table, op.First, op.Last = a.table, d.First, d.Last
-	_, affected, err := a.ask(ctx, time.Time{}, &router.Part{Shard: *d, VShard: d.First, Op: &op}, &a.by)
+	_, affected, err := a.exchangeWithRetry(ctx, time.Time{}, &router.Part{Shard: *d, VShard: d.First, Op: &op}, &a.by)
 	return affected == 1, err
 }
