@@ -43,7 +43,7 @@ type Call struct {
 	atOnce     bool     // inside EXEC or a script, where commands cannot block
 	stopped    error
 	pace       pace
-	patience   time.Duration // overrides unitTime if not 0
+	timeLimit  time.Duration // overrides unitTime if not 0
 	waiting    *Waiting      // set while Spec.Ready runs
 }
 

@@ -14,10 +14,10 @@ func init() {
 		{Name: "pexpire", Arity: -3, Does: Alters, Keys: oneKey, Run: inMilliseconds.expire, Summary: "Sets a key's time to live in milliseconds."},
 		{Name: "expireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atSecond.expire, Summary: "Sets a key's expiry time as a Unix time in seconds."},
 		{Name: "pexpireat", Arity: -3, Does: Alters, Keys: oneKey, Run: atMillisecond.expire, Summary: "Sets a key's expiry time as a Unix time in milliseconds."},
-		{Name: "ttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inSeconds.tell, Summary: "Returns the seconds that a key has left."},
-		{Name: "pttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inMilliseconds.tell, Summary: "Returns the milliseconds that a key has left."},
-		{Name: "expiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atSecond.tell, Summary: "Returns the second at which a key expires."},
-		{Name: "pexpiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atMillisecond.tell, Summary: "Returns the millisecond at which a key expires."},
+		{Name: "ttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inSeconds.replyTTL, Summary: "Returns the seconds that a key has left."},
+		{Name: "pttl", Arity: 2, Does: Reads, Keys: oneKey, Run: inMilliseconds.replyTTL, Summary: "Returns the milliseconds that a key has left."},
+		{Name: "expiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atSecond.replyTTL, Summary: "Returns the second at which a key expires."},
+		{Name: "pexpiretime", Arity: 2, Does: Reads, Keys: oneKey, Run: atMillisecond.replyTTL, Summary: "Returns the millisecond at which a key expires."},
 		{Name: "persist", Arity: 2, Does: Alters, Keys: oneKey, Run: func(c *Call) { c.Flag(c.persist(c.Args[1], c.DB.Get(c.Args[1]))) }, Summary: "Removes a key's expiry time."},
 	})
 }
@@ -148,7 +148,7 @@ func (k clock) expire(c *Call) {
 	c.Flag(ok)
 }
 
-func (k clock) tell(c *Call) {
+func (k clock) replyTTL(c *Call) {
 	switch o := c.read(c.Args[1]); {
 	case o == nil:
 		c.Int(-2)

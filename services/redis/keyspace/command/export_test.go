@@ -3,4 +3,4 @@ package command
 import "time"
 
 // SetPatience overrides the time limit of units.
-func (c *Call) SetPatience(d time.Duration) { c.patience = d }
+func (c *Call) SetPatience(d time.Duration) { c.timeLimit = d }

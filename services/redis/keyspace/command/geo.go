@@ -92,7 +92,7 @@ func (c *Call) replyPoint(p geoPoint) {
 func geoadd(c *Call) {
 	var o zaddOptions
 	first := 2
-	for first < len(c.Args) && o.take(c.Args[first]) {
+	for first < len(c.Args) && o.parseOption(c.Args[first]) {
 		first++
 	}
 	if n := len(c.Args) - first; n == 0 || n%3 != 0 || o.nx && o.xx {
@@ -372,7 +372,7 @@ func (q *geoQuery) answer(c *Call, event string) {
 	}
 	result := new(object.ZSet)
 	for _, m := range found {
-		if !c.handle(len(m.Member)) {
+		if !c.spendOnElement(len(m.Member)) {
 			return
 		}
 		if q.storeDist {

@@ -21,9 +21,9 @@ func init() {
 		{Name: "hexists", Arity: 3, Does: Reads, Keys: oneKey, Run: onHash(hexists), Summary: "Checks whether a hash has a field."},
 		{Name: "hstrlen", Arity: 3, Does: Reads, Keys: oneKey, Run: onHash(hstrlen), Summary: "Counts the bytes of a field's value."},
 		{Name: "hlen", Arity: 2, Does: Reads, Keys: oneKey, Run: onHash(func(c *Call, h *object.Hash) { c.Count(h.Len()) }), Summary: "Counts the fields of a hash."},
-		{Name: "hkeys", Arity: 2, Does: Reads, Keys: oneKey, Run: tellHash(true, false), Summary: "Returns all fields of a hash."},
-		{Name: "hvals", Arity: 2, Does: Reads, Keys: oneKey, Run: tellHash(false, true), Summary: "Returns all values of a hash."},
-		{Name: "hgetall", Arity: 2, Does: Reads, Keys: oneKey, Run: tellHash(true, true), Summary: "Returns all fields of a hash with their values."},
+		{Name: "hkeys", Arity: 2, Does: Reads, Keys: oneKey, Run: replyHash(true, false), Summary: "Returns all fields of a hash."},
+		{Name: "hvals", Arity: 2, Does: Reads, Keys: oneKey, Run: replyHash(false, true), Summary: "Returns all values of a hash."},
+		{Name: "hgetall", Arity: 2, Does: Reads, Keys: oneKey, Run: replyHash(true, true), Summary: "Returns all fields of a hash with their values."},
 		{Name: "hrandfield", Arity: -2, Does: Reads, Keys: oneKey, Run: hrandfield, Summary: "Returns random fields of a hash."},
 		{Name: "hscan", Arity: -3, Does: Reads, Keys: oneKey, Run: hscan, Summary: "Iterates over the fields of a hash."},
 	})
@@ -158,8 +158,8 @@ func hstrlen(c *Call, h *object.Hash) {
 	c.Count(len(value))
 }
 
-// tellField writes the field at index i, its value, or both.
-func (c *Call) tellField(h *object.Hash, i int, withField, withValue bool) {
+// writeField writes the field at index i, its value, or both.
+func (c *Call) writeField(h *object.Hash, i int, withField, withValue bool) {
 	field, value := h.At(i)
 	if withField {
 		c.String(field)
@@ -169,7 +169,7 @@ func (c *Call) tellField(h *object.Hash, i int, withField, withValue bool) {
 	}
 }
 
-func tellHash(fields, values bool) func(*Call) {
+func replyHash(fields, values bool) func(*Call) {
 	return onHash(func(c *Call, h *object.Hash) {
 		if fields && values {
 			c.Map(h.Len())
@@ -177,7 +177,7 @@ func tellHash(fields, values bool) func(*Call) {
 			c.Array(h.Len())
 		}
 		for i := range h.Len() {
-			c.tellField(h, i, fields, values)
+			c.writeField(h, i, fields, values)
 		}
 	})
 }
@@ -192,11 +192,11 @@ func hrandfield(c *Call) {
 	switch h, ok := items[*object.Hash](c, c.Args[1]); {
 	case !ok:
 	case len(c.Args) > 2:
-		c.sample(h.Len(), count, pairs, func(i int) { c.tellField(h, i, true, pairs) })
+		c.sample(h.Len(), count, pairs, func(i int) { c.writeField(h, i, true, pairs) })
 	case h == nil:
 		c.Null()
 	default:
-		c.tellField(h, rand.IntN(h.Len()), true, false)
+		c.writeField(h, rand.IntN(h.Len()), true, false)
 	}
 }
 
@@ -208,9 +208,9 @@ func hscan(c *Call) {
 	at, n := len(c.Buf), 0
 	next := h.Scan(s.Cursor, s.Count, func(i int) {
 		if field, _ := h.At(i); matches(c, &s, field) {
-			c.tellField(h, i, true, true)
+			c.writeField(h, i, true, true)
 			n += 2
 		}
 	})
-	c.scanned(at, n, next)
+	c.finishScanReply(at, n, next)
 }

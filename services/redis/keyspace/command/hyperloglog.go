@@ -15,7 +15,7 @@ func init() {
 	})
 }
 
-const errDamagedSketch = "INVALIDOBJ Corrupted HLL object detected"
+const errCorruptSketch = "INVALIDOBJ Corrupted HLL object detected"
 
 // sketchOf returns the HyperLogLog stored in o, or nil if o is nil.
 func (c *Call) sketchOf(o *object.Object) (s sketch, ok bool) {
@@ -58,7 +58,7 @@ func pfadd(c *Call) {
 		done[i] = least
 		raised, whole := s.raise(i, least)
 		if !whole {
-			c.Error(errDamagedSketch)
+			c.Error(errCorruptSketch)
 			return
 		}
 		changed = changed || raised
@@ -68,8 +68,8 @@ func pfadd(c *Call) {
 	}
 }
 
-// unite merges the registers of all keys into r, and reports whether any of the sketches is dense.
-func (c *Call) unite(r *sketchRegisters) (dense, ok bool) {
+// mergeSketches merges the registers of all keys into r, and reports whether any of the sketches is dense.
+func (c *Call) mergeSketches(r *sketchRegisters) (dense, ok bool) {
 	seen := map[*object.Object]bool{}
 	for _, key := range c.Args[1:] {
 		o := c.read(key)
@@ -81,7 +81,7 @@ func (c *Call) unite(r *sketchRegisters) (dense, ok bool) {
 			return false, false
 		}
 		if !r.unite(s) {
-			c.Error(errDamagedSketch)
+			c.Error(errCorruptSketch)
 			return false, false
 		}
 		seen[o], dense = true, dense || s.dense()
@@ -99,14 +99,14 @@ func pfcount(c *Call) {
 		}
 	}
 	var r sketchRegisters
-	if _, ok := c.unite(&r); ok {
+	if _, ok := c.mergeSketches(&r); ok {
 		c.Int(r.estimate())
 	}
 }
 
 func pfmerge(c *Call) {
 	var r sketchRegisters
-	dense, ok := c.unite(&r)
+	dense, ok := c.mergeSketches(&r)
 	if !ok {
 		return
 	}

@@ -17,14 +17,14 @@ func init() {
 		{Name: "unlink", Arity: -2, Does: Removes, Keys: allKeys, Run: del, Summary: "Alias of DEL."},
 		{Name: "exists", Arity: -2, Does: Reads, Keys: allKeys, Run: exists, Summary: "Counts how many of the given keys exist."},
 		{Name: "touch", Arity: -2, Does: Reads, Keys: allKeys, Run: exists, Summary: "Alias of EXISTS."},
-		{Name: "type", Arity: 2, Does: Reads, Keys: oneKey, Run: tellType, Summary: "Returns the type of a key's value."},
+		{Name: "type", Arity: 2, Does: Reads, Keys: oneKey, Run: typeCommand, Summary: "Returns the type of a key's value."},
 		{Name: "rename", Arity: 3, Does: moves, Keys: twoKeys, Run: rename, Summary: "Renames a key."},
 		{Name: "renamenx", Arity: 3, Does: moves, Keys: twoKeys, Run: rename, Summary: "Renames a key only if the new name does not exist."},
 		{Name: "copy", Arity: -3, Does: Reads | Grows | Signals, Keys: twoKeys, Run: copyKey, Summary: "Copies the value of a key to another key."},
 		{Name: "scan", Arity: -2, Does: Reads | Sweeps, Run: scanKeys, Summary: "Iterates over the keys."},
 		{Name: "keys", Arity: 2, Does: Reads | Sweeps, Run: matchKeys, Summary: "Returns all keys that match a pattern."},
 		{Name: "randomkey", Arity: 1, Does: Reads | Sweeps, Run: randomKey, Summary: "Returns a random key."},
-		{Name: "object", Arity: -2, Subcommands: objectArities, Does: Reads, Keys: keyOfSubcommand, Run: tellObject, Summary: "Returns the encoding that Redis would use for a value."},
+		{Name: "object", Arity: -2, Subcommands: objectArities, Does: Reads, Keys: keyOfSubcommand, Run: objectCommand, Summary: "Returns the encoding that Redis would use for a value."},
 		{Name: "move", Arity: 3, Keys: oneKey, Run: unsupported, Summary: "Not supported."},
 		{Name: "dump", Arity: 2, Keys: oneKey, Run: unsupported, Summary: "Not supported."},
 		{Name: "restore", Arity: -4, Keys: oneKey, Run: unsupported, Summary: "Not supported."},
@@ -33,7 +33,7 @@ func init() {
 	register("server", []Spec{
 		{Name: "dbsize", Arity: 1, Does: Reads | Sweeps, Run: dbsize, Summary: "Counts the keys."},
 		{Name: "flushdb", Arity: -1, Does: Flushes | Sweeps, Run: flushdb, Summary: "Removes all keys of the keyspace."},
-		{Name: "memory", Arity: -2, Subcommands: memoryArities, Does: Reads, Keys: keyOfSubcommand, Run: tellMemory, Summary: "Returns the memory usage of a key."},
+		{Name: "memory", Arity: -2, Subcommands: memoryArities, Does: Reads, Keys: keyOfSubcommand, Run: memoryCommand, Summary: "Returns the memory usage of a key."},
 		{Name: "swapdb", Arity: 3, Run: unsupported, Summary: "Not supported."},
 	})
 }
@@ -68,7 +68,7 @@ func exists(c *Call) {
 	c.Count(n)
 }
 
-func tellType(c *Call) {
+func typeCommand(c *Call) {
 	if o := c.read(c.Args[1]); o != nil {
 		c.Status(o.Kind().String())
 	} else {
@@ -119,7 +119,7 @@ func copyKey(c *Call) {
 			return
 		}
 	}
-	if replace && !c.may(catalog.DeleteRight) {
+	if replace && !c.requirePrivileges(catalog.DeleteRight) {
 		return
 	}
 	if bytes.Equal(from, to) {
@@ -134,7 +134,7 @@ func copyKey(c *Call) {
 	twin := object.Object{Bytes: o.Bytes, Items: object.New(o.Kind()), Expires: o.Expires}
 	if o.Items != nil {
 		for name, value := range o.Items.Each {
-			if !c.handle(len(name) + len(value)) {
+			if !c.spendOnElement(len(name) + len(value)) {
 				return
 			} else if err := twin.Items.Add(name, value); err != nil {
 				c.Undo("ERR " + err.Error())
@@ -158,12 +158,12 @@ func scanKeys(c *Call) {
 		return
 	}
 	at := len(c.Buf)
-	n, next := c.tellKeys(&s)
-	c.scanned(at, n, next)
+	n, next := c.writeKeys(&s)
+	c.finishScanReply(at, n, next)
 }
 
-// tellKeys writes the keys that one step of a scan finds.
-func (c *Call) tellKeys(s *Scan) (n int, next uint64) {
+// writeKeys writes the keys that one step of a scan finds.
+func (c *Call) writeKeys(s *Scan) (n int, next uint64) {
 	next = uint64(c.DB.Scan(uint32(s.Cursor), s.Count, func(key []byte, k object.Kind) {
 		if (s.Type == nil || Is(s.Type, k.String())) && matches(c, s, key) {
 			c.Bulk(key)
@@ -178,7 +178,7 @@ func matchKeys(c *Call) {
 	at, total := len(c.Buf), 0
 	for more := true; more && !c.Stopped(); more = s.Cursor != 0 {
 		var n int
-		n, s.Cursor = c.tellKeys(&s)
+		n, s.Cursor = c.writeKeys(&s)
 		total += n
 	}
 	c.ArrayAt(at, total)

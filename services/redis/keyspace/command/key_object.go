@@ -13,7 +13,7 @@ const errNoFrequency = "ERR An LFU maxmemory policy is not selected, access freq
 
 var objectArities = map[string]int{"encoding": 3, "refcount": 3, "idletime": 3, "freq": 3, "help": 2}
 
-func tellObject(c *Call) {
+func objectCommand(c *Call) {
 	sub := strings.ToLower(string(c.Args[1]))
 	if sub == "help" {
 		c.Array(1)
@@ -74,7 +74,7 @@ func fewAndAll(items object.Items, most int, fits func(name, value []byte) bool)
 
 var memoryArities = map[string]int{"usage": -3, "stats": 2, "doctor": 2, "purge": 2, "malloc-stats": 2, "help": 2}
 
-func tellMemory(c *Call) {
+func memoryCommand(c *Call) {
 	switch sub := strings.ToLower(string(c.Args[1])); sub {
 	case "usage":
 		memoryUsage(c)

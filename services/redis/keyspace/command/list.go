@@ -83,9 +83,9 @@ func linsert(c *Call) {
 	c.Count(l.Len())
 }
 
-// listPlace parses argument 2 as a list index, which counts from the end if negative. It returns -1
+// listIndex parses argument 2 as a list index, which counts from the end if negative. It returns -1
 // if the index is out of range.
-func (c *Call) listPlace(l *object.List) (place int, ok bool) {
+func (c *Call) listIndex(l *object.List) (place int, ok bool) {
 	i, ok := c.integer(2)
 	if i < 0 {
 		i += int64(l.Len())
@@ -102,7 +102,7 @@ func lset(c *Call) {
 		if ok {
 			c.Error(errNoSuchKey)
 		}
-	} else if i, ok := c.listPlace(l); ok && i < 0 {
+	} else if i, ok := c.listIndex(l); ok && i < 0 {
 		c.Error("ERR index out of range")
 	} else if ok {
 		l.Set(i, c.Args[3])
@@ -115,7 +115,7 @@ func lindex(c *Call) {
 	l, ok := items[*object.List](c, c.Args[1])
 	i := -1
 	if l != nil {
-		i, ok = c.listPlace(l)
+		i, ok = c.listIndex(l)
 	}
 	if ok && i < 0 {
 		c.Null()
@@ -170,8 +170,8 @@ func (c *Call) listPart() (l *object.List, from, n int, ok bool) {
 	return l, int(first), int(last - first + 1), ok
 }
 
-// tellValues writes an array of n values of a list.
-func (c *Call) tellValues(l *object.List, from object.End, skip, n int) {
+// writeValues writes an array of n values of a list.
+func (c *Call) writeValues(l *object.List, from object.End, skip, n int) {
 	if c.Array(n); n == 0 {
 		return
 	}
@@ -185,7 +185,7 @@ func (c *Call) tellValues(l *object.List, from object.End, skip, n int) {
 
 func lrange(c *Call) {
 	if l, from, n, ok := c.listPart(); ok {
-		c.tellValues(l, object.Left, from, n)
+		c.writeValues(l, object.Left, from, n)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *Call) popOne(key []byte, l *object.List, at object.End) {
 // popSome pops up to count values and writes them as an array.
 func (c *Call) popSome(key []byte, l *object.List, at object.End, count int64) {
 	n := int(min(count, int64(l.Len())))
-	if c.tellValues(l, at, 0, n); n > 0 {
+	if c.writeValues(l, at, 0, n); n > 0 {
 		l.Trim(at, n)
 		c.popped(key, l, at)
 	}

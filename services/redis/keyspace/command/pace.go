@@ -44,7 +44,7 @@ func (p *pace) elapsed() time.Duration {
 
 // InTime reports whether the unit may continue, and stops it if it has exceeded its time limit.
 func (c *Call) InTime() bool {
-	if c.stopped == nil && c.pace.elapsed() > cmp.Or(c.patience, unitTime) {
+	if c.stopped == nil && c.pace.elapsed() > cmp.Or(c.timeLimit, unitTime) {
 		c.stopped = errLongUnit
 	}
 	return c.stopped == nil
@@ -58,14 +58,14 @@ func (c *Call) spend(steps int) bool {
 	return c.stopped == nil
 }
 
-// handle calls spend for looking up, comparing or copying an element of the given length.
-func (c *Call) handle(length int) bool { return c.spend(16 + length/16) }
+// spendOnElement calls spend for looking up, comparing or copying an element of the given length.
+func (c *Call) spendOnElement(length int) bool { return c.spend(16 + length/16) }
 
 // sortPaced is a stable sort that ends early once the unit is stopped. length returns the number of
 // bytes that comparing an element reads.
 func sortPaced[E any](c *Call, all []E, length func(E) int, compare func(a, b E) int) {
 	slices.SortStableFunc(all, func(a, b E) int {
-		if !c.handle(length(a)) {
+		if !c.spendOnElement(length(a)) {
 			return 0 // equal elements are not moved, so the sort ends quickly
 		}
 		return compare(a, b)

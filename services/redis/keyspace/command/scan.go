@@ -78,7 +78,7 @@ func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
 		return t, s, false
 	}
 	if c.read(c.Args[1]) == nil {
-		c.scanned(len(c.Buf), 0, 0)
+		c.finishScanReply(len(c.Buf), 0, 0)
 		return t, s, false
 	}
 	if t, ok = items[T](c, c.Args[1]); ok {
@@ -87,8 +87,8 @@ func scanItems[T object.Items](c *Call) (t T, s Scan, ok bool) {
 	return t, s, ok
 }
 
-// scanned turns the n strings written after offset at into a scan reply.
-func (c *Call) scanned(at, n int, cursor uint64) {
+// finishScanReply turns the n strings written after offset at into a scan reply.
+func (c *Call) finishScanReply(at, n int, cursor uint64) {
 	var digits [20]byte
 	var head [64]byte
 	end := len(c.Buf)

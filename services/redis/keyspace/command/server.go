@@ -8,7 +8,7 @@ func init() {
 		{Name: "echo", Arity: 2, Run: func(c *Call) { c.Bulk(c.Args[1]) }, Summary: "Answers with its argument."},
 	})
 	register("server", []Spec{
-		{Name: "time", Arity: 1, Run: tellTime, Summary: "Returns the server time that key expiry uses."},
+		{Name: "time", Arity: 1, Run: timeCommand, Summary: "Returns the server time that key expiry uses."},
 	})
 }
 
@@ -23,7 +23,7 @@ func ping(c *Call) {
 	}
 }
 
-func tellTime(c *Call) {
+func timeCommand(c *Call) {
 	now := c.DB.Now()
 	c.Array(2)
 	c.String(strconv.FormatInt(now/1000, 10))

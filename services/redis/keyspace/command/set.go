@@ -220,7 +220,7 @@ func sscan(c *Call) {
 			n++
 		}
 	})
-	c.scanned(at, n, cursor)
+	c.finishScanReply(at, n, cursor)
 }
 
 // setsOf returns the sets of the given keys. Duplicates among the keys after the first are returned
@@ -247,7 +247,7 @@ func setUnion(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, s := range sets {
 			for member := range s.Each {
-				if !c.handle(len(member)) || !yield(member) {
+				if !c.spendOnElement(len(member)) || !yield(member) {
 					return
 				}
 			}
@@ -260,8 +260,8 @@ func setInter(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	slices.SortStableFunc(sets, func(a, b *object.Set) int { return a.Len() - b.Len() })
 	return func(yield func([]byte) bool) {
 		for member := range sets[0].Each {
-			lacks := func(s *object.Set) bool { return !c.handle(len(member)) || !s.Has(member) }
-			if !c.handle(len(member)) || !slices.ContainsFunc(sets[1:], lacks) && !yield(member) {
+			lacks := func(s *object.Set) bool { return !c.spendOnElement(len(member)) || !s.Has(member) }
+			if !c.spendOnElement(len(member)) || !slices.ContainsFunc(sets[1:], lacks) && !yield(member) {
 				return
 			}
 		}
@@ -278,7 +278,7 @@ func setDiff(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 			continue
 		}
 		for member := range s.Each {
-			if !c.handle(len(member)) {
+			if !c.spendOnElement(len(member)) {
 				break
 			}
 			small.Insert(member)
@@ -287,8 +287,8 @@ func setDiff(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	others = append(others, small)
 	return func(yield func([]byte) bool) {
 		for member := range sets[0].Each {
-			has := func(s *object.Set) bool { return !c.handle(len(member)) || s.Has(member) }
-			if !c.handle(len(member)) || !slices.ContainsFunc(others, has) && !yield(member) {
+			has := func(s *object.Set) bool { return !c.spendOnElement(len(member)) || s.Has(member) }
+			if !c.spendOnElement(len(member)) || !slices.ContainsFunc(others, has) && !yield(member) {
 				return
 			}
 		}

@@ -146,7 +146,7 @@ func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) 
 	}
 	add := func(value string) bool {
 		elements = append(elements, sortElement{value: value})
-		return c.handle(len(value))
+		return c.spendOnElement(len(value))
 	}
 	switch items := o.Items.(type) {
 	case *object.List:
@@ -174,8 +174,8 @@ func (c *Call) sortElements(o *object.Object) (elements []sortElement, ok bool) 
 	return elements, true
 }
 
-// weigh computes the sort key of an element. It returns false for an invalid number.
-func (s *sorting) weigh(c *Call, e *sortElement) bool {
+// computeSortKey computes the sort key of an element. It returns false for an invalid number.
+func (s *sorting) computeSortKey(c *Call, e *sortElement) bool {
 	text, found := e.value, true
 	if s.by != nil {
 		text, found = s.lookup(c, s.by, e.value)
@@ -214,9 +214,9 @@ func (s *sorting) compare(a, b sortElement) int {
 func (s *sorting) order(c *Call, elements []sortElement) (part []sortElement, ok bool) {
 	if !s.unsorted {
 		for i := range elements {
-			if !c.handle(len(elements[i].value)) {
+			if !c.spendOnElement(len(elements[i].value)) {
 				return nil, false
-			} else if !s.weigh(c, &elements[i]) {
+			} else if !s.computeSortKey(c, &elements[i]) {
 				c.Error("ERR One or more scores can't be converted into double")
 				return nil, false
 			}
@@ -274,7 +274,7 @@ func sortKey(c *Call) {
 		s.gets = []sortPattern{{self: true}}
 	}
 	if s.store != 0 {
-		s.keep(c, elements)
+		s.storeResult(c, elements)
 		return
 	}
 	c.Array(len(elements) * len(s.gets))
@@ -287,8 +287,8 @@ func sortKey(c *Call) {
 	})
 }
 
-// keep implements the STORE option.
-func (s *sorting) keep(c *Call, elements []sortElement) {
+// storeResult implements the STORE option.
+func (s *sorting) storeResult(c *Call, elements []sortElement) {
 	key, l := c.Args[s.store], new(object.List)
 	s.results(c, elements, func(value string, _ bool) { l.Push(object.Right, []byte(value)) })
 	if c.Count(l.Len()); l.Empty() {

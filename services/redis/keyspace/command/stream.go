@@ -30,10 +30,10 @@ const (
 	trimLimit = 100 * trimStep
 )
 
-// mayAlso checks the privileges and space for additional effects on a key, which only some forms of
+// requireEffects checks the privileges and space for additional effects on a key, which only some forms of
 // the command have.
-func (c *Call) mayAlso(e Effect, key []byte) bool {
-	return c.may(e.Needs()) && (e&Grows == 0 || c.hasSpace() && c.mayGrow(c.DB.Get(key)))
+func (c *Call) requireEffects(e Effect, key []byte) bool {
+	return c.requirePrivileges(e.Needs()) && (e&Grows == 0 || c.hasSpace() && c.mayGrow(c.DB.Get(key)))
 }
 
 // parseIDPart parses one half of an ID, as leniently as C's strtoull.
@@ -214,7 +214,7 @@ func (t *trimming) check(c *Call, required bool) bool {
 	case t.limited && !t.roughly:
 		c.Error("ERR syntax error, LIMIT cannot be used without the special ~ option")
 	default:
-		return none || c.mayAlso(Removes, c.Args[1])
+		return none || c.requireEffects(Removes, c.Args[1])
 	}
 	return false
 }
@@ -260,8 +260,8 @@ func (c *Call) wantedID(arg []byte) (w wantedID, ok bool) {
 	return w, ok
 }
 
-// behind returns the ID for the entry that follows last, and false if no such ID matches w.
-func (w wantedID) behind(last object.StreamID) (object.StreamID, bool) {
+// nextAfter returns the ID for the entry that follows last, and false if no such ID matches w.
+func (w wantedID) nextAfter(last object.StreamID) (object.StreamID, bool) {
 	if last.Less(w.id) {
 		return w.id, true
 	}
@@ -303,7 +303,7 @@ func xadd(c *Call) {
 	key := c.Args[1]
 	if o := c.DB.Get(key); c.atLimit(o) && o.Kind() == object.KindStream {
 		s := o.Items.(*object.Stream)
-		if _, ok := wanted.behind(s.Head().Last); ok && s.Head().Last != object.MaxStreamID {
+		if _, ok := wanted.nextAfter(s.Head().Last); ok && s.Head().Last != object.MaxStreamID {
 			t.trim(c, s) // otherwise a stream that is trimmed only by XADD would stay full
 		}
 	}
@@ -317,7 +317,7 @@ func xadd(c *Call) {
 	case s == nil: // a new stream accepts any ID
 		s = create[*object.Stream](c, key, object.KindStream)
 	}
-	switch id, ok := wanted.behind(s.Head().Last); {
+	switch id, ok := wanted.nextAfter(s.Head().Last); {
 	case s.Head().Last == object.MaxStreamID:
 		c.Error("ERR The stream has exhausted the last possible ID, unable to add more items")
 	case !ok:

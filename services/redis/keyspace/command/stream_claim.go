@@ -37,8 +37,8 @@ func (c *Call) claimNumber(i int, what string) (n int64, ok bool) {
 	return n, ok
 }
 
-// take claims the entry with the given ID if it qualifies, and writes it to the reply.
-func (cl *claim) take(c *Call, id object.StreamID) {
+// claimEntry claims the entry with the given ID if it qualifies, and writes it to the reply.
+func (cl *claim) claimEntry(c *Call, id object.StreamID) {
 	p, _ := cl.group.Find(id)
 	e, _, found := cl.stream.Find(id)
 	deliveries := int64(1)
@@ -127,7 +127,7 @@ func xclaim(c *Call) {
 	}
 	at := len(c.Buf)
 	for i := 0; i < len(ids) && !c.Full() && c.InTime(); i++ { // the same entry can be given any number of times
-		cl.take(c, ids[i])
+		cl.claimEntry(c, ids[i])
 	}
 	if c.ArrayAt(at, cl.taken); moves || cl.taken+len(cl.dropped) > 0 {
 		c.DB.Changed(c.Args[1])
@@ -173,7 +173,7 @@ func xautoclaim(c *Call) {
 	_, rank := cl.group.Find(start)
 	next := func() int { return rank - len(cl.dropped) }
 	for left := attempts * count; left > 0 && int64(cl.taken+len(cl.dropped)) < count && next() < cl.group.Len(); left-- {
-		cl.take(c, cl.group.At(next()).ID)
+		cl.claimEntry(c, cl.group.At(next()).ID)
 		rank++
 	}
 	var cursor object.StreamID

@@ -107,7 +107,7 @@ func xgroup(c *Call) {
 		xgroupSetID(c, s, g, read)
 	case sub == "createconsumer":
 		xgroupCreateConsumer(c, s, g)
-	case !c.mayAlso(Removes, key):
+	case !c.requireEffects(Removes, key):
 	case sub == "delconsumer":
 		xgroupDeleteConsumer(c, s, g)
 	default:
@@ -154,7 +154,7 @@ func xgroupCreate(c *Call, s *object.Stream, read int64) {
 	case !ok:
 	case s != nil && s.Group(name) != nil:
 		c.Error("BUSYGROUP Consumer Group name already exists")
-	case c.groupName(name) && c.mayAlso(Grows, key):
+	case c.groupName(name) && c.requireEffects(Grows, key):
 		if s == nil {
 			s = create[*object.Stream](c, key, object.KindStream)
 		}

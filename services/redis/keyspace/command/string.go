@@ -9,7 +9,7 @@ import (
 func init() {
 	pairs := KeySpec{First: 1, Last: -1, Step: 2}
 	register("string", []Spec{
-		{Name: "get", Arity: 2, Does: Reads, Keys: oneKey, Run: func(c *Call) { c.tellString(c.read(c.Args[1])) }, Summary: "Returns a string."},
+		{Name: "get", Arity: 2, Does: Reads, Keys: oneKey, Run: func(c *Call) { c.writeString(c.read(c.Args[1])) }, Summary: "Returns a string."},
 		{Name: "set", Arity: -3, Does: Grows, Keys: oneKey, Run: setString, Summary: "Sets a key to a string, replacing any value."},
 		{Name: "setex", Arity: 4, Does: Grows, Keys: oneKey, Run: setExpiring(inSeconds), Summary: "Sets a string with a time to live in seconds."},
 		{Name: "psetex", Arity: 4, Does: Grows, Keys: oneKey, Run: setExpiring(inMilliseconds), Summary: "Sets a string with a time to live in milliseconds."},
@@ -57,8 +57,8 @@ func (c *Call) stringOf(o *object.Object) (b []byte, ok bool) {
 	return o.Bytes, true
 }
 
-// tellString writes GET's reply.
-func (c *Call) tellString(o *object.Object) (ok bool) {
+// writeString writes GET's reply.
+func (c *Call) writeString(o *object.Object) (ok bool) {
 	b, ok := c.stringOf(o)
 	if o == nil {
 		c.Null()
@@ -96,8 +96,8 @@ func (c *Call) lengthen(key []byte, o *object.Object, length int) *object.Object
 	return o
 }
 
-// may checks privileges that an option requires in addition to the command's Effect.
-func (c *Call) may(rights catalog.Privileges) (ok bool) {
+// requirePrivileges checks privileges that an option requires in addition to the command's Effect.
+func (c *Call) requirePrivileges(rights catalog.Privileges) (ok bool) {
 	if ok = rights&^c.Rights == 0; !ok {
 		c.Error(Forbidden(c.spec.Name))
 	}
@@ -144,7 +144,7 @@ func setString(c *Call) {
 	if ok && opt.time != 0 {
 		expires, ok = c.expiry(opt.time, opt.clock, 1)
 	}
-	if !ok || opt.get && !(c.may(catalog.SelectRight) && c.tellString(c.read(key))) {
+	if !ok || opt.get && !(c.requirePrivileges(catalog.SelectRight) && c.writeString(c.read(key))) {
 		return
 	}
 	if opt.nx || opt.xx || opt.otherwise {
@@ -178,13 +178,13 @@ func setExpiring(k clock) func(*Call) {
 }
 
 func getset(c *Call) {
-	if c.tellString(c.read(c.Args[1])) {
+	if c.writeString(c.read(c.Args[1])) {
 		c.putString(c.Args[1], c.Args[2], 0)
 	}
 }
 
 func getdel(c *Call) {
-	if c.tellString(c.read(c.Args[1])) {
+	if c.writeString(c.read(c.Args[1])) {
 		c.deleteKey(c.Args[1])
 	}
 }
@@ -197,7 +197,7 @@ func getex(c *Call) {
 	}
 	o := c.read(key)
 	if o == nil || o.Items != nil {
-		c.tellString(o)
+		c.writeString(o)
 		return
 	}
 	if opt.time == 0 {

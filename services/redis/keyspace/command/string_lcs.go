@@ -72,7 +72,7 @@ func lcs(c *Call) {
 	case opt.places:
 		c.Map(2)
 		c.String("matches")
-		c.tellRuns(slices.DeleteFunc(runs, func(r commonRun) bool { return int64(r.length) < opt.shortest }), opt.withLengths)
+		c.writeRuns(slices.DeleteFunc(runs, func(r commonRun) bool { return int64(r.length) < opt.shortest }), opt.withLengths)
 		c.String("len")
 		c.Count(len(common))
 	default:
@@ -80,7 +80,7 @@ func lcs(c *Call) {
 	}
 }
 
-func (c *Call) tellRuns(runs []commonRun, withLengths bool) {
+func (c *Call) writeRuns(runs []commonRun, withLengths bool) {
 	c.Array(len(runs))
 	for _, r := range runs {
 		if withLengths {

@@ -51,8 +51,8 @@ func (c *Call) zsetOf(key []byte) (*object.ZSet, bool) {
 // zaddOptions holds the options of ZADD, and the subset that GEOADD has.
 type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
-// take parses an option that ZADD and GEOADD share, and returns false for any other argument.
-func (o *zaddOptions) take(arg []byte) bool {
+// parseOption parses an option that ZADD and GEOADD share, and returns false for any other argument.
+func (o *zaddOptions) parseOption(arg []byte) bool {
 	nx, xx, ch := Is(arg, "nx"), Is(arg, "xx"), Is(arg, "ch")
 	o.nx, o.xx, o.ch = o.nx || nx, o.xx || xx, o.ch || ch
 	return nx || xx || ch
@@ -62,7 +62,7 @@ func zadd(c *Call) {
 	o, first := zaddOptions{incr: c.spec.Name == "zincrby"}, 2
 	for ; first < len(c.Args); first++ {
 		gt, lt, incr := Is(c.Args[first], "gt"), Is(c.Args[first], "lt"), Is(c.Args[first], "incr")
-		if o.gt, o.lt, o.incr = o.gt || gt, o.lt || lt, o.incr || incr; !gt && !lt && !incr && !o.take(c.Args[first]) {
+		if o.gt, o.lt, o.incr = o.gt || gt, o.lt || lt, o.incr || incr; !gt && !lt && !incr && !o.parseOption(c.Args[first]) {
 			break
 		}
 	}
@@ -75,7 +75,7 @@ func zadd(c *Call) {
 		c.Error("ERR GT, LT, and/or NX options at the same time are not compatible")
 	case o.incr && n > 2:
 		c.Error("ERR INCR option supports a single increment-element pair")
-	case !o.incr || c.mayAlso(Reads, c.Args[1]):
+	case !o.incr || c.requireEffects(Reads, c.Args[1]):
 		scores := make([]float64, 0, 16)
 		for i := first; i < len(c.Args); i += 2 {
 			score, ok := c.float(i)
@@ -235,7 +235,7 @@ func zscan(c *Call) {
 			n += 2
 		}
 	})
-	c.scanned(at, n, cursor)
+	c.finishScanReply(at, n, cursor)
 }
 
 // zsetEnd is the end of a sorted set from which members are popped. Its value is the name of the
@@ -247,8 +247,8 @@ const (
 	zsetHigh zsetEnd = "zpopmax"
 )
 
-// take pops n members and writes each with its score, as a two-element array if nested is set.
-func (end zsetEnd) take(c *Call, key []byte, z *object.ZSet, n int, nested bool) {
+// popMembers pops n members and writes each with its score, as a two-element array if nested is set.
+func (end zsetEnd) popMembers(c *Call, key []byte, z *object.ZSet, n int, nested bool) {
 	for range n {
 		rank := 0
 		if end == zsetHigh {
@@ -287,7 +287,7 @@ func (end zsetEnd) pop(c *Call) {
 	} else {
 		c.Array(2 * n)
 	}
-	end.take(c, c.Args[1], z, n, nested)
+	end.popMembers(c, c.Args[1], z, n, nested)
 }
 
 // firstZSet returns the first key that exists and its sorted set, or noZSet.
@@ -310,7 +310,7 @@ func (end zsetEnd) await(c *Call) {
 	case z != noZSet:
 		c.Array(3)
 		c.Bulk(key)
-		end.take(c, key, z, 1, false)
+		end.popMembers(c, key, z, 1, false)
 	case !c.Block(timeout, c.Args):
 		c.NullArray()
 	}
@@ -358,7 +358,7 @@ func zmpop(c *Call, at int) {
 		c.Array(2)
 		c.Bulk(key)
 		c.Array(n)
-		end.take(c, key, z, n, true)
+		end.popMembers(c, key, z, n, true)
 	case at == 1 || !c.Block(timeout, c.Args):
 		c.NullArray()
 	}

@@ -161,7 +161,7 @@ func (a *zsetAlgebra) aggregate(sofar, score float64) float64 {
 // step counts the work for one member and reports whether the command may continue.
 func (a *zsetAlgebra) step(member []byte) bool {
 	a.steps++
-	return a.steps <= maxZSetSteps && a.call.handle(len(member))
+	return a.steps <= maxZSetSteps && a.call.spendOnElement(len(member))
 }
 
 // finished reports whether the operation completed within its limits.
@@ -191,9 +191,9 @@ func (a *zsetAlgebra) union(yield func([]byte, float64) bool) {
 	}
 }
 
-// sift yields the members of the first operand that are in all other operands or, if shared is
+// filterMembers yields the members of the first operand that are in all other operands or, if shared is
 // false, in none of them.
-func (a *zsetAlgebra) sift(shared bool, yield func([]byte, float64) bool) {
+func (a *zsetAlgebra) filterMembers(shared bool, yield func([]byte, float64) bool) {
 members:
 	for member, score := range a.operands[0].each {
 		score = orZero(float64(score * a.operands[0].weight))
@@ -223,12 +223,12 @@ func (op zsetOperation) result(c *Call, at int) (z *object.ZSet, withScores bool
 	z = new(object.ZSet)
 	add := func(member []byte, score float64) bool {
 		z.Set(member, score)
-		return c.handle(len(member))
+		return c.spendOnElement(len(member))
 	}
 	if op == zsetUnion {
 		a.union(add)
 	} else {
-		a.sift(op == zsetInter, add)
+		a.filterMembers(op == zsetInter, add)
 	}
 	if !a.finished(c) {
 		return nil, false
@@ -249,7 +249,7 @@ func (op zsetOperation) store(c *Call) {
 	}
 	for rank := z.Search(func(s object.Scored) bool { return s.Score >= 0 }); rank < z.Len() && z.At(rank).Score == 0; rank++ {
 		s := z.Remove(rank)
-		if !c.handle(len(s.Member)) {
+		if !c.spendOnElement(len(s.Member)) {
 			return
 		}
 		z.Set(s.Bytes(), keptScore(s.Score, z.Len()+1))
@@ -263,7 +263,7 @@ func zintercard(c *Call) {
 		return
 	}
 	var n int64
-	a.sift(true, func([]byte, float64) bool {
+	a.filterMembers(true, func([]byte, float64) bool {
 		n++
 		return n != a.limit
 	})

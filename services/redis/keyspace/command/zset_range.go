@@ -244,7 +244,7 @@ func zrangestore(c *Call) {
 	}
 	result := new(object.ZSet)
 	for s := range z.Range(from, to, false) {
-		if !c.handle(len(s.Member)) {
+		if !c.spendOnElement(len(s.Member)) {
 			return
 		}
 		result.Set(s.Bytes(), keptScore(s.Score, to-from))
