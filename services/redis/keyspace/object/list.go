@@ -105,7 +105,7 @@ func (l *List) Set(i int, value []byte) {
 	e := l.entry(i)
 	l.size += len(value) - len(e.value)
 	e.value = string(value)
-	l.tellSet(e.position, value)
+	l.journalSet(e.position, value)
 }
 
 // Push adds a value at an end.
@@ -133,7 +133,7 @@ func (l *List) Trim(at End, n int) {
 			l.forget(e)
 		}
 		c.entries = slices.Delete(c.entries, from, from+some)
-		l.tidy(c)
+		l.compactChunk(c)
 		n -= some
 	}
 }
@@ -161,7 +161,7 @@ func (l *List) Remove(value []byte, from End, limit int) (n int) {
 	}
 	for _, c := range thinned {
 		if c.entries != nil { // otherwise it was merged into a neighbour
-			l.tidy(c)
+			l.compactChunk(c)
 		}
 	}
 	return n
@@ -238,7 +238,7 @@ func (l *List) insert(i int, position uint64, value []byte) {
 	l.fill(c, slices.Insert(c.entries, k, listEntry{position, string(value)}))
 	l.length++
 	l.size += len(value)
-	l.tellSet(position, value)
+	l.journalSet(position, value)
 }
 
 // makeRoom returns a new insertion point in place of index k of a full chunk. Pushes leave full
@@ -259,8 +259,8 @@ func (l *List) makeRoom(c *listChunk, k int) (*listChunk, int) {
 	return c, k
 }
 
-// tidy merges or shrinks a chunk after entries were removed from it.
-func (l *List) tidy(c *listChunk) {
+// compactChunk merges or shrinks a chunk after entries were removed from it.
+func (l *List) compactChunk(c *listChunk) {
 	small := func(other *listChunk) bool {
 		return other != nil && len(other.entries)+len(c.entries) <= listChunkLength/2
 	}
@@ -320,16 +320,16 @@ func (l *List) join(prev, next *listChunk) {
 func (l *List) forget(e listEntry) {
 	l.length--
 	l.size -= len(e.value)
-	l.tellDelete(e.position)
+	l.journalDelete(e.position)
 }
 
-func (l *List) tellSet(position uint64, value []byte) {
+func (l *List) journalSet(position uint64, value []byte) {
 	if l.journal != nil {
 		l.journal.Set(binary.BigEndian.AppendUint64(l.name[:0], position), value)
 	}
 }
 
-func (l *List) tellDelete(position uint64) {
+func (l *List) journalDelete(position uint64) {
 	if l.journal != nil {
 		l.journal.Delete(binary.BigEndian.AppendUint64(l.name[:0], position))
 	}

@@ -60,7 +60,7 @@ func (l *List) spread(from, to, hole int, position, gap uint64) {
 		if i == to {
 			break
 		}
-		l.tellDelete(e.position)
+		l.journalDelete(e.position)
 	}
 	var value []byte
 	for i, e := range l.walk(from, Left) {
@@ -72,7 +72,7 @@ func (l *List) spread(from, to, hole int, position, gap uint64) {
 		}
 		if e.position = position; l.journal != nil {
 			value = append(value[:0], e.value...)
-			l.tellSet(position, value)
+			l.journalSet(position, value)
 		}
 	}
 }

@@ -161,10 +161,10 @@ func (s *Stream) SetHead(h StreamHead) {
 	case h == old:
 	case h == StreamHead{}:
 		s.head = h
-		s.tellDelete(&s.head)
+		s.journalDelete(&s.head)
 	default:
 		s.head = h
-		s.tellSet(&s.head)
+		s.journalSet(&s.head)
 	}
 }
 
@@ -176,7 +176,7 @@ func (s *Stream) Append(id StreamID, fields [][]byte) {
 		b = AppendElement(b, fields[i], fields[i+1])
 	}
 	e := StreamEntry{id, bytes.Clone(b)}
-	s.keep(b)
+	s.keepScratch(b)
 	s.SetHead(StreamHead{id, s.head.MaxDeleted, s.head.Added + 1})
 	s.push(e)
 }
@@ -242,27 +242,27 @@ func (h *StreamHead) appendValue(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(h.MaxDeleted.append(h.Last.append(dst)), uint64(h.Added))
 }
 
-// keep keeps b as the scratch buffer, unless it is large.
-func (s *Stream) keep(b []byte) {
+// keepScratch keeps b as the scratch buffer, unless it is large.
+func (s *Stream) keepScratch(b []byte) {
 	if cap(b) <= 1<<10 {
 		s.scratch = b
 	}
 }
 
-func (s *Stream) tellSet(p streamPart) {
+func (s *Stream) journalSet(p streamPart) {
 	if s.journal != nil {
 		name := p.appendName(s.scratch[:0])
 		b := p.appendValue(name)
 		s.journal.Set(b[:len(name):len(name)], b[len(name):])
-		s.keep(b)
+		s.keepScratch(b)
 	}
 }
 
-func (s *Stream) tellDelete(p streamPart) {
+func (s *Stream) journalDelete(p streamPart) {
 	if s.journal != nil {
 		name := p.appendName(s.scratch[:0])
 		s.journal.Delete(name)
-		s.keep(name)
+		s.keepScratch(name)
 	}
 }
 

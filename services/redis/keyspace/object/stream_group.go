@@ -122,13 +122,13 @@ func (g *Group) Destroy() {
 	_, rank := g.stream.findGroup(g.Name)
 	g.stream.groups.remove(rank)
 	g.stream.count(-1, groupSize+len(g.Name))
-	g.stream.tellDelete(g)
+	g.stream.journalDelete(g)
 }
 
 // Move sets Last and Read.
 func (g *Group) Move(last StreamID, read int64) {
 	g.Last, g.Read = last, max(read, UnknownRead)
-	g.stream.tellSet(g)
+	g.stream.journalSet(g)
 }
 
 func (g *Group) findConsumer(name string) (*Consumer, int) {
@@ -158,7 +158,7 @@ func (g *Group) See(name []byte, now int64) (c *Consumer, created bool) {
 		g.stream.members += consumerSize + len(name)
 	}
 	c.Seen = now
-	g.stream.tellSet(c)
+	g.stream.journalSet(c)
 	return c, created
 }
 
@@ -171,7 +171,7 @@ func (g *Group) RemoveConsumer(c *Consumer) {
 	g.consumers.remove(rank)
 	g.stream.count(-1, consumerSize+len(c.Name))
 	g.stream.members -= consumerSize + len(c.Name)
-	g.stream.tellDelete(c)
+	g.stream.journalDelete(c)
 }
 
 // Deliver adds a pending entry, or replaces the one with the same ID.
@@ -188,7 +188,7 @@ func (g *Group) Deliver(to Pending) {
 		to.Consumer.insert(p)
 	}
 	*p = to
-	g.stream.tellSet(p)
+	g.stream.journalSet(p)
 }
 
 // Acknowledge removes a pending entry.
@@ -196,7 +196,7 @@ func (g *Group) Acknowledge(p *Pending) {
 	g.remove(p)
 	p.Consumer.remove(p)
 	g.stream.count(-1, pendingSize)
-	g.stream.tellDelete(p)
+	g.stream.journalDelete(p)
 }
 
 func (g *Group) appendName(dst []byte) []byte { return append(append(dst, groupElement), g.Name...) }
