@@ -180,7 +180,7 @@ func setmetatable(c call) {
 
 func loadstring(c call) {
 	source := c.text(0)
-	c.spend(tank)
+	c.spend(stepsPerClockCheck)
 	f, err := compile([]byte(source), "[string]")
 	if err != nil {
 		c.pushAll(nil, err.Error())

@@ -213,7 +213,7 @@ func (c *compiler) sequence(stmts []ast.Stmt) stmt {
 		all[i] = c.stmt(s)
 	}
 	return func(m *machine) flow {
-		m.pause(1 + len(all))
+		m.safePoint(1 + len(all))
 		for _, s := range all {
 			if how := s(m); how != goesOn {
 				return how
@@ -239,17 +239,17 @@ func (c *compiler) stmt(s ast.Stmt) stmt {
 	case *ast.DoBlockStmt:
 		return c.block(s.Stmts)
 	case *ast.IfStmt:
-		return c.choice(s)
+		return c.ifStmt(s)
 	case *ast.WhileStmt:
 		return c.while(s)
 	case *ast.RepeatStmt:
 		return c.repeat(s)
 	case *ast.NumberForStmt:
-		return c.count(s)
+		return c.numericFor(s)
 	case *ast.GenericForStmt:
-		return c.iterate(s)
+		return c.genericFor(s)
 	case *ast.ReturnStmt:
-		return c.exit(s)
+		return c.returnStmt(s)
 	case *ast.BreakStmt:
 		if c.loops == 0 {
 			refuse(s, "no loop to break")
@@ -361,7 +361,7 @@ func (c *compiler) definition(s *ast.FuncDefStmt) stmt {
 	return c.assign([]ast.Expr{name}, []ast.Expr{s.Func})
 }
 
-func (c *compiler) exit(s *ast.ReturnStmt) stmt {
+func (c *compiler) returnStmt(s *ast.ReturnStmt) stmt {
 	if len(s.Exprs) == 1 {
 		if e, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && !e.AdjustRet {
 			prepare, s := c.callee(e)

@@ -2,8 +2,8 @@ package script
 
 import "github.com/yuin/gopher-lua/ast"
 
-// choice compiles an if statement with all its elseif branches, which the parser nests.
-func (c *compiler) choice(s *ast.IfStmt) stmt {
+// ifStmt compiles an if statement with all its elseif branches, which the parser nests.
+func (c *compiler) ifStmt(s *ast.IfStmt) stmt {
 	var conditions []expr
 	var branches []stmt
 	rest := []ast.Stmt{s}
@@ -33,8 +33,8 @@ func (c *compiler) loop(stmts []ast.Stmt) stmt {
 	return body
 }
 
-// behindLoop returns the control flow after a loop whose body ended with how.
-func behindLoop(how flow) flow {
+// flowAfterLoop returns the control flow after a loop whose body ended with how.
+func flowAfterLoop(how flow) flow {
 	if how == breaks {
 		return goesOn
 	}
@@ -47,7 +47,7 @@ func (c *compiler) while(s *ast.WhileStmt) stmt {
 	return func(m *machine) flow {
 		for truthy(condition(m)) {
 			if how := body(m); how != goesOn {
-				return behindLoop(how)
+				return flowAfterLoop(how)
 			}
 		}
 		return goesOn
@@ -60,14 +60,14 @@ func (c *compiler) repeat(s *ast.RepeatStmt) stmt {
 	return func(m *machine) flow {
 		for {
 			if how := body(m); how != goesOn || truthy(condition(m)) {
-				return behindLoop(how)
+				return flowAfterLoop(how)
 			}
 		}
 	}
 }
 
-// count compiles a numeric for loop.
-func (c *compiler) count(s *ast.NumberForStmt) stmt {
+// numericFor compiles a numeric for loop.
+func (c *compiler) numericFor(s *ast.NumberForStmt) stmt {
 	defer c.leave(len(c.visible))
 	line := s.Line()
 	bound := func(e ast.Expr, what string) func(*machine) float64 {
@@ -90,15 +90,15 @@ func (c *compiler) count(s *ast.NumberForStmt) stmt {
 		for i, limit, step := from(m), to(m), by(m); step > 0 && i <= limit || step <= 0 && i >= limit; i += step {
 			m.declare(v, number(i))
 			if how := body(m); how != goesOn {
-				return behindLoop(how)
+				return flowAfterLoop(how)
 			}
 		}
 		return goesOn
 	}
 }
 
-// iterate compiles a generic for loop.
-func (c *compiler) iterate(s *ast.GenericForStmt) stmt {
+// genericFor compiles a generic for loop.
+func (c *compiler) genericFor(s *ast.GenericForStmt) stmt {
 	defer c.leave(len(c.visible))
 	values, where := c.list(s.Exprs), c.site(s)
 	state := c.declare(s, "(function)", "(state)", "(control)")
@@ -116,7 +116,7 @@ func (c *compiler) iterate(s *ast.GenericForStmt) stmt {
 			m.stack[first+2] = m.stack[at]
 			m.declareAll(vars, at)
 			if how := body(m); how != goesOn {
-				return behindLoop(how)
+				return flowAfterLoop(how)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func (c *compiler) expr(e ast.Expr) expr {
 			return m.index(t, key, s)
 		}
 	case *ast.Comma3Expr, *ast.FuncCallExpr:
-		all := c.several(e)
+		all := c.multiValue(e)
 		return func(m *machine) value {
 			at := len(m.stack)
 			all(m)
@@ -127,8 +127,8 @@ func (m *machine) global(name string, line int) value {
 	return nil
 }
 
-// several compiles a call or "..." so that it pushes all its values.
-func (c *compiler) several(e ast.Expr) pusher {
+// multiValue compiles a call or "..." so that it pushes all its values.
+func (c *compiler) multiValue(e ast.Expr) pusher {
 	if call, ok := e.(*ast.FuncCallExpr); ok {
 		prepare, s := c.callee(call)
 		return func(m *machine) {
@@ -168,7 +168,7 @@ func (c *compiler) list(list []ast.Expr) pusher {
 			continue
 		}
 		c.descend(e)
-		last = c.several(e)
+		last = c.multiValue(e)
 		c.ascend()
 	}
 	return func(m *machine) {

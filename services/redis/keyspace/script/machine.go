@@ -84,11 +84,11 @@ type thrown struct {
 	line  int
 }
 
-const tank = 2048
+const stepsPerClockCheck = 2048
 
 func (m *machine) begin(w *resp.Writer, do Do, l limits) {
 	m.w, m.do, m.limits, m.json = w, do, l, usualJSON
-	m.began, m.fuel, m.due = time.Now().Add(-l.spent), tank, l.memory/2
+	m.began, m.fuel, m.due = time.Now().Add(-l.spent), stepsPerClockCheck, l.memory/2
 }
 
 // reset clears the machine for reuse, keeping only small empty buffers.
@@ -121,7 +121,7 @@ func (m *machine) spend(steps int) {
 }
 
 func (m *machine) refuel() {
-	if m.fuel = tank; time.Since(m.began) > m.time {
+	if m.fuel = stepsPerClockCheck; time.Since(m.began) > m.time {
 		m.end(fmt.Errorf("ERR the script has run for more than %v, so it was stopped and rolled back", m.time))
 	}
 	if m.afford != nil && !m.afford(m.used+len(m.stack)*slotSize+m.depth*frameSize) {
@@ -163,9 +163,9 @@ func (m *machine) add(dst []byte, s string) []byte {
 	return append(dst, s...)
 }
 
-// pause is like spend for a safe point, where everything that the script can reach is on the stack.
+// safePoint is like spend for a safe point, where everything that the script can reach is on the stack.
 // It may measure memory.
-func (m *machine) pause(steps int) {
+func (m *machine) safePoint(steps int) {
 	if m.spend(steps); m.used > m.due {
 		m.measure()
 	}
@@ -283,7 +283,7 @@ func (m *machine) call(at int, s *site) {
 	m.callers = append(m.callers, s.line)
 	for {
 		f := m.callable(at, s)
-		if m.pause(4); len(m.stack) > maxStack {
+		if m.safePoint(4); len(m.stack) > maxStack {
 			m.failAt(s.line, "stack overflow")
 		}
 		if f.native != nil {

@@ -87,8 +87,8 @@ func (m *machine) setIndex(v, key, to value, s *site) {
 	m.failAt(s.line, "loop in settable")
 }
 
-// either calls the metamethod of the first operand that has it.
-func (m *machine) either(event, a, b value, s *site) (value, bool) {
+// callEitherMetamethod calls the metamethod of the first operand that has it.
+func (m *machine) callEitherMetamethod(event, a, b value, s *site) (value, bool) {
 	handler := metamethod(a, event)
 	if handler == nil {
 		if handler = metamethod(b, event); handler == nil {
@@ -134,7 +134,7 @@ func (m *machine) arithmetic(op byte, a, b value, s *site) value {
 	if okA && okB {
 		return number(calculate(op, x, y))
 	}
-	v, ok := m.either(arithmeticEvents[op], a, b, s)
+	v, ok := m.callEitherMetamethod(arithmeticEvents[op], a, b, s)
 	if !ok && okA {
 		m.wrongType(s, 1, "perform arithmetic on", b)
 	} else if !ok {
@@ -143,8 +143,8 @@ func (m *machine) arithmetic(op byte, a, b value, s *site) value {
 	return v
 }
 
-// both calls a metamethod that the operands have in common.
-func (m *machine) both(event, a, b value, line int) (result, ok bool) {
+// callSharedMetamethod calls a metamethod that the operands have in common.
+func (m *machine) callSharedMetamethod(event, a, b value, line int) (result, ok bool) {
 	handler := metamethod(a, event)
 	if m.touch(handler); handler == nil || handler != metamethod(b, event) {
 		return false, false
@@ -159,7 +159,7 @@ func (m *machine) equal(a, b value, line int) bool {
 	if t, ok := a.(*table); !ok || t.meta == nil {
 		return false
 	}
-	result, _ := m.both("__eq", a, b, line)
+	result, _ := m.callSharedMetamethod("__eq", a, b, line)
 	return result
 }
 
@@ -177,13 +177,13 @@ func (m *machine) less(a, b value, orEqual bool, line int) bool {
 		}
 	}
 	if orEqual {
-		if result, ok := m.both("__le", a, b, line); ok {
+		if result, ok := m.callSharedMetamethod("__le", a, b, line); ok {
 			return result
 		}
-		if result, ok := m.both("__lt", b, a, line); ok {
+		if result, ok := m.callSharedMetamethod("__lt", b, a, line); ok {
 			return !result
 		}
-	} else if result, ok := m.both("__lt", a, b, line); ok {
+	} else if result, ok := m.callSharedMetamethod("__lt", a, b, line); ok {
 		return result
 	}
 	if typeName(a) == typeName(b) {
@@ -205,7 +205,7 @@ func isText(v value) bool {
 // one entry per operator.
 func (m *machine) concat(at int, sites []site) value {
 	for last := len(m.stack) - 1; last > at; last = len(m.stack) - 1 {
-		m.pause(4)
+		m.safePoint(4)
 		first := last + 1
 		for first > at && isText(m.stack[first-1]) {
 			first--
@@ -215,7 +215,7 @@ func (m *machine) concat(at int, sites []site) value {
 			continue
 		}
 		a, b, s := m.stack[last-1], m.stack[last], &sites[last-1-at]
-		v, ok := m.either("__concat", a, b, s)
+		v, ok := m.callEitherMetamethod("__concat", a, b, s)
 		if !ok && isText(a) {
 			m.wrongType(s, 1, "concatenate", b)
 		} else if !ok {

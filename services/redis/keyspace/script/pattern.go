@@ -53,7 +53,7 @@ func (p *matcher) items(i, j int) int {
 		case strings.HasPrefix(rest, "%f"):
 			i, j = p.frontier(i, j+2)
 		case len(rest) > 1 && rest[0] == '%' && isDigit(rest[1]):
-			i, j = p.again(i, int(rest[1])-'1'), j+2
+			i, j = p.matchBackReference(i, int(rest[1])-'1'), j+2
 		default:
 			end := p.classEnd(j)
 			if end < len(p.pattern) && strings.IndexByte("?*+-", p.pattern[end]) >= 0 {
@@ -164,8 +164,8 @@ func (p *matcher) frontier(i, j int) (_, end int) {
 	return i, end
 }
 
-// again matches a back-reference to capture n.
-func (p *matcher) again(i, n int) int {
+// matchBackReference matches a back-reference to capture n.
+func (p *matcher) matchBackReference(i, n int) int {
 	if n < 0 || n >= p.count || p.captures[n].length == unclosed {
 		p.fail("invalid capture index")
 	}
