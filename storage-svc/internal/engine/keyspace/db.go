@@ -19,7 +19,7 @@ func (t *table) Now() int64 {
 
 func (t *table) Expect(key []byte) {
 	if s := t.find(key); s != nil && s.is(huge) && !t.st.patient {
-		t.fail(t.loadAside(s))
+		t.fail(t.loadInBackground(s))
 	}
 }
 
@@ -27,11 +27,11 @@ func (t *table) Get(key []byte) *object.Object { return t.object(t.find(key)) }
 
 // object returns the object in a slot, loading its elements if necessary.
 func (t *table) object(s *slot) *object.Object {
-	if s == nil || !s.is(there) {
+	if s == nil || !s.is(present) {
 		return nil
 	}
 	if s.is(cold) {
-		if err := t.warm(s); err != nil {
+		if err := t.loadElements(s); err != nil {
 			t.fail(err)
 			return nil
 		}
@@ -46,8 +46,8 @@ func (t *table) Changed(key []byte) {
 	if s == nil || s.key != string(key) {
 		s = t.slots.get(keyspace.Hash(t.desc, key), key)
 	}
-	if s != nil && s.is(there) && !s.is(cold|lent) {
-		t.touch(s)
+	if s != nil && s.is(present) && !s.is(cold|lent) {
+		t.markChanged(s)
 	}
 }
 
@@ -59,7 +59,7 @@ func (t *table) Put(key []byte, o object.Object) *object.Object {
 	if s == nil {
 		s = t.add(keyspace.Hash(t.desc, key), key)
 	}
-	if !s.is(there) {
+	if !s.is(present) {
 		t.Notify(keyspace.NewKeyEvents, "new", key)
 	}
 	t.dropElements(s)
@@ -68,14 +68,14 @@ func (t *table) Put(key []byte, o object.Object) *object.Object {
 		room = nil
 	}
 	s.Bytes, s.Items, s.Expires = append(room, o.Bytes...), o.Items, o.Expires
-	s.flags = s.flags&^(packed|metered|cold|huge) | there
-	t.touch(s)
+	s.flags = s.flags&^(packed|metered|cold|huge) | present
+	t.markChanged(s)
 	return &s.Object
 }
 
 func (t *table) Delete(key []byte) bool {
 	s := t.find(key)
-	if s == nil || !s.is(there) {
+	if s == nil || !s.is(present) {
 		return false
 	}
 	t.remove(s)
@@ -83,11 +83,11 @@ func (t *table) Delete(key []byte) bool {
 }
 
 func (t *table) Space() error {
-	if !t.st.spacious {
+	if !t.st.diskChecked {
 		if err := t.st.host.Space(); err != nil {
 			return err
 		}
-		t.st.spacious = true
+		t.st.diskChecked = true
 	}
 	return nil
 }

@@ -23,15 +23,15 @@ func (m *Memory) Used() int64 { return m.used.Load() }
 // lets garbage grow to the size of the live heap.
 func (m *Memory) limit() int64 { return m.bytes / 2 }
 
-// easy returns the soft limit. Above it, background maintenance evicts keys even in idle shards, so
+// softLimit returns the soft limit. Above it, background maintenance evicts keys even in idle shards, so
 // that busy shards find free memory.
-func (m *Memory) easy() int64 { return m.limit() / 10 * 9 }
+func (m *Memory) softLimit() int64 { return m.limit() / 10 * 9 }
 
-// entry returns the number of bytes that one step may write.
-func (m *Memory) entry() int64 { return min(max(m.bytes/8, m.least), 512<<20) }
+// entryLimit returns the number of bytes that one step may write.
+func (m *Memory) entryLimit() int64 { return min(max(m.bytes/8, m.least), 512<<20) }
 
-// volume returns the number of bytes that one step may load and write in total.
-func (m *Memory) volume() int64 { return max(m.limit(), 2*m.least) }
+// volumeLimit returns the number of bytes that one step may load and write in total.
+func (m *Memory) volumeLimit() int64 { return max(m.limit(), 2*m.least) }
 
 // evictBuckets is the maximum number of buckets per table that one step examines.
 const evictBuckets = 1 << 13
@@ -64,7 +64,7 @@ func (st *Store) evict(bytes int64) (more bool) {
 func (t *table) forgetTraces() {
 	for len(t.traces) > 0 && !t.warming {
 		s := t.traces[0]
-		if !s.is(there | lent) {
+		if !s.is(present | lent) {
 			if t.st.inFlight(s.version) {
 				return
 			}
@@ -82,5 +82,5 @@ func (t *table) forget(s *slot) {
 	t.account(-int64(s.size) * grain)
 	gone := &t.gone[s.hash%uint32(len(t.gone))]
 	*gone = max(*gone, s.version)
-	t.whole, t.unwritten, t.last = t.whole && !s.is(there), t.unwritten || s.is(novel), nil
+	t.whole, t.unwritten, t.last = t.whole && !s.is(present), t.unwritten || s.is(modified), nil
 }

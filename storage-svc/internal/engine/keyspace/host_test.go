@@ -23,9 +23,9 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// stage is a fake Host that lets the test control the clock and when entries are applied. It
+// testHost is a fake Host that lets the test control the clock and when entries are applied. It
 // flushes its write-behind buffer as late as allowed.
-type stage struct {
+type testHost struct {
 	t      *testing.T
 	desc   *catalog.Collection
 	memory *Memory
@@ -50,10 +50,10 @@ type stage struct {
 	tick      int64 // added to the clock on every read
 }
 
-func newStage(t *testing.T, memory int64) *stage {
+func newTestHost(t *testing.T, memory int64) *testHost {
 	db, err := state.Open("state", state.Options{FS: vfs.NewMem(), CacheBytes: 1 << 20, MemTable: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
 	must(t, err)
-	h := &stage{
+	h := &testHost{
 		t: t, db: db, behind: db.NewIndexedBatch(), step: db.NewBatch(), memory: NewMemory(memory), locks: map[string]bool{}, pending: map[string]int{},
 		desc: &catalog.Collection{ID: 20000, Version: 1, Schema: "public", Name: "db0", Engine: catalog.Keyspace, Seed: 7},
 	}
@@ -75,20 +75,20 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (h *stage) begin() {
+func (h *testHost) begin() {
 	var ctx context.Context
 	ctx, h.stop = context.WithCancel(context.Background())
 	h.store = NewStore(ctx, 1, true, h, h.memory)
 }
 
-func (h *stage) end() {
+func (h *testHost) end() {
 	h.stop()
 	h.store.close()
 	h.apply(-1)
 }
 
 // apply applies n entries, or all of them if n is -1.
-func (h *stage) apply(n int) {
+func (h *testHost) apply(n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for ; n != 0 && len(h.entries) > 0; n-- {
@@ -97,30 +97,30 @@ func (h *stage) apply(n int) {
 	}
 }
 
-func (h *stage) Now() int64                         { return h.clock.Add(h.tick) }
-func (h *stage) Collections() []*catalog.Collection { return []*catalog.Collection{h.desc} }
-func (h *stage) Space() error                       { return h.full }
-func (h *stage) DeleteRange(lower, upper []byte)    { _ = h.step.DeleteRange(lower, upper, nil) }
-func (h *stage) Discard()                           { h.step.Reset() }
+func (h *testHost) Now() int64                         { return h.clock.Add(h.tick) }
+func (h *testHost) Collections() []*catalog.Collection { return []*catalog.Collection{h.desc} }
+func (h *testHost) Space() error                       { return h.full }
+func (h *testHost) DeleteRange(lower, upper []byte)    { _ = h.step.DeleteRange(lower, upper, nil) }
+func (h *testHost) Discard()                           { h.step.Reset() }
 
-func (h *stage) Set(key, val []byte) {
+func (h *testHost) Set(key, val []byte) {
 	h.given += len(key) + len(val)
 	_ = h.step.Set(key, val, nil)
 }
 
-func (h *stage) Delete(key []byte) {
+func (h *testHost) Delete(key []byte) {
 	h.given += len(key)
 	_ = h.step.Delete(key, nil)
 }
 
-func (h *stage) awaitDisk(ctx context.Context) error {
+func (h *testHost) awaitDisk(ctx context.Context) error {
 	if h.disk == nil {
 		return nil
 	}
 	return h.disk(ctx)
 }
 
-func (h *stage) AwaitApplied(ctx context.Context) error {
+func (h *testHost) AwaitApplied(ctx context.Context) error {
 	if err := h.awaitDisk(ctx); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (h *stage) AwaitApplied(ctx context.Context) error {
 	return nil
 }
 
-func (h *stage) Applied(key []byte) ([]byte, error) {
+func (h *testHost) Applied(key []byte) ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	val, closer, err := h.behind.Get(key)
@@ -140,11 +140,11 @@ func (h *stage) Applied(key []byte) ([]byte, error) {
 	return bytes.Clone(val), closer.Close()
 }
 
-func (h *stage) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
+func (h *testHost) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
 	return h.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 }
 
-func (h *stage) WriteBehind(ctx context.Context) error {
+func (h *testHost) WriteBehind(ctx context.Context) error {
 	if err := h.awaitDisk(ctx); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (h *stage) WriteBehind(ctx context.Context) error {
 	return b.Commit(pebble.NoSync)
 }
 
-func (h *stage) Propose(p engine.Proposal) error {
+func (h *testHost) Propose(p engine.Proposal) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.rests = p.ReadUnapplied; p.Applied != nil {
@@ -170,7 +170,7 @@ func (h *stage) Propose(p engine.Proposal) error {
 	return nil
 }
 
-func (h *stage) LockState(prefix []byte) (held, pending bool) {
+func (h *testHost) LockState(prefix []byte) (held, pending bool) {
 	if h.looking != nil {
 		h.looking()
 	}
@@ -179,24 +179,24 @@ func (h *stage) LockState(prefix []byte) (held, pending bool) {
 	return h.locks[string(prefix)], h.pending[string(prefix)] > 0
 }
 
-func (h *stage) LockedPrefixes(_, _ catalog.ID) (all [][]byte) {
+func (h *testHost) LockedPrefixes(_, _ catalog.ID) (all [][]byte) {
 	for prefix := range h.locks {
 		all = append(all, []byte(prefix))
 	}
 	return all
 }
 
-func (h *stage) Undecided(catalog.ID, bool) bool { return h.undecided }
+func (h *testHost) Undecided(catalog.ID, bool) bool { return h.undecided }
 
-func (h *stage) AwaitPrepared(context.Context, catalog.ID) error {
+func (h *testHost) AwaitPrepared(context.Context, catalog.ID) error {
 	h.undecided = false
 	return nil
 }
 
-func (h *stage) head(key string) []byte { return layout{1, h.desc}.head(nil, []byte(key)) }
+func (h *testHost) head(key string) []byte { return layout{1, h.desc}.head(nil, []byte(key)) }
 
 // lend locks keys for a transaction.
-func (h *stage) lend(keys ...string) {
+func (h *testHost) lend(keys ...string) {
 	for _, key := range keys {
 		_, err := h.borrow(0, key)
 		must(h.t, err)
@@ -204,7 +204,7 @@ func (h *stage) lend(keys ...string) {
 }
 
 // commit ends the transaction that holds a key. A nil dump leaves the key unchanged.
-func (h *stage) commit(key string, dump []byte) {
+func (h *testHost) commit(key string, dump []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	prefix := h.head(key)
@@ -234,7 +234,7 @@ func turn(flags keyspace.Flags, commands ...string) keyspace.Turn {
 const allRights = ^catalog.Privileges(0)
 
 // run sends a batch once.
-func (h *stage) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Outcome) {
+func (h *testHost) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Outcome) {
 	h.t.Helper()
 	op := &plan.KeyspaceRun{Rights: allRights, Alone: alone, Last: catalog.VShards - 1}
 	for _, t := range turns {
@@ -251,13 +251,13 @@ func (h *stage) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Out
 }
 
 // do returns the reply to a command, with spaces in place of line endings.
-func (h *stage) do(format string, args ...any) string {
+func (h *testHost) do(format string, args ...any) string {
 	h.t.Helper()
 	o := h.run(true, turn(keyspace.Permit, fmt.Sprintf(format, args...)))[0]
 	return strings.TrimSpace(strings.ReplaceAll(string(o.Replies), "\r\n", " "))
 }
 
-func (h *stage) expect(command, want string) {
+func (h *testHost) expect(command, want string) {
 	h.t.Helper()
 	if got := h.do("%s", command); got != want {
 		h.t.Errorf("%s: got %q, want %q", command, got, want)
@@ -265,7 +265,7 @@ func (h *stage) expect(command, want string) {
 }
 
 // stored counts the keys of an index.
-func (h *stage) stored(index catalog.ID) (n int) {
+func (h *testHost) stored(index catalog.ID) (n int) {
 	h.apply(-1)
 	must(h.t, h.WriteBehind(h.t.Context()))
 	lower, upper := mvcc.IndexSpan(1, h.desc.ID, index, nil, nil)
@@ -275,7 +275,7 @@ func (h *stage) stored(index catalog.ID) (n int) {
 	return n
 }
 
-func (h *stage) Send(context.Context, uint16, func() plan.Op) error { return nil }
+func (h *testHost) Send(context.Context, uint16, func() plan.Op) error { return nil }
 
 func named(names ...string) (keys plan.Keys) {
 	for _, name := range names {
@@ -285,7 +285,7 @@ func named(names ...string) (keys plan.Keys) {
 }
 
 // borrow locks keys for a transaction and reads them.
-func (h *stage) borrow(limit int64, names ...string) (rows []*value.Batch, err error) {
+func (h *testHost) borrow(limit int64, names ...string) (rows []*value.Batch, err error) {
 	for _, name := range names {
 		h.locks[string(h.head(name))] = true
 	}
@@ -293,7 +293,7 @@ func (h *stage) borrow(limit int64, names ...string) (rows []*value.Batch, err e
 	return rows, err
 }
 
-func (h *stage) get(c *catalog.Collection, keys plan.Keys) (rows []*value.Batch, err error) {
+func (h *testHost) get(c *catalog.Collection, keys plan.Keys) (rows []*value.Batch, err error) {
 	err = h.store.Get(h.t.Context(), c, keys, nil, h.Propose, into(&rows))
 	return rows, err
 }

@@ -19,8 +19,8 @@ const (
 	maxFeeds  = 4096
 	// topicBytes limits the total size of the names that one frontend's clients subscribe to.
 	topicBytes = 256 << 20
-	// feedPatience is how long a full feed may go unread before it is closed.
-	feedPatience = time.Second
+	// fullFeedTimeout is how long a full feed may go unread before it is closed.
+	fullFeedTimeout = time.Second
 )
 
 // hub distributes pub/sub messages. On the home shard, which has keyspace.Home, it appends them to
@@ -49,14 +49,14 @@ type hub struct {
 
 // feed holds a frontend's subscriptions and the messages that it has not acknowledged yet.
 type feed struct {
-	topics        [keyspace.ShardChannel + 1]map[string]int // number of clients per topic
-	bytes         int                                       // size of topics
-	messages      []byte
-	taken         uint64 // stream offset of messages[0]
-	opened, heard time.Time
-	full          time.Time     // since when the feed has been full and unread
-	number        uint64        // sequence number of the last subscription update
-	news          chan struct{} // closed when messages arrive or the feed ends; nil if there is no waiter
+	topics              [keyspace.ShardChannel + 1]map[string]int // number of clients per topic
+	bytes               int                                       // size of topics
+	messages            []byte
+	taken               uint64 // stream offset of messages[0]
+	opened, lastRequest time.Time
+	full                time.Time     // since when the feed has been full and unread
+	number              uint64        // sequence number of the last subscription update
+	news                chan struct{} // closed when messages arrive or the feed ends; nil if there is no waiter
 }
 
 func (h *hub) init(home bool) {
@@ -115,21 +115,21 @@ func (h *hub) post(messages []byte) {
 	} else {
 		h.lost = time.Now()
 	}
-	h.stir()
+	h.signalOutbox()
 }
 
-func (h *hub) stir() {
+func (h *hub) signalOutbox() {
 	select {
 	case h.more <- struct{}{}:
 	default:
 	}
 }
 
-// posted removes and returns the first messages of the outbox.
-func (h *hub) posted() []byte {
+// takeFromOutbox removes and returns the first messages of the outbox.
+func (h *hub) takeFromOutbox() []byte {
 	h.out.Lock()
 	defer h.out.Unlock()
-	next := some(h.outbox)
+	next := firstMessages(h.outbox)
 	if h.outbox = h.outbox[len(next):]; len(h.outbox) == 0 {
 		h.outbox = nil
 	}
@@ -142,8 +142,8 @@ func (h *hub) posted() []byte {
 func (st *Store) Deliver(ctx context.Context) {
 	h := &st.hub
 	if h.home {
-		for room := h.handOut(); room != nil; room = h.handOut() {
-			if _, err := park(ctx, room, feedPatience/4); err != nil {
+		for room := h.fillFeeds(); room != nil; room = h.fillFeeds() {
+			if _, err := park(ctx, room, fullFeedTimeout/4); err != nil {
 				break // drainOutbox continues in the background
 			}
 		}
@@ -155,7 +155,7 @@ func (st *Store) Deliver(ctx context.Context) {
 	}
 	carried, away := h.carried, h.away
 	h.out.Unlock()
-	if h.stir(); !away {
+	if h.signalOutbox(); !away {
 		select {
 		case <-carried:
 		case <-ctx.Done():
@@ -164,18 +164,18 @@ func (st *Store) Deliver(ctx context.Context) {
 	}
 }
 
-// handOut moves the outbox into the feeds. If a feed is full, it returns a channel to wait on.
-func (h *hub) handOut() (room chan struct{}) {
+// fillFeeds moves the outbox into the feeds. If a feed is full, it returns a channel to wait on.
+func (h *hub) fillFeeds() (room chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for h.pending() {
-		if h.crowded() {
+		if h.hasFullFeed() {
 			if h.room == nil {
 				h.room = make(chan struct{})
 			}
 			return h.room
 		}
-		h.send(h.posted())
+		h.send(h.takeFromOutbox())
 	}
 	h.behind = time.Time{}
 	return nil
@@ -187,16 +187,16 @@ func (h *hub) pending() bool {
 	return len(h.outbox) > 0
 }
 
-// crowded reports whether any feed is full, after closing the feeds that have been full for too
+// hasFullFeed reports whether any feed is full, after closing the feeds that have been full for too
 // long. The caller holds h.mu.
-func (h *hub) crowded() (full bool) {
+func (h *hub) hasFullFeed() (full bool) {
 	for id, f := range h.feeds {
 		if len(f.messages) <= h.feedBytes {
 			continue
 		}
 		now := time.Now()
 		f.full, h.behind = cmp.Or(f.full, now), cmp.Or(h.behind, now)
-		if now.Sub(f.full) >= feedPatience || now.Sub(h.behind) >= feedLife {
+		if now.Sub(f.full) >= fullFeedTimeout || now.Sub(h.behind) >= feedLife {
 			h.end(id)
 		} else {
 			full = true
@@ -205,16 +205,16 @@ func (h *hub) crowded() (full bool) {
 	return full
 }
 
-// eased wakes the publishers that are waiting for a full feed. The caller holds h.mu.
-func (h *hub) eased() {
+// wakePublishers wakes the publishers that are waiting for a full feed. The caller holds h.mu.
+func (h *hub) wakePublishers() {
 	if h.room != nil {
 		close(h.room)
 		h.room = nil
 	}
 }
 
-// whole returns the messages that precede the first malformed one.
-func whole(messages []byte) []byte {
+// validMessages returns the messages that precede the first malformed one.
+func validMessages(messages []byte) []byte {
 	for rest := messages; ; {
 		_, behind, err := keyspace.NextMessage(rest)
 		if err != nil {
@@ -236,22 +236,22 @@ func (h *hub) send(messages []byte) {
 			if f.audience(m) == 0 {
 				continue
 			}
-			f.tell()
+			f.wakeReader()
 			f.messages = append(f.messages, messages[:len(messages)-len(rest)]...)
 		}
 		messages = rest
 	}
 }
 
-func (f *feed) tell() {
+func (f *feed) wakeReader() {
 	if f.news != nil {
 		close(f.news)
 		f.news = nil
 	}
 }
 
-// some returns the first messages, about takeBytes in total.
-func some(messages []byte) []byte {
+// firstMessages returns the first messages, about takeBytes in total.
+func firstMessages(messages []byte) []byte {
 	rest := messages
 	for len(rest) > 0 && len(messages)-len(rest) < takeBytes {
 		_, rest, _ = keyspace.NextMessage(rest)
@@ -260,9 +260,9 @@ func some(messages []byte) []byte {
 	return messages[:n:n]
 }
 
-// carry delivers or forwards the outbox until the leader epoch ends. Each message is forwarded at
+// drainOutbox delivers or forwards the outbox until the leader epoch ends. Each message is forwarded at
 // most once.
-func (st *Store) carry() {
+func (st *Store) drainOutbox() {
 	for {
 		select {
 		case <-st.hub.more:
@@ -287,7 +287,7 @@ func (st *Store) Lost(until time.Time) {
 	if until.After(h.lost) {
 		h.lost = until
 	}
-	h.stir()
+	h.signalOutbox()
 }
 
 // forward reports any loss to the home shard and then sends it the outbox. It returns false if
@@ -311,7 +311,7 @@ func (st *Store) forward() bool {
 		err = st.host.Send(ctx, keyspace.Home, func() plan.Op { return &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(lost)} })
 	}
 	for len(messages) > 0 && err == nil {
-		next := some(messages)
+		next := firstMessages(messages)
 		publish := &plan.Feed{Verb: plan.FeedPublish, Data: next}
 		if err = st.host.Send(ctx, keyspace.Home, func() plan.Op { return publish }); err == nil {
 			messages = messages[len(next):]
@@ -335,7 +335,7 @@ func (h *hub) expire(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for id, f := range h.feeds {
-		if now.Sub(f.heard) > feedLife {
+		if now.Sub(f.lastRequest) > feedLife {
 			h.end(id)
 		}
 	}
@@ -343,8 +343,8 @@ func (h *hub) expire(now time.Time) {
 
 func (h *hub) end(id uint64) {
 	if f := h.feeds[id]; f != nil {
-		f.tell()
-		h.eased()
+		f.wakeReader()
+		h.wakePublishers()
 		delete(h.feeds, id)
 	}
 }
@@ -369,9 +369,9 @@ func (st *Store) Feed(ctx context.Context, op *plan.Feed) ([]byte, error) {
 	case op.Verb == plan.FeedPublish:
 		// The outbox preserves the order of the messages. The wait is limited, because the sender
 		// would treat a long delay as a loss.
-		soon, cancel := context.WithTimeout(ctx, feedPatience)
+		soon, cancel := context.WithTimeout(ctx, fullFeedTimeout)
 		defer cancel()
-		h.post(whole(op.Data))
+		h.post(validMessages(op.Data))
 		st.Deliver(soon)
 		return nil, nil
 	}
@@ -414,7 +414,7 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 		f = &feed{topics: [...]map[string]int{{}, {}, {}}, opened: time.Now()}
 		h.feeds[op.ID] = f
 	}
-	if f.heard = time.Now(); op.Verb != plan.FeedTake {
+	if f.lastRequest = time.Now(); op.Verb != plan.FeedTake {
 		return nil, nil, f.subscribe(op.Number, op.Data)
 	}
 	got := op.Taken - f.taken
@@ -423,10 +423,10 @@ func (h *hub) serve(op *plan.Feed) (messages []byte, news chan struct{}, err err
 	}
 	if got > 0 {
 		f.full = time.Time{}
-		h.eased()
+		h.wakePublishers()
 	}
 	if f.messages, f.taken = f.messages[got:], op.Taken; len(f.messages) > 0 {
-		return some(f.messages), nil, nil
+		return firstMessages(f.messages), nil, nil
 	}
 	if f.messages = nil; f.news == nil {
 		f.news = make(chan struct{})

@@ -48,7 +48,7 @@ func TestFeedsFromBeforeALossEnd(t *testing.T) {
 			if other.hub.post(keyspace.Message{}.Append(nil)); overflows {
 				other.hub.outbox = nil
 			}
-			go other.carry()
+			go other.drainOutbox()
 			time.Sleep(time.Millisecond)
 			must(t, ask(plan.FeedOpen, 2))
 			time.Sleep(time.Second)
@@ -90,7 +90,7 @@ func TestWhoPublishesWaitsUntilHomeHasIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := slow{got: make(chan []byte, 1)}
 		st := NewStore(t.Context(), 2, false, host, nil)
-		go st.carry()
+		go st.drainOutbox()
 		st.hub.post(keyspace.Message{}.Append(nil))
 		synctest.Wait() // the message is in flight
 		if st.Deliver(t.Context()); len(host.got) == 0 {
@@ -106,7 +106,7 @@ func TestABurstWaitsForTheFeeds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			st := NewStore(t.Context(), 1, true, nil, nil)
 			st.hub.feedBytes = 2 << 20
-			go st.carry()
+			go st.drainOutbox()
 			const asks, gone = 1, 2
 			for _, id := range []uint64{asks, gone} {
 				_, err := st.Feed(t.Context(), &plan.Feed{Verb: plan.FeedOpen, ID: id, Data: keyspace.Subscription{Clients: 1}.Append(nil)})
@@ -153,7 +153,7 @@ func TestNoMessageFollowsOneThatTheOutboxHasDropped(t *testing.T) {
 		home := NewStore(t.Context(), 1, true, nil, nil)
 		other := NewStore(t.Context(), 2, false, &distant{astray{home: home}}, nil)
 		other.hub.feedBytes = 1
-		go other.carry()
+		go other.drainOutbox()
 		_, err := home.Feed(t.Context(), &plan.Feed{Verb: plan.FeedOpen, Data: keyspace.Subscription{Clients: 1}.Append(nil)})
 		must(t, err)
 		go func() {

@@ -175,7 +175,7 @@ func (t *table) dropElements(s *slot) {
 		s.Items.Follow(nil)
 	}
 	st := t.st
-	if s.Items == nil || s.Items.Elements() > fewElements || s.repeated()+int64(s.Items.Size()) > st.memory.entry()/32 {
+	if s.Items == nil || s.Items.Elements() > fewElements || s.repeated()+int64(s.Items.Size()) > st.memory.entryLimit()/32 {
 		st.host.DeleteRange(bounds(t.elements(s.key)))
 		return
 	}
@@ -192,7 +192,7 @@ func (s *slot) repeated() int64 { return int64(s.Items.Elements()) * int64(len(s
 // staysPacked reports whether the elements of a packed object are too big for any step to write
 // separately.
 func (t *table) staysPacked(s *slot) bool {
-	return s.is(packed) && s.Items != nil && s.repeated() > t.st.memory.entry()
+	return s.is(packed) && s.Items != nil && s.repeated() > t.st.memory.entryLimit()
 }
 
 // write adds a modified slot to the log entry. No unit was charged for the elements of a packed
@@ -207,7 +207,7 @@ func (t *table) write(s *slot) {
 		}
 	case !s.is(packed):
 		t.unpack(s)
-	case st.writing <= st.memory.entry() && !t.staysPacked(s):
+	case st.writing <= st.memory.entryLimit() && !t.staysPacked(s):
 		st.writing += t.unpack(s)
 	}
 	t.writeHead(s)
@@ -229,7 +229,7 @@ func (t *table) writeHead(s *slot) {
 	st := t.st
 	st.key = append(t.position(st.key[:0], s.hash), s.key...)
 	vshard := keyspace.VShard(t.desc, st.key[len(st.key)-len(s.key):])
-	if st.key = mvcc.AppendVersion(st.key, nil, 0); !s.is(there) {
+	if st.key = mvcc.AppendVersion(st.key, nil, 0); !s.is(present) {
 		st.host.Delete(st.key)
 		return
 	}

@@ -39,7 +39,7 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 			}
 		}()
 		if s.is(lent) {
-			if _, err := t.recall(s, true); err != nil {
+			if _, err := t.reloadLent(s, true); err != nil {
 				t.fail(err)
 				return
 			}
@@ -48,7 +48,7 @@ func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.Keysp
 		if !s.is(packed) { // the transaction may have read a packed key before, so it must stay lent and cannot be loaded in the background
 			t.Expect(key)
 		}
-		if t.see(s) == nil {
+		if t.recordRead(s) == nil {
 			return
 		}
 		size, err := t.lendable(s, left)
@@ -77,9 +77,9 @@ func (t *table) lendable(s *slot, left int64) (size int64, _ error) {
 		return 0, st.err
 	}
 	if size = int64(len(s.key) + len(s.Bytes)); s.Items != nil {
-		size += measure(s.Items, 2, min(left, st.memory.entry()))
+		size += measure(s.Items, 2, min(left, st.memory.entryLimit()))
 	}
-	switch most := st.memory.entry(); {
+	switch most := st.memory.entryLimit(); {
 	case size > left:
 		return 0, dberr.New(dberr.ProgramLimitExceeded, "the keys of keyspace %q exceed the transaction's size limit", t.desc.Name)
 	case !s.is(large):
@@ -101,13 +101,13 @@ func (t *table) pack(s *slot) uint64 {
 	if s.is(large) {
 		t.dropElements(s)
 		s.flags |= packed
-		t.touch(s)
+		t.markChanged(s)
 	}
 	if s.is(dirty) {
 		t.writeHead(s)
 		s.flags &^= dirty
 	}
-	if st.val = st.val[:0]; s.is(there) {
+	if st.val = st.val[:0]; s.is(present) {
 		st.val = s.Append(st.val)
 	}
 	return digestOf(st.val)
@@ -138,14 +138,14 @@ func (t *table) lend(s *slot, digest uint64) {
 		s.Items.Follow(nil)
 	}
 	s.clear()
-	s.flags, s.due, t.lent[s] = s.flags|lent|novel, 0, digest
-	t.weigh(s)
-	t.st.hurry()
+	s.flags, s.due, t.lent[s] = s.flags|lent|modified, 0, digest
+	t.updateSize(s)
+	t.st.scheduleMaintenance()
 }
 
-// recall reloads the head of a lent key, and clears the lent flag if the lock was released. While
+// reloadLent reloads the head of a lent key, and clears the lent flag if the lock was released. While
 // the lock is held it reads the committed value only if peek is set.
-func (t *table) recall(s *slot, peek bool) (held bool, err error) {
+func (t *table) reloadLent(s *slot, peek bool) (held bool, err error) {
 	if t.st.peeked {
 		return true, nil
 	}
@@ -155,7 +155,7 @@ func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 		return true, nil
 	}
 	if pending || st.inFlight(s.version) {
-		if err := st.settle(); err != nil {
+		if err := st.awaitApplied(); err != nil {
 			return held, err
 		}
 	}
@@ -175,7 +175,7 @@ func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 	}
 	t.unwritten = t.unwritten || s.is(cold)
 	t.recount(s)
-	if t.spend(t.weigh(s)); !held {
+	if t.spend(t.updateSize(s)); !held {
 		t.takeBack(s)
 	}
 	return held, nil
@@ -184,8 +184,8 @@ func (t *table) recall(s *slot, peek bool) (held bool, err error) {
 func (t *table) takeBack(s *slot) {
 	s.flags &^= lent
 	delete(t.lent, s)
-	t.file(s)
-	if t.lines[s.key] != nil {
+	t.scheduleCleanup(s)
+	if t.waitQueues[s.key] != nil {
 		t.recheck[s.key] = struct{}{}
 	}
 }
@@ -194,9 +194,9 @@ func (t *table) takeBack(s *slot) {
 // them are resolved.
 var errUndecided = errors.New("the command has to wait for transactions")
 
-// decided fails the unit if a prepared transaction is unresolved, because its client may already
+// checkNoPrepared fails the unit if a prepared transaction is unresolved, because its client may already
 // have seen it commit.
-func (t *table) decided() bool {
+func (t *table) checkNoPrepared() bool {
 	if st := t.st; len(t.lent) > 0 && !st.awaited && st.host.Undecided(t.desc.ID, false) {
 		t.fail(errUndecided)
 	}
@@ -206,12 +206,12 @@ func (t *table) decided() bool {
 // recallPortion is the number of lent keys that one step checks.
 const recallPortion = 1000
 
-// recallSome reloads lent keys whose transactions have ended, and reports whether there may be
+// reloadSomeLent reloads lent keys whose transactions have ended, and reports whether there may be
 // more.
-func (t *table) recallSome() (more bool) {
+func (t *table) reloadSomeLent() (more bool) {
 	asked, before := 0, len(t.lent)
 	for s := range t.lent {
-		_, _ = t.recall(s, false) // a read error is reported when the key is next used
+		_, _ = t.reloadLent(s, false) // a read error is reported when the key is next used
 		if asked++; asked == recallPortion {
 			return len(t.lent) < before
 		}

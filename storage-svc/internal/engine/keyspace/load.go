@@ -16,8 +16,8 @@ import (
 const (
 	// hugeBytes is roughly the object size that takes a millisecond to load.
 	hugeBytes = 256 << 10
-	// loadsAside is the number of huge objects that a Store loads concurrently in the background.
-	loadsAside = 2
+	// maxBackgroundLoads is the number of huge objects that a Store loads concurrently in the background.
+	maxBackgroundLoads = 2
 )
 
 // load creates a slot from a key's head. A missing key also gets a slot, because a command looks up
@@ -26,8 +26,8 @@ func (t *table) load(hash uint32, key []byte) *slot {
 	val, err := t.st.host.Applied(mvcc.AppendVersion(nil, t.head(nil, key), 0))
 	if val == nil && err == nil {
 		s := t.add(hash, key)
-		t.spend(t.weigh(s))
-		t.file(s)
+		t.spend(t.updateSize(s))
+		t.scheduleCleanup(s)
 		return s
 	}
 	s := &slot{key: string(key), hash: hash, version: t.versionOf(hash)}
@@ -40,7 +40,7 @@ func (t *table) load(hash uint32, key []byte) *slot {
 	}
 	s.flags |= s.census() // the key is already included in the counts
 	t.slots.add(s)
-	t.spend(t.weigh(s))
+	t.spend(t.updateSize(s))
 	return s
 }
 
@@ -53,9 +53,9 @@ func (l layout) fill(s *slot, val []byte) error {
 		s.Bytes = bytes.Clone(s.Bytes)
 	}
 	if err != nil {
-		return l.damaged(s.key, err)
+		return l.corruptKeyError(s.key, err)
 	}
-	if s.flags |= there; brief && !bulky(s.Items) {
+	if s.flags |= present; brief && !bulky(s.Items) {
 		return nil
 	}
 	s.Object, s.kind = object.Object{Bytes: bytes.Clone(h.dump), Expires: h.expires}, h.kind
@@ -70,13 +70,13 @@ func (l layout) fill(s *slot, val []byte) error {
 	return nil
 }
 
-func (l layout) damaged(key string, err error) error {
+func (l layout) corruptKeyError(key string, err error) error {
 	return dberr.Wrap(err, dberr.CodeOf(err), "key %q of keyspace %q cannot be read", key, l.desc.Name)
 }
 
-// written flushes the write-behind buffer if necessary, so that iterators see all keys without a
+// flushIfNeeded flushes the write-behind buffer if necessary, so that iterators see all keys without a
 // slot and the elements of cold slots.
-func (t *table) written() error {
+func (t *table) flushIfNeeded() error {
 	if !t.unwritten {
 		return nil
 	}
@@ -85,33 +85,33 @@ func (t *table) written() error {
 	return err
 }
 
-// warm loads the elements of a cold slot.
-func (t *table) warm(s *slot) error {
+// loadElements loads the elements of a cold slot.
+func (t *table) loadElements(s *slot) error {
 	if s.is(packed) {
 		items, err := t.decodeElements(s.key, s.Bytes)
 		if err == nil { // cap the charge, so that an object of any size can be read
-			t.spend(min(t.warmed(s, items), t.st.memory.volume()/2))
+			t.spend(min(t.setElements(s, items), t.st.memory.volumeLimit()/2))
 		}
 		return err
 	}
-	if err := t.written(); err != nil {
+	if err := t.flushIfNeeded(); err != nil {
 		return err
 	}
 	items, err := t.readElements(t.ctx, t.st.host, s.key, s.kind)
 	if err == nil {
-		t.spend(t.warmed(s, items))
+		t.spend(t.setElements(s, items))
 	}
 	return err
 }
 
-func (t *table) warmed(s *slot, items object.Items) (grown int64) {
+func (t *table) setElements(s *slot, items object.Items) (grown int64) {
 	if s.is(packed) {
 		items.Follow(meter{t, len(s.key)})
 	} else {
 		items.Follow(t.journal(s))
 	}
 	s.Bytes, s.Items, s.flags = nil, items, s.flags&^(cold|huge)|used
-	return t.weigh(s)
+	return t.updateSize(s)
 }
 
 // notYet is an error that stops a unit until the channel is closed.
@@ -128,9 +128,9 @@ func (w notYet) await(ctx context.Context) error {
 	}
 }
 
-// loadAside loads the elements of a slot in the background, so that other commands can proceed. If
+// loadInBackground loads the elements of a slot in the background, so that other commands can proceed. If
 // it fails, the waiting request repeats the load within its own step.
-func (t *table) loadAside(s *slot) notYet {
+func (t *table) loadInBackground(s *slot) notYet {
 	if done := t.loading[s]; done != nil {
 		return done
 	}
@@ -152,7 +152,7 @@ func (t *table) loadAside(s *slot) notYet {
 		defer st.mu.Unlock()
 		delete(t.loading, s)
 		if err == nil && s.is(cold) && s.version == version && t.slots.get(s.hash, []byte(s.key)) == s {
-			t.warmed(s, items)
+			t.setElements(s, items)
 		}
 	})
 	return done
@@ -161,7 +161,7 @@ func (t *table) loadAside(s *slot) notYet {
 func (l layout) decodeElements(key string, dump []byte) (object.Items, error) {
 	o, err := object.Decode(dump)
 	if err != nil {
-		return nil, l.damaged(key, err)
+		return nil, l.corruptKeyError(key, err)
 	}
 	return o.Items, nil
 }
@@ -185,7 +185,7 @@ func (l layout) readElements(ctx context.Context, host engine.Host, key string, 
 		err = object.ErrDamaged
 	}
 	if err != nil {
-		return nil, l.damaged(key, err)
+		return nil, l.corruptKeyError(key, err)
 	}
 	return items, nil
 }

@@ -25,7 +25,7 @@ import (
 // slots are evicted, leaders change, units are rolled back, steps hit their limits or time out, and
 // transactions lock keys.
 type trial struct {
-	*stage
+	*testHost
 	rand  *rand.Rand
 	model *command.Scratch
 	held  map[string]bool // keys locked by transactions
@@ -40,7 +40,7 @@ func TestAStoreIsAMap(t *testing.T) {
 	for s := range seed.Each(t, seed.First(seeds)...) {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
-			h := newStage(t, [...]int64{16 << 10, 64 << 10, 1 << 30}[r.IntN(3)])
+			h := newTestHost(t, [...]int64{16 << 10, 64 << 10, 1 << 30}[r.IntN(3)])
 			x := &trial{h, r, &command.Scratch{Keyspace: h.desc, Time: h.Now()}, map[string]bool{}, map[string][2]int64{}}
 			h.disk = stalling(rand.New(rand.NewPCG(s, 1)))
 			for i := 0; i < 600 && !t.Failed(); i++ {
@@ -378,7 +378,7 @@ func (x *trial) finish() {
 }
 
 // tendAll runs maintenance until the expiry wheel has nothing left to do.
-func (h *stage) tendAll() {
+func (h *testHost) tendAll() {
 	for {
 		h.store.tend(h.desc)
 		h.store.mu.Lock()

@@ -84,12 +84,12 @@ func (r *rows) addOwn(t *table, own Own, key []byte, mark int64, bare, always bo
 
 // addCommitted appends the committed value of a key, if it exists. It does not wait for locks.
 func (r *rows) addCommitted(t *table, key []byte, marked bool) {
-	s := t.see(t.lookup(key))
+	s := t.recordRead(t.lookup(key))
 	if s == nil {
 		return
 	}
 	if s.is(huge) && !t.st.patient {
-		t.fail(t.loadAside(s))
+		t.fail(t.loadInBackground(s))
 	} else if o := t.object(s); o != nil && (o.Expires == 0 || o.Expires >= t.Now()) {
 		mark := s.version
 		if !marked {
@@ -116,7 +116,7 @@ func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.
 				if read(t, keys[0].Key, &out); errors.As(st.err, &wait) {
 					return nil
 				} else if st.err != nil {
-					return typed(st.err)
+					return toSQLError(st.err)
 				}
 				keys, st.patient = keys[1:], false
 			}
@@ -135,8 +135,8 @@ func (st *Store) readKeys(ctx context.Context, c *catalog.Collection, keys plan.
 	return nil
 }
 
-// typed converts an error that ends a unit to a SQL error.
-func typed(err error) error {
+// toSQLError converts an error that ends a unit to a SQL error.
+func toSQLError(err error) error {
 	if err == errVolume {
 		return dberr.New(dberr.OutOfMemory, "the keys need more memory than the shard has for them").WithHint("Raise --kv-memory.")
 	}
@@ -150,7 +150,7 @@ func (st *Store) Get(ctx context.Context, c *catalog.Collection, keys plan.Keys,
 	}
 	return st.readKeys(ctx, c, keys, propose, yield, func(t *table, key []byte, out *rows) {
 		if s := t.lookup(key); s != nil && s.is(lent) {
-			if _, err := t.recall(s, true); err != nil {
+			if _, err := t.reloadLent(s, true); err != nil {
 				t.fail(err)
 				return
 			}
@@ -246,7 +246,7 @@ func (sc *Scan) portion(t *table, out *rows) error {
 		if errors.As(t.st.err, &sc.wait) {
 			return nil
 		} else if t.st.err != nil {
-			return typed(t.st.err)
+			return toSQLError(t.st.err)
 		}
 		sc.after, t.st.patient = &keys[i], false
 	}

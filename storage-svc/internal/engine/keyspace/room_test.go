@@ -7,7 +7,7 @@ import (
 )
 
 // fill sends a command with increasing numbers until its key reaches the size limit.
-func (h *stage) fill(format string) {
+func (h *testHost) fill(format string) {
 	h.t.Helper()
 	for i := 1; i < 1000; i++ {
 		if reply := h.do(format, i); strings.HasPrefix(reply, "-OOM") {
@@ -20,7 +20,7 @@ func (h *stage) fill(format string) {
 }
 
 // begins checks that the reply to each command starts with want.
-func (h *stage) begins(want string, commands ...string) {
+func (h *testHost) begins(want string, commands ...string) {
 	h.t.Helper()
 	for _, command := range commands {
 		if got := h.do("%s", command); !strings.HasPrefix(got, want) {
@@ -30,8 +30,8 @@ func (h *stage) begins(want string, commands ...string) {
 }
 
 // narrowStage returns a test host whose objects stop growing at 16 KiB.
-func narrowStage(t *testing.T) *stage {
-	h := newStage(t, 1<<20)
+func narrowStage(t *testing.T) *testHost {
+	h := newTestHost(t, 1<<20)
 	h.memory.largest = 16 << 10
 	return h
 }
@@ -78,7 +78,7 @@ func TestAFullStreamIsTrimmedByWhoAdds(t *testing.T) {
 }
 
 func TestWhatStoresNothingNeedsNoDisk(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	h.do("geoadd z 1 1 a")
 	h.full = errors.New("the disk is full")
 	h.begins("*1 $1 a", "sort z alpha", "georadius z 1 1 1 km", "georadiusbymember z a 1 km")

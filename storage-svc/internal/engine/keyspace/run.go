@@ -66,9 +66,9 @@ func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err
 	case command.ErrNotBrief:
 		select {
 		case st.long <- struct{}{}:
-			b.long, b.room = true, make([]byte, min(b.expected, keyspace.MaxReply))
-			for i := 0; i < len(b.room); i += 4 << 10 { // fault in the pages now, outside the step
-				b.room[i] = 0
+			b.long, b.replyBuf = true, make([]byte, min(b.expected, keyspace.MaxReply))
+			for i := 0; i < len(b.replyBuf); i += 4 << 10 { // fault in the pages now, outside the step
+				b.replyBuf[i] = 0
 			}
 			return nil
 		case <-ctx.Done():
@@ -85,8 +85,8 @@ type batch struct {
 	cut    *cut
 	began  int64 // start of the current step, by the shard's clock
 	units  int
-	// room is a preallocated buffer for a large reply, and expected is that reply's estimated size.
-	room     []byte
+	// replyBuf is a preallocated buffer for a large reply, and expected is that reply's estimated size.
+	replyBuf []byte
 	expected int
 	// These apply to an unbatched request. patient is set once it has waited for a load, asked once
 	// it has waited for transactions, and long while it holds Store.long.
@@ -112,7 +112,7 @@ func (b *batch) run(t *table) error {
 	}
 	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, min(int(*ratio*float64(len(b.op.Batch))), 64<<10)+32)
 	if c.Spread, c.Brief = t.desc.Spread, keyspace.Brief; b.long {
-		c.Brief, c.Buf = 0, b.room[:0]
+		c.Brief, c.Buf = 0, b.replyBuf[:0]
 	}
 	defer c.Release()
 	for i, rest := 0, b.op.Batch; len(rest) > 0; i++ {
@@ -123,7 +123,7 @@ func (b *batch) run(t *table) error {
 		}
 		at := len(c.Buf)
 		c.Buf = append(c.Buf, make([]byte, keyspace.OutcomeHead)...)
-		o, err := b.turn(t, i, turn)
+		o, err := b.runSegment(t, i, turn)
 		if err != nil {
 			return err
 		}
@@ -136,8 +136,8 @@ func (b *batch) run(t *table) error {
 	return nil
 }
 
-// turn executes as much as possible of the batch's segment i.
-func (b *batch) turn(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
+// runSegment executes as much as possible of the batch's segment i.
+func (b *batch) runSegment(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
 	st := t.st
 	c, commands := &st.call, turn.Commands
 	if b.op.Alone && turn.Flags&keyspace.Permit == 0 { // shared batches are few, but every client may send an unbatched request

@@ -26,16 +26,16 @@ type slot struct {
 type flags uint16
 
 const (
-	there   flags = 1 << iota
-	large         // stored as separate elements
-	packed        // bulky, but stored whole in its head by a transaction
-	metered       // became bulky in the current step, which was charged for its elements
-	cold          // elements not loaded: the object is large, or packed with its dump in Bytes
-	huge          // cold, and so big that it is loaded in the background
-	lent          // a transaction may have changed the stored value; see table.reloadLent
-	dirty         // modified by the current step
-	novel         // modified since it was loaded, so Pebble may not have it yet
-	used          // accessed since the last eviction pass
+	present  flags = 1 << iota
+	large          // stored as separate elements
+	packed         // bulky, but stored whole in its head by a transaction
+	metered        // became bulky in the current step, which was charged for its elements
+	cold           // elements not loaded: the object is large, or packed with its dump in Bytes
+	huge           // cold, and so big that it is loaded in the background
+	lent           // a transaction may have changed the stored value; see table.reloadLent
+	dirty          // modified by the current step
+	modified       // modified since it was loaded, so Pebble may not have it yet
+	used           // accessed since the last eviction pass
 	// These record whether the slot is included in table.keys and table.expiring.
 	counted
 	countedExpiring

@@ -7,26 +7,26 @@ import (
 
 // These are the initial and maximum timeouts for a step that waits for the log or the disk.
 const (
-	leastPatience = 100 * time.Millisecond
-	mostPatience  = 5 * time.Second
+	minStallTimeout = 100 * time.Millisecond
+	maxStallTimeout = 5 * time.Second
 )
 
-// patience limits how long a step waits for an operation that may be stalled, because all other
+// stallGuard limits how long a step waits for an operation that may be stalled, because all other
 // requests wait for the step. After the timeout the wait continues in the background, and the
 // request retries when it ends. Other steps add new work in the meantime, so only a wait inside a
 // step is certain to catch up. The timeout therefore doubles with each failure. It is guarded by
 // Store.mu.
-type patience struct {
+type stallGuard struct {
 	spent time.Duration // the last timeout, if that wait timed out
 	aside notYet        // the background wait, or nil
 }
 
 // await calls wait within the current step. It may return a notYet error.
-func (p *patience) await(st *Store, wait func(context.Context) error) error {
+func (p *stallGuard) await(st *Store, wait func(context.Context) error) error {
 	if p.aside != nil {
 		return p.aside
 	}
-	most := min(max(2*p.spent, leastPatience), mostPatience)
+	most := min(max(2*p.spent, minStallTimeout), maxStallTimeout)
 	ctx, cancel := context.WithTimeout(st.request, most)
 	defer cancel()
 	err := wait(ctx)
@@ -48,7 +48,7 @@ func (p *patience) await(st *Store, wait func(context.Context) error) error {
 	return done
 }
 
-// settle and writeBehind call the Host's AwaitApplied and WriteBehind within a step. They may
+// awaitApplied and writeBehind call the Host's AwaitApplied and WriteBehind within a step. They may
 // return a notYet error.
-func (st *Store) settle() error      { return st.settling.await(st, st.host.AwaitApplied) }
-func (st *Store) writeBehind() error { return st.writingBehind.await(st, st.host.WriteBehind) }
+func (st *Store) awaitApplied() error { return st.applyWait.await(st, st.host.AwaitApplied) }
+func (st *Store) writeBehind() error  { return st.flushWait.await(st, st.host.WriteBehind) }

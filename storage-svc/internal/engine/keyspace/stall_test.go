@@ -14,8 +14,8 @@ import (
 
 // crowded returns a test host that has evicted keys, including the list l. The keys whose names
 // start with e expire.
-func crowded(t *testing.T) *stage {
-	h := newStage(t, 64<<10)
+func crowded(t *testing.T) *testHost {
+	h := newTestHost(t, 64<<10)
 	h.do("rpush l%s", strings.Repeat(" e", 200))
 	for i := range 1000 {
 		h.do("set e%d v px %d", i, 1000+i)
@@ -24,7 +24,7 @@ func crowded(t *testing.T) *stage {
 	return h
 }
 
-func (h *stage) rows(batches []*value.Batch, err error) (n int) {
+func (h *testHost) rows(batches []*value.Batch, err error) (n int) {
 	must(h.t, err)
 	for _, b := range batches {
 		n += b.N
@@ -34,24 +34,24 @@ func (h *stage) rows(batches []*value.Batch, err error) (n int) {
 
 func TestOthersGoOnWhileTheDiskIsStalled(t *testing.T) {
 	list := plan.Keys{{Key: []byte("l")}}
-	for name, waits := range map[string]func(*stage) (got, want any){
-		"keys":           func(h *stage) (_, _ any) { return h.do("keys l"), "*1 $1 l" },
-		"a large object": func(h *stage) (_, _ any) { return h.do("llen l"), ":200" },
-		"a unit that has written": func(h *stage) (_, _ any) {
+	for name, waits := range map[string]func(*testHost) (got, want any){
+		"keys":           func(h *testHost) (_, _ any) { return h.do("keys l"), "*1 $1 l" },
+		"a large object": func(h *testHost) (_, _ any) { return h.do("llen l"), ":200" },
+		"a unit that has written": func(h *testHost) (_, _ any) {
 			return string(h.run(true, turn(keyspace.Atomic, "incr n", "llen l"))[0].Replies), "*2\r\n:1\r\n:200\r\n"
 		},
-		"a key that comes back": func(h *stage) (_, _ any) {
+		"a key that comes back": func(h *testHost) (_, _ any) {
 			h.lend("k")
 			h.commit("k", []byte{})
 			return h.do("exists k"), ":0"
 		},
-		"a read of SQL": func(h *stage) (_, _ any) {
+		"a read of SQL": func(h *testHost) (_, _ any) {
 			return h.rows(h.get(h.desc, list)), 1
 		},
-		"a transaction": func(h *stage) (_, _ any) {
+		"a transaction": func(h *testHost) (_, _ any) {
 			return h.rows(h.borrow(0, "l")), 1
 		},
-		"a scan of SQL": func(h *stage) (_, _ any) {
+		"a scan of SQL": func(h *testHost) (_, _ any) {
 			sc, err := h.store.Scan(h.t.Context(), h.desc, &plan.KeyspaceScan{}, nil)
 			n := 0
 			for must(h.t, err); !sc.Done(); {
@@ -59,7 +59,7 @@ func TestOthersGoOnWhileTheDiskIsStalled(t *testing.T) {
 			}
 			return n, 1002
 		},
-		"another keyspace": func(h *stage) (_, _ any) {
+		"another keyspace": func(h *testHost) (_, _ any) {
 			other := *h.desc
 			other.ID++
 			return h.rows(h.get(&other, list)), 0
@@ -109,7 +109,7 @@ func TestOthersGoOnWhileTheWheelWaitsForTheDisk(t *testing.T) {
 }
 
 // stall blocks all operations that need the disk.
-func (h *stage) stall() (lift func()) {
+func (h *testHost) stall() (lift func()) {
 	h.store.tasks.Wait() // fake time would not advance while the walk waits for the mutex
 	lifted := make(chan struct{})
 	h.disk = func(ctx context.Context) error { return notYet(lifted).await(ctx) }
@@ -118,7 +118,7 @@ func (h *stage) stall() (lift func()) {
 
 // expectAnswers checks that a cached key can be read after another request has been stalled for a
 // while.
-func (h *stage) expectAnswers() {
+func (h *testHost) expectAnswers() {
 	h.t.Helper()
 	if time.Sleep(time.Second); !h.store.mu.TryLock() {
 		h.t.Error("the stalled request blocks all other requests")

@@ -41,9 +41,9 @@ type Store struct {
 	version  int64
 	proposed int64 // version at the last proposal
 
-	settling, writingBehind patience
+	applyWait, flushWait stallGuard
 
-	stepping
+	stepState
 	call     command.Call
 	key, val []byte // scratch buffers for writes
 	// ratios estimates the size of a response relative to its batch, for reads and for writes.
@@ -51,20 +51,20 @@ type Store struct {
 	fetched byte // see slots.fetch
 }
 
-// stepping is the state of the current step.
-type stepping struct {
-	request  context.Context
-	dirty    []*slot
-	messages []byte
-	wrote    bool  // has writes other than dirty slots
-	spacious bool  // the disk was checked and is not full
-	awaited  bool  // the request has waited for the transactions that were prepared when it arrived
-	flushed  bool  // the table was flushed
-	rests    int64 // the newest version that the step has read
-	volume   int64 // bytes loaded or written
-	writing  int64 // bytes written
-	changes  int   // counts the changes that a failed unit would have to roll back
-	answer   []byte
+// stepState is the state of the current step.
+type stepState struct {
+	request     context.Context
+	dirty       []*slot
+	messages    []byte
+	wrote       bool  // has writes other than dirty slots
+	diskChecked bool  // the disk was checked and is not full
+	awaited     bool  // the request has waited for the transactions that were prepared when it arrived
+	flushed     bool  // the table was flushed
+	readVersion int64 // the newest version that the step has read
+	volume      int64 // bytes loaded or written
+	writing     int64 // bytes written
+	changes     int   // counts the changes that a failed unit would have to roll back
+	answer      []byte
 
 	// The following fields belong to the current unit.
 	now    int64 // 0 until first used
@@ -79,7 +79,7 @@ type stepping struct {
 func NewStore(ctx context.Context, shard uint32, home bool, host engine.Host, memory *Memory) *Store {
 	st := &Store{
 		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
-		long: make(chan struct{}, 1), loads: make(chan struct{}, loadsAside),
+		long: make(chan struct{}, 1), loads: make(chan struct{}, maxBackgroundLoads),
 		tables: map[catalog.ID]*table{}, version: rand.Int64N(1 << 62),
 	}
 	st.hub.init(home)
@@ -117,7 +117,7 @@ func (st *Store) step(ctx context.Context, c *catalog.Collection, propose Propos
 // begin starts a step. The caller holds st.mu, which is released while waiting to open the table.
 func (st *Store) begin(ctx context.Context, c *catalog.Collection) (*table, error) {
 	for st.ctx.Err() == nil {
-		st.stepping = stepping{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
+		st.stepState = stepState{request: ctx, dirty: st.dirty[:0], last: catalog.VShards - 1}
 		t, err := st.table(c)
 		wait, waits := err.(notYet)
 		if !waits {
@@ -153,7 +153,7 @@ func (t *table) propose(propose Propose) error {
 			t.write(s)
 		}
 	}
-	p := engine.Proposal{ReadUnapplied: st.inFlight(st.rests), AwaitApply: len(st.messages) > 0, Answer: st.answer}
+	p := engine.Proposal{ReadUnapplied: st.inFlight(st.readVersion), AwaitApply: len(st.messages) > 0, Answer: st.answer}
 	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.AwaitApply {
 		p.Applied = func() {
 			st.applied.Store(version)
@@ -168,7 +168,7 @@ func (t *table) propose(propose Propose) error {
 	}
 	for _, s := range st.dirty {
 		s.flags &^= dirty
-		t.file(s)
+		t.scheduleCleanup(s)
 	}
 	clear(st.dirty)
 	return nil

@@ -20,7 +20,7 @@ import (
 )
 
 func TestAnAnswerRestsOnWhatItHasSeen(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	h.do("mset a 1 b 1 c 1")
 	h.apply(-1)
 	h.do("set a 2")
@@ -33,7 +33,7 @@ func TestAnAnswerRestsOnWhatItHasSeen(t *testing.T) {
 }
 
 func TestMoreKeysExpireThanTheWheelHolds(t *testing.T) {
-	h := newStage(t, 64<<10)
+	h := newTestHost(t, 64<<10)
 	for i := range 3000 {
 		h.do("set k%d v px %d", i, 1000+i%3*60_000)
 		if h.apply(-1); h.memory.Used() > h.memory.limit()+4<<10 {
@@ -49,7 +49,7 @@ func TestMoreKeysExpireThanTheWheelHolds(t *testing.T) {
 }
 
 func TestOthersGoOnWhileAHugeObjectIsLoaded(t *testing.T) {
-	h := newStage(t, 1<<30)
+	h := newTestHost(t, 1<<30)
 	h.do("rpush l%s", strings.Repeat(" e", hugeBytes/8))
 	h.end()
 	h.begin()
@@ -61,7 +61,7 @@ func TestOthersGoOnWhileAHugeObjectIsLoaded(t *testing.T) {
 }
 
 func TestOnlyWhatGrowsIsRefusedOnAFullDisk(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	h.do("rpush l a b")
 	h.full = errors.New("the disk is full")
 	h.expect("rpush l c", "-OOM the disk is full")
@@ -71,7 +71,7 @@ func TestOnlyWhatGrowsIsRefusedOnAFullDisk(t *testing.T) {
 
 func TestWaitersAreWokenInLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newStage(t, 1<<20)
+		h := newTestHost(t, 1<<20)
 		woken := make(chan int64, 3)
 		for _, since := range []int64{3, 1, 2} {
 			go func() {
@@ -103,7 +103,7 @@ func TestWaitersAreWokenInLine(t *testing.T) {
 }
 
 func TestAFeedHasWhatIsAppliedUntilItIsTaken(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	feed := func(op plan.Feed) ([]byte, error) { return h.store.Feed(t.Context(), &op) }
 	topic := keyspace.Subscription{Topic: keyspace.Topic{Kind: keyspace.Pattern, Name: "n*"}, Clients: 2}
 	_, err := feed(plan.Feed{Verb: plan.FeedOpen})
@@ -131,7 +131,7 @@ func TestAFeedHasWhatIsAppliedUntilItIsTaken(t *testing.T) {
 }
 
 func TestAUnitThatWritesTooMuchIsUndone(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	commands := []string{"set a 1"}
 	for _, key := range "bcdefgh" {
 		commands = append(commands, "setrange "+string(key)+" 25000000 x")
@@ -143,8 +143,8 @@ func TestAUnitThatWritesTooMuchIsUndone(t *testing.T) {
 }
 
 // tightStage returns a test host whose steps may write one megabyte.
-func tightStage(t *testing.T) *stage {
-	h := newStage(t, 1<<20)
+func tightStage(t *testing.T) *testHost {
+	h := newTestHost(t, 1<<20)
 	h.memory.least = 1 << 20
 	return h
 }
@@ -185,7 +185,7 @@ func TestWhatElementsRepeatCountsAsWritten(t *testing.T) {
 			if o := h.run(true, turn(keyspace.Atomic, c.unit...))[0]; !strings.HasPrefix(string(o.Replies), "-OOM") {
 				t.Errorf("got %.40q, want -OOM", o.Replies)
 			}
-			if most := int(h.memory.entry()) * 5 / 4; h.given > most {
+			if most := int(h.memory.entryLimit()) * 5 / 4; h.given > most {
 				t.Errorf("%d bytes were written, want at most %d", h.given, most)
 			}
 			if is := h.do("dbsize") + h.do("llen %s", longKey); is != was {
@@ -219,7 +219,7 @@ func TestAKeyWithLongElementsCanBeRemoved(t *testing.T) {
 }
 
 // storeSet writes a set of the numbers below n in a transaction.
-func (h *stage) storeSet(key string, n int) {
+func (h *testHost) storeSet(key string, n int) {
 	h.t.Helper()
 	set := new(object.Set)
 	for i := range n {
@@ -288,7 +288,7 @@ func TestWhatStaysPackedStopsGrowing(t *testing.T) {
 }
 
 func TestOthersGoOnWhileAHugeHeadIsDecoded(t *testing.T) {
-	h := newStage(t, 1<<30)
+	h := newTestHost(t, 1<<30)
 	h.storeSet("s", hugeBytes/6)
 	if o := h.run(false, turn(0, "srem s 0"), turn(0, "set a 1")); o[0].Stop != keyspace.Alone || o[1].Stop != keyspace.Finished {
 		t.Errorf("got %+v, want the first turn to stop at the set", o)
@@ -297,7 +297,7 @@ func TestOthersGoOnWhileAHugeHeadIsDecoded(t *testing.T) {
 }
 
 func TestKeysAreReadAsTheirRowsAreTaken(t *testing.T) {
-	h, keys := newStage(t, 1<<30), named("a", "b", "c", "d", "e")
+	h, keys := newTestHost(t, 1<<30), named("a", "b", "c", "d", "e")
 	for _, k := range keys {
 		h.do("setrange %s %d x", k.Key, pieceBytes/2)
 	}
@@ -341,7 +341,7 @@ func TestAKeyThatIsNotLentStaysAsItIs(t *testing.T) {
 		"on a full disk":              {entry: 8 << 20, full: full, want: dberr.DiskFull},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newStage(t, 8<<20)
+			h := newTestHost(t, 8<<20)
 			h.do("setrange a %d x", min(c.limit/2, pieceBytes))
 			h.do("rpush l%s", strings.Repeat(" "+longKey, 300))
 			h.memory.least, h.full, h.given = c.entry, c.full, 0
@@ -361,7 +361,7 @@ func TestAKeyThatIsNotLentStaysAsItIs(t *testing.T) {
 }
 
 func TestAKeyThatIsLentAgainIsNobodyElses(t *testing.T) {
-	h := newStage(t, 1<<30)
+	h := newTestHost(t, 1<<30)
 	h.storeSet("s", hugeBytes/6)
 	for _, limit := range []int64{0, 0, 1} {
 		if _, err := h.borrow(limit, "s"); (err != nil) != (limit > 0) {
@@ -375,7 +375,7 @@ func TestAKeyThatIsLentAgainIsNobodyElses(t *testing.T) {
 
 func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newStage(t, 1<<20)
+		h := newTestHost(t, 1<<20)
 		for range 200 {
 			h.do("xadd s * f v")
 		}
@@ -394,7 +394,7 @@ func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 }
 
 func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
-	h, keys := newStage(t, 1<<20), plan.Keys{{Key: []byte("a")}}
+	h, keys := newTestHost(t, 1<<20), plan.Keys{{Key: []byte("a")}}
 	h.do("set a 1")
 	for _, writes := range []bool{false, true} {
 		before := h.do("%s a", keyspace.Mark)
@@ -413,7 +413,7 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 }
 
 func TestWhoSweepsWaitsForTransactionsByHimself(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	h.expect("dbsize", ":0")
 	_, err := h.borrow(0, "a")
 	must(t, err)
@@ -429,7 +429,7 @@ func TestWhoSweepsWaitsForTransactionsByHimself(t *testing.T) {
 }
 
 func TestABatchEndsWhenItHasTakenLongOrLoadedMuch(t *testing.T) {
-	h := newStage(t, 1<<20)
+	h := newTestHost(t, 1<<20)
 	var reads []string
 	for i := range 120 {
 		h.do("rpush l%d%s", i, strings.Repeat(" "+strings.Repeat("e", 2000), 100))
@@ -449,7 +449,7 @@ func TestABatchEndsWhenItHasTakenLongOrLoadedMuch(t *testing.T) {
 
 func TestLongRepliesAreMadeOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newStage(t, 1<<30)
+		h := newTestHost(t, 1<<30)
 		h.do("setrange a %d x", batchReplies)
 		if o := h.run(false, turn(0, "getdel a"), turn(0, "set b 1")); o[0].Stop != keyspace.Long || o[0].Done != 0 {
 			t.Errorf("got stop %d, want a long reply to leave the batch", o[0].Stop)

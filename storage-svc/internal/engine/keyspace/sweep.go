@@ -26,7 +26,7 @@ const maxListed = 1 << 14
 // list returns about count keys, unordered: all keys whose hash is in [from, end). For lent keys it
 // returns the committed state.
 func (t *table) list(from uint32, count int) (keys []listed, end uint64, err error) {
-	t.st.rests = t.st.version
+	t.st.readVersion = t.st.version
 	count, end = min(max(count, 1), maxListed), hashes
 	if !t.whole {
 		if keys, end, err = t.listStored(from, count); err != nil {
@@ -39,11 +39,11 @@ func (t *table) list(from uint32, count int) (keys []listed, end uint64, err err
 		near, at = t.slots.neighbours(near[:0], uint32(at))
 		for _, s := range near {
 			if s.is(lent) {
-				if _, err := t.recall(s, true); err != nil {
+				if _, err := t.reloadLent(s, true); err != nil {
 					return nil, 0, err
 				}
 			}
-			if s.is(there) {
+			if s.is(present) {
 				keys, seen = append(keys, listed{s.hash, s.key, s.kindOf(), s.Expires}), seen+1
 			}
 		}
@@ -54,7 +54,7 @@ func (t *table) list(from uint32, count int) (keys []listed, end uint64, err err
 
 // listStored is list for the keys that have no slot.
 func (t *table) listStored(from uint32, count int) (keys []listed, end uint64, err error) {
-	if err := t.written(); err != nil {
+	if err := t.flushIfNeeded(); err != nil {
 		return nil, 0, err
 	}
 	it, err := t.st.host.Iterate(t.heads(from))
@@ -83,12 +83,12 @@ func (t *table) expired(k listed) bool {
 	if k.expires == 0 || k.expires >= t.Now() {
 		return false
 	}
-	t.see(t.lookup([]byte(k.key)))
+	t.recordRead(t.lookup([]byte(k.key)))
 	return true
 }
 
 func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32 {
-	if !t.decided() || cursor == 0 && !t.peekAll() { // KEYS starts at cursor 0
+	if !t.checkNoPrepared() || cursor == 0 && !t.peekAll() { // KEYS starts at cursor 0
 		return 0
 	}
 	var key []byte
@@ -119,10 +119,10 @@ func (t *table) Census() (keys, expiring int64) {
 	default:
 		t.fail(t.walk.done)
 	}
-	if !t.decided() || !t.peekAll() {
+	if !t.checkNoPrepared() || !t.peekAll() {
 		return 0, 0
 	}
-	t.st.rests = t.st.version
+	t.st.readVersion = t.st.version
 	return t.keys, t.expiring
 }
 
@@ -133,13 +133,13 @@ func (t *table) peekAll() bool {
 	for again := false; !t.st.peeked; again = true {
 		same := again
 		for s := range t.lent {
-			was, kind, expires := s.is(there), s.kindOf(), s.Expires
-			held, err := t.recall(s, true)
+			was, kind, expires := s.is(present), s.kindOf(), s.Expires
+			held, err := t.reloadLent(s, true)
 			if err != nil {
 				t.fail(err)
 				return false
 			}
-			same = same && held && was == s.is(there) && kind == s.kindOf() && expires == s.Expires
+			same = same && held && was == s.is(present) && kind == s.kindOf() && expires == s.Expires
 		}
 		t.st.peeked = same
 	}
@@ -158,7 +158,7 @@ func (t *table) Flush() {
 	}
 	st.changes++
 	if t.whole && t.keys == 0 && len(t.lent) == 0 { // skip an empty keyspace: test suites flush often, and range tombstones slow down reads
-		st.rests = st.version
+		st.readVersion = st.version
 		return
 	}
 	clear(st.dirty)

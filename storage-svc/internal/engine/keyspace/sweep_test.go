@@ -22,7 +22,7 @@ func TestWhoSweepsSeesATransactionWholeOrNotAtAll(t *testing.T) {
 		for i := range 12 {
 			nth, relocked := 1+i/2, i%2 == 1
 			t.Run(fmt.Sprint(c.unit, nth, relocked), func(t *testing.T) {
-				h := newStage(t, 1<<20)
+				h := newTestHost(t, 1<<20)
 				h.do("set a 1")
 				h.expect("dbsize", ":1")
 				h.lend("a", "b")

@@ -36,13 +36,13 @@ type table struct {
 	walk           *walk // the running walk, or nil
 	counted        bool
 
-	traces  []*slot // slots of missing keys, oldest first
-	hand    uint32  // the hash at which eviction continues
-	wheel   wheel
-	lent    map[*slot]uint64 // lent slots, with the digest of their last value
-	loading map[*slot]chan struct{}
-	lines   map[string]*line
-	recheck map[string]struct{} // keys for which a blocked client was woken
+	traces     []*slot // slots of missing keys, oldest first
+	hand       uint32  // the hash at which eviction continues
+	wheel      wheel
+	lent       map[*slot]uint64 // lent slots, with the digest of their last value
+	loading    map[*slot]chan struct{}
+	waitQueues map[string]*waitQueue
+	recheck    map[string]struct{} // keys for which a blocked client was woken
 }
 
 func (t *table) describe(c *catalog.Collection) {
@@ -79,8 +79,8 @@ func (t *table) account(bytes int64) {
 	t.st.memory.used.Add(bytes)
 }
 
-// weigh updates the accounted memory of a slot.
-func (t *table) weigh(s *slot) (grown int64) {
+// updateSize updates the accounted memory of a slot.
+func (t *table) updateSize(s *slot) (grown int64) {
 	size := s.grains()
 	if grown = (int64(size) - int64(s.size)) * grain; grown != 0 {
 		t.account(grown)
@@ -91,7 +91,7 @@ func (t *table) weigh(s *slot) (grown int64) {
 
 // census returns the flags that say which key counts should include the slot.
 func (s *slot) census() (f flags) {
-	if s.is(there) {
+	if s.is(present) {
 		if f = counted; s.Expires != 0 {
 			f |= countedExpiring
 		}
@@ -141,13 +141,13 @@ func (t *table) fail(err error) {
 func (t *table) find(key []byte) *slot {
 	s := t.lookup(key)
 	if s != nil && s.is(lent) {
-		if held, err := t.recall(s, false); err != nil {
+		if held, err := t.reloadLent(s, false); err != nil {
 			t.fail(err)
 		} else if held {
 			t.fail(errLocks)
 		}
 	}
-	return t.see(s)
+	return t.recordRead(s)
 }
 
 // lookup returns the slot of a key, loading it from the key's head if necessary.
@@ -169,20 +169,20 @@ func (t *table) lookup(key []byte) *slot {
 	return s
 }
 
-// see records that the response depends on a slot, and deletes its key if it has expired. Reads
+// recordRead records that the response depends on a slot, and deletes its key if it has expired. Reads
 // delete expired keys too, because the next leader's clock may be earlier than the expiry time.
-func (t *table) see(s *slot) *slot {
+func (t *table) recordRead(s *slot) *slot {
 	st := t.st
-	if st.rests = max(st.rests, t.floor); s == nil || st.err != nil {
+	if st.readVersion = max(st.readVersion, t.floor); s == nil || st.err != nil {
 		return nil
 	}
-	if s.is(there) && s.Expires != 0 && s.Expires < t.Now() && !s.is(lent) {
+	if s.is(present) && s.Expires != 0 && s.Expires < t.Now() && !s.is(lent) {
 		changes := st.changes
 		t.remove(s)
 		t.Notify(keyspace.ExpiredEvents, "expired", []byte(s.key))
 		st.changes = changes // an expiry does not count as a change of the unit
 	}
-	st.rests = max(st.rests, s.version)
+	st.readVersion = max(st.readVersion, s.version)
 	s.flags |= used
 	return s
 }
@@ -191,23 +191,23 @@ func (t *table) see(s *slot) *slot {
 func (t *table) remove(s *slot) {
 	t.dropElements(s)
 	s.clear()
-	t.touch(s)
+	t.markChanged(s)
 }
 
 func (s *slot) clear() {
 	s.Object = object.Object{}
-	s.flags &^= there | large | packed | metered | cold | huge
+	s.flags &^= present | large | packed | metered | cold | huge
 }
 
-// touch must be called after every change to a slot.
-func (t *table) touch(s *slot) {
+// markChanged must be called after every change to a slot.
+func (t *table) markChanged(s *slot) {
 	st := t.st
 	st.version++
 	st.changes++
 	s.version = st.version
 	t.recount(s)
-	grown := t.weigh(s)
-	if t.staysPacked(s) && measure(s.Items, 2, st.memory.entry()) > st.memory.entry() {
+	grown := t.updateSize(s)
+	if t.staysPacked(s) && measure(s.Items, 2, st.memory.entryLimit()) > st.memory.entryLimit() {
 		t.fail(errVolume)
 	}
 	if s.is(dirty) && s.is(packed|metered) { // its meter counts the bytes to be written
@@ -218,15 +218,15 @@ func (t *table) touch(s *slot) {
 	if !s.is(dirty) {
 		st.dirty = append(st.dirty, s)
 		if s.is(packed) { // cap the charge, so that an object of any size can be modified
-			grown = min(size, st.memory.entry()/2)
+			grown = min(size, st.memory.entryLimit()/2)
 		} else if !s.is(large) { // the whole object is written
 			grown = size
 		}
 	}
-	s.flags |= dirty | novel | used
+	s.flags |= dirty | modified | used
 	t.spendWriting(grown)
 	if !s.is(large|packed) && bulky(s.Items) {
-		t.spendWriting(measure(s.Items, len(s.key), st.memory.entry()) - size)
+		t.spendWriting(measure(s.Items, len(s.key), st.memory.entryLimit()) - size)
 		s.Items.Follow(meter{t, len(s.key)})
 		s.flags |= metered
 	}
@@ -237,7 +237,7 @@ var errVolume = command.Undone("OOM the command needs more memory than the shard
 // spend accounts for memory that cannot be released before the step ends.
 func (t *table) spend(bytes int64) {
 	st := t.st
-	if st.volume += max(bytes, 0); st.volume > st.memory.volume() {
+	if st.volume += max(bytes, 0); st.volume > st.memory.volumeLimit() {
 		t.fail(errVolume)
 	}
 }
@@ -246,18 +246,18 @@ func (t *table) spend(bytes int64) {
 // on their way through the log. It reports whether the entry is still within its limit.
 func (t *table) spendWriting(bytes int64) bool {
 	st := t.st
-	if st.writing += max(bytes, 0); st.writing > st.memory.entry() {
+	if st.writing += max(bytes, 0); st.writing > st.memory.entryLimit() {
 		t.fail(errVolume)
 	}
 	t.spend(bytes)
-	return st.writing <= st.memory.entry()
+	return st.writing <= st.memory.entryLimit()
 }
 
-// file schedules the cleanup or expiry of a modified slot.
-func (t *table) file(s *slot) {
+// scheduleCleanup schedules the cleanup or expiry of a modified slot.
+func (t *table) scheduleCleanup(s *slot) {
 	switch {
 	case s.is(lent):
-	case !s.is(there):
+	case !s.is(present):
 		t.traces = append(t.traces, s)
 	case s.Expires != 0:
 		t.schedule(s)

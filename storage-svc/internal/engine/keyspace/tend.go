@@ -16,8 +16,8 @@ const (
 	tendSoon  = 25 * time.Millisecond
 )
 
-// hurry schedules the next round of Tend early.
-func (st *Store) hurry() {
+// scheduleMaintenance schedules the next round of Tend early.
+func (st *Store) scheduleMaintenance() {
 	select {
 	case st.wake <- struct{}{}:
 	default:
@@ -28,7 +28,7 @@ func (st *Store) hurry() {
 // ends, and then releases the Store's resources.
 func (st *Store) Tend() {
 	defer st.close()
-	st.tasks.Go(st.carry)
+	st.tasks.Go(st.drainOutbox)
 	for st.ctx.Err() == nil {
 		keyspaces := st.host.Collections()
 		st.dropOthers(keyspaces)
@@ -52,13 +52,13 @@ func (st *Store) tend(c *catalog.Collection) {
 	for range tendPortions {
 		var more bool
 		err := st.step(st.ctx, c, st.host.Propose, func(t *table) (err error) {
-			evicts, recalls := st.evict(st.memory.easy()), t.recallSome()
+			evicts, recalls := st.evict(st.memory.softLimit()), t.reloadSomeLent()
 			for _, key := range slices.Collect(maps.Keys(t.recheck)) {
 				delete(t.recheck, key)
 				t.signal(key)
 			}
 			if len(t.lent) > 0 {
-				st.hurry()
+				st.scheduleMaintenance()
 			}
 			more, err = t.expire()
 			more = more || evicts || recalls
@@ -68,7 +68,7 @@ func (st *Store) tend(c *catalog.Collection) {
 			return
 		}
 	}
-	st.hurry()
+	st.scheduleMaintenance()
 }
 
 // dropOthers discards the tables of keyspaces that are not in the list.

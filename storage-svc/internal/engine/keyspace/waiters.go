@@ -22,8 +22,8 @@ type waiter struct {
 	woken   chan struct{}
 }
 
-// line holds the waiters for a key, longest-waiting first.
-type line []*waiter
+// waitQueue holds the waiters for a key, longest-waiting first.
+type waitQueue []*waiter
 
 // Await executes a plan.KeyspaceAwait.
 func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceAwait) (ready bool, err error) {
@@ -100,10 +100,10 @@ func (t *table) ready(w *waiter, key string) (n int) {
 
 func (t *table) enter(w *waiter) {
 	for _, key := range w.keys {
-		l := t.lines[key]
+		l := t.waitQueues[key]
 		if l == nil {
-			l = new(line)
-			t.lines[key] = l
+			l = new(waitQueue)
+			t.waitQueues[key] = l
 		}
 		at, _ := slices.BinarySearchFunc(*l, w.since+1, func(o *waiter, since int64) int { return cmp.Compare(o.since, since) })
 		*l = slices.Insert(*l, at, w)
@@ -112,12 +112,12 @@ func (t *table) enter(w *waiter) {
 
 func (t *table) leave(w *waiter) {
 	for _, key := range w.keys {
-		l := t.lines[key]
+		l := t.waitQueues[key]
 		if l == nil {
 			continue
 		}
 		if *l = slices.DeleteFunc(*l, func(o *waiter) bool { return o == w }); len(*l) == 0 {
-			delete(t.lines, key)
+			delete(t.waitQueues, key)
 		}
 	}
 	w.keys = nil
@@ -131,7 +131,7 @@ func (t *table) wake(w *waiter) {
 // signal wakes as many waiters as the key can serve. The remaining waiters are checked again
 // shortly afterwards, because a woken client may never retry.
 func (t *table) signal(key string) {
-	l := t.lines[key]
+	l := t.waitQueues[key]
 	if l == nil {
 		return
 	}
@@ -144,15 +144,15 @@ func (t *table) signal(key string) {
 	for _, w := range woken {
 		t.wake(w)
 	}
-	if len(woken) > 0 && t.lines[key] != nil {
+	if len(woken) > 0 && t.waitQueues[key] != nil {
 		t.recheck[key] = struct{}{}
-		t.st.hurry()
+		t.st.scheduleMaintenance()
 	}
 }
 
 // signalDirty signals the keys that the step has modified.
 func (t *table) signalDirty() {
-	for i := 0; i < len(t.st.dirty) && len(t.lines) > 0; i++ {
+	for i := 0; i < len(t.st.dirty) && len(t.waitQueues) > 0; i++ {
 		if s := t.st.dirty[i]; !s.is(lent) { // a lent key is signaled when it is reloaded
 			t.signal(s.key)
 		}
@@ -160,7 +160,7 @@ func (t *table) signalDirty() {
 }
 
 func (t *table) wakeAll() {
-	for _, l := range t.lines {
+	for _, l := range t.waitQueues {
 		for len(*l) > 0 {
 			t.wake((*l)[0])
 		}

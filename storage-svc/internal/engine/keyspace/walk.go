@@ -23,16 +23,16 @@ type walk struct {
 // open creates the table for a keyspace.
 func (st *Store) open(c *catalog.Collection) (*table, error) {
 	locked := st.host.LockedPrefixes(c.ID, mvcc.Heads) // read before the snapshot, so that it includes every key that commits later
-	t := &table{st: st, layout: layout{shard: st.shard}, warming: true, lines: map[string]*line{}, recheck: map[string]struct{}{}}
+	t := &table{st: st, layout: layout{shard: st.shard}, warming: true, waitQueues: map[string]*waitQueue{}, recheck: map[string]struct{}{}}
 	t.describe(c)
-	it, err := t.moment()
+	it, err := t.snapshotHeads()
 	if err != nil {
 		return nil, err
 	}
 	t.ctx, t.cancel = context.WithCancel(st.ctx)
 	t.empty()
 	for _, prefix := range locked {
-		if err := t.guard(it, prefix); err != nil {
+		if err := t.addLockedSlot(it, prefix); err != nil {
 			t.drop()
 			return nil, errors.Join(err, it.Close())
 		}
@@ -42,10 +42,10 @@ func (st *Store) open(c *catalog.Collection) (*table, error) {
 	return t, nil
 }
 
-// moment returns an iterator over the heads that reflects all earlier steps.
-func (t *table) moment() (*pebble.Iterator, error) {
+// snapshotHeads returns an iterator over the heads that reflects all earlier steps.
+func (t *table) snapshotHeads() (*pebble.Iterator, error) {
 	st := t.st
-	if err := st.settle(); err != nil {
+	if err := st.awaitApplied(); err != nil {
 		return nil, err
 	}
 	if err := st.writeBehind(); err != nil {
@@ -54,9 +54,9 @@ func (t *table) moment() (*pebble.Iterator, error) {
 	return st.host.Iterate(t.heads(0))
 }
 
-// guard creates a lent slot for a locked key. The slot is marked as counted if the first walk will
+// addLockedSlot creates a lent slot for a locked key. The slot is marked as counted if the first walk will
 // count the key.
-func (t *table) guard(it *pebble.Iterator, prefix []byte) error {
+func (t *table) addLockedSlot(it *pebble.Iterator, prefix []byte) error {
 	hash, key, err := keyOf(prefix)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (t *table) beginWalk(it *pebble.Iterator, first bool) {
 		var keys, expiring int64
 		size, warming := 0, first
 		err := each(it, func(prefix, val []byte) (more bool, _ error) {
-			s, err := at.glance(prefix, val, warming)
+			s, err := at.slotFromHead(prefix, val, warming)
 			if err != nil {
 				return false, err
 			}
@@ -110,10 +110,10 @@ func (t *table) beginWalk(it *pebble.Iterator, first bool) {
 	})
 }
 
-// glance returns a slot for a head. Unless all is set, the slot has only the key and its expiry
+// slotFromHead returns a slot for a head. Unless all is set, the slot has only the key and its expiry
 // time, and is nil for a key that does not expire. A corrupt value is reported when the key is next
 // used.
-func (l layout) glance(prefix, val []byte, all bool) (*slot, error) {
+func (l layout) slotFromHead(prefix, val []byte, all bool) (*slot, error) {
 	hash, key, err := keyOf(prefix)
 	if err != nil {
 		return nil, err
@@ -145,11 +145,11 @@ func (t *table) takeFound(ctx context.Context, found []*slot) bool {
 		if s.Expires != 0 {
 			t.schedule(s)
 		}
-		t.warming = t.warming && s.is(there) && t.st.memory.used.Load() < t.st.memory.easy()
+		t.warming = t.warming && s.is(present) && t.st.memory.used.Load() < t.st.memory.softLimit()
 		if t.warming && t.slots.get(s.hash, []byte(s.key)) == nil {
 			s.version, s.flags = t.versionOf(s.hash), s.flags|s.census()
 			t.slots.add(s)
-			t.weigh(s)
+			t.updateSize(s)
 		}
 	}
 	return t.warming

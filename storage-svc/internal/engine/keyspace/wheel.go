@@ -95,9 +95,9 @@ func (t *table) expire() (more bool, err error) {
 		t.growWheel(-wheelBytes(key))
 		// A lent key is scheduled again when it is reloaded. A read error is reported when the key is
 		// next used.
-		s := t.see(t.lookup([]byte(key)))
+		s := t.recordRead(t.lookup([]byte(key)))
 		if st.err = nil; s != nil && s.due <= second {
-			if s.due = 0; s.is(there) && !s.is(lent) && s.Expires != 0 {
+			if s.due = 0; s.is(present) && !s.is(lent) && s.Expires != 0 {
 				t.schedule(s)
 			}
 		}
@@ -105,7 +105,7 @@ func (t *table) expire() (more bool, err error) {
 	if w.horizon > now || t.walk != nil || len(st.dirty) > 0 {
 		return false, nil
 	}
-	it, err := t.moment()
+	it, err := t.snapshotHeads()
 	if err == nil {
 		w.horizon = never
 		t.beginWalk(it, false)
