@@ -26,11 +26,11 @@ func NewBudget(bytes int64) *Budget {
 // Used returns the number of bytes in all tables.
 func (g *Budget) Used() int64 { return g.used.Load() }
 
-func (g *Budget) spent() bool { return g.used.Load() >= g.limit }
+func (g *Budget) exhausted() bool { return g.used.Load() >= g.limit }
 
-// tight reports whether a flush should start. The other half of the budget takes the writes that
+// needsFlush reports whether a flush should start. The other half of the budget takes the writes that
 // arrive during the flush.
-func (g *Budget) tight() bool { return g.filling.Load() >= g.limit/2 }
+func (g *Budget) needsFlush() bool { return g.filling.Load() >= g.limit/2 }
 
 func (g *Budget) join(b *Buffer) {
 	g.mu.Lock()
@@ -44,10 +44,10 @@ func (g *Budget) leave(b *Buffer) {
 	delete(g.buffers, b)
 }
 
-// relieve starts a flush of the largest table if one is needed. The caller must not hold any
+// flushLargest starts a flush of the largest table if one is needed. The caller must not hold any
 // Buffer.mu.
-func (g *Budget) relieve() {
-	if !g.tight() {
+func (g *Budget) flushLargest() {
+	if !g.needsFlush() {
 		return
 	}
 	g.mu.Lock()
@@ -60,6 +60,6 @@ func (g *Budget) relieve() {
 		}
 	}
 	if largest != nil {
-		largest.hurry()
+		largest.requestFlush()
 	}
 }

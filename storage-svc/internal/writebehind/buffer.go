@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// lieFor is the maximum time that a table accepts writes before it is flushed.
-	lieFor = 5 * time.Second
+	// maxTableAge is the maximum time that a table accepts writes before it is flushed.
+	maxTableAge = 5 * time.Second
 	// maxCuts is the number of range deletes at which a table is full, because inserting one shifts
 	// those after it.
 	maxCuts = 4096
@@ -38,9 +38,9 @@ type Buffer struct {
 	closed atomic.Bool
 	writer sync.WaitGroup
 
-	// marking makes an update of the store's Behind record atomic with its cause, the start or
+	// behindMu makes an update of the store's Behind record atomic with its cause, the start or
 	// completed flush of a table. It is acquired before mu.
-	marking sync.Mutex
+	behindMu sync.Mutex
 
 	mu              sync.Mutex // guards the fields below; never held while writing to the store
 	filling, frozen *table     // nil if there is no such table
@@ -48,12 +48,12 @@ type Buffer struct {
 	// open is set while filling has entries that the applied position does not include yet. Only the
 	// applying goroutine changes open, so that goroutine may read it without mu, and may also read
 	// filling while it is set.
-	open    bool
-	due     bool // filling must be frozen as soon as possible
-	held    int  // number of running calls of Still
-	lying   *time.Timer
-	err     error         // the reason why flushing has stopped
-	changed chan struct{} // closed at the next state change; nil if there is no waiter
+	open     bool
+	due      bool // filling must be frozen as soon as possible
+	held     int  // number of running calls of Still
+	ageTimer *time.Timer
+	err      error         // the reason why flushing has stopped
+	changed  chan struct{} // closed at the next state change; nil if there is no waiter
 }
 
 // New returns an empty buffer for a shard whose store has no Behind record. If budget is nil, the
@@ -75,12 +75,12 @@ func (b *Buffer) Begin(at state.Behind) error {
 		return err
 	}
 	b.budget.join(b)
-	b.marking.Lock()
-	defer b.marking.Unlock()
+	b.behindMu.Lock()
+	defer b.behindMu.Unlock()
 	b.mu.Lock()
 	b.filling = newTable(at)
 	b.begun++
-	b.lying = time.AfterFunc(lieFor, b.hurry)
+	b.ageTimer = time.AfterFunc(maxTableAge, b.requestFlush)
 	first := b.frozen == nil
 	b.mu.Unlock()
 	if !first {
@@ -96,7 +96,7 @@ func (b *Buffer) admit() (begins bool, err error) {
 	defer b.mu.Unlock()
 	err = b.await(context.Background(), func() bool {
 		if b.full() {
-			b.demand()
+			b.requestFlushLocked()
 		}
 		// Writes after Close stay in memory. They are replayed from the log.
 		return b.closed.Load() || b.held == 0 && (b.frozen == nil || !b.full())
@@ -108,12 +108,12 @@ func (b *Buffer) admit() (begins bool, err error) {
 // full reports whether the buffer should accept no more entries. The caller holds b.mu or has the
 // buffer open.
 func (b *Buffer) full() bool {
-	return b.budget.spent() || b.filling != nil && len(b.filling.cuts) >= maxCuts
+	return b.budget.exhausted() || b.filling != nil && len(b.filling.cuts) >= maxCuts
 }
 
 // Crowded reports whether the buffer is open and the caller should call Settle before the next
 // entry.
-func (b *Buffer) Crowded() bool { return b.open && (b.full() || b.budget.tight()) }
+func (b *Buffer) Crowded() bool { return b.open && (b.full() || b.budget.needsFlush()) }
 
 // Set buffers a write. A nil value deletes the key. The buffer must be open.
 func (b *Buffer) Set(key, val []byte) {
@@ -149,7 +149,7 @@ func (b *Buffer) Settle() {
 	b.open = false
 	b.advance()
 	b.mu.Unlock()
-	b.budget.relieve()
+	b.budget.flushLargest()
 }
 
 // Has reports whether the buffer holds unflushed keys of a collection.
@@ -189,7 +189,7 @@ func (b *Buffer) Get(key []byte) ([]byte, error) {
 func (b *Buffer) Write(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.demand()
+	b.requestFlushLocked()
 	begun := b.begun
 	return b.await(ctx, func() bool { return b.written >= begun })
 }
@@ -203,7 +203,7 @@ func (b *Buffer) Still(ctx context.Context, look func() error) error {
 	b.mu.Lock()
 	b.held++
 	err := b.await(ctx, func() bool {
-		b.demand()
+		b.requestFlushLocked()
 		return !b.open && b.written == b.begun
 	})
 	b.mu.Unlock()
@@ -255,8 +255,8 @@ func (b *Buffer) fail(err error) {
 		n += b.frozen.size
 	}
 	b.budget.used.Add(-n)
-	if b.lying != nil {
-		b.lying.Stop()
+	if b.ageTimer != nil {
+		b.ageTimer.Stop()
 	}
 	b.wake()
 }
@@ -292,15 +292,15 @@ func (b *Buffer) wake() {
 	}
 }
 
-// hurry is requestFlushLocked for callers that do not hold b.mu.
-func (b *Buffer) hurry() {
+// requestFlush is requestFlushLocked for callers that do not hold b.mu.
+func (b *Buffer) requestFlush() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.demand()
+	b.requestFlushLocked()
 }
 
-// demand schedules the filling table to be flushed as soon as possible. The caller holds b.mu.
-func (b *Buffer) demand() {
+// requestFlushLocked schedules the filling table to be flushed as soon as possible. The caller holds b.mu.
+func (b *Buffer) requestFlushLocked() {
 	b.due = b.filling != nil
 	b.freeze()
 }
@@ -319,10 +319,10 @@ func (b *Buffer) freeze() {
 	}
 	t := b.filling
 	b.filling, b.frozen, b.due = nil, t, false
-	b.lying.Stop()
+	b.ageTimer.Stop()
 	b.budget.filling.Add(-b.size.Swap(0))
 	b.writer.Go(func() {
-		err := b.store(t)
+		err := b.flushTable(t)
 		if err == nil {
 			err = b.retire(t)
 		}
@@ -339,9 +339,9 @@ func (b *Buffer) freeze() {
 
 var errClosed = errors.New("the buffer is closed")
 
-// store writes a frozen table to the store: first its range deletes, then the keys that they do not
+// flushTable writes a frozen table to the store: first its range deletes, then the keys that they do not
 // hide.
-func (b *Buffer) store(t *table) error {
+func (b *Buffer) flushTable(t *table) error {
 	batch := b.db.NewBatch()
 	defer batch.Close()
 	for _, c := range t.cuts {
@@ -378,8 +378,8 @@ func (b *Buffer) store(t *table) error {
 
 // retire releases a flushed table and advances the Behind record.
 func (b *Buffer) retire(t *table) (err error) {
-	b.marking.Lock()
-	defer b.marking.Unlock()
+	b.behindMu.Lock()
+	defer b.behindMu.Unlock()
 	b.mu.Lock()
 	next := b.filling
 	b.mu.Unlock()

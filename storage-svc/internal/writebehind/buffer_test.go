@@ -152,7 +152,7 @@ func TestAMapThatLiesIsWritten(t *testing.T) {
 		db, budget := store(t, vfs.NewMem()), NewBudget(DefaultBytes)
 		must(t, buffer(t, db, 1, budget).entry(1, 10))
 		for _, lies := range []bool{true, false} {
-			time.Sleep(lieFor - time.Millisecond)
+			time.Sleep(maxTableAge - time.Millisecond)
 			from, err := db.Behind(1)
 			must(t, err)
 			if (from != nil) != lies || (budget.Used() > 0) != lies {
@@ -246,12 +246,12 @@ func TestAnEntryBehindALateWriteIsRepeated(t *testing.T) {
 	db, budget := store(t, vfs.NewMem()), NewBudget(DefaultBytes)
 	b := New(db, 1, budget, func(err error) { t.Error(err) })
 	must(t, b.entry(1, 10))
-	b.marking.Lock()
+	b.behindMu.Lock()
 	b.mu.Lock()
-	b.demand()
+	b.requestFlushLocked()
 	b.fail(errClosed) // the only effect of Close that the writer sees once it is inside the store
 	b.mu.Unlock()
-	b.marking.Unlock()
+	b.behindMu.Unlock()
 	b.writer.Wait()
 	must(t, b.entry(2, 10))
 	if from, err := db.Behind(1); err != nil || from == nil || from.First != 2 || budget.Used() != 0 {

@@ -126,7 +126,7 @@ func (t *table) put(key, val []byte) {
 		return
 	}
 	room := (len(val) + 7) &^ 7 // leave space for counters to grow by a digit
-	*slot = hash<<placeBits | t.allot(recordHead+len(key)+room)
+	*slot = hash<<placeBits | t.allocate(recordHead+len(key)+room)
 	r := t.record(*slot)
 	binary.LittleEndian.PutUint32(r[4:], uint32(len(key)))
 	binary.LittleEndian.PutUint32(r[8:], uint32(room))
@@ -137,8 +137,8 @@ func (t *table) put(key, val []byte) {
 	}
 }
 
-// allot allocates n bytes and returns their chunk number and offset.
-func (t *table) allot(n int) uint64 {
+// allocate allocates n bytes and returns their chunk number and offset.
+func (t *table) allocate(n int) uint64 {
 	if n > ownChunk {
 		t.chunks = append(t.chunks, make([]byte, n))
 		t.size += int64(n)
@@ -176,7 +176,7 @@ func (t *table) cut(lower, upper []byte) {
 	t.era++
 	t.size += int64(cutBytes + len(lower) + len(upper))
 	c := cut{bytes.Clone(lower), bytes.Clone(upper), t.era}
-	i := t.cutBehind(lower)
+	i := t.firstCutEndingAfter(lower)
 	j := i
 	for j < len(t.cuts) && compare(t.cuts[j].lower, upper) < 0 {
 		j++
@@ -192,14 +192,14 @@ func (t *table) cut(lower, upper []byte) {
 	t.cuts = slices.Replace(t.cuts, i, j, with...)
 }
 
-// cutBehind returns the index of the first range delete that ends after key.
-func (t *table) cutBehind(key []byte) int {
+// firstCutEndingAfter returns the index of the first range delete that ends after key.
+func (t *table) firstCutEndingAfter(key []byte) int {
 	return sort.Search(len(t.cuts), func(i int) bool { return compare(key, t.cuts[i].upper) < 0 })
 }
 
 // cutAt returns the era of the latest range delete that covers key, or 0 if there is none.
 func (t *table) cutAt(key []byte) uint32 {
-	if i := t.cutBehind(key); i < len(t.cuts) && compare(t.cuts[i].lower, key) <= 0 {
+	if i := t.firstCutEndingAfter(key); i < len(t.cuts) && compare(t.cuts[i].lower, key) <= 0 {
 		return t.cuts[i].era
 	}
 	return 0
