@@ -1,11 +1,12 @@
-// Package audit is the form of the audit log: what an entry says, how entries are chained, and
-// what has become of each. The metadata group keeps the log; see docs/guides/audit.md.
+// Package audit defines the format of the audit log: the content of an entry, the hash chain, and
+// how the outcome of each event is determined. The metadata group stores the log; see
+// docs/guides/audit.md.
 //
-// An entry never changes. What may yet be taken back when it is written names its transaction or
-// its jobs, and a later entry, an ending, says how these went.
+// An entry never changes. An event that can still be rolled back when it is written names its
+// transaction or its jobs. A later entry, called an ending, records their outcome.
 //
-// The hash of an entry is the SHA-256, in hexadecimal, of four lines without a last newline: the
-// hash of the entry before (empty for the first), Number, First, and Text.
+// The hash of an entry is the hexadecimal SHA-256 of four lines without a final newline: the hash
+// of the previous entry (empty for the first), Number, First, and Text.
 package audit
 
 import (
@@ -17,7 +18,7 @@ import (
 	"time"
 )
 
-// Settings of the cluster.
+// These are the cluster settings of the audit log.
 const (
 	// DataSetting is the catalog.AuditLevel of all tables.
 	DataSetting = "audit_data"
@@ -28,7 +29,7 @@ const (
 // Limits of the log.
 const (
 	DefaultKeep, MinKeep, MaxKeep = 50_000, 100, 500_000
-	// MaxBytes is for the Text of all entries together.
+	// MaxBytes limits the total size of the Text of all entries.
 	MaxBytes = 64 << 20
 	// MaxStatement is about how many bytes of a statement are kept.
 	MaxStatement = 1024
@@ -37,49 +38,50 @@ const (
 	maxName    = 256
 )
 
-// Event is what an entry says.
+// Event is the content of an entry.
 type Event struct {
 	Time        time.Time `json:"time"`
-	User        string    `json:"user,omitempty"` // empty: NodeDB itself
+	User        string    `json:"user,omitempty"` // empty for actions of NodeDB itself
 	SessionUser string    `json:"session_user,omitempty"`
 	Address     string    `json:"address,omitempty"`
-	Actions     []string  `json:"actions,omitempty"`   // as "drop table public.t"
+	Actions     []string  `json:"actions,omitempty"`   // for example "drop table public.t"
 	Statement   string    `json:"statement,omitempty"` // without constants
-	// Reads: it changes nothing.
+	// Reads is true if the statement changes nothing.
 	Reads bool `json:"reads,omitempty"`
 
-	// It counts if Txn commits, whose Step-th it is, and if not all of Jobs are undone.
+	// The event takes effect if transaction Txn commits and at least one of Jobs, if any, is not
+	// rolled back. Step is the event's number within Txn.
 	Txn  string   `json:"txn,omitempty"`
 	Step int      `json:"step,omitempty"`
 	Jobs []uint64 `json:"jobs,omitempty"`
 
-	// Ends makes it an ending: of Jobs; or of Txn, whose steps behind Step it means.
+	// Ends is set in an ending. It is the outcome of Jobs, or of the steps of Txn after Step.
 	Ends Outcome `json:"ends,omitempty"`
 }
 
-// Outcome is what has become of an event.
+// Outcome says whether an event took effect.
 type Outcome string
 
 // The outcomes.
 const (
 	Done       Outcome = "done"
 	RolledBack Outcome = "rolled back"
-	Open       Outcome = "open" // it has not ended, or nobody has told how
+	Open       Outcome = "open" // no outcome has been recorded
 	Read       Outcome = "read"
 )
 
 // Entry is an event at its place in the chain.
 type Entry struct {
 	Number uint64 `json:"number"` // from 1
-	// First is the oldest entry that the log had with this one: so the chain tells what retention
-	// has removed from what somebody else has.
+	// First is the oldest entry that the log retained when this one was written. It lets a verifier
+	// distinguish retention from tampering.
 	First    uint64 `json:"first"`
 	Text     string `json:"text"` // the Event as JSON
 	Previous string `json:"previous,omitempty"`
 	Hash     string `json:"hash"`
 }
 
-// Text returns the event as entries have it, within the limits.
+// Text encodes the event for an entry, truncating fields to their limits.
 func (e Event) Text() string {
 	e.Time = e.Time.UTC().Truncate(time.Microsecond)
 	if n := len(e.Actions); n > maxActions {
@@ -93,13 +95,13 @@ func (e Event) Text() string {
 		*s = clip(*s, maxName)
 	}
 	e.Statement = clip(e.Statement, 2*MaxStatement)
-	b, _ := json.Marshal(&e) // of strings, numbers and a clock's time
+	b, _ := json.Marshal(&e) // Strings, numbers and the current time always encode.
 	return string(b)
 }
 
 func clip(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
-// Event returns what the entry says; of one that cannot be read, that.
+// Event decodes the entry. For a corrupt entry, it returns an event that says so.
 func (e *Entry) Event() (v Event) {
 	if json.Unmarshal([]byte(e.Text), &v) != nil {
 		return Event{Actions: []string{"the entry is damaged"}}
@@ -107,13 +109,13 @@ func (e *Entry) Event() (v Event) {
 	return v
 }
 
-// Sum returns what Hash has to be.
+// Sum computes the correct Hash of the entry.
 func (e *Entry) Sum() string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s\n%d\n%d\n%s", e.Previous, e.Number, e.First, e.Text)))
 }
 
-// Outcomes tells what has become of events that it is shown, all of them and the newest first. Its zero
-// value is ready.
+// Outcomes determines the outcomes of events. It must be given every event, the newest first. Its
+// zero value is ready to use.
 type Outcomes struct {
 	txns map[string][]Event // endings
 	jobs map[uint64]Outcome
@@ -153,7 +155,7 @@ func (o *Outcomes) ofJobs(jobs []uint64) Outcome {
 	return RolledBack
 }
 
-// ofTxn goes by the first ending that came behind the event and means it.
+// ofTxn returns the outcome from the first later ending that covers the event.
 func (o *Outcomes) ofTxn(e Event) Outcome {
 	if e.Txn == "" {
 		return Done

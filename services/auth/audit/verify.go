@@ -10,7 +10,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Head names an entry, and by its hash all before it. The zero Head is that of an empty log.
+// Head identifies an entry and, through its hash, all earlier entries. The zero Head stands for an
+// empty log.
 type Head struct {
 	Number uint64
 	Hash   string
@@ -29,8 +30,8 @@ func ParseHead(s string) (Head, error) {
 	return Head{n, strings.ToLower(hash)}, nil
 }
 
-// Verify checks a whole log, the oldest entry first, and that it goes on from a head that it
-// had earlier. It returns the present head. What does not fit is DataCorrupted.
+// Verify checks a complete log, given with the oldest entry first, and checks that it extends an
+// earlier head. It returns the current head. An inconsistency is reported as DataCorrupted.
 func Verify(log []*Entry, earlier Head) (Head, error) {
 	var head Head
 	for i, e := range log {
