@@ -13,9 +13,10 @@ import (
 	"nodedb.internal/services/sql/expr/extension"
 )
 
-// Something "goes" if the client could have it dropped: by naming it, or with CASCADE what it needs.
+// In this file, an object is "droppable" if the client could drop it, either directly or through
+// CASCADE from an object that it depends on.
 
-// goes remembers what f says of an object: many views may lead to one.
+// goes caches the result of f for an object, because many views may depend on the same one.
 func (j *Judge) goes(o catalog.Object, f func() bool) bool {
 	if _, known := j.going[o]; !known {
 		if j.going == nil {
@@ -29,12 +30,12 @@ func (j *Judge) goes(o catalog.Object, f func() bool) bool {
 
 func (j *Judge) collectionGoes(c *catalog.Collection) bool {
 	return c != nil && j.goes(c.Object(), func() bool {
-		// What is temporary goes with its session, whichever role that was when it made it.
+		// A session may drop its temporary objects, whichever role created them.
 		return j.MayDrop(c.Owner, c.Schema, "", "") == nil || c.Schema == j.by.Temp || c.View != nil && (j.queryGoes(c.View) || j.loses(c, (*usertype.Use).Whole))
 	})
 }
 
-// queryGoes tells whether a stored query needs a collection, a column or a function that goes.
+// queryGoes reports whether a stored query depends on a droppable collection, column or function.
 func (j *Judge) queryGoes(v *catalog.View) bool {
 	for _, s := range v.Sources {
 		if of := j.snap.Collection(s.ID); j.collectionGoes(of) || of != nil && j.columnGoes(of, s.Columns...) {
@@ -53,7 +54,7 @@ func (j *Judge) typeGoes(id catalog.ID) bool {
 	})
 }
 
-// loses tells whether a certain part of a collection uses a type that goes.
+// loses reports whether a part of a collection that part selects uses a droppable type.
 func (j *Judge) loses(c *catalog.Collection, part func(*usertype.Use) bool) bool {
 	return slices.ContainsFunc(usertype.By(c), func(u usertype.Use) bool { return part(&u) && j.typeGoes(u.Of) })
 }
@@ -63,8 +64,8 @@ func (j *Judge) functionGoes(name string) bool {
 	return of != nil && j.dropExtension(catalog.Extensions.Get(j.snap, of.Name)) == nil
 }
 
-// exprGoes tells whether a stored expression, which may be nil, needs a function, a sequence or a
-// type that goes.
+// exprGoes reports whether a stored expression depends on a droppable function, sequence or type.
+// stored may be nil.
 func (j *Judge) exprGoes(stored *catalog.Expr) (goes bool) {
 	e := decoded(stored)
 	if e == nil {
@@ -94,7 +95,7 @@ func decoded(stored *catalog.Expr) expr.Expr {
 	return e
 }
 
-// columnGoes tells whether one of some columns goes.
+// columnGoes reports whether any of the columns is droppable.
 func (j *Judge) columnGoes(c *catalog.Collection, ids ...uint32) bool {
 	return slices.ContainsFunc(ids, func(id uint32) bool {
 		col := c.Column(id)
@@ -118,8 +119,8 @@ func (j *Judge) indexGoes(c *catalog.Collection, x *catalog.Index) bool {
 	return j.collectionGoes(c) || j.exprGoes(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return j.exprGoes(p.Expr) })
 }
 
-// follows tells whether an action on somebody else's collection follows from what the client may do
-// to his own things.
+// follows reports whether an action on another owner's collection is a consequence of a change that
+// the client may make to its own objects.
 func (j *Judge) follows(c *catalog.Collection, a *catalog.Action) bool {
 	switch {
 	case a.DropColumn != 0:
@@ -136,7 +137,7 @@ func (j *Judge) follows(c *catalog.Collection, a *catalog.Action) bool {
 		return j.collectionGoes(parent) || parent != nil && j.columnGoes(parent, k.To...)
 	case a.DropCheck != "":
 		k := c.CheckNamed(a.DropCheck)
-		// One that is not there is harmless: the check of a domain is added by the change before.
+		// A missing check is harmless. A domain's check is added only by the preceding change.
 		return k == nil || j.checkGoes(c, k) || j.validates(c, k)
 	case a.DropPolicy != 0:
 		return slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool {
@@ -148,14 +149,14 @@ func (j *Judge) follows(c *catalog.Collection, a *catalog.Action) bool {
 	return false
 }
 
-// validates tells whether a check is on behalf of a domain of the client that the table uses.
+// validates reports whether a check validates a domain that the client owns and the table uses.
 func (j *Judge) validates(c *catalog.Collection, k *catalog.Check) bool {
 	t := catalog.Types.Get(j.snap, k.Domain.Key())
 	return t != nil && t.Form == catalog.Domain && j.ownsType(t) == nil &&
 		slices.ContainsFunc(usertype.Columns(j.snap, t.ID), func(col usertype.Column) bool { return col.Table.ID == c.ID })
 }
 
-// shrinks tells whether a type has only lost fields and checks that go.
+// shrinks reports whether t differs from old only by the removal of droppable fields and checks.
 func (j *Judge) shrinks(old, t *catalog.Type) bool {
 	was, now, left := old.AsTable(), t.AsTable(), old.Clone()
 	left.Columns = slices.DeleteFunc(left.Columns, func(c catalog.Column) bool { return now.ColumnNamed(c.Name) == nil && j.columnGoes(was, c.ID) })
@@ -163,7 +164,7 @@ func (j *Judge) shrinks(old, t *catalog.Type) bool {
 		left.Columns[i].ID = uint32(i + 1)
 	}
 	left.Checks = slices.DeleteFunc(left.Checks, func(k catalog.Check) bool { return now.CheckNamed(k.Name) == nil && j.checkGoes(was, &k) })
-	a, _ := json.Marshal(left) // as they are kept: an empty list is none
+	a, _ := json.Marshal(left) // In the stored form, an empty list equals nil.
 	b, _ := json.Marshal(t)
 	return len(left.Columns)+len(left.Checks) < len(old.Columns)+len(old.Checks) && bytes.Equal(a, b)
 }

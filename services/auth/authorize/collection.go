@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// with judges by a collection's descriptor.
+// with calls f with a collection's descriptor, or fails if the collection no longer exists.
 func (j *Judge) with(id catalog.ID, f func(*catalog.Collection) error) error {
 	if c := j.snap.Collection(id); c != nil {
 		return f(c)
@@ -25,10 +25,10 @@ func (j *Judge) each(ids []catalog.ID, f func(*catalog.Collection) error) error 
 	return nil
 }
 
-// Owns refuses who may not alter a collection.
+// Owns returns an error unless the client has the privileges of the collection's owner.
 func (j *Judge) Owns(c *catalog.Collection) error { return j.MustOwn(c.Owner, c.Kind(), c.Name) }
 
-// Needs refuses who has none of some privileges on a collection.
+// Needs returns an error unless the client has at least one of the privileges on a collection.
 func (j *Judge) Needs(some catalog.Privileges, c *catalog.Collection) error {
 	if j.has(some, c.Object(), c.Owner) {
 		return nil
@@ -36,19 +36,20 @@ func (j *Judge) Needs(some catalog.Privileges, c *catalog.Collection) error {
 	return denied("permission denied for %s %s", c.Kind(), c.Name)
 }
 
-// MayIndex refuses who may create no index of a collection.
+// MayIndex returns an error unless the client may create an index on a collection.
 func (j *Judge) MayIndex(c *catalog.Collection) error {
 	return cmp.Or(j.Owns(c), j.MayCreateIn(c.Schema))
 }
 
-// MayTruncate refuses who may not empty a table, and with restart have its sequences begin anew.
+// MayTruncate returns an error unless the client may truncate a table and, if restart is true,
+// restart its sequences.
 func (j *Judge) MayTruncate(c *catalog.Collection, restart bool) error {
 	if err := j.Needs(catalog.TruncateRight, c); err != nil || !restart {
 		return err
 	}
 	for _, s := range j.snap.Collections() {
 		if s.OwnedBy != nil && s.OwnedBy.Collection == c.ID {
-			return j.Owns(s) // all have the table's owner
+			return j.Owns(s) // All owned sequences have the same owner.
 		}
 	}
 	return nil
@@ -61,14 +62,14 @@ func (j *Judge) createCollection(c *catalog.Collection) error {
 	}
 	err = cmp.Or(owner.MayCreateIn(c.Schema), owner.mayUse(c.Columns...))
 	for i := range c.ForeignKeys {
-		if c.ForeignKeys[i].Parent != 0 { // else the table itself
+		if c.ForeignKeys[i].Parent != 0 { // 0 means the table itself.
 			err = cmp.Or(err, owner.mayRefer(&c.ForeignKeys[i]))
 		}
 	}
 	return err
 }
 
-// mayRefer wants REFERENCES on the parent of a foreign key, or on each of the columns that it names.
+// mayRefer requires REFERENCES on the parent table of a foreign key, or on each referenced column.
 func (j *Judge) mayRefer(k *catalog.ForeignKey) error {
 	return j.with(k.Parent, func(parent *catalog.Collection) error {
 		lacks := func(column uint32) bool {
@@ -120,7 +121,7 @@ func (j *Judge) alterCollection(c *catalog.Collection, actions []catalog.Action)
 	return nil
 }
 
-// action judges what an action takes beside owning the collection.
+// action checks the privileges that an action requires in addition to ownership of the collection.
 func (j *Judge) action(c *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.SetOwner != "" && a.SetOwner != c.Owner:
@@ -150,8 +151,8 @@ func (j *Judge) addColumn(c *catalog.Collection, col *catalog.Column) error {
 	return err
 }
 
-// mayFill judges an expression that a job evaluates, which has no rights of its own and nobody to
-// ask. Of all that takes a privilege a job can do nextval() only.
+// mayFill authorizes an expression that a job will evaluate, because a job checks no privileges
+// itself. The only privileged function that a job can call is nextval().
 func (j *Judge) mayFill(f *catalog.Fill) error {
 	if f == nil {
 		return nil

@@ -1,12 +1,14 @@
-// Package authorize says whether a client may make a change of the catalog, by PostgreSQL 15's rules
-// and in its words.
+// Package authorize decides whether a client may make a catalog change. It follows PostgreSQL 15's
+// rules and uses its error messages.
 //
-// A gateway asks before a statement takes locks or reads rows; the leader of the metadata group
-// asks again, over the very catalog that it changes. What has no rule here is for superusers.
+// A gateway authorizes a statement before the statement takes locks or reads rows. The leader of
+// the metadata group authorizes it again, against the exact catalog that it changes. A change that
+// has no rule here requires a superuser.
 //
-// DROP ... CASCADE arrives as several changes, some of them of what others own. So a client may
-// remove whatever depends on something that he may drop. That he names only what is his is the
-// planner's to check, which asks the same Judge.
+// DROP ... CASCADE arrives as several changes, some of which affect objects of other owners. A
+// client may therefore remove anything that depends on an object that it may drop. The planner uses
+// the same Judge to check that the client owns the objects that the statement names.
 //
-// Whether a change makes sense is not judged here. A Judge is for one goroutine.
+// This package does not check whether a change is valid. A Judge must be used by one goroutine at a
+// time.
 package authorize

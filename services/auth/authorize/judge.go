@@ -8,27 +8,27 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Judge judges for one client over one catalog.
+// Judge authorizes the changes of one client against one catalog snapshot.
 type Judge struct {
 	snap   *catalog.Snapshot
 	rights *security.Rights
 	by     catalog.Client
-	role   *security.Role // nil: there is none
+	role   *security.Role // nil if the client's role does not exist
 	going  map[catalog.Object]bool
 }
 
-// New returns the Judge for a client. snap is the catalog as his transaction sees it.
+// New returns the Judge for a client. snap is the catalog as the client's transaction sees it.
 func New(snap *catalog.Snapshot, rights *security.Rights, by catalog.Client) *Judge {
 	return &Judge{snap: snap, rights: rights, by: by, role: rights.Role(by.User)}
 }
 
-// Trusting returns a Judge that refuses nothing.
+// Trusting returns a Judge that allows everything.
 func Trusting(snap *catalog.Snapshot) *Judge {
 	return &Judge{snap: snap, role: &security.Role{User: catalog.User{Superuser: true}}}
 }
 
-// Change returns InsufficientPrivilege unless the client may make a change, or SchemaChanged if
-// what it is about is gone.
+// Change returns InsufficientPrivilege unless the client may make a change. It returns
+// SchemaChanged if the affected object no longer exists.
 func (j *Judge) Change(c *catalog.Change) error {
 	switch {
 	case j.superuser():
@@ -53,9 +53,9 @@ func (j *Judge) Change(c *catalog.Change) error {
 		return j.createSchema(&c.CreateSchema.Schema)
 	case c.AlterSchema != nil:
 		return j.alterSchema(c.AlterSchema)
-	case c.Rights != nil && c.Rights.As == j.by.User: // package grant judges it as his
+	case c.Rights != nil && c.Rights.As == j.by.User: // Package grant authorizes it.
 		return nil
-	case c.Rights != nil && c.Rights.Grant != nil: // within CREATE SCHEMA it is its owner's
+	case c.Rights != nil && c.Rights.Grant != nil: // Inside CREATE SCHEMA, a GRANT runs as the schema's owner.
 		_, err := j.as(c.Rights.As)
 		return err
 	case c.PutSetting != nil:
@@ -66,8 +66,9 @@ func (j *Judge) Change(c *catalog.Change) error {
 	return errSuperuser
 }
 
-// heirsExist refuses to give something to a role that has gone since the change was planned: whoever
-// got its name next would be the owner. For all but superusers "as" sees to that.
+// heirsExist rejects a new owner that was dropped after the change was planned, because the next
+// role with that name would own the object. For clients other than superusers, forOwner performs
+// this check.
 func (j *Judge) heirsExist(c *catalog.Change) error {
 	var heirs []string
 	switch {
@@ -94,7 +95,7 @@ func (j *Judge) heirsExist(c *catalog.Change) error {
 	return nil
 }
 
-// record judges a record that is put or dropped as a whole.
+// record authorizes a change that directly puts or drops a record.
 func (j *Judge) record(r *catalog.Record) error {
 	switch v := r.Value.(type) {
 	case *catalog.Type:
@@ -127,7 +128,8 @@ func denied(format string, args ...any) *dberr.Error {
 
 func (j *Judge) superuser() bool { return j.role != nil && j.role.Superuser }
 
-// MustOwn refuses who has not the rights of the owner of an object, which messages call kind and name.
+// MustOwn returns an error unless the client has the privileges of an object's owner. kind and name
+// describe the object in the error.
 func (j *Judge) MustOwn(owner, kind, name string) error {
 	if j.superuser() || j.rights.Owns(j.role, owner) {
 		return nil
@@ -135,13 +137,13 @@ func (j *Judge) MustOwn(owner, kind, name string) error {
 	return denied("must be owner of %s %s", kind, name)
 }
 
-// has tells whether the client has one of some privileges.
+// has reports whether the client has at least one of the privileges.
 func (j *Judge) has(some catalog.Privileges, o catalog.Object, owner string) bool {
 	return j.superuser() || j.rights.Privileges(j.role, o, owner)&some != 0
 }
 
-// as returns the Judge for a role that is to own something. Nobody gives away what he could not
-// take back by SET ROLE.
+// as returns the Judge for the role that will own an object. The client must be a member of that
+// role, so that it could regain the object with SET ROLE.
 func (j *Judge) as(owner string) (*Judge, error) {
 	if j.superuser() {
 		return j, nil
@@ -153,7 +155,7 @@ func (j *Judge) as(owner string) (*Judge, error) {
 	return &Judge{snap: j.snap, rights: j.rights, by: j.by, role: to}, nil
 }
 
-// giveTo judges OWNER TO for something in a schema.
+// giveTo authorizes OWNER TO for an object in a schema.
 func (j *Judge) giveTo(owner, schema string) error {
 	to, err := j.as(owner)
 	if err != nil {

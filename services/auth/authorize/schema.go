@@ -10,7 +10,7 @@ func (j *Judge) onDatabase(p catalog.Privileges) bool {
 	return j.has(p, catalog.Database, j.snap.DatabaseOwner())
 }
 
-// MayCreateIn refuses who may put nothing into a schema.
+// MayCreateIn returns an error unless the client may create objects in a schema.
 func (j *Judge) MayCreateIn(schema string) error {
 	switch s := j.snap.SchemaNamed(schema); {
 	case j.superuser():
@@ -26,7 +26,7 @@ func (j *Judge) MayCreateIn(schema string) error {
 	return nil
 }
 
-// MayCreateSchema refuses who may make no schema for that owner.
+// MayCreateSchema returns an error unless the client may create a schema with the given owner.
 func (j *Judge) MayCreateSchema(owner string) error {
 	if !j.onDatabase(catalog.CreateRight) {
 		return j.errDatabase()
@@ -72,7 +72,7 @@ func (j *Judge) alterSchema(x *catalog.AlterSchema) error {
 	return nil
 }
 
-// MayDropSchema refuses who may not drop a schema, and with it all that is in it.
+// MayDropSchema returns an error unless the client may drop a schema and its contents.
 func (j *Judge) MayDropSchema(name string) error {
 	switch s := j.snap.SchemaNamed(name); {
 	case s == nil:
@@ -84,7 +84,7 @@ func (j *Judge) MayDropSchema(name string) error {
 	}
 }
 
-// MayDrop refuses who owns neither an object nor its schema.
+// MayDrop returns an error unless the client owns an object or its schema.
 func (j *Judge) MayDrop(owner, schema, kind, name string) error {
 	if j.MayDropSchema(schema) == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// mayUse wants USAGE on the types of columns.
+// mayUse requires USAGE on the types of the columns.
 func (j *Judge) mayUse(columns ...catalog.Column) error {
 	for i := range columns {
 		id, _ := catalog.ElemOID(columns[i].TypeOID())
@@ -32,7 +32,7 @@ func (j *Judge) putType(t *catalog.Type) error {
 			return err
 		}
 		return cmp.Or(owner.MayCreateIn(t.Schema), owner.mayUse(t.Columns...))
-	case t.Version == 0: // of a backup
+	case t.Version == 0: // restored from a backup
 		return errSuperuser
 	case old == nil:
 		return errGone
