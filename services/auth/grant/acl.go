@@ -10,12 +10,12 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// maxGrants is how many one ACL has at most.
+// maxGrants is the maximum number of grants in one ACL.
 const maxGrants = 2048
 
-// list is an ACL while it is changed.
+// list is an ACL that is being edited.
 type list struct {
-	grants []catalog.Grant // its own
+	grants []catalog.Grant // a private copy
 	owner  catalog.ID
 	roles  *security.Hierarchy
 }
@@ -69,7 +69,8 @@ func (l *list) add(g catalog.Grant) {
 	}
 }
 
-// remove takes away what g has, and with cascade what its grantee could pass on only by that.
+// remove revokes the privileges and grant options in g. With cascade, it also revokes the grants
+// that depended on those options.
 func (l *list) remove(g catalog.Grant, cascade bool) error {
 	i := l.find(g)
 	if i < 0 {
@@ -97,7 +98,7 @@ func (l *list) remove(g catalog.Grant, cascade bool) error {
 	}
 }
 
-// grantable returns what a role may pass on.
+// grantable returns the privileges for which a role has the grant option.
 func (l *list) grantable(id catalog.ID) catalog.Privileges {
 	role := l.roles.Role(id)
 	if role.Inherits(l.owner) {
@@ -107,19 +108,20 @@ func (l *list) grantable(id catalog.ID) catalog.Privileges {
 	return grantable
 }
 
-// circular tells whether the grantor has g's options only by its grantee.
+// circular reports whether g's grantor holds the grant options only through g's grantee.
 func (l *list) circular(g catalog.Grant) bool {
 	without := &list{slices.Clone(l.grants), l.owner, l.roles}
 	for _, o := range l.grants {
 		if o.Grantee == g.Grantee && o.Grantable != 0 {
-			_ = without.remove(o, true) // nothing is in the way of a cascade
+			_ = without.remove(o, true) // A cascading revoke cannot fail.
 		}
 	}
 	return g.Grantable&^without.grantable(g.Grantor) != 0
 }
 
-// grantor returns in whose name a role grants or revokes privileges on a thing, and which of them it
-// can: of the roles whose rights it has that is the one with the most of their options.
+// grantor returns the role on whose behalf a GRANT or REVOKE runs, and the privileges that it can
+// grant. Among the roles whose privileges the current role has, it picks the one with the most of
+// the wanted grant options.
 func (l *list) grantor(role *security.Role, kind catalog.ObjectKind, wanted catalog.Privileges) (best catalog.ID, can catalog.Privileges) {
 	if role.ID == l.owner || role.OwnsAll(kind) {
 		return l.owner, wanted
@@ -142,7 +144,7 @@ func (l *list) grantor(role *security.Role, kind catalog.ObjectKind, wanted cata
 	return best, can
 }
 
-// withOwner returns grants as they are when one role takes the place of another.
+// withOwner returns a copy of grants in which role from is replaced by role to.
 func withOwner(grants []catalog.Grant, from, to catalog.ID) []catalog.Grant {
 	var l list
 	for _, g := range grants {

@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Along returns what else changes when records make one catalog of another: new objects get their
-// default privileges, a new owner takes the old one's place in ACLs, and these go with their objects
-// and columns. What is among the records already is left out.
+// Along returns the ACL changes that follow when records turn catalog before into after. New
+// objects get their default privileges, a new owner replaces the old one in ACLs, and ACLs are
+// dropped with their objects and columns. It omits ACLs that records already sets.
 func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []catalog.Record) {
 	was, now := touched(before, records), touched(after, records)
 	for o, t := range now {
@@ -31,7 +31,8 @@ func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []ca
 	return slices.DeleteFunc(more, func(r catalog.Record) bool { return there[r.Place()] })
 }
 
-// follow returns what changes with a thing that was there; now is nil if it is gone.
+// follow returns the ACL changes for an object that existed before. now is nil if the object was
+// dropped.
 func follow(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Record) {
 	for _, part := range was.Parts() {
 		switch acl := catalog.ACLs.Get(after, part.Key()); {
@@ -46,7 +47,7 @@ func follow(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Re
 	return more
 }
 
-// touched returns the things that a catalog has in the places of some records.
+// touched returns the objects that catalog s has under the keys of the records.
 func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Thing {
 	all := map[catalog.Object]*Thing{}
 	for i := range records {

@@ -9,23 +9,23 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Outcome is what comes of a statement.
+// Outcome is the result of a statement.
 type Outcome struct {
-	// Records do not yet have what follows Along with them.
+	// Records does not yet include the ACL changes that Along adds.
 	Records []catalog.Record
 	Notices []Notice
 }
 
-// Notice is something that the client is told. All but those of SuccessfulCompletion are warnings.
+// Notice is a message for the client. It is a warning unless its code is SuccessfulCompletion.
 type Notice struct {
 	Code    dberr.Code
 	Message string
 }
 
-// maxNotices is how many a statement has at most.
+// maxNotices is the maximum number of notices per statement.
 const maxNotices = 1000
 
-// Apply carries out a statement over a catalog. newID gives the ID of a new role.
+// Apply executes a statement against a catalog. newID allocates the ID of a new role.
 func Apply(over *catalog.Snapshot, c *catalog.RightsChange, newID func() catalog.ID) (*Outcome, error) {
 	e := &edit{snap: over, session: c.Session, database: c.Database}
 	u := over.User(c.As)
@@ -71,7 +71,7 @@ func (e *edit) run(c *catalog.RightsChange, newID func() catalog.ID) error {
 	return e.dropRoles(c.DropRoles)
 }
 
-// keepsSuperuser refuses to go from a catalog with a superuser who can log in to one without.
+// keepsSuperuser returns an error if a change removes the last superuser that can log in.
 func keepsSuperuser(before, after *catalog.Snapshot) error {
 	is := func(u *catalog.User) bool { return u.Superuser && !u.NoLogin }
 	wasSuperuser := func(r catalog.Record) bool { u := before.User(r.Key); return u != nil && is(u) }
@@ -85,14 +85,14 @@ func keepsSuperuser(before, after *catalog.Snapshot) error {
 	return nil
 }
 
-// edit is a statement under way.
+// edit is the state of a statement that is being executed.
 type edit struct {
-	snap     *catalog.Snapshot // with what it has done so far
-	me       *security.Role    // the current user, as the statement found him
+	snap     *catalog.Snapshot // includes the statement's changes so far
+	me       *security.Role    // the current user at the start of the statement
 	session  string
 	database string
 	notices  []Notice
-	roles    *security.Hierarchy // of snap; nil: not known yet
+	roles    *security.Hierarchy // cached from snap; nil until needed
 }
 
 func (e *edit) put(records ...catalog.Record) {

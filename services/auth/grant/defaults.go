@@ -38,7 +38,8 @@ func (e *edit) alterDefaults(x *catalog.AlterDefaults) error {
 	return nil
 }
 
-// schemasOf returns where default privileges are to hold; 0 is everywhere.
+// schemasOf returns the IDs of the schemas to which default privileges apply. ID 0 means all
+// schemas.
 func (e *edit) schemasOf(x *catalog.AlterDefaults) (ids []catalog.ID, _ error) {
 	for _, name := range x.Schemas {
 		switch s := e.snap.SchemaNamed(name); {
@@ -56,7 +57,8 @@ func (e *edit) schemasOf(x *catalog.AlterDefaults) (ids []catalog.ID, _ error) {
 	return ids, nil
 }
 
-// changeDefaults changes the default privileges that have d's key. Those that say nothing new are not kept.
+// changeDefaults changes the default privileges that have d's key. A result that equals the
+// built-in defaults is not stored.
 func (e *edit) changeDefaults(d catalog.DefaultACL, x *catalog.Granting, grantees []catalog.ID, privileges catalog.Privileges) error {
 	l := e.list(defaults(e.snap, d), d.Role)
 	if err := l.change(x, grantees, d.Role, privileges); err != nil {
@@ -70,7 +72,7 @@ func (e *edit) changeDefaults(d catalog.DefaultACL, x *catalog.Granting, grantee
 	return nil
 }
 
-// defaults returns the grants that hold under d's key.
+// defaults returns the default grants for d's key.
 func defaults(s *catalog.Snapshot, d catalog.DefaultACL) []catalog.Grant {
 	if set := catalog.DefaultACLs.Get(s, d.Key()); set != nil {
 		return set.Grants
@@ -85,7 +87,8 @@ func builtIn(d catalog.DefaultACL) []catalog.Grant {
 	return catalog.Object{Kind: d.Kind}.FirstGrants(d.Role)
 }
 
-// firstACL returns what default privileges give to a new thing; nil: nothing special.
+// firstACL returns the ACL that default privileges give to a new object, or nil if the built-in
+// defaults apply.
 func firstACL(s *catalog.Snapshot, t *Thing) *catalog.ACL {
 	owner := s.User(t.Owner)
 	if owner == nil {

@@ -1,9 +1,9 @@
-// Package grant works out what statements about roles and privileges do to a catalog, and who may
-// run them: as PostgreSQL 15 does, with its errors and notices.
+// Package grant authorizes statements about roles and privileges, and computes their effect on a
+// catalog. It follows PostgreSQL 15, including its errors and notices.
 //
-// Everything here is a function of its arguments. A gateway calls Apply for the notices, and to
-// refuse early; the leader of the metadata group calls it again over what is newest, and keeps the
-// records. Along has ACLs follow what other changes do to their objects.
+// Everything here is a function of its arguments. A gateway calls Apply to get the notices and to
+// fail early. The leader of the metadata group calls it again on the newest catalog and commits the
+// records. Along updates ACLs when other changes create, alter or drop their objects.
 //
-// What a role may do with rows is not decided here, but by package security.
+// Package security decides what a role may do with rows.
 package grant

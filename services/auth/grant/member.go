@@ -31,7 +31,7 @@ func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 		case grantor.ID != e.me.ID && !e.me.Superuser:
 			return denied("must be superuser to set grantor")
 		}
-		joined := e.hierarchy().Role(role.ID) // members do not change what it is a member of
+		joined := e.hierarchy().Role(role.ID) // Adding members does not change the role's own memberships.
 		for _, member := range members {
 			if x.Revoke {
 				e.removeMember(role, member, x.Admin)
@@ -43,7 +43,8 @@ func (e *edit) grantRoles(x *catalog.GrantRoles) (err error) {
 	return nil
 }
 
-// administers tells whether who, or a role that he is a member of, has the admin option on a role.
+// administers reports whether the role who has the admin option on a role, directly or through a
+// membership.
 func (e *edit) administers(who, role *catalog.User) bool {
 	holder := e.hierarchy().Role(who.ID)
 	return slices.ContainsFunc(catalog.Memberships.All(e.snap), func(m *catalog.Membership) bool {
@@ -82,8 +83,8 @@ func (e *edit) removeMember(role, member *catalog.User, onlyOption bool) {
 	}
 }
 
-// Inheritance returns the records by which users of a version without rights may go on doing what
-// they could, and the names of these users.
+// Inheritance returns the records that preserve full access for the users of a release without
+// privileges, and the names of those users.
 func Inheritance(users []*catalog.User) (records []catalog.Record, names []string) {
 	for _, u := range users {
 		if !u.Superuser {

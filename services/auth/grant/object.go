@@ -8,11 +8,11 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Thing is an object with what the catalog says of it.
+// Thing is an object that has privileges, together with its name and owner.
 type Thing struct {
 	catalog.Object
 	Schema, Name, Owner string
-	// Collection is that of a table or a sequence.
+	// Collection is set for a table or a sequence.
 	Collection *catalog.Collection
 }
 
@@ -28,8 +28,8 @@ func ofDatabase(s *catalog.Snapshot) *Thing {
 	return &Thing{Object: catalog.Database, Owner: s.DatabaseOwner()}
 }
 
-// Things returns all objects in the order of their IDs; of functions only those that have an ACL.
-// The database has no name.
+// Things returns all objects, sorted by ID. It includes only those functions that have an ACL. The
+// database's Name is empty.
 func Things(s *catalog.Snapshot) []*Thing {
 	all := []*Thing{ofDatabase(s)}
 	for _, e := range s.Entities() {
@@ -52,7 +52,7 @@ func (e *edit) things() []*Thing {
 	return all
 }
 
-// function returns the built-in function that an object is, nil if it is none.
+// function returns the built-in function that o identifies, or nil if there is none.
 func function(o catalog.Object) *Thing {
 	if o.Kind != catalog.FunctionObject {
 		return nil
@@ -78,7 +78,7 @@ func (t *Thing) column(id uint32) catalog.Object {
 	return catalog.Object{Kind: t.Kind, ID: t.ID, Column: id}
 }
 
-// describe names one of Parts as the details of errors do.
+// describe formats one of Parts for the detail of an error.
 func (t *Thing) describe(part catalog.Object) string {
 	kind, name := string(t.Kind), expr.QuoteIdent(t.Name)
 	if t.Collection != nil {

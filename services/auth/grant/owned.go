@@ -10,13 +10,15 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// required tells a role that the system needs: the first superuser owns what nobody has made.
+// required reports whether the system needs a role. The first superuser is needed because it owns
+// the built-in objects.
 func required(u *catalog.User) bool { return u.ID == catalog.FirstUser || u.Predefined() }
 
-// maxDependents is how many an error names.
+// maxDependents is the maximum number of dependent objects that an error lists.
 const maxDependents = 100
 
-// dropRole removes a role on which nothing depends, with what goes with it.
+// dropRole removes a role and the records that are dropped with it. It fails if other objects
+// depend on the role.
 func (e *edit) dropRole(u *catalog.User) error {
 	if required(u) {
 		return dberr.New(dberr.DependentObjectsStillExist, "cannot drop role %s because it is required by the database system", u.Name)
@@ -39,7 +41,7 @@ func (e *edit) dropRole(u *catalog.User) error {
 	return nil
 }
 
-// dependents has a line for everything that keeps a role from being dropped.
+// dependents returns one line for each object that prevents a role from being dropped.
 func (e *edit) dependents(u *catalog.User) (all []string) {
 	schemas := map[catalog.ID]string{}
 	for _, t := range e.things() {
@@ -79,7 +81,8 @@ func (e *edit) dependents(u *catalog.User) (all []string) {
 	return all
 }
 
-// owners returns the roles of REASSIGN OWNED or DROP OWNED, if the current user has their rights.
+// owners returns the roles named in REASSIGN OWNED or DROP OWNED. The current user must have their
+// privileges.
 func (e *edit) owners(names []string, verb string) ([]*catalog.User, error) {
 	all, err := e.users(names)
 	if slices.ContainsFunc(all, func(u *catalog.User) bool { return !e.me.Inherits(u.ID) }) {
@@ -114,8 +117,8 @@ func (e *edit) reassign(x *catalog.ReassignOwned) error {
 	return nil
 }
 
-// mayReassign asks for what it takes beside the rights of both roles: to be able to create a database
-// or a schema that changes hands.
+// mayReassign checks the additional requirement of REASSIGN OWNED: to reassign the database or a
+// schema, the current user must be allowed to create one.
 func (e *edit) mayReassign(from *catalog.User) error {
 	owner := e.snap.DatabaseOwner()
 	if owner == from.Name && !e.me.CreateDB && !e.me.Superuser {
@@ -129,7 +132,7 @@ func (e *edit) mayReassign(from *catalog.User) error {
 	return nil
 }
 
-// handOver has all that names one owner name another.
+// handOver replaces one owner name with another in all objects.
 func (e *edit) handOver(from, to string) {
 	var records []catalog.Record
 	for _, x := range e.snap.Entities() {
@@ -161,8 +164,8 @@ func (e *edit) giveDatabase(to string) error {
 	return nil
 }
 
-// disown revokes what roles have on the objects of others, as far as the current user can, and
-// removes the default privileges that name them.
+// disown revokes the roles' privileges on other owners' objects, as far as the current user can. It
+// also removes the default privileges that mention the roles.
 func (e *edit) disown(names []string) error {
 	users, err := e.owners(names, "drop")
 	if err != nil {

@@ -48,7 +48,7 @@ func (e *edit) grant(x *catalog.GrantPrivileges) error {
 	return nil
 }
 
-// grantOn changes the ACLs of a thing and of its columns.
+// grantOn changes the ACLs of an object and of its columns.
 func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.ID) error {
 	all, _ := t.Kind.Privileges()
 	whole := x.Privileges
@@ -80,7 +80,7 @@ func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.
 	}
 	for _, part := range t.Parts()[1:] {
 		wanted := named[part.Column]
-		if x.Revoke && catalog.ACLs.Get(e.snap, part.Key()) != nil { // what is revoked on a table is so on its columns
+		if x.Revoke && catalog.ACLs.Get(e.snap, part.Key()) != nil { // A REVOKE on a table also applies to its columns.
 			wanted |= whole
 		}
 		if wanted &= catalog.ColumnRights; wanted == 0 {
@@ -93,16 +93,17 @@ func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.
 	return nil
 }
 
-// granting is GRANT or REVOKE on one thing.
+// granting is the state of a GRANT or REVOKE on one object.
 type granting struct {
 	*edit
 	x        *catalog.Granting
 	grantees []catalog.ID
 	of       *Thing
-	above    []catalog.Grant // on all of the thing, as the statement found them
+	above    []catalog.Grant // grants on the whole object at the start of the statement
 }
 
-// on changes one ACL, as far as the current user can. With all that is as good as asked for.
+// on changes one ACL as far as the current user can. If all is true, a partial result causes no
+// warning.
 func (g *granting) on(part catalog.Object, wanted catalog.Privileges, all bool) error {
 	owner, old := g.snap.OwnerID(g.of.Owner), g.snap.Grants(part, g.of.Owner)
 	known, _ := part.Kind.Privileges()

@@ -8,7 +8,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// managesRoles tells whether the current user may create roles, and change those that are no superusers.
+// managesRoles reports whether the current user may create roles and alter roles that are not
+// superusers.
 func (e *edit) managesRoles() bool { return e.me.Superuser || e.me.CreateRole }
 
 func (e *edit) createRole(x *catalog.CreateRole, newID func() catalog.ID) error {
@@ -164,7 +165,7 @@ func (e *edit) renameRole(x *catalog.RenameRole) error {
 	return nil
 }
 
-// Limits of what a role carries.
+// These are the limits on a role's comment and settings.
 const (
 	maxText     = 8 << 10 // bytes of its comment, and of each setting
 	maxSettings = 64
