@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Credential is the password of a role. That of the empty name is about everybody: it has the
-// login rules, and the verifier of which decoys are made.
+// Credential holds the password verifier of a role. The entry for the empty name is global: it
+// holds the login rules and the verifier from which decoys are derived.
 type Credential struct {
 	SCRAM      string
 	ValidUntil *int64
@@ -35,20 +35,21 @@ func loadCredentials(store *catalog.Snapshot) map[string]*Credential {
 	return credentials
 }
 
-// Account is whom a client claims to be.
+// Account is the identity that a client claims.
 type Account struct {
-	// Name is what the client has said: a role's name, or KeyUser and a key's.
+	// Name is the user name that the client sent: a role name, or KeyUser followed by an API key's
+	// name.
 	Name string
-	// Method is ByKey for the name of a key, whether there is such a key or not.
+	// Method is ByKey if Name has the form of a key's name, whether or not the key exists.
 	Method catalog.Methods
 	Role   *Role // nil if there is none
-	// SCRAM is what the claim is proven against; empty if nothing can prove it.
+	// SCRAM is the verifier. It is empty if no password or key can authenticate the account.
 	SCRAM string
-	// Until is when that ends, as a timestamptz; nil: never.
+	// Until is when the password or key expires, as a timestamptz. It is nil if it never does.
 	Until *int64
 }
 
-// Account returns what a name stands for. A role's name counts before a key's.
+// Account resolves a user name. A role takes precedence over an API key.
 func (r *Rights) Account(name string) Account {
 	a := Account{Name: name, Method: catalog.ByPassword, Role: r.roles[name]}
 	if key, ok := strings.CutPrefix(name, KeyUser); ok && a.Role == nil {
@@ -62,7 +63,7 @@ func (r *Rights) Account(name string) Account {
 	return a
 }
 
-// Expired tells whether the password, or the key, is too old.
+// Expired reports whether the password or key has expired.
 func (a *Account) Expired(now time.Time) bool { return expired(a.Until, now) }
 
 func expired(until *int64, now time.Time) bool {
@@ -73,9 +74,9 @@ func expired(until *int64, now time.Time) bool {
 	return err != nil || t.Int() >= *until
 }
 
-// Verifier returns what a proof is checked against. For an account that has nothing it is a decoy,
-// which nothing proves. Its salt is the same each time, at every frontend and after a restart, as
-// a real one is; it follows from what no client knows, the oldest verifier.
+// Verifier returns the SCRAM verifier of an account. For an account without one, it returns a decoy
+// that no password matches. Like a real salt, the decoy's salt is the same at every frontend and
+// after a restart. It is derived from the oldest role's verifier, which clients do not know.
 func (r *Rights) Verifier(a *Account) Verifier {
 	if v, ok := ParseVerifier(a.SCRAM); ok {
 		return v

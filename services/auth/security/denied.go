@@ -15,7 +15,7 @@ func loadDenied(store *catalog.Snapshot) map[catalog.Denied]*catalog.Denial {
 	return denied
 }
 
-// DeniedUser is an error if the role is on the deny list.
+// DeniedUser returns an error if the role is on the deny list.
 func (r *Rights) DeniedUser(role *Role) error {
 	if role != nil && r.denied[catalog.Denied{Role: role.ID}] != nil {
 		return refusal("role \"%s\" is denied access", role.Name)
@@ -23,7 +23,7 @@ func (r *Rights) DeniedUser(role *Role) error {
 	return nil
 }
 
-// DeniedAddress is an error if a network with that address is on the deny list.
+// DeniedAddress returns an error if the address is in a network on the deny list.
 func (r *Rights) DeniedAddress(a netip.Addr) error {
 	for bits := a.BitLen(); bits >= 0 && len(r.denied) > 0 && a.IsValid(); bits-- {
 		if network, _ := a.Prefix(bits); r.denied[catalog.Denied{Network: network}] != nil {
@@ -37,8 +37,8 @@ func refusal(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InvalidAuthorization, format, args...)
 }
 
-// Address returns the address in host:port, as networks are compared with it. It is the zero one,
-// which is in no network, if there is none.
+// Address extracts the IP address from host:port and normalizes it for comparison with networks.
+// For invalid input it returns the zero address, which is in no network.
 func Address(hostPort string) netip.Addr {
 	a, _ := netip.ParseAddrPort(hostPort)
 	return a.Addr().Unmap().WithZone("")

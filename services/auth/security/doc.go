@@ -1,6 +1,7 @@
-// Package security decides who may log in, and who may do what.
+// Package security makes authentication and authorization decisions.
 //
-// A process that decides has Registries: what the catalog says about access, in the shape in
-// which it is asked. Rights is their content at one moment, and answers without locks or
-// allocations. The package changes nothing in the catalog and knows no protocol.
+// A process that makes such decisions has Registries, which hold the catalog's access information
+// in a form that is fast to query. Rights is an immutable snapshot of them, and answers privilege
+// checks without locks or allocations. The package never changes the catalog and is independent of
+// any protocol.
 package security

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// KeyUser and a key's name are what its holder gives as his name.
+	// KeyUser, followed by an API key's name, is the user name for logging in with that key.
 	KeyUser = "key."
 	// KeyPrefix begins every key. Its name, an underscore and keyRandom characters follow.
 	KeyPrefix = "ndb_"
 
-	keyRandom  = 26 // of base32: 130 bits
+	keyRandom  = 26 // base32 characters, which hold 130 bits
 	maxKeyName = 63 - len(KeyUser)
 )
 
@@ -27,14 +27,14 @@ func CheckKeyName(name string) error {
 	return nil
 }
 
-// NewKey returns a key of that name, and what is kept of it.
+// NewKey generates an API key with the given name, and returns it with the verifier to store.
 func NewKey(name string) (key, verifier string, err error) {
 	key = KeyPrefix + name + "_" + rand.Text()[:keyRandom]
 	verifier, err = ScramVerifier(key)
 	return key, verifier, err
 }
 
-// KeyName returns the name that is in a key; false if the text has not the form of one.
+// KeyName returns the name embedded in an API key, or false if the text is not a well-formed key.
 func KeyName(key string) (string, bool) {
 	rest, ok := strings.CutPrefix(key, KeyPrefix)
 	end := strings.LastIndexByte(rest, '_')

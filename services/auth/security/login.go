@@ -15,23 +15,24 @@ type Origin struct {
 	Addr     netip.Addr // see Address
 	TLS      bool
 	Database string
-	// Rescue lets superusers in by password, whatever rules, denied addresses and VALID UNTIL say.
+	// Rescue lets superusers log in with a password regardless of login rules, denied addresses and
+	// VALID UNTIL.
 	Rescue bool
 }
 
-// Rescues tells whether that is so for a role.
+// Rescues reports whether Rescue applies to a role.
 func (o Origin) Rescues(role *Role) bool { return o.Rescue && role != nil && role.Superuser }
 
-// Login is a client that has proven who it is, by the Account's Method.
+// Login is a client that has authenticated with the Account's Method.
 type Login struct {
 	Account
 	Origin
 }
 
-// MethodNames are what SQL calls the methods, by their bits.
+// MethodNames holds the SQL names of the authentication methods, indexed by bit.
 var MethodNames = [...]string{"password", "key", "certificate", "jwt"}
 
-// NamesOfMethods returns what SQL calls some methods.
+// NamesOfMethods returns the SQL names of a set of methods.
 func NamesOfMethods(m catalog.Methods) (names []string) {
 	for bit, name := range MethodNames {
 		if m&(1<<bit) != 0 {
@@ -41,8 +42,9 @@ func NamesOfMethods(m catalog.Methods) (names []string) {
 	return names
 }
 
-// Methods returns how a user may log in from there, or why he may not. The answer is the same
-// whether he exists or not, unless a rule is for a group of his.
+// Methods returns the methods with which a user may log in from an origin, or the reason for
+// rejection. The result does not reveal whether the user exists, unless a rule names one of the
+// user's groups.
 func (r *Rights) Methods(user string, o Origin) (catalog.Methods, error) {
 	methods, err := r.methods(user, o)
 	if o.Rescues(r.roles[user]) {
@@ -71,7 +73,7 @@ func (r *Rights) methods(user string, o Origin) (catalog.Methods, error) {
 	return 0, o.refusal("no pg_hba.conf entry", user)
 }
 
-// Allows is an error unless a user may log in from there by that method.
+// Allows returns an error unless a user may log in from an origin with the given method.
 func (r *Rights) Allows(user string, o Origin, by catalog.Methods) error {
 	methods, err := r.Methods(user, o)
 	if err == nil && methods&by == 0 {
@@ -105,7 +107,7 @@ func (r *Rights) fits(rule *catalog.LoginRule, user string, o Origin) bool {
 	})
 }
 
-// Admit is an error unless a client that has proven who it is may have a session.
+// Admit returns an error unless an authenticated client may open a session.
 func (r *Rights) Admit(l *Login, now time.Time) error {
 	if err := r.Standing(l, now); err != nil {
 		return err
@@ -124,8 +126,9 @@ func (r *Rights) Admit(l *Login, now time.Time) error {
 	return nil
 }
 
-// Standing is an error once the sessions of a login have to end. As in PostgreSQL they outlast a
-// change of the name, of the password, of NOLOGIN, of CONNECT and of the rules.
+// Standing returns an error if the existing sessions of a login must be terminated. As in
+// PostgreSQL, sessions survive changes of the role's name, password, NOLOGIN and CONNECT, and of
+// the login rules.
 func (r *Rights) Standing(l *Login, now time.Time) error {
 	role := r.Known(l.Role.Name, l.Role.ID)
 	if role == nil {
@@ -148,11 +151,12 @@ func (r *Rights) Standing(l *Login, now time.Time) error {
 	return r.DeniedAddress(l.Addr)
 }
 
-// WayIn tells whether by this catalog some superuser can log in from somewhere with a password.
-// Other methods do not count: keys are not shown again, and the rest is up to frontends' settings.
+// WayIn reports whether the catalog lets some superuser log in with a password from some address.
+// Other methods do not count, because an API key cannot be displayed again and the rest depend on
+// frontend settings.
 func WayIn(store *catalog.Snapshot, now time.Time) bool {
 	r := &Rights{roles: loadRoles(store), denied: loadDenied(store), credentials: loadCredentials(store)}
-	// Of the networks that rules name, their first hosts are tried.
+	// Try the first addresses of each network that a rule names.
 	from := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), netip.AddrFrom4([4]byte{192, 0, 2, 1})}
 	for _, rule := range store.Rules().Rules {
 		for _, p := range rule.From {
@@ -171,12 +175,13 @@ func WayIn(store *catalog.Snapshot, now time.Time) bool {
 	return false
 }
 
-// Open tells whether a user may log in from an address by one of these methods, with or without TLS.
+// Open reports whether a user may log in from an address with one of the methods, with or without
+// TLS.
 func (r *Rights) Open(user string, addr netip.Addr, by catalog.Methods) bool {
 	return r.Allows(user, Origin{Addr: addr, TLS: true}, by) == nil || r.Allows(user, Origin{Addr: addr}, by) == nil
 }
 
-// WithRules returns rights that say where users would get in by other rules, and no more.
+// WithRules returns Rights for evaluating other login rules. They are valid for no other purpose.
 func (r *Rights) WithRules(rules []catalog.LoginRule) *Rights {
 	return &Rights{roles: r.roles, denied: r.denied, credentials: map[string]*Credential{"": {Rules: rules}}}
 }

@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Narrows tells whether somebody may have less access by one catalog than by an earlier one. Of
-// a kind of records that it does not know, any change may do that. So may a new membership, by which
-// restrictive policies and login rules come to apply.
+// Narrows reports whether any role might have less access in catalog after than in before. It
+// assumes so for any change of a record kind that it does not know. A new membership also counts,
+// because it can make restrictive policies and login rules apply.
 func Narrows(before, after *catalog.Snapshot) bool {
 	return slices.ContainsFunc(catalog.Changes(before, after), func(r catalog.Record) bool {
 		old := before.Now(&r).Value
@@ -31,7 +31,7 @@ func Narrows(before, after *catalog.Snapshot) bool {
 	})
 }
 
-// differ tells whether something that stays has changed in the part that decides about access.
+// differ reports whether a record exists in both catalogs and its access-related part has changed.
 func differ[V any](old, new any, part func(*V) any) bool {
 	a, was := old.(*V)
 	b, is := new.(*V)

@@ -9,11 +9,11 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Version returns that of the catalog which the rights were made of.
+// Version returns the schema version of the catalog from which r was built.
 func (r *Rights) Version() uint64 { return r.from.Schema }
 
-// Unmet returns the first of a statement's needs that is not met if a role runs it; nil if all
-// are. It allocates nothing.
+// Unmet returns the first required privilege of a statement that a role lacks, or nil if it has
+// them all. It does not allocate.
 func (r *Rights) Unmet(snap *catalog.Snapshot, role *Role, needs []plan.Need) *plan.Need {
 	for i := range needs {
 		n, as := &needs[i], role
@@ -55,7 +55,8 @@ func (r *Rights) meets(snap *catalog.Snapshot, role *Role, n *plan.Need) bool {
 	return false
 }
 
-// Concerns tells whether a role owns a relation, or has any privilege on it or one of its columns.
+// Concerns reports whether a role owns a relation or has any privilege on it or on one of its
+// columns.
 func (r *Rights) Concerns(snap *catalog.Snapshot, role *Role, c *catalog.Collection) bool {
 	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.Need{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
 }
@@ -67,14 +68,14 @@ func (r *Rights) OnColumn(role *Role, c *catalog.Collection, column uint32) cata
 	return r.Privileges(role, o, c.Owner)
 }
 
-// MayUse tells whether a role may look for names in a schema. Those of the system are open to all,
-// and a temporary one is reached by its session alone.
+// MayUse reports whether a role may look up names in a schema. System schemas are open to all
+// roles, and only its own session can reach a temporary schema.
 func (r *Rights) MayUse(snap *catalog.Snapshot, role *Role, schema string) bool {
 	s := snap.SchemaNamed(schema)
 	return s == nil || catalog.IsTemp(schema) || r.Privileges(role, s.Object(), s.Owner)&catalog.UsageRight != 0
 }
 
-// Refusal is the error for a need that is not met.
+// Refusal returns the error for a missing privilege.
 func Refusal(snap *catalog.Snapshot, n *plan.Need) *dberr.Error {
 	kind, name := "schema", n.Schema
 	if n.Function != 0 {

@@ -10,7 +10,8 @@ func loadPermissions(store *catalog.Snapshot) map[catalog.Object]*catalog.ACL {
 	return acls
 }
 
-// ownerID returns the ID of an owner as descriptors name him. One who is unknown is the first superuser.
+// ownerID returns the ID of the owner that a descriptor names. An unknown name means the first
+// superuser.
 func (r *Rights) ownerID(owner string) catalog.ID {
 	if o := r.roles[owner]; o != nil {
 		return o.ID
@@ -18,13 +19,13 @@ func (r *Rights) ownerID(owner string) catalog.ID {
 	return catalog.FirstUser
 }
 
-// Owns tells whether a role may do what only the owner of an object may.
+// Owns reports whether a role has the privileges of an object's owner.
 func (r *Rights) Owns(role *Role, owner string) bool {
 	return role.Inherits(r.ownerID(owner)) || role.Inherits(catalog.OwnAllObjects)
 }
 
-// Privileges returns those that a role has on an object. Of a column they are those that were
-// granted on it, without those on its table.
+// Privileges returns a role's privileges on an object. For a column, the result does not include
+// the privileges granted on its table.
 func (r *Rights) Privileges(role *Role, o catalog.Object, owner string) catalog.Privileges {
 	if role == nil {
 		return 0
@@ -44,7 +45,7 @@ func (r *Rights) Privileges(role *Role, o catalog.Object, owner string) catalog.
 	return has | public
 }
 
-// Grantable returns the privileges on an object that a role may pass on.
+// Grantable returns the privileges on an object for which a role has the grant option.
 func (r *Rights) Grantable(role *Role, o catalog.Object, owner string) (grantable catalog.Privileges) {
 	if role.Inherits(r.ownerOf(o, owner)) || role.OwnsAll(o.Kind) {
 		grantable, _ = o.Kind.Privileges()
@@ -61,7 +62,7 @@ func (r *Rights) ownerOf(o catalog.Object, owner string) catalog.ID {
 	return r.ownerID(owner)
 }
 
-// Granted returns what the role has by some grants, and what of that it may pass on.
+// Granted returns the privileges and the grant options that the role gets from a list of grants.
 func (o *Role) Granted(grants []catalog.Grant) (has, grantable catalog.Privileges) {
 	for i := range grants {
 		if g := &grants[i]; (g.Privileges&^has != 0 || g.Grantable&^grantable != 0) && o.Inherits(g.Grantee) {
@@ -71,7 +72,7 @@ func (o *Role) Granted(grants []catalog.Grant) (has, grantable catalog.Privilege
 	return has, grantable
 }
 
-// OwnsAll tells whether the role acts as the owner of every object of a kind.
+// OwnsAll reports whether the role acts as the owner of every object of a kind.
 func (o *Role) OwnsAll(k catalog.ObjectKind) bool {
 	return o.Inherits(catalog.OwnAllObjects) && (o.Superuser || k != catalog.FunctionObject && k != catalog.DatabaseObject)
 }

@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// crowd returns a member of 100 roles, and a table with grants to 100 others and, last, to one of his.
+// crowd returns Rights in which a user is a member of 100 roles, and a table whose ACL grants to
+// 100 other roles and, last, to one of the user's roles.
 func crowd() (*Rights, catalog.Object) {
 	const n = 100
 	table := catalog.Object{Kind: catalog.TableObject, ID: 50_000}

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Policies are those of one version of a table that has row security.
+// Policies holds the row security policies of one version of a table.
 type Policies struct {
 	Version uint32
 	Owner   string
@@ -31,11 +31,11 @@ func loadPolicies(store *catalog.Snapshot) map[catalog.ID]*Policies {
 	return tables
 }
 
-// Policies returns all of a table's, and whether they bind a role: those of them that AppliesTo it
-// then say which rows it may use.
+// Policies returns all policies of a table, and whether row security restricts the role. If it
+// does, the policies for which AppliesTo is true determine the rows that the role may access.
 //
-// A plan is made for one version of the table, and shards refuse it if that is old. So where the
-// registry has another version, or none, the descriptor counts.
+// If the registry has no entry for this version of the table, the descriptor c is used. That is
+// safe because a plan is made for one version, and shards reject it if that version is outdated.
 func (r *Rights) Policies(role *Role, c *catalog.Collection) (all []catalog.Policy, binding bool) {
 	if !c.RowSecurity || role != nil && (role.Superuser || role.BypassRLS) {
 		return nil, false
@@ -47,7 +47,7 @@ func (r *Rights) Policies(role *Role, c *catalog.Collection) (all []catalog.Poli
 	return p.All, p.Forced || !r.Owns(role, p.Owner)
 }
 
-// AppliesTo tells whether a policy is about a role.
+// AppliesTo reports whether a policy applies to a role.
 func AppliesTo(p *catalog.Policy, role *Role) bool {
 	return slices.ContainsFunc(p.Roles, role.Inherits)
 }
@@ -58,7 +58,7 @@ func (r *Rights) Choice(role *Role, c *catalog.Collection) uint64 {
 	if !binding {
 		return 0
 	}
-	digest := uint64(14695981039346656037) // FNV-1a, by IDs instead of bytes
+	digest := uint64(14695981039346656037) // FNV-1a over IDs instead of bytes
 	for i := range all {
 		if AppliesTo(&all[i], role) {
 			digest = (digest ^ uint64(all[i].ID)) * 1099511628211
@@ -67,8 +67,9 @@ func (r *Rights) Choice(role *Role, c *catalog.Collection) uint64 {
 	return max(digest, 1)
 }
 
-// Mischosen returns the first of a statement's needs whose plan has other policies than bind a
-// role that runs it, or the owner of its view; nil if there is none. It allocates nothing.
+// Mischosen returns the first required privilege of a statement that was planned with different
+// policies than those that apply to the role, or to the view's owner. It returns nil if there is
+// none, and does not allocate.
 func (r *Rights) Mischosen(snap *catalog.Snapshot, role *Role, needs []plan.Need) *plan.Need {
 	for i := range needs {
 		n, as := &needs[i], role

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Rights is what all registries have at one moment. It is immutable.
+// Rights is an immutable snapshot of all registries.
 type Rights struct {
 	from        *catalog.Snapshot
 	roles       map[string]*Role
@@ -22,8 +22,8 @@ type Rights struct {
 	retention   map[catalog.ID]catalog.RetentionPolicy
 }
 
-// Registries are those of one process. Their addresses never change, and they are safe for
-// concurrent use.
+// Registries holds the access registries of one process. Their addresses never change, and they are
+// safe for concurrent use.
 type Registries struct {
 	Roles       *Registry[string, *Role]
 	Permissions *Registry[catalog.Object, *catalog.ACL]
@@ -34,12 +34,12 @@ type Registries struct {
 	Retention   *Registry[catalog.ID, catalog.RetentionPolicy]
 
 	all     []registry
-	mu      sync.Mutex // of those who replace now
+	mu      sync.Mutex // serializes updates of now
 	now     atomic.Pointer[Rights]
-	drafted atomic.Pointer[Rights] // the last that a transaction with changes of its own has asked for
+	drafted atomic.Pointer[Rights] // caches the last result for a transaction with uncommitted DDL
 }
 
-// NewRegistries returns empty ones, which allow nothing.
+// NewRegistries returns empty registries, which allow nothing.
 func NewRegistries() *Registries {
 	rs := &Registries{}
 	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
@@ -61,8 +61,9 @@ func NewRegistries() *Registries {
 	return rs
 }
 
-// For returns the rights of somebody who works by a snapshot: the newest that are committed, never
-// older than the snapshot's; or, where it has a transaction's own changes, exactly its.
+// For returns the Rights for a statement that uses a catalog snapshot. These are the newest
+// committed Rights, and never older than the snapshot. If the snapshot includes a transaction's own
+// uncommitted changes, they are built from exactly that snapshot.
 func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
 	if snap.Viewer() != "" {
 		r := rs.drafted.Load()
@@ -83,11 +84,11 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
 	return rs.now.Load()
 }
 
-// load returns the rights of a store. What is the same as in old they share with that.
+// load builds the Rights for a catalog snapshot. Unchanged registries are shared with old.
 func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
 	r := *old
 	r.from = store
-	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // a setting, which makes a membership
+	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // This setting implies a membership.
 	for _, one := range rs.all {
 		if anew || one.concerns(old.from, store) && !one.tryUpdate(&r, old, store) {
 			one.fill(&r, store)
@@ -96,28 +97,28 @@ func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
 	return &r
 }
 
-// Drift is an entry of a registry that was not what the catalog says.
+// Drift describes a registry entry that differed from the catalog.
 type Drift struct {
 	Registry, Key string
 	Problem       string
 }
 
-// Repair compares all registries with the newest catalog that there is, entry by entry, and installs
-// them anew. It returns what was wrong.
+// Repair compares every registry entry with the newest catalog, reinstalls the registries, and
+// returns the differences.
 func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	have, store := rs.now.Load(), newest().Committed()
 	if have.from.Schema < store.Schema {
 		have = rs.load(have, store)
-	} else if have.from.Schema > store.Schema { // a member's own state may be ahead of its process's
+	} else if have.from.Schema > store.Schema { // A member's own state may be ahead of its process's catalog.
 		store = have.from
 	}
 	want := rs.load(new(Rights), store)
 	for _, one := range rs.all {
 		found = append(found, one.compare(have, want)...)
 	}
-	if len(found) == 0 { // what was made of these entries stays good
+	if len(found) == 0 { // Keep the entries, so that data derived from them stays valid.
 		kept := *have
 		kept.from, want = store, &kept
 	}
@@ -126,7 +127,7 @@ func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 	return found
 }
 
-// registry is a Registry of whatever type.
+// registry is a Registry of any type.
 type registry interface {
 	concerns(from, to *catalog.Snapshot) bool
 	fill(r *Rights, store *catalog.Snapshot)
@@ -134,13 +135,13 @@ type registry interface {
 	compare(have, want *Rights) []Drift
 }
 
-// Registry is one part of Rights, made of the catalog. Its keys are no secrets, and its values
-// are equal by reflect.DeepEqual whenever they are made of equal records.
+// Registry is one part of Rights, built from the catalog. Its keys must not be secrets, and values
+// built from equal records must be equal under reflect.DeepEqual.
 type Registry[K comparable, V any] struct {
 	Name string
 
 	in      *Registries
-	kinds   []kind // of records that load reads; none: any
+	kinds   []kind // record kinds that load reads; nil means any
 	load    func(*catalog.Snapshot) map[K]V
 	entries func(*Rights) *map[K]V
 	// update is an optional shortcut that derives the result of load from earlier rights, where it can.
@@ -155,7 +156,8 @@ func register[K comparable, V any](rs *Registries, name string, load func(*catal
 	return g
 }
 
-// of says which kinds of records the registry is made of: changes of others leave it as it is.
+// of declares the record kinds from which the registry is built. Changes of other kinds do not
+// rebuild it.
 func (g *Registry[K, V]) of(kinds ...kind) *Registry[K, V] {
 	g.kinds = kinds
 	return g
@@ -195,7 +197,7 @@ func (g *Registry[K, V]) compare(have, want *Rights) (found []Drift) {
 	return found
 }
 
-// ClearAndInstallFrom replaces the content by what store has, at one stroke.
+// ClearAndInstallFrom atomically rebuilds the registry from store.
 func (g *Registry[K, V]) ClearAndInstallFrom(store *catalog.Snapshot) {
 	g.in.mu.Lock()
 	defer g.in.mu.Unlock()

@@ -28,9 +28,9 @@ func withAll(n int) *catalog.Snapshot {
 	return b.Snapshot(1)
 }
 
-// spoilable is a registry whose entries a test changes behind its back.
+// spoilable is a registry whose entries a test can corrupt.
 type spoilable interface {
-	// spoil does that to an entry which only more has, and returns what is to be found.
+	// spoil corrupts an entry that catalog more has and few lacks, and returns the expected finding.
 	spoil(how string, few, more *catalog.Snapshot) Drift
 	identity() uintptr
 }
@@ -105,7 +105,7 @@ func TestAChangeRebuildsWhatItConcerns(t *testing.T) {
 	if got := rebuilt(catalog.Edit(store).Put(catalog.ACLs.Put(&catalog.ACL{Object: catalog.Database}))); len(got) != 1 || got[0] != rs.Permissions {
 		t.Errorf("an ACL rebuilds %d registries", len(got))
 	}
-	// A registry that reads a kind without saying so misses its end.
+	// Dropping each record detects a registry that reads a kind without declaring it.
 	for _, r := range catalog.Changes(nil, store) {
 		rebuilt(catalog.Edit(store).Put(catalog.Record{Kind: r.Kind, Key: r.Key}))
 	}

@@ -7,20 +7,22 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Role is a role with all that it is a member of. The methods of nil, a role that does not exist, say no.
+// Role is a role together with all of its direct and indirect memberships. A nil Role does not
+// exist and has no privileges.
 type Role struct {
 	catalog.User
-	// Sorted, and each with the role itself.
+	// Both lists are sorted and include the role itself.
 	inherits, memberOf []catalog.ID
-	// mayInherit has a bit for each of inherits, by its remainder: most grants are others'.
+	// mayInherit is a bit filter over inherits, indexed by ID modulo 1024. It quickly skips grants
+	// to other roles, which are the majority.
 	mayInherit [16]uint64
 }
 
 // Role returns a role by name, nil if there is none.
 func (r *Rights) Role(name string) *Role { return r.roles[name] }
 
-// Known returns the role that had a name and an ID at some time: it may have been renamed since,
-// and another one may have the name. ID 0 is whoever has that now.
+// Known returns the role that once had this name and ID. The role may have been renamed since, and
+// another may now have the name. If id is 0, it returns the role that currently has the name.
 func (r *Rights) Known(name string, id catalog.ID) *Role {
 	if o := r.roles[name]; id == 0 || o != nil && o.ID == id {
 		return o
@@ -33,20 +35,21 @@ func (r *Rights) Known(name string, id catalog.ID) *Role {
 	return nil
 }
 
-// Inherits tells whether the role has the rights of another without SET ROLE.
+// Inherits reports whether the role has the privileges of another without SET ROLE.
 func (o *Role) Inherits(id catalog.ID) bool {
 	return o != nil && (o.Superuser || id == catalog.Everybody || o.mayInherit[id/64%16]>>(id%64)&1 != 0 && contains(o.inherits, id))
 }
 
-// MemberOf tells whether the role may SET ROLE to another.
+// MemberOf reports whether the role may SET ROLE to another.
 func (o *Role) MemberOf(id catalog.ID) bool {
 	return o != nil && (o.Superuser || contains(o.memberOf, id))
 }
 
-// Inherited returns the role and those whose rights it has by membership. The slice is the role's own.
+// Inherited returns the IDs of the role and of the roles whose privileges it inherits. The caller
+// must not modify the slice.
 func (o *Role) Inherited() []catalog.ID { return o.inherits }
 
-// Reaches is MemberOf by memberships alone, which a superuser needs too.
+// Reaches is like MemberOf, but considers only actual memberships, even for a superuser.
 func (o *Role) Reaches(id catalog.ID) bool { return o != nil && contains(o.memberOf, id) }
 
 func contains(sorted []catalog.ID, id catalog.ID) bool {
@@ -60,7 +63,7 @@ type Hierarchy struct {
 	above map[catalog.ID][]*catalog.User
 }
 
-// HierarchyOf returns that of a catalog.
+// HierarchyOf returns the role hierarchy of a catalog.
 func HierarchyOf(store *catalog.Snapshot) *Hierarchy {
 	h := &Hierarchy{users: make(map[catalog.ID]*catalog.User, store.RoleCount()), above: map[catalog.ID][]*catalog.User{}}
 	for u := range store.EachRole {
@@ -90,7 +93,8 @@ func (h *Hierarchy) Role(id catalog.ID) *Role {
 	return o
 }
 
-// reach returns a role and those above it, as far as the way leads through roles that pass.
+// reach returns the IDs of a role and of the roles that it is a member of. It follows only the
+// memberships of roles for which passes is true.
 func (h *Hierarchy) reach(from *catalog.User, passes func(*catalog.User) bool) []catalog.ID {
 	ids := []catalog.ID{from.ID}
 	for next := []*catalog.User{from}; len(next) > 0; next = next[1:] {

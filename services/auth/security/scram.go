@@ -14,7 +14,7 @@ import (
 	"github.com/xdg-go/stringprep"
 )
 
-// ScramIterations is how often the hash is iterated, PostgreSQL's figure.
+// ScramIterations is the iteration count of the hash, the same as in PostgreSQL.
 const ScramIterations = 4096
 
 const saltBytes = 16
@@ -40,10 +40,12 @@ func scramVerifier(password string, salt []byte, iterations int) (string, error)
 	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, b64(salt), b64(stored[:]), b64(server)), nil
 }
 
-// ScramKeys derives the two keys of a password. Of the client's only a hash is ever stored.
+// ScramKeys derives the client and server keys of a password. Only a hash of the client key is ever
+// stored.
 func ScramKeys(password string, salt []byte, iterations int) (client, server []byte, err error) {
-	// RFC 4013 has U+200B among the spaces and among what is mapped to nothing. PostgreSQL and
-	// its clients take it for a space. A password that SASLprep refuses they use as it is.
+	// RFC 4013 lists U+200B both as a space and as a character that is mapped to nothing. PostgreSQL
+	// and its clients treat it as a space. They also use a password unchanged if SASLprep rejects
+	// it.
 	prepared, err := stringprep.SASLprep.Prepare(strings.ReplaceAll(password, "\u200b", " "))
 	if err != nil {
 		prepared = password
@@ -55,7 +57,7 @@ func ScramKeys(password string, salt []byte, iterations int) (client, server []b
 	return keyed(salted, "Client Key"), keyed(salted, "Server Key"), nil
 }
 
-// Verifier has the parts of what ScramVerifier returns.
+// Verifier is the parsed form of the result of ScramVerifier.
 type Verifier struct {
 	Iterations                 int
 	Salt, StoredKey, ServerKey []byte
@@ -76,7 +78,7 @@ func ParseVerifier(s string) (v Verifier, ok bool) {
 		len(v.StoredKey) == sha256.Size && len(v.ServerKey) == sha256.Size
 }
 
-// Accepts tells whether this is the client's key of the password.
+// Accepts reports whether clientKey is the client key of the password.
 func (v Verifier) Accepts(clientKey []byte) bool {
 	stored := sha256.Sum256(clientKey)
 	return hmac.Equal(stored[:], v.StoredKey)

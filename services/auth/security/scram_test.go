@@ -44,7 +44,7 @@ func TestVerifiersOfOnePasswordDiffer(t *testing.T) {
 	}
 }
 
-// PostgreSQL 15 made this one of a password with U+200B in it.
+// PostgreSQL 15 generated this verifier from a password that contains U+200B.
 func TestVerifierOfPostgreSQL(t *testing.T) {
 	const want = "SCRAM-SHA-256$4096:1tGOk51xkgkwrb1Z2PjxNw==$1c58bVR/qKqoj6kkZt5JzTUladwg3Yf76vBH5jkhbV8=:aaQPYxVlXuNO60+95hYvopMXlclTivw45+rmgFXAGAo="
 	salt, _ := base64.StdEncoding.DecodeString("1tGOk51xkgkwrb1Z2PjxNw==")
