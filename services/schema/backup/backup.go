@@ -1,25 +1,27 @@
-// Package backup has what `nodedb backup` and `nodedb restore` say to a gateway, and
-// what it answers: the statements of a backup, and the form of rows in it.
+// Package backup defines the protocol that `nodedb backup` and `nodedb restore` use with a gateway:
+// the statements, and the format of rows in a backup.
 //
-//	BACKUP CATALOG     one row for each Object, as JSON; the first has Time and Format
-//	BACKUP ROWS        rows of a Part, $1: their key and their Row, in the order of keys
-//	RESTORE CATALOG    makes the Objects of $1, a JSON array, those that are there aside,
-//	                   and completes collections that have their rows
-//	RESTORE ROWS       writes the Rows of $2, each behind its length, into the Target $1
+//	BACKUP CATALOG   returns one row per Object, as JSON; the first has Time and Format
+//	BACKUP ROWS      returns the key and Row of each row of the Part $1, in key order
+//	RESTORE CATALOG  creates the Objects in the JSON array $1, skipping those that exist,
+//	                 and completes the collections whose rows are restored
+//	RESTORE ROWS     writes the length-prefixed Rows in $2 into the Target $1
 //
-// All can be repeated: who gets no answer asks again. An answer of BACKUP ROWS is
-// bounded; the next Part begins behind its last key, and one without rows is the end.
+// All statements are idempotent, so a client retries if it gets no response. A response to BACKUP
+// ROWS has a limited size. The next Part starts after its last key, and an empty response marks the
+// end.
 //
-// A Row is a tuple (value.AppendTuple) of a collection's columns by their IDs, 0 being
-// the hidden key. That of a key-value collection has the columns KeyColumn, ValueColumn
-// and ExpiryColumn. Rows, and the descriptors in Objects, are in the formats in which
-// NodeDB stores them, so that each version reads what older ones wrote.
+// A Row is a tuple (value.AppendTuple) of a collection's columns by ID, where ID 0 is the hidden
+// key. A Row of a key-value collection has the columns KeyColumn, ValueColumn and ExpiryColumn.
+// Rows and the descriptors in Objects use NodeDB's storage formats, so each release can read what
+// older ones wrote.
 //
 // A Row of a keyspace is a piece of a key's dump, with the columns KeyColumn, PieceColumn and
-// BeforeColumn. All but a key's last one come without a key: who does not get that one drops
-// the others, since the key may change until he asks again. They are restored in their order.
+// BeforeColumn. Only the last piece of a key is returned with a key. A client that does not receive
+// the last piece discards the others, because the key may change before the retry. Pieces are
+// restored in order.
 //
-// A Row of a time-series collection is a piece, which has consecutive points of one series:
+// A Row of a time-series collection is a piece that holds consecutive points of one series:
 //
 //	PieceVersion uvarint(len tags) tags {varint(time) uvarint(len tuple) tuple}...
 //
@@ -34,17 +36,17 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// RestoreSetting is the cluster setting that says what is being restored: the backup's
-// name, how many of its chunks are there, and the Restorer, parted by spaces. It is empty
-// otherwise. Who sets it takes over: what older restorers still send is refused.
+// RestoreSetting is the cluster setting that describes a running restore: the backup's name, the
+// number of chunks restored so far, and the Restorer, separated by spaces. It is empty otherwise.
+// The client that sets it takes over the restore, and requests from earlier restorers are rejected.
 const RestoreSetting = "restore"
 
-// FormatSetting is the setting of the session in which a program tells its catalog.Format.
+// FormatSetting is the session setting in which a program declares its catalog.Format.
 const FormatSetting = "nodedb.backup_format"
 
-// SameFormat refuses a program and a cluster that differ in catalog.Format; 0 is that of one
-// too old to tell. Both read descriptors and write them again, so that the older one would
-// drop what it does not know.
+// SameFormat returns an error if a program and a cluster differ in catalog.Format. A release that
+// is too old to declare its format counts as 0. Both sides decode and re-encode descriptors, so the
+// older one would drop the fields that it does not know.
 func SameFormat(program, cluster int) error {
 	if program == cluster {
 		return nil
@@ -56,36 +58,40 @@ func SameFormat(program, cluster int) error {
 	return dberr.New(dberr.FeatureNotSupported, "this program is of %s version of NodeDB than the cluster: use the one that the cluster runs", age)
 }
 
-// Object is something of the catalog; one field is set, and those that go with a Collection.
+// Object is one item of a backup's catalog. One main field is set, together with the fields that
+// qualify it.
 type Object struct {
-	// Time is the timestamp at which the catalog is as the other objects say.
+	// Time is the timestamp of the catalog that the other objects describe.
 	Time       uint64              `json:"time,omitempty"`
 	Format     int                 `json:"format,omitempty"` // with Time: the cluster's catalog.Format
 	Collection *catalog.Collection `json:"collection,omitempty"`
 	User       *catalog.User       `json:"user,omitempty"`
 	Setting    *catalog.PutSetting `json:"setting,omitempty"`
-	Record     *catalog.Record     `json:"record,omitempty"` // of all other kinds
-	// On is what a Record is about, where that gets another ID: a collection or, without a Name, a schema.
+	Record     *catalog.Record     `json:"record,omitempty"` // for all other kinds
+	// On names the object that a Record refers to, if that object gets a new ID in a restore. It is
+	// a collection or, if Name is empty, a schema.
 	On *Name `json:"on,omitempty"`
-	// Restorer makes what follows it only while the cluster is restored by that one.
+	// Restorer makes the following objects conditional: they are created only while this restorer
+	// owns the restore.
 	Restorer string `json:"restorer,omitempty"`
 
-	// Standing is of a sequence that has been used: no row of the Time has a value behind it.
+	// Standing is the position of a sequence that has been used. No row at Time has a later value.
 	Standing *Standing `json:"standing,omitempty"`
-	// Names are those of other collections, by their IDs in Collection or Record. Restored, it has
-	// the IDs that these have now.
+	// Names maps the IDs of other collections in Collection or Record to their names. A restore
+	// replaces each ID with the collection's new one.
 	Names map[catalog.ID]Name `json:"names,omitempty"`
-	// Complete gives a collection that is there what it was created without: unique
-	// indexes and foreign keys, since rows are not written over with them, and what needs
-	// others in Names.
+	// Complete adds to an existing collection what was omitted at its creation: unique indexes and
+	// foreign keys, which would prevent overwriting rows, and the parts that refer to collections in
+	// Names.
 	Complete bool `json:"complete,omitempty"`
-	// Secure gives a collection that is there its policies. It comes behind the users that they name.
+	// Secure adds the policies to an existing collection. It follows the users that the policies
+	// name.
 	Secure bool `json:"secure,omitempty"`
 }
 
-// Part says which rows are wanted: those of a collection at a timestamp, from behind a
-// key on. Without a collection there are none, and the versions of that time stay for
-// half a minute: who takes long says so often enough.
+// Part requests the rows of a collection at a timestamp, starting after a key. A Part without a
+// collection returns no rows, and only protects the row versions at Time from garbage collection
+// for half a minute. A slow client must repeat it.
 type Part struct {
 	Collection catalog.ID `json:"collection,omitempty"`
 	Version    uint32     `json:"version,omitempty"`
@@ -110,28 +116,29 @@ const PieceVersion = 1
 type Target struct {
 	Schema   string `json:"schema"`
 	Name     string `json:"name"`
-	Restorer string `json:"restorer"` // who restores
+	Restorer string `json:"restorer"` // identifies the client that is restoring
 }
 
-// The columns of rows of key-value collections: bytes, bytes, and microseconds since
-// 2000, NULL for those that stay.
+// These are the columns of a key-value row. The key and the value are bytes. The expiry is in
+// microseconds since 2000, or NULL if the key does not expire.
 const (
 	KeyColumn    = 1
 	ValueColumn  = 2
 	ExpiryColumn = 3
 )
 
-// The columns of rows of keyspaces beside KeyColumn: bytes, and the object.Extent of the key's pieces
-// before this one, NULL if it is the only one.
+// These are the columns of a keyspace row, in addition to KeyColumn. The piece is bytes.
+// BeforeColumn holds the object.Extent of the key's earlier pieces, or NULL if the key has only one
+// piece.
 const (
 	PieceColumn  = 2
 	BeforeColumn = 3
 )
 
-// MaxRows is how many bytes of rows RESTORE ROWS takes at once. One row may be longer.
+// MaxRows is the maximum size in bytes of the rows in one RESTORE ROWS. A single row may be longer.
 const MaxRows = 1 << 20
 
-// AppendRow appends a row behind its length.
+// AppendRow appends a length-prefixed row.
 func AppendRow(dst, row []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(row))), row...)
 }

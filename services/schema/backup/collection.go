@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Name is what a collection is called.
+// Name is the qualified name of a collection.
 type Name struct {
 	Schema string `json:"schema"`
 	Name   string `json:"name"`
@@ -16,13 +16,14 @@ type Name struct {
 // NameOf returns a collection's name.
 func NameOf(c *catalog.Collection) Name { return Name{c.Schema, c.Name} }
 
-// Standing is where a sequence stands that has been used, as sequence.State says it.
+// Standing is the position of a sequence that has been used, with the same meaning as in
+// sequence.State.
 type Standing struct {
 	Last   int64 `json:"last"`
 	Called bool  `json:"called"`
 }
 
-// Before tells whether a sequence comes from s to t by itself, without CYCLE.
+// Before reports whether a sequence advances from s to t without cycling.
 func (s Standing) Before(o *sequence.Options, t Standing) bool {
 	if s.Last == t.Last {
 		return t.Called && !s.Called

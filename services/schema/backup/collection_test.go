@@ -33,7 +33,7 @@ func TestStandingComesBefore(t *testing.T) {
 	}
 }
 
-// All IDs of other collections are replaced, in a copy.
+// Relocate replaces all IDs of other collections, and leaves the original unchanged.
 func TestRelocate(t *testing.T) {
 	stored := func(oid int64) *catalog.Expr {
 		c := &expr.Const{Value: value.NewInt(value.Regclass, oid), Typ: value.Of(value.Regclass)}
