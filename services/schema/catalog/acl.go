@@ -2,7 +2,7 @@ package catalog
 
 import "slices"
 
-// Privileges is a set of them. The bits are PostgreSQL's, and stored.
+// Privileges is a set of privileges. The bits match PostgreSQL's and are stored.
 type Privileges uint16
 
 // The privileges.
@@ -21,7 +21,7 @@ const (
 	ConnectRight
 )
 
-// ColumnRights are those that a column knows.
+// ColumnRights is the set of privileges that can be granted on a column.
 const ColumnRights = InsertRight | SelectRight | UpdateRight | ReferencesRight
 
 // privilegeNames are in the order of the bits.
@@ -29,7 +29,7 @@ var privilegeNames = [...]string{
 	"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER", "EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT",
 }
 
-// PrivilegeNamed returns the privilege that SQL calls so, in upper case; 0 if there is none.
+// PrivilegeNamed returns the privilege with the given upper-case SQL name, or 0 if there is none.
 func PrivilegeNamed(name string) Privileges {
 	if name == "TEMP" {
 		return TemporaryRight
@@ -40,7 +40,7 @@ func PrivilegeNamed(name string) Privileges {
 	return 0
 }
 
-// Names returns what SQL calls the privileges.
+// Names returns the SQL names of the privileges.
 func (p Privileges) Names() (names []string) {
 	for i, name := range privilegeNames {
 		if p&(1<<i) != 0 {
@@ -63,7 +63,8 @@ const (
 	DatabaseObject ObjectKind = "database"
 )
 
-// Privileges returns all that an object of the kind knows, and those that everybody has at first.
+// Privileges returns all privileges that apply to objects of the kind, and those that PUBLIC has by
+// default.
 func (k ObjectKind) Privileges() (all, public Privileges) {
 	switch k {
 	case TableObject:
@@ -86,16 +87,17 @@ func (k ObjectKind) Privileges() (all, public Privileges) {
 type Object struct {
 	Kind   ObjectKind `json:"kind"`
 	ID     ID         `json:"id"`
-	Column uint32     `json:"column,omitempty"` // of a table; 0: all of it
+	Column uint32     `json:"column,omitempty"` // column of a table; 0 means the whole table
 }
 
-// Database is the only one.
+// Database identifies the cluster's only database.
 var Database = Object{Kind: DatabaseObject, ID: 5}
 
 // Key returns the key of the object's ACL.
 func (o Object) Key() string { return string(o.Kind) + " " + o.ID.Key() + " " + ID(o.Column).Key() }
 
-// Object names the collection in ACLs. That stays the same when another one replaces it.
+// Object identifies the collection in ACLs. It stays the same when a rewrite replaces the
+// collection.
 func (c *Collection) Object() Object {
 	o := Object{Kind: TableObject, ID: c.ID}
 	if c.IsSequence() {
@@ -113,22 +115,22 @@ func (s *Schema) Object() Object { return Object{Kind: SchemaObject, ID: s.ID} }
 // Object names the type in ACLs.
 func (t *Type) Object() Object { return Object{Kind: TypeObject, ID: t.ID} }
 
-// Grant is what one role has got from another.
+// Grant holds the privileges that one role has granted to another.
 type Grant struct {
 	Grantee    ID         `json:"grantee"`
 	Grantor    ID         `json:"grantor"`
 	Privileges Privileges `json:"privileges"`
-	Grantable  Privileges `json:"grantable,omitempty"` // those of Privileges that it may pass on
+	Grantable  Privileges `json:"grantable,omitempty"` // the subset of Privileges with the grant option
 }
 
-// ACL has all grants on an object, its owner's too, in the order in which they were made.
-// An object without one has its FirstPrivileges.
+// ACL holds all grants on an object, including the owner's, in the order in which they were made.
+// An object without an ACL has its FirstPrivileges.
 type ACL struct {
 	Object Object  `json:"object"`
 	Grants []Grant `json:"grants"`
 }
 
-// ACLs is their kind.
+// ACLs is the record kind of ACL.
 var ACLs = define(Kind[ACL]{
 	name: "acl", key: func(a *ACL) string { return a.Object.Key() },
 	references: (*ACL).references, grantsAccess: true, grants: func(a *ACL) *[]Grant { return &a.Grants },
@@ -137,7 +139,7 @@ var ACLs = define(Kind[ACL]{
 // resetStatementsID is the function pg_stat_statements_reset.
 const resetStatementsID ID = 20800
 
-// FirstPrivileges returns what its owner, and what everybody may do with an object that has no ACL.
+// FirstPrivileges returns the privileges of the owner and of PUBLIC on an object that has no ACL.
 func (o Object) FirstPrivileges() (owner, public Privileges) {
 	switch owner, public = o.Kind.Privileges(); {
 	case o.Column != 0:
@@ -150,7 +152,7 @@ func (o Object) FirstPrivileges() (owner, public Privileges) {
 	return owner, public
 }
 
-// FirstGrants returns FirstPrivileges as an ACL would have them.
+// FirstGrants returns FirstPrivileges as a list of grants.
 func (o Object) FirstGrants(owner ID) []Grant {
 	own, public := o.FirstPrivileges()
 	grants := []Grant{{Grantee: Everybody, Grantor: owner, Privileges: public}, {Grantee: owner, Grantor: owner, Privileges: own}}
@@ -160,7 +162,8 @@ func (o Object) FirstGrants(owner ID) []Grant {
 	return slices.DeleteFunc(grants, func(g Grant) bool { return g.Privileges == 0 })
 }
 
-// Grants returns those on an object, whether it has an ACL or not. They must not be changed.
+// Grants returns the grants on an object, whether or not it has an ACL. The caller must not modify
+// them.
 func (s *Snapshot) Grants(o Object, owner string) []Grant {
 	if acl := ACLs.Get(s, o.Key()); acl != nil {
 		return acl.Grants
@@ -168,11 +171,11 @@ func (s *Snapshot) Grants(o Object, owner string) []Grant {
 	return o.FirstGrants(s.OwnerID(owner))
 }
 
-// DefaultACL has the grants on objects of a kind that a role will create. One for a schema adds to
-// that for everywhere, which stands in place of FirstGrants.
+// DefaultACL holds the grants for objects of one kind that a role creates in the future. A global
+// DefaultACL replaces FirstGrants, and one for a schema adds to the global one.
 type DefaultACL struct {
 	Role   ID         `json:"role"`
-	Schema ID         `json:"schema,omitempty"` // 0: everywhere
+	Schema ID         `json:"schema,omitempty"` // 0 means all schemas
 	Kind   ObjectKind `json:"kind"`
 	Grants []Grant    `json:"grants"`
 }
@@ -180,7 +183,7 @@ type DefaultACL struct {
 // Key returns the key of its record.
 func (d *DefaultACL) Key() string { return d.Role.Key() + " " + d.Schema.Key() + " " + string(d.Kind) }
 
-// DefaultACLs is their kind.
+// DefaultACLs is the record kind of DefaultACL.
 var DefaultACLs = define(Kind[DefaultACL]{
 	name: "default acl", key: (*DefaultACL).Key,
 	references: (*DefaultACL).references, grantsAccess: true, grants: func(d *DefaultACL) *[]Grant { return &d.Grants },

@@ -1,16 +1,16 @@
 package catalog
 
-// AuditLevel says which statements over a table's rows go into the audit log.
+// AuditLevel determines which statements that access a table's rows are written to the audit log.
 type AuditLevel string
 
-// The levels. Of a table's own and the cluster's the wider one counts.
+// These are the audit levels. The broader of the table's level and the cluster's applies.
 const (
 	AuditNone   AuditLevel = ""
 	AuditWrites AuditLevel = "writes"
 	AuditAll    AuditLevel = "all"
 )
 
-// Covers tells whether a statement that writes, or only reads, is logged.
+// Covers reports whether a writing or read-only statement is logged at this level.
 func (l AuditLevel) Covers(writes bool) bool { return l == AuditAll || writes && l == AuditWrites }
 
 // AuditTable sets the level of a collection.

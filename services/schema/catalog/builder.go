@@ -2,12 +2,12 @@ package catalog
 
 import "maps"
 
-// Builder makes a Snapshot out of another and changes. What does not change is
-// shared between the two. A Builder is used once, by one goroutine.
+// Builder creates a Snapshot by applying changes to another one. The two share their unchanged
+// data. A Builder is used once, by one goroutine.
 type Builder struct {
 	s      Snapshot
-	tables map[string]*draft[string, any] // those that change
-	names  *draft[[2]string, *Collection] // nil: they do not
+	tables map[string]*draft[string, any] // the tables that were changed
+	names  *draft[[2]string, *Collection] // nil if no name has changed
 }
 
 // Edit begins a snapshot that differs from base; a nil base is the empty
@@ -30,8 +30,8 @@ func Build(collections ...*Collection) *Snapshot {
 	return b.Snapshot(1)
 }
 
-// Put has the catalog be as a record says, with all that follows. The Builder keeps the
-// record's value, which must not change any more.
+// Put applies a record and the changes that follow from it. The Builder keeps the record's value,
+// which must not be modified afterwards.
 func (b *Builder) Put(r Record) *Builder {
 	old := b.set(r)
 	if k := kinds[r.Kind]; k != nil {
@@ -59,8 +59,7 @@ func (b *Builder) set(r Record) (old any) {
 	return old
 }
 
-// Snapshot returns the result as that version; the Builder must not be used any
-// more.
+// Snapshot returns the result with the given version. The Builder must not be used afterwards.
 func (b *Builder) Snapshot(version uint64) *Snapshot {
 	s := b.s
 	s.Version = version
@@ -85,13 +84,13 @@ func (b *Builder) Snapshot(version uint64) *Snapshot {
 // the previous one, if its version is lower.
 func (b *Builder) PutCollection(c *Collection) *Builder { return b.Put(Collections.Put(c)) }
 
-// DropCollection forgets a descriptor and its predecessor.
+// DropCollection removes a descriptor and its previous version.
 func (b *Builder) DropCollection(id ID) *Builder { return b.Put(Collections.Drop(id.Key())) }
 
 // PutUser adds or replaces a user, found by name.
 func (b *Builder) PutUser(u *User) *Builder { return b.Put(Users.Put(u)) }
 
-// DropUser forgets a user.
+// DropUser removes a user.
 func (b *Builder) DropUser(name string) *Builder { return b.Put(Users.Drop(name)) }
 
 // SetShards replaces the shard map.
@@ -100,7 +99,7 @@ func (b *Builder) SetShards(shards []Shard) *Builder { return b.Put(ShardMap.Put
 // PutNode adds or replaces a node, found by name.
 func (b *Builder) PutNode(n *Node) *Builder { return b.Put(Nodes.Put(n)) }
 
-// DropNode forgets a node.
+// DropNode removes a node.
 func (b *Builder) DropNode(name string) *Builder { return b.Put(Nodes.Drop(name)) }
 
 // PutSetting sets a cluster setting.

@@ -121,7 +121,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// The hash decides where rows are: these figures must never change.
+// The hash determines where rows are stored, so these values must never change.
 func TestVShardIsForEver(t *testing.T) {
 	for _, c := range []struct {
 		id   catalog.ID

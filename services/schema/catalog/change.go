@@ -5,9 +5,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Change is one change of the catalog as a gateway asks for it. Exactly one of
-// the pointers is set. IDs within (tables, indexes, checks) are 0: the catalog
-// assigns them.
+// Change is a catalog change that a gateway requests. Exactly one of the pointers is set. The IDs
+// of new tables, indexes and checks are 0, because the membership service assigns them.
 type Change struct {
 	CreateCollection *CreateCollection `json:"create_collection,omitempty"`
 	DropCollections  *DropCollections  `json:"drop_collections,omitempty"`
@@ -23,18 +22,18 @@ type Change struct {
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`
 	Comment          *Comment          `json:"comment,omitempty"`
 	AuditTable       *AuditTable       `json:"audit_table,omitempty"`
-	// Record puts or drops a thing as a whole, of a kind that takes no steps for it.
+	// Record directly puts or drops a record of a kind that needs no job.
 	Record *Record `json:"record,omitempty"`
 
-	// Of transactions:
+	// The following fields are for DDL in transactions.
 	Drafted *Drafted `json:"drafted,omitempty"`
 	Revert  *Revert  `json:"revert,omitempty"`
-	// Settled is complete when a draft whose transaction has ended is no more.
+	// Settled waits until the draft of a finished transaction has been published or discarded.
 	Settled *DraftID `json:"settled,omitempty"`
 }
 
-// CreateCollection adds a collection. A name that exists is DuplicateTable,
-// or, with IfNotExists, nothing.
+// CreateCollection adds a collection. If the name exists, it fails with DuplicateTable, or does
+// nothing if IfNotExists is set.
 type CreateCollection struct {
 	Collection  Collection `json:"collection"`
 	IfNotExists bool       `json:"if_not_exists,omitempty"`
@@ -49,24 +48,26 @@ type DropCollections struct {
 // their names; the rows of the old ones are removed afterwards.
 type EmptyCollections struct {
 	IDs     []ID `json:"ids"`
-	Restart bool `json:"restart,omitempty"` // the sequences that they own begin anew
-	// Gateway uses nothing meanwhile of what it has drawn of these.
+	Restart bool `json:"restart,omitempty"` // also restart the sequences that they own
+	// Gateway names a gateway that will not use its cached values of these sequences in the
+	// meantime.
 	Gateway string `json:"gateway,omitempty"`
 }
 
-// AlterCollection replaces descriptor Version of a collection by what Actions
-// make of it, in order; a version that is not current any more is SchemaChanged.
+// AlterCollection applies Actions, in order, to descriptor Version of a collection. It fails with
+// SchemaChanged if that version is no longer current.
 type AlterCollection struct {
 	ID      ID       `json:"id"`
 	Version uint32   `json:"version"`
 	Actions []Action `json:"actions"`
-	// Drops are sequences that go with dropped columns: assigned.
+	// Drops lists the sequences that are dropped with their columns. The membership service fills it
+	// in.
 	Drops []ID `json:"drops,omitempty"`
 }
 
 // Action is one clause of ALTER; exactly one field is set.
 type Action struct {
-	AddColumn        *Column        `json:"add_column,omitempty"` // ID assigned
+	AddColumn        *Column        `json:"add_column,omitempty"` // the membership service assigns the ID
 	DropColumn       uint32         `json:"drop_column,omitempty"`
 	RenameColumn     *Rename        `json:"rename_column,omitempty"`
 	SetDefault       *SetDefault    `json:"set_default,omitempty"`
@@ -79,40 +80,40 @@ type Action struct {
 	RenameTo         string         `json:"rename_to,omitempty"`
 	SetOwner         string         `json:"set_owner,omitempty"`
 	AddPrimaryKey    *AddPrimaryKey `json:"add_primary_key,omitempty"`
-	DropPrimaryKey   bool           `json:"drop_primary_key,omitempty"`  // copies the rows too
-	RenameIndex      *Rename        `json:"rename_index,omitempty"`      // its constraint, too
+	DropPrimaryKey   bool           `json:"drop_primary_key,omitempty"`  // rewrites the table
+	RenameIndex      *Rename        `json:"rename_index,omitempty"`      // also renames its constraint
 	RenameConstraint *Rename        `json:"rename_constraint,omitempty"` // a check or foreign key
 	SetIdentity      *SetIdentity   `json:"set_identity,omitempty"`
 	DropExpression   uint32         `json:"drop_expression,omitempty"` // a generated column becomes an ordinary one
 
 	DropIndex ID `json:"drop_index,omitempty"`
-	// AdoptIndex makes a unique index that of a UNIQUE constraint.
+	// AdoptIndex turns a unique index into the index of a UNIQUE constraint.
 	AdoptIndex ID `json:"adopt_index,omitempty"`
 
-	AddForeignKey  *ForeignKey `json:"add_foreign_key,omitempty"` // alone
+	AddForeignKey  *ForeignKey `json:"add_foreign_key,omitempty"` // must be the only action
 	DropForeignKey string      `json:"drop_foreign_key,omitempty"`
-	// ValidateForeignKey names one that is NotValid.
+	// ValidateForeignKey names a foreign key that is NotValid.
 	ValidateForeignKey string       `json:"validate_foreign_key,omitempty"`
 	SetDeferral        *SetDeferral `json:"set_deferral,omitempty"`
 
 	SetView *SetView `json:"set_view,omitempty"`
 
-	PutPolicy        *Policy `json:"put_policy,omitempty"`  // alone; without an ID a new one
-	DropPolicy       ID      `json:"drop_policy,omitempty"` // alone
+	PutPolicy        *Policy `json:"put_policy,omitempty"`  // must be the only action; ID 0 creates a policy
+	DropPolicy       ID      `json:"drop_policy,omitempty"` // must be the only action
 	SetRowSecurity   *bool   `json:"set_row_security,omitempty"`
 	ForceRowSecurity *bool   `json:"force_row_security,omitempty"`
 
-	// Of keyspaces:
+	// The following action is for keyspaces.
 	SetEvents *string `json:"set_events,omitempty"`
 
-	// Of time-series collections:
+	// The following actions are for time-series collections.
 	SetMaxSeries  int64            `json:"set_max_series,omitempty"`
 	SetRetention  *RetentionPolicy `json:"set_retention,omitempty"` // creates or replaces the policy
 	DropRetention bool             `json:"drop_retention,omitempty"`
 
-	// Of sequences:
+	// The following actions are for sequences.
 	SetOptions *sequence.Options `json:"set_options,omitempty"`
-	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // zero: of nobody
+	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // a zero ColumnRef means OWNED BY NONE
 }
 
 // SetIdentity makes a column an identity column, changes which kind it is, or, with
@@ -120,12 +121,13 @@ type Action struct {
 type SetIdentity struct {
 	Column   uint32       `json:"column"`
 	Identity Identity     `json:"identity,omitempty"`
-	New      *NewSequence `json:"new,omitempty"` // for a column that was none
-	// Sequence is that of New, or the one that goes: assigned.
+	New      *NewSequence `json:"new,omitempty"` // set if the column was not an identity column
+	// Sequence is the sequence created for New, or the one that is dropped. The membership service
+	// fills it in.
 	Sequence ID `json:"sequence,omitempty"`
 }
 
-// SetDeferral says when the foreign key of that name is looked at.
+// SetDeferral sets when the named foreign key is checked.
 type SetDeferral struct {
 	Name       string `json:"name"`
 	Deferrable bool   `json:"deferrable,omitempty"`
@@ -147,15 +149,16 @@ type SetDefault struct {
 // SetType changes a column's type. Without Using it is FeatureNotSupported unless every stored value
 // stays as it is.
 type SetType struct {
-	Domain    ID         `json:"domain,omitempty"` // as a Column's
+	Domain    ID         `json:"domain,omitempty"` // as in Column
 	Column    uint32     `json:"column"`
 	Type      value.Type `json:"type"`
 	Collation string     `json:"collation,omitempty"`
-	// Fits tells that of a row, where the types alone do not. It is a check of the table until
-	// the change is complete; its ID and name are assigned.
+	// Fits tests whether a row's value fits the new type, if the types alone do not guarantee it. It
+	// acts as a check of the table until the change is complete. The membership service assigns its
+	// ID and name.
 	Fits *Check `json:"fits,omitempty"`
-	// Using makes the new value of the row as it was: the rows are copied. Indexes and Generated are
-	// those over the column, for its new type.
+	// Using computes the new value from the old row, and causes a table rewrite. Indexes and
+	// Generated hold the column's indexes and generation expression, bound for the new type.
 	Using     *Fill   `json:"using,omitempty"`
 	Indexes   []Index `json:"indexes,omitempty"`
 	Generated *Expr   `json:"generated,omitempty"`
@@ -181,7 +184,7 @@ type DropIndexes struct {
 	Indexes []ID `json:"indexes"`
 }
 
-// PutUser adds or replaces a role as a backup has it.
+// PutUser adds or replaces a role from a backup.
 type PutUser struct {
 	User User `json:"user"`
 }

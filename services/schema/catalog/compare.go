@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Changed tells whether the records of a kind may differ between two snapshots. It is quick where
-// one was made of the other.
+// Changed reports whether the records of a kind may differ between two snapshots. It is fast if one
+// snapshot was derived from the other.
 func Changed(from, to *Snapshot, kind string) (changed bool) {
 	differences(from.tables[kind], to.tables[kind], func(_ string, old, new any) { changed = changed || !same(old, new) })
 	return changed
@@ -25,16 +25,17 @@ func ChangesOf(from, to *Snapshot, kind string) (changes []Record) {
 	return changes
 }
 
-// Differences is Changes for snapshots that share nothing: it compares what the records say.
+// Differences is like Changes, but for snapshots that share no memory. It compares the records by
+// content.
 func Differences(from, to *Snapshot) []Record {
 	return slices.DeleteFunc(Changes(from, to), func(r Record) bool {
-		old, _ := json.Marshal(from.Now(&r)) // what cannot be encoded differs from all that can
+		old, _ := json.Marshal(from.Now(&r)) // A record that cannot be encoded differs from any that can.
 		new, _ := json.Marshal(r)
 		return bytes.Equal(old, new)
 	})
 }
 
-// Digest returns a hash of all records; public: as they are without their secrets.
+// Digest returns a hash of all records. If public is true, it hashes them without their secrets.
 func (s *Snapshot) Digest(public bool) (string, error) {
 	h := sha256.New()
 	to := json.NewEncoder(h)

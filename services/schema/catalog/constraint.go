@@ -5,13 +5,14 @@ type Check struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"`
 	Expr Expr   `json:"expr"`
-	// State is WriteOnly while old rows are being checked: writers obey the check
-	// already, but it may yet be taken back. Empty is Public.
+	// State is WriteOnly while existing rows are being checked. Writers already enforce the check
+	// then, but it may still be rolled back. Empty means Public.
 	State   State  `json:"state,omitempty"`
 	Comment string `json:"comment,omitempty"`
-	// NotValid: rows that are older than the check were not looked at.
+	// NotValid is true if the rows that predate the check have not been validated.
 	NotValid bool `json:"not_valid,omitempty"`
-	// Domain is the one whose new constraint the check holds the rows against, for a moment.
+	// Domain is set in a temporary check that validates rows against a new constraint of that
+	// domain.
 	Domain ID `json:"domain,omitempty"`
 }
 

@@ -5,8 +5,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ID names an object for ever: IDs are never used again. IDs of user objects
-// start at FirstID, so that they double as pg_class OIDs.
+// ID identifies an object. IDs are never reused. The IDs of user objects start at FirstID, so that
+// they also serve as pg_class OIDs.
 type ID uint32
 
 // FirstID is the first ID of a user object, as in PostgreSQL.
@@ -15,40 +15,40 @@ const FirstID ID = 16384
 // VShards is the number of virtual shards that rows hash to.
 const VShards = 1024
 
-// State is how far a schema change has come. Writers maintain an element from
-// DeleteOnly on as the state says; readers use it when it is Public.
+// State is the stage of an index, column or constraint in a schema change. Writers maintain the
+// element as its state prescribes, and readers use it only when it is Public.
 type State string
 
 const (
-	DeleteOnly  State = "delete_only" // deletes remove entries, nothing adds them
-	WriteOnly   State = "write_only"  // writes keep it up
-	Backfilling State = "backfilling" // as WriteOnly, while old rows are added
+	DeleteOnly  State = "delete_only" // writers remove entries, but add none
+	WriteOnly   State = "write_only"  // writers maintain it fully
+	Backfilling State = "backfilling" // like WriteOnly, while existing rows are added
 	Public      State = "public"
 )
 
-// Life says how a collection stands. All but those in use are reached by ID
-// only, by the job that works on them: no name leads to them.
+// Life is the lifecycle state of a collection. A collection that is not InUse cannot be found by
+// name. Only the job that works on it accesses it, by ID.
 type Life string
 
 const (
 	InUse     Life = ""
 	Dropping  Life = "dropping"  // its rows are being removed
-	Rewriting Life = "rewriting" // another collection is about to replace it, with its rows or without
-	Building  Life = "building"  // the replacement until then
+	Rewriting Life = "rewriting" // being replaced by a rewrite or TRUNCATE
+	Building  Life = "building"  // a replacement that is not yet in use
 )
 
 // Collection describes a table: a strict one with columns, or a schemaless one,
 // whose columns are its key "id" and "doc", a jsonb with all other fields.
 type Collection struct {
 	ID      ID     `json:"id"`
-	Version uint32 `json:"version"` // raised by every change
+	Version uint32 `json:"version"` // incremented by every change
 	Schema  string `json:"schema"`
 	Name    string `json:"name"`
 	Owner   string `json:"owner"`
 	Engine  Engine `json:"engine"`
-	// Schemaless documents: fields outside of the columns live in column doc.
+	// Schemaless is true if fields that are not columns are stored in the column doc.
 	Schemaless bool `json:"schemaless,omitempty"`
-	// Columns in order of creation; ColumnID is never reused in a collection.
+	// Columns is in order of creation. A column ID is never reused within a collection.
 	Columns    []Column `json:"columns"`
 	NextColumn uint32   `json:"next_column"`
 	// PrimaryKey lists column IDs. Without a primary key it names the hidden
@@ -67,11 +67,13 @@ type Collection struct {
 	Checks      []Check  `json:"checks,omitempty"`
 	Comment     string   `json:"comment,omitempty"`
 	OnCommit    OnCommit `json:"on_commit,omitempty"`
-	// TTL in seconds after the last write, where the engine has Expiry; 0 is none.
+	// TTL is the time to live in seconds after the last write, for engines that support it. 0 means
+	// no expiry.
 	TTL         int64        `json:"ttl,omitempty"`
 	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
-	// Where the engine has Objects: Spread keys lie in all shards, Seed is what keyspace.Hash begins with,
-	// and Events are those that are published (keyspace.ParseEvents).
+	// These fields are for keyspaces. Spread is true if the keys are distributed over all shards.
+	// Seed is the seed of keyspace.Hash. Events selects the published events (see
+	// keyspace.ParseEvents).
 	Spread bool   `json:"spread,omitempty"`
 	Seed   uint64 `json:"seed,omitempty"`
 	Events string `json:"events,omitempty"`
@@ -79,27 +81,29 @@ type Collection struct {
 	Series *SeriesOptions `json:"series,omitempty"`
 	// Retention is the retention policy of a time-series collection, or nil.
 	Retention *RetentionPolicy `json:"retention,omitempty"`
-	// Referenced: foreign keys lead here, so that writers tell which keys go.
+	// Referenced is true if foreign keys refer to the table, so that writes must report the keys
+	// that they remove.
 	Referenced bool `json:"referenced,omitempty"`
-	// Audit says which statements over its rows are logged.
+	// Audit determines which statements that access its rows are logged.
 	Audit AuditLevel `json:"audit,omitempty"`
-	// Closed: who writes to the table waits for a later version of it.
+	// Closed is true if writers must wait for a later version of the table.
 	Closed bool `json:"closed,omitempty"`
-	// Sequence has the options of a sequence, OwnedBy the column that it goes with.
+	// Sequence holds the options of a sequence, and OwnedBy the column that owns it.
 	Sequence *sequence.Options `json:"sequence,omitempty"`
 	OwnedBy  *ColumnRef        `json:"owned_by,omitempty"`
 	// View is the query of a view, materialized or not.
 	View *View `json:"view,omitempty"`
-	// RowSecurity: rows are used as far as Policies allow; with ForceRowSecurity by the owner, too.
+	// RowSecurity restricts access to the rows that Policies allow. ForceRowSecurity extends that to
+	// the owner.
 	RowSecurity      bool     `json:"row_security,omitempty"`
 	ForceRowSecurity bool     `json:"force_row_security,omitempty"`
-	Policies         []Policy `json:"policies,omitempty"` // by name
+	Policies         []Policy `json:"policies,omitempty"` // sorted by name
 
 	Life Life `json:"life,omitempty"`
-	// Since is the timestamp at which the collection replaced another one, which had
-	// the name before; it has no versions for reads below. 0: it replaced none.
+	// Since is the timestamp at which this collection replaced an earlier one with the same name, or
+	// 0 if it replaced none. It has no row versions for reads before that.
 	Since uint64 `json:"since,omitempty"`
-	// Origin is the first of the collections that this one has replaced; 0: it replaced none.
+	// Origin is the ID of the first collection in the chain that this one has replaced, or 0.
 	Origin ID `json:"origin,omitempty"`
 }
 
@@ -122,45 +126,48 @@ type Column struct {
 	Default *Expr      `json:"default,omitempty"`
 	// SeriesRole marks the time column and the tags of a time-series collection.
 	SeriesRole SeriesRole `json:"series_role,omitempty"`
-	// Domain is the OID of the domain, or of the arrays of one, that Type stands for.
+	// Domain is the OID of the column's declared domain or array of a domain. Type is then the base
+	// type.
 	Domain ID `json:"domain,omitempty"`
-	// Collation is the one that was named, for definitions: all of them compare bytes.
+	// Collation is the declared collation. It is only displayed, because all collations compare
+	// bytes.
 	Collation string `json:"collation,omitempty"`
-	// Sequence is what the column draws from where no value is given: a serial column,
-	// or one with Identity.
+	// Sequence supplies the default values of a serial or identity column.
 	Sequence ID       `json:"sequence,omitempty"`
 	Identity Identity `json:"identity,omitempty"`
-	// New asks the catalog for a Sequence that the column will own. Stored columns have none.
+	// New requests a new Sequence that the column will own. It is never set in a stored descriptor.
 	New *NewSequence `json:"new,omitempty"`
-	// Fill asks for a value for each row that is there when the column is added. Stored columns
-	// have none.
+	// Fill computes a value for each existing row when the column is added. It is never set in a
+	// stored descriptor.
 	Fill *Fill `json:"fill,omitempty"`
-	// Missing is what rows written before the column existed have in it: a
-	// constant, encoded by value.AppendTuple as column 1; nil is NULL.
+	// Missing is the column's value in rows that were written before the column existed. It is a
+	// constant, encoded by value.AppendTuple as column 1. nil means NULL.
 	Missing []byte `json:"missing,omitempty"`
 	State   State  `json:"state"`
-	// NotNullState is set while SET NOT NULL is under way: WriteOnly refuses new
-	// NULLs, Public is reached after the rows were checked.
+	// NotNullState is WriteOnly while SET NOT NULL checks the existing rows. Writers already reject
+	// new NULLs then.
 	NotNullState State  `json:"not_null_state,omitempty"`
 	Generated    *Expr  `json:"generated,omitempty"` // GENERATED ALWAYS AS (...) STORED
 	Comment      string `json:"comment,omitempty"`
 }
 
-// NewSequence is a sequence that comes with a column; without a name it gets one.
+// NewSequence describes a sequence that is created with a column. If Name is empty, a name is
+// generated.
 type NewSequence struct {
 	Name    string           `json:"name,omitempty"`
 	Options sequence.Options `json:"options"`
 }
 
-// Fill is a volatile default as a session has it: what is stable in it is a constant.
+// Fill is an expression, such as a volatile default, that a job evaluates for each row. The session
+// has already replaced its stable parts with constants.
 type Fill struct {
-	Bound    []byte `json:"bound"`               // as an Expr's
+	Bound    []byte `json:"bound"`               // as in Expr
 	TimeZone string `json:"time_zone,omitempty"` // empty is UTC
-	// Styles are the session's other settings of how values are read and written as text.
+	// Styles holds the session's other settings that affect the text form of values.
 	Styles map[string]string `json:"styles,omitempty"`
 }
 
-// Identity says what becomes of values that are given for a generated key.
+// Identity is the GENERATED ... AS IDENTITY mode of a column.
 type Identity string
 
 const (
@@ -175,39 +182,40 @@ const (
 type Expr struct {
 	SQL   string `json:"sql"`
 	Bound []byte `json:"bound"`
-	// Collations are those that were named, by the numbers that their nodes have in expr.Walk.
+	// Collations holds the explicit collations, keyed by their node's position in expr.Walk.
 	Collations map[int]string `json:"collations,omitempty"`
 }
 
-// Index describes a secondary index, local to its rows. Package index knows what
-// its entries are.
+// Index describes a secondary index, whose entries are stored in the same shard as their rows.
+// Package index computes the entries.
 type Index struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"`
 	// Method is the access method, CREATE INDEX's USING; empty is the default one.
 	Method  string            `json:"method,omitempty"`
-	Options map[string]string `json:"options,omitempty"` // of WITH, as far as the method heeds them
+	Options map[string]string `json:"options,omitempty"` // the WITH options that the method supports
 	Parts   []IndexPart       `json:"parts"`
 	State   State             `json:"state"`
-	Where   *Expr             `json:"where,omitempty"` // partial
+	Where   *Expr             `json:"where,omitempty"` // predicate of a partial index
 	Comment string            `json:"comment,omitempty"`
-	// Since is the timestamp from which on the index has every version: older ones
-	// were there before it. 0: it is as old as the collection.
+	// Since is the earliest timestamp at which the index can be read, because it lacks older row
+	// versions. It is 0 if the index is as old as the collection.
 	Since uint64 `json:"since,omitempty"`
 
-	// Unique: no two rows have the same parts, or, with NullsNotDistinct, NULLs. Keys is
-	// the ID under which claims say whose a key is (see plan.Claim).
+	// Unique is true if no two rows may have the same key. With NullsNotDistinct, NULLs count as
+	// equal. Keys is the ID under which the unique-key entries are stored (see plan.Claim).
 	Unique           bool `json:"unique,omitempty"`
 	NullsNotDistinct bool `json:"nulls_not_distinct,omitempty"`
 	Keys             ID   `json:"keys,omitempty"`
-	// Constraint: it is the index of a UNIQUE constraint, which has its name and a
-	// comment of its own.
+	// Constraint is true for the index of a UNIQUE constraint. The constraint shares the index's
+	// name, but has its own comment.
 	Constraint        bool   `json:"constraint,omitempty"`
 	ConstraintComment string `json:"constraint_comment,omitempty"`
-	// Deferrable and Deferred are as a ForeignKey's.
+	// Deferrable and Deferred are as in ForeignKey.
 	Deferrable bool `json:"deferrable,omitempty"`
 	Deferred   bool `json:"deferred,omitempty"`
-	// Referenced: foreign keys lead here, so that writers tell which keys go.
+	// Referenced is true if foreign keys refer to the index, so that writes must report the keys
+	// that they remove.
 	Referenced bool `json:"referenced,omitempty"`
 }
 
@@ -219,11 +227,12 @@ func (x *Index) ConstraintID() ID {
 	return 0
 }
 
-// Claimed reports whether writers claim the keys that their rows gain. Those that rows lose
-// they give up in every state.
+// Claimed reports whether writers create unique-key entries for this index. They remove obsolete
+// entries in every state.
 func (x *Index) Claimed() bool { return x.Unique && (x.State == Backfilling || x.State == Public) }
 
-// Enforced reports whether the index's rows are unique, the old ones too.
+// Enforced reports whether uniqueness is guaranteed for all rows, including those that predate the
+// index.
 func (x *Index) Enforced() bool { return x.Unique && x.State == Public }
 
 // Readable reports whether a read at a timestamp, 0 for now, may use the index.
@@ -255,19 +264,19 @@ type Shard struct {
 	First uint16 `json:"first"`
 	Last  uint16 `json:"last"`
 	Epoch uint64 `json:"epoch"`
-	// Replicas are the nodes whose votes count. The first one is to lead, where
-	// nothing speaks against it. They are the group's first configuration; later
-	// ones follow the group, which decides.
+	// Replicas lists the voters. The first one is the preferred leader. The list supplies the Raft
+	// group's initial configuration. After that, the group's own configuration is authoritative and
+	// this list follows it.
 	Replicas []string `json:"replicas"`
-	// Learner is a node that gets a copy and has no vote yet; empty: none. It
-	// becomes one of Replicas when it has caught up.
+	// Learner is a node that is receiving a copy and has no vote yet, if there is one. It joins
+	// Replicas when it has caught up.
 	Learner string `json:"learner,omitempty"`
-	// Leaving is the replica that goes once Learner has its vote; empty: none.
+	// Leaving is the replica that is removed once Learner has become a voter, if there is one.
 	Leaving string `json:"leaving,omitempty"`
-	// Split says into what the shard is being split; nil: it stays whole.
+	// Split describes the split in progress, or is nil.
 	Split *Split `json:"split,omitempty"`
-	// Parent is the shard that was split into this one and another; 0: none. Until no
-	// node has a replica of it any more, somebody may still get his state from there.
+	// Parent is the shard whose split created this one, or 0. As long as any node has a replica of
+	// the parent, a replica of this shard may still get its data from there.
 	Parent uint32 `json:"parent,omitempty"`
 }
 

@@ -1,26 +1,26 @@
-// Package catalog holds the descriptors of everything that has a name, and the
-// versioned snapshots of them that every service reads.
+// Package catalog defines the descriptors of all named objects, and the versioned snapshots of them
+// that every service reads.
 //
-// Descriptors and Snapshots are immutable: a change makes new ones. The
-// membership service makes the changes (see Change); everybody else follows
-// through a Watcher and never writes.
+// Descriptors and Snapshots are immutable, so a change creates new ones. Only the membership
+// service makes changes (see Change). Other services follow the catalog through a Follower.
 //
-// A catalog is a set of Records: a kind, a key and a value. A new kind is a file with its
-// descriptor and a line in the table of kinds (kind.go); from there it goes to followers,
-// into the metadata group's log and file, and into backups. What may be asked of it is a rule
-// in membership-svc/internal/schema.
+// A catalog is a set of Records, each with a kind, a key and a value. To add a kind, write a file
+// with its descriptor and add it to the table of kinds (kind.go). Its records are then sent to
+// followers, stored in the metadata group's log and file, and included in backups. A rule in
+// membership-svc/internal/schema validates changes to them.
 //
 // A kind also declares how its records relate to others. A header gives a record a name, an owner
 // and a schema, and makes it an Entity. A references function reports each Dependency on a role or
-// on another record. DROP, DROP OWNED, REASSIGN OWNED, the recovery check and restore work from these
-// two declarations, through Entities, Dependents, AutoDrops, Record.Dangling and Record.Remap.
+// on another record. DROP, DROP OWNED, REASSIGN OWNED, the recovery check and restore work from
+// these two declarations, through Entities, Dependents, AutoDrops, Record.Dangling and
+// Record.Remap.
 //
-// An engine of rows is a line in the table of engines (engine.go): its Traits, and its words in
-// statements, messages and dumps. Code that depends on the engine asks for the trait that is its
-// reason, never for the name, which test/rules holds. Sequences and views are not in that table
-// and have no traits: IsSequence, IsView and HasRows tell them.
+// Each engine that stores rows has an entry in the table of engines (engine.go), with its Traits
+// and its names in statements, messages and dumps. Code that depends on the engine must test the
+// relevant trait and never the engine's name, which test/rules enforces. Sequences and views are
+// not in that table and have no traits. Use IsSequence, IsView and HasRows to recognize them.
 //
-// Descriptors are kept and sent as JSON: they are small, rare, and read by
-// people. Every document carries the version of its format. A follower gets a whole
-// snapshot, and then the records that change (see Sender).
+// Descriptors are stored and sent as JSON, because they are small, change rarely and are read by
+// people. Every document carries its format version. A follower first receives a full snapshot, and
+// then only the records that change (see Sender).
 package catalog

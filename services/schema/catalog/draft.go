@@ -7,41 +7,43 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// A transaction changes records in their places, where storage finds them. Its Draft says that it
-// has not ended yet, and a Hold on each of these records keeps what was there before (decision 50).
+// DDL in a transaction changes catalog records in place, where storage can find them. A Draft
+// record shows that the transaction has not ended. A Hold locks each changed record and keeps its
+// earlier value, which other transactions see.
 var (
 	Drafts = define(Kind[Draft]{name: "draft", key: func(d *Draft) string { return d.ID.Key() }})
 	Holds  = define(Kind[Hold]{name: "hold", key: (*Hold).Key, public: (*Hold).public})
 )
 
-// DraftAnchor is the vshard that has the records of all transactions with a draft.
+// DraftAnchor is the vshard that holds the commit record of every transaction with a draft.
 const DraftAnchor uint16 = 0
 
-// DraftID is the ID of a draft's transaction; the zero one is nobody's.
+// DraftID is the ID of a draft's transaction. The zero value means no draft.
 type DraftID [16]byte
 
 // Key returns the ID as the key of a record.
 func (id DraftID) Key() string { return hex.EncodeToString(id[:]) }
 
-// Draft is a transaction that has changed the catalog. Its changes are numbered from 1; a mark is
-// the number of the last one before a savepoint.
+// Draft represents the uncommitted DDL of a transaction. Its changes are numbered from 1. A mark
+// identifies a savepoint by the number of the last change before it.
 type Draft struct {
 	ID    DraftID `json:"id"`
-	Marks []int   `json:"marks,omitempty"` // to which it may go back, beside 0
+	Marks []int   `json:"marks,omitempty"` // savepoints that it can roll back to, in addition to 0
 }
 
-// Hold is a draft's on one record: nobody else changes that.
+// Hold is a draft's lock on one catalog record.
 type Hold struct {
 	Draft DraftID `json:"draft"`
-	// Before is the record as it was before some changes, in their order. The first is committed.
+	// Before holds earlier values of the record, in the order of the changes. The first is the
+	// committed value.
 	Before []Before `json:"before"`
-	// Indexes are all that a collection has had in the draft, each with its Keys.
+	// Indexes maps every index that a collection has had during the draft to its Keys.
 	Indexes map[ID]ID `json:"indexes,omitempty"`
 	// Bytes is the size of the largest value that the record has had.
 	Bytes int `json:"bytes"`
 }
 
-// Before is a record as a change found it.
+// Before is the value of a record before a numbered change.
 type Before struct {
 	Change int    `json:"change"`
 	Record Record `json:"record"`
@@ -55,7 +57,7 @@ func (h *Hold) Key() string {
 	return h.Before[0].Record.Place()
 }
 
-// At returns the record as it was at a mark; nil if it has not changed since.
+// At returns the record as it was at a savepoint, or nil if it has not changed since.
 func (h *Hold) At(mark int) *Record {
 	for i := range h.Before {
 		if h.Before[i].Change > mark {
@@ -65,10 +67,10 @@ func (h *Hold) At(mark int) *Record {
 	return nil
 }
 
-// Place returns kind and key in one: the key of a Hold on the record.
+// Place returns the record's kind and key as one string, which is also the key of a Hold on it.
 func (r *Record) Place() string { return r.Kind + " " + r.Key }
 
-// Now returns what the snapshot has in the place of a record.
+// Now returns the record that the snapshot has under the kind and key of r.
 func (s *Snapshot) Now(r *Record) Record {
 	return Record{Kind: r.Kind, Key: r.Key, Value: s.tables[r.Kind].get(r.Key)}
 }
@@ -78,7 +80,7 @@ func (s *Snapshot) HoldsOf(id DraftID) []*Hold {
 	return slices.DeleteFunc(Holds.All(s), func(h *Hold) bool { return h.Draft != id })
 }
 
-// Back returns the catalog as it would be if a draft went back to a mark.
+// Back returns the catalog as it would be if a draft were rolled back to a savepoint.
 func (s *Snapshot) Back(id DraftID, mark int) *Snapshot {
 	b := Edit(s)
 	for _, h := range s.HoldsOf(id) {
@@ -89,49 +91,54 @@ func (s *Snapshot) Back(id DraftID, mark int) *Snapshot {
 	return b.Snapshot(s.Version)
 }
 
-// Drafted is a change that counts only if a transaction commits. Where another draft is in its way
-// it does not wait, but fails with that one's ErrHeld; without a Draft that is all that it means.
+// Drafted is a change that takes effect only if a transaction commits. If another draft blocks it,
+// it fails with that draft's ErrHeld instead of waiting. With a zero Draft, the change takes effect
+// immediately, but still does not wait.
 type Drafted struct {
 	Draft  Draft `json:"draft"`
 	Number int   `json:"number"`
-	// Begun: the draft is in the catalog, unless it was given up.
+	// Begun is true if the draft must already be in the catalog. If it is missing, it has been
+	// aborted.
 	Begun bool `json:"begun,omitempty"`
-	// Statements is how many of the transaction each shard has: old rows are read as these left them.
+	// Statements holds the number of the transaction's statements in each shard. Jobs read existing
+	// rows as of those statements.
 	Statements map[uint32]uint32 `json:"statements,omitempty"`
 	Change     *Change           `json:"change,omitempty"`
-	// By is who asks for it: the leader judges it for him.
+	// By is the requesting client, for which the leader authorizes the change.
 	By *Client `json:"by,omitempty"`
 	// Text is the statement without its constants, for the audit log.
 	Text string `json:"text,omitempty"`
 }
 
-// Client is a session as its gateway vouches for it. One without a User clears away temporary schemas.
+// Client identifies a session as reported by its gateway. A Client without a User cleans up
+// temporary schemas.
 type Client struct {
-	User        string `json:"user,omitempty"` // whose rights count
+	User        string `json:"user,omitempty"` // the role whose privileges apply
 	SessionUser string `json:"session_user,omitempty"`
-	Database    string `json:"database,omitempty"` // what messages call it
+	Database    string `json:"database,omitempty"` // database name for messages
 	Address     string `json:"address,omitempty"`
-	Temp        string `json:"temp,omitempty"` // what its temporary schema is, or would be, called
+	Temp        string `json:"temp,omitempty"` // name of its temporary schema, whether or not that exists
 }
 
-// Revert takes back the changes of a draft that came after a mark.
+// Revert rolls back the changes that a draft made after a savepoint.
 type Revert struct {
 	Draft DraftID `json:"draft"`
 	Mark  int     `json:"mark"`
 }
 
-// ErrGivenUp tells a transaction that its draft is gone.
+// ErrGivenUp is returned to a transaction whose draft has been aborted.
 var ErrGivenUp = dberr.New(dberr.SerializationFailure, "could not serialize access: the transaction's changes of the schema were given up").
 	WithDetail("Its gateway was not heard of for too long.")
 
 const heldMessage = "could not serialize access: another transaction is changing the schema"
 
-// ErrHeld tells somebody to wait for the end of the draft.
+// ErrHeld returns the error that makes a statement wait for the draft to end.
 func (id DraftID) ErrHeld() error {
 	return dberr.New(dberr.SchemaChanged, heldMessage).WithDetail("%s", id.Key())
 }
 
-// HeldBy returns the draft whose ErrHeld err is, also where it has come from another process.
+// HeldBy returns the draft that an ErrHeld error names, even if the error came from another
+// process.
 func HeldBy(err error) (id DraftID, ok bool) {
 	if err == nil {
 		return id, false
@@ -140,7 +147,7 @@ func HeldBy(err error) (id DraftID, ok bool) {
 	if !ok || e.Code != dberr.SchemaChanged || e.Message != heldMessage {
 		return id, false
 	}
-	b, _ := hex.DecodeString(e.Detail) // else it is too short
+	b, _ := hex.DecodeString(e.Detail) // Invalid input yields too few bytes.
 	ok = copy(id[:], b) == len(id)
 	return id, ok
 }

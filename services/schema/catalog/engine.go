@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// Engine says how a collection keeps its rows, or why it has none. Its name is for descriptors
-// and messages: what depends on the engine is decided by a Trait.
+// Engine identifies how a collection stores its rows, or why it has none. The name is for
+// descriptors and messages. Code that depends on the engine tests a Trait instead.
 type Engine string
 
 const (
@@ -22,27 +22,27 @@ const (
 type Trait uint16
 
 const (
-	// Versions: older ones are kept, which reads at a timestamp see.
+	// Versions means that old row versions are kept for reads at a timestamp.
 	Versions Trait = 1 << iota
-	// Scans: shards find rows by any condition.
+	// Scans means that shards can find rows by any condition.
 	Scans
-	// Updates: a row can be locked, and changed where it is.
+	// Updates means that a row can be locked and updated in place.
 	Updates
-	// Indexes: there may be some beside the primary key.
+	// Indexes means that secondary indexes are supported.
 	Indexes
-	// Constraints between rows: UNIQUE, and both ends of a foreign key.
+	// Constraints means that UNIQUE and both ends of a foreign key are supported.
 	Constraints
-	// Reshapes: rows that are there can get another column, type or primary key.
+	// Reshapes means that existing rows can be rewritten with another column, type or primary key.
 	Reshapes
-	// RowLocks: a query can lock rows, and the gateway can then replace or delete them.
+	// RowLocks means that a query can lock rows, which the gateway can then replace or delete.
 	RowLocks
-	// KeyOrder: rows are stored in the order of their primary key.
+	// KeyOrder means that rows are stored in primary key order.
 	KeyOrder
-	// Lookups: a join may read rows repeatedly, for one batch of keys at a time.
+	// Lookups means that a join may read rows repeatedly, for one batch of keys at a time.
 	Lookups
-	// Figures: shards count and sample rows, for the planner's statistics.
+	// Figures means that shards count and sample rows for the planner's statistics.
 	Figures
-	// Widens: a column can be added without rewriting the existing rows.
+	// Widens means that a column can be added without rewriting the existing rows.
 	Widens
 )
 
@@ -55,7 +55,7 @@ type engineRow struct {
 	rules  engineRules
 }
 
-// engines are those that keep rows. Sequences and views are other kinds of relations.
+// engines lists the engines that store rows. Sequences and views are other kinds of relations.
 var engines = [...]engineRow{
 	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Figures | Widens, noun: "document"},
 	{engine: KeyValue, traits: KeyOrder | Figures, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
@@ -63,7 +63,7 @@ var engines = [...]engineRow{
 	{engine: TimeSeries, traits: Scans | Figures | Widens, word: "timeseries", noun: "time-series", mark: "nodedb_timeseries", rules: seriesRules},
 }
 
-// noEngine is the row of what is not among engines.
+// noEngine is the entry for any Engine that is not in engines.
 var noEngine engineRow
 
 func (e Engine) row() *engineRow {
@@ -75,27 +75,28 @@ func (e Engine) row() *engineRow {
 	return &noEngine
 }
 
-// Has tells whether e has a trait. Sequences, views and unknown engines have none.
+// Has reports whether e has a trait. Sequences, views and unknown engines have none.
 func (e Engine) Has(t Trait) bool { return e.row().traits&t != 0 }
 
-// Lacks tells whether e keeps rows, but without a trait. Unlike !Has it is false for sequences,
-// views and unknown engines, so that a refusal which rests on it has a Noun to blame.
+// Lacks reports whether e stores rows but lacks a trait. Unlike !Has, it is false for sequences,
+// views and unknown engines, so an error based on it can always use Noun.
 func (e Engine) Lacks(t Trait) bool {
 	r := e.row()
 	return r != &noEngine && r.traits&t == 0
 }
 
-// Known is false for a name that no collection can be created with.
+// Known reports whether a collection can be created with this engine.
 func (e Engine) Known() bool { return e == Sequence || e == Viewed || e.row() != &noEngine }
 
-// Noun is what messages put before "collection"; empty unless e is known to keep rows.
+// Noun returns the word that messages put before "collection". It is empty unless e is a known
+// engine that stores rows.
 func (e Engine) Noun() string { return e.row().noun }
 
-// Word is what asks for e behind CREATE COLLECTION ... TYPE, and what lists show. The engine
-// of tables has none: its collections go by whether they are Schemaless.
+// Word returns the engine's keyword in CREATE COLLECTION ... TYPE and in listings. The document
+// engine has none, because its collections are described by whether they are Schemaless.
 func (e Engine) Word() string { return e.row().word }
 
-// EngineOf returns the engine that has a Word, in whatever case.
+// EngineOf returns the engine with the given Word, ignoring case.
 func EngineOf(word string) (Engine, bool) {
 	for _, r := range engines {
 		if r.word != "" && strings.EqualFold(r.word, word) {
@@ -105,15 +106,15 @@ func EngineOf(word string) (Engine, bool) {
 	return "", false
 }
 
-// IsSequence tells whether the collection is a sequence.
+// IsSequence reports whether the collection is a sequence.
 func (c *Collection) IsSequence() bool { return c.Engine == Sequence }
 
-// IsView tells whether the collection is a view that is not materialized.
+// IsView reports whether the collection is a view that is not materialized.
 func (c *Collection) IsView() bool { return c.Engine == Viewed }
 
-// HasRows tells whether the collection has rows of its own: it is neither sequence nor view.
+// HasRows reports whether the collection stores rows, that is, whether it is neither a sequence nor
+// a view.
 func (c *Collection) HasRows() bool { return !c.IsSequence() && !c.IsView() }
 
-// Versioned tells whether the collection keeps older versions, which reads at a
-// timestamp see.
+// Versioned reports whether the collection keeps old row versions for reads at a timestamp.
 func (c *Collection) Versioned() bool { return c.Engine.Has(Versions) }

@@ -7,14 +7,14 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// enterCollection keeps the names of collections in use.
+// enterCollection maintains the index of collections by name.
 func enterCollection(b *Builder, old, new *Collection) {
 	if b.names == nil {
 		b.names = edit(b.s.names)
 	}
 	if old != nil {
 		name := [2]string{old.Schema, old.Name}
-		if n := b.names.get(name); n != nil && n.ID == old.ID { // else another one bears it by now
+		if n := b.names.get(name); n != nil && n.ID == old.ID { // Another collection may have taken the name.
 			b.names.remove(name)
 		}
 	}
@@ -55,7 +55,7 @@ func enterShards(b *Builder, _, new *[]Shard) {
 	}
 }
 
-// check reports collections that cannot be beside each other.
+// check returns an error if the snapshot's collections contradict each other.
 func (s *Snapshot) check() error {
 	for _, c := range s.Collections() {
 		if n := s.Lookup(c.Schema, c.Name); n != c {

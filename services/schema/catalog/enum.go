@@ -11,10 +11,10 @@ import (
 
 // Label is a value of an enum.
 type Label struct {
-	ID   ID     `json:"id"` // the younger, the greater
+	ID   ID     `json:"id"` // newer labels have greater IDs
 	Text string `json:"text"`
-	// Place is what rows and keys have of it, and never changes. Places ascend, and lie far apart so
-	// that labels can be added between others.
+	// Place is the value that rows and keys store for the label, and never changes. Places ascend in
+	// label order and are far apart, so that labels can be added between them.
 	Place uint32  `json:"place"`
 	Order float32 `json:"order"` // pg_enum.enumsortorder
 }
@@ -31,13 +31,13 @@ func NewLabels(texts []string) []Label {
 	return labels
 }
 
-// LabelIndex returns where a label is among the enum's, -1 if it is none.
+// LabelIndex returns the position of a label in the enum, or -1 if there is no such label.
 func (t *Type) LabelIndex(text string) int {
 	return slices.IndexFunc(t.Labels, func(l Label) bool { return l.Text == text })
 }
 
-// AddLabel inserts a label before the one with index at. It leaves most room where the next one is
-// likely to come: at the ends, and towards the older neighbour.
+// AddLabel inserts a label before index at. It leaves the larger gap where the next label is most
+// likely to be added: at the ends, and towards the older neighbor.
 func (t *Type) AddLabel(at int, text string) error {
 	if len(t.Labels) == 0 {
 		t.Labels = NewLabels([]string{text})
@@ -92,7 +92,7 @@ func (s *Snapshot) Label(v value.Value) (string, bool) {
 	return labels[i].Text, true
 }
 
-// Labelled returns the value of an enum that has a text.
+// Labelled returns the enum value with the given text.
 func (s *Snapshot) Labelled(ref uint32, text string) (value.Value, bool) {
 	for _, l := range s.labels(ref) {
 		if l.Text == text {

@@ -13,8 +13,7 @@ type Follower struct {
 	changed chan struct{} // closed, and replaced, at each new snapshot
 }
 
-// Put takes over a snapshot unless a newer one is there. Give it to
-// Membership.Watch.
+// Put installs a snapshot unless a newer one is already installed. Pass it to Membership.Watch.
 func (f *Follower) Put(s *Snapshot) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -29,9 +28,9 @@ func (f *Follower) Put(s *Snapshot) error {
 	return nil
 }
 
-// Replace takes over a snapshot in the place of a damaged one, unless that is newer.
+// Replace installs a snapshot in place of a corrupt one, unless the corrupt one is newer.
 func (f *Follower) Replace(s *Snapshot) bool {
-	_ = f.Put(s) // which has no errors
+	_ = f.Put(s) // Put never fails.
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.current.Version > s.Version {

@@ -9,33 +9,34 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ForeignKey says that Columns, unless one is NULL, are a key of a row of Parent, in the
-// order of that key's columns.
+// ForeignKey requires Columns to match the key of a row of Parent, unless one of them is NULL.
+// Columns is in the order of that key's columns.
 type ForeignKey struct {
 	ID      ID       `json:"id"`
 	Name    string   `json:"name"`
 	Columns []uint32 `json:"columns"`
 	Parent  ID       `json:"parent"`
-	// To are the parent's columns where they are those of a unique index, and not its
-	// primary key; Index is that index: assigned.
+	// To lists the parent's columns if they form a unique index and not the primary key. Index is
+	// that index, which the membership service fills in.
 	To    []uint32 `json:"to,omitempty"`
 	Index ID       `json:"index,omitempty"`
-	// Written are the positions in Columns in the order of the definition; none: the same.
+	// Written lists the positions in Columns in the order of the SQL definition. It is empty if the
+	// orders are the same.
 	Written  []int     `json:"written,omitempty"`
 	OnDelete RefAction `json:"on_delete,omitempty"`
 	OnUpdate RefAction `json:"on_update,omitempty"`
-	// SetColumns are those that ON DELETE SET NULL and SET DEFAULT set; none: all.
+	// SetColumns lists the columns that ON DELETE SET NULL and SET DEFAULT set. Empty means all.
 	SetColumns []uint32 `json:"set_columns,omitempty"`
 	MatchFull  bool     `json:"match_full,omitempty"`
-	// Deferrable: a transaction may break it until it ends; Deferred: it may from its
-	// beginning on, without SET CONSTRAINTS.
+	// Deferrable allows the check to be postponed until the transaction commits. Deferred postpones
+	// it by default, without SET CONSTRAINTS.
 	Deferrable bool   `json:"deferrable,omitempty"`
 	Deferred   bool   `json:"deferred,omitempty"`
-	NotValid   bool   `json:"not_valid,omitempty"` // older rows were not looked at
+	NotValid   bool   `json:"not_valid,omitempty"` // existing rows have not been validated
 	Comment    string `json:"comment,omitempty"`
 }
 
-// RefAction is what becomes of rows whose parent goes, or changes its key.
+// RefAction is what happens to rows whose parent row is deleted or changes its key.
 type RefAction string
 
 const (
@@ -54,14 +55,14 @@ func (k *ForeignKey) ParentColumns(parent *Collection) []uint32 {
 	return parent.PrimaryKey
 }
 
-// ParentKey returns the key of the row that values of Columns refer to; ok is false where
-// the parent's columns cannot have them.
+// ParentKey converts values of Columns to the parent's key. ok is false if the parent's columns
+// cannot hold the values.
 func (k *ForeignKey) ParentKey(parent *Collection, vals []value.Value) (key []value.Value, ok bool) {
 	return parent.AsKey(k.ParentColumns(parent), vals)
 }
 
-// ParentVShard returns where a parent's key is looked up: the vshard of its row, or, of a
-// unique index, that of its claim.
+// ParentVShard returns the vshard in which a parent's key is looked up: that of the row or, for a
+// unique index, that of the unique-key entry.
 func (k *ForeignKey) ParentVShard(parent *Collection, key []value.Value) uint16 {
 	if k.Index == 0 {
 		return parent.VShardOf(key)
@@ -77,7 +78,8 @@ func (k *ForeignKey) ParentVShard(parent *Collection, key []value.Value) uint16 
 	return VShard(parent.ID, partition)
 }
 
-// AsWritten puts what stands beside a foreign key's Columns in the order of its definition.
+// AsWritten reorders a slice that is parallel to a foreign key's Columns into the order of its SQL
+// definition.
 func AsWritten[T any](k *ForeignKey, all []T) []T {
 	if len(k.Written) == 0 {
 		return all
@@ -104,8 +106,8 @@ func (x *Index) Referable() (columns []uint32) {
 	return columns
 }
 
-// AsKey gives values of one end of a foreign key the types of the columns at its other end;
-// ok is false where these cannot have them.
+// AsKey converts values from one end of a foreign key to the types of the columns at its other end.
+// ok is false if those columns cannot hold the values.
 func (c *Collection) AsKey(columns []uint32, vals []value.Value) (key []value.Value, ok bool) {
 	key = slices.Clone(vals)
 	for i, id := range columns {
@@ -170,8 +172,8 @@ func (c *Collection) DecodeKey(columns []uint32, key []byte) (vals []value.Value
 	return vals, nil
 }
 
-// Referring returns the foreign keys that lead to a collection, with who has them: those
-// that are being rewritten, too.
+// Referring returns the foreign keys that refer to a collection, with their tables. It includes
+// tables that are being rewritten.
 func (s *Snapshot) Referring(parent ID) (all []Reference) {
 	for _, c := range s.AllCollections() {
 		for i := range c.ForeignKeys {
@@ -194,7 +196,7 @@ func (r Reference) NoParent(parent *Collection, key []value.Value) error {
 	return r.badChild().WithDetail("Key %s is not present in table \"%s\".", r.keyText(r.Child, r.Key.Columns, key), parent.Name)
 }
 
-// MixedNulls is the error of a row that has a part of a key, against MATCH FULL.
+// MixedNulls returns the error for a partly NULL key that violates MATCH FULL.
 func (r Reference) MixedNulls() error {
 	return r.badChild().WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.")
 }
@@ -204,7 +206,7 @@ func (r Reference) badChild() *dberr.Error {
 		On(r.Child.Schema, r.Child.Name).WithConstraint(r.Key.Name)
 }
 
-// StillReferenced is the error of a parent that gives up a key to which a row refers.
+// StillReferenced returns the error for removing a parent key that a row still refers to.
 func (r Reference) StillReferenced(parent *Collection, key []value.Value) error {
 	return dberr.New(dberr.ForeignKeyViolation, "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", parent.Name, r.Key.Name, r.Child.Name).
 		WithDetail("Key %s is still referenced from table \"%s\".", r.keyText(parent, r.Key.ParentColumns(parent), key), r.Child.Name).

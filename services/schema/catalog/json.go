@@ -9,21 +9,21 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Format is the version of descriptors and changes as JSON, which are kept and sent by
-// other packages, too. JSON's readers skip fields that they do not know: a release whose
-// descriptors have new ones raises it, so that older ones refuse its catalog and its backups.
+// Format is the version of the JSON form of descriptors and changes, which other packages also
+// store and send. JSON decoders skip unknown fields, so a release that adds fields must increment
+// it. Older releases then reject its catalog and its backups.
 const Format = 6
 
-// documentFormat is the version of the documents that this package writes. In the first one
-// each kind had a field, and all of them were whole (see old.go).
+// documentFormat is the version of the documents that this package writes. In format 1, each kind
+// had its own field and every document was a full snapshot (see old.go).
 const documentFormat = 2
 
-// document is a snapshot as JSON, or what makes it of the one before.
+// document is the JSON form of a snapshot, or of its difference from the previous one.
 type document struct {
 	Format  int    `json:"format"`
 	Version uint64 `json:"version"`
 	Schema  uint64 `json:"schema,omitempty"`
-	// After is the version whose snapshot Records change; 0 is none, and they are all.
+	// After is the version to which Records apply. It is 0 for a full snapshot.
 	After   uint64   `json:"after,omitempty"`
 	Records []Record `json:"records"`
 }
@@ -36,17 +36,17 @@ func (s *Snapshot) Append(dst []byte) ([]byte, error) { return new(Sender).Appen
 // that contradicts itself is DataCorrupted.
 func Decode(b []byte) (*Snapshot, error) { return new(Receiver).Decode(b) }
 
-// Sender writes snapshots for one Receiver, which gets all documents in order: the first
-// one is whole, the others say what has changed since the one before. Its zero value is
-// ready. It keeps the last snapshot, and no more however slow the Receiver is.
+// Sender encodes snapshots for one Receiver, which must get all documents in order. The first
+// document is a full snapshot, and each later one holds the changes since the previous one. The
+// zero value is ready to use. A Sender keeps only the last snapshot, however slow the Receiver is.
 type Sender struct {
-	// Public: the Receiver gets no secrets.
+	// Public is true if secrets are withheld from the Receiver.
 	Public bool
 
 	last *Snapshot
 }
 
-// Append appends the document that has s.
+// Append appends the document for snapshot s.
 func (x *Sender) Append(dst []byte, s *Snapshot) ([]byte, error) {
 	d := document{Format: documentFormat, Version: s.Version, Schema: s.Schema, Records: Changes(x.last, s)}
 	if x.last != nil {
@@ -66,9 +66,9 @@ func (x *Sender) Append(dst []byte, s *Snapshot) ([]byte, error) {
 // Receiver reads what a Sender wrote. Its zero value is ready.
 type Receiver struct{ last *Snapshot }
 
-// Decode returns the snapshot that a document has, which shares with the one before what
-// has not changed. Changes of any other snapshot are a ProtocolViolation: whoever gets that
-// begins anew, with a Sender that does, too.
+// Decode returns the snapshot in a document. It shares unchanged data with the previous snapshot. A
+// document that is based on any other version is a ProtocolViolation, after which the caller must
+// start over with a new Sender.
 func (x *Receiver) Decode(b []byte) (*Snapshot, error) {
 	var f struct {
 		Format int `json:"format"`
@@ -112,8 +112,8 @@ func (x *Receiver) Decode(b []byte) (*Snapshot, error) {
 
 func checkShards(shards *[]Shard) error { return CheckShards(*shards) }
 
-// CheckShards reports a shard map that does not cover every vshard exactly once.
-// An empty map is one that was not made yet.
+// CheckShards returns an error unless a shard map covers every vshard exactly once. An empty map is
+// valid, and means that the shards have not been created yet.
 func CheckShards(shards []Shard) error {
 	if len(shards) == 0 {
 		return nil

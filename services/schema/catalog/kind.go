@@ -10,19 +10,19 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// The kinds of records: all that a catalog can have. Snapshots, what is sent and kept of
-// them, and the metadata group go over this table. A kind's name and its keys are for ever.
+// These are the core record kinds. Snapshots, their encoding and the metadata group all work from
+// the table that define fills. A kind's name and key format are stored and must never change.
 var (
 	Collections = define(Kind[Collection]{
 		name: "collection", key: (*Collection).key, id: func(c *Collection) ID { return c.ID }, enter: enterCollection, follow: keepPrevious,
 		header: (*Collection).header, references: (*Collection).references,
 	})
-	// Previous are the descriptors before the current ones: a plan may have been made with them.
+	// Previous holds each collection's previous descriptor, which a plan may still use.
 	Previous = define(Kind[Collection]{name: "previous", key: (*Collection).key})
 	Users    = define(Kind[User]{name: "user", key: func(u *User) string { return u.Name }, id: func(u *User) ID { return u.ID }, public: (*User).public, target: (*User).target})
 	Types    = define(Kind[Type]{name: "type", key: func(t *Type) string { return t.ID.Key() }, header: (*Type).header})
 	Settings = define(Kind[Setting]{name: "setting", key: func(s *Setting) string { return s.Name }, enter: enterSetting})
-	// ShardMap is one record, since shards make sense together only.
+	// ShardMap is a single record, because the shards are only consistent as a whole.
 	ShardMap = define(Kind[[]Shard]{name: "shards", key: func(*[]Shard) string { return "map" }, check: checkShards, enter: enterShards, placement: true})
 	Nodes    = define(Kind[Node]{name: "node", key: func(n *Node) string { return n.Name }, placement: true})
 )
@@ -30,19 +30,20 @@ var (
 // Kind is a kind of records, whose values are *V.
 type Kind[V any] struct {
 	name string
-	key  func(*V) string // never empty for what may be in a catalog
-	// id returns the value's ID, of which there is only one among all kinds; nil: it has none.
+	key  func(*V) string // never empty for a valid record
+	// id returns the value's ID, which is unique across all kinds. It is nil if values have no ID.
 	id func(*V) ID
-	// check reports a value that contradicts itself; nil: there is none.
+	// check validates a decoded value. It may be nil.
 	check func(*V) error
-	// enter keeps what else a snapshot knows by its records; old is nil for a new one, new for
-	// one that goes.
+	// enter maintains the data that a snapshot derives from its records. old is nil for a new
+	// record, and new is nil for a removed one.
 	enter func(b *Builder, old, new *V)
-	// follow puts other records that a change of this one brings about.
+	// follow puts the other records that a change of this one implies.
 	follow func(b *Builder, old, new *V)
-	// public returns a copy without secrets, or the value itself; nil: the kind has none.
+	// public returns a copy without secrets, or the value itself if it has none. It is nil if the
+	// kind has no secrets.
 	public func(*V) *V
-	// placement: statements mean the same whatever becomes of these records.
+	// placement is true if these records do not affect the meaning of statements.
 	placement bool
 
 	// header declares the name, owner and schema of a record. It is nil if records are not entities.
@@ -57,7 +58,7 @@ type Kind[V any] struct {
 	grants func(*V) *[]Grant
 }
 
-// kind is a Kind of whatever type.
+// kind is a Kind of any type.
 type kind interface {
 	decode(key string, value []byte) (any, error)
 	entered(b *Builder, old, new any)
@@ -88,25 +89,26 @@ func define[V any](k Kind[V]) *Kind[V] {
 // KindNames returns the names of all kinds.
 func KindNames() []string { return slices.Sorted(maps.Keys(kinds)) }
 
-// NewKind returns a kind that catalogs do not know: for records that are kept beside them.
+// NewKind returns a kind that is not registered with this package, for records that are stored next
+// to a catalog.
 func NewKind[V any](name string, key func(*V) string) *Kind[V] { return &Kind[V]{name: name, key: key} }
 
-// Name returns what records of the kind have as Kind.
+// Name returns the value of Record.Kind for this kind.
 func (k *Kind[V]) Name() string { return k.name }
 
-// Put returns the record that has v, which must not change any more.
+// Put returns the record that stores v, which must not be modified afterwards.
 func (k *Kind[V]) Put(v *V) Record { return Record{Kind: k.name, Key: k.key(v), Value: v} }
 
-// Drop returns the record by which nothing is under a key any more.
+// Drop returns the record that removes a key.
 func (k *Kind[V]) Drop(key string) Record { return Record{Kind: k.name, Key: key} }
 
-// Get returns what is under a key, nil if nothing is.
+// Get returns the value for a key, or nil if there is none.
 func (k *Kind[V]) Get(s *Snapshot, key string) *V {
 	v, _ := s.tables[k.name].get(key).(*V)
 	return v
 }
 
-// All returns what there is of the kind, by key.
+// All returns all values of the kind, sorted by key.
 func (k *Kind[V]) All(s *Snapshot) []*V {
 	all := k.unsorted(s)
 	slices.SortFunc(all, func(a, b *V) int { return cmp.Compare(k.key(a), k.key(b)) })

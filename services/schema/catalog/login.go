@@ -2,22 +2,22 @@ package catalog
 
 import "net/netip"
 
-// The kinds that say who may log in.
+// These are the record kinds that control logins.
 var (
 	APIKeys = define(Kind[APIKey]{
 		name: "api_key", key: func(k *APIKey) string { return k.Name }, public: (*APIKey).public,
 		target: (*APIKey).target, references: (*APIKey).references, grantsAccess: true,
 	})
 	Denials = define(Kind[Denial]{name: "denial", key: (*Denial).Key, references: (*Denial).references})
-	// LoginRules is one record, since rules make sense together only.
+	// LoginRules is a single record, because the rules are only meaningful as a list.
 	LoginRules = define(Kind[RuleList]{name: "login_rules", key: func(*RuleList) string { return "all" }})
 )
 
-// APIKey logs in as a role. Its times are timestamptz.
+// APIKey is a credential for logging in as a role. Its times are timestamptz values.
 type APIKey struct {
 	Name string `json:"name"`
 	Role ID     `json:"role"`
-	// SCRAM is what is kept of the key, as of a User's password.
+	// SCRAM is the key's verifier, in the same form as User.SCRAM.
 	SCRAM   string `json:"scram"`
 	Created int64  `json:"created"`
 	Expires *int64 `json:"expires,omitempty"` // nil: never
@@ -54,7 +54,7 @@ type Denial struct {
 	Since int64  `json:"since"` // a timestamptz
 }
 
-// Methods is a set of ways to prove who one is. The bits are stored.
+// Methods is a set of authentication methods. The bits are stored.
 type Methods uint8
 
 // The methods.
@@ -65,21 +65,21 @@ const (
 	ByJWT
 )
 
-// LoginRule says how those whom it is for may log in.
+// LoginRule determines how the clients that match it may log in.
 type LoginRule struct {
 	Number int32 `json:"number"`
-	// Users and the members of Groups are whom it is for; without both, everybody. They are names,
-	// which need not be any role's.
+	// The rule matches Users and the members of Groups, or every user if both are empty. The names
+	// need not belong to existing roles.
 	Users  []string `json:"users,omitempty"`
 	Groups []string `json:"groups,omitempty"`
-	// From is empty for anywhere, TLS nil for with and without.
+	// An empty From matches any address. A nil TLS matches connections with and without TLS.
 	From []netip.Prefix `json:"from,omitempty"`
 	TLS  *bool          `json:"tls,omitempty"`
 	// Methods is empty for a rule that rejects.
 	Methods Methods `json:"methods,omitempty"`
 }
 
-// RuleList has all login rules, by Number. The first that fits decides.
+// RuleList holds all login rules, sorted by Number. The first matching rule applies.
 type RuleList struct {
 	// Version is one above that of the list which this one replaces.
 	Version uint64      `json:"version"`

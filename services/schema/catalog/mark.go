@@ -6,9 +6,10 @@ import (
 
 const schemalessMark = "nodedb_schemaless"
 
-// Mark is how a collection that is no plain table tells tools for PostgreSQL what it is: as the
-// name of a check which says that its key is not NULL. They keep that in dumps, PostgreSQL takes
-// it, and a table that is created with it here is such a collection again. Tables have none.
+// Mark returns the dump marker of a collection, or "" for a plain table. The marker is exposed as
+// the name of a check constraint which says that the key is not NULL. PostgreSQL tools keep it in
+// dumps, and PostgreSQL accepts it. NodeDB recreates the same kind of collection from a CREATE
+// TABLE that contains it.
 func (c *Collection) Mark() string {
 	if c.Schemaless {
 		return schemalessMark
@@ -20,7 +21,8 @@ func (c *Collection) Mark() string {
 	return r.mark + r.rules.formatOptions(c)
 }
 
-// SetMark makes a table that is being defined what a Mark says; it is false for other names.
+// SetMark applies a dump marker to a table that is being defined. It returns false if name is not a
+// marker.
 func (c *Collection) SetMark(name string) bool {
 	if name == schemalessMark {
 		c.Schemaless = true

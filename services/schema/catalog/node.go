@@ -18,17 +18,17 @@ const (
 	RoleAll Role = "all"
 )
 
-// NodeState says how far a process takes part.
+// NodeState says whether a process is serving, draining or has left the cluster.
 type NodeState string
 
 const (
 	Serving  NodeState = ""
-	Draining NodeState = "draining" // it is stopping: no new work for it
-	Left     NodeState = "left"     // it has left for good; a newer epoch may return
+	Draining NodeState = "draining" // stopping, and gets no new work
+	Left     NodeState = "left"     // has left; may rejoin with a newer epoch
 )
 
-// Node is a process of the cluster, of any role. Every process is registered
-// before it serves. Whether it is alive is not said here.
+// Node is a process of the cluster, of any role. Every process is registered before it serves
+// requests. The record does not say whether the process is alive.
 type Node struct {
 	Name string `json:"name"`
 	Role Role   `json:"role,omitempty"`
@@ -36,19 +36,20 @@ type Node struct {
 	// QUIC transport: host:port. Empty where it has none.
 	Control   string `json:"control,omitempty"`
 	Transport string `json:"transport,omitempty"`
-	// Epoch counts the starts of the process: an older one is its dead self.
+	// Epoch counts the starts of the process. A lower epoch belongs to an earlier run.
 	Epoch uint64    `json:"epoch,omitempty"`
 	State NodeState `json:"state,omitempty"`
 	// Version is the NodeDB version that the process ran when it last joined.
 	Version string `json:"version,omitempty"`
-	// Decommissioning: an operator wants it empty. It gets no replicas, and those that
-	// it has move to others, in whatever state it is.
+	// Decommissioning is true if an operator has asked to empty the node. It then receives no
+	// replicas, and its replicas move to other nodes, regardless of its State.
 	Decommissioning bool `json:"decommissioning,omitempty"`
-	// Key names the process's public key. A name belongs to the key that had it
-	// first: a process whose directory was wiped is another one. Empty: it has none.
+	// Key identifies the process's public key, and is empty if it has none. A node name belongs to
+	// the first key that used it, so a process whose data directory was wiped counts as a different
+	// node.
 	Key string `json:"key,omitempty"`
-	// Number is from 1 to MaxNodeNumber for the frontends of a cluster, and another for each:
-	// the PIDs of their sessions begin with it.
+	// Number is a unique number from 1 to MaxNodeNumber for each frontend of a cluster. It is the
+	// prefix of the PIDs of the frontend's sessions.
 	Number int `json:"number,omitempty"`
 }
 
@@ -61,8 +62,8 @@ const MaxNodeName = 63
 // Hosts reports whether the process runs the service of that role.
 func (n *Node) Hosts(r Role) bool { return n.Role == r || n.Role == RoleAll }
 
-// Check reports a node that must not be registered. A record of a version that
-// knew names only passes.
+// Check returns an error if the node record is invalid. It accepts a record from an early release
+// that has only a name.
 func (n *Node) Check() error {
 	if err := CheckNodeName(n.Name); err != nil {
 		return err
@@ -91,8 +92,8 @@ func (n *Node) Check() error {
 	return nil
 }
 
-// CheckNodeName reports a name that cannot be a node's: names are part of
-// certificates and of host names, so they have letters, digits, '-', '_' and '.'.
+// CheckNodeName validates a node name. Names appear in certificates and host names, so they may
+// contain only letters, digits, '-', '_' and '.'.
 func CheckNodeName(name string) error {
 	ok := name != "" && len(name) <= MaxNodeName && name[0] != '.' && name[0] != '-'
 	for _, r := range name {

@@ -44,7 +44,7 @@ func TestNodesAreFoundByName(t *testing.T) {
 	}
 }
 
-// What statements see is at the version of the schema, whatever becomes of nodes.
+// A change of nodes or shards does not change the schema version.
 func TestNodesChangeNoSchema(t *testing.T) {
 	s := catalog.Edit(nil).PutUser(&catalog.User{Name: "u"}).Snapshot(5)
 	s = catalog.Edit(s).PutNode(&catalog.Node{Name: "n"}).SetShards(catalog.EvenShards(1, "n")).Snapshot(6)

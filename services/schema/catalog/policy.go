@@ -9,18 +9,19 @@ import (
 type Policy struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"`
-	// Command is the one privilege whose statements it is about; 0: all.
+	// Command is the privilege of the statement type that the policy applies to, or 0 for all
+	// statements.
 	Command     Privileges `json:"command,omitempty"`
 	Restrictive bool       `json:"restrictive,omitempty"`
 	Roles       []ID       `json:"roles"`
-	// Using is about rows that are there, Check about new ones; either may be nil. Each is kept as
-	// the query of the rows that meet it, whose first source is the table.
+	// Using applies to existing rows and Check to new rows. Either may be nil. Each is stored as a
+	// query for the rows that satisfy it, whose first source is the table.
 	Using   *View  `json:"using,omitempty"`
 	Check   *View  `json:"check,omitempty"`
 	Comment string `json:"comment,omitempty"`
 }
 
-// Conditions returns those of Using and Check that there are.
+// Conditions returns those of Using and Check that are not nil.
 func (p *Policy) Conditions() []*View {
 	return slices.DeleteFunc([]*View{p.Using, p.Check}, func(v *View) bool { return v == nil })
 }
@@ -38,7 +39,7 @@ func (c *Collection) PolicyNamed(name string) *Policy {
 	return nil
 }
 
-// securedAs tells whether two descriptors show everybody the same rows.
+// securedAs reports whether two descriptors show the same rows to every role.
 func (c *Collection) securedAs(o *Collection) bool {
 	return c.RowSecurity == o.RowSecurity &&
 		(!c.RowSecurity || c.ForceRowSecurity == o.ForceRowSecurity && c.Owner == o.Owner && reflect.DeepEqual(c.Policies, o.Policies))
@@ -50,7 +51,7 @@ type TablePolicy struct {
 	*Policy
 }
 
-// Policies returns those of all tables of which f is true.
+// Policies returns the policies of all tables for which f is true.
 func (s *Snapshot) Policies(f func(*Policy) bool) (all []TablePolicy) {
 	for _, c := range s.AllCollections() {
 		for i := 0; i < len(c.Policies) && (c.Life == InUse || c.Life == Rewriting); i++ {
@@ -62,7 +63,8 @@ func (s *Snapshot) Policies(f func(*Policy) bool) (all []TablePolicy) {
 	return all
 }
 
-// Without returns the action that takes some roles out of the policy, or drops one that has no other.
+// Without returns the action that removes some roles from the policy, or drops the policy if no
+// role remains.
 func (p *Policy) Without(role func(ID) bool) Action {
 	rest := *p
 	if rest.Roles = slices.DeleteFunc(slices.Clone(p.Roles), role); len(rest.Roles) == 0 {

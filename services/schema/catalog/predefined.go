@@ -10,16 +10,16 @@ const (
 	StatScanTables  ID = 3377
 	SignalBackend   ID = 4200
 	Checkpoint      ID = 4544
-	// DatabaseOwner has one member, who needs no record either: see Snapshot.DatabaseOwner.
+	// DatabaseOwner has one implicit member; see Snapshot.DatabaseOwner.
 	DatabaseOwner ID = 6171
 	ReadAllData   ID = 6181
 	WriteAllData  ID = 6182
-	// OwnAllObjects may do with every relation, schema and type what its owner may. Users of versions
-	// without rights become its members.
+	// OwnAllObjects has the owner's privileges on every relation, schema and type. Users upgraded
+	// from a release without privileges become its members.
 	OwnAllObjects ID = 9100
 )
 
-// OwnAllObjectsName is what OwnAllObjects is called.
+// OwnAllObjectsName is the role name of OwnAllObjects.
 const OwnAllObjectsName = "pg_own_all_objects"
 
 var predefined = []*User{
@@ -41,7 +41,7 @@ var predefinedMemberships = []*Membership{
 	{Member: Monitor, Role: StatScanTables, Grantor: FirstUser},
 }
 
-// Predefined tells whether the role is there without a record.
+// Predefined reports whether the role is built in and has no record.
 func (u *User) Predefined() bool {
 	return slices.ContainsFunc(predefined, func(p *User) bool { return p.ID == u.ID })
 }
@@ -92,7 +92,7 @@ func (s *Snapshot) RoleByID(id ID) *User {
 	return nil
 }
 
-// Memberships returns those among predefined roles, and then those that were granted.
+// Memberships returns the built-in memberships, followed by those that were granted.
 func (s *Snapshot) Memberships() []*Membership {
 	return slices.Concat(predefinedMemberships, Memberships.All(s))
 }
@@ -102,7 +102,8 @@ func (s *Snapshot) HasMemberships(role ID) bool {
 	return slices.ContainsFunc(Memberships.unsorted(s), func(m *Membership) bool { return m.Member == role || m.Role == role })
 }
 
-// OwnerID returns the ID of an owner as descriptors name him. Who is unknown owns nothing.
+// OwnerID returns the ID of the owner that a descriptor names. An unknown name means the first
+// superuser.
 func (s *Snapshot) OwnerID(owner string) ID {
 	if u := s.User(owner); u != nil {
 		return u.ID
@@ -113,5 +114,5 @@ func (s *Snapshot) OwnerID(owner string) ID {
 // DatabaseOwnerSetting is the Setting that names the owner of the database.
 const DatabaseOwnerSetting = "database_owner"
 
-// DatabaseOwner returns who owns the database; empty: the first superuser.
+// DatabaseOwner returns the name of the database's owner. An empty name means the first superuser.
 func (s *Snapshot) DatabaseOwner() string { return s.settings[DatabaseOwnerSetting] }

@@ -8,12 +8,12 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Record says what is in the catalog under a key. Records are made by Kinds.
+// Record is the catalog's value for one kind and key. Use the methods of Kind to create records.
 type Record struct {
 	Kind string `json:"kind"`
 	Key  string `json:"key"`
-	// Value is a pointer to what Kind has, or nil: there is nothing. Of a kind that this
-	// version does not know it is a json.RawMessage, and kept as it is.
+	// Value is a pointer to the kind's type, or nil if the key is removed. For a kind that this
+	// release does not know, it is a json.RawMessage that is preserved unchanged.
 	Value any `json:"value,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// ID returns the ID of what the record has, 0 if it has none.
+// ID returns the ID of the record's value, or 0 if it has none.
 func (r *Record) ID() ID {
 	if k := kinds[r.Kind]; k != nil {
 		return k.idOf(r.Value)
@@ -54,15 +54,15 @@ func (r *Record) ID() ID {
 	return 0
 }
 
-// Places tells that the record says where things are, not what there is: it belongs to this
-// cluster, and statements mean the same without it.
+// Places reports whether the record describes placement and not the schema. Such a record is
+// specific to this cluster and does not affect the meaning of statements.
 func (r *Record) Places() bool {
 	k := kinds[r.Kind]
 	return k != nil && k.places()
 }
 
-// Changes returns the records that make one snapshot of another: those that are gone have
-// no value. Out of nil they are all that there are. They are in order of kind and key.
+// Changes returns the records that turn one snapshot into another, sorted by kind and key. Removed
+// records have no value. If from is nil, it returns all records.
 func Changes(from, to *Snapshot) []Record {
 	if from == nil {
 		from = empty
@@ -91,7 +91,7 @@ func compareRecords(a, b Record) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key))
 }
 
-// same tells that a value is still the one that it was.
+// same reports whether two values are the same pointer, or equal raw JSON.
 func same(old, new any) bool {
 	a, raw := old.(json.RawMessage)
 	b, both := new.(json.RawMessage)
@@ -101,8 +101,8 @@ func same(old, new any) bool {
 	return old == new
 }
 
-// Restore makes the snapshot of that version, and version of the schema, that has these
-// records. Records that cannot be in one catalog are DataCorrupted.
+// Restore builds a snapshot from its records, version and schema version. It fails with
+// DataCorrupted if the records contradict each other.
 func Restore(version, schema uint64, records []Record) (*Snapshot, error) {
 	b := Edit(nil)
 	for _, r := range records {

@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// samples has something of each kind.
+// samples holds one record of each kind.
 var samples = map[string]Record{
 	"collection":  Collections.Put(descriptor(16384, 2, "a")),
 	"previous":    Previous.Put(descriptor(16384, 1, "a")),
@@ -35,7 +35,7 @@ var samples = map[string]Record{
 	"api_key":     APIKeys.Put(&APIKey{Name: "ci", Role: 16393, SCRAM: "s"}),
 	"denial":      Denials.Put(&Denial{Denied: Denied{APIKey: "ci"}, By: "nodedb"}),
 	"login_rules": LoginRules.Put(&RuleList{Version: 1, Rules: []LoginRule{{Number: 1, Methods: ByKey}}}),
-	"unheard of":  {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // of a newer version
+	"unheard of":  {Kind: "unheard of", Key: "k", Value: json.RawMessage(`{"a":[1,2]}`)}, // a kind from a newer release
 }
 
 func descriptor(id ID, version uint32, name string) *Collection {
@@ -46,8 +46,7 @@ func descriptor(id ID, version uint32, name string) *Collection {
 	}
 }
 
-// Whatever kinds there are: a record is the same behind JSON, a snapshot, what is sent of
-// it, and what is restored of its records.
+// A record of every kind survives a round trip through JSON, a snapshot document and Restore.
 func TestEveryKindGoesRound(t *testing.T) {
 	all := Edit(nil)
 	for name := range kinds {
@@ -95,7 +94,7 @@ func TestEveryKindGoesRound(t *testing.T) {
 	}
 	for _, r := range samples {
 		if r.Kind == "collection" {
-			continue // takes its predecessor along
+			continue // Dropping it also drops its previous version.
 		}
 		r.Value = nil
 		next := Edit(sent).Put(r).Snapshot(8)
@@ -120,8 +119,8 @@ func TestTheFirstFormatIsRead(t *testing.T) {
 	}
 }
 
-// Whatever changes, and however many versions are left out: who gets the changes has what
-// who gets the whole has.
+// A receiver of incremental changes ends up with the same catalog as a receiver of a full snapshot,
+// even if versions are skipped.
 func TestChangesAddUp(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var to Sender
@@ -179,8 +178,8 @@ func TestChangesAddUp(t *testing.T) {
 	})
 }
 
-// Changes that do not follow what was there are refused, and nothing becomes of them; a new
-// Sender begins with the whole.
+// Changes that arrive out of order are rejected and have no effect. A new Sender starts with a full
+// snapshot.
 func TestChangesThatDoNotFollowAreRefused(t *testing.T) {
 	var to Sender
 	var docs [][]byte

@@ -1,11 +1,12 @@
 package catalog
 
-// RightsChange is a statement about roles or privileges as it was asked for: package grant says
-// who may ask, and what comes of it. Roles are named. One of the fields behind Database is set.
+// RightsChange is a statement about roles or privileges, as the client requested it. Package grant
+// authorizes it and computes its effect. Roles are identified by name. Exactly one of the fields
+// after Database is set.
 type RightsChange struct {
 	As       string `json:"as"`                 // the current user
 	Session  string `json:"session,omitempty"`  // the session's user
-	Database string `json:"database,omitempty"` // what messages call it
+	Database string `json:"database,omitempty"` // database name for messages
 
 	CreateRole    *CreateRole      `json:"create_role,omitempty"`
 	AlterRole     *AlterRole       `json:"alter_role,omitempty"`
@@ -19,11 +20,11 @@ type RightsChange struct {
 	Reassign      *ReassignOwned   `json:"reassign,omitempty"`
 	// Disown is DROP OWNED without the objects: the roles lose privileges and default privileges.
 	Disown []string `json:"disown,omitempty"`
-	// DatabaseOwner is who gets the database.
+	// DatabaseOwner names the new owner of the database.
 	DatabaseOwner string `json:"database_owner,omitempty"`
 }
 
-// RoleOptions are attributes of a role; nil ones were not named.
+// RoleOptions holds attributes of a role. A nil field was not specified.
 type RoleOptions struct {
 	Superuser   *bool `json:"superuser,omitempty"`
 	Login       *bool `json:"login,omitempty"`
@@ -67,15 +68,15 @@ type CommentOnRole struct {
 	Text string `json:"text"`
 }
 
-// SetForRole sets what a role's sessions begin with. Without a Value it removes that; without a
-// Setting all of them.
+// SetForRole sets a default setting for a role's sessions. A nil Value resets the setting, or all
+// settings if Setting is empty.
 type SetForRole struct {
 	Name    string  `json:"name"`
 	Setting string  `json:"setting,omitempty"`
 	Value   *string `json:"value,omitempty"`
 }
 
-// GrantRoles makes Members members of Roles, or with Revoke ends that.
+// GrantRoles adds Members to Roles, or removes them if Revoke is set.
 type GrantRoles struct {
 	Revoke  bool     `json:"revoke,omitempty"`
 	Roles   []string `json:"roles"`
@@ -84,20 +85,21 @@ type GrantRoles struct {
 	Grantor string   `json:"grantor,omitempty"` // empty: the current user
 }
 
-// EverybodyName is Everybody among names of roles.
+// EverybodyName is the role name that stands for Everybody.
 const EverybodyName = "public"
 
-// Granting is what all statements about privileges say.
+// Granting holds the clauses that all statements about privileges have in common.
 type Granting struct {
 	Revoke     bool       `json:"revoke,omitempty"`
 	Privileges Privileges `json:"privileges,omitempty"`
-	All        bool       `json:"all,omitempty"` // instead: those that each object knows
+	All        bool       `json:"all,omitempty"` // ALL PRIVILEGES; overrides Privileges
 	Grantees   []string   `json:"grantees"`
 	Option     bool       `json:"option,omitempty"` // WITH GRANT OPTION, GRANT OPTION FOR
 	Cascade    bool       `json:"cascade,omitempty"`
 }
 
-// GrantPrivileges is GRANT or REVOKE on objects. Columns has what is said of columns of each, by name.
+// GrantPrivileges is a GRANT or REVOKE on objects. Columns holds the column privileges by column
+// name, and applies to each object.
 type GrantPrivileges struct {
 	Granting
 	Objects []Object              `json:"objects"`

@@ -1,6 +1,6 @@
 package catalog
 
-// User is a role of SQL; with a password, and without NoLogin, somebody can log in as it.
+// User is a SQL role. A client can log in as it with a password unless NoLogin is set.
 type User struct {
 	ID        ID     `json:"id"`
 	Name      string `json:"name"`
@@ -17,7 +17,7 @@ type User struct {
 	Settings []string `json:"settings,omitempty"`
 
 	NoLogin     bool `json:"no_login,omitempty"`
-	NoInherit   bool `json:"no_inherit,omitempty"` // the rights of its roles take SET ROLE
+	NoInherit   bool `json:"no_inherit,omitempty"` // needs SET ROLE to use the privileges of its roles
 	CreateRole  bool `json:"create_role,omitempty"`
 	CreateDB    bool `json:"create_db,omitempty"`
 	Replication bool `json:"replication,omitempty"`
@@ -41,5 +41,5 @@ type Membership struct {
 // Key returns the key of its record.
 func (m *Membership) Key() string { return m.Member.Key() + " " + m.Role.Key() }
 
-// Memberships is their kind.
+// Memberships is the record kind of Membership.
 var Memberships = define(Kind[Membership]{name: "membership", key: (*Membership).Key, references: (*Membership).references, grantsAccess: true})

@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// Schema is a space of names. What lies in it names it: to rename it changes all of those.
+// Schema is a SQL namespace. Its objects refer to it by name, so renaming it changes all of them.
 type Schema struct {
 	ID      ID     `json:"id"`
 	Name    string `json:"name"`
 	Owner   string `json:"owner,omitempty"` // empty: the first superuser
 	Comment string `json:"comment,omitempty"`
-	// PID is that of a temporary schema's session: it tells which frontend has that.
+	// PID is the PID of a temporary schema's session, which also identifies the session's frontend.
 	PID int32 `json:"pid,omitempty"`
-	// Dropped is how a catalog says that it has no PublicSchema, which is there without a record.
+	// Dropped marks PublicSchema as dropped. It is needed because that schema exists without a
+	// record.
 	Dropped bool `json:"dropped,omitempty"`
 }
 
@@ -30,7 +31,7 @@ var public = &Schema{ID: publicID, Name: PublicSchema, Owner: "pg_database_owner
 // DatabaseComment is the Setting that has the comment on the database.
 const DatabaseComment = "database_comment"
 
-// Extension says that a set of built-in functions has names in a schema.
+// Extension records that a set of built-in functions is installed in a schema.
 type Extension struct {
 	ID      ID     `json:"id"`
 	Name    string `json:"name"`
@@ -39,7 +40,7 @@ type Extension struct {
 	Comment string `json:"comment,omitempty"`
 }
 
-// The kinds of both, by name.
+// These are the record kinds of Schema and Extension. Both are keyed by name.
 var (
 	Schemas    = define(Kind[Schema]{name: "schema", key: func(s *Schema) string { return s.Name }, id: func(s *Schema) ID { return s.ID }, header: (*Schema).header})
 	Extensions = define(Kind[Extension]{name: "extension", key: func(e *Extension) string { return e.Name }, id: func(e *Extension) ID { return e.ID }, header: (*Extension).header})
@@ -68,10 +69,11 @@ func (s *Snapshot) Schemas() []*Schema {
 
 const tempPrefix = "pg_temp_"
 
-// IsTemp tells the name of a temporary schema: it belongs to one session, and goes with it.
+// IsTemp reports whether a name is that of a temporary schema, which belongs to one session and is
+// dropped with it.
 func IsTemp(schema string) bool { return strings.HasPrefix(schema, tempPrefix) }
 
-// TempName returns what the temporary schema of a session is called.
+// TempName returns the name of a session's temporary schema.
 func TempName(session [16]byte) string { return string(appendTempName(nil, session)) }
 
 func appendTempName(dst []byte, session [16]byte) []byte {
@@ -79,7 +81,8 @@ func appendTempName(dst []byte, session [16]byte) []byte {
 	return strconv.AppendUint(append(dst, tempPrefix...), n, 10)
 }
 
-// TempSchema returns the temporary schema of a session, nil if it has none. Every statement asks.
+// TempSchema returns the temporary schema of a session, or nil if it has none. It is called for
+// every statement.
 func (s *Snapshot) TempSchema(session [16]byte) *Schema {
 	if t := s.tables[Schemas.name]; t == nil || t.len == 0 {
 		return nil
@@ -88,7 +91,7 @@ func (s *Snapshot) TempSchema(session [16]byte) *Schema {
 	return Schemas.Get(s, string(appendTempName(name[:0], session)))
 }
 
-// OnCommit is what becomes of a temporary table at the end of each transaction.
+// OnCommit is what happens to a temporary table at the end of each transaction.
 type OnCommit string
 
 const (
@@ -97,14 +100,14 @@ const (
 	DropTable    OnCommit = "drop"
 )
 
-// CreateSchema adds a schema. A name that exists is DuplicateSchema, or, with IfNotExists,
-// nothing. A Record drops one that is empty.
+// CreateSchema adds a schema. If the name exists, it fails with DuplicateSchema, or does nothing if
+// IfNotExists is set. An empty schema is dropped with Change.Record.
 type CreateSchema struct {
 	Schema      Schema `json:"schema"`
 	IfNotExists bool   `json:"if_not_exists,omitempty"`
 }
 
-// AlterSchema changes what is set of a schema.
+// AlterSchema changes the attributes of a schema whose fields are set.
 type AlterSchema struct {
 	Name     string  `json:"name"`
 	RenameTo string  `json:"rename_to,omitempty"`

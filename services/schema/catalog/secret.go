@@ -2,7 +2,8 @@ package catalog
 
 import "slices"
 
-// Withheld stands for a secret in the catalog of a process that has no need of it. Nothing proves it.
+// Withheld replaces a secret in the catalog of a process that does not need it. No password matches
+// it.
 const Withheld = "********"
 
 // Public returns the record without its secrets.
@@ -13,7 +14,7 @@ func (r Record) Public() Record {
 	return r
 }
 
-// Secret tells whether the record has a secret, or one that is withheld.
+// Secret reports whether the record contains a secret or a withheld secret.
 func (r Record) Secret() bool { return !same(r.Public().Value, r.Value) }
 
 func (k *Kind[V]) withheld(value any) any {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A verifier is in the user's record, and, while a transaction changes that, in the hold on it.
+// A verifier appears in the user's record and, while a transaction changes that record, in the lock
+// on it.
 func TestSecretsAreWithheld(t *testing.T) {
 	old, now := &User{ID: 20, Name: "ada", SCRAM: "old secret"}, &User{ID: 20, Name: "ada", SCRAM: "new secret"}
 	first := Edit(nil).PutUser(old).PutUser(&User{ID: 21, Name: "group"}).Snapshot(1)

@@ -6,20 +6,21 @@ import (
 	"sync"
 )
 
-// sight is what a snapshot that SeenBy has made knows of drafts.
+// sight holds what a snapshot from SeenBy knows about drafts.
 type sight struct {
 	viewer string
 	others []DraftID
 	held   map[ID]held
 }
 
-// held is a collection that somebody else's draft holds.
+// held describes a collection that another transaction's draft has locked.
 type held struct {
 	by       DraftID
 	readable bool
 }
 
-// sights returns room for what is seen of a snapshot, by DraftID; nil if it has no drafts.
+// sights returns an empty cache for the results of SeenBy, keyed by DraftID. It returns nil if the
+// snapshot has no drafts.
 func sights(s *Snapshot) *sync.Map {
 	if t := s.tables[Drafts.name]; t == nil || t.len == 0 {
 		return nil
@@ -30,8 +31,8 @@ func sights(s *Snapshot) *sync.Map {
 // Committed returns the catalog without what drafts have changed.
 func (s *Snapshot) Committed() *Snapshot { return s.SeenBy(DraftID{}) }
 
-// SeenBy returns the catalog as a transaction sees it: with its own changes, and nobody else's that
-// are not committed. It has the same Version, and no drafts or holds.
+// SeenBy returns the catalog as a transaction sees it: with its own changes, and without the
+// uncommitted changes of others. The result has the same Version, and no drafts or holds.
 func (s *Snapshot) SeenBy(id DraftID) *Snapshot {
 	if s.sights == nil {
 		return s
@@ -64,7 +65,7 @@ func (s *Snapshot) seenBy(id DraftID) *Snapshot {
 			now := s.Collection(was.ID)
 			if in.held[was.ID] = (held{h.Draft, readsAs(now, was)}); in.held[was.ID].readable {
 				same := *was
-				same.Version, r.Value = now.Version, &same // shards take no older one
+				same.Version, r.Value = now.Version, &same // Shards reject older versions.
 			}
 		}
 		b.set(r)
@@ -74,18 +75,19 @@ func (s *Snapshot) seenBy(id DraftID) *Snapshot {
 	return seen
 }
 
-// readsAs tells whether shards answer by one descriptor the reads that were planned with another.
+// readsAs reports whether shards that use descriptor now can correctly serve reads that were
+// planned with descriptor was.
 func readsAs(now, was *Collection) bool {
 	return now != nil && now.Life == InUse && now.Versioned() && now.Name == was.Name && now.Schema == was.Schema &&
 		reflect.DeepEqual(now.Columns, was.Columns) && now.securedAs(was) &&
 		!slices.ContainsFunc(was.Indexes, func(x Index) bool { return now.Index(x.ID) == nil || now.Index(x.ID).State != x.State })
 }
 
-// Viewer tells apart what is seen of one Version: it is the key of the draft whose changes the
-// snapshot has, or empty.
+// Viewer returns the key of the draft whose changes the snapshot includes, or "". It distinguishes
+// snapshots with the same Version.
 func (s *Snapshot) Viewer() string { return s.sight.viewer }
 
-// Unseen returns the drafts whose changes the snapshot lacks. The slice is its own.
+// Unseen returns the drafts whose changes the snapshot lacks. The caller must not modify the slice.
 func (s *Snapshot) Unseen() []DraftID { return s.sight.others }
 
 // Held returns the ErrHeld of the draft for which a reader or writer of a collection has to wait.

@@ -12,12 +12,12 @@ import (
 // Snapshot is the catalog at one version. It is immutable.
 type Snapshot struct {
 	Version uint64
-	// Schema is the last version that changed more than shards and nodes: whoever has
-	// it answers statements as this one does.
+	// Schema is the last version that changed more than shards and nodes. Snapshots with the same
+	// Schema give statements the same meaning.
 	Schema uint64
-	tables map[string]*table[string, any] // what Kinds have, by their names
-	// What follows from the records, kept by Kind.enter.
-	names    *table[[2]string, *Collection] // of those in use, by schema and name
+	tables map[string]*table[string, any] // records by kind name and key
+	// The following fields are derived from the records by Kind.enter.
+	names    *table[[2]string, *Collection] // collections in use, by schema and name
 	shards   []Shard                        // by First
 	settings map[string]string
 	// See SeenBy.
@@ -34,8 +34,7 @@ func (s *Snapshot) Len() int {
 	return n
 }
 
-// Collection returns the current descriptor, of a collection that is not in use
-// as well (see Life); nil if it is gone.
+// Collection returns the current descriptor of a collection in any Life, or nil if there is none.
 func (s *Snapshot) Collection(id ID) *Collection { return Collections.Get(s, id.Key()) }
 
 // Previous returns the descriptor before the current one, nil if there is none.
@@ -58,8 +57,8 @@ func (s *Snapshot) Lookup(schema, name string) *Collection {
 	return s.names.get([2]string{schema, name})
 }
 
-// ErrRewriting tells who names a collection that is being replaced, or an index of
-// one, to wait for a later snapshot.
+// ErrRewriting makes a statement wait for a later snapshot, because it names a collection that is
+// being replaced, or one of its indexes.
 var ErrRewriting = dberr.New(dberr.SchemaChanged, "the table is being rewritten")
 
 // Rewriting returns ErrRewriting if the collection of that name, or the one with
@@ -74,22 +73,22 @@ func (s *Snapshot) Rewriting(schema, name string) error {
 	return nil
 }
 
-// Collections returns the descriptors in use by ID.
+// Collections returns the descriptors that are in use, sorted by ID.
 func (s *Snapshot) Collections() []*Collection {
 	return slices.DeleteFunc(s.AllCollections(), func(c *Collection) bool { return c.Life != InUse })
 }
 
-// AllCollections returns all descriptors by ID, whatever their Life.
+// AllCollections returns all descriptors regardless of their Life, sorted by ID.
 func (s *Snapshot) AllCollections() []*Collection {
 	all := Collections.unsorted(s)
 	slices.SortFunc(all, func(a, b *Collection) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
-// Users returns the roles that were created, by name.
+// Users returns the roles that are not predefined, sorted by name.
 func (s *Snapshot) Users() []*User { return Users.All(s) }
 
-// Shards returns the shard map by vshard. The slice is the snapshot's own.
+// Shards returns the shard map, sorted by vshard. The caller must not modify the slice.
 func (s *Snapshot) Shards() []Shard { return s.shards }
 
 // ShardOf returns the shard that owns a vshard, nil while there is no map.
@@ -105,10 +104,10 @@ func (s *Snapshot) ShardOf(vshard uint16) *Shard {
 // registered.
 func (s *Snapshot) Node(name string) *Node { return Nodes.Get(s, name) }
 
-// Nodes returns the processes of the cluster by name.
+// Nodes returns the processes of the cluster, sorted by name.
 func (s *Snapshot) Nodes() []*Node { return Nodes.All(s) }
 
-// Settings returns all cluster settings. The map is the snapshot's own.
+// Settings returns all cluster settings. The caller must not modify the map.
 func (s *Snapshot) Settings() map[string]string { return s.settings }
 
 // Setting returns a cluster setting.

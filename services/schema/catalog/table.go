@@ -5,11 +5,11 @@ import (
 	"maps"
 )
 
-// parts is how many maps a table has. Of a thousand things a change copies some fifteen.
+// parts is the number of maps in a table. With a thousand entries, a change copies about fifteen.
 const parts = 64
 
-// table is an immutable map. Those that are made of each other share the parts in which
-// they are the same; an empty part is nil.
+// table is an immutable map. Tables that are derived from each other share their unchanged parts.
+// An empty part is nil.
 type table[K comparable, V any] struct {
 	parts [parts]*map[K]V
 	len   int
@@ -43,10 +43,10 @@ func (t *table[K, V]) all(yield func(K, V) bool) {
 	}
 }
 
-// draft is a table that is being made of another one.
+// draft is a copy-on-write table that is being derived from another one.
 type draft[K comparable, V any] struct {
 	table[K, V]
-	own [parts]bool // parts that no other table has
+	own [parts]bool // parts that have already been copied
 }
 
 func edit[K comparable, V any](t *table[K, V]) *draft[K, V] {
@@ -83,8 +83,8 @@ func (d *draft[K, V]) remove(k K) {
 	d.len += len(m)
 }
 
-// differences calls f for each key under which two tables may have different things; what
-// is not there is the zero value.
+// differences calls f for each key whose value may differ between two tables. It passes the zero
+// value for a missing entry.
 func differences[K comparable, V any](from, to *table[K, V], f func(k K, old, new V)) {
 	var none table[K, V]
 	if from == nil {

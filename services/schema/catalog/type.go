@@ -17,8 +17,8 @@ const (
 
 // Type describes a type that a user has defined, or the rows of a table.
 type Type struct {
-	// ID is its OID, which stored values have in them: a restored type keeps it. The next one is
-	// that of its arrays.
+	// ID is the type's OID. Stored values contain it, so a restored type keeps it. The next OID is
+	// that of its array type.
 	ID      ID     `json:"id"`
 	Version uint32 `json:"version"` // raised by every change
 	Schema  string `json:"schema"`
@@ -28,26 +28,27 @@ type Type struct {
 	Form    Form   `json:"form"`
 
 	Labels []Label `json:"labels,omitempty"` // of an enum, in order
-	// Columns are the fields of a composite type. A domain has one, its value, with type, default
-	// and NOT NULL; Checks are over that.
+	// Columns holds the fields of a composite type. A domain has a single column with its base type,
+	// default and NOT NULL, and Checks refers to that column.
 	Columns []Column `json:"columns,omitempty"`
 	Checks  []Check  `json:"checks,omitempty"`
-	// Validating are the columns that a new constraint of a domain will be held against: the change is
-	// SchemaChanged if there are others. Stored types have none.
+	// Validating lists the columns that will be checked against a domain's new constraint. The
+	// change fails with SchemaChanged if other columns use the domain. It is never set in a stored
+	// type.
 	Validating *[]ColumnRef `json:"validating,omitempty"`
 }
 
-// The OIDs of types have ranges of their own, and are made of IDs below MaxTyped.
+// Type OIDs have their own ranges, and are derived from IDs below MaxTyped.
 const (
 	MaxTyped     ID = 1 << 28
 	firstRowType ID = 1 << 29
 	firstType    ID = 1 << 30
 )
 
-// TypeID makes the ID of a type of a new one.
+// TypeID derives a type's OID from a newly allocated ID.
 func TypeID(id ID) ID { return firstType + 4*id }
 
-// Origin is what TypeID has made the type's ID of.
+// Origin returns the ID from which TypeID derived the type's OID.
 func (t *Type) Origin() ID { return (t.ID - firstType) / 4 }
 
 // IsRowType reports whether an OID is that of a table's rows, or of arrays of them.
@@ -86,7 +87,7 @@ func (c *Collection) RowType() *Type {
 	}
 }
 
-// AsTable returns a table with the type's columns and checks, for what binds and shows those.
+// AsTable returns a table with the type's columns and checks, for code that binds or displays them.
 func (t *Type) AsTable() *Collection {
 	return &Collection{ID: t.Relation(), Schema: t.Schema, Name: t.Name, Owner: t.Owner, HiddenKey: true, Columns: t.Columns, Checks: t.Checks}
 }
@@ -157,7 +158,7 @@ func (s *Snapshot) TypeName(ref uint32) string {
 	return ""
 }
 
-// Fields returns those of a composite type.
+// Fields returns the fields of a composite type.
 func (s *Snapshot) Fields(ref uint32) ([]value.Field, bool) {
 	t := s.Type(ID(ref))
 	if t == nil {

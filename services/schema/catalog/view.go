@@ -4,45 +4,47 @@ import "slices"
 
 // View is the query of a view, or of a materialized one, which has rows like a table.
 type View struct {
-	// Query has the names that things had when it was defined. Each item of a FROM has an alias
-	// that no other has, by which its columns are named; $n is the regclass of Sources[n-1].
+	// Query uses the names that objects had when the view was defined. Each FROM item has a unique
+	// alias that qualifies its columns. $n stands for the regclass of Sources[n-1].
 	Query   string       `json:"query"`
 	Sources []ViewSource `json:"sources,omitempty"`
-	// Types are those of users that Query names, by their qualified names there.
+	// Types maps the qualified names of user-defined types in Query to their IDs.
 	Types map[string]ID `json:"types,omitempty"`
-	// Pinned are names that the query's meaning rests on, as those of USING. Within it a column
-	// keeps such a name, and no other one gets it.
+	// Pinned lists the column names on which the query's meaning depends, such as those in USING.
+	// Within the query, a column keeps such a name after a rename, and no other column gets it.
 	Pinned []string `json:"pinned,omitempty"`
-	// Fixed says why rows cannot be written through the view; empty: they can, if they can be
-	// written to Sources[0]. Base then has the column of that for each of the view's, 0 for none.
+	// Fixed is the reason why the view is not updatable. If it is empty, the view is updatable
+	// whenever Sources[0] is. Base then maps each column of the view to a column of that source, or
+	// to 0.
 	Fixed string   `json:"fixed,omitempty"`
 	Base  []uint32 `json:"base,omitempty"`
 	// Options are name=value, as in pg_class.
 	Options []string `json:"options,omitempty"`
-	// Unpopulated: it is materialized WITH NO DATA.
+	// Unpopulated is true for a materialized view WITH NO DATA.
 	Unpopulated bool `json:"unpopulated,omitempty"`
 }
 
 // ViewSource is a place where a view's query names a collection.
 type ViewSource struct {
 	ID    ID     `json:"id"`
-	Alias string `json:"alias,omitempty"` // empty: it is no item of FROM
-	// Unnamed: the alias was not given, and may follow the collection's name.
+	Alias string `json:"alias,omitempty"` // empty if it is not a FROM item
+	// Unnamed is true if the alias was generated, so that it may follow a rename of the collection.
 	Unnamed bool `json:"unnamed,omitempty"`
-	// Keyed: GROUP BY relies on its primary key.
+	// Keyed is true if GROUP BY relies on the collection's primary key.
 	Keyed bool `json:"keyed,omitempty"`
-	// Columns are those that the query uses, Names what it calls these and the pinned ones.
+	// Columns lists the columns that the query uses. Names holds the query's names for them and for
+	// the pinned columns.
 	Columns []uint32          `json:"columns,omitempty"`
 	Names   map[uint32]string `json:"names,omitempty"`
 }
 
-// SetView gives a view another query, or other options; Added are columns behind its others.
+// SetView replaces the query or the options of a view. Added lists the columns to append.
 type SetView struct {
 	View  *View    `json:"view"`
 	Added []Column `json:"added,omitempty"`
 }
 
-// Kind is what messages call the collection.
+// Kind returns the word for the collection in messages.
 func (c *Collection) Kind() string {
 	switch {
 	case c.IsSequence():
@@ -62,7 +64,8 @@ func (v *View) Uses(id ID, column uint32) bool {
 	})
 }
 
-// Following returns v, which may be nil, with another collection in the place of one.
+// Following returns a version of v in which collection from is replaced by collection to. v may be
+// nil.
 func (v *View) Following(from, to ID) *View {
 	if !v.Uses(from, 0) {
 		return v

@@ -8,9 +8,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// VShard returns the virtual shard of a row: xxhash64 over the collection's ID
-// (4 bytes, big-endian) and its encoded partition key, modulo VShards. Every
-// process must agree on it for ever: it says where rows are.
+// VShard returns the virtual shard of a row: xxhash64 over the collection's ID (4 bytes,
+// big-endian) and its encoded partition key, modulo VShards. The function must never change,
+// because it determines where rows are stored.
 func VShard(id ID, partitionKey []byte) uint16 {
 	var d xxhash.Digest
 	d.Reset()
