@@ -18,25 +18,24 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Kind is the kind.
+// Kind implements kind.Kind for btree indexes.
 type Kind struct{}
 
 var _ kind.Kind = Kind{}
 
-// names has hash too: what a hash index finds, this one finds.
+// names includes "hash", because a btree serves every query that a hash index serves.
 var names = []string{"btree", "hash"}
 
-// Names returns what the kind is called.
+// Names returns the names of the access method.
 func (Kind) Names() []string { return names }
 
 //go:embed pg_catalog.txt
 var rows string
 
-// Catalog has PostgreSQL 15's rows.
+// Catalog returns the same pg_catalog rows as PostgreSQL 15 has.
 func (Kind) Catalog() string { return rows }
 
-// classes are the operator classes that may be named. All of them are the one
-// order that the type has.
+// classes lists the accepted operator classes. All of them use the type's only ordering.
 var classes = []string{
 	"text_pattern_ops", "varchar_pattern_ops", "text_ops", "varchar_ops", "int4_ops", "int8_ops", "int2_ops", "numeric_ops",
 	"timestamp_ops", "timestamptz_ops", "date_ops", "uuid_ops", "bool_ops", "float8_ops", "jsonb_ops",
@@ -53,7 +52,7 @@ func (Kind) Define(x *catalog.Index) error {
 		}
 		switch {
 		case !strings.HasSuffix(p.Class, "_pattern_ops"):
-			p.Class = "" // definitions do not name a default
+			p.Class = "" // Index definitions omit a default class.
 		case p.Type.Category() != 'S':
 			return dberr.New(dberr.DatatypeMismatch, "operator class \"%s\" does not accept data type %s", p.Class, value.FormatType(p.Type))
 		}
@@ -65,7 +64,7 @@ func (Kind) Define(x *catalog.Index) error {
 	return nil
 }
 
-// Match takes equalities with leading parts, then a range of the next.
+// Match uses equality conditions on leading parts, followed by a range on the next part.
 func (Kind) Match(x *catalog.Index, q *kind.Query) (kind.Access, bool) {
 	var a kind.Access
 	for a.Equal < len(x.Parts) && q.Conds[a.Equal].Equal {
@@ -82,8 +81,8 @@ func (Kind) Match(x *catalog.Index, q *kind.Query) (kind.Access, bool) {
 	return a, ok
 }
 
-// order tells whether entries whose first parts are equal have the wanted order,
-// or its reverse.
+// order reports whether the index, with its first equal parts fixed, yields the wanted order or its
+// reverse.
 func order(parts []catalog.IndexPart, equal int, keys []kind.Order) (reverse, ok bool) {
 	for i, k := range keys {
 		if k.Part != equal+i {
@@ -99,7 +98,7 @@ func order(parts []catalog.IndexPart, equal int, keys []kind.Order) (reverse, ok
 	return reverse, true
 }
 
-// Entry makes the key of the parts.
+// Entry builds the entry's key from the parts.
 func (Kind) Entry(dst []byte, x *catalog.Index, r *kind.Row) (key, val []byte) {
 	for i, v := range r.Parts {
 		dst = value.AppendKey(dst, v, x.Parts[i].Desc, x.Parts[i].NullsFirst)
@@ -122,7 +121,7 @@ func (Kind) Span(x *catalog.Index, r *kind.Range) (s plan.Span, none bool) {
 	return s, false
 }
 
-// bounded returns the span of a range below the prefix p. NULLs lie outside.
+// bounded returns the span of a range under the key prefix p. The span excludes NULLs.
 func bounded(p []byte, part *catalog.IndexPart, low, high kind.Bound) (s plan.Span, none bool) {
 	enc := func(v value.Value) []byte {
 		return value.AppendKey(slices.Clone(p), v, part.Desc, part.NullsFirst)
