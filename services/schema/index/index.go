@@ -1,9 +1,8 @@
-// Package index knows the kinds of indexes, and computes what an index has of a
-// row: the values of its columns and expressions, and the entry that its kind makes
-// of them. Gateways and storage do so by the same code.
+// Package index lists the kinds of indexes, and computes a row's index entry from the values of the
+// indexed columns and expressions. Gateways and storage use the same code.
 //
-// A kind is a folder beside this file, whose type implements kind.Kind, and a line in
-// kinds.go. Nobody else names one.
+// To add a kind, create a subpackage with a type that implements kind.Kind, and list it in
+// kinds.go. No other code refers to a specific kind.
 package index
 
 import (
@@ -31,14 +30,14 @@ func Of(method string) (kind.Kind, error) {
 	return nil, dberr.New(dberr.FeatureNotSupported, "access method \"%s\" is not supported", method)
 }
 
-// Define checks a new index, and leaves in it only what matters to its kind.
+// Define validates a new index and removes the attributes that its kind ignores.
 func Define(x *catalog.Index) error {
 	k, err := Of(x.Method)
 	if err != nil {
 		return err
 	}
 	if x.Method == Kinds[0].Names()[0] {
-		x.Method = "" // as descriptors have it since before there were others
+		x.Method = "" // Descriptors store the default method as "".
 	}
 	return k.Define(x)
 }
@@ -53,17 +52,17 @@ func Primary(c *catalog.Collection) *catalog.Index {
 	return x
 }
 
-// Index is a descriptor made ready for the rows of its collection. It is immutable.
+// Index is a compiled index descriptor. It is immutable.
 type Index struct {
 	Desc  *catalog.Index
 	kind  kind.Kind
 	parts []part
 	where *exec.Compiled
-	// columns are the positions in a row by column ID, and types theirs, as stored
-	// expressions see them; nil if there are none.
+	// columns and types hold each column's position in a row and its type, indexed by column ID, for
+	// stored expressions. They are nil if the index has no expressions.
 	columns []int
 	types   []value.Type
-	beside  bool // its keys lie in their rows' vshards
+	beside  bool // unique-key entries are in the same vshard as their rows
 }
 
 type part struct {
@@ -134,18 +133,18 @@ func (x *Index) layOut(c *catalog.Collection) {
 	}
 }
 
-// Row is a row of a collection while its entries are made. One Row serves for many,
-// one after another; it belongs to one goroutine.
+// Row holds a row of a collection while its index entries are computed. It can be reused for many
+// rows, by one goroutine.
 type Row struct {
 	vals  []value.Value
 	entry kind.Row
 	byID  value.Batch // vals for stored expressions
-	laid  bool        // byID is made
+	laid  bool        // byID is up to date
 	one   []value.Value
 }
 
-// Set takes a row: the values of all columns in the collection's order, and where it
-// lies. They stay the caller's, and as they are while entries are made.
+// Set sets the current row: the values of all columns in the collection's order, its vshard and its
+// primary key. They are not copied, and must not change while entries are computed.
 func (r *Row) Set(vals []value.Value, vshard uint16, key []byte) {
 	r.vals, r.laid = vals, false
 	r.entry.VShard, r.entry.Key = vshard, key
@@ -170,8 +169,8 @@ func (r *Row) stored(x *Index) *value.Batch {
 	return &r.byID
 }
 
-// Parts returns the values that the index has of a row, good until the next call;
-// ok is false if its predicate leaves the row out.
+// Parts returns the indexed values of a row, which are valid until the next call. ok is false if
+// the index's predicate excludes the row.
 func (x *Index) Parts(c *expr.Ctx, r *Row) (vals []value.Value, ok bool, err error) {
 	if x.where != nil {
 		v, err := x.where.Eval(c, r.stored(x), 0)
@@ -206,9 +205,9 @@ func (x *Index) Entry(dst []byte, c *expr.Ctx, r *Row) (key, val []byte, err err
 	return key, val, nil
 }
 
-// Claim returns the key that a row has in a unique index, and where it is decided whose
-// that is; ok is false where the row has none: its predicate leaves it out, or a part is
-// NULL, of which there may be many.
+// Claim returns a row's key in a unique index, and the vshard of its unique-key entry. ok is false
+// if the row needs no entry, because the predicate excludes it or because a part is NULL and NULLs
+// are distinct.
 func (x *Index) Claim(c *expr.Ctx, r *Row) (vshard uint16, key []byte, ok bool, err error) {
 	vals, ok, err := x.Parts(c, r)
 	if err != nil || !ok {

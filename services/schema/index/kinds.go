@@ -5,8 +5,8 @@ import (
 	"nodedb.internal/services/schema/index/kind"
 )
 
-// Kinds are the kinds of indexes. The first one is the default, and the order that
-// rows have by their primary key.
+// Kinds lists the kinds of indexes. The first is the default, and also defines the order of primary
+// keys.
 var Kinds = []kind.Kind{
 	btree.Kind{},
 }
