@@ -1,9 +1,8 @@
-// Package kind is what an index kind is made of: the interface, and what passes
-// through it.
+// Package kind defines the interface that each kind of index implements, and the types that it
+// uses.
 //
-// The kinds are in the packages beside this one. Package index lists them, and
-// computes the values that they make entries of. A Kind keeps nothing between
-// calls and may be asked by many at once.
+// The implementations are in sibling packages. Package index lists them and computes the values
+// from which they build entries. A Kind is stateless and safe for concurrent use.
 package kind
 
 import (
@@ -12,10 +11,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Kind is a way to keep entries of rows, and to find the rows by them.
+// Kind is an index access method: it builds entries for rows and finds rows through them.
 type Kind interface {
-	// Names are what CREATE INDEX ... USING and pg_am call the access method. The first
-	// one is its own; it stands in for the others.
+	// Names returns the names of the access method in CREATE INDEX ... USING and pg_am. The first is
+	// its own name, and the others are methods that it substitutes for.
 	Names() []string
 	// Catalog has the kind's rows of pg_am, pg_opclass and what belongs to them, in
 	// the form of package pgcatalog's data/rows.txt.
@@ -23,9 +22,9 @@ type Kind interface {
 	// Define checks the types, operator classes and options of a new index, and
 	// removes from it what makes no difference to this kind.
 	Define(x *catalog.Index) error
-	// Match tells how the index serves a query; false if it does not.
+	// Match returns how the index can serve a query, or false if it cannot.
 	Match(x *catalog.Index, q *Query) (Access, bool)
-	// Span returns the entries that an access reads; none tells that there are none.
+	// Span returns the range of entries that an access reads. none is true if the range is empty.
 	Span(x *catalog.Index, r *Range) (s plan.Span, none bool)
 	// Entry appends the key of a row's entry to dst, which ends with the header of
 	// the index. val is what the entry holds: the row's key, by which reads of a
@@ -41,7 +40,7 @@ type Query struct {
 	Order []Order
 }
 
-// Conds tells with what a part of an index is compared.
+// Conds describes the comparisons that a query makes on one part of an index.
 type Conds struct{ Equal, Lower, Upper bool }
 
 // Order is a part that rows are sorted by.
@@ -51,19 +50,19 @@ type Order struct {
 	NotNull          bool // there are no NULLs to be put first or last
 }
 
-// Access is a way to find rows by an index. What it uses of the conditions is
-// fulfilled by all rows that it finds.
+// Access is a way to find rows through an index. Every row that it finds satisfies the conditions
+// that it uses.
 type Access struct {
-	Equal        int  // so many leading parts equal a value each
-	Lower, Upper bool // the part behind them has these bounds
-	Reverse      bool // the wanted order is that from the last entry to the first
+	Equal        int  // number of leading parts that are compared for equality
+	Lower, Upper bool // bounds on the next part
+	Reverse      bool // read the entries backwards
 }
 
 // Range has the values of an Access.
 type Range struct {
 	Equal []value.Value
-	// Bounded tells that the part behind Equal is compared at all, which NULLs never
-	// pass: a bound beyond the part's type bounds nothing else.
+	// Bounded is true if the part after Equal is compared at all, which excludes NULLs. That matters
+	// when a bound is outside the range of the part's type and is therefore left open.
 	Bounded      bool
 	Lower, Upper Bound
 }
@@ -74,15 +73,15 @@ type Bound struct {
 	Inclusive bool
 }
 
-// Row is what an entry is made of.
+// Row is the input from which an entry is built.
 type Row struct {
 	Parts  []value.Value // of the index, in its order
 	VShard uint16
 	Key    []byte // primary key
 }
 
-// AppendPlace appends what tells the entries of equal rows apart, and ends every
-// entry's key: the row's vshard and primary key.
+// AppendPlace appends the row's vshard and primary key. They end every entry's key, and distinguish
+// the entries of rows with equal values.
 func (r *Row) AppendPlace(dst []byte) []byte {
 	return append(append(dst, byte(r.VShard>>8), byte(r.VShard)), r.Key...)
 }
