@@ -2,63 +2,65 @@ package plan
 
 import "nodedb.internal/services/schema/catalog"
 
-// Class says what an operation does, as far as those care who carry it.
+// Class categorizes an operation for the code that routes and admits it.
 type Class uint8
 
 const (
-	// Reads change nothing and lock nothing.
+	// Reads is for operations that change and lock nothing.
 	Reads Class = iota + 1
-	// Locks read rows and lock them.
+	// Locks is for operations that read rows and lock them.
 	Locks
-	// Writes change rows.
+	// Writes is for operations that change rows.
 	Writes
-	// Removes only delete: they go on while the disk is full.
+	// Removes is for operations that only delete. They are allowed while the disk is full.
 	Removes
-	// Maintains the storage of a collection, on behalf of a change of its schema.
+	// Maintains is for operations that maintain a collection's storage during a schema change.
 	Maintains
-	// Ends is what keeps, commits or gives up transactions: it is never refused, since
-	// others wait for what they hold.
+	// Ends is for operations that renew, commit or abort transactions. They are never rejected,
+	// because other transactions wait for their locks.
 	Ends
-	// Asks how a transaction ended. It may have to wait for that.
+	// Asks is for operations that request a transaction's outcome, and may have to wait for it.
 	Asks
 )
 
-// About is what an operation says of itself, so that whoever routes, admits or
-// prepares it need not know which one it is.
+// About describes an operation, so that the code that routes, admits or prepares it does not need
+// to know its type.
 type About struct {
 	Class Class
-	Table Table // that it is about; zero: none
-	// Needs are the privileges on Table of which who asks must have one. An Open operation needs
-	// none: a gateway asks for all its sessions, and checks before one of them gets anything of it.
-	// Beside these only operations that end transactions, or ask for them, are for gateways.
+	Table Table // zero if the operation concerns no table
+	// Needs is the set of privileges on Table of which the requester must have at least one. An Open
+	// operation requires none, because a gateway sends it for all of its sessions and checks
+	// privileges before a session gets any result. Apart from these, gateways may send only the
+	// operations that end transactions or ask about them.
 	Needs catalog.Privileges
 	Open  bool
-	// NeedsAll are privileges of which he must have each.
+	// NeedsAll is the set of privileges that the requester must all have.
 	NeedsAll catalog.Privileges
-	// Engine is the only one that knows the operation; empty: any that has rows.
+	// Engine is the only engine that supports the operation. If it is empty, any engine that stores
+	// rows does.
 	Engine catalog.Engine
-	// Few: it returns so few rows that they need no stream.
+	// Few is true if the result is too small to need a stream.
 	Few bool
-	// AtLeader: no follower can serve it, even if it only reads.
+	// AtLeader is true if a follower cannot serve the operation, even if it only reads.
 	AtLeader bool
 
-	// Source is how it finds and judges rows; nil: otherwise.
+	// Source describes how the operation reads and filters rows, if it has one.
 	Source *Source
-	// Keys are the rows that it looks at, by name.
+	// Keys lists the rows that the operation accesses by key.
 	Keys []Key
-	// Scans: it looks at those that Access finds, from the end on with Reverse.
+	// Scans is true if the operation reads the rows that Access finds, backwards if Reverse is set.
 	Scans   bool
 	Access  Access
 	Reverse bool
 	Top     int64 // see Expand
 
-	// What it does with the rows: Write inserts them, Update changes them.
+	// Write is set if the operation inserts rows, and Update if it updates them.
 	Write     *Write
 	Update    *Update
 	Returning *Returning
 }
 
-// read is what reads say of themselves.
+// read returns the About of a read from this source.
 func (s *Source) read() About {
 	a := About{Class: Reads, Table: s.Table, Needs: toRead, Source: s}
 	if s.Lock != NoLock {
@@ -81,13 +83,13 @@ func (a About) naming(keys []Key) About {
 	return a
 }
 
-// scanning adds that rows are looked for.
+// scanning marks the operation as a scan with the given access.
 func (a About) scanning(x Access) About {
 	a.Scans, a.Access = true, x
 	return a
 }
 
-// behind is the span of what follows a key; nil: of everything.
+// behind returns the Access for all rows after a key, or for all rows if key is empty.
 func behind(key []byte) Access {
 	if len(key) == 0 {
 		return Access{}

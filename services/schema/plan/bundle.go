@@ -1,15 +1,15 @@
 package plan
 
-// Bundle is all that one shard has to do for an INSERT, as one statement: new rows, then
-// Claims, then PointGets that lock parents. It returns no rows; what is affected are the rows
-// that it inserts.
+// Bundle combines all work of an INSERT in one shard into one statement: the new rows, then Claims,
+// then PointGets that lock parent rows. It returns no rows, and reports the inserted rows as
+// affected.
 //
-// It fails with Spreads if a parent is not there, or its rows have more keys than the gateway
-// has seen to. Within a transaction other shards work at the same time, so that it waits for
-// no lock: WouldWait.
+// It fails with Spreads if a parent row is missing, or if the rows have more keys than the gateway
+// has accounted for. Within a transaction, other shards work concurrently, so it fails with
+// WouldWait instead of waiting for a lock.
 type Bundle struct {
 	Ops []Op // at least one, at most MaxBundle
-	// Keys is how many unique keys and parents the rows have, in whatever shard.
+	// Keys is the number of unique keys and parent keys of the rows, across all shards.
 	Keys uint32
 }
 

@@ -5,22 +5,23 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Claim changes whose the keys of unique indexes are. A key that is neither free nor
-// one of the rows' that an item names is a UniqueViolation.
+// Claim creates, moves and removes unique-key entries. It fails with UniqueViolation if a key
+// belongs to a row other than the item's From and To.
 //
-// Entries of a unique index lie beside their rows, in many shards. What decides is the
-// claim: one value a key, under the index's Keys, in the shard that the key hashes to. It
-// holds the Owner. A transaction that writes a row claims its keys as well, and locks
-// them by that, so that of two rows with one key the second waits, and fails.
+// The index entries of a unique index are stored with their rows, in many shards, so they cannot
+// enforce uniqueness. That is the job of the unique-key entry (a claim). There is one per key,
+// stored under the index's Keys in the shard that the key hashes to, and it holds the Owner. A
+// transaction that writes a row also writes and thereby locks these entries. A second row with the
+// same key therefore waits and then fails.
 type Claim struct {
 	Table Table
 	Keys  OwnedKeys
-	// Ask: who has a key that is not to be had is the answer, one row of an Owner (bytea)
-	// for each item, NULL where it was claimed. The key is not locked then.
+	// Ask returns conflicts instead of failing. The result has one row per item: the Owner (bytea)
+	// of a conflicting key, or NULL if the key was claimed. A conflicting key is not locked.
 	Ask bool
 }
 
-// OwnedKeys are keys and whose they are.
+// OwnedKeys is a list of unique keys with their owners.
 type OwnedKeys []OwnedKey
 
 func (k *OwnedKeys) Len() int { return len(*k) }
@@ -28,8 +29,8 @@ func (k *OwnedKeys) At(i int) (uint16, int) {
 	return (*k)[i].VShard, len((*k)[i].Key) + len((*k)[i].From) + len((*k)[i].To)
 }
 
-// OwnedKey is a key of a unique index: it belongs to From, or to nobody, and will be
-// To's; an empty Owner is nobody.
+// OwnedKey is a key of a unique index that passes from row From, if it has an owner, to row To. An
+// empty Owner means no row.
 type OwnedKey struct {
 	Index    catalog.ID
 	VShard   uint16 // of the key
@@ -37,10 +38,10 @@ type OwnedKey struct {
 	From, To Owner
 }
 
-// Owner names a row: its vshard, two bytes, and its primary key.
+// Owner identifies a row by its vshard (two bytes) and its primary key.
 type Owner []byte
 
-// OwnerOf returns a row's name.
+// OwnerOf returns the Owner that identifies a row.
 func OwnerOf(vshard uint16, key []byte) Owner {
 	return append(append(make(Owner, 0, 2+len(key)), byte(vshard>>8), byte(vshard)), key...)
 }
@@ -53,13 +54,14 @@ func (o *Claim) About() About     { return About{Class: Writes, Table: o.Table, 
 func (o *Claim) Items() Items     { return &o.Keys }
 func (o *Claim) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
 
-// BackfillKeys claims, for a unique index that is being built, the keys that rows (To) had
-// at the timestamp At. A key that another row had then is a UniqueViolation.
+// BackfillKeys creates unique-key entries for an index that is being built, for the keys that the
+// rows (To) had at timestamp At. It fails with UniqueViolation if another row had the same key at
+// that time.
 //
-// Whoever gains or loses a key meanwhile writes its claim. So a claim that is newer than At
-// is left as it is, and the answer has a row with the item's To (bytea): that one has to be
-// read again. The same goes for a key that is locked, unless it is the only one: to wait
-// while holding others could end in a deadlock.
+// Concurrent writers maintain the entries of the keys that they add or remove. An entry that is
+// newer than At is therefore left unchanged, and the result has a row with the item's To (bytea),
+// which the caller must read again. A locked key is treated in the same way unless it is the only
+// item, because waiting while holding other locks could deadlock.
 type BackfillKeys struct {
 	Table Table
 	Keys  OwnedKeys
@@ -71,20 +73,21 @@ func (o *BackfillKeys) About() About     { return About{Class: Maintains, Table:
 func (o *BackfillKeys) Items() Items     { return &o.Keys }
 func (o *BackfillKeys) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
 
-// DropKeys removes all claims of a unique index in this shard: of one that is gone.
+// DropKeys removes all unique-key entries of a dropped index from this shard.
 type DropKeys struct{ Keys catalog.ID }
 
 func (*DropKeys) Kind() Kind   { return KindDropKeys }
 func (*DropKeys) About() About { return About{Class: Maintains} }
 
-// ReadClaims reads the keys that a write of a transaction has changed. They follow what
-// it returns, behind a batch without columns: the gateway claims them, when the statement
-// is through, since many may belong to other shards. Index tells what each is:
+// ReadClaims decodes the keys that a transaction's write has changed. They follow the write's
+// result, after a batch without columns. The gateway processes them at the end of the statement,
+// because they may belong to other shards. Index determines the meaning of each item:
 //
-//	a unique index's ID    a key that row From gives up, or row To takes
-//	a foreign key's ID     the key of a parent that a row wants, in the row's types
-//	the primary key's ID   that of a deleted row, to which others may refer
-//	a unique index's Keys  the like, lost by row From; To is a tuple with its new key, if it stays
+//	a unique index's ID    a key that row From releases or row To takes
+//	a foreign key's ID     a parent key that a row refers to, in the row's types
+//	the primary key's ID   the key of a deleted row, to which others may refer
+//	a unique index's Keys  a referenced key that row From has lost; if the row
+//	                       remains, To is a tuple with its new key
 func ReadClaims(b *value.Batch, keys OwnedKeys) OwnedKeys {
 	var row []value.Value
 	for i := range b.N {

@@ -31,7 +31,7 @@ type Row struct {
 // UniqueViolation unless Conflict says otherwise.
 type PointInsert struct{ Write }
 
-// PointUpsert writes one row whatever was there.
+// PointUpsert writes one row, replacing any row with the same key.
 type PointUpsert struct{ Write }
 
 // BatchInsert adds many rows of this shard.
@@ -47,11 +47,11 @@ type Write struct {
 	Returning *Returning
 }
 
-// Conflict is ON CONFLICT on the primary key: with no Set, DO NOTHING. With an Arbiter
-// the one row that is written names, by its key, the row that had its key in that index.
-// If it is gone, or has another, nothing is done and Affected is -1.
-// Expressions see the existing row's Columns, then the proposed row's (EXCLUDED)
-// Columns.
+// Conflict is an ON CONFLICT clause on the primary key. Without Set, it means DO NOTHING. With an
+// Arbiter, the key of the single written row identifies the row that conflicted in that unique
+// index. If that row is gone or its unique key has changed, nothing is done and Affected is -1.
+//
+// Expressions see the existing row's Columns, followed by the proposed row's (EXCLUDED) Columns.
 type Conflict struct {
 	Columns []uint32
 	Set     []Assign
@@ -105,7 +105,7 @@ type Expand struct {
 	Index   catalog.ID // 0: primary key
 	Spans   []Span     // ascending, and not overlapping; none finds no row
 	Reverse bool
-	Top     int64 // rows at most of each span that pass the filter; 0 is all
+	Top     int64 // maximum rows per span after filtering; 0 means all
 }
 
 // Update is what updates have in common: rows of Source that pass its filter get
@@ -154,14 +154,14 @@ type Access struct {
 	Spans []Span
 }
 
-// Truncate removes all rows of the collection in this shard, entries included. Of a
-// collection that is being built (catalog.Building) it does so once a version, which
-// becomes the floor.
+// Truncate removes all rows and index entries of the collection in this shard. For a collection in
+// state catalog.Building, it does so only once per version, and that version becomes the minimum
+// schema version.
 type Truncate struct{ Table Table }
 
-// BackfillIndex adds entries for old rows, from After on, at most Rows of them;
-// it returns one row: the key to go on after (bytea, NULL at the end) and how
-// many rows it saw (int8).
+// BackfillIndex adds index entries for at most Rows existing rows, starting after the key After. It
+// returns one row: the key after which to continue (bytea, NULL at the end) and the number of rows
+// read (int8).
 type BackfillIndex struct {
 	Table Table
 	Index catalog.ID

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Owners reads whose some keys of a unique index are, without a lock: a row of the key and
-// its Owner, both bytea, for each that is claimed.
+// Owners reads unique-key entries without locking them. For each key that has an entry, it returns
+// a row with the key and its Owner, both bytea.
 type Owners struct {
 	Table Table
 	Index catalog.ID
@@ -20,7 +20,7 @@ func (o *Owners) About() About     { return About{Class: Reads, Table: o.Table, 
 func (o *Owners) Items() Items     { return &o.Keys }
 func (o *Owners) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
 
-// SourceOf returns what reads some columns of a table, and yields them in the order given.
+// SourceOf returns a Source that reads the given columns of a table in the given order.
 func SourceOf(c *catalog.Collection, columns []uint32) Source {
 	src := Source{Table: Table{ID: c.ID, Version: c.Version}}
 	src.Columns = slices.Compact(slices.Sorted(slices.Values(columns)))

@@ -1,15 +1,15 @@
 package plan
 
-// Named is an operation on things that it names, each of which has a vshard. It can
-// be cut into operations on some of them.
+// Named is an operation on a list of items, each of which belongs to a vshard. It can be split into
+// operations on subsets of the items.
 type Named interface {
 	Op
 	Items() Items
-	// Only returns the operation on items is, in that order.
+	// Only returns the operation restricted to the items at the indexes is, in that order.
 	Only(is []int) Op
 }
 
-// Items are what an operation names.
+// Items is the list of items of a Named operation.
 type Items interface {
 	Len() int
 	// At returns the vshard of item i, and its size in bytes.
@@ -22,7 +22,7 @@ type Keys []Key
 func (k *Keys) Len() int               { return len(*k) }
 func (k *Keys) At(i int) (uint16, int) { return (*k)[i].VShard, len((*k)[i].Key) }
 
-// Rows are those that an operation brings.
+// Rows is the list of rows that an operation writes.
 type Rows []Row
 
 func (r *Rows) Len() int               { return len(*r) }
@@ -32,7 +32,7 @@ func (r *Rows) At(i int) (uint16, int) { return (*r)[i].VShard, len((*r)[i].Key)
 func (k *Key) Len() int             { return 1 }
 func (k *Key) At(int) (uint16, int) { return k.VShard, len(k.Key) }
 
-// pick returns elements is of s.
+// pick returns the elements of s at the indexes is.
 func pick[S ~[]T, T any](s S, is []int) S {
 	out := make(S, len(is))
 	for i, at := range is {

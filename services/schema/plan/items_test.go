@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What is cut out of an operation is the operation itself, on fewer items.
+// Only returns the same operation with fewer items.
 func TestOnly(t *testing.T) {
 	keys := Keys{{VShard: 1, Key: []byte("a")}, {VShard: 2, Key: []byte("bb")}, {VShard: 3, Key: []byte("ccc")}}
 	rows := Rows{{VShard: 1, Key: []byte("a")}, {VShard: 2, Key: []byte("b"), Tuple: []byte("b")}, {VShard: 3, Key: []byte("c"), Tuple: []byte("cc")}}
@@ -32,7 +32,7 @@ func TestOnly(t *testing.T) {
 	}
 }
 
-// Who carries operations is told of each what it does.
+// Each operation describes its class, its table and whether it scans.
 func TestAbout(t *testing.T) {
 	src := Source{Table: Table{ID: 7, Version: 2}}
 	locking := src

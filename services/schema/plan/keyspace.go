@@ -6,101 +6,106 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// KeyspaceRun carries out a batch of commands (see package keyspace) outside of transactions, in one
-// entry. Its answer is the reply's Data.
-// What is remembered of it is a row of one bytea, or none if the answer is long.
+// KeyspaceRun executes a batch of commands (see package keyspace) outside any transaction, in one
+// log entry. Its result is the reply's Data. For retries, the shard remembers the result as a row
+// with one bytea, or as no row if the result is long.
 type KeyspaceRun struct {
 	Table Table
 	Batch []byte
-	// Rights are those of the user on Table, all of which the request's Needs name one by one.
+	// Rights is the set of the user's privileges on Table. The request's Needs lists each of them.
 	Rights catalog.Privileges
-	// Writes: it has commands that must not be carried out twice. Without that it is a read.
+	// Writes is true if the batch has commands that must not execute twice. Otherwise it is a read.
 	Writes bool
-	// Alone: it is one unit, which may wait for what it needs.
+	// Alone is true if the batch is a single atomic command group, which may wait for the resources
+	// that it needs.
 	Alone bool
 	// First and Last are the shard's vshards.
 	First, Last uint16
 }
 
-// KeyspaceAwait waits until a command that has blocked is worth another try because of one of its keys
-// in the shard, or for some time. It changes nothing; Affected is 1 in the first case.
+// KeyspaceAwait waits until a blocked command should be retried because of one of its keys in the
+// shard, or until a timeout. It changes nothing. Affected is 1 in the first case.
 type KeyspaceAwait struct {
 	Table   Table
 	Command []byte
-	// Since is when its client began to wait, in microseconds: those before it come first.
+	// Since is when the client began to wait, in microseconds. Earlier clients are served first.
 	Since       int64
 	Wait        time.Duration
 	First, Last uint16
 }
 
-// KeyspaceGet reads keys, as far as they are there, and sees what its transaction has stored. It returns
-// the rows that all reads of a keyspace return, one for each piece of a dump, in their order:
+// KeyspaceGet reads the keys that exist, including its transaction's own writes. Like all reads of
+// a keyspace, it returns one row per piece of a key's dump, in order:
 //
 //	key bytea, piece bytea, number int8 (from 0), mark int8, now int8
 //
-// with what keyspace.Mark would answer, and the shard's clock in milliseconds since 1970.
+// mark is the value that keyspace.Mark would return, and now is the shard's clock in milliseconds
+// since 1970.
 type KeyspaceGet struct {
 	Table Table
 	Keys  Keys
 }
 
-// KeyspaceScan reads a shard's keys in the order of their keyspace.Hash, then of their bytes, from behind
-// After on; nil is the beginning. It is no snapshot. With Bare a key has one piece, without anything
-// behind its head. Marks are 0.
+// KeyspaceScan reads a shard's keys, ordered by keyspace.Hash and then by their bytes. It starts
+// after the key After, or at the beginning if that is nil. It does not read a consistent snapshot.
+// With Bare, each key has one piece that contains only the head of its dump. Marks are 0.
 type KeyspaceScan struct {
 	Table Table
 	After []byte
 	Bare  bool
 }
 
-// KeyspaceLend locks keys for a transaction, and reads them. One that is not there has a row without
-// a piece. Commands of others do not get at them until the transaction ends.
+// KeyspaceLend locks and fetches keys for a transaction. A missing key yields a row without a
+// piece. Other clients' commands cannot access the keys until the transaction ends.
 type KeyspaceLend struct {
 	Table Table
 	Keys  Keys
-	// Limit, unless 0, is how many bytes of keys and dumps are of use. The key that would go beyond it is left
-	// as it is, with dberr.ProgramLimitExceeded.
+	// Limit, unless it is 0, is the maximum total size of keys and dumps in bytes. A key that would
+	// exceed it is left untouched, and the error is dberr.ProgramLimitExceeded.
 	Limit int64
 }
 
-// KeyspaceStore writes keys that were lent to its transaction. A Tuple is a dump in one piece; an empty
-// one removes the key.
+// KeyspaceStore writes keys that its transaction has locked with KeyspaceLend. A Tuple is a dump in
+// one piece. An empty Tuple removes the key.
 type KeyspaceStore struct {
 	Table Table
 	Rows  Rows
 }
 
-// Feed is about the messages that the shard of keyspace.Home keeps for a frontend. A feed that it does
-// not have is dberr.UndefinedObject: messages were missed. All but Publish may be repeated.
+// Feed operates on a feed, which is the message queue that the shard of keyspace.Home keeps for a
+// frontend. An unknown feed yields dberr.UndefinedObject, which means that messages were missed.
+// All verbs except FeedPublish are idempotent.
 type Feed struct {
 	Verb FeedVerb
 	ID   uint64
 	Data []byte
-	// Taken counts the bytes of messages that the frontend has got so far.
+	// Taken is the number of message bytes that the frontend has received so far.
 	Taken uint64
 	Wait  time.Duration
-	// Number counts the FeedSubscribes of a feed, from 1: one that comes late does nothing.
+	// Number numbers the FeedSubscribe requests of a feed, starting at 1. A request that arrives
+	// after a later one is ignored.
 	Number uint64
 	// Age is how long ago messages were lost.
 	Age time.Duration
 }
 
-// FeedVerb says what is asked of a feed. Never renumber.
+// FeedVerb selects the operation on a feed. The values must never be renumbered.
 type FeedVerb uint8
 
 const (
-	// FeedOpen makes it. It ends when nothing was taken for ten seconds, or too much waits.
+	// FeedOpen creates the feed. It is closed if it is not read for ten seconds, or if its backlog
+	// grows too large.
 	FeedOpen FeedVerb = iota
 	// FeedSubscribe sets the keyspace.Subscriptions in Data.
 	FeedSubscribe
-	// FeedTake answers, as KeyspaceRun does, with whole messages: as soon as there are some, or after Wait.
+	// FeedTake returns whole messages in the reply's Data, as soon as there are any or after Wait.
 	FeedTake
-	// FeedClose ends it.
+	// FeedClose closes the feed.
 	FeedClose
-	// FeedPublish gives the keyspace.Messages in Data to all feeds that want them; it has no ID. The key
-	// of its request, if that has one, is remembered before.
+	// FeedPublish delivers the keyspace.Messages in Data to all subscribed feeds, and ignores ID. If
+	// the request has an idempotency key, that key is recorded first.
 	FeedPublish
-	// FeedMissed ends all feeds that have the Age, or more; it has no ID.
+	// FeedMissed closes all feeds that are at least Age old, and ignores ID.
 	FeedMissed
 )
 
@@ -138,7 +143,8 @@ func (o *KeyspaceStore) About() About {
 	return aboutKeyspace(Removes, o.Table, toDelete)
 }
 
-// About says that it is asked for all clients of a frontend, which checks who hears what.
+// About requires no privilege, because a frontend sends the operation for all of its clients and
+// checks itself which client may receive which message.
 func (o *Feed) About() About { return About{Class: Asks, Engine: catalog.Keyspace} }
 
 func (o *KeyspaceGet) Items() Items   { return &o.Keys }

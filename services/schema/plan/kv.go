@@ -8,9 +8,8 @@ type KVGet struct {
 	Key   Key
 }
 
-// KVPut sets the value at a key. With NX only where there is none, with XX only
-// where there is one; TTL in milliseconds, 0 is for ever. Affected is 1 if it
-// was set.
+// KVPut sets the value of a key. With NX it does so only if the key is missing, and with XX only if
+// it exists. TTL is in milliseconds, and 0 means no expiry. Affected is 1 if the value was set.
 type KVPut struct {
 	Table  Table
 	Key    Key
@@ -25,8 +24,8 @@ type KVDelete struct {
 	Key   Key
 }
 
-// KVScan reads the keys of a shard in their order, from behind After on: rows of key,
-// value (bytea) and time of expiry (int8, microseconds since 2000; NULL: never).
+// KVScan reads the keys of a shard in order, starting after the key After. Each row has the key,
+// the value (bytea) and the expiry time (int8, in microseconds since 2000, or NULL for none).
 type KVScan struct {
 	Table Table
 	After []byte

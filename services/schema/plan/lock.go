@@ -6,15 +6,16 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// Locking asks the shard of vshard 0 about locks on tables and advisory locks. It returns claims:
-// rows of one bytea, which has some of them (wire.PackClaims).
+// Locking is a request about table locks and advisory locks, sent to the shard of vshard 0. It
+// returns lock requests, packed into rows of one bytea each (see wire.PackClaims).
 type Locking struct {
 	Verb   lock.Verb
 	Claims []lock.Claim
 	IDs    []uint64
-	// Wait is when the answer comes at the latest.
+	// Wait is the longest time that the shard waits before it responds.
 	Wait time.Duration
-	// Txn is the transaction that waits, for those who wait for its rows; Born is its age.
+	// Txn is the waiting transaction, for which others may in turn be waiting on row locks. Born
+	// determines its age.
 	Txn  TxnID
 	Born int64
 }

@@ -2,33 +2,33 @@ package plan
 
 import "nodedb.internal/services/schema/catalog"
 
-// TxnID names one evaluation of a transaction. The zero ID is none.
+// TxnID identifies one attempt of a transaction. The zero ID means no transaction.
 type TxnID [16]byte
 
-// Prepare asks a participant to make what it holds of the transaction durable
-// as intents: all its statements, Statements in number, under these vshards.
+// Prepare asks a participant to make the transaction's buffered writes durable as intents. Anchor
+// is the vshard of the primary shard, which holds the commit record.
 type Prepare struct {
 	Txn        TxnID
 	Anchor     uint16
 	Statements uint32 // how many write statements this shard must have seen
 }
 
-// Decide asks the anchor's shard to record the outcome: committed at Commit, or
-// aborted where Commit is 0. The first outcome wins and is the answer.
+// Decide asks the primary shard to record the outcome: committed at timestamp Commit, or aborted if
+// Commit is 0. The first recorded outcome wins and is returned.
 type Decide struct {
 	Txn          TxnID
 	Anchor       uint16
 	Commit       uint64
-	Participants []uint16 // every vshard with a mark
-	Affected     int64    // of a keyed statement: what is remembered as its answer
+	Participants []uint16 // every vshard with a prepare record
+	Affected     int64    // result to remember for a statement with an idempotency key
 }
 
-// Resolve tells participants an outcome, so that intents become versions at
-// Commit or go (0).
+// Resolve sends outcomes to a participant. Its intents become row versions at the commit timestamp,
+// or are removed if the transaction aborted.
 type Resolve struct {
 	Outcomes []Outcome
-	// Lazy: the answer does not say that they are in the log. They go there with the shard's
-	// next entry; if that is lost the records still tell.
+	// Lazy lets the shard respond before the outcomes are in its log. They are written with its next
+	// entry. If that entry is lost, the commit records still hold the outcomes.
 	Lazy bool
 }
 
@@ -40,29 +40,31 @@ type Outcome struct {
 	Marks  []uint16 // the participant's vshards
 }
 
-// Commit commits a transaction at its anchor's shard, which does not prepare: one entry has
-// what it wrote there, and the record. All other shards have prepared before it is sent.
+// Commit commits a transaction at its primary shard, which needs no Prepare: one log entry holds
+// both its writes and the commit record. It is sent after all other shards have prepared.
 type Commit struct {
 	Txn          TxnID
 	Anchor       uint16
 	Statements   uint32
-	Affected     int64    // of a keyed statement: what is remembered as its answer
-	Participants []uint16 // every vshard with a mark
+	Affected     int64    // result to remember for a statement with an idempotency key
+	Participants []uint16 // every vshard with a prepare record
 }
 
-// Inquire asks the anchor's shard how a transaction ended. With Wait the answer
-// comes when it is decided, else at once, perhaps pending. A request that names another transaction
-// only says that this one waits for it, as long as the request lasts: its answer is a deadlock.
+// Inquire asks the primary shard for a transaction's outcome. With Wait, the shard responds once
+// the outcome is decided. Otherwise it responds immediately, possibly with a pending outcome.
+//
+// A request that names another transaction only registers that this other transaction is waiting
+// for Txn, for as long as the request lasts. A response to it reports a deadlock.
 type Inquire struct {
 	Txn    TxnID
 	Anchor uint16
 	Wait   bool
 }
 
-// Settle asks how a keyed statement ended whose answer was lost: First to Last are
-// the numbers of its evaluations. The answer is the outcome of the one that was
-// carried out here; otherwise it is Aborted, and from then on none of them ever
-// will be.
+// Settle resolves the unknown outcome of a statement with an idempotency key, after its response
+// was lost. First to Last are the sequence numbers of its attempts. If one of them was executed
+// here, its outcome is returned. Otherwise the result is Aborted, and none of them can execute
+// afterwards.
 type Settle struct {
 	Session     [16]byte
 	First, Last uint64
@@ -71,8 +73,8 @@ type Settle struct {
 // Renew keeps a gateway's open transactions alive.
 type Renew struct{ Txns []TxnID }
 
-// Release drops what a transaction holds here before any Prepare: overlay and
-// locks. From is the first statement to forget; 0 forgets all.
+// Release discards a transaction's write buffer and locks in this shard, before any Prepare. From
+// is the first statement to discard, or 0 for all.
 type Release struct {
 	Txn  TxnID
 	From uint32
@@ -81,8 +83,9 @@ type Release struct {
 // Cancel stops the request with that ID at this process.
 type Cancel struct{ Request uint64 }
 
-// Floor raises the schema floor of a collection in this shard: nothing below
-// Version is evaluated or applied afterwards, but for what the request's transaction has written.
+// Floor raises the minimum schema version of a collection in this shard. Afterwards, no operation
+// with a version below Version is evaluated or applied, except the writes of the request's own
+// transaction.
 type Floor struct {
 	Collection catalog.ID
 	Version    uint32

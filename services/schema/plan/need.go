@@ -2,26 +2,31 @@ package plan
 
 import "nodedb.internal/services/schema/catalog"
 
-// Need is a right without which a statement does not run. It is on one of Table, Schema and Function.
+// Need is a privilege that a statement requires. It applies to exactly one of Table, Schema and
+// Function.
 type Need struct {
-	// As is the role that must have it, a view's owner; empty: who runs the statement.
+	// As is the role that must have the privilege, namely a view's owner. If it is empty, the role
+	// that runs the statement must have it.
 	As string
-	// Privileges are those of which one is enough; none: the role must be the owner.
+	// Privileges is a set of which any one is sufficient. If it is empty, the role must be the
+	// owner.
 	Privileges catalog.Privileges
 
 	Table Table // or view, or sequence
-	// Privileges on all these Columns will do, too; with AnyColumn, on one of the table's.
+	// Having the privilege on all of Columns is also sufficient. With AnyColumn, having it on any
+	// column of the table is.
 	Columns   []uint32
 	AnyColumn bool
-	// Policies is a digest of those of the table by which the plan binds the role; 0: it is not bound.
+	// Policies is a digest of the table's policies that the plan applies to the role, or 0 if row
+	// security does not restrict the role.
 	Policies uint64
 
 	Schema   string
 	Function catalog.ID
 }
 
-// Access to rows, as About.Needs has it. An UPDATE or DELETE reads what it changes, and an UPDATE
-// moves a row to a new key by deleting and inserting it.
+// These are the privilege sets for row access in About.Needs. An UPDATE or DELETE reads the rows
+// that it changes, and an UPDATE moves a row to a new key by deleting and inserting it.
 const (
 	toRead   = catalog.SelectRight | toLock
 	toLock   = catalog.UpdateRight | catalog.DeleteRight
@@ -30,7 +35,7 @@ const (
 	toWrite  = toInsert | toDelete | catalog.TruncateRight
 )
 
-// Serves tells whether who has the right may ask for an operation.
+// Serves reports whether this privilege permits an operation.
 func (n *Need) Serves(a *About) bool {
 	return n.Table.ID == a.Table.ID && a.Needs != 0 && (n.Privileges == 0 || n.Privileges&a.Needs != 0)
 }

@@ -1,11 +1,10 @@
-// Package plan holds the operations that a gateway asks of storage: a closed
-// union, one struct an operation, one file an engine.
+// Package plan defines the operations that a gateway sends to storage. They form a closed union,
+// with one struct per operation and one file per engine.
 //
-// Operations carry collection IDs with the descriptor version that they were
-// planned with, encoded keys, and bound expressions; never SQL and never names.
-// Expressions see the columns listed in Source.Columns, in that order, and the
-// request's parameters. Operations are immutable once made and comparable with
-// reflect.DeepEqual in tests.
+// An operation carries collection IDs with the descriptor version that it was planned with, encoded
+// keys, and bound expressions. It never carries SQL or object names. Expressions see the columns
+// listed in Source.Columns, in that order, and the request's parameters. Operations are immutable,
+// and tests can compare them with reflect.DeepEqual.
 package plan
 
 import (
@@ -17,7 +16,7 @@ import (
 // Kind is the stable discriminant of an operation on the wire. Never renumber.
 type Kind uint8
 
-// The discriminants. 13 is not to be used again.
+// These are the operation kinds. The value 13 must not be reused.
 const (
 	KindPointGet      Kind = 1
 	KindPointInsert   Kind = 2
@@ -124,11 +123,11 @@ type Source struct {
 	// Keys are expressions over Columns. Results arrive in order.
 	OrderBy []expr.SortKey
 	Limit   int64 // rows at most that this shard returns; 0 is no limit
-	// Sorted lets a read with a Limit stop early. With OrderBy, rows are met in the order of
-	// so many of its first keys. With Aggregate, any number above 0 says that the rows of a
-	// group are met one after the other: the first Limit groups are returned, whole.
+	// Sorted lets a read with a Limit stop early. With OrderBy, it is the number of leading sort
+	// keys by which the rows are already ordered. With Aggregate, any value above 0 means that the
+	// rows of each group are adjacent, so the first Limit groups are returned complete.
 	Sorted int
-	// Aggregate turns the rows into partial aggregates, one row a group.
+	// Aggregate turns the rows into partial aggregates, one row per group.
 	Aggregate *Aggregate
 	Lock      LockMode
 	LockWait  LockWait

@@ -5,25 +5,25 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// DrawValues takes up to Count values of a sequence for a gateway: one row with the
-// fields of a sequence.Range as int8. Whoever does not get the answer draws again.
+// DrawValues allocates up to Count values of a sequence for a gateway. It returns one row with the
+// fields of a sequence.Range as int8. If the response is lost, the caller allocates again.
 type DrawValues struct {
 	Table   Table
 	Gateway string
 	Count   int64
 }
 
-// ReadSequence reads where a sequence stands: one row of last value (int8), called
-// (bool), epoch and stamp (int8). What Gateway, if named, has of this epoch is good for
-// another sequence.Lease.
+// ReadSequence reads the position of a sequence. It returns one row with the last value (int8),
+// called (bool), epoch and stamp (int8). If Gateway is set, its cached values from this epoch stay
+// valid for another sequence.Lease.
 type ReadSequence struct {
 	Table   Table
 	Gateway string
 }
 
-// SetSequence puts a sequence where Last and Called say, or, with Keep, lets it stand
-// where it does under its new options. It returns when no other gateway uses what it
-// has drawn before.
+// SetSequence sets a sequence's position to Last and Called. With Keep, it keeps the position and
+// applies the sequence's new options. It returns once no other gateway can use values that it
+// allocated earlier.
 type SetSequence struct {
 	Table   Table
 	Gateway string
@@ -32,7 +32,7 @@ type SetSequence struct {
 	Keep    bool
 }
 
-// ReturnValues gives back what is left of the newest range.
+// ReturnValues gives back the unused part of the most recently allocated range.
 type ReturnValues struct {
 	Table Table
 	Rest  sequence.Rest
@@ -52,7 +52,7 @@ func (o *DrawValues) About() About {
 func (o *ReadSequence) About() About {
 	a := About{Class: Reads, Table: o.Table, Open: true, Engine: catalog.Sequence, Few: true}
 	if o.Gateway != "" {
-		a.Class = Locks // who sets the sequence waits for the gateway
+		a.Class = Locks // SetSequence must wait for this gateway's lease.
 	}
 	return a
 }
@@ -73,7 +73,7 @@ func (o *ReadSequence) Only([]int) Op { return o }
 func (o *SetSequence) Only([]int) Op  { return o }
 func (o *ReturnValues) Only([]int) Op { return o }
 
-// itself is a collection that is kept in one place, as the one item of an operation.
+// itself is the single item of an operation on a collection that is stored in one vshard.
 type itself catalog.ID
 
 func (itself) Len() int               { return 1 }

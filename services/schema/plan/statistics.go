@@ -1,23 +1,23 @@
 package plan
 
-// Statistics returns what a shard's leader knows of its rows of a table, as one row: the
-// stamp of the figures (int8), that of the last ones that Analyze made (int8, 0 for none),
-// and a stats.Summary (bytea), which is NULL if its stamp is Have.
+// Statistics returns a shard leader's statistics of a table as one row: their stamp (int8), the
+// stamp of the last Analyze (int8, or 0 if there was none), and a stats.Summary (bytea). The
+// summary is NULL if its stamp equals Have.
 type Statistics struct {
 	Table  Table
 	Effort Effort
 	Have   int64
 }
 
-// Effort says what a shard does before it answers with its statistics.
+// Effort determines how much a shard samples before it returns its statistics.
 type Effort uint8
 
 const (
-	// AsKept glances at the rows only where the shard knows its figures to be far off.
+	// AsKept takes a quick sample only if the shard knows that its statistics are far off.
 	AsKept Effort = iota
-	// Glance does so in any case: who asks has written much.
+	// Glance always takes a quick sample, because the requester has written many rows.
 	Glance
-	// Analyze surveys them.
+	// Analyze takes a full sample.
 	Analyze
 )
 
