@@ -11,25 +11,26 @@ import (
 )
 
 const (
-	maxColumns  = 100 // of a table that have figures
+	maxColumns  = 100 // columns per table that get statistics
 	maxPrefixes = 64
-	maxValue    = 64 // bytes that are kept of one
+	maxValue    = 64 // bytes kept per value
 )
 
-// Collector makes a Summary. It belongs to one goroutine.
+// Collector builds a Summary. It must be used by one goroutine.
 type Collector struct {
 	sum     Summary
-	places  []int   // in a row, of sum.columns
-	parts   [][]int // in sum.columns, of the columns of sum.prefixes
+	places  []int   // position in a row of each of sum.columns
+	parts   [][]int // positions in sum.columns for each of sum.prefixes
 	hashes  []uint64
 	stretch uint32
 	weight  float64
 
-	// Rows are drawn by priority (Duffield, Lund and Thorup 2007), which heeds their weights.
+	// Rows are chosen by priority sampling (Duffield, Lund and Thorup 2007), which accounts for
+	// their weights.
 	rand      *rand.Rand
 	size      int
 	drawn     []drawn
-	threshold float64 // the highest priority that was turned away
+	threshold float64 // the highest priority that was rejected
 }
 
 type drawn struct {
@@ -37,7 +38,8 @@ type drawn struct {
 	weight, priority float64
 }
 
-// NewCollector returns a Collector for rows of a table. Common values and bounds come of size of them.
+// NewCollector returns a Collector for the rows of a table. It derives common values and histogram
+// bounds from a sample of size rows.
 func NewCollector(t *catalog.Collection, size int, r *rand.Rand) *Collector {
 	c := &Collector{rand: r, size: size}
 	for i := range t.Columns {
@@ -57,7 +59,7 @@ func NewCollector(t *catalog.Collection, size int, r *rand.Rand) *Collector {
 	return c
 }
 
-// index has the prefixes of an index counted, up to its first expression.
+// index registers the key prefixes of an index for counting, up to its first expression.
 func (c *Collector) index(index catalog.ID, ids []uint32) {
 	var parts []int
 	for _, id := range ids {
@@ -71,13 +73,14 @@ func (c *Collector) index(index catalog.ID, ids []uint32) {
 	}
 }
 
-// Stretch begins rows that are neighbours, each of which stands for weight rows.
+// Stretch starts a run of adjacent rows, each of which represents weight rows of the table.
 func (c *Collector) Stretch(weight float64) {
 	c.stretch++
 	c.weight = weight
 }
 
-// Add takes a row of the stretch, with all columns of the table. It keeps none of its memory.
+// Add adds a row of the current stretch, with all columns of the table. It does not retain the
+// row's memory.
 func (c *Collector) Add(row []value.Value, bytes int) {
 	c.sum.seen++
 	c.sum.Rows += c.weight
@@ -111,9 +114,10 @@ func (c *Collector) Add(row []value.Value, bytes int) {
 	}
 }
 
-// shorten returns of a long string its beginning, still longer than maxValue; of another long value NULL.
+// shorten truncates a long string to a prefix that is still longer than maxValue. It returns NULL
+// for any other long value.
 func shorten(v value.Value) value.Value {
-	const cut = maxValue + 4 // a character more
+	const cut = maxValue + 4 // room for one more character
 	switch s := v.Str(); {
 	case len(s) <= cut:
 		return v
@@ -125,12 +129,12 @@ func shorten(v value.Value) value.Value {
 	return value.Value{}
 }
 
-// Summary ends the collecting.
+// Summary finishes the collection and returns the result.
 func (c *Collector) Summary() *Summary {
 	sum := c.sum
 	hits := uint32(1)
 	if c.threshold == 0 && sum.Whole() {
-		hits = sureHits // nothing is left to chance
+		hits = sureHits // The sample contains every row.
 	}
 	var all float64
 	for _, d := range c.drawn {

@@ -7,14 +7,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Column is the figures of a column. Shares are of all rows of the table.
+// Column holds the statistics of a column. A share is a fraction of all rows of the table.
 type Column struct {
 	Nulls    float64 // a share
 	Distinct float64 // a count, without NULL
 
-	steps []step  // ascending: common values, and bounds between which the others lie
+	steps []step  // common values and histogram bounds, ascending
 	other float64 // the share of a value that is not common
-	edge  float64 // the share that is taken to lie beyond the steps, at either end: keys grow
+	edge  float64 // assumed share beyond either end of the steps, because keys grow
 }
 
 // step is a value that occurs.
@@ -57,12 +57,12 @@ func (c *Column) find(v value.Value) (int, bool) {
 	return slices.BinarySearchFunc(c.steps, v, func(s step, v value.Value) int { return value.Compare(s.v, v) })
 }
 
-// compares reports whether v has a place among the steps.
+// compares reports whether v can be compared with the steps.
 func (c *Column) compares(v value.Value) bool {
 	return len(c.steps) > 0 && family(c.steps[0].v.Kind()) == family(v.Kind())
 }
 
-// family is the same for kinds of one representation.
+// family maps kinds with the same representation to one kind.
 func family(k value.Kind) value.Kind {
 	switch k {
 	case value.Int2, value.Int4:
@@ -77,7 +77,7 @@ func family(k value.Kind) value.Kind {
 	return k
 }
 
-// between tells how far v is on the way from low to high, from 0 to 1.
+// between returns the relative position of v between low and high, from 0 to 1.
 func between(low, v, high value.Value) float64 {
 	a, b := low.Str(), high.Str()
 	same := 0
@@ -92,7 +92,8 @@ func between(low, v, high value.Value) float64 {
 	return min(max(f, 0), 1)
 }
 
-// position puts a value on a line, a string without its first bytes; NaN if there is no such line.
+// position maps a value to a number for interpolation, ignoring the first skip bytes of a string.
+// It returns NaN if the type has no such mapping.
 func position(v value.Value, skip int) float64 {
 	switch k := family(v.Kind()); {
 	case k == value.Float8:

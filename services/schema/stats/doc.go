@@ -1,11 +1,11 @@
-// Package stats says what is in a table, for the planner's estimates.
+// Package stats computes table statistics for the planner's estimates.
 //
-// A shard shows its rows, or a sample of them, to a Collector, which makes a Summary.
-// Merge makes a Table of the summaries of all shards. Summaries and Tables are
-// immutable and safe for concurrent use.
+// A shard passes its rows, or a sample of them, to a Collector, which produces a Summary. Merge
+// combines the summaries of all shards into a Table. Summaries and Tables are immutable and safe
+// for concurrent use.
 //
-// A Summary travels, and is never stored. Counts are uvarints, weights float64 and
-// hashes uint32, both big endian, values are those of value.AppendValue:
+// A Summary is sent over the network, but never stored. Counts are uvarints. Weights are float64
+// and hashes are uint32, both big-endian. Values are encoded by value.AppendValue:
 //
 //	summary  1 rows(weight) bytes(weight) seen n column... n prefix...
 //	column   id nulls(weight) sketch n (value weight hits)...

@@ -1,6 +1,6 @@
 package stats
 
-// pool is what the shards that know a column or a prefix say of it together.
+// pool accumulates the shards' statistics of one column or index prefix.
 type pool struct {
 	rows, seen, nulls float64
 	sketch            sketch
@@ -19,8 +19,8 @@ func poolOf[K comparable](pools map[K]*pool, key K, s *Summary, values sketch) *
 	return p
 }
 
-// Merge makes a table's figures of those of shards, which own a share of all keys. The others
-// are taken to be like them.
+// Merge combines the summaries of some shards into the statistics of a table. share is the fraction
+// of all keys that these shards own. The other shards are assumed to be similar.
 func Merge(shards []*Summary, share float64) *Table {
 	t := &Table{columns: map[uint32]*Column{}, prefixes: map[prefix]float64{}}
 	columns, prefixes := map[uint32]*pool{}, map[prefix]*pool{}
@@ -34,7 +34,8 @@ func Merge(shards []*Summary, share float64) *Table {
 			p := poolOf(columns, c.id, s, c.sketch)
 			p.nulls += c.nulls
 			for _, x := range c.points {
-				// Shards may have looked before and after a change of the column's type.
+				// Some shards may have sampled before a change of the column's type, and others after
+				// it.
 				if len(p.points) == 0 || p.points[0].v.Type() == x.v.Type() {
 					p.points = append(p.points, x)
 				}
@@ -53,7 +54,7 @@ func Merge(shards []*Summary, share float64) *Table {
 	return t
 }
 
-// column makes the figures of a column of a table with so many rows.
+// column computes the statistics of a column in a table with the given number of rows.
 func (p *pool) column(rows float64) *Column {
 	c := &Column{Nulls: min(p.nulls/p.rows, 1)}
 	all := 1 - c.Nulls
@@ -63,7 +64,7 @@ func (p *pool) column(rows float64) *Column {
 	for _, x := range points {
 		sum += x.rows
 	}
-	// Where most values were too long to be kept, the points say nothing of those.
+	// If most values were too long to keep, the points do not represent them.
 	scale := 1 / p.rows
 	if sum > p.rows*all/2 {
 		scale = all / sum

@@ -10,23 +10,23 @@ import (
 const (
 	maxCommon = 32
 	maxBounds = 64
-	maxPoints = maxCommon + maxBounds + 3 // with the least, the greatest, and one that rounding adds
+	maxPoints = maxCommon + maxBounds + 3 // plus the minimum, the maximum, and one from rounding
 
-	// sureHits is how often a sample must have a value for its share to be believed.
+	// sureHits is how often a value must occur in a sample for its share to be trusted.
 	sureHits = 8
 )
 
-// point is a value that stands for rows.
+// point is a value that represents a number of rows.
 type point struct {
 	v    value.Value
 	rows float64
-	// hits is how often samples had it; then all the rows have it. 0: it is a bound, and
-	// they lie around it.
+	// hits is how often the value occurred in samples, in which case all of the rows have this
+	// value. If it is 0, the point is a histogram bound and the rows have nearby values.
 	hits uint32
 }
 
-// condense sorts points and makes at most maxPoints of them: the most common values, as far as
-// they have so many hits, and bounds that stand for equal numbers of the other rows.
+// condense sorts points and reduces them to at most maxPoints: the most common values that have at
+// least the given hits, and histogram bounds that each represent the same number of other rows.
 func condense(points []point, hits uint32) []point {
 	points = fold(points)
 	var common []*point
@@ -64,7 +64,7 @@ func condense(points []point, hits uint32) []point {
 	return out
 }
 
-// fold sorts points, and makes one of those with equal values.
+// fold sorts points and merges those with equal values.
 func fold(points []point) []point {
 	slices.SortFunc(points, func(a, b point) int { return value.Compare(a.v, b.v) })
 	out := points[:0]

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// sketchSize makes a count exact below it, and good to about 6 % above.
+// sketchSize is the number of hashes in a sketch. Smaller counts are exact, and larger ones have an
+// error of about 6%.
 const sketchSize = 256
 
 // sketch counts distinct values by the smallest of their hashes, ascending (Bar-Yossef and
@@ -14,8 +15,8 @@ type sketch []mark
 
 type mark struct {
 	hash      uint32
-	stretches uint32 // in how many the value was seen
-	last      uint32 // of them, while a Collector counts
+	stretches uint32 // number of stretches that contained the value
+	last      uint32 // the last such stretch, used during collection
 }
 
 // at returns the mark of a hash; nil if it is not among the smallest.
@@ -45,9 +46,10 @@ func (s *sketch) unite(other sketch) {
 	}
 }
 
-// distinct estimates the values in so many rows, of which a share was seen. Those that were
-// seen once tell of the unseen (Haas and Stokes 1998, the first-order jackknife). Once is in
-// one stretch, as neighbours are alike (Chaudhuri, Das and Srivastava 2004).
+// distinct estimates the number of distinct values in rows rows, of which the fraction seen was
+// sampled. Values that were seen only once indicate how many were missed (Haas and Stokes 1998, the
+// first-order jackknife). "Once" means in one stretch, because adjacent rows are correlated
+// (Chaudhuri, Das and Srivastava 2004).
 func (s sketch) distinct(rows, seen float64) float64 {
 	if len(s) == 0 {
 		return 0

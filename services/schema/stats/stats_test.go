@@ -14,8 +14,8 @@ import (
 
 func number(n int) value.Value { return value.NewInt(value.Int8, int64(n)) }
 
-// orders returns the summaries of four shards, as they arrive. The columns are a key; a customer
-// of three orders; the customer's region; a state that is skewed; a long note that is mostly NULL.
+// orders returns the decoded summaries of four shards. The columns are a key, a customer with three
+// orders, the customer's region, a skewed state, and a long note that is mostly NULL.
 func orders(t testing.TB, rows int) (shards []*Summary) {
 	table := &catalog.Collection{PrimaryKey: []uint32{1}, Indexes: []catalog.Index{
 		{ID: 9, Parts: []catalog.IndexPart{{Column: 3}, {Column: 2}, {}}},

@@ -11,12 +11,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Summary is the figures of a table's rows in one shard.
+// Summary holds the statistics of a table's rows in one shard.
 type Summary struct {
 	Rows float64
 
 	bytes    float64
-	seen     uint64 // rows that were looked at
+	seen     uint64 // number of sampled rows
 	columns  []columnSummary
 	prefixes []prefixSummary
 }
@@ -33,12 +33,12 @@ type prefixSummary struct {
 	sketch sketch
 }
 
-// Whole reports whether every row was looked at.
+// Whole reports whether the sample included every row.
 func (s *Summary) Whole() bool { return float64(s.seen) == s.Rows }
 
 const format = 1
 
-// Append appends the form in which a Summary travels.
+// Append appends the wire encoding of the Summary.
 func (s *Summary) Append(dst []byte) []byte {
 	dst = appendWeight(appendWeight(append(dst, format), s.Rows), s.bytes)
 	dst = appendCount(appendCount(dst, s.seen), len(s.columns))
@@ -72,7 +72,7 @@ func appendWeight(dst []byte, f float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, math.Float64bits(f))
 }
 
-// Decode reads what Append wrote. The Summary has memory of its own.
+// Decode decodes the output of Append. The Summary does not refer to b.
 func Decode(b []byte) (*Summary, error) {
 	r := &reader{bytereader.New(b)}
 	r.require(r.Byte() == format)

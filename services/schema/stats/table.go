@@ -2,12 +2,12 @@ package stats
 
 import "nodedb.internal/services/schema/catalog"
 
-// Table is the figures of a whole table.
+// Table holds the statistics of a whole table.
 type Table struct {
 	Rows, Bytes float64
 
 	columns  map[uint32]*Column
-	prefixes map[prefix]float64 // how many distinct ones there are
+	prefixes map[prefix]float64 // number of distinct values of each prefix
 }
 
 // prefix names the first parts of an index.
@@ -16,7 +16,7 @@ type prefix struct {
 	parts int
 }
 
-// Column returns the figures of a column; nil if there are none, or t is nil.
+// Column returns the statistics of a column. It returns nil if there are none or t is nil.
 func (t *Table) Column(id uint32) *Column {
 	if t == nil {
 		return nil
