@@ -1,6 +1,6 @@
-// Package usertype finds where a catalog uses the types that users have defined. Nothing records
-// that: it is read from columns and stored expressions, by whoever drops a type, checks a
-// descriptor or fills pg_depend.
+// Package usertype finds the uses of user-defined types in a catalog. The catalog does not record
+// them, so they are derived from columns and stored expressions when a type is dropped, a
+// descriptor is validated or pg_depend is filled.
 package usertype
 
 import (
@@ -15,12 +15,12 @@ import (
 // Index or Policy is the query of a view.
 type Use struct {
 	Of    catalog.ID // the type
-	Array bool       // arrays of it
+	Array bool       // the use is of the type's array type
 
-	Table   *catalog.Collection // of a Type its AsTable
+	Table   *catalog.Collection // for a Type, the result of its AsTable
 	Type    *catalog.Type       // nil for a collection
 	Column  *catalog.Column
-	Default bool // the Column's default does, not the column
+	Default bool // the use is in the Column's default
 	Check   *catalog.Check
 	Index   *catalog.Index
 	Policy  *catalog.Policy
@@ -51,7 +51,7 @@ func Of(s *catalog.Snapshot, id catalog.ID) []Use {
 // Column is a column whose rows have values of a type.
 type Column struct {
 	Use
-	Within bool // in arrays or composite values
+	Within bool // nested in arrays or composite values
 }
 
 // Ref names the column.
@@ -59,7 +59,8 @@ func (c *Column) Ref() catalog.ColumnRef {
 	return catalog.ColumnRef{Collection: c.Table.ID, Column: c.Column.ID}
 }
 
-// Columns returns where values of a type are stored, as those of other types too.
+// Columns returns the table columns that store values of a type, including values nested in other
+// types.
 func Columns(s *catalog.Snapshot, id catalog.ID) (all []Column) {
 	uses, within := All(s), map[catalog.ID]bool{id: false}
 	for todo := []catalog.ID{id}; len(todo) > 0; todo = todo[1:] {
@@ -69,7 +70,7 @@ func Columns(s *catalog.Snapshot, id catalog.ID) (all []Column) {
 			}
 			declared, _ := catalog.ElemOID(u.Column.TypeOID())
 			switch part := within[u.Of] || u.Array; {
-			case declared != u.Of: // only what generates it has the type
+			case declared != u.Of: // Only the generation expression uses the type.
 			case u.Type == nil:
 				all = append(all, Column{u, part})
 			default:
