@@ -1,5 +1,6 @@
-// Package api carries out requests at this storage process: it finds the shard,
-// bounds what is under way, and asks other shards on behalf of ours.
+// Package api executes requests in a storage process. It routes each request to its shard, limits
+// the number of concurrent requests, and sends requests to other shards on behalf of the local
+// ones.
 package api
 
 import (
@@ -23,7 +24,7 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// API is the process's rpcclient.Storage. It is safe for concurrent use.
+// API implements rpcclient.Storage for the process. It is safe for concurrent use.
 type API struct {
 	// LeaderTimeout is how long a request to another shard waits for that shard to have a
 	// leader. Zero means no limit. It must not change after the first request.
@@ -33,10 +34,10 @@ type API struct {
 	directory rpcclient.Directory
 	catalog   *catalog.Follower
 	max       int64
-	full      atomic.Uint64 // requests that were refused
+	full      atomic.Uint64 // number of requests rejected as overload
 	running   atomic.Int64
-	requests  sync.WaitGroup  // all of them; none begins once closed is set
-	ctx       context.Context // ends with Close
+	requests  sync.WaitGroup  // all running requests; none starts once closed is set
+	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 	// interrupted returns an error once Close has begun. It is a field so that requests share one closure.
 	interrupted func() error
@@ -55,8 +56,8 @@ var (
 	_ shard.Peers       = (*API)(nil)
 )
 
-// New returns an API without shards that runs at most max requests at once, beside those
-// that wait for row locks: who holds one must get through.
+// New returns an API without shards that runs at most max requests at once. Requests that wait for
+// row locks do not count, so that they cannot crowd out the lock holders.
 func New(node string, d rpcclient.Directory, c *catalog.Follower, max int) *API {
 	a := &API{node: node, directory: d, catalog: c, max: int64(max), board: locktable.NewBoard(), shards: map[uint32]*shard.Shard{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
@@ -69,8 +70,8 @@ func New(node string, d rpcclient.Directory, c *catalog.Follower, max int) *API 
 	return a
 }
 
-// Add makes a shard reachable. It is too late after Close, which ends only those that
-// it knows.
+// Add makes a shard reachable. It fails after Close, which stops only the shards that were added
+// before.
 func (a *API) Add(s *shard.Shard) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,11 +82,11 @@ func (a *API) Add(s *shard.Shard) error {
 	return nil
 }
 
-// Opened says that every replica which this process has left is among its shards. Until
-// then nobody is told that one is not here: a group may count on what it knows.
+// Opened declares that all replicas stored on this node have been added. Until then, the API does
+// not report a replica as absent, because its Raft group may still depend on it.
 func (a *API) Opened() { a.whole.Store(true) }
 
-// Remove makes a shard unreachable, which is closed next.
+// Remove makes a shard unreachable. The caller closes it afterwards.
 func (a *API) Remove(id uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -103,7 +104,7 @@ func (a *API) Shards() []*shard.Shard {
 	return all
 }
 
-// Queues registers what waits here and in the shards.
+// Queues registers metrics for the queues of the API and its shards.
 func (a *API) Queues(r prometheus.Registerer, m *shard.Metrics) {
 	sum := func(f func(*shard.Shard) int64) func() int64 {
 		return func() (n int64) {
@@ -121,8 +122,8 @@ func (a *API) Queues(r prometheus.Registerer, m *shard.Metrics) {
 	telemetry.Queue(r, "storage_lock_waits", m.Waiting.Load, nil)
 }
 
-// Close stops the shards, and waits for the requests under way: what they read
-// must not be closed under them.
+// Close stops the shards and waits for running requests, so that the store is not closed while they
+// read it.
 func (a *API) Close(ctx context.Context) error {
 	a.mu.Lock()
 	a.closed = true
@@ -153,7 +154,7 @@ func (a *API) Close(ctx context.Context) error {
 	return err
 }
 
-// Execute carries out req at its shard.
+// Execute executes req on its shard.
 func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
 	s, err := a.enter(req.Shard)
 	if err != nil {
@@ -199,12 +200,12 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	return reply, err
 }
 
-// electionPatience is how long a request waits for its shard to have a leader: longer
-// than it takes to hand over the lead.
+// electionPatience is how long a request waits for its shard to elect a leader. It is longer than a
+// leadership transfer takes.
 const electionPatience = 500 * time.Millisecond
 
-// enter notes that a request to a shard has begun; requests.Done must follow. A
-// shard that is not here is nil.
+// enter registers a request and returns its shard, or nil if the shard is not hosted here. Unless
+// it fails, the caller must call requests.Done.
 func (a *API) enter(id uint32) (*shard.Shard, error) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -215,7 +216,7 @@ func (a *API) enter(id uint32) (*shard.Shard, error) {
 	return a.shards[id], nil
 }
 
-// together finds the shards of a read.
+// together returns the shards of a multi-shard read.
 func (a *API) together(parts []wire.ReadPart) ([]*shard.Shard, error) {
 	shards := make([]*shard.Shard, len(parts))
 	a.mu.RLock()
@@ -234,7 +235,8 @@ func errDraining() error {
 	return dberr.New(dberr.Draining, "the storage process is shutting down")
 }
 
-// reserved tells which operations are never refused: they end what others hold.
+// reserved reports whether an operation is exempt from the request limit, because it releases locks
+// that other requests wait for.
 func reserved(op plan.Op) bool {
 	c := op.About().Class
 	return c == plan.Ends || c == plan.Asks

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Close waits for a read whose rows are being taken, so that the state is not
-// closed under it, and the read ends instead of going on.
+// Close waits for a read whose rows are being consumed, so that the store is not closed during the
+// read. The read then fails instead of continuing.
 func TestCloseWaitsForReads(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	rows := n.wideRows(3000)
@@ -41,7 +41,7 @@ func TestCloseWaitsForReads(t *testing.T) {
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
-		n.stop() // reports what is still open
+		n.stop() // This reports anything that is still open.
 	}()
 	<-n.api.ctx.Done()
 	select {

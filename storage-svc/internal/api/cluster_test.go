@@ -34,8 +34,8 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// cluster is several storage processes in one, which share their shards, over a
-// network that can be cut, each on a disk that forgets what was not synced.
+// cluster simulates several storage processes that replicate the same shards. Its network can be
+// partitioned, and its disks lose unsynced data in a crash.
 type cluster struct {
 	t      testing.TB
 	names  []string
@@ -43,10 +43,10 @@ type cluster struct {
 	snap   *catalog.Snapshot
 	oracle *oracle
 	tune   func(*shard.Config)
-	// metrics are of all nodes in all their lives.
+	// The metrics are shared by all nodes and survive restarts.
 	registry *prometheus.Registry
 	metrics  *shard.Metrics
-	wires    *memnet.Net // of the Raft groups
+	wires    *memnet.Net // the network of the Raft groups
 	space    atomic.Pointer[func() error]
 
 	mu    sync.Mutex
@@ -63,7 +63,7 @@ type replica struct {
 	log   *raftlog.Log
 	state *state.Store
 	api   *API
-	tasks sync.WaitGroup // of the search for deadlocks
+	tasks sync.WaitGroup // the deadlock detection and heartbeat goroutines
 	stop  context.CancelFunc
 	net   *raftnet.Network
 }
@@ -147,7 +147,7 @@ func (c *cluster) open(name string, fs vfs.FS) (*replica, error) {
 	return r, nil
 }
 
-// room is what the disks say, of all nodes.
+// room returns the simulated disk space error, which applies to all nodes.
 func (c *cluster) room() error {
 	if f := c.space.Load(); f != nil {
 		return (*f)()
@@ -161,8 +161,8 @@ func (c *cluster) node(name string) *replica {
 	return c.nodes[name]
 }
 
-// crash takes the power from a node. What it had not synced may be gone, and
-// nothing that it answers from now on arrives.
+// crash simulates a power failure of a node. Unsynced data may be lost, and none of the node's
+// later responses is delivered.
 func (c *cluster) crash(name string) {
 	c.mu.Lock()
 	r := c.nodes[name]
@@ -200,7 +200,7 @@ func (c *cluster) stop() {
 	}
 }
 
-// isolate cuts the node off from the others, or connects it again.
+// isolate partitions a node from the others, or reconnects it.
 func (c *cluster) isolate(name string, cut bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,7 +222,7 @@ func (c *cluster) heal() {
 	c.wires.Heal()
 }
 
-// kick makes a replica stand for election at once.
+// kick makes a replica start an election immediately.
 func (c *cluster) kick(id uint32, name string) {
 	r := c.node(name)
 	if r == nil {
@@ -247,8 +247,7 @@ func (c *cluster) shard(id uint32, name string) *shard.Shard {
 	return nil
 }
 
-// leader returns who leads a shard, as far as the replicas know; the one of the
-// highest term.
+// leader returns the replica that considers itself the shard's leader in the highest term.
 func (c *cluster) leader(id uint32) string {
 	name, highest := "", uint64(0)
 	for _, n := range c.names {
@@ -279,10 +278,10 @@ func (c *cluster) elect(id uint32, name string) {
 	}
 }
 
-// directory is what a node sees of the others.
+// directory is one node's view of the other nodes.
 type directory struct {
 	c    *cluster
-	from string // empty for clients, whom nothing cuts off
+	from string // empty for clients, which are never partitioned
 }
 
 func (d directory) Membership() rpcclient.Membership { return nil }
@@ -296,8 +295,7 @@ type remote struct {
 	to string
 }
 
-// Execute reaches a node, unless the network or a crash keeps the request or the
-// answer.
+// Execute sends a request to a node. A partition or a crash loses the request or its response.
 func (r remote) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	c := r.d.c
 	life := func() (int, bool) {
@@ -331,7 +329,7 @@ func (r remote) Waits(ctx context.Context, w *wire.LockWaits) (wire.LockVictims,
 	return nil, dberr.New(dberr.CannotConnectNow, "%s is not reached", r.to)
 }
 
-// client sends requests to whoever leads.
+// client sends requests to the current leader.
 type client struct {
 	c       *cluster
 	leaders leaders
@@ -339,9 +337,9 @@ type client struct {
 
 var errGaveUp = errors.New("no answer in time")
 
-// do sends op to the leader of a vshard's shard, again while that is safe. With
-// keyed it does so after an unknown outcome too. The error is nil, an error of
-// the operation itself, or one of safety Unknown.
+// do sends op to the leader of a vshard's shard, and retries while that is safe. If keyed is true,
+// it also retries after an unknown outcome. The error is nil, an error of the operation itself, or
+// one whose safety is Unknown.
 func (cl *client) do(vshard uint16, op plan.Op, keyed bool, more ...func(*wire.ExecuteRequest)) (*wire.ExecuteReply, [][]value.Value, error) {
 	d := cl.c.snap.ShardOf(vshard)
 	deadline := time.Now().Add(5 * time.Minute)
@@ -381,7 +379,7 @@ func (cl *client) do(vshard uint16, op plan.Op, keyed bool, more ...func(*wire.E
 	}
 }
 
-// state describes how a shard's replicas stand.
+// state describes the status of a shard's replicas.
 func (c *cluster) state(id uint32) string {
 	var b strings.Builder
 	for _, n := range c.names {
@@ -393,7 +391,7 @@ func (c *cluster) state(id uint32) string {
 	return b.String()
 }
 
-// agree waits until every replica of every shard has applied the same.
+// agree waits until all replicas of every shard have the same applied index.
 func (c *cluster) agree() {
 	c.t.Helper()
 	deadline := time.Now().Add(5 * time.Minute)
@@ -414,7 +412,7 @@ func (c *cluster) agree() {
 	}
 }
 
-// await waits until something is so.
+// await waits until a condition is true.
 func (c *cluster) await(what string, so func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(5 * time.Minute); !so(); <-time.After(10 * time.Millisecond) {
@@ -424,8 +422,9 @@ func (c *cluster) await(what string, so func() bool) {
 	}
 }
 
-// truncate leaves nothing of what the leader has so far in the log of any replica that runs: the lead may
-// change under load, and who comes back is to be sent the state all the same.
+// truncate removes all of the leader's current entries from the log of every running replica.
+// Leadership may change under load, and a returning replica must need a snapshot regardless of who
+// is then the leader.
 func (c *cluster) truncate(id uint32, leader string) {
 	c.t.Helper()
 	last, _ := c.node(leader).log.Group(uint64(id)).LastIndex()
@@ -442,7 +441,7 @@ func (c *cluster) truncate(id uint32, leader string) {
 	}
 }
 
-// counted returns a counter of the shards.
+// counted returns the value of a shard counter.
 func (c *cluster) counted(name string) float64 {
 	families, err := c.registry.Gather()
 	if err != nil {
@@ -457,7 +456,7 @@ func (c *cluster) counted(name string) float64 {
 	return 0
 }
 
-// contents digests everything that a replica of a shard holds.
+// contents returns a digest of everything that a replica stores.
 func contents(t testing.TB, s *state.Store, id uint32) string {
 	t.Helper()
 	lower, upper := mvcc.ShardSpan(id)

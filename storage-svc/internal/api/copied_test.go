@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// Who decides where replicas are can tell a replica that gets a state from one that gets none.
+// A replica reports how many snapshot bytes it has received, so that the placement driver can see
+// whether it is making progress.
 func TestAReplicaTellsWhatItHasTaken(t *testing.T) {
 	c := newCluster(t, 1, func(cfg *shard.Config) { cfg.TrailingBytes = 1 }, "n1", "n2", "n3")
 	defer c.stop()
@@ -34,7 +35,7 @@ func TestAReplicaTellsWhatItHasTaken(t *testing.T) {
 	c.truncate(1, "n1")
 	write(10)
 	c.start("n2")
-	for end := time.Now().Add(time.Minute); c.shard(1, "n2").Status().Copied < 10*20_000; time.Sleep(10 * time.Millisecond) { // no event tells
+	for end := time.Now().Add(time.Minute); c.shard(1, "n2").Status().Copied < 10*20_000; time.Sleep(10 * time.Millisecond) { // There is no event to wait for.
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes are copied", c.shard(1, "n2").Status().Copied)
 		}

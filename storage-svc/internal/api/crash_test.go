@@ -22,20 +22,20 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// The crash test runs writers over a disk that forgets what was not synced. At
-// random operations of the disk it takes a copy of what a power cut would leave,
-// starts a node on it, and compares that with what had been acknowledged by then:
-// nothing acknowledged is lost, nothing is half there, indexes agree with rows.
+// The crash test runs writers on a disk that loses unsynced data. At random disk operations it
+// copies what a power failure would leave, starts a node on the copy, and compares it with the
+// writes acknowledged by then. No acknowledged write may be lost, no transaction may be partial,
+// and indexes must match the rows.
 
 const (
 	crashAccounts = 12  // rows 0..11: transfers between them keep their sum
-	crashOpening  = 100 // what each begins with
-	crashWriters  = 4   // each writes rows of its own
+	crashOpening  = 100 // initial balance of each account
+	crashWriters  = 4   // Each writer has its own rows.
 	crashRows     = 5   // per writer
 )
 
-// history is what is known of one writer's rows: a row's v is the sequence
-// number of its last write, and is absent where that was a delete.
+// history tracks the writes of one writer. A row's v is the sequence number of its last write, and
+// the row is absent if that write was a delete.
 type history struct {
 	mu    sync.Mutex
 	acked map[int64]int64 // row -> newest acknowledged sequence, negative for a delete
@@ -64,11 +64,10 @@ func (h *history) copyAcked() map[int64]int64 {
 	return m
 }
 
-// abs of a sequence number.
 func abs(n int64) int64 { return max(n, -n) }
 
-// crashPoint is a disk as a power cut would leave it, with what was acknowledged
-// before it.
+// crashPoint is a disk as a power failure would leave it, with the writes that were acknowledged
+// before.
 type crashPoint struct {
 	disk  *testkit.Disk
 	acked []map[int64]int64
@@ -76,8 +75,8 @@ type crashPoint struct {
 	seed  uint64
 }
 
-// crashRun runs the writers over a disk for about ops operations of it and
-// returns points crash points, spread at random.
+// crashRun runs the writers for about ops disk operations and returns the given number of randomly
+// placed crash points.
 func crashRun(t *testing.T, seed uint64, ops, points int, skip func(testkit.Op) bool) ([]crashPoint, []*history, *oracle) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	disk := testkit.NewDisk(seed)
@@ -87,7 +86,7 @@ func crashRun(t *testing.T, seed uint64, ops, points int, skip func(testkit.Op) 
 	o := &oracle{}
 	n := start(t, disk.FS(), o, func(c *shard.Config) {
 		c.SnapshotBytes = 12 << 10
-		if seed%2 == 1 { // large transactions are written out early
+		if seed%2 == 1 { // Make large transactions spill.
 			c.WriteOutAt = 1 << 10
 		}
 	})
@@ -122,7 +121,7 @@ func crashRun(t *testing.T, seed uint64, ops, points int, skip func(testkit.Op) 
 			return
 		}
 		var acked []map[int64]int64
-		for _, h := range hs { // before the disk's state is taken
+		for _, h := range hs { // This must precede the copy of the disk.
 			acked = append(acked, h.copyAcked())
 		}
 		percent := []int{0, 0, 50, 90, 100}[c%5]
@@ -185,13 +184,14 @@ func crashRun(t *testing.T, seed uint64, ops, points int, skip func(testkit.Op) 
 				if err := n.rewrite(i, wide, seq); err == nil {
 					h.ack(0, seq)
 				} else if !errors.Is(err, errTakenBack) && !errors.Is(err, dberr.SerializationFailure) && running() {
-					// 40001: nobody renews it, and a starved machine takes longer than it lives.
+					// 40001 is expected: the test does not renew the transaction, which may expire on a
+					// slow machine.
 					t.Errorf("large transaction: %v", err)
 				}
 			}
 		})
 	}
-	wg.Go(func() { // an index is built again and again
+	wg.Go(func() { // Build an index repeatedly.
 		for running() {
 			for _, d := range n.catalog.Current().Shards() {
 				if err := n.build(d.First); err != nil && running() {
@@ -209,14 +209,14 @@ func crashRun(t *testing.T, seed uint64, ops, points int, skip func(testkit.Op) 
 	return found, hs, o
 }
 
-// crashLarge is how many rows a large transaction writes, of about 1 kB: in one
-// shard more than an entry of the test's log holds, so that it goes out in parts.
+// crashLarge is the number of rows, of about 1 kB each, that a large transaction writes. In one
+// shard they exceed the test log's entry size, so the entry is split into parts.
 const crashLarge = 40
 
 func largeRow(i int, k int64) int64 { return int64(50_000*(i+1)) + k }
 
-// rewrite writes all rows of a large transaction with v = seq: those that are in
-// one shard, or, with wide, those in all.
+// rewrite sets v = seq in all rows of a large transaction. The rows are in one shard, or in all
+// shards if wide is true.
 func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 	snap := n.catalog.Current()
 	byShard := map[uint32][]plan.Row{}
@@ -224,7 +224,7 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 	home := snap.ShardOf(key(id).VShard)
 	for k := int64(0); k < crashLarge; k++ {
 		r := row(largeRow(i, k), seq, strings.Repeat("L", 1000))
-		if !wide { // its key is an alias in the home shard: the vshard alone decides
+		if !wide { // Move the row to the home shard. Only the vshard decides placement.
 			r.VShard = home.First + uint16(k)%(home.Last-home.First+1)
 		}
 		d := snap.ShardOf(r.VShard)
@@ -235,7 +235,7 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 	var marks, shards []uint16
 	defer func() {
 		if err != nil && !errors.Is(err, errTakenBack) {
-			n.abort(tx, shards...) // else others wait for its locks, one after the other
+			n.abort(tx, shards...) // Otherwise other transactions would wait for its locks to expire.
 		}
 	}()
 	for _, d := range snap.Shards() {
@@ -247,7 +247,7 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 		if _, _, err := n.do(d.First, &plan.BatchInsert{Write: plan.Write{Table: table, Rows: rows, Overwrite: true}}, in(tx)); err != nil {
 			return err
 		}
-		if seq%3 == 0 { // something that is taken back
+		if seq%3 == 0 { // Run a statement and roll it back.
 			second := tx
 			second.Statement = 2
 			var keys []plan.Key
@@ -262,7 +262,7 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 			}
 		}
 	}
-	if seq%5 == 0 { // all of it is
+	if seq%5 == 0 { // Roll back the whole transaction.
 		for _, v := range shards {
 			if _, _, err := n.do(v, &plan.Release{Txn: tx.ID}); err != nil {
 				return err
@@ -292,10 +292,10 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 	return nil
 }
 
-// errTakenBack is the end of a large transaction that was not meant to stay.
+// errTakenBack is the result of a large transaction that was rolled back on purpose.
 var errTakenBack = errors.New("taken back")
 
-// rewritten and recycled count what the logs of all runs did.
+// rewritten and recycled count the rewritten bytes and recycled segments of the logs of all runs.
 var rewritten, recycled atomic.Int64
 
 // build adds the entries of one shard's rows to the second index.
@@ -310,7 +310,7 @@ func (n *node) build(vshard uint16) error {
 	}
 }
 
-// abandon ends the node without making anything durable.
+// abandon stops the node without flushing.
 func (n *node) abandon() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -319,7 +319,7 @@ func (n *node) abandon() {
 	n.log.Close()
 }
 
-// verify starts a node on a crash point and returns what is wrong with it.
+// verify starts a node on a crash point and returns the first inconsistency that it finds.
 func (p *crashPoint) verify(t *testing.T, hs []*history, o *oracle) (err error) {
 	n, err := open(t, p.disk.FS(), o, func(c *shard.Config) {
 		c.SnapshotBytes = 12 << 10
@@ -424,8 +424,7 @@ func (p *crashPoint) verify(t *testing.T, hs []*history, o *oracle) (err error) 
 			h.mu.Lock()
 			begun := slices.Clone(h.begun[id])
 			h.mu.Unlock()
-			// What is there is the newest acknowledged write, or one that was begun
-			// after it.
+			// The row must hold the newest acknowledged write, or one that began after it.
 			valid := ok && (v == acked || v > abs(acked) && slices.Contains(begun, v))
 			if !ok {
 				valid = acked <= 0 || slices.ContainsFunc(begun, func(s int64) bool { return s < 0 && -s > acked })
@@ -438,7 +437,7 @@ func (p *crashPoint) verify(t *testing.T, hs []*history, o *oracle) (err error) 
 	if left := n.leftover(); len(left) > 0 {
 		return fmt.Errorf("left behind: %v", left)
 	}
-	// It goes on: writes are taken, and the node can be stopped and started.
+	// The recovered node must accept writes.
 	if err := n.add(0, 0); err != nil {
 		return fmt.Errorf("write after the crash: %w", err)
 	}
@@ -453,7 +452,7 @@ func crashes(t *testing.T) int {
 func TestCrash(t *testing.T) {
 	const (
 		perRun   = 30
-		together = 4 // crash points at a time: a node that starts mostly waits
+		together = 4 // concurrent verifications, as a starting node mostly waits
 	)
 	left := crashes(t)
 	for s := range seed.Each(t, seed.First(left)...) {
@@ -485,8 +484,8 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// Without the sync of log batches, or of the state before the log is cut, the
-// crash test fails: it can see what it is there to see.
+// The crash test must fail if log batches are not synced, or if the store is not synced before the
+// log is truncated. This shows that it can detect such bugs.
 func TestCrashTestSeesMissingSyncs(t *testing.T) {
 	for name, skip := range map[string]func(testkit.Op) bool{
 		"log batches":  func(op testkit.Op) bool { return strings.Contains(op.Site, "writeBatch") },

@@ -13,8 +13,8 @@ import (
 
 var _ rpcclient.Replicas = (*API)(nil)
 
-// Waits takes the waits of another process, if this one leads the first shard:
-// whoever does looks for deadlocks over several processes.
+// Waits receives the lock waits of a process and returns its deadlock victims. The leader of the
+// first shard detects deadlocks that span processes, so Waits fails on any other process.
 func (a *API) Waits(_ context.Context, w *wire.LockWaits) (wire.LockVictims, error) {
 	d := firstShard(a.catalog.Current())
 	if d == nil {
@@ -32,7 +32,8 @@ func (a *API) Waits(_ context.Context, w *wire.LockWaits) (wire.LockVictims, err
 		return nil, err
 	}
 	if w.Node != a.node {
-		// Waits for sessions are here, and must not be old: a session goes on after it has let go.
+		// Refresh the local waits first. Waits for session locks are among them and must not be
+		// stale, because a session continues after it releases a lock.
 		a.board.Report(s.Waits(time.Now()), time.Now())
 	}
 	return a.board.Report(w, time.Now()), nil
@@ -45,8 +46,8 @@ func firstShard(s *catalog.Snapshot) *catalog.Shard {
 	return nil
 }
 
-// alone tells whether all shards are on this node only: then it sees every wait
-// itself.
+// alone reports whether all shards are hosted only on this node, in which case the local detector
+// sees every wait.
 func (a *API) alone(s *catalog.Snapshot) bool {
 	for _, d := range s.Shards() {
 		if len(d.Replicas) != 1 || d.Replicas[0] != a.node {
@@ -56,7 +57,8 @@ func (a *API) alone(s *catalog.Snapshot) bool {
 	return true
 }
 
-// FindDeadlocks tells of the waits in d, while there are any, until ctx ends.
+// FindDeadlocks periodically reports the waits in d while there are any, and aborts the victims. It
+// runs until ctx ends.
 func (a *API) FindDeadlocks(ctx context.Context, d *locktable.Detector) error {
 	told := false
 	for attempt := 0; ; {
@@ -92,7 +94,7 @@ func (a *API) FindDeadlocks(ctx context.Context, d *locktable.Detector) error {
 	}
 }
 
-// tell reports waits to the process that leads a shard.
+// tell reports waits to the leader of a shard.
 func (a *API) tell(ctx context.Context, d *catalog.Shard, attempt int, w *wire.LockWaits) (wire.LockVictims, error) {
 	if d == nil || len(d.Replicas) == 0 {
 		return nil, dberr.New(dberr.NoLeader, "there is no shard map yet")

@@ -22,10 +22,10 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// early makes transactions write out whatever they have, all the time.
+// early makes transactions spill every write.
 func early(c *shard.Config) { c.WriteOutAt, c.RenewWithin = 1, time.Minute }
 
-// leftover returns what is in the state of areas, once all that can go has gone.
+// leftover waits for spill areas to be cleaned up and returns their remaining keys.
 func (n *node) leftover() (keys []string) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -52,15 +52,15 @@ func (n *node) leftover() (keys []string) {
 	return keys
 }
 
-// largeTxn is a transaction of the model: what each of its shards would show it,
-// after each of its statements.
+// largeTxn is the model of a transaction. It holds the rows that the transaction should see on each
+// shard after each statement.
 type largeTxn struct {
 	txn    wire.Txn
-	shards map[uint32][]map[int64]int64 // [0] is what was committed when it came
+	shards map[uint32][]map[int64]int64 // Element 0 is the committed state at its start.
 }
 
-// player runs transactions over a few rows, one after the other, and compares
-// what everybody sees with a model.
+// player runs transactions on a few rows, one at a time, and compares what all readers see with a
+// model.
 type player struct {
 	*node
 	rng  *rand.Rand
@@ -80,7 +80,8 @@ func (p *player) of(shard uint32, rows map[int64]int64) map[int64]int64 {
 	return m
 }
 
-// statement runs one statement of tx at a shard, or fails to.
+// statement runs one random statement of tx on a shard. Some of the statements are expected to
+// fail.
 func (p *player) statement(tx *largeTxn, d uint32, first uint16) error {
 	if tx.shards[d] == nil {
 		tx.shards[d] = []map[int64]int64{p.of(d, p.rows)}
@@ -107,7 +108,7 @@ func (p *player) statement(tx *largeTxn, d uint32, first uint16) error {
 			rows = append(rows, row(id, now[id], "x"))
 		}
 		op = &plan.BatchInsert{Write: plan.Write{Table: table, Rows: rows, Overwrite: true}}
-	case 1: // fails if one of them is there, with those before it written
+	case 1: // This fails at the first existing row, after writing the earlier ones.
 		var rows []plan.Row
 		for _, id := range ids {
 			if _, ok := now[id]; ok {
@@ -132,7 +133,7 @@ func (p *player) statement(tx *largeTxn, d uint32, first uint16) error {
 			}
 		}
 		op = &plan.BulkUpdate{Update: plan.Update{Source: source(below(limit)), Set: plus(7)}}
-	case 4: // the same row twice: no row is affected a second time
+	case 4: // This fails, because ON CONFLICT cannot affect a row twice.
 		id := ids[0]
 		set := plan.Write{Table: table, Rows: []plan.Row{row(id, 1, "x"), row(id, 2, "x")},
 			Conflict: &plan.Conflict{Set: plus(1), Columns: []uint32{1, 2, 3}}}
@@ -151,7 +152,8 @@ func (p *player) statement(tx *largeTxn, d uint32, first uint16) error {
 	return err
 }
 
-// sees compares what a transaction, or with nil everybody else, sees of a shard.
+// sees compares what tx sees on a shard with the model. If tx is nil, it checks what other readers
+// see.
 func (p *player) sees(tx *largeTxn, d uint32, first uint16) error {
 	want := p.of(d, p.rows)
 	var more []func(*wire.ExecuteRequest)
@@ -190,7 +192,7 @@ func (p *player) sees(tx *largeTxn, d uint32, first uint16) error {
 	return nil
 }
 
-// play runs one transaction to some end.
+// play runs one transaction to a random end.
 func (p *player) play() error {
 	tx := &largeTxn{txn: wire.Txn{ID: txnID(), Born: time.Now().UnixMicro()}, shards: map[uint32][]map[int64]int64{}}
 	shards := p.catalog.Current().Shards()
@@ -218,7 +220,7 @@ func (p *player) play() error {
 	return p.end(tx)
 }
 
-// end commits tx, aborts it, or has its leaders forget it.
+// end commits tx, aborts it, or restarts the node so that it is lost.
 func (p *player) end(tx *largeTxn) error {
 	ids := slices.Sorted(maps.Keys(tx.shards))
 	ids = slices.DeleteFunc(ids, func(d uint32) bool { return len(tx.shards[d]) < 2 })
@@ -227,7 +229,7 @@ func (p *player) end(tx *largeTxn) error {
 		first[d.ID] = d.First
 	}
 	how := p.rng.IntN(10)
-	for d := range tx.shards { // those where nothing succeeded are told at once
+	for d := range tx.shards { // Shards without a successful statement are released at once.
 		if how == 0 || len(tx.shards[d]) < 2 {
 			if _, _, err := p.do(first[d], &plan.Release{Txn: tx.txn.ID}); err != nil {
 				return err
@@ -256,7 +258,7 @@ func (p *player) end(tx *largeTxn) error {
 		}
 		marks = append(marks, r.Marks...)
 	}
-	if p.rng.IntN(4) == 0 { // intents outlive the leader
+	if p.rng.IntN(4) == 0 { // Intents must survive a restart.
 		if err := p.again(); err != nil {
 			return err
 		}
@@ -288,7 +290,7 @@ func (p *player) committed(tx *largeTxn, ids []uint32) {
 	}
 }
 
-// again ends the node as a crash would, or in order, and starts another.
+// again crashes or cleanly stops the node, and restarts it.
 func (p *player) again() error {
 	if p.rng.IntN(2) == 0 {
 		p.abandon()
@@ -302,9 +304,9 @@ func (p *player) again() error {
 	return err
 }
 
-// Transactions that write out whatever they have show everybody what they would
-// without: themselves, also after going back to savepoints and failed statements,
-// others, and a node that is started again. In the end nothing of them is left.
+// Spilling does not change what anyone sees: the transaction itself (also after rollbacks to
+// savepoints and failed statements), other readers, or a restarted node. No spill area remains at
+// the end.
 func TestEarlyWritesAgreeWithModel(t *testing.T) {
 	seeds := length.Of(6, 6, 200)
 	if testing.Short() {
@@ -327,7 +329,7 @@ func TestEarlyWritesAgreeWithModel(t *testing.T) {
 	}
 }
 
-// What a transaction has written out is locked as it was, no less and no more.
+// A spilled row stays locked in exactly the same mode.
 func TestLocksOfEarlyWrites(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, early)
 	defer n.stop()
@@ -342,7 +344,7 @@ func TestLocksOfEarlyWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	home := key(1).VShard
-	// The write is applied by the time that a later entry of the shard is.
+	// The spilled write is applied by the time a later entry of the shard is.
 	if err := n.insertAt(home, 77_000); err != nil {
 		t.Fatal(err)
 	}
@@ -362,7 +364,7 @@ func TestLocksOfEarlyWrites(t *testing.T) {
 	if k, err := read(plan.ForKeyShare, 0, other); err != nil || k != 1 {
 		t.Fatalf("who only references an updated row has %d rows, %v", k, err)
 	}
-	// A delete does not go with the reference, and waits for it.
+	// A delete conflicts with the KEY SHARE lock and waits for it.
 	del := &plan.PointDelete{Source: source(nil), Keys: []plan.Key{key(1)}}
 	second := tx
 	second.Statement = 2
@@ -371,7 +373,7 @@ func TestLocksOfEarlyWrites(t *testing.T) {
 	if _, _, err := n.do(home, &plan.Release{Txn: other.ID}); err != nil {
 		t.Fatal(err)
 	}
-	// Who waits goes on when the transaction ends, over what it wrote.
+	// A waiting statement continues when the transaction ends, and sees its write.
 	waiter := begin(1)
 	done := n.queued(waiter, 1)
 	if _, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
@@ -396,8 +398,8 @@ func (n *node) insertAt(vshard uint16, id int64) error {
 	return n.insert(id, 0)
 }
 
-// A row that is locked first and written later is locked still when the write is
-// taken back; one that was written only is not.
+// A row that was locked before it was written stays locked when the write is rolled back. A row
+// that was only written does not.
 func TestLocksBehindASavepointOfEarlyWrites(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, early)
 	defer n.stop()
@@ -426,7 +428,7 @@ func TestLocksBehindASavepointOfEarlyWrites(t *testing.T) {
 		}
 		tx.Statement++
 	}
-	if err := n.insertAt(home, 77_000); err != nil { // what was written out is applied
+	if err := n.insertAt(home, 77_000); err != nil { // This waits until the spilled writes are applied.
 		t.Fatal(err)
 	}
 	if _, _, err := n.do(home, &plan.Release{Txn: tx.ID, From: 2}); err != nil {
@@ -445,7 +447,7 @@ func TestLocksBehindASavepointOfEarlyWrites(t *testing.T) {
 	}
 }
 
-// A transaction is limited by all that it has written, not by what waits.
+// The size limit of a transaction counts all its writes, not only those in memory.
 func TestLimitOfEarlyWrites(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { early(c); c.MaxTransaction = 200 << 10 })
 	defer n.stop()
@@ -469,8 +471,8 @@ func TestLimitOfEarlyWrites(t *testing.T) {
 	}
 }
 
-// Readers and writers beside a committed transaction see all of it while it is
-// turned into versions, and old versions stay for older readers.
+// Concurrent readers and writers see all of a committed transaction while its spill area is being
+// converted, and older readers still see the old versions.
 func TestReadersBesideAMove(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, early)
 	defer n.stop()

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A follower reads the newest state by itself, but for what only the leader can judge:
-// what transactions read, what may have been committed elsewhere. It knows the floor.
+// A follower serves reads of the newest state and enforces the minimum schema version. It redirects
+// reads in transactions, and reads that an undecided transaction may affect, to the leader.
 func TestReadsAtAFollower(t *testing.T) {
 	c := newCluster(t, 1, patient, "a", "b", "c")
 	defer c.stop()
@@ -27,7 +27,7 @@ func TestReadsAtAFollower(t *testing.T) {
 	if follower == c.leader(c.shards[0].ID) {
 		follower = c.names[1]
 	}
-	// read returns v of the row, as the follower has it.
+	// read returns the row's v as the follower sees it.
 	read := func(more ...func(*wire.ExecuteRequest)) (v int64, err error) {
 		req := &wire.ExecuteRequest{
 			Shard: c.shards[0].ID, Epoch: c.shards[0].Epoch, TimeoutMS: 60_000,
@@ -42,8 +42,8 @@ func TestReadsAtAFollower(t *testing.T) {
 		})
 		return v, err
 	}
-	// patiently reads until the follower answers by itself: it may have to hear of the
-	// leader first, or of the end of a transaction.
+	// patiently retries until the follower serves the read. It may first need to learn of the leader
+	// or of a transaction's outcome.
 	patiently := func() (v int64, err error) {
 		for {
 			v, err = read()

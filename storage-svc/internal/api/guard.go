@@ -14,15 +14,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Guarded is the API as other services reach it. It does not rely on a gateway's judgment, which may
-// rest on an old catalog: it checks the needs of the statement again, that one of them serves
-// the operation, and that the plan has the row policies which apply.
+// Guarded is the API as exposed to other services. It does not trust the gateway's authorization,
+// which may be based on a stale catalog. It checks the statement's required privileges again, that
+// one of them covers the operation, and that the plan includes the applicable row security
+// policies.
 type Guarded struct {
 	*API
 	Registries *security.Registries
 }
 
-// Execute carries out req if who asks may.
+// Execute executes req if the requesting role is authorized.
 func (g Guarded) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	if err := g.admit(ctx, req); err != nil {
 		return nil, err
@@ -30,7 +31,8 @@ func (g Guarded) Execute(ctx context.Context, req *wire.ExecuteRequest, sink fun
 	return g.API.Execute(ctx, req, sink)
 }
 
-// catalogPatience is how long a request waits for the grant that its gateway has heard of.
+// catalogPatience is how long a request waits for the local catalog to include a grant that its
+// gateway has already seen.
 const catalogPatience = 2 * time.Second
 
 func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
@@ -50,7 +52,8 @@ func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 	}
 }
 
-// admitBundle takes the claims and the locks on parents for the upkeep of the new rows.
+// admitBundle authorizes each operation of a bundle. Unique-key entries and locks on parent rows
+// count as constraint maintenance for the new rows.
 func (g Guarded) admitBundle(ctx context.Context, by *wire.Authority, b *plan.Bundle) error {
 	for _, op := range b.Ops {
 		part, a := *by, op.About()
@@ -110,13 +113,13 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	case unmet == nil:
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: other row-level security policies apply now")
 	}
-	if c := snap.Collection(unmet.Table.ID); !a.Open && unmet.Table.ID != 0 && (c == nil || c.Version > unmet.Table.Version) { // its grants may have gone with it
+	if c := snap.Collection(unmet.Table.ID); !a.Open && unmet.Table.ID != 0 && (c == nil || c.Version > unmet.Table.Version) { // Its grants may have been dropped with it.
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
 	}
 	return security.Refusal(snap, unmet)
 }
 
-// named returns the privileges on all of a table that are each a need by itself.
+// named returns the privileges that the statement requires individually and on the whole table.
 func named(needs []plan.Need, t plan.Table) (all catalog.Privileges) {
 	for _, n := range needs {
 		if n.Table.ID == t.ID && n.As == "" && n.Columns == nil && !n.AnyColumn && n.Privileges&(n.Privileges-1) == 0 {

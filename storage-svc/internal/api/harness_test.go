@@ -24,8 +24,8 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// node is a storage process in miniature: log, state, shards and API over a
-// filesystem that outlives it.
+// node is a minimal storage process: a log, a store, shards and an API, on a filesystem that
+// outlives it.
 type node struct {
 	t       testing.TB
 	fs      vfs.FS
@@ -36,10 +36,10 @@ type node struct {
 	oracle  *oracle
 }
 
-// oracle hands out timestamps as the real one does.
+// oracle issues timestamps like the real timestamp oracle.
 type oracle struct {
 	last atomic.Uint64
-	hold atomic.Pointer[func()] // called first
+	hold atomic.Pointer[func()] // called before each Fetch
 }
 
 func (o *oracle) Fetch(context.Context) (uint64, error) {
@@ -126,7 +126,7 @@ func open(t testing.TB, fs vfs.FS, o *oracle, tune func(*shard.Config)) (*node, 
 	return n, nil
 }
 
-// stop ends the node in order.
+// stop shuts the node down cleanly.
 func (n *node) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -160,7 +160,7 @@ func source(filter expr.Expr) plan.Source {
 		Types: []value.Type{value.Of(value.Int8), value.Of(value.Int8), value.Of(value.Text)}, Filter: filter}
 }
 
-// plus is v + n.
+// plus returns the assignment v = v + n.
 func plus(n int64) []plan.Assign {
 	r, err := expr.ResolveOperator("+", value.Of(value.Int8), value.Of(value.Int8))
 	if err != nil {
@@ -200,7 +200,7 @@ func at(ts uint64) func(*wire.ExecuteRequest) {
 	return func(r *wire.ExecuteRequest) { r.ReadTS = ts }
 }
 
-// get reads v of a row; ok is false without one.
+// get returns a row's v. ok is false if the row does not exist.
 func (n *node) get(id int64, more ...func(*wire.ExecuteRequest)) (v int64, ok bool) {
 	n.t.Helper()
 	k := key(id)

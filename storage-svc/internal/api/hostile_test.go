@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Operations that no planner makes are refused: they neither end the process nor
-// touch what is not theirs.
+// Malformed operations, which no planner produces, are rejected. They neither crash the process nor
+// modify unrelated data.
 func TestOddOperations(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()

@@ -21,7 +21,8 @@ func under(k wire.Idempotency) func(*wire.ExecuteRequest) {
 
 var session = wire.Idempotency{Session: [16]byte{1}}
 
-// settle asks the shard of a row how the statement of k ended, k's included.
+// settle asks a row's shard for the outcome of the statement with key k, including the attempt k
+// itself.
 func (n *node) settle(id int64, k wire.Idempotency) (*wire.ExecuteReply, [][]value.Value, error) {
 	return n.do(key(id).VShard, &plan.Settle{Session: k.Session, First: k.First(), Last: k.Sequence})
 }
@@ -42,8 +43,8 @@ func (n *node) wantValue(id, want int64) {
 	}
 }
 
-// The outcome of a keyed statement is known afterwards, rows included, also after
-// a restart, and the statement is not carried out a second time.
+// The outcome of a statement with an idempotency key, including its rows, survives a restart, and
+// the statement is not executed twice.
 func TestAnOutcomeIsRemembered(t *testing.T) {
 	fs, o := vfs.NewMem(), &oracle{}
 	n := start(t, fs, o, nil)
@@ -76,8 +77,8 @@ func TestAnOutcomeIsRemembered(t *testing.T) {
 	n.wantValue(1, 20)
 }
 
-// A statement that was not carried out when it was asked for never is: not when it
-// comes late, and not when it has waited for a lock all the time.
+// Once a statement has been reported as not executed, it is never executed, even if it arrives late
+// or was waiting for a lock at the time.
 func TestASettledStatementComesTooLate(t *testing.T) {
 	fs, o := vfs.NewMem(), &oracle{}
 	n := start(t, fs, o, nil)
@@ -102,7 +103,7 @@ func TestASettledStatementComesTooLate(t *testing.T) {
 	defer n.stop()
 	wantCode(t, n.add(1, 100, under(k)), dberr.TooOld)
 	n.wantValue(1, 15)
-	// Another evaluation of it counts, and ends the statement.
+	// A new evaluation of the statement is executed and determines its outcome.
 	if err := n.add(1, 100, under(k2)); err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +111,7 @@ func TestASettledStatementComesTooLate(t *testing.T) {
 	k3 := k2.Try()
 	n.wantSettled(1, k3, wire.Committed, 1)
 	n.wantValue(1, 115)
-	// Who asks for a statement before the last one is told nothing.
+	// A request for the outcome of an earlier statement fails.
 	if _, _, err := n.settle(1, k3.Statement()); err != nil {
 		t.Fatal(err)
 	}
@@ -118,8 +119,8 @@ func TestASettledStatementComesTooLate(t *testing.T) {
 	wantCode(t, err, dberr.TooOld)
 }
 
-// A try settles all evaluations of those before it: each shard says whether it has
-// carried out one of them.
+// A retry resolves all evaluations of the earlier tries. Each shard reports whether it has executed
+// one of them.
 func TestATrySettlesTheOnesBefore(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -148,8 +149,8 @@ func TestATrySettlesTheOnesBefore(t *testing.T) {
 	n.wantValue(b, 1)
 }
 
-// A transaction is committed under a key, over one shard or several, unless the
-// key was settled before.
+// A transaction on one or several shards commits under an idempotency key, unless that key already
+// has an outcome.
 func TestKeyedCommits(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -168,7 +169,7 @@ func TestKeyedCommits(t *testing.T) {
 		commit := &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1, Affected: 7}
 		_, _, err := n.do(tx.Anchor, commit, under(k))
 		if err == nil {
-			_, _, err = n.do(tx.Anchor, commit, under(k)) // the record answers
+			_, _, err = n.do(tx.Anchor, commit, under(k)) // The commit record supplies the outcome.
 		}
 		return err
 	}
@@ -221,7 +222,7 @@ func TestKeyedCommits(t *testing.T) {
 	n.wantValue(b, 1)
 }
 
-// Sessions that were not heard of for long are forgotten.
+// The outcomes of inactive sessions are eventually removed.
 func TestSessionsAreForgotten(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { c.RecordsFor, c.RecoverAfter = 50*time.Millisecond, 20*time.Millisecond })
 	defer n.stop()
@@ -235,7 +236,7 @@ func TestSessionsAreForgotten(t *testing.T) {
 	for until := time.Now().Add(20 * time.Second); ; {
 		reply, _, err := n.settle(1, k)
 		if dberr.CodeOf(err) == dberr.StatementCompletionUnknown && err != nil {
-			continue // it was forgotten as we asked
+			continue // The outcome was removed during the request.
 		}
 		if err != nil {
 			t.Fatal(err)

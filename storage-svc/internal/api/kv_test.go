@@ -60,8 +60,8 @@ func (n *node) getKV(k string, more ...func(*wire.ExecuteRequest)) string {
 	return rows[0][0].Str()
 }
 
-// What expired is not seen, and is removed once the horizon has passed it: not
-// what was written again, nor what a transaction has locked.
+// Expired keys are invisible, and are removed once the horizon has passed their expiry, unless they
+// were written again or are locked by a transaction.
 func TestExpiredKeysAreRemoved(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, patient)
 	defer n.stop()
@@ -86,7 +86,7 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 		}
 	}
 	stored := func(k string) bool {
-		n.getKV(k, when(second)) // a write is answered before it is applied; a read waits for that
+		n.getKV(k, when(second)) // A write is acknowledged before it is applied, and a read waits for that.
 		key := cacheKey(k)
 		d := n.catalog.Current().ShardOf(key.VShard)
 		view := mvcc.NewView(n.state.DB, mvcc.Newest)
@@ -112,8 +112,8 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 	}
 }
 
-// A transaction over keys and values is one: its own values are seen in it alone
-// until it commits, a release leaves nothing.
+// Key-value operations are transactional. Only the transaction sees its values until it commits,
+// and a rollback leaves nothing behind.
 func TestTransactionsOverKeys(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, patient)
 	defer n.stop()
@@ -147,8 +147,7 @@ func TestTransactionsOverKeys(t *testing.T) {
 	}
 }
 
-// A scan yields the keys of a shard in order, with their times of expiry, and none that
-// has expired.
+// A scan returns a shard's keys in order with their expiry times, and skips expired keys.
 func TestKeysAreScanned(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, patient)
 	defer n.stop()
@@ -183,7 +182,7 @@ func TestKeysAreScanned(t *testing.T) {
 	}
 }
 
-// What keeps no versions stays in memory when a transaction writes out, and so does its lock.
+// An unversioned write, and its lock, stay in memory when a transaction spills.
 func TestAKeyStaysLockedWhenRowsAreWrittenOut(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, early)
 	defer n.stop()
@@ -199,7 +198,7 @@ func TestAKeyStaysLockedWhenRowsAreWrittenOut(t *testing.T) {
 			}
 		}
 	}
-	n.leftover() // waits for what is written out
+	n.leftover() // This waits until the spilled writes are applied.
 	_, _, err := n.do(k.VShard, &plan.KVPut{Table: cacheTable, Key: k}, func(r *wire.ExecuteRequest) { r.LockTimeoutMS = 1 })
 	if dberr.CodeOf(err) != dberr.LockNotAvailable {
 		t.Errorf("another one who writes the key gets %v, want it to be locked", err)

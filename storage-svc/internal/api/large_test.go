@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// wideRows returns rows of about a kilobyte that live where id 1 does.
+// wideRows returns rows of about 1 kB in the same shard as row 1.
 func (n *node) wideRows(count int) (rows []plan.Row) {
 	home := n.catalog.Current().ShardOf(key(1).VShard).ID
 	for id := int64(1); len(rows) < count; id++ {
@@ -23,9 +23,9 @@ func (n *node) wideRows(count int) (rows []plan.Row) {
 	return rows
 }
 
-// What does not fit into one entry of the log is still written as a whole, in
-// autocommit, by a scan and by a transaction, and outlives a restart. Other
-// transactions of the shard do not notice.
+// A write that exceeds one log entry is still atomic and survives a restart, whether it is an
+// autocommit insert, a bulk update or a transaction. Other transactions on the shard are not
+// affected.
 func TestWritesLargerThanALogEntry(t *testing.T) {
 	fs, o := vfs.NewMem(), &oracle{}
 	n := start(t, fs, o, func(c *shard.Config) { c.RenewWithin, c.WriteOutAt = time.Minute, 200<<10 })
@@ -72,7 +72,7 @@ func TestWritesLargerThanALogEntry(t *testing.T) {
 	if _, _, err := n.do(home, &plan.Commit{Txn: other.ID, Anchor: other.Anchor, Statements: 1}); err != nil {
 		t.Fatalf("a transaction beside the large ones: %v", err)
 	}
-	n.abandon() // what was not flushed is read from the log again
+	n.abandon() // Unflushed writes must be replayed from the log.
 	n = start(t, fs, o, nil)
 	defer n.stop()
 	_, got, err := n.do(home, &plan.Scan{Source: source(nil)})

@@ -18,7 +18,7 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// below is v < n.
+// below returns the condition v < n.
 func below(n int64) expr.Expr {
 	r, err := expr.ResolveOperator("<", value.Of(value.Int8), value.Of(value.Int8))
 	if err != nil {
@@ -29,7 +29,7 @@ func below(n int64) expr.Expr {
 	}}
 }
 
-// everywhere runs op at every shard and returns all rows and the sum of affected.
+// everywhere runs op on every shard and returns all rows and the total affected count.
 func (n *node) everywhere(op plan.Op, more ...func(*wire.ExecuteRequest)) (rows [][]value.Value, affected int64) {
 	n.t.Helper()
 	for _, d := range n.catalog.Current().Shards() {
@@ -42,7 +42,7 @@ func (n *node) everywhere(op plan.Op, more ...func(*wire.ExecuteRequest)) (rows 
 	return rows, affected
 }
 
-// indexed returns the values of v by the index, and checks them against the rows.
+// indexed returns the values of v, and checks that the index and the rows agree.
 func (n *node) indexed() []int64 {
 	n.t.Helper()
 	var byIndex, byRow []int64
@@ -77,7 +77,7 @@ func TestBulkWrites(t *testing.T) {
 	if len(vs) != 600 || vs[0] != 300 || vs[599] != 1299 {
 		t.Fatalf("%d rows from %d to %d", len(vs), vs[0], vs[len(vs)-1])
 	}
-	// The scan of an update by an index does not meet the rows that it moved.
+	// An update that scans an index does not see the rows that it has moved within that index.
 	lo := value.AppendKey(nil, value.NewInt(value.Int8, 0), false, false)
 	op := &plan.BulkUpdate{Update: plan.Update{Source: source(nil), Set: plus(1)}, Access: plan.Access{Index: 20001, Span: plan.Span{Lower: lo}}}
 	if _, affected := n.everywhere(op); affected != 600 {
@@ -154,7 +154,7 @@ func TestReadersOfIntents(t *testing.T) {
 		v, _ := n.get(1, at(after))
 		seen <- v
 	}()
-	c, _ := n.oracle.Fetch(context.Background()) // above the reader: it does not see the commit
+	c, _ := n.oracle.Fetch(context.Background()) // This is above the reader's timestamp, so the reader must not see it.
 	if _, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c, Participants: []uint16{k.VShard}}); err != nil {
 		t.Fatal(err)
 	}
@@ -166,8 +166,8 @@ func TestReadersOfIntents(t *testing.T) {
 	}
 }
 
-// A statement that is made with a descriptor below the floor is not evaluated,
-// nor is a transaction committed that has one.
+// A statement that uses a descriptor below the minimum schema version is rejected, and so is the
+// commit of a transaction that has used one.
 func TestFloors(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { c.FloorAfter = 10 * time.Millisecond })
 	defer n.stop()
@@ -190,8 +190,8 @@ func TestFloors(t *testing.T) {
 	wantCode(t, err, dberr.SchemaChanged)
 }
 
-// A floor does not wait for ever for a transaction that was prepared before it and whose
-// gateway is gone.
+// Raising the minimum schema version does not wait forever for a prepared transaction whose gateway
+// is gone.
 func TestAFloorEndsWhatWasAbandoned(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { c.RecoverAfter = 10 * time.Millisecond })
 	defer n.stop()
@@ -216,8 +216,8 @@ func TestAFloorEndsWhatWasAbandoned(t *testing.T) {
 	}
 }
 
-// A table that is being built is emptied as a whole, whoever has a lock on its rows,
-// and once a version. What was written by a version before does not come after.
+// A table that is being built is truncated regardless of row locks, and only once per version.
+// Writes under an earlier version cannot follow the truncation.
 func TestATableThatIsBuiltIsEmptiedOnceAVersion(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -264,7 +264,7 @@ func TestATableThatIsBuiltIsEmptiedOnceAVersion(t *testing.T) {
 	if err := insert(second, 1); err != nil {
 		t.Fatal(err)
 	}
-	n.everywhere(&plan.Truncate{Table: second}) // comes late
+	n.everywhere(&plan.Truncate{Table: second}) // a delayed duplicate
 	if got := rows(second); got != 1 {
 		t.Errorf("got %d rows after a truncation that came late, want 1", got)
 	}
@@ -316,8 +316,8 @@ func TestBackfill(t *testing.T) {
 	}
 }
 
-// Old versions go once the horizon has passed them; what reads above it see
-// stays.
+// Old versions are removed once the horizon has passed them. Versions that reads above the horizon
+// need are kept.
 func TestOldVersionsAreCollected(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -351,7 +351,7 @@ func TestOldVersionsAreCollected(t *testing.T) {
 		left++
 	}
 	it.Close()
-	// 50 rows, 50 entries in each index, and some keys of each shard.
+	// Expect 50 rows, 50 entries in each index, and a few system keys per shard.
 	if left > 150+8*shardCount {
 		t.Fatalf("%d keys are left", left)
 	}
@@ -396,7 +396,7 @@ func TestLockTimeoutAndNoWait(t *testing.T) {
 	}
 }
 
-// A transaction that nobody renews loses its locks, and finds itself not whole.
+// A transaction that is not renewed loses its locks, and its next statement fails.
 func TestForgottenTransactionIsDropped(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -408,7 +408,7 @@ func TestForgottenTransactionIsDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	if err := n.add(1, 1); err != nil { // waits for the drop
+	if err := n.add(1, 1); err != nil { // This waits until the transaction is dropped.
 		t.Fatal(err)
 	}
 	if waited := time.Since(began); waited < 4*time.Second {

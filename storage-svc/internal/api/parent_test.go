@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// The leader of a parent's shard is killed while a child holds the parent's lock. Either the
-// lock was prepared, and a deletion waits for the child, which it then finds; or the child cannot
-// commit any more.
+// The leader of a parent row's shard crashes while a transaction that inserts a child holds the
+// parent's lock. If the lock was prepared, a delete of the parent waits for the child's commit.
+// Otherwise the child can no longer commit.
 func TestNoOrphanWhenTheParentsLeaderIsKilled(t *testing.T) {
 	c := newCluster(t, 2, func(c *shard.Config) { c.RenewWithin, c.RecoverAfter = time.Hour, time.Hour }, "n1", "n2", "n3")
 	defer c.stop()
@@ -65,8 +65,8 @@ func TestNoOrphanWhenTheParentsLeaderIsKilled(t *testing.T) {
 	}
 }
 
-// A row that a large transaction has written out stays locked as it was, whoever locks it as a
-// parent: the transaction itself, or one whose lock a new leader finds in a mark.
+// A spilled row keeps its lock mode when it is also locked with KEY SHARE, whether by the same
+// transaction or by one whose lock a new leader loads from a prepare record.
 func TestKeyShareDoesNotHideALockThatWasWrittenOut(t *testing.T) {
 	c := newCluster(t, 1, func(c *shard.Config) { c.WriteOutAt, c.RenewWithin, c.RecoverAfter = 1, time.Hour, time.Hour }, "n1", "n2", "n3")
 	defer c.stop()
@@ -77,7 +77,7 @@ func TestKeyShareDoesNotHideALockThatWasWrittenOut(t *testing.T) {
 		if _, _, err := cl.do(0, op, true, in(txn)); err != nil {
 			t.Fatalf("%T: %v", op, err)
 		}
-		if err := c.shard(1, "n1").AwaitAreas(t.Context()); err != nil { // it is written out
+		if err := c.shard(1, "n1").AwaitAreas(t.Context()); err != nil { // Wait until the write is spilled.
 			t.Fatal(err)
 		}
 	}

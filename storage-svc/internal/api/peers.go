@@ -15,15 +15,14 @@ import (
 )
 
 const (
-	// askAgain is the pause before a shard is asked again of which no replica
-	// leads.
+	// askAgain is the delay before a request to a leaderless shard is retried.
 	askAgain = 20 * time.Millisecond
-	// askOne is how long one replica may take for an answer that does not wait for
-	// anything: one that is cut off must not keep others from being asked.
+	// askOne is the timeout for a non-waiting request to one replica. It keeps an unreachable
+	// replica from delaying attempts at the others.
 	askOne = 2 * time.Second
 )
 
-// Inquire asks the leader of the anchor's shard how a transaction ended.
+// Inquire asks the leader of a transaction's primary shard for the outcome.
 func (a *API) Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error) {
 	reply, err := a.ask(ctx, anchor, &plan.Inquire{Txn: id, Anchor: anchor, Wait: wait})
 	if err != nil {
@@ -32,7 +31,7 @@ func (a *API) Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bo
 	return reply.Outcome, reply.CommitTS, nil
 }
 
-// Resolve tells the leader of the first mark's shard an outcome.
+// Resolve sends an outcome to the leader of the shard that holds its first prepare record.
 func (a *API) Resolve(ctx context.Context, o plan.Outcome) error {
 	if len(o.Marks) == 0 {
 		return nil
@@ -47,14 +46,14 @@ func (a *API) Send(ctx context.Context, vshard uint16, op func() plan.Op) error 
 	return err
 }
 
-// ask sends op to the leader of the shard that owns a vshard: to the one that was last heard of, then
-// to the replicas in turn, until one has answered or ctx ends. An operation may arrive twice,
-// unless it is an engine's own.
+// ask sends op to the leader of the shard that owns a vshard. It tries the last known leader and
+// then each replica in turn, until one responds or ctx ends. An operation may be delivered twice,
+// unless it is engine-specific.
 func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.ExecuteReply, error) {
 	return a.askAnew(ctx, vshard, func() plan.Op { return op })
 }
 
-// askAnew is ask for an operation that is made for each attempt.
+// askAnew is like sendToLeader, but calls next to create the operation for each attempt.
 func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (*wire.ExecuteReply, error) {
 	wait := rpcclient.LeaderWait{Timeout: a.LeaderTimeout}
 	for attempt := 0; ; attempt++ {
@@ -76,7 +75,7 @@ func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (
 			return nil, timeout
 		}
 		if hinted && attempt < 2*len(d.Replicas) {
-			continue // somebody else is said to lead
+			continue // The error named another leader.
 		}
 		select {
 		case <-time.After(askAgain):
@@ -101,30 +100,30 @@ func (a *API) send(ctx context.Context, d *catalog.Shard, node string, op plan.O
 	return a.directory.Storage(node).Execute(ctx, req, nil)
 }
 
-// repeats tells whether another replica, or a later moment, may answer better.
+// repeats reports whether a retry, later or at another replica, may succeed.
 func repeats(err error) bool {
 	switch dberr.CodeOf(err).Safety() {
 	case dberr.Safe, dberr.Unknown:
 		return true
 	}
-	// The end of the attempt: the caller's own is seen by its context.
+	// The attempt timed out or was canceled. The caller checks its own context separately.
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// leaders remembers who leads shards elsewhere. It is safe for concurrent use.
+// leaders caches the last known leader of each shard. It is safe for concurrent use.
 type leaders struct {
 	mu    sync.Mutex
 	hints map[uint32]leader // guarded by mu
 }
 
-// leader is who led in a term. What is older does not replace it.
+// leader is a shard's leader in one term. Information from an earlier term does not replace it.
 type leader struct {
 	node string
 	term uint64
 }
 
-// choose returns whom to ask: the leader last heard of, then one replica after
-// the other, the own one first.
+// choose returns the replica to try: the last known leader if there is one, and otherwise each
+// replica in turn, starting with the local one.
 func (l *leaders) choose(d *catalog.Shard, own string, attempt int) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,14 +134,15 @@ func (l *leaders) choose(d *catalog.Shard, own string, attempt int) string {
 	return d.Replicas[(from+attempt)%len(d.Replicas)]
 }
 
-// led notes that a replica answered as the leader.
+// led records that a replica has responded as the leader.
 func (l *leaders) led(shard uint32, node string, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.note(shard, leader{node, term})
 }
 
-// refused learns from a replica's refusal; true if it named another one.
+// refused updates the cache from a replica's error, and reports whether the error named another
+// leader.
 func (l *leaders) refused(shard uint32, node string, err error) (hinted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,7 +157,7 @@ func (l *leaders) refused(shard uint32, node string, err error) (hinted bool) {
 	return false
 }
 
-// note keeps a leader unless a later one is known. Caller holds l.mu.
+// note records a leader unless one from a later term is known. Caller holds l.mu.
 func (l *leaders) note(shard uint32, n leader) bool {
 	if l.hints == nil {
 		l.hints = map[uint32]leader{}

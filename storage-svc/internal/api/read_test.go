@@ -34,7 +34,7 @@ func tens(t *testing.T, rows int64) *node {
 	return n
 }
 
-// together makes a request a small read of all shards.
+// together turns a request into a small read of all shards.
 func (n *node) together(r *wire.ExecuteRequest) {
 	r.ReadTS, _ = n.oracle.Fetch(n.t.Context())
 	for _, d := range n.catalog.Current().Shards() {
@@ -59,12 +59,12 @@ func TestExpandAgreesWithAModel(t *testing.T) {
 		bound := rng.Int64N(40)
 		op := &plan.Expand{Source: source(below(bound)), Reverse: rng.IntN(2) == 0, Top: rng.Int64N(4)}
 		op.Source.Limit = 7 * rng.Int64N(3)
-		width := int64(1) // rows of one value
+		width := int64(1) // rows per key value
 		if rng.IntN(2) == 0 {
 			op.Index, width = 20001, 10
 		}
 		how, last := n.together, uint16(1023)
-		if round%3 > 0 { // the first shard alone, with and without locks
+		if round%3 > 0 { // Read only the first shard, with and without locks.
 			how, last = at(0), n.catalog.Current().ShardOf(0).Last
 			op.Source.Lock = []plan.LockMode{plan.NoLock, plan.ForShare}[round%3-1]
 		}
@@ -103,7 +103,7 @@ func TestExpandAgreesWithAModel(t *testing.T) {
 	wantCode(t, err, dberr.Internal)
 }
 
-// That they stop shows in their being small.
+// The reads must stop early, because otherwise they would exceed the limit of a small read.
 func TestSortedReadsStopEarly(t *testing.T) {
 	n := tens(t, 2*wire.SmallRows)
 	int8 := value.Of(value.Int8)
@@ -126,7 +126,7 @@ func TestSortedReadsStopEarly(t *testing.T) {
 	}
 }
 
-// A row that has moved into the gap between two spans since the scan's snapshot is left alone.
+// A row that has moved into the gap between two spans since the scan's snapshot is not modified.
 func TestBulkWritesJudgeTheirSpansAgain(t *testing.T) {
 	n := tens(t, 50)
 	ts, _ := n.oracle.Fetch(t.Context())

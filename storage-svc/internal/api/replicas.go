@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// lookTimeout is how long another replica may take to say how it stands.
+	// lookTimeout is the timeout for a status request to another replica.
 	lookTimeout = time.Second
-	// caughtUp is how many entries a learner may lack when it gets a vote.
+	// caughtUp is the maximum number of entries by which a learner may lag when it is promoted to
+	// voter.
 	caughtUp = 1000
 )
 
-// Shard carries out what a placement driver, or an operator, asks of a shard's
+// Shard executes an administrative request, from the placement driver or an operator, on a shard's
 // replica.
 func (a *API) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardStatus, error) {
 	s, err := a.enter(req.Shard)
@@ -63,10 +64,10 @@ func (a *API) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardSta
 	return a.StatusOf(ctx, s), nil
 }
 
-// splitTime is how long one request works at a split; the next one goes on.
+// splitTime is how long one request works on a split. The next request continues it.
 const splitTime = 10 * time.Second
 
-// splitFor splits a shard, as far as that gets in splitTime.
+// splitFor advances the split of a shard for at most splitTime.
 func splitFor(ctx context.Context, s *shard.Shard, sp catalog.Split) error {
 	working, cancel := context.WithTimeout(ctx, splitTime)
 	defer cancel()
@@ -77,7 +78,8 @@ func splitFor(ctx context.Context, s *shard.Shard, sp catalog.Split) error {
 	return err
 }
 
-// StatusOf returns how a shard that is led here stands, and what its replicas say.
+// StatusOf returns the status of a shard whose leader is on this node, including the progress that
+// each replica reports.
 func (a *API) StatusOf(ctx context.Context, s *shard.Shard) *wire.ShardStatus {
 	st := s.Status()
 	var wg sync.WaitGroup
@@ -97,7 +99,7 @@ func (a *API) StatusOf(ctx context.Context, s *shard.Shard) *wire.ShardStatus {
 	return st
 }
 
-// LookAt asks a replica how it stands.
+// LookAt requests the status of one replica.
 func (a *API) LookAt(ctx context.Context, id uint32, node string) (*wire.ShardStatus, error) {
 	r, ok := a.directory.Storage(node).(rpcclient.Replicas)
 	if !ok {
@@ -108,8 +110,7 @@ func (a *API) LookAt(ctx context.Context, id uint32, node string) (*wire.ShardSt
 	return r.Shard(ctx, &wire.ShardRequest{Shard: id, Action: wire.ShardLook})
 }
 
-// checkCaughtUp refuses a vote to a member that is so far behind that it would
-// hold up the others.
+// checkCaughtUp rejects the promotion of a learner that lags so far that it would delay commits.
 func (a *API) checkCaughtUp(ctx context.Context, s *shard.Shard, node string) error {
 	commit := s.Group().CommitIndex()
 	st, err := a.LookAt(ctx, s.ID(), node)
@@ -123,8 +124,8 @@ func (a *API) checkCaughtUp(ctx context.Context, s *shard.Shard, node string) er
 	return nil
 }
 
-// Look asks the replicas of a shard, the nodes given, who leads it, and returns the
-// leader's view; an error if none of them leads.
+// Look queries a shard's replicas on the given nodes and returns the status reported by the leader.
+// It fails if none of them is the leader.
 func (a *API) Look(ctx context.Context, id uint32, nodes []string) (*wire.ShardStatus, error) {
 	var mu sync.Mutex
 	var found *wire.ShardStatus

@@ -22,17 +22,17 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// The replica test runs clients against three replicas while their leaders
-// change, crash and are cut off. Registers must be linearizable, counters exact,
-// transfers keep their sum, and all replicas end with the same rows.
+// The replica test runs clients against three replicas while leaders change, crash and are
+// partitioned. Registers must be linearizable, counters must be exact, transfers must preserve
+// their sum, and all replicas must end with the same rows.
 
 const (
 	registerRows = 4   // 100..103
 	counterRows  = 4   // 200..203
 	transferRows = 6   // 300..305
-	opening      = 100 // what transfer rows begin with
+	opening      = 100 // initial balance of the transfer rows
 
-	trailing = 16 << 10 // bytes of the log that stay for slow replicas
+	trailing = 16 << 10 // log bytes kept for slow replicas
 )
 
 // register is an operation on one row: a write of a value, or a read of one.
@@ -42,7 +42,7 @@ type register struct {
 	value int64
 }
 
-// registers is a row that holds one value, 0 at first.
+// registers models each row as a register whose initial value is 0.
 var registers = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		byRow := map[int64][]porcupine.Operation{}
@@ -65,7 +65,8 @@ var registers = porcupine.Model{
 	},
 }
 
-// linearizable reports whether a history of registers is, or is too long to tell.
+// linearizable reports whether a history of registers is linearizable. A check that times out
+// counts as passed.
 func linearizable(h []porcupine.Operation) bool {
 	return porcupine.CheckOperationsTimeout(registers, h, time.Minute) != porcupine.Illegal
 }
@@ -89,7 +90,7 @@ func TestCheckerSeesPlantedFaults(t *testing.T) {
 	}
 }
 
-// workload is a run of clients.
+// workload holds the state of the concurrent clients.
 type workload struct {
 	c     *cluster
 	began time.Time
@@ -98,7 +99,7 @@ type workload struct {
 	mu      sync.Mutex
 	history []porcupine.Operation // guarded by mu
 	acked   [counterRows]int64    // guarded by mu
-	done    map[string]int        // guarded by mu: answers by kind
+	done    map[string]int        // guarded by mu: responses by kind
 }
 
 func (w *workload) running() bool {
@@ -120,9 +121,9 @@ func upsert(id, v int64) *plan.PointUpsert {
 	return &plan.PointUpsert{Write: plan.Write{Table: table, Rows: []plan.Row{row(id, v, strings.Repeat("p", 100))}, Overwrite: true}}
 }
 
-// register writes and reads registers, or only reads them. Who writes gives up
-// soon, and turns to another replica: else nobody would write at a new leader
-// while others read at the old one.
+// register reads registers and, if writes is true, also writes them. Writers use a short timeout
+// and then try another replica. Otherwise no client would write at a new leader while others read
+// at the old one.
 func (w *workload) register(id int, rng *rand.Rand, next *atomic.Int64, writes bool) {
 	cl := &client{c: w.c}
 	for w.running() {
@@ -148,7 +149,7 @@ func (w *workload) register(id int, rng *rand.Rand, next *atomic.Int64, writes b
 			w.count("register")
 		case in.write && dberr.CodeOf(err).Safety() == dberr.Unknown:
 			w.count("register, outcome unknown")
-			op.Return = int64(time.Hour) // it may come at any time
+			op.Return = int64(time.Hour) // The write may take effect at any later time.
 		default:
 			w.c.t.Errorf("%+v: %v", in, err)
 			continue
@@ -159,8 +160,8 @@ func (w *workload) register(id int, rng *rand.Rand, next *atomic.Int64, writes b
 	}
 }
 
-// counter adds 1 to counters, with a key under which it asks what became of an
-// addition whose answer was lost.
+// counter increments counters. It uses idempotency keys to resolve increments whose response was
+// lost.
 func (w *workload) counter(id int, rng *rand.Rand) {
 	cl := &client{c: w.c}
 	var k wire.Idempotency
@@ -179,7 +180,7 @@ func (w *workload) counter(id int, rng *rand.Rand) {
 	}
 }
 
-// add adds 1 to a row, once.
+// add increments a row exactly once.
 func (cl *client) add(k wire.Idempotency, id int64) error {
 	row := key(id)
 	for first := k.First(); ; {
@@ -213,8 +214,8 @@ func (w *workload) transfer(rng *rand.Rand) {
 	}
 }
 
-// transfer is a transaction, as a gateway carries it out. After an unknown
-// outcome of a statement it aborts; of the decision, it asks until it is known.
+// transfer runs a transaction as a gateway does. It aborts if the outcome of a statement is
+// unknown, and retries the decision until its outcome is known.
 func (cl *client) transfer(from, to, amount int64) error {
 	tx := begin(from)
 	marks := []uint16{key(from).VShard, key(to).VShard}
@@ -307,7 +308,8 @@ func (cl *client) sum() (sum int64, err error) {
 	return sum, nil
 }
 
-// rounds is how many faults a replica test makes: a sample has one of each kind.
+// rounds returns the number of faults that a replica test injects. The shortest run has one of each
+// kind.
 func rounds(t *testing.T) int {
 	return length.Setting(t, "NODEDB_TEST_REPLICA_ROUNDS", length.Of(5, 10, 50))
 }
@@ -371,8 +373,8 @@ func TestReplicasUnderFaults(t *testing.T) {
 	}
 }
 
-// Two transactions that lock rows of shards which different processes lead: the
-// younger one gives way.
+// Two transactions deadlock on rows of shards whose leaders are in different processes. The younger
+// one is aborted.
 func TestDeadlockOverProcesses(t *testing.T) {
 	c := newCluster(t, 2, nil, "n1", "n2", "n3")
 	defer c.stop()
@@ -411,9 +413,9 @@ func TestDeadlockOverProcesses(t *testing.T) {
 	}
 }
 
-// A leader that was deposed and does not know it yet must not say that a row is not there. Its
-// transaction may have nothing here then, and COMMIT does not ask; or the row is a parent, whose
-// child is refused for good.
+// A leader that does not know that it was deposed must not report a row as missing. No later step
+// would catch the error: COMMIT skips a shard where the transaction has nothing, and a missing
+// parent row rejects its child permanently.
 func TestDeposedLeaderMissesNoRow(t *testing.T) {
 	c := newCluster(t, 1, nil, "n1", "n2", "n3")
 	defer c.stop()
@@ -451,7 +453,7 @@ func TestDeposedLeaderMissesNoRow(t *testing.T) {
 	}
 }
 
-// awaitProgress waits until n more operations have been answered.
+// awaitProgress waits until n more operations have completed.
 func (w *workload) awaitProgress(n int) {
 	w.c.t.Helper()
 	total := func() (sum int) {
@@ -471,7 +473,7 @@ func (w *workload) awaitProgress(n int) {
 	}
 }
 
-// fault makes one thing happen to a random shard's leader or a follower.
+// fault injects one fault into the leader or a follower of a random shard.
 func (c *cluster) fault(rng *rand.Rand, round int) {
 	id := c.shards[rng.IntN(len(c.shards))].ID
 	leader := c.leader(id)
@@ -483,22 +485,22 @@ func (c *cluster) fault(rng *rand.Rand, round int) {
 		other = c.names[rng.IntN(len(c.names))]
 	}
 	switch kind := round % 5; kind {
-	case 0: // an orderly change
+	case 0: // A clean leader change.
 		c.kick(id, other)
-	case 1: // the leader is cut off, and believes in itself for a while
+	case 1: // The leader is partitioned and does not notice for a while.
 		c.isolate(leader, true)
 		for _, d := range c.shards {
 			c.kick(d.ID, other)
 		}
 		<-time.After(time.Duration(500+rng.IntN(1000)) * time.Millisecond)
 		c.heal()
-	case 2: // the leader crashes and comes back at once
+	case 2: // The leader crashes and restarts at once.
 		c.crash(leader)
 		for _, d := range c.shards {
 			c.kick(d.ID, other)
 		}
 		c.start(leader)
-	case 3: // a follower is away while the log is cut, whoever leads then
+	case 3: // A follower is down while all other replicas truncate their logs.
 		c.crash(other)
 		c.outgrow(1_000_000 * int64(round))
 		for _, d := range c.shards {
@@ -515,7 +517,7 @@ func (c *cluster) fault(rng *rand.Rand, round int) {
 			}
 		}
 		c.start(other)
-	case 4: // one direction only
+	case 4: // A partition in one direction.
 		c.mu.Lock()
 		c.cut[[2]string{leader, other}] = true
 		c.mu.Unlock()
@@ -524,14 +526,14 @@ func (c *cluster) fault(rng *rand.Rand, round int) {
 	}
 }
 
-// leads returns who leads a shard, once somebody does.
+// leads waits until a shard has a leader and returns it.
 func (c *cluster) leads(id uint32) (name string) {
 	c.await("a shard has a leader", func() bool { name = c.leader(id); return name != "" })
 	return name
 }
 
-// outgrow writes more to each shard than its log keeps for slow replicas: twice, as an
-// entry is kept as a whole.
+// outgrow writes more to each shard than its log keeps for slow replicas. It writes twice, because
+// the log keeps whole entries.
 func (c *cluster) outgrow(id int64) {
 	cl := &client{c: c}
 	for _, d := range c.shards {
@@ -550,7 +552,7 @@ func (c *cluster) outgrow(id int64) {
 	}
 }
 
-// compare reports replicas that differ in what they hold, old versions aside.
+// compare reports replicas whose contents differ.
 func (c *cluster) compare() {
 	c.t.Helper()
 	for _, d := range c.shards {

@@ -27,7 +27,7 @@ func sequenceNode(t *testing.T, disk vfs.FS) *node {
 	return n
 }
 
-// ask returns the row that an operation on the sequence yields; booleans are 0 and 1.
+// ask returns the row that an operation on the sequence produces, with booleans as 0 and 1.
 func (n *node) ask(op plan.Op) []int64 {
 	n.t.Helper()
 	_, rows, err := n.do(plan.SequenceVShard(numbers.ID), op)
@@ -84,7 +84,7 @@ func TestSequences(t *testing.T) {
 	}
 }
 
-// Who sets a sequence is answered when nobody uses what was drawn before.
+// setval returns only after other gateways' leases on previously allocated values have expired.
 func TestSetSequenceWaitsForLeases(t *testing.T) {
 	n := sequenceNode(t, vfs.NewMem())
 	defer n.stop()

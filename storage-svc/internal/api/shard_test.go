@@ -112,8 +112,8 @@ func TestAHotRowKeepsEveryAddition(t *testing.T) {
 	}
 }
 
-// A transaction sees its own writes, nobody else does before the commit, and a
-// second writer of the row waits for its end.
+// A transaction sees its own writes, other readers do not see them before the commit, and a second
+// writer of the row waits for the transaction to end.
 func TestTransactionOnOneShard(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -154,11 +154,11 @@ func TestTransactionOnOneShard(t *testing.T) {
 	}
 }
 
-// wide prepares and commits a transfer between two shards.
+// transfer prepares and commits a transfer between two rows.
 func (n *node) transfer(from, to, amount int64) error {
 	tx := begin(from)
-	// Statements are counted by shard: one that has forgotten the first must not take
-	// the second for the first.
+	// Statements are numbered per shard, so that a shard that has lost the first one does not
+	// mistake the second for the first.
 	snap := n.catalog.Current()
 	statements := map[uint32]uint32{}
 	for _, step := range []struct{ id, by int64 }{{from, -amount}, {to, amount}} {
@@ -174,7 +174,7 @@ func (n *node) transfer(from, to, amount int64) error {
 	for _, id := range []int64{from, to} {
 		d := snap.ShardOf(key(id).VShard).ID
 		if statements[d] == 0 {
-			continue // it is prepared
+			continue // This shard is already prepared.
 		}
 		reply, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: statements[d]})
 		statements[d] = 0
@@ -266,8 +266,8 @@ func TestTransfersKeepTheSum(t *testing.T) {
 	}
 }
 
-// A transaction whose gateway vanishes after Prepare is aborted by its anchor,
-// and its rows are writable again.
+// A transaction whose gateway disappears after Prepare is aborted by its primary shard, and its
+// rows become writable again.
 func TestAbandonedTransactionIsRecovered(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { c.RecoverAfter = 50 * time.Millisecond })
 	defer n.stop()
@@ -300,7 +300,8 @@ func TestAbandonedTransactionIsRecovered(t *testing.T) {
 	}
 }
 
-// Intents outlive a restart, and what was decided before it is carried out after.
+// Intents survive a restart, and a transaction that was decided before the restart is resolved
+// after it.
 func TestPreparedTransactionSurvivesARestart(t *testing.T) {
 	fs, o := vfs.NewMem(), &oracle{}
 	n := start(t, fs, o, nil)
@@ -337,7 +338,7 @@ func TestPreparedTransactionSurvivesARestart(t *testing.T) {
 	}
 }
 
-// Two transactions that want each other's row: the younger gives way.
+// When two transactions wait for each other's row, the younger one is aborted.
 func TestDeadlock(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()

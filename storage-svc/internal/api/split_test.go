@@ -14,9 +14,9 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// Replicas are sent the state of their shard while that is split, or after it, since they
-// were away for the cut. Whoever that happens to, and whoever leads then: each replica has the
-// new shards, with the same rows, once it has applied the cut.
+// Replicas receive a snapshot of a shard during its split, or after it if they missed the cut.
+// Regardless of which replicas do and which one is the leader, each has the new shards with the
+// same rows once it has applied the cut.
 func TestSplitWhileReplicasAreSentTheState(t *testing.T) {
 	for name, c := range map[string]struct {
 		sent   []string
@@ -78,7 +78,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 		c.truncate(1, leads)
 		c.start(name)
 		c.await(name+" is sent the state", func() bool {
-			fill(1) // at rest the leader looks after it seldom
+			fill(1) // An idle leader rarely contacts its followers.
 			return c.counted("snapshots_installed_total") > before
 		})
 		c.agree()
@@ -96,13 +96,13 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 		if dberr.CodeOf(err).Safety() == dberr.Final {
 			t.Fatal(err)
 		}
-		c.elect(1, leader) // it may lose the lead for a moment
+		c.elect(1, leader) // It may have lost leadership briefly.
 	}
 	if away != "" {
 		c.truncate(1, leader)
 		c.start(away)
 		c.await(away+" is sent the state", func() bool {
-			_ = c.shard(1, leader).Group().Barrier(t.Context()) // at rest the leader looks after it seldom
+			_ = c.shard(1, leader).Group().Barrier(t.Context()) // An idle leader rarely contacts its followers.
 			return c.counted("snapshots_installed_total") > before
 		})
 	}
@@ -125,7 +125,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 	}
 }
 
-// versions counts those of all rows that a replica has of a shard.
+// versions counts the row versions that a replica stores for a shard.
 func (r *replica) versions(t *testing.T, id uint32) (n int) {
 	t.Helper()
 	lower, upper := mvcc.CollectionSpan(id, table.ID)

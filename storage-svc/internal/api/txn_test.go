@@ -18,8 +18,7 @@ import (
 
 func patient(c *shard.Config) { c.RenewWithin = time.Minute }
 
-// queued starts a statement of tx on the locked row id, and returns when it is
-// under way.
+// queued starts a statement of tx on the locked row id, and returns once the statement is waiting.
 func (n *node) queued(tx wire.Txn, id int64) <-chan error {
 	n.t.Helper()
 	done := make(chan error, 1)
@@ -34,7 +33,7 @@ func (n *node) queued(tx wire.Txn, id int64) <-chan error {
 		done <- err
 	}()
 	<-begun
-	probe := &plan.Release{Txn: tx.ID, From: 2} // refused while a statement runs, else nothing
+	probe := &plan.Release{Txn: tx.ID, From: 2} // This fails while a statement runs, and otherwise has no effect.
 	for {
 		_, _, err := n.do(key(id).VShard, probe)
 		if dberr.CodeOf(err) == dberr.ActiveTransaction {
@@ -51,8 +50,8 @@ func (n *node) queued(tx wire.Txn, id int64) <-chan error {
 	}
 }
 
-// A transaction that is released while its statement waits for a lock gets
-// nothing any more, and keeps nothing.
+// A transaction that is released while its statement waits for a lock neither acquires nor keeps
+// any lock.
 func TestReleaseBesideAWaitingStatement(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, patient)
 	defer n.stop()
@@ -80,8 +79,7 @@ func TestReleaseBesideAWaitingStatement(t *testing.T) {
 	}
 }
 
-// What a statement that still runs has written is nothing that could be
-// prepared.
+// A transaction cannot be prepared or committed while one of its statements is running.
 func TestPrepareBesideARunningStatement(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, patient)
 	defer n.stop()
@@ -111,9 +109,9 @@ func TestPrepareBesideARunningStatement(t *testing.T) {
 	}
 }
 
-// A row that a transaction has updated, deleted and not deleted after all is locked as for
-// the update: others may refer to it, and not change it. It is the same where the writes
-// were written out.
+// If a transaction updates a row, deletes it and rolls back the delete, the row keeps the update's
+// lock mode. Other transactions may reference the row but not change it. The same holds for spilled
+// writes.
 func TestALockIsAsStrongAsWhatIsLeft(t *testing.T) {
 	for name, writeOutAt := range map[string]int64{"in memory": 1 << 20, "written out": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -127,8 +125,8 @@ func TestALockIsAsStrongAsWhatIsLeft(t *testing.T) {
 			}
 			k, tx := key(1), begin(1)
 			remove := &plan.PointDelete{Source: source(nil), Keys: []plan.Key{k}}
-			// Each round updates the row and takes back a deletion; a lock that was let go
-			// for a row written out is taken anew by the next.
+			// Each round updates the row and rolls back a delete. If the lock was shed when the row
+			// was spilled, the next round acquires it again.
 			for round := range uint32(3) {
 				tx.Statement = round + 1
 				if err := n.add(1, 1, in(tx)); err != nil {
@@ -153,8 +151,8 @@ func TestALockIsAsStrongAsWhatIsLeft(t *testing.T) {
 	}
 }
 
-// The locks of prepared transactions are as strong after a restart as before: one
-// who references a row keeps it from being deleted, beside one who updates it.
+// The locks of prepared transactions keep their modes across a restart. A KEY SHARE lock still
+// blocks a delete of the row but not an update.
 func TestLocksOfPreparedTransactionsSurviveARestart(t *testing.T) {
 	fs, o := vfs.NewMem(), &oracle{}
 	tune := func(c *shard.Config) { c.RenewWithin, c.RecoverAfter = time.Minute, time.Minute }
@@ -203,8 +201,7 @@ func TestLocksOfPreparedTransactionsSurviveARestart(t *testing.T) {
 	}
 }
 
-// A COMMIT that is sent again while the first one is under way has the first
-// one's outcome.
+// A COMMIT that is resent while the first one is running gets the same outcome.
 func TestTheSameCommitAtTheSameTime(t *testing.T) {
 	o := &oracle{}
 	n := start(t, vfs.NewMem(), o, patient)
@@ -224,7 +221,7 @@ func TestTheSameCommitAtTheSameTime(t *testing.T) {
 				t.Errorf("commit: %+v, %v", reply, err)
 			}
 		}
-		// All have found the transaction by the time the first gets its timestamp.
+		// All copies have found the transaction by the time the first one gets its timestamp.
 		const copies = 4
 		asked := make(chan struct{}, copies+1)
 		release := make(chan struct{})
@@ -249,8 +246,8 @@ func TestTheSameCommitAtTheSameTime(t *testing.T) {
 	}
 }
 
-// A statement that its gateway hears an error of does not count: neither does the shard keep it,
-// when the keys that it has changed do not get through.
+// If the shard cannot deliver a statement's changed keys, the gateway sees an error and does not
+// count the statement. The shard must then roll it back too.
 func TestAnAnswerThatIsNotTakenDoesNotCount(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, patient)
 	defer n.stop()
@@ -261,7 +258,7 @@ func TestAnAnswerThatIsNotTakenDoesNotCount(t *testing.T) {
 	next.Version, next.Indexes[0].Unique, next.Indexes[0].Keys = 2, true, 20003
 	n.catalog.Put(catalog.Edit(n.catalog.Current()).PutCollection(next).Snapshot(3))
 	tx := begin(1)
-	heard := map[uint16]bool{} // where COMMIT is to go
+	heard := map[uint16]bool{} // the vshards that COMMIT must go to
 	add := func(ctx context.Context, id int64, sink func(*value.Batch) error) error {
 		src := source(nil)
 		src.Table.Version = 2
