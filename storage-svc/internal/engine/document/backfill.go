@@ -7,11 +7,11 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// backfill adds the entry of an old row to an index that is being built. Rows
-// that are written meanwhile add theirs themselves.
+// backfill adds the entry of an existing row to an index that is being built. Concurrent writes add
+// their own entries.
 func (w *writer) backfill(tx engine.Tx, op *plan.BackfillIndex, prefix []byte) error {
-	// Not while somebody is about to write the row: his timestamp may lie below
-	// ours, and his tombstone for an old entry with it.
+	// Wait for concurrent writers of the row. A writer's timestamp may be below ours, and then its
+	// tombstone would not hide the entry that we add for the old value.
 	if err := tx.Lock(prefix, plan.ForShare); err != nil {
 		return err
 	}

@@ -8,13 +8,13 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// sink is a Tx that forgets what is written.
+// sink is a Tx that discards all writes.
 type sink struct{ memory }
 
 func (s *sink) Put([]byte, []byte) {}
 
-// BenchmarkUpdate is what one row's update costs before its lock and its log: v
-// changes, and with it the entries of some indexes.
+// BenchmarkUpdate measures the update of one row, without locking and logging. The update changes
+// v, and with it the entries of some indexes.
 func BenchmarkUpdate(b *testing.B) {
 	for _, c := range []struct {
 		name    string

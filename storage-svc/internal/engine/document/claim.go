@@ -13,21 +13,21 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// maxClaims bounds what the keys of one statement may take in one shard, in bytes.
+// maxClaims limits the size in bytes of the keys that one statement changes in one shard.
 const maxClaims = 64 << 20
 
-// owned notes how a change of a row, which w.before and w.after hold, changes whose the
-// keys of a unique index are.
+// owned reports the unique keys that a row gains and loses in one index. w.before and w.after hold
+// the old and new row.
 func (w *writer) owned(x *index.Index, before, after bool, pk []byte, vshard uint16) error {
 	if !x.Desc.Unique || w.table.desc.Life != catalog.InUse {
-		return nil // what is being built is claimed when it is there
+		return nil // A table that is being built gets its unique-key entries afterwards.
 	}
 	var from, to plan.OwnedKey
 	var had, has bool
 	var err error
 	if before {
 		from.VShard, from.Key, had, err = x.Claim(w.ctx, &w.before)
-		if isDataException(err) { // as for its entry
+		if isDataException(err) { // As in updateIndexEntries, the row has no key then.
 			had, err = false, nil
 		}
 		if err != nil {
@@ -54,7 +54,7 @@ func (w *writer) owned(x *index.Index, before, after bool, pk []byte, vshard uin
 	return err
 }
 
-// report notes a key that the gateway has to see to.
+// report adds a changed key to the result, for the gateway to process.
 func (w *writer) report(k plan.OwnedKey) error {
 	w.result.Claims = append(w.result.Claims, k)
 	if w.claimed += len(k.Key) + len(k.From) + len(k.To) + 32; w.claimed > maxClaims {
@@ -64,7 +64,8 @@ func (w *writer) report(k plan.OwnedKey) error {
 	return nil
 }
 
-// claim makes a key the row's that k says, if it is free.
+// claim transfers a unique key to the row that k names, or releases it. It fails if another row
+// owns the key.
 func (w *writer) claim(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	x := w.table.index(k.Index)
 	if x == nil || !x.Desc.Unique {
@@ -82,15 +83,16 @@ func (w *writer) claim(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	if v.Exists() {
 		owner = v.Payload()
 	}
-	// While old rows have keys without a claim, whoever gives one up leaves a version: by that
-	// backfillKey knows that what it has read is so no more.
+	// During a backfill, existing rows have keys without unique-key entries. Releasing a key must
+	// then always write a version, from which backfillKey learns that its earlier read is stale.
 	tells := x.Desc.State == catalog.Backfilling
-	// Who asks is about to insert the row: if that has the key already, it is there.
+	// With op.Ask, the caller is about to insert the row. If that row already owns the key, it
+	// exists, which is a conflict too.
 	if owner != nil && !bytes.Equal(owner, k.From) && (op.Ask || !bytes.Equal(owner, k.To)) {
-		switch { // who waited for the lock did not have it before
+		switch { // A statement that waited for the lock did not hold it before.
 		case len(k.To) == 0 && tells:
 			tx.Put(prefix, bytes.Clone(v.Value))
-		case len(k.To) == 0: // somebody else's: there is nothing to give up
+		case len(k.To) == 0: // Another row owns the key, so there is nothing to release.
 			tx.Unlock(prefix, true)
 		case op.Ask:
 			tx.Unlock(prefix, true)
@@ -112,8 +114,8 @@ func (w *writer) claim(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
 	return nil
 }
 
-// backfillKey claims a key that an old row had at op.At, or answers that the row has to be
-// read again.
+// backfillKey writes the unique-key entry for a key that an existing row had at op.At, or responds
+// that the row must be read again.
 func (w *writer) backfillKey(tx engine.Tx, op *plan.BackfillKeys, k *plan.OwnedKey) error {
 	x := w.table.index(k.Index)
 	if x == nil || !x.Desc.Claimed() {
@@ -149,7 +151,7 @@ func (w *writer) answer(v value.Value) {
 	w.result.Rows.AppendRow([]value.Value{v})
 }
 
-// taken is the error for a key that another row has.
+// taken returns the error for a unique key that another row owns.
 func (w *writer) taken(x *index.Index, key []byte) error {
 	d := w.table.desc
 	var names, texts []string
@@ -175,8 +177,8 @@ func (w *writer) taken(x *index.Index, key []byte) error {
 		On(d.Schema, d.Name).WithConstraint(x.Desc.Name)
 }
 
-// conflicts tells whether the row v is there and has the key in a unique index that the
-// proposed row r has.
+// conflicts reports whether row v exists and has the same key in a unique index as the proposed row
+// r.
 func (w *writer) conflicts(id catalog.ID, r *plan.Row, v mvcc.Version) (bool, error) {
 	x := w.table.index(id)
 	if x == nil {

@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Below the horizon, that a key has no claim says nothing: the tombstone may be gone.
+// For a read below the horizon, a missing unique-key entry proves nothing, because its tombstone
+// may have been removed.
 func TestKeysFromBelowTheHorizonAreNotClaimed(t *testing.T) {
 	table := newItems(t, func(c *catalog.Collection) {
 		c.Indexes[0].Unique, c.Indexes[0].Keys, c.Indexes[0].State = true, 200, catalog.Backfilling

@@ -9,12 +9,12 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Differs returns the prefix of a row that the read finds in one of two views of a shard, and that
-// has another version in the other one; nil if there is none. Limits do not count.
+// Differs implements engine.Reader.
 func (r *reader) Differs(ctx context.Context, seen [2]engine.Shard) (row []byte, err error) {
 	for i := 0; i < len(seen) && row == nil && err == nil; i++ {
 		err = r.each(ctx, &seen[i], func(prefix []byte, v mvcc.Version) (bool, error) {
-			// What is not newer than the first view is in it, too.
+			// A version that is not newer than the first view is also in that view, so the first pass
+			// has checked it.
 			if i == 1 && v.TS <= seen[0].View.At() || !r.mayPass(prefix, v) {
 				return true, nil
 			}
@@ -28,7 +28,7 @@ func (r *reader) Differs(ctx context.Context, seen [2]engine.Shard) (row []byte,
 	return row, err
 }
 
-// each is engine.Walk over the rows that the read looks at.
+// each is like engine.Walk, for the rows that the read accesses.
 func (r *reader) each(ctx context.Context, s *engine.Shard, f func(prefix []byte, v mvcc.Version) (bool, error)) error {
 	if r.about.Scans {
 		return engine.Walk(ctx, s.View, s.Span, s.ID, r.table.desc.ID, f)
@@ -49,7 +49,7 @@ func (r *reader) each(ctx context.Context, s *engine.Shard, f func(prefix []byte
 	return nil
 }
 
-// mayPass tells whether a row passes the filter, or would make the read fail.
+// mayPass reports whether a row passes the filter or would make the read fail.
 func (r *reader) mayPass(prefix []byte, v mvcc.Version) bool {
 	if r.src.Filter == nil {
 		return true

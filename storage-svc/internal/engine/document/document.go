@@ -1,6 +1,6 @@
-// Package document is the engine of tables and document collections. It evaluates the operations
-// about rows: which versions of rows and index entries a write produces, which keys of unique indexes
-// and foreign keys it changes, and which rows a read yields. Other engines leave these to its Table.
+// Package document is the engine for tables and document collections. It evaluates row operations:
+// which row versions and index entries a write produces, which unique keys and foreign keys it
+// changes, and which rows a read returns. Other engines delegate row operations to its Table.
 package document
 
 import (
@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// Engine keeps rows as tuples, with their indexes.
+// Engine stores rows as tuples, with their indexes.
 type Engine struct{}
 
 func (Engine) Name() catalog.Engine { return catalog.Document }

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// put writes the row tuple and its entries in place of old, which is nil where
-// there was none. vals are the new values if the caller has them.
+// put writes a row and its index entries, replacing old, which is nil for a new row. vals holds the
+// decoded new values if the caller has them.
 func (w *writer) put(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version, tuple []byte, vals []value.Value) error {
 	t := w.table
 	if len(t.indexes) > 0 || t.reports() {
@@ -74,8 +74,8 @@ func (w *writer) remove(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.V
 	return nil
 }
 
-// entries moves the index entries of a row from its old values to its new ones;
-// either is nil where there is no row.
+// entries updates a row's index entries from its old values to its new ones. before is nil for an
+// insert, and after is nil for a delete.
 func (w *writer) entries(tx engine.Tx, pk []byte, vshard uint16, before, after []value.Value) error {
 	if before != nil {
 		w.before.Set(before, vshard, pk)
@@ -97,15 +97,15 @@ func (w *writer) entries(tx engine.Tx, pk []byte, vshard uint16, before, after [
 		if before != nil {
 			from, had, err = x.Entry(w.header(x), w.ctx, &w.before)
 			if isDataException(err) {
-				// A row for which the index's expression fails has no entry: it is older
-				// than the index, whose build will fail over it.
+				// A row for which the index expression fails has no entry. Such a row predates the
+				// index, and the index build will fail on it.
 				from, err = nil, nil
 			}
 			if err != nil {
 				return fmt.Errorf("old entry of an index: %w", err)
 			}
 		}
-		if after != nil && x.Desc.State != catalog.DeleteOnly { // else rows only remove entries
+		if after != nil && x.Desc.State != catalog.DeleteOnly { // In that state, writes only remove entries.
 			if to, has, err = x.Entry(w.header(x), w.ctx, &w.after); err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ func (w *writer) entries(tx engine.Tx, pk []byte, vshard uint16, before, after [
 	return nil
 }
 
-// header begins the key of an entry.
+// header returns the header of an index entry's key.
 func (w *writer) header(x *index.Index) []byte {
 	return mvcc.AppendHeader(make([]byte, 0, 64), w.shard, w.table.desc.ID, x.Desc.ID)
 }

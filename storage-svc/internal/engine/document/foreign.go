@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// reports tells whether who writes rows of the table says which keys change.
+// reports reports whether writes to the table must report the keys that foreign key checks need.
 func (t *Table) reports() bool {
 	return t.desc.Life == catalog.InUse && (t.desc.Referenced || len(t.desc.ForeignKeys) > 0)
 }
@@ -19,7 +19,7 @@ type referable struct {
 	columns []uint32
 }
 
-// differ tells whether two rows differ in some columns.
+// differ reports whether two rows differ in any of the given columns.
 func (t *Table) differ(columns []uint32, a, b []value.Value) bool {
 	for _, id := range columns {
 		at := t.position(id)
@@ -42,8 +42,8 @@ func (t *Table) key(columns []uint32, row []value.Value) (key []byte, nulls int)
 	return key, nulls
 }
 
-// refers notes the parents that a changed row has by foreign keys, and the keys that it loses, to
-// which others may refer. The gateway looks at both when the statement is through.
+// refers reports the parent keys that a changed row now references, and the keys that it loses and
+// other rows may reference. The gateway checks both at the end of the statement.
 func (w *writer) refers(before, after []value.Value, pk []byte, vshard uint16) error {
 	d := w.table.desc
 	if d.Referenced && before != nil {
@@ -71,7 +71,7 @@ func (w *writer) refers(before, after []value.Value, pk []byte, vshard uint16) e
 	return nil
 }
 
-// loses notes the keys that a row has no more, as plan.ReadClaims describes them.
+// loses reports the keys that a row no longer has, in the format that plan.ReadClaims describes.
 func (w *writer) loses(before, after []value.Value, pk []byte, vshard uint16) error {
 	t := w.table
 	for _, k := range t.keys {

@@ -54,13 +54,13 @@ func (w *writer) insert(tx engine.Tx, r *plan.Row) error {
 		case w.write.Overwrite:
 			return w.count(w.put(tx, prefix, r.Key, r.VShard, &v, r.Tuple, nil))
 		case len(c.Set) == 0:
-			tx.Unlock(prefix, true) // it was waited for since another one had written the row
+			tx.Unlock(prefix, true) // Any wait was only for another transaction's write of the row.
 			return nil
 		default:
 			return w.onConflict(tx, prefix, r, v)
 		}
 	}
-	if updates { // after all the row is new, and so are its keys
+	if updates { // The row turned out to be new, so it needs the lock that covers its keys.
 		if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
 			return err
 		}

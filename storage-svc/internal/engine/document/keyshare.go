@@ -9,19 +9,22 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// KEY SHARE, the lock that a row has on its parent, keeps keys as they are and nothing else.
+// This file handles KEY SHARE, the lock that a child row takes on its parent. It prevents changes
+// to the parent's keys, but not to its other columns.
 
-// manyParents is how many parents a transaction locks one by one in a shard. For further ones it
-// takes one lock on all keys of their table, so that its memory does not grow with them.
+// manyParents is the number of parent rows that a transaction locks individually in one shard.
+// Beyond that it takes a single lock on all keys of the table, so that its memory use stays
+// bounded.
 const manyParents = 1 << 15
 
-// allKeys names that lock: a row without a key.
+// allKeys returns the name of the lock on all keys of the table, which is the prefix of a row with
+// an empty key.
 func (w *writer) allKeys() []byte { return mvcc.AppendRow(nil, w.shard, w.table.desc.ID, nil) }
 
 // lockRow takes the lock that the operation needs on a row.
 func (w *writer) lockRow(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
 	switch {
-	case w.lock == plan.NoLock && w.update == nil: // deletes
+	case w.lock == plan.NoLock && w.update == nil: // a delete
 		if err := w.mayLoseKeys(tx); err != nil {
 			return err
 		}
@@ -29,12 +32,12 @@ func (w *writer) lockRow(tx engine.Tx, prefix []byte, mode plan.LockMode) error 
 		if err := tx.Lock(w.allKeys(), mode); err != nil {
 			return err
 		}
-		return pass(tx, prefix, mode) // who took a key from it before has to be waited for
+		return pass(tx, prefix, mode) // Wait for transactions that have already changed its keys.
 	}
 	return tx.Lock(prefix, mode)
 }
 
-// pass waits for a lock and does not keep it.
+// pass waits until a lock is available, without keeping it.
 func pass(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
 	if err := tx.Lock(prefix, mode); err != nil {
 		return err
@@ -43,7 +46,7 @@ func pass(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
 	return nil
 }
 
-// mayLoseKeys waits for those who have locked all keys of the table.
+// mayLoseKeys waits for transactions that have locked all keys of the table.
 func (w *writer) mayLoseKeys(tx engine.Tx) error {
 	if !w.table.desc.Referenced {
 		return nil
@@ -51,7 +54,7 @@ func (w *writer) mayLoseKeys(tx engine.Tx) error {
 	return pass(tx, w.allKeys(), plan.ForUpdate)
 }
 
-// lockKeys waits for the children of a row, if an update changes one of its keys.
+// lockKeys waits for the holders of KEY SHARE locks on a row if an update changes one of its keys.
 func (w *writer) lockKeys(tx engine.Tx, prefix []byte, before, after []value.Value) error {
 	if w.table.sameKeys(before, after) {
 		return nil
@@ -62,12 +65,12 @@ func (w *writer) lockKeys(tx engine.Tx, prefix []byte, before, after []value.Val
 	return tx.Lock(prefix, plan.ForUpdate)
 }
 
-// sameKeys tells whether two versions of a row are the same to rows that may refer to it.
+// sameKeys reports whether two versions of a row agree in all keys that other rows may reference.
 func (t *Table) sameKeys(a, b []value.Value) bool {
 	return !slices.ContainsFunc(t.keys, func(k referable) bool { return t.differ(k.columns, a, b) })
 }
 
-// saw keeps the version by which a row was found to be locked with KEY SHARE.
+// saw saves the version in which a scan found a row that is to be locked with KEY SHARE.
 func (w *writer) saw(prefix []byte, v mvcc.Version) {
 	if w.seen == nil {
 		w.seen = map[string][]byte{}
@@ -75,8 +78,9 @@ func (w *writer) saw(prefix []byte, v mvcc.Version) {
 	w.seen[string(prefix)] = slices.Clone(v.Value)
 }
 
-// asSeen returns the version of a locked row that the statement is about. At REPEATABLE READ a
-// row that has changed since the snapshot fails it, unless only its keys are locked and they have not.
+// asSeen returns the version of a locked row that the statement operates on. At REPEATABLE READ, a
+// row that has changed since the snapshot fails the statement, unless the lock is KEY SHARE and the
+// keys are unchanged.
 func (w *writer) asSeen(tx engine.Tx, prefix []byte, v mvcc.Version) (_ mvcc.Version, err error) {
 	seen := mvcc.Version{Value: w.seen[string(prefix)]}
 	delete(w.seen, string(prefix))

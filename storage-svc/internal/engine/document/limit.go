@@ -7,13 +7,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// limit tells when a read has met all the rows that its Source.Limit needs.
+// limit detects when a read has found all the rows that its Source.Limit needs.
 type limit struct {
-	most, met int64 // rows or groups; most is 0 where all rows have to be met
-	// keys are the same in rows that belong together: those of a group, or those whose order
-	// is yet to be found.
+	most, met int64 // counts of rows or groups; most is 0 if all rows are needed
+	// keys are equal for rows that must be read together: the rows of one group, or rows that still
+	// have to be sorted among themselves.
 	keys   []exec.Compiled
-	last   []value.Value // of keys
+	last   []value.Value // the keys' values in the previous row
 	groups bool
 }
 
@@ -38,10 +38,11 @@ func newLimit(src *plan.Source) (l limit, err error) {
 	return l, err
 }
 
-// sorts tells whether rows are met in another order than they are returned in.
+// sorts reports whether the rows must be sorted after they are read.
 func sorts(src *plan.Source) bool { return src.Sorted < len(src.OrderBy) }
 
-// meet counts the last row of b. It tells whether that is needed, and whether more may be.
+// meet counts the last row of b. It reports whether that row is needed, and whether more rows may
+// be.
 func (l *limit) meet(c *expr.Ctx, b *value.Batch) (needed, more bool, err error) {
 	if len(l.keys) == 0 && !l.groups {
 		l.met++

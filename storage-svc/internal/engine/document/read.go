@@ -16,7 +16,7 @@ import (
 // reader runs one read operation.
 type reader struct {
 	table  *Table
-	about  plan.About // the operation
+	about  plan.About // describes the operation
 	src    *plan.Source
 	now    int64
 	ctx    *expr.Ctx
@@ -25,12 +25,12 @@ type reader struct {
 	limit  limit
 
 	shards []engine.Shard
-	small  int            // how many rows it looks at before it fails with Spreads; 0: any number
-	walk   *engine.Walker // of a scan
-	keys   []plan.Key     // yet to be read
-	looked int            // rows
-	batch  int            // rows to look at for the next batch
-	err    error          // what comes behind the rows so far; io.EOF at the end
+	small  int            // rows to examine before failing with Spreads; 0 is unlimited
+	walk   *engine.Walker // for a scan
+	keys   []plan.Key     // keys that remain to be read
+	looked int            // rows examined so far
+	batch  int            // rows to examine for the next batch
+	err    error          // the error to return after the current rows; io.EOF at the end
 
 	key    []byte
 	vals   []value.Value
@@ -38,7 +38,7 @@ type reader struct {
 	spare  value.Batch
 }
 
-// firstBatch is how many rows a read begins with whose reader may need only few of them.
+// firstBatch is the size of the first batch of a read whose consumer may need only a few rows.
 const firstBatch = 32
 
 var errLarge = dberr.New(dberr.Spreads, "the read is not small: each shard has to be asked by itself")
@@ -91,7 +91,7 @@ func (r *reader) Close() error {
 	return r.walk.Close()
 }
 
-// pipeline puts order, projection and aggregates over the rows.
+// pipeline adds sorting, projection and aggregation on top of the rows.
 func (r *reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 	var op exec.Operator = exec.SourceFunc(r.fill)
 	src := r.src
@@ -119,8 +119,8 @@ func (r *reader) pipeline(budget *exec.Budget) (exec.Operator, error) {
 	return op, nil
 }
 
-// fill is the source: the next rows that pass the filter, within the limits. Those before one
-// that fails come first.
+// fill is the pipeline's source. It produces the next rows that pass the filter and the limits. If
+// a row causes an error, the rows before it are returned first.
 func (r *reader) fill(ctx context.Context, b *value.Batch) error {
 	for r.err == nil {
 		r.err = r.gather(ctx, b)
@@ -139,8 +139,8 @@ func (r *reader) fill(ctx context.Context, b *value.Batch) error {
 	return r.err
 }
 
-// gather fills b with the next rows, and notes which have passed. Each is judged as it comes,
-// so that none is read that no limit needs.
+// gather fills b with the next rows and records which ones have passed. It filters each row as it
+// is read, so that it reads no more than the limits need.
 func (r *reader) gather(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.layout.all)
 	r.passed = r.passed[:0]
@@ -170,7 +170,8 @@ func (r *reader) gather(ctx context.Context, b *value.Batch) error {
 	return ctx.Err()
 }
 
-// judge lets the last row of b pass, or not. io.EOF says that no more rows are needed.
+// judge applies the filter and the limits to the last row of b. It returns io.EOF if no more rows
+// are needed.
 func (r *reader) judge(b *value.Batch) error {
 	if r.filter.Eval != nil {
 		if v, err := r.filter.Eval(r.ctx, b, b.N-1); err != nil || !v.IsTrue() {

@@ -16,7 +16,7 @@ func notNull(t *Table, column int, vals []value.Value) error {
 	return e
 }
 
-// shown returns a row as errors have it.
+// shown returns a row's column names and values for an error message.
 func (t *Table) shown(vals []value.Value) (row []string) {
 	for i, v := range vals {
 		text := "null"
@@ -28,7 +28,7 @@ func (t *Table) shown(vals []value.Value) (row []string) {
 	return row
 }
 
-// duplicate is the error of an insert whose key is taken.
+// duplicate returns the error for an insert whose primary key already exists.
 func (w *writer) duplicate(r *plan.Row) error {
 	d := w.table.desc
 	vals, err := w.table.decode(nil, r.Tuple)

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// layout says how rows become the columns that an operation's expressions see.
+// layout maps stored rows to the columns that an operation's expressions see.
 type layout struct {
 	table   *Table
 	ids     []uint32 // without RowID
@@ -22,7 +22,7 @@ type layout struct {
 	all     []value.Type
 }
 
-// newLayout prepares the columns ids with these types; ids ascend.
+// newLayout prepares a layout for the given column IDs, which must be ascending, and their types.
 func (t *Table) newLayout(ids []uint32, types []value.Type) (*layout, error) {
 	if len(types) != len(ids) {
 		return nil, dberr.New(dberr.Internal, "%d columns have %d types", len(ids), len(types))
@@ -76,15 +76,16 @@ func (l *layout) row(dst []value.Value, prefix []byte, v mvcc.Version) ([]value.
 	return dst, l.table.unreadable(value.DecodeTuple(v.Payload(), l.ids, l.types, dst[n:]))
 }
 
-// compiled caches compiled expressions by identity: plans are cached and
-// immutable, so that a statement run often brings the same ones.
+// compiled caches compiled expressions by identity. Plans are cached and immutable, so a frequently
+// run statement passes the same expressions each time.
 var compiled struct {
 	m sync.Map // expr.Expr -> exec.Compiled
 	n atomic.Int64
 }
 
-// maxCompiled bounds the cache; a full one starts anew. Expressions above
-// maxNodes, such as long lists, are as dear to keep as to compile.
+// maxCompiled limits the cache, which is cleared when it is full. Expressions with more than
+// maxNodes nodes, such as long lists, are not cached, because keeping them costs as much as
+// compiling them.
 const (
 	maxCompiled = 8192
 	maxNodes    = 64
@@ -133,7 +134,7 @@ func compileAll(es []expr.Expr) ([]exec.Compiled, error) {
 	return cs, nil
 }
 
-// projector collects what RETURNING yields.
+// projector collects the RETURNING rows.
 type projector struct {
 	batch  *value.Batch
 	layout *layout
@@ -141,7 +142,7 @@ type projector struct {
 	row    []value.Value
 }
 
-// maxReturned bounds what a statement may return of one shard.
+// maxReturned limits the bytes that a statement may return from one shard.
 const maxReturned = 64 << 20
 
 func newProjector(l *layout, project []expr.Expr) (*projector, error) {

@@ -15,38 +15,40 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// effort is what a depth comes to.
+// effort holds the sampling parameters for one engine.Depth.
 type effort struct {
-	width   int // ranges that are followed at a time
-	stretch int // rows that are read of each
-	sample  int // rows that common values and bounds come of
+	width   int // number of key ranges that are followed at a time
+	stretch int // rows read from each range
+	sample  int // rows from which common values and bounds are computed
 }
 
 var efforts = [...]effort{
-	// All of 500 rows are read, and some 250 more each time that they double.
+	// A table of 500 rows is read completely. Each doubling of its size adds about 250 rows.
 	engine.Glance: {width: 16, stretch: 16, sample: 256},
-	// All of 250,000 rows are read, and some 130,000 more each time that they double.
+	// A table of 250,000 rows is read completely. Each doubling of its size adds about 130,000 rows.
 	engine.Survey: {width: 512, stretch: 256, sample: 2048},
 }
 
 const (
-	firstStretch = 512       // rows: small tables are counted, however their keys lie
-	stretchBytes = 256 << 10 // end a stretch, too
+	firstStretch = 512       // rows; this counts small tables exactly, whatever their keys
+	stretchBytes = 256 << 10 // A stretch also ends after this many bytes.
 	maxRounds    = 64
 )
 
-// keyRange is prefixes of rows. It stands for weight such ranges.
+// keyRange is a range of row prefixes. In the estimate it represents weight such ranges.
 type keyRange struct {
 	lower, upper []byte
 	weight       float64
 }
 
-// Summarize makes the statistics of a table's rows in a shard; the same of the same rows.
+// Summarize computes statistics of a table's rows in a shard. The same rows always give the same
+// result.
 //
-// It reads a stretch at the beginning of a range of keys, and halves the rest between its first
-// key and its last. Where that makes too many ranges, one of two neighbours goes on for both:
-// Knuth's estimate of a tree (1975, "Estimating the efficiency of backtrack programs") along many
-// paths. Sizes of files would not do: they know nothing of rows in memory, and count old versions.
+// It reads a stretch of rows at the start of a key range, and halves the rest between its first and
+// last key. When there are too many ranges, it keeps one of two neighbors to represent both. This
+// is Knuth's estimate of the size of a tree (1975, "Estimating the efficiency of backtrack
+// programs") along many paths. File sizes would not work, because they omit the rows in memory and
+// include old versions.
 func (t *Table) Summarize(ctx context.Context, view *mvcc.View, shard uint32, depth engine.Depth) (*stats.Summary, error) {
 	d := efforts[depth]
 	r := rand.New(rand.NewPCG(uint64(shard), 0))
@@ -83,7 +85,8 @@ type surveyor struct {
 	row   []value.Value
 }
 
-// stretch collects the first rows of a range. It returns the prefix of the next; nil if there is none.
+// stretch samples the first rows of a range. It returns the prefix of the next row, or nil if there
+// is none.
 func (s *surveyor) stretch(k keyRange, rows int) (next []byte, err error) {
 	c, err := s.view.Scan(k.lower, k.upper, false)
 	if err != nil {
@@ -137,7 +140,8 @@ func middle(low, high []byte) []byte {
 	return binary.BigEndian.AppendUint64(bytes.Clone(low[:same]), from+(to-from)/2)
 }
 
-// thin leaves width ranges: of the lightest neighbours one stands for both.
+// thin reduces the number of ranges to width. It repeatedly takes the two neighbors with the lowest
+// weight and keeps one, chosen at random by weight, to represent both.
 func thin(ranges []keyRange, width int, r *rand.Rand) []keyRange {
 	both := func(i int) float64 { return ranges[i].weight + ranges[i+1].weight }
 	for len(ranges) > width {

@@ -23,7 +23,8 @@ func intKey(parts ...int) (key []byte) {
 	return key
 }
 
-// filled returns rows that are not on disk yet: their numbers, and 50 values by turns.
+// filled returns a table with unflushed rows. Each row has its number and one of 50 values in
+// rotation.
 func filled(t testing.TB, key func(int) []byte) (*Table, *mvcc.View) {
 	table, err := NewTable(&catalog.Collection{ID: 9, Columns: []catalog.Column{{ID: 1, Type: int8Type}, {ID: 2, Type: int8Type}}}, nil)
 	if err != nil {

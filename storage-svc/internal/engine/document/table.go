@@ -11,21 +11,22 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// Table is a descriptor made ready: which columns rows have, and how their index
-// entries come about. It is immutable.
+// Table is a compiled descriptor. It describes the columns of rows and how their index entries are
+// computed. It is immutable.
 type Table struct {
 	desc    *catalog.Collection
-	ids     []uint32 // of all columns, ascending
+	ids     []uint32 // IDs of all columns, ascending
 	types   []value.Type
-	missing []value.Value // what absent columns are
-	nulls   []uint32      // columns whose NULLs are written down: those with a Missing value
+	missing []value.Value // the values of columns that a stored row lacks
+	nulls   []uint32      // columns with a Missing value, whose NULLs are stored explicitly
 	indexes []*index.Index
 	keys    []referable
 	opaque  error // see NewTable
 }
 
-// NewTable compiles a descriptor. An engine whose values need not be tuples gives opaque: the error of
-// meeting such a value as a row, which is no damage then. Its statistics know no columns.
+// NewTable compiles a descriptor. An engine whose values are not always tuples passes opaque.
+// Reading such a value as a row then returns that error instead of reporting corruption, and the
+// table's statistics have no columns.
 func NewTable(c *catalog.Collection, opaque error) (*Table, error) {
 	t := &Table{desc: c, opaque: opaque}
 	for i := range c.Columns {
@@ -59,12 +60,12 @@ func NewTable(c *catalog.Collection, opaque error) (*Table, error) {
 // Desc returns the descriptor.
 func (t *Table) Desc() *catalog.Collection { return t.desc }
 
-// Query refuses: all reads of this engine are of rows.
+// Query always fails, because this engine has no engine-specific reads.
 func (t *Table) Query(op plan.Op, _ uint32, _ int64) (engine.Query, error) {
 	return nil, dberr.New(dberr.Internal, "operation %T is no query", op)
 }
 
-// position returns where a column stands in ids, -1 if it is not there.
+// position returns the index of a column in ids, or -1 if there is no such column.
 func (t *Table) position(id uint32) int {
 	for i, have := range t.ids {
 		if have == id {
@@ -80,7 +81,7 @@ func (t *Table) decode(dst []value.Value, tuple []byte) ([]value.Value, error) {
 	return dst, t.unreadable(value.DecodeTuple(tuple, t.ids, t.types, dst))
 }
 
-// unreadable returns the error of decoding a row.
+// unreadable returns the error to report for a row that cannot be decoded.
 func (t *Table) unreadable(err error) error {
 	if err != nil && t.opaque != nil {
 		return t.opaque
@@ -88,7 +89,7 @@ func (t *Table) unreadable(err error) error {
 	return err
 }
 
-// encode makes the tuple of a row.
+// encode encodes a row as a tuple.
 func (t *Table) encode(vals []value.Value) []byte {
 	if len(t.nulls) == 0 {
 		return value.AppendTuple(nil, t.ids, vals)
@@ -96,7 +97,7 @@ func (t *Table) encode(vals []value.Value) []byte {
 	return value.AppendTupleNulls(nil, t.ids, vals, t.nulls...)
 }
 
-// inUse refuses to find rows by an index that does not have all of them.
+// inUse rejects a lookup through an index that does not cover all rows.
 func (t *Table) inUse(id catalog.ID) error {
 	if x := t.desc.Index(id); x == nil || x.State != catalog.Public {
 		return dberr.New(dberr.SchemaChanged, "index %d is not in use", id)
@@ -104,7 +105,7 @@ func (t *Table) inUse(id catalog.ID) error {
 	return nil
 }
 
-// index returns the index of that ID, nil if writes need not know it.
+// index returns the index with this ID, or nil if writes do not maintain it.
 func (t *Table) index(id catalog.ID) *index.Index {
 	for _, x := range t.indexes {
 		if x.Desc.ID == id {

@@ -14,35 +14,35 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// writer evaluates one write operation, target by target: its rows or keys, or
-// the rows that a scan found. It belongs to one execution.
+// writer evaluates one write operation, one target at a time. The targets are the operation's rows
+// or keys, or the rows that a scan found. A writer belongs to one execution.
 type writer struct {
 	result  engine.Result
 	claimed int        // the size of result.Claims in bytes
-	returns *projector // of RETURNING; nil without
+	returns *projector // for RETURNING, or nil
 
 	table  *Table
 	op     plan.Op
 	shard  uint32
 	now    int64
 	ctx    *expr.Ctx
-	layout *layout // of the source's columns; of an insert, of the conflict's
+	layout *layout // the source's columns; for an insert, those of ON CONFLICT
 
 	filter *exec.Compiled
 	update *setter
 	write  *plan.Write
 	keys   []plan.Key
-	index  *index.Index   // that the operation finds its rows by; nil: none
-	span   engine.Span    // of index
-	rows   [][]byte       // prefixes of SetRows
+	index  *index.Index   // the index through which the rows are found, or nil
+	span   engine.Span    // the scanned span of index
+	rows   [][]byte       // the prefixes passed to SetRows
 	at     []uint16       // their vshards
 	own    []mvcc.Version // their versions, if only one transaction writes them
 	lock   plan.LockMode
 	wait   plan.LockWait
-	seen   map[string][]byte // by prefix: see saw
+	seen   map[string][]byte // by prefix; see saveSeenVersion
 
 	vals, old, next []value.Value
-	before, after   index.Row // while their entries are made
+	before, after   index.Row // the row whose index entries are being computed
 	batch           value.Batch
 }
 
@@ -61,7 +61,7 @@ type check struct {
 
 var _ engine.RowWriter = (*writer)(nil)
 
-// Writer prepares op, a write or a read that locks.
+// Writer prepares op, which is a write or a locking read.
 func (t *Table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine.Writer, error) {
 	a := op.About()
 	w := &writer{table: t, op: op, shard: shard, ctx: c, now: now, write: a.Write, keys: a.Keys}
@@ -129,7 +129,7 @@ func (t *Table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine
 	return w, nil
 }
 
-// lockedRows is how a read that locks returns its rows.
+// lockedRows returns a RETURNING clause that produces the rows of a locking read.
 func lockedRows(src *plan.Source) *plan.Returning {
 	project := src.Project
 	if project == nil {
@@ -201,7 +201,7 @@ func (w *writer) SetRows(prefixes [][]byte, vshards []uint16, own []mvcc.Version
 	w.rows, w.at, w.own = prefixes, vshards, own
 }
 
-// Result returns what has come of the targets so far.
+// Result returns the result of the targets evaluated so far.
 func (w *writer) Result() *engine.Result { return &w.result }
 
 // Do evaluates target i. After an error of Tx.Lock it may be called again.
@@ -226,8 +226,7 @@ func (w *writer) Do(tx engine.Tx, i int) error {
 	return w.Row(tx, mvcc.AppendRow(nil, w.shard, w.table.desc.ID, k.Key), k.VShard)
 }
 
-// Row evaluates an update, a delete or a locking read of the row at prefix,
-// which is kept.
+// Row evaluates an update, a delete or a locking read of the row at prefix. It retains prefix.
 func (w *writer) Row(tx engine.Tx, prefix []byte, vshard uint16) error {
 	mode := plan.ForUpdate
 	if w.lock != plan.NoLock {
@@ -290,13 +289,14 @@ func errConcurrent() error {
 	return dberr.New(dberr.SerializationFailure, "could not serialize access due to concurrent update")
 }
 
-// fill makes batch the one row vals of l.
+// fill sets w.batch to the single row vals in layout l.
 func (w *writer) fill(l *layout, vals []value.Value) {
 	w.batch.Reset(l.all)
 	w.batch.AppendRow(vals)
 }
 
-// count counts a row once it is written: one that has to wait for a lock comes again.
+// count counts a row only if its write succeeded, because a row that must wait for a lock is
+// evaluated again.
 func (w *writer) count(err error) error {
 	if err == nil {
 		w.result.Affected++
@@ -304,8 +304,8 @@ func (w *writer) count(err error) error {
 	return err
 }
 
-// change writes the row that update makes of v; batch holds what its expressions
-// see.
+// change applies the update to row v and writes the result. w.batch must hold the input of the
+// update's expressions.
 func (w *writer) change(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.Version) error {
 	t := w.table
 	var err error
@@ -369,14 +369,14 @@ func (w *writer) check(vals []value.Value, prefix []byte) error {
 	return nil
 }
 
-// isDataException tells whether an expression failed over its values.
+// isDataException reports whether an expression failed because of its input values.
 func isDataException(err error) bool {
 	e, ok := dberr.As(err)
 	return ok && strings.HasPrefix(e.Code.SQLState(), "22")
 }
 
-// Matches tells whether a scanned row passes the operation's filter, so that only
-// rows that do are locked.
+// Matches reports whether a scanned row passes the operation's filter. The shard locks only such
+// rows.
 func (w *writer) Matches(prefix []byte, v mvcc.Version) (bool, error) {
 	ok, err := w.matches(prefix, v)
 	if ok && w.lock == plan.ForKeyShare {
@@ -385,8 +385,8 @@ func (w *writer) Matches(prefix []byte, v mvcc.Version) (bool, error) {
 	return ok, err
 }
 
-// matches tells whether a row is live and passes the filter. Afterwards batch has
-// its values.
+// matches reports whether a row is live and passes the filter. It leaves the row's values in
+// w.batch.
 func (w *writer) matches(prefix []byte, v mvcc.Version) (bool, error) {
 	if !v.Live(w.now) {
 		return false, nil
@@ -406,8 +406,8 @@ func (w *writer) matches(prefix []byte, v mvcc.Version) (bool, error) {
 	return ok.IsTrue(), err
 }
 
-// indexed tells whether a row still has its entry in the span of the index that
-// it was found by: the condition that the span stands for is not in the filter.
+// indexed reports whether a row's index entry is still within the scanned span. This needs a
+// separate check, because the filter omits the condition that the span represents.
 func (w *writer) indexed(prefix []byte, vshard uint16, v mvcc.Version) (bool, error) {
 	if w.index == nil {
 		return true, nil

@@ -18,7 +18,7 @@ import (
 type memory struct {
 	vals     map[string][]byte
 	wrote    map[string]bool
-	ts       uint64 // of what is there
+	ts       uint64 // the timestamp of all stored values
 	snapshot uint64
 	horizon  uint64
 }
@@ -78,8 +78,8 @@ func constant(n int64) expr.Expr {
 
 func stored(e expr.Expr) *catalog.Expr { return &catalog.Expr{Bound: expr.Append(nil, e)} }
 
-// items is id, v, s, and d, which was added with the default 7; its indexes are of
-// every kind. In stored expressions a column's index is its ID.
+// items returns a table with the columns id, v, s and d, where d was added later with the default
+// 7. It has an index of every kind. In stored expressions, a column's index is its ID.
 func items() *catalog.Collection {
 	v, d := column(2, int8Type), column(4, int8Type)
 	return &catalog.Collection{
@@ -122,7 +122,7 @@ func itemKey(id int64) []byte {
 	return value.AppendKey(nil, value.NewInt(value.Int8, id), false, false)
 }
 
-// item is a row; nil is NULL. Without d it is a row from before d was added.
+// item returns a row, with nil meaning NULL. If d is "absent", the row predates that column.
 func item(id int64, v, s, d any) plan.Row {
 	ids, vals := []uint32{1}, []value.Value{value.NewInt(value.Int8, id)}
 	var nulls []uint32
@@ -149,7 +149,7 @@ func itemSource(filter expr.Expr) plan.Source {
 		Types: []value.Type{int8Type, int8Type, textType, int8Type}, Filter: filter}
 }
 
-// consistent compares the entries that are there with those of the rows.
+// consistent checks that the stored index entries are exactly those of the rows.
 func (m *memory) consistent(t *testing.T, table *Table, after string) {
 	t.Helper()
 	want := map[string]bool{}
@@ -188,7 +188,7 @@ func (m *memory) consistent(t *testing.T, table *Table, after string) {
 	}
 }
 
-// Whatever writes do to rows, the entries of all kinds of indexes are theirs.
+// After any write, the entries of every kind of index match the rows.
 func TestEntriesFollowRows(t *testing.T) {
 	table := newItems(t)
 	m := newMemory()
@@ -271,8 +271,8 @@ func TestAddedColumns(t *testing.T) {
 	}
 }
 
-// A row that an index's expression fails for is older than the index: it can be
-// repaired and deleted, not written again as it is.
+// A row for which an index expression fails predates the index. It can be repaired or deleted, but
+// not rewritten unchanged.
 func TestRowsThatAnIndexCannotHave(t *testing.T) {
 	m := newMemory()
 	plain := newItems(t, func(c *catalog.Collection) { c.Indexes = nil })
@@ -301,7 +301,7 @@ func TestRowsThatAnIndexCannotHave(t *testing.T) {
 	m.consistent(t, table, "both")
 }
 
-// A snapshot writes over nothing that is younger than it.
+// A transaction cannot overwrite a row that is newer than its snapshot.
 func TestWritesOverYoungerRows(t *testing.T) {
 	table := newItems(t)
 	m := newMemory()
