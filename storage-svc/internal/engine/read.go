@@ -8,42 +8,43 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Shard is what a read sees of one shard.
+// Shard is a read's view of one shard.
 type Shard struct {
 	ID          uint32
 	View        *mvcc.View
-	Span        Span   // of a scan
-	First, Last uint16 // of a read by key: the vshards that are looked for here
+	Span        Span   // for a scan
+	First, Last uint16 // for a read by key, the vshards to look up in this shard
 }
 
 // Reader runs one read of the rows that its operation names or scans.
 type Reader interface {
-	// Open reads shards as if they were one. It fails with Spreads once it has looked at more than
-	// small rows; 0: any number. Close follows in any case, before the views are closed.
+	// Open reads several shards as if they were one. It fails with Spreads after examining more than
+	// small rows, unless small is 0. The caller must call Close even after an error, and before it
+	// closes the views.
 	Open(shards []Shard, small int, budget *exec.Budget) (exec.Operator, error)
 	Close() error
-	// Differs returns the prefix of a row that the read finds in one of two views of a shard, and that
-	// has another version in the other one; nil if there is none. Limits do not count.
+	// Differs returns the prefix of a row that the read finds in one of two views of a shard and
+	// that has a different version in the other view, or nil if there is none. It ignores limits.
 	Differs(ctx context.Context, seen [2]Shard) (row []byte, err error)
 }
 
-// Query runs one read that is an engine's own, at one shard.
+// Query runs one engine-specific read on one shard.
 type Query interface {
-	// Keys returns the prefixes that it looks at; nil: the span that its operation scans.
+	// Keys returns the prefixes that the query reads, or nil if it scans the operation's span.
 	Keys() [][]byte
-	// Next returns a batch of the answer, which is good until the next call; nil at the end. The
-	// shard is the same in all calls.
+	// Next returns the next batch, or nil at the end. The batch is valid until the next call. All
+	// calls pass the same shard.
 	Next(ctx context.Context, s Shard) (*value.Batch, error)
-	// Close comes before the view is closed.
+	// Close must be called before the view is closed.
 	Close() error
 }
 
-// Depth says how closely Table.Summarize looks.
+// Depth selects how large a sample Table.Summarize takes.
 type Depth uint8
 
 const (
-	// Glance is quick enough for a planner to wait for it.
+	// Glance is a quick sample, which is fast enough for the planner to wait for.
 	Glance Depth = iota
-	// Survey is what ANALYZE asks for.
+	// Survey is a full sample, as taken by ANALYZE.
 	Survey
 )

@@ -15,14 +15,14 @@ import (
 
 // Span is a range of prefixes in one index.
 type Span struct {
-	Index        catalog.ID // 0: rows
+	Index        catalog.ID // 0 for the rows themselves
 	Lower, Upper []byte
-	// Parts are the keys of the range that count; empty: all.
+	// Parts are the subranges to read. If it is empty, the whole range is read.
 	Parts   []plan.Span
 	Reverse bool
 }
 
-// SpanOf returns the span that an operation scans, which says this of itself.
+// SpanOf returns the span that the operation described by a scans.
 func SpanOf(a *plan.About, shard uint32) Span {
 	all, parts := a.Access.Span, a.Access.Spans
 	if len(parts) > 0 {
@@ -32,7 +32,7 @@ func SpanOf(a *plan.About, shard uint32) Span {
 	return Span{Index: a.Access.Index, Lower: lo, Upper: hi, Parts: parts, Reverse: a.Reverse}
 }
 
-// Contains tells whether a prefix lies in the span.
+// Contains reports whether a prefix is within the span.
 func (sp *Span) Contains(prefix []byte) bool {
 	if bytes.Compare(prefix, sp.Lower) < 0 || bytes.Compare(prefix, sp.Upper) >= 0 {
 		return false
@@ -45,7 +45,7 @@ func (sp *Span) Contains(prefix []byte) bool {
 	return bytes.Compare(key, sp.Parts[i].Lower) >= 0
 }
 
-// check refuses parts by which rows would be met twice, or out of order.
+// check rejects parts that overlap or are out of order.
 func (sp *Span) check() error {
 	var end []byte
 	for i, p := range sp.Parts {
@@ -57,8 +57,8 @@ func (sp *Span) check() error {
 	return nil
 }
 
-// Walk calls f for every row of a span until f returns false; prefix and version
-// are good during the call. Rows that an index entry names are looked up.
+// Walk calls f for every row of a span until f returns false. The prefix and version are valid only
+// during the call. For an index, Walk looks up the row of each entry.
 func Walk(ctx context.Context, view *mvcc.View, sp Span, shard uint32, coll catalog.ID,
 	f func(prefix []byte, v mvcc.Version) (more bool, err error)) (err error) {
 	w, err := NewWalker(coll, Shard{ID: shard, View: view, Span: sp})
@@ -77,14 +77,14 @@ func Walk(ctx context.Context, view *mvcc.View, sp Span, shard uint32, coll cata
 	}
 }
 
-// Walker yields the rows that some shards have in the same span, in the order of its index.
+// Walker merges the rows of one span from several shards, in index order.
 type Walker struct {
 	coll    catalog.ID
 	span    *Span
 	cursors []cursor
-	heads   []cursor // those that have more of the current part, in order; the first has yielded last
-	begun   int      // parts
-	counted int64    // rows of the current part
+	heads   []cursor // cursors with rows left in this part, sorted; the first is current
+	begun   int      // number of parts started
+	counted int64    // rows counted in the current part
 	steps   int
 	key     []byte
 }
@@ -94,7 +94,7 @@ type cursor struct {
 	shard *Shard
 }
 
-// NewWalker opens a walk over at least one shard. It is closed before their views.
+// NewWalker opens a walk over at least one shard. It must be closed before their views.
 func NewWalker(coll catalog.ID, shards ...Shard) (*Walker, error) {
 	n := len(shards)
 	room := make([]cursor, 2*n)
@@ -113,7 +113,7 @@ func NewWalker(coll catalog.ID, shards ...Shard) (*Walker, error) {
 	return w, nil
 }
 
-// Next returns the next row, which is good until the next call.
+// Next returns the next row, which is valid until the next call.
 func (w *Walker) Next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bool, err error) {
 	for {
 		switch w.steps++; {
@@ -140,14 +140,14 @@ func (w *Walker) Next(ctx context.Context) (prefix []byte, v mvcc.Version, ok bo
 		if v, err = c.shard.View.Get(w.key); err != nil {
 			return nil, v, false, err
 		}
-		if v.Exists() { // else the entry outlived its row, which DropIndex and crashes of builds leave
+		if v.Exists() { // DropIndex and interrupted builds can leave entries without a row.
 			return w.key, v, true, nil
 		}
 	}
 }
 
-// Count counts the last row for its part of the span, whose rest is left out once that has
-// top rows.
+// Count counts the last row toward the current part of the span. Once the part has top rows, the
+// rest of it is skipped.
 func (w *Walker) Count(top int64) {
 	if w.counted++; w.counted == top {
 		w.heads = w.heads[:0]
@@ -183,7 +183,7 @@ func (w *Walker) narrow(c cursor, part plan.Span) {
 	c.Narrow(w.key[:n], upper)
 }
 
-// advance moves the first of heads on, and to its place among them.
+// advance moves the first cursor in heads to its next row and restores the sort order.
 func (w *Walker) advance() error {
 	h, c := w.heads, w.heads[0]
 	if !c.Next() {

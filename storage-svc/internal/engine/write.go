@@ -9,26 +9,27 @@ import (
 // Tx is the transaction, or the single statement, on whose behalf a write is
 // evaluated.
 type Tx interface {
-	// Lock takes a row's lock. Its error ends the evaluation of the target; the
-	// owner may evaluate the same target again once the lock is there.
+	// Lock acquires a row lock. An error ends the evaluation of the target. The shard may evaluate
+	// the same target again once the lock is granted.
 	Lock(prefix []byte, mode plan.LockMode) error
-	// Unlock gives the lock back, if this evaluation took it, of a row that is not
-	// concerned; one that was waited for only if the row is gone.
+	// Unlock releases the lock of a row that the statement does not affect, if this evaluation
+	// acquired it. A lock that the statement had to wait for is released only if the row is gone.
 	Unlock(prefix []byte, gone bool)
-	// Committed returns the row as the statement may judge it without the lock: what
-	// those who hold it have written is not committed. A row that is none of the
-	// statement's need not be waited for.
+	// Committed returns the version that the statement may test without holding the lock, provided
+	// that the holders' writes are uncommitted. The statement then need not wait for a row that does
+	// not match its filter.
 	Committed(prefix []byte) (v mvcc.Version, ok bool, err error)
-	// Settled returns the row that is there whatever becomes of those who hold its
-	// lock: they have not written it.
+	// Settled returns the row if the holders of its lock have not written it, so that it is the same
+	// whether they commit or abort.
 	Settled(prefix []byte) (v mvcc.Version, ok bool, err error)
-	// Get returns the newest version, own and pending ones included.
+	// Get returns the newest version, including the transaction's own and pending writes.
 	Get(prefix []byte) (mvcc.Version, error)
-	// Put writes a value (mvcc.AppendValue and its kin) at a prefix; both are kept.
+	// Put writes a value, encoded by mvcc.AppendValue or a related function, at a prefix. It retains
+	// both slices.
 	Put(prefix, val []byte)
-	// Wrote tells whether this statement wrote the prefix before.
+	// Wrote reports whether this statement has already written the prefix.
 	Wrote(prefix []byte) bool
-	// Snapshot is REPEATABLE READ's timestamp; 0 at other levels.
+	// Snapshot returns the transaction's snapshot timestamp, or 0 if its isolation level uses none.
 	Snapshot() uint64
 	// Horizon is the timestamp up to which tombstones may have been removed.
 	Horizon() uint64
@@ -36,44 +37,44 @@ type Tx interface {
 	KeyShares() int
 }
 
-// Writer evaluates one write operation, target by target. It may be called under the shard's mutex,
-// and waits for nothing.
+// Writer evaluates one write operation, one target (a row or key) at a time. It may be called under
+// the shard's mutex and must not block.
 type Writer interface {
 	// Targets returns how many rows or keys the operation names.
 	Targets() int
 	// Do evaluates target i. After an error of Tx.Lock it may be called again.
 	Do(tx Tx, i int) error
-	// Result returns where it notes what has come of the targets so far.
+	// Result returns the Result that the Writer updates as it evaluates targets.
 	Result() *Result
 }
 
-// RowWriter is the Writer of an operation about rows, which the shard may have to find for it.
+// RowWriter is the Writer of a row operation. The shard may have to scan for its rows.
 type RowWriter interface {
 	Writer
-	// Matches tells whether a row is there and passes the operation's filter, so that only rows
-	// that do are locked.
+	// Matches reports whether a row exists and passes the operation's filter. The shard locks only
+	// such rows.
 	Matches(prefix []byte, v mvcc.Version) (bool, error)
-	// Row evaluates the row at prefix, which is kept.
+	// Row evaluates the row at prefix. It retains prefix.
 	Row(tx Tx, prefix []byte, vshard uint16) error
-	// SetRows makes the rows at these prefixes the targets of a backfill. own, unless nil, are the
-	// rows as the only one who writes them has them.
+	// SetRows makes the rows at these prefixes the targets of a backfill. own, unless nil, holds
+	// their versions as seen by the one transaction that has exclusive use of the table.
 	SetRows(prefixes [][]byte, vshards []uint16, own []mvcc.Version)
 }
 
-// Result is what a write tells.
+// Result is the result of a write.
 type Result struct {
 	// Affected counts the rows written.
 	Affected int64
-	// Rows has what it returns; nil: nothing.
+	// Rows holds the returned rows, or is nil.
 	Rows *value.Batch
-	// Claims are the keys that the written rows gain and lose: of unique indexes and
-	// foreign keys, and primary keys to which others may refer.
+	// Claims are the keys that the written rows gain and lose: unique keys, foreign keys, and
+	// primary keys that other rows may reference.
 	Claims plan.OwnedKeys
-	// Missed tells that a row was not there, and not by the transaction's own doing.
+	// Missed is true if a row did not exist and the transaction had not deleted it itself.
 	Missed bool
 }
 
-// claimTypes are those of the batches that tell a gateway which keys a write changes.
+// claimTypes are the column types of the batches that report changed keys to the gateway.
 var claimTypes = []value.Type{value.Of(value.Int8), value.Of(value.Int8), value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Bytea)}
 
 // ClaimRows returns the keys that the operation changes, as rows (see plan.ReadClaims).
