@@ -1,4 +1,4 @@
-// Package engines lists the engines of storage, and finds the one that keeps a collection.
+// Package engines registers the storage engines and finds the engine of a collection.
 package engines
 
 import (
@@ -10,7 +10,8 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/series"
 )
 
-// all are the engines. The first one is asked about collections that none of them keeps, such as views.
+// all lists the engines. The first one also handles collections that no engine stores, such as
+// views.
 var all = []engine.Engine{
 	document.Engine{},
 	kv.Engine{},

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// named returns the engine of a name.
+// named returns the engine with this name.
 func named(name catalog.Engine) engine.Engine {
 	for _, e := range all {
 		if e.Name() == name {
@@ -20,7 +20,7 @@ func named(name catalog.Engine) engine.Engine {
 	return all[0]
 }
 
-// Check refuses an engine's own operation on a collection that another engine keeps.
+// Check rejects an engine-specific operation on a collection of another engine.
 func Check(a *plan.About, c *catalog.Collection) error {
 	if !engine.Own(a) || a.Engine == c.Engine {
 		return nil
@@ -28,8 +28,7 @@ func Check(a *plan.About, c *catalog.Collection) error {
 	return dberr.New(dberr.WrongObjectType, "%q is not %s", c.Name, named(a.Engine).Noun())
 }
 
-// Tables keeps the Tables of the descriptors in use. It is safe for concurrent
-// use.
+// Tables caches the Tables of the descriptors in use. It is safe for concurrent use.
 type Tables struct {
 	mu sync.Mutex
 	m  map[tableKey]engine.Table
@@ -40,7 +39,7 @@ type tableKey struct {
 	version uint32
 }
 
-// maxTables bounds the cache; a full one starts anew.
+// maxTables limits the cache, which is cleared when it is full.
 const maxTables = 4096
 
 // Of returns the Table of a descriptor.
