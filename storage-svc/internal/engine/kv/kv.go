@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Engine keeps values by their keys.
+// Engine stores values by key.
 type Engine struct{}
 
 func (Engine) Name() catalog.Engine { return catalog.KeyValue }
 func (Engine) Noun() string         { return "a key-value collection" }
 
-// Open makes a collection ready.
+// Open compiles the descriptor of a collection.
 func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
 	rows, err := document.NewTable(c, errEntries)
 	if err != nil {
@@ -27,11 +27,11 @@ func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
 	return &table{rows}, nil
 }
 
-// errEntries is what SQL gets of a value that is no tuple.
+// errEntries is the error that SQL gets for a value that is not a tuple.
 var errEntries error = dberr.New(dberr.FeatureNotSupported, "this is not supported on a key-value collection that has entries").
 	WithHint("TRUNCATE empties it outside of blocks and scripts.")
 
-// table adds the operations on keys to those about rows.
+// table adds the key-value operations to the row operations.
 type table struct{ *document.Table }
 
 func (t *table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine.Writer, error) {

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// maxTTL keeps the time of expiry within what microseconds can say.
+// maxTTL limits a TTL so that the expiry time fits into int64 microseconds.
 const maxTTL = math.MaxInt64 / 4000
 
 // writer evaluates an operation on one key.

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// memory is as much of a Tx as keys need, over a map; every lock is free.
+// memory implements the part of Tx that key-value operations need, over a map. Every lock is free.
 type memory struct {
 	engine.Tx
 	vals map[string][]byte
@@ -32,7 +32,7 @@ func (m *memory) run(t engine.Table, op plan.Op, now int64) (*engine.Result, err
 	return w.Result(), w.Do(m, 0)
 }
 
-// Keys come and go by NX, XX, time and deletion.
+// NX, XX, expiry and deletion determine whether a key exists.
 func TestKeyValues(t *testing.T) {
 	table, err := Engine{}.Open(&catalog.Collection{ID: 100, Engine: catalog.KeyValue})
 	if err != nil {
