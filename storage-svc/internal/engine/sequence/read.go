@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// read tells where a sequence stands, as plan.ReadSequence says.
+// read returns the state of a sequence, as plan.ReadSequence describes.
 type read struct {
 	key   [1][]byte
 	start int64

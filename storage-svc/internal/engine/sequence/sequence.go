@@ -1,5 +1,6 @@
-// Package sequence is the engine of sequences: collections of one value, a state as services/sql/sequence
-// encodes it. Who may still use what was drawn only the shard's leader knows.
+// Package sequence is the engine for sequences. A sequence is a collection with a single value: its
+// state, as encoded by services/sql/sequence. The leases on allocated values are not stored, and
+// only the shard's leader knows them.
 package sequence
 
 import (
@@ -14,13 +15,13 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Engine keeps where sequences stand.
+// Engine stores the state of sequences.
 type Engine struct{}
 
 func (Engine) Name() catalog.Engine { return catalog.Sequence }
 func (Engine) Noun() string         { return "a sequence" }
 
-// Open makes a sequence ready.
+// Open compiles the descriptor of a sequence.
 func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
 	rows, err := document.NewTable(c, nil)
 	if err != nil {
@@ -29,7 +30,7 @@ func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
 	return &table{rows}, nil
 }
 
-// table adds the operations on a sequence to those about rows.
+// table adds the sequence operations to the row operations.
 type table struct{ *document.Table }
 
 func (t *table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine.Writer, error) {
@@ -47,15 +48,15 @@ func (t *table) Query(op plan.Op, shard uint32, now int64) (engine.Query, error)
 	return t.Table.Query(op, shard, now)
 }
 
-// key returns where a sequence's state is.
+// key returns the prefix at which the sequence's state is stored.
 func (t *table) key(shard uint32) []byte {
 	return mvcc.AppendRow(nil, shard, t.Desc().ID, nil)
 }
 
-// stateOf decodes what is there.
+// stateOf decodes the stored state of a sequence.
 func stateOf(v mvcc.Version) (sequence.State, error) {
 	if !v.Exists() {
-		return sequence.State{}, nil // nothing was drawn yet
+		return sequence.State{}, nil // No value has been allocated yet.
 	}
 	s, err := sequence.Decode(v.Payload())
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// writer evaluates an operation that moves a sequence.
+// writer evaluates an operation that changes a sequence.
 type writer struct {
 	result engine.Result
 	table  *table
@@ -32,7 +32,7 @@ func (w *writer) Do(tx engine.Tx, _ int) error {
 	return dberr.New(dberr.Internal, "operation %T is no write", w.op)
 }
 
-// move replaces a sequence's state by what change makes of it.
+// move replaces a sequence's state with the result of change.
 func (w *writer) move(tx engine.Tx, change func(s sequence.State) sequence.State) error {
 	prefix := w.table.key(w.shard)
 	if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
