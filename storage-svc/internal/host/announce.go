@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Announcer tells gateways which shards are led here, once they are. It is safe for
+// Announcer notifies gateways when this node becomes the leader of a shard. It is safe for
 // concurrent use.
 type Announcer struct {
 	node string
@@ -18,12 +18,12 @@ type Announcer struct {
 	more chan struct{}
 }
 
-// NewAnnouncer returns an Announcer for a node, which sends by send.
+// NewAnnouncer returns an Announcer for a node that delivers its announcements by calling send.
 func NewAnnouncer(node string, send func(context.Context, *wire.Leads)) *Announcer {
 	return &Announcer{node: node, send: send, more: make(chan struct{}, 1)}
 }
 
-// Led takes a lead that is to be announced. It does not wait.
+// Led queues the announcement that this node leads a shard. It does not block.
 func (a *Announcer) Led(shard uint32, term uint64) {
 	a.mu.Lock()
 	a.news = append(a.news, wire.Lead{Shard: shard, Term: term})
@@ -34,7 +34,7 @@ func (a *Announcer) Led(shard uint32, term uint64) {
 	}
 }
 
-// Run announces until ctx ends. Leads that come together are sent together.
+// Run sends announcements until ctx ends. It batches those that are queued at the same time.
 func (a *Announcer) Run(ctx context.Context) error {
 	for {
 		select {

@@ -1,14 +1,13 @@
-// Package host runs the replicas that the catalog places on this node: it opens
-// those that come, removes those that have gone elsewhere, and hands the lead of a
-// shard to the replica that is to have it.
+// Package host runs the replicas that the catalog places on this node. It opens new replicas,
+// removes those that have moved elsewhere, and transfers each shard's leadership to its preferred
+// replica.
 //
-// The catalog says what should be, the group of a shard decides what is. So a
-// replica without state is opened as the catalog says: as a first voter, or, as the
-// shard's learner, without a vote; whoever leads adds it. And a replica is removed
-// only when the catalog has it elsewhere and the shard's leader no longer counts on
-// it: a voter that forgot its votes and its log could make the group lose what it
-// has acknowledged. For the same reason a storage directory that is gone, where
-// there was one, is refused: see Marker.
+// The catalog describes the desired placement, while a shard's Raft group determines the actual
+// membership. A replica without state is opened as the catalog says: as an initial voter, or as a
+// learner that the leader then adds. A replica is removed only when the catalog places it elsewhere
+// and the shard's leader no longer lists it as a member. This is because a voter that forgets its
+// votes and its log could make the group lose acknowledged writes. For the same reason, a node
+// whose storage directory has disappeared refuses to start (see Marker).
 //
-// A Host is used by one goroutine, but for Opened.
+// A Host is not safe for concurrent use.
 package host

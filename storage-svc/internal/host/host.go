@@ -20,18 +20,18 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// Config says what a Host works with.
+// Config holds the dependencies of a Host.
 type Config struct {
 	Node    string
 	Catalog *catalog.Follower
 	API     *api.API
 	Log     *raftlog.Log
 	State   *state.Store
-	// Shard is what all shards have in common.
+	// Shard holds the options that all shards have in common.
 	Shard  shard.Options
 	Logger *slog.Logger
-	// Every is how often is looked after what the catalog does not tell: replicas
-	// that may go, leads that may be handed over. 0 is two seconds.
+	// Every is the interval of the checks that no catalog change triggers: whether replicas can be
+	// removed, and whether leadership should be transferred. The default is two seconds.
 	Every time.Duration
 }
 
@@ -39,8 +39,9 @@ type Config struct {
 type Host struct {
 	cfg  Config
 	open map[uint32]*shard.Shard
-	led  map[uint32]time.Time // since when a shard is led here that another node is to lead
-	// unborn: a shard waits for its state, which its parent's replica here is to make.
+	led  map[uint32]time.Time // since when this node has led a shard that prefers another leader
+	// unborn is true if a new shard is waiting for the local replica of its parent to finish the
+	// split.
 	unborn bool
 }
 
@@ -52,8 +53,8 @@ func New(cfg Config) *Host {
 	return &Host{cfg: cfg, open: map[uint32]*shard.Shard{}, led: map[uint32]time.Time{}}
 }
 
-// Open opens the replicas that the newest catalog places here, and those that were
-// here before and may still be counted on.
+// Open opens the replicas that the newest catalog places here, and the existing ones that their
+// groups may still depend on.
 func (h *Host) Open(ctx context.Context) error {
 	snap := h.cfg.Catalog.Current()
 	h.unborn = false
@@ -78,8 +79,8 @@ func (h *Host) Open(ctx context.Context) error {
 	return nil
 }
 
-// AwaitLeaders follows the first Open. It waits until the shards that are here alone are ready, and for some
-// time until the others have leaders.
+// AwaitLeaders is called after the first Open. It waits until the shards whose only voter is this
+// node are ready, and for a limited time until the others have leaders.
 func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 	patience, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -91,7 +92,7 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 			continue
 		}
 		if !slices.ContainsFunc(h.cfg.Catalog.Current().Shards(), func(d catalog.Shard) bool { return d.ID == s.ID() && h.placed(&d) }) {
-			continue // it was split, or is elsewhere: perhaps no leader speaks to this replica any more
+			continue // It was split or moved, so a leader may never contact this replica again.
 		}
 		if err := s.WaitLed(patience); err != nil {
 			if ctx.Err() != nil {
@@ -103,10 +104,10 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 	return nil
 }
 
-// placed tells whether the catalog has a replica of the shard here.
+// placed reports whether the catalog places a replica of the shard on this node.
 func (h *Host) placed(d *catalog.Shard) bool { return d.On(h.cfg.Node) || d.Learner == h.cfg.Node }
 
-// left tells whether there is a log of the shard here.
+// left reports whether this node has a log for the shard.
 func (h *Host) left(id uint32) bool {
 	g := h.cfg.Log.Group(uint64(id))
 	last, err := g.LastIndex()
@@ -140,16 +141,18 @@ func (h *Host) start(ctx context.Context, d *catalog.Shard) error {
 	return nil
 }
 
-// begin says how a replica begins that has no log yet. It is false where the replica has
-// to wait for its state.
+// begin sets the options for a replica that has no log yet. It returns false if the replica must
+// wait for its state.
 func (h *Host) begin(ctx context.Context, d *catalog.Shard, o *shard.Options) (bool, error) {
-	// The parent first: until it has applied the split, the state here may still be made.
+	// Check the parent first, because it may still write the new shard's state until it has applied
+	// the split.
 	if !o.Join && h.awaits(ctx, d) {
 		h.unborn = true
 		return false, nil
 	}
 	if p := h.open[d.Parent]; p != nil && p.Status().Epoch < d.Epoch {
-		// Others have the state. What is left of the parent here must not write there too.
+		// The state will come from other nodes. Remove the local parent replica, so that it cannot
+		// write to the new shard as well.
 		if err := h.discard(ctx, d.Parent, p); err != nil {
 			return false, err
 		}
@@ -164,17 +167,17 @@ func (h *Host) begin(ctx context.Context, d *catalog.Shard, o *shard.Options) (b
 	if empty, err := h.cfg.State.Empty(d.ID); err != nil {
 		return false, err
 	} else if !empty {
-		// A state without a log is what an interrupted removal leaves, or a split that was not
-		// finished here, which would go on in the new shard.
+		// State without a log is left by an interrupted removal, or by a split that did not finish
+		// here. It must not become part of the new replica.
 		if err := h.cfg.State.Drop(ctx, d.ID); err != nil {
 			return false, err
 		}
 	}
-	o.Join = o.Join || d.Parent != 0 // others have its state
+	o.Join = o.Join || d.Parent != 0 // Other nodes have its state.
 	return true, nil
 }
 
-// Run follows the catalog until ctx ends.
+// Run keeps the replicas in line with the catalog until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
 	if err := h.sweep(ctx); err != nil && ctx.Err() == nil {
 		h.cfg.Logger.Warn("the rest of a removed replica still takes disk space", "error", err)
@@ -183,7 +186,7 @@ func (h *Host) Run(ctx context.Context) error {
 	defer tick.Stop()
 	var gives sync.WaitGroup
 	defer gives.Wait()
-	var giving atomic.Bool // leads are handed over, which takes seconds: new shards do not wait for it
+	var giving atomic.Bool // Transfers take seconds, so they run in the background.
 	for {
 		version := h.cfg.Catalog.Current().Version
 		if err := h.Open(ctx); err != nil && ctx.Err() == nil {
@@ -211,7 +214,7 @@ func (h *Host) Run(ctx context.Context) error {
 		news := make(chan struct{})
 		go func() {
 			defer close(news)
-			_, _ = h.cfg.Catalog.Newer(newer, version) // its only error is the end of newer
+			_, _ = h.cfg.Catalog.Newer(newer, version) // It fails only when newer is canceled.
 		}()
 		select {
 		case <-news:
@@ -227,7 +230,7 @@ func (h *Host) Run(ctx context.Context) error {
 	}
 }
 
-// removeGone removes the replicas that are elsewhere by now.
+// removeGone removes the replicas that the catalog now places elsewhere.
 func (h *Host) removeGone(ctx context.Context) {
 	snap := h.cfg.Catalog.Current()
 	for i := range snap.Shards() {
@@ -242,7 +245,7 @@ func (h *Host) removeGone(ctx context.Context) {
 	}
 }
 
-// remove closes a replica and removes what it has, unless its group counts on it.
+// remove closes a replica and deletes its data, unless it is still a member of its group.
 func (h *Host) remove(ctx context.Context, d *catalog.Shard, s *shard.Shard) error {
 	st, err := h.cfg.API.Look(ctx, d.ID, d.Replicas)
 	if err != nil {
@@ -259,7 +262,7 @@ func (h *Host) remove(ctx context.Context, d *catalog.Shard, s *shard.Shard) err
 // closeFor is how long a replica may take to stop.
 const closeFor = 10 * time.Second
 
-// closeReplica waits until a replica has stopped, also if ctx ends: what it writes to is
+// closeReplica waits until a replica has stopped, even if ctx ends, because its log and store are
 // closed next.
 func closeReplica(ctx context.Context, s *shard.Shard) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeFor)
@@ -267,14 +270,14 @@ func closeReplica(ctx context.Context, s *shard.Shard) error {
 	return s.Close(ctx)
 }
 
-// discard closes a replica and removes what it has.
+// discard closes a replica and deletes its data.
 func (h *Host) discard(ctx context.Context, id uint32, s *shard.Shard) error {
 	h.cfg.API.Remove(id)
 	delete(h.open, id)
 	if err := closeReplica(ctx, s); err != nil {
 		return err
 	}
-	// The log first: a log without the state that it rests on would be damage.
+	// Drop the log first, because a log without its state would look like corruption.
 	if err := h.cfg.Log.Group(uint64(id)).Drop(); err != nil {
 		return err
 	}
@@ -285,9 +288,9 @@ func (h *Host) discard(ctx context.Context, id uint32, s *shard.Shard) error {
 	return nil
 }
 
-// sweep removes the states that discard has left behind where the process ended between
-// its steps: those without a log, of shards that are over here. Replicas go that nobody asks
-// for any more: while this node was away, the shard was moved, split, and what came out of it too.
+// sweep removes the data of shards that no longer belong here. That covers state without a log,
+// which remains if the process stopped in the middle of discard. It also covers replicas that the
+// catalog no longer mentions, because the shard was moved and split twice while this node was down.
 func (h *Host) sweep(ctx context.Context) error {
 	ids, err := h.cfg.State.Shards()
 	if err != nil {
@@ -314,20 +317,20 @@ func (h *Host) sweep(ctx context.Context) error {
 	return nil
 }
 
-// named tells whether the catalog has a shard, or one that came out of it.
+// named reports whether the catalog has a shard or one of its direct children.
 func named(snap *catalog.Snapshot, id uint32) bool {
 	return WasSplit(snap, id) || slices.ContainsFunc(snap.Shards(), func(d catalog.Shard) bool { return d.ID == id })
 }
 
-// over tells whether a shard is elsewhere, or was split. One that the catalog does not
-// have may also be about to come out of a split; IDs only grow, so that it is then named
-// there, or is above all that are.
+// over reports whether a shard has moved elsewhere or was split. A shard that is not in the catalog
+// may instead be the future result of a split. IDs only increase, so such a shard is either named
+// in a pending split or has an ID above all listed ones.
 func (h *Host) over(snap *catalog.Snapshot, id uint32) bool {
 	last := uint32(0)
 	for i := range snap.Shards() {
 		d := &snap.Shards()[i]
 		if d.ID == id {
-			return !h.placed(d) && h.open[d.Parent] == nil // whose log may still write there
+			return !h.placed(d) && h.open[d.Parent] == nil // The parent's log may still write to it.
 		}
 		if d.Split != nil && (d.Split.Lower == id || d.Split.Upper == id) {
 			return false
@@ -338,14 +341,15 @@ func (h *Host) over(snap *catalog.Snapshot, id uint32) bool {
 }
 
 const (
-	// settleFor is how long a shard is led here before the lead is handed to the
-	// node that is to have it: leads must not wander while processes come and go.
+	// settleFor is how long this node leads a shard before it transfers leadership to the preferred
+	// node. The delay keeps leadership stable while processes start and stop.
 	settleFor = 5 * time.Second
-	// near is how many entries that node may lack.
+	// near is the maximum number of entries by which the preferred node may lag.
 	near = 1000
 )
 
-// due returns the shards whose leads are to go to the nodes that the catalog names first.
+// due returns the shards whose leadership should now be transferred to the preferred node, which is
+// the first replica in the catalog.
 func (h *Host) due() (all []*shard.Shard) {
 	snap := h.cfg.Catalog.Current()
 	now := time.Now()
@@ -366,7 +370,8 @@ func (h *Host) due() (all []*shard.Shard) {
 	return all
 }
 
-// handOver gives leads to the nodes that the catalog names first by then.
+// handOver transfers the leadership of each shard to its preferred node according to the current
+// catalog.
 func (h *Host) handOver(ctx context.Context, due []*shard.Shard) {
 	for _, s := range due {
 		snap := h.cfg.Catalog.Current()

@@ -36,14 +36,14 @@ import (
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
-		// Pebble's compaction scheduler is the process's, and stays.
+		// Pebble's compaction scheduler is global and never stops.
 		goleak.IgnoreAnyFunction("github.com/cockroachdb/pebble/v2.(*ConcurrencyLimitScheduler).periodicGranter"))
 }
 
-// world is the storage processes of a test.
+// world holds the storage processes of a test.
 type world struct {
 	t       testing.TB
-	last    atomic.Uint64 // timestamp
+	last    atomic.Uint64 // the last timestamp issued
 	catalog catalog.Follower
 	wires   *memnet.Net
 
@@ -51,7 +51,7 @@ type world struct {
 	nodes map[string]*node
 }
 
-// node is one of them.
+// node is one storage process.
 type node struct {
 	w     *world
 	name  string
@@ -62,7 +62,7 @@ type node struct {
 	host  *Host
 	stop  context.CancelFunc
 	done  chan error
-	deaf  context.CancelFunc // it hears no beats any more
+	deaf  context.CancelFunc // stops the delivery of heartbeats
 	ears  sync.WaitGroup
 	net   *raftnet.Network
 }
@@ -147,7 +147,7 @@ func (n *node) close() {
 	n.net.Close()
 }
 
-// await polls: what it waits for is not told by any event.
+// await polls a condition for which there is no event.
 func (w *world) await(what string, ok func() bool) {
 	w.t.Helper()
 	for range 60000 {
@@ -208,7 +208,7 @@ func (w *world) write(n *node, from, to int64) {
 	}
 }
 
-// sees tells whether a node's replica has a row, without asking who leads.
+// caughtUp reports whether n has applied as much of shard 1 as another node.
 func (n *node) caughtUp(with *node) bool {
 	a, b := n.shard(1), with.shard(1)
 	return a != nil && b != nil && a.Group().AppliedIndex() == b.Group().AppliedIndex()
@@ -221,14 +221,14 @@ func (n *node) do(action wire.ShardAction, node string) error {
 	return err
 }
 
-// must has the leader do it.
+// must runs an action on the leader and fails the test on error.
 func (n *node) must(t testing.TB, action wire.ShardAction, node string) {
 	t.Helper()
 	n.again(t, func() error { return n.do(action, node) })
 }
 
-// again calls f until the node leads: on a busy machine the lead changes, and
-// comes back.
+// again retries f until the node is the leader. On a busy machine, leadership may move away and
+// come back.
 func (n *node) again(t testing.TB, f func() error) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(10 * time.Millisecond) {
@@ -249,8 +249,7 @@ func newWorld(t *testing.T, replicas ...string) *world {
 	return w
 }
 
-// A replica moves from n2 to n4 and comes back: as a copy, since the log that it
-// would need is gone.
+// A replica moves from n2 to n4 and back. It needs a snapshot, because the log has been truncated.
 func TestReplicasFollowTheCatalog(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	nodes := map[string]*node{}
@@ -300,8 +299,8 @@ func TestReplicasFollowTheCatalog(t *testing.T) {
 	w.await("n1 is given back the lead", func() bool { return n1.leads(1) })
 }
 
-// A replica that was moved away while its node was down is removed when it is
-// back, and not before its group says so.
+// A replica that was moved while its node was down is removed after the restart, but not before it
+// has left its Raft group.
 func TestReplicaThatWasMovedMeanwhile(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	n1, n2, n3 := w.start("n1", vfs.NewMem()), w.start("n2", vfs.NewMem()), w.start("n3", vfs.NewMem())
@@ -321,7 +320,7 @@ func TestReplicaThatWasMovedMeanwhile(t *testing.T) {
 	w.await("n3 removes its replica", func() bool { return n3.shard(1) == nil })
 }
 
-// No leader speaks to a learner that was removed while its node was down.
+// No leader contacts a learner that was removed while its node was down.
 func TestAStartDoesNotWaitForAReplicaThatIsElsewhere(t *testing.T) {
 	w := newWorld(t, "n1")
 	n1, n2 := w.start("n1", vfs.NewMem()), w.start("n2", vfs.NewMem())
@@ -344,8 +343,9 @@ func TestAStartDoesNotWaitForAReplicaThatIsElsewhere(t *testing.T) {
 	}
 }
 
-// A process that ended while it removed a replica has dropped its log, but not its state:
-// the next one does. States that a split has made, or is making, have no log yet.
+// A process that stopped while removing a replica has dropped the log but not the state, so the
+// next process drops the state. State that a split has created, or is creating, has no log either
+// but must be kept.
 func TestStatesWithoutALogAreRemoved(t *testing.T) {
 	w := newWorld(t, "n1")
 	at := func(id, parent uint32, first, last uint16, node string) catalog.Shard {
@@ -383,8 +383,8 @@ func TestStatesWithoutALogAreRemoved(t *testing.T) {
 	}
 }
 
-// While a node was away its shard was moved, split, and so were the new ones: nobody asks for
-// its replica any more, which would keep its room for ever.
+// While a node was down, its shard was moved and split, and the children were split again. The
+// catalog no longer mentions the replica, which must still be removed to free its space.
 func TestReplicaThatNobodyKnowsIsRemoved(t *testing.T) {
 	w := newWorld(t, "n1")
 	fs := vfs.NewMem()
@@ -405,8 +405,8 @@ func TestReplicaThatNobodyKnowsIsRemoved(t *testing.T) {
 	})
 }
 
-// That a starting node has not opened a replica yet does not say that it has none: others
-// would do without what that one knows.
+// A starting node must not report a replica as absent just because it has not opened it yet. Other
+// nodes would then proceed without that replica's data.
 func TestStartingNodeDeniesNoReplica(t *testing.T) {
 	w := newWorld(t, "n1")
 	look := &wire.ShardRequest{Shard: 7, Action: wire.ShardLook}
@@ -421,8 +421,8 @@ func TestStartingNodeDeniesNoReplica(t *testing.T) {
 	}
 }
 
-// Before the lead goes to another replica, open transactions may end, and new ones
-// wait: where the process stops, and where it goes on.
+// Before leadership is transferred, open transactions may finish and new ones must wait. This holds
+// whether the process is stopping or continues to run.
 func TestHandOver(t *testing.T) {
 	const patience = 20 * time.Second
 	t.Run("the process stops", func(t *testing.T) {
@@ -433,8 +433,7 @@ func TestHandOver(t *testing.T) {
 	})
 }
 
-// A new shard is served at once, also while a lead is handed over, for which transactions
-// are awaited.
+// A new shard is opened immediately, even while a leadership transfer is waiting for transactions.
 func TestNewShardsDoNotWaitForHandOvers(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	var all []*node
@@ -528,7 +527,7 @@ func testHandOver(t *testing.T, handOver func(context.Context, *shard.Shard) err
 	w.await("another one leads", func() bool { return all[1].leads(1) || all[2].leads(1) })
 }
 
-// Who asks a replica while nobody leads is told who does, once somebody does.
+// A request to a replica of a leaderless shard is redirected to the leader once one is elected.
 func TestAwaitLeader(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	n1, n2, n3 := w.start("n1", vfs.NewMem()), w.start("n2", vfs.NewMem()), w.start("n3", vfs.NewMem())
@@ -545,7 +544,7 @@ func TestAwaitLeader(t *testing.T) {
 	}
 }
 
-// A shard whose lead could not be handed over takes transactions again.
+// A shard accepts transactions again after a failed leadership transfer.
 func TestLeadStays(t *testing.T) {
 	w := newWorld(t, "n1")
 	n := w.start("n1", vfs.NewMem())
@@ -580,8 +579,8 @@ func TestVanishedDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-// Who is deposed and does not know it cannot tell whether a transaction was
-// committed that it knows nothing of.
+// A leader that does not know that it was deposed must not report an unknown transaction as lost,
+// because it may have committed.
 func TestDeposedLeaderKnowsOfNoCommit(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	var all []*node

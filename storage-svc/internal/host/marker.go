@@ -14,22 +14,21 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// MarkerSuffix is what the names of markers end with. Those of all services of a process
-// lie beside each other in its data directory, and none is set before all logs are there.
+// MarkerSuffix is the suffix of marker file names. The markers of all services of a process are
+// stored in its data directory, and none is created before all logs exist.
 const MarkerSuffix = ".exists"
 
-// Marker is a file outside the storage directory that says that there is one.
+// Marker is a file outside the storage directory that records that the directory exists.
 type Marker struct {
-	Path      string // of the marker
-	Directory string // that it speaks of
-	// Log and State are directories in it: of the log that all shards share, and of
-	// their state. Empty: not looked for.
+	Path      string // path of the marker file
+	Directory string // the directory that it refers to
+	// Log and State are the subdirectories for the shared Raft log and the store. An empty one is
+	// not checked.
 	Log, State string
 }
 
-// Check refuses a node whose storage directory has vanished, or a part of it: under its
-// old name it would vote again where it has voted already, and serve shards without
-// their rows.
+// Check fails if the storage directory, or a part of it, has disappeared. Under its old name, the
+// node could vote twice in the same term and serve shards without their rows.
 func (m Marker) Check() error {
 	path, err := m.Lost()
 	if path != "" {
@@ -38,7 +37,7 @@ func (m Marker) Check() error {
 	return err
 }
 
-// Lost returns the path of what has vanished, "" if nothing has.
+// Lost returns the path that has disappeared, or "" if nothing has.
 func (m Marker) Lost() (string, error) {
 	own, others, err := m.marked()
 	if err != nil || !own && !others {
@@ -68,9 +67,9 @@ func (m Marker) Lost() (string, error) {
 	return "", nil
 }
 
-// CheckCertificate refuses a node of a cluster whose own certificate is gone from dir. It
-// had one before it had a storage directory; another one would be for another key, to which
-// its name does not belong.
+// CheckCertificate fails if a cluster node's own certificate is missing from dir. The node got its
+// certificate before it created its storage directory. A new one would be for a different key, and
+// the node's name is bound to the old key.
 func (m Marker) CheckCertificate(dir string) error {
 	if own, _, err := m.marked(); err != nil || !own {
 		return err
@@ -81,7 +80,7 @@ func (m Marker) CheckCertificate(dir string) error {
 	return gone(dir)
 }
 
-// marked tells whether the marker is there, and whether one of another service is.
+// marked reports whether this marker exists, and whether another service's marker does.
 func (m Marker) marked() (own, others bool, err error) {
 	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -103,7 +102,7 @@ func gone(path string) error {
 		WithHint("Restore it, or remove the node's whole data directory and let it join under a new name.")
 }
 
-// Set notes that the directory is there, durably. It comes before the first vote.
+// Set durably creates the marker. It must be called before the node's first vote.
 func (m Marker) Set() error {
 	if _, err := os.Stat(m.Path); err == nil {
 		return nil

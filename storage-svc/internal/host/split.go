@@ -11,14 +11,15 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// A shard that was split is not in the catalog any more, but its replicas stay until
-// every node that had one has applied the split: by its log the last of them gets
-// the state of the new shards, and its votes may be needed for that.
+// A shard that was split is no longer in the catalog, but its replicas stay until every node that
+// had one has applied the split. A lagging replica gets the state of the new shards from the old
+// shard's log, and may need the other replicas' votes for that.
 
-// birthPause is the pause between looks for a new shard's state.
+// birthPause is the interval at which the host checks whether a new shard's state exists.
 const birthPause = 10 * time.Millisecond
 
-// parentOf returns the shard that d came out of, as it was; nil if there is none.
+// parentOf reconstructs the descriptor of the shard that d was split from. It returns nil if there
+// is none.
 func parentOf(d *catalog.Shard) *catalog.Shard {
 	if d.Parent == 0 {
 		return nil
@@ -26,14 +27,14 @@ func parentOf(d *catalog.Shard) *catalog.Shard {
 	return &catalog.Shard{ID: d.Parent, First: d.First, Epoch: d.Epoch - 1, Replicas: d.Replicas}
 }
 
-// WasSplit tells whether the catalog has the shards that came out of a shard. Others may have
-// done with that one, so that nobody leads it any more.
+// WasSplit reports whether the catalog has the children of a shard. If so, other nodes may have
+// removed their replicas of that shard, and it may never have a leader again.
 func WasSplit(snap *catalog.Snapshot, id uint32) bool {
 	return slices.ContainsFunc(snap.Shards(), func(d catalog.Shard) bool { return d.Parent == id })
 }
 
-// awaits tells whether the parent's replica here has yet to apply the split that d
-// came out of. If most nodes do not have the parent any more it never will.
+// awaits reports whether the local replica of d's parent has yet to apply the split that created d.
+// It never will if a majority of the nodes has already removed the parent.
 func (h *Host) awaits(ctx context.Context, d *catalog.Shard) bool {
 	p := h.open[d.Parent]
 	if p == nil || p.Status().Epoch >= d.Epoch {
@@ -49,16 +50,16 @@ func (h *Host) awaits(ctx context.Context, d *catalog.Shard) bool {
 		}
 	}
 	_, err := h.cfg.API.Look(ctx, d.ID, d.Replicas)
-	return err != nil // without a leader nobody is known to have its state
+	return err != nil // Without a leader, no other node is known to have the state.
 }
 
-// gone tells whether a node says that it has no replica of a shard.
+// gone reports whether a node confirms that it has no replica of a shard.
 func (h *Host) gone(ctx context.Context, id uint32, node string) bool {
 	_, err := h.cfg.API.LookAt(ctx, id, node)
 	return dberr.CodeOf(err) == dberr.NoLeader
 }
 
-// removeSplit removes the replicas of shards that were split, once nobody needs them.
+// removeSplit removes the replicas of shards that were split, once no node needs them.
 func (h *Host) removeSplit(ctx context.Context) {
 	snap := h.cfg.Catalog.Current()
 	for id, s := range h.open {
@@ -84,7 +85,8 @@ func (h *Host) removeSplit(ctx context.Context) {
 	}
 }
 
-// needed says why a replica of a shard that was split has to stay, nil if it may go.
+// needed returns the reason why the replica of a split shard must stay, or nil if it can be
+// removed.
 func (h *Host) needed(ctx context.Context, id uint32, s *shard.Shard, children []*catalog.Shard) error {
 	for _, d := range children {
 		if h.placed(d) && h.open[d.ID] == nil {

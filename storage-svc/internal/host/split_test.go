@@ -22,10 +22,10 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// half is how the tests split shard 1.
+// half describes how the tests split shard 1.
 var half = catalog.Split{At: 512, Lower: 2, Upper: 3}
 
-// split has a leader split shard 1, and then says so in the catalog.
+// split makes a leader split shard 1, and then updates the catalog.
 func (w *world) split(leader *node) {
 	w.t.Helper()
 	leader.again(w.t, func() error {
@@ -45,8 +45,8 @@ func (w *world) split(leader *node) {
 	w.catalog.Put(catalog.Edit(old).SetShards([]catalog.Shard{lower, upper}).Snapshot(old.Version + 1))
 }
 
-// do carries out an operation on row i, wherever its vshard is, as a gateway does:
-// again while nothing was done.
+// at executes an operation on row i in the shard that owns it. Like a gateway, it retries while
+// that is safe.
 func (w *world) at(i int, op func(plan.Table, plan.Key) plan.Op) (rows int, err error) {
 	vshard := uint16(i * 37 % catalog.VShards)
 	k := plan.Key{VShard: vshard, Key: value.AppendKey(nil, value.NewInt(value.Int8, int64(i)), false, false)}
@@ -73,9 +73,9 @@ func get(t plan.Table, k plan.Key) plan.Op { return &plan.KVGet{Table: t, Key: k
 
 func remove(t plan.Table, k plan.Key) plan.Op { return &plan.KVDelete{Table: t, Key: k} }
 
-// A shard is split while rows are written and deleted: all that was answered is in the
-// new shards, each of which has its part and nothing else, and nothing is left of the
-// old one; also where a replica was away.
+// A shard is split while rows are written and deleted. The new shards hold every acknowledged
+// write, each holds only its own vshards, and nothing remains of the old shard. This also holds if
+// a replica was unreachable.
 func TestSplit(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		t.Run(fmt.Sprintf("a replica is away: %v", away), func(t *testing.T) {
@@ -151,9 +151,9 @@ func TestSplit(t *testing.T) {
 	}
 }
 
-// Of the replicas of a new shard one alone has its state: the others, which are the
-// majority, cannot lead without it, though they are the first to stand for election. They
-// vote for who has it, and get all of it.
+// Only one replica of a new shard has its state. The other two are a majority and start elections
+// first, but cannot become the leader. They elect the replica that has the state and receive it
+// from there.
 func TestOnlyWhoHasItsStateLeadsANewShard(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	w.place(func(d *catalog.Shard) { d.ID, d.Parent, d.Epoch = half.Lower, d.ID, 2 })
@@ -188,7 +188,7 @@ func TestOnlyWhoHasItsStateLeadsANewShard(t *testing.T) {
 	w.lead(n1, half.Lower)
 	for _, n := range all {
 		w.await(n.name+" has the rows", func() bool {
-			if _, err := w.at(0, put); err != nil { // at rest the leader looks after the others seldom
+			if _, err := w.at(0, put); err != nil { // An idle leader rarely contacts its followers.
 				t.Fatal(err)
 			}
 			return len(n.vshards(half.Lower)) == rows
@@ -196,8 +196,8 @@ func TestOnlyWhoHasItsStateLeadsANewShard(t *testing.T) {
 	}
 }
 
-// A replica that saw the beginning of a split, and not its end, takes nothing of that for the
-// new shards: it gets their state from the others, and keeps it.
+// A replica that applied the start of a split but not its end discards the partial new shards. It
+// receives their state from the other replicas and keeps it.
 func TestSplitThatWasNotFinishedHere(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	old := w.catalog.Current()
@@ -217,7 +217,7 @@ func TestSplitThatWasNotFinishedHere(t *testing.T) {
 		}
 		for _, d := range []catalog.Shard{lower, upper} {
 			if name == "n3" {
-				// version, cut, at, and the two new shards: what shard.Split leaves there
+				// This is the progress record of shard.Split: version, cut, at, and the two new shards.
 				mark := binary.BigEndian.AppendUint16([]byte{1, 0}, half.At)
 				mark = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(mark, half.Lower), half.Upper)
 				err = errors.Join(err, db.Set(mvcc.AppendBare(nil, mvcc.AppendSystem(nil, d.ID, mvcc.SysSplit)), mark, pebble.NoSync))
@@ -241,7 +241,7 @@ func TestSplitThatWasNotFinishedHere(t *testing.T) {
 	}()
 	n3 := all[2]
 	w.await("n3 has received both", func() bool {
-		for i := range 2 { // at rest a leader looks after the others seldom
+		for i := range 2 { // An idle leader rarely contacts its followers.
 			if _, err := w.at(i*16, put); err != nil {
 				t.Fatal(err)
 			}
@@ -255,9 +255,8 @@ func TestSplitThatWasNotFinishedHere(t *testing.T) {
 	}
 }
 
-// Two of five nodes have lost that they had applied a split, after the others had removed
-// their replicas of the old shard: its log does not go on any more, and they get the state
-// of the new ones.
+// Two of five nodes have lost the applied split after the others removed their replicas of the old
+// shard. The old log cannot advance any more, so the two nodes receive snapshots of the new shards.
 func TestSplitThatAMinorityCannotFinish(t *testing.T) {
 	names := []string{"n1", "n2", "n3", "n4", "n5"}
 	before := newWorld(t, names...)
@@ -291,7 +290,7 @@ func TestSplitThatAMinorityCannotFinish(t *testing.T) {
 	}
 	for _, n := range all[3:] {
 		w.await(n.name+" has the new shard, and not the old one", func() bool {
-			if _, err := w.at(0, put); err != nil { // at rest the leader looks after the others seldom
+			if _, err := w.at(0, put); err != nil { // An idle leader rarely contacts its followers.
 				t.Fatal(err)
 			}
 			return n.received(half.Lower) && n.shard(1) == nil
@@ -299,8 +298,8 @@ func TestSplitThatAMinorityCannotFinish(t *testing.T) {
 	}
 }
 
-// A process that loses its power while a shard is split goes on with it from there, or
-// has finished it: every row that was written is there once, wherever it was cut off.
+// After a power failure at any step of a split, the process either continues the split or has
+// finished it. Every written row exists exactly once.
 func TestSplitOutlivesCrashes(t *testing.T) {
 	const rows = 60
 	steps := 0
@@ -314,14 +313,14 @@ func TestSplitOutlivesCrashes(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			var mu sync.Mutex // guards what follows
+			var mu sync.Mutex // guards the variables below
 			var crashed *testkit.Disk
 			var split, count = false, 0
 			disk.OnOp(func(int, testkit.Op) {
 				mu.Lock()
 				defer mu.Unlock()
 				if count++; count == step {
-					split = w.catalog.Current().Version > 2 // the state is no older than that
+					split = w.catalog.Current().Version > 2 // The disk copy is at least as new as this.
 					crashed = disk.Crash(percent)
 				}
 			})
@@ -358,19 +357,19 @@ func TestSplitOutlivesCrashes(t *testing.T) {
 	}
 }
 
-// received tells whether a node's replica has a state.
+// received reports whether a node's replica has any state.
 func (n *node) received(id uint32) bool {
 	s := n.shard(id)
 	return s != nil && s.Group().AppliedIndex() > 0
 }
 
-// same tells whether a node's replica stands where another one's does.
+// same reports whether two nodes' replicas have the same applied index.
 func (n *node) same(as *node, id uint32) bool {
 	a, b := n.shard(id), as.shard(id)
 	return a != nil && b != nil && a.Group().AppliedIndex() > 1 && a.Group().AppliedIndex() == b.Group().AppliedIndex()
 }
 
-// vshards returns those of all rows that a replica has.
+// vshards returns the vshard of each row that a replica stores.
 func (n *node) vshards(id uint32) (all []uint16) {
 	n.w.t.Helper()
 	lower, upper := mvcc.CollectionSpan(id, 20000)
