@@ -11,41 +11,41 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Area is what one transaction has written out at a shard before it was decided:
-// a span of keys of its own, outside of the collections, so that nobody meets them
-// who does not look for them, and so that they go by one range delete.
+// Area is a spill area. It holds the writes that one large transaction has moved from memory to the
+// store of a shard before it was decided. An area has its own key range outside the collections, so
+// ordinary reads do not see it and one range delete removes it. The key of a write is
 //
 //	shard(4) 0(4) SysEarly(4) area(4) collection(4) index(4) key 0x00 [version(8) 0x09]
 //
-// is the key of one write; its value has the mode of the row's lock (1) before the
-// encoded value. The version is the write's sequence: the statement that wrote it,
-// below the count of rollbacks to a savepoint before it. Several statements may
-// have written one prefix; the youngest that was not taken back counts.
+// Its value is the row's lock mode (1 byte) followed by the encoded value. The version is the
+// write's sequence number (see Sequence). Several statements may have written the same prefix, and
+// the newest write that was not rolled back is the current one.
 type Area struct {
 	Shard, Number uint32
-	// Commit is the timestamp that the writes count as; 0 while the transaction is
-	// undecided: then they are the reader's own.
+	// Commit is the commit timestamp of the writes. It is 0 while the transaction is undecided, in
+	// which case the writes count as the reader's own.
 	Commit uint64
-	// Last is the youngest sequence that the reader sees.
+	// Last is the highest sequence number that the reader sees.
 	Last uint64
-	// Limits has, by the count of rollbacks, the statement from which on what was
-	// written before is taken back. It is not changed, but replaced.
+	// Limits records rollbacks. A write made after n rollbacks has been undone if its statement
+	// number is at least Limits[n]. The slice is replaced, never modified.
 	Limits []uint32
 }
 
-// areaHeaderLen is what comes before the collection in a key of an area.
+// areaHeaderLen is the length of an area's key before the collection ID.
 const areaHeaderLen = headerLen + 4
 
-// Everything is the Last of who sees all of an area.
+// Everything is the value of Last for a reader that sees the whole area.
 const Everything = uint64(math.MaxUint64)
 
-// Sequence names a statement after a number of rollbacks.
+// Sequence returns the sequence number of a write. The upper half is the number of earlier
+// rollbacks to a savepoint, and the lower half is the statement number.
 func Sequence(rollbacks, statement uint32) uint64 { return uint64(rollbacks)<<32 | uint64(statement) }
 
-// Statement returns the statement of a sequence.
+// Statement returns the statement number within a sequence number.
 func Statement(seq uint64) uint32 { return uint32(seq) }
 
-// live tells that a write was not taken back.
+// live reports whether a write has not been rolled back.
 func (a *Area) live(seq uint64) bool {
 	g := seq >> 32
 	return g >= uint64(len(a.Limits)) || uint32(seq) < a.Limits[g]
@@ -64,14 +64,14 @@ func (a *Area) AppendWrite(dst, prefix []byte, seq uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, ^seq), suffixLen)
 }
 
-// Bounds returns the bounds, as keys, of all of the area.
+// Bounds returns the keys that bound the whole area.
 func (a *Area) Bounds() (lower, upper []byte) {
 	lower = binary.BigEndian.AppendUint32(AppendSystem(nil, a.Shard, SysEarly), a.Number)
 	upper = binary.BigEndian.AppendUint32(AppendSystem(nil, a.Shard, SysEarly), a.Number+1)
 	return AppendBare(nil, lower), AppendBare(nil, upper)
 }
 
-// Contains tells whether [lower, upper), which are keys, is a part of the area.
+// Contains reports whether the key range [lower, upper) is within the area.
 func (a *Area) Contains(lower, upper []byte) bool {
 	first, end := a.Bounds()
 	return compare(lower, first) >= 0 && compare(lower, upper) <= 0 && compare(upper, end) <= 0
@@ -83,11 +83,10 @@ func (a *Area) prefixOf(dst, key []byte) []byte {
 	return append(dst, prefixOf(key)[areaHeaderLen:]...)
 }
 
-// AppendEarly appends the value of a write: the mode of its row's lock, and what
-// is written.
+// AppendEarly appends the value of a spilled write: the row's lock mode followed by val.
 func AppendEarly(dst []byte, mode uint8, val []byte) []byte { return append(append(dst, mode), val...) }
 
-// earlyValue takes a stored write apart.
+// earlyValue decodes the value of a spilled write.
 func earlyValue(b []byte) (mode uint8, val []byte, err error) {
 	if len(b) < 1 {
 		return 0, nil, dberr.New(dberr.DataCorrupted, "an early write is empty")
@@ -95,15 +94,16 @@ func earlyValue(b []byte) (mode uint8, val []byte, err error) {
 	return b[0], b[1:], CheckValue(b[1:])
 }
 
-// Early is what an area has at a prefix.
+// Early describes the spilled writes at one prefix.
 type Early struct {
 	Version Version
-	Mode    uint8  // the strongest lock
-	First   uint64 // the oldest sequence
+	Mode    uint8  // the strongest lock mode
+	First   uint64 // the lowest sequence number
 }
 
-// Early returns what an area has at a prefix: with all, of every write, else of
-// the youngest. The version is good until the next call of the view.
+// Early returns an area's newest write at a prefix. If all is true, Mode and First cover every
+// write at the prefix, and otherwise only the newest. The version is valid until the next call on
+// the view.
 func (v *View) Early(a *Area, prefix []byte, all bool) (e Early, ok bool, err error) {
 	if err := v.Pin(); err != nil {
 		return e, false, err
@@ -146,13 +146,13 @@ func (a *Area) version(seq uint64, val []byte) Version {
 	return Version{TS: seq, Value: val, Own: true}
 }
 
-// Over lays areas over the view's store: at most one of them is the reader's own.
+// Over adds areas to the view, on top of the store. At most one of them may be the reader's own.
 func (v *View) Over(areas ...Area) *View {
 	v.areas = append(v.areas, areas...)
 	return v
 }
 
-// early returns the youngest version of the areas at a prefix.
+// early returns the newest version that any of the areas has at a prefix.
 func (v *View) early(prefix []byte) (top Version, found bool, err error) {
 	for i := range v.areas {
 		e, ok, err := v.Early(&v.areas[i], prefix, false)
@@ -163,7 +163,7 @@ func (v *View) early(prefix []byte) (top Version, found bool, err error) {
 		case e.Version.Own:
 			return e.Version, true, nil
 		case !found || e.Version.TS > top.TS:
-			v.kept = append(v.kept[:0], e.Version.Value...) // the iterator moves on
+			v.kept = append(v.kept[:0], e.Version.Value...) // Copy the value, because the iterator moves on.
 			top, found = e.Version, true
 			top.Value = v.kept
 		}
@@ -211,7 +211,7 @@ func (c *areaCursor) next() {
 	}
 }
 
-// settle finds the write that counts of the next prefix that has one.
+// settle advances to the current write of the next prefix that has a visible one.
 func (c *areaCursor) settle(ok bool) {
 	for ok {
 		k := c.iter.Key()
@@ -220,7 +220,7 @@ func (c *areaCursor) settle(ok bool) {
 			break
 		}
 		n := split(k)
-		if c.reverse { // the oldest write comes first
+		if c.reverse { // In reverse, the oldest write comes first.
 			c.key = append(append(c.key[:0], k[:n]...), 0, 0, 0, 0, 0, 0, 0, 0, suffixLen)
 			binary.BigEndian.PutUint64(c.key[n:], ^c.area.Last)
 			bare := bytes.Clone(k[:n])
@@ -235,7 +235,7 @@ func (c *areaCursor) settle(ok bool) {
 		if timestampOf(k) > c.area.Last {
 			c.key = append(append(c.key[:0], k[:n]...), 0, 0, 0, 0, 0, 0, 0, 0, suffixLen)
 			binary.BigEndian.PutUint64(c.key[n:], ^c.area.Last)
-			ok = c.iter.SeekGE(c.key) // this prefix's, or the next prefix's youngest
+			ok = c.iter.SeekGE(c.key) // This finds a write of this prefix, or the newest of the next.
 			continue
 		}
 		if c.take() {
@@ -249,7 +249,7 @@ func (c *areaCursor) settle(ok bool) {
 	}
 }
 
-// take makes the write that the iterator stands on the current one, if it counts.
+// take makes the write at the iterator's position the current one, if it is visible.
 func (c *areaCursor) take() bool {
 	seq := timestampOf(c.iter.Key())
 	if seq > c.area.Last || !c.area.live(seq) {
@@ -270,7 +270,7 @@ func (c *areaCursor) take() bool {
 	return true
 }
 
-// Touches tells whether an area has anything in [lower, upper).
+// Touches reports whether an area has any write in [lower, upper).
 func (v *View) Touches(a *Area, lower, upper []byte) (bool, error) {
 	if err := v.Pin(); err != nil {
 		return false, err
@@ -287,15 +287,16 @@ func (v *View) Touches(a *Area, lower, upper []byte) (bool, error) {
 	return c.valid, err
 }
 
-// Portion returns the end, as a key, of about size bytes of the area from the key
-// lower on, and whether that is all of it.
+// Portion returns the end key of about size bytes of the area, starting at the key lower. last is
+// true if the portion reaches the end of the area.
 func (a *Area) Portion(db pebble.Reader, lower []byte, size int) (upper []byte, last bool, err error) {
 	_, end := a.Bounds()
 	return Portion(db, lower, end, size)
 }
 
-// Portion returns the end of about size bytes of [lower, end), which are keys, and
-// whether that is end. The versions of a prefix are never parted.
+// Portion returns the end key of the first size bytes, approximately, of the key range [lower,
+// end). last is true if that key is end. The versions of a prefix are never divided between
+// portions.
 func Portion(db pebble.Reader, lower, end []byte, size int) (upper []byte, last bool, err error) {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: end})
 	if err != nil {
@@ -320,8 +321,8 @@ func Portion(db pebble.Reader, lower, end []byte, size int) (upper []byte, last 
 	return end, true, it.Error()
 }
 
-// Move makes versions of the writes of [lower, upper) in an area, which are keys,
-// and removes them. db has everything that was written to it.
+// Move converts the area's writes in the key range [lower, upper) into row versions and deletes
+// them from the area. db must contain all of the area's writes.
 func (a *Area) Move(db pebble.Reader, b *pebble.Batch, lower, upper []byte) error {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// areaModel is what TestAreasAgreeWithModel keeps of an area: every write, in
-// order, of statements that were and were not taken back.
+// areaModel is the model of an area. It records every write in order, including those that were
+// rolled back.
 type areaModel struct {
 	area   Area
 	writes map[string][]areaWrite
@@ -24,7 +24,7 @@ type areaWrite struct {
 	dead bool
 }
 
-// rollback takes back the statements from a number on.
+// rollback undoes statement from and all later statements.
 func (m *areaModel) rollback(from uint32, rollbacks *uint32) {
 	limits := make([]uint32, *rollbacks+1)
 	for i := range limits {
@@ -42,7 +42,7 @@ func (m *areaModel) rollback(from uint32, rollbacks *uint32) {
 	}
 }
 
-// newest returns what counts of a key for who sees writes up to last.
+// newest returns the current value of a key for a reader that sees the writes up to last.
 func (m *areaModel) newest(key string, last uint64) (val string, ok bool) {
 	for _, w := range m.writes[key] {
 		if !w.dead && w.seq <= last {
@@ -59,7 +59,7 @@ func encoded(val string) []byte {
 	return AppendValue(nil, 7, []byte(val))
 }
 
-// filled writes statements at random, with savepoints that are gone back to.
+// filled fills an area with random statements and rollbacks to savepoints.
 func filled(t *testing.T, rng *rand.Rand, db *pebble.DB, number uint32) *areaModel {
 	m := &areaModel{Area{Shard: 1, Number: number, Last: Everything}, map[string][]areaWrite{}}
 	rollbacks, statement := uint32(0), uint32(0)
@@ -93,8 +93,8 @@ func filled(t *testing.T, rng *rand.Rand, db *pebble.DB, number uint32) *areaMod
 	return m
 }
 
-// Views over areas, a reader's own and committed ones, agree with a model that
-// keeps every write: before the areas are moved, in the midst of it, and after.
+// Views over a reader's own area and over committed areas agree with a model before, during and
+// after the areas are converted into versions.
 func TestAreasAgreeWithModel(t *testing.T) {
 	seeds := int64(60)
 	if testing.Short() {

@@ -12,18 +12,18 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Cursor walks the versions that a view sees in a span, one a prefix,
-// tombstones left out.
+// Cursor iterates over the versions that a view sees in a span. It returns one version per prefix
+// and skips tombstones.
 type Cursor struct {
 	view    *View
 	iter    *pebble.Iterator
 	reverse bool
-	layered []item // what the layers have in the span that it was opened over, ascending
-	items   []item // those of them that are yet to come
+	layered []item // the layers' versions in the original span, ascending
+	items   []item // the part of layered that has not been returned yet
 	areas   []*areaCursor
 	started bool
-	valid   bool // there is a next stored version
-	stored  item // that version; backwards iter is past it, and its value is in kept
+	valid   bool // There is a next stored version.
+	stored  item // that version; in reverse, iter is past it and kept holds its value
 	prefix  []byte
 	version Version
 	err     error
@@ -31,11 +31,11 @@ type Cursor struct {
 	buf, kept, seekKey []byte
 }
 
-// cursors are closed ones, with their buffers for keys.
+// cursors pools closed cursors to reuse their key buffers.
 var cursors = sync.Pool{New: func() any { return new(Cursor) }}
 
-// Scan opens a cursor over the prefixes in [lower, upper), which lie in one
-// index. The cursor sees the store as the view does, and is closed before it.
+// Scan opens a cursor over the prefixes in [lower, upper), which must be within one index. The
+// cursor sees the same state as the view, and must be closed before it.
 func (v *View) Scan(lower, upper []byte, reverse bool) (*Cursor, error) {
 	if err := v.Pin(); err != nil {
 		return nil, err
@@ -62,8 +62,8 @@ func (v *View) Scan(lower, upper []byte, reverse bool) (*Cursor, error) {
 	return c, nil
 }
 
-// Narrow begins the walk anew in [lower, upper), a part of the span that the cursor was opened
-// over. Parts that follow each other in the order of the walk are the cheapest.
+// Narrow restarts the iteration in [lower, upper), which must be within the cursor's original span.
+// It is cheapest if successive ranges are in iteration order.
 func (c *Cursor) Narrow(lower, upper []byte) {
 	c.started = false
 	c.iter.SetBounds(c.bounds(lower, upper))
@@ -76,13 +76,13 @@ func (c *Cursor) Narrow(lower, upper []byte) {
 	c.items = c.layered[from : from+n]
 }
 
-// bounds makes keys of prefixes, for an iterator to copy.
+// bounds converts prefixes into keys. The result is temporary, and the iterator copies it.
 func (c *Cursor) bounds(lower, upper []byte) (lo, hi []byte) {
 	c.seekKey = AppendBare(AppendBare(slices.Grow(c.seekKey[:0], len(lower)+len(upper)+2), lower), upper)
 	return c.seekKey[:len(lower)+1], c.seekKey[len(lower)+1:]
 }
 
-// overlay merges two ordered lists; where both have a prefix, top counts.
+// overlay merges two sorted lists. If both have a prefix, top wins.
 func overlay(top, below []item) []item {
 	if len(below) == 0 {
 		return top
@@ -151,7 +151,7 @@ func (c *Cursor) advance() {
 	}
 }
 
-// key returns the key that the iterator stands on after a move; nil at the end.
+// key returns the iterator's key after a move, or nil at the end.
 func (c *Cursor) key(moved bool) []byte {
 	switch {
 	case c.err != nil:
@@ -165,7 +165,7 @@ func (c *Cursor) key(moved bool) []byte {
 	return nil
 }
 
-// take makes the version at k, where the iterator stands, the next stored one.
+// take makes the version at k, the iterator's position, the next stored version.
 func (c *Cursor) take(k []byte) {
 	var val []byte
 	if val, c.err = c.iter.ValueAndErr(); c.err == nil {
@@ -178,7 +178,7 @@ func (c *Cursor) take(k []byte) {
 	c.stored.version, c.valid = Version{TS: timestampOf(k), Value: val}, true
 }
 
-// forward finds the version that the view sees of the next prefix that has one.
+// forward finds the next prefix that has a version visible to the view.
 func (c *Cursor) forward(moved bool) {
 	c.valid = false
 	for k := c.key(moved); k != nil; k = c.key(c.iter.SeekGE(c.seekKey)) {
@@ -187,14 +187,14 @@ func (c *Cursor) forward(moved bool) {
 			c.take(k)
 			return
 		}
-		c.seekKey = AppendVersion(c.seekKey[:0], prefixOf(k), c.view.ts) // finds this prefix's, or the next one's newest
+		c.seekKey = AppendVersion(c.seekKey[:0], prefixOf(k), c.view.ts) // This finds a version of this prefix, or the newest of the next.
 	}
 }
 
-// steps is how many versions cost as much to step over as it does to seek past them.
+// steps is the number of versions that cost as much to step over as to seek past.
 const steps = 8
 
-// backward is forward from the end on, where the oldest version of a prefix comes first.
+// backward is like forward in reverse order, where the oldest version of a prefix comes first.
 func (c *Cursor) backward(moved bool) {
 	c.valid = false
 	for k := c.key(moved); k != nil && !c.valid; {
@@ -217,8 +217,8 @@ func (c *Cursor) backward(moved bool) {
 	}
 }
 
-// pick chooses the next prefix from the store, the layers and the areas. Of all that have
-// it, the reader's own write counts, then the latest.
+// pick chooses the next prefix from the store, the layers and the areas. If several have it, the
+// reader's own write wins, and otherwise the newest.
 func (c *Cursor) pick() bool {
 	if c.err != nil {
 		return false
@@ -282,16 +282,16 @@ func (c *Cursor) pick() bool {
 	return true
 }
 
-// Prefix returns the current prefix, good until Next.
+// Prefix returns the current prefix, which is valid until Next.
 func (c *Cursor) Prefix() []byte { return c.prefix }
 
-// Version returns the current version, good until Next.
+// Version returns the current version, which is valid until Next.
 func (c *Cursor) Version() Version { return c.version }
 
-// Err returns what ended the walk early.
+// Err returns the error that ended the iteration, if any.
 func (c *Cursor) Err() error { return c.err }
 
-// Close frees the cursor, and what it has returned.
+// Close frees the cursor and invalidates the values that it has returned.
 func (c *Cursor) Close() error {
 	err := c.iter.Close()
 	for _, a := range c.areas {

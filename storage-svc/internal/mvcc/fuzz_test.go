@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// Keys order by prefix, then newest first, and split where they were put
-// together.
+// Keys sort by prefix and then newest first, and parse back into their prefix and timestamp.
 func FuzzKeys(f *testing.F) {
 	f.Add([]byte("a"), uint64(5), []byte("ab"), uint64(7))
 	f.Add([]byte{0}, uint64(0), []byte{0, 0}, Newest)

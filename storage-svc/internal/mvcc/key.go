@@ -1,39 +1,39 @@
-// Package mvcc lays out what a shard keeps in Pebble, and reads it: keys,
-// versions, and views of them at a timestamp.
+// Package mvcc defines the format of a shard's keys and values in Pebble, and provides views that
+// read them at a timestamp.
 //
 // # Keys
 //
 //	shard(4) collection(4) index(4) key 0x00 [version(8) 0x09]
 //
-// All numbers are big-endian. The last byte of a key is the length of its
-// suffix, as in CockroachDB's engine keys: 9 with a version, 0 without. Keys are
-// ordered by what comes before the suffix, then by the suffix. Header and key are
-// called the prefix here.
+// All numbers are big-endian. As in CockroachDB's engine keys, the last byte of a key is the length
+// of its suffix: 9 with a version, and 0 without. Keys are ordered by the part before the suffix,
+// then by the suffix. The header (shard, collection and index) and the key together are called the
+// prefix.
 //
-// Index 0 is the collection's rows, whose key is the encoded primary key; a
-// sequence has one, with an empty key. Other indexes hold entries, whose key is the
-// encoded parts, the vshard (2) and the primary key. The claims of a unique index
-// lie like rows under an ID of their own (see plan.Claim).
+// Index 0 holds the collection's rows, whose key is the encoded primary key. A sequence has one
+// row, with an empty key. Other indexes hold entries, whose key consists of the encoded index
+// columns, the vshard (2 bytes) and the primary key. The unique-key entries of a unique index are
+// stored like rows, under a separate ID (see plan.Claim).
 //
-// The version is the complement of its timestamp, so that the newest comes first;
-// what keeps no versions (key-value collections, sequences) has the timestamp 0.
+// The version is the bitwise complement of the timestamp, so that the newest version comes first.
+// Unversioned collections (key-value collections and sequences) use the timestamp 0.
 //
-// Collection 0 is the shard's own: its keys have no version (see System).
+// Collection 0 holds the shard's system keys, which have no version (see System).
 //
 // # Values
 //
 //	flags(1) vshard(2) [expiry(8)] payload
 //
-// Flag 1 marks a tombstone, flag 2 an expiry in microseconds since 2000-01-01
-// UTC. A row's payload is its tuple, an entry's is the primary key of its row, a
-// claim's is the plan.Owner of its key, a sequence's is its sequence.State.
+// Flag 1 marks a tombstone. Flag 2 marks a value with an expiry time, in microseconds since
+// 2000-01-01 UTC. The payload is the tuple for a row, the row's primary key for an index entry, the
+// plan.Owner for a unique-key entry, and the sequence.State for a sequence.
 //
 // Flag 8 marks a shared value, which concerns many vshards, so that a split copies it to both
-// halves. Only collections that keep no versions have such values.
+// halves. Only unversioned collections have such values.
 //
-// Intents do not lie among the versions: a transaction's mark holds them (see
-// package shard), and the leader keeps them in memory; those of a large
-// transaction have an Area.
+// Intents are not stored among the versions. They are in the transaction's prepare record (see
+// package shard), and the leader caches them in memory. The intents of a large transaction are in
+// an Area.
 package mvcc
 
 import (
@@ -51,7 +51,7 @@ const (
 	headerLen  = 12 // shard, collection, index
 	versionLen = 8
 	suffixLen  = versionLen + 1
-	tailLen    = 1 + suffixLen // what a version adds to a prefix
+	tailLen    = 1 + suffixLen // bytes that a version adds to a prefix
 )
 
 // Newest is the timestamp of a view that sees every version.
@@ -62,22 +62,22 @@ const Newest = uint64(math.MaxUint64)
 type System uint32
 
 const (
-	SysApplied System = 1  // no key: what was applied last
-	SysFloor   System = 2  // collection(4): the schema floor
-	SysRecord  System = 3  // vshard(2) transaction(16): an outcome
-	SysMark    System = 4  // vshard(2) transaction(16): a participant's mark with its intents
-	SysOutcome System = 5  // session(16): the last outcome of its keyed statements
-	SysHorizon System = 6  // no key: no version below it is read any more
-	SysArea    System = 7  // area(4): whose it is, and how that transaction stands
-	SysEarly   System = 8  // area(4) ...: a write of an undecided transaction, see Area
-	SysSplit   System = 9  // no key: how far the shard's split has come
-	SysBehind  System = 10 // no key: from which entry on keys of keyspaces may be missing
+	SysApplied System = 1  // no key: the applied position
+	SysFloor   System = 2  // collection(4): the minimum schema version
+	SysRecord  System = 3  // vshard(2) transaction(16): a commit record
+	SysMark    System = 4  // vshard(2) transaction(16): a prepare record with its intents
+	SysOutcome System = 5  // session(16): the last outcome of an idempotency session
+	SysHorizon System = 6  // no key: the timestamp below which reads are rejected
+	SysArea    System = 7  // area(4): the owner and state of a spill area
+	SysEarly   System = 8  // area(4) ...: a spilled write; see Area
+	SysSplit   System = 9  // no key: the progress of the shard's split
+	SysBehind  System = 10 // no key: the first entry whose keyspace writes may be missing
 	SysStamp   System = 11 // no key: the last write stamp that was assigned
-	SysLock    System = 16 // claim(8): a lock on a table or an advisory lock, in the shard of vshard 0
+	SysLock    System = 16 // claim(8): a table lock or advisory lock, in the shard of vshard 0
 )
 
-// A keyspace has these two indexes, which no other collection has. What is written to them reaches the
-// store late (see package behind).
+// Only keyspaces have these two indexes. Writes to them are buffered before they reach the store
+// (see package writebehind).
 const (
 	Heads    catalog.ID = math.MaxUint32 - 2
 	Elements catalog.ID = math.MaxUint32 - 1
@@ -91,7 +91,7 @@ func KeyspaceBounds(shard uint32, coll catalog.ID) (lower, upper []byte) {
 	return b[:n:n], b[n:]
 }
 
-// ShardSpan returns the bounds, as keys, of everything that a shard keeps.
+// ShardSpan returns the keys that bound all data of a shard.
 func ShardSpan(shard uint32) (lower, upper []byte) {
 	lower = binary.BigEndian.AppendUint32(nil, shard)
 	upper = binary.BigEndian.AppendUint32(nil, shard+1)
@@ -132,8 +132,8 @@ func AppendVersion(dst, prefix []byte, ts uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, ^ts), suffixLen)
 }
 
-// AppendBare appends the key of prefix without a version: the key of what has
-// none, and a bound below all versions.
+// AppendBare appends the key of prefix without a version. It serves as a system key, and as a bound
+// that sorts before all versions of prefix.
 func AppendBare(dst, prefix []byte) []byte { return append(append(dst, prefix...), 0) }
 
 // UserKey returns what follows the header of a prefix.
@@ -142,7 +142,7 @@ func UserKey(prefix []byte) []byte { return prefix[headerLen:] }
 // tableOf returns the header of a prefix without its shard.
 func tableOf(prefix []byte) tableID { return tableID(prefix[4:headerLen]) }
 
-// tableID is collection and index.
+// tableID is a collection ID followed by an index ID.
 type tableID [8]byte
 
 // split returns the length of a key without its suffix.
@@ -174,8 +174,8 @@ func timestampOf(key []byte) uint64 {
 	return ^binary.BigEndian.Uint64(key[len(key)-suffixLen:])
 }
 
-// Comparer orders keys and tells Pebble where versions begin, so that Bloom
-// filters are over prefixes. Its name is in every file of the store.
+// Comparer orders keys and tells Pebble where the version begins, so that Bloom filters cover
+// prefixes. Its name is stored in every file of the store.
 var Comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
 	c.Name = "nodedb.mvcc.1"
@@ -190,7 +190,7 @@ var Comparer = func() *pebble.Comparer {
 	// a is a key without a version: its last byte is 0, and so is that of the
 	// key that follows it.
 	c.ImmediateSuccessor = func(dst, a []byte) []byte { return append(append(dst, a...), 0) }
-	// Shortened separators would need a suffix length that fits; not worth it.
+	// Shortened separators would need a valid suffix length, which is not worth the effort.
 	c.Separator = func(dst, a, b []byte) []byte { return append(dst, a...) }
 	c.Successor = func(dst, a []byte) []byte { return append(dst, a...) }
 	return c.EnsureDefaults()
@@ -219,7 +219,7 @@ func AppendShared(dst []byte, vshard uint16) []byte {
 // Shared reports whether a value of a collection begins as AppendShared writes it.
 func Shared(val []byte) bool { return len(val) > 0 && val[0]&flagShared != 0 }
 
-// AppendExpiring appends a value that is gone from expiry on.
+// AppendExpiring appends a value that expires at the given time.
 func AppendExpiring(dst []byte, vshard uint16, expiry int64, payload []byte) []byte {
 	dst = append(dst, flagExpiry, byte(vshard>>8), byte(vshard))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(expiry))
@@ -236,7 +236,7 @@ func OfShard(key []byte, shard uint32) bool {
 	return len(key) >= headerLen && binary.BigEndian.Uint32(key) == shard
 }
 
-// AppendMoved appends the key as it is in another shard.
+// AppendMoved appends key with its shard ID replaced.
 func AppendMoved(dst, key []byte, shard uint32) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, shard), key[4:]...)
 }
@@ -254,7 +254,7 @@ func CollectionSpan(shard uint32, coll catalog.ID) (lower, upper []byte) {
 	return AppendHeader(nil, shard, coll, 0), AppendHeader(nil, shard, coll+1, 0)
 }
 
-// Parse takes a stored key apart.
+// Parse splits a stored key into its prefix and timestamp.
 func Parse(key []byte) (prefix []byte, ts uint64, ok bool) {
 	if !versioned(key) {
 		return nil, 0, false
@@ -262,8 +262,8 @@ func Parse(key []byte) (prefix []byte, ts uint64, ok bool) {
 	return prefixOf(key), timestampOf(key), true
 }
 
-// WellFormed reports whether key has one of the two forms that keys of a shard
-// have. Others would be misread by the Comparer.
+// WellFormed reports whether key has one of the two valid forms. The Comparer would misinterpret
+// any other key.
 func WellFormed(key []byte) bool {
 	if len(key) <= headerLen {
 		return false

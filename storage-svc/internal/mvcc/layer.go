@@ -8,10 +8,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Layer is a set of versions in memory, at most one a prefix, that lies over
-// what Pebble holds. A Layer is safe for concurrent use; a nil Layer is empty.
+// Layer is an in-memory set of versions, at most one per prefix, that a view reads on top of
+// Pebble. It is safe for concurrent use. A nil Layer is empty.
 type Layer struct {
-	mu     sync.RWMutex // guards all below
+	mu     sync.RWMutex // guards the fields below
 	tables map[tableID]map[string]Version
 	bytes  int
 }
@@ -38,7 +38,7 @@ func (l *Layer) Put(prefix []byte, v Version) {
 	t[string(prefix)] = v
 }
 
-// layerOverhead is about what a map entry costs beside its key and value.
+// layerOverhead is the approximate size of a map entry, not counting its key and value.
 const layerOverhead = 96
 
 // Get returns the version at a prefix.
@@ -74,7 +74,7 @@ func (l *Layer) delete(prefix []byte) {
 	}
 }
 
-// DeleteNumber removes the version at a prefix if entry number wrote it.
+// DeleteNumber removes the version at a prefix if the log entry with this number wrote it.
 func (l *Layer) DeleteNumber(prefix []byte, number uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +90,7 @@ func (l *Layer) Clear() {
 	l.tables, l.bytes = nil, 0
 }
 
-// Empty reports a layer that holds nothing.
+// Empty reports whether the layer has no versions.
 func (l *Layer) Empty() bool {
 	if l == nil {
 		return true
@@ -100,8 +100,8 @@ func (l *Layer) Empty() bool {
 	return len(l.tables) == 0
 }
 
-// Touches reports whether the layer holds something of a collection's rows. As
-// every write of an entry comes with one of its row, that is the collection.
+// Touches reports whether the layer has any row of a collection. This covers its indexes too,
+// because an index entry is always written together with its row.
 func (l *Layer) Touches(coll catalog.ID) bool {
 	if l == nil {
 		return false
@@ -111,7 +111,7 @@ func (l *Layer) Touches(coll catalog.ID) bool {
 	return len(l.tables[tableOf(AppendHeader(make([]byte, 0, headerLen), 0, coll, 0))]) > 0
 }
 
-// Bytes returns about the memory in use.
+// Bytes returns the approximate memory use.
 func (l *Layer) Bytes() int {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -135,8 +135,7 @@ type item struct {
 	version Version
 }
 
-// Range returns the versions of [lower, upper), which lie in one index, in
-// order.
+// Range returns the versions in [lower, upper), in order. The range must be within one index.
 func (l *Layer) Range(lower, upper []byte) []item {
 	if l == nil {
 		return nil

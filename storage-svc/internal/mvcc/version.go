@@ -8,19 +8,19 @@ import (
 
 // Version is what a view sees at a prefix.
 type Version struct {
-	// TS is the timestamp of the version; 0 for what keeps no versions.
+	// TS is the timestamp of the version, or 0 in an unversioned collection.
 	TS uint64
-	// Value is the encoded value, nil where nothing was ever written. It is good
-	// until the view is closed.
+	// Value is the encoded value, or nil if the prefix was never written. It is valid until the view
+	// is closed.
 	Value []byte
 	// Number is the entry that wrote a pending version, 0 for an applied one.
 	Number uint64
-	// Own tells that the reading transaction wrote it.
+	// Own is true if the reading transaction wrote the version.
 	Own bool
 }
 
-// Exists reports a version that is there and no tombstone. Expiry is judged by
-// Expired.
+// Exists reports whether there is a version and it is not a tombstone. It ignores expiry, which
+// Live checks.
 func (v Version) Exists() bool { return len(v.Value) >= 3 && v.Value[0]&flagTombstone == 0 }
 
 // VShard returns the vshard of the value.
@@ -34,7 +34,7 @@ func (v Version) Payload() []byte {
 	return v.Value[3:]
 }
 
-// Expiry returns when the value is gone, 0 for never.
+// Expiry returns the time at which the value expires, or 0 if it never does.
 func (v Version) Expiry() int64 {
 	if len(v.Value) < 11 || v.Value[0]&flagExpiry == 0 {
 		return 0
@@ -42,7 +42,7 @@ func (v Version) Expiry() int64 {
 	return int64(binary.BigEndian.Uint64(v.Value[3:]))
 }
 
-// Live reports a version that exists at the time now.
+// Live reports whether the version exists and has not expired at the time now.
 func (v Version) Live(now int64) bool {
 	if !v.Exists() {
 		return false
@@ -51,7 +51,7 @@ func (v Version) Live(now int64) bool {
 	return e == 0 || e > now
 }
 
-// CheckValue refuses a value that this version of the format does not know.
+// CheckValue rejects a value whose format is unknown.
 func CheckValue(v []byte) error {
 	if len(v) < 3 || v[0]&^flagsKnown != 0 || (v[0]&flagExpiry != 0 && len(v) < 11) {
 		return dberr.New(dberr.DataCorrupted, "stored value has an unknown form")

@@ -8,22 +8,21 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// View reads one shard's versions at a timestamp, with layers lying over them:
-// the version of the first layer that has one counts, unless what is stored is
-// newer (a layer's version may have been applied meanwhile). A View is for one
-// goroutine; Close frees it.
+// View reads one shard's versions at a timestamp, with layers on top of the store. The first layer
+// that has a prefix wins, unless the stored version is newer, which can happen once the layer's
+// version has been applied. A View is not safe for concurrent use, and must be closed.
 type View struct {
 	db     pebble.Reader
 	ts     uint64
 	layers []*Layer
 	areas  []Area
-	iter   *pebble.Iterator // over everything, for Get
+	iter   *pebble.Iterator // unbounded, for Get
 	key    []byte
-	kept   []byte // value of an area's version
+	kept   []byte // a copy of the value of an area's version
 }
 
-// NewView returns a view at ts over db. What it reads of the store is fixed at
-// its first use, or by Pin.
+// NewView returns a view of db at ts. The view pins the state of the store at its first use, or
+// when Pin is called.
 func NewView(db pebble.Reader, ts uint64, layers ...*Layer) *View {
 	return &View{db: db, ts: ts, layers: layers}
 }
@@ -31,7 +30,7 @@ func NewView(db pebble.Reader, ts uint64, layers ...*Layer) *View {
 // At returns the view's timestamp.
 func (v *View) At() uint64 { return v.ts }
 
-// Under puts a layer over all others.
+// Under puts the view under one more layer, which takes precedence over all others.
 func (v *View) Under(l *Layer) { v.layers = append([]*Layer{l}, v.layers...) }
 
 // Close frees the view's iterators.
@@ -44,7 +43,7 @@ func (v *View) Close() error {
 	return err
 }
 
-// Pin fixes what the view sees of the store to what is applied now.
+// Pin fixes the view to the state that the store has now.
 func (v *View) Pin() error {
 	if v.iter != nil {
 		return nil
@@ -83,7 +82,7 @@ func GetSystem(db pebble.Reader, key []byte) ([]byte, error) {
 	return val, closer.Close()
 }
 
-// Get returns the version at a prefix. Its value is good until the next call.
+// Get returns the version at a prefix. Its value is valid until the next call.
 func (v *View) Get(prefix []byte) (Version, error) {
 	var top Version
 	found := false

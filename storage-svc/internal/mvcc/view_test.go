@@ -130,7 +130,8 @@ func TestViewAgreesWithModel(t *testing.T) {
 	}
 }
 
-// scan opens a cursor over a span; with narrowed one that has begun a walk of the whole index.
+// scan opens a cursor over a span. If narrowed is true, it starts to scan the whole index and then
+// narrows the cursor.
 func scan(view *View, lower, upper []byte, reverse, narrowed bool) (*Cursor, error) {
 	if !narrowed {
 		return view.Scan(lower, upper, reverse)
