@@ -8,16 +8,15 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// answered learns from raft how a part of an entry fared. An entry is applied if all of
-// its parts are: the first that fails decides. What is left to do here are entries that
-// failed, and those whose run ended while they were in flight: the others are answered
-// by complete.
+// answered receives Raft's result for one part of an entry. An entry is applied only if all of its
+// parts are, so the first failed part decides. This function handles entries that failed and
+// entries whose leader epoch ended while they were in flight. complete responds to all others.
 func (pr *proposer) answered(e *proposal, resp any, err error) {
 	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e.parts == 0 {
-		return // decided
+		return // An earlier part has failed.
 	}
 	if e.parts--; err == nil && resp == wasApplied && e.parts > 0 {
 		return
@@ -67,14 +66,14 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 	return answered
 }
 
-// reached notes how far the state has come.
+// reached records the index and term that the state machine has applied.
 func (pr *proposer) reached(a state.Applied) {
 	pr.appliedIndex.Store(a.Index)
 	pr.appliedTerm.Store(a.Term)
 }
 
-// complete answers the commands of applied entries. An entry of our run that was
-// dropped ends the run.
+// complete responds to the commands of applied entries. If the state machine dropped an entry of
+// the current leader epoch, complete ends the epoch.
 func (pr *proposer) complete(done []completion, a state.Applied) {
 	s := pr.s
 	s.reads.standing.end()
@@ -111,8 +110,8 @@ func (pr *proposer) complete(done []completion, a state.Applied) {
 	}
 }
 
-// unapplied returns a command that is done when every write that was answered is
-// applied, as a read of the newest needs it; nil if it is.
+// unapplied returns a command that completes when every acknowledged write is applied, or nil if
+// they all are. A read of the newest state must wait for it.
 func (pr *proposer) unapplied() *command {
 	if pr.committedIndex.Load() <= pr.appliedIndex.Load() {
 		return nil
@@ -125,9 +124,9 @@ func (pr *proposer) unapplied() *command {
 	return pr.settled(pr.flying[0].number)
 }
 
-// inFlightBelow returns a command that is done when the writes of a collection
-// that may have got timestamps at or below ts are applied; nil if there are
-// none. Caller holds Shard.mu.
+// inFlightBelow returns a command that completes when all pending writes to a collection that may
+// have a timestamp at or below ts are applied. It returns nil if there are none. Caller holds
+// Shard.mu.
 func (pr *proposer) inFlightBelow(ts uint64, coll catalog.ID) *command {
 	if !pr.pending.Touches(coll) {
 		return nil
@@ -143,7 +142,7 @@ func (pr *proposer) inFlightBelow(ts uint64, coll catalog.ID) *command {
 	return pr.settled(number)
 }
 
-// fail answers everything that waits for e.
+// fail completes all commands that wait for e with err, which may be nil.
 func (e *proposal) fail(err error) {
 	for _, c := range e.cmds {
 		c.done <- err
@@ -151,8 +150,9 @@ func (e *proposal) fail(err error) {
 	e.cmds = nil
 }
 
-// endRun gives up what is pending: queued entries were never sent, those in flight are answered when
-// their fate is known. Caller holds Shard.mu.
+// endRun discards all pending writes. Queued entries were never sent to Raft, so they fail at once.
+// Entries in flight become orphans, whose commands complete when their outcome is known. Caller
+// holds Shard.mu.
 func (pr *proposer) endRun(lost error) {
 	pr.s.orphans.take(pr.flying)
 	for _, e := range pr.queue {

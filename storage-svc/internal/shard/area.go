@@ -9,30 +9,30 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// A transaction whose overlay becomes large is written out in portions, into an
-// area of its own (mvcc.Area). What is written out is its locks as well: the lock
-// of a row in the area is looked up there, and is in the lock table only while
-// somebody wants it.
+// area is the leader's record of a spill area (mvcc.Area). When a transaction's write buffer grows
+// large, it is written in portions to an area of its own. The spilled rows also serve as the
+// transaction's locks: the lock of such a row is looked up in the area, and is in the lock table
+// only while another transaction wants it.
 //
-// Beside each area lies what is to become of it (SysArea). An open one belongs to
-// an overlay, and is garbage without: nobody can prepare it any more. A prepared
-// one belongs to a mark. A committed one counts as versions at the commit
-// timestamp, and is turned into such in the background.
+// The state of each area is stored under mvcc.SysArea. An open area belongs to a write buffer, and
+// is garbage once that buffer is lost, because the transaction can no longer be prepared. A
+// prepared area belongs to a prepare record. A committed area counts as row versions at the commit
+// timestamp, and is converted into real versions in the background.
 type area struct {
 	number uint32
 	id     plan.TxnID
-	tx     *txn // owner of the locks, while it is undecided
+	tx     *txn // owns the locks until the transaction is decided
 	colls  map[catalog.ID]bool
 	bytes  int64
 
-	rollbacks uint32 // counts those that took back something written out
+	rollbacks uint32 // number of rollbacks that undid spilled writes
 	limits    []uint32
-	latest    uint32 // the latest statement that has something written out
+	latest    uint32 // the latest statement with spilled writes
 
-	commit  uint64 // 0: undecided
-	entry   uint64 // that decides it, or 0 if it is applied
-	moving  bool   // a goroutine sees to it
-	resume  []byte // where that goes on
+	commit  uint64 // commit timestamp, or 0 while undecided
+	entry   uint64 // the pending entry that commits it, or 0 once applied
+	moving  bool   // A goroutine is converting it into versions.
+	resume  []byte // the key at which the conversion continues
 	removed chan struct{}
 }
 
@@ -72,12 +72,12 @@ func areaKey(shard, number uint32) []byte {
 	return binary.BigEndian.AppendUint32(mvcc.AppendSystem(make([]byte, 0, 20), shard, mvcc.SysArea), number)
 }
 
-// read returns the area as somebody sees it who sees writes up to last.
+// read returns the area as seen by a reader of the writes up to sequence number last.
 func (a *area) read(shard uint32, last uint64) mvcc.Area {
 	return mvcc.Area{Shard: shard, Number: a.number, Commit: a.commit, Last: last, Limits: a.limits}
 }
 
-// takeOut makes what statements from a number on have written out count no more.
+// takeOut invalidates the spilled writes of statement from and all later statements.
 func (a *area) takeOut(from uint32) {
 	if a == nil || a.latest < from {
 		return
@@ -89,7 +89,7 @@ func (a *area) takeOut(from uint32) {
 			limits[i] = min(from, a.limits[i])
 		}
 	}
-	a.limits = limits // readers have the old ones
+	a.limits = limits // Readers may still use the old slice.
 	a.rollbacks++
 	a.latest = min(a.latest, from-1)
 }

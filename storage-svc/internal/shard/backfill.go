@@ -10,14 +10,14 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// backfillRows is how many rows a backfill looks at if the request does not say.
+// backfillRows is the number of rows that a backfill processes if the request sets no limit.
 const backfillRows = 1000
 
-// backfillBytes bounds the rows that a backfill keeps.
+// backfillBytes limits the size of the rows that a backfill holds in memory.
 const backfillBytes = 4 << 20
 
-// backfill adds the entries of some old rows to an index. A transaction that the request names has
-// the table to itself: the rows are those that it sees.
+// backfill adds index entries for one batch of existing rows. If the request names a transaction,
+// that transaction has exclusive use of the table, and the backfill uses the rows that it sees.
 func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan.BackfillIndex, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	t, err := s.table(ctx, op.Table)
 	if err != nil {
@@ -85,8 +85,8 @@ func (s *Shard) backfill(ctx context.Context, req *wire.ExecuteRequest, op *plan
 	return reply, nil
 }
 
-// backfillEach adds entries row by row, where some row is locked: waiting for it
-// while holding others could end in a deadlock.
+// backfillEach adds index entries one row at a time. It is used when a row of the batch is locked,
+// because waiting for that row while holding locks on others could deadlock.
 func (s *Shard) backfillEach(ctx context.Context, req *wire.ExecuteRequest, t engine.Table, op *plan.BackfillIndex,
 	prefixes [][]byte, vshards []uint16) (reply *wire.ExecuteReply, err error) {
 	c := s.env(ctx, req)

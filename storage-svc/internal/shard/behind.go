@@ -14,17 +14,18 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// applied returns a copy of the value that applied entries have left at a key of a keyspace; nil if there
-// is none. It waits for no write, and may be called under Shard.mu.
+// applied returns a copy of the applied value of a keyspace key, or nil if there is none. It does
+// not wait for writes, and may be called under Shard.mu.
 func (s *Shard) applied(key []byte) ([]byte, error) { return s.behind.Get(key) }
 
-// writeBehind returns once iterators over the store see all that was applied when it was called. Of later
-// entries they may see some keys and not others. It is not called under Shard.mu.
+// writeBehind flushes the write-behind buffer. Afterwards, iterators over the store see everything
+// that was applied before the call, and possibly some keys of later entries. It must not be called
+// under Shard.mu.
 func (s *Shard) writeBehind(ctx context.Context) error { return s.behind.Write(ctx) }
 
-// postpone gives the buffer what an op does to a keyspace, and tells whether that is all that it does. first
-// is where its entry begins in the log. While the shard is being split nothing is postponed, as the new
-// shards get what the batches have.
+// postpone adds an operation's effect on a keyspace to the write-behind buffer, and reports whether
+// the operation has no other effect. first is the log index at which its entry begins. Nothing is
+// buffered during a split, because the new shards receive their writes from the Pebble batches.
 func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err error) {
 	buffer := f.s.behind
 	postpones := f.s.cfg.WriteBehind && f.split == nil
@@ -36,7 +37,8 @@ func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err 
 		if key, val, all, err = writebehind.Clip(key, val); err != nil {
 			return false, err
 		}
-		// A wider span is removed from the store at once, where keys of the maps would come back.
+		// A range that extends beyond the keyspace is deleted from the store at once. It must be
+		// deleted from the buffer too, or a later flush would restore the buffered keys.
 		postpones = postpones && key != nil && (all || buffer.Has(mvcc.CollectionOf(key)))
 	default:
 		postpones = false
@@ -57,9 +59,10 @@ func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err 
 	return all, nil
 }
 
-// catchUp gives the store what a crash has kept from it of the entries up to a position, and tells whether
-// there was such a crash. It reads the log itself: they were committed, while raft would deliver them only
-// once there is a quorum, which may need a copy of this state first.
+// catchUp replays the keyspace writes up to a position that a crash lost from the write-behind
+// buffer, and reports whether there was such a crash. It reads the log directly. The entries are
+// committed, but Raft would deliver them only once there is a quorum, and forming one may require a
+// snapshot of this state.
 func (s *Shard) catchUp(to state.Applied) (caught bool, err error) {
 	from, err := s.db.Behind(s.id)
 	if err != nil || from == nil {
@@ -91,15 +94,16 @@ func (s *Shard) catchUp(to state.Applied) (caught bool, err error) {
 	return true, s.db.ClearBehind(s.id)
 }
 
-// replay repeats what entries did to keyspaces, and nothing else: the rest is in the store, and later
-// entries have built on it. None of them splits the shard, for that writes first.
+// replay reapplies only the keyspace writes of log entries. Their other writes are in the store
+// already, and later entries may have changed them. No replayed entry begins a split, because a
+// split flushes the buffer first.
 type replay struct {
-	at    state.Applied // whose run and number judge the next entry
+	at    state.Applied // Its run and number decide whether the next entry is valid.
 	parts parts
 	batch *pebble.Batch
 }
 
-// entry judges an entry as fsm.apply did.
+// entry replays one entry, or drops it by the same rules as fsm.apply.
 func (r *replay) entry(e *raft.Log) error {
 	if e.Type != raft.LogCommand {
 		return nil

@@ -30,20 +30,20 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// site is a process with one replica, whose memory is so small that maps are written, and the store is
-// flushed, all the time.
+// site is a process with one replica. It has so little memory that the write-behind buffer and the
+// store are flushed constantly.
 type site struct {
 	*Shard
 	t      *testing.T
 	disk   *testkit.Disk
 	wal    *raftlog.Log
 	budget *writebehind.Budget
-	// torn: the store that it found lacked keys of entries that were applied.
+	// torn is true if the store lacked keys of applied entries when it was opened.
 	torn    bool
 	abandon func()
 }
 
-// openSite starts shard id on a disk. wires is nil for one that is alone.
+// openSite starts shard id on a disk. wires is nil for a standalone replica.
 func openSite(t *testing.T, disk *testkit.Disk, id uint32, wires *memnet.Net, tune func(*Options)) *site {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
@@ -96,24 +96,25 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// patiently is the context of what must not take for ever.
+// patiently returns a context with a generous timeout.
 func patiently(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// crash returns what the disk has after a flush of the store, which leaves the maps alone, and a power cut.
+// crash flushes the store, but not the write-behind buffer, and returns the disk as a power failure
+// would leave it.
 func (x *site) crash() *testkit.Disk {
 	must(x.t, x.db.Flush())
 	defer x.abandon()
 	return x.disk.Crash(0)
 }
 
-// contents are the keys of a shard's collections, without the shard, and their values.
+// contents maps the keys of a shard's collections, without the shard ID, to their values.
 type contents map[string]string
 
-// add adds what the store has of a shard.
+// add adds a shard's stored keys to c.
 func (c contents) add(db *state.Store, id uint32) error {
 	_, upper := mvcc.ShardSpan(id)
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: mvcc.AppendBare(nil, mvcc.AppendHeader(nil, id, 1, 0)), UpperBound: upper})
@@ -126,7 +127,7 @@ func (c contents) add(db *state.Store, id uint32) error {
 	return it.Close()
 }
 
-// stored returns what a copy of the state would have now.
+// stored returns what a snapshot taken now would contain.
 func (x *site) stored() contents {
 	x.t.Helper()
 	c := contents{}
@@ -134,12 +135,13 @@ func (x *site) stored() contents {
 	return c
 }
 
-// story makes random entries, and knows what each leaves. Every one writes its number into a table, which
-// is not written behind: that says what the keyspaces must have.
+// story generates random entries and tracks the expected contents after each. Every entry also
+// writes its number to a table, which is not buffered. That number shows which contents the
+// keyspaces must have.
 type story struct {
 	t     *testing.T
 	rng   *rand.Rand
-	after []contents // by the number of the entry
+	after []contents // indexed by entry number
 	acked atomic.Int64
 }
 
@@ -153,7 +155,7 @@ func storyKey(id uint32, coll, index catalog.ID, key string) []byte {
 
 func numberKey(id uint32) []byte { return storyKey(id, 20000, 0, "number") }
 
-// pick returns the place of a key: mostly of a keyspace.
+// pick returns a random key location, usually in a keyspace.
 func (y *story) pick() (coll, index catalog.ID, object, element int) {
 	index = []catalog.ID{0, mvcc.Heads, mvcc.Heads, mvcc.Elements, mvcc.Elements, mvcc.Elements}[y.rng.IntN(6)]
 	return catalog.ID(30000 + y.rng.IntN(2)), index, y.rng.IntN(10), y.rng.IntN(15)
@@ -172,7 +174,7 @@ func (y *story) next(dst []byte, id uint32) []byte {
 		coll, index, object, element := y.pick()
 		key := storyKey(id, coll, index, fmt.Sprintf("object %d/%d", object, element))
 		switch n := y.rng.IntN(1000); {
-		case n < 3: // its entry goes in parts
+		case n < 3: // This makes the entry large enough to be split into parts.
 			set(key, object*100, number+strings.Repeat("x", 70<<10))
 		case n < 850:
 			set(key, object*100, number+strings.Repeat("x", y.rng.IntN(4)*y.rng.IntN(1000)))
@@ -202,7 +204,7 @@ func (y *story) span(id uint32, coll, index catalog.ID, object int) (lower, uppe
 	return mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper)
 }
 
-// tell has a leader carry out some entries, and waits for them.
+// tell proposes random entries on a leader and waits for them.
 func (y *story) tell(x *site, entries int) error {
 	var last *command
 	x.mu.Lock()
@@ -222,7 +224,7 @@ func (y *story) tell(x *site, entries int) error {
 	return nil
 }
 
-// meanwhile tells entries for as long as f runs, or x leads.
+// meanwhile keeps proposing entries while f runs and x is the leader.
 func (y *story) meanwhile(x *site, f func()) {
 	var stop atomic.Bool
 	var teller sync.WaitGroup
@@ -235,7 +237,8 @@ func (y *story) meanwhile(x *site, f func()) {
 	f()
 }
 
-// check compares contents with those of the entry that they name, and returns its number.
+// check compares contents with the expected state after the entry whose number they contain, and
+// returns that number.
 func (y *story) check(what string, got contents) (number int) {
 	y.t.Helper()
 	if val, ok := got[string(numberKey(0)[4:])]; ok {
@@ -252,7 +255,8 @@ func (y *story) check(what string, got contents) (number int) {
 	return number
 }
 
-// whole checks that contents lack nothing that was acknowledged, and goes on from them.
+// whole checks that contents include every acknowledged entry, and makes them the base for further
+// entries.
 func (y *story) whole(what string, got contents) {
 	y.t.Helper()
 	n := y.check(what, got)
@@ -262,7 +266,7 @@ func (y *story) whole(what string, got contents) {
 	y.after = y.after[:n+1]
 }
 
-// probe reads some keys as an engine does, while no entry is under way.
+// probe reads some keys as an engine does. No entry may be in flight.
 func (y *story) probe(x *site) {
 	y.t.Helper()
 	for range 20 {

@@ -31,14 +31,14 @@ func alone(t *testing.T, disk *testkit.Disk, tune func(*Options)) *site {
 	return x
 }
 
-// powerCut is a disk as a crash would leave it, and what was acknowledged before.
+// powerCut is a disk as a crash would leave it, with the last entry acknowledged before the crash.
 type powerCut struct {
 	disk  *testkit.Disk
 	acked int64
 }
 
-// live tells entries, between all that moves a position, and returns some crashes that might have been
-// while the store wrote its files.
+// live proposes entries, mixed with every operation that advances a stored position. It returns a
+// sample of the crashes that could have happened while the store was syncing its files.
 func (y *story) live(x *site, steps int) []powerCut {
 	var mu sync.Mutex
 	seen, rng := 0, rand.New(rand.NewPCG(y.rng.Uint64(), 0))
@@ -71,7 +71,7 @@ func (y *story) live(x *site, steps int) []powerCut {
 			y.whole("what is written", c)
 		case 2, 3:
 			must(y.t, x.db.Flush())
-		case 4, 5, 6: // an entry of a run that has ended is dropped, also when it is read again
+		case 4, 5, 6: // An entry of an earlier leader epoch is dropped, also on replay.
 			h := entry.Header{Run: state.Run{Term: x.lead.running().Term}, Number: 1, Epoch: 1}
 			_, _, err := x.group.Propose(entry.AppendSet(h.Append(nil), storyKey(1, 30000, mvcc.Heads, "late"), mvcc.AppendValue(nil, 0, nil))).Wait(y.t.Context())
 			must(y.t, err)
@@ -83,8 +83,8 @@ func (y *story) live(x *site, steps int) []powerCut {
 	return slices.Clone(cuts[:min(seen, len(cuts))])
 }
 
-// Whenever the power goes, and whichever way the replica is opened then, it has all that was acknowledged
-// and of no entry a part.
+// After a power failure at any point, the replica has every acknowledged entry and no partial one,
+// whether or not it is reopened with write-behind.
 func TestKeysBehindOutliveCrashes(t *testing.T) {
 	torn := 0
 	for s := range seed.Each(t, seed.First(length.Of(2, 4, 100))...) {
@@ -113,7 +113,8 @@ func TestKeysBehindOutliveCrashes(t *testing.T) {
 	}
 }
 
-// The log is cut while entries come, each time up to keys that were in a map.
+// The log is truncated while entries arrive, each time past keys that were only in the write-behind
+// buffer.
 func TestTheLogIsKeptForKeysBehind(t *testing.T) {
 	s := seed.Of(t, 1)
 	y, disk := newStory(t, s), testkit.NewDisk(s)
@@ -122,7 +123,7 @@ func TestTheLogIsKeptForKeysBehind(t *testing.T) {
 		y.whole("after a crash", x.stored())
 		must(t, y.tell(x, 10))
 		y.meanwhile(x, func() {
-			if err := x.group.Snapshot(t.Context()); err != nil && dberr.CodeOf(err) != dberr.Internal { // not between parts
+			if err := x.group.Snapshot(t.Context()); err != nil && dberr.CodeOf(err) != dberr.Internal { // It fails between the parts of an entry.
 				t.Error(err)
 			}
 		})
@@ -131,8 +132,8 @@ func TestTheLogIsKeptForKeysBehind(t *testing.T) {
 	y.whole("after the last crash", alone(t, disk, nil).stored())
 }
 
-// A replica moves while it is written to: the new one is sent the state, falls behind with keys in its maps,
-// is sent it again, takes the lead, and crashes.
+// A replica moves while the shard is being written. The new replica receives a snapshot, falls
+// behind with keys in its buffer, receives another snapshot, becomes the leader, and crashes.
 func TestKeysBehindMove(t *testing.T) {
 	for s := range seed.Each(t, seed.First(length.Of(1, 2, 30))...) {
 		y, wires, ctx := newStory(t, s), memnet.New(s), patiently(t)
@@ -176,15 +177,15 @@ func TestKeysBehindMove(t *testing.T) {
 	}
 }
 
-// follow waits until a replica has applied what its leader has now.
+// follow waits until a replica has applied everything that its leader has applied now.
 func follow(ctx context.Context, t *testing.T, leader, x *site) {
 	t.Helper()
 	for index := leader.group.AppliedIndex(); x.group.AppliedIndex() < index; {
-		must(t, leader.group.Barrier(ctx)) // at rest a leader looks after others seldom
+		must(t, leader.group.Barrier(ctx)) // An idle leader rarely contacts its followers.
 	}
 }
 
-// A copy is of one moment, with all its keys, whatever is applied meanwhile.
+// A snapshot is consistent and includes the buffered keys, even while entries are being applied.
 func TestCopiesHaveKeysBehind(t *testing.T) {
 	s := seed.Of(t, 1)
 	y, x := newStory(t, s), alone(t, testkit.NewDisk(s), nil)
@@ -208,8 +209,8 @@ func TestCopiesHaveKeysBehind(t *testing.T) {
 	}
 }
 
-// The new shards have what lay in the maps when the split began, and what came while it went on, also
-// across a crash. They write behind in their turn.
+// The new shards get the keys that were buffered when the split began and those written during it,
+// even across a crash. They then use write-behind themselves.
 func TestKeysBehindAreSplit(t *testing.T) {
 	into := catalog.Split{At: 450, Lower: 2, Upper: 3}
 	for s := range seed.Each(t, seed.First(length.Of(2, 4, 50))...) {
@@ -217,7 +218,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 		must(t, y.tell(x, 30))
 		if s%2 == 1 {
 			steps := 0
-			x.opts.Space = func() error { // it begins, and gets no further
+			x.opts.Space = func() error { // Stop the split after its first step.
 				if steps++; steps > 1 {
 					return dberr.New(dberr.DiskFull, "no more")
 				}
@@ -245,7 +246,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 	}
 }
 
-// A map that begins with an entry in parts is made anew from the first of them.
+// If the first buffered entry has several parts, replay starts at the first part.
 func TestKeysBehindInParts(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	key, val := storyKey(1, 30000, mvcc.Heads, "key"), mvcc.AppendValue(nil, 0, make([]byte, 3*x.wal.MaxEntry()))
@@ -263,7 +264,7 @@ func (x *site) put(key []byte) {
 	}))
 }
 
-// lagging tells whether the store says that it lacks keys.
+// lagging reports whether the store records that it lacks buffered keys.
 func (x *site) lagging() bool {
 	x.t.Helper()
 	from, err := x.db.Behind(x.id)
@@ -295,7 +296,7 @@ func TestOnlyKeysThatAreBehindLeaveATrace(t *testing.T) {
 	}
 }
 
-// Keys that neither the store nor the log has are damage.
+// If keys are missing from both the store and the log, the state is reported as corrupt.
 func TestALogThatLacksKeysBehindIsRefused(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	x.put(storyKey(1, 30000, mvcc.Heads, "key"))
@@ -306,7 +307,7 @@ func TestALogThatLacksKeysBehindIsRefused(t *testing.T) {
 	}
 }
 
-// The collector goes on behind a keyspace, and leaves alone what has expired in it.
+// The garbage collector skips a keyspace, including its expired keys, and continues after it.
 func TestTheCollectorPassesKeyspaces(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	keys := [][]byte{storyKey(1, 30000, mvcc.Heads, "a"), storyKey(1, 30000, mvcc.Elements, "a"), storyKey(1, 30001, mvcc.Heads, "a"), storyKey(1, 30002, 0, "a")}

@@ -7,16 +7,18 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// A transaction gets a row's lock while the commit of its predecessor is on the way to the log.
-// No answer may tell of that before it is there. But "one row was updated" does not, if the row
-// is there either way: so the client goes on during the sync. If that fails the run ends, and
-// the transaction with it. Whatever it reads, and every other answer, waits for txn.dep.
+// A transaction can get a row lock while the previous holder's commit is still being logged. No
+// response may reveal that commit before it is durable. However, "one row was updated" reveals
+// nothing if the row exists with or without the commit, so such a response is sent at once and the
+// client continues during the sync. If the sync fails, the leader epoch ends and the transaction is
+// lost with it. The transaction's reads, and all other responses, wait for txn.dep.
 
-// blindWrites is how many rows and entries a statement may have written to be looked at.
+// blindWrites is the maximum number of rows and index entries that a statement may write and still
+// be checked for an early response.
 const blindWrites = 16
 
-// blind tells whether the answer of a statement that succeeded is the same without what is
-// pending. Caller holds Shard.mu.
+// blind reports whether the response to a successful statement would be the same without the
+// pending writes. Caller holds Shard.mu.
 func (st *statement) blind() (blind bool) {
 	s, tx := st.s, st.tx
 	if !st.onlyCounts() || tx.area != nil || len(s.areas.committed) > 0 || len(tx.undo) > blindWrites {
@@ -36,8 +38,8 @@ func (st *statement) blind() (blind bool) {
 	return true
 }
 
-// onlyCounts tells whether a statement has written all rows that it names, and says no more than
-// that: it has asked nothing of their values.
+// onlyCounts reports whether a statement wrote every row that it names, tested none of their
+// values, and returns only a row count.
 func (st *statement) onlyCounts() bool {
 	a, r := &st.about, st.result
 	switch {

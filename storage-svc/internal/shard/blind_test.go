@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// waits tells whether an operation waits for the log, which the caller keeps entries from.
+// waits reports whether an operation waits for the log. The caller must be blocking proposals.
 func (s *Shard) waits(t *testing.T, txn wire.Txn, op plan.Op) bool {
 	t.Helper()
 	waiting := func() (n int) {
@@ -39,7 +39,7 @@ func (s *Shard) waits(t *testing.T, txn wire.Txn, op plan.Op) bool {
 	return waiting() > before
 }
 
-// Only an answer that tells nothing of a pending write comes before that is in the log.
+// A response is sent before a pending write is logged only if it reveals nothing about that write.
 func TestWhoWaitsForPendingWrites(t *testing.T) {
 	int8 := value.Of(value.Int8)
 	row := insertion(1).Rows[0]
@@ -72,7 +72,7 @@ func TestWhoWaitsForPendingWrites(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.alter()
-			s.rowsAt(t, clock.last.Load()) // it is applied then
+			s.rowsAt(t, clock.last.Load()) // This waits until the insert is applied.
 			s.proposer.proposing.Lock()
 			defer s.proposer.proposing.Unlock()
 			s.waits(t, wire.Txn{}, c.pending)
@@ -87,7 +87,8 @@ func TestWhoWaitsForPendingWrites(t *testing.T) {
 	}
 }
 
-// A lazy Resolve is answered without an entry, which follows by itself.
+// A lazy Resolve returns without waiting for its entry, which is proposed later without further
+// requests.
 func TestALazyResolveReachesTheLog(t *testing.T) {
 	s, clock := only(t)
 	id := s.prepareRow(t, 1)

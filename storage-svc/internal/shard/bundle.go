@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// bundled makes the statement of a plan.Bundle: that of its first operation, with the others
-// linked behind it. They share its transaction, its number and its entry.
+// bundled returns the statement for the first operation of a plan.Bundle, with the others linked
+// after it. They share one transaction, statement number and log entry.
 func (s *Shard) bundled(ctx context.Context, req *wire.ExecuteRequest, b *plan.Bundle) (first *statement, err error) {
 	link := &first
 	for _, op := range b.Ops {
@@ -22,7 +22,7 @@ func (s *Shard) bundled(ctx context.Context, req *wire.ExecuteRequest, b *plan.B
 	return first, nil
 }
 
-// named returns how many rows and keys the statement names.
+// named returns the number of rows and keys that the statement names.
 func (st *statement) named() (n int) {
 	for ; st != nil; st = st.next {
 		n += st.w.Targets()
@@ -30,8 +30,8 @@ func (st *statement) named() (n int) {
 	return n
 }
 
-// foreseen refuses an operation of a bundle that went otherwise than its gateway thought, and
-// leaves nothing of it to be told but the number of new rows.
+// foreseen fails an operation of a bundle whose result differs from what the gateway predicted.
+// Otherwise it clears the result, except for the number of new rows.
 func (st *statement) foreseen() error {
 	if st.bundle == nil {
 		return nil

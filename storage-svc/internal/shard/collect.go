@@ -16,16 +16,16 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// cleaner removes what nobody reads any more: old versions, expired keys, and the spans of what was
-// dropped. Guarded by Shard.mu.
+// cleaner removes data that can no longer be read: old versions, expired keys, and the key ranges
+// of dropped objects. Guarded by Shard.mu.
 type cleaner struct {
 	s       *Shard
-	horizon uint64 // no read below it
+	horizon uint64 // Reads below this timestamp are rejected.
 }
 
-// RaiseHorizon makes versions that only reads below ts need removable: the
-// horizon goes through the log, so that no replica serves below it. It returns
-// the horizon in force; of a follower, the one that it has applied.
+// RaiseHorizon allows the removal of versions that only reads below ts would need. The horizon is
+// replicated through the log, so that no replica serves reads below it. RaiseHorizon returns the
+// horizon in force, which on a follower is the one that it has applied.
 func (s *Shard) RaiseHorizon(ctx context.Context, ts uint64) (uint64, error) {
 	return s.cleaner.raiseHorizon(ctx, ts)
 }
@@ -39,10 +39,10 @@ func (cl *cleaner) raiseHorizon(ctx context.Context, ts uint64) (uint64, error) 
 			h, err := cl.appliedHorizon()
 			return nil, h, err
 		}
-		for _, p := range s.prepared.byID { // its versions will come at or above minCommit
+		for _, p := range s.prepared.byID { // It will commit at or above minCommit.
 			ts = min(ts, p.minCommit-1)
 		}
-		for _, a := range s.areas.committed { // they are no versions yet
+		for _, a := range s.areas.committed { // Its writes are not row versions yet.
 			ts = min(ts, a.commit-1)
 		}
 		if ts <= cl.horizon {
@@ -64,7 +64,7 @@ func (cl *cleaner) raiseHorizon(ctx context.Context, ts uint64) (uint64, error) 
 	return horizon, s.proposer.waitFor(ctx, cmd, false)
 }
 
-// appliedHorizon returns the horizon in the state, 0 without one.
+// appliedHorizon returns the stored horizon, or 0 if there is none.
 func (cl *cleaner) appliedHorizon() (uint64, error) {
 	b, err := mvcc.GetSystem(cl.s.db, mvcc.AppendSystem(nil, cl.s.id, mvcc.SysHorizon))
 	if err != nil || b == nil {
@@ -76,10 +76,10 @@ func (cl *cleaner) appliedHorizon() (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// Collect removes the versions of this replica that no read at or above horizon
-// sees. It works in small batches, and may be stopped anywhere: what it removes
-// need not be durable, nor the same on every replica. What keeps no versions and
-// expired before the horizon goes through the log, as a write may bring it back.
+// Collect removes this replica's versions that no read at or above horizon can see. It works in
+// small batches and may be stopped at any point, because the removals need not be durable or
+// identical on all replicas. Unversioned keys that expired before the horizon are deleted through
+// the log instead, because a concurrent write may set them again.
 func (s *Shard) Collect(ctx context.Context, horizon uint64) error {
 	return s.cleaner.collect(ctx, horizon)
 }
@@ -100,8 +100,7 @@ func (cl *cleaner) collect(ctx context.Context, horizon uint64) error {
 	return ctx.Err()
 }
 
-// expire deletes the keys that have expired by then, as far as they still are
-// what they were and nobody has them locked.
+// expire deletes those of the keys that are still expired at the given time and are not locked.
 func (cl *cleaner) expire(ctx context.Context, prefixes [][]byte, by int64) error {
 	if len(prefixes) == 0 {
 		return nil
@@ -149,22 +148,22 @@ func (cl *cleaner) tryExpire(prefixes [][]byte, by int64) (cmd *command, err err
 	return cmd, nil
 }
 
-// collector walks a shard's versions, resuming after each portion.
+// collector iterates over a shard's versions in portions.
 type collector struct {
 	s           *Shard
 	horizon     uint64
 	next, upper []byte
-	expired     [][]byte // prefixes without versions, of the last portion
+	expired     [][]byte // expired unversioned keys found in the last portion
 
 	collection catalog.ID // of the last key
 	stateful   bool       // the engine of that collection is stateful
 }
 
-// expiredBy is the time of the horizon, in microseconds since 2000.
+// expiredBy returns the horizon as a time, in microseconds since 2000.
 func (c *collector) expiredBy() int64 { return int64(c.horizon / tso.Step) }
 
 const (
-	portionKeys    = 20_000 // looked at between two commits
+	portionKeys    = 20_000 // keys examined per batch
 	portionDeletes = 2_000
 )
 
@@ -195,7 +194,7 @@ func (c *collector) portion() (done bool, err error) {
 	b := c.s.db.NewBatch()
 	defer b.Close()
 	var prefix []byte
-	kept := false // the newest version at or below the horizon was seen
+	kept := false // The newest version at or below the horizon was seen.
 	deleted := 0
 	ok := c.skipStateful(it, it.First())
 	for n := 0; ok; ok = c.skipStateful(it, it.Next()) {
@@ -232,8 +231,8 @@ func (c *collector) portion() (done bool, err error) {
 			if err != nil {
 				return false, err
 			}
-			// A tombstone hides nothing once everything below it is gone; that is
-			// so after this portion, as a prefix is never cut in two.
+			// A tombstone is unnecessary once all older versions are gone. This portion removes them
+			// all, because the versions of a prefix are never divided between portions.
 			remove = !mvcc.Version{Value: val}.Exists()
 		}
 		if remove {

@@ -9,10 +9,10 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// commit commits what a transaction has at this shard, in one entry. A transaction of
-// the request's own leaves a record: a repeated COMMIT finds its outcome there, and so do
-// other shards. These have prepared before the request came, so that a timestamp which is
-// fetched now lies above what they promised.
+// commit commits a transaction's writes at this shard in one log entry. An explicit transaction
+// also writes a commit record, in which a repeated COMMIT and other shards can find the outcome.
+// The other participants prepared before this request arrived, so a timestamp fetched now is above
+// all their minimum commit timestamps.
 func (ot *openTxns) commit(ctx context.Context, tx *txn, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
 	s := ot.s
 	for {
@@ -51,7 +51,8 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		if tx.implicit {
 			return nil, nil, false, false, s.lead.errNotLeader()
 		}
-		// A Commit that was sent twice may have been carried out meanwhile.
+		// If the Commit was sent twice, the other copy may have committed the transaction in the
+		// meantime.
 		o, ts, err := s.records.recordOver(&e, tx.ID, tx.anchor)
 		if err == nil && o == wire.NoOutcome {
 			err = errNotWhole()
@@ -91,7 +92,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	if large {
 		s.areas.writeOut(tx, ent)
 		s.areas.commitArea(ent, tx, ts)
-		writes = tx.writes() // what keeps no versions
+		writes = tx.writes() // Only unversioned writes remain.
 	}
 	for _, w := range writes {
 		s.proposer.set(ent, w.prefix, w.val, ts, w.versioned)
@@ -102,11 +103,11 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		s.records.set(ent, tx.ID, tx.anchor, ts, others)
 	}
 	rows := tx.rows
-	if tx.Statements > 1 || len(others) > 0 { // they are one request's, and may not be all that the client got
+	if tx.Statements > 1 || len(others) > 0 { // One request's rows may be only a part of the client's result.
 		rows = nil
 	}
 	s.outcomes.remember(ent, req.Idempotency, reply, rows)
-	// Who waits for a lock goes on now, over what is pending.
+	// Release the locks now. Waiting statements are then evaluated against the pending writes.
 	ot.drop(tx)
 	cmd = newCommand()
 	cmd.durable = !large
@@ -114,7 +115,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	return reply, cmd, true, false, nil
 }
 
-// commitOp carries out plan.Commit.
+// commitOp executes plan.Commit.
 func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan.Commit) (*wire.ExecuteReply, error) {
 	s := ot.s
 	run := s.lead.running()
@@ -123,19 +124,19 @@ func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *
 		return nil, err
 	}
 	if tx == nil && done == nil {
-		// A later leader may have carried it out: that there is nothing here says that
-		// it is lost only as long as this replica leads.
+		// A later leader may have committed the transaction. Finding no trace of it proves that it is
+		// lost only if this replica is still the leader.
 		if err := s.lead.confirm(ctx, run); err != nil {
 			return nil, err
 		}
 		return nil, errNotWhole()
 	}
 	if done != nil {
-		return done, s.proposer.waitFor(ctx, cmd, true) // the record may be pending still
+		return done, s.proposer.waitFor(ctx, cmd, true) // The record may still be pending.
 	}
 	reply, err := ot.commit(ctx, tx, req)
 	switch dberr.CodeOf(err) {
-	case dberr.StatementCompletionUnknown, dberr.Overloaded: // it may be asked for again
+	case dberr.StatementCompletionUnknown, dberr.Overloaded: // The gateway may retry.
 		return reply, err
 	}
 	if err != nil {
@@ -146,8 +147,8 @@ func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *
 	return reply, err
 }
 
-// findCommit returns the transaction to commit, or how it ended already, or neither
-// if it is not whole.
+// findCommit returns the transaction to commit, or its outcome if it has already ended. It returns
+// neither if the shard does not have all of the transaction's statements.
 func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn, *wire.ExecuteReply, *command, error) {
 	s := ot.s
 	s.mu.Lock()

@@ -12,17 +12,19 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// records decides the transactions that are anchored at this shard, answers who asks about them, and
-// removes their records once they are old. The records are in the state; Shard.mu guards book.
+// records manages the commit records of the transactions whose primary shard this is. It decides
+// their outcomes, responds to inquiries and removes old records. The records are in the store.
+// Shard.mu guards the watchers.
 type records struct {
 	s    *Shard
 	book recordBook
 }
 
-// recordBook is what an anchor knows of transactions beside their records: who
-// waits for a decision, and who was asked about. Guarded by Shard.mu.
+// recordBook is the primary shard's in-memory state for undecided transactions: which ones requests
+// are waiting for, when each was renewed, and which ones other shards have asked about. Guarded by
+// Shard.mu.
 type recordBook struct {
-	waiting map[plan.TxnID]chan struct{} // closed at the decision
+	waiting map[plan.TxnID]chan struct{} // closed when the transaction is decided
 	renewed map[plan.TxnID]time.Time
 	asked   map[plan.TxnID]inquiry
 }
@@ -38,7 +40,7 @@ func (b *recordBook) init() {
 	b.asked = map[plan.TxnID]inquiry{}
 }
 
-// fail sends everybody who waits away, to ask again.
+// fail wakes all waiting requests so that they retry, and resets the state.
 func (b *recordBook) fail() {
 	for _, ch := range b.waiting {
 		close(ch)
@@ -66,15 +68,15 @@ func (b *recordBook) decided(id plan.TxnID) {
 
 func (b *recordBook) renew(id plan.TxnID, t time.Time) { b.renewed[id] = t }
 
-// record returns the outcome of a transaction anchored here, pending records
-// included. Caller holds Shard.mu.
+// record returns the outcome of a transaction whose primary shard this is. It also sees pending
+// records. Caller holds Shard.mu.
 func (rc *records) record(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
 	e := eval{s: rc.s}
 	o, ts, err := rc.recordOver(&e, id, anchor)
 	return o, ts, errors.Join(err, e.close())
 }
 
-// recordOver is record, noting in e what it rests on.
+// recordOver is like record, but notes in e which pending entry the result depends on.
 func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
 	b, err := e.system(recordKey(rc.s.id, anchor, id))
 	if err != nil || b == nil {
@@ -90,21 +92,21 @@ func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outco
 	return wire.Committed, commit, nil
 }
 
-// set adds a transaction's outcome to an entry. Caller holds Shard.mu.
+// set adds a transaction's commit record to an entry. Caller holds Shard.mu.
 func (rc *records) set(ent *proposal, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
 	s := rc.s
 	s.proposer.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
 	ent.then = append(ent.then, func() { rc.book.decided(id) })
 }
 
-// decide records the outcome of a transaction that is anchored here. The first
+// decide records the outcome of a transaction whose primary shard this is. The first recorded
 // outcome wins.
 func (rc *records) decide(ctx context.Context, req *wire.ExecuteRequest, op *plan.Decide) (*wire.ExecuteReply, error) {
 	s := rc.s
 	var fresh uint64
 	if op.Commit == 0 {
-		// An abort brings no timestamp. Without a fresh one its record would be as
-		// old as the shard's last write, and forgotten before a late Decide comes.
+		// An abort carries no timestamp. Without a fresh one, its record would look as old as the
+		// shard's last write, and could be removed before a delayed Decide arrives.
 		var err error
 		if fresh, err = s.fetch(ctx); err != nil {
 			return nil, err
@@ -140,7 +142,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	commit := op.Commit
 	reply = &wire.ExecuteReply{Outcome: wire.Committed, CommitTS: commit}
 	if commit != 0 && s.outcomes.admit(req.Idempotency) != nil {
-		commit = 0 // somebody has been told that the statement is not carried out
+		commit = 0 // The statement was already reported as not executed.
 	}
 	p := s.prepared.byID[op.Txn]
 	if p != nil && commit != 0 && commit < p.minCommit {
@@ -169,7 +171,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	return reply, cmd, nil
 }
 
-// inquire answers how a transaction that is anchored here stands.
+// inquire reports the status of a transaction whose primary shard this is.
 func (rc *records) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
 	s := rc.s
 	if req.Txn.ID != (plan.TxnID{}) {
@@ -191,8 +193,8 @@ func (rc *records) inquire(ctx context.Context, req *wire.ExecuteRequest, op *pl
 			reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
 			return reply, nil
 		}
-		if op.Anchor == catalog.DraftAnchor { // a draft takes as long as its client does
-			_ = capacity.GiveBack(ctx) // else it waits with it
+		if op.Anchor == catalog.DraftAnchor { // Uncommitted DDL lasts as long as its client wants.
+			_ = capacity.GiveBack(ctx) // If this fails, the request keeps its slot while it waits.
 		}
 		select {
 		case <-decided:
@@ -228,7 +230,8 @@ func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire
 	return reply, nil, nil, nil
 }
 
-// tidy returns the aborts of transactions that were asked about and not renewed. Caller holds Shard.mu.
+// tidy returns abort decisions for the transactions that were inquired about and have not been
+// renewed in time. Caller holds Shard.mu.
 func (rc *records) tidy(t time.Time) []*plan.Decide {
 	s := rc.s
 	var aborts []*plan.Decide
@@ -250,8 +253,8 @@ func (rc *records) tidy(t time.Time) []*plan.Decide {
 	return aborts
 }
 
-// abandon aborts transactions. It takes a limited time, since an oracle that does
-// not answer must not keep the janitor from others: what is left comes again.
+// abandon aborts transactions. It has a timeout, so that an unresponsive oracle cannot block the
+// janitor's other work. The janitor's next round retries the remaining ones.
 func (rc *records) abandon(ctx context.Context, ds []*plan.Decide) {
 	s := rc.s
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

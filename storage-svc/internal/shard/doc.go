@@ -1,42 +1,60 @@
-// Package shard runs one shard: a Raft group, the state that it applies, and,
-// while this replica leads, the evaluation of operations.
+// Package shard runs one replica of a shard: its Raft group, the state machine that applies the log
+// and, while the replica is the leader, the evaluation of operations.
 //
-// The leader evaluates writes one after the other, under one mutex, over what is
-// applied and what is pending (proposed and not yet applied). What they write
-// goes into entries, many commands to an entry; an entry is a list of keys and
-// values that every replica applies as bytes. A command is answered when the
-// entry that it rests on is applied; a sole voter's write when that is durable, and
-// a transaction's statement that tells nothing of it at once (blind.go).
+// The leader evaluates writes one at a time, under one mutex, against the applied state plus the
+// pending writes (those that are evaluated but not yet applied). It batches the results of many
+// commands into one log entry. An entry is a list of keys and values, which every replica applies
+// as bytes. A command normally gets its response when the entry that it depends on is applied. A
+// sole voter responds to a write as soon as it is durable, and a statement in a transaction does
+// not wait at all if its response reveals nothing about pending writes (blind.go).
 //
-// What a write or a read means an engine says (package engine). Shard wires the parts, and hands each
-// operation to one of them (shard.go, execute.go). They call each other by way of Shard, and share its
-// mutex: a step that spans several is one hold of it. lead.adopt and lead.endRun say in which order
-// they begin and end a run.
+// # Terms
 //
-//	lead          who leads, and the runs                        lead.go load.go install.go
-//	timestamps    what was issued, and read at                   timestamps.go
-//	proposer      entries, from evaluation to answer             propose.go answer.go entry.go
-//	orphanage     entries that have outlived their run           orphan.go
-//	fsm           applies entries, at every replica              fsm.go behind.go
-//	statement     a write on its way; eval is its engine.Tx      write.go targets.go eval.go
-//	openTxns      overlays, waits for locks, commits             open.go txn.go wait.go commit.go
-//	locks         row locks and deadlock detection               package locktable
-//	keeper        locks on tables, advisory locks                keeper.go locking.go
-//	earlyAreas    what large transactions write out              early.go area.go move.go
-//	preparedTxns  intents and marks, and how they end            prepare.go resolve.go mark.go
-//	records       an anchor's decisions; recovery                decide.go retain.go
-//	outcomes      how keyed statements ended                     outcome.go
-//	floors        the oldest descriptors that may write          floor.go
-//	reads         views at a timestamp, past intents             read.go query.go view.go follow.go
-//	leases        who may use what was drawn of a sequence       sequence.go
-//	engineStates  state that engines keep at the leader          enginestate.go enginehost.go enginerequest.go engineview.go
-//	leaderClock   the time that those engines see                leaderclock.go
-//	statistics    figures of tables, for planners                statistics.go figures.go
-//	drain         no new transactions, before the lead goes      drain.go
-//	splitter      proposes a split; splitting carries it out     split.go splitting.go
-//	cleaner       old versions, expired keys, what was dropped   collect.go purge.go
+//   - A leader epoch is a period in which the leader's in-memory state is valid. It ends when
+//     leadership is lost or a proposal fails. The code calls it a run (state.Run), because "epoch"
+//     alone means the version of the shard's placement.
+//   - A write buffer holds the uncommitted writes of a transaction in the leader's memory. A large
+//     one is moved to a spill area in the store (mvcc.Area).
+//   - A prepare record (a mark in the code) durably holds the writes of a prepared transaction,
+//     which are called intents.
+//   - A transaction's primary shard holds its commit record. It is identified by a vshard, called
+//     the anchor.
+//   - A floor is the minimum schema version of a collection. The shard rejects plans for older
+//     versions.
 //
-// The protocol is that of docs/internals/transactions.md. Intents lie within
-// their transaction's mark, and the leader has them in memory: see
-// docs/internals/decisions/002.
+// # Components
+//
+// An engine (package engine) defines what a read or write means. Shard connects the components
+// below and dispatches each operation to one of them (shard.go, execute.go). The components reach
+// each other through Shard and share its mutex, so a step that spans several of them is one
+// critical section. leaderState.adopt and leaderState.endRun define the order in which they begin
+// and end a leader epoch.
+//
+//	leaderState   leadership and leader epochs              lead.go load.go install.go
+//	timestamps    commit timestamp assignment               timestamps.go
+//	proposer      log entries, from evaluation to response  propose.go answer.go, package entry
+//	orphanSet     entries that outlived their leader epoch  orphan.go
+//	fsm           applies entries on every replica          fsm.go behind.go
+//	statement     a running write; eval is its engine.Tx    write.go targets.go eval.go
+//	openTxns      write buffers, lock waits, commits        open.go txn.go wait.go commit.go
+//	locks         row locks and deadlock detection          package locktable
+//	lockManager   table locks and advisory locks            lockmanager.go locking.go
+//	spillAreas    spilled writes of large transactions      spill.go area.go move.go
+//	preparedTxns  prepare records and their resolution      prepare.go resolve.go mark.go
+//	records       commit records and recovery               decide.go retain.go
+//	outcomes      outcomes by idempotency key               outcome.go
+//	floors        minimum schema versions                   floor.go
+//	reads         consistent views at a timestamp           read.go query.go view.go follow.go
+//	leases        gateways' leases on sequence values       sequence.go
+//	engineStates  state that engines keep at the leader     enginestate.go enginehost.go enginerequest.go engineview.go
+//	leaderClock   the time that those engines see           leaderclock.go
+//	statistics    table statistics for the planner          statistics.go statscache.go
+//	drain         holds back new transactions               drain.go
+//	splitter      proposes a split; splitting applies it    split.go splitting.go
+//	cleaner       garbage collection and purges             collect.go purge.go
+//
+// The comment on preparedTxns walks through the commit protocol, the comment on
+// statement.evalTargets through row locking, and the comment on splitter through splits. See also
+// docs/internals/transactions.md, and docs/internals/decisions/002 for why intents are stored in
+// the prepare record and cached by the leader.
 package shard

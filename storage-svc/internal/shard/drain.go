@@ -8,29 +8,28 @@ import (
 )
 
 const (
-	// Patience is how long open transactions have to end before the lead of their
-	// shard is handed over.
+	// Patience is how long open transactions get to finish before their shard's leadership is
+	// transferred.
 	Patience = 2 * time.Second
-	// transferPause is between attempts to hand over the lead.
+	// transferPause is the delay between attempts to transfer leadership.
 	transferPause = 50 * time.Millisecond
-	// successorTime is how long a replica that led waits until somebody else does.
+	// successorTime is how long a former leader waits for another replica to become the leader.
 	successorTime = time.Second
 )
 
-// drain keeps new transactions away while the lead is handed over or the shard is split. Guarded by
-// Shard.mu.
+// drain holds back new transactions during a leadership transfer or a split. Guarded by Shard.mu.
 type drain struct {
 	s       *Shard
-	users   int           // hand-overs of the lead, and splits, that are under way
-	emptied chan struct{} // not nil during them; closed when no transaction is open
-	began   time.Time     // when emptied was made
+	users   int           // number of transfers and splits in progress
+	emptied chan struct{} // non-nil while draining; closed when no transaction is open
+	began   time.Time     // when draining began
 }
 
-// HandOver hands the lead of the shard to the replica whose log is the longest,
-// because the process stops: this replica takes no transactions any more. It waits
-// until somebody leads, as this replica's vote may be needed, and returns at once
-// where this replica does not lead or is the only voter. Before, transactions have
-// until patience to end, as empty says. ctx ends the attempt.
+// HandOver transfers leadership to the replica with the longest log because the process is
+// stopping. This replica accepts no new transactions afterwards, and open ones get until patience
+// expires to finish (see drain.awaitEmpty). HandOver then waits for a new leader, because the
+// election may need this replica's vote. It returns at once if this replica is not the leader or is
+// the only voter. Canceling ctx ends the attempt.
 func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
 	if leading, _ := s.group.Leadership(); !leading || s.group.Sole() {
 		return nil
@@ -53,9 +52,10 @@ func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
 	}
 }
 
-// Transfer hands the lead to a voter, or, if node is empty, to the one that is most
-// caught up. Before, transactions have until patience to end, as empty says. Where
-// the lead stays, so does everything else; nobody waits for one who cannot take it.
+// Transfer transfers leadership to a voter, or to the most up-to-date one if node is empty. Open
+// transactions first get until patience expires to finish (see drain.awaitEmpty). If the transfer
+// fails, the shard continues as before. If the target cannot become the leader, Transfer fails
+// before it holds back any transaction.
 func (s *Shard) Transfer(ctx context.Context, node string, patience time.Duration) error {
 	if _, err := s.group.Successor(ctx, node); err != nil {
 		return err
@@ -67,9 +67,8 @@ func (s *Shard) Transfer(ctx context.Context, node string, patience time.Duratio
 	return s.group.Transfer(ctx, node)
 }
 
-// empty waits until no transaction is open: those that were begun by now have until
-// patience to end, younger ones are sent to wait until drain.end.
-// Autocommit goes on throughout.
+// empty waits until no transaction is open or patience expires. Transactions that begin after the
+// call are told to retry until drain.end is called. Autocommit statements are not affected.
 func (d *drain) empty(ctx context.Context, patience time.Duration) error {
 	s := d.s
 	s.mu.Lock()
@@ -87,7 +86,8 @@ func (d *drain) empty(ctx context.Context, patience time.Duration) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	// The last of them may be on its way into the log, without its overlay.
+	// The last transaction may have released its write buffer while its commit is still being
+	// logged.
 	s.mu.Lock()
 	last := s.proposer.allSettled()
 	s.mu.Unlock()
@@ -97,7 +97,7 @@ func (d *drain) empty(ctx context.Context, patience time.Duration) error {
 	return nil
 }
 
-// end takes transactions again, after empty.
+// end accepts new transactions again after awaitEmpty.
 func (d *drain) end() {
 	d.s.mu.Lock()
 	defer d.s.mu.Unlock()
@@ -106,18 +106,17 @@ func (d *drain) end() {
 	}
 }
 
-// Draining tells whether the lead is about to go, to another replica or to new shards.
+// Draining reports whether the shard is about to transfer its leadership or be replaced by a split.
 func (s *Shard) Draining() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.drain.emptied != nil
 }
 
-// turnsAway tells whether a transaction that has nothing here has to wait for the
-// next leader. One that was begun before all shards of the process began to drain
-// may be open in another of them, which waits for it: were it to wait for this one,
-// the two could wait for each other's transactions until patience ends. Caller holds
-// Shard.mu.
+// turnsAway reports whether a transaction that is new to this shard must wait for the next leader.
+// A transaction that began before draining started is admitted, because it may be open in another
+// draining shard of this process. Otherwise two shards could wait for each other's transactions
+// until the timeout. Caller holds Shard.mu.
 func (d *drain) turnsAway(born int64) bool {
 	if d.emptied == nil {
 		return false
@@ -130,7 +129,7 @@ func (d *drain) turnsAway(born int64) bool {
 	}
 }
 
-// check ends the wait of empty if no transaction is open. Caller holds Shard.mu.
+// check wakes awaitEmpty if no transaction is open. Caller holds Shard.mu.
 func (d *drain) check() {
 	if d.emptied == nil {
 		return

@@ -12,42 +12,43 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// earlyAreas are the areas of a run: it writes overlays out into them, and makes versions of them or
-// removes them. Guarded by Shard.mu.
+// earlyAreas manages the spill areas during one leader epoch. It spills write buffers into them,
+// converts committed areas into row versions and removes the others. Guarded by Shard.mu.
 type earlyAreas struct {
 	s *Shard
-	// early are the areas of undecided transactions, committed those that are not
-	// versions yet, garbage the numbers of those that belong to nobody.
+	// early holds the areas of undecided transactions, and committed those that are not fully
+	// converted into versions yet. garbage holds the numbers of areas that have no owner.
 	early     []*area
 	committed []*area
 	garbage   []uint32
-	highest   uint32 // number in use
-	key, val  []byte // while a write is encoded
+	highest   uint32 // the highest area number in use
+	key, val  []byte // scratch space for encoding a write
 }
 
-// sealed is a part of an overlay that is being written out.
+// sealed is an immutable part of a write buffer that is being spilled.
 type sealed struct {
 	layer *mvcc.Layer
 	entry uint64
 }
 
 const (
-	// maxSealed is how many portions of a transaction may be on their way.
+	// maxSealed is the number of spilled portions that one transaction may have in flight.
 	maxSealed = 2
-	// maxWaiting limits what of a transaction stays in memory: locks on rows that it
-	// does not write, and what keeps no versions.
+	// maxWaiting limits the memory for the parts of a transaction that cannot be spilled: locks on
+	// rows that it does not write, and unversioned writes.
 	maxWaiting = 256 << 20
-	// movePortion is about how much of an area becomes versions at a time.
+	// movePortion is the approximate number of bytes of an area that one entry converts into
+	// versions.
 	movePortion = 512 << 10
 )
 
-// all returns all of tx's area.
+// all returns a view of tx's area that includes every write.
 func (tx *txn) all() *mvcc.Area {
 	a := tx.area.read(tx.shard.id, mvcc.Everything)
 	return &a
 }
 
-// sequence names the statement under way.
+// sequence returns the sequence number (mvcc.Sequence) of the running statement.
 func (tx *txn) sequence() uint64 {
 	if tx.area == nil {
 		return mvcc.Sequence(0, tx.Current)
@@ -55,7 +56,7 @@ func (tx *txn) sequence() uint64 {
 	return mvcc.Sequence(tx.area.rollbacks, tx.Current)
 }
 
-// memory returns what tx has in memory at a prefix.
+// memory returns tx's write at a prefix if that is still in memory.
 func (tx *txn) memory(prefix []byte) (mvcc.Version, bool) {
 	if v, ok := tx.overlay.Get(prefix); ok || len(tx.sealed) == 0 {
 		return v, ok
@@ -68,9 +69,9 @@ func (tx *txn) memory(prefix []byte) (mvcc.Version, bool) {
 	return mvcc.Version{}, false
 }
 
-// writeOut adds all of the overlay that keeps versions to an entry, and makes room
-// for more. What earlier statements wrote goes with it, so that they can be gone
-// back to. Caller holds Shard.mu.
+// writeOut moves all versioned writes from the write buffer into an entry. It includes the values
+// that later statements replaced, so that a rollback to a savepoint can restore them. Caller holds
+// Shard.mu.
 func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 	s := ea.s
 	a := tx.area
@@ -81,9 +82,9 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 		ea.early = append(ea.early, a)
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
 	}
-	first := map[string]uint32{} // the oldest statement that wrote a prefix, where there are several
+	first := map[string]uint32{} // the first statement to write each prefix that several wrote
 	key := a.read(s.id, 0)
-	put := func(prefix []byte, v mvcc.Version, last uint32) { // last: the statement up to which it counts
+	put := func(prefix []byte, v mvcc.Version, last uint32) { // The write is current up to statement last.
 		mode := plan.NoLock
 		if mvcc.IndexOf(prefix) == 0 {
 			if h := s.locks.Holder(&tx.Owner, prefix); h != nil {
@@ -133,14 +134,13 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 	})
 }
 
-// shedLocks forgets the locks of rows that tx has written out and nobody waits for. A
-// row that was locked by an earlier statement than wrote it keeps its lock: a
-// rollback may take back the writes and not the lock. So does one that was locked more
-// strongly since.
+// shedLocks removes from the lock table the uncontended locks of rows that tx has spilled. A lock
+// stays if it was taken by an earlier statement than the one that wrote the row, because a rollback
+// may undo the write but not the lock. It also stays if it was strengthened after the write.
 func (tx *txn) shedLocks(layer *mvcc.Layer, first map[string]uint32) {
 	tx.shard.locks.Shed(&tx.Owner, func(key string, h *locktable.Holder[*txn]) bool {
 		v, ok := layer.Get([]byte(key))
-		if !ok || tx.flat[mvcc.CollectionOf([]byte(key))] { // which stays in memory
+		if !ok || tx.flat[mvcc.CollectionOf([]byte(key))] { // Unversioned writes stay in memory.
 			return false
 		}
 		wrote, ok := first[key]
@@ -151,8 +151,8 @@ func (tx *txn) shedLocks(layer *mvcc.Layer, first map[string]uint32) {
 	})
 }
 
-// spill writes the overlay out if it is large, and returns what to wait for so that
-// not too much of it is on its way. Caller holds Shard.mu.
+// spill spills the write buffer if it is large. If too many portions are in flight, it returns a
+// command that the caller must wait for. Caller holds Shard.mu.
 func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
 	s := ea.s
 	if int64(tx.overlay.Bytes()) > s.cfg.WriteOutAt && tx.versions() {
@@ -184,13 +184,14 @@ func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
 	return wait, nil
 }
 
-// versions tells whether the overlay has anything that can be written out.
+// versions reports whether the write buffer has versioned writes, which are the ones that can be
+// spilled.
 func (tx *txn) versions() bool {
 	return slices.ContainsFunc(tx.order, func(p []byte) bool { return !tx.flat[mvcc.CollectionOf(p)] })
 }
 
-// quiesce waits until nothing of tx is on its way into its area: what is in memory
-// beside it cannot be taken back. It ends when the entries do.
+// quiesce waits until none of tx's spilled portions is in flight, because sealed writes cannot be
+// rolled back. It needs no context, as it returns when the entries are applied or fail.
 func (ea *earlyAreas) quiesce(tx *txn) {
 	s := ea.s
 	for {
@@ -206,8 +207,8 @@ func (ea *earlyAreas) quiesce(tx *txn) {
 	}
 }
 
-// commitArea makes the area of tx count as versions at commit, with the entry that
-// decides it. Caller holds Shard.mu.
+// commitArea makes tx's area count as row versions at the commit timestamp, as part of the entry
+// that commits it. Caller holds Shard.mu.
 func (ea *earlyAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 	s := ea.s
 	a := tx.area
@@ -215,7 +216,7 @@ func (ea *earlyAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 		return
 	}
 	ea.early = slices.DeleteFunc(ea.early, func(b *area) bool { return a == b })
-	// What is not applied yet is looked for among what is pending.
+	// Portions that are not applied yet must be visible among the pending writes.
 	for _, part := range tx.sealed {
 		part.layer.Each(func(p string, v mvcc.Version) {
 			prefix := []byte(p)
@@ -236,7 +237,8 @@ func (ea *earlyAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 	})
 }
 
-// abortArea removes the area of a prepared transaction, with the entry that ends it. Caller holds Shard.mu.
+// abortArea removes the area of a prepared transaction, as part of the entry that aborts it. Caller
+// holds Shard.mu.
 func (ea *earlyAreas) abortArea(ent *proposal, tx *txn) {
 	a := tx.area
 	if a == nil {
@@ -247,8 +249,8 @@ func (ea *earlyAreas) abortArea(ent *proposal, tx *txn) {
 	ea.wipe(ent, a.number)
 }
 
-// removeArea removes what tx has written out: it is aborted, or cannot commit any
-// more. Caller holds Shard.mu.
+// removeArea removes the spilled writes of a transaction that was aborted or can no longer commit.
+// Caller holds Shard.mu.
 func (ea *earlyAreas) removeArea(tx *txn) {
 	a := tx.area
 	if a == nil {
@@ -257,15 +259,15 @@ func (ea *earlyAreas) removeArea(tx *txn) {
 	tx.area = nil
 	at := slices.Index(ea.early, a)
 	if at < 0 {
-		return // of a run that is over: the number may be another transaction's by now
+		return // Its leader epoch has ended, and the number may have been reused.
 	}
 	ea.early = slices.Delete(ea.early, at, at+1)
 	ea.garbage = append(ea.garbage, a.number)
 	ea.sweep()
 }
 
-// sweep removes areas that belong to nobody. Where it cannot, the janitor tries
-// again. Caller holds Shard.mu.
+// sweep removes areas that have no owner. If it cannot, the janitor retries later. Caller holds
+// Shard.mu.
 func (ea *earlyAreas) sweep() {
 	s := ea.s
 	if !s.lead.ready {
@@ -291,9 +293,8 @@ func (ea *earlyAreas) wipe(ent *proposal, number uint32) {
 	s.proposer.setQuiet(ent, areaKey(s.id, number), nil)
 }
 
-// over returns the committed areas as layers of a view of the newest state, and the
-// entry that has to be applied before that is so, 0 if there is none. Caller holds
-// Shard.mu.
+// over returns the committed areas that a view of the newest state must include. It also returns
+// the last pending entry that commits one of them, or 0 if there is none. Caller holds Shard.mu.
 func (ea *earlyAreas) over() (areas []mvcc.Area, entry uint64) {
 	for _, a := range ea.committed {
 		areas = append(areas, a.read(ea.s.id, mvcc.Everything))
@@ -302,8 +303,7 @@ func (ea *earlyAreas) over() (areas []mvcc.Area, entry uint64) {
 	return areas, entry
 }
 
-// concerns tells whether an area may have something that a read looks at. Caller
-// holds Shard.mu.
+// concerns reports whether an area may contain keys within a read's scope. Caller holds Shard.mu.
 func (ea *earlyAreas) concerns(a *area, sc *scope) (bool, error) {
 	if !a.colls[sc.coll] && len(a.colls) > 0 {
 		return false, nil
@@ -322,15 +322,16 @@ func (ea *earlyAreas) concerns(a *area, sc *scope) (bool, error) {
 	return false, nil
 }
 
-// endRun forgets all areas: the next run reads them from the state. Caller holds Shard.mu.
+// endRun forgets all areas. The next leader epoch reloads them from the store. Caller holds
+// Shard.mu.
 func (ea *earlyAreas) endRun() {
 	for _, a := range ea.committed {
-		close(a.removed) // who waits looks again
+		close(a.removed) // Wake the waiters so that they check again.
 	}
 	ea.early, ea.committed, ea.garbage = nil, nil, nil
 }
 
-// adopt takes over the areas that were loaded, after the prepared transactions. Caller holds Shard.mu.
+// adopt installs the loaded areas. It must run after preparedTxns.adopt. Caller holds Shard.mu.
 func (ea *earlyAreas) adopt(l *loaded) {
 	ea.garbage = slices.Clone(l.open)
 	for _, n := range slices.Sorted(maps.Keys(l.areas)) {
@@ -344,7 +345,7 @@ func (ea *earlyAreas) adopt(l *loaded) {
 			a.tx, p.tx.area = p.tx, a
 			ea.early = append(ea.early, a)
 		} else {
-			ea.garbage = append(ea.garbage, n) // cannot be
+			ea.garbage = append(ea.garbage, n) // This should be unreachable.
 		}
 	}
 	for _, n := range ea.garbage {
@@ -352,7 +353,7 @@ func (ea *earlyAreas) adopt(l *loaded) {
 	}
 }
 
-// tidy takes up what could not be removed or moved before. Caller holds Shard.mu.
+// tidy retries the removals and conversions that failed earlier. Caller holds Shard.mu.
 func (ea *earlyAreas) tidy() {
 	ea.sweep()
 	for _, a := range ea.committed {

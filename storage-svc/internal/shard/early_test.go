@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A large transaction whose commit is evaluated and not applied is seen by nobody,
-// or as a whole: some of it is in its area by then, some only in the entry.
+// While the commit of a large transaction is evaluated but not applied, a read sees all of it or
+// none of it. At that point some writes are in the spill area and others only in the entry.
 func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	s, _ := only(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -39,7 +39,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 		t.Fatal(err)
 	}
 	insert(2)
-	s.proposer.proposing.Lock() // nothing goes into the log
+	s.proposer.proposing.Lock() // Block all proposals.
 	committed := make(chan error, 1)
 	go func() {
 		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch,
@@ -47,7 +47,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 		committed <- err
 	}()
 	rows := make(chan int, 1)
-	waits := func() int { // commands of the entry that commits
+	waits := func() int { // counts the commands of the commit's entry
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if len(s.areas.committed) == 0 || len(s.proposer.queue) == 0 {
@@ -73,7 +73,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 		}
 		rows <- n
 	}()
-	await(2) // the read waits for the entry as well
+	await(2) // The read waits for the entry too.
 	s.proposer.proposing.Unlock()
 	s.proposer.kick()
 	if err := <-committed; err != nil {
@@ -84,8 +84,8 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	}
 }
 
-// A large transaction that ends after its leader was deposed leaves nothing to remove: by
-// then its area's number may be another transaction's, at another leader.
+// A large transaction that ends after its leader was deposed must not remove its area, because
+// another leader may have reused the area's number.
 func TestAreaOfARunThatIsOver(t *testing.T) {
 	s, _ := only(t)
 	s.mu.Lock()

@@ -57,7 +57,7 @@ func (h *engineHost) AwaitApplied(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err = s.proposer.waitFor(ctx, cmd, false); dberr.CodeOf(err).Safety() == dberr.Unknown { // of others' writes
+	if err = s.proposer.waitFor(ctx, cmd, false); dberr.CodeOf(err).Safety() == dberr.Unknown { // The unknown outcome is another request's.
 		return engine.ErrStopped
 	}
 	return err

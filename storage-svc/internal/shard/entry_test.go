@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// An entry above the limit goes out in parts that make the same ops again; a
-// part that is missing, or of another run, makes the rest of the entry nothing.
+// An oversized entry is split into parts that reassemble into the same operations. If a part is
+// missing or out of order, the entry is discarded.
 func TestPartsOfAnEntry(t *testing.T) {
 	h := entry.Header{Run: state.Run{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 9}
 	ops := bytes.Repeat([]byte("0123456789"), 100)

@@ -11,30 +11,30 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// now is the monotonic clock.
+// now reads the monotonic clock.
 func now() time.Time { return clock.Now() }
 
-// eval is the engine.Tx of one statement. Without a transaction its writes are
-// collected in it, with one they go to the overlay. It is used under Shard.mu
-// only, and anew for each time that the mutex is taken.
+// eval implements engine.Tx for one statement. In a transaction, writes go to the write buffer.
+// Otherwise eval collects them itself. It is used only under Shard.mu, and a new one is created
+// each time the mutex is taken.
 type eval struct {
 	s    *Shard
-	tx   *txn // nil: one statement that locks nothing
+	tx   *txn // nil for an autocommit statement that takes no locks
 	view *mvcc.View
-	// aside is for looking while versions of view are in use.
+	// aside is a second view, for lookups that must not invalidate the values returned by view.
 	aside *mvcc.View
-	// found are the locks that were found in areas.
+	// found holds the locks that were restored from spill areas into the lock table.
 	found []*locktable.Lock[*txn]
-	// dep is the newest pending entry that was looked at: the answer rests on it.
+	// dep is the newest pending entry whose writes were read. The response depends on it.
 	dep uint64
-	// took tells that the last Lock took a lock that the transaction did not have;
-	// waited is the key of one that was waited for.
+	// took is true if the last call of Lock acquired a lock that the transaction did not hold
+	// before. waited is the key of the lock that the statement last waited for.
 	took   bool
 	waited string
 
-	err    error // of Wrote, for close
+	err    error // an error in Wrote, which close returns
 	writes []write
-	index  map[string]int // of writes, once there are many
+	index  map[string]int // positions in writes, once there are many
 }
 
 // blocked is the error of eval.Lock when another transaction holds the lock.
@@ -50,10 +50,11 @@ func isBlocked(err error) bool {
 	return errors.As(err, &b)
 }
 
-// manyWrites is when looking through writes becomes slower than a map.
+// manyWrites is the number of writes above which a map is faster than a linear search.
 const manyWrites = 8
 
-// Lock takes the row's lock for the transaction, or sees that it is free.
+// Lock acquires a row lock for the transaction. Without a transaction, it only checks that the row
+// is not locked.
 func (e *eval) Lock(prefix []byte, mode plan.LockMode) error {
 	if len(e.s.areas.early) > 0 {
 		if err := e.locate(prefix); err != nil {
@@ -74,8 +75,8 @@ func (e *eval) Lock(prefix []byte, mode plan.LockMode) error {
 	return nil
 }
 
-// Unlock gives back the row's lock if the last Lock took it, or, of a row that is
-// gone, if this target waited for it.
+// Unlock releases a row lock if the last call of Lock acquired it, or if this target waited for it
+// and the row is gone.
 func (e *eval) Unlock(prefix []byte, gone bool) {
 	if e.tx == nil || !e.took && !(gone && e.waited == string(prefix)) {
 		return
@@ -83,7 +84,7 @@ func (e *eval) Unlock(prefix []byte, gone bool) {
 	e.s.locks.Unlock(&e.tx.Owner, prefix)
 }
 
-// Settled returns the row at a prefix if nobody who holds its lock has written it.
+// Settled returns the row at a prefix if no holder of its lock has written it or is prepared.
 func (e *eval) Settled(prefix []byte) (mvcc.Version, bool, error) {
 	for _, h := range e.s.locks.Holders(prefix) {
 		wrote, err := e.wrote(h.Owner().Txn, prefix)
@@ -95,8 +96,8 @@ func (e *eval) Settled(prefix []byte) (mvcc.Version, bool, error) {
 	return v, err == nil, err
 }
 
-// Committed returns the newest committed version, unless somebody who holds the
-// lock may have committed another, or it came after the snapshot.
+// Committed returns the newest committed version. It reports false if a lock holder may already
+// have committed another version, or if the version is newer than the snapshot.
 func (e *eval) Committed(prefix []byte) (mvcc.Version, bool, error) {
 	if e.tx != nil {
 		if wrote, err := e.wrote(e.tx, prefix); err != nil || wrote {
@@ -124,7 +125,7 @@ func (e *eval) Get(prefix []byte) (mvcc.Version, error) {
 	return e.newest(prefix)
 }
 
-// newest looks at pending writes, then at the store.
+// newest returns the pending write at a prefix if there is one, and otherwise the stored version.
 func (e *eval) newest(prefix []byte) (mvcc.Version, error) {
 	if v, ok := e.s.proposer.pending.Get(prefix); ok {
 		e.dep = max(e.dep, v.Number)
@@ -133,7 +134,7 @@ func (e *eval) newest(prefix []byte) (mvcc.Version, error) {
 	return e.store().Get(prefix)
 }
 
-// store returns the view of the newest state, what is pending aside.
+// store returns a view of the newest state without the pending writes.
 func (e *eval) store() *mvcc.View {
 	if e.view == nil {
 		e.view = mvcc.NewView(e.s.db, mvcc.Newest)
@@ -146,7 +147,7 @@ func (e *eval) store() *mvcc.View {
 	return e.view
 }
 
-// own returns what the transaction itself has at a prefix.
+// own returns the transaction's own write at a prefix.
 func (e *eval) own(prefix []byte) (mvcc.Version, bool, error) {
 	v, ok := e.tx.memory(prefix)
 	if ok || e.tx.area == nil {
@@ -156,7 +157,7 @@ func (e *eval) own(prefix []byte) (mvcc.Version, bool, error) {
 	return w.Version, ok, err
 }
 
-// besides returns the view that is looked at beside store.
+// besides returns the second view, which can be used without invalidating the results of the first.
 func (e *eval) besides() *mvcc.View {
 	if e.aside == nil {
 		e.aside = mvcc.NewView(e.s.db, mvcc.Newest)
@@ -164,7 +165,7 @@ func (e *eval) besides() *mvcc.View {
 	return e.aside
 }
 
-// wrote tells whether a transaction has written a prefix.
+// wrote reports whether a transaction has written a prefix.
 func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
 	if _, ok := tx.memory(prefix); ok || tx.area == nil {
 		return ok, nil
@@ -173,9 +174,9 @@ func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
 	return ok, err
 }
 
-// locate puts the lock of a row that somebody has written out into the lock table. That the table
-// knows the row says nothing: the writer may have locked it again, more weakly, and a new leader
-// has only the locks of marks.
+// locate restores the lock of a row that another transaction has spilled into the lock table. It
+// must check even if the table has a lock for the row. The writer may have locked the row again in
+// a weaker mode, and a new leader loads only the locks in prepare records.
 func (e *eval) locate(prefix []byte) error {
 	for _, a := range e.s.areas.early {
 		if a.tx == e.tx {
@@ -232,7 +233,7 @@ func (e *eval) find(prefix []byte) *write {
 	return nil
 }
 
-// Wrote tells whether this statement wrote the prefix.
+// Wrote reports whether this statement has written the prefix.
 func (e *eval) Wrote(prefix []byte) bool {
 	if e.tx == nil {
 		return e.find(prefix) != nil
@@ -253,7 +254,7 @@ func (e *eval) Snapshot() uint64 {
 	return e.tx.snapshot
 }
 
-// Horizon returns the shard's.
+// Horizon returns the shard's garbage collection horizon.
 func (e *eval) Horizon() uint64 { return e.s.cleaner.horizon }
 
 // KeyShares returns how many KEY SHARE locks the transaction has taken.
@@ -264,7 +265,7 @@ func (e *eval) KeyShares() int {
 	return e.tx.KeyShares
 }
 
-// close frees what was opened.
+// close closes the views and removes the restored locks that are no longer needed.
 func (e *eval) close() error {
 	for _, l := range e.found {
 		e.s.locks.ShedRestored(l)
@@ -285,8 +286,7 @@ func errNotWhole() error {
 		WithDetail("Its leader changed, or the transaction was not heard of for too long.")
 }
 
-// system reads a key of the shard's own, pending writes included; nil if there is
-// none.
+// system reads a system key, including pending writes. It returns nil if the key does not exist.
 func (e *eval) system(key []byte) ([]byte, error) {
 	if v, ok := e.s.proposer.pending.Get(key); ok {
 		e.dep = max(e.dep, v.Number)

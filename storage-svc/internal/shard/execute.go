@@ -13,8 +13,9 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// within adds the request's deadline where ctx has none that is about as early: a timer
-// costs as much as a point read. At MaxTimeoutMS there is none but the transport's.
+// within applies the request's timeout to ctx, unless ctx already has a deadline that is about as
+// early. The check is worthwhile because a timer costs as much as a point read. With MaxTimeoutMS,
+// only the transport's deadline applies.
 func within(ctx context.Context, req *wire.ExecuteRequest) (context.Context, context.CancelFunc) {
 	if req.TimeoutMS > 0 && req.TimeoutMS < wire.MaxTimeoutMS {
 		limit := time.Duration(req.TimeoutMS) * time.Millisecond
@@ -25,7 +26,7 @@ func within(ctx context.Context, req *wire.ExecuteRequest) (context.Context, con
 	return ctx, func() {}
 }
 
-// Execute carries out one operation.
+// Execute executes one operation.
 func (s *Shard) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	return s.ExecuteInterruptible(ctx, req, sink, nil)
 }

@@ -10,48 +10,50 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// What a shard keeps of statistics; beyond that, some tables' are made anew when they are asked for.
+// These constants limit the statistics that a shard caches. Evicted statistics are computed again
+// on request.
 const (
 	maxFigures      = 4096
 	maxFiguresBytes = 8 << 20
 )
 
-// figures are the statistics of a table.
+// figures holds the cached statistics of one table.
 type figures struct {
-	changes atomic.Int64 // rows that were written since somebody first asked
-	size    atomic.Int64 // of summary
+	changes atomic.Int64 // rows written since the statistics were first requested
+	size    atomic.Int64 // length of summary
 
-	mu       sync.Mutex // guards all below; held during a glance
-	summary  string     // empty: none yet
+	mu       sync.Mutex // guards the fields below; held during a quick sample
+	summary  string     // empty until the first sample
 	rows     float64
-	seemed   float64 // rows, to a glance at that time
-	stamp    int64   // names summary
+	seemed   float64 // the row count that a quick sample estimated at that time
+	stamp    int64   // identifies summary
 	analyzed int64   // the stamp of the last ANALYZE
-	version  uint32  // of the table that summary is of
-	rough    bool    // it comes of a glance at some rows
-	made     int64   // changes when it was made
-	counted  int64   // changes when rows was last found about right
-	queued   bool    // a survey waits for its turn, or runs
+	version  uint32  // the table version that summary describes
+	rough    bool    // The summary comes from a quick sample of some of the rows.
+	made     int64   // value of changes when summary was computed
+	counted  int64   // value of changes when rows was last verified
+	queued   bool    // A full sample is queued or running.
 }
 
-// farOff tells that the number of rows may be another one altogether.
+// farOff reports whether the cached row count may be far from the real one.
 func (f *figures) farOff() bool {
 	return f.summary == "" || float64(f.changes.Load()-f.counted) > f.rows/2
 }
 
-// due tells that a survey is worth its time.
+// due reports whether a full sample is worth its cost.
 func (f *figures) due(version uint32) bool {
 	return f.rough || f.version < version || float64(f.changes.Load()-f.made) > 50+f.rows/10
 }
 
-// figureBook has the figures of the tables that a leader was asked about.
+// figureBook caches the statistics of the tables for which the leader has received requests.
 type figureBook struct {
-	mu          sync.Mutex // guards all
-	term, epoch uint64     // of the lead: in between, rows come and go uncounted
+	mu          sync.Mutex // guards all fields
+	term, epoch uint64     // The cache is reset when these change, as writes may have been missed.
 	tables      map[catalog.ID]*figures
 }
 
-// of returns the figures of a table. New ones make room, first of those of dropped tables.
+// of returns the cache entry of a table. Adding an entry evicts those of dropped tables, and others
+// if the cache is full.
 func (b *figureBook) of(id catalog.ID, term, epoch uint64, snap *catalog.Snapshot) *figures {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,7 +67,8 @@ func (b *figureBook) of(id catalog.ID, term, epoch uint64, snap *catalog.Snapsho
 	return b.tables[id]
 }
 
-// trim keeps the limits, and the figures of one table. Caller holds b.mu.
+// trim evicts entries to stay within the limits, but never the entry of table keep. Caller holds
+// b.mu.
 func (b *figureBook) trim(keep catalog.ID, snap *catalog.Snapshot) {
 	n, size := 0, int64(0)
 	for id, f := range b.tables {
@@ -77,7 +80,7 @@ func (b *figureBook) trim(keep catalog.ID, snap *catalog.Snapshot) {
 	}
 }
 
-// count notes the rows that a batch writes.
+// count adds the rows that a batch writes to the change counters.
 func (b *figureBook) count(batch *pebble.Batch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -85,7 +88,7 @@ func (b *figureBook) count(batch *pebble.Batch) {
 		return
 	}
 	for r := batch.Reader(); ; {
-		kind, key, val, ok, _ := r.Next() // a fault shows when the batch is applied
+		kind, key, val, ok, _ := r.Next() // An error is reported when the batch is applied.
 		if !ok {
 			return
 		}

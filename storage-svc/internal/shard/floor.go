@@ -12,21 +12,22 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// floors has the oldest version of each collection that plans may be made with. A follower keeps them
-// too, for its reads. Guarded by Shard.mu.
+// floors holds the minimum schema version (the floor) of each collection. Plans for older versions
+// are rejected. Followers maintain it too, for their reads. Guarded by Shard.mu.
 type floors struct {
 	s  *Shard
 	of map[catalog.ID]uint32
 }
 
-// raise makes plans below a version of a collection impossible, from the
-// evaluation on that follows it in the log. What was prepared before may still commit,
-// at a timestamp that nobody knows yet. So the answer waits until all of it is decided
-// and applied: a read at a timestamp that is fetched then sees every row that was
-// written by an older version. What is open has Config.FloorAfter to end before.
+// raise raises the minimum schema version of a collection. It applies to everything that follows it
+// in the log. Open transactions that use an older version first get Config.FloorAfter to finish.
 //
-// A floor that is raised already waits as well: who asks again, maybe another leader,
-// has not been told that it is there.
+// Transactions that prepared earlier may still commit, at a timestamp that is not yet known. raise
+// therefore waits until they are all decided and applied. A read at a timestamp fetched after the
+// response then sees every row that was written under an older version.
+//
+// raise also waits if the version was already raised, because the request may be a retry, possibly
+// at a new leader, of one that never got its response.
 func (fl *floors) raise(ctx context.Context, req *wire.ExecuteRequest, op *plan.Floor) (*wire.ExecuteReply, error) {
 	s := fl.s
 	fl.spare(req.Txn.ID, op)
@@ -46,8 +47,8 @@ func (fl *floors) raise(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	return s.reply(), nil
 }
 
-// awaitOlder waits until no open transaction is left that a floor would end, or
-// Config.FloorAfter is over.
+// awaitOlder waits until no open transaction is left that the new minimum version would abort, or
+// until Config.FloorAfter has passed.
 func (fl *floors) awaitOlder(ctx context.Context, op *plan.Floor) error {
 	s := fl.s
 	patience := time.NewTimer(s.cfg.FloorAfter)
@@ -74,8 +75,9 @@ func (fl *floors) awaitOlder(ctx context.Context, op *plan.Floor) error {
 	}
 }
 
-// tryRaise queues the floor, unless it is there, and returns the run in which it is, what
-// to wait for, and the undecided transactions that may have written to the collection.
+// tryRaise queues the new minimum version unless it is already set. It returns the current leader
+// epoch, a command to wait for, and the undecided transactions that may have written to the
+// collection.
 func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.Run, cmd *command, before []*prepared, err error) {
 	s := fl.s
 	s.mu.Lock()
@@ -102,39 +104,38 @@ func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.
 	return s.lead.run, cmd, before, nil
 }
 
-// unlockOlder has transactions let go of their locks that a floor of the collection keeps
-// from committing: the schema change may need the locks, while their clients wait for it.
-// Caller holds Shard.mu.
+// unlockOlder releases the locks of transactions that can no longer commit because of a
+// collection's minimum version. The schema change may need those locks, while the transactions'
+// clients may be waiting for the schema change. Caller holds Shard.mu.
 func (fl *floors) unlockOlder(id catalog.ID) {
 	s := fl.s
 	for _, tx := range s.txns.byID {
 		v, ok := tx.tables[id]
 		switch {
 		case !ok || v >= fl.of[id] || tx.implicit || s.prepared.byID[tx.ID] != nil:
-		case tx.busy > 0 || tx.area != nil: // more locks than the table knows
+		case tx.busy > 0 || tx.area != nil: // It may have more locks than the lock table lists.
 			s.txns.lose(tx)
-		default: // it stays, to be told of the table
+		default: // It stays open, so that its next error can name the table.
 			s.locks.Release(&tx.Owner)
 		}
 	}
 }
 
-// set makes a version the floor of a collection with ent. Caller holds Shard.mu.
+// set adds a collection's new minimum version to ent. Caller holds Shard.mu.
 func (fl *floors) set(ent *proposal, id catalog.ID, version uint32) {
 	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, fl.s.id, mvcc.SysFloor), uint32(id))
 	fl.s.proposer.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
 	fl.of[id] = version
 }
 
-// applied follows a floor that is in the state.
+// applied records a minimum version that the state machine has applied.
 func (fl *floors) applied(id catalog.ID, version uint32) {
 	fl.s.mu.Lock()
 	defer fl.s.mu.Unlock()
 	fl.of[id] = max(fl.of[id], version)
 }
 
-// check refuses plans that are older than the collection's floor. Caller
-// holds Shard.mu.
+// check rejects a plan that is older than the collection's minimum version. Caller holds Shard.mu.
 func (fl *floors) check(id catalog.ID, version uint32) error {
 	if version < fl.of[id] {
 		return fl.s.errAltered(id)
@@ -142,10 +143,10 @@ func (fl *floors) check(id catalog.ID, version uint32) error {
 	return nil
 }
 
-// validate refuses a transaction that has written below a schema floor. That
-// every row which it judged is as it was needs no look: it holds the locks, which
-// die together with the overlay and not before (docs/internals/decisions/005). Caller holds
-// Shard.mu.
+// validate rejects a transaction that has written under a schema version below the minimum. It need
+// not check that the rows that the transaction evaluated are unchanged. The transaction holds their
+// locks, which are lost only together with the write buffer (docs/internals/decisions/005). Caller
+// holds Shard.mu.
 func (fl *floors) validate(tx *txn) error {
 	for id, v := range tx.tables {
 		if err := fl.check(id, v); err != nil {
@@ -155,8 +156,9 @@ func (fl *floors) validate(tx *txn) error {
 	return nil
 }
 
-// spare lets a transaction that changes a collection itself pass the floor of that change: the job
-// sees to the rows that it has written. One that an earlier floor has ended stays so.
+// spare exempts the transaction that is itself changing a collection from the minimum version of
+// that change, because the schema change job processes the rows that it has written. A transaction
+// that an earlier minimum version has invalidated stays invalid.
 func (fl *floors) spare(id plan.TxnID, op *plan.Floor) {
 	s := fl.s
 	s.mu.Lock()

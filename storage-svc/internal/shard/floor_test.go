@@ -16,13 +16,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// judge is the anchor of all transactions, which decides when the test does.
+// judge is a fake primary shard for all transactions. It decides them when the test tells it to.
 type judge struct {
 	nobody
 	now atomic.Pointer[trial]
 }
 
-// trial is what the judge is asked until there is an answer.
+// trial is one round of inquiries, which lasts until the test supplies an outcome.
 type trial struct {
 	once    sync.Once
 	asked   chan struct{}
@@ -42,7 +42,7 @@ func (j *judge) Inquire(ctx context.Context, _ uint16, _ plan.TxnID, _ bool) (wi
 	}
 }
 
-// answer answers everybody who has asked, and begins anew.
+// answer responds to all waiting inquiries and starts a new round.
 func (j *judge) answer(o wire.Outcome, commit uint64) {
 	was := j.now.Swap(&trial{asked: make(chan struct{}), ended: make(chan struct{})})
 	if was != nil {
@@ -51,11 +51,11 @@ func (j *judge) answer(o wire.Outcome, commit uint64) {
 	}
 }
 
-// asked returns what is closed once somebody has asked since the last answer.
+// asked returns a channel that is closed once an inquiry has arrived in the current round.
 func (j *judge) asked() <-chan struct{} { return j.now.Load().asked }
 
-// tried starts a shard whose transactions a judge decides, and which writes them out
-// from a size on.
+// tried starts a shard that asks a fake primary shard for outcomes, and spills write buffers above
+// writeOutAt bytes.
 func tried(t *testing.T, writeOutAt int64) (*Shard, *ticker, *judge) {
 	s, c := only(t)
 	j := &judge{}
@@ -66,7 +66,7 @@ func tried(t *testing.T, writeOutAt int64) (*Shard, *ticker, *judge) {
 	return s, c, j
 }
 
-// sizes are those from which on transactions are written out.
+// sizes lists the spill thresholds to test.
 var sizes = map[string]int64{"in memory": 1 << 20, "written out": 1}
 
 // prepareRow prepares a transaction that inserts a row.
@@ -85,7 +85,7 @@ func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
 	return txn.ID
 }
 
-// floor raises the floor of a collection in the background.
+// floor raises the minimum schema version of a collection in the background.
 func (s *Shard) floor(ctx context.Context, id catalog.ID) <-chan error {
 	req := s.lead.internal()
 	req.Op = &plan.Floor{Collection: id, Version: 2}
@@ -117,9 +117,9 @@ func (s *Shard) alter() {
 	f.Put(catalog.Edit(f.Current()).PutCollection(&next).Snapshot(3))
 }
 
-// A floor is there once what was prepared below it is decided: it may commit above any
-// timestamp that was fetched before, and who looks at the old rows after the floor has
-// to see it.
+// Raising the minimum schema version waits for transactions that prepared under an older one. They
+// may commit above any timestamp fetched earlier, and a later scan of the existing rows must see
+// their writes.
 func TestAFloorWaitsForWhatWasPrepared(t *testing.T) {
 	for name, size := range sizes {
 		t.Run(name, func(t *testing.T) {
@@ -145,8 +145,9 @@ func TestAFloorWaitsForWhatWasPrepared(t *testing.T) {
 	}
 }
 
-// So it is with one that has only locked a row, the parent of what it writes elsewhere: in a copy
-// of the table the row could be deleted before the child is committed.
+// It also waits for a transaction that has only locked a row, as the parent of a row that it writes
+// elsewhere. Otherwise the parent could be deleted from a copy of the table before the child
+// commits.
 func TestAFloorWaitsForPreparedLocks(t *testing.T) {
 	s, _, j := tried(t, 1<<20)
 	row := insertion(1)
@@ -176,8 +177,8 @@ func TestAFloorWaitsForPreparedLocks(t *testing.T) {
 	}
 }
 
-// A floor that was raised and not answered is asked for again: it waits as before, at the
-// next leader too, which knows from the state alone what is prepared.
+// A repeated request to raise the minimum version waits just like the first one. This also holds at
+// the next leader, which knows the prepared transactions only from the store.
 func TestAFloorThatIsRepeatedWaitsAgain(t *testing.T) {
 	for name, size := range sizes {
 		t.Run(name, func(t *testing.T) {
@@ -225,7 +226,7 @@ func TestAFloorThatIsRepeatedWaitsAgain(t *testing.T) {
 	}
 }
 
-// Transactions that wrote elsewhere are not waited for.
+// Transactions that wrote only to other collections are not waited for.
 func TestAFloorOfAnotherCollectionDoesNotWait(t *testing.T) {
 	for name, size := range sizes {
 		t.Run(name, func(t *testing.T) {
@@ -240,12 +241,12 @@ func TestAFloorOfAnotherCollectionDoesNotWait(t *testing.T) {
 	}
 }
 
-// What was evaluated before the floor and is on its way into the log lies before it
-// there, and is applied when the floor is answered.
+// A pending write that was evaluated before the minimum version was raised precedes it in the log,
+// and is applied by the time the response is sent.
 func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 	s, c := only(t)
 	s.alter()
-	s.proposer.proposing.Lock() // nothing goes into the log
+	s.proposer.proposing.Lock() // Block all proposals.
 	written := make(chan error, 1)
 	queued := func() (n int) {
 		s.mu.Lock()
@@ -284,9 +285,9 @@ func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 	}
 }
 
-// A schema change waits for a transaction that has written by the version before, and lets
-// it commit, unless that takes too long. A transaction is as old as the oldest descriptor
-// that it wrote with: what came later with a newer one does not mend the rows before.
+// A schema change waits for a transaction that has written under the previous version, and lets it
+// commit unless it takes too long. The oldest version that the transaction used is what counts,
+// because later statements do not repair the rows written before.
 func TestAFloorWaitsForOlderTransactions(t *testing.T) {
 	for name, patience := range map[string]time.Duration{"it ends in time": time.Hour, "it takes too long": 0} {
 		t.Run(name, func(t *testing.T) { testOlder(t, patience) })
@@ -315,7 +316,7 @@ func testOlder(t *testing.T, patience time.Duration) {
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	if patience > 0 {
-		end() // who waits gives up
+		end() // Cancel the wait.
 	}
 	if err := <-s.floor(ctx, 20000); (err == nil) != (patience == 0) {
 		t.Fatalf("the floor below an open transaction: got %v", err)

@@ -14,26 +14,28 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Reads at a follower. The newest state can be read at any replica that has applied
-// what the leader had committed when the read came (raftgroup.Group.Follow). What is
-// undecided only the leader can judge: while there is any, it is asked.
+// This file implements follower reads. Any replica can read the newest state once it has applied
+// everything that the leader had committed when the read arrived (raftgroup.Group.Follow). Only the
+// leader can handle undecided transactions, so a follower redirects reads to it while there are
+// any.
 
-// standing is what a replica's state says of undecided transactions, and of those
-// that are not all versions yet. The state machine keeps it; readers look at the counts.
+// standing tracks the stored transactions that are undecided, or committed but not yet converted
+// into versions. The state machine maintains it, and readers use only the atomic counters.
 type standing struct {
-	open map[string]struct{} // keys of marks and areas
-	// changes is odd while an entry is applied that changes open or a floor. A view
-	// that was fixed between two equal even ones has what they stand for.
+	open map[string]struct{} // keys of prepare records and spill areas
+	// changes is a sequence lock. It is odd while an entry is being applied that changes open or a
+	// minimum schema version. A view that was pinned between two reads of the same even value is
+	// consistent with both.
 	changes atomic.Uint64
-	count   atomic.Int64 // of open
-	refused atomic.Int64 // when a reader was last sent to the leader for them, in Unix ns
+	count   atomic.Int64 // len(open)
+	refused atomic.Int64 // when a read was last redirected because of them, in Unix ns
 }
 
-// askAgain is how long a follower with undecided transactions sends readers to the leader
-// at once, before one of them looks again whether they are decided.
+// askAgain is how long a follower with undecided transactions redirects reads immediately, before
+// it lets one read check again whether they are decided.
 const askAgain = 10 * time.Millisecond
 
-// begin notes that the standing changes until end.
+// begin marks the start of a change, which lasts until end is called.
 func (st *standing) begin() {
 	if st.changes.Load()%2 == 0 {
 		st.changes.Add(1)
@@ -47,11 +49,11 @@ func (st *standing) end() {
 	}
 }
 
-// note follows a write of a key of the shard's own, without its header; set is false where
-// it is deleted.
+// note tracks a write to a system key, which is given without its header. set is false for a
+// delete.
 func (rd *reads) note(kind mvcc.System, key, val []byte, set bool) {
 	switch kind {
-	case mvcc.SysMark, mvcc.SysArea: // whose keys differ in length
+	case mvcc.SysMark, mvcc.SysArea: // Their keys differ in length, so they cannot collide.
 		rd.standing.begin()
 		if set {
 			rd.standing.open[string(key)] = struct{}{}
@@ -64,7 +66,8 @@ func (rd *reads) note(kind mvcc.System, key, val []byte, set bool) {
 	}
 }
 
-// stand reads the standing from the state, as a replica begins or has received it.
+// stand loads the undecided transactions and minimum schema versions from the store. It runs when a
+// replica starts or has installed a Raft snapshot.
 func (rd *reads) stand() error {
 	rd.standing.begin()
 	defer rd.standing.end()
@@ -81,8 +84,8 @@ func (rd *reads) stand() error {
 	return nil
 }
 
-// follows tells whether a follower may serve a read: one of the newest, outside of
-// transactions.
+// follows reports whether this replica may serve a read as a follower. Only reads of the newest
+// state outside a transaction qualify.
 func (rd *reads) follows(req *wire.ExecuteRequest, ts uint64) bool {
 	s := rd.s
 	if ts != 0 || req.Txn.ID != (plan.TxnID{}) ||
@@ -94,8 +97,8 @@ func (rd *reads) follows(req *wire.ExecuteRequest, ts uint64) bool {
 	return !s.lead.ready && !s.lead.ended && s.lead.leader != "" && s.lead.leader != s.opts.Node
 }
 
-// followed returns the newest view at a follower. An error that names the leader says
-// that it has to be asked.
+// followed returns a view of the newest state on a follower. If the error names the leader, the
+// client must retry there.
 func (rd *reads) followed(ctx context.Context, req *wire.ExecuteRequest, table plan.Table) (*mvcc.View, error) {
 	s := rd.s
 	if err := s.group.Follow(ctx); err != nil {

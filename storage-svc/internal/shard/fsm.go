@@ -15,23 +15,24 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// fsm applies a shard's entries. It is called by one goroutine of the Raft
-// group, except Persisted.
+// fsm is the Raft state machine of a shard. One goroutine of the Raft group calls all its methods
+// except Persisted.
 type fsm struct {
 	s       *Shard
-	applied state.Applied // what the state holds
-	split   *splitting    // nil: the shard is not being split
+	applied state.Applied // the position of the stored state
+	split   *splitting    // nil unless the shard is being split
 	parts   parts
-	// caughtUp: the store has just got keys from the log, and raft has not asked yet where it stands.
+	// caughtUp is true if catchUp has just replayed keys from the log and Raft has not yet called
+	// Persisted.
 	caughtUp atomic.Bool
-	// outcome of each entry of a batch, for complete.
+	// done collects the outcome of each entry of a batch, for proposer.complete.
 	done []completion
 	key  []byte
 	resp []any
 }
 
-// parts are those of an entry whose last one has not come. Meanwhile the applied
-// position stays before the first, so that a restart reads them again.
+// parts collects the parts of a large entry until the last one arrives. Until then, the applied
+// position stays before the first part, so that a restart reads them all again.
 type parts struct {
 	run    state.Run
 	number uint64
@@ -40,8 +41,8 @@ type parts struct {
 	ops    []byte
 }
 
-// add takes a part; whole tells that it was the last one. A part that is not the
-// next begins nothing: its entry is never applied.
+// add appends a part. whole is true if it was the last one. A part that is out of order discards
+// the entry, which is then never applied.
 func (p *parts) add(h entry.Header, ops []byte, index uint64) (ok, whole bool) {
 	if h.Part == 0 {
 		*p = parts{run: h.Run, number: h.Number, first: index}
@@ -57,26 +58,25 @@ func (p *parts) add(h entry.Header, ops []byte, index uint64) (ok, whole bool) {
 
 func (p *parts) pending() bool { return p.next > 0 }
 
-// wasApplied is the FSM's answer for an entry that it applied.
+// wasApplied is the state machine's response for an entry that it has applied.
 const wasApplied = applied(true)
 
 type applied bool
 
-// completion says that an entry was applied, or dropped.
+// completion records whether an entry was applied or dropped.
 type completion struct {
 	run    state.Run
 	number uint64
 	ok     bool
 }
 
-// ApplyBatch writes the entries' keys, and how far that brings the shard, in one
-// batch.
+// ApplyBatch writes the keys of the entries and the new applied position in one batch.
 func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	if cap(f.resp) < len(entries) {
 		f.resp = make([]any, len(entries))
 	}
 	clear(f.resp[:len(entries)])
-	if !f.s.db.Use() { // raft has not stopped in time; the next start applies them
+	if !f.s.db.Use() { // Raft did not stop in time. The next start applies the entries.
 		return f.resp[:len(entries)]
 	}
 	defer f.s.db.Done()
@@ -114,7 +114,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	return f.resp[:len(entries)]
 }
 
-// write writes b, and how far that brings the shard.
+// write adds the applied position to b and writes it to the store.
 func (f *fsm) write(b *pebble.Batch) error {
 	if f.split != nil {
 		if err := f.split.follow(b); err != nil {
@@ -133,7 +133,8 @@ func (f *fsm) write(b *pebble.Batch) error {
 	return nil
 }
 
-// move makes versions of a part of an area. It is the first operation of its entry.
+// move converts a part of a spill area into row versions. It is always the first operation of its
+// entry.
 func (f *fsm) move(b *pebble.Batch, lower, val []byte) error {
 	a, upper, err := entry.DecodeMove(f.s.id, lower, val)
 	if err != nil {
@@ -145,7 +146,8 @@ func (f *fsm) move(b *pebble.Batch, lower, val []byte) error {
 	return a.Move(f.s.db, b, lower, upper)
 }
 
-// flush writes what b has, which is of entries before, so that it can be read.
+// flush writes b, which holds the writes of earlier entries, so that they can be read from the
+// store.
 func (f *fsm) flush(b *pebble.Batch) error {
 	if b.Empty() && !f.s.behind.Open() {
 		return nil
@@ -157,8 +159,8 @@ func (f *fsm) flush(b *pebble.Batch) error {
 	return nil
 }
 
-// apply adds an entry's writes to b; ok is false for one that is dropped. A part
-// waits for the last one of its entry.
+// apply adds an entry's writes to b. ok is false if the entry is dropped. The parts of a large
+// entry are buffered until the last one arrives.
 func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 	if f.s.behind.Crowded() {
 		if err := f.flush(b); err != nil {
@@ -170,8 +172,8 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 		return false, err
 	}
 	if f.applied.Epoch == 0 {
-		// The shard is new: its first entry says at which epoch it was made, the
-		// same to every replica.
+		// The shard is new. Its first entry sets the placement epoch, so that all replicas agree on
+		// it.
 		f.applied.Epoch = h.Epoch
 	}
 	if !h.Follows(f.applied, e.Term) {
@@ -206,7 +208,8 @@ func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
 	return true, nil
 }
 
-// op adds an op to b, or leaves it to the buffer. Its entry begins at the index first.
+// op adds one operation to b or to the write-behind buffer. first is the log index at which its
+// entry begins.
 func (f *fsm) op(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, val []byte) error {
 	if kind == entry.OpOutcome {
 		kind = entry.OpSet
@@ -241,19 +244,21 @@ func (f *fsm) op(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, 
 	return nil
 }
 
-// Committed implements raftgroup.Committer: writes that ask for no more are answered
-// now. That concerns the first entry in flight: all before it is applied, so that
-// nothing can keep it from being applied too.
+// Committed implements raftgroup.Committer. It responds to writes that only need to be durable.
+// This is limited to the first entry in flight, which is certain to be applied because all its
+// predecessors are.
 func (f *fsm) Committed(entries []*raft.Log) {
 	if f.s.proposer.committedFirst(entries) {
-		runtime.Gosched() // who was answered goes on first
+		runtime.Gosched() // Let the goroutines that were just woken run first.
 	}
 }
 
-// Persisted writes what is behind, flushes the state and returns how far it is durable.
+// Persisted flushes the write-behind buffer and the store, and returns the position up to which the
+// state is durable.
 func (f *fsm) Persisted(ctx context.Context) (index, term uint64, err error) {
 	if f.caughtUp.Swap(false) {
-		// At the start raft cuts no log by the answer, and a flush would wait where the disk is full.
+		// At startup Raft does not truncate the log based on the result, and a flush would block if
+		// the disk is full.
 		return f.applied.Index, f.applied.Term, nil
 	}
 	if !f.s.db.Use() {

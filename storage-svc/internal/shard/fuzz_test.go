@@ -11,8 +11,7 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// An entry of any bytes is taken apart or refused, and what is taken apart was
-// written so.
+// Arbitrary bytes are either rejected or decoded into an entry that can be encoded again.
 func FuzzEntry(f *testing.F) {
 	e := entry.Header{Run: state.Run{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 99}.Append(nil)
 	f.Add(entry.AppendDelete(entry.AppendSet(e, []byte("key"), []byte("value")), []byte("gone")))
@@ -79,7 +78,8 @@ func FuzzMark(f *testing.F) {
 	})
 }
 
-// A move of any bytes is refused, or lies within the area that it names.
+// Arbitrary bytes are either rejected or decoded into a move that stays within the area that it
+// names.
 func FuzzMove(f *testing.F) {
 	area := mvcc.Area{Shard: 1, Number: 2}
 	lower, upper := area.Bounds()
@@ -123,7 +123,7 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// An entry follows exactly what its evaluation rested on.
+// An entry is applied only directly after the state that it was evaluated against.
 func TestEntriesFollow(t *testing.T) {
 	at := state.Applied{Run: state.Run{Term: 5, ID: 2}, Number: 3, Epoch: 1}
 	for name, c := range map[string]struct {
@@ -147,7 +147,7 @@ func TestEntriesFollow(t *testing.T) {
 	}
 }
 
-// An outcome of any bytes is read or refused, and what is read was written so.
+// Arbitrary bytes are either rejected or decoded into an outcome that survives a round trip.
 func FuzzOutcome(f *testing.F) {
 	rows := value.NewBatch([]value.Type{value.Of(value.Int8)}, 1)
 	rows.AppendRow([]value.Value{value.NewInt(value.Int8, 7)})

@@ -18,8 +18,8 @@ var (
 	_ raftgroup.Verifier = (*fsm)(nil)
 )
 
-// Stream copies the shard's state for a replica that the log does not reach any
-// more. Raft waits for it in a goroutine of that replica's own.
+// Stream creates a snapshot of the shard for a replica that can no longer catch up from the log.
+// Raft calls it in a separate goroutine for that replica.
 func (f *fsm) Stream(ctx context.Context, after uint64) (raftgroup.State, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -37,8 +37,8 @@ func (f *fsm) Stream(ctx context.Context, after uint64) (raftgroup.State, error)
 	return raftgroup.State{Index: x.Applied.Index, Term: x.Applied.Term, Size: x.Size, Data: x}, nil
 }
 
-// Verify reads a received state to its end. What raft counts may be ahead of what
-// a shard applies, never behind.
+// Verify reads and checks a received snapshot. Raft's index and term may be ahead of the shard's
+// applied position, but never behind it.
 func (f *fsm) Verify(r io.Reader, size int64, index, term uint64) error {
 	a, err := state.Verify(r, f.s.id, size)
 	if err != nil {
@@ -50,10 +50,11 @@ func (f *fsm) Verify(r io.Reader, size int64, index, term uint64) error {
 	return nil
 }
 
-// Restore replaces the shard's state by that of another replica, and, if the shard is
-// being split or was, makes the new ones of it. After a crash raft calls it again.
+// Restore replaces the shard's state with a snapshot. If the shard is being split or was split, it
+// also derives the new shards from the snapshot. After a crash, Raft calls it again.
 func (f *fsm) Restore(r io.Reader) error {
-	// No key may follow the copy into the store, and none be lost if that is refused.
+	// Flush first, so that no buffered key is written over the snapshot later, and none is lost if
+	// the snapshot is rejected.
 	if err := f.s.writeBehind(f.s.ctx); err != nil {
 		return err
 	}
@@ -64,7 +65,7 @@ func (f *fsm) Restore(r io.Reader) error {
 	}
 	if err := f.restored(a); err != nil {
 		if f.s.ctx.Err() == nil {
-			f.s.fatal(err) // there is no way back to the state before
+			f.s.fatal(err) // The previous state cannot be restored.
 		}
 		return err
 	}
@@ -72,11 +73,11 @@ func (f *fsm) Restore(r io.Reader) error {
 	return nil
 }
 
-// restored follows a state that was received.
+// restored resets the state machine after a snapshot was installed.
 func (f *fsm) restored(a state.Applied) (err error) {
 	b := f.s.db.NewBatch()
 	defer b.Close()
-	// What the new shards have is of the state before.
+	// The data of the new shards was derived from the previous state.
 	if err := errors.Join(f.split.drop(b), f.s.db.Apply(b, pebble.NoSync)); err != nil {
 		return err
 	}
@@ -87,9 +88,9 @@ func (f *fsm) restored(a state.Applied) (err error) {
 	return f.s.reads.stand()
 }
 
-// installed begins anew after a state was received. A leader receives none; what
-// a former leader had in memory was of its term, and has gone with it. A new
-// term reads marks, floors and horizon from the state.
+// installed resets the in-memory state after a snapshot was installed. A leader never receives a
+// snapshot, and a former leader's in-memory state ended with its term. The next term reloads the
+// prepare records, minimum schema versions and horizon from the store.
 func (ld *lead) installed(a state.Applied) {
 	s := ld.s
 	s.proposer.reached(a)

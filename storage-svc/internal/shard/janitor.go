@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// janitor looks after what others forgot: transactions whose gateway is gone, and
-// intents whose outcome nobody told.
+// janitor periodically cleans up transactions whose gateway is gone, and intents whose outcome was
+// never delivered.
 func (s *Shard) janitor(ctx context.Context) {
 	every := min(500*time.Millisecond, max(5*time.Millisecond, s.cfg.RecoverAfter/4))
 	for {
@@ -26,8 +26,8 @@ func (s *Shard) janitor(ctx context.Context) {
 	}
 }
 
-// expireOutcomes removes outcomes that are old. It is not the janitor's work, since it asks
-// other shards, which may not answer.
+// expireOutcomes periodically removes old outcomes. It runs separately from the janitor, because it
+// contacts other shards, which may not respond.
 func (s *Shard) expireOutcomes(ctx context.Context) {
 	for {
 		select {
@@ -41,8 +41,8 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 	}
 }
 
-// tidy drops transactions that nobody renewed, goes after prepared ones, and
-// returns the decisions that recovery asks for.
+// tidy drops transactions that were not renewed, inquires about old prepared ones, and returns the
+// abort decisions that recovery requires.
 func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +56,7 @@ func (s *Shard) tidy(t time.Time) []*plan.Decide {
 	return s.records.tidy(t)
 }
 
-// expireClaims lets time pass for the keeper.
+// expireClaims advances the lease timers of the lock manager.
 func (s *Shard) expireClaims(passed time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,34 +16,34 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// keeper has the locks on tables and the advisory locks of the cluster, for one run of the first
-// shard's leader. What is granted is in the log; who waits asks the next leader again. All of it is
-// guarded by Shard.mu.
+// keeper manages the cluster's table locks and advisory locks, during one leader epoch of the first
+// shard. Granted locks are written to the log. Waiting requests are not, so their clients resend
+// them to the next leader. Guarded by Shard.mu.
 type keeper struct {
 	s      *Shard
 	claims map[uint64]*claim
 	lines  map[lock.Key]*line
-	// announced has the claims of LOCK TABLE by a number that is new each time that one comes: a
-	// gateway may have ceased to heed it in between.
+	// announced holds the LOCK TABLE requests by announcement number. A request gets a new number
+	// each time it is added, because a gateway may have stopped honoring it in between.
 	announced map[uint64]*claim
-	news      chan struct{} // closed, and replaced, when these change
-	entry     uint64        // the last one that it wrote to
+	news      chan struct{} // closed and replaced when announced changes
+	entry     uint64        // the last log entry that the lock manager wrote to
 }
 
-// line is who has a key, and who wants it, in order.
+// line holds the holders of one lock key and the requests that wait for it, in order.
 type line struct{ holders, queue []*claim }
 
 type claim struct {
 	lock.Claim
 	unheard time.Duration
-	number  uint64          // in announced
-	heeds   map[uint64]bool // of a gateway: such numbers
+	number  uint64          // its key in announced
+	heeds   map[uint64]bool // for a gateway's lease, the announcements that it has acknowledged
 
 	try     bool
 	txn     plan.TxnID
 	born    int64
-	waiter  *claimWait    // as the detector knows it
-	decided chan struct{} // closed when it waits no more
+	waiter  *claimWait    // its wait in the deadlock detector
+	decided chan struct{} // closed when the request stops waiting
 	refusal error
 }
 
@@ -58,7 +58,7 @@ func newKeeper(s *Shard, stored []lock.Claim) *keeper {
 	return k
 }
 
-// close sends away all who wait.
+// close wakes all waiting requests.
 func (k *keeper) close() {
 	for _, l := range k.lines {
 		for _, c := range l.queue {
@@ -68,7 +68,7 @@ func (k *keeper) close() {
 	close(k.news)
 }
 
-// add makes a claim known, which has to get a place in its line.
+// add registers a lock request. The caller must add it to the holders or the queue of its key.
 func (k *keeper) add(of lock.Claim) (*claim, *line) {
 	c := &claim{Claim: of, decided: make(chan struct{})}
 	k.claims[c.ID] = c
@@ -98,14 +98,14 @@ func (k *keeper) grant(l *line, c *claim) {
 	k.store(c, wire.PackClaims([]lock.Claim{c.Claim}))
 }
 
-// store adds a claim to the log; nil removes it.
+// store writes a granted lock to the log. A nil val deletes it.
 func (k *keeper) store(c *claim, val []byte) {
 	if c.Volatile {
 		return
 	}
 	s := k.s
 	ent, err := s.proposer.open()
-	if err != nil { // too much waits, but these few bytes cannot be refused
+	if err != nil { // The queue is full, but this small write must not fail.
 		ent = s.proposer.apart(func(dst []byte) []byte { return dst })
 	}
 	s.proposer.setQuiet(ent, binary.BigEndian.AppendUint64(mvcc.AppendSystem(nil, s.id, mvcc.SysLock), c.ID), val)
@@ -118,7 +118,7 @@ func (k *keeper) decide(c *claim) {
 	close(c.decided)
 }
 
-// enqueue finds or makes the claim of an Acquire or a Try.
+// enqueue finds or creates the lock request for an Acquire or a Try.
 func (k *keeper) enqueue(op *plan.Locking) (*claim, error) {
 	if c := k.claims[op.Claims[0].ID]; c != nil {
 		c.unheard = 0
@@ -137,7 +137,8 @@ func (k *keeper) enqueue(op *plan.Locking) (*claim, error) {
 	return c, nil
 }
 
-// impose grants a claim before all who wait; nil if it conflicts with a holder.
+// impose grants a lock ahead of all waiting requests. It returns nil if the lock conflicts with a
+// holder.
 func (k *keeper) impose(of lock.Claim) *claim {
 	if c := k.claims[of.ID]; c != nil {
 		c.unheard = 0
@@ -152,7 +153,7 @@ func (k *keeper) impose(of lock.Claim) *claim {
 	return c
 }
 
-// remove ends a claim, whether it is granted or not.
+// remove releases a granted lock or cancels a waiting request.
 func (k *keeper) remove(c *claim) {
 	l := k.lines[c.Key]
 	l.without(c)
@@ -180,7 +181,8 @@ func (k *keeper) forget(c *claim) {
 	}
 }
 
-// handOn grants what can be granted of a key, and tells the detector whom the others wait for.
+// handOn grants every waiting request for a key that can be granted, and reports the remaining
+// waits to the deadlock detector.
 func (k *keeper) handOn(key lock.Key) {
 	l := k.lines[key]
 	queue := l.queue
@@ -202,9 +204,10 @@ func (k *keeper) handOn(key lock.Key) {
 	}
 }
 
-// obstacles returns whom a claim at the end of the queue waits for: holders, or else one before it.
-// As in PostgreSQL it goes before the first one who waits for its own session; one that only tries,
-// if that has the same mode already.
+// obstacles returns what a request at the end of the queue waits for: the conflicting holders or,
+// if there are none, an earlier request. As in PostgreSQL, the request goes ahead of the first
+// waiter that is blocked by its own session. A Try does so only if the session already holds the
+// same mode.
 func (l *line) obstacles(c *claim) (on []locktable.Target) {
 	var own []*claim
 	for _, h := range l.holders {
@@ -225,14 +228,14 @@ func (l *line) obstacles(c *claim) (on []locktable.Target) {
 	return on
 }
 
-// heeded tells whether every gateway has told of the statements that conflict with a claim, and
-// lets no more of them begin.
+// heeded reports whether every gateway has acknowledged a request. By doing so, a gateway confirms
+// that it has registered its conflicting statements and will not start new ones on its own.
 func (k *keeper) heeded(c *claim) bool {
 	all := k.lines[gateways]
 	return !c.Announced() || all == nil || !slices.ContainsFunc(all.holders, func(g *claim) bool { return !g.heeds[c.number] })
 }
 
-// heard looks at the claims that may have waited for a gateway.
+// heard re-evaluates the requests that may have been waiting for a gateway's acknowledgement.
 func (k *keeper) heard() {
 	keys := map[lock.Key]bool{}
 	for _, c := range k.announced {
@@ -245,16 +248,17 @@ func (k *keeper) heard() {
 	}
 }
 
-// polite is the age of a claim that waits for no holder, only for its turn. It is the youngest of a
-// cycle, which ends without harm when it goes first.
+// polite is the start time given to a request that waits only for earlier requests, not for a
+// holder. It makes that request the youngest of any cycle, which is then resolved harmlessly by
+// moving the request to the front of the queue.
 const polite = math.MaxInt64
 
-// waits tells the detector whom a claim waits for.
+// waits reports what a request waits for to the deadlock detector.
 func (k *keeper) waits(c *claim, on []locktable.Target) {
 	born := c.born
 	if len(on) > 0 && !on[0].Holds {
 		born = polite
-		if !k.heeded(c) { // there may be holders that are not known yet
+		if !k.heeded(c) { // Some holders may not be registered yet.
 			on = nil
 		}
 	}
@@ -290,7 +294,7 @@ func (w *claimWait) Abort() {
 	}
 }
 
-// refuse ends a wait that is part of a cycle, unless it is over.
+// refuse resolves a wait that is part of a cycle, unless the wait has already ended.
 func (k *keeper) refuse(w *claimWait) {
 	c := w.claim
 	if c.waiter != w {
@@ -308,8 +312,9 @@ func (k *keeper) refuse(w *claimWait) {
 	k.handOn(c.Key)
 }
 
-// expire ends the claims that nobody renews. It counts calls, not time: after a pause of this
-// process others need a moment.
+// expire removes the locks and requests whose leases were not renewed. It adds up the intervals
+// passed by the caller instead of reading the clock, so that clients have time to renew after this
+// process was paused.
 func (k *keeper) expire(passed time.Duration) {
 	for _, c := range k.claims {
 		if c.unheard += passed; c.unheard > lock.Lease && !k.cutOff(c) {
@@ -318,8 +323,8 @@ func (k *keeper) expire(passed time.Duration) {
 	}
 }
 
-// cutOff tells whether a claim that is not renewed is that of a gateway which lives. It goes on
-// serving, so LOCK TABLE has to wait for it.
+// cutOff reports whether an expired lease belongs to a gateway that is still alive. Such a gateway
+// keeps serving statements, so LOCK TABLE must wait for it.
 func (k *keeper) cutOff(c *claim) bool {
 	if o := &k.s.opts; c.Key == gateways && o.Lives != nil {
 		for _, n := range o.Catalog.Current().Nodes() {

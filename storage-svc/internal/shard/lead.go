@@ -11,20 +11,21 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// lead is who leads the shard, and, where this replica does, in which run. All that a leader has in
-// memory alone begins with a run (adopt) and ends with it (endRun). Guarded by Shard.mu.
+// lead tracks the shard's leader and, if that is this replica, the current leader epoch. All state
+// that exists only in the leader's memory is set up by adopt and discarded by endRun. Guarded by
+// Shard.mu.
 type lead struct {
 	s      *Shard
 	epoch  uint64
 	term   uint64
 	leader string
 	run    state.Run
-	ready  bool          // leading, and set up
-	ended  bool          // this replica led it when it was split
-	news   chan struct{} // closed, and replaced, when ready or leader changes
+	ready  bool          // This replica is the leader and has loaded its state.
+	ended  bool          // This replica was the leader when the shard was split.
+	news   chan struct{} // closed and replaced when ready or leader changes
 }
 
-// wait waits until what is known of the lead fits.
+// wait waits until fits returns true. It calls fits under Shard.mu after each leadership change.
 func (ld *lead) wait(ctx context.Context, fits func() bool) error {
 	s := ld.s
 	for {
@@ -46,13 +47,14 @@ func (ld *lead) wait(ctx context.Context, fits func() bool) error {
 	}
 }
 
-// changed tells those who wait for the lead. Caller holds Shard.mu.
+// changed wakes the goroutines that wait for a leadership change. Caller holds Shard.mu.
 func (ld *lead) changed() {
 	close(ld.news)
 	ld.news = make(chan struct{})
 }
 
-// errNotLeader tells a client whom to ask. Caller holds Shard.mu.
+// errNotLeader returns an error that redirects the client to the leader, if one is known. Caller
+// holds Shard.mu.
 func (ld *lead) errNotLeader() error {
 	s := ld.s
 	if ld.leader == "" || ld.leader == s.opts.Node {
@@ -63,7 +65,7 @@ func (ld *lead) errNotLeader() error {
 	return e
 }
 
-// leadership follows Raft's. It is called in order, by one goroutine.
+// leadership receives Raft's leadership changes. One goroutine calls it, in order.
 func (ld *lead) leadership(l raftgroup.Leadership) {
 	ld.s.mu.Lock()
 	defer ld.s.mu.Unlock()
@@ -80,7 +82,8 @@ func (ld *lead) leadership(l raftgroup.Leadership) {
 	}
 }
 
-// relead sets up leadership again, in the background. Caller holds Shard.mu.
+// relead starts a new leader epoch in the background, and retries if that fails. Caller holds
+// Shard.mu.
 func (ld *lead) relead() {
 	s := ld.s
 	term := ld.term
@@ -100,14 +103,13 @@ func (ld *lead) relead() {
 	})
 }
 
-// lead begins a run: with an entry of its own, so that every replica learns that
-// nothing of the runs before can come any more. When it is applied, so is every
-// entry of the term before it, and what the former run proposed is applied or
-// dropped; timestamps start at a fresh one.
+// lead starts a leader epoch. It proposes an empty entry, from which every replica learns that no
+// entry of an earlier epoch may follow. Once that entry is applied, every earlier proposal has been
+// either applied or dropped. The leader then loads its state and continues from a fresh timestamp.
 func (ld *lead) lead(term uint64) error {
 	s := ld.s
 	if leading, now := s.group.Leadership(); !leading || now != term {
-		return nil // another call will come, or has
+		return nil // Another call handles the newer term.
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
 	defer cancel()
@@ -127,7 +129,7 @@ func (ld *lead) lead(term uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if ld.ready || ld.term != term || ld.run != run || s.ctx.Err() != nil {
-		return nil // another call was faster, and what was loaded may be old
+		return nil // Another call was faster, so the loaded state may be stale.
 	}
 	s.stamps.learn(ts)
 	s.stamps.use(ts)
@@ -145,9 +147,8 @@ func (ld *lead) lead(term uint64) error {
 	return nil
 }
 
-// begins puts the first entry of a new run into the log, behind those of the runs
-// before, and waits until it is applied. It returns no run if another call was
-// faster.
+// begins appends the first entry of a new leader epoch to the log, after those of earlier epochs,
+// and waits until it is applied. It returns the zero Run if another call was faster.
 func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
 	s := ld.s
 	s.proposer.proposing.Lock()
@@ -175,8 +176,8 @@ func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
 	return run, err
 }
 
-// endRun gives up what is pending. Locks and overlays rest on that, so they go
-// too. Caller holds Shard.mu.
+// endRun ends the leader epoch and discards the pending writes. Locks and write buffers may depend
+// on those writes, so they are discarded too. Caller holds Shard.mu.
 func (ld *lead) endRun() {
 	s := ld.s
 	lost := ld.errNotLeader()
@@ -191,8 +192,8 @@ func (ld *lead) endRun() {
 	s.records.book.fail()
 }
 
-// restart ends a run whose entry has failed, and begins the next if this replica served. Caller holds
-// Shard.mu.
+// restart ends a leader epoch in which a proposal has failed, and starts the next one if this
+// replica was serving. Caller holds Shard.mu.
 func (ld *lead) restart() {
 	ld.endRun()
 	if ld.ready {
@@ -201,14 +202,16 @@ func (ld *lead) restart() {
 	}
 }
 
-// reached takes the epoch of the state, once that has one. Caller holds Shard.mu.
+// reached copies the placement epoch from the applied position, if that has one. Caller holds
+// Shard.mu.
 func (ld *lead) reached(a state.Applied) {
 	if a.Epoch != 0 {
 		ld.epoch = a.Epoch
 	}
 }
 
-// check refuses a request that this replica cannot evaluate. Caller holds Shard.mu.
+// check rejects a request if this replica is not a ready leader or the request has another
+// placement epoch. Caller holds Shard.mu.
 func (ld *lead) check(req *wire.ExecuteRequest) error {
 	if req.Epoch < ld.epoch || ld.ready && req.Epoch > ld.epoch {
 		return dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", ld.s.id, ld.epoch, req.Epoch)
@@ -219,16 +222,16 @@ func (ld *lead) check(req *wire.ExecuteRequest) error {
 	return nil
 }
 
-// running returns the run that goes on, to be compared after an evaluation.
+// running returns the current leader epoch, to be passed to confirm after an evaluation.
 func (ld *lead) running() state.Run {
 	ld.s.mu.Lock()
 	defer ld.s.mu.Unlock()
 	return ld.run
 }
 
-// confirm asks a quorum whether what was judged in a run holds: whether this replica
-// led then, and so knew the newest state. It may have lost the lead and won it back
-// since; then it says that it does not know.
+// confirm verifies with a quorum that this replica was the leader, and therefore had the newest
+// state, when it evaluated something in the given leader epoch. It also fails if the replica has
+// lost and regained leadership since then.
 func (ld *lead) confirm(ctx context.Context, run state.Run) error {
 	s := ld.s
 	if err := s.group.Confirm(ctx); err != nil {
@@ -242,7 +245,7 @@ func (ld *lead) confirm(ctx context.Context, run state.Run) error {
 	return nil
 }
 
-// internal is a request of the shard's own.
+// internal returns an empty request for the shard's own operations.
 func (ld *lead) internal() *wire.ExecuteRequest {
 	s := ld.s
 	s.mu.Lock()

@@ -9,20 +9,22 @@ import (
 	"nodedb.internal/services/base/tso"
 )
 
-// leaderClock is the time that stateful engines see, by which keys expire. A leader sets it as it begins, and from there it follows the
-// monotonic clock: it never goes back within a run. It is safe for concurrent use.
+// leaderClock is the time that stateful engines see, and by which keys expire. The leader sets it
+// at the start of a leader epoch. It then follows the monotonic clock, so it never goes back within
+// an epoch. It is safe for concurrent use.
 //
-// Keys must not expire early, so it goes only as far as both the time of day and the oracle say. The oracle
-// alone would not do: it is seconds ahead after its restart.
+// Keys must not expire early, so the clock is set to the earlier of the wall clock and the oracle's
+// time. The oracle alone is not enough, because it is several seconds ahead after a restart.
 type leaderClock struct {
-	base atomic.Int64 // its reading at processStart, in ns since 1970
-	// ahead is how far the time of day was ahead of it when it was set.
+	base atomic.Int64 // the clock's value at processStart, in ns since 1970
+	// ahead is how far the wall clock was ahead of this clock when it was set.
 	ahead atomic.Int64
 }
 
 var processStart = time.Now()
 
-// clockSlack is how much older than the time of day a timestamp may be without counting as another opinion.
+// clockSlack is how far the oracle's time may lag behind the wall clock before the difference
+// counts.
 const clockSlack = time.Second
 
 // now returns milliseconds since 1970.
@@ -30,10 +32,11 @@ func (c *leaderClock) now() int64 {
 	return (c.base.Load() + int64(time.Since(processStart))) / int64(time.Millisecond)
 }
 
-// baseOfDay returns the base by which it would show the time of day.
+// baseOfDay returns the base with which the clock would equal the wall clock.
 func baseOfDay() int64 { return clock.Now().UnixNano() - int64(time.Since(processStart)) }
 
-// set sets it by a timestamp that was asked for at a time of day; unless anew, only forward.
+// set sets the clock from a fresh timestamp and the wall clock time at which that was requested.
+// Unless anew is true, the clock only moves forward.
 func (c *leaderClock) set(asked time.Time, fresh uint64, anew bool) {
 	day := baseOfDay()
 	base := day
@@ -47,7 +50,8 @@ func (c *leaderClock) set(asked time.Time, fresh uint64, anew bool) {
 	c.ahead.Store(day - base)
 }
 
-// check sets it again where the time of day has jumped ahead: the monotonic clock stands while a machine sleeps.
+// check sets the clock again if the wall clock has jumped ahead. This happens because the monotonic
+// clock stops while a machine sleeps.
 func (c *leaderClock) check(ctx context.Context, s *Shard) error {
 	if base := c.base.Load(); base == 0 || baseOfDay()-base-c.ahead.Load() < int64(clockSlack) {
 		return nil

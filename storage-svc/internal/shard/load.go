@@ -13,19 +13,20 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// loaded is what a new leader reads from the state.
+// loaded is the state that a new leader reads from the store.
 type loaded struct {
 	prepared map[plan.TxnID]*prepared
 	floors   map[catalog.ID]uint32
 	horizon  uint64
 	stamp    uint64 // the last write stamp
 	areas    map[uint32]*area
-	open     []uint32 // areas without their overlay
+	open     []uint32 // open spill areas, whose write buffers are lost
 	outcomes map[[16]byte]lastOutcome
 	claims   []lock.Claim
 }
 
-// load reads marks, floors, horizon and the last outcomes of sessions.
+// load reads the spill areas, prepare records, minimum schema versions, horizon, granted table
+// locks and the last outcome of each idempotency session.
 func (ld *lead) load() (*loaded, error) {
 	s := ld.s
 	l := &loaded{
@@ -114,8 +115,8 @@ func (ld *lead) load() (*loaded, error) {
 	return l, err
 }
 
-// eachSystem calls f for every key of a kind, header stripped. The slices are
-// f's to keep.
+// eachSystem calls f for every system key of a kind, without the key's header. f may keep the
+// slices.
 func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) error {
 	lower := mvcc.AppendSystem(nil, s.id, kind)
 	it, err := s.db.NewIter(&pebble.IterOptions{
@@ -131,7 +132,7 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 			return err
 		}
 		k := it.Key()
-		k = append([]byte(nil), k[:len(k)-1]...) // the bare key's last byte
+		k = append([]byte(nil), k[:len(k)-1]...) // Strip the suffix length.
 		if err := f(mvcc.UserKey(k), append([]byte(nil), val...)); err != nil {
 			return err
 		}
@@ -139,7 +140,7 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 	return it.Error()
 }
 
-// adopt takes over what was loaded. Caller holds Shard.mu.
+// adopt installs the loaded state in the components. Caller holds Shard.mu.
 func (ld *lead) adopt(l *loaded) {
 	s := ld.s
 	s.floors.of, s.cleaner.horizon, s.outcomes.last = l.floors, l.horizon, l.outcomes
@@ -151,7 +152,7 @@ func (ld *lead) adopt(l *loaded) {
 	s.areas.adopt(l)
 }
 
-// loadClaims reads the keeper's claims that were granted.
+// loadClaims reads the locks that the lock manager has granted.
 func (ld *lead) loadClaims() (all []lock.Claim, err error) {
 	err = ld.s.eachSystem(mvcc.SysLock, func(key, val []byte) error {
 		claims, err := wire.UnpackClaims(val)

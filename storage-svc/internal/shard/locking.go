@@ -13,11 +13,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// claimsInRow is how many claims travel together.
+// claimsInRow is the number of locks that are packed into one row of a response.
 const claimsInRow = 1024
 
-// locking carries out plan.Locking. It answers when what the keeper has done so far is in the log,
-// and the lead is confirmed.
+// locking executes plan.Locking. It responds once all of the lock manager's changes so far are in
+// the log and leadership is confirmed.
 func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
 	run := s.lead.run
@@ -46,7 +46,8 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	return s.reply(), nil
 }
 
-// keep does what the keeper is asked for. Caller holds Shard.mu, which is let go during waits.
+// keep executes one request to the lock manager. Caller holds Shard.mu, which is released during
+// waits.
 func (k *keeper) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
 	if err := k.s.lead.check(req); err != nil {
 		return nil, err
@@ -125,8 +126,8 @@ func (k *keeper) watch(ctx context.Context, op *plan.Locking) (answer []lock.Cla
 
 func (k *keeper) leads() bool { return k.s.lead.ready && k.s.keeper == k }
 
-// await lets go of Shard.mu until an event, or for some time. Who waits for other sessions gives
-// its capacity back.
+// await releases Shard.mu until an event occurs or a timeout expires. A request that waits for
+// other sessions gives up its capacity slot first.
 func (k *keeper) await(ctx context.Context, event <-chan struct{}, most time.Duration, sessions bool) (err error) {
 	select {
 	case <-event:

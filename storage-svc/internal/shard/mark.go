@@ -9,16 +9,17 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
-// A mark is stored as
+// A prepare record (mark) is stored as
 //
 //	version(1) anchor(2) minCommit(8) {flags(1) uvarint(len) prefix [uvarint(len) value]}...
 //
-// with flag 1 for a write, without it a lock alone, flag 2 for a collection that
-// keeps versions, and the mode of the lock in the three bits above. A record is
+// Flag 1 marks a write, and is clear for a row that is only locked. Flag 2 marks a versioned
+// collection. The next three bits hold the lock mode. A commit record is stored as
 //
 //	version(1) commit(8) at(8) {participant(2)}...
 //
-// with commit 0 for aborted; at is the highest timestamp that the shard knew.
+// commit is 0 for an aborted transaction. at is the highest timestamp that the shard knew when it
+// wrote the record.
 const (
 	markVersion   = 1
 	recordVersion = 1

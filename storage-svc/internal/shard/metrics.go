@@ -6,16 +6,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics are what the shards of a process count.
+// Metrics holds the counters that all shards of a process share.
 type Metrics struct {
-	Waiting atomic.Int64  // for row locks
+	Waiting atomic.Int64  // requests that wait for row locks
 	Parked  atomic.Int64  // requests that wait for keys or messages
-	Full    atomic.Uint64 // how often too many writes were waiting
+	Full    atomic.Uint64 // writes rejected because the queue was full
 
 	entries, commands, runsEnded, lockWaits, recovered, collected, sent, installed prometheus.Counter
 }
 
-// Waiting returns how many requests wait for others, of all shards of the process.
+// Waiting returns the number of requests, in all shards of the process, that wait for locks, keys
+// or messages.
 func (s *Shard) Waiting() int64 { return s.metrics.Waiting.Load() + s.metrics.Parked.Load() }
 
 // NewMetrics registers the counters; reg may be nil.

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
-// move turns a committed area into versions, in the background. Caller holds Shard.mu.
+// move converts a committed area into row versions in the background. Caller holds Shard.mu.
 func (ea *earlyAreas) move(a *area) {
 	s := ea.s
 	if a.moving || a.entry != 0 {
@@ -20,7 +20,7 @@ func (ea *earlyAreas) move(a *area) {
 		err := ea.moveAll(a)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		a.moving = false // the janitor tries again
+		a.moving = false // After an error, the janitor retries.
 		if err != nil && s.ctx.Err() == nil {
 			s.log.Debug("cannot move what a large transaction wrote", "shard", s.id, "error", err)
 		}
@@ -49,8 +49,8 @@ func (ea *earlyAreas) moveAll(a *area) error {
 	}
 }
 
-// movePart proposes that a part of an area becomes versions. Where the area is not
-// ours any more, another leader sees to it.
+// movePart proposes the conversion of one part of an area. It fails if the area's leader epoch has
+// ended, in which case the next leader continues.
 func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
 	s := ea.s
 	s.mu.Lock()
@@ -74,8 +74,8 @@ func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool
 	return cmd, nil
 }
 
-// moving returns what is closed when a committed area that may have something of a
-// collection is gone; nil if there is none. Caller holds Shard.mu.
+// moving returns a channel that is closed when a committed area that may contain rows of a
+// collection is fully converted. It returns nil if there is no such area. Caller holds Shard.mu.
 func (ea *earlyAreas) moving(coll catalog.ID) <-chan struct{} {
 	for _, a := range ea.committed {
 		if a.colls[coll] || len(a.colls) == 0 {
@@ -85,8 +85,8 @@ func (ea *earlyAreas) moving(coll catalog.ID) <-chan struct{} {
 	return nil
 }
 
-// AwaitAreas waits until everything that was written out early by transactions which
-// have ended is a version, or gone.
+// AwaitAreas waits until the spilled writes of all finished transactions are converted into row
+// versions or removed.
 func (s *Shard) AwaitAreas(ctx context.Context) error { return s.areas.await(ctx) }
 
 func (ea *earlyAreas) await(ctx context.Context) error {

@@ -12,15 +12,15 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// openTxns are the transactions that have something at this shard and are not prepared: it begins
-// them, lets them wait for row locks, and commits or forgets them. Guarded by Shard.mu.
+// openTxns holds the transactions that have used this shard and are not prepared. It begins them,
+// makes them wait for row locks, and commits or drops them. Guarded by Shard.mu.
 type openTxns struct {
 	s    *Shard
 	byID map[plan.TxnID]*txn
-	left chan struct{} // closed when a transaction is open no more; nil: nobody waits for that
+	left chan struct{} // closed when a transaction leaves byID; nil if there is no waiter
 }
 
-// begin finds or makes the transaction of a request. Caller holds Shard.mu.
+// begin finds or creates the transaction of a request. Caller holds Shard.mu.
 func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error) {
 	s := ot.s
 	id := req.Txn.ID
@@ -43,11 +43,12 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	if !implicit && req.Txn.Statement > 1 {
 		return nil, errNotWhole()
 	}
-	// Only the anchor's shard can have a record, and to find none costs as much as a row.
+	// Only the primary shard can have a commit record. Other shards skip the lookup, which costs as
+	// much as reading a row.
 	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Anchor); !implicit && (d == nil || d.ID == s.id) {
 		if o, _, err := s.records.record(id, req.Txn.Anchor); err != nil {
 			return nil, err
-		} else if o != wire.NoOutcome { // a statement that comes after the end
+		} else if o != wire.NoOutcome { // The statement arrived after the transaction ended.
 			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
 		}
 	}
@@ -59,7 +60,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	return tx, nil
 }
 
-// drop forgets a transaction that is not prepared. Caller holds Shard.mu.
+// drop discards an unprepared transaction and releases its locks. Caller holds Shard.mu.
 func (ot *openTxns) drop(tx *txn) {
 	if ot.byID[tx.ID] == tx {
 		ot.leave(tx)
@@ -68,19 +69,19 @@ func (ot *openTxns) drop(tx *txn) {
 	ot.s.locks.Release(&tx.Owner)
 }
 
-// lose drops a transaction so that no statement of it goes on. Caller holds Shard.mu.
+// lose drops a transaction and makes its running statement fail. Caller holds Shard.mu.
 func (ot *openTxns) lose(tx *txn) {
 	tx.lost = true
 	ot.drop(tx)
 }
 
-// leave takes a transaction off the open ones. Caller holds Shard.mu.
+// leave removes a transaction from the set of open ones. Caller holds Shard.mu.
 func (ot *openTxns) leave(tx *txn) {
 	delete(ot.byID, tx.ID)
 	ot.drained()
 }
 
-// release forgets a transaction, or its statements from a number on.
+// release rolls back a whole transaction, or its statements from op.From on.
 func (ot *openTxns) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.ExecuteReply, error) {
 	for {
 		reply, busy, err := ot.tryRelease(req, op)
@@ -91,8 +92,8 @@ func (ot *openTxns) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.E
 	}
 }
 
-// tryRelease is release; busy is a transaction whose writes are on their way into
-// its area, so that it cannot go back now.
+// tryRelease makes one attempt at release. If the transaction has spilled writes in flight, it
+// cannot be rolled back yet and is returned as busy.
 func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (reply *wire.ExecuteReply, busy *txn, err error) {
 	s := ot.s
 	s.mu.Lock()
@@ -113,7 +114,7 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 	default:
 		e := eval{s: s}
 		if err := errors.Join(tx.takeBack(&e, op.From), e.close()); err != nil {
-			ot.lose(tx) // nobody knows what is left of it
+			ot.lose(tx) // Its state is unknown after a partial rollback.
 			return nil, nil, err
 		}
 	}
@@ -138,7 +139,8 @@ func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.Execu
 	return s.reply(), nil
 }
 
-// endRun loses all transactions, whose locks and areas have gone with the run. Caller holds Shard.mu.
+// endRun marks all transactions as lost, because their locks and areas ended with the leader epoch.
+// Caller holds Shard.mu.
 func (ot *openTxns) endRun() {
 	for _, tx := range ot.byID {
 		tx.lost = true
@@ -147,7 +149,7 @@ func (ot *openTxns) endRun() {
 	ot.drained()
 }
 
-// tidy drops the transactions that nobody has renewed. Caller holds Shard.mu.
+// tidy drops the transactions that were not renewed in time. Caller holds Shard.mu.
 func (ot *openTxns) tidy(t time.Time) {
 	for _, tx := range ot.byID {
 		if tx.busy == 0 && !tx.implicit && t.Sub(tx.renewed) > ot.s.cfg.RenewWithin {
@@ -156,7 +158,8 @@ func (ot *openTxns) tidy(t time.Time) {
 	}
 }
 
-// nextLeft returns what is closed when the next transaction is open no more. Caller holds Shard.mu.
+// nextLeft returns a channel that is closed when the next transaction stops being open. Caller
+// holds Shard.mu.
 func (ot *openTxns) nextLeft() <-chan struct{} {
 	if ot.left == nil {
 		ot.left = make(chan struct{})
@@ -164,7 +167,7 @@ func (ot *openTxns) nextLeft() <-chan struct{} {
 	return ot.left
 }
 
-// drained tells who waits for it that a transaction is open no more, or none is. Caller
+// drained wakes the goroutines that wait for one transaction, or for all of them, to end. Caller
 // holds Shard.mu.
 func (ot *openTxns) drained() {
 	if ot.left != nil {

@@ -17,24 +17,24 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// Oracle hands out fresh timestamps: above everything that was issued before the
+// Oracle is the timestamp oracle. Each timestamp is higher than all that were issued before the
 // call.
 type Oracle interface {
 	Fetch(ctx context.Context) (uint64, error)
 }
 
-// Peers asks other shards.
+// Peers sends requests to other shards.
 type Peers interface {
-	// Inquire asks the shard of the anchor. With wait it returns when the
-	// transaction is decided, or at the end of ctx.
+	// Inquire asks a transaction's primary shard for its outcome. If wait is true, it returns only
+	// when the transaction is decided or ctx ends.
 	Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error)
-	// Resolve tells the shard of the first mark an outcome.
+	// Resolve sends an outcome to the shard that holds its first prepare record.
 	Resolve(ctx context.Context, o plan.Outcome) error
 	// Send implements engine.Host.Send.
 	Send(ctx context.Context, vshard uint16, op func() plan.Op) error
 }
 
-// Catalog gives the descriptors.
+// Catalog provides the collection descriptors.
 type Catalog interface {
 	// Current returns the newest snapshot that is known here.
 	Current() *catalog.Snapshot
@@ -42,17 +42,17 @@ type Catalog interface {
 	Newer(ctx context.Context, version uint64) (*catalog.Snapshot, error)
 }
 
-// Options are what a shard needs of its process.
+// Options holds the dependencies that the process provides to a shard.
 type Options struct {
 	Node  string
-	Epoch uint64 // of the shard map, for a shard without state
-	// Voters are the first members of a shard without state; empty is this node
-	// alone. With Join the shard waits for a leader to add it.
+	Epoch uint64 // placement epoch, used if the shard has no state yet
+	// Voters are the initial members of a shard that has no state yet. If it is empty, this node is
+	// the only one. If Join is true, the replica instead waits for a leader to add it.
 	Voters []string
 	Join   bool
-	// Founded: the state came out of a split, and the log begins behind it.
+	// Founded is true if a split created the state, so that the log begins after it.
 	Founded bool
-	// Network reaches the other replicas; nil where there are none.
+	// Network connects to the other replicas. It is nil if there are none.
 	Network  *raftnet.Network
 	First    uint16 // its first vshard
 	Last     uint16 // its last vshard
@@ -63,37 +63,39 @@ type Options struct {
 	Catalog  Catalog
 	Tables   *engines.Tables
 	Detector *locktable.Detector
-	Runtimes []engines.Runtime // nil: the shard has its own, with a GiB of memory
-	Surveys  Turn              // nil: tables are surveyed by ANALYZE only
-	Memory   *exec.Pool        // that reads keep rows in; nil is unlimited
-	Space    func() error      // nil, or a DiskFull error while writes must be refused
+	Runtimes []engines.Runtime // If nil, the shard creates its own, with 1 GiB of memory.
+	Surveys  Turn              // If nil, only ANALYZE takes full samples of tables.
+	Memory   *exec.Pool        // memory for the rows that reads hold; nil is unlimited
+	Space    func() error      // returns a DiskFull error while writes must be rejected
 	Logger   *slog.Logger
 	Metrics  *Metrics
 	Fatal    func(error) // called when the process must end
-	// Behind is the memory for keys that are written behind; nil: the shard shares none.
+	// Behind is the process's memory budget for write-behind buffers. If it is nil, the shard does
+	// not share a budget.
 	Behind *writebehind.Budget
-	// Lives tells whether a node is not taken for gone. It must not wait; nil knows of none.
+	// Lives reports whether a node is not considered dead. It must not block. If it is nil, no node
+	// counts as alive.
 	Lives func(node string) bool
-	// Led is told of a lead that begins. It must not wait; nil is nobody.
+	// Led, unless nil, is called when this replica starts serving as the leader. It must not block.
 	Led    func(shard uint32, term uint64)
 	Config Config
 }
 
 // Config tunes a shard.
 type Config struct {
-	SnapshotBytes  int64         // size of the log at which it is cut
-	TrailingBytes  int64         // of it that stay for slow replicas; 0: raftgroup's default
-	RenewWithin    time.Duration // a transaction not renewed for this long loses its overlay and locks
-	RecoverAfter   time.Duration // a transaction asked about and not renewed for this long is aborted
-	RecordsFor     time.Duration // how long outcomes stay
-	FloorAfter     time.Duration // how long a schema change waits for transactions that are older
-	MaxTransaction int64         // bytes of one transaction in one shard
-	WriteOutAt     int64         // bytes of an overlay from which on it is written out
-	WorkMem        int64         // bytes that one read may keep
-	WriteBehind    bool          // keys of keyspaces reach the store late
+	SnapshotBytes  int64         // log size at which the log is truncated
+	TrailingBytes  int64         // log bytes kept for slow replicas; 0 uses raftgroup's default
+	RenewWithin    time.Duration // A transaction not renewed for this long loses its writes and locks.
+	RecoverAfter   time.Duration // A transaction inquired about and not renewed for this long is aborted.
+	RecordsFor     time.Duration // how long commit records and outcomes are kept
+	FloorAfter     time.Duration // how long a schema change waits for older transactions
+	MaxTransaction int64         // maximum bytes of one transaction in one shard
+	WriteOutAt     int64         // size in bytes above which a write buffer is spilled
+	WorkMem        int64         // bytes that one read may hold in memory
+	WriteBehind    bool          // Keyspace writes are buffered before they reach the store.
 }
 
-// DefaultConfig returns the defaults, which are the protocol's.
+// DefaultConfig returns the defaults, whose timeouts are those of the transaction protocol.
 func DefaultConfig() Config {
 	return Config{
 		SnapshotBytes:  64 << 20,

@@ -9,23 +9,23 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// orphanFor is how long the fate of a write is waited for whose leader changed
-// while it was being replicated. Who asks again elsewhere should not wait longer.
+// orphanFor is how long the shard waits to learn the outcome of a write that was being replicated
+// when the leader changed. It is short, so that the client can soon retry at the new leader.
 const orphanFor = time.Second
 
-// An orphan is an entry in flight whose run has ended. Raft may not know whether
-// it will be committed; the log does: entries of a run come in order, and none
-// comes after one of a later run, which every new leader begins at once. So it is
-// answered when its fate is known, not when its run ends: a write that a full disk has
-// refused would look like one whose outcome is unknown.
+// An orphan is an entry in flight whose leader epoch has ended. Raft may not know whether it will
+// be committed, but the log eventually shows it. Entries of an epoch are applied in order and never
+// after an entry of a later epoch, and every new leader begins its epoch immediately. An orphan's
+// commands therefore complete when its outcome is known, not when its epoch ends. Otherwise a write
+// that failed because of a full disk would be reported as having an unknown outcome.
 
-// orphanage keeps the orphans that are not answered yet. Guarded by Shard.mu.
+// orphanage holds the orphans whose commands are still waiting. Guarded by Shard.mu.
 type orphanage struct {
 	s       *Shard
 	entries []*proposal
 }
 
-// take makes orphans of entries in flight. Caller holds Shard.mu.
+// take turns entries in flight into orphans. Caller holds Shard.mu.
 func (o *orphanage) take(flying []*proposal) {
 	for _, e := range flying {
 		e.orphan = true
@@ -33,17 +33,17 @@ func (o *orphanage) take(flying []*proposal) {
 	}
 }
 
-// answer answers an orphan if raft knows how it ended, and sees to it that
-// it does not wait for ever otherwise. Caller holds Shard.mu.
+// answer completes an orphan if Raft's result determines its outcome. Otherwise it starts a timer
+// that limits the wait. Caller holds Shard.mu.
 func (o *orphanage) answer(e *proposal, resp any, err error) {
 	i := slices.Index(o.entries, e)
 	switch {
 	case i < 0:
-		return // the log was faster
+		return // An applied entry has already decided it.
 	case err == nil && resp == wasApplied:
 		e.fail(nil)
 	case err == nil:
-		e.fail(o.s.lead.errNotLeader()) // dropped
+		e.fail(o.s.lead.errNotLeader()) // The state machine dropped it.
 	case dberr.CodeOf(err).Safety() == dberr.Safe:
 		e.fail(err)
 	case o.s.closing.Err() != nil || len(e.cmds) == 0:
@@ -65,8 +65,7 @@ func (o *orphanage) expire(e *proposal) {
 	}
 }
 
-// settle answers those whose fate an applied entry decides. Caller holds
-// Shard.mu.
+// settle completes the orphans whose outcome follows from an applied entry. Caller holds Shard.mu.
 func (o *orphanage) settle(d completion) {
 	if len(o.entries) == 0 || !d.ok {
 		return
@@ -76,7 +75,7 @@ func (o *orphanage) settle(d completion) {
 		case e.run == d.run && e.number == d.number:
 			e.fail(nil)
 		case d.run.After(e.run):
-			e.fail(o.s.lead.errNotLeader()) // passed over: it will never be applied
+			e.fail(o.s.lead.errNotLeader()) // A later epoch has begun, so it will never be applied.
 		default:
 			return false
 		}
@@ -84,15 +83,15 @@ func (o *orphanage) settle(d completion) {
 	})
 }
 
-// settleInstalled answers orphans by a state that was received, which does not
-// tell of runs before its last one. Caller holds Shard.mu.
+// settleInstalled completes orphans after a Raft snapshot was installed. The snapshot shows only
+// which entries of its last leader epoch were applied. Caller holds Shard.mu.
 func (o *orphanage) settleInstalled(a state.Applied) {
 	o.entries = slices.DeleteFunc(o.entries, func(e *proposal) bool {
 		switch {
 		case e.run == a.Run && e.number <= a.Number:
 			e.fail(nil)
 		case a.Run.After(e.run):
-			e.fail(unknownFate(e.cause)) // applied before, or never
+			e.fail(unknownFate(e.cause)) // It was applied earlier or never will be.
 		default:
 			return false
 		}
@@ -100,7 +99,7 @@ func (o *orphanage) settleInstalled(a state.Applied) {
 	})
 }
 
-// drop gives up at the shard's end. Caller holds Shard.mu.
+// drop fails all orphans with an unknown outcome when the shard is closed. Caller holds Shard.mu.
 func (o *orphanage) drop() {
 	for _, e := range o.entries {
 		e.fail(unknownFate(e.cause))

@@ -13,35 +13,36 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/entry"
 )
 
-// The last outcome of a session's keyed statements is stored as
+// The outcome of the last statement of an idempotency session is stored as
 //
 //	form(1) uvarint(statement) uvarint(evaluation) uvarint(affected) [batch]
 //
-// with the two halves of the sequence, and the batch of RETURNING's rows, if it had
-// any. The form is that of a statement that was carried out, or says that nothing
-// up to the sequence is carried out any more.
+// statement and evaluation are the two halves of the key's sequence number, and batch holds the
+// RETURNING rows, if any. form says either that the statement was executed, or that nothing up to
+// this sequence number will be executed any more.
 const (
 	carriedOut    = 1
 	neverThatFar  = 2
-	statementBits = 32 // of the sequence, above the evaluation's
+	statementBits = 32 // The statement number is the upper half of the sequence number.
 )
 
-// lastOutcome is what the leader has in memory of it. A keyed evaluation is
-// carried out only if its sequence is above the last one's: docs/internals/decisions/021.
+// lastOutcome is the leader's in-memory summary of a stored outcome. A request with an idempotency
+// key is executed only if its sequence number is above that of the last outcome
+// (docs/internals/decisions/021).
 type lastOutcome struct {
 	sequence uint64
 	aborted  bool
-	entry    uint64 // of this run, that it came with
+	entry    uint64 // the entry of this leader epoch that wrote it
 	used     time.Time
 }
 
-// outcomes has how the last keyed statement of each session ended. Guarded by Shard.mu.
+// outcomes holds the last outcome of each idempotency session. Guarded by Shard.mu.
 type outcomes struct {
 	s    *Shard
 	last map[[16]byte]lastOutcome // by session
 }
 
-// saved is an outcome as it is stored.
+// saved is the stored form of an outcome.
 type saved struct {
 	sequence uint64
 	aborted  bool
@@ -92,8 +93,8 @@ func decodeOutcome(b []byte) (*saved, error) {
 	return o, nil
 }
 
-// admit refuses an evaluation whose statement was settled, here, before it came.
-// Caller holds Shard.mu, and goes on to remember under the same hold.
+// admit rejects a request whose idempotency key already has an outcome at this shard. Caller holds
+// Shard.mu, and must call remember before releasing it.
 func (oc *outcomes) admit(k wire.Idempotency) error {
 	if !k.Given() || oc.last[k.Session].sequence < k.Sequence {
 		return nil
@@ -105,8 +106,8 @@ func errSettled() error {
 	return dberr.New(dberr.TooOld, "the statement was given up, or carried out, before it came")
 }
 
-// remember adds the outcome of a keyed statement to the entry that carries it
-// out. Caller holds Shard.mu.
+// remember adds a statement's outcome to the entry that holds its writes, if the statement has an
+// idempotency key. Caller holds Shard.mu.
 func (oc *outcomes) remember(ent *proposal, k wire.Idempotency, reply *wire.ExecuteReply, rows *value.Batch) {
 	if !k.Given() {
 		return
@@ -125,8 +126,8 @@ func (oc *outcomes) set(ent *proposal, session [16]byte, o *saved) {
 	oc.s.proposer.grown(ent, before)
 }
 
-// settle answers how a keyed statement ended here. If it did not, it never will:
-// that is replicated before the answer.
+// settle reports whether the statement with an idempotency key was executed at this shard. If it
+// was not, settle first replicates an outcome that prevents it from ever being executed.
 func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.Settle, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := oc.s
 	ended, cmd, err := oc.trySettle(req, op)
@@ -145,7 +146,7 @@ func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *pl
 	if err != nil {
 		return nil, err
 	}
-	if b == nil { // it was old
+	if b == nil { // The outcome has just expired.
 		return nil, dberr.New(dberr.StatementCompletionUnknown, "the statement was carried out, and its answer was forgotten meanwhile")
 	}
 	o, err := decodeOutcome(b)
@@ -164,8 +165,8 @@ func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *pl
 	return reply, nil
 }
 
-// trySettle reports whether the statement was carried out, once the command is
-// done.
+// trySettle reports whether the statement was executed. The result is valid once the command has
+// completed.
 func (oc *outcomes) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool, cmd *command, err error) {
 	s := oc.s
 	s.mu.Lock()
@@ -175,7 +176,7 @@ func (oc *outcomes) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended 
 	}
 	switch last, ok := oc.last[op.Session]; {
 	case ok && last.sequence > op.Last:
-		return false, nil, errSettled() // whoever asks has been answered
+		return false, nil, errSettled() // The session has moved on, so this request is stale.
 	case ok && last.sequence >= op.First && !last.aborted:
 		return true, s.proposer.settled(last.entry), nil
 	case ok && last.sequence == op.Last:
@@ -191,8 +192,7 @@ func (oc *outcomes) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended 
 	return false, cmd, nil
 }
 
-// forgetSessions removes the outcomes of sessions that were not heard of for
-// RecordsFor.
+// forgetSessions removes the outcomes of sessions that have been inactive for Config.RecordsFor.
 func (oc *outcomes) forgetSessions(ctx context.Context, t time.Time) error {
 	for {
 		cmd, err := oc.tryForgetSessions(t)

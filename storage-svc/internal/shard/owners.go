@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// owners reads claims, as read does rows.
+// owners reads unique-key entries, with the same visibility rules as a read of rows.
 func (rd *reads) owners(ctx context.Context, req *wire.ExecuteRequest, op *plan.Owners, sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
 	s := rd.s
 	t, err := s.table(ctx, op.Table)

@@ -13,79 +13,82 @@ import (
 )
 
 const (
-	maxCommands  = 1024      // in one entry
-	softEntry    = 256 << 10 // bytes after which an entry takes no more commands
+	maxCommands  = 1024      // commands in one entry
+	softEntry    = 256 << 10 // size in bytes above which an entry accepts no more commands
 	maxInFlight  = 2         // entries proposed and not yet applied
-	maxQueued    = 128 << 20 // bytes of entries that wait; then writers are refused
-	unversionedT = 0         // timestamp of what keeps no versions
+	maxQueued    = 128 << 20 // bytes of queued entries above which writes are rejected
+	unversionedT = 0         // the timestamp of unversioned keys
 )
 
-// proposer takes what commands write, collects it in entries, and sees these through the log until
-// their commands are answered.
+// proposer batches the writes of commands into log entries, proposes these to Raft, and completes
+// the commands when the entries are applied.
 type proposer struct {
 	s *Shard
 
 	appliedIndex atomic.Uint64
 	appliedTerm  atomic.Uint64
-	// committedIndex is that of the last entry that was answered before it was applied.
+	// committedIndex is the index of the last entry whose commands were acknowledged before it was
+	// applied.
 	committedIndex atomic.Uint64
 	wake           chan struct{}
 	inFlight       sync.WaitGroup
 
-	// proposing is held from when an entry leaves the queue until raft has it: a
-	// barrier under it comes after every entry of the runs before. It is taken before Shard.mu.
+	// proposing is held from when an entry leaves the queue until Raft has accepted it. An entry
+	// proposed under it therefore follows all entries of earlier leader epochs. It is locked before
+	// Shard.mu.
 	proposing sync.Mutex
 
-	// Shard.mu guards all below.
-	number  uint64      // of the last entry of the run
-	queue   []*proposal // evaluated, not proposed; the last one takes commands
-	flying  []*proposal // proposed, not applied
-	queued  int64       // bytes of queue
-	pending mvcc.Layer  // what queue and flying write
+	// Shard.mu guards the fields below.
+	number  uint64      // number of the last entry of this leader epoch
+	queue   []*proposal // evaluated but not proposed; the last one accepts commands
+	flying  []*proposal // proposed but not applied
+	queued  int64       // size of queue in bytes
+	pending mvcc.Layer  // the writes of the queued and in-flight entries
 	key     []byte
 	// writeStamp is the last one that was assigned; see writestamp.go.
 	writeStamp uint64
-	// lastLen is about how long the longest of the last entries was: the next gets as much memory at once.
+	// lastLen is the approximate length of the longest recent entry. It is the initial capacity of
+	// the next one.
 	lastLen int
-	// lingering kicks the proposer for an entry that nobody waits for.
+	// lingering wakes the proposer for an entry that no command waits for.
 	lingering *time.Timer
 }
 
-// proposal collects the writes of commands, from their evaluation until it is
-// applied. Guarded by Shard.mu until it is proposed.
+// proposal is a log entry from the evaluation of its commands until it is applied. Guarded by
+// Shard.mu until it is proposed.
 type proposal struct {
 	run      state.Run
 	number   uint64
 	epoch    uint64 // set when it is proposed
-	minTS    uint64 // lowest timestamp that it gives to what readers find nowhere else, 0 if none
-	data     []byte // header space, then ops
+	minTS    uint64 // lowest timestamp of the writes that readers must wait for, or 0
+	data     []byte // space for the header, followed by the operations
 	maxTS    uint64
-	keys     [][]byte // prefixes that it put into pending
+	keys     [][]byte // the prefixes that it added to proposer.pending
 	cmds     []*command
-	then     []func() // run under Shard.mu once applied
-	closed   bool     // it takes no commands
+	then     []func() // called under Shard.mu once the entry is applied
+	closed   bool     // The entry accepts no more commands.
 	lingers  bool     // see proposer.linger
-	answered int      // commands, before it is applied
-	parts    int      // that raft has not answered
-	orphan   bool     // its run ended while it was in flight
-	cause    error    // of an orphan whose fate raft does not know
+	answered int      // commands acknowledged before the entry was applied
+	parts    int      // parts for which Raft has not returned a result
+	orphan   bool     // Its leader epoch ended while it was in flight.
+	cause    error    // Raft's error, for an orphan whose outcome is unknown
 }
 
-// command waits for an entry.
+// command is a request's wait for an entry.
 type command struct {
-	done    chan error // one value
-	durable bool       // answered once it is durable; it may be applied a moment later
+	done    chan error // receives exactly one value
+	durable bool       // It may complete once the entry is durable, before it is applied.
 }
 
 func newCommand() *command { return &command{done: make(chan error, 1)} }
 
-// write is one key of a command.
+// write is one key that a command writes.
 type write struct {
 	prefix []byte
-	val    []byte // encoded; of a system key the raw value, nil deletes it
+	val    []byte // the encoded value; for a system key the raw value, or nil to delete it
 }
 
-// open returns the entry that takes the next command. Caller holds Shard.mu.
+// open returns the entry to which the next command is added. Caller holds Shard.mu.
 func (pr *proposer) open() (*proposal, error) {
 	s := pr.s
 	if n := len(pr.queue); n > 0 {
@@ -103,7 +106,7 @@ func (pr *proposer) open() (*proposal, error) {
 	return e, nil
 }
 
-// room refuses writers while too much waits. Caller holds Shard.mu.
+// room rejects a write while the queue is full. Caller holds Shard.mu.
 func (pr *proposer) room() error {
 	if pr.queued > maxQueued {
 		pr.s.metrics.Full.Add(1)
@@ -112,8 +115,8 @@ func (pr *proposer) room() error {
 	return nil
 }
 
-// apart returns an entry that begins with an operation which needs to be its first,
-// and takes no commands of others. Caller holds Shard.mu.
+// apart queues a separate entry for an operation that must come first in its entry. No other
+// commands are batched with it. Caller holds Shard.mu.
 func (pr *proposer) apart(op func(dst []byte) []byte) *proposal {
 	pr.number++
 	e := &proposal{run: pr.s.lead.run, number: pr.number, data: op(make([]byte, entry.HeaderLen, 256)), closed: true}
@@ -122,8 +125,8 @@ func (pr *proposer) apart(op func(dst []byte) []byte) *proposal {
 	return e
 }
 
-// setQuiet adds a write of a system key that nobody looks for among what is
-// pending. Caller holds Shard.mu.
+// setQuiet adds a write of a system key to e without making it visible among the pending writes. A
+// nil val deletes the key. Caller holds Shard.mu.
 func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 	pr.key = mvcc.AppendBare(pr.key[:0], prefix)
 	before := len(e.data)
@@ -180,16 +183,18 @@ func (pr *proposer) deleteRange(e *proposal, lower, upper []byte) {
 	pr.grown(e, before)
 }
 
-// cover has v found at prefix until e, which makes it so, is applied. Caller holds Shard.mu.
+// cover makes v visible at prefix among the pending writes until e is applied. Caller holds
+// Shard.mu.
 func (pr *proposer) cover(e *proposal, prefix []byte, v mvcc.Version) {
 	pr.pending.Put(prefix, v)
 	e.keys = append(e.keys, prefix)
 }
 
-// grown counts what was added to the data of e since it had a length. Caller holds Shard.mu.
+// grown updates the queue size after e.data has grown from the length before. Caller holds
+// Shard.mu.
 func (pr *proposer) grown(e *proposal, before int) { pr.queued += int64(len(e.data) - before) }
 
-// stamp notes that e gives the timestamp ts. Caller holds Shard.mu.
+// stamp records that e has writes at timestamp ts. Caller holds Shard.mu.
 func (pr *proposer) stamp(e *proposal, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
@@ -198,7 +203,8 @@ func (pr *proposer) stamp(e *proposal, ts uint64) {
 	pr.s.stamps.use(ts)
 }
 
-// submit makes c wait for e. waitFor sends it. Caller holds Shard.mu.
+// submit makes c wait for e. The entry is proposed when the caller calls waitFor. Caller holds
+// Shard.mu.
 func (pr *proposer) submit(e *proposal, c *command) { e.cmds = append(e.cmds, c) }
 
 // kick wakes the proposer.
@@ -209,14 +215,16 @@ func (pr *proposer) kick() {
 	}
 }
 
-// lingerFor is how long an entry that nobody waits for waits for commands to share its sync.
+// lingerFor is how long an entry without waiters is held back, so that other commands can share its
+// sync.
 const lingerFor = 10 * time.Millisecond
 
-// linger has e proposed soon, unless somebody waits for it before. Caller holds Shard.mu.
+// linger schedules e to be proposed soon. A command that waits for it proposes it earlier. Caller
+// holds Shard.mu.
 func (pr *proposer) linger(e *proposal) {
 	switch {
 	case e.lingers:
-	case len(pr.queue) > 1: // those before it are full
+	case len(pr.queue) > 1: // The entries before it are full.
 		pr.kick()
 	case pr.lingering == nil:
 		pr.lingering = time.AfterFunc(lingerFor, pr.kick)
@@ -226,8 +234,8 @@ func (pr *proposer) linger(e *proposal) {
 	e.lingers = true
 }
 
-// settled returns a command that is done when the pending entry number is
-// applied; nil if it is already. Caller holds Shard.mu.
+// settled returns a command that completes when the pending entry with this number is applied, or
+// nil if it already is. Caller holds Shard.mu.
 func (pr *proposer) settled(number uint64) *command {
 	for _, es := range [...][]*proposal{pr.flying, pr.queue} {
 		for _, e := range es {
@@ -244,11 +252,12 @@ func (pr *proposer) settled(number uint64) *command {
 	return nil
 }
 
-// allSettled is settled for all entries so far. Caller holds Shard.mu.
+// allSettled returns a command that completes when all current entries are applied, or nil if they
+// already are. Caller holds Shard.mu.
 func (pr *proposer) allSettled() *command { return pr.settled(pr.number) }
 
-// waitFor sends what was submitted, and waits for a command. An end of ctx leaves the outcome unknown if the
-// command wrote.
+// waitFor proposes the queued entries and waits for a command. If ctx ends first and wrote is true,
+// the error says that the outcome is unknown.
 func (pr *proposer) waitFor(ctx context.Context, c *command, wrote bool) error {
 	if c == nil {
 		return nil
@@ -266,8 +275,8 @@ func (pr *proposer) waitFor(ctx context.Context, c *command, wrote bool) error {
 	}
 }
 
-// propose is the proposer: it sends entries in order, a few at a time, that nobody has
-// sent who waits for them.
+// propose is the proposer's background loop. It proposes, in order and a few at a time, the entries
+// that no waiting request has proposed itself.
 func (pr *proposer) propose(ctx context.Context) {
 	for {
 		select {
@@ -281,8 +290,8 @@ func (pr *proposer) propose(ctx context.Context) {
 	}
 }
 
-// send proposes what was submitted in the caller's goroutine, unless another one
-// proposes already.
+// send proposes the queued entries in the caller's goroutine. If another goroutine is already
+// proposing, it wakes the background loop instead.
 func (pr *proposer) send() {
 	if !pr.proposing.TryLock() {
 		pr.kick()
@@ -292,7 +301,7 @@ func (pr *proposer) send() {
 	pr.proposing.Unlock()
 }
 
-// proposeAll hands entries of the queue to raft, as far as they may go. Caller holds
+// proposeAll passes queued entries to Raft for as long as takeEntry allows. Caller holds
 // pr.proposing.
 func (pr *proposer) proposeAll() {
 	for e := pr.takeEntry(); e != nil; e = pr.takeEntry() {
@@ -301,14 +310,15 @@ func (pr *proposer) proposeAll() {
 		for _, data := range parts {
 			err := pr.s.group.ProposeThen(data, func(resp any, err error) { pr.answered(e, resp, err) })
 			if err != nil {
-				go pr.answered(e, nil, err) // not from here, where pr.proposing is held
+				go pr.answered(e, nil, err) // This must not run while pr.proposing is held.
 				break
 			}
 		}
 	}
 }
 
-// takeEntry moves the first entry of the queue into flight.
+// takeEntry moves the first queued entry to the entries in flight. It returns nil if no entry
+// should be proposed now.
 func (pr *proposer) takeEntry() *proposal {
 	s := pr.s
 	s.mu.Lock()
@@ -318,7 +328,7 @@ func (pr *proposer) takeEntry() *proposal {
 	}
 	e := pr.queue[0]
 	if n := len(pr.flying); n > 0 && len(pr.queue) == 1 && !e.closed && len(e.cmds) < len(pr.flying[n-1].cmds) {
-		return nil // more will come: entries beside each other are as large as the load allows
+		return nil // Wait for more commands, so that entries grow with the load.
 	}
 	pr.queue[0] = nil
 	pr.queue = pr.queue[1:]
@@ -335,7 +345,8 @@ func (e *proposal) header() entry.Header {
 	return entry.Header{Run: e.run, Number: e.number, Epoch: e.epoch, MaxTS: e.maxTS}
 }
 
-// proposeApart carries out an operation that rests on what was read in a run.
+// proposeApart proposes an operation in a separate entry and waits for it. It fails if the leader
+// epoch in which the caller read the state has ended.
 func (pr *proposer) proposeApart(ctx context.Context, run state.Run, op func([]byte) []byte) error {
 	s := pr.s
 	s.mu.Lock()
@@ -349,7 +360,7 @@ func (pr *proposer) proposeApart(ctx context.Context, run state.Run, op func([]b
 	return pr.waitFor(ctx, cmd, true)
 }
 
-// removeSystem deletes keys of the shard's own.
+// removeSystem deletes system keys through the log.
 func (pr *proposer) removeSystem(ctx context.Context, keys [][]byte) error {
 	s := pr.s
 	cmd := newCommand()

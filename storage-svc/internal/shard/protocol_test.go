@@ -22,14 +22,14 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// ticker is an oracle whose time the test moves.
+// ticker is a fake oracle whose time the test advances.
 type ticker struct{ last atomic.Uint64 }
 
 func (c *ticker) Fetch(context.Context) (uint64, error) { return c.last.Add(tso.Step), nil }
 
 func (c *ticker) pass(d time.Duration) { c.last.Add(uint64(d.Microseconds()) * tso.Step) }
 
-// nobody is the other shards of one that is alone.
+// nobody implements Peers for a shard that has no peers.
 type nobody struct{}
 
 func (nobody) Inquire(context.Context, uint16, plan.TxnID, bool) (wire.Outcome, uint64, error) {
@@ -38,8 +38,7 @@ func (nobody) Inquire(context.Context, uint16, plan.TxnID, bool) (wire.Outcome, 
 func (nobody) Resolve(context.Context, plan.Outcome) error        { return nil }
 func (nobody) Send(context.Context, uint16, func() plan.Op) error { return nil }
 
-// only starts a shard that owns everything, with a table of one int8
-// column.
+// only starts a shard that owns all vshards, with a table that has one int8 column.
 func only(t *testing.T) (*Shard, *ticker) {
 	t.Helper()
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil))
@@ -95,8 +94,8 @@ func insertion(id int64) *plan.PointInsert {
 	}}}}
 }
 
-// An abort is remembered for as long as a late Decide may come, also where the
-// shard has assigned no timestamp for longer than that.
+// An abort record is kept for as long as a delayed Decide may arrive, even if the shard has not
+// assigned a timestamp for longer than that.
 func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 	s, c := only(t)
 	ctx := context.Background()
@@ -128,7 +127,7 @@ func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 	}
 }
 
-// Two Commits of one transaction that overtake each other carry it out once.
+// Two concurrent Commits of one transaction commit it only once.
 func TestCommitTwiceAtOnce(t *testing.T) {
 	s, c := only(t)
 	ctx := context.Background()
@@ -153,8 +152,7 @@ func TestCommitTwiceAtOnce(t *testing.T) {
 	}
 }
 
-// What a failed check has seen is not changed any more by a write with a
-// timestamp below its own.
+// A failed check counts as a read, so no later write gets a timestamp below it.
 func TestAFailedCheckIsARead(t *testing.T) {
 	s, c := only(t)
 	ctx := context.Background()
@@ -176,7 +174,7 @@ func TestAFailedCheckIsARead(t *testing.T) {
 	}
 }
 
-// deaf is other shards of which one does not answer.
+// deaf implements Peers with one shard that does not respond.
 type deaf struct {
 	nobody
 	vshard uint16
@@ -189,7 +187,7 @@ func (d deaf) Resolve(_ context.Context, o plan.Outcome) error {
 	return nil
 }
 
-// A participant that does not answer keeps its transaction's record, and no other.
+// An unresponsive participant prevents the removal of its own transaction's commit record only.
 func TestOneSilentParticipantKeepsOneRecord(t *testing.T) {
 	s, c := only(t)
 	ctx := t.Context()
@@ -214,7 +212,7 @@ func TestOneSilentParticipantKeepsOneRecord(t *testing.T) {
 	}
 }
 
-// COMMIT where too much waits for the disk is refused and can be repeated.
+// A COMMIT that is rejected because the write queue is full can be retried.
 func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 	s, _ := only(t)
 	op := insertion(1)
@@ -242,7 +240,7 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 	}
 }
 
-// led is an oracle, and other shards, that somebody else leads.
+// led is a fake oracle and fake Peers that always redirect to another leader.
 type led struct{ nobody }
 
 func (led) refuse() error {
@@ -257,7 +255,8 @@ func (l led) Inquire(context.Context, uint16, plan.TxnID, bool) (wire.Outcome, u
 
 func (l led) Fetch(context.Context) (uint64, error) { return 0, l.refuse() }
 
-// Who leads other shards, or the metadata group, is not told of this one.
+// A redirect from another shard or from the metadata group is not passed on as if it concerned this
+// shard.
 func TestLeadersOfOthersAreNotNamed(t *testing.T) {
 	s, c := only(t)
 	s.prepareRow(t, 1)

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// unused refuses to purge what is no index, or one that is read. It waits a
-// little for the catalog, which may be behind.
+// unused returns an error unless the ID is a valid index ID that queries no longer use. It waits
+// briefly for the local catalog, which may be stale.
 func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
 	if coll == 0 || index == 0 || index+1 == 0 {
 		return dberr.New(dberr.Internal, "%d of collection %d is no index", index, coll)
@@ -35,7 +35,7 @@ func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
 	}
 }
 
-// unclaimed refuses to remove claims that an index still uses.
+// unclaimed returns an error if an index still uses these unique-key entries.
 func (cl *cleaner) unclaimed(keys catalog.ID) error {
 	for _, c := range cl.s.opts.Catalog.Current().AllCollections() {
 		if c.ID == keys {
@@ -50,11 +50,13 @@ func (cl *cleaner) unclaimed(keys catalog.ID) error {
 	return nil
 }
 
-// purge removes a span for good, of a collection or an index that nothing reads
-// or writes any more. A table that is being built is given as building: the same
-// entry makes its version the floor, so that nothing comes after it that was written
-// by a version before. Each version purges once: a request that is late, or repeated,
-// must not remove what was written since.
+// purge permanently removes the key range of a collection or index that is no longer read or
+// written.
+//
+// For a table that is being built, the caller passes building. The same entry then makes that
+// version the minimum schema version, so that no write under an earlier version can follow the
+// purge. Each version is purged only once, because a delayed or repeated request must not remove
+// rows that were written since.
 func (cl *cleaner) purge(ctx context.Context, req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*wire.ExecuteReply, error) {
 	cmd, removed, err := cl.tryPurge(req, lower, upper, building)
 	for removed != nil {
@@ -74,7 +76,7 @@ func (cl *cleaner) purge(ctx context.Context, req *wire.ExecuteRequest, lower, u
 	return cl.s.reply(), nil
 }
 
-// tryPurge queues the removal, or returns what is closed once it can be tried again.
+// tryPurge queues the removal, or returns a channel that is closed when it can be retried.
 func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, building plan.Table) (*command, <-chan struct{}, error) {
 	s := cl.s
 	s.mu.Lock()
@@ -90,7 +92,7 @@ func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, build
 			return s.proposer.allSettled(), nil, nil
 		}
 	}
-	// What a large transaction has written would come back as versions.
+	// The conversion of a committed spill area would restore its rows after the purge.
 	if removed := s.areas.moving(mvcc.CollectionOf(lower)); removed != nil {
 		return nil, removed, nil
 	}

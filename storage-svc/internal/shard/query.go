@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/storage-svc/internal/engine/engines"
 )
 
-// query runs a read that is an engine's own.
+// query runs an engine-specific read.
 func (rd *reads) query(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	q, err := rd.newQuery(ctx, req, a)
 	if err != nil {
@@ -21,7 +21,7 @@ func (rd *reads) query(ctx context.Context, req *wire.ExecuteRequest, a *plan.Ab
 	return rd.runQuery(ctx, req, a, q, sink)
 }
 
-// newQuery has the engine prepare the request's operation, which says a of itself.
+// newQuery asks the engine to prepare the request's operation, which a describes.
 func (rd *reads) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About) (engine.Query, error) {
 	t, err := rd.s.table(ctx, a.Table)
 	if err != nil {
@@ -33,7 +33,7 @@ func (rd *reads) newQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan
 	return t.Query(req.Op, rd.s.id, req.Now)
 }
 
-// runQuery fixes the view that q needs, and hands its batches to sink.
+// runQuery pins the view that q needs and passes q's batches to sink.
 func (rd *reads) runQuery(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, q engine.Query,
 	sink func(*value.Batch) error) (reply *wire.ExecuteReply, err error) {
 	s := rd.s

@@ -14,14 +14,15 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// reads fixes what a read sees, at the leader or at a follower, and has engines run it. It takes
-// Shard.mu to look at other parts; standing says itself who may use it.
+// reads creates the views that reads see, on the leader or a follower, and runs the reads through
+// the engines. It takes Shard.mu to access other components. undecidedState has its own concurrency
+// rules.
 type reads struct {
 	s        *Shard
 	standing standing
 }
 
-// read runs a read that takes no locks, at s or at those of req.Together if they are several.
+// read runs a non-locking read on this shard, or on all shards in together if that is not empty.
 func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error, together ...*Shard) (reply *wire.ExecuteReply, err error) {
 	s := rd.s
 	if req.Unchanged {
@@ -33,7 +34,7 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		return nil, err
 	}
 	c := s.env(ctx, req)
-	if req.Session == 0 && req.Op.Kind() == plan.KindRangeScan { // of a job, which names its draft if it has one
+	if req.Session == 0 && req.Op.Kind() == plan.KindRangeScan { // A job's transaction ID names its uncommitted DDL, if any.
 		c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID))
 	}
 	r, err := t.Reader(req.Op, c, req.Now)
@@ -76,15 +77,15 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	return s.reply(), nil
 }
 
-// scope is what a read will look at, to judge which intents concern it.
+// scope describes the keys that a read will access, which determines the intents that affect it.
 type scope struct {
 	coll catalog.ID
-	span engine.Span // of a scan
-	keys [][]byte    // prefixes, of a read by key
-	// confirmed tells that a quorum has confirmed the lead since the read's timestamp was issued.
+	span engine.Span // for a scan
+	keys [][]byte    // prefixes, for a read by key
+	// confirmed is true if a quorum has confirmed leadership since the read's timestamp was issued.
 	confirmed bool
-	query     bool // rows are read, and nothing rests on them but the answer
-	// doubts, unless nil, takes the undecided transactions: the read does not wait for them.
+	query     bool // The rows are only returned, and no write depends on them.
+	// doubts, unless nil, collects the undecided transactions. The read then does not wait for them.
 	doubts *[]doubt
 }
 
@@ -121,7 +122,7 @@ func (sc *scope) covers(prefix []byte) bool {
 		return false
 	}
 	if mvcc.IndexOf(prefix) != sc.span.Index {
-		// A lookup by an index also reads the rows of its entries.
+		// An index lookup also reads the rows that its entries point to.
 		return sc.span.Index != 0 && mvcc.IndexOf(prefix) == 0
 	}
 	return sc.span.Contains(prefix)

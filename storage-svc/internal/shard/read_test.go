@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// locking tells whether a goroutine that runs f waits for a mutex.
+// locking reports whether a goroutine that runs f is waiting for a mutex.
 func locking(f string) bool {
 	all := make([]byte, 1<<20)
 	for _, g := range strings.Split(string(all[:runtime.Stack(all, true)]), "\n\n") {
@@ -20,8 +20,9 @@ func locking(f string) bool {
 	return false
 }
 
-// A read of the newest state that begins while nothing is prepared, and ends after a
-// leader took over what was, asks how that ended: it may have committed before.
+// A read of the newest state begins while no transaction is prepared, and ends after a new leader
+// has loaded one. The read must fetch that transaction's outcome, because it may have committed
+// before the read began.
 func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 	s, _ := only(t)
 	s.prepareRow(t, 1)
@@ -45,7 +46,7 @@ func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 		}
 		asked <- len(ps)
 	}()
-	for !locking("(*reads).pin") { // its view is fixed then
+	for !locking("(*reads).pin") { // By then the read has pinned its view.
 		runtime.Gosched()
 	}
 	s.lead.adopt(loaded)

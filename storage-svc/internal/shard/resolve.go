@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// end turns the intents of p into versions at commit, or removes them (0).
-// Caller holds Shard.mu.
+// end adds the resolution of p to ent. It turns the intents into row versions at the commit
+// timestamp, or discards them if commit is 0. Caller holds Shard.mu.
 func (pt *preparedTxns) end(ent *proposal, p *prepared, commit uint64) {
 	s := pt.s
 	if p.ending != 0 {
@@ -23,7 +23,8 @@ func (pt *preparedTxns) end(ent *proposal, p *prepared, commit uint64) {
 	p.outcome, p.commit = wire.Aborted, 0
 	if commit != 0 {
 		p.outcome, p.commit = wire.Committed, commit
-		// Learned before anybody that the locks release is evaluated.
+		// Record the timestamp before the locks are released, so that the next writer gets a higher
+		// one.
 		s.proposer.stamp(ent, commit)
 		for _, w := range p.writes {
 			if w.val != nil {
@@ -40,7 +41,8 @@ func (pt *preparedTxns) end(ent *proposal, p *prepared, commit uint64) {
 	pt.forget(p, ent)
 }
 
-// endLazily is end for an entry that nobody is to wait for, readers neither. Caller holds Shard.mu.
+// endLazily is like applyOutcome, but no request waits for the entry. Where possible, readers use
+// the intents instead of waiting for it. Caller holds Shard.mu.
 func (pt *preparedTxns) endLazily(ent *proposal, p *prepared, commit uint64) {
 	p.told = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
 	awaited := ent.minTS
@@ -50,7 +52,7 @@ func (pt *preparedTxns) endLazily(ent *proposal, p *prepared, commit uint64) {
 	pt.s.proposer.linger(ent)
 }
 
-// resolve carries out outcomes that were decided elsewhere.
+// resolve applies outcomes that other shards have decided.
 func (pt *preparedTxns) resolve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Resolve) (*wire.ExecuteReply, error) {
 	cmd, err := pt.tryResolve(req, op)
 	if err != nil {
@@ -86,7 +88,7 @@ func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (
 		}
 		ent, err := s.proposer.open()
 		if err != nil {
-			s.proposer.kick() // what was submitted nobody waits for
+			s.proposer.kick() // No request will propose the outcomes queued so far.
 			return nil, err
 		}
 		if op.Lazy {
@@ -100,8 +102,8 @@ func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (
 	return cmd, nil
 }
 
-// ask learns the outcomes of transactions, all at the same time, and returns the
-// latest commit timestamp among them. With wait it returns when all are decided.
+// ask fetches the outcomes of transactions in parallel, and returns the latest commit timestamp
+// among them. If wait is true, it returns only when all are decided.
 func (pt *preparedTxns) ask(ctx context.Context, ps []*prepared, wait bool) (latest uint64, err error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -118,7 +120,7 @@ func (pt *preparedTxns) ask(ctx context.Context, ps []*prepared, wait bool) (lat
 	return latest, err
 }
 
-// learn asks for the outcome of p, and carries it out here if it is decided.
+// learn asks the primary shard for the outcome of p, and applies it here if it is decided.
 func (pt *preparedTxns) learn(ctx context.Context, p *prepared, wait bool) (commit uint64, err error) {
 	s := pt.s
 	s.mu.Lock()
@@ -145,8 +147,8 @@ func (pt *preparedTxns) learn(ctx context.Context, p *prepared, wait bool) (comm
 	return commit, nil
 }
 
-// chase sees to it that the transaction that holds a lock is decided, if it is
-// prepared: its gateway may be gone.
+// chase starts an inquiry for each prepared transaction that holds a lock, because its gateway may
+// be gone.
 func (pt *preparedTxns) chase(key string) {
 	s := pt.s
 	s.mu.Lock()
@@ -158,7 +160,7 @@ func (pt *preparedTxns) chase(key string) {
 	}
 }
 
-// pursue asks for p's outcome until it is known. Caller holds Shard.mu.
+// pursue waits for the outcome of p in the background. Caller holds Shard.mu.
 func (pt *preparedTxns) pursue(p *prepared) {
 	s := pt.s
 	if p.asking || p.ending != 0 {
@@ -174,12 +176,12 @@ func (pt *preparedTxns) pursue(p *prepared) {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		p.asking = false // the janitor tries again
+		p.asking = false // After an error, the janitor retries.
 	})
 }
 
-// undecided returns the prepared transactions that hold a lock and were not asked
-// for. Caller holds Shard.mu.
+// undecided returns the undecided prepared transactions that hold a lock and are not in asked.
+// Caller holds Shard.mu.
 func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*prepared) {
 	for _, h := range pt.s.locks.Holders([]byte(key)) {
 		if p := pt.byID[h.Owner().ID]; p != nil && p.ending == 0 && !asked[p] {
@@ -189,8 +191,8 @@ func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*p
 	return ps
 }
 
-// awaitEnd waits until transactions that were prepared in a run are decided, and what
-// became of them is applied. Their anchors abort those that were abandoned.
+// awaitEnd waits until transactions that were prepared in a leader epoch are decided and their
+// outcomes are applied. Their primary shards abort the ones that were abandoned.
 func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) error {
 	s := pt.s
 	for len(ps) > 0 {
@@ -217,7 +219,8 @@ func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepa
 	return nil
 }
 
-// tidy goes after those whose outcome nobody has told. Caller holds Shard.mu.
+// tidy starts inquiries for transactions that have been prepared for more than a second. Caller
+// holds Shard.mu.
 func (pt *preparedTxns) tidy(t time.Time) {
 	for _, p := range pt.byID {
 		if t.Sub(p.since) > time.Second {

@@ -11,13 +11,13 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// record is the outcome of a transaction that is old.
+// record is a commit record that is old enough to be removed.
 type record struct {
 	key  []byte
-	tell []plan.Outcome // what its participants must be told first
+	tell []plan.Outcome // the outcomes that its participants must acknowledge first
 }
 
-// old lists records from below limit.
+// old lists the records that were written before timestamp limit.
 func (rc *records) old(limit uint64) (rs []record, err error) {
 	err = rc.s.eachSystem(mvcc.SysRecord, func(key, val []byte) error {
 		commit, at, participants, err := decodeRecord(val)
@@ -35,8 +35,8 @@ func (rc *records) old(limit uint64) (rs []record, err error) {
 	return rs, err
 }
 
-// forget removes records that are older than RecordsFor. A committed
-// transaction's record goes only after its participants have been told.
+// forget removes records that are older than Config.RecordsFor. A committed transaction's record is
+// removed only after its participants have acknowledged the outcome.
 func (rc *records) forget(ctx context.Context) error {
 	s := rc.s
 	s.mu.Lock()
@@ -61,7 +61,7 @@ func (rc *records) forget(ctx context.Context) error {
 		return err
 	}
 	var old [][]byte
-	silent := map[uint16]bool{} // vshards whose shards do not answer
+	silent := map[uint16]bool{} // vshards whose shards do not respond
 	for _, r := range aged {
 		if rc.tell(ctx, r.tell, silent) {
 			old = append(old, r.key)
@@ -78,7 +78,7 @@ func (rc *records) forget(ctx context.Context) error {
 	return nil
 }
 
-// tell tells participants an outcome. It reports whether all have heard it.
+// tell sends an outcome to participants, and reports whether all of them have acknowledged it.
 func (rc *records) tell(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
 	for _, o := range os {
 		if silent[o.Marks[0]] {
@@ -95,7 +95,8 @@ func (rc *records) tell(ctx context.Context, os []plan.Outcome, silent map[uint1
 	return true
 }
 
-// drafted tells whether the catalog waits for the outcome of a transaction.
+// drafted reports whether the catalog has uncommitted DDL that waits for the outcome of a
+// transaction.
 func (rc *records) drafted(id plan.TxnID) bool {
 	return catalog.Drafts.Get(rc.s.opts.Catalog.Current(), catalog.DraftID(id).Key()) != nil
 }

@@ -11,20 +11,21 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// leases knows which gateways may still use what they have drawn of sequences. It is in the
-// leader's memory alone: a run reckons with leases that were granted before it. Guarded by Shard.mu.
+// leases tracks which gateways may still use the sequence values that they have allocated. It
+// exists only in the leader's memory, so a new leader epoch assumes that leases were granted just
+// before it began. Guarded by Shard.mu.
 type leases struct {
 	s          *Shard
-	since      time.Time // when the run became ready
+	since      time.Time // when the leader epoch became ready
 	bySequence map[catalog.ID]*sequence.Leases
 }
 
-// beginRun forgets those of the run before. Caller holds Shard.mu.
+// beginRun forgets the leases of the previous leader epoch. Caller holds Shard.mu.
 func (ls *leases) beginRun() {
 	ls.since, ls.bySequence = now(), map[catalog.ID]*sequence.Leases{}
 }
 
-// of returns who may use what was drawn of a sequence. Caller holds Shard.mu.
+// of returns the leases of a sequence. Caller holds Shard.mu.
 func (ls *leases) of(id catalog.ID) *sequence.Leases {
 	l := ls.bySequence[id]
 	if l == nil {
@@ -34,8 +35,8 @@ func (ls *leases) of(id catalog.ID) *sequence.Leases {
 	return l
 }
 
-// grant lets a gateway use for a lease what it gets by a request that has just come:
-// before the answer is known, so that nobody who sets the sequence overlooks it.
+// grant gives a gateway a lease on the values that its current request will return. It runs before
+// the request is evaluated, so that a concurrent setval cannot miss the lease.
 func (ls *leases) grant(id catalog.ID, gateway string) {
 	if gateway == "" {
 		return
@@ -45,7 +46,8 @@ func (ls *leases) grant(id catalog.ID, gateway string) {
 	ls.of(id).Grant(gateway, now())
 }
 
-// setSequence answers when no other gateway uses what it has drawn before.
+// setSequence sets a sequence, and responds once other gateways' leases on previously allocated
+// values have expired.
 func (ls *leases) setSequence(ctx context.Context, req *wire.ExecuteRequest, op *plan.SetSequence, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := ls.s
 	reply, err := s.write(ctx, req, sink)
@@ -63,7 +65,7 @@ func (ls *leases) setSequence(ctx context.Context, req *wire.ExecuteRequest, op 
 	}
 }
 
-// readSequence returns where a sequence stands.
+// readSequence returns the state of a sequence.
 func (ls *leases) readSequence(ctx context.Context, req *wire.ExecuteRequest, op *plan.ReadSequence, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := ls.s
 	a := op.About()
@@ -74,7 +76,7 @@ func (ls *leases) readSequence(ctx context.Context, req *wire.ExecuteRequest, op
 	run := s.lead.running()
 	ls.grant(op.Table.ID, op.Gateway)
 	return s.reads.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
-		if op.Gateway != "" { // only who leads knows of leases
+		if op.Gateway != "" { // Only the leader tracks leases.
 			if err := s.lead.confirm(ctx, run); err != nil {
 				return err
 			}

@@ -21,8 +21,8 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// Shard is one replica of a shard: its parts, their lifecycle, and the dispatch of operations to them.
-// It is safe for concurrent use.
+// Shard is one replica of a shard. It owns the components, manages their lifecycle and dispatches
+// operations to them. It is safe for concurrent use.
 type Shard struct {
 	id   uint32
 	opts Options
@@ -39,8 +39,8 @@ type Shard struct {
 	close   context.CancelFunc
 	tasks   sync.WaitGroup
 
-	// mu is the one mutex under which writes are evaluated (docs/internals/decisions/003). It guards the fields
-	// of all parts, but for those of which a part says otherwise.
+	// mu is the single mutex under which writes are evaluated (docs/internals/decisions/003). It
+	// guards the fields of all components, unless a component's comment says otherwise.
 	mu sync.Mutex
 
 	lead       lead
@@ -49,7 +49,7 @@ type Shard struct {
 	orphans    orphanage
 	txns       openTxns
 	locks      *locktable.Table[*txn]
-	keeper     *keeper // a new one for each run
+	keeper     *keeper // replaced in each leader epoch
 	areas      earlyAreas
 	prepared   preparedTxns
 	records    records
@@ -65,7 +65,7 @@ type Shard struct {
 	clock      leaderClock
 }
 
-// newShard connects the parts.
+// newShard creates and connects the components.
 func newShard(id uint32, o Options) *Shard {
 	s := &Shard{id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics}
 	s.behind = writebehind.New(o.DB, id, o.Behind, s.fatal)
@@ -91,7 +91,7 @@ func newShard(id uint32, o Options) *Shard {
 	return s
 }
 
-// Open starts the replica. It leads once Raft elects it.
+// Open starts the replica. It serves as the leader once Raft elects it.
 func Open(id uint32, o Options) (*Shard, error) {
 	s := newShard(id, o)
 	s.ctx, s.stop = context.WithCancel(context.Background())
@@ -135,7 +135,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	return s, nil
 }
 
-// Close stops the replica. Requests under way end with an error.
+// Close stops the replica. Running requests fail.
 func (s *Shard) Close(ctx context.Context) error {
 	s.close()
 	s.mu.Lock()
@@ -147,7 +147,7 @@ func (s *Shard) Close(ctx context.Context) error {
 	s.lead.endRun()
 	s.orphans.drop()
 	s.mu.Unlock()
-	s.tasks.Wait() // the proposer first, which adds to inFlight
+	s.tasks.Wait() // The proposer must stop first, because it adds to inFlight.
 	s.proposer.inFlight.Wait()
 	return errors.Join(err, s.behind.Close(ctx))
 }
@@ -158,13 +158,13 @@ func (s *Shard) ID() uint32 { return s.id }
 // Group returns the shard's Raft group.
 func (s *Shard) Group() *raftgroup.Group { return s.group }
 
-// WaitReady waits until this replica leads and serves.
+// WaitReady waits until this replica is the leader and is ready to serve.
 func (s *Shard) WaitReady(ctx context.Context) error {
 	return s.lead.wait(ctx, func() bool { return s.lead.ready })
 }
 
-// WaitLed waits until this replica leads and serves, or follows somebody, or the shard
-// was split.
+// WaitLed waits until this replica is a ready leader, another replica is known to be the leader, or
+// the shard has been split.
 func (s *Shard) WaitLed(ctx context.Context) error {
 	return s.lead.wait(ctx, func() bool {
 		return s.lead.ready || s.lead.ended || s.lead.leader != "" && s.lead.leader != s.opts.Node
@@ -176,8 +176,8 @@ func (s *Shard) fatal(err error) {
 	s.opts.Fatal(err)
 }
 
-// table returns the descriptor that a plan was made with, made ready. It waits
-// for the catalog if the plan is newer.
+// table returns the engine's Table for the descriptor version that a plan uses. It waits for the
+// catalog if the plan is newer.
 func (s *Shard) table(ctx context.Context, p plan.Table) (engine.Table, error) {
 	snap := s.opts.Catalog.Current()
 	for {
@@ -201,7 +201,7 @@ func (s *Shard) table(ctx context.Context, p plan.Table) (engine.Table, error) {
 	}
 }
 
-// errAltered tells of a schema change that a plan is older than.
+// errAltered returns the error for a plan that predates a schema change.
 func (s *Shard) errAltered(id catalog.ID) error {
 	if d := s.opts.Catalog.Current().Collection(id); d != nil {
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: table %q was altered", d.Name)

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// size answers with the bytes of an index, of a table's rows, or of all.
+// size responds with the size in bytes of an index, a table's rows, or the whole shard.
 func (s *Shard) size(ctx context.Context, req *wire.ExecuteRequest, op *plan.Size, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
 	err := s.lead.check(req)

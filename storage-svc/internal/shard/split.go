@@ -13,25 +13,16 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// A shard is split into two new ones, which share its vshards, by its own log, so
-// that every replica does the same at the same place of it:
-//
-//   - From opSplit on, what is written to the shard is written to the new ones too.
-//   - opCopy by opCopy they get what was there before.
-//   - opCut gives them their first position (state.Founding), from which on they have
-//     logs of their own, and raises the shard's epoch: no request that was sent by
-//     the old map is carried out any more.
-//
-// How far that has come is stored at SysSplit, so that another leader goes on:
+// splitVersion is the format version of a split's progress, which is stored at mvcc.SysSplit so
+// that another leader can continue:
 //
 //	version(1) cut(1) at(2) lower(4) upper(4) next...
 //
-// with the key from which on is copied next. A new shard has the same key until the
-// cut. A replica that is sent the shard's state meanwhile, or after the cut, makes the new
-// shards of that: so whoever has applied the cut has them.
+// next is the first key that has not been copied yet. The new shards also have this system key
+// until the cut.
 const splitVersion = 1
 
-// progress is how far a split has come.
+// progress is the stored state of a split.
 type progress struct {
 	catalog.Split
 	cut  bool
@@ -63,7 +54,7 @@ func decodeProgress(b []byte) (*progress, error) {
 
 func splitKey(shard uint32) []byte { return mvcc.AppendSystem(nil, shard, mvcc.SysSplit) }
 
-// progressOf returns how far the split of a shard has come, nil if none was begun.
+// progressOf returns the progress of a shard's split, or nil if none was started.
 func progressOf(db *state.Store, shard uint32) (*progress, error) {
 	b, err := mvcc.GetSystem(db, splitKey(shard))
 	if err != nil || b == nil {
@@ -72,19 +63,49 @@ func progressOf(db *state.Store, shard uint32) (*progress, error) {
 	return decodeProgress(b)
 }
 
-// copyPortion is about how much is copied with one entry.
+// copyPortion is the approximate number of bytes that one entry copies.
 const copyPortion = 512 << 10
 
-// Split splits the shard as sp says. Where ctx ends before, another call goes on from
-// there, at whatever replica leads then. It returns nil once the new shards have
-// taken over, which the shard's epoch shows too.
+// Split splits the shard as sp describes. If ctx ends first, a later call continues the split on
+// whichever replica is then the leader. Split returns nil once the new shards have taken over, at
+// which point the shard's epoch has increased.
 func (s *Shard) Split(ctx context.Context, sp catalog.Split) error { return s.splitter.split(ctx, sp) }
 
-// splitter is the leader's side of a split: it proposes the entries, which splitting carries out at
-// every replica. How far it has come is in the state alone.
+// splitter is the leader's side of a split. It proposes the entries, and splitting applies them on
+// every replica.
+//
+// A split replaces a shard with two new ones that divide its vshards. Every step is an entry in the
+// old shard's log, so all replicas do the same thing at the same log position, and each copies from
+// its own store:
+//
+//  1. entry.OpSplit creates the new shards, empty. From then on, every write to the old shard is
+//     also applied to the new shards that it belongs to, in the same Pebble batch.
+//
+//  2. Each entry.OpCopy copies one range of the existing keys. The old shard keeps serving reads
+//     and writes.
+//
+//  3. The leader drains the shard (cutOver). Open transactions get Patience to finish and are then
+//     aborted. The leader waits until prepared transactions are resolved and committed spill areas
+//     are converted, because neither is copied.
+//
+//  4. entry.OpCut, the cut, gives the new shards their first log position (state.Founding) and
+//     increments the placement epoch. The old shard then rejects every request that was routed by
+//     the old shard map.
+//
+//  5. Once the catalog lists the new shards, package host starts their Raft groups, and later
+//     removes the old shard.
+//
+// A split maintains these invariants:
+//
+//   - For the range copied so far, the new shards together hold the same data as the old one.
+//     Copies and writes are ordered by one log, so a copy never overwrites a newer write.
+//   - The progress is only in the replicated state, so a new leader can continue from any step.
+//   - The leader stops serving when it queues the cut, so no write follows the cut in the log.
+//   - Every replica that has applied the cut has both new shards. A replica that installs a Raft
+//     snapshot during or after the split derives them from the snapshot (loadSplit).
 type splitter struct {
 	s    *Shard
-	busy sync.Mutex // held by the split under way; taken before Shard.mu
+	busy sync.Mutex // held by the running split; locked before Shard.mu
 }
 
 func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
@@ -137,9 +158,9 @@ func appendSplit(dst []byte, kind byte, key, val []byte) []byte {
 	return dst
 }
 
-// cutOver ends the shard. Transactions that are open have Patience to end, while
-// younger ones wait for the new shards; what is undecided then is awaited. Autocommit
-// goes on until the cut, and after it at the new shards.
+// cutOver drains the shard and proposes the cut. Open transactions get Patience to finish, while
+// newer ones wait for the new shards. cutOver then waits for the undecided transactions. Autocommit
+// statements run here until the cut, and on the new shards after it.
 func (x *splitter) cutOver(ctx context.Context) error {
 	s := x.s
 	defer s.drain.end()
@@ -163,8 +184,8 @@ func (x *splitter) cutOver(ctx context.Context) error {
 	}
 }
 
-// tryCut proposes the cut, unless there are transactions that have to be decided or
-// moved before.
+// tryCut proposes the cut, unless prepared transactions must be resolved or spill areas converted
+// first.
 func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 	s := x.s
 	s.mu.Lock()
@@ -173,7 +194,7 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 		return nil, nil, s.lead.errNotLeader()
 	}
 	for _, tx := range s.txns.byID {
-		if !tx.implicit { // its time is over
+		if !tx.implicit { // Its time to finish has expired.
 			s.txns.lose(tx)
 		}
 	}
@@ -183,7 +204,7 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 	if len(undecided)+len(s.areas.committed) > 0 {
 		return nil, undecided, nil
 	}
-	for _, tx := range s.txns.byID { // nothing of it is proposed: it begins anew at a new shard
+	for _, tx := range s.txns.byID { // These have proposed nothing, and are retried at a new shard.
 		s.txns.lose(tx)
 	}
 	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, entry.OpCut, splitKey(s.id), nil) })
@@ -194,11 +215,11 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 	})
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
-	s.lead.ready = false // nothing may come behind it
+	s.lead.ready = false // No write may follow the cut.
 	return cmd, nil, nil
 }
 
-// awaitCut waits for the cut. Where it was not made, the shard goes on.
+// awaitCut waits until the cut is applied. If it fails, the shard resumes serving.
 func (x *splitter) awaitCut(ctx context.Context, cmd *command) error {
 	s := x.s
 	s.proposer.send()

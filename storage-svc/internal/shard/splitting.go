@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// splitting is what a replica does while its shard is being split.
+// splitting applies the steps of a split on one replica. See splitter for the protocol.
 type splitting struct {
 	progress
 	shard uint32
@@ -22,15 +22,16 @@ type splitting struct {
 	key   []byte
 }
 
-// loadSplit returns what the state says, nil if the shard is not being split. It makes the
-// new shards where they are missing; after the cut they are only if the state was received.
+// loadSplit returns the stored state of a split, or nil if the shard is not being split. It creates
+// the new shards if they are missing. After the cut, it does so only if received is true, which
+// means that a snapshot was just installed.
 func loadSplit(ctx context.Context, db *state.Store, shard uint32, received bool) (*splitting, error) {
 	p, err := progressOf(db, shard)
 	if err != nil || p == nil || p.cut && !received {
 		return nil, err
 	}
 	if p.Lower == shard || p.Upper == shard {
-		return nil, nil // the mark of the shard that this one came out of
+		return nil, nil // This is the progress of the parent shard's split.
 	}
 	x := &splitting{progress: *p, shard: shard, db: db}
 	if there, err := x.there(); err != nil {
@@ -46,7 +47,8 @@ func loadSplit(ctx context.Context, db *state.Store, shard uint32, received bool
 	return x, nil
 }
 
-// there tells whether this replica has the new shards; after the cut, or had them.
+// there reports whether this replica has the new shards. After the cut, it is enough that one of
+// them has an applied position.
 func (x *splitting) there() (bool, error) {
 	if !x.cut {
 		own, err := progressOf(x.db, x.Lower)
@@ -60,8 +62,8 @@ func (x *splitting) there() (bool, error) {
 	return lower != state.Applied{} || upper != state.Applied{}, err
 }
 
-// make gives the new shards what the shard has, durably. What says that they are there is
-// written last.
+// make copies all of the shard's data to the new shards and flushes it. The keys that show that the
+// new shards exist are written last.
 func (x *splitting) make(ctx context.Context) error {
 	b := x.db.NewBatch()
 	defer b.Close()
@@ -96,7 +98,7 @@ func (x *splitting) make(ctx context.Context) error {
 	return errors.Join(err, x.db.Apply(b, pebble.NoSync), x.db.Flush())
 }
 
-// mark notes how far the split is, for some of the three shards.
+// mark stores the progress of the split in the given shards.
 func (x *splitting) mark(b *pebble.Batch, val []byte, shards ...uint32) error {
 	for _, id := range shards {
 		if err := b.Set(mvcc.AppendBare(nil, splitKey(id)), val, nil); err != nil {
@@ -106,7 +108,7 @@ func (x *splitting) mark(b *pebble.Batch, val []byte, shards ...uint32) error {
 	return nil
 }
 
-// found gives the new shards their first position.
+// found gives the new shards their initial applied position.
 func (x *splitting) found(b *pebble.Batch, epoch, maxTS uint64) error {
 	first := state.Founding(epoch, maxTS).Append(nil)
 	for _, id := range [...]uint32{x.Lower, x.Upper} {
@@ -120,7 +122,7 @@ func (x *splitting) found(b *pebble.Batch, epoch, maxTS uint64) error {
 	return nil
 }
 
-// beginSplit makes the new shards, empty.
+// beginSplit creates the new shards, which are empty at first.
 func (f *fsm) beginSplit(b *pebble.Batch, val []byte) error {
 	p, err := decodeProgress(val)
 	if err != nil {
@@ -129,10 +131,10 @@ func (f *fsm) beginSplit(b *pebble.Batch, val []byte) error {
 	if err := f.flush(b); err != nil {
 		return err
 	}
-	if err := f.s.writeBehind(context.Background()); err != nil { // parts are copied from the store
+	if err := f.s.writeBehind(context.Background()); err != nil { // The copy reads from the store.
 		return err
 	}
-	if err := f.split.drop(b); err != nil { // it was to become two others
+	if err := f.split.drop(b); err != nil { // Discard the shards of an abandoned split.
 		return err
 	}
 	f.split = &splitting{progress: *p, shard: f.s.id, db: f.s.db}
@@ -142,7 +144,7 @@ func (f *fsm) beginSplit(b *pebble.Batch, val []byte) error {
 	return f.split.mark(b, val, f.s.id, p.Lower, p.Upper)
 }
 
-// drop removes what the new shards have.
+// drop removes all data of the new shards.
 func (x *splitting) drop(b *pebble.Batch) error {
 	if x == nil {
 		return nil
@@ -156,7 +158,7 @@ func (x *splitting) drop(b *pebble.Batch) error {
 	return nil
 }
 
-// follow adds to b what its writes to the shard are in the new ones.
+// follow repeats, within b, each of b's writes to the old shard in the new shards.
 func (x *splitting) follow(b *pebble.Batch) error {
 	more := x.db.NewBatch()
 	defer more.Close()
@@ -194,14 +196,14 @@ func (x *splitting) moved(key []byte, shard uint32) []byte {
 	return x.key
 }
 
-// give adds a key of the shard to those of the new ones that it belongs to.
+// give writes a key of the old shard to the new shards that it belongs to.
 func (x *splitting) give(b *pebble.Batch, key, val []byte) error {
 	return x.each(key, val, func(id uint32) error { return b.Set(x.moved(key, id), val, nil) })
 }
 
-// each calls f for the new shards that a key belongs to: by its vshard, or, where it
-// has none, is shared or is removed, both. What belongs to undecided transactions, and to this
-// replica, stays: there is none of the former at the cut.
+// each calls f for each new shard that a key belongs to. The key's vshard normally decides. A key
+// that has no vshard, is shared or is being deleted belongs to both. Keys of undecided transactions
+// are not copied, because there are none at the cut. Neither are keys that describe this replica.
 func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
 	vshard, both := uint16(0), val == nil
 	if mvcc.CollectionOf(key) != 0 {
@@ -215,7 +217,7 @@ func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
 		switch mvcc.System(mvcc.IndexOf(key)) {
 		case mvcc.SysFloor, mvcc.SysOutcome, mvcc.SysHorizon, mvcc.SysStamp:
 			both = true
-		case mvcc.SysLock: // of vshard 0
+		case mvcc.SysLock: // These belong to vshard 0.
 		case mvcc.SysRecord:
 			vshard, both = binary.BigEndian.Uint16(mvcc.UserKey(key)), false
 		default:
@@ -233,7 +235,7 @@ func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
 	return nil
 }
 
-// copyOut copies a part of the shard, which is all that its entry does.
+// copyOut copies one key range to the new shards. It is the only operation of its entry.
 func (f *fsm) copyOut(b *pebble.Batch, lower, upper []byte) error {
 	if f.split == nil {
 		return dberr.New(dberr.DataCorrupted, "the log copies a part of a shard that is not being split")
@@ -266,7 +268,7 @@ func (x *splitting) copy(b *pebble.Batch, lower, upper []byte) error {
 	return it.Error()
 }
 
-// cut lets the new shards begin. maxTS is of the entry.
+// cut ends the split and lets the new shards begin. maxTS comes from the entry's header.
 func (f *fsm) cut(b *pebble.Batch, maxTS uint64) error {
 	x := f.split
 	if x == nil {

@@ -15,16 +15,18 @@ import (
 	"nodedb.internal/storage-svc/internal/engine"
 )
 
-// Statistics are made when somebody asks, and kept in the leader's memory: nothing is written,
-// and a shard that nobody asks does nothing. See docs/internals/planner.md.
+// Statistics are computed on request and cached in the leader's memory. They are never written to
+// the store, and a shard that receives no requests computes none. See docs/internals/planner.md.
 
-// Turn lets one of the shards that share it survey unasked, a twentieth of the time.
+// Turn throttles background sampling. Among the shards that share it, only one takes a full sample
+// at a time, and sampling runs for at most a twentieth of the time.
 type Turn chan struct{}
 
 // NewTurn returns a Turn that is free.
 func NewTurn() Turn { return make(Turn, 1) }
 
-// take runs work when its turn has come, unless ctx ends before.
+// take waits for the turn and runs work, unless ctx ends first. It then keeps the turn for 19 times
+// as long as work took.
 func (t Turn) take(ctx context.Context, work func()) {
 	select {
 	case t <- struct{}{}:
@@ -40,13 +42,13 @@ func (t Turn) take(ctx context.Context, work func()) {
 	<-t
 }
 
-// statistics makes the figures of tables and answers with them. They have locks of their own.
+// statistics computes and serves table statistics. The cache has its own mutexes.
 type statistics struct {
 	s       *Shard
 	figures figureBook
 }
 
-// answer answers with the figures of a table.
+// answer responds with the statistics of a table.
 func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := st.s
 	s.mu.Lock()
@@ -83,7 +85,7 @@ func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *
 	return s.reply(), nil
 }
 
-// glance sees to it that the figures have about the right number of rows.
+// glance takes a quick sample if that is needed to keep the row count roughly correct.
 func (st *statistics) glance(ctx context.Context, op *plan.Statistics, f *figures) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,7 +97,7 @@ func (st *statistics) glance(ctx context.Context, op *plan.Statistics, f *figure
 	if err != nil {
 		return err
 	}
-	// What a survey has found is better, as long as it may be true.
+	// The result of a full sample is more accurate, so keep it while it is still plausible.
 	if f.counted = changes; f.rough || sum.Whole() || math.Abs(sum.Rows-f.seemed) > f.seemed/3 {
 		f.keep(sum, op.Table, changes)
 		f.rough, f.seemed = !sum.Whole(), sum.Rows
@@ -103,12 +105,13 @@ func (st *statistics) glance(ctx context.Context, op *plan.Statistics, f *figure
 	return nil
 }
 
-// survey makes the figures anew. Meanwhile the old ones are served.
+// survey recomputes the statistics from a full sample. The old statistics are served in the
+// meantime.
 func (st *statistics) survey(ctx context.Context, op *plan.Statistics, f *figures) error {
 	f.mu.Lock()
 	stamp, changes := f.stamp, f.changes.Load()
 	f.mu.Unlock()
-	// Later glances are held against this one, which errs as they do.
+	// Later quick samples are compared with this one, because it has the same bias.
 	glanced, err := st.summarize(ctx, op, engine.Glance)
 	if err != nil {
 		return err
@@ -129,14 +132,15 @@ func (st *statistics) survey(ctx context.Context, op *plan.Statistics, f *figure
 	return nil
 }
 
-// keep takes a summary that was begun after so many changes. Caller holds f.mu.
+// keep caches a summary. changes is the value of the change counter when sampling began. Caller
+// holds f.mu.
 func (f *figures) keep(sum *stats.Summary, t plan.Table, changes int64) {
 	f.summary, f.rows, f.stamp = string(sum.Append(nil)), sum.Rows, rand.Int64()|1
 	f.version, f.rough, f.made, f.counted = t.Version, false, changes, changes
 	f.size.Store(int64(len(f.summary)))
 }
 
-// surveyLater reports whether a survey will come.
+// surveyLater schedules a full sample in the background, and reports whether it did.
 func (st *statistics) surveyLater(t plan.Table, f *figures) bool {
 	s := st.s
 	s.mu.Lock()
@@ -166,7 +170,7 @@ func (st *statistics) surveyQueued(t plan.Table, f *figures) {
 	f.queued = false
 }
 
-// summarize looks at the newest rows.
+// summarize samples the newest rows.
 func (st *statistics) summarize(ctx context.Context, op *plan.Statistics, d engine.Depth) (*stats.Summary, error) {
 	s := st.s
 	t, err := s.table(ctx, op.Table)

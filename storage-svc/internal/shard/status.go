@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Status is how this replica stands. Of the others it knows only who they are.
+// Status returns the status of this replica. For the other replicas it reports only their
+// membership.
 func (s *Shard) Status() *wire.ShardStatus {
 	leader := s.group.Leader()
 	s.mu.Lock()
@@ -23,7 +24,8 @@ func (s *Shard) Status() *wire.ShardStatus {
 	return st
 }
 
-// Leading returns nil if this replica leads and serves, else whom to ask.
+// Leading returns nil if this replica is the Raft leader, and otherwise an error that names the
+// leader if it is known.
 func (s *Shard) Leading() error {
 	if leading, _ := s.group.Leadership(); leading {
 		return nil
@@ -36,9 +38,9 @@ func (s *Shard) Leading() error {
 	return s.lead.errNotLeader()
 }
 
-// AwaitLeader waits until a shard without a leader has one, or ctx ends, and returns
-// the error that names it, this replica too: who asked need not look for it. err is
-// returned where this replica leads, and yet could not answer.
+// AwaitLeader waits until a leaderless shard has a leader, and returns an error that names it, so
+// that the client need not search. The leader may be this replica. AwaitLeader returns err if ctx
+// ends first, or if this replica was already the leader and still could not serve the request.
 func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 	s.mu.Lock()
 	leads := s.lead.ready
@@ -63,7 +65,7 @@ func (s *Shard) Queued() int64 {
 	return s.proposer.queued
 }
 
-// Proposed returns how many entries are on their way through the log.
+// Proposed returns the number of entries that are proposed but not yet applied.
 func (s *Shard) Proposed() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// chunk is how many rows are evaluated before others get the mutex.
+// chunk is the number of rows that a statement evaluates before it releases the mutex.
 const chunk = 256
 
 // keyed evaluates the rows or keys that the operation names.
@@ -31,13 +31,12 @@ func (st *statement) keyed(ctx context.Context) error {
 	})
 }
 
-// names tells whether the operation names existing rows, by their keys.
+// names reports whether the operation names existing rows by their keys.
 func (st *statement) names() bool { return len(st.about.Keys) > 0 }
 
-// look finds out which of the rows that the operation names are there for the
-// statement: at the transaction's snapshot, or, before the first wait, in the
-// newest state. Others are neither waited for nor locked, whatever becomes of
-// them meanwhile.
+// look determines which of the named rows exist for the statement. It reads at the transaction's
+// snapshot if there is one, and otherwise reads the newest state before the first lock wait. The
+// statement neither waits for nor locks the other rows, even if they appear in the meantime.
 func (st *statement) look(ctx context.Context) (err error) {
 	if st.looked || !st.names() {
 		return nil
@@ -65,11 +64,48 @@ func (st *statement) look(ctx context.Context) (err error) {
 	return nil
 }
 
-// targets evaluates n targets in order, waiting for locks where it must. A
-// target that had to wait is evaluated again; those before it are not.
+// targets evaluates n targets (rows or keys) in order, and waits for row locks where necessary.
+//
+// # Row locking
+//
+// Row locks are kept in the leader's memory, in a locktable.Table that Shard.mu guards. A small
+// autocommit statement takes none. It is evaluated within one critical section and only checks that
+// its rows are unlocked (statement.autocommit). If one is locked, the statement starts again as an
+// implicit transaction. Statements in transactions go through these steps:
+//
+//  1. Under Shard.mu, the engine evaluates up to chunk targets. For each one it calls eval.Lock,
+//     then reads the newest version, including pending writes, and writes to the write buffer.
+//
+//  2. If another transaction holds a conflicting lock, eval.Lock returns a *blocked error without
+//     waiting. NOWAIT then fails and SKIP LOCKED skips the row, but both first check whether a
+//     prepared holder has already been decided.
+//
+//  3. Any other statement joins the lock's queue, which also reports the wait to the deadlock
+//     detector. It releases Shard.mu and starts an inquiry if the holder is prepared, because the
+//     holder's gateway may be gone.
+//
+//  4. The wait ends with a grant, a lock timeout, a deadlock error or the end of the leader epoch.
+//     After a grant, the same target is evaluated again against the newest version. Earlier
+//     targets are not.
+//
+//  5. The locks are released when the commit or the resolution is queued for the log, before it is
+//     durable. The next holder reads the pending write and records the dependency in txn.dep, so
+//     that no response reveals the write before it is durable.
+//
+// Row locking maintains these invariants:
+//
+//   - No goroutine waits for a row lock while it holds Shard.mu.
+//   - A transaction's locks are lost only together with its ability to commit, so a commit need not
+//     check its rows again.
+//   - Each lock remembers which statement took or strengthened it, so a rollback to a savepoint
+//     restores the earlier mode.
+//   - The locks of prepared transactions are stored in their prepare records, and a new leader
+//     reacquires them before it serves.
+//   - A spilled row is locked even if the lock table has no entry for it. eval.Lock restores such
+//     locks on demand.
 func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int) error) error {
 	s := st.s
-	waited := "" // the key of the lock that target next waited for
+	waited := "" // the key of the lock that the current target waited for
 	asked := map[*prepared]bool{}
 	for next := 0; next < n; {
 		var b *blocked
@@ -97,7 +133,8 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 					return nil, nil
 				}
 				if skip, err := st.unwilling(); skip || err != nil {
-					// Who has committed has the lock no more, though the news may be on its way.
+					// A holder that has committed no longer counts, although its Resolve may not have
+					// arrived yet.
 					if ask = s.prepared.undecided(b.key, asked); len(ask) > 0 {
 						return nil, nil
 					}
@@ -158,7 +195,8 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 	return nil
 }
 
-// unwilling says what a statement does that must not wait: fail, or skip the row.
+// unwilling decides what a statement that must not wait does with a locked row: it fails or skips
+// the row. For a statement that may wait, it returns false and nil.
 func (st *statement) unwilling() (skip bool, err error) {
 	if st.req.Prepare != nil || st.bundle != nil && !st.tx.implicit {
 		return false, dberr.New(dberr.WouldWait, "a row is locked by another transaction")
@@ -179,8 +217,8 @@ func (st *statement) unwilling() (skip bool, err error) {
 	return false, nil
 }
 
-// scanned evaluates the rows that a scan finds: the scan sees the statement's
-// snapshot; each row is judged again once it is locked.
+// scanned evaluates the rows that a scan finds. The scan reads the statement's snapshot, and each
+// row is re-evaluated once it is locked.
 func (st *statement) scanned(ctx context.Context) (err error) {
 	s := st.s
 	src := st.about.Source
@@ -231,7 +269,7 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 			continue
 		}
 		keys, vshards = append(keys, bytes.Clone(prefix)), append(vshards, v.VShard())
-		// A row counts for Top once it is locked.
+		// A row counts toward Top only once it is locked.
 		if top, before := st.about.Top, st.result.Affected; top > 0 || int64(len(keys)) == batch {
 			if err := flush(); err != nil {
 				return err

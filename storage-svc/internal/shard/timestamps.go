@@ -7,11 +7,11 @@ import (
 	"nodedb.internal/services/base/tso"
 )
 
-// timestamps is what a shard knows of time: enough to give a write a timestamp above all reads that
-// did not see it. Guarded by Shard.mu.
+// timestamps holds the state needed to give each write a timestamp above all reads that did not see
+// it. Guarded by Shard.mu.
 type timestamps struct {
-	// maxRead is at or above every timestamp that was assigned, learned, or
-	// served a read at.
+	// maxRead is at or above every timestamp that the shard has assigned, learned of, or served a
+	// read at.
 	maxRead uint64
 	issued  uint64 // the highest timestamp known to be issued
 }
@@ -19,19 +19,19 @@ type timestamps struct {
 // learn notes that the oracle has issued ts.
 func (t *timestamps) learn(ts uint64) { t.issued = max(t.issued, ts) }
 
-// use makes later writes come after ts.
+// use ensures that later writes get timestamps above ts.
 func (t *timestamps) use(ts uint64) { t.maxRead = max(t.maxRead, ts) }
 
-// assign returns the next timestamp to give to a write, given a fresh one; ok is
-// false if the oracle's next one might lie below it, and a fresher one must be
-// fetched.
+// assign returns the timestamp for the next write, given a fresh one from the oracle. ok is false
+// if the oracle's next timestamp might not be above the result. The caller must then fetch a newer
+// one.
 func (t *timestamps) assign(fresh uint64) (ts uint64, ok bool) {
 	t.learn(fresh)
 	ts = max(fresh, t.maxRead+1)
 	return ts, ts < t.issued+tso.Step
 }
 
-// fetch returns a timestamp whose fetch was sent after the call.
+// fetch returns a timestamp that was requested from the oracle after the call began.
 func (s *Shard) fetch(ctx context.Context) (uint64, error) {
 	ts, err := s.opts.Oracle.Fetch(ctx)
 	if err != nil {
@@ -40,8 +40,8 @@ func (s *Shard) fetch(ctx context.Context) (uint64, error) {
 	return ts, nil
 }
 
-// elsewhere is an error of the oracle, or of another shard, as it goes to who asked this
-// one: who leads there, or that nobody does, would be taken for news of this shard.
+// elsewhere converts a routing error from the oracle or another shard into a Busy error. Otherwise
+// the client would mistake it for information about this shard's leader.
 func elsewhere(err error, what string) error {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.CannotConnectNow:

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// ReadTogether carries out a small read of several shards, those of req.Together, all of
-// which this process has to lead.
+// ReadTogether executes a small read across the shards in req.Together. This process must be the
+// leader of all of them.
 func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	if req.ReadTS == 0 {
 		return nil, dberr.New(dberr.Internal, "a read of %d shards has no timestamp", len(shards))
@@ -23,8 +23,8 @@ func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest
 	return shards[0].reads.read(ctx, req, sink, shards...)
 }
 
-// views is view for each of the shards that are read together. The caller closes those in
-// seen, also after an error.
+// views calls reads.view for each of the shards that are read together. The caller must close the
+// views in seen, even after an error.
 func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen []engine.Shard) (err error) {
 	if err := confirmAll(ctx, shards, req.ReadTS); err != nil {
 		return err
@@ -53,8 +53,9 @@ func views(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest, seen 
 	return nil
 }
 
-// confirmAll confirms the leads of shards, and checks that ts was issued, in the time of one
-// round trip. The gateway has ts from the oracle, so it is older than the confirmations.
+// confirmAll confirms the leadership of all shards and checks that ts was issued, within one round
+// trip. The gateway got ts from the oracle before it sent the request, so ts predates the
+// confirmations.
 func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 	errs := make([]error, len(shards)+1)
 	var wg sync.WaitGroup
@@ -70,7 +71,7 @@ func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
-	var issued uint64 // what the first one knows holds for all
+	var issued uint64 // What the first shard knows to be issued holds for all.
 	for _, s := range shards {
 		s.mu.Lock()
 		s.stamps.learn(issued)

@@ -12,46 +12,44 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// txn is what a transaction has at this shard before it is prepared: writes not
-// replicated, and locks. It dies with the leader's run, all of it at once, so
-// that a Prepare finds either everything or nothing. Guarded by Shard.mu, the
-// overlay also by its own lock.
+// txn is the state of an unprepared transaction at this shard: its write buffer and its locks. All
+// of it is lost at once when the leader epoch ends, so a Prepare finds either everything or
+// nothing. Guarded by Shard.mu. The write buffer also has its own mutex.
 type txn struct {
 	locktable.Owner[*txn]
 	shard    *Shard
 	anchor   uint16
 	snapshot uint64
-	implicit bool // one statement in autocommit
+	implicit bool // It wraps a single autocommit statement.
 
-	// overlay has the writes that are in memory; sealed those that are being written
-	// out to the area, oldest first. Version.TS is the sequence of the statement that
-	// wrote it.
+	// overlay is the write buffer. sealed holds the portions that are being spilled to the area,
+	// oldest first. In both, Version.TS is the sequence number of the statement that made the write.
 	overlay *mvcc.Layer
 	sealed  []sealed
 	area    *area
-	undo    []undo // of the statement under way
-	// older has the versions that later statements replaced, for their undoing.
+	undo    []undo // undo log of the running statement
+	// older holds the versions that later statements replaced, for rollbacks to a savepoint.
 	older []replaced
-	// past is the overlay as statement pastAt left it, if a read has asked for that.
+	// past caches the write buffer as of the end of statement pastAt, if a read has needed that.
 	past   *mvcc.Layer
 	pastAt uint32
-	// tables has the oldest version of each collection that a statement was made with.
+	// tables holds the oldest schema version of each collection that a statement has used.
 	tables map[catalog.ID]uint32
-	// order has the written prefixes in the order of their first write; those that
-	// an undo took out of the overlay stay in it.
+	// order lists the written prefixes in the order of their first write. It still includes prefixes
+	// that a rollback has removed from the write buffer.
 	order [][]byte
-	flat  map[catalog.ID]bool // collections without versions
-	// touched has the vshards of everything written, fresh those since the last
-	// statement was answered.
+	flat  map[catalog.ID]bool // the unversioned collections that it has used
+	// touched holds the vshards of all writes. fresh holds those that have not been reported in a
+	// response yet.
 	touched map[uint16]struct{}
 	fresh   []uint16
 
 	renewed time.Time
-	busy    int  // statements under way
-	lost    bool // the run ended, or the transaction was dropped
+	busy    int  // number of running statements
+	lost    bool // The leader epoch ended, or the transaction was dropped.
 	dep     uint64
-	rows    *value.Batch // what the statement under way returns
-	// affected is how many rows are remembered as the answer of its commit.
+	rows    *value.Batch // the rows that the running statement returns
+	// affected is the row count that is stored with the outcome of the commit.
 	affected int64
 }
 
@@ -62,14 +60,14 @@ func newTxn(s *Shard, who locktable.Identity) *txn {
 	return tx
 }
 
-// undo is how an overlay's prefix was before the statement.
+// undo is the state of a prefix in the write buffer before the running statement wrote it.
 type undo struct {
 	prefix []byte
 	old    mvcc.Version
 	had    bool
 }
 
-// replaced is a version of the overlay that statement by replaced.
+// replaced is a version in the write buffer that the statement numbered by has overwritten.
 type replaced struct {
 	prefix []byte
 	old    mvcc.Version
@@ -89,7 +87,7 @@ func (tx *txn) put(prefix, val []byte) {
 	tx.touch(v.VShard())
 }
 
-// overlayAt returns the overlay without what the statements after one did to it.
+// overlayAt returns the write buffer as it was at the end of a statement.
 func (tx *txn) overlayAt(statement uint32) *mvcc.Layer {
 	if tx.past != nil && tx.pastAt == statement {
 		return tx.past
@@ -107,10 +105,10 @@ func (tx *txn) overlayAt(statement uint32) *mvcc.Layer {
 	return tx.past
 }
 
-// lockBytes is about what a lock costs, its key aside.
+// lockBytes is the approximate memory that one lock uses, not counting its key.
 const lockBytes = 200
 
-// size returns about the memory in use.
+// size returns the transaction's approximate memory use.
 func (tx *txn) size() int64 {
 	n := int64(tx.overlay.Bytes()) + int64(len(tx.Locks()))*lockBytes
 	for _, part := range tx.sealed {
@@ -126,7 +124,7 @@ func (tx *txn) touch(vshard uint16) {
 	}
 }
 
-// rollback takes back what the statement under way wrote; it does not count.
+// rollback undoes the writes of the running statement, which is then not counted.
 func (tx *txn) rollback() {
 	tx.Statements = min(tx.Statements, tx.Current-1)
 	for i := len(tx.undo) - 1; i >= 0; i-- {
@@ -144,7 +142,8 @@ func (tx *txn) rollback() {
 	tx.area.takeOut(tx.Current)
 }
 
-// takeBack undoes the statements from a number on, and what they did to locks. Nothing may be on its way into the area.
+// takeBack undoes the writes and locks of statement from and all later statements. No spilled
+// portion may be in flight.
 func (tx *txn) takeBack(e *eval, from uint32) error {
 	n := len(tx.older)
 	for ; n > 0 && tx.older[n-1].by >= from; n-- {
@@ -158,7 +157,7 @@ func (tx *txn) takeBack(e *eval, from uint32) error {
 	}
 	tx.area.takeOut(from)
 	tx.Statements = from - 1
-	tx.fresh = slices.Collect(maps.Keys(tx.touched)) // who takes back may not have heard of them
+	tx.fresh = slices.Collect(maps.Keys(tx.touched)) // The gateway may have missed earlier responses.
 	for _, l := range slices.Clone(tx.Locks()) {
 		h := l.Holder(&tx.Owner)
 		if h.LastStatement() < from {
@@ -166,7 +165,7 @@ func (tx *txn) takeBack(e *eval, from uint32) error {
 		}
 		key := []byte(l.Key())
 		if h.FirstStatement() >= from && tx.area != nil {
-			// Its lock may have been let go when the row was written out.
+			// An earlier lock on the row may have been shed when the row was spilled.
 			w, ok, err := e.besides().Early(tx.all(), key, true)
 			if err != nil {
 				return err

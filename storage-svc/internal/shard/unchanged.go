@@ -12,11 +12,12 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// unchanged fails unless a read finds the same versions at the snapshot of a SERIALIZABLE
-// transaction as at req.ReadTS, where that is about to commit. Like any read it makes later writes
-// come after that time, and needs nothing that a change of the leader or a split would lose.
+// unchanged validates a read of a SERIALIZABLE transaction. It fails unless the read finds the same
+// versions at the transaction's snapshot and at req.ReadTS, its intended commit timestamp. Like any
+// read, it forces later writes above that timestamp. It needs no state that a leader change or a
+// split would lose.
 //
-// Of two that are prepared, and have each written what the other has read, the older one waits and
+// If two prepared transactions have each written what the other has read, the older one waits and
 // the younger one fails.
 func (rd *reads) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire.ExecuteReply, error) {
 	s := rd.s
@@ -46,7 +47,8 @@ func errReadChanged() error {
 		WithHint("The transaction might succeed if retried.")
 }
 
-// compare is unchanged as far as transactions are decided. It returns one whose outcome matters.
+// compare performs the check of unchanged against the decided transactions. If the result depends
+// on an undecided transaction, compare returns that transaction.
 func (rd *reads) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prepared, err error) {
 	s := rd.s
 	table := req.Op.About().Table
@@ -79,7 +81,8 @@ func (rd *reads) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prep
 	if len(undecided) == 0 {
 		return nil, nil
 	}
-	// No two have written the same row: what they do not change together none of them does.
+	// No two undecided transactions have written the same row. So if all their intents together do
+	// not change the result, no subset does.
 	intents, writer := &mvcc.Layer{}, map[string]*prepared{}
 	for _, d := range undecided {
 		if d.large {
@@ -100,13 +103,15 @@ func (rd *reads) compare(ctx context.Context, req *wire.ExecuteRequest) (_ *prep
 	return writer[string(row)], err
 }
 
-// doubt is an undecided transaction that a view leaves out, though it may commit before.
+// doubt is an undecided transaction that a view omits, although it may commit below the view's
+// timestamp.
 type doubt struct {
 	*prepared
-	large bool // it has written more than its intents tell
+	large bool // It has spilled writes in addition to its intents.
 }
 
-// note takes the transactions that a read would have to ask for. Caller holds Shard.mu.
+// note records the transactions that a read would otherwise have to inquire about. Caller holds
+// Shard.mu.
 func (sc *scope) note(ps []*prepared) {
 	*sc.doubts = nil
 	for _, p := range ps {

@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// view returns what a read at the request's timestamp sees: leadership is
-// confirmed, what is in flight at or below the timestamp is applied, and
-// transactions that may have committed at or below it are asked for.
+// view returns the view for a read at the request's timestamp. It confirms leadership, waits for
+// pending writes at or below the timestamp, and fetches the outcomes of prepared transactions that
+// may have committed at or below it.
 func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.Table, sc scope) (*mvcc.View, error) {
 	s := rd.s
 	ts := req.ReadTS
@@ -59,9 +59,9 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 				return nil, err
 			}
 		default:
-			// The view was fixed before anybody was asked: who is undecided now was
-			// not committed then. Who is committed makes this a read at a timestamp:
-			// what he followed may have come after the view.
+			// The view was pinned before the inquiries, so a transaction that is still undecided had
+			// not committed at that point. If one has committed, it may depend on writes that are
+			// newer than the view, so the read is repeated at a timestamp.
 			latest, err := s.prepared.ask(ctx, asked, false)
 			if err != nil || latest == 0 {
 				return view, errors.Join(err, closeIf(err, view))
@@ -72,7 +72,7 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 			s.mu.Lock()
 			ts = max(latest, s.stamps.maxRead)
 			s.mu.Unlock()
-			// The timestamp may be younger than the confirmation above.
+			// The timestamp may be newer than the leadership confirmation above.
 			if err := s.group.Confirm(ctx); err != nil {
 				return nil, err
 			}
@@ -80,7 +80,7 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 	}
 }
 
-// closeIf closes the view that an error makes useless.
+// closeIf closes the view if err is not nil.
 func closeIf(err error, view *mvcc.View) error {
 	if err == nil {
 		return nil
@@ -88,16 +88,16 @@ func closeIf(err error, view *mvcc.View) error {
 	return view.Close()
 }
 
-// own is what a read sees of its transaction's writes.
+// own holds the writes of a read's own transaction that the read sees.
 type own struct {
-	layers []*mvcc.Layer // the latest first
+	layers []*mvcc.Layer // newest first
 	areas  []mvcc.Area   // at most one
-	rests  *command      // done when what they were made of is applied; nil: it is
+	rests  *command      // completes when the entries that they depend on are applied; may be nil
 }
 
-// own returns what the request's transaction has written up to the request's
-// statement, as it is now: layers are not changed once they are sealed, and the
-// area is read as the view is pinned.
+// own returns the writes of the request's transaction up to the request's statement. The result
+// stays consistent because sealed layers never change, and the area is read as of when the view is
+// pinned.
 func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
 	s := rd.s
 	if req.Txn.ID == (plan.TxnID{}) {
@@ -118,7 +118,7 @@ func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
 	tx.renewed, o.rests = now(), s.proposer.settled(tx.dep)
 	if req.Txn.Statement < tx.Statements {
 		o.layers = append(o.layers, tx.overlayAt(req.Txn.Statement))
-		if n := len(tx.sealed); n > 0 { // what these replaced is in the area alone
+		if n := len(tx.sealed); n > 0 { // The values that these portions replaced are only in the area.
 			o.rests = s.proposer.settled(max(tx.dep, tx.sealed[n-1].entry))
 		}
 	} else {
@@ -127,17 +127,18 @@ func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
 			o.layers = append(o.layers, tx.sealed[i].layer)
 		}
 	}
-	// There may be no area yet, and one by the time that the view is pinned: then
-	// all that it sees of it is in the layers.
+	// An area may be created between now and when the view is pinned. In that case the layers
+	// contain everything that the view needs from it.
 	if a := tx.area; a != nil {
 		o.areas = append(o.areas, a.read(s.id, mvcc.Sequence(a.rollbacks, req.Txn.Statement)))
 	}
 	return o, nil
 }
 
-// pin fixes a view at ts, 0 for the newest. At a timestamp it may return instead
-// a command to wait for first, or the transactions to ask for; at the newest the
-// transactions come beside the view.
+// pin pins a view at ts, or at the newest state if ts is 0. Instead of a view, it may return a
+// command that the caller must wait for. It also returns the transactions whose outcomes the caller
+// must fetch: instead of the view for a read at a timestamp, and together with the view for a read
+// of the newest state.
 func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own own, sc *scope) (*mvcc.View, []*prepared, *command, error) {
 	s := rd.s
 	at := ts
@@ -157,7 +158,8 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 			if err == nil {
 				err = s.floors.check(table.ID, table.Version)
 			}
-			// A leader that took over meanwhile has prepared transactions since then.
+			// If this replica became the leader in the meantime, it may have loaded prepared
+			// transactions.
 			still := same()
 			s.mu.Unlock()
 			if err != nil {
@@ -183,7 +185,7 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 		if ts < s.cleaner.horizon {
 			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "versions of that time have been removed")
 		}
-		// First the mark that makes later writes come after, then what is in flight.
+		// First force later writes above ts, then wait for the writes that are already pending.
 		s.stamps.use(ts)
 		if c := s.proposer.inFlightBelow(ts, sc.coll); c != nil {
 			return nil, nil, c, nil
@@ -210,16 +212,17 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 	return view, asked, nil, view.Pin()
 }
 
-// captured is what a read finds of transactions that are prepared, or committed and
-// not all versions yet.
+// captured describes the transactions that affect a read and are prepared, or committed but not
+// fully converted into versions.
 type captured struct {
-	layer  *mvcc.Layer // writes of committed ones
-	areas  []mvcc.Area // the same of large ones
-	ask    []*prepared // whose outcome has to be known first
-	ending uint64      // the entry to wait for that ends some
+	layer  *mvcc.Layer // writes of committed transactions
+	areas  []mvcc.Area // spill areas of committed transactions
+	ask    []*prepared // transactions whose outcome must be fetched first
+	ending uint64      // an entry to wait for, which resolves some of them
 }
 
-// captured returns what a read finds at ts, 0 for the newest. Caller holds Shard.mu.
+// captured finds the transactions that affect a read at ts, or of the newest state if ts is 0.
+// Caller holds Shard.mu.
 func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
 	s := rd.s
 	for _, a := range s.areas.committed {
@@ -280,7 +283,7 @@ func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
 	return c, nil
 }
 
-// checkIssued refuses a read at a timestamp that nobody can have been given.
+// checkIssued rejects a read at a timestamp that the oracle has not issued yet.
 func (rd *reads) checkIssued(ctx context.Context, ts uint64) error {
 	s := rd.s
 	s.mu.Lock()

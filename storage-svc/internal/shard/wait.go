@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// await waits until the lock is granted. Without the grant it has left the queue.
+// await waits until a lock is granted. If the wait fails, the request has been removed from the
+// queue.
 func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeout time.Duration) error {
 	s := ot.s
 	var expired <-chan time.Time
@@ -41,16 +42,17 @@ func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeou
 	if left {
 		return err
 	}
-	// Granted at the last moment: as good as granted in time, unless the request
-	// is over.
+	// The lock was granted just as the wait ended. That counts as success unless the request was
+	// canceled.
 	if granted := <-w.Granted(); granted != nil || ctx.Err() == nil {
 		return granted
 	}
 	return err
 }
 
-// standBehind lets the detector know that the request's transaction waits for another one, until ctx
-// ends or it has to give way. Both are stood in for: neither need have anything at this shard.
+// standBehind reports to the deadlock detector that the request's transaction waits for another
+// one. It returns when ctx ends or the transaction is chosen as a victim. It uses placeholders for
+// both transactions, so neither needs to have used this shard.
 func (ot *openTxns) standBehind(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
 	s := ot.s
 	first := newTxn(s, locktable.Identity{ID: other})

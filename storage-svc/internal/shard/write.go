@@ -26,7 +26,7 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		if !isBlocked(err) {
 			return st.answer(ctx, reply, err, sink)
 		}
-		// Somebody has a lock: begin again, as a transaction that can wait for it.
+		// A row is locked. Start again as an implicit transaction, which can wait for the lock.
 		if st, err = s.statement(ctx, req, req.Op); err != nil {
 			return nil, err
 		}
@@ -35,13 +35,13 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	return st.answer(ctx, reply, err, sink)
 }
 
-// statement makes an operation of a request ready to be evaluated.
+// statement prepares an operation of a request for evaluation.
 func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan.Op) (*statement, error) {
 	if b, ok := op.(*plan.Bundle); ok {
 		return s.bundled(ctx, req, b)
 	}
 	about := op.About()
-	if err := s.space(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // which deletes begin with
+	if err := s.space(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // Deletes begin with this operation.
 		return nil, err
 	}
 	t, err := s.table(ctx, about.Table)
@@ -55,7 +55,7 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 		return nil, err
 	}
 	c := s.env(ctx, req)
-	c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID)) // checks may look at labels
+	c.Types = s.opts.Catalog.Current().SeenBy(catalog.DraftID(req.Txn.ID)) // Checks may use enum labels.
 	w, err := t.Writer(op, s.id, c, req.Now)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 	return &statement{s: s, req: req, op: op, about: about, table: about.Table, w: w, result: w.Result(), versioned: t.Desc().Versioned()}, nil
 }
 
-// space refuses writes while the disk is full; deletes make room.
+// space rejects writes while the disk is full. Deletes are allowed, because they free space.
 func (s *Shard) space(c plan.Class) error {
 	if c == plan.Removes || s.opts.Space == nil {
 		return nil
@@ -71,42 +71,42 @@ func (s *Shard) space(c plan.Class) error {
 	return s.opts.Space()
 }
 
-// statement is one write statement on its way.
+// statement is the state of one running write statement.
 type statement struct {
 	s         *Shard
 	req       *wire.ExecuteRequest
 	op        plan.Op
-	bundle    *plan.Bundle // that op is of; nil: none
-	next      *statement   // in the bundle
+	bundle    *plan.Bundle // the bundle that op belongs to, or nil
+	next      *statement   // the next operation of the bundle
 	about     plan.About
 	table     plan.Table
 	w         engine.Writer
-	result    *engine.Result // of w
+	result    *engine.Result // w.Result()
 	versioned bool
-	during    state.Run // the run that it was evaluated in
+	during    state.Run // the leader epoch in which it was evaluated
 	tx        *txn
-	there     []bool // by target: the row is there for the statement; see look
-	looked    bool   // there is known
+	there     []bool // for each target, whether the row exists; see findExistingRows
+	looked    bool   // The field above has been computed.
 }
 
-// answer hands out what the write returns, once it stands. Of a transaction, a statement whose
-// answer does not get through is taken back: nobody counts it, and COMMIT says how many there
-// were.
+// answer sends the results of a write that has succeeded. In a transaction, a statement whose
+// results cannot be delivered is rolled back. The gateway does not count such a statement, and
+// COMMIT checks the number of statements.
 func (st *statement) answer(ctx context.Context, reply *wire.ExecuteReply, err error, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	if err != nil {
 		return nil, err
 	}
 	if err := st.tell(ctx, sink); err != nil {
 		if st.tx != nil && !st.tx.implicit {
-			_, _ = st.s.txns.release(st.req, &plan.Release{Txn: st.tx.ID, From: st.req.Txn.Statement}) // else COMMIT fails
+			_, _ = st.s.txns.release(st.req, &plan.Release{Txn: st.tx.ID, From: st.req.Txn.Statement}) // If this fails, so will COMMIT.
 		}
 		return nil, err
 	}
 	return reply, nil
 }
 
-// tell passes on RETURNING's rows, and the keys that have changed. Who has given up on the rows
-// meanwhile hears that the statement stands, if it is a transaction's: its locks are wanted.
+// tell sends the RETURNING rows and the changed keys to sink. In a transaction, the statement still
+// succeeds if the client has canceled the delivery of the rows, because the client needs its locks.
 func (st *statement) tell(ctx context.Context, sink func(*value.Batch) error) error {
 	if rows := st.result.Rows; rows != nil && rows.N > 0 && sink != nil {
 		if err := sink(rows); err != nil && (ctx.Err() == nil || st.tx == nil || st.tx.implicit) {
@@ -127,12 +127,12 @@ func (st *statement) tell(ctx context.Context, sink func(*value.Batch) error) er
 	return nil
 }
 
-// errSpreads tells a gateway that a statement is no matter of one shard alone: the rows
-// that it writes have keys elsewhere.
+// errSpreads tells the gateway that a statement cannot run on one shard alone, because the rows
+// that it writes have keys on other shards.
 var errSpreads = dberr.New(dberr.Spreads, "the statement has to be a transaction: its rows have unique keys")
 
-// autocommit evaluates a statement that names its rows, at most chunk of them, and
-// takes no locks. It fails with *blocked if a row is locked.
+// autocommit evaluates a statement that names at most chunk rows, without taking locks. It fails
+// with *blocked if a row is locked.
 func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error) {
 	s := st.s
 	for {
@@ -165,13 +165,13 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 	}
 }
 
-// judged tells whether an answer says something about rows: success, or an error
-// that no other shard or moment would help with. It is a read then, and holds
-// only if this replica leads.
+// judged reports whether a result depends on the contents of rows. That is true of success, and of
+// errors that a retry would not fix. Such a result is a read, so it is valid only if this replica
+// is the leader.
 func judged(err error) bool { return err == nil || dberr.CodeOf(err).Safety() == dberr.Final }
 
-// evaluate runs the statement under the mutex and queues what it wrote. again
-// tells that a fresher timestamp is needed.
+// evaluate runs the statement under the mutex and queues its writes. again is true if the caller
+// must retry with a newer timestamp.
 func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *command, wrote, again bool, err error) {
 	s := st.s
 	s.mu.Lock()
@@ -199,7 +199,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	for part := st; part != nil; part = part.next {
 		for i := range part.w.Targets() {
 			if err := part.w.Do(&e, i); err != nil {
-				// A failed check is a read as well.
+				// A failed check counts as a read.
 				s.stamps.use(fresh)
 				return nil, s.proposer.settled(e.dep), false, false, err
 			}
@@ -213,7 +213,8 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	}
 	reply = &wire.ExecuteReply{Affected: st.result.Affected}
 	if len(e.writes) == 0 {
-		// A read, then: later writes come after it.
+		// The statement wrote nothing, so it counts as a read, and later writes must be ordered after
+		// it.
 		s.stamps.use(fresh)
 		return reply, s.proposer.settled(e.dep), false, false, nil
 	}
@@ -236,8 +237,8 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 	return reply, cmd, true, false, nil
 }
 
-// run evaluates a statement within a transaction: the request's, or one of its
-// own, which it commits.
+// run evaluates a statement in the request's transaction. If the request has none, run creates an
+// implicit transaction and commits it.
 func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err error) {
 	s := st.s
 	implicit := st.req.Txn.ID == (plan.TxnID{})
@@ -250,7 +251,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	if err := st.enter(implicit); err != nil {
 		return nil, err
 	}
-	ended := false // a panic counts as a failure
+	ended := false // A panic counts as a failure.
 	defer func() {
 		if !implicit && (err != nil || !ended) {
 			s.areas.quiesce(st.tx)
@@ -262,7 +263,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		if failed {
 			st.tx.rollback()
 		}
-		// A transaction that was dropped meanwhile may have got a lock since.
+		// A transaction that was dropped during the statement may have acquired a lock since then.
 		if st.tx.lost || failed && (implicit || st.req.Prepare != nil && s.prepared.byID[st.tx.ID] == nil) {
 			s.txns.drop(st.tx)
 		}
@@ -290,8 +291,9 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		}
 	default:
 		if !st.holds() || st.result.Missed && st.about.Class == plan.Locks {
-			// COMMIT will not come here, or, if the row was a parent, not come at all: that it
-			// was not there has to be so.
+			// The response may say that a row does not exist, and no later step would verify that.
+			// COMMIT skips a shard where the transaction has nothing, and is never sent if a missing
+			// parent row fails the statement. So leadership must be confirmed now.
 			if err = s.lead.confirm(ctx, st.during); err != nil {
 				return nil, err
 			}
@@ -314,7 +316,8 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	return reply, nil
 }
 
-// checkFloors refuses a statement that is older than one of its tables. Caller holds Shard.mu.
+// checkFloors rejects a statement that is below the minimum schema version of one of its tables.
+// Caller holds Shard.mu.
 func (st *statement) checkFloors() (err error) {
 	for ; st != nil && err == nil; st = st.next {
 		err = st.s.floors.check(st.table.ID, st.table.Version)
@@ -337,7 +340,7 @@ func (st *statement) enter(implicit bool) error {
 	if err != nil {
 		return err
 	}
-	if err := s.floors.validate(tx); err != nil { // it has no locks any more
+	if err := s.floors.validate(tx); err != nil { // Its locks have been released.
 		return err
 	}
 	for part := st; part != nil; part = part.next {
@@ -357,14 +360,14 @@ func (st *statement) enter(implicit bool) error {
 	return nil
 }
 
-// holds tells whether the transaction has something at this shard.
+// holds reports whether the transaction has writes or locks at this shard.
 func (st *statement) holds() bool {
 	st.s.mu.Lock()
 	defer st.s.mu.Unlock()
 	return len(st.tx.touched)+len(st.tx.Locks()) > 0
 }
 
-// finish counts the statement and returns what its answer waits for.
+// finish counts the statement and returns the command that its response must wait for, if any.
 func (st *statement) finish() (*command, error) {
 	s := st.s
 	s.mu.Lock()
@@ -379,9 +382,8 @@ func (st *statement) finish() (*command, error) {
 	return s.proposer.settled(st.tx.dep), nil
 }
 
-// stands returns the error that a statement ended with, once what it rests on is
-// certain: a check that failed over pending writes, or at a deposed leader, may
-// not have failed.
+// stands returns a statement's error once that error is certain. A check that failed against
+// pending writes, or on a deposed leader, might have passed against the committed state.
 func (st *statement) stands(ctx context.Context, err error) error {
 	if !judged(err) || ctx.Err() != nil {
 		return err
@@ -403,8 +405,8 @@ func (st *statement) stands(ctx context.Context, err error) error {
 	return err
 }
 
-// vshards returns the vshards that the transaction wrote to, or locked rows of,
-// for the first time with this statement.
+// vshards returns the vshards in which this statement was the transaction's first to write or lock
+// rows.
 func (st *statement) vshards() []uint16 {
 	s, tx := st.s, st.tx
 	s.mu.Lock()
@@ -417,11 +419,11 @@ func (st *statement) vshards() []uint16 {
 	return fresh
 }
 
-// lostTxn is the error of a statement whose transaction has lost what it had at
-// this shard. Caller holds Shard.mu.
+// lostTxn returns the error for a statement whose transaction has lost its state at this shard.
+// Caller holds Shard.mu.
 func (st *statement) lostTxn() error {
 	if st.tx.implicit {
-		return st.s.lead.errNotLeader() // nothing was proposed
+		return st.s.lead.errNotLeader() // Nothing was proposed, so a retry is safe.
 	}
 	return errNotWhole()
 }
