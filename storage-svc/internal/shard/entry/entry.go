@@ -45,19 +45,19 @@ const (
 	OpDeleteRange = 3
 	OpMove        = 4
 	OpOutcome     = 5
-	OpSplit       = 6 // how the shard is split from now on
-	OpCopy        = 7 // a part, from key to the value, goes to the new shards
-	OpCut         = 8 // the new shards take over
+	OpSplit       = 6 // starts a split
+	OpCopy        = 7 // copies the range from the key to the value to the new shards
+	OpCut         = 8 // ends the split
 )
 
-// Header is what an entry says of itself.
+// Header is the header of an entry.
 type Header struct {
 	Run    state.Run
 	Number uint64
 	Epoch  uint64
 	MaxTS  uint64
 
-	Split bool   // it is a part
+	Split bool   // This is one part of a large entry.
 	Part  uint32 // counted from 0
 	Last  bool
 }
@@ -82,8 +82,8 @@ func (h Header) Append(dst []byte) []byte {
 	return dst
 }
 
-// Proposals returns what goes into the log for an entry: data itself, header
-// included, if it is not larger than limit, else its parts.
+// Proposals returns the log records for an entry. That is data itself, which includes the header,
+// if it fits within limit. Otherwise it is the entry's parts.
 func (h Header) Proposals(data []byte, limit int) [][]byte {
 	if len(data) <= limit {
 		return [][]byte{data}
@@ -100,7 +100,7 @@ func (h Header) Proposals(data []byte, limit int) [][]byte {
 	return parts
 }
 
-// DecodeHeader returns the header and the ops behind it.
+// DecodeHeader returns the header and the operations that follow it.
 func DecodeHeader(data []byte) (Header, []byte, error) {
 	if len(data) < HeaderLen {
 		return Header{}, nil, dberr.New(dberr.DataCorrupted, "entry of %d bytes is too short", len(data))
@@ -151,7 +151,8 @@ func AppendMove(dst, lower, upper []byte, number uint32, commit uint64, limits [
 	return dst
 }
 
-// DecodeMove takes a move apart: the area as all of it is seen, and where it ends.
+// DecodeMove decodes a move. It returns the area, with all its writes visible, and the upper bound
+// of the range to convert.
 func DecodeMove(shard uint32, lower, val []byte) (a mvcc.Area, upper []byte, err error) {
 	bad := dberr.New(dberr.DataCorrupted, "entry has a move of an unknown form")
 	if len(val) < 12 {
@@ -174,8 +175,8 @@ func AppendOutcome(dst []byte, session [16]byte, val []byte) []byte {
 	return append(append(dst, session[:]...), val...)
 }
 
-// NextOp takes the first op off ops; val is nil for a delete. An outcome's key is
-// the session alone.
+// NextOp decodes the first operation of ops. val is nil for a delete. For an outcome, key is only
+// the session.
 func NextOp(ops []byte) (kind byte, key, val, rest []byte, err error) {
 	kind, ops = ops[0], ops[1:]
 	if key, ops, err = NextBytes(ops); err != nil {
@@ -206,10 +207,10 @@ func NextBytes(b []byte) (val, rest []byte, err error) {
 	return b[w : w+int(n) : w+int(n)], b[w+int(n):], nil
 }
 
-// Follows reports whether an entry may be applied after what a is: it was
-// evaluated in the term that it was appended in (raft stamps the term late), in
-// this epoch, and directly after its predecessor of the same run. Everything
-// else was evaluated over writes that are not there.
+// Follows reports whether an entry may be applied at position a. The entry must have been evaluated
+// in the term in which it was appended, which can differ because Raft assigns the term later. It
+// must also have the current placement epoch, and either directly follow its predecessor or start a
+// later leader epoch. Any other entry was evaluated against writes that do not exist.
 func (h Header) Follows(a state.Applied, logTerm uint64) bool {
 	if h.Run.Term != logTerm || h.Epoch != a.Epoch {
 		return false
