@@ -11,24 +11,24 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Deadlocks over several processes. A process finds cycles among the waits in its
-// own shards at once. What has waited for waitTells it also tells, again and again,
-// to one process, whose Board looks for cycles in what all have told, and answers
-// with those that must give way. See docs/internals/decisions/006.
+// This file detects deadlocks that span processes. Each process finds cycles within its own shards
+// immediately. It also repeatedly reports the waits that have lasted for reportAfter to one
+// designated process. The Board of that process searches all reports for cycles and responds with
+// the victims. See docs/internals/decisions/006.
 const (
-	// waitTells is how long a wait lasts before other processes are told of it.
+	// waitTells is how long a wait must last before it is reported to the Board.
 	waitTells = 50 * time.Millisecond
 	// WaitsAgain is the pause between two reports.
 	WaitsAgain = 100 * time.Millisecond
-	// boardKeeps is how long a report holds that is not repeated.
+	// boardKeeps is how long a report stays valid if it is not repeated.
 	boardKeeps = time.Second
 )
 
-// Begun gets a token when a wait has begun.
+// Begun returns a channel that receives a value when a wait begins.
 func (d *Detector) Begun() <-chan struct{} { return d.begun }
 
-// Waits returns the waits of this process that have lasted long enough to be told,
-// and whether there are any others.
+// Waits returns the waits of this process that have lasted long enough to be reported, and whether
+// there are any others.
 func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -51,8 +51,8 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 	return waits, others
 }
 
-// Refuse ends waits of this process that are part of a deadlock, as far as they
-// still last.
+// Refuse aborts the waits of this process that the Board has chosen as victims, unless they have
+// already ended.
 func (d *Detector) Refuse(victims wire.LockVictims) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -65,7 +65,7 @@ func (d *Detector) Refuse(victims wire.LockVictims) {
 	}
 }
 
-// Board has what processes tell of their waits. It is safe for concurrent use.
+// Board collects the waits that processes report. It is safe for concurrent use.
 type Board struct {
 	mu      sync.Mutex
 	reports map[string]waitReport // guarded by mu, by node
@@ -76,12 +76,12 @@ type waitReport struct {
 	waits []wire.LockWait
 }
 
-// NewBoard returns a Board that knows of nothing.
+// NewBoard returns an empty Board.
 func NewBoard() *Board { return &Board{reports: map[string]waitReport{}} }
 
-// Report takes the waits of a process, in place of those that it told before, and
-// returns those that must give way. Whoever asks, the victims are the same: those
-// of other processes are told when they ask.
+// Report replaces the waits of a process and returns those of them that must be aborted. The choice
+// of victims does not depend on which process reports. Other processes learn of their victims when
+// they next report.
 func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 	b.mu.Lock()
 	defer b.mu.Unlock()

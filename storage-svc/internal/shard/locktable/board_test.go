@@ -18,18 +18,18 @@ func TestBoardFindsDeadlocksOverProcesses(t *testing.T) {
 	if v := b.Report(&wire.LockWaits{Node: "n1", Waits: []wire.LockWait{wait(1, old, 10, young)}}, start); v != nil {
 		t.Errorf("one wait: got victims %v", v)
 	}
-	// The youngest gives way, wherever the cycle was noticed.
+	// The youngest transaction is the victim, regardless of which report completes the cycle.
 	if v := b.Report(&wire.LockWaits{Node: "n2", Waits: []wire.LockWait{wait(7, young, 20, old), wait(8, other, 30, old)}}, start); len(v) != 1 || v[0] != 7 {
 		t.Errorf("a cycle: got victims %v, want 7", v)
 	}
 	if v := b.Report(&wire.LockWaits{Node: "n1", Waits: []wire.LockWait{wait(1, old, 10, young)}}, start); v != nil {
 		t.Errorf("the older one: got victims %v", v)
 	}
-	// What is not repeated does not hold.
+	// A report expires unless it is repeated.
 	if v := b.Report(&wire.LockWaits{Node: "n2", Waits: []wire.LockWait{wait(7, young, 20, old)}}, start.Add(2*time.Second)); v != nil {
 		t.Errorf("with an old report: got victims %v", v)
 	}
-	// Nor does what has ended.
+	// A wait that has ended does not count either.
 	b.Report(&wire.LockWaits{Node: "n1", Waits: []wire.LockWait{wait(1, old, 10, young)}}, start.Add(2*time.Second))
 	b.Report(&wire.LockWaits{Node: "n1"}, start.Add(2*time.Second))
 	if v := b.Report(&wire.LockWaits{Node: "n2", Waits: []wire.LockWait{wait(7, young, 20, old)}}, start.Add(2*time.Second)); v != nil {

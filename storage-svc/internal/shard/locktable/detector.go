@@ -14,16 +14,16 @@ import (
 // process. It is safe for concurrent use, under the mutex of any Table.
 type Detector struct {
 	mu sync.Mutex
-	// waits has, for each waiting transaction, its waits: one a shard at most.
+	// waits holds the waits of each waiting transaction, at most one per shard.
 	waits map[plan.TxnID][]*edge
-	// sessions has the transaction that a session waits in, by SessionTarget.
+	// sessions maps a SessionTarget to the transaction in which that session is waiting.
 	sessions map[plan.TxnID]plan.TxnID
-	// victims has the waits that are being refused, by transaction. A victim is in
-	// no cycle any more: its transaction ends, whatever else it waits for.
+	// victims holds the waits that are being aborted, by transaction. A victim is no longer part of
+	// any cycle, because its transaction ends regardless of its other waits.
 	victims map[plan.TxnID]*Wait
-	numbers uint64        // given to waits so far
-	begun   chan struct{} // gets a token when a wait begins
-	// refusing are the refusals under way. They begin under mu.
+	numbers uint64        // the last number assigned to a wait
+	begun   chan struct{} // receives a value when a wait begins
+	// refusing counts the running calls of Abort. They are started under mu.
 	refusing sync.WaitGroup
 }
 
@@ -83,7 +83,7 @@ func (d *Detector) Watch(w *Wait, on []Target) {
 		}
 		d.add(e)
 	case slices.Equal(e.on, on):
-		return // no new cycle: with many waiters most of them are as they were
+		return // There is no new cycle. This is the common case in a long queue.
 	}
 	e.on = on
 	d.search(id)
@@ -103,7 +103,7 @@ func (d *Detector) add(e *edge) {
 	}
 }
 
-// search finds victims until id is in no cycle. Caller holds d.mu.
+// search aborts victims until id is not part of any cycle. Caller holds d.mu.
 func (d *Detector) search(id plan.TxnID) {
 	for d.victims[id] == nil {
 		e := d.cycle(id)
@@ -117,15 +117,15 @@ func (d *Detector) search(id plan.TxnID) {
 // refuse makes a wait's transaction a victim. Caller holds d.mu.
 func (d *Detector) refuse(e *edge) {
 	d.victims[e.waiter.ID] = e.waiter
-	d.refusing.Go(e.waiter.Request.Abort) // its shard's mutex may not be ours
+	d.refusing.Go(e.waiter.Request.Abort) // Abort locks a shard's mutex, which may not be the caller's.
 }
 
-// Close waits for the refusals under way. The shards are closed: nobody waits for a
-// lock any more.
+// Close waits for the running aborts. The shards must already be closed, so that no request is
+// waiting for a lock.
 func (d *Detector) Close() { d.refusing.Wait() }
 
-// Done forgets a wait. A victim may get the lock before it is refused: then its
-// transaction goes on, and what that still waits for counts again.
+// Done removes a wait. A victim may be granted its lock before it is aborted. Its transaction then
+// continues, and its other waits count again.
 func (d *Detector) Done(w *Wait) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -148,14 +148,13 @@ func (d *Detector) Done(w *Wait) {
 	}
 }
 
-// cycle looks for a cycle through start and returns a wait of its youngest
-// member; nil without a cycle. Who only stands in a queue, and holds nothing that
-// others in the cycle want, is passed over: without him the cycle would be there
-// as well. Caller holds d.mu.
+// cycle looks for a cycle through start and returns a wait of its youngest member, or nil if there
+// is no cycle. It skips members that only wait in a queue and hold no lock that the others want,
+// because aborting them would not break the cycle. Caller holds d.mu.
 func (d *Detector) cycle(start plan.TxnID) *edge {
 	type step struct {
 		e     *edge
-		wants bool // somebody in the cycle waits for a lock that e's waiter holds
+		wants bool // A member of the cycle waits for a lock that e's waiter holds.
 	}
 	seen := map[plan.TxnID]bool{}
 	var path []step

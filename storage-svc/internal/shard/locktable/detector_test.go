@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// stateOf names how a wait stands.
+// stateOf describes the state of a wait.
 func stateOf(w *waiter) string {
 	switch err, ok := answer(w); {
 	case !ok:
@@ -31,8 +31,8 @@ func want(t *testing.T, w *waiter, state string) {
 	}
 }
 
-// Two share a row and want to write it. One gives way, and the other gets the row
-// once the first is gone, whoever asked first.
+// Two transactions share a lock and both want to upgrade it. Regardless of which asked first, the
+// younger one is aborted and the older one then gets the lock.
 func TestOneVictimOfTwoWhoWantMore(t *testing.T) {
 	for _, born := range [][2]int64{{1, 2}, {2, 1}} {
 		t.Run(fmt.Sprintf("born %d and %d", born[0], born[1]), func(t *testing.T) {
@@ -81,8 +81,8 @@ func TestAVictimForEachCycle(t *testing.T) {
 	})
 }
 
-// A victim whose lock was granted before it could be refused goes on. What its
-// transaction waits for elsewhere counts again.
+// A victim that is granted its lock before it is aborted continues, and its waits on other shards
+// count again.
 func TestASparedVictimCountsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := newTable(NewDetector())
@@ -100,7 +100,7 @@ func TestASparedVictimCountsAgain(t *testing.T) {
 		locks.Acquire(b, []byte("fourth"), plan.ForUpdate)
 		wb2 := there.Enqueue(bThere, "third", plan.ForUpdate)
 		wc := locks.Enqueue(c, "fourth", plan.ForUpdate)
-		locks.Unlock(a, []byte("row")) // a goes back to a savepoint
+		locks.Unlock(a, []byte("row")) // a rolls back to a savepoint.
 		locks.mu.Unlock()
 		synctest.Wait()
 		want(t, wb, "granted")
@@ -110,8 +110,8 @@ func TestASparedVictimCountsAgain(t *testing.T) {
 	})
 }
 
-// A request waits for those who hold the lock in a way that excludes it. A row
-// that is also locked more weakly closes no cycle.
+// A request waits only for holders whose mode conflicts with it. A weaker holder of the same lock
+// does not close a cycle.
 func TestNoDeadlockWithOneWhoIsNotInTheWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := newTable(NewDetector())
@@ -129,8 +129,8 @@ func TestNoDeadlockWithOneWhoIsNotInTheWay(t *testing.T) {
 	})
 }
 
-// A holder that makes its lock stronger without waiting gets in the way of those
-// who were not waiting for it.
+// A holder that upgrades its lock without waiting starts to block requests that were not waiting
+// for it before.
 func TestDeadlockWithAHolderThatGrewStronger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := newTable(NewDetector())
@@ -139,7 +139,7 @@ func TestDeadlockWithAHolderThatGrewStronger(t *testing.T) {
 		locks.Acquire(strong, []byte("row"), plan.ForShare)
 		locks.Acquire(w, []byte("other"), plan.ForUpdate)
 		ww := locks.Enqueue(w, "row", plan.ForNoKeyUpdate)
-		there := newTable(locks.detector) // weak waits in one shard, and goes on in another
+		there := newTable(locks.detector) // weak waits in one shard and continues in another.
 		there.Acquire(visit(w), []byte("third"), plan.ForUpdate)
 		wweak := there.Enqueue(visit(weak), "third", plan.ForUpdate)
 		if !locks.Acquire(weak, []byte("row"), plan.ForShare) {

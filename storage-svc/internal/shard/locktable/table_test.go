@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// The tests keep nothing of their own for a transaction.
+// The tests attach no data to a transaction.
 type (
 	lockTable = Table[struct{}]
 	txn       = Owner[struct{}]
@@ -21,14 +21,14 @@ func errLost() error { return errors.New("the transaction is lost") }
 
 func newTable(d *Detector) *lockTable { return New[struct{}](new(sync.Mutex), d, errLost) }
 
-// begin returns a transaction of some age.
+// begin returns a transaction with the given start time.
 func begin(born int64) *txn { return &txn{Identity: Identity{ID: plan.TxnID{byte(born)}, Born: born}} }
 
 // visit returns the same transaction at another shard.
 func visit(tx *txn) *txn { return &txn{Identity: tx.Identity} }
 
-// A transaction of a run that has ended gives back its locks: not those that the
-// next run gave to others.
+// When a transaction of an earlier leader epoch releases its locks, locks granted in the current
+// epoch are not affected.
 func TestReleaseAfterTheRunLeavesTheNextRunsLocks(t *testing.T) {
 	locks := newTable(NewDetector())
 	before, after := begin(1), begin(2)
@@ -44,8 +44,8 @@ func TestReleaseAfterTheRunLeavesTheNextRunsLocks(t *testing.T) {
 	}
 }
 
-// A transaction that is released while a statement of it waits for a lock does
-// not get the lock afterwards: nobody would give it back.
+// A transaction that is released while it waits for a lock must not get the lock later, because
+// nothing would release it.
 func TestReleaseEndsTheWait(t *testing.T) {
 	locks := newTable(NewDetector())
 	holder, waiting := begin(1), begin(2)
@@ -62,8 +62,8 @@ func TestReleaseEndsTheWait(t *testing.T) {
 	}
 }
 
-// A wait that ended with its run has ended once: who wants to leave the queue, or
-// is refused his lock, finds nothing to do.
+// A wait that ended with its leader epoch does not end a second time when the waiter leaves the
+// queue or is aborted.
 func TestAWaitEndsOnce(t *testing.T) {
 	locks := newTable(NewDetector())
 	holder, waiting := begin(1), begin(2)
@@ -76,7 +76,7 @@ func TestAWaitEndsOnce(t *testing.T) {
 	<-w.granted
 }
 
-// answer returns what a waiter was told; ok is false if it still waits.
+// answer returns the result of a wait. ok is false if it is still waiting.
 func answer(w *waiter) (err error, ok bool) {
 	select {
 	case err := <-w.granted:
@@ -86,8 +86,8 @@ func answer(w *waiter) (err error, ok bool) {
 	}
 }
 
-// A queue is served in order: those who do not disturb each other together, who
-// holds the lock already before them.
+// A queue is served in order. Compatible requests are granted together, and an upgrade by a holder
+// goes first.
 func TestLockQueue(t *testing.T) {
 	locks := newTable(NewDetector())
 	key := []byte("row")
@@ -123,7 +123,7 @@ func TestLockQueue(t *testing.T) {
 	}
 }
 
-// A rollback to a savepoint leaves a lock as strong as it was there.
+// A rollback to a savepoint restores the mode that the lock had at the savepoint.
 func TestLockIsWeakerAgain(t *testing.T) {
 	locks := newTable(NewDetector())
 	key := []byte("row")
@@ -154,7 +154,7 @@ func TestLockIsWeakerAgain(t *testing.T) {
 	}
 }
 
-// Who can share the lock with its holders does not wait for a writer that cannot.
+// A request that is compatible with the holders does not wait behind a queued writer.
 func TestReaderPassesTheQueue(t *testing.T) {
 	locks := newTable(NewDetector())
 	key := []byte("row")
@@ -174,8 +174,8 @@ func TestReaderPassesTheQueue(t *testing.T) {
 	}
 }
 
-// Who stood behind one that gave up waits for the holder now, and a deadlock with
-// him, over another shard, is found.
+// When a waiter leaves the queue, the next one waits for the holder, and a deadlock with that
+// holder through another shard is detected.
 func TestDeadlockBehindOneThatLeft(t *testing.T) {
 	locks := newTable(NewDetector())
 	elsewhere := newTable(locks.detector)
@@ -202,7 +202,7 @@ func TestDeadlockBehindOneThatLeft(t *testing.T) {
 	}
 }
 
-// KEY SHARE and its kin conflict as PostgreSQL's table says.
+// The row lock modes conflict as in PostgreSQL's table.
 func TestLockConflicts(t *testing.T) {
 	modes := []plan.LockMode{plan.ForKeyShare, plan.ForShare, plan.ForNoKeyUpdate, plan.ForUpdate}
 	want := [][]bool{
