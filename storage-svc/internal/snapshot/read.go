@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// growth is how much memory a block gets ahead of the bytes that arrived.
+// growth is how much memory is allocated for a block ahead of the bytes that have arrived.
 const growth = 1 << 20
 
 // Reader reads and checks a stream.
@@ -23,15 +23,15 @@ type Reader struct {
 	left int64 // bytes of the stream that have not been read
 	hash *xxhash.Digest
 
-	block []byte // of which rest is left
+	block []byte // the current block, whose unread part is rest
 	rest  []byte
 	last  []byte
 	keys  uint64
 	done  bool
 }
 
-// NewReader reads the header of a stream. The stream must be of the shard; size
-// is what the sender announced, negative if unknown.
+// NewReader reads the header of a stream and checks that it belongs to the shard. size is the
+// length that the sender announced, or negative if it is unknown.
 func NewReader(r io.Reader, shard uint32, size int64) (*Reader, error) {
 	d := &Reader{r: bufio.NewReaderSize(r, 64<<10), hash: xxhash.New()}
 	b := make([]byte, headerLen)
@@ -60,11 +60,11 @@ func NewReader(r io.Reader, shard uint32, size int64) (*Reader, error) {
 	return d, nil
 }
 
-// Header returns what the stream says of itself.
+// Header returns the header of the stream.
 func (d *Reader) Header() Header { return d.head }
 
-// Next returns the next key and its value, which are good until the next call.
-// io.EOF means that the stream is complete and that all checks have passed.
+// Next returns the next key and value, which are valid until the next call. io.EOF means that the
+// stream is complete and that all checks have passed.
 func (d *Reader) Next() (key, val []byte, err error) {
 	if d.done {
 		return nil, nil, io.EOF
@@ -91,7 +91,7 @@ func (d *Reader) Next() (key, val []byte, err error) {
 	return key, val, nil
 }
 
-// nextBlock reads a block; io.EOF is the end of a good stream.
+// nextBlock reads a block. It returns io.EOF at the end of a valid stream.
 func (d *Reader) nextBlock() error {
 	var head [blockHead]byte
 	if err := d.read(head[:4]); err != nil {
@@ -162,7 +162,7 @@ func (d *Reader) read(p []byte) error {
 	return cut(err)
 }
 
-// cut makes an early end of the stream what it is.
+// cut reports an early end of the stream as corruption.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return damaged("it is cut off")

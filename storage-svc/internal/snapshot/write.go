@@ -14,20 +14,20 @@ const (
 	headerLen  = len(magic) + 1 + 4 + 8 + 8 + 8 + 4
 	blockHead  = 8
 	trailerLen = 4 + 8 + 8
-	// blockBytes is the size at which a block takes no more keys.
+	// blockBytes is the size at which a block is complete.
 	blockBytes = 64 << 10
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Header says what a stream holds.
+// Header describes the contents of a stream.
 type Header struct {
 	Shard       uint32
 	Index, Term uint64 // of the applied position
 	Size        int64  // of the whole stream
 }
 
-// Append appends the header's form.
+// Append appends the encoded header.
 func (h Header) Append(dst []byte) []byte {
 	from := len(dst)
 	dst = append(append(dst, magic...), version)
@@ -41,7 +41,7 @@ func (h Header) Append(dst []byte) []byte {
 // Writer writes what follows the header: blocks and trailer.
 type Writer struct {
 	w     io.Writer
-	block []byte // head space, then payload
+	block []byte // space for the length and checksum, followed by the payload
 	hash  *xxhash.Digest
 	keys  uint64
 	n     int64
