@@ -6,11 +6,11 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Run names an unbroken sequence of entries that one leader evaluated: entry n
-// of a run may only be applied after its entry n-1.
+// Run identifies a leader epoch: an unbroken sequence of entries that one leader evaluated. Entry n
+// of a run may be applied only after its entry n-1.
 type Run struct {
-	Term uint64 // of the leader that evaluated
-	ID   uint64 // counts the leader's runs
+	Term uint64 // the Raft term of the leader
+	ID   uint64 // numbers the runs within that term
 }
 
 // After reports whether r began after o.
@@ -18,23 +18,23 @@ func (r Run) After(o Run) bool {
 	return r.Term > o.Term || r.Term == o.Term && r.ID > o.ID
 }
 
-// Applied is how far a shard has come.
+// Applied is the applied position of a shard.
 type Applied struct {
-	Index, Term uint64 // of the log
+	Index, Term uint64 // of the last applied log entry
 	Run         Run
-	Number      uint64 // of the entry within its run
-	Epoch       uint64 // of the shard map
+	Number      uint64 // that entry's number within its run
+	Epoch       uint64 // the epoch of the shard's placement
 	MaxTS       uint64 // the highest timestamp that the shard assigned or learned
 }
 
-// Founding is the position of a shard that came out of a split, before its own log
-// begins: at index 1 of term 1, on every replica. A shard that was made empty never
-// stands there with an epoch.
+// Founding returns the position of a shard that a split has created, before its own log begins. It
+// is index 1 of term 1 on every replica. A shard that was created empty never has a nonzero epoch
+// at that index.
 func Founding(epoch, maxTS uint64) Applied {
 	return Applied{Index: 1, Term: 1, Epoch: epoch, MaxTS: maxTS}
 }
 
-// Founded tells whether a is such a position.
+// Founded reports whether a is a position that Founding returns.
 func (a Applied) Founded() bool { return a == Founding(a.Epoch, a.MaxTS) && a.Epoch != 0 }
 
 // appliedVersion is the first byte of the encoded form: eight-byte big-endian
@@ -50,7 +50,7 @@ func (a Applied) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeApplied reads what Append wrote.
+// DecodeApplied decodes the output of Append.
 func DecodeApplied(b []byte) (Applied, error) {
 	if len(b) != 1+7*8 || b[0] != appliedVersion {
 		return Applied{}, dberr.New(dberr.DataCorrupted, "applied position has the unknown form %x", b)

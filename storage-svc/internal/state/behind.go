@@ -9,8 +9,9 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Behind says from which entry on the store may lack what a shard has applied to keyspaces (see package
-// behind). It is stored at mvcc.SysBehind, as first(8) and the position, and only while that is so.
+// Behind records the first log entry whose keyspace writes may be applied but missing from the
+// store (see package writebehind). It is stored at mvcc.SysBehind, as first(8) followed by the
+// position, and only while there are such writes.
 type Behind struct {
 	First  uint64  // the index of that entry, or of its first part
 	Before Applied // the position before it
@@ -31,16 +32,16 @@ func decodeBehind(val []byte) (*Behind, error) {
 	return &Behind{First: binary.BigEndian.Uint64(val), Before: a}, nil
 }
 
-// Behind returns that of a shard, nil if the store has all that was applied.
+// Behind returns a shard's Behind record, or nil if the store has all applied writes.
 func (s *Store) Behind(shard uint32) (*Behind, error) {
 	_, b, err := positionsIn(s.DB, shard, false)
 	return b, err
 }
 
-// SetBehind stores that of a shard.
+// SetBehind stores a shard's Behind record.
 func (s *Store) SetBehind(shard uint32, b Behind) error {
 	return s.Set(behindKey(shard), b.Before.Append(binary.BigEndian.AppendUint64(nil, b.First)), pebble.NoSync)
 }
 
-// ClearBehind says that the store has all that a shard has applied.
+// ClearBehind records that the store has all of a shard's applied writes.
 func (s *Store) ClearBehind(shard uint32) error { return s.Delete(behindKey(shard), pebble.NoSync) }

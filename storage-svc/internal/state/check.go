@@ -21,8 +21,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Exists tells whether there is a store in dir, whole or not. Where there is none Open
-// makes one.
+// Exists reports whether dir contains a store, even a corrupt one. If it does not, Open creates
+// one.
 func Exists(dir string) (bool, error) {
 	desc, err := pebble.Peek(dir, vfs.Default)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,10 +34,10 @@ func Exists(dir string) (bool, error) {
 	return desc.Exists, nil
 }
 
-// Damage is a place in a store's files that is not as it was written.
+// Damage describes a corrupt place in a store's files.
 type Damage struct {
 	File   string
-	Offset int64 // -1 if the file is missing, or nobody knows
+	Offset int64 // -1 if the file is missing or the offset is unknown
 	Reason string
 }
 
@@ -49,9 +49,9 @@ func (d Damage) String() string {
 	return fmt.Sprintf("%s, offset %d: %s", d.File, d.Offset, d.Reason)
 }
 
-// Check reads all of the store in dir, which must not be open, and changes nothing. It
-// returns how far the shards have come, as far as nothing is damaged. A crash may have cut
-// off the end of the list of tables; closed says that there was none.
+// Check reads the whole store in dir without modifying it. The store must not be open. If nothing
+// is corrupt, Check returns the applied position of each shard. A crash may truncate the end of the
+// manifest, so that is tolerated unless closed says that the store was shut down cleanly.
 func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage, error) {
 	desc, err := pebble.Peek(dir, files)
 	switch {
@@ -65,7 +65,8 @@ func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage,
 	}
 	db, err := pebble.Open(dir, readOnly(files, nil))
 	if err != nil {
-		// Those that are missing are named at once; with them in the listing the rest is read.
+		// Pebble's error names all missing tables. Add them to the directory listing, so that the
+		// rest can be read.
 		db, err = pebble.Open(dir, readOnly(files, tableOf.FindAllStringSubmatch(err.Error(), -1)))
 	}
 	if err != nil {
@@ -93,11 +94,12 @@ func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage,
 	return applied, damage, nil
 }
 
-// tableOf is how Pebble names a table that is not as its list says.
+// tableOf matches the number of a table that, according to Pebble's error, does not match the
+// manifest.
 var tableOf = regexp.MustCompile(`(?m)^L\d+: (\d+): `)
 
-// readOnly are the options of a store that is only looked at. Its tables need not be what
-// the list says; missing ones are those that tableOf has found.
+// readOnly returns the options for inspecting a store. missing holds the matches of tableOf. If
+// there are any, the tables need not match the manifest.
 func readOnly(files vfs.FS, missing [][]string) *pebble.Options {
 	u := unchanged{FS: files}
 	for _, m := range missing {
@@ -119,8 +121,8 @@ func found(d *Damage) []Damage {
 	return []Damage{*d}
 }
 
-// checkManifest reads the list of tables. Pebble takes what it cannot read for its end, and
-// removes the tables that it does not find in it.
+// checkManifest verifies the manifest, which is Pebble's list of tables. Pebble itself would treat
+// an unreadable record as the end of the manifest, and delete the tables listed after it.
 func checkManifest(files vfs.FS, path string, closed bool) (*Damage, error) {
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -146,14 +148,14 @@ func checkManifest(files vfs.FS, path string, closed bool) (*Damage, error) {
 		}
 		if err != nil {
 			if !closed && list.Offset() >= int64(len(content)) && !follows(content[at:]) {
-				return nil, nil // a crash cut the last one off
+				return nil, nil // A crash truncated the last record.
 			}
 			return &Damage{path, at, "a record of the list of tables is damaged"}, nil
 		}
 	}
 }
 
-// follows tells whether a whole record lies behind the beginning of b.
+// follows reports whether b contains a complete record after its first byte.
 func follows(b []byte) bool {
 	for i := 1; i < len(b); i++ {
 		r, err := record.NewReader(bytes.NewReader(b[i:]), 0).Next()
@@ -167,7 +169,7 @@ func follows(b []byte) bool {
 	return false
 }
 
-// checkList refuses a store whose list of tables is damaged, before Pebble acts on it.
+// checkList rejects a store with a corrupt manifest before Pebble acts on it.
 func checkList(files vfs.FS, dir string) error {
 	desc, err := pebble.Peek(dir, files)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !desc.Exists {
@@ -183,8 +185,8 @@ func checkList(files vfs.FS, dir string) error {
 	return err
 }
 
-// openError is the error of a store that Pebble does not open: that of damage, also where
-// Pebble does not call it so.
+// openError converts an error from pebble.Open. It reports corruption as such even if Pebble does
+// not.
 func openError(files vfs.FS, dir string, err error) error {
 	var system syscall.Errno
 	switch {
@@ -204,7 +206,7 @@ func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Damage, err 
 	if err != nil {
 		return nil, err
 	}
-	seen := map[string]bool{} // several tables may share a file
+	seen := map[string]bool{} // Several tables may share a file.
 	for _, level := range levels {
 		for _, t := range level {
 			path := files.PathJoin(dir, t.BackingSSTNum.String()+tableSuffix)
@@ -226,10 +228,10 @@ func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Damage, err 
 	return damage, nil
 }
 
-// blockOf is how Pebble names a block: offset and length.
+// blockOf matches the offset and length of a block in Pebble's errors.
 var blockOf = regexp.MustCompile(`block (\d+)/\d+`)
 
-// checkTable reads one table; size is that of its file, -1 if that is not known.
+// checkTable verifies one table. size is the expected file size, or -1 if it is unknown.
 func checkTable(files vfs.FS, path string, size int64) (*Damage, error) {
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -261,7 +263,7 @@ func checkTable(files vfs.FS, path string, size int64) (*Damage, error) {
 	if !pebble.IsCorruptionError(err) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
-	// The reader was told no number.
+	// The reader was not given a file number, so its errors name file 000000.
 	d := &Damage{path, max(0, info.Size()-footer), strings.TrimPrefix(err.Error(), "pebble: file 000000: ")}
 	if m := blockOf.FindStringSubmatch(d.Reason); m != nil {
 		if d.Offset, err = strconv.ParseInt(m[1], 10, 64); err != nil {
@@ -271,23 +273,22 @@ func checkTable(files vfs.FS, path string, size int64) (*Damage, error) {
 	return d, nil
 }
 
-// footer is the most that the end of a table has, which says where its blocks are.
+// footer is the maximum size of a table's footer, which locates its blocks.
 const footer = 61
 
-// unchanged is a filesystem that is only read, so that a copy on a disk that cannot be
-// written to can be checked as well.
+// unchanged is a read-only filesystem, so that a copy on a read-only disk can be checked too.
 type unchanged struct {
 	vfs.FS
-	missing []string // files that are listed nevertheless
+	missing []string // missing files that List includes anyway
 }
 
-// List names the missing files, too.
+// List includes the missing files in the result.
 func (u unchanged) List(dir string) ([]string, error) {
 	names, err := u.FS.List(dir)
 	return append(names, u.missing...), err
 }
 
-// Lock does nothing: who checks has seen to it that nobody has the store open.
+// Lock does nothing. The caller of Check has ensured that the store is not open.
 func (unchanged) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 var errUnchanged = errors.New("a check writes nothing")
@@ -305,7 +306,7 @@ func (unchanged) ReuseForWrite(string, string, vfs.DiskWriteCategory) (vfs.File,
 	return nil, errUnchanged
 }
 
-// silent is for who hears of damage by errors.
+// silent discards Pebble's log, because Check learns of corruption from errors.
 type silent struct{}
 
 func (silent) Infof(string, ...any)  {}

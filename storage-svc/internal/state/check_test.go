@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// filled returns a directory with a store of several tables, which was closed.
+// filled returns a directory with a closed store that has several tables.
 func filled(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -54,7 +54,8 @@ func TestCheckReadsASoundStore(t *testing.T) {
 	}
 }
 
-// Each byte of the files that a start reads counts; the one that is damaged is named.
+// Check detects a flipped byte anywhere in the files that a start reads, and names the corrupt
+// file.
 func TestCheckFindsEachFlippedByte(t *testing.T) {
 	dir := filled(t)
 	desc, err := pebble.Peek(dir, vfs.Default)
@@ -84,7 +85,8 @@ func TestCheckFindsEachFlippedByte(t *testing.T) {
 			if path != desc.ManifestFilename || at >= len(whole)/2 {
 				continue
 			}
-			// Not only the last record: Pebble would remove tables.
+			// Corruption before the last record must make Open fail, because Pebble would delete
+			// tables.
 			if s, err := Open(dir, Options{}); !errors.Is(err, dberr.DataCorrupted) || s != nil {
 				t.Fatalf("with byte %d of %d of the list of tables flipped it opens: %v", at, len(whole), err)
 			}

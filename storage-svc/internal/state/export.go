@@ -17,28 +17,28 @@ import (
 )
 
 const (
-	// spaceEvery is how many bytes are written to a spool between two looks at the
-	// free space.
+	// spaceEvery is the number of bytes written to a spool file between checks of the free disk
+	// space.
 	spaceEvery = 16 << 20
-	// stalled is how long a copy may wait for whom reads it. One who waits longer
-	// keeps its place from others.
+	// stalled is how long an export may go unread before it is closed, because it blocks other
+	// exports.
 	stalled = time.Minute
 )
 
-// Export is a copy of a shard's state, as package snapshot describes it. It
-// takes the one place that a process has for copies, until it is closed.
+// Export is a snapshot of a shard, in the format of package snapshot. A process has only one open
+// Export at a time.
 type Export struct {
 	Applied Applied
 	Size    int64 // exact
 	io.ReadCloser
 }
 
-// Exporting returns how many copies are being sent, or wait for their turn.
+// Exporting returns the number of snapshots that are being sent or are waiting for their turn.
 func (s *Store) Exporting() int64 { return s.exporting.Load() }
 
-// Export copies the state of a shard into a file. It waits while another shard
-// is being copied. still calls look at a moment at which the shard has no Behind;
-// nil is for one that never has.
+// Export writes a snapshot of a shard to a file. It waits while another export is open. still must
+// call look at a moment when the shard has no Behind record. It may be nil for a shard that never
+// has one.
 func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context.Context, look func() error) error) (*Export, error) {
 	s.exporting.Add(1)
 	select {
@@ -84,8 +84,8 @@ func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context
 	return &Export{Applied: a, Size: size, ReadCloser: x}, nil
 }
 
-// spool writes blocks and trailer of a copy. The iterator, which it closes, sees the
-// whole shard at one moment.
+// spool writes the blocks and trailer of a snapshot to a file. The iterator must be a consistent
+// view of the whole shard, and spool closes it.
 func (s *Store) spool(ctx context.Context, shard uint32, it *pebble.Iterator) (a Applied, size int64, path string, err error) {
 	defer func() { err = errors.Join(err, it.Close()) }()
 	if err := s.fs.MkdirAll(s.spoolDir, 0o755); err != nil {
@@ -129,11 +129,11 @@ func (s *Store) spool(ctx context.Context, shard uint32, it *pebble.Iterator) (a
 	return a, size, path, err
 }
 
-// spaced writes to a file while there is room for it.
+// spaced writes to a file for as long as the disk has enough free space.
 type spaced struct {
 	s    *Store
 	f    vfs.File
-	left int64 // until the next look
+	left int64 // bytes until the next check
 }
 
 // Write implements io.Writer.
@@ -147,11 +147,11 @@ func (w *spaced) Write(p []byte) (int, error) {
 	return w.f.Write(p)
 }
 
-// room refuses to write more bytes where that would take of the disk's reserve.
+// room fails if writing this many bytes would use the disk's reserve.
 func (s *Store) room(bytes uint64) error {
 	u, err := s.fs.GetDiskUsage(s.spoolDir)
 	if err != nil || u.TotalBytes == 0 {
-		return nil // not known
+		return nil // The free space is unknown.
 	}
 	if reserve := s.reserve(); u.AvailBytes < bytes+reserve {
 		return dberr.New(dberr.DiskFull, "the disk is full: a copy of a shard needs %d MB, %d MB are free, %d MB are kept in reserve",
@@ -162,7 +162,7 @@ func (s *Store) room(bytes uint64) error {
 
 // exportReader reads the header, then the file.
 type exportReader struct {
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	head  []byte
 	file  vfs.File
 	err   error // why it ended

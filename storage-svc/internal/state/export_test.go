@@ -139,7 +139,7 @@ func TestReceivedStateReplacesTheOldOne(t *testing.T) {
 	}
 }
 
-// Whatever the moment of a crash: the old state or the new one, all of it.
+// A crash at any moment leaves either the complete old state or the complete new one.
 func TestImportIsAtomicUnderCrashes(t *testing.T) {
 	from := openStore(t, vfs.NewMem())
 	put(t, from, 2, 0, 800, strings.Repeat("n", 200), 50)
@@ -186,7 +186,7 @@ func TestImportIsAtomicUnderCrashes(t *testing.T) {
 			mu.Lock()
 			steps := last - first + 1
 			if crashed == nil {
-				crashed = disk.Crash(0) // after the answer: the new state
+				crashed = disk.Crash(0) // After Import has returned, the new state must be durable.
 			}
 			mu.Unlock()
 			if err := s.Abandon(); err != nil {
@@ -264,7 +264,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 		t.Errorf("export: got %v, want %v", err, dberr.DiskFull)
 	}
 	disk.SetUsage(nil)
-	export(t, s, 2) // a failed one has given its place back
+	export(t, s, 2) // A failed export must have released its slot.
 }
 
 func TestOneCopyAtATime(t *testing.T) {

@@ -17,11 +17,11 @@ import (
 	"nodedb.internal/storage-svc/internal/snapshot"
 )
 
-// tableBytes is about how large the tables of a received state become.
+// tableBytes is the approximate size of the table files that are built from a received snapshot.
 const tableBytes = 32 << 20
 
-// Verify reads a copy of a shard's state to its end and returns the position
-// that it holds. size is what the sender announced, negative if unknown.
+// Verify reads a snapshot to its end and returns its applied position. size is the length that the
+// sender announced, or negative if it is unknown.
 func Verify(r io.Reader, shard uint32, size int64) (Applied, error) {
 	d, err := snapshot.NewReader(r, shard, size)
 	if err != nil {
@@ -30,8 +30,8 @@ func Verify(r io.Reader, shard uint32, size int64) (Applied, error) {
 	return receive(d, shard, func(key, val []byte) error { return nil })
 }
 
-// receive hands the keys of a copy to put, and checks that it holds the applied
-// position that it claims.
+// receive passes the keys of a snapshot to put, and checks that the stored applied position matches
+// the header.
 func receive(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) (a Applied, err error) {
 	applied := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied))
 	behind := behindKey(shard)
@@ -61,10 +61,9 @@ func receive(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) 
 	return a, nil
 }
 
-// Import replaces the state of a shard by a copy that another replica made, and
-// returns the position that it holds. After a crash there is either what was
-// there before, or all of the copy and nothing else; once Import has returned,
-// the copy. One shard is received at a time.
+// Import replaces the state of a shard with a snapshot from another replica, and returns its
+// applied position. It is atomic: a crash leaves either the old state or exactly the snapshot. The
+// snapshot is durable when Import returns. Only one shard is imported at a time.
 func (s *Store) Import(ctx context.Context, shard uint32, r io.Reader) (a Applied, err error) {
 	s.imports.Lock()
 	defer s.imports.Unlock()
@@ -89,8 +88,8 @@ func (s *Store) Import(ctx context.Context, shard uint32, r io.Reader) (a Applie
 	return a, s.replace(ctx, shard, w.paths, a)
 }
 
-// replace puts tables in the place of everything that a shard has. An ingested
-// table is durable only once the memtables before it are flushed.
+// replace replaces all data of a shard with the given tables. It flushes the store, because an
+// ingested table is durable only once the earlier memtables are flushed.
 func (s *Store) replace(ctx context.Context, shard uint32, paths []string, a Applied) error {
 	lower, upper := mvcc.ShardSpan(shard)
 	if _, err := s.IngestAndExcise(ctx, paths, nil, nil, pebble.KeyRange{Start: lower, End: upper}); err != nil {
@@ -108,14 +107,14 @@ func (s *Store) replace(ctx context.Context, shard uint32, paths []string, a App
 	return nil
 }
 
-// Drop removes a shard that is not served here any more, durably.
+// Drop durably removes a shard that is no longer hosted here.
 func (s *Store) Drop(ctx context.Context, shard uint32) error {
 	s.imports.Lock()
 	defer s.imports.Unlock()
 	return s.replace(ctx, shard, nil, Applied{})
 }
 
-// tables writes keys that ascend into tables of bounded size.
+// tables writes ascending keys into table files of limited size.
 type tables struct {
 	s     *Store
 	shard uint32
@@ -143,7 +142,7 @@ func (t *tables) put(key, val []byte) error {
 	return nil
 }
 
-// finish makes the table under way durable.
+// finish completes the current table and makes it durable.
 func (t *tables) finish() error {
 	if t.w == nil {
 		return nil
@@ -153,10 +152,10 @@ func (t *tables) finish() error {
 	return w.Close()
 }
 
-// remove removes the files: Pebble has links of its own.
+// remove deletes the files. Pebble has its own hard links to the ingested ones.
 func (t *tables) remove() (err error) {
 	if t.w != nil {
-		_ = t.w.Close() // the copy has failed already
+		_ = t.w.Close() // The import has already failed.
 	}
 	for _, p := range t.paths {
 		if e := t.s.fs.Remove(p); !oserror.IsNotExist(e) {

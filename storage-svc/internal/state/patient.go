@@ -10,18 +10,18 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// patience is how long a full disk is left alone before Pebble tries again.
+// patience is how long Pebble waits before it retries a write to a full disk.
 const patience = time.Second
 
-// patientFS has Pebble wait for room on a full disk. By itself it begins a flush or a
-// compaction that failed anew at once, and again, and ends the process where a write to
-// its manifest is refused. Pebble holds no lock that readers need while it waits here.
+// patientFS makes Pebble wait for free space on a full disk. Without it, Pebble retries a failed
+// flush or compaction in a tight loop, and ends the process if a write to its manifest fails. While
+// it waits here, Pebble holds no lock that readers need.
 type patientFS struct {
 	vfs.FS
-	full atomic.Pointer[time.Time] // when a flush or compaction last found no room
+	full atomic.Pointer[time.Time] // when a flush or compaction last ran out of space
 }
 
-// refused is told that a flush or compaction found no room. It may not block.
+// refused records that a flush or compaction ran out of space. It must not block.
 func (f *patientFS) refused() {
 	now := time.Now()
 	f.full.Store(&now)
@@ -42,7 +42,7 @@ func (f *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, erro
 // Unwrap implements vfs.FS.
 func (f *patientFS) Unwrap() vfs.FS { return f.FS }
 
-// patientFile is a file whose writes are not refused for want of room: they wait for it.
+// patientFile is a file whose writes wait for free space instead of failing.
 type patientFile struct{ vfs.File }
 
 // Write implements vfs.File.

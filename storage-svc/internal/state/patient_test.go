@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// While the disk is full, or a quota used up, a flush is tried once a second, whatever it
-// is that finds no room, and goes through when there is some.
+// While the disk is full or a quota is exhausted, a flush is retried once per second, whichever
+// write fails. It succeeds once there is space.
 func TestFlushWaitsForRoom(t *testing.T) {
 	const minute = 60
 	for name, c := range map[string]struct {
@@ -43,7 +43,7 @@ func TestFlushWaitsForRoom(t *testing.T) {
 						return nil
 					}
 					if tries.Add(1) > 10*minute {
-						return nil // else a store without patience would go on forever
+						return nil // Otherwise a store that does not wait would loop forever.
 					}
 					return c.err
 				})

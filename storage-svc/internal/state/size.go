@@ -8,12 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// counted is up to how many bytes in files a range of keys is read to learn its size. Files
-// know nothing of what is still in memory, and that may be all of a small table.
+// counted is the estimated size up to which a key range is scanned for its exact size. The estimate
+// covers only files, and a small table may be entirely in memory.
 const counted = 8 << 20
 
-// Size returns the bytes of the keys in [lower, upper) and of their values, before
-// compression. That of a large range is what its files say.
+// Size returns the uncompressed size of the keys and values in [lower, upper). For a large range it
+// is estimated from the files.
 func (s *Store) Size(ctx context.Context, lower, upper []byte) (int64, error) {
 	if bytes.Compare(lower, upper) >= 0 {
 		return 0, nil

@@ -1,10 +1,11 @@
-// Package state keeps the state of all shards of a storage process in one
-// Pebble, whose own write-ahead log is off: the Raft log is the only log.
+// Package state stores the state of all shards of a storage process in one Pebble database.
+// Pebble's own write-ahead log is disabled, so the Raft log is the only log.
 //
-// What is applied is durable once Pebble has flushed it. The applied position of
-// a shard lies in the same batch as the writes that it counts, so that after a
-// crash the log is replayed from exactly there; the log may only be cut below
-// what Durable reports. Keys of keyspaces may come later: see Behind.
+// Applied writes are durable once Pebble has flushed them. A shard's applied position is written in
+// the same batch as its writes, so after a crash the log is replayed from exactly that position.
+// The log may be truncated only up to the position that Durable reports. Keyspace writes may reach
+// the store later (see Behind).
+//
 // A Store is safe for concurrent use.
 package state
 
@@ -24,20 +25,20 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// spoolSuffix is what the directory of copies has behind the store's name.
+// spoolSuffix is appended to the store's directory name to name the directory for snapshot files.
 const spoolSuffix = ".copies"
 
 // Options tune a Store.
 type Options struct {
-	FS         vfs.FS // nil: the machine's
+	FS         vfs.FS // nil means the operating system's filesystem
 	CacheBytes int64  // 0: 256 MiB
 	MemTable   uint64 // 0: 32 MiB
 	Logger     *slog.Logger
-	// Reserve returns the bytes of disk space that copies of shards must leave free;
-	// nil leaves none.
+	// Reserve returns the bytes of disk space that snapshots must leave free. If it is nil, there is
+	// no reserve.
 	Reserve func() uint64
-	// Fatal is told of a background error that Pebble cannot recover from. The
-	// process must end: what follows would not be durable.
+	// Fatal is called with a background error that Pebble cannot recover from. The process must then
+	// exit, because later writes would not be durable.
 	Fatal func(error)
 }
 
@@ -49,13 +50,13 @@ type Store struct {
 	opts  *pebble.Options
 
 	fs       vfs.FS
-	spoolDir string // of copies on their way; what it holds does not outlive the process
+	spoolDir string // holds snapshots in transit, and is cleared at startup
 	spools   atomic.Uint64
 	reserve  func() uint64
-	exports  chan struct{} // has the one that is being sent
-	// exporting counts it and those who wait for its place.
+	exports  chan struct{} // semaphore that allows one export at a time
+	// exporting counts the running export and the waiting ones.
 	exporting atomic.Int64
-	imports   sync.Mutex // held by the one that is being received
+	imports   sync.Mutex // held during an import
 
 	using  sync.RWMutex // see Use; guards closed
 	closed bool
@@ -118,14 +119,16 @@ func Open(dir string, o Options) (*Store, error) {
 			},
 		},
 	}
-	// Compactions that wait are looked at when one ends, not ten times a second too.
+	// Schedule waiting compactions only when one finishes, instead of also polling ten times per
+	// second.
 	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	for i := range po.Levels {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
-		// Tables of a few megabytes then have one level of index: a block less for each seek.
+		// With this size, tables of a few megabytes have a single index level, which saves one block
+		// per seek.
 		po.Levels[i].IndexBlockSize = 128 << 10
 	}
-	po.EnsureDefaults() // tables of received states are written by them
+	po.EnsureDefaults() // Import uses these options to write tables.
 	db, err := pebble.Open(dir, po)
 	if err != nil {
 		cache.Unref()
@@ -137,7 +140,8 @@ func Open(dir string, o Options) (*Store, error) {
 	}, nil
 }
 
-// Use keeps the store open until Done, for who may outlive his shard. It is false once the store is closed.
+// Use keeps the store open until Done is called. It is for goroutines that may outlive their shard,
+// and returns false if the store is already closed.
 func (s *Store) Use() bool {
 	if s.using.RLock(); s.closed {
 		s.using.RUnlock()
@@ -146,7 +150,7 @@ func (s *Store) Use() bool {
 	return true
 }
 
-// Done follows a Use that was true.
+// Done must be called after each Use that returned true.
 func (s *Store) Done() { s.using.RUnlock() }
 
 // Close flushes, so that the next start has nothing to replay, and closes.
@@ -183,7 +187,7 @@ func (s *Store) Durable(shard uint32) (Applied, error) {
 	return a, err
 }
 
-// positionsIn reads both positions of a shard at one moment.
+// positionsIn atomically reads a shard's applied position and its Behind record.
 func positionsIn(db *pebble.DB, shard uint32, durable bool) (a Applied, b *Behind, err error) {
 	applied, behind := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, shard, mvcc.SysApplied)), behindKey(shard)
 	it, err := db.NewIter(&pebble.IterOptions{OnlyReadGuaranteedDurable: durable})
@@ -232,8 +236,7 @@ func (s *Store) Shards() (ids []uint32, err error) {
 	return ids, it.Error()
 }
 
-// Empty tells whether there is nothing of a shard, not even of one that is about to come out
-// of a split.
+// Empty reports whether the store has no data for a shard, not even from an unfinished split.
 func (s *Store) Empty(shard uint32) (empty bool, err error) {
 	lower, upper := mvcc.ShardSpan(shard)
 	it, err := s.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
@@ -243,7 +246,7 @@ func (s *Store) Empty(shard uint32) (empty bool, err error) {
 	return !it.First(), errors.Join(it.Error(), it.Close())
 }
 
-// logger passes Pebble's words on.
+// logger forwards Pebble's log messages.
 type logger struct {
 	log   *slog.Logger
 	fatal func(error)
