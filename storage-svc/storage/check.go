@@ -10,15 +10,15 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// missing is the reason where something is gone.
+// missing is the reason reported for a missing directory.
 const missing = "it is gone, or lacks its files"
 
-// Check reads what the service keeps in a data directory beside its log, and changes
-// nothing. found is told of each damage; offset is -1 where there is none. applied is up to
-// which entry of its log the state of each shard has come, nil if that is not known.
+// Check verifies the service's files in a data directory, except the log, without modifying them.
+// It calls found for each corruption, with an offset of -1 if there is none to report. applied maps
+// each shard to the last log index in its stored state, and is nil if that is unknown.
 //
-// member says that the process is one of a cluster, closed that the log was closed in
-// order. Nobody may have the directory open.
+// member says that the process belongs to a cluster, and closed that the log was shut down cleanly.
+// No process may have the directory open.
 func Check(dataDir string, member, closed bool, found func(file string, offset int64, reason string)) (applied map[uint64]uint64, err error) {
 	m := markerIn(dataDir)
 	lost, err := m.Lost()

@@ -11,22 +11,22 @@ import (
 
 // Config tunes a storage process.
 type Config struct {
-	CacheBytes    config.Size   // of blocks of the state
-	KeyMemory     config.Size   // of keyspaces; 0: a quarter of what there is
-	SeriesMemory  config.Size   // of the series of time-series collections
-	SegmentBytes  config.Size   // of the log; 0 chooses by the size of the disk
+	CacheBytes    config.Size   // size of the store's block cache
+	KeyMemory     config.Size   // memory for keyspaces; 0 is a quarter of the available memory
+	SeriesMemory  config.Size   // memory for the series of time-series collections
+	SegmentBytes  config.Size   // size of a log segment; 0 derives it from the disk size
 	ReserveBytes  config.Size   // free disk space below which writes are refused
-	SnapshotBytes config.Size   // of a shard's log, at which it is cut
-	CollectEvery  time.Duration // how often old versions are looked for
-	MaxRequests   int           // under way at once
-	MaxTxn        config.Size   // what one transaction may write in one shard
-	WorkMem       config.Size   // what one read may keep in one shard
-	WriteOutAt    config.Size   // of one transaction in one shard, waits in memory
-	WriteBehind   bool          // keys of keyspaces reach the state late
+	SnapshotBytes config.Size   // size at which a shard's log is truncated
+	CollectEvery  time.Duration // interval between garbage collections of old versions
+	MaxRequests   int           // maximum number of concurrent requests
+	MaxTxn        config.Size   // bytes that one transaction may write to one shard
+	WorkMem       config.Size   // bytes that one read may hold in one shard
+	WriteOutAt    config.Size   // size above which a transaction's write buffer is spilled
+	WriteBehind   bool          // Keyspace writes are buffered before they reach the store.
 }
 
-// writeOutAt is the environment variable by which tests make transactions write
-// out early, in every process and in this one: a size.
+// writeOutAt names the environment variable with which tests lower the spill threshold, in their
+// own process and in those that they start. Its value is a size.
 const writeOutAt = "NODEDB_TEST_WRITE_OUT_AT"
 
 // DefaultConfig returns the defaults.
@@ -76,7 +76,7 @@ func (c *Config) shards() shard.Config {
 	return s
 }
 
-// Validate refuses what cannot work.
+// Validate rejects invalid settings.
 func (c *Config) Validate() error {
 	switch {
 	case c.CacheBytes < 1<<20:

@@ -1,5 +1,5 @@
-// Package storage is the public face of the storage service: it hosts the
-// shards of its node and carries out operations on them.
+// Package storage is the public entry point of the storage service, which hosts a node's shards and
+// executes operations on them.
 package storage
 
 import (
@@ -36,16 +36,16 @@ import (
 	"nodedb.internal/storage-svc/internal/writebehind"
 )
 
-// Directory is the service's directory within the data directory. The log of all
-// shards is in LogDirectory within it, their state in StateDirectory.
+// Directory is the service's directory within the data directory. Within it, LogDirectory holds the
+// log of all shards and StateDirectory holds their state.
 const (
 	Directory      = "storage"
 	LogDirectory   = "log"
 	StateDirectory = "state"
 )
 
-// certificates is the process's directory of its own key and certificate within the data
-// directory.
+// certificates is the directory, within the data directory, that holds the process's own key and
+// certificate.
 const certificates = "certs"
 
 // Service is the storage service.
@@ -59,22 +59,22 @@ type Service struct {
 	metrics *shard.Metrics
 	api     *api.API
 	oracle  *tso.Client
-	horizon rpcclient.Horizon // nil where there is none
-	first   chan struct{}     // closed when the first snapshot is there
+	horizon rpcclient.Horizon // nil if the membership service provides no horizon
+	first   chan struct{}     // closed when the first catalog snapshot has arrived
 
 	detector *locktable.Detector
-	network  *raftnet.Network // nil in a process alone
+	network  *raftnet.Network // nil on a standalone server
 	memory   *exec.Pool
 	runtimes []engines.Runtime
-	lives    func(node string) bool // nil in a process alone
+	lives    func(node string) bool // nil on a standalone server
 	marker   host.Marker
-	leads    *host.Announcer // nil in a process alone
+	leads    *host.Announcer // nil on a standalone server
 
 	mu    sync.Mutex // guards what is opened and closed by lifecycle tasks
 	wal   *raftlog.Log
 	state *state.Store
 	host  *host.Host
-	gone  bool // closed: nothing is opened any more
+	gone  bool // The service is closed and opens nothing more.
 }
 
 var (
@@ -91,7 +91,7 @@ func (s *Service) Name() string { return "storage-svc" }
 // Configure registers the settings.
 func (s *Service) Configure(set *config.Set) { s.cfg.Configure(set) }
 
-// Build connects the parts of the service and tells env what runs when.
+// Build connects the service's components and registers their lifecycle tasks with env.
 func (s *Service) Build(env *process.Env) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
@@ -109,7 +109,8 @@ func (s *Service) Build(env *process.Env) error {
 	}
 	s.marker = markerIn(env.DataDir())
 	if env.Clustered() {
-		// Before the process asks for another one, and forgets its name when it is refused.
+		// Check this before the process requests a new certificate, because it forgets its name if
+		// that request is refused.
 		if err := s.marker.CheckCertificate(filepath.Join(env.DataDir(), certificates)); err != nil {
 			return err
 		}
@@ -160,14 +161,14 @@ func (s *Service) Build(env *process.Env) error {
 		return s.api.Close(ctx)
 	})
 	env.Drain(lifecycle.PersistingWatermarks, "state", func(context.Context) error {
-		<-closed // shards that have outstayed their time still use it
+		<-closed // Shards that have exceeded their shutdown timeout still use the store.
 		return s.closeState()
 	})
 	env.Drain(lifecycle.WALFsync, "log", func(context.Context) error { return s.closeLog() })
 	return nil
 }
 
-// markerIn is the service's marker in a data directory.
+// markerIn returns the service's marker in a data directory.
 func markerIn(dataDir string) host.Marker {
 	dir := filepath.Join(dataDir, Directory)
 	return host.Marker{
@@ -197,7 +198,7 @@ func (s *Service) openState() (err error) {
 	defer s.mu.Unlock()
 	wal := s.wal
 	if wal == nil {
-		return errors.New("the log is closed") // shutdown came first
+		return errors.New("the log is closed") // Shutdown has already begun.
 	}
 	s.state, err = state.Open(filepath.Join(s.dir, StateDirectory), state.Options{
 		CacheBytes: int64(s.cfg.CacheBytes), Logger: s.log, Fatal: s.fatal,
@@ -209,15 +210,15 @@ func (s *Service) openState() (err error) {
 	return s.marker.Set()
 }
 
-// openShards starts the replicas that the catalog places on this node. It waits
-// until those that need nobody else serve, and, for a while, until the others know
-// who leads them: others may be starting as well, or be gone.
+// openShards starts the replicas that the catalog places on this node. It waits until the shards
+// with a single voter are serving. It waits only a limited time for the others to have leaders,
+// because other nodes may still be starting or be down.
 func (s *Service) openShards(ctx context.Context) error {
 	s.mu.Lock()
 	wal, store := s.wal, s.state
 	s.mu.Unlock()
 	if wal == nil || store == nil {
-		return context.Cause(ctx) // shutdown came first
+		return context.Cause(ctx) // Shutdown has already begun.
 	}
 	var led func(uint32, uint64)
 	if s.leads != nil {
@@ -243,10 +244,10 @@ func (s *Service) openShards(ctx context.Context) error {
 	return h.AwaitLeaders(ctx, settleTimeout)
 }
 
-// settleTimeout is how long a start waits for leaders of shards.
+// settleTimeout is how long startup waits for the shards to have leaders.
 const settleTimeout = 10 * time.Second
 
-// follow keeps the replicas here as the catalog says.
+// follow keeps the local replicas in line with the catalog.
 func (s *Service) follow(ctx context.Context) error {
 	s.mu.Lock()
 	h := s.host
@@ -257,7 +258,7 @@ func (s *Service) follow(ctx context.Context) error {
 	return h.Run(ctx)
 }
 
-// leave hands over what is led here.
+// leave transfers the leadership of all local shards to other nodes.
 func (s *Service) leave(ctx context.Context) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -278,7 +279,7 @@ func (s *Service) leave(ctx context.Context) error {
 	return err
 }
 
-// diskFull is the error of writes while there is no room for them.
+// diskFull returns the error for writes while the disk is full, and otherwise nil.
 func diskFull(wal *raftlog.Log) error {
 	sp := wal.Space()
 	if !sp.Low {
@@ -287,14 +288,15 @@ func diskFull(wal *raftlog.Log) error {
 	return dberr.Wrap(sp.Refused, dberr.DiskFull, "the disk is full: %d MB are free, %d MB are kept in reserve", sp.Free>>20, sp.Reserve>>20)
 }
 
-// collect removes old versions, as far as the membership service allows.
+// collect periodically removes old versions, up to the horizon that the membership service allows.
 func (s *Service) collect(ctx context.Context) error {
 	if s.horizon == nil {
 		return nil
 	}
 	tick := time.NewTicker(s.cfg.CollectEvery)
 	defer tick.Stop()
-	// A collection reads all of a shard: it rests for rest times as long as it took.
+	// A garbage collection reads a whole shard, so the shard then rests for this multiple of the
+	// time that it took.
 	const rest = 20
 	due := map[uint32]time.Time{}
 	for {

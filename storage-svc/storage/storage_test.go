@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/base/lifecycle"
 )
 
-// A start that ends early closes the log before it is opened: nobody would close it again.
+// If startup is interrupted, the log may be closed before it was opened. It must not be opened
+// afterwards, because nothing would close it.
 func TestALogIsNotOpenedBehindItsEnd(t *testing.T) {
 	s := New(DefaultConfig())
 	if err := s.closeLog(); err != nil {
