@@ -11,7 +11,7 @@ import (
 )
 
 // missing is the reason reported for a missing directory.
-const missing = "it is gone, or lacks its files"
+const missing = "it is missing or incomplete"
 
 // Check verifies the service's files in a data directory, except the log, without modifying them.
 // It calls found for each corruption, with an offset of -1 if there is none to report. applied maps

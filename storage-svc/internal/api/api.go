@@ -149,7 +149,7 @@ func (a *API) Close(ctx context.Context) error {
 	select {
 	case <-ended:
 	case <-ctx.Done():
-		err = errors.Join(err, dberr.Wrap(context.Cause(ctx), dberr.Internal, "requests are still under way"))
+		err = errors.Join(err, dberr.Wrap(context.Cause(ctx), dberr.Internal, "storage requests are still running at shutdown"))
 	}
 	return err
 }
@@ -177,7 +177,7 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		defer a.running.Add(-1)
 		if a.running.Add(1)-s.Waiting() > a.max {
 			a.full.Add(1)
-			return nil, dberr.New(dberr.Overloaded, "%d requests are under way", a.max)
+			return nil, dberr.New(dberr.Overloaded, "the storage process is at its limit of %d concurrent requests", a.max)
 		}
 	}
 	if len(req.Together) > 1 {

@@ -113,7 +113,7 @@ func (a *API) waitsAt(ctx context.Context, node string, w *wire.LockWaits) (wire
 	}
 	r, ok := a.directory.Storage(node).(rpcclient.Replicas)
 	if !ok {
-		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not look for deadlocks", node)
+		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not support deadlock detection", node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()

@@ -44,7 +44,7 @@ func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 	case by.Job && rpcclient.MayRunJobs(ctx):
 		return nil
 	case by.Job || a.Class == plan.Maintains:
-		return dberr.New(dberr.InsufficientPrivilege, "only membership may ask for operation %d", op.Kind())
+		return dberr.New(dberr.InsufficientPrivilege, "only the membership service may request operation %d", op.Kind())
 	case by.User == "" && (a.Open || a.Class == plan.Ends || a.Class == plan.Asks):
 		return nil
 	default:
@@ -77,7 +77,7 @@ func (g Guarded) allow(ctx context.Context, by *wire.Authority, a *plan.About) e
 	soon, cancel := context.WithTimeout(ctx, catalogPatience)
 	defer cancel()
 	if snap, err = g.catalog.AtLeast(soon, by.Catalog); err != nil {
-		return dberr.Wrap(err, dberr.SchemaChanged, "could not serialize access: storage has not heard of the newest rights")
+		return dberr.Wrap(err, dberr.SchemaChanged, "could not serialize access: the storage node has not received the latest privileges")
 	}
 	return g.judge(snap, by, a)
 }
@@ -89,7 +89,7 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	login := role
 	if by.Login != "" {
 		if login = rights.Role(by.Login); role != nil && !by.Lent && !login.MemberOf(role.ID) {
-			return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session cannot be role \"%s\" any more", by.User)
+			return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session may no longer use role \"%s\"", by.User)
 		}
 	}
 	if err := rights.DeniedUser(login); err != nil && !by.Upkeep {
@@ -111,7 +111,7 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	case by.Draft != (catalog.DraftID{}) && snap.Viewer() == "":
 		return catalog.ErrGivenUp
 	case unmet == nil:
-		return dberr.New(dberr.SchemaChanged, "could not serialize access: other row-level security policies apply now")
+		return dberr.New(dberr.SchemaChanged, "could not serialize access: the applicable row-level security policies have changed")
 	}
 	if c := snap.Collection(unmet.Table.ID); !a.Open && unmet.Table.ID != 0 && (c == nil || c.Version > unmet.Table.Version) { // Its grants may have been dropped with it.
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")

@@ -56,7 +56,7 @@ func (a *API) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardSta
 	case wire.ShardSplit:
 		err = splitFor(ctx, s, req.Split)
 	default:
-		err = dberr.New(dberr.FeatureNotSupported, "action %d on shards is not known", req.Action)
+		err = dberr.New(dberr.FeatureNotSupported, "unknown shard action %d", req.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (a *API) StatusOf(ctx context.Context, s *shard.Shard) *wire.ShardStatus {
 func (a *API) LookAt(ctx context.Context, id uint32, node string) (*wire.ShardStatus, error) {
 	r, ok := a.directory.Storage(node).(rpcclient.Replicas)
 	if !ok {
-		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not tell of its replicas", node)
+		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not report the status of its replicas", node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
@@ -115,10 +115,10 @@ func (a *API) checkCaughtUp(ctx context.Context, s *shard.Shard, node string) er
 	commit := s.Group().CommitIndex()
 	st, err := a.LookAt(ctx, s.ID(), node)
 	if err != nil {
-		return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "the replica of shard %d on %s does not answer", s.ID(), node)
+		return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "the replica of shard %d on %s does not respond", s.ID(), node)
 	}
 	if st.Applied+caughtUp < commit {
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the replica of shard %d on %s has not caught up: it stands at %d of %d",
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the replica of shard %d on %s has not caught up: it has applied %d of %d log entries",
 			s.ID(), node, st.Applied, commit)
 	}
 	return nil
@@ -145,7 +145,7 @@ func (a *API) Look(ctx context.Context, id uint32, nodes []string) (*wire.ShardS
 	}
 	wg.Wait()
 	if found == nil {
-		return nil, dberr.New(dberr.NoLeader, "none of the replicas of shard %d leads", id)
+		return nil, dberr.New(dberr.NoLeader, "no replica of shard %d is the leader", id)
 	}
 	return found, nil
 }

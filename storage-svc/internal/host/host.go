@@ -137,7 +137,7 @@ func (h *Host) start(ctx context.Context, d *catalog.Shard) error {
 		return errors.Join(err, closeReplica(ctx, s))
 	}
 	h.open[d.ID] = s
-	h.cfg.Logger.Info("hosts a shard", "shard", d.ID, "learner", o.Join, "new", !left)
+	h.cfg.Logger.Info("opened a shard replica", "shard", d.ID, "learner", o.Join, "new", !left)
 	return nil
 }
 
@@ -180,7 +180,7 @@ func (h *Host) begin(ctx context.Context, d *catalog.Shard, o *shard.Options) (b
 // Run keeps the replicas in line with the catalog until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
 	if err := h.sweep(ctx); err != nil && ctx.Err() == nil {
-		h.cfg.Logger.Warn("the rest of a removed replica still takes disk space", "error", err)
+		h.cfg.Logger.Warn("cannot delete the remaining data of a removed replica", "error", err)
 	}
 	tick := time.NewTicker(h.cfg.Every)
 	defer tick.Stop()
@@ -240,7 +240,7 @@ func (h *Host) removeGone(ctx context.Context) {
 			continue
 		}
 		if err := h.remove(ctx, d, s); err != nil && ctx.Err() == nil {
-			h.cfg.Logger.Debug("keeps a replica that is placed elsewhere", "shard", d.ID, "reason", err)
+			h.cfg.Logger.Debug("keeping a replica that is placed elsewhere", "shard", d.ID, "reason", err)
 		}
 	}
 }
@@ -253,7 +253,7 @@ func (h *Host) remove(ctx context.Context, d *catalog.Shard, s *shard.Shard) err
 	}
 	for _, r := range st.Replicas {
 		if r.Node == h.cfg.Node {
-			return dberr.New(dberr.ObjectInUse, "it is a member of the group still")
+			return dberr.New(dberr.ObjectInUse, "the replica is still a member of its Raft group")
 		}
 	}
 	return h.discard(ctx, d.ID, s)
@@ -284,7 +284,7 @@ func (h *Host) discard(ctx context.Context, id uint32, s *shard.Shard) error {
 	if err := h.cfg.State.Drop(ctx, id); err != nil {
 		return err
 	}
-	h.cfg.Logger.Info("has removed its replica of a shard", "shard", id)
+	h.cfg.Logger.Info("removed a shard replica", "shard", id)
 	return nil
 }
 
@@ -312,7 +312,7 @@ func (h *Host) sweep(ctx context.Context) error {
 		if err := h.cfg.State.Drop(ctx, id); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
-		h.cfg.Logger.Info("has removed the rest of its replica of a shard", "shard", id)
+		h.cfg.Logger.Info("deleted the remaining data of a shard replica", "shard", id)
 	}
 	return nil
 }
@@ -383,7 +383,7 @@ func (h *Host) handOver(ctx context.Context, due []*shard.Shard) {
 			continue
 		}
 		if err := h.give(ctx, snap, &snap.Shards()[i], s); err != nil && ctx.Err() == nil {
-			h.cfg.Logger.Debug("keeps the lead of a shard", "shard", s.ID(), "reason", err)
+			h.cfg.Logger.Debug("cannot transfer shard leadership", "shard", s.ID(), "reason", err)
 		}
 	}
 }
@@ -396,7 +396,7 @@ func (h *Host) give(ctx context.Context, snap *catalog.Snapshot, d *catalog.Shar
 	st := h.cfg.API.StatusOf(ctx, s)
 	i := slices.IndexFunc(st.Replicas, func(r wire.ShardReplica) bool { return r.Node == to })
 	if i < 0 || !st.Replicas[i].Voter || !st.Replicas[i].Reached || st.Replicas[i].Applied+near < st.Commit {
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is not ready for it", to)
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is not ready to become the leader", to)
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleFor)
 	defer cancel()

@@ -98,7 +98,7 @@ func (m Marker) marked() (own, others bool, err error) {
 }
 
 func gone(path string) error {
-	return dberr.New(dberr.DataCorrupted, "%s is gone, or lacks its files, but this node had it", path).
+	return dberr.New(dberr.DataCorrupted, "%s is missing or incomplete, but this node has used it before", path).
 		WithHint("Restore it, or remove the node's whole data directory and let it join under a new name.")
 }
 

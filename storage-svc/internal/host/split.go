@@ -80,7 +80,7 @@ func (h *Host) removeSplit(ctx context.Context) {
 			err = h.discard(ctx, id, s)
 		}
 		if err != nil && ctx.Err() == nil {
-			h.cfg.Logger.Debug("keeps a replica of a shard that was split", "shard", id, "reason", err)
+			h.cfg.Logger.Debug("keeping the replica of a shard that was split", "shard", id, "reason", err)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func AppendEarly(dst []byte, mode uint8, val []byte) []byte { return append(appe
 // earlyValue decodes the value of a spilled write.
 func earlyValue(b []byte) (mode uint8, val []byte, err error) {
 	if len(b) < 1 {
-		return 0, nil, dberr.New(dberr.DataCorrupted, "an early write is empty")
+		return 0, nil, dberr.New(dberr.DataCorrupted, "a spilled write has an empty value")
 	}
 	return b[0], b[1:], CheckValue(b[1:])
 }

@@ -25,7 +25,7 @@ func (pr *proposer) answered(e *proposal, resp any, err error) {
 	defer pr.inFlight.Done()
 	if err != nil && s.lead.run == e.run && !e.orphan {
 		s.metrics.runsEnded.Inc()
-		s.log.Warn("proposal failed; the run ends", "shard", s.id, "term", e.run.Term, "error", err)
+		s.log.Warn("proposal failed; ending the leader epoch", "shard", s.id, "term", e.run.Term, "error", err)
 		s.lead.restart()
 	}
 	if e.orphan {

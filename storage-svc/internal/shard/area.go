@@ -59,7 +59,7 @@ func appendArea(dst []byte, state byte, id plan.TxnID, commit uint64, limits []u
 
 func decodeArea(b []byte) (state byte, id plan.TxnID, commit uint64, limits []uint32, err error) {
 	if len(b) < 26 || len(b)%4 != 2 || b[0] != areaVersion || b[1] < areaOpen || b[1] > areaCommitted {
-		return 0, id, 0, nil, dberr.New(dberr.DataCorrupted, "the state of an area has an unknown form")
+		return 0, id, 0, nil, dberr.New(dberr.DataCorrupted, "the state of a spill area has an unknown form")
 	}
 	copy(id[:], b[2:])
 	for l := b[26:]; len(l) > 0; l = l[4:] {

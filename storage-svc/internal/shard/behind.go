@@ -74,12 +74,12 @@ func (s *Shard) catchUp(to state.Applied) (caught bool, err error) {
 		var e raft.Log
 		switch err := s.opts.Log.GetLog(i, &e); {
 		case err == raft.ErrLogNotFound:
-			return false, dberr.New(dberr.DataCorrupted, "the log of shard %d lacks entry %d, whose keys its state lacks too", s.id, i)
+			return false, dberr.New(dberr.DataCorrupted, "shard %d has lost the keys of entry %d: they are in neither its log nor its store", s.id, i)
 		case err != nil:
 			return false, err
 		}
 		if err := r.entry(&e); err != nil {
-			return false, fmt.Errorf("repeat entry %d of shard %d: %w", i, s.id, err)
+			return false, fmt.Errorf("replay entry %d of shard %d: %w", i, s.id, err)
 		}
 		if r.batch.Len() >= writebehind.Portion || i == to.Index {
 			if err := s.db.Apply(r.batch, pebble.NoSync); err != nil {
@@ -89,7 +89,7 @@ func (s *Shard) catchUp(to state.Applied) (caught bool, err error) {
 		}
 	}
 	if from.First <= to.Index && (r.at.Run != to.Run || r.at.Number != to.Number) {
-		return false, dberr.New(dberr.DataCorrupted, "the log of shard %d leads to %+v, its state stands at %+v", s.id, r.at, to)
+		return false, dberr.New(dberr.DataCorrupted, "replaying the log of shard %d ends at %+v, but its stored position is %+v", s.id, r.at, to)
 	}
 	return true, s.db.ClearBehind(s.id)
 }

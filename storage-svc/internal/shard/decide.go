@@ -146,7 +146,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	}
 	p := s.prepared.byID[op.Txn]
 	if p != nil && commit != 0 && commit < p.minCommit {
-		return nil, nil, dberr.New(dberr.Internal, "commit timestamp %d lies below %d, which a participant promised", commit, p.minCommit)
+		return nil, nil, dberr.New(dberr.Internal, "commit timestamp %d is below a participant's minimum commit timestamp %d", commit, p.minCommit)
 	}
 	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()

@@ -47,7 +47,7 @@ func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
 		select {
 		case <-time.After(transferPause):
 		case <-ctx.Done():
-			return dberr.Wrap(err, dberr.CodeOf(err), "the lead of shard %d is not handed over", s.id)
+			return dberr.Wrap(err, dberr.CodeOf(err), "cannot transfer the leadership of shard %d", s.id)
 		}
 	}
 }

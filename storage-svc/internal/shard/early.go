@@ -175,11 +175,11 @@ func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
 	}
 	if total > s.cfg.MaxTransaction {
 		return nil, dberr.New(dberr.ProgramLimitExceeded, "the transaction writes or locks more than %d MB in one shard", s.cfg.MaxTransaction>>20).
-			WithHint("Commit in smaller portions, or raise max-transaction.")
+			WithHint("Use smaller transactions, or raise max-transaction.")
 	}
 	if tx.size() > maxWaiting {
-		return nil, dberr.New(dberr.ProgramLimitExceeded, "the transaction locks rows, or writes keys without versions, of more than %d MB in one shard", maxWaiting>>20).
-			WithHint("Commit in smaller portions.")
+		return nil, dberr.New(dberr.ProgramLimitExceeded, "the transaction's row locks and unversioned writes need more than %d MB in one shard", maxWaiting>>20).
+			WithHint("Use smaller transactions.")
 	}
 	return wait, nil
 }

@@ -157,7 +157,7 @@ func (h *engineHost) AwaitPrepared(ctx context.Context, id catalog.ID) error {
 		return err
 	}
 	if err = s.prepared.awaitEnd(ctx, h.run, undecided); dberr.CodeOf(err) == dberr.ObjectInUse {
-		return dberr.Wrap(err, dberr.Busy, "a transaction that has keys of the keyspace is not decided yet")
+		return dberr.Wrap(err, dberr.Busy, "a prepared transaction that uses the keyspace is not decided yet")
 	}
 	return err
 }

@@ -282,8 +282,8 @@ func (e *eval) close() error {
 }
 
 func errNotWhole() error {
-	return dberr.New(dberr.SerializationFailure, "could not serialize access: the shard no longer has all of the transaction").
-		WithDetail("Its leader changed, or the transaction was not heard of for too long.")
+	return dberr.New(dberr.SerializationFailure, "could not serialize access: the shard has lost the transaction's writes or locks").
+		WithDetail("The shard's leader changed, or the transaction's gateway did not renew it in time.")
 }
 
 // system reads a system key, including pending writes. It returns nil if the key does not exist.

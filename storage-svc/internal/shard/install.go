@@ -30,10 +30,10 @@ func (f *fsm) Stream(ctx context.Context, after uint64) (raftgroup.State, error)
 	}
 	if x.Applied.Index < after {
 		x.Close()
-		return raftgroup.State{}, dberr.New(dberr.Internal, "shard %d stands at %d, before its snapshot's %d", f.s.id, x.Applied.Index, after)
+		return raftgroup.State{}, dberr.New(dberr.Internal, "shard %d has applied index %d, which is before its snapshot index %d", f.s.id, x.Applied.Index, after)
 	}
 	f.s.metrics.sent.Inc()
-	f.s.log.Info("sends its state to a replica", "shard", f.s.id, "index", x.Applied.Index, "bytes", x.Size)
+	f.s.log.Info("sending a Raft snapshot to a replica", "shard", f.s.id, "index", x.Applied.Index, "bytes", x.Size)
 	return raftgroup.State{Index: x.Applied.Index, Term: x.Applied.Term, Size: x.Size, Data: x}, nil
 }
 
@@ -101,5 +101,5 @@ func (ld *lead) installed(a state.Applied) {
 	ld.endRun()
 	s.orphans.settleInstalled(a)
 	s.metrics.installed.Inc()
-	s.log.Info("has received its state from another replica", "shard", s.id, "index", a.Index)
+	s.log.Info("installed a Raft snapshot from another replica", "shard", s.id, "index", a.Index)
 }

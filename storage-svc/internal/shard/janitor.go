@@ -36,7 +36,7 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 		case <-time.After(s.cfg.RecordsFor / 10):
 		}
 		if err := errors.Join(s.records.forget(ctx), s.outcomes.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
-			s.log.Debug("cannot forget old outcomes", "shard", s.id, "error", err)
+			s.log.Debug("cannot remove old outcomes", "shard", s.id, "error", err)
 		}
 	}
 }

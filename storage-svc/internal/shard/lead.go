@@ -90,7 +90,7 @@ func (ld *lead) relead() {
 	s.tasks.Go(func() {
 		for s.ctx.Err() == nil {
 			if err := ld.lead(term); err != nil {
-				s.log.Warn("cannot lead yet", "shard", s.id, "term", term, "error", err)
+				s.log.Warn("cannot start serving as the shard's leader yet", "shard", s.id, "term", term, "error", err)
 				select {
 				case <-time.After(100 * time.Millisecond):
 					continue
@@ -143,7 +143,7 @@ func (ld *lead) lead(term uint64) error {
 	if s.opts.Led != nil {
 		s.opts.Led(s.id, term)
 	}
-	s.log.Debug("leads", "shard", s.id, "term", term, "run", ld.run.ID, "prepared", len(s.prepared.byID))
+	s.log.Debug("became the shard's leader", "shard", s.id, "term", term, "run", ld.run.ID, "prepared", len(s.prepared.byID))
 	return nil
 }
 
@@ -171,7 +171,7 @@ func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
 	s.proposer.proposing.Unlock()
 	resp, _, err := f.Wait(ctx)
 	if err == nil && resp != wasApplied {
-		err = dberr.New(dberr.NoLeader, "the first entry of run %d in term %d was dropped", run.ID, term)
+		err = dberr.New(dberr.NoLeader, "the first entry of leader epoch %d in term %d was dropped", run.ID, term)
 	}
 	return run, err
 }

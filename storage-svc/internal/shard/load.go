@@ -35,7 +35,7 @@ func (ld *lead) load() (*loaded, error) {
 	}
 	err := s.eachSystem(mvcc.SysArea, func(key, val []byte) error {
 		if len(key) != 4 {
-			return dberr.New(dberr.DataCorrupted, "area has the key %x", key)
+			return dberr.New(dberr.DataCorrupted, "spill area has the invalid key %x", key)
 		}
 		number := binary.BigEndian.Uint32(key)
 		state, id, commit, limits, err := decodeArea(val)
@@ -54,7 +54,7 @@ func (ld *lead) load() (*loaded, error) {
 	}
 	err = s.eachSystem(mvcc.SysMark, func(key, val []byte) error {
 		if len(key) != 18 {
-			return dberr.New(dberr.DataCorrupted, "mark has the key %x", key)
+			return dberr.New(dberr.DataCorrupted, "prepare record has the invalid key %x", key)
 		}
 		id := plan.TxnID(key[2:])
 		anchor, minCommit, ws, err := decodeMark(val)
@@ -76,7 +76,7 @@ func (ld *lead) load() (*loaded, error) {
 	}
 	err = s.eachSystem(mvcc.SysFloor, func(key, val []byte) error {
 		if len(key) != 4 || len(val) != 4 {
-			return dberr.New(dberr.DataCorrupted, "schema floor has an unknown form")
+			return dberr.New(dberr.DataCorrupted, "minimum schema version has an unknown form")
 		}
 		l.floors[catalog.ID(binary.BigEndian.Uint32(key))] = binary.BigEndian.Uint32(val)
 		return nil
@@ -103,7 +103,7 @@ func (ld *lead) load() (*loaded, error) {
 	t := now()
 	err = s.eachSystem(mvcc.SysOutcome, func(key, val []byte) error {
 		if len(key) != 16 {
-			return dberr.New(dberr.DataCorrupted, "remembered outcome has the key %x", key)
+			return dberr.New(dberr.DataCorrupted, "stored outcome has the invalid key %x", key)
 		}
 		o, err := decodeOutcome(val)
 		if err != nil {

@@ -63,7 +63,7 @@ func appendMark(dst []byte, anchor uint16, minCommit uint64, ws []intent) []byte
 
 func decodeMark(b []byte) (anchor uint16, minCommit uint64, ws []intent, err error) {
 	if len(b) < 11 || b[0] != markVersion {
-		return 0, 0, nil, dberr.New(dberr.DataCorrupted, "mark has an unknown form")
+		return 0, 0, nil, dberr.New(dberr.DataCorrupted, "prepare record has an unknown form")
 	}
 	anchor, minCommit = binary.BigEndian.Uint16(b[1:]), binary.BigEndian.Uint64(b[3:])
 	for b = b[11:]; len(b) > 0; {
@@ -71,7 +71,7 @@ func decodeMark(b []byte) (anchor uint16, minCommit uint64, ws []intent, err err
 		var w intent
 		w.versioned = flags&intentVersioned != 0
 		if w.lock = plan.LockMode(flags >> intentLockShift); w.lock > plan.ForUpdate {
-			return 0, 0, nil, dberr.New(dberr.DataCorrupted, "mark has the unknown flags %x", flags)
+			return 0, 0, nil, dberr.New(dberr.DataCorrupted, "prepare record has the unknown flags %x", flags)
 		}
 		if w.prefix, b, err = entry.NextBytes(b[1:]); err != nil {
 			return 0, 0, nil, err
@@ -101,7 +101,7 @@ func appendRecord(dst []byte, commit, at uint64, participants []uint16) []byte {
 
 func decodeRecord(b []byte) (commit, at uint64, participants []uint16, err error) {
 	if len(b) < 17 || b[0] != recordVersion || len(b)%2 != 1 {
-		return 0, 0, nil, dberr.New(dberr.DataCorrupted, "transaction record has an unknown form")
+		return 0, 0, nil, dberr.New(dberr.DataCorrupted, "commit record has an unknown form")
 	}
 	for p := b[17:]; len(p) > 0; p = p[2:] {
 		participants = append(participants, binary.BigEndian.Uint16(p))

@@ -22,7 +22,7 @@ func (ea *earlyAreas) move(a *area) {
 		defer s.mu.Unlock()
 		a.moving = false // After an error, the janitor retries.
 		if err != nil && s.ctx.Err() == nil {
-			s.log.Debug("cannot move what a large transaction wrote", "shard", s.id, "error", err)
+			s.log.Debug("cannot convert a spill area into row versions", "shard", s.id, "error", err)
 		}
 	})
 }

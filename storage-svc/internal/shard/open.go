@@ -38,7 +38,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
 	}
 	if s.prepared.byID[id] != nil {
-		return nil, dberr.New(dberr.SerializationFailure, "the transaction is being committed already")
+		return nil, dberr.New(dberr.SerializationFailure, "the transaction is already being committed")
 	}
 	if !implicit && req.Txn.Statement > 1 {
 		return nil, errNotWhole()
@@ -49,7 +49,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 		if o, _, err := s.records.record(id, req.Txn.Anchor); err != nil {
 			return nil, err
 		} else if o != wire.NoOutcome { // The statement arrived after the transaction ended.
-			return nil, dberr.New(dberr.SerializationFailure, "the transaction was ended already")
+			return nil, dberr.New(dberr.SerializationFailure, "the transaction has already ended")
 		}
 	}
 	tx := newTxn(s, locktable.Identity{ID: id, Born: req.Txn.Born, Session: req.Session})

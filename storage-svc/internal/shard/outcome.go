@@ -71,7 +71,7 @@ func (o *saved) append(dst []byte) []byte {
 
 func decodeOutcome(b []byte) (*saved, error) {
 	if len(b) == 0 || b[0] != carriedOut && b[0] != neverThatFar {
-		return nil, dberr.New(dberr.DataCorrupted, "remembered outcome has an unknown form")
+		return nil, dberr.New(dberr.DataCorrupted, "stored outcome has an unknown form")
 	}
 	o := &saved{aborted: b[0] == neverThatFar}
 	b = b[1:]
@@ -79,7 +79,7 @@ func decodeOutcome(b []byte) (*saved, error) {
 	for i := range n {
 		v, w := binary.Uvarint(b)
 		if w <= 0 || i < 2 && v >= 1<<statementBits {
-			return nil, dberr.New(dberr.DataCorrupted, "remembered outcome is cut off")
+			return nil, dberr.New(dberr.DataCorrupted, "stored outcome is truncated")
 		}
 		n[i], b = v, b[w:]
 	}
@@ -103,7 +103,7 @@ func (oc *outcomes) admit(k wire.Idempotency) error {
 }
 
 func errSettled() error {
-	return dberr.New(dberr.TooOld, "the statement was given up, or carried out, before it came")
+	return dberr.New(dberr.TooOld, "the statement was already executed or canceled when this request arrived")
 }
 
 // remember adds a statement's outcome to the entry that holds its writes, if the statement has an
@@ -147,7 +147,7 @@ func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *pl
 		return nil, err
 	}
 	if b == nil { // The outcome has just expired.
-		return nil, dberr.New(dberr.StatementCompletionUnknown, "the statement was carried out, and its answer was forgotten meanwhile")
+		return nil, dberr.New(dberr.StatementCompletionUnknown, "the statement was executed, but its result has expired")
 	}
 	o, err := decodeOutcome(b)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // briefly for the local catalog, which may be stale.
 func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
 	if coll == 0 || index == 0 || index+1 == 0 {
-		return dberr.New(dberr.Internal, "%d of collection %d is no index", index, coll)
+		return dberr.New(dberr.Internal, "ID %d of collection %d is not an index", index, coll)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -39,7 +39,7 @@ func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
 func (cl *cleaner) unclaimed(keys catalog.ID) error {
 	for _, c := range cl.s.opts.Catalog.Current().AllCollections() {
 		if c.ID == keys {
-			return dberr.New(dberr.Internal, "%d is no index's keys", keys)
+			return dberr.New(dberr.Internal, "ID %d is a collection, not the unique-key entries of an index", keys)
 		}
 		for i := range c.Indexes {
 			if x := &c.Indexes[i]; x.Keys == keys && c.Life == catalog.InUse && x.State == catalog.Public {

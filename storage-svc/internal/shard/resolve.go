@@ -128,7 +128,7 @@ func (pt *preparedTxns) learn(ctx context.Context, p *prepared, wait bool) (comm
 	s.mu.Unlock()
 	if o == wire.NoOutcome {
 		if o, commit, err = s.opts.Peers.Inquire(ctx, p.anchor, p.id, wait); err != nil {
-			return 0, elsewhere(err, "nobody says how a transaction ended")
+			return 0, elsewhere(err, "cannot get the outcome of a transaction")
 		}
 		if o != wire.Committed && o != wire.Aborted {
 			return 0, nil
@@ -172,7 +172,7 @@ func (pt *preparedTxns) pursue(p *prepared) {
 		defer cancel()
 		_, err := pt.learn(ctx, p, true)
 		if err != nil && s.ctx.Err() == nil {
-			s.log.Debug("cannot learn how a transaction ended", "shard", s.id, "anchor", p.anchor, "error", err)
+			s.log.Debug("cannot get the outcome of a prepared transaction", "shard", s.id, "anchor", p.anchor, "error", err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

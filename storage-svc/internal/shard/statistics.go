@@ -162,7 +162,7 @@ func (st *statistics) surveyQueued(t plan.Table, f *figures) {
 		defer cancel()
 		if err := panics.Catch(func() error { return st.survey(ctx, &plan.Statistics{Table: t}, f) }); err != nil {
 			panics.Log(s.log, statisticsWork, err, "shard", s.id, "table", t.ID)
-			s.log.Debug("cannot survey a table", "shard", s.id, "table", t.ID, "error", err)
+			s.log.Debug("cannot sample a table for statistics", "shard", s.id, "table", t.ID, "error", err)
 		}
 	}
 	f.mu.Lock()

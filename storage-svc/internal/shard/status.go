@@ -53,7 +53,7 @@ func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 	if !s.lead.ready {
 		return s.lead.errNotLeader()
 	}
-	e := dberr.New(dberr.NotLeader, "shard %d is led here by now", s.id)
+	e := dberr.New(dberr.NotLeader, "shard %d has just elected this replica as its leader", s.id)
 	e.Leader, e.LeaderTerm = s.opts.Node, s.lead.term
 	return e
 }

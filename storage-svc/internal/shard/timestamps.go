@@ -35,7 +35,7 @@ func (t *timestamps) assign(fresh uint64) (ts uint64, ok bool) {
 func (s *Shard) fetch(ctx context.Context) (uint64, error) {
 	ts, err := s.opts.Oracle.Fetch(ctx)
 	if err != nil {
-		return 0, elsewhere(err, "no timestamp comes")
+		return 0, elsewhere(err, "cannot get a timestamp")
 	}
 	return ts, nil
 }
@@ -45,7 +45,7 @@ func (s *Shard) fetch(ctx context.Context) (uint64, error) {
 func elsewhere(err error, what string) error {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.CannotConnectNow:
-		return dberr.Wrap(err, dberr.Busy, "%s now", what)
+		return dberr.Wrap(err, dberr.Busy, "%s at the moment", what)
 	}
 	return err
 }

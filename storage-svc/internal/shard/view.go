@@ -183,7 +183,7 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 	}
 	if ts != 0 {
 		if ts < s.cleaner.horizon {
-			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "versions of that time have been removed")
+			return nil, nil, nil, dberr.New(dberr.SnapshotTooOld, "the row versions for that time have been removed")
 		}
 		// First force later writes above ts, then wait for the writes that are already pending.
 		s.stamps.use(ts)

@@ -129,7 +129,7 @@ func (st *statement) tell(ctx context.Context, sink func(*value.Batch) error) er
 
 // errSpreads tells the gateway that a statement cannot run on one shard alone, because the rows
 // that it writes have keys on other shards.
-var errSpreads = dberr.New(dberr.Spreads, "the statement has to be a transaction: its rows have unique keys")
+var errSpreads = dberr.New(dberr.Spreads, "the statement must run in a transaction because its rows have unique keys")
 
 // autocommit evaluates a statement that names at most chunk rows, without taking locks. It fails
 // with *blocked if a row is locked.

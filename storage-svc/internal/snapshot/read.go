@@ -40,7 +40,7 @@ func NewReader(r io.Reader, shard uint32, size int64) (*Reader, error) {
 	}
 	body, sum := b[:headerLen-4], binary.BigEndian.Uint32(b[headerLen-4:])
 	if string(b[:len(magic)]) != magic || crc32.Checksum(body, castagnoli) != sum {
-		return nil, damaged("its header is not one")
+		return nil, damaged("its header is invalid")
 	}
 	if v := b[len(magic)]; v != version {
 		return nil, dberr.New(dberr.FeatureNotSupported, "the snapshot has version %d; this version reads %d", v, version)
@@ -52,9 +52,9 @@ func NewReader(r io.Reader, shard uint32, size int64) (*Reader, error) {
 	}
 	switch {
 	case d.head.Shard != shard:
-		return nil, damaged("it is of shard %d, not %d", d.head.Shard, shard)
+		return nil, damaged("it belongs to shard %d, not %d", d.head.Shard, shard)
 	case d.head.Size < int64(headerLen+trailerLen), size >= 0 && d.head.Size != size:
-		return nil, damaged("it claims %d bytes, announced were %d", d.head.Size, size)
+		return nil, damaged("its header says %d bytes, but the sender announced %d", d.head.Size, size)
 	}
 	d.left = d.head.Size - int64(headerLen)
 	return d, nil
@@ -81,7 +81,7 @@ func (d *Reader) Next() (key, val []byte, err error) {
 		return nil, nil, err
 	}
 	if !mvcc.OfShard(key, d.head.Shard) || !mvcc.WellFormed(key) {
-		return nil, nil, damaged("the key %x is not one of the shard", key)
+		return nil, nil, damaged("the key %x does not belong to the shard", key)
 	}
 	if d.last != nil && mvcc.Comparer.Compare(d.last, key) >= 0 {
 		return nil, nil, damaged("the key %x does not follow %x", key, d.last)
@@ -102,7 +102,7 @@ func (d *Reader) nextBlock() error {
 		return d.finish()
 	}
 	if n > d.left-4-int64(trailerLen) {
-		return damaged("a block claims %d bytes, of which only %d can be left", n, d.left)
+		return damaged("a block claims %d bytes, but only %d remain", n, d.left)
 	}
 	if err := d.read(head[4:]); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (d *Reader) finish() error {
 	}
 	if _, err := d.r.ReadByte(); err != io.EOF {
 		if err == nil {
-			return damaged("more follows its end")
+			return damaged("it has data after its trailer")
 		}
 		return err
 	}
@@ -165,7 +165,7 @@ func (d *Reader) read(p []byte) error {
 // cut reports an early end of the stream as corruption.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return damaged("it is cut off")
+		return damaged("it is truncated")
 	}
 	return err
 }
@@ -179,5 +179,5 @@ func nextBytes(b []byte) (val, rest []byte, err error) {
 }
 
 func damaged(format string, args ...any) error {
-	return dberr.New(dberr.DataCorrupted, "the snapshot is damaged: "+format, args...)
+	return dberr.New(dberr.DataCorrupted, "the snapshot is corrupt: "+format, args...)
 }

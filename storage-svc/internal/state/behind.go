@@ -23,7 +23,7 @@ func behindKey(shard uint32) []byte {
 
 func decodeBehind(val []byte) (*Behind, error) {
 	if len(val) < 8 {
-		return nil, dberr.New(dberr.DataCorrupted, "the position of keys that are written behind has the unknown form %x", val)
+		return nil, dberr.New(dberr.DataCorrupted, "the write-behind position has the unknown form %x", val)
 	}
 	a, err := DecodeApplied(val[8:])
 	if err != nil {

@@ -56,7 +56,7 @@ func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage,
 	desc, err := pebble.Peek(dir, files)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && !desc.Exists:
-		return nil, []Damage{{dir, -1, "there is no state of shards"}}, nil
+		return nil, []Damage{{dir, -1, "the directory contains no state store"}}, nil
 	case err != nil:
 		return nil, nil, fmt.Errorf("look at state store %s: %w", dir, err)
 	}
@@ -150,7 +150,7 @@ func checkManifest(files vfs.FS, path string, closed bool) (*Damage, error) {
 			if !closed && list.Offset() >= int64(len(content)) && !follows(content[at:]) {
 				return nil, nil // A crash truncated the last record.
 			}
-			return &Damage{path, at, "a record of the list of tables is damaged"}, nil
+			return &Damage{path, at, "a record of the manifest is corrupt"}, nil
 		}
 	}
 }
@@ -291,7 +291,7 @@ func (u unchanged) List(dir string) ([]string, error) {
 // Lock does nothing. The caller of Check has ensured that the store is not open.
 func (unchanged) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
-var errUnchanged = errors.New("a check writes nothing")
+var errUnchanged = errors.New("the store is read-only during a check")
 
 func (unchanged) Create(string, vfs.DiskWriteCategory) (vfs.File, error) { return nil, errUnchanged }
 func (unchanged) Link(string, string) error                              { return errUnchanged }

@@ -62,12 +62,12 @@ func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context
 	}
 	if err := still(ctx, look); err != nil {
 		release()
-		return nil, fmt.Errorf("fix the state of shard %d: %w", shard, err)
+		return nil, fmt.Errorf("pin the state of shard %d: %w", shard, err)
 	}
 	a, size, path, err := s.spool(ctx, shard, it)
 	if err != nil {
 		release()
-		return nil, fmt.Errorf("copy the state of shard %d: %w", shard, err)
+		return nil, fmt.Errorf("write a snapshot of shard %d: %w", shard, err)
 	}
 	f, err := s.fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
@@ -80,7 +80,9 @@ func (s *Store) Export(ctx context.Context, shard uint32, still func(ctx context
 		release()
 		return err
 	}}
-	x.watch = time.AfterFunc(stalled, func() { x.end(dberr.New(dberr.ConnectionFailure, "nobody reads the copy of shard %d", shard)) })
+	x.watch = time.AfterFunc(stalled, func() {
+		x.end(dberr.New(dberr.ConnectionFailure, "the receiver stopped reading the snapshot of shard %d", shard))
+	})
 	return &Export{Applied: a, Size: size, ReadCloser: x}, nil
 }
 
@@ -154,7 +156,7 @@ func (s *Store) room(bytes uint64) error {
 		return nil // The free space is unknown.
 	}
 	if reserve := s.reserve(); u.AvailBytes < bytes+reserve {
-		return dberr.New(dberr.DiskFull, "the disk is full: a copy of a shard needs %d MB, %d MB are free, %d MB are kept in reserve",
+		return dberr.New(dberr.DiskFull, "the disk is full: a shard snapshot needs %d MB, %d MB are free, %d MB are kept in reserve",
 			bytes>>20, u.AvailBytes>>20, reserve>>20)
 	}
 	return nil

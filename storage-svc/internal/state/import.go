@@ -49,7 +49,7 @@ func receive(d *snapshot.Reader, shard uint32, put func(key, val []byte) error) 
 			}
 		}
 		if string(key) == string(behind) {
-			return a, dberr.New(dberr.DataCorrupted, "the snapshot lacks keys that its sender had yet to write")
+			return a, dberr.New(dberr.DataCorrupted, "the snapshot lacks keys that its sender had not flushed")
 		}
 		if err := put(key, val); err != nil {
 			return a, err
@@ -93,7 +93,7 @@ func (s *Store) Import(ctx context.Context, shard uint32, r io.Reader) (a Applie
 func (s *Store) replace(ctx context.Context, shard uint32, paths []string, a Applied) error {
 	lower, upper := mvcc.ShardSpan(shard)
 	if _, err := s.IngestAndExcise(ctx, paths, nil, nil, pebble.KeyRange{Start: lower, End: upper}); err != nil {
-		return fmt.Errorf("take over the received tables of shard %d: %w", shard, err)
+		return fmt.Errorf("ingest the received tables of shard %d: %w", shard, err)
 	}
 	if err := s.Flush(); err != nil {
 		return fmt.Errorf("flush state: %w", err)

@@ -85,7 +85,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	spoolDir := dir + spoolSuffix
 	if err := o.FS.RemoveAll(spoolDir); err != nil {
-		return nil, fmt.Errorf("remove the copies that a crash left: %w", err)
+		return nil, fmt.Errorf("remove leftover snapshot files: %w", err)
 	}
 	fatal := func(err error) {
 		o.Logger.Error("state store failed", "error", err)
@@ -115,7 +115,7 @@ func Open(dir string, o Options) (*Store, error) {
 				fatal(err)
 			},
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
-				fatal(dberr.Wrap(info.Details, dberr.DataCorrupted, "state file %s is damaged", info.Path))
+				fatal(dberr.Wrap(info.Details, dberr.DataCorrupted, "state file %s is corrupt", info.Path))
 			},
 		},
 	}

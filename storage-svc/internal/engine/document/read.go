@@ -41,14 +41,14 @@ type reader struct {
 // firstBatch is the size of the first batch of a read whose consumer may need only a few rows.
 const firstBatch = 32
 
-var errLarge = dberr.New(dberr.Spreads, "the read is not small: each shard has to be asked by itself")
+var errLarge = dberr.New(dberr.Spreads, "the read is too large to batch and must be sent to each shard separately")
 
 // Reader prepares a read of rows.
 func (t *Table) Reader(op plan.Op, c *expr.Ctx, now int64) (engine.Reader, error) {
 	a := op.About()
 	src := a.Source
 	if a.Class != plan.Reads || src == nil {
-		return nil, dberr.New(dberr.Internal, "operation %T reads no rows", op)
+		return nil, dberr.New(dberr.Internal, "operation %T is not a row read", op)
 	}
 	l, err := t.newLayout(src.Columns, src.Types)
 	if err != nil {

@@ -38,10 +38,10 @@ func (t *Table) newLayout(ids []uint32, types []value.Type) (*layout, error) {
 		}
 		p := t.position(id)
 		if p < 0 {
-			return nil, dberr.New(dberr.SchemaChanged, "collection %q has no column %d any more", t.desc.Name, id)
+			return nil, dberr.New(dberr.SchemaChanged, "collection %q no longer has column %d", t.desc.Name, id)
 		}
 		if l.types[i].Kind != t.types[p].Kind {
-			return nil, dberr.New(dberr.SchemaChanged, "column %q has another type now", t.desc.Columns[p].Name)
+			return nil, dberr.New(dberr.SchemaChanged, "the type of column %q has changed", t.desc.Columns[p].Name)
 		}
 		l.missing = append(l.missing, t.missing[p])
 	}
@@ -166,7 +166,7 @@ func (r *projector) add(c *expr.Ctx, b *value.Batch) error {
 	r.batch.AppendRow(r.row)
 	if r.batch.N%16 == 0 && r.batch.Bytes() > maxReturned {
 		return dberr.New(dberr.ProgramLimitExceeded, "the statement returns more than %d MB", maxReturned>>20).
-			WithHint("Write in smaller portions, or without RETURNING.")
+			WithHint("Write fewer rows per statement, or omit RETURNING.")
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (t *Table) Desc() *catalog.Collection { return t.desc }
 
 // Query always fails, because this engine has no engine-specific reads.
 func (t *Table) Query(op plan.Op, _ uint32, _ int64) (engine.Query, error) {
-	return nil, dberr.New(dberr.Internal, "operation %T is no query", op)
+	return nil, dberr.New(dberr.Internal, "operation %T is not a query", op)
 }
 
 // position returns the index of a column in ids, or -1 if there is no such column.

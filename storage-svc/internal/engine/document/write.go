@@ -71,7 +71,7 @@ func (t *Table) Writer(op plan.Op, shard uint32, c *expr.Ctx, now int64) (engine
 	case a.Class == plan.Locks:
 		ret = lockedRows(src)
 	case a.Class != plan.Writes && a.Class != plan.Removes && a.Class != plan.Maintains, engine.Own(&a):
-		err = dberr.New(dberr.Internal, "operation %T is no write", op)
+		err = dberr.New(dberr.Internal, "operation %T is not a write", op)
 	case a.Update != nil:
 		w.update, err = t.newSetter(a.Update.Set, a.Update.Checks)
 	}
@@ -158,7 +158,7 @@ func (t *Table) newSetter(set []plan.Assign, checks []plan.RowCheck) (*setter, e
 	for _, a := range set {
 		p := t.position(a.Column)
 		if p < 0 {
-			return nil, dberr.New(dberr.SchemaChanged, "collection %q has no column %d any more", t.desc.Name, a.Column)
+			return nil, dberr.New(dberr.SchemaChanged, "collection %q no longer has column %d", t.desc.Name, a.Column)
 		}
 		c, err := compile(a.Value)
 		if err != nil {

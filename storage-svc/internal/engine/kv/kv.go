@@ -29,7 +29,7 @@ func (Engine) Open(c *catalog.Collection) (engine.Table, error) {
 
 // errEntries is the error that SQL gets for a value that is not a tuple.
 var errEntries error = dberr.New(dberr.FeatureNotSupported, "this is not supported on a key-value collection that has entries").
-	WithHint("TRUNCATE empties it outside of blocks and scripts.")
+	WithHint("To empty it, run TRUNCATE by itself, outside a transaction block.")
 
 // table adds the key-value operations to the row operations.
 type table struct{ *document.Table }

@@ -32,7 +32,7 @@ func (w *writer) Do(tx engine.Tx, _ int) error {
 	case *plan.KVDelete:
 		return w.delete(tx, op)
 	}
-	return dberr.New(dberr.Internal, "operation %T is no write", w.op)
+	return dberr.New(dberr.Internal, "operation %T is not a write", w.op)
 }
 
 // put sets a key's value, unless NX or XX says otherwise.

@@ -29,7 +29,7 @@ func (w *writer) Do(tx engine.Tx, _ int) error {
 	case *plan.ReturnValues:
 		return w.giveBack(tx, op)
 	}
-	return dberr.New(dberr.Internal, "operation %T is no write", w.op)
+	return dberr.New(dberr.Internal, "operation %T is not a write", w.op)
 }
 
 // move replaces a sequence's state with the result of change.

@@ -202,7 +202,7 @@ func NextOp(ops []byte) (kind byte, key, val, rest []byte, err error) {
 func NextBytes(b []byte) (val, rest []byte, err error) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {
-		return nil, nil, dberr.New(dberr.DataCorrupted, "entry is cut off")
+		return nil, nil, dberr.New(dberr.DataCorrupted, "entry is truncated")
 	}
 	return b[w : w+int(n) : w+int(n)], b[w+int(n):], nil
 }
