@@ -39,7 +39,7 @@ type conn struct {
 	segment      []byte
 	writes       bool
 	last         string
-	bodies       int // bytes of script bodies in turn that EVALSHA expanded
+	bodies       int // bytes of script bodies in segment that EVALSHA expanded
 	request      batchEntry
 	requestCtx   context.Context // if not nil, cancels the requests of this connection
 	hasReplySlot bool            // holds a large-reply slot

@@ -2,7 +2,7 @@
 // docs/reference/redis.md describes it for users.
 //
 // Each connection has one goroutine and, after login, a session. Commands about the connection are
-// handled here (see the table in own.go). All other commands are implemented by package command and
+// handled here (see the table in local.go). All other commands are implemented by package command and
 // executed by shards.
 //
 // # Batching
@@ -10,7 +10,7 @@
 // The shard commands that a client has sent so far form a pipeline segment (keyspace.Turn).
 // Segments of the same user and keyspace are sent together in one batch, and their replies come
 // back as RESP bytes that are ready to be written. A command that has to wait for a lock or for
-// data leaves the shared batches. The comment on the type queue in line.go walks through the steps.
+// data leaves the shared batches. The comment on the type queue in batch.go walks through the steps.
 //
 // # Memory
 //
@@ -18,7 +18,7 @@
 // messages, of which each role may use only a share. Replies that the socket does not accept
 // immediately wait in a spool, so that a client can write a whole pipeline before it reads
 // (spool.go). Scripts and subscriptions have their own limits. A large reply occupies one of a few
-// large-reply slots until it is in a spool (turn.go).
+// large-reply slots until it is in a spool (segment.go).
 package resp
 
 import (

@@ -98,7 +98,7 @@ type roleSubscriptions struct {
 type feed struct {
 	id         uint64
 	stop       context.CancelFunc
-	syncNumber uint64 // see plan.Feed.Number; guarded by hub.telling
+	syncNumber uint64 // see plan.Feed.Number; guarded by hub.syncMu
 }
 
 func (h *hub) size() int64 {

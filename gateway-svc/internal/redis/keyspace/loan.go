@@ -32,7 +32,7 @@ type lockedKeys struct {
 	fetchedBytes int            // bytes fetched, plus keyWeight per key
 	sizes        map[string]int // memory size of each modified object
 	grown        int            // sum of sizes
-	memory       *exec.Budget   // charged with lent, grown, working and the messages
+	memory       *exec.Budget   // charged with fetchedBytes, grown, working and the messages
 	working      int            // bytes used by a script and the reply
 	err          error
 }

@@ -56,7 +56,7 @@ func (r *Runner) exchangeWithRetry(ctx context.Context, until time.Time, p *rout
 
 // run sends a batch to a shard so that it executes at most once. The idempotency key may be empty.
 // Otherwise it is advanced to an unused evaluation. If until is not zero, run stops retrying at
-// that time and returns errPutOff.
+// that time and returns errDeferred.
 func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) (_ []byte, err error) {
 	defer func() { a.leaderless.note(d, err) }()
 	op.Table, op.Rights, op.First, op.Last = a.table, a.rights, d.First, d.Last

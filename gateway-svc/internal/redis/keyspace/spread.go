@@ -336,7 +336,7 @@ func (t *segment) gaps() (gaps []*piece) {
 
 // fillGaps executes pieces, waiting for whatever they need. Each piece is a single non-blocking
 // command. owed means that a write was already executed, so every piece must get a reply. Otherwise
-// fill stops at the first piece that is deferred or has a large reply, and sets its stop field. It
+// fillGaps stops at the first piece that is deferred or has a large reply, and sets its stop field. It
 // returns the number of bytes that it added to b.replied.
 func (b *batch) fillGaps(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) (added int64) {
 	all := keyspace.Turn{Flags: flags}

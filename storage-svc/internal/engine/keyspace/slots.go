@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/redis/keyspace/object"
 )
 
-// slot is the in-memory state of a key. A slot without the flag there either records that the key
+// slot is the in-memory state of a key. A slot without the flag present either records that the key
 // does not exist (a trace), or stands in for a key that is lent to a transaction.
 type slot struct {
 	next *slot

@@ -26,7 +26,7 @@ type Store struct {
 	ctx    context.Context // ends with the leader epoch
 	tasks  sync.WaitGroup
 	hub    hub
-	loads  chan struct{} // semaphore for table.loadAside
+	loads  chan struct{} // semaphore for table.loadInBackground
 	// long is held by the one unit that may produce a large reply. Such units run one at a time, so
 	// other requests wait for at most one of them.
 	long chan struct{}
