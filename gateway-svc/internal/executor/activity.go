@@ -21,8 +21,8 @@ var (
 	_ pgcatalog.Monitor = (*sessionView)(nil)
 )
 
-// peerPatience is how long another process may take to respond to a monitoring request.
-const peerPatience = 3 * time.Second
+// peerTimeout is how long another process may take to respond to a monitoring request.
+const peerTimeout = 3 * time.Second
 
 // askAll sends a request to all processes of a role in parallel. A process that does not respond is
 // omitted with a warning, because an outage is when an operator most needs the other responses.
@@ -32,7 +32,7 @@ func askAll[T any](ctx context.Context, x *execution, role catalog.Role, ask fun
 	}
 	peers := x.g.deps.Peers(role)
 	answers, errs := make([]T, len(peers)), make([]error, len(peers))
-	soon, cancel := context.WithTimeout(ctx, peerPatience)
+	soon, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	var wg panics.WaitGroup
 	for i, p := range peers {
@@ -72,7 +72,7 @@ func (v *sessionView) Sessions(ctx context.Context) (wire.Activities, error) {
 func (v *sessionView) Interrupt(ctx context.Context, pid int32, terminate bool, wait time.Duration) (bool, error) {
 	req := &wire.Interruption{PID: pid, Terminate: terminate, User: v.User()}
 	if terminate && pid == v.BackendPID() {
-		wait = peerPatience // The statement must not succeed before its session is terminated.
+		wait = peerTimeout // The statement must not succeed before its session is terminated.
 	}
 	for deadline, first := time.Now().Add(wait), true; ; first = false {
 		answers, err := askAll(ctx, v.x, catalog.RoleFrontend, func(ctx context.Context, c rpcclient.Conn) (bool, error) {

@@ -38,8 +38,8 @@ func (x *execution) handOverLocks(ctx context.Context) {
 	}
 }
 
-// tend renews or releases a session's locks on behalf of its frontend.
-func (g *Gateway) tend(ctx context.Context, req *rpcclient.GatewayRequest) *rpcclient.Result {
+// maintainSessionLocks renews or releases a session's locks on behalf of its frontend.
+func (g *Gateway) maintainSessionLocks(ctx context.Context, req *rpcclient.GatewayRequest) *rpcclient.Result {
 	res := &rpcclient.Result{TxnStatus: rpcclient.Idle}
 	if req.Tend != lock.Renew && req.Tend != lock.Release {
 		res.Err = dberr.New(dberr.ProtocolViolation, "invalid request: session locks can only be renewed or released")
@@ -52,7 +52,7 @@ func (g *Gateway) tend(ctx context.Context, req *rpcclient.GatewayRequest) *rpcc
 // Lock takes an advisory lock.
 func (v *sessionView) Lock(ctx context.Context, k lock.Key, m lock.Mode, xact, try bool) (_ bool, err error) {
 	x := v.x
-	claim := x.claim(k, m)
+	claim := x.lockRequest(k, m)
 	var s *locks.Session
 	if xact {
 		err = x.g.deps.Locks.Take(ctx, x.holder(), &claim, x.lockWait(try))

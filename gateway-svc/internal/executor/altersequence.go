@@ -23,12 +23,12 @@ func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) err
 		x.res.Notices = append(x.res.Notices, rpcclient.Notice{
 			Severity: "NOTICE", SQLState: dberr.SuccessfulCompletion.SQLState(), Message: "relation \"" + s.Name.Name + "\" does not exist, skipping",
 		})
-		return x.tagged(command)
+		return x.setTag(command)
 	}
 	if err != nil {
 		return err
 	}
-	if err := x.judge().Owns(c); err != nil {
+	if err := x.authorizer().Owns(c); err != nil {
 		return err
 	}
 	if !c.IsSequence() {
@@ -46,7 +46,7 @@ func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) err
 
 // setSequence changes the options and the current value of a sequence.
 func (x *execution) setSequence(ctx context.Context, command string, c *catalog.Collection, change sequence.Change) error {
-	by, err := x.authorize([]plan.Need{on(c, 0)})
+	by, err := x.authorize([]plan.Need{needOn(c, 0)})
 	if err != nil {
 		return err
 	}
@@ -93,10 +93,10 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	return nil
 }
 
-// holdBack stops this gateway from issuing values of the sequences that restart with the plan's
+// suspendRestartedSequences stops this gateway from issuing values of the sequences that restart with the plan's
 // tables, until the caller runs the release functions in held. The change then does not have to
 // wait for the values that this gateway has cached.
-func (x *execution) holdBack(ctx context.Context, p *physical.Prepared, held map[catalog.ID]func()) error {
+func (x *execution) suspendRestartedSequences(ctx context.Context, p *physical.Prepared, held map[catalog.ID]func()) error {
 	for _, c := range p.Changes {
 		e := c.EmptyCollections
 		if e == nil {

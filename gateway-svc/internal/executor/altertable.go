@@ -87,7 +87,7 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	}
 	if expr.VolatilityOf(e) == expr.Volatile {
 		expr.Relations(e, func(oid uint32) { // Return cached values, so that the rows continue without a gap.
-			if x.block.count(catalog.ID(oid), func(*counter) {}) { // The job would use the real sequence, not the counter.
+			if x.block.withCounter(catalog.ID(oid), func(*counter) {}) { // The job would use the real sequence, not the counter.
 				err = dberr.New(dberr.FeatureNotSupported, "cannot fill existing rows from a sequence that was restarted in this transaction").
 					WithHint("Use setval() in place of RESTART.")
 				return
@@ -133,14 +133,14 @@ func setsType(p *physical.Prepared, copies bool) bool {
 	return false
 }
 
-// rewrites reports whether a plan failed because the stored values are not valid for their column's
+// retryWithRewrite reports whether a plan failed because the stored values are not valid for their column's
 // new type, which only the membership service can determine. If so, it makes the next plan copy the
 // rows.
-func (x *execution) rewrites(p *physical.Prepared, err error) bool {
+func (x *execution) retryWithRewrite(p *physical.Prepared, err error) bool {
 	if x.view.rewrite || dberr.CodeOf(err) != dberr.FeatureNotSupported || !setsType(p, false) {
 		return false
 	}
 	x.view.rewrite = true
-	x.view.see(x.g.deps.Catalog.Current())
+	x.view.useSnapshot(x.g.deps.Catalog.Current())
 	return true
 }

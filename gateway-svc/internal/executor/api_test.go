@@ -421,7 +421,7 @@ func TestAnOldCatalogKeepsNobody(t *testing.T) {
 func TestABlockWithoutASessionBeginsNothing(t *testing.T) {
 	h := newHarness(t)
 	b := &block{}
-	if err := (remains{block: b}).end(t.Context()); err != nil {
+	if err := (leftovers{block: b}).end(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if tx := b.transaction(h.g.deps.Coordinator); tx.Mark() == nil || tx.RollbackTo(t.Context(), tx.Mark()) == nil {

@@ -21,7 +21,7 @@ import (
 
 // setAudit runs AUDIT.
 func (x *execution) setAudit(ctx context.Context, s *ast.Audit) error {
-	if err := cmp.Or(x.superuser("change what is audited"), x.writable("AUDIT")); err != nil {
+	if err := cmp.Or(x.requireSuperuser("change what is audited"), x.requireWritable("AUDIT")); err != nil {
 		return err
 	}
 	level := catalog.AuditLevel(s.Level)
@@ -48,7 +48,7 @@ func (x *execution) setAudit(ctx context.Context, s *ast.Audit) error {
 	if err := x.apply(ctx, c); err != nil {
 		return err
 	}
-	return x.tagged("AUDIT")
+	return x.setTag("AUDIT")
 }
 
 func auditColumns(s *ast.ShowAudit) []rpcclient.Column {
@@ -60,7 +60,7 @@ func auditColumns(s *ast.ShowAudit) []rpcclient.Column {
 
 // showAudit runs SHOW AUDIT LOG and SHOW AUDIT CHAIN. Both list the oldest entry first.
 func (x *execution) showAudit(ctx context.Context, s *ast.ShowAudit) (err error) {
-	if err := x.superuser("read the audit log"); err != nil {
+	if err := x.requireSuperuser("read the audit log"); err != nil {
 		return err
 	}
 	var entries []*audit.Entry
@@ -85,12 +85,12 @@ func (x *execution) showAudit(ctx context.Context, s *ast.ShowAudit) (err error)
 		}
 	}
 	slices.Reverse(rows)
-	return x.yieldAll(auditColumns(s), rows, "SHOW")
+	return x.sendRows(auditColumns(s), rows, "SHOW")
 }
 
-// audited returns the statement text for the audit log. Constants are removed, because they may be
+// auditText returns the statement text for the audit log. Constants are removed, because they may be
 // passwords, keys or user data.
-func (x *execution) audited() string { return sql.Normalize(x.text, audit.MaxStatement) }
+func (x *execution) auditText() string { return sql.Normalize(x.text, audit.MaxStatement) }
 
 // auditedTables returns the names of the tables whose use requires an audit log entry.
 func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []string) {
@@ -104,9 +104,9 @@ func (x *execution) auditedTables(tables []plan.Table, writes bool) (names []str
 	return names
 }
 
-// logged records what the audit log contains about the writing plan that a statement is running.
-type logged struct {
-	trail    *trail
+// auditedPlan records what the audit log contains about the writing plan that a statement is running.
+type auditedPlan struct {
+	trail    *auditTrail
 	step     int
 	cascades []catalog.ID
 }
@@ -118,7 +118,7 @@ func (x *execution) logUse(ctx context.Context, command string, tables []string,
 		return nil
 	}
 	by := x.client()
-	e := audit.Event{User: by.User, SessionUser: by.SessionUser, Address: by.Address, Statement: x.audited(), Reads: !writes}
+	e := audit.Event{User: by.User, SessionUser: by.SessionUser, Address: by.Address, Statement: x.auditText(), Reads: !writes}
 	for _, name := range tables {
 		e.Actions = append(e.Actions, strings.ToLower(command)+" "+name)
 	}
@@ -142,7 +142,7 @@ func (x *execution) logUse(ctx context.Context, command string, tables []string,
 // logEnd records in the audit log that the plan has ended with err, and returns err.
 func (x *execution) logEnd(ctx context.Context, err error) error {
 	l := x.logged
-	x.logged = logged{}
+	x.logged = auditedPlan{}
 	switch {
 	case l.trail == nil:
 	case x.block == nil && !x.refused:
@@ -173,16 +173,16 @@ func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) err
 	return x.logUse(ctx, "cascade to", tables, true)
 }
 
-// trail identifies a transaction that has data access entries in the audit log. Its methods do
+// auditTrail identifies a transaction that has data access entries in the audit log. Its methods do
 // nothing on a nil receiver.
-type trail struct {
+type auditTrail struct {
 	id    string
 	g     *Gateway
 	steps int // guarded by its block's mu
 }
 
 // nextStep returns the trail of the statement's transaction and the statement's step number in it.
-func (x *execution) nextStep() (*trail, int) {
+func (x *execution) nextStep() (*auditTrail, int) {
 	b := x.block
 	if b == nil {
 		b = &block{}
@@ -190,13 +190,13 @@ func (x *execution) nextStep() (*trail, int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.trail == nil {
-		b.trail = &trail{id: rand.Text(), g: x.g}
+		b.trail = &auditTrail{id: rand.Text(), g: x.g}
 	}
 	b.trail.steps++
 	return b.trail, b.trail.steps
 }
 
-func (t *trail) step() int {
+func (t *auditTrail) step() int {
 	if t == nil {
 		return 0
 	}
@@ -204,7 +204,7 @@ func (t *trail) step() int {
 }
 
 // finish records the outcome of a commit in the audit log, if the outcome is known.
-func (t *trail) finish(ctx context.Context, err error) {
+func (t *auditTrail) finish(ctx context.Context, err error) {
 	switch code := dberr.CodeOf(err); {
 	case err == nil:
 		_ = t.end(ctx, 0, audit.Done) // On failure, the outcome stays open in the log.
@@ -213,16 +213,16 @@ func (t *trail) finish(ctx context.Context, err error) {
 	}
 }
 
-// endingTime is how long a client waits for the outcome of its transaction to be written to the
+// auditOutcomeTimeout is how long a client waits for the outcome of its transaction to be written to the
 // audit log.
-const endingTime = 3 * time.Second
+const auditOutcomeTimeout = 3 * time.Second
 
 // end records the outcome of all steps after the given one in the audit log.
-func (t *trail) end(ctx context.Context, behind int, how audit.Outcome) error {
+func (t *auditTrail) end(ctx context.Context, behind int, how audit.Outcome) error {
 	if t == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endingTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditOutcomeTimeout)
 	defer cancel()
 	err := t.g.deps.Steward.Audit(ctx, audit.Event{Txn: t.id, Step: behind, Ends: how})
 	if err != nil {

@@ -21,7 +21,7 @@ func (x *execution) backup(ctx context.Context, s *ast.Backup) error {
 	if s.Restore {
 		what = "restore"
 	}
-	if err := x.superuser(what); err != nil {
+	if err := x.requireSuperuser(what); err != nil {
 		return err
 	}
 	if x.block != nil && !x.block.implicit {
@@ -49,18 +49,18 @@ func (s backupSequences) GiveBack(ctx context.Context, id catalog.ID) error {
 type backupSession struct{ x *execution }
 
 func (s backupSession) User() string                           { return s.x.view.User() }
-func (s backupSession) LoginUser() string                      { return nameOf(s.x.loginRole(s.x.rights())) }
-func (s backupSession) Matches(d catalog.Denied) bool          { return s.x.among(d) }
+func (s backupSession) LoginUser() string                      { return nameOf(s.x.loginRole(s.x.privileges())) }
+func (s backupSession) Matches(d catalog.Denied) bool          { return s.x.matchesDenial(d) }
 func (s backupSession) Setting(name string) string             { return s.x.req.Session.Settings[name] }
 func (s backupSession) Describe(cols []rpcclient.Column) error { return s.x.describe(cols) }
 func (s backupSession) Send(b *value.Batch) error              { return s.x.sink.Batch(b) }
 func (s backupSession) Warn(message string)                    { s.x.warn(dberr.Warning, message) }
 func (s backupSession) Snapshot() *catalog.Snapshot            { return s.x.view.snap }
-func (s backupSession) UseSnapshot(snap *catalog.Snapshot)     { s.x.view.see(snap) }
+func (s backupSession) UseSnapshot(snap *catalog.Snapshot)     { s.x.view.useSnapshot(snap) }
 func (s backupSession) DraftID() catalog.DraftID               { return s.x.ongoing().DraftID() }
 
 func (s backupSession) Authority() wire.Authority {
-	return wire.Authority{User: s.User(), Catalog: s.x.rights().Version()}
+	return wire.Authority{User: s.User(), Catalog: s.x.privileges().Version()}
 }
 
 func (s backupSession) ExprContext(ctx context.Context) *expr.Ctx { return s.x.context(ctx, nil) }
@@ -74,10 +74,12 @@ func (s backupSession) Records(ctx context.Context) ([]catalog.Record, error) {
 }
 
 func (s backupSession) RetryWhileLocked(ctx context.Context, do func() error) error {
-	return s.x.view.unlocked(ctx, do)
+	return s.x.view.retryWhileLocked(ctx, do)
 }
 
-func (s backupSession) CheckCommittedDDL(ctx context.Context) error { return s.x.view.behind(ctx) }
+func (s backupSession) CheckCommittedDDL(ctx context.Context) error {
+	return s.x.view.checkCommittedDDL(ctx)
+}
 
 func (s backupSession) Apply(ctx context.Context, change *catalog.Change) error {
 	return s.x.apply(ctx, change)

@@ -31,7 +31,7 @@ func TestAClosedQueryFailsNothing(t *testing.T) {
 		"the client wants no more rows": {t.Context(), physical.Shape{}, rpcclient.ErrEnough, true},
 		"no error":                      {t.Context(), physical.Shape{}, nil, false},
 	} {
-		if got := enough(c.ctx, c.shape, c.err); got != c.want {
+		if got := closedByClient(c.ctx, c.shape, c.err); got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
@@ -43,12 +43,12 @@ func TestAClosedQueryIsNotCanceled(t *testing.T) {
 	lost := dberr.New(dberr.SerializationFailure, "a shard changed during the transaction")
 	closed, end := context.WithCancelCause(t.Context())
 	end(rpcclient.ErrEnough)
-	if got := canceled(closed, lost); dberr.CodeOf(got) != dberr.SerializationFailure {
+	if got := explainCancellation(closed, lost); dberr.CodeOf(got) != dberr.SerializationFailure {
 		t.Errorf("a closed query: got %v", got)
 	}
 	stopped, end := context.WithCancelCause(t.Context())
 	end(errCanceled)
-	if got := canceled(stopped, lost); dberr.CodeOf(got) != dberr.QueryCanceled {
+	if got := explainCancellation(stopped, lost); dberr.CodeOf(got) != dberr.QueryCanceled {
 		t.Errorf("a canceled query: got %v", got)
 	}
 }

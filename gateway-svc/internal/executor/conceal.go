@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// concealed removes from an error's detail the values that the current user may not read.
-func (x *execution) concealed(err error) error {
+// concealValues removes from an error's detail the values that the current user may not read.
+func (x *execution) concealValues(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Row == nil && !strings.HasPrefix(e.Detail, "Key (") {
 		return err
@@ -37,7 +37,7 @@ func (x *execution) concealed(err error) error {
 // mayRead reports whether the current user may read the given columns in every row of a table. An
 // empty list means all columns.
 func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
-	n := on(c, catalog.SelectRight)
+	n := needOn(c, catalog.SelectRight)
 	n.Columns = columns
 	return x.require(n) == nil && !x.boundBy(c)
 }
@@ -46,7 +46,7 @@ func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
 func (x *execution) partOfRow(c *catalog.Collection, row []string) string {
 	var names, texts []string
 	for i := 0; i+1 < len(row); i += 2 {
-		if col := c.ColumnNamed(row[i]); col != nil && (x.mayRead(c, col.ID) || x.gives(c, col.ID)) {
+		if col := c.ColumnNamed(row[i]); col != nil && (x.mayRead(c, col.ID) || x.suppliesColumn(c, col.ID)) {
 			names, texts = append(names, row[i]), append(texts, row[i+1])
 		}
 	}
@@ -56,8 +56,8 @@ func (x *execution) partOfRow(c *catalog.Collection, row []string) string {
 	return "Failing row contains (" + strings.Join(names, ", ") + ") = (" + strings.Join(texts, ", ") + ")."
 }
 
-// gives reports whether the statement supplies the value of a column.
-func (x *execution) gives(c *catalog.Collection, column uint32) bool {
+// suppliesColumn reports whether the statement supplies the value of a column.
+func (x *execution) suppliesColumn(c *catalog.Collection, column uint32) bool {
 	return x.plan != nil && slices.Contains(x.plan.Given, catalog.ColumnRef{Collection: c.ID, Column: column})
 }
 

@@ -46,7 +46,7 @@ func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Option
 	out := &copySink{x: x, o: o, query: s.Query != nil}
 	inner := &execution{g: x.g, s: x.s, req: x.req, res: x.res, sink: out, text: x.text, view: x.view, block: x.block, meter: x.meter}
 	inner.view.x = inner
-	err := inner.attempts(ctx, func() (*physical.Prepared, error) { return inner.view.plan(ctx, x.text, s, nil) }, nil)
+	err := inner.planAndRun(ctx, func() (*physical.Prepared, error) { return inner.view.plan(ctx, x.text, s, nil) }, nil)
 	x.view.snap = inner.view.snap
 	if err != nil {
 		_ = out.flush() // Send the rows that precede the error. err takes precedence.
@@ -55,7 +55,7 @@ func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Option
 	if err := out.end(); err != nil && !errors.Is(err, rpcclient.ErrEnough) {
 		return err
 	}
-	return x.tagged("COPY " + strconv.FormatInt(out.rows, 10))
+	return x.setTag("COPY " + strconv.FormatInt(out.rows, 10))
 }
 
 // copySink is a Sink that encodes rows in a COPY format.

@@ -70,8 +70,8 @@ func (x *execution) copyInBatches(ctx context.Context, c *copyIn, s *ast.Copy, f
 			return err
 		}
 		last, x.input = isLast, batch
-		x.view.see(x.g.deps.Catalog.Current())
-		err = x.attempts(ctx, func() (*physical.Prepared, error) {
+		x.view.useSnapshot(x.g.deps.Catalog.Current())
+		err = x.planAndRun(ctx, func() (*physical.Prepared, error) {
 			batch.next = 0
 			return x.replanCopy(ctx, &fixed, first.CopyIn)
 		}, nil)

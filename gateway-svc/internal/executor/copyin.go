@@ -79,8 +79,8 @@ func (p *places) Row(i int) string  { return string(p.text[p.begin(i):p.rows[i].
 
 // Limits on the size of a batch of rows.
 const (
-	mostCopyRows  = 1000
-	mostCopyBytes = 256 << 10
+	maxCopyBatchRows  = 1000
+	maxCopyBatchBytes = 256 << 10
 )
 
 // abandon cancels the insert and waits until it has rolled back.
@@ -95,7 +95,7 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(x.permit(p), x.allowed(p)); err != nil {
+	if err := cmp.Or(x.authorizePlan(p), x.checkReadOnly(p)); err != nil {
 		return err
 	}
 	names := make([]string, len(p.CopyIn))
@@ -112,7 +112,7 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	c := &copyIn{
 		plan: p, text: x.text, began: time.Now(),
 		env: &env, types: types, reader: r, binary: o.Format == copyformat.Binary, charset: o.Charset, block: x.block,
-		batch: value.NewBatch(types, mostCopyRows), places: &places{}, rows: make(chan copyRows, 2), done: make(chan struct{}),
+		batch: value.NewBatch(types, maxCopyBatchRows), places: &places{}, rows: make(chan copyRows, 2), done: make(chan struct{}),
 	}
 	x.s.mu.Lock()
 	defer x.s.mu.Unlock()
@@ -139,7 +139,7 @@ func (x *execution) insert(ctx context.Context, c *copyIn, s *ast.Copy, p *physi
 		if p.CopyBatchBytes > 0 && c.block == nil {
 			return inner.copyInBatches(ctx, c, s, p)
 		}
-		return inner.once(ctx, p, nil)
+		return inner.runPlan(ctx, p, nil)
 	})
 	c.tag = inner.res.Tag
 }
@@ -169,7 +169,7 @@ func (c *copyIn) Places() physical.Places { return c.taken }
 func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) (*rpcclient.Result, error) {
 	s, err := g.enter(ctx, req.Session)
 	if err != nil {
-		return refused(err, req.Session.Block)
+		return rejectRequest(err, req.Session.Block)
 	}
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
@@ -184,7 +184,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 		return x.res, nil
 	}
 	x.block, x.plan = c.block, c.plan
-	err = x.containPanic(ctx, func() error { return x.take(ctx, c, req) })
+	err = x.containPanic(ctx, func() error { return x.consumeCopyData(ctx, c, req) })
 	if err == nil && !req.Done {
 		return nil, nil
 	}
@@ -200,18 +200,18 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	s.mu.Unlock()
 	x.res.Tag = c.tag
 	x.close(ctx, err)
-	x.account(c.text, time.Since(c.began))
+	x.recordStatement(c.text, time.Since(c.began))
 	return x.res, nil
 }
 
-// take parses a chunk of the client's data. After the last chunk or an input error, it waits for
+// consumeCopyData parses a chunk of the client's data. After the last chunk or an input error, it waits for
 // the insert to end.
-func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyDataRequest) error {
+func (x *execution) consumeCopyData(ctx context.Context, c *copyIn, req *rpcclient.CopyDataRequest) error {
 	var wrong error
 	if req.Fail != "" {
 		wrong = c.reader.Place(dberr.New(dberr.QueryCanceled, "COPY from stdin failed: %s", req.Fail))
 	} else {
-		wrong = c.reader.Feed(req.Data, req.Done, func(fields []copyformat.Field) error { return x.row(ctx, c, fields) })
+		wrong = c.reader.Feed(req.Data, req.Done, func(fields []copyformat.Field) error { return x.appendCopyRow(ctx, c, fields) })
 	}
 	if wrong == nil && !req.Done {
 		return nil
@@ -223,7 +223,7 @@ func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyData
 	}
 	c.wrong = wrong
 	close(c.rows)
-	defer waits(ctx)()
+	defer releaseCapacityWhileWaiting(ctx)()
 	select {
 	case <-c.done:
 	case <-ctx.Done():
@@ -236,8 +236,8 @@ func (x *execution) take(ctx context.Context, c *copyIn, req *rpcclient.CopyData
 	return c.err
 }
 
-// row parses the fields of one row and appends it to the current batch.
-func (x *execution) row(ctx context.Context, c *copyIn, fields []copyformat.Field) error {
+// appendCopyRow parses the fields of one row and appends it to the current batch.
+func (x *execution) appendCopyRow(ctx context.Context, c *copyIn, fields []copyformat.Field) error {
 	for i, t := range c.types {
 		var v value.Value
 		var err error
@@ -260,7 +260,7 @@ func (x *execution) row(ctx context.Context, c *copyIn, fields []copyformat.Fiel
 	}
 	c.places.add(c.reader)
 	c.batch.N++
-	if c.batch.N >= mostCopyRows || c.batch.N%64 == 0 && c.batch.Bytes() >= mostCopyBytes {
+	if c.batch.N >= maxCopyBatchRows || c.batch.N%64 == 0 && c.batch.Bytes() >= maxCopyBatchBytes {
 		return c.flush(ctx)
 	}
 	return nil
@@ -271,10 +271,10 @@ func (c *copyIn) flush(ctx context.Context) error {
 	if c.batch.N == 0 {
 		return nil
 	}
-	defer waits(ctx)()
+	defer releaseCapacityWhileWaiting(ctx)()
 	select {
 	case c.rows <- copyRows{c.batch, c.places}:
-		c.batch, c.places = value.NewBatch(c.types, mostCopyRows), &places{}
+		c.batch, c.places = value.NewBatch(c.types, maxCopyBatchRows), &places{}
 		return nil
 	case <-c.done:
 		if c.err == nil {
@@ -286,10 +286,10 @@ func (c *copyIn) flush(ctx context.Context) error {
 	}
 }
 
-// waits releases the request's admission capacity if it waits long for the insert. The caller calls
+// releaseCapacityWhileWaiting releases the request's admission capacity if it waits long for the insert. The caller calls
 // done when the wait is over. This is needed because the insert may be blocked on a row lock, and
 // the request that started it has already ended.
-func waits(ctx context.Context) (done func() bool) {
+func releaseCapacityWhileWaiting(ctx context.Context) (done func() bool) {
 	return time.AfterFunc(capacity.Briefly, func() {
 		_ = capacity.GiveBack(ctx) // If too many requests are waiting, this one keeps its capacity.
 	}).Stop

@@ -52,9 +52,9 @@ func (b *block) countFrom(id catalog.ID, at sequence.State) error {
 	return nil
 }
 
-// count calls f with the block's counter for a sequence, and reports whether there is one. b may be
+// withCounter calls f with the block's counter for a sequence, and reports whether there is one. b may be
 // nil.
-func (b *block) count(id catalog.ID, f func(*counter)) bool {
+func (b *block) withCounter(id catalog.ID, f func(*counter)) bool {
 	if b == nil {
 		return false
 	}
@@ -69,8 +69,8 @@ func (b *block) count(id catalog.ID, f func(*counter)) bool {
 	return false
 }
 
-// counted returns the current state of the block's counters.
-func (b *block) counted() map[catalog.ID]sequence.State {
+// counterStates returns the current state of the block's counters.
+func (b *block) counterStates() map[catalog.ID]sequence.State {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.counters) == 0 {
@@ -85,16 +85,16 @@ func (b *block) counted() map[catalog.ID]sequence.State {
 
 // moveSequence sets the value of a sequence, or of the block's counter if it has one.
 func (x *execution) moveSequence(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
-	if x.block.count(id, func(k *counter) { k.State = k.Set(last, called) }) {
+	if x.block.withCounter(id, func(k *counter) { k.State = k.Set(last, called) }) {
 		return nil
 	}
 	return x.g.deps.Sequences.Set(ctx, by, id, last, called)
 }
 
-// catchUp advances, before the commit, each sequence that its counter has overtaken. If the gateway
+// advanceSequencesToCounters advances, before the commit, each sequence that its counter has overtaken. If the gateway
 // dies between the commit and publishCounters, the sequences are not restarted, but they are at
 // least past the values in the block's rows.
-func (x *execution) catchUp(ctx context.Context, counters map[catalog.ID]sequence.State) error {
+func (x *execution) advanceSequencesToCounters(ctx context.Context, counters map[catalog.ID]sequence.State) error {
 	for id, own := range counters {
 		c, d := x.g.deps.Catalog.Current().Collection(id), x.g.deps.Sequences
 		if c == nil || c.Life != catalog.InUse || !own.Called {
@@ -114,13 +114,13 @@ func (x *execution) catchUp(ctx context.Context, counters map[catalog.ID]sequenc
 	return nil
 }
 
-// adopt sets the sequences to the values of their counters, after the commit. It does so in
+// publishCounters sets the sequences to the values of their counters, after the commit. It does so in
 // parallel, because each may have to wait for the leases of other gateways.
-func (x *execution) adopt(ctx context.Context, counters map[catalog.ID]sequence.State) {
+func (x *execution) publishCounters(ctx context.Context, counters map[catalog.ID]sequence.State) {
 	if len(counters) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), afterTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	var all errgroup.Group
 	all.SetLimit(64)

@@ -23,7 +23,7 @@ func (x *execution) createSchema(ctx context.Context, s *ast.CreateSchema) error
 			return err
 		}
 		made := p.Changes[0].CreateSchema.Schema
-		if err := x.once(ctx, p, nil); err != nil {
+		if err := x.runPlan(ctx, p, nil); err != nil {
 			return err
 		}
 		path := x.view.pointer("search_path")
@@ -34,7 +34,7 @@ func (x *execution) createSchema(ctx context.Context, s *ast.CreateSchema) error
 				return err
 			}
 		}
-		return x.tagged(p.Command)
+		return x.setTag(p.Command)
 	})
 }
 
@@ -50,7 +50,7 @@ func (x *execution) createIn(ctx context.Context, s *catalog.Schema, stmt ast.St
 		return dberr.New(dberr.InvalidSchemaDefinition, "CREATE specifies a schema (%s) different from the one being created (%s)", name.Schema, s.Name)
 	}
 	name.Schema = s.Name
-	return x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+	return x.runUncached(ctx, func(c *planner.Context) (*physical.Prepared, error) {
 		c.User = s.Owner
 		return planner.Plan(c, x.text, stmt, nil)
 	})

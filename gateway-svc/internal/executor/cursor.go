@@ -39,7 +39,7 @@ func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
 	x.res.Session = append(x.res.Session, rpcclient.SessionAction{
 		Prepare: &rpcclient.PreparedStatement{Name: s.Name, SQL: text, ParamTypes: oids, FromSQL: true},
 	})
-	return x.tagged("PREPARE")
+	return x.setTag("PREPARE")
 }
 
 // execute runs EXECUTE.
@@ -105,7 +105,7 @@ func (x *execution) arguments(ctx context.Context, s *ast.Execute, types []value
 	inner := &execution{g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, text: x.text, view: x.view, block: x.block}
 	inner.view.x = inner
 	inner.sink = collect(func(b *value.Batch) { row = b.Row(nil, 0) })
-	if err := inner.once(ctx, p, x.req.Params); err != nil {
+	if err := inner.runPlan(ctx, p, x.req.Params); err != nil {
 		return nil, err
 	}
 	return row, nil
@@ -125,10 +125,10 @@ var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is not allowed in thi
 func (x *execution) deallocate(s *ast.Deallocate) error {
 	if s.All {
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{DeallocateAll: true})
-		return x.tagged("DEALLOCATE ALL")
+		return x.setTag("DEALLOCATE ALL")
 	}
 	x.res.Session = append(x.res.Session, rpcclient.SessionAction{Deallocate: s.Name})
-	return x.tagged("DEALLOCATE")
+	return x.setTag("DEALLOCATE")
 }
 
 // declare runs DECLARE: the frontend runs the query as a portal.
@@ -151,7 +151,7 @@ func (x *execution) declare(s *ast.DeclareCursor) error {
 	x.res.Session = append(x.res.Session, rpcclient.SessionAction{
 		Declare: &rpcclient.Cursor{Name: s.Name, SQL: x.text[s.Start:s.End], Hold: s.Hold},
 	})
-	return x.tagged("DECLARE CURSOR")
+	return x.setTag("DECLARE CURSOR")
 }
 
 // mayRunAhead reports whether the statement may produce rows before its client has fetched them.
@@ -205,15 +205,15 @@ func (x *execution) fetch(s *ast.Fetch) error {
 	if s.Move {
 		tag = "MOVE"
 	}
-	return x.tagged(tag)
+	return x.setTag(tag)
 }
 
 // closeCursor runs CLOSE.
 func (x *execution) closeCursor(s *ast.CloseCursor) error {
 	if s.All {
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseAll: true})
-		return x.tagged("CLOSE CURSOR ALL")
+		return x.setTag("CLOSE CURSOR ALL")
 	}
 	x.res.Session = append(x.res.Session, rpcclient.SessionAction{CloseCursor: s.Name})
-	return x.tagged("CLOSE CURSOR")
+	return x.setTag("CLOSE CURSOR")
 }

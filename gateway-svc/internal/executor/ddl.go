@@ -61,9 +61,9 @@ func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err 
 	}(x.g.deps.Catalog.Current(), changes)
 	for len(changes) > 0 && err == nil {
 		if c := changes[0]; x.block != nil {
-			err = x.draft(ctx, c)
+			err = x.applyUncommitted(ctx, c)
 		} else { // Wait for locks here, because membership has no deadlock detection or lock_timeout.
-			err = x.ask(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.client()}})
+			err = x.sendChange(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.client()}})
 		}
 		if id, held := catalog.HeldBy(err); held {
 			err = x.awaitNew(ctx, id)
@@ -83,25 +83,25 @@ func (x *execution) awaitNew(ctx context.Context, id catalog.DraftID) error {
 		}
 	}
 	before := x.view.snap
-	if err := x.view.await(ctx, id); err != nil || !redefined(before, x.view.snap) {
+	if err := x.view.awaitDDL(ctx, id); err != nil || !typesRedefined(before, x.view.snap) {
 		return err
 	}
 	return dberr.New(dberr.SchemaChanged, "could not serialize access: a type was altered")
 }
 
-// redefined reports whether a domain or composite type has changed. If so, constants of that type
+// typesRedefined reports whether a domain or composite type has changed. If so, constants of that type
 // in a plan may no longer be valid.
-func redefined(before, now *catalog.Snapshot) bool {
+func typesRedefined(before, now *catalog.Snapshot) bool {
 	return before.TypesStamp() != now.TypesStamp() && slices.ContainsFunc(catalog.Types.All(before), func(t *catalog.Type) bool {
 		n := now.Type(t.ID)
 		return t.Form != catalog.Enum && n != nil && n.Version != t.Version
 	})
 }
 
-// ask sends a change to the membership service and waits until this gateway's catalog contains it.
-func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
+// sendChange sends a change to the membership service and waits until this gateway's catalog contains it.
+func (x *execution) sendChange(ctx context.Context, c *catalog.Change) error {
 	if c.Drafted != nil {
-		c.Drafted.Text = x.audited()
+		c.Drafted.Text = x.auditText()
 	}
 	version, err := x.g.deps.Members.Change(ctx, c)
 	if dberr.CodeOf(err) == dberr.ConnectionFailure { // It is not the client's connection that failed.
@@ -112,7 +112,7 @@ func (x *execution) ask(ctx context.Context, c *catalog.Change) error {
 	}
 	s, err := x.g.deps.Catalog.AtLeast(ctx, version)
 	if err == nil {
-		x.view.see(s)
+		x.view.useSnapshot(s)
 	}
 	return err
 }

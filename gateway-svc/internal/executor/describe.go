@@ -31,7 +31,7 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 	})
 	if err != nil {
 		panics.Log(g.log, statementWork, err, "user", req.Session.User)
-		return nil, canceled(ctx, err)
+		return nil, explainCancellation(ctx, err)
 	}
 	return d, nil
 }
@@ -53,7 +53,7 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	failed := s.block != nil && s.block.failed()
 	x.block = s.block
 	s.mu.Unlock()
-	if err := x.dropFleeting(ctx); err != nil {
+	if err := x.runOnCommitDrop(ctx); err != nil {
 		return nil, err
 	}
 	if !failed {
@@ -75,7 +75,7 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 func (x *execution) describePlan(ctx context.Context, stmt ast.Stmt) (*rpcclient.Description, error) {
 	p, err := x.view.planFor(ctx, x.req.SQL, x.req.ParamTypes, stmt, nil)
 	if err != nil {
-		return nil, x.revealed(err)
+		return nil, x.resolveTypeNames(err)
 	}
 	return &rpcclient.Description{Params: p.Params, Columns: p.Columns}, nil
 }

@@ -19,7 +19,7 @@ func (x *execution) runSelect(ctx context.Context, s *ast.Select) error {
 	if t := ast.TableAs(s); t != nil {
 		return x.tableAs(ctx, t)
 	}
-	return x.planned(ctx, s)
+	return x.runPlanned(ctx, s)
 }
 
 func (x *execution) runCreateTableAs(ctx context.Context, s *ast.CreateTableAs) error {
@@ -31,27 +31,27 @@ func (x *execution) runCreateTableAs(ctx context.Context, s *ast.CreateTableAs) 
 
 func (x *execution) runCreateIndex(ctx context.Context, s *ast.CreateIndex) error {
 	if s.Concurrently {
-		if err := x.alone("CREATE INDEX CONCURRENTLY"); err != nil {
+		if err := x.requireNoBlock("CREATE INDEX CONCURRENTLY"); err != nil {
 			return err
 		}
 	}
-	return x.planned(ctx, s)
+	return x.runPlanned(ctx, s)
 }
 
 func (x *execution) runDrop(ctx context.Context, s *ast.Drop) error {
 	if s.Concurrently {
-		if err := x.alone("DROP INDEX CONCURRENTLY"); err != nil {
+		if err := x.requireNoBlock("DROP INDEX CONCURRENTLY"); err != nil {
 			return err
 		}
 	}
-	return x.planned(ctx, s)
+	return x.runPlanned(ctx, s)
 }
 
 func (x *execution) runCreateSchema(ctx context.Context, s *ast.CreateSchema) error {
 	if len(s.Elements) > 0 {
 		return x.createSchema(ctx, s)
 	}
-	return x.planned(ctx, s)
+	return x.runPlanned(ctx, s)
 }
 
 // truncate runs TRUNCATE. Its plan is not cached, because it differs inside and outside a
@@ -64,10 +64,10 @@ func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 		}
 	}()
 	var p *physical.Prepared
-	err := x.attempts(ctx, func() (_ *physical.Prepared, err error) {
+	err := x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {
 		p, err = x.view.plan(ctx, x.text, s, nil)
 		if err == nil && s.RestartIdentity {
-			err = x.holdBack(ctx, p, held)
+			err = x.suspendRestartedSequences(ctx, p, held)
 		}
 		return p, err
 	}, nil)
@@ -77,9 +77,9 @@ func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 	return x.block.restart(x.view.snap, p.Root.(*physical.Truncate).Colls)
 }
 
-// alone rejects a command that PostgreSQL does not allow in a transaction block, including the
+// requireNoBlock rejects a command that PostgreSQL does not allow in a transaction block, including the
 // implicit block of a multi-statement query.
-func (x *execution) alone(what string) error {
+func (x *execution) requireNoBlock(what string) error {
 	if x.block != nil {
 		return dberr.New(dberr.ActiveTransaction, "%s cannot run inside a transaction block", what)
 	}
@@ -90,7 +90,7 @@ func unsupported(what string) error {
 	return dberr.New(dberr.FeatureNotSupported, "%s is not supported", what)
 }
 
-func (x *execution) tagged(tag string) error {
+func (x *execution) setTag(tag string) error {
 	x.res.Tag = tag
 	return nil
 }

@@ -12,9 +12,9 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// afterTime is how long a statement continues with work that must not be left half done, even if
+// cleanupTimeout is how long a statement continues with work that must not be left half done, even if
 // its client has canceled it.
-const afterTime = 15 * time.Second
+const cleanupTimeout = 15 * time.Second
 
 // lockAltered takes the table locks that PostgreSQL takes for DDL in a transaction block.
 // Uncommitted DDL already keeps new transactions away from the table. The locks make it wait for
@@ -32,7 +32,7 @@ func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err 
 		}
 	})
 	if err != nil {
-		return x.giveWay(ctx, err)
+		return x.failAfterLockError(ctx, err)
 	}
 	return x.stillPlanned(ctx, p)
 }
@@ -57,8 +57,8 @@ func (b *block) ongoing() *txn.Txn {
 	return b.txn
 }
 
-// draft records an uncommitted catalog change, which takes effect if the statement's block commits.
-func (x *execution) draft(ctx context.Context, c *catalog.Change) error {
+// applyUncommitted records an uncommitted catalog change, which takes effect if the statement's block commits.
+func (x *execution) applyUncommitted(ctx context.Context, c *catalog.Change) error {
 	b, t := x.block, x.txn()
 	b.mu.Lock()
 	marks := make([]*txn.Mark, len(b.saved))
@@ -71,7 +71,7 @@ func (x *execution) draft(ctx context.Context, c *catalog.Change) error {
 		return err
 	}
 	d.Begun, d.By = b.drafted.Load(), x.client()
-	if err := x.askFor(ctx, t, &catalog.Change{Drafted: d}); err != nil {
+	if err := x.sendTxnChange(ctx, t, &catalog.Change{Drafted: d}); err != nil {
 		return err
 	}
 	if x.view.altered = true; x.view.snap.Viewer() != "" {
@@ -81,11 +81,11 @@ func (x *execution) draft(ctx context.Context, c *catalog.Change) error {
 	return nil
 }
 
-// askFor sends a catalog change that belongs to a transaction. If the request may still be in
+// sendTxnChange sends a catalog change that belongs to a transaction. If the request may still be in
 // flight after an error, it rolls back the whole transaction, because a change that arrives after
 // ROLLBACK TO would not be undone.
-func (x *execution) askFor(ctx context.Context, t *txn.Txn, c *catalog.Change) error {
-	err := x.ask(ctx, c)
+func (x *execution) sendTxnChange(ctx context.Context, t *txn.Txn, c *catalog.Change) error {
+	err := x.sendChange(ctx, c)
 	switch {
 	case err == nil:
 		return nil
@@ -105,17 +105,17 @@ func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Ma
 	if back == nil {
 		return nil
 	}
-	err := x.askFor(ctx, t, &catalog.Change{Revert: back})
+	err := x.sendTxnChange(ctx, t, &catalog.Change{Revert: back})
 	if err != nil {
 		return errors.Join(err, t.Rollback(ctx))
 	}
-	x.redraw(ctx, before)
-	return x.givenUp(b)
+	x.discardRevertedSequenceValues(ctx, before)
+	return x.checkDDLAborted(b)
 }
 
-// dropDraft rolls back the uncommitted DDL of a failed block that has no savepoint, because other
+// abortFailedDDL rolls back the uncommitted DDL of a failed block that has no savepoint, because other
 // sessions are waiting for it.
-func (x *execution) dropDraft(b *block) {
+func (x *execution) abortFailedDDL(b *block) {
 	b.mu.Lock()
 	t, saved := b.txn, len(b.saved) > 0
 	b.mu.Unlock()
@@ -124,33 +124,33 @@ func (x *execution) dropDraft(b *block) {
 	}
 }
 
-// givenUp fails if the block's uncommitted DDL has been removed from the catalog.
-func (x *execution) givenUp(b *block) error {
+// checkDDLAborted fails if the block's uncommitted DDL has been removed from the catalog.
+func (x *execution) checkDDLAborted(b *block) error {
 	if b != nil && b.drafted.Load() && x.view.snap.Viewer() == "" {
 		return catalog.ErrGivenUp
 	}
 	return nil
 }
 
-// settleDraft waits until the catalog reflects the outcome of a transaction, so that the session's
+// finalizeDDL waits until the catalog reflects the outcome of a transaction, so that the session's
 // next statement sees it on any gateway. The catalog would eventually learn the outcome without
 // this call.
-func (x *execution) settleDraft(ctx context.Context, t *txn.Txn) {
+func (x *execution) finalizeDDL(ctx context.Context, t *txn.Txn) {
 	if !t.Drafted() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), afterTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	before := x.view.snap
-	if err := x.ask(ctx, &catalog.Change{Settled: new(t.DraftID())}); err != nil {
+	if err := x.sendChange(ctx, &catalog.Change{Settled: new(t.DraftID())}); err != nil {
 		x.warn(dberr.Warning, "the transaction has ended, but the tables that it changed stay locked until the membership service learns its outcome")
 	}
-	x.redraw(ctx, before)
+	x.discardRevertedSequenceValues(ctx, before)
 }
 
-// redraw makes gateways discard the sequence values that they allocated under options that were
+// discardRevertedSequenceValues makes gateways discard the sequence values that they allocated under options that were
 // rolled back.
-func (x *execution) redraw(ctx context.Context, before *catalog.Snapshot) {
+func (x *execution) discardRevertedSequenceValues(ctx context.Context, before *catalog.Snapshot) {
 	for _, r := range catalog.Changes(before, x.view.snap) {
 		c, ok := r.Value.(*catalog.Collection)
 		if !ok || r.Kind != catalog.Collections.Name() || c.Sequence == nil || c.Life != catalog.InUse {

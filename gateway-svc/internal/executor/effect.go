@@ -61,7 +61,7 @@ func (s *session) restarts() bool {
 	s.mu.Lock()
 	b := s.block
 	s.mu.Unlock()
-	return b != nil && len(b.counted()) > 0
+	return b != nil && len(b.counterStates()) > 0
 }
 
 func (x *execution) effectOfPlan(p *physical.Prepared) wire.Effect {

@@ -90,14 +90,14 @@ type Gateway struct {
 	open sessions
 	took atomic.Int64 // see Took
 
-	fleeting atomic.Pointer[fleeting]
+	onCommitTables atomic.Pointer[onCommitTables]
 
-	tallies stmtstats.Book
+	statementStats stmtstats.Book
 
 	columnAdders columnAdders
 
-	keyspaces *keyspace.Runner
-	visitors  visitors
+	keyspaces   *keyspace.Runner
+	sessionless sessionlessRequests
 }
 
 var (
@@ -122,7 +122,7 @@ func New(cfg Config, deps Deps) *Gateway {
 	g := &Gateway{cfg: cfg, deps: deps, log: deps.Logger}
 	g.open.init(cfg.OpenSessions)
 	g.keyspaces = keyspace.New(deps.Coordinator, deps.Catalog, deps.Registries, deps.Memory)
-	g.visitors.init()
+	g.sessionless.init()
 	g.columnAdders.init()
 	return g
 }
@@ -143,8 +143,8 @@ type execution struct {
 	// is newer than that timestamp, so that the next plan avoids the index. Zero puts no restriction
 	// on the plan.
 	readAt uint64
-	// figuresBy is the deadline for waiting for statistics. It is set when they are first needed.
-	figuresBy time.Time
+	// statsDeadline is the deadline for waiting for statistics. It is set when they are first needed.
+	statsDeadline time.Time
 	// block is the transaction block that the statement runs in, or nil.
 	block *block
 	// locks holds the locks of a statement outside a block, and within is the statement's
@@ -156,7 +156,7 @@ type execution struct {
 	plan *physical.Prepared
 	by   wire.Authority
 	// logged is what the audit log contains about that plan.
-	logged logged
+	logged auditedPlan
 	// input yields the rows of COPY FROM.
 	input physical.Input
 	// raised collects the statement's notifications until it ends.
@@ -172,7 +172,7 @@ type execution struct {
 // Execute runs one statement.
 func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
 	if req.Tend != 0 {
-		return g.tend(ctx, req), nil
+		return g.maintainSessionLocks(ctx, req), nil
 	}
 	begin := time.Now()
 	s, err := g.enter(ctx, req.Session)
@@ -181,7 +181,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 		if req.Idempotency.Tried() { // It is a COMMIT, which ends its block whatever the outcome.
 			block = rpcclient.NoBlock
 		}
-		return refused(unknownIfTried(req, err), block)
+		return rejectRequest(unknownIfTried(req, err), block)
 	}
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
@@ -189,7 +189,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	x := &execution{g: g, s: s, req: req, res: &rpcclient.Result{}, sink: sink, text: req.SQL, meter: g.newMeter(ctx)}
 	defer x.meter.Close()
 	err = g.catalogAt(ctx, req.Catalog)
-	if (errors.Is(err, error(errOld)) || errors.Is(err, error(security.ErrLeaseOver))) && !req.Idempotency.Tried() {
+	if (errors.Is(err, error(errStaleCatalog)) || errors.Is(err, error(security.ErrLeaseOver))) && !req.Idempotency.Tried() {
 		return nil, err // The frontend can try another gateway.
 	}
 	err = unknownIfTried(req, err)
@@ -201,13 +201,13 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	took := time.Since(begin)
 	g.took.Add(int64(took))
 	g.deps.Metrics.statement(x.res, took)
-	x.account(x.text, took)
+	x.recordStatement(x.text, took)
 	return x.res, nil
 }
 
 // enter finds or creates the gateway's state for a session. The caller must call leave afterwards.
 func (g *Gateway) enter(ctx context.Context, info *rpcclient.Session) (*session, error) {
-	if err := g.denied(info); err != nil {
+	if err := g.checkDenyList(info); err != nil {
 		return nil, err
 	}
 	s, left, err := g.open.enter(ctx, info)
@@ -221,7 +221,7 @@ func (g *Gateway) leave(ctx context.Context, s *session) { g.rollback(ctx, g.ope
 
 // rollback ends the transaction and COPY that a session has left open. If that fails, the shards
 // abort the transaction because it is no longer renewed.
-func (g *Gateway) rollback(ctx context.Context, left remains) {
+func (g *Gateway) rollback(ctx context.Context, left leftovers) {
 	if err := g.end(ctx, left); err != nil {
 		g.log.Warn("cannot roll back the open transaction of an ended session", "error", err)
 	}
@@ -230,9 +230,9 @@ func (g *Gateway) rollback(ctx context.Context, left remains) {
 // Took returns the total time spent on all statements and command batches.
 func (g *Gateway) Took() time.Duration { return time.Duration(g.took.Load()) }
 
-// catalogPatience is how long a gateway waits for its catalog to catch up with the version that a
+// catalogTimeout is how long a gateway waits for its catalog to catch up with the version that a
 // client has seen.
-const catalogPatience = 2 * time.Second
+const catalogTimeout = 2 * time.Second
 
 // catalogAt waits until the gateway has the catalog version that the client has seen through
 // another gateway. It fails if that takes too long or if the privilege lease has expired. The
@@ -244,21 +244,21 @@ func (g *Gateway) catalogAt(ctx context.Context, version uint64) error {
 	if version <= g.deps.Catalog.Current().Version {
 		return nil
 	}
-	soon, cancel := context.WithTimeout(ctx, catalogPatience)
+	soon, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
 	_, err := g.deps.Catalog.AtLeast(soon, version)
 	if err != nil && ctx.Err() == nil {
-		return errOld
+		return errStaleCatalog
 	}
 	return err
 }
 
-var errOld = dberr.New(dberr.CannotConnectNow, "this gateway is not receiving catalog updates")
+var errStaleCatalog = dberr.New(dberr.CannotConnectNow, "this gateway is not receiving catalog updates")
 
-// refused builds the response to a request that was not admitted. A draining gateway returns a call
+// rejectRequest builds the response to a request that was not admitted. A draining gateway returns a call
 // error, so that the frontend tries another gateway. Otherwise, a block that the client believes to
 // be open is reported as failed.
-func refused(err error, block rpcclient.Block) (*rpcclient.Result, error) {
+func rejectRequest(err error, block rpcclient.Block) (*rpcclient.Result, error) {
 	if dberr.CodeOf(err) == dberr.Draining {
 		return nil, err
 	}
@@ -309,11 +309,11 @@ func (g *Gateway) Sweep(ctx context.Context) error {
 // status.
 func (x *execution) close(ctx context.Context, err error) {
 	if err != nil {
-		x.res.Err = x.revealed(x.concealed(canceled(ctx, err)))
+		x.res.Err = x.resolveTypeNames(x.concealValues(explainCancellation(ctx, err)))
 		x.res.Tag = ""
 	}
 	x.handOverLocks(ctx)
-	x.view.settle()
+	x.view.reportSettings()
 	x.res.Catalog = x.g.deps.Catalog.Current().Schema
 	x.res.TxnStatus, x.res.ImplicitOpen = x.s.status(x.res.Err)
 	if x.res.TxnStatus == rpcclient.Failed {
@@ -321,9 +321,9 @@ func (x *execution) close(ctx context.Context, err error) {
 	}
 }
 
-// canceled returns the error to report for a statement. If the context has ended, that is usually
+// explainCancellation returns the error to report for a statement. If the context has ended, that is usually
 // the reason for the cancellation.
-func canceled(ctx context.Context, err error) error {
+func explainCancellation(ctx context.Context, err error) error {
 	if e, ok := dberr.As(err); ok && e.Code != dberr.Internal {
 		// A final error or an unknown outcome is more informative than the cancellation. A client
 		// that only closed a query has not canceled anything.
@@ -351,9 +351,9 @@ func canceled(ctx context.Context, err error) error {
 // run executes the request from a cached plan if there is one, and otherwise parses and dispatches
 // it.
 func (x *execution) run(ctx context.Context) error {
-	lost := x.s.lost(x.req.Session)
+	lost := x.s.adoptLostBlock(x.req.Session)
 	if x.req.Idempotency.Tried() && !x.ingests() { // An ingestion resolves its outcome shard by shard.
-		if done, err := x.settled(ctx); done || err != nil {
+		if done, err := x.resolveEarlierAttempt(ctx); done || err != nil {
 			return err
 		}
 	}
@@ -375,10 +375,10 @@ func (x *execution) run(ctx context.Context) error {
 	if err := x.readArguments(ctx); err != nil {
 		return err
 	}
-	if ok, err := x.cached(ctx); ok {
+	if ok, err := x.runCached(ctx); ok {
 		return err
 	}
-	if ok, err := x.lifted(ctx); ok {
+	if ok, err := x.runParameterized(ctx); ok {
 		return err
 	}
 	switch stmt, spans, err := x.parseRequest(); {
@@ -409,7 +409,7 @@ func (x *execution) reportLost(ctx context.Context) error {
 				return x.transaction(ctx, t)
 			case t.Kind == ast.Commit:
 				b := x.s.block
-				x.leave(b)
+				x.detachBlock(b)
 				x.view.restore(b, false)
 			}
 		}
@@ -426,7 +426,7 @@ func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 	if t, ok := stmt.(*ast.Transaction); ok {
 		return x.transaction(ctx, t)
 	}
-	if err := x.enter(); err != nil {
+	if err := x.enterBlock(); err != nil {
 		return err
 	}
 	if !h.runsWithoutRole() {
@@ -437,9 +437,9 @@ func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 	return h.runStatement(ctx, x, stmt)
 }
 
-// enter finds the block that the statement runs in. It begins an implicit block if the request asks
+// enterBlock finds the block that the statement runs in. It begins an implicit block if the request asks
 // for one.
-func (x *execution) enter() error {
+func (x *execution) enterBlock() error {
 	b, err := x.s.current(x.req.Implicit, x.view.beginOptions)
 	x.block = b
 	return err
@@ -463,7 +463,7 @@ func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
 func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
 	s, err := g.enter(ctx, session)
 	if err != nil {
-		return refused(err, rpcclient.NoBlock) // An implicit block ends here in any case.
+		return rejectRequest(err, rpcclient.NoBlock) // An implicit block ends here in any case.
 	}
 	defer g.leave(ctx, s)
 	ctx, end := s.run(ctx)
@@ -473,7 +473,7 @@ func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bo
 	if session.Failed {
 		s.fail()
 	}
-	if s.lost(session) && commit {
+	if s.adoptLostBlock(session) && commit {
 		err := errLost
 		if failed := x.rollback(ctx, s.block); failed != nil {
 			err = dberr.From(failed)
@@ -493,7 +493,7 @@ func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bo
 	case !b.failed() && commit:
 		err = x.containPanic(ctx, func() error { return x.commit(ctx, b) })
 	default:
-		undone := b.undone()
+		undone := b.hasAcknowledgedChanges()
 		if err = x.rollback(ctx, b); err == nil && commit && undone {
 			err = errInFailed // Neither the frontend nor the client knows of the failure yet.
 		}

@@ -67,7 +67,7 @@ func (h handler[S]) runsWithoutRole() bool  { return h.needsNoRole }
 
 func (h handler[S]) runStatement(ctx context.Context, x *execution, stmt ast.Stmt) error {
 	if h.run == nil {
-		return x.planned(ctx, stmt)
+		return x.runPlanned(ctx, stmt)
 	}
 	return h.run(x, ctx, stmt.(S))
 }

@@ -10,10 +10,10 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// held returns an ErrHeld if the plan must wait for another transaction's uncommitted DDL. In a
+// checkUncommittedDDL returns an ErrHeld if the plan must wait for another transaction's uncommitted DDL. In a
 // block it also checks the tables at the other end of foreign keys in advance, because a statement
 // cannot be restarted there.
-func (v *sessionView) held(ctx context.Context, p *physical.Prepared) (err error) {
+func (v *sessionView) checkUncommittedDDL(ctx context.Context, p *physical.Prepared) (err error) {
 	s := v.snap
 	if len(s.Unseen()) == 0 {
 		return nil
@@ -35,24 +35,24 @@ func (v *sessionView) held(ctx context.Context, p *physical.Prepared) (err error
 		}
 	}
 	if err == nil && (p.Root == nil || slices.ContainsFunc(p.Tables, func(t plan.Table) bool { return t.ID < catalog.FirstID })) {
-		return v.behind(ctx) // The plan reads or changes the catalog itself.
+		return v.checkCommittedDDL(ctx) // The plan reads or changes the catalog itself.
 	}
 	return err
 }
 
-// behind returns an ErrHeld for DDL that has committed but is not yet final in the catalog. A
+// checkCommittedDDL returns an ErrHeld for DDL that has committed but is not yet final in the catalog. A
 // session that has seen the rows of that transaction must also see its tables.
-func (v *sessionView) behind(ctx context.Context) error {
+func (v *sessionView) checkCommittedDDL(ctx context.Context) error {
 	if len(v.snap.Unseen()) == 0 {
 		return nil
 	}
 	return v.x.g.deps.Coordinator.Unsettled(ctx, v.snap)
 }
 
-// await waits until a transaction's uncommitted DDL has ended, and then refreshes the view's
+// awaitDDL waits until a transaction's uncommitted DDL has ended, and then refreshes the view's
 // catalog snapshot.
-func (v *sessionView) await(ctx context.Context, id catalog.DraftID) error {
+func (v *sessionView) awaitDDL(ctx context.Context, id catalog.DraftID) error {
 	err := v.x.g.deps.Coordinator.AwaitDraft(ctx, v.x.ongoing(), v.x.req.Session.ID.Short(), id, v.duration("lock_timeout"))
-	v.see(v.x.g.deps.Catalog.Current())
+	v.useSnapshot(v.x.g.deps.Catalog.Current())
 	return err
 }

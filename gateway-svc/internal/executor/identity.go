@@ -19,13 +19,13 @@ const (
 	noRole               = "none"
 )
 
-// rights returns the privileges of all roles in the statement's catalog snapshot.
-func (x *execution) rights() *security.Rights { return x.g.deps.Registries.For(x.view.snap) }
+// privileges returns the privileges of all roles in the statement's catalog snapshot.
+func (x *execution) privileges() *security.Rights { return x.g.deps.Registries.For(x.view.snap) }
 
 // role returns the current user. It returns nil, which has no privileges, if that role is no longer
 // valid.
 func (x *execution) role() *security.Role {
-	rights := x.rights()
+	rights := x.privileges()
 	if x.view.as != "" {
 		return rights.Role(x.view.as)
 	}
@@ -69,12 +69,12 @@ func nameOf(role *security.Role) string {
 func (v *sessionView) User() string { return nameOf(v.x.role()) }
 
 // SessionUser returns the name of the session user. It is empty if that role is no longer valid.
-func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.rights())) }
+func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.privileges())) }
 
 // requireRole fails if the session's current role was dropped, or is no longer granted to it.
 func (x *execution) requireRole() error {
 	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."
-	switch rights := x.rights(); {
+	switch rights := x.privileges(); {
 	case x.role() != nil, x.req.Session.User == "": // A frontend that cleans up temporary schemas has no user.
 		return nil
 	case x.loginRole(rights) == nil:
@@ -85,7 +85,7 @@ func (x *execution) requireRole() error {
 	return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session cannot be role \"%s\" any more", name).WithHint("%s", hint)
 }
 
-func (x *execution) superuser(what string) error {
+func (x *execution) requireSuperuser(what string) error {
 	if u := x.role(); u == nil || !u.Superuser {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied to %s", what)
 	}
@@ -97,14 +97,14 @@ func isIdentity(name string) bool {
 	return strings.EqualFold(name, roleSetting) || strings.EqualFold(name, authorizationSetting)
 }
 
-// become runs SET ROLE or SET SESSION AUTHORIZATION. If user is nil, it runs the corresponding
+// setIdentity runs SET ROLE or SET SESSION AUTHORIZATION. If user is nil, it runs the corresponding
 // RESET.
-func (x *execution) become(setting string, user *string, local bool) error {
+func (x *execution) setIdentity(setting string, user *string, local bool) error {
 	if x.view.as != "" {
 		return dberr.New(dberr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-restricted operation", setting)
 	}
 	if user != nil && (setting != roleSetting || *user != noRole) {
-		rights := x.rights()
+		rights := x.privileges()
 		switch role, login := rights.Role(*user), x.loginRole(rights); {
 		case role == nil:
 			return dberr.New(dberr.InvalidParameterValue, "role \"%s\" does not exist", *user)

@@ -40,7 +40,7 @@ func (x *execution) ingests() bool {
 // ingest runs the operation Ingest. Package ingest matches the points to their collection, and a
 // txn.Delivery stores them exactly once, however often this function or the frontend starts over.
 func (x *execution) ingest(ctx context.Context) error {
-	if err := cmp.Or(x.alone("ingestion"), x.requireRole(), x.writable("INGEST")); err != nil {
+	if err := cmp.Or(x.requireNoBlock("ingestion"), x.requireRole(), x.requireWritable("INGEST")); err != nil {
 		return err
 	}
 	if size := x.req.Operation.Points.Bytes(); size > wire.MaxIngestBytes {
@@ -63,7 +63,7 @@ func (x *execution) ingest(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		x.view.see(x.g.deps.Catalog.Current())
+		x.view.useSnapshot(x.g.deps.Catalog.Current())
 	}
 	return dberr.New(dberr.Busy, "the points were not stored, because the definition of \"%s\" kept changing", x.req.Operation.Collection).
 		WithHint("Write the points again.")
@@ -92,7 +92,7 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 		return nil, err
 	}
 	if ddl := bound.DDL(c.Schema, c.Name); ddl != "" {
-		notOwner := x.require(on(c, 0))
+		notOwner := x.require(needOn(c, 0))
 		if notOwner == nil {
 			return nil, cmp.Or(x.addColumns(ctx, c, ddl), errBindAgain)
 		}
@@ -109,7 +109,7 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 		return nil, err
 	}
 	if err := x.deliver(ctx, delivery, c, bound); err != nil {
-		x.logged = logged{} // The outcome stays open in the audit log, because some shards may have stored rows.
+		x.logged = auditedPlan{} // The outcome stays open in the audit log, because some shards may have stored rows.
 		return nil, err
 	}
 	return bound, x.logEnd(ctx, nil)
@@ -119,11 +119,11 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 func (x *execution) planIngestion(ctx context.Context, bound *ingest.Binding, c *catalog.Collection) (*physical.Prepared, error) {
 	p, err := x.view.planFor(ctx, bound.Insert(), nil, nil, nil)
 	if now := x.view.snap.Collection(c.ID); now == nil || now.Version != c.Version {
-		return nil, errReshaped
+		return nil, errCollectionAltered
 	} else if err != nil {
 		return nil, withoutPosition(err)
 	}
-	return p, x.permit(p)
+	return p, x.authorizePlan(p)
 }
 
 // applyInsertPolicy rejects the series that row policies do not allow. Policies of a time-series

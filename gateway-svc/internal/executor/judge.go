@@ -18,14 +18,14 @@ func (x *execution) client() *catalog.Client {
 	}
 }
 
-func (x *execution) judge() *authorize.Judge {
-	return authorize.New(x.view.snap, x.rights(), *x.client())
+func (x *execution) authorizer() *authorize.Judge {
+	return authorize.New(x.view.snap, x.privileges(), *x.client())
 }
 
 // mayChange rejects changes that the membership service would not authorize, before they take locks
 // that others would wait for.
 func (x *execution) mayChange(changes []*catalog.Change) error {
-	j := x.judge()
+	j := x.authorizer()
 	for _, c := range changes {
 		if err := j.Change(c); err != nil {
 			return err

@@ -22,10 +22,10 @@ func (x *execution) key() *wire.Idempotency {
 	return &x.req.Idempotency
 }
 
-// settled resolves an earlier attempt at the statement, on this gateway or on one that has failed.
+// resolveEarlierAttempt resolves an earlier attempt at the statement, on this gateway or on one that has failed.
 // If that attempt was executed, it produces the response and returns true. Otherwise the attempt is
 // guaranteed never to take effect.
-func (x *execution) settled(ctx context.Context) (done bool, err error) {
+func (x *execution) resolveEarlierAttempt(ctx context.Context) (done bool, err error) {
 	s, err := x.g.deps.Coordinator.Settle(ctx, x.req.Idempotency)
 	if s == nil || err != nil {
 		return false, err
@@ -46,7 +46,7 @@ func (x *execution) settled(ctx context.Context) (done bool, err error) {
 	if t, ok := all[0].Stmt.(*ast.Transaction); ok && t.Kind == ast.Commit {
 		x.res.Tag = "COMMIT"
 		b := x.s.block
-		x.leave(b)
+		x.detachBlock(b)
 		x.view.restore(b, true)
 		return true, nil
 	}
@@ -65,12 +65,12 @@ func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.Settled) e
 	if err != nil {
 		return err
 	}
-	return x.replayed(ctx, p, x.req.Params, s)
+	return x.replayPlan(ctx, p, x.req.Params, s)
 }
 
-// replayed is like replay, for a caller that already has the plan.
-func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
-	switch err := x.permit(p); {
+// replayPlan is like replay, for a caller that already has the plan.
+func (x *execution) replayPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
+	switch err := x.authorizePlan(p); {
 	case err != nil:
 		return err
 	case p.Root == nil:
@@ -85,5 +85,5 @@ func (x *execution) replayed(ctx context.Context, p *physical.Prepared, params [
 	if err != nil {
 		return err
 	}
-	return x.bound(ctx, p, params, s)
+	return x.runBoundPlan(ctx, p, params, s)
 }

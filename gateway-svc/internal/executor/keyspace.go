@@ -15,19 +15,19 @@ import (
 func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
 	remote := rpcclient.IsRemote(ctx)
 	if remote { // A frontend in this process has no other gateway, so it is never refused.
-		if !g.visitors.enter() {
-			return nil, errLeaving
+		if !g.sessionless.enter() {
+			return nil, errDraining
 		}
-		defer g.visitors.leave()
+		defer g.sessionless.leave()
 	}
 	if err := g.catalogAt(ctx, req.Catalog); err != nil {
 		if req.Idempotency.Tried() {
 			return nil, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the command is not known: the gateway could not check its earlier attempt")
 		}
-		return nil, canceled(ctx, err)
+		return nil, explainCancellation(ctx, err)
 	}
 	do := g.keyspaces.Do
-	if remote && polls(req.Op) {
+	if remote && isLongPoll(req.Op) {
 		do = g.poll
 	}
 	if req.Op.Kind() == plan.KindKeyspaceRun {
@@ -40,7 +40,7 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	})
 	if err != nil {
 		panics.Log(g.log, "a Redis command", err)
-		return nil, canceled(ctx, err)
+		return nil, explainCancellation(ctx, err)
 	}
 	return answer, nil
 }
@@ -49,9 +49,9 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 // ends.
 func (g *Gateway) Warn(ctx context.Context) error { return g.keyspaces.Run(ctx) }
 
-// polls reports whether op is a long poll, which waits at a shard until there is something to
+// isLongPoll reports whether op is a long poll, which waits at a shard until there is something to
 // return.
-func polls(op plan.Op) bool {
+func isLongPoll(op plan.Op) bool {
 	f, ok := op.(*plan.Feed)
 	return ok && f.Verb == plan.FeedTake || op.Kind() == plan.KindKeyspaceAwait
 }
@@ -65,10 +65,10 @@ func (g *Gateway) poll(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]b
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(g.visitors.leaving, cancel)()
+	defer context.AfterFunc(g.sessionless.leaving, cancel)()
 	answer, err := g.keyspaces.Do(ctx, req)
-	if err != nil && g.visitors.leaving.Err() != nil {
-		return nil, errLeaving
+	if err != nil && g.sessionless.leaving.Err() != nil {
+		return nil, errDraining
 	}
 	return answer, err
 }

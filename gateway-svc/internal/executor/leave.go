@@ -11,12 +11,12 @@ import (
 // Leave drains the gateway. It refuses new sessions and requests without a session, and waits until
 // the remaining work has finished or ctx ends.
 func (g *Gateway) Leave(ctx context.Context) error {
-	g.visitors.refuse()
-	return cmp.Or(g.open.leaveAll(ctx), g.visitors.await(ctx))
+	g.sessionless.refuse()
+	return cmp.Or(g.open.leaveAll(ctx), g.sessionless.await(ctx))
 }
 
-// visitors counts the running requests from other processes that have no session.
-type visitors struct {
+// sessionlessRequests counts the running requests from other processes that have no session.
+type sessionlessRequests struct {
 	leaving context.Context // canceled by refuse
 	refuse  context.CancelFunc
 
@@ -25,10 +25,10 @@ type visitors struct {
 	idle  chan struct{} // nil unless await is waiting for count to reach zero
 }
 
-func (v *visitors) init() { v.leaving, v.refuse = context.WithCancel(context.Background()) }
+func (v *sessionlessRequests) init() { v.leaving, v.refuse = context.WithCancel(context.Background()) }
 
 // enter reports whether a request is admitted. If so, the caller must call leave afterwards.
-func (v *visitors) enter() bool {
+func (v *sessionlessRequests) enter() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.leaving.Err() != nil {
@@ -38,7 +38,7 @@ func (v *visitors) enter() bool {
 	return true
 }
 
-func (v *visitors) leave() {
+func (v *sessionlessRequests) leave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.count--; v.count == 0 && v.idle != nil {
@@ -47,7 +47,7 @@ func (v *visitors) leave() {
 }
 
 // await waits until the requests that were admitted before refuse have finished.
-func (v *visitors) await(ctx context.Context) error {
+func (v *sessionlessRequests) await(ctx context.Context) error {
 	v.mu.Lock()
 	if v.count == 0 {
 		v.mu.Unlock()

@@ -22,12 +22,12 @@ func (x *execution) holder() *locks.Holder {
 	return &x.locks
 }
 
-func (x *execution) claim(k lock.Key, m lock.Mode) lock.Claim {
+func (x *execution) lockRequest(k lock.Key, m lock.Mode) lock.Claim {
 	return lock.Claim{Key: k, Mode: m, Session: x.req.Session.ID.Short(), PID: x.req.Session.PID}
 }
 
-func (x *execution) tableClaim(id catalog.ID, m lock.Mode, implicit bool) lock.Claim {
-	c := x.claim(lock.Key{Space: lock.Table, Number: uint64(id)}, m)
+func (x *execution) tableLockRequest(id catalog.ID, m lock.Mode, implicit bool) lock.Claim {
+	c := x.lockRequest(lock.Key{Space: lock.Table, Number: uint64(id)}, m)
 	c.Implicit = implicit
 	return c
 }
@@ -55,16 +55,16 @@ func (x *execution) lockTables(ctx context.Context, s *ast.LockTable) error {
 	}
 	for i := range s.Tables {
 		if err := x.lockNamed(ctx, s.Tables[i].Name, lock.ModeOf(s.Mode), s.NoWait); err != nil {
-			return x.giveWay(ctx, err)
+			return x.failAfterLockError(ctx, err)
 		}
 	}
-	return x.tagged("LOCK TABLE")
+	return x.setTag("LOCK TABLE")
 }
 
 // lockNamed locks a relation by name. It repeats the lookup after locking, because the name may
 // then refer to another table.
 func (x *execution) lockNamed(ctx context.Context, n ast.Name, m lock.Mode, nowait bool) error {
-	for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
+	for locked := catalog.ID(0); ; x.view.useSnapshot(x.g.deps.Catalog.Current()) {
 		// Do not wait for uncommitted DDL in the lookup. Its transaction also holds a table lock, and
 		// NOWAIT applies to that.
 		c, err := x.view.find(n)
@@ -101,7 +101,7 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 		// detected.
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
 	}
-	claim := x.tableClaim(c.ID, m, false)
+	claim := x.tableLockRequest(c.ID, m, false)
 	if x.g.deps.Locks.Quick(x.holder(), &claim) {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 
 // UseTable takes the implicit lock that a statement needs to use a table.
 func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
-	claim := x.tableClaim(id, m, true)
+	claim := x.tableLockRequest(id, m, true)
 	if x.g.deps.Locks.Quick(x.holder(), &claim) {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
 		}
 	})
 	if err != nil {
-		return x.giveWay(ctx, err)
+		return x.failAfterLockError(ctx, err)
 	}
 	if !x.waited {
 		return nil
@@ -158,21 +158,21 @@ func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
 // being changed.
 func (x *execution) stillPlanned(ctx context.Context, p *physical.Prepared) error {
 	before := x.view.snap
-	x.view.see(x.g.deps.Catalog.Current())
+	x.view.useSnapshot(x.g.deps.Catalog.Current())
 	for _, t := range p.Tables {
 		if c := x.view.snap.Collection(t.ID); c == nil || c.Version != t.Version {
 			return errReplan
 		}
 	}
-	if redefined(before, x.view.snap) || x.view.held(ctx, p) != nil {
+	if typesRedefined(before, x.view.snap) || x.view.checkUncommittedDDL(ctx, p) != nil {
 		return errReplan
 	}
 	return nil
 }
 
-// giveWay fails a block that did not get a lock, and releases its row locks. It returns the error
+// failAfterLockError fails a block that did not get a lock, and releases its row locks. It returns the error
 // why.
-func (x *execution) giveWay(ctx context.Context, why error) error {
+func (x *execution) failAfterLockError(ctx context.Context, why error) error {
 	b := x.block
 	if b == nil {
 		return why
@@ -181,7 +181,7 @@ func (x *execution) giveWay(ctx context.Context, why error) error {
 	b.bad = true
 	t, saved := b.txn, len(b.saved) > 0
 	b.mu.Unlock()
-	if b.letGo(ctx); t == nil || saved {
+	if b.rollBackToLastSavepoint(ctx); t == nil || saved {
 		return why
 	}
 	return errors.Join(why, t.Rollback(ctx))
@@ -195,7 +195,7 @@ func (x *execution) unlockFailed() {
 	if b == nil {
 		return
 	}
-	x.dropDraft(b)
+	x.abortFailedDDL(b)
 	var to locks.Mark
 	b.mu.Lock()
 	if n := len(b.saved); n > 0 {
@@ -206,7 +206,7 @@ func (x *execution) unlockFailed() {
 }
 
 // end rolls back what a session has left open, and then releases its locks.
-func (g *Gateway) end(ctx context.Context, left remains) error {
+func (g *Gateway) end(ctx context.Context, left leftovers) error {
 	if left.block != nil {
 		defer g.deps.Locks.End(&left.block.locks)
 	}

@@ -15,16 +15,16 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// denied rejects the session of a user on the deny list, in case its frontend has not received the
+// checkDenyList rejects the session of a user on the deny list, in case its frontend has not received the
 // entry yet.
-func (g *Gateway) denied(s *rpcclient.Session) error {
+func (g *Gateway) checkDenyList(s *rpcclient.Session) error {
 	rights := g.deps.Registries.For(g.deps.Catalog.Current().Committed())
 	return rights.DeniedUser(rights.Known(s.User, catalog.ID(s.UserID)))
 }
 
 // mayChangeLogins checks that the session may run a command that controls logins.
 func (x *execution) mayChangeLogins(command string) error {
-	return cmp.Or(x.writable(command), x.superuser("execute "+command))
+	return cmp.Or(x.requireWritable(command), x.requireSuperuser("execute "+command))
 }
 
 // changeLogins stores or deletes a catalog record, and sets the command tag.
@@ -32,12 +32,12 @@ func (x *execution) changeLogins(ctx context.Context, command string, r catalog.
 	if err := x.apply(ctx, &catalog.Change{Record: &r}); err != nil {
 		return err
 	}
-	return x.tagged(command)
+	return x.setTag(command)
 }
 
-// absent reports that the object to drop does not exist: as an error, or as a notice with IF
+// reportMissing reports that the object to drop does not exist: as an error, or as a notice with IF
 // EXISTS.
-func (x *execution) absent(command string, ifExists bool, format string, name any) error {
+func (x *execution) reportMissing(command string, ifExists bool, format string, name any) error {
 	err := dberr.New(dberr.UndefinedObject, format+" does not exist", name)
 	if !ifExists {
 		return err
@@ -45,7 +45,7 @@ func (x *execution) absent(command string, ifExists bool, format string, name an
 	x.res.Notices = append(x.res.Notices, rpcclient.Notice{
 		Severity: "NOTICE", SQLState: dberr.SuccessfulCompletion.SQLState(), Message: err.Message + ", skipping",
 	})
-	return x.tagged(command)
+	return x.setTag(command)
 }
 
 // namedRole looks up the role that an API key or a deny list entry names.
@@ -96,7 +96,7 @@ func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 	}
 	t := newTable(keyColumns...)
 	t.add(security.KeyUser+k.Name, key, timeText(k.Expires))
-	return x.yield(t, command)
+	return x.sendTable(t, command)
 }
 
 // expiry parses an expiration time, given either as an interval from now or as a timestamp.
@@ -124,7 +124,7 @@ func (x *execution) dropKey(ctx context.Context, s *ast.DropKey) error {
 		return err
 	}
 	if catalog.APIKeys.Get(x.view.snap, s.Name) == nil {
-		return x.absent(command, s.IfExists, "API key %q", s.Name)
+		return x.reportMissing(command, s.IfExists, "API key %q", s.Name)
 	}
 	return x.changeLogins(ctx, command, catalog.APIKeys.Drop(s.Name))
 }
@@ -138,7 +138,7 @@ func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 	if err := x.mayChangeLogins(command); err != nil {
 		return err
 	}
-	who, err := x.whom(s)
+	who, err := x.denialTarget(s)
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 			x.warn(dberr.Warning, "\""+s.Name+"\" is not on the deny list")
 		}
 		return x.changeLogins(ctx, command, catalog.Denials.Drop(who.Key()))
-	case x.among(who):
+	case x.matchesDenial(who):
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "DENY %s would lock this session out", s.What).
 			WithHint("Run it as another superuser, or from another address.")
 	case entry == nil:
@@ -160,8 +160,8 @@ func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 	return x.changeLogins(ctx, command, catalog.Denials.Put(entry))
 }
 
-// whom returns the user, key or network that DENY or ALLOW names.
-func (x *execution) whom(s *ast.Deny) (who catalog.Denied, err error) {
+// denialTarget returns the user, key or network that DENY or ALLOW names.
+func (x *execution) denialTarget(s *ast.Deny) (who catalog.Denied, err error) {
 	switch s.What {
 	case "USER":
 		u, err := x.namedRole(s.Name)
@@ -179,9 +179,9 @@ func (x *execution) whom(s *ast.Deny) (who catalog.Denied, err error) {
 	return who, err
 }
 
-// among reports whether a deny list entry matches the session's user or address.
-func (x *execution) among(who catalog.Denied) bool {
-	role := x.loginRole(x.rights())
+// matchesDenial reports whether a deny list entry matches the session's user or address.
+func (x *execution) matchesDenial(who catalog.Denied) bool {
+	role := x.loginRole(x.privileges())
 	return role != nil && role.ID == who.Role || who.Network.Contains(security.Address(x.req.Session.RemoteAddr))
 }
 
@@ -242,7 +242,7 @@ func (x *execution) dropLoginRule(ctx context.Context, s *ast.DropLoginRule) err
 	old := x.view.snap.Rules().Rules
 	at, found := findRule(old, s.Number)
 	if !found {
-		return x.absent(command, s.IfExists, "login rule %d", s.Number)
+		return x.reportMissing(command, s.IfExists, "login rule %d", s.Number)
 	}
 	return x.putRules(ctx, command, slices.Delete(slices.Clone(old), at, at+1))
 }
@@ -250,9 +250,9 @@ func (x *execution) dropLoginRule(ctx context.Context, s *ast.DropLoginRule) err
 // putRules replaces the login rules, unless they would prevent the session's user from logging in
 // again from the same address.
 func (x *execution) putRules(ctx context.Context, command string, rules []catalog.LoginRule) error {
-	user, from := nameOf(x.loginRole(x.rights())), security.Address(x.req.Session.RemoteAddr)
+	user, from := nameOf(x.loginRole(x.privileges())), security.Address(x.req.Session.RemoteAddr)
 	const anyhow = ^catalog.Methods(0)
-	if r := x.rights(); r.Open(user, from, anyhow) && !r.WithRules(rules).Open(user, from, anyhow) {
+	if r := x.privileges(); r.Open(user, from, anyhow) && !r.WithRules(rules).Open(user, from, anyhow) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the login rules would lock user \"%s\" out at %s", user, from).
 			WithHint("Once any rule exists, logins that match no rule are refused. Create a rule for yourself first, and drop it last.")
 	}

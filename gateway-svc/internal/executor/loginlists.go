@@ -24,11 +24,11 @@ var loginLists = map[string]struct {
 }
 
 func (x *execution) showLogins(t *table, what string) error {
-	if err := x.superuser("execute SHOW " + what); err != nil {
+	if err := x.requireSuperuser("execute SHOW " + what); err != nil {
 		return err
 	}
 	loginLists[what].fill(t, x.view.snap)
-	return x.yield(t, "SHOW")
+	return x.sendTable(t, "SHOW")
 }
 
 func listKeys(t *table, snap *catalog.Snapshot) {

@@ -14,7 +14,7 @@ import (
 func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error {
 	return x.atomically(ctx, func() error {
 		var view *physical.Prepared
-		err := x.carryOut(ctx, func(c *planner.Context) (_ *physical.Prepared, err error) {
+		err := x.runUncached(ctx, func(c *planner.Context) (_ *physical.Prepared, err error) {
 			view, err = planner.Materialize(c, x.text, s)
 			return view, err
 		})
@@ -41,10 +41,10 @@ func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 		steps = []planner.RefreshStep{planner.Empty, planner.Depopulate}
 	}
 	return x.atomically(ctx, func() error {
-		for locked := catalog.ID(0); ; x.view.see(x.g.deps.Catalog.Current()) {
+		for locked := catalog.ID(0); ; x.view.useSnapshot(x.g.deps.Catalog.Current()) {
 			c, err := x.view.table(ctx, s.Name)
 			if err == nil {
-				err = x.judge().Owns(c)
+				err = x.authorizer().Owns(c)
 			}
 			if err != nil {
 				return err
@@ -56,7 +56,7 @@ func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 				return x.refreshBy(ctx, c, steps...)
 			}
 			if err := x.lockTable(ctx, c, mode, false); err != nil {
-				return x.giveWay(ctx, err)
+				return x.failAfterLockError(ctx, err)
 			}
 			locked = c.ID // After the wait, the name may refer to another view.
 		}
@@ -66,11 +66,11 @@ func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 func (x *execution) refreshBy(ctx context.Context, view *catalog.Collection, steps ...planner.RefreshStep) error {
 	for _, step := range steps {
 		do := func() error {
-			return x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Refresh(c, view.ID, step) })
+			return x.runUncached(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Refresh(c, view.ID, step) })
 		}
 		var err error
 		if step == planner.Fill {
-			err = x.asGuest(view, do)
+			err = x.asOwnerInBlock(view, do)
 		} else {
 			err = do()
 		}

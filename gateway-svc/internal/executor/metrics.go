@@ -53,7 +53,7 @@ func (g *Gateway) Watch(r prometheus.Registerer) {
 		all, _ := g.open.count()
 		return int64(all)
 	}, &g.open.full)
-	telemetry.Queue(r, "gateway_copy_batches", g.open.copied, nil)
+	telemetry.Queue(r, "gateway_copy_batches", g.open.queuedCopyBatches, nil)
 	gauge("cached_plans", "Query plans in the plan cache.", func() float64 { return float64(g.deps.Plans.Len()) })
 	gauge("plan_cache_hits", "Statements whose plan was found in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Hits) })
 	gauge("plan_cache_misses", "Statements that had to be planned because their plan was not in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })

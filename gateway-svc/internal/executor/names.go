@@ -9,10 +9,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// names converts result values that only the catalog can format, such as object identifiers and
+// nameResolver converts result values that only the catalog can format, such as object identifiers and
 // enum values, because frontends do not have the catalog. A converted column becomes Text, or Bytea
 // for the binary format.
-type names struct {
+type nameResolver struct {
 	columns []int // indexes of the columns to convert
 	cols    []rpcclient.Column
 	formats []int16
@@ -20,8 +20,8 @@ type names struct {
 	out     value.Batch
 }
 
-// namer returns the converter for rows with these columns, or nil if no column needs conversion.
-func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
+// newNameResolver returns the converter for rows with these columns, or nil if no column needs conversion.
+func newNameResolver(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *nameResolver {
 	var columns []int
 	for i := range cols {
 		t := cols[i].Type
@@ -32,7 +32,7 @@ func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
 	if columns == nil {
 		return nil
 	}
-	n := &names{columns: columns, cols: cols, formats: formats, env: *c.Env}
+	n := &nameResolver{columns: columns, cols: cols, formats: formats, env: *c.Env}
 	n.env.Types = c.Types
 	if c.Catalog != nil {
 		n.env.RegName = c.Catalog.RegName
@@ -41,7 +41,7 @@ func namer(cols []rpcclient.Column, formats []int16, c *expr.Ctx) *names {
 }
 
 // keepDefined leaves columns of user-defined types unconverted, for a sink that knows those types.
-func (n *names) keepDefined() {
+func (n *nameResolver) keepDefined() {
 	if n != nil {
 		n.columns = slices.DeleteFunc(n.columns, func(i int) bool { return n.cols[i].Type.Ref != 0 })
 	}
@@ -70,7 +70,7 @@ func inBinary(formats []int16, i int) bool {
 }
 
 // batch returns b with its columns converted. The result is valid until the next call.
-func (n *names) batch(b *value.Batch) (_ *value.Batch, err error) {
+func (n *nameResolver) batch(b *value.Batch) (_ *value.Batch, err error) {
 	if n == nil {
 		return b, nil
 	}
@@ -100,7 +100,7 @@ func (n *names) batch(b *value.Batch) (_ *value.Batch, err error) {
 }
 
 // form returns the text of v, its binary form, or an Array of both.
-func (n *names) form(v value.Value, t value.Type, as value.Kind) (value.Value, error) {
+func (n *nameResolver) form(v value.Value, t value.Type, as value.Kind) (value.Value, error) {
 	switch {
 	case t.Kind == value.Enum:
 		label, err := value.EnumLabel(v, &n.env)

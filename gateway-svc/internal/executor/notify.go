@@ -26,14 +26,14 @@ func (x *execution) listen(s *ast.Listen) error {
 	default:
 		x.listenTo(append(channels, s.Channel))
 	}
-	return x.tagged("LISTEN")
+	return x.setTag("LISTEN")
 }
 
 // unlisten runs UNLISTEN.
 func (x *execution) unlisten(s *ast.Unlisten) error {
 	channels := wire.Channels(x.view.current[wire.Listening])
 	x.listenTo(slices.DeleteFunc(channels, func(name string) bool { return s.All || name == s.Channel }))
-	return x.tagged("UNLISTEN")
+	return x.setTag("UNLISTEN")
 }
 
 func (x *execution) listenTo(channels []string) {
@@ -59,7 +59,7 @@ func (v *sessionView) Notify(channel, payload string) (err error) {
 // notify runs NOTIFY.
 func (x *execution) notify(s *ast.Notify) error {
 	x.res.Tag = "NOTIFY"
-	return x.raise(x.view.Notify(s.Channel, s.Payload), func(err error) error { return err })
+	return x.dispatchNotifications(x.view.Notify(s.Channel, s.Payload), func(err error) error { return err })
 }
 
 // finish ends a planned statement whose execution returned err.
@@ -69,13 +69,13 @@ func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, er
 			err = x.within.Ready(ctx)
 		}
 	}
-	return x.raise(err, func(err error) error { return remote.Finish(ctx, rows, err) })
+	return x.dispatchNotifications(err, func(err error) error { return remote.Finish(ctx, rows, err) })
 }
 
-// raise calls end and passes on the statement's notifications. In a block, it adds them to the
+// dispatchNotifications calls end and passes on the statement's notifications. In a block, it adds them to the
 // block. Outside a block, end commits the statement, so the notifications are announced to the
 // frontends before it and confirmed or withdrawn after it.
-func (x *execution) raise(err error, end func(error) error) error {
+func (x *execution) dispatchNotifications(err error, end func(error) error) error {
 	raised, b := x.raised, x.block
 	x.raised = nil
 	switch {

@@ -47,13 +47,13 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 	snap := x.view.snap
 	switch s.What {
 	case "COLLECTIONS", "TABLES":
-		for _, c := range x.known() {
+		for _, c := range x.visibleCollections() {
 			if c.Kind() == "table" {
 				t.add(c.Schema, c.Name, engineName(c), c.Owner)
 			}
 		}
 	case "INDEXES":
-		list := x.known()
+		list := x.visibleCollections()
 		if s.On != nil {
 			c, err := x.view.table(ctx, *s.On)
 			if err == nil {
@@ -79,7 +79,7 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 			return err
 		}
 	case "SHARDS":
-		if !x.has(catalog.Monitor) {
+		if !x.hasPredefinedRole(catalog.Monitor) {
 			return dberr.New(dberr.InsufficientPrivilege, "must be superuser or have privileges of pg_monitor to look at the cluster")
 		}
 		for _, d := range snap.Shards() {
@@ -95,7 +95,7 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 			}
 		}
 	}
-	return x.yield(t, "SHOW")
+	return x.sendTable(t, "SHOW")
 }
 
 // engineName returns the collection's type as CREATE COLLECTION spells it.
@@ -144,8 +144,8 @@ var describeColumns = []rpcclient.Column{
 	textColumn("column"), textColumn("type"), textColumn("nullable"), textColumn("default"), textColumn("key"),
 }
 
-// keeps reports whether an index enforces that a single column is unique across all rows.
-func keeps(x *catalog.Index, column uint32) bool {
+// enforcesUnique reports whether an index enforces that a single column is unique across all rows.
+func enforcesUnique(x *catalog.Index, column uint32) bool {
 	return x.Enforced() && x.Where == nil && len(x.Parts) == 1 && x.Parts[0].Column == column
 }
 
@@ -188,7 +188,7 @@ func (x *execution) describeTable(ctx context.Context, s *ast.Describe) error {
 			key = "primary key"
 		case col.SeriesRole != catalog.FieldRole:
 			key = string(col.SeriesRole)
-		case slices.ContainsFunc(c.Indexes, func(x catalog.Index) bool { return keeps(&x, col.ID) }):
+		case slices.ContainsFunc(c.Indexes, func(x catalog.Index) bool { return enforcesUnique(&x, col.ID) }):
 			key = "unique"
 		}
 		typ := value.FormatType(col.Type)
@@ -197,5 +197,5 @@ func (x *execution) describeTable(ctx context.Context, s *ast.Describe) error {
 		}
 		t.add(col.Name, typ, nullable, def, key)
 	}
-	return x.yield(t, "DESCRIBE")
+	return x.sendTable(t, "DESCRIBE")
 }

@@ -12,20 +12,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// errReshaped means that the SQL of an operation was generated for an older version of its
+// errCollectionAltered means that the SQL of an operation was generated for an older version of its
 // collection.
-var errReshaped = dberr.New(dberr.SchemaChanged, "the collection was altered")
+var errCollectionAltered = dberr.New(dberr.SchemaChanged, "the collection was altered")
 
 // operate runs the request's operation. If an earlier attempt executed it, settled is the outcome.
 func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err error) {
-	if err := x.enter(); err != nil {
+	if err := x.enterBlock(); err != nil {
 		return err
 	}
 	if x.ingests() {
 		return x.ingest(ctx)
 	}
 	for range x.g.cfg.Replans + 1 {
-		if err = x.operateOnce(ctx, settled); !errors.Is(err, error(errReshaped)) {
+		if err = x.operateOnce(ctx, settled); !errors.Is(err, error(errCollectionAltered)) {
 			break
 		}
 	}
@@ -55,7 +55,7 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error
 	plan := func() (*physical.Prepared, error) {
 		p, err := x.view.planFor(ctx, st.SQL, nil, nil, params)
 		if now := x.view.snap.Collection(c.ID); now == nil || now.Version != c.Version {
-			return nil, errReshaped
+			return nil, errCollectionAltered
 		} else if err != nil {
 			return nil, err
 		}
@@ -72,9 +72,9 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error
 	answer := st.Answer(x.sink, env)
 	x.text, x.sink, x.described = st.SQL, answer, false
 	if settled != nil {
-		err = x.replayed(ctx, p, params, settled)
+		err = x.replayPlan(ctx, p, params, settled)
 	} else {
-		err = x.attempts(ctx, plan, params)
+		err = x.planAndRun(ctx, plan, params)
 	}
 	if x.sink = answer.Sink; err == nil {
 		x.res.Tag, err = answer.Send(x.res.Tag)

@@ -15,7 +15,7 @@ func (v *sessionView) NamedPath() []string {
 		if name == planner.TempAlias {
 			name = v.tempName()
 		}
-		if !slices.Contains(path, name) && !v.foreign(name) && v.mayUse(name) {
+		if !slices.Contains(path, name) && !v.isOtherTempSchema(name) && v.mayUse(name) {
 			path = append(path, name)
 		}
 	})
@@ -31,9 +31,9 @@ func (v *sessionView) eachNamed(f func(schema string)) {
 	})
 }
 
-// passedOver returns, as one string, the schemas that NamedPath omits because the user lacks the
+// unusableSchemas returns, as one string, the schemas that NamedPath omits because the user lacks the
 // USAGE privilege.
-func (v *sessionView) passedOver() (names string) {
+func (v *sessionView) unusableSchemas() (names string) {
 	if role := v.x.role(); role != nil && role.Superuser {
 		return ""
 	}
@@ -68,20 +68,20 @@ func (v *sessionView) searched(qualifier string) []string {
 		return v.SearchPath()
 	case qualifier == planner.TempAlias:
 		qualifier = v.tempName()
-	case v.foreign(qualifier):
+	case v.isOtherTempSchema(qualifier):
 		return nil
 	}
 	return []string{qualifier}
 }
 
-// foreign reports whether schema is the temporary schema of another session.
-func (v *sessionView) foreign(schema string) bool {
+// isOtherTempSchema reports whether schema is the temporary schema of another session.
+func (v *sessionView) isOtherTempSchema(schema string) bool {
 	return catalog.IsTemp(schema) && schema != v.tempName()
 }
 
 // collections returns the collections in use, except the temporary tables of other sessions.
 func (v *sessionView) collections() []*catalog.Collection {
-	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.foreign(c.Schema) })
+	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.isOtherTempSchema(c.Schema) })
 }
 
 // TempSchema returns the name of the session's temporary schema, empty while there is none.
@@ -94,8 +94,8 @@ func (v *sessionView) TempSchema() string {
 
 func (v *sessionView) tempName() string { return catalog.TempName(v.x.req.Session.ID) }
 
-// locate passes the session's search path and temporary schema to the planner.
-func (v *sessionView) locate(c *planner.Context) {
+// setSearchPath passes the session's search path and temporary schema to the planner.
+func (v *sessionView) setSearchPath(c *planner.Context) {
 	c.SearchPath = v.SearchPath()
 	c.Implied = len(c.SearchPath) - len(v.path)
 	c.Temp = catalog.Schema{Name: v.tempName(), PID: v.BackendPID()}

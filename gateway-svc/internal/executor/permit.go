@@ -19,7 +19,7 @@ import (
 // authorize fails unless the current user has the required privileges. It returns the authorization
 // that storage checks again. It does not allocate.
 func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
-	rights, role, snap := x.rights(), x.role(), x.view.snap
+	rights, role, snap := x.privileges(), x.role(), x.view.snap
 	if n := rights.Unmet(snap, role, needs); n != nil {
 		return wire.Authority{}, security.Refusal(snap, n)
 	}
@@ -36,9 +36,9 @@ func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 	return by, nil
 }
 
-// permit makes p the execution's plan and checks that the current user may run it. The check is
+// authorizePlan makes p the execution's plan and checks that the current user may run it. The check is
 // repeated on every execution, because plans are shared and outlive grants.
-func (x *execution) permit(p *physical.Prepared) (err error) {
+func (x *execution) authorizePlan(p *physical.Prepared) (err error) {
 	x.plan = p
 	if x.by, err = x.authorize(p.Needs); x.by.User == "" && p.Root != nil {
 		return cmp.Or(x.requireRole(), err)
@@ -48,16 +48,16 @@ func (x *execution) permit(p *physical.Prepared) (err error) {
 
 // require fails unless the current user has one required privilege.
 func (x *execution) require(n plan.Need) error {
-	if x.rights().Unmet(x.view.snap, x.role(), []plan.Need{n}) != nil {
+	if x.privileges().Unmet(x.view.snap, x.role(), []plan.Need{n}) != nil {
 		return security.Refusal(x.view.snap, &n)
 	}
 	return nil
 }
 
-// has reports whether the current user has the privileges of a predefined role. Members of
+// hasPredefinedRole reports whether the current user has the privileges of a predefined role. Members of
 // OwnAllObjects also pass, because users of releases without privileges could run the commands that
 // are checked this way.
-func (x *execution) has(predefined catalog.ID) bool {
+func (x *execution) hasPredefinedRole(predefined catalog.ID) bool {
 	role := x.role()
 	return role.Inherits(predefined) || role.Inherits(catalog.OwnAllObjects)
 }
@@ -71,27 +71,27 @@ func (x *execution) maySet(name string) error {
 }
 
 func (x *execution) checkpoint() error {
-	if !x.has(catalog.Checkpoint) {
+	if !x.hasPredefinedRole(catalog.Checkpoint) {
 		return dberr.New(dberr.InsufficientPrivilege, "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
 	}
-	return x.tagged("CHECKPOINT")
+	return x.setTag("CHECKPOINT")
 }
 
-// on returns the requirement to hold one of the given privileges on a whole relation. With no
+// needOn returns the requirement to hold one of the given privileges on a whole relation. With no
 // privileges, it requires ownership.
-func on(c *catalog.Collection, privileges catalog.Privileges) plan.Need {
+func needOn(c *catalog.Collection, privileges catalog.Privileges) plan.Need {
 	return plan.Need{Table: plan.Table{ID: c.ID, Version: c.Version}, Privileges: privileges}
 }
 
 // mayUse reports whether the current user may look up names in a schema.
 func (v *sessionView) mayUse(schema string) bool {
-	return v.x.rights().MayUse(v.snap, v.x.role(), schema)
+	return v.x.privileges().MayUse(v.snap, v.x.role(), schema)
 }
 
 // mayLock checks that the role as may run LOCK TABLE on a table, or on a view and all relations
 // that it reads. An empty role means the current user.
 func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen map[[2]string]bool) error {
-	n := on(c, catalog.UpdateRight|catalog.DeleteRight|catalog.TruncateRight)
+	n := needOn(c, catalog.UpdateRight|catalog.DeleteRight|catalog.TruncateRight)
 	switch n.As = as; m {
 	case lock.AccessShare:
 		n.Privileges = catalog.SelectRight
@@ -115,14 +115,14 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 
 // mayKnow fails if the current user has no privilege on a relation and so may not describe it.
 func (x *execution) mayKnow(c *catalog.Collection) error {
-	if !x.rights().Concerns(x.view.snap, x.role(), c) {
-		return security.Refusal(x.view.snap, new(on(c, catalog.SelectRight)))
+	if !x.privileges().Concerns(x.view.snap, x.role(), c) {
+		return security.Refusal(x.view.snap, new(needOn(c, catalog.SelectRight)))
 	}
 	return nil
 }
 
-// known returns the collections that SHOW lists.
-func (x *execution) known() []*catalog.Collection {
+// visibleCollections returns the collections that SHOW lists.
+func (x *execution) visibleCollections() []*catalog.Collection {
 	return slices.DeleteFunc(x.view.collections(), func(c *catalog.Collection) bool { return x.mayKnow(c) != nil })
 }
 
@@ -132,15 +132,15 @@ func (x *execution) AsOwner(c *catalog.Collection, needs []plan.Need, do func() 
 	v, before := &x.view, x.view.as
 	v.as, v.path = viewdef.Owner(v.snap, c), nil
 	defer func() { v.as, v.path = before, nil }()
-	if n := x.rights().Unmet(v.snap, x.role(), needs); n != nil {
+	if n := x.privileges().Unmet(v.snap, x.role(), needs); n != nil {
 		return security.Refusal(v.snap, n)
 	}
 	return do()
 }
 
-// asGuest is like AsOwner, but also undoes the settings that do changes, because the session does
+// asOwnerInBlock is like AsOwner, but also undoes the settings that do changes, because the session does
 // not belong to the owner. It must be called in a block.
-func (x *execution) asGuest(c *catalog.Collection, do func() error) error {
+func (x *execution) asOwnerInBlock(c *catalog.Collection, do func() error) error {
 	b := x.block
 	b.mu.Lock()
 	changes := len(b.changes)

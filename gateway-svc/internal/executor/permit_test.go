@@ -27,10 +27,10 @@ func check(t testing.TB, user string) func() {
 	x.view.x, x.view.snap = x, snap
 	const int4eq = 65
 	p := &physical.Prepared{Root: &physical.Truncate{}, Needs: []plan.Need{
-		on(table, catalog.SelectRight), {Privileges: catalog.ExecuteRight, Function: int4eq},
+		needOn(table, catalog.SelectRight), {Privileges: catalog.ExecuteRight, Function: int4eq},
 	}}
 	return func() {
-		if err := x.permit(p); err != nil {
+		if err := x.authorizePlan(p); err != nil {
 			t.Fatal(err)
 		}
 	}

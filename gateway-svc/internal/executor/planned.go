@@ -22,24 +22,24 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// cached runs the request from the plan cache, and reports whether a plan was found.
-func (x *execution) cached(ctx context.Context) (bool, error) {
+// runCached runs the request from the plan cache, and reports whether a plan was found.
+func (x *execution) runCached(ctx context.Context) (bool, error) {
 	e := x.g.deps.Plans.Get(x.view.key(x.req.SQL, x.req.ParamTypes), x.view.snap)
 	if e == nil {
 		return false, nil
 	}
-	if err := x.enter(); err != nil {
+	if err := x.enterBlock(); err != nil {
 		return true, err
 	}
-	return true, x.attempts(ctx, func() (*physical.Prepared, error) {
+	return true, x.planAndRun(ctx, func() (*physical.Prepared, error) {
 		return x.view.planFrom(ctx, e, x.text, x.req.ParamTypes, nil, x.req.Params)
 	}, x.req.Params)
 }
 
-// lifted replaces the integer constants of the request by parameters and runs the shared plan of
+// runParameterized replaces the integer constants of the request by parameters and runs the shared plan of
 // the resulting text. It returns false if the text cannot be parameterized, or if its parameterized
 // form is seen for the first time.
-func (x *execution) lifted(ctx context.Context) (bool, error) {
+func (x *execution) runParameterized(ctx context.Context) (bool, error) {
 	if len(x.req.Params)+len(x.req.ParamTypes) > 0 {
 		return false, nil
 	}
@@ -67,48 +67,48 @@ func (x *execution) lifted(ctx context.Context) (bool, error) {
 		}
 		e = cache.Get(k, x.view.snap)
 	}
-	if err := x.enter(); err != nil {
+	if err := x.enterBlock(); err != nil {
 		return true, err
 	}
-	return true, x.attempts(ctx, plan, params)
+	return true, x.planAndRun(ctx, plan, params)
 }
 
-// planned plans and runs the request's statement.
-func (x *execution) planned(ctx context.Context, stmt ast.Stmt) error {
-	return x.attempts(ctx, func() (*physical.Prepared, error) {
+// runPlanned plans and runs the request's statement.
+func (x *execution) runPlanned(ctx context.Context, stmt ast.Stmt) error {
+	return x.planAndRun(ctx, func() (*physical.Prepared, error) {
 		return x.view.planFor(ctx, x.text, x.req.ParamTypes, stmt, x.req.Params)
 	}, x.req.Params)
 }
 
-// attempts plans and runs a statement. It retries if the catalog or a leader changed and the
+// planAndRun plans and runs a statement. It retries if the catalog or a leader changed and the
 // statement has had no effect yet.
-func (x *execution) attempts(ctx context.Context, plan func() (*physical.Prepared, error), params []value.Value) error {
+func (x *execution) planAndRun(ctx context.Context, plan func() (*physical.Prepared, error), params []value.Value) error {
 	for attempt := 0; ; attempt++ {
 		p, err := plan()
 		if err != nil {
 			return err
 		}
-		if err = x.once(ctx, p, params); errors.Is(err, error(errYounger)) || errors.Is(err, error(errReplan)) {
+		if err = x.runPlan(ctx, p, params); errors.Is(err, error(errIndexTooNew)) || errors.Is(err, error(errReplan)) {
 			continue // x.readAt is now set, or the catalog snapshot is newer.
 		}
-		if err == nil || !x.rewrites(p, err) && !x.again(ctx, p, err, attempt) {
+		if err == nil || !x.retryWithRewrite(p, err) && !x.prepareRetry(ctx, p, err, attempt) {
 			return err
 		}
 		if id, held := catalog.HeldBy(err); held {
-			if err := x.view.await(ctx, id); err != nil {
+			if err := x.view.awaitDDL(ctx, id); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// errYounger means that a plan uses an index that was built after the statement's snapshot, and so
+// errIndexTooNew means that a plan uses an index that was built after the statement's snapshot, and so
 // lacks row versions that the statement must see. x.readAt is set to the snapshot's timestamp.
-var errYounger = dberr.New(dberr.SchemaChanged, "an index is newer than the statement's snapshot")
+var errIndexTooNew = dberr.New(dberr.SchemaChanged, "an index is newer than the statement's snapshot")
 
-// again reports whether a statement that failed with err should be retried. If so, it backs off and
+// prepareRetry reports whether a statement that failed with err should be retried. If so, it backs off and
 // refreshes the catalog snapshot.
-func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, attempt int) bool {
+func (x *execution) prepareRetry(ctx context.Context, p *physical.Prepared, err error, attempt int) bool {
 	copied := errors.Is(err, error(catalog.ErrRewriting)) // from a name lookup while the plan was running
 	_, held := catalog.HeldBy(err)
 	if attempt >= x.g.cfg.Replans && !copied && !held || x.delivered || x.sets || ctx.Err() != nil {
@@ -130,7 +130,7 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 		b.mu.Lock()
 		fresh := !b.txn.Drafted() && b.wrote == 0 && !b.locked && (b.ran == 0 || b.options.level == txn.ReadCommitted)
 		if fresh {
-			b.anew(x.g.deps.Coordinator) // The failure ended the transaction, which was still empty.
+			b.restartTransaction(x.g.deps.Coordinator) // The failure ended the transaction, which was still empty.
 		}
 		b.mu.Unlock()
 		if !fresh {
@@ -152,19 +152,19 @@ func (x *execution) again(ctx context.Context, p *physical.Prepared, err error, 
 	default:
 		<-pause.Done()
 	}
-	x.view.see(x.g.deps.Catalog.Current())
+	x.view.useSnapshot(x.g.deps.Catalog.Current())
 	return ctx.Err() == nil
 }
 
-// once authorizes a plan, takes its locks and runs it, without retrying.
-func (x *execution) once(ctx context.Context, p *physical.Prepared, params []value.Value) error {
+// runPlan authorizes a plan, takes its locks and runs it, without retrying.
+func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []value.Value) error {
 	if x.effectOfPlan(p).Exceeds(x.req.Expected) {
 		return errUnexpected
 	}
-	if err := x.allowed(p); err != nil {
+	if err := x.checkReadOnly(p); err != nil {
 		return err
 	}
-	if err := x.permit(p); err != nil {
+	if err := x.authorizePlan(p); err != nil {
 		return err
 	}
 	if x.block == nil {
@@ -193,12 +193,12 @@ func (x *execution) once(ctx context.Context, p *physical.Prepared, params []val
 	if err := x.logUse(ctx, p.Command, x.auditedTables(p.Tables, writes), writes); err != nil {
 		return err
 	}
-	return x.logEnd(ctx, x.bound(ctx, p, params, nil))
+	return x.logEnd(ctx, x.runBoundPlan(ctx, p, params, nil))
 }
 
-// bound runs a plan with parameters that are already bound. If an earlier attempt executed the
+// runBoundPlan runs a plan with parameters that are already bound. If an earlier attempt executed the
 // statement, s is its outcome.
-func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) (err error) {
+func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) (err error) {
 	c := x.context(ctx, params)
 	st := txn.Statement{
 		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
@@ -238,7 +238,7 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	}
 	if p.Overlooks(x.view.snap, at) {
 		x.readAt = at
-		return errYounger
+		return errIndexTooNew
 	}
 	memory := x.g.deps.Memory.Budget(x.view.memory("work_mem"))
 	defer memory.Close()
@@ -247,11 +247,11 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	if err != nil {
 		return err
 	}
-	n, err := x.feed(ctx, p, remote, &physical.Execution{
+	n, err := x.runIntoSink(ctx, p, remote, &physical.Execution{
 		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
-		Input: x.input, Apart: x.apart(p), Kept: x.req.Kept, Sizes: x.g.deps.Stats,
+		Input: x.input, Apart: x.readsNeedIsolation(p), Kept: x.req.Kept, Sizes: x.g.deps.Stats,
 	})
-	if enough(ctx, p.Shape, err) || x.refused && remote.Stands() {
+	if closedByClient(ctx, p.Shape, err) || x.refused && remote.Stands() {
 		err = nil
 	}
 	if err == nil && !remote.Stands() {
@@ -260,18 +260,18 @@ func (x *execution) bound(ctx context.Context, p *physical.Prepared, params []va
 	if err = x.finish(ctx, remote, n, err); err != nil && st.Ahead && !t.Failed() {
 		return errAhead{err}
 	} else if err != nil {
-		x.block.letGo(ctx)
+		x.block.rollBackToLastSavepoint(ctx)
 		return err
 	}
-	x.ended(p)
-	x.wrote(p, n)
+	x.recordSuccess(p)
+	x.reportWrittenRows(p, n)
 	x.res.Tag = p.Tag(n)
 	x.res.Notices = append(x.res.Notices, p.Notices...)
 	return nil
 }
 
-// enough reports whether a statement ended with err only because its client wants no more rows.
-func enough(ctx context.Context, s physical.Shape, err error) bool {
+// closedByClient reports whether a statement ended with err only because its client wants no more rows.
+func closedByClient(ctx context.Context, s physical.Shape, err error) bool {
 	if errors.Is(err, rpcclient.ErrEnough) || !errors.Is(context.Cause(ctx), rpcclient.ErrEnough) {
 		return errors.Is(err, rpcclient.ErrEnough)
 	}
@@ -280,8 +280,8 @@ func enough(ctx context.Context, s physical.Shape, err error) bool {
 	return errors.Is(err, context.Canceled) || s.Writes == physical.None && !s.Locks
 }
 
-// apart reports whether the statement's reads must be isolated from its own writes.
-func (x *execution) apart(p *physical.Prepared) bool {
+// readsNeedIsolation reports whether the statement's reads must be isolated from its own writes.
+func (x *execution) readsNeedIsolation(p *physical.Prepared) bool {
 	b := x.block
 	if b == nil || p.Shape.Writes == physical.None || p.Shape.Reads == physical.None {
 		return false
@@ -291,8 +291,8 @@ func (x *execution) apart(p *physical.Prepared) bool {
 	return b.wrote > 0
 }
 
-// feed runs the plan and sends its rows to the sink.
-func (x *execution) feed(ctx context.Context, p *physical.Prepared, remote *txn.Stmt, run *physical.Execution) (int64, error) {
+// runIntoSink runs the plan and sends its rows to the sink.
+func (x *execution) runIntoSink(ctx context.Context, p *physical.Prepared, remote *txn.Stmt, run *physical.Execution) (int64, error) {
 	if p.Columns == nil {
 		return p.Run(ctx, run, nil)
 	}
@@ -330,7 +330,7 @@ func (x *execution) describe(cols []rpcclient.Column) error {
 
 // rows returns the function that hands batches to the sink.
 func (x *execution) rows(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
-	names := namer(cols, x.formats(), c)
+	names := newNameResolver(cols, x.formats(), c)
 	if x.req.Operation != nil {
 		names.keepDefined()
 	}
@@ -357,8 +357,8 @@ func (x *execution) txn() *txn.Txn {
 	return x.block.transaction(c)
 }
 
-// ended records a successful statement in its block.
-func (x *execution) ended(p *physical.Prepared) {
+// recordSuccess records a successful statement in its block.
+func (x *execution) recordSuccess(p *physical.Prepared) {
 	b := x.block
 	if b == nil {
 		return
@@ -380,16 +380,16 @@ func (x *execution) ended(p *physical.Prepared) {
 	}
 }
 
-// allowed rejects a plan that writes or locks rows in a read-only transaction.
-func (x *execution) allowed(p *physical.Prepared) error {
+// checkReadOnly rejects a plan that writes or locks rows in a read-only transaction.
+func (x *execution) checkReadOnly(p *physical.Prepared) error {
 	if p.Root != nil && (p.ReadOnly || p.Shape.Writes == physical.None && !p.Shape.Locks) {
 		return nil
 	}
-	return x.writable(p.Command)
+	return x.requireWritable(p.Command)
 }
 
-// writable rejects a command or function if the transaction is read-only.
-func (x *execution) writable(command string) error {
+// requireWritable rejects a command or function if the transaction is read-only.
+func (x *execution) requireWritable(command string) error {
 	if x.view.options().readOnly {
 		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", command)
 	}
@@ -410,7 +410,7 @@ func (x *execution) bind(p *physical.Prepared, params []value.Value) ([]value.Va
 	}
 	var own []value.Value
 	for i, t := range p.Params {
-		if !unread(t, params[i]) {
+		if !isUnparsed(t, params[i]) {
 			continue
 		}
 		if own == nil {

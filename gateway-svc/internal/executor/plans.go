@@ -19,7 +19,7 @@ import (
 // key returns the plan cache key for a statement text in this session.
 func (v *sessionView) key(text string, types []uint32) plancache.Key {
 	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
-	k.PassedOver = v.passedOver()
+	k.PassedOver = v.unusableSchemas()
 	k.WrittenOrder, k.LookupKeys = v.joins()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))
@@ -76,7 +76,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	}
 	var err error
 	switch {
-	case !known || past || !e.Valid(v.snap) || !v.samePolicies(e.Plan) || v.x.outgrown(ctx, e) || v.held(ctx, e.Plan) != nil:
+	case !known || past || !e.Valid(v.snap) || !v.samePolicies(e.Plan) || v.x.statisticsChanged(ctx, e) || v.checkUncommittedDDL(ctx, e.Plan) != nil:
 		e = nil
 	case params == nil:
 		return e.Plan, nil
@@ -149,11 +149,11 @@ func (v *sessionView) plan(ctx context.Context, text string, stmt ast.Stmt, type
 // planBy calls f to plan against the view's snapshot. It plans a second time if the statistics that
 // f requested arrive in time.
 func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, _ []statcache.Basis, err error) {
-	figures := &consulted{cache: v.x.g.deps.Stats}
+	figures := &requestedStats{cache: v.x.g.deps.Stats}
 	written, keys := v.joins()
-	err = v.unlocked(ctx, func() error {
+	err = v.retryWhileLocked(ctx, func() error {
 		c := &planner.Context{
-			Snapshot: v.snap, Rights: v.x.rights(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
+			Snapshot: v.snap, Rights: v.x.privileges(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
 			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 			NoRowSecurity: v.noRowSecurity(), Meter: v.x.meter,
 		}
@@ -167,15 +167,15 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 			env.Types = v.snap
 			return &env
 		}
-		v.locate(c)
-		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.patience()) {
+		v.setSearchPath(c)
+		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.statisticsDeadline()) {
 			v.x.meter.StartPass(0)
 			p, err = f(c)
 		}
 		if err != nil {
 			return err
 		}
-		return v.held(ctx, p)
+		return v.checkUncommittedDDL(ctx, p)
 	})
 	return p, figures.basis, err
 }

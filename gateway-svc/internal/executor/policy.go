@@ -16,7 +16,7 @@ func (x *execution) boundBy(c *catalog.Collection) bool {
 	if c == nil {
 		return false
 	}
-	_, binding := x.rights().Policies(x.role(), c)
+	_, binding := x.privileges().Policies(x.role(), c)
 	return binding
 }
 
@@ -25,5 +25,5 @@ func (v *sessionView) noRowSecurity() bool { return v.get("row_security") == "of
 // samePolicies reports whether a cached plan contains the policies that a new plan would.
 func (v *sessionView) samePolicies(p *physical.Prepared) bool {
 	s := &p.Security
-	return s.Rights == nil || s.Rights == v.x.rights() && !(s.Binding && v.noRowSecurity())
+	return s.Rights == nil || s.Rights == v.x.privileges() && !(s.Binding && v.noRowSecurity())
 }

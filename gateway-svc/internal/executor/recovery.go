@@ -21,7 +21,7 @@ var (
 
 // checkCatalog runs CHECK CATALOG.
 func (x *execution) checkCatalog(ctx context.Context) error {
-	if err := x.superuser("check the catalog"); err != nil {
+	if err := x.requireSuperuser("check the catalog"); err != nil {
 		return err
 	}
 	found, err := x.g.deps.Steward.CheckAll(ctx)
@@ -32,12 +32,12 @@ func (x *execution) checkCatalog(ctx context.Context) error {
 	for _, r := range found {
 		rows = append(rows, []string{r.Node, r.Subject, r.Problem, string(r.Action)})
 	}
-	return x.yieldAll(repairColumns, rows, "CHECK")
+	return x.sendRows(repairColumns, rows, "CHECK")
 }
 
 // showQuarantine runs SHOW QUARANTINE.
 func (x *execution) showQuarantine(ctx context.Context) error {
-	if err := x.superuser("read the quarantine"); err != nil {
+	if err := x.requireSuperuser("read the quarantine"); err != nil {
 		return err
 	}
 	all, err := x.g.deps.Steward.Quarantine(ctx)
@@ -48,7 +48,7 @@ func (x *execution) showQuarantine(ctx context.Context) error {
 	for _, q := range all {
 		rows = append(rows, []string{strconv.FormatUint(q.Number, 10), q.Time.Format(time.RFC3339Nano), q.Subject, q.Problem, string(q.Value)})
 	}
-	return x.yieldAll(quarantineColumns, rows, "SHOW")
+	return x.sendRows(quarantineColumns, rows, "SHOW")
 }
 
 // confirmSince waits for all processes to acknowledge the catalog if any access has been removed
@@ -65,8 +65,8 @@ func revokes(c *catalog.Change) bool {
 	return r != nil && (r.Grant != nil && r.Grant.Revoke || r.GrantRoles != nil && r.GrantRoles.Revoke)
 }
 
-// narrows reports whether committing the transaction removes any access.
-func (x *execution) narrows(t *txn.Txn) bool {
+// commitRemovesAccess reports whether committing the transaction removes any access.
+func (x *execution) commitRemovesAccess(t *txn.Txn) bool {
 	now := x.g.deps.Catalog.Current()
 	return t.Drafted() && security.Narrows(now.Committed(), now.SeenBy(t.DraftID()))
 }
@@ -74,7 +74,7 @@ func (x *execution) narrows(t *txn.Txn) bool {
 // confirmDraft is like confirm, for a transaction that has committed.
 func (x *execution) confirmDraft(ctx context.Context, id catalog.DraftID) {
 	if catalog.Drafts.Get(x.g.deps.Catalog.Current(), id.Key()) != nil {
-		x.unconfirmed("any process")
+		x.warnUnconfirmed("any process")
 	} else {
 		x.confirm(ctx)
 	}
@@ -86,17 +86,17 @@ func (x *execution) confirm(ctx context.Context) {
 	if x.g.deps.Steward == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, afterTime)
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	switch late, err := x.g.deps.Steward.Confirm(ctx, x.g.deps.Catalog.Current().Version); {
 	case err != nil:
-		x.unconfirmed("any other process")
+		x.warnUnconfirmed("any other process")
 	case len(late) > 0:
-		x.unconfirmed(strings.Join(late, ", "))
+		x.warnUnconfirmed(strings.Join(late, ", "))
 	}
 }
 
-func (x *execution) unconfirmed(who string) {
+func (x *execution) warnUnconfirmed(who string) {
 	x.g.log.Warn("a privilege change was not confirmed", "by", who)
 	x.warn(dberr.Warning, fmt.Sprintf("the privilege change is committed, but not confirmed by %s: a process uses the old privileges until it receives the change", who))
 }

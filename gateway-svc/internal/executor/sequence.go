@@ -36,7 +36,7 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 // other sessions, so that an OID gives no more access than a name.
 func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
 	c, err := s.find(oid)
-	if err == nil && s.x.view.foreign(c.Schema) {
+	if err == nil && s.x.view.isOtherTempSchema(c.Schema) {
 		return nil, dberr.New(dberr.FeatureNotSupported, "cannot access temporary tables of other sessions")
 	}
 	return c, err
@@ -48,7 +48,7 @@ func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catal
 	if err != nil {
 		return nil, err
 	}
-	return c, s.x.require(on(c, privileges))
+	return c, s.x.require(needOn(c, privileges))
 }
 
 const toDraw, toLook = catalog.UsageRight | catalog.UpdateRight, catalog.UsageRight | catalog.SelectRight
@@ -57,20 +57,20 @@ const toDraw, toLook = catalog.UsageRight | catalog.UpdateRight, catalog.UsageRi
 func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	c, err := s.reachable(oid)
 	if err == nil && (s.x.plan == nil || !slices.Contains(s.x.plan.Identities, c.ID)) {
-		err = s.x.require(on(c, toDraw))
+		err = s.x.require(needOn(c, toDraw))
 	}
 	if err != nil {
 		return 0, err
 	}
-	if err := s.x.writable("nextval()"); err != nil {
+	if err := s.x.requireWritable("nextval()"); err != nil {
 		return 0, err
 	}
 	var own sequence.Range
-	if s.x.block.count(c.ID, func(k *counter) { k.State, own = k.Draw(c.Sequence, 1) }) {
+	if s.x.block.withCounter(c.ID, func(k *counter) { k.State, own = k.Draw(c.Sequence, 1) }) {
 		if own.Count == 0 {
 			return 0, c.Sequence.Exhausted(c.Name)
 		}
-		s.got(oid, own.First, true)
+		s.recordValue(oid, own.First, true)
 		return own.First, nil
 	}
 	var v [1]int64
@@ -78,7 +78,7 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	if err := s.x.g.deps.Sequences.Cache.Next(ctx, &q, v[:]); err != nil {
 		return 0, err
 	}
-	s.got(oid, v[0], true)
+	s.recordValue(oid, v[0], true)
 	return v[0], nil
 }
 
@@ -91,8 +91,8 @@ func (s sequenceFuncs) drawn() []rpcclient.Drawn {
 	return s.x.res.Drawn
 }
 
-// got records a value for currval(). If last is set, lastval() returns it as well.
-func (s sequenceFuncs) got(oid uint32, v int64, last bool) {
+// recordValue records a value for currval(). If last is set, lastval() returns it as well.
+func (s sequenceFuncs) recordValue(oid uint32, v int64, last bool) {
 	all := s.drawn()
 	d := rpcclient.Drawn{Sequence: oid, Value: v}
 	i := slices.IndexFunc(all, func(d rpcclient.Drawn) bool { return d.Sequence == oid })
@@ -113,7 +113,7 @@ func (s sequenceFuncs) got(oid uint32, v int64, last bool) {
 	s.x.res.Drawn = all
 }
 
-func (s sequenceFuncs) has() []rpcclient.Drawn {
+func (s sequenceFuncs) sessionValues() []rpcclient.Drawn {
 	if s.x.res.Drew {
 		return s.x.res.Drawn
 	}
@@ -126,7 +126,7 @@ func (s sequenceFuncs) Current(oid uint32) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, d := range s.has() {
+	for _, d := range s.sessionValues() {
 		if d.Sequence == oid {
 			return d.Value, nil
 		}
@@ -136,12 +136,12 @@ func (s sequenceFuncs) Current(oid uint32) (int64, error) {
 
 // Last implements lastval().
 func (s sequenceFuncs) Last() (int64, error) {
-	all := s.has()
+	all := s.sessionValues()
 	if len(all) == 0 || s.x.view.snap.Collection(catalog.ID(all[len(all)-1].Sequence)) == nil {
 		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
 	last := all[len(all)-1]
-	if err := s.x.require(on(s.x.view.snap.Collection(catalog.ID(last.Sequence)), toLook)); err != nil {
+	if err := s.x.require(needOn(s.x.view.snap.Collection(catalog.ID(last.Sequence)), toLook)); err != nil {
 		return 0, err
 	}
 	return last.Value, nil
@@ -153,11 +153,11 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 	if err != nil {
 		return err
 	}
-	by, err := s.x.authorize([]plan.Need{on(c, catalog.UpdateRight)})
+	by, err := s.x.authorize([]plan.Need{needOn(c, catalog.UpdateRight)})
 	if err != nil {
 		return err
 	}
-	if err := s.x.writable("setval()"); err != nil {
+	if err := s.x.requireWritable("setval()"); err != nil {
 		return err
 	}
 	if v < c.Sequence.Min || v > c.Sequence.Max {
@@ -168,14 +168,14 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 		return err
 	}
 	if called {
-		s.got(oid, v, false)
+		s.recordValue(oid, v, false)
 	}
 	return nil
 }
 
 // Standing returns the last value that any session has allocated from a sequence.
 func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, error) {
-	if c, err := s.usable(oid, toLook); err != nil || s.x.view.foreign(c.Schema) {
+	if c, err := s.usable(oid, toLook); err != nil || s.x.view.isOtherTempSchema(c.Schema) {
 		return 0, false, err
 	}
 	return s.Read(ctx, oid)
@@ -188,7 +188,7 @@ func (s sequenceFuncs) Read(ctx context.Context, oid uint32) (int64, bool, error
 		return 0, false, err
 	}
 	var own counter
-	if s.x.block.count(c.ID, func(k *counter) { own = *k }) {
+	if s.x.block.withCounter(c.ID, func(k *counter) { own = *k }) {
 		return own.Last, own.Called, nil
 	}
 	d := s.x.g.deps.Sequences

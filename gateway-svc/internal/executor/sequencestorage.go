@@ -23,17 +23,17 @@ type Sequences struct {
 
 // Set sets the value of a sequence. Values that were cached earlier are no longer issued.
 func (s Sequences) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
-	return s.moved(ctx, id, s.Storage.Set(ctx, by, id, last, called))
+	return s.invalidateCache(ctx, id, s.Storage.Set(ctx, by, id, last, called))
 }
 
 // Keep applies a sequence's new options at its current value. Like Set, it invalidates cached
 // values.
 func (s Sequences) Keep(ctx context.Context, id catalog.ID) error {
-	return s.moved(ctx, id, s.Storage.Keep(ctx, id))
+	return s.invalidateCache(ctx, id, s.Storage.Keep(ctx, id))
 }
 
-// moved discards the cached values of older epochs, unless the change failed with err.
-func (s Sequences) moved(ctx context.Context, id catalog.ID, err error) error {
+// invalidateCache discards the cached values of older epochs, unless the change failed with err.
+func (s Sequences) invalidateCache(ctx context.Context, id catalog.ID, err error) error {
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) 
 		st, err := s.read(ctx, id, s.Gateway)
 		return sequence.Range{Epoch: st.Epoch, Stamp: st.Stamp}, err
 	}
-	err = s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op {
+	err = s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op {
 		return &plan.DrawValues{Table: t, Gateway: s.Gateway, Count: count}
 	}, func(row []value.Value) {
 		r = sequence.Range{First: row[0].Int(), Step: row[1].Int(), Count: row[2].Int(), Epoch: uint64(row[3].Int()), Stamp: uint64(row[4].Int())}
@@ -71,7 +71,7 @@ func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) 
 
 // GiveBack returns the unused values of the most recently allocated range.
 func (s *SequenceStorage) GiveBack(ctx context.Context, id catalog.ID, rest sequence.Rest) error {
-	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
+	return s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
 }
 
 // State returns the current state of a sequence.
@@ -80,7 +80,7 @@ func (s *SequenceStorage) State(ctx context.Context, id catalog.ID) (state.State
 }
 
 func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway string) (st state.State, err error) {
-	err = s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
+	err = s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
 		st = state.State{Last: row[0].Int(), Called: row[1].Bool(), Epoch: uint64(row[2].Int()), Stamp: uint64(row[3].Int())}
 	})
 	return st, err
@@ -89,19 +89,19 @@ func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway strin
 // Set sets the value of a sequence. If the response is lost, the outcome is unknown. The request
 // must not be repeated, because other gateways may have allocated values in between.
 func (s *SequenceStorage) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
-	return s.ask(ctx, by, id, func(t plan.Table) plan.Op {
+	return s.send(ctx, by, id, func(t plan.Table) plan.Op {
 		return &plan.SetSequence{Table: t, Gateway: s.Gateway, Last: last, Called: called}
 	}, nil)
 }
 
 // Keep makes the new options of a sequence apply from its current value.
 func (s *SequenceStorage) Keep(ctx context.Context, id catalog.ID) error {
-	return s.ask(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
+	return s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
 }
 
-// ask sends an operation for the newest known version of a sequence, and retries if the schema has
+// send sends an operation for the newest known version of a sequence, and retries if the schema has
 // changed.
-func (s *SequenceStorage) ask(ctx context.Context, by wire.Authority, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
+func (s *SequenceStorage) send(ctx context.Context, by wire.Authority, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
 	for snap := s.Catalog.Current(); ; {
 		c := snap.Collection(id)
 		if c == nil || c.Life != catalog.InUse {

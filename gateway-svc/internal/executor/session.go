@@ -32,13 +32,13 @@ type sessions struct {
 // session is the gateway's state for a client session. It exists only while the session has
 // something open.
 type session struct {
-	id    rpcclient.SessionID
-	visit uint64 // generation number of the session's binding to this gateway
-	users int    // executions that are using the session; guarded by sessions.mu
+	id         rpcclient.SessionID
+	generation uint64 // generation number of the session's binding to this gateway
+	users      int    // executions that are using the session; guarded by sessions.mu
 	// remote is set if the frontend is another process. unheard counts the sweeps since that
 	// frontend last renewed the session. Both are guarded by sessions.mu.
-	remote  bool
-	unheard int
+	remote         bool
+	missedRenewals int
 
 	mu      sync.Mutex
 	over    bool // the session was dropped, so nothing new may begin
@@ -64,29 +64,29 @@ func (g *sessions) init(limit int) {
 
 // enter finds or creates a session. The caller must call leave afterwards, and must end whatever an
 // earlier binding of the session has left open.
-func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *session, left remains, err error) {
+func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *session, left leftovers, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if s = g.byID[info.ID]; s != nil && s.visit > info.Visit {
+	if s = g.byID[info.ID]; s != nil && s.generation > info.Visit {
 		return nil, left, errLate
-	} else if s != nil && s.visit < info.Visit {
-		left = g.take(s)
+	} else if s != nil && s.generation < info.Visit {
+		left = g.removeLocked(s)
 		s = nil
 	}
 	if s == nil {
 		if g.leaving && rpcclient.IsRemote(ctx) { // A frontend in this process has no other gateway.
-			return nil, left, errLeaving
+			return nil, left, errDraining
 		}
 		if len(g.byID) >= g.limit {
 			g.full.Add(1)
 			return nil, left, dberr.New(dberr.ConfigurationLimitExceeded, "too many sessions have statements or transactions open").
 				WithHint("This gateway allows %d. End transactions sooner, or raise --gateway-sessions.", g.limit)
 		}
-		s = &session{id: info.ID, visit: info.Visit, running: map[*running]struct{}{}, remote: rpcclient.IsRemote(ctx)}
+		s = &session{id: info.ID, generation: info.Visit, running: map[*running]struct{}{}, remote: rpcclient.IsRemote(ctx)}
 		g.byID[info.ID] = s
 	}
 	s.users++
-	s.unheard = 0
+	s.missedRenewals = 0
 	return s, left, nil
 }
 
@@ -94,7 +94,7 @@ var errLate = dberr.New(dberr.TooOld, "the request is outdated because the sessi
 
 // leave forgets a session that has nothing open. If the session was already dropped, it returns
 // anything that has begun since, which the caller must end.
-func (g *sessions) leave(s *session) (left remains) {
+func (g *sessions) leave(s *session) (left leftovers) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if s.users--; s.users > 0 {
@@ -104,10 +104,10 @@ func (g *sessions) leave(s *session) (left remains) {
 	defer s.mu.Unlock()
 	switch {
 	case s.over:
-		left = s.empty()
+		left = s.detachOpenWork()
 	case s.block == nil && s.copy == nil:
 		delete(g.byID, s.id)
-		g.emptied()
+		g.signalIfIdle()
 	}
 	return left
 }
@@ -118,7 +118,7 @@ func (g *sessions) keep(ids []rpcclient.SessionID) {
 	defer g.mu.Unlock()
 	for _, id := range ids {
 		if s := g.byID[id]; s != nil {
-			s.unheard = 0
+			s.missedRenewals = 0
 		}
 	}
 }
@@ -135,15 +135,15 @@ func (g *sessions) abandoned() (ids []rpcclient.SessionID) {
 		if !s.remote {
 			continue
 		}
-		if s.unheard++; s.unheard > keepFor {
+		if s.missedRenewals++; s.missedRenewals > keepFor {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// emptied wakes Leave if the last session is gone. The caller holds g.mu.
-func (g *sessions) emptied() {
+// signalIfIdle wakes Leave if the last session is gone. The caller holds g.mu.
+func (g *sessions) signalIfIdle() {
 	if g.leaving && len(g.byID) == 0 {
 		select {
 		case <-g.idle:
@@ -161,7 +161,7 @@ func (g *sessions) leaveAll(ctx context.Context) error {
 		g.leaving, g.idle = true, make(chan struct{})
 	}
 	idle := g.idle
-	g.emptied()
+	g.signalIfIdle()
 	g.mu.Unlock()
 	select {
 	case <-idle:
@@ -172,48 +172,48 @@ func (g *sessions) leaveAll(ctx context.Context) error {
 	}
 }
 
-var errLeaving = dberr.New(dberr.Draining, "this gateway is stopping")
+var errDraining = dberr.New(dberr.Draining, "this gateway is stopping")
 
 // drop removes a session and returns what it has open, which the caller must end.
-func (g *sessions) drop(id rpcclient.SessionID) (left remains) {
+func (g *sessions) drop(id rpcclient.SessionID) (left leftovers) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := g.byID[id]
 	if s == nil {
 		return left
 	}
-	return g.take(s)
+	return g.removeLocked(s)
 }
 
-// take removes a session, cancels its statements and returns what it has open. The caller holds
+// removeLocked removes a session, cancels its statements and returns what it has open. The caller holds
 // g.mu.
-func (g *sessions) take(s *session) remains {
+func (g *sessions) removeLocked(s *session) leftovers {
 	delete(g.byID, s.id)
-	g.emptied()
+	g.signalIfIdle()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.over = true
 	for r := range s.running {
 		r.cancel(errClosed)
 	}
-	return s.empty()
+	return s.detachOpenWork()
 }
 
-// empty detaches and returns the session's block and COPY. The caller holds s.mu.
-func (s *session) empty() remains {
-	left := remains{s.block, s.copy}
+// detachOpenWork detaches and returns the session's block and COPY. The caller holds s.mu.
+func (s *session) detachOpenWork() leftovers {
+	left := leftovers{s.block, s.copy}
 	s.block, s.copy = nil, nil
 	return left
 }
 
-// remains holds the block and COPY that a session has left open. Ending them waits for shards, so
+// leftovers holds the block and COPY that a session has left open. Ending them waits for shards, so
 // it must not happen under a mutex.
-type remains struct {
+type leftovers struct {
 	block *block
 	copy  *copyIn
 }
 
-func (r remains) end(ctx context.Context) error {
+func (r leftovers) end(ctx context.Context) error {
 	if r.copy != nil {
 		r.copy.abandon()
 	}
@@ -264,8 +264,8 @@ func (g *sessions) count() (all, open int) {
 	return len(g.byID), open
 }
 
-// copied returns the number of COPY batches that are waiting to be inserted.
-func (g *sessions) copied() (n int64) {
+// queuedCopyBatches returns the number of COPY batches that are waiting to be inserted.
+func (g *sessions) queuedCopyBatches() (n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, s := range g.byID {
@@ -335,9 +335,9 @@ type block struct {
 	counters []counter // the last entry for a sequence is the current one
 	saved    []savepoint
 	raised   *notify.Pending
-	trail    *trail // nil if the block has no data access entries in the audit log
-	cursor   string // the query of the last DECLARE
-	over     bool   // the session is gone
+	trail    *auditTrail // nil if the block has no data access entries in the audit log
+	cursor   string      // the query of the last DECLARE
+	over     bool        // the session is gone
 }
 
 // beginOptions are the transaction modes of a block.
@@ -385,9 +385,9 @@ func (s *session) current(implicit bool, options func() beginOptions) (*block, e
 	return s.block, nil
 }
 
-// lost reports whether the frontend expects a block that this gateway does not have. If so, it
+// adoptLostBlock reports whether the frontend expects a block that this gateway does not have. If so, it
 // creates a failed block that carries the setting changes to undo.
-func (s *session) lost(was *rpcclient.Session) bool {
+func (s *session) adoptLostBlock(was *rpcclient.Session) bool {
 	if was.Block == rpcclient.NoBlock {
 		return false
 	}
@@ -466,8 +466,8 @@ func (b *block) failed() bool {
 	return b.bad
 }
 
-// undone reports whether a rollback would undo anything that was acknowledged to the client.
-func (b *block) undone() bool {
+// hasAcknowledgedChanges reports whether a rollback would undo anything that was acknowledged to the client.
+func (b *block) hasAcknowledgedChanges() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.wrote > 0 || b.drafted.Load() || len(b.changes) > 0

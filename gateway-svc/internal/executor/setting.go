@@ -47,7 +47,7 @@ func (x *execution) unset(name string, local bool) error {
 	case p == nil && !settings.Custom(name):
 		return settings.Unknown(name)
 	case isIdentity(name):
-		return x.become(strings.ToLower(name), nil, local)
+		return x.setIdentity(strings.ToLower(name), nil, local)
 	case p != nil && !p.Changeable():
 		_, err := settings.Check(name, "", "")
 		return err
@@ -151,10 +151,10 @@ func (x *execution) discard(ctx context.Context, s *ast.Discard) error {
 		x.res.Drew, x.res.Drawn = true, nil
 	}
 	if s.What == "ALL" {
-		if err := x.alone("DISCARD ALL"); err != nil {
+		if err := x.requireNoBlock("DISCARD ALL"); err != nil {
 			return err
 		}
-		if err := x.become(authorizationSetting, nil, false); err != nil {
+		if err := x.setIdentity(authorizationSetting, nil, false); err != nil {
 			return err
 		}
 		x.resetAll()
@@ -169,7 +169,7 @@ func (x *execution) discard(ctx context.Context, s *ast.Discard) error {
 			return err
 		}
 	}
-	return x.tagged("DISCARD " + s.What)
+	return x.setTag("DISCARD " + s.What)
 }
 
 func textColumn(name string) rpcclient.Column {
@@ -202,5 +202,5 @@ func (x *execution) show(s *ast.Show) error {
 		}
 		t.add(v)
 	}
-	return x.yield(t, "SHOW")
+	return x.sendTable(t, "SHOW")
 }

@@ -68,9 +68,9 @@ func (x *execution) grantees(name string) (func(catalog.ID) bool, error) {
 	case "current_user", "current_role":
 		role = x.role()
 	case "session_user":
-		role = x.sessionRole(x.rights())
+		role = x.sessionRole(x.privileges())
 	default:
-		if role = x.rights().Role(name); role == nil {
+		if role = x.privileges().Role(name); role == nil {
 			return nil, dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 
 var _ expr.Sizes = (*sessionView)(nil)
 
-// sizePatience is how long shards may take to elect a leader and measure their data.
-const sizePatience = 30 * time.Second
+// sizeTimeout is how long shards may take to elect a leader and measure their data.
+const sizeTimeout = 30 * time.Second
 
 // Size implements pg_relation_size and the related functions.
 func (v *sessionView) Size(ctx context.Context, function string, object value.Value) (int64, bool, error) {
@@ -25,7 +25,7 @@ func (v *sessionView) Size(ctx context.Context, function string, object value.Va
 	if err != nil {
 		return 0, false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, sizePatience)
+	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
 	defer cancel()
 	r := v.x.g.deps.Coordinator.Router()
 	var sum atomic.Int64

@@ -18,51 +18,51 @@ import (
 	"nodedb.internal/services/schema/stats"
 )
 
-// consulted records the statistics that the planner has requested.
-type consulted struct {
-	cache   *statcache.Cache
-	basis   []statcache.Basis
-	figures []*stats.Table // parallel to basis
+// requestedStats records the statistics that the planner has requested.
+type requestedStats struct {
+	cache  *statcache.Cache
+	basis  []statcache.Basis
+	tables []*stats.Table // parallel to basis
 }
 
 // table returns the statistics that are already cached, so that planning never blocks.
-func (c *consulted) table(coll *catalog.Collection) *stats.Table {
+func (c *requestedStats) table(coll *catalog.Collection) *stats.Table {
 	if c.cache == nil || !coll.HasRows() || coll.Engine.Lacks(catalog.Figures) {
 		return nil
 	}
 	if i := slices.IndexFunc(c.basis, func(b statcache.Basis) bool { return b.ID == coll.ID }); i >= 0 {
-		return c.figures[i]
+		return c.tables[i]
 	}
 	t, b := c.cache.Table(context.Background(), coll.ID, time.Time{})
-	c.basis, c.figures = append(c.basis, b), append(c.figures, t)
+	c.basis, c.tables = append(c.basis, b), append(c.tables, t)
 	return t
 }
 
 // newer waits for the statistics that are being collected, and reports whether any have arrived.
-func (c *consulted) newer(ctx context.Context, deadline time.Time) (came bool) {
-	for i, old := range c.figures {
-		c.figures[i], c.basis[i] = c.cache.Table(ctx, c.basis[i].ID, deadline)
-		came = came || c.figures[i] != old
+func (c *requestedStats) newer(ctx context.Context, deadline time.Time) (came bool) {
+	for i, old := range c.tables {
+		c.tables[i], c.basis[i] = c.cache.Table(ctx, c.basis[i].ID, deadline)
+		came = came || c.tables[i] != old
 	}
 	return came
 }
 
-// patience returns the deadline until which the statement waits for statistics.
-func (x *execution) patience() time.Time {
-	if x.figuresBy.IsZero() {
-		x.figuresBy = time.Now().Add(statcache.Patience)
+// statisticsDeadline returns the deadline until which the statement waits for statistics.
+func (x *execution) statisticsDeadline() time.Time {
+	if x.statsDeadline.IsZero() {
+		x.statsDeadline = time.Now().Add(statcache.Patience)
 	}
-	return x.figuresBy
+	return x.statsDeadline
 }
 
-// outgrown reports whether the statistics that a cached plan is based on have changed too much.
-func (x *execution) outgrown(ctx context.Context, e *plancache.Entry) bool {
-	return len(e.Basis) > 0 && !x.g.deps.Stats.Holds(ctx, e.Basis, x.patience())
+// statisticsChanged reports whether the statistics that a cached plan is based on have changed too much.
+func (x *execution) statisticsChanged(ctx context.Context, e *plancache.Entry) bool {
+	return len(e.Basis) > 0 && !x.g.deps.Stats.Holds(ctx, e.Basis, x.statisticsDeadline())
 }
 
-// wrote reports the number of rows that a statement has written to the statistics cache. In a
+// reportWrittenRows reports the number of rows that a statement has written to the statistics cache. In a
 // block, the rows are reported at commit.
-func (x *execution) wrote(p *physical.Prepared, rows int64) {
+func (x *execution) reportWrittenRows(p *physical.Prepared, rows int64) {
 	if x.g.deps.Stats == nil || p.Shape.Writes == physical.None || p.Command == "UPDATE" {
 		return
 	}
@@ -77,8 +77,8 @@ func (x *execution) wrote(p *physical.Prepared, rows int64) {
 	}
 }
 
-// wroteBlock reports the rows of a committed block to the statistics cache.
-func (x *execution) wroteBlock(b *block) {
+// reportBlockRows reports the rows of a committed block to the statistics cache.
+func (x *execution) reportBlockRows(b *block) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.rows > 0 {
@@ -90,21 +90,21 @@ func (x *execution) wroteBlock(b *block) {
 
 // vacuum runs VACUUM, which does nothing unless it has the ANALYZE option.
 func (x *execution) vacuum(ctx context.Context, s *ast.Vacuum) error {
-	if err := x.alone("VACUUM"); err != nil {
+	if err := x.requireNoBlock("VACUUM"); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(s.Options, func(o ast.Option) bool { return o.Name == "analyze" }) {
 		return x.analyze(ctx, "VACUUM", s.Tables)
 	}
-	if _, err := x.owned(ctx, "VACUUM", s.Tables); err != nil {
+	if _, err := x.ownedTables(ctx, "VACUUM", s.Tables); err != nil {
 		return err
 	}
-	return x.tagged("VACUUM")
+	return x.setTag("VACUUM")
 }
 
 // analyze runs ANALYZE. It analyzes all columns, even if only some are named.
 func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumTable) error {
-	tables, err := x.owned(ctx, tag, names)
+	tables, err := x.ownedTables(ctx, tag, names)
 	if err != nil {
 		return err
 	}
@@ -122,14 +122,14 @@ func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumT
 			})
 		}
 	}
-	return x.tagged(tag)
+	return x.setTag(tag)
 }
 
-// owned returns the named tables that the current user owns, and warns about the others.
-func (x *execution) owned(ctx context.Context, command string, names []ast.VacuumTable) ([]*catalog.Collection, error) {
-	tables, err := x.named(ctx, names)
+// ownedTables returns the named tables that the current user owns, and warns about the others.
+func (x *execution) ownedTables(ctx context.Context, command string, names []ast.VacuumTable) ([]*catalog.Collection, error) {
+	tables, err := x.namedTables(ctx, names)
 	return slices.DeleteFunc(tables, func(c *catalog.Collection) bool {
-		if x.rights().Owns(x.role(), c.Owner) {
+		if x.privileges().Owns(x.role(), c.Owner) {
 			return false
 		}
 		if len(names) > 0 || c.HasRows() {
@@ -139,8 +139,8 @@ func (x *execution) owned(ctx context.Context, command string, names []ast.Vacuu
 	}), err
 }
 
-// named looks up the tables of VACUUM or ANALYZE. It returns all tables if none is named.
-func (x *execution) named(ctx context.Context, names []ast.VacuumTable) (tables []*catalog.Collection, err error) {
+// namedTables looks up the tables of VACUUM or ANALYZE. It returns all tables if none is named.
+func (x *execution) namedTables(ctx context.Context, names []ast.VacuumTable) (tables []*catalog.Collection, err error) {
 	if len(names) == 0 {
 		return x.view.collections(), nil
 	}

@@ -58,13 +58,13 @@ func TestCachedPlansFollowTheirTables(t *testing.T) {
 		insert, joined, pointed := plan("INSERT INTO t VALUES ($1)"), plan(join), plan(point)
 
 		shards.rows = 300
-		if x.wrote(insert, 400); plan(join) != joined {
+		if x.reportWrittenRows(insert, 400); plan(join) != joined {
 			t.Error("the query was planned again after the table grew only threefold")
 		}
 		shards.rows, x.block = 1000, &block{}
-		x.ended(insert)
-		x.wrote(insert, 1400)
-		if x.wroteBlock(x.block); plan(join) == joined {
+		x.recordSuccess(insert)
+		x.reportWrittenRows(insert, 1400)
+		if x.reportBlockRows(x.block); plan(join) == joined {
 			t.Error("the plan was kept after the table grew tenfold")
 		}
 		if plan(point) != pointed {

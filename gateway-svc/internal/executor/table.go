@@ -13,7 +13,7 @@ import (
 
 // table resolves a name to a collection.
 func (v *sessionView) table(ctx context.Context, n ast.Name) (c *catalog.Collection, err error) {
-	err = v.unlocked(ctx, func() error {
+	err = v.retryWhileLocked(ctx, func() error {
 		c, err = v.find(n)
 		return err
 	})
@@ -41,18 +41,18 @@ func (v *sessionView) find(n ast.Name) (*catalog.Collection, error) {
 	return nil, dberr.New(dberr.UndefinedTable, "relation \"%s\" does not exist", full)
 }
 
-// unlocked calls do with the view's snapshot. If do finds a table that is being rewritten or is
+// retryWhileLocked calls do with the view's snapshot. If do finds a table that is being rewritten or is
 // locked by uncommitted DDL, unlocked waits for a newer snapshot as it would for a lock, and calls
 // do again.
-func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
+func (v *sessionView) retryWhileLocked(ctx context.Context, do func() error) error {
 	patience := ctx
 	for {
 		err := do()
 		if err != nil && dberr.CodeOf(err) != dberr.SchemaChanged { // A name may be missing only because the snapshot is stale.
-			err = cmp.Or(v.x.givenUp(v.x.block), v.behind(ctx), err)
+			err = cmp.Or(v.x.checkDDLAborted(v.x.block), v.checkCommittedDDL(ctx), err)
 		}
 		if id, held := catalog.HeldBy(err); held {
-			if err := v.await(ctx, id); err != nil {
+			if err := v.awaitDDL(ctx, id); err != nil {
 				return err
 			}
 			continue
@@ -71,12 +71,12 @@ func (v *sessionView) unlocked(ctx context.Context, do func() error) error {
 			}
 			return err
 		}
-		v.see(v.x.g.deps.Catalog.Current())
+		v.useSnapshot(v.x.g.deps.Catalog.Current())
 	}
 }
 
-// see switches the view to a newer snapshot, hiding the uncommitted DDL of other transactions.
-func (v *sessionView) see(s *catalog.Snapshot) {
+// useSnapshot switches the view to a newer snapshot, hiding the uncommitted DDL of other transactions.
+func (v *sessionView) useSnapshot(s *catalog.Snapshot) {
 	if v.snap, v.path = s.Committed(), nil; v.snap != s {
 		v.snap = s.SeenBy(v.x.ongoing().DraftID())
 	}

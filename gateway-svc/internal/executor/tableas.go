@@ -18,7 +18,7 @@ func (x *execution) tableAs(ctx context.Context, s *ast.CreateTableAs) error {
 	}
 	return x.atomically(ctx, func() error {
 		var table *physical.Prepared
-		err := x.attempts(ctx, func() (_ *physical.Prepared, err error) {
+		err := x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {
 			table, err = x.planTableAs(ctx, s)
 			return table, err
 		}, nil)
@@ -26,7 +26,7 @@ func (x *execution) tableAs(ctx context.Context, s *ast.CreateTableAs) error {
 			return err
 		}
 		made := &table.Changes[len(table.Changes)-1].CreateCollection.Collection
-		return x.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+		return x.runUncached(ctx, func(c *planner.Context) (*physical.Prepared, error) {
 			return planner.FillTable(c, x.text, query, made, table.Params)
 		})
 	})
@@ -69,9 +69,9 @@ func (x *execution) tableAsPrepared(ctx context.Context, s ast.CreateTableAs, e 
 	})
 }
 
-// carryOut runs the plan that f returns, with the request's parameters. The plan is not cached.
-func (x *execution) carryOut(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) error {
-	return x.attempts(ctx, func() (*physical.Prepared, error) {
+// runUncached runs the plan that f returns, with the request's parameters. The plan is not cached.
+func (x *execution) runUncached(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) error {
+	return x.planAndRun(ctx, func() (*physical.Prepared, error) {
 		p, _, err := x.view.planBy(ctx, f)
 		return p, err
 	}, x.req.Params)

@@ -24,8 +24,8 @@ const (
 	loggedBytes = 4096 // maximum length of a logged statement
 )
 
-// account adds a finished statement to the statement statistics, and logs it if it was slow.
-func (x *execution) account(text string, took time.Duration) {
+// recordStatement adds a finished statement to the statement statistics, and logs it if it was slow.
+func (x *execution) recordStatement(text string, took time.Duration) {
 	tag, s := x.res.Tag, x.req.Session
 	if tag == "" && x.res.Err == nil {
 		return // Nothing has run yet.
@@ -35,7 +35,7 @@ func (x *execution) account(text string, took time.Duration) {
 		rows, _ = strconv.ParseInt(n, 10, 64)
 	}
 	if x.res.Err == nil {
-		x.g.tallies.Count(s.User, text, len(x.req.Params) > 0 || x.req.Operation != nil, took, rows)
+		x.g.statementStats.Count(s.User, text, len(x.req.Params) > 0 || x.req.Operation != nil, took, rows)
 	}
 	slow, logs := x.g.cfg.Slow, x.g.cfg.Slow > 0
 	if own, ok := s.Settings[slowSetting]; ok {
@@ -61,11 +61,11 @@ func (v *sessionView) slow() string {
 }
 
 // Tallies returns this gateway's statement statistics.
-func (g *Gateway) Tallies(context.Context) (wire.Tallies, error) { return g.tallies.All(), nil }
+func (g *Gateway) Tallies(context.Context) (wire.Tallies, error) { return g.statementStats.All(), nil }
 
 // ResetTallies deletes the statement statistics that match f.
 func (g *Gateway) ResetTallies(_ context.Context, f *wire.TallyFilter) error {
-	g.tallies.Reset(f)
+	g.statementStats.Reset(f)
 	return nil
 }
 

@@ -15,15 +15,15 @@ import (
 // enough because no other session sees the tables, and it works even if a gateway dies right after
 // a commit.
 
-// fleeting indexes the tables of a snapshot that have an ON COMMIT action by their schema.
-type fleeting struct {
+// onCommitTables indexes the tables of a snapshot that have an ON COMMIT action by their schema.
+type onCommitTables struct {
 	snap   *catalog.Snapshot
 	tables map[string][]*catalog.Collection
 }
 
-// due returns the session's tables that have the given ON COMMIT action. It returns nil inside a
+// tablesWithOnCommit returns the session's tables that have the given ON COMMIT action. It returns nil inside a
 // block.
-func (x *execution) due(what catalog.OnCommit) (names []ast.Name) {
+func (x *execution) tablesWithOnCommit(what catalog.OnCommit) (names []ast.Name) {
 	schema := x.view.TempSchema()
 	if schema == "" {
 		return nil
@@ -31,15 +31,15 @@ func (x *execution) due(what catalog.OnCommit) (names []ast.Name) {
 	if status, _ := x.s.status(nil); status != rpcclient.Idle {
 		return nil
 	}
-	f := x.g.fleeting.Load()
+	f := x.g.onCommitTables.Load()
 	if f == nil || f.snap != x.view.snap {
-		f = &fleeting{x.view.snap, map[string][]*catalog.Collection{}}
+		f = &onCommitTables{x.view.snap, map[string][]*catalog.Collection{}}
 		for _, c := range f.snap.Collections() {
 			if c.OnCommit != catalog.PreserveRows {
 				f.tables[c.Schema] = append(f.tables[c.Schema], c)
 			}
 		}
-		x.g.fleeting.Store(f)
+		x.g.onCommitTables.Store(f)
 	}
 	for _, c := range f.tables[schema] {
 		if c.OnCommit == what {
@@ -49,10 +49,10 @@ func (x *execution) due(what catalog.OnCommit) (names []ast.Name) {
 	return names
 }
 
-// dropFleeting performs ON COMMIT DROP.
-func (x *execution) dropFleeting(ctx context.Context) error {
-	if names := x.due(catalog.DropTable); names != nil {
-		return x.aside(ctx, &ast.Drop{Type: "TABLE", Names: names, IfExists: true, Cascade: true})
+// runOnCommitDrop performs ON COMMIT DROP.
+func (x *execution) runOnCommitDrop(ctx context.Context) error {
+	if names := x.tablesWithOnCommit(catalog.DropTable); names != nil {
+		return x.runInternal(ctx, &ast.Drop{Type: "TABLE", Names: names, IfExists: true, Cascade: true})
 	}
 	return nil
 }
@@ -62,42 +62,42 @@ func (x *execution) onCommit(ctx context.Context) error {
 	if x.view.TempSchema() == "" {
 		return nil
 	}
-	if err := x.dropFleeting(ctx); err != nil {
+	if err := x.runOnCommitDrop(ctx); err != nil {
 		return err
 	}
 	var tables []ast.Table
-	for _, n := range x.due(catalog.DeleteRows) {
+	for _, n := range x.tablesWithOnCommit(catalog.DeleteRows) {
 		tables = append(tables, ast.Table{Name: n})
 	}
 	if tables == nil {
 		return nil
 	}
-	return x.aside(ctx, &ast.Truncate{Tables: tables})
+	return x.runInternal(ctx, &ast.Truncate{Tables: tables})
 }
 
-// behindBlock drops the ON COMMIT DROP tables right after a block, so that they do not obstruct
+// cleanUpAfterBlock drops the ON COMMIT DROP tables right after a block, so that they do not obstruct
 // other sessions. Before a chained transaction, it performs all ON COMMIT actions.
-func (x *execution) behindBlock(ctx context.Context, chained bool) error {
+func (x *execution) cleanUpAfterBlock(ctx context.Context, chained bool) error {
 	if !chained {
-		_ = x.dropFleeting(ctx) // The next statement tries again.
+		_ = x.runOnCommitDrop(ctx) // The next statement tries again.
 	} else if err := x.onCommit(ctx); err != nil {
 		return dberr.Wrap(err, dberr.ObjectNotInPrerequisiteState, "the transaction ended normally, but the chained transaction could not be started")
 	}
 	return nil
 }
 
-// aside runs an internal statement in its own transaction, invisibly to the client.
-func (x *execution) aside(ctx context.Context, stmt ast.Stmt) error {
+// runInternal runs an internal statement in its own transaction, invisibly to the client.
+func (x *execution) runInternal(ctx context.Context, stmt ast.Stmt) error {
 	session := *x.req.Session
 	session.Settings = map[string]string{"default_transaction_read_only": "off"}
 	inner := &execution{g: x.g, s: x.s, req: &rpcclient.GatewayRequest{Session: &session}, res: &rpcclient.Result{}}
 	inner.view.init(inner)
-	err := inner.carryOut(ctx, func(c *planner.Context) (*physical.Prepared, error) {
+	err := inner.runUncached(ctx, func(c *planner.Context) (*physical.Prepared, error) {
 		c.Tidying = true
 		c.Alone = false // Delete the rows, so that the shared catalog does not change with every transaction.
 		return planner.Plan(c, "", stmt, nil)
 	})
-	x.view.see(x.g.deps.Catalog.Current())
+	x.view.useSnapshot(x.g.deps.Catalog.Current())
 	return err
 }
 
@@ -106,5 +106,5 @@ func (x *execution) discardTemp(ctx context.Context) error {
 	if x.view.TempSchema() == "" {
 		return nil
 	}
-	return x.carryOut(ctx, planner.DiscardTemp)
+	return x.runUncached(ctx, planner.DiscardTemp)
 }

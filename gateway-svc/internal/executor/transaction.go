@@ -145,7 +145,7 @@ func (x *execution) end(ctx context.Context, b *block, t *ast.Transaction, commi
 		err = x.rollback(ctx, b)
 	}
 	if err == nil {
-		err = x.behindBlock(ctx, t.Chain)
+		err = x.cleanUpAfterBlock(ctx, t.Chain)
 	}
 	if err == nil && t.Chain {
 		x.s.mu.Lock()
@@ -155,8 +155,8 @@ func (x *execution) end(ctx context.Context, b *block, t *ast.Transaction, commi
 	return err
 }
 
-// leave detaches the block from the session.
-func (x *execution) leave(b *block) {
+// detachBlock detaches the block from the session.
+func (x *execution) detachBlock(b *block) {
 	x.s.mu.Lock()
 	defer x.s.mu.Unlock()
 	if x.s.block == b {
@@ -169,7 +169,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	if t := b.ongoing(); t != nil { // Do all waiting first, before notifications are announced and leases are checked.
 		t.WaitAtMost(x.view.duration("lock_timeout"))
 		if err := t.Ready(ctx); err != nil {
-			err = x.concealed(err) // Do this while the role that the block has set is still in effect.
+			err = x.concealValues(err) // Do this while the role that the block has set is still in effect.
 			return errors.Join(err, x.rollback(ctx, b))
 		}
 	}
@@ -180,42 +180,42 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	if err := x.g.deps.Locks.Check(ctx, &b.locks); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))
 	}
-	counters := b.counted()
-	if err := errors.Join(x.givenUp(b), x.catchUp(ctx, counters)); err != nil {
+	counters := b.counterStates()
+	if err := errors.Join(x.checkDDLAborted(b), x.advanceSequencesToCounters(ctx, counters)); err != nil {
 		return errors.Join(err, x.rollback(ctx, b))
 	}
-	x.leave(b)
+	x.detachBlock(b)
 	b.mu.Lock()
 	t, trail := b.txn, b.trail
 	b.txn, b.trail = nil, nil
 	b.mu.Unlock()
 	if t != nil {
-		narrows := x.narrows(t)
+		narrows := x.commitRemovesAccess(t)
 		defer func() {
 			if trail.finish(ctx, err); narrows && err == nil {
 				x.confirmDraft(ctx, t.DraftID())
 			}
 		}()
-		defer x.settleDraft(ctx, t)
+		defer x.finalizeDDL(ctx, t)
 		t.Under(x.key(), 0)
 		if err := t.Commit(ctx); err != nil {
-			err = x.concealed(err)
+			err = x.concealValues(err)
 			x.view.restore(b, false)
 			return err
 		}
 	}
 	x.view.restore(b, true)
-	x.adopt(ctx, counters)
-	x.wroteBlock(b)
+	x.publishCounters(ctx, counters)
+	x.reportBlockRows(b)
 	return nil
 }
 
 // rollback ends the block and undoes its writes, settings and locks.
 func (x *execution) rollback(ctx context.Context, b *block) error {
 	defer x.g.deps.Locks.End(&b.locks)
-	x.leave(b)
+	x.detachBlock(b)
 	x.view.restore(b, false)
-	defer x.settleDraft(ctx, b.ongoing())
+	defer x.finalizeDDL(ctx, b.ongoing())
 	return b.rollback(ctx)
 }
 
@@ -262,22 +262,22 @@ func (x *execution) release(b *block, name string) error {
 		return noSavepoint(name)
 	}
 	b.options.readOnly = b.saved[i].readOnly
-	b.forget(i)
+	b.dropSavepoints(i)
 	x.res.Tag = "RELEASE"
 	return nil
 }
 
-// forget discards the savepoints from the given index on. The caller holds b.mu.
-func (b *block) forget(from int) {
+// dropSavepoints discards the savepoints from the given index on. The caller holds b.mu.
+func (b *block) dropSavepoints(from int) {
 	for range b.saved[from:] {
 		b.txn.Unmark()
 	}
 	b.saved = b.saved[:from]
 }
 
-// anew gives the block a new transaction, which inherits the savepoints and the SET CONSTRAINTS
+// restartTransaction gives the block a new transaction, which inherits the savepoints and the SET CONSTRAINTS
 // modes of the old one. The caller holds b.mu.
-func (b *block) anew(c *txn.Coordinator) {
+func (b *block) restartTransaction(c *txn.Coordinator) {
 	old := b.txn
 	b.begin(c)
 	for i := range b.saved {
@@ -288,9 +288,9 @@ func (b *block) anew(c *txn.Coordinator) {
 	}
 }
 
-// letGo rolls back to the last savepoint after a statement has failed. Those writes can no longer
+// rollBackToLastSavepoint rolls back to the last savepoint after a statement has failed. Those writes can no longer
 // commit, and other sessions may be waiting for their rows.
-func (b *block) letGo(ctx context.Context) {
+func (b *block) rollBackToLastSavepoint(ctx context.Context) {
 	if b == nil {
 		return
 	}
@@ -317,7 +317,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 		b.mu.Unlock()
 		return noSavepoint(name)
 	}
-	b.forget(i + 1)
+	b.dropSavepoints(i + 1)
 	to, t, trail, audited := b.saved[i], b.txn, b.trail, b.trail.step()
 	b.mu.Unlock()
 	if err := t.RollbackTo(ctx, to.mark); err != nil {

@@ -61,9 +61,9 @@ func (t shownTypes) TypeName(ref uint32) string {
 	return t.objects.RegName(value.Regtype, ref)
 }
 
-// revealed replaces the placeholders for user-defined type names and enum labels in an error that
+// resolveTypeNames replaces the placeholders for user-defined type names and enum labels in an error that
 // was created without access to the catalog.
-func (x *execution) revealed(err error) error {
+func (x *execution) resolveTypeNames(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || x.view.snap == nil {
 		return err
@@ -90,9 +90,9 @@ func typeByOID(snap *catalog.Snapshot, oid uint32) (value.Type, bool) {
 	return col.Type.Bare(), ok
 }
 
-// unread reports whether the frontend left a parameter unparsed because parsing it requires the
+// isUnparsed reports whether the frontend left a parameter unparsed because parsing it requires the
 // catalog. Such a value is Text, or Bytea for the binary format.
-func unread(t value.Type, v value.Value) bool {
+func isUnparsed(t value.Type, v value.Value) bool {
 	k := v.Kind()
 	return t.Kind.IsReg() && k == value.Text || t.Ref != 0 && (k == value.Text || k == value.Bytea)
 }

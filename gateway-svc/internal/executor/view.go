@@ -44,7 +44,7 @@ type settingChange struct {
 
 func (v *sessionView) init(x *execution) {
 	v.x = x
-	v.see(x.g.deps.Catalog.Current())
+	v.useSnapshot(x.g.deps.Catalog.Current())
 	v.current = x.req.Session.Settings
 	if !x.req.Own {
 		return
@@ -176,7 +176,7 @@ func (v *sessionView) options() beginOptions {
 // SetSetting validates a value and assigns it to a setting.
 func (v *sessionView) SetSetting(name, val string, local bool) error {
 	if isIdentity(name) {
-		return v.x.become(strings.ToLower(name), &val, local)
+		return v.x.setIdentity(strings.ToLower(name), &val, local)
 	}
 	if err := v.x.maySet(name); err != nil {
 		return err
@@ -276,8 +276,8 @@ func (v *sessionView) undo(b *block, from int) {
 	}
 }
 
-// settle adds the changed settings to the result.
-func (v *sessionView) settle() {
+// reportSettings adds the changed settings to the result.
+func (v *sessionView) reportSettings() {
 	for name := range v.changed {
 		if s, ok := v.current[name]; ok {
 			if v.x.res.Settings == nil {

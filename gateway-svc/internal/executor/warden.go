@@ -11,7 +11,7 @@ import (
 var _ pgcatalog.Warden = (*sessionView)(nil)
 
 // Rights returns the privileges of all roles in the statement's catalog snapshot.
-func (v *sessionView) Rights() *security.Rights { return v.x.rights() }
+func (v *sessionView) Rights() *security.Rights { return v.x.privileges() }
 
 // Verifiers returns the SCRAM verifiers of all roles. A gateway that does not have them fetches the
 // committed ones from the membership service, which returns them only for superusers.

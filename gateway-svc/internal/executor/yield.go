@@ -30,8 +30,8 @@ func (t *table) add(texts ...string) {
 	t.batch.AppendRow(row)
 }
 
-// yield sends a table to the sink and sets the command tag.
-func (x *execution) yield(t *table, tag string) error {
+// sendTable sends a table to the sink and sets the command tag.
+func (x *execution) sendTable(t *table, tag string) error {
 	if err := x.describe(t.columns); err != nil {
 		return err
 	}
@@ -45,10 +45,10 @@ func (x *execution) yield(t *table, tag string) error {
 	return nil
 }
 
-// yieldAll sends any number of rows to the sink, in batches.
-func (x *execution) yieldAll(cols []rpcclient.Column, rows [][]string, tag string) error {
+// sendRows sends any number of rows to the sink, in batches.
+func (x *execution) sendRows(cols []rpcclient.Column, rows [][]string, tag string) error {
 	const atOnce = 1024
-	err := x.yield(newTable(cols...), tag)
+	err := x.sendTable(newTable(cols...), tag)
 	for ; err == nil && len(rows) > 0; rows = rows[min(atOnce, len(rows)):] {
 		t := newTable(cols...)
 		for _, row := range rows[:min(atOnce, len(rows))] {
