@@ -42,7 +42,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 					return err
 				}
 			}
-			before, err := x.standing(ctx)
+			before, err := x.sequenceStates(ctx)
 			if err != nil {
 				return err
 			}
@@ -51,12 +51,12 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 			}
 			// Sequence values that are read after the timestamp cover all values in the rows, unless a
 			// sequence was set back in between.
-			if standing, err = x.standing(ctx); err != nil {
+			if standing, err = x.sequenceStates(ctx); err != nil {
 				return err
 			}
 			now := x.Catalog.Current()
-			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= patientAttempts
-			if still && !slices.ContainsFunc(catalog.Changes(x.session.Snapshot(), now.SeenBy(x.session.DraftID())), x.backedUp) {
+			still := maps.EqualFunc(before, standing, sameEpoch) || attempt >= maxSequenceAttempts
+			if still && !slices.ContainsFunc(catalog.Changes(x.session.Snapshot(), now.SeenBy(x.session.DraftID())), x.affectsBackup) {
 				x.session.UseSnapshot(now) // DDL may have begun and committed in the meantime.
 				return x.session.CheckCommittedDDL(ctx)
 			}
@@ -75,7 +75,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 		switch v := r.Value.(type) {
 		case *catalog.Collection:
 			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && !catalog.IsTemp(v.Schema) {
-				o := backup.Object{Collection: asSeen(v)}
+				o := backup.Object{Collection: withoutPendingChanges(v)}
 				if at := standing[v.ID]; at.Stamp != 0 {
 					o.Standing = &backup.Standing{Last: at.Last, Called: at.Called}
 				}
@@ -117,10 +117,10 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 	return nil
 }
 
-// backedUp reports whether a catalog change affects a backup. Changes to temporary tables do not.
+// affectsBackup reports whether a catalog change affects a backup. Changes to temporary tables do not.
 // Neither do changes to a collection whose rows are not read at the timestamp, which may gain
 // columns at any time.
-func (x *statement) backedUp(r catalog.Record) bool {
+func (x *statement) affectsBackup(r catalog.Record) bool {
 	switch r.Kind {
 	case catalog.Schemas.Name():
 		return !catalog.IsTemp(r.Key)
@@ -134,14 +134,14 @@ func (x *statement) backedUp(r catalog.Record) bool {
 	return !r.Places()
 }
 
-// patientAttempts limits the attempts to find a moment in which no sequence is being set, because
+// maxSequenceAttempts limits the attempts to find a moment in which no sequence is being set, because
 // some clients call setval() constantly.
-const patientAttempts = 20
+const maxSequenceAttempts = 20
 
 func sameEpoch(a, b sequence.State) bool { return a.Epoch == b.Epoch }
 
-// standing returns the state of all sequences, except those that were dropped in the meantime.
-func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State, error) {
+// sequenceStates returns the state of all sequences, except those that were dropped in the meantime.
+func (x *statement) sequenceStates(ctx context.Context) (map[catalog.ID]sequence.State, error) {
 	all := map[catalog.ID]sequence.State{}
 	var mu sync.Mutex // guards all
 	g, ctx := errgroup.WithContext(ctx)
@@ -174,9 +174,9 @@ func (x *statement) standing(ctx context.Context) (map[catalog.ID]sequence.State
 // sequencesAtOnce is the number of sequences that are read concurrently.
 const sequencesAtOnce = 16
 
-// asSeen returns a collection without the columns, indexes and checks that a schema change is still
+// withoutPendingChanges returns a collection without the columns, indexes and checks that a schema change is still
 // adding or removing.
-func asSeen(c *catalog.Collection) *catalog.Collection {
+func withoutPendingChanges(c *catalog.Collection) *catalog.Collection {
 	n := *c
 	n.Columns = slices.DeleteFunc(slices.Clone(c.Columns), func(c catalog.Column) bool { return c.State != catalog.Public })
 	n.Indexes = slices.DeleteFunc(slices.Clone(c.Indexes), func(i catalog.Index) bool { return i.State != catalog.Public })

@@ -19,7 +19,7 @@ func (x *statement) restoreCatalog(ctx context.Context) error {
 	roles := restoredRoles{}
 	for _, o := range objects {
 		if o.Restorer != "" {
-			if err := x.restoredBy(ctx, o.Restorer); err != nil {
+			if err := x.checkRestorer(ctx, o.Restorer); err != nil {
 				return err
 			}
 			continue
@@ -49,9 +49,9 @@ func (x *statement) restoreCatalog(ctx context.Context) error {
 // catalogLag is how long a catalog change may take to reach this gateway.
 const catalogLag = 5 * time.Second
 
-// restoredBy fails unless who is the client that is currently restoring the cluster.
-func (x *statement) restoredBy(ctx context.Context, who string) error {
-	there, err := x.sees(ctx, func() bool {
+// checkRestorer fails unless who is the client that is currently restoring the cluster.
+func (x *statement) checkRestorer(ctx context.Context, who string) error {
+	there, err := x.awaitCatalog(ctx, func() bool {
 		now, _ := x.session.Snapshot().Setting(backup.RestoreSetting)
 		return strings.HasSuffix(now, " "+who)
 	})
@@ -62,18 +62,18 @@ func (x *statement) restoredBy(ctx context.Context, who string) error {
 	return err
 }
 
-// restored returns the named collection, which an earlier step of the restore has created.
-func (x *statement) restored(ctx context.Context, n backup.Name) (c *catalog.Collection, err error) {
-	there, err := x.sees(ctx, func() bool { c = x.session.Snapshot().Lookup(n.Schema, n.Name); return c != nil })
+// restoredCollection returns the named collection, which an earlier step of the restore has created.
+func (x *statement) restoredCollection(ctx context.Context, n backup.Name) (c *catalog.Collection, err error) {
+	there, err := x.awaitCatalog(ctx, func() bool { c = x.session.Snapshot().Lookup(n.Schema, n.Name); return c != nil })
 	if err == nil && !there {
 		err = dberr.New(dberr.UndefinedTable, "relation \"%s.%s\" does not exist", n.Schema, n.Name)
 	}
 	return c, err
 }
 
-// sees waits up to catalogLag until the condition so holds for the catalog, and reports whether it
+// awaitCatalog waits up to catalogLag until the condition so holds for the catalog, and reports whether it
 // does.
-func (x *statement) sees(ctx context.Context, so func() bool) (bool, error) {
+func (x *statement) awaitCatalog(ctx context.Context, so func() bool) (bool, error) {
 	wait, cancel := context.WithTimeout(ctx, catalogLag)
 	defer cancel()
 	for !so() {

@@ -34,7 +34,7 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 	if err != nil || o.Standing == nil {
 		return err
 	}
-	return x.advance(ctx, c, *o.Standing)
+	return x.advanceSequence(ctx, c, *o.Standing)
 }
 
 // restoredID returns the ID that a collection to which o refers has in this cluster.
@@ -43,17 +43,17 @@ func (x *statement) restoredID(ctx context.Context, o *backup.Object, id catalog
 	if !ok {
 		return id, nil // It is built in, or it gets its name when the collection is completed.
 	}
-	c, err := x.restored(ctx, name)
+	c, err := x.restoredCollection(ctx, name)
 	if err != nil {
 		return 0, err
 	}
 	return c.ID, nil
 }
 
-// advance sets a sequence to its value in the backup, unless it has advanced further since it was
+// advanceSequence sets a sequence to its value in the backup, unless it has advanced further since it was
 // restored.
-func (x *statement) advance(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
-	c, err := x.restored(ctx, backup.NameOf(c))
+func (x *statement) advanceSequence(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
+	c, err := x.restoredCollection(ctx, backup.NameOf(c))
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (x *statement) advance(ctx context.Context, c *catalog.Collection, to backu
 // completeCollection adds the parts of c that the restored collection still lacks: its owning
 // column, defaults that refer to objects created after it, unique indexes and foreign keys.
 func (x *statement) completeCollection(ctx context.Context, c *catalog.Collection) error {
-	now, err := x.restored(ctx, backup.NameOf(c))
+	now, err := x.restoredCollection(ctx, backup.NameOf(c))
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 		}
 		err := x.session.Apply(ctx, &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: now.ID, Index: i}})
 		if dberr.CodeOf(err) == dberr.DuplicateTable { // An earlier attempt may still be building the index.
-			there, failed := x.sees(ctx, func() bool {
+			there, failed := x.awaitCatalog(ctx, func() bool {
 				c := x.session.Snapshot().Collection(now.ID)
 				return c != nil && c.IndexNamed(i.Name) != nil && c.IndexNamed(i.Name).State == catalog.Public
 			})
@@ -116,7 +116,7 @@ func (x *statement) completeCollection(ctx context.Context, c *catalog.Collectio
 func (x *statement) completeForeignKeys(ctx context.Context, c *catalog.Collection) error {
 	for i := range c.ForeignKeys {
 		k := &c.ForeignKeys[i]
-		now, err := x.restored(ctx, backup.NameOf(c))
+		now, err := x.restoredCollection(ctx, backup.NameOf(c))
 		if err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (x *statement) completeForeignKeys(ctx context.Context, c *catalog.Collecti
 // restorePolicies adds the policies of c that do not exist yet.
 func (x *statement) restorePolicies(ctx context.Context, c *catalog.Collection, roles restoredRoles) error {
 	for _, p := range c.Policies {
-		now, err := x.restored(ctx, backup.NameOf(c))
+		now, err := x.restoredCollection(ctx, backup.NameOf(c))
 		for i := 0; err == nil && i < len(p.Roles); i++ {
 			p.Roles[i], err = roles.of(p.Roles[i])
 		}

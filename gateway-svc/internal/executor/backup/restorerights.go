@@ -142,7 +142,7 @@ func (x *statement) reconcileLogins(ctx context.Context, r *catalog.Record) erro
 // restoredAs returns the ID of the named collection, or of the schema if n.Name is empty.
 func (x *statement) restoredAs(ctx context.Context, n backup.Name) (id catalog.ID, ownerless bool, _ error) {
 	if n.Name != "" {
-		c, err := x.restored(ctx, n)
+		c, err := x.restoredCollection(ctx, n)
 		if err != nil {
 			return 0, false, err
 		}

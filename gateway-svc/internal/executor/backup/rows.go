@@ -65,7 +65,7 @@ func (x *statement) backupRows(ctx context.Context) error {
 func collectionOf(snap *catalog.Snapshot, p *backup.Part) *catalog.Collection {
 	if p.Columns == nil {
 		if c := snap.At(p.Collection, p.Version); c != nil {
-			return asSeen(c)
+			return withoutPendingChanges(c)
 		}
 		return nil
 	}
@@ -88,7 +88,7 @@ func (x *statement) restoreRows(ctx context.Context) error {
 	if err := x.argument(&to); err != nil {
 		return err
 	}
-	if err := x.restoredBy(ctx, to.Restorer); err != nil {
+	if err := x.checkRestorer(ctx, to.Restorer); err != nil {
 		return err
 	}
 	snap, by := x.session.Snapshot(), x.session.Authority()
