@@ -54,10 +54,10 @@ import (
 // Client manages the locks of one gateway.
 type Client struct {
 	router *router.Router
-	// alone is set in a standalone server, where no other process announces locks.
-	alone    bool
-	node     string
-	imposing sync.Mutex // held while implicit locks are registered with the lock manager
+	// standalone is set in a standalone server, where no other process announces locks.
+	standalone bool
+	node       string
+	imposing   sync.Mutex // held while implicit locks are registered with the lock manager
 
 	mu      sync.Mutex // guards the fields below and all Holders
 	holders []*Holder  // Holders that have at least one lock
@@ -81,14 +81,14 @@ type lease struct {
 // New returns the Client of a node. In a cluster, the caller must run Watch and Inherit.
 func New(r *router.Router, node string, clustered bool) *Client {
 	return &Client{
-		router: r, alone: !clustered, node: node, number: rand.Uint32(),
+		router: r, standalone: !clustered, node: node, number: rand.Uint32(),
 		leases: map[uint64]*lease{}, wanted: map[lock.Key][]lock.Claim{},
 		watch: watch{ever: map[lock.Key]bool{}, tried: make(chan struct{})},
 	}
 }
 
-// pause is the delay before a failed request is retried.
-const pause = 20 * time.Millisecond
+// retryDelay is the delay before a failed request is retried.
+const retryDelay = 20 * time.Millisecond
 
 // Ask sends a request to the lock manager, and retries while responses are lost.
 func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
@@ -114,7 +114,7 @@ func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error
 		if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown && !router.Patience(err) {
 			return answer, err
 		}
-		time.Sleep(pause)
+		time.Sleep(retryDelay)
 	}
 }
 

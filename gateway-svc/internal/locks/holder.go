@@ -88,7 +88,7 @@ func (c *Client) add(h *Holder, claim *lock.Claim) *hold {
 // enlist gives a lock an ID and a lease, so that it can be sent to the lock manager. The caller
 // holds c.mu.
 func (c *Client) enlist(h *Holder, x *hold) {
-	x.ID, x.Volatile = c.newID(h), c.alone
+	x.ID, x.Volatile = c.newID(h), c.standalone
 	x.lease = &lease{id: x.ID}
 	c.leases[x.ID] = x.lease
 	h.leased.Store(true)
@@ -101,9 +101,9 @@ func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Claim, p Patie
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout+lock.Trust/2, errTimeout)
 		defer cancel()
 	}
-	err := c.inform(ctx, claim)
+	err := c.awaitInformed(ctx, claim)
 	if err == nil && !c.Quick(h, claim) {
-		err = c.take(ctx, h, claim, p)
+		err = c.takeRemote(ctx, h, claim, p)
 	}
 	if err != nil && context.Cause(ctx) == error(errTimeout) {
 		return errTimeout
@@ -111,8 +111,8 @@ func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Claim, p Patie
 	return err
 }
 
-func (c *Client) take(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
-	if err := c.want(h, claim); err != nil {
+func (c *Client) takeRemote(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
+	if err := c.addWaiting(h, claim); err != nil {
 		return err
 	}
 	is := func(x hold) bool { return x.ID == claim.ID }
@@ -133,8 +133,8 @@ func (c *Client) take(ctx context.Context, h *Holder, claim *lock.Claim, p Patie
 	return err
 }
 
-// want records a lock that h is about to wait for.
-func (c *Client) want(h *Holder, claim *lock.Claim) error {
+// addWaiting records a lock that h is about to wait for.
+func (c *Client) addWaiting(h *Holder, claim *lock.Claim) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -145,7 +145,7 @@ func (c *Client) want(h *Holder, claim *lock.Claim) error {
 	}
 	x := c.add(h, claim)
 	c.enlist(h, x)
-	if x.waits, *claim = true, x.Claim; c.alone && claim.Announced() {
+	if x.waits, *claim = true, x.Claim; c.standalone && claim.Announced() {
 		c.wanted[claim.Key] = append(c.wanted[claim.Key], *claim)
 	}
 	return nil
@@ -154,8 +154,8 @@ func (c *Client) want(h *Holder, claim *lock.Claim) error {
 // acquire waits for a lock at the lock manager. It returns the time at which the successful request
 // was sent.
 func (c *Client) acquire(ctx context.Context, claim *lock.Claim, p Patience) (sent time.Time, err error) {
-	if c.alone && claim.Announced() {
-		if err := c.impose(ctx); err != nil {
+	if c.standalone && claim.Announced() {
+		if err := c.registerContested(ctx); err != nil {
 			return sent, err
 		}
 	}
@@ -227,8 +227,8 @@ func (c *Client) abandon(h *Holder) []uint64 {
 	return c.drop(h, func(hold) bool { return true })
 }
 
-// fresh is the maximum age of a renewal that Check relies on.
-const fresh = 2 * lock.RenewEvery
+// maxRenewalAge is the maximum age of a renewal that Check relies on.
+const maxRenewalAge = 2 * lock.RenewEvery
 
 // Check fails unless h still has all its locks and will keep them for at least lock.Trust.
 func (c *Client) Check(ctx context.Context, h *Holder) error {
@@ -245,7 +245,7 @@ func (c *Client) Check(ctx context.Context, h *Holder) error {
 }
 
 func (c *Client) stale(h *Holder) (stale []*lease, lost bool) {
-	old := time.Now().Add(-fresh)
+	old := time.Now().Add(-maxRenewalAge)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range h.holds {

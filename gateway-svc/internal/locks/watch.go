@@ -20,22 +20,22 @@ type watch struct {
 	ever     map[lock.Key]bool // tables that were ever announced in SHARE mode or higher
 }
 
-// cutOff is the number of consecutive failures after which the lock manager counts as unreachable.
+// unreachableAfter is the number of consecutive failures after which the lock manager counts as unreachable.
 // A single failure may be caused by a process pause.
-const cutOff = 2
+const unreachableAfter = 2
 
 // informed reports whether c.wanted can be relied on for a table. While the lock manager is
 // unreachable, tables that have never been locked explicitly stay in service. The caller holds
 // c.mu.
 func (c *Client) informed(table lock.Key) bool {
 	w := &c.watch
-	return c.alone || time.Until(w.until) > 0 || w.failures >= cutOff && !w.ever[table]
+	return c.standalone || time.Until(w.until) > 0 || w.failures >= unreachableAfter && !w.ever[table]
 }
 
-// inform waits until c.wanted can be relied on for the table of a lock request.
-func (c *Client) inform(ctx context.Context, claim *lock.Claim) error {
+// awaitInformed waits until c.wanted can be relied on for the table of a lock request.
+func (c *Client) awaitInformed(ctx context.Context, claim *lock.Claim) error {
 	var began time.Time
-	for !c.alone && claim.Key.Space == lock.Table {
+	for !c.standalone && claim.Key.Space == lock.Table {
 		c.mu.Lock()
 		informed, tried := c.informed(claim.Key), c.watch.tried
 		if claim.Announced() { // An explicit lock requires that the lock manager also waits for this gateway.
@@ -67,7 +67,7 @@ func (c *Client) contested(claim *lock.Claim) bool {
 
 // withdraw removes a lock that a standalone gateway has announced to itself. The caller holds c.mu.
 func (c *Client) withdraw(claim *lock.Claim) {
-	if !c.alone || !claim.Announced() {
+	if !c.standalone || !claim.Announced() {
 		return
 	}
 	rest := slices.DeleteFunc(c.wanted[claim.Key], func(w lock.Claim) bool { return w.ID == claim.ID })
@@ -84,13 +84,13 @@ func (c *Client) Watch(ctx context.Context) error {
 	op := &plan.Locking{Verb: lock.Watch, Claims: self}
 	for ctx.Err() == nil {
 		if c.router.Snapshot().ShardOf(0) == nil { // A lock manager that does not exist yet must not count as unreachable.
-			time.Sleep(pause)
+			time.Sleep(retryDelay)
 			continue
 		}
-		heeded, err := c.look(ctx, op)
+		heeded, err := c.pollAnnouncements(ctx, op)
 		op = &plan.Locking{Verb: lock.Watch, Claims: self}
 		if err != nil {
-			time.Sleep(pause)
+			time.Sleep(retryDelay)
 			continue
 		}
 		op.IDs, op.Wait = heeded, clock.Until(lock.RenewEvery)
@@ -98,15 +98,15 @@ func (c *Client) Watch(ctx context.Context) error {
 	c.mu.Lock()
 	c.watch.until, c.watch.failures = time.Time{}, 0
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*pause)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*retryDelay)
 	defer cancel()
 	_, _ = c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: lock.IDs(self)}) // On failure, explicit locks wait until the lease expires.
 	return nil
 }
 
-// look polls for announcements once. It registers the conflicting implicit locks and returns the
+// pollAnnouncements polls for announcements once. It registers the conflicting implicit locks and returns the
 // IDs to acknowledge.
-func (c *Client) look(ctx context.Context, op *plan.Locking) ([]uint64, error) {
+func (c *Client) pollAnnouncements(ctx context.Context, op *plan.Locking) ([]uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, op.Wait+2*lock.RenewEvery)
 	defer cancel()
 	sent := time.Now()
@@ -129,12 +129,12 @@ func (c *Client) look(ctx context.Context, op *plan.Locking) ([]uint64, error) {
 	if err != nil || len(announced) == 0 {
 		return nil, err
 	}
-	return lock.IDs(announced), c.impose(ctx)
+	return lock.IDs(announced), c.registerContested(ctx)
 }
 
-// impose registers with the lock manager the locally granted locks that conflict with an announced
+// registerContested registers with the lock manager the locally granted locks that conflict with an announced
 // lock.
-func (c *Client) impose(ctx context.Context) error {
+func (c *Client) registerContested(ctx context.Context) error {
 	c.imposing.Lock()
 	defer c.imposing.Unlock()
 	op, leases, sent := &plan.Locking{Verb: lock.Impose}, map[uint64]*lease{}, time.Now()
