@@ -21,12 +21,12 @@ import (
 )
 
 const (
-	// patience is how long a frontend may take to respond, and retryDelay is the pause after a
+	// responseTimeout is how long a frontend may take to respond, and retryDelay is the pause after a
 	// failed request.
-	patience, again = 3 * time.Second, 100 * time.Millisecond
-	// beat is the interval of the heartbeats that a gateway sends to frontends while an outcome is
+	responseTimeout, retryDelay = 3 * time.Second, 100 * time.Millisecond
+	// heartbeatInterval is the interval of the heartbeats that a gateway sends to frontends while an outcome is
 	// pending.
-	beat = time.Second
+	heartbeatInterval = time.Second
 	// postBytes is the size at which no more messages are added to a request.
 	postBytes = 1 << 20
 	// maxBacklog limits the bytes that are queued for an unresponsive frontend.
@@ -55,10 +55,10 @@ type address struct {
 
 // route is the message queue for one frontend. It exists only while there is something to send.
 type route struct {
-	letters []wire.Letter // messages that the frontend has not acknowledged
-	bytes   int
-	away    bool // the last request failed, so senders do not wait for this frontend
-	more    chan struct{}
+	messages     []wire.Letter // messages that the frontend has not acknowledged
+	bytes        int
+	unresponsive bool // the last request failed, so senders do not wait for this frontend
+	more         chan struct{}
 }
 
 // New returns an Office that sends to the given frontends.
@@ -111,11 +111,11 @@ func (o *Office) send(l wire.Letter, undecided int) uint64 {
 		to := address{f.Node, f.Epoch}
 		if o.routes[to] == nil {
 			o.routes[to] = &route{more: make(chan struct{}, 1)}
-			go o.carry(to, rpcclient.NewFrontend(f.Conn), o.routes[to])
+			go o.runRoute(to, rpcclient.NewFrontend(f.Conn), o.routes[to])
 		}
 		o.routes[to].add(l, size)
 	}
-	for o.onItsWay(l.Number) {
+	for o.inFlight(l.Number) {
 		progress := o.progress
 		o.mu.Unlock()
 		<-progress
@@ -124,17 +124,17 @@ func (o *Office) send(l wire.Letter, undecided int) uint64 {
 	return l.Number
 }
 
-func (o *Office) onItsWay(number uint64) bool {
+func (o *Office) inFlight(number uint64) bool {
 	for _, r := range o.routes {
-		if !r.away && len(r.letters) > 0 && r.letters[0].Number <= number {
+		if !r.unresponsive && len(r.messages) > 0 && r.messages[0].Number <= number {
 			return true
 		}
 	}
 	return false
 }
 
-// carry delivers a route's messages until no more are expected or the frontend is gone.
-func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
+// runRoute delivers a route's messages until no more are expected or the frontend is gone.
+func (o *Office) runRoute(to address, f rpcclient.Frontend, r *route) {
 	for {
 		o.mu.Lock()
 		letters := r.next()
@@ -144,12 +144,12 @@ func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
 			// The same messages would panic again, so the frontend only learns that it missed them.
 			err = o.post(f, []wire.Letter{{Number: letters[len(letters)-1].Number, Kind: wire.LetterMissed}})
 		}
-		if !o.posted(to, r, letters, err) {
+		if !o.recordResult(to, r, letters, err) {
 			return
 		}
-		more, pause := r.more, beat
+		more, pause := r.more, heartbeatInterval
 		if err != nil {
-			more, pause = nil, again
+			more, pause = nil, retryDelay
 		}
 		select {
 		case <-more:
@@ -161,25 +161,25 @@ func (o *Office) carry(to address, f rpcclient.Frontend, r *route) {
 
 // post sends messages to a frontend. It returns a panic as an error.
 func (o *Office) post(f rpcclient.Frontend, letters []wire.Letter) error {
-	ctx, cancel := context.WithTimeout(o.ctx, patience)
+	ctx, cancel := context.WithTimeout(o.ctx, responseTimeout)
 	defer cancel()
 	err := panics.Catch(func() error { return f.Post(ctx, &wire.Post{Sender: o.id, Letters: letters}) })
 	panics.Log(o.log, "the delivery of notifications", err)
 	return err
 }
 
-// posted records the result of a request, and reports whether the route is still needed.
-func (o *Office) posted(to address, r *route, letters []wire.Letter, err error) bool {
+// recordResult records the result of a request, and reports whether the route is still needed.
+func (o *Office) recordResult(to address, r *route, letters []wire.Letter, err error) bool {
 	gone := o.ctx.Err() != nil ||
 		err != nil && !slices.ContainsFunc(o.frontends(), func(f rpcclient.Peer) bool { return to == address{f.Node, f.Epoch} })
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if r.away = err != nil; !r.away && len(letters) > 0 {
-		r.taken(letters[len(letters)-1].Number)
+	if r.unresponsive = err != nil; !r.unresponsive && len(letters) > 0 {
+		r.acknowledge(letters[len(letters)-1].Number)
 	}
 	close(o.progress)
 	o.progress = make(chan struct{})
-	if gone || len(r.letters) == 0 && o.undecided == 0 {
+	if gone || len(r.messages) == 0 && o.undecided == 0 {
 		delete(o.routes, to)
 		return false
 	}
@@ -187,11 +187,11 @@ func (o *Office) posted(to address, r *route, letters []wire.Letter, err error) 
 }
 
 func (r *route) add(l wire.Letter, size int) {
-	if r.away && r.bytes+size > maxBacklog {
+	if r.unresponsive && r.bytes+size > maxBacklog {
 		missed := wire.Letter{Number: l.Number - 1, Kind: wire.LetterMissed}
-		r.letters, r.bytes = []wire.Letter{missed}, missed.Size()
+		r.messages, r.bytes = []wire.Letter{missed}, missed.Size()
 	}
-	r.letters, r.bytes = append(r.letters, l), r.bytes+size
+	r.messages, r.bytes = append(r.messages, l), r.bytes+size
 	r.wake()
 }
 
@@ -209,18 +209,18 @@ func (r *route) next() []wire.Letter {
 	default:
 	}
 	n := 0
-	for size := 0; n < len(r.letters) && size < postBytes; n++ {
-		size += r.letters[n].Size()
+	for size := 0; n < len(r.messages) && size < postBytes; n++ {
+		size += r.messages[n].Size()
 	}
-	return r.letters[:n]
+	return r.messages[:n]
 }
 
-// taken removes the acknowledged messages, up to the given number.
-func (r *route) taken(number uint64) {
-	for len(r.letters) > 0 && r.letters[0].Number <= number {
-		r.letters, r.bytes = r.letters[1:], r.bytes-r.letters[0].Size()
+// acknowledge removes the acknowledged messages, up to the given number.
+func (r *route) acknowledge(number uint64) {
+	for len(r.messages) > 0 && r.messages[0].Number <= number {
+		r.messages, r.bytes = r.messages[1:], r.bytes-r.messages[0].Size()
 	}
-	if len(r.letters) > 0 {
+	if len(r.messages) > 0 {
 		r.wake()
 	}
 }

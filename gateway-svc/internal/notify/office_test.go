@@ -46,7 +46,7 @@ func TestAGatewayIsHeardWhileItCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &frontend{}
 		decide := New(f.alone, slog.New(slog.DiscardHandler)).Announce(nil)
-		time.Sleep(10*beat + beat/2)
+		time.Sleep(10*heartbeatInterval + heartbeatInterval/2)
 		decide(dberr.New(dberr.StatementCompletionUnknown, "lost"))
 		if want := []wire.LetterKind{wire.LetterAnnounced, wire.LetterInDoubt}; f.posts != 12 || !slices.Equal(f.kinds, want) {
 			t.Errorf("got %v in %d posts, want %v in 12", f.kinds, f.posts, want)
@@ -56,7 +56,7 @@ func TestAGatewayIsHeardWhileItCommits(t *testing.T) {
 
 func TestAFrontendIsToldWhatItHasMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &frontend{from: time.Now().Add(again / 2)}
+		f := &frontend{from: time.Now().Add(retryDelay / 2)}
 		o := New(f.alone, slog.New(slog.DiscardHandler))
 		for range 3 {
 			o.Announce([]wire.Notification{{Payload: strings.Repeat("x", maxBacklog/3)}})(nil)
