@@ -54,18 +54,18 @@ func (r *Router) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteReq
 		return nil, errNoReplica(d)
 	}
 	address(ctx, req, d)
-	if here := r.near(d); here != "" && here != node && newest(req) {
+	if here := r.localReplica(d); here != "" && here != node && anyReplicaMayServe(req) {
 		reply, err := r.directory.Storage(here).Execute(ctx, req, sink)
 		switch dberr.CodeOf(err) {
 		case dberr.NotLeader, dberr.NoLeader: // Fall back to the leader.
-			r.failed(d, here, err)
+			r.updateHint(d, here, err)
 		default:
 			return reply, err
 		}
 	}
 	reply, err := r.directory.Storage(node).Execute(ctx, req, sink)
 	if err != nil {
-		r.failed(d, node, err)
+		r.updateHint(d, node, err)
 	}
 	return reply, err
 }
@@ -83,8 +83,8 @@ func address(ctx context.Context, req *wire.ExecuteRequest, d *catalog.Shard) {
 	}
 }
 
-// near returns the name of this node if it has a replica of the shard, or "".
-func (r *Router) near(d *catalog.Shard) string {
+// localReplica returns the name of this node if it has a replica of the shard, or "".
+func (r *Router) localReplica(d *catalog.Shard) string {
 	if c, ok := r.directory.(interface{ Here() string }); ok {
 		if here := c.Here(); here != "" && d.On(here) {
 			return here
@@ -93,9 +93,9 @@ func (r *Router) near(d *catalog.Shard) string {
 	return ""
 }
 
-// newest reports whether any replica may serve a request. That is true for a read of the newest
+// anyReplicaMayServe reports whether any replica may serve a request. That is true for a read of the newest
 // state outside a transaction.
-func newest(req *wire.ExecuteRequest) bool {
+func anyReplicaMayServe(req *wire.ExecuteRequest) bool {
 	return req.ReadTS == 0 && req.Txn.ID == (plan.TxnID{}) && req.Txn.Snapshot == 0 && reads(req.Op) && !req.Op.About().AtLeader
 }
 
@@ -140,7 +140,7 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 		if now := snap.ShardOf(p.VShard); now != nil {
 			// A transaction's state on a shard is lost when the shard is split, so its next statement
 			// must not succeed.
-			if now.ID != d.ID && (req.Txn.ID != (plan.TxnID{}) || !whole(snap, p.Op)) {
+			if now.ID != d.ID && (req.Txn.ID != (plan.TxnID{}) || !fitsOneShard(snap, p.Op)) {
 				return nil, dberr.Wrap(err, dberr.ShardMoved, "shard %d was split", d.ID)
 			}
 			d = now
@@ -177,15 +177,15 @@ func (r *Router) leader(d *catalog.Shard) string {
 	if r.connected(node) {
 		return node
 	}
-	if next := r.behind(d, node); r.connected(next) {
+	if next := r.nextReplica(d, node); r.connected(next) {
 		return next
 	}
 	return node
 }
 
-// behind returns the first reachable replica after node, or simply the next one if none is
+// nextReplica returns the first reachable replica after node, or simply the next one if none is
 // reachable.
-func (r *Router) behind(d *catalog.Shard, node string) string {
+func (r *Router) nextReplica(d *catalog.Shard, node string) string {
 	i := slices.Index(d.Replicas, node)
 	for n := 1; n < len(d.Replicas); n++ {
 		if next := d.Replicas[(i+n)%len(d.Replicas)]; r.connected(next) {
@@ -201,9 +201,9 @@ func (r *Router) connected(node string) bool {
 	return !ok || c.Connected(node)
 }
 
-// failed updates a shard's leader hint after an error from one of its replicas. The new hint is the
+// updateHint updates a shard's leader hint after an error from one of its replicas. The new hint is the
 // leader that the replica named. If it named none or is unreachable, the hint is the next replica.
-func (r *Router) failed(d *catalog.Shard, node string, err error) {
+func (r *Router) updateHint(d *catalog.Shard, node string, err error) {
 	e, ok := dberr.As(err)
 	if !ok {
 		return
@@ -211,14 +211,14 @@ func (r *Router) failed(d *catalog.Shard, node string, err error) {
 	switch e.Code {
 	case dberr.NotLeader:
 		if d.On(e.Leader) && (e.Leader == node || r.connected(e.Leader)) {
-			r.denied(d, node, hint{e.Leader, e.LeaderTerm})
+			r.followRedirect(d, node, hint{e.Leader, e.LeaderTerm})
 			return
 		}
 	case dberr.NoLeader, dberr.CannotConnectNow, dberr.ConnectionFailure, dberr.Draining:
 	default:
 		return
 	}
-	next := r.behind(d, node)
+	next := r.nextReplica(d, node)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if h, ok := r.hints[d.ID]; !ok || h.node == node || !r.connected(h.node) {
@@ -226,9 +226,9 @@ func (r *Router) failed(d *catalog.Shard, node string, err error) {
 	}
 }
 
-// denied adopts the leader that a follower has named. If that follower was itself the presumed
+// followRedirect adopts the leader that a follower has named. If that follower was itself the presumed
 // leader, the old hint is replaced whatever its term, because nothing else would correct it.
-func (r *Router) denied(d *catalog.Shard, node string, named hint) {
+func (r *Router) followRedirect(d *catalog.Shard, node string, named hint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if h := r.hints[d.ID]; named.term >= h.term || h.node == node || !d.On(h.node) {

@@ -30,12 +30,12 @@ func Split(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, error)
 	if n, ok := op.(plan.Named); ok {
 		return byItem(snap, n)
 	}
-	return everywhere(snap, op, vshards)
+	return byVShard(snap, op, vshards)
 }
 
-// whole reports whether an operation still concerns only one shard, after the shard that it was
+// fitsOneShard reports whether an operation still concerns only one shard, after the shard that it was
 // sent to has been split.
-func whole(snap *catalog.Snapshot, op plan.Op) bool {
+func fitsOneShard(snap *catalog.Snapshot, op plan.Op) bool {
 	if c := op.About().Class; c == plan.Ends || c == plan.Asks {
 		return true // These operations address a single vshard.
 	}
@@ -138,7 +138,7 @@ func ByShard(parts []Part) [][]Part {
 	return out
 }
 
-func everywhere(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, error) {
+func byVShard(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, error) {
 	shards := snap.Shards()
 	if len(shards) == 0 {
 		return nil, dberr.New(dberr.NoLeader, "there is no shard map yet")

@@ -121,7 +121,7 @@ func TestReplicasAreAskedInTurn(t *testing.T) {
 		{dberr.New(dberr.ConnectionFailure, "broke"), "n2"},
 		{byNow, "n2"},
 	} {
-		r.failed(d, r.leader(d), c.err)
+		r.updateHint(d, r.leader(d), c.err)
 		if got := r.leader(d); got != c.want {
 			t.Errorf("step %d, after %v: %s, want %s", i, c.err, got, c.want)
 		}
