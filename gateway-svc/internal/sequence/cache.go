@@ -72,7 +72,7 @@ func (c *Cache) Next(ctx context.Context, q *Sequence, dst []int64) error {
 	// expire.
 	began := time.Now()
 	for len(dst) > 0 {
-		r, d := c.take(q, int64(len(dst)), began)
+		r, d := c.takeCached(q, int64(len(dst)), began)
 		for i := range r.Count {
 			dst[i] = r.First + i*r.Step
 		}
@@ -91,9 +91,9 @@ func (c *Cache) Next(ctx context.Context, q *Sequence, dst []int64) error {
 	return nil
 }
 
-// take removes up to n cached values for a nextval that began at began. If it returns none, the
+// takeCached removes up to n cached values for a nextval that began at began. If it returns none, the
 // caller waits for the returned allocation and tries again.
-func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
+func (c *Cache) takeCached(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.held[q.ID]
@@ -110,7 +110,7 @@ func (c *Cache) take(q *Sequence, n int64, began time.Time) (r Range, d *draw) {
 	if h.draw == nil {
 		count := int64(0) // Only confirm the epoch. If it is unchanged, the cached values are valid.
 		if !over {
-			count = max(h.grow(q), n-r.Count)
+			count = max(h.nextRangeSize(q), n-r.Count)
 		}
 		h.draw = &draw{done: make(chan struct{})}
 		go c.fetch(q, h, h.draw, count)
@@ -127,7 +127,7 @@ func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
 			r, err = c.drawer.Draw(c.ctx, q.ID, count)
 			return err
 		})
-		if (!lost(err) || c.ctx.Err() != nil) && c.answered(q, h, d, sent, count, r, err) {
+		if (!lost(err) || c.ctx.Err() != nil) && c.completeDraw(q, h, d, sent, count, r, err) {
 			return
 		}
 		backoff.Sleep(c.ctx, backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond))
@@ -143,9 +143,9 @@ func lost(err error) bool {
 	return false
 }
 
-// answered completes an allocation. It returns false, without completing it, if the response is
+// completeDraw completes an allocation. It returns false, without completing it, if the response is
 // from an outdated epoch.
-func (c *Cache) answered(q *Sequence, h *held, d *draw, sent time.Time, count int64, r Range, err error) bool {
+func (c *Cache) completeDraw(q *Sequence, h *held, d *draw, sent time.Time, count int64, r Range, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -154,7 +154,7 @@ func (c *Cache) answered(q *Sequence, h *held, d *draw, sent time.Time, count in
 	case r.Epoch < h.epoch:
 		return false
 	default:
-		h.learn(r.Epoch)
+		h.advanceEpoch(r.Epoch)
 		h.sent = sent
 		if r.Count > 0 {
 			h.ahead = r
@@ -173,7 +173,7 @@ func (c *Cache) Learn(id catalog.ID, epoch uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h := c.held[id]; h != nil {
-		h.learn(epoch)
+		h.advanceEpoch(epoch)
 	}
 }
 
@@ -222,7 +222,7 @@ func (c *Cache) GiveBack(ctx context.Context, id catalog.ID) error {
 			if h == nil {
 				return nil
 			}
-			if rest, ok := h.rest(); ok {
+			if rest, ok := h.unusedValues(); ok {
 				return c.drawer.GiveBack(ctx, id, rest)
 			}
 			return nil

@@ -91,7 +91,7 @@ func TestRangesFollowTheDemand(t *testing.T) {
 			t.Error("a batch was not in order")
 		}
 		next(t, c, q, 65_536)
-		if synctest.Wait(); slices.Max(s.asked) != mostRange {
+		if synctest.Wait(); slices.Max(s.asked) != maxRange {
 			t.Errorf("under high demand it allocated %d", s.asked)
 		}
 

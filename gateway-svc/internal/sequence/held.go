@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	leastRange = 32     // smallest allocation, unless CACHE is set
-	mostRange  = 65_536 // largest size that allocations grow to
-	// shortest is the minimum time that a range should last. If a range is used up sooner, the next
+	minRange = 32     // smallest allocation, unless CACHE is set
+	maxRange = 65_536 // largest size that allocations grow to
+	// minRangeLifetime is the minimum time that a range should last. If a range is used up sooner, the next
 	// one is twice as large.
-	shortest = 100 * time.Millisecond
+	minRangeLifetime = 100 * time.Millisecond
 )
 
 // held is a gateway's cached state for one sequence.
@@ -32,25 +32,25 @@ func (h *held) cut(n int64) Range {
 	return h.now.Cut(n)
 }
 
-// learn discards the cached values if epoch is newer than theirs.
-func (h *held) learn(epoch uint64) {
+// advanceEpoch discards the cached values if epoch is newer than theirs.
+func (h *held) advanceEpoch(epoch uint64) {
 	if epoch > h.epoch {
 		h.epoch, h.now, h.ahead = epoch, Range{}, Range{}
 	}
 }
 
-// grow returns how many values to allocate, based on recent demand. A crash loses them, so a range
+// nextRangeSize returns how many values to allocate, based on recent demand. A crash loses them, so a range
 // grows to at most a thousandth of the sequence's values.
-func (h *held) grow(q *Sequence) int64 {
-	least := int64(leastRange)
+func (h *held) nextRangeSize(q *Sequence) int64 {
+	least := int64(minRange)
 	if q.Cache > 1 {
 		least = q.Cache
 	}
 	all := (uint64(q.Max) - uint64(q.Min)) / uint64(max(q.Increment, -q.Increment))
-	most := max(least, int64(min(mostRange, all/1000)))
+	most := max(least, int64(min(maxRange, all/1000)))
 	now := time.Now()
 	switch lasted := now.Sub(h.drawn); {
-	case lasted < shortest:
+	case lasted < minRangeLifetime:
 		h.size = max(least, 2*min(h.size, most/2))
 	case lasted > sequence.Lease:
 		h.size = least
@@ -59,9 +59,9 @@ func (h *held) grow(q *Sequence) int64 {
 	return h.size
 }
 
-// rest returns the values that can be given back, if there are any. At least one value of h.now has
+// unusedValues returns the values that can be given back, if there are any. At least one value of h.now has
 // been used, because a range moves to the front only when it is needed.
-func (h *held) rest() (r Rest, ok bool) {
+func (h *held) unusedValues() (r Rest, ok bool) {
 	last := h.now.First - h.now.Step
 	switch {
 	case h.ahead.Count == 0:

@@ -66,7 +66,7 @@ func runHistory(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 21))
 	q := numbers()
 	s := newShard(q)
-	s.net = weather(rand.New(rand.NewPCG(seed, 22)))
+	s.net = unreliableNetwork(rand.New(rand.NewPCG(seed, 22)))
 	h := &history{sets: make([]event, sets+1)}
 	h.sets[0] = event{begin: 0, end: 1} // CREATE SEQUENCE
 	h.clock.Store(1)

@@ -86,8 +86,8 @@ func (c client) setval(cache *Cache, last int64, called bool) error {
 
 var errLost = dberr.New(dberr.ConnectionFailure, "the answer was lost")
 
-// weather returns a network with message loss and random delays, some of which exceed a lease.
-func weather(rng *rand.Rand) func() error {
+// unreliableNetwork returns a network with message loss and random delays, some of which exceed a lease.
+func unreliableNetwork(rng *rand.Rand) func() error {
 	var mu sync.Mutex
 	return func() error {
 		mu.Lock()
