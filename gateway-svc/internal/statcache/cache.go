@@ -55,10 +55,10 @@ type Cache struct {
 
 // table is the cached state of one table.
 type table struct {
-	figures  *stats.Table // nil until a shard has responded
-	answers  map[keys]answer
-	bytes    int
-	analyses int // incremented for every ANALYZE that this gateway learns of
+	statistics *stats.Table // nil until a shard has responded
+	answers    map[vshardRange]response
+	bytes      int
+	analyses   int // incremented for every ANALYZE that this gateway learns of
 
 	due   time.Time // time of the next round
 	round *round    // the newest round, while it is running
@@ -77,10 +77,10 @@ type Basis struct {
 }
 
 func (t *table) rows() float64 {
-	if t.figures == nil {
+	if t.statistics == nil {
 		return 0
 	}
-	return max(t.figures.Rows, 1)
+	return max(t.statistics.Rows, 1)
 }
 
 // New returns an empty Cache.
@@ -103,7 +103,7 @@ func (c *Cache) Run(ctx context.Context) error {
 // Table returns the statistics for a new plan, or nil if there are none. It waits for newer ones
 // until deadline at the latest.
 func (c *Cache) Table(ctx context.Context, id catalog.ID, deadline time.Time) (*stats.Table, Basis) {
-	return c.use(ctx, id, time.Now(), deadline, true)
+	return c.lookUp(ctx, id, time.Now(), deadline, true)
 }
 
 // Holds reports whether a cached plan is still appropriate: none of its tables has since been
@@ -111,7 +111,7 @@ func (c *Cache) Table(ctx context.Context, id catalog.ID, deadline time.Time) (*
 func (c *Cache) Holds(ctx context.Context, basis []Basis, deadline time.Time) bool {
 	now := time.Now()
 	for _, then := range basis {
-		_, b := c.use(ctx, then.ID, now, deadline, false)
+		_, b := c.lookUp(ctx, then.ID, now, deadline, false)
 		if b.rows > 0 && (b.analyses != then.analyses || b.rows >= 4*then.rows || then.rows >= 4*b.rows) {
 			return false
 		}
@@ -119,10 +119,10 @@ func (c *Cache) Holds(ctx context.Context, basis []Basis, deadline time.Time) bo
 	return true
 }
 
-// use returns the statistics of a table, and starts a refresh if one is due. It waits for the
+// lookUp returns the statistics of a table, and starts a refresh if one is due. It waits for the
 // refresh if the statistics are missing or known to be wrong. If plans is set, it also waits if
 // they are merely old.
-func (c *Cache) use(ctx context.Context, id catalog.ID, now, deadline time.Time, plans bool) (*stats.Table, Basis) {
+func (c *Cache) lookUp(ctx context.Context, id catalog.ID, now, deadline time.Time, plans bool) (*stats.Table, Basis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.table(id)
@@ -132,12 +132,12 @@ func (c *Cache) use(ctx context.Context, id catalog.ID, now, deadline time.Time,
 	case t.round == nil && !now.Before(t.due):
 		c.begin(id, t, plan.AsKept)
 	}
-	if r := t.round; r != nil && (r.effort == plan.Glance || !t.late && (plans || t.figures == nil)) {
+	if r := t.round; r != nil && (r.effort == plan.Glance || !t.late && (plans || t.statistics == nil)) {
 		c.mu.Unlock()
 		r.await(ctx, deadline)
 		c.mu.Lock()
 	}
-	return t.figures, Basis{id, t.rows(), t.analyses}
+	return t.statistics, Basis{id, t.rows(), t.analyses}
 }
 
 // Wrote records that up to the given number of rows were written to a table and committed.
@@ -157,8 +157,8 @@ func (c *Cache) Rows(id catalog.ID) float64 {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t := c.tables[id]; t != nil && t.figures != nil && (t.analyses > 0 || t.rows() > 50) {
-		return math.Round(t.figures.Rows)
+	if t := c.tables[id]; t != nil && t.statistics != nil && (t.analyses > 0 || t.rows() > 50) {
+		return math.Round(t.statistics.Rows)
 	}
 	return -1
 }

@@ -30,18 +30,18 @@ type round struct {
 	id     catalog.ID
 	effort plan.Effort
 	began  time.Time
-	rows   float64         // the table's row count when the round began
-	had    map[keys]answer // the responses known when the round began
-	cancel func()          // nil if the round runs for an ANALYZE statement
-	ready  chan struct{}   // closed when the round has published statistics, or never will
+	rows   float64                  // the table's row count when the round began
+	had    map[vshardRange]response // the responses known when the round began
+	cancel func()                   // nil if the round runs for an ANALYZE statement
+	ready  chan struct{}            // closed when the round has published statistics, or never will
 }
 
-// keys identifies a shard by its vshard range, so that its response is discarded after a split.
-type keys struct{ first, last uint16 }
+// vshardRange identifies a shard by its vshard range, so that its response is discarded after a split.
+type vshardRange struct{ first, last uint16 }
 
-// answer is a shard's response. A nil summary means that the shard did not respond.
-type answer struct {
-	keys            keys
+// response is a shard's response. A nil summary means that the shard did not respond.
+type response struct {
+	keys            vshardRange
 	stamp, analyzed int64
 	summary         *stats.Summary
 	bytes           int
@@ -113,16 +113,16 @@ func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (
 	if coll == nil || coll.Engine.Lacks(catalog.Figures) {
 		shards = nil
 	}
-	answers, asking := make(chan answer, len(shards)), make(chan struct{}, maxAsking)
+	answers, asking := make(chan response, len(shards)), make(chan struct{}, maxAsking)
 	for i := range shards {
 		go func() {
 			asking <- struct{}{}
-			a := c.ask(ctx, r, coll, &shards[i])
+			a := c.requestFromShard(ctx, r, coll, &shards[i])
 			<-asking
 			answers <- a
 		}()
 	}
-	got := map[keys]answer{}
+	got := map[vshardRange]response{}
 	soon, overdue, served := time.After(Patience/2), false, r.effort == plan.Analyze
 	for len(got)+missing < len(shards) {
 		if overdue && !served && len(got) > 0 {
@@ -163,7 +163,7 @@ func (c *Cache) finish(t *table, r *round, shards int, late bool) {
 }
 
 // publish merges the responses so far into the table's statistics.
-func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys]answer) {
+func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[vshardRange]response) {
 	answers, analyzed := r.complete(shards, got)
 	if len(got) == 0 || maps.Equal(answers, r.had) {
 		return
@@ -173,7 +173,7 @@ func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys
 	for _, d := range shards {
 		width := int(d.Last-d.First) + 1
 		all += width
-		if a, ok := answers[keys{d.First, d.Last}]; ok {
+		if a, ok := answers[vshardRange{d.First, d.Last}]; ok {
 			summaries, have, bytes = append(summaries, a.summary), have+width, bytes+a.bytes
 		}
 	}
@@ -184,7 +184,7 @@ func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys
 		return
 	}
 	c.bytes += bytes - t.bytes
-	t.figures, t.answers, t.bytes = figures, answers, bytes
+	t.statistics, t.answers, t.bytes = figures, answers, bytes
 	if analyzed {
 		t.analyses++
 	}
@@ -196,7 +196,7 @@ func (c *Cache) publish(t *table, r *round, shards []catalog.Shard, got map[keys
 // complete fills in the previous responses of unresponsive shards, unless the other shards have
 // changed so much that extrapolating from them is the better estimate. It also reports whether a
 // responding shard was analyzed in the meantime.
-func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[keys]answer, analyzed bool) {
+func (r *round) complete(shards []catalog.Shard, got map[vshardRange]response) (all map[vshardRange]response, analyzed bool) {
 	var before, now float64
 	for k, a := range got {
 		old, ok := r.had[k]
@@ -207,7 +207,7 @@ func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[k
 	}
 	all = maps.Clone(got)
 	for _, d := range shards {
-		k := keys{d.First, d.Last}
+		k := vshardRange{d.First, d.Last}
 		if old, ok := r.had[k]; ok && all[k].summary == nil && math.Abs(now-before) <= before/2 {
 			all[k] = old
 		}
@@ -215,9 +215,9 @@ func (r *round) complete(shards []catalog.Shard, got map[keys]answer) (all map[k
 	return all, analyzed
 }
 
-// ask requests the statistics of one shard.
-func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *catalog.Shard) answer {
-	k := keys{d.First, d.Last}
+// requestFromShard requests the statistics of one shard.
+func (c *Cache) requestFromShard(ctx context.Context, r *round, coll *catalog.Collection, d *catalog.Shard) response {
+	k := vshardRange{d.First, d.Last}
 	op := &plan.Statistics{Table: plan.Table{ID: coll.ID, Version: coll.Version}, Effort: r.effort, Have: r.had[k].stamp}
 	for began, attempt := time.Now(), 0; ctx.Err() == nil; attempt++ {
 		a := r.had[k]
@@ -236,11 +236,11 @@ func (c *Cache) ask(ctx context.Context, r *round, coll *catalog.Collection, d *
 		}
 		backoff.Sleep(ctx, pause)
 	}
-	return answer{}
+	return response{}
 }
 
 // read decodes the result row of plan.Statistics.
-func (a *answer) read(b *value.Batch) (err error) {
+func (a *response) read(b *value.Batch) (err error) {
 	for i := range b.N {
 		row := b.Row(nil, i)
 		if len(row) != 3 {
