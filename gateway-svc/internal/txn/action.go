@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// loss is the set of referenced keys that one write removed from the parent table of a foreign key.
-type loss struct {
+// removedKeys is the set of referenced keys that one write removed from the parent table of a foreign key.
+type removedKeys struct {
 	link
 	keys [][]byte
 	rows [][]byte // for each key, the tuple that its row has now; nil if the rows were deleted
@@ -22,8 +22,8 @@ type loss struct {
 // maxCascades stops keys that update each other in a cycle.
 const maxCascades = 1 << 14
 
-// act performs a foreign key's referential action on the rows that refer to the lost keys.
-func (s *settlement) act(ctx context.Context, l loss) (err error) {
+// runAction performs a foreign key's referential action on the rows that refer to the lost keys.
+func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err error) {
 	action, columns := l.Key.OnDelete, l.Key.SetColumns
 	var next map[string][]value.Value
 	if l.rows != nil {
@@ -37,7 +37,7 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	}
 	switch action {
 	case catalog.RefRestrict:
-		return s.childless(ctx, l.link, l.keys, l.StillReferenced)
+		return s.requireNoChildren(ctx, l.link, l.keys, l.StillReferenced)
 	case catalog.RefNoAction:
 		if k := l.Key; s.x.t.defers(k.ID, k.Deferrable, k.Deferred) {
 			return s.x.t.deferKeys(k.ID, l.keys, true)
@@ -54,7 +54,7 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 	s.acted = true
 	s.x.expect(tableOf(l.Child))
 	if action == catalog.RefCascade && l.rows == nil {
-		return s.children(ctx, l.link, l.keys, childWork{src: plan.SourceOf(l.Child, columns), op: func(src plan.Source, a plan.Access) plan.Op {
+		return s.forChildren(ctx, l.link, l.keys, childWork{src: plan.SourceOf(l.Child, columns), op: func(src plan.Source, a plan.Access) plan.Op {
 			src.Project = nil
 			return &plan.BulkDelete{Source: src, Access: a}
 		}})
@@ -74,7 +74,7 @@ func (s *settlement) act(ctx context.Context, l loss) (err error) {
 
 // converts reports whether any referencing column has a different type from the column that it
 // references.
-func (l loss) converts() bool {
+func (l removedKeys) converts() bool {
 	return !slices.EqualFunc(l.Key.Columns, l.to(), func(from, to uint32) bool {
 		return l.Child.KeyType(from) == l.parent.KeyType(to)
 	})
@@ -82,7 +82,7 @@ func (l loss) converts() bool {
 
 // changed returns the keys that were actually changed, and their new values indexed by the old key.
 // A row that got a new primary key may have kept its key in a unique index.
-func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error) {
+func (l removedKeys) changed() (keys [][]byte, next map[string][]value.Value, err error) {
 	src := plan.SourceOf(l.parent, l.to())
 	next = make(map[string][]value.Value, len(l.keys))
 	for i, old := range l.keys {
@@ -103,7 +103,7 @@ func (l loss) changed() (keys [][]byte, next map[string][]value.Value, err error
 
 // update performs a referential action that updates child rows. For ON UPDATE CASCADE, next maps
 // each old key to the new one.
-func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, next map[string][]value.Value) error {
+func (s *constraintWork) update(ctx context.Context, l removedKeys, a *physical.Action, next map[string][]value.Value) error {
 	x := s.x
 	if a.InPlace != nil && len(next) <= 1 {
 		var err error
@@ -115,13 +115,13 @@ func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, nex
 			op.Source = src
 			return op
 		}
-		return s.children(ctx, l.link, l.keys, childWork{src: a.InPlace.Source, op: update, params: next[string(l.keys[0])]})
+		return s.forChildren(ctx, l.link, l.keys, childWork{src: a.InPlace.Source, op: update, params: next[string(l.keys[0])]})
 	}
 	// Read all rows before writing any, because the new key of some rows may be the old key of
 	// others.
 	run := &physical.Execution{C: x.s.C, Remote: x, Snapshot: x.s.Snapshot, Memory: x.s.Memory}
 	return a.Run(ctx, run, func(sink func(*value.Batch) error) error {
-		return s.children(ctx, l.link, l.keys, childWork{src: a.Source, op: readOf, sink: sink})
+		return s.forChildren(ctx, l.link, l.keys, childWork{src: a.Source, op: readOf, sink: sink})
 	}, func(old []value.Value) []value.Value {
 		key, _ := l.Key.ParentKey(l.parent, old)
 		return next[string(l.parent.AppendKey(nil, key))]
@@ -129,11 +129,11 @@ func (s *settlement) update(ctx context.Context, l loss, a *physical.Action, nex
 }
 
 // checkLoss fails if a row refers to a lost key, unless an update has given that to another row.
-func (s *settlement) checkLoss(ctx context.Context, l loss) (err error) {
+func (s *constraintWork) checkLoss(ctx context.Context, l removedKeys) (err error) {
 	if l.rows != nil {
 		if l.keys, err = s.x.lockParents(ctx, l.link, l.keys); err != nil {
 			return err
 		}
 	}
-	return s.childless(ctx, l.link, l.keys, l.StillReferenced)
+	return s.requireNoChildren(ctx, l.link, l.keys, l.StillReferenced)
 }

@@ -29,10 +29,10 @@ type childWork struct {
 	sink   func(*value.Batch) error
 }
 
-// children applies w to the rows that refer to the given keys. It reads at s.ts, which is fetched
+// forChildren applies w to the rows that refer to the given keys. It reads at s.ts, which is fetched
 // after the parent rows were locked. Any transaction that added a child held that lock earlier, so
 // it has committed and its row is visible.
-func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w childWork) (err error) {
+func (s *constraintWork) forChildren(ctx context.Context, l link, keys [][]byte, w childWork) (err error) {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (s *settlement) children(ctx context.Context, l link, keys [][]byte, w chil
 
 // withRows drops the parts whose shards have no matching rows, so that the transaction does not
 // depend on the leaders of those shards. It takes no locks.
-func (s *settlement) withRows(ctx context.Context, parts []router.Part, src plan.Source, a plan.Access) ([]router.Part, error) {
+func (s *constraintWork) withRows(ctx context.Context, parts []router.Part, src plan.Source, a plan.Access) ([]router.Part, error) {
 	if len(parts) < 2 {
 		return parts, nil
 	}
@@ -109,8 +109,8 @@ func (s *settlement) withRows(ctx context.Context, parts []router.Part, src plan
 	return slices.DeleteFunc(parts, func(p router.Part) bool { return !has[p.Shard.ID] }), err
 }
 
-// childless fails with the error from violation if any row refers to one of the keys.
-func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, violation func(*catalog.Collection, []value.Value) error) error {
+// requireNoChildren fails with the error from violation if any row refers to one of the keys.
+func (s *constraintWork) requireNoChildren(ctx context.Context, l link, keys [][]byte, violation func(*catalog.Collection, []value.Value) error) error {
 	src := plan.SourceOf(l.Child, l.Key.Columns)
 	src.Lock, src.Limit = plan.ForKeyShare, 1
 	var found error
@@ -121,7 +121,7 @@ func (s *settlement) childless(ctx context.Context, l link, keys [][]byte, viola
 		return nil
 	}}
 	for some := range slices.Chunk(keys, childKeys) { // The first child row ends the search.
-		if err := s.children(ctx, l, some, look); err != nil || found != nil {
+		if err := s.forChildren(ctx, l, some, look); err != nil || found != nil {
 			return cmp.Or(err, found)
 		}
 	}

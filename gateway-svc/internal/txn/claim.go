@@ -27,10 +27,10 @@ const (
 	soonClaims = 4096
 )
 
-// heed wraps the sink of a write. A shard's response consists of the result rows, a batch without
+// collectKeys wraps the sink of a write. A shard's response consists of the result rows, a batch without
 // columns as a separator, and the changed keys. The wrapper forwards the rows and collects the
 // keys.
-func (x *Stmt) heed(sink func(*value.Batch) error) func(*value.Batch) error {
+func (x *Stmt) collectKeys(sink func(*value.Batch) error) func(*value.Batch) error {
 	behind := false
 	return func(b *value.Batch) error {
 		switch {
@@ -110,19 +110,19 @@ func (x *Stmt) claimOf(ctx context.Context, c *claims) error {
 	c.later += len(later)
 	c.keys = c.keys[:c.later]
 	x.mu.Unlock()
-	return x.claim(ctx, c.table, now)
+	return x.writeUniqueKeys(ctx, c.table, now)
 }
 
-// claim writes the unique-key entries for the statement's rows. It visits one shard at a time in
+// writeUniqueKeys writes the unique-key entries for the statement's rows. It visits one shard at a time in
 // vshard order, so that two statements cannot deadlock on the entries.
-func (x *Stmt) claim(ctx context.Context, t plan.Table, keys plan.OwnedKeys) error {
-	return x.inTurn(ctx, &plan.Claim{Table: t, Keys: netted(keys)}, nil)
+func (x *Stmt) writeUniqueKeys(ctx context.Context, t plan.Table, keys plan.OwnedKeys) error {
+	return x.writeSequentially(ctx, &plan.Claim{Table: t, Keys: netKeyChanges(keys)}, nil)
 }
 
-// netted keeps only the last change that each row made to a key, and sorts the result by vshard.
+// netKeyChanges keeps only the last change that each row made to a key, and sorts the result by vshard.
 // For each key, the rows that release it come before the rows that acquire it. If two rows acquire
 // it, the second one fails.
-func netted(keys plan.OwnedKeys) plan.OwnedKeys {
+func netKeyChanges(keys plan.OwnedKeys) plan.OwnedKeys {
 	byKey := func(a, b plan.OwnedKey) int {
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), cmp.Compare(a.Index, b.Index), bytes.Compare(a.Key, b.Key))
 	}

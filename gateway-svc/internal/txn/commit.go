@@ -63,9 +63,9 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 	if t.Drafted() {
 		return t.commitDraft(ctx, parts)
 	}
-	at := slices.IndexFunc(parts, func(x *participant) bool { return x.owns(t.anchor) })
+	at := slices.IndexFunc(parts, func(x *participant) bool { return x.owns(t.primaryVShard) })
 	if at < 0 { // The primary's writes were rolled back to a savepoint.
-		at, t.anchor = 0, parts[0].vshards[0]
+		at, t.primaryVShard = 0, parts[0].vshards[0]
 	}
 	parts[0], parts[at] = parts[at], parts[0]
 	if reads := t.toValidate(); len(reads) > 0 {
@@ -73,7 +73,7 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 	}
 	err := t.prepare(ctx, parts[1:])
 	if err == nil {
-		return t.decide(ctx, parts)
+		return t.commitAtPrimary(ctx, parts)
 	}
 	t.abort(parts, false)
 	if dberr.CodeOf(err) == dberr.StatementCompletionUnknown && ctx.Err() != nil {
@@ -85,13 +85,13 @@ func (t *Txn) commit(ctx context.Context, parts []*participant) error {
 // prepare sends Prepare to the participants in parallel. It skips those that prepared together with
 // their statement.
 func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
-	parts = slices.DeleteFunc(slices.Clone(parts), func(x *participant) bool { return len(x.marks) > 0 })
+	parts = slices.DeleteFunc(slices.Clone(parts), func(x *participant) bool { return len(x.prepareRecords) > 0 })
 	return cmp.Or(each(len(parts), func(i int) error {
 		x := parts[i]
-		p := router.Part{Shard: x.shard, VShard: x.vshards[0], Op: &plan.Prepare{Txn: t.id, Anchor: t.anchor, Statements: x.statements}}
-		reply, err := t.c.settle(ctx, &p, wire.Idempotency{}, nil)
+		p := router.Part{Shard: x.shard, VShard: x.vshards[0], Op: &plan.Prepare{Txn: t.id, Anchor: t.primaryVShard, Statements: x.statements}}
+		reply, err := t.c.sendIdempotent(ctx, &p, wire.Idempotency{}, nil)
 		if err == nil {
-			x.marks = reply.Marks
+			x.prepareRecords = reply.Marks
 		}
 		return err
 	})...)
@@ -111,27 +111,27 @@ func each(n int, f func(i int) error) []error {
 	return errs
 }
 
-// decide sends Commit to the primary shard, which is parts[0]. If the primary has already recorded
+// commitAtPrimary sends Commit to the primary shard, which is parts[0]. If the primary has already recorded
 // an outcome, that outcome stands.
-func (t *Txn) decide(ctx context.Context, parts []*participant) error {
-	op := &plan.Commit{Txn: t.id, Anchor: t.anchor, Statements: parts[0].statements, Affected: t.affected}
+func (t *Txn) commitAtPrimary(ctx context.Context, parts []*participant) error {
+	op := &plan.Commit{Txn: t.id, Anchor: t.primaryVShard, Statements: parts[0].statements, Affected: t.affected}
 	for _, x := range parts[1:] {
-		op.Participants = append(op.Participants, x.marks...)
+		op.Participants = append(op.Participants, x.prepareRecords...)
 	}
-	return t.conclude(ctx, parts, op)
+	return t.recordCommit(ctx, parts, op)
 }
 
-// conclude sends op, which writes the commit record, to the primary shard. It then passes the
+// recordCommit sends op, which writes the commit record, to the primary shard. It then passes the
 // outcome on to the other participants.
-func (t *Txn) conclude(ctx context.Context, parts []*participant, op plan.Op) error {
-	reply, err := t.c.settle(ctx, &router.Part{Shard: parts[0].shard, VShard: t.anchor, Op: op}, t.commitKey(), nil)
+func (t *Txn) recordCommit(ctx context.Context, parts []*participant, op plan.Op) error {
+	reply, err := t.c.sendIdempotent(ctx, &router.Part{Shard: parts[0].shard, VShard: t.primaryVShard, Op: op}, t.commitKey(), nil)
 	switch {
 	case err == nil:
-		if t.tell(reply.CommitTS, parts[1:]); reply.Outcome != wire.Committed {
+		if t.publishOutcome(reply.CommitTS, parts[1:]); reply.Outcome != wire.Committed {
 			return errAborted()
 		}
 		return nil
-	case len(parts) > 1 || len(parts[0].marks) > 0:
+	case len(parts) > 1 || len(parts[0].prepareRecords) > 0:
 		switch t.abort(parts, uncertain(err)) {
 		case wire.Committed:
 			return nil
@@ -151,40 +151,40 @@ func (t *Txn) conclude(ctx context.Context, parts []*participant, op plan.Op) er
 func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	p := router.Part{VShard: t.anchor, Op: &plan.Decide{Txn: t.id, Anchor: t.anchor}}
+	p := router.Part{VShard: t.primaryVShard, Op: &plan.Decide{Txn: t.id, Anchor: t.primaryVShard}}
 	for _, x := range parts {
-		if x.owns(t.anchor) {
+		if x.owns(t.primaryVShard) {
 			p.Shard = x.shard
 		}
 	}
 	if t.Drafted() {
 		p = *t.c.atDraftAnchor(&plan.Decide{Txn: t.id, Anchor: catalog.DraftAnchor})
 	}
-	reply, err := t.c.settle(ctx, &p, wire.Idempotency{}, nil)
+	reply, err := t.c.sendIdempotent(ctx, &p, wire.Idempotency{}, nil)
 	if err != nil {
 		if t.c.log.Debug("cannot abort a transaction", "error", err); underWay {
 			return wire.UnknownOutcome // The participants will ask the primary themselves.
 		}
 		reply = &wire.ExecuteReply{Outcome: wire.Aborted}
 	}
-	if t.tell(reply.CommitTS, parts); reply.Outcome == wire.Aborted {
+	if t.publishOutcome(reply.CommitTS, parts); reply.Outcome == wire.Aborted {
 		t.release(parts) // for the participants that did not prepare
 	}
 	return reply.Outcome
 }
 
-// tell queues the outcome for every participant except the primary shard, which applied it together
+// publishOutcome queues the outcome for every participant except the primary shard, which applied it together
 // with the commit record.
-func (t *Txn) tell(commit uint64, parts []*participant) {
+func (t *Txn) publishOutcome(commit uint64, parts []*participant) {
 	for _, x := range parts {
-		if !x.owns(t.anchor) {
-			t.c.resolver.add(x.shard.ID, plan.Outcome{Txn: t.id, Anchor: t.anchor, Commit: commit, Marks: x.vshards})
+		if !x.owns(t.primaryVShard) {
+			t.c.resolver.add(x.shard.ID, plan.Outcome{Txn: t.id, Anchor: t.primaryVShard, Commit: commit, Marks: x.vshards})
 		}
 	}
 }
 
-// ending returns the metric label for the outcome of a commit on the given number of shards.
-func ending(shards int, err error) string {
+// outcomeLabel returns the metric label for the outcome of a commit on the given number of shards.
+func outcomeLabel(shards int, err error) string {
 	switch {
 	case err == nil && shards == 1:
 		return "one_shard"

@@ -139,15 +139,15 @@ func (c *Coordinator) Oldest() uint64 {
 // Timestamp returns a fresh timestamp. The request also reports Oldest to the oracle.
 func (c *Coordinator) Timestamp(ctx context.Context) (uint64, error) { return c.oracle.Fetch(ctx) }
 
-// hold protects the versions visible at ts from garbage collection, until unpinTimestamp is called
+// pinTimestamp protects the versions visible at ts from garbage collection, until unpinTimestamp is called
 // with the same key who.
-func (c *Coordinator) hold(who any, ts uint64) {
+func (c *Coordinator) pinTimestamp(who any, ts uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reading[who] = ts
 }
 
-func (c *Coordinator) drop(who any) {
+func (c *Coordinator) unpinTimestamp(who any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.reading, who)

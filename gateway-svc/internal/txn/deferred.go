@@ -183,7 +183,7 @@ func (t *Txn) checkDeferred(ctx context.Context, constraints []catalog.ID) (err 
 			return lost(err)
 		}
 	}
-	s := settlement{x: x}
+	s := constraintWork{x: x}
 	for _, id := range slices.Sorted(maps.Keys(parents)) {
 		if err := s.checkDeferred(ctx, reference(x.s.Snapshot, id), parents[id]); err != nil {
 			return lost(err)
@@ -201,12 +201,12 @@ func (x *Stmt) claimDeferred(ctx context.Context, c *catalog.Collection, keys pl
 	if c == nil || c.Life != catalog.InUse {
 		return catalog.ErrRewriting
 	}
-	keys = slices.DeleteFunc(netted(keys), func(k plan.OwnedKey) bool { return len(k.To) == 0 || c.Index(k.Index) == nil })
-	return x.claim(ctx, tableOf(c), keys)
+	keys = slices.DeleteFunc(netKeyChanges(keys), func(k plan.OwnedKey) bool { return len(k.To) == 0 || c.Index(k.Index) == nil })
+	return x.writeUniqueKeys(ctx, tableOf(c), keys)
 }
 
 // checkDeferred checks that each of the parent keys either exists or has no referencing rows.
-func (s *settlement) checkDeferred(ctx context.Context, r catalog.Reference, parents [][]byte) error {
+func (s *constraintWork) checkDeferred(ctx context.Context, r catalog.Reference, parents [][]byte) error {
 	if r.Child == nil {
 		return nil // The foreign key was dropped.
 	}
@@ -219,7 +219,7 @@ func (s *settlement) checkDeferred(ctx context.Context, r catalog.Reference, par
 	if err != nil {
 		return err
 	}
-	return s.childless(ctx, l, missing, func(parent *catalog.Collection, vals []value.Value) error {
+	return s.requireNoChildren(ctx, l, missing, func(parent *catalog.Collection, vals []value.Value) error {
 		key, _ := r.Key.ParentKey(parent, vals)
 		t.mu.Lock()
 		defer t.mu.Unlock()

@@ -64,8 +64,8 @@ func (t *Txn) Revert(m *Mark) *catalog.Revert {
 // commitDraft commits a transaction with DDL. All participants prepare, because its primary shard
 // is fixed and need not be one of them.
 func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
-	t.anchor = catalog.DraftAnchor
-	op := &plan.Decide{Txn: t.id, Anchor: t.anchor, Affected: t.affected}
+	t.primaryVShard = catalog.DraftAnchor
+	op := &plan.Decide{Txn: t.id, Anchor: t.primaryVShard, Affected: t.affected}
 	err := t.prepare(ctx, parts)
 	if err == nil {
 		op.Commit, err = t.validate(ctx, t.toValidate())
@@ -75,9 +75,9 @@ func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
 		return lost(unanswered(err))
 	}
 	for _, x := range parts {
-		op.Participants = append(op.Participants, x.marks...)
+		op.Participants = append(op.Participants, x.prepareRecords...)
 	}
-	reply, err := t.c.settle(ctx, t.c.atDraftAnchor(op), t.commitKey(), nil)
+	reply, err := t.c.sendIdempotent(ctx, t.c.atDraftAnchor(op), t.commitKey(), nil)
 	if err != nil {
 		switch t.abort(parts, true) {
 		case wire.Committed:
@@ -87,7 +87,7 @@ func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
 		}
 		return errUnknown(err)
 	}
-	if t.tell(reply.CommitTS, parts); reply.Outcome != wire.Committed {
+	if t.publishOutcome(reply.CommitTS, parts); reply.Outcome != wire.Committed {
 		return errAborted()
 	}
 	return nil
@@ -132,7 +132,7 @@ func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id
 	if t == nil { // The session may still hold locks, and so be part of a deadlock.
 		t = c.Auto()
 	}
-	wg.Go(func() { end(t.standBehind(ctx, session, id)) })
+	wg.Go(func() { end(t.reportDDLWait(ctx, session, id)) })
 	for s := c.catalog.Current(); catalog.Drafts.Get(s, id.Key()) != nil; {
 		var err error
 		if s, err = c.catalog.Newer(ctx, s.Version); err != nil {
@@ -145,9 +145,9 @@ func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id
 	return nil
 }
 
-// standBehind keeps reporting the wait to deadlock detection, until a deadlock is found or ctx
+// reportDDLWait keeps reporting the wait to deadlock detection, until a deadlock is found or ctx
 // ends.
-func (t *Txn) standBehind(ctx context.Context, session uint64, id catalog.DraftID) error {
+func (t *Txn) reportDDLWait(ctx context.Context, session uint64, id catalog.DraftID) error {
 	for {
 		ask := t.c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor})
 		_, err := t.c.router.Send(ctx, ask, &wire.ExecuteRequest{Txn: wire.Txn{ID: t.id, Born: t.born}, Session: session}, nil)

@@ -22,8 +22,8 @@ import (
 // take the general path, which writes the rows, writes the unique-key entries and locks the parents
 // in separate steps. Constraint errors are therefore worded only on the general path.
 
-// errLongWay means that the fast path did nothing, and that the insert must take the general path.
-var errLongWay = dberr.New(dberr.Spreads, "the insert cannot use the fast path")
+// errNoFastPath means that the fast path did nothing, and that the insert must take the general path.
+var errNoFastPath = dberr.New(dberr.Spreads, "the insert cannot use the fast path")
 
 // bundleBytes limits the combined size of rows and keys, so that no shard needs two requests.
 const bundleBytes = 256 << 10
@@ -32,7 +32,7 @@ const bundleBytes = 256 << 10
 func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
 	parts, ok := x.bundles(ctx, op)
 	if !ok {
-		return 0, errLongWay
+		return 0, errNoFastPath
 	}
 	for _, p := range parts {
 		for _, op := range p.Op.(*plan.Bundle).Ops {
@@ -44,17 +44,17 @@ func (x *Stmt) insert(ctx context.Context, op plan.Op) (int64, error) {
 		}
 	}
 	if len(parts) == 1 {
-		return x.alone(ctx, &parts[0], nil, nil)
+		return x.writeSingleShard(ctx, &parts[0], nil, nil)
 	}
 	rows := int64(len(op.About().Write.Rows))
-	return rows, x.spread(ctx, parts, rows)
+	return rows, x.commitBundles(ctx, parts, rows)
 }
 
-// spread commits bundles on several shards in two round trips. In the first, all shards evaluate
+// commitBundles commits bundles on several shards in two round trips. In the first, all shards evaluate
 // their bundles, and all except the first row's shard prepare. In the second, that shard commits as
 // the primary. The attempt uses its own transaction ID, so that a delayed request cannot interfere
 // with a retry on the general path.
-func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) error {
+func (x *Stmt) commitBundles(ctx context.Context, parts []router.Part, rows int64) error {
 	t := x.t.c.Auto()
 	defer t.close()
 	t.enlist(&parts[0])
@@ -68,7 +68,7 @@ func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) erro
 		if err == nil {
 			t.mu.Lock()
 			defer t.mu.Unlock()
-			*t.shards[p.Shard.ID] = participant{shard: p.Shard, statements: 1, vshards: reply.VShards, marks: reply.Marks}
+			*t.shards[p.Shard.ID] = participant{shard: p.Shard, statements: 1, vshards: reply.VShards, prepareRecords: reply.Marks}
 		}
 		return err
 	})
@@ -78,13 +78,13 @@ func (x *Stmt) spread(ctx context.Context, parts []router.Part, rows int64) erro
 		x.stands = err == nil
 		return err
 	}
-	done, failed := t.take()
+	done, failed := t.takeParticipants()
 	if slices.Contains(errs[1:], nil) || slices.ContainsFunc(errs, uncertain) || ctx.Err() != nil {
 		t.abort(append(done, failed...), false)
 	} else {
 		t.release(append(done, failed...))
 	}
-	return cmp.Or(ctx.Err(), error(errLongWay))
+	return cmp.Or(ctx.Err(), error(errNoFastPath))
 }
 
 // bundles returns each shard's work for an insert, starting with the shard of the first row.
@@ -103,7 +103,7 @@ func (x *Stmt) bundles(ctx context.Context, insert plan.Op) (parts []router.Part
 		}
 		keys[w.Rows[i].VShard] += n
 	}
-	for _, op := range k.behind(insert) {
+	for _, op := range k.operations(insert) {
 		some, err := router.Split(x.s.Snapshot, op, nil)
 		if err != nil {
 			return nil, false
@@ -214,10 +214,10 @@ func (k *rowKeys) add(c *expr.Ctx, r *plan.Row) (n uint32, ok bool) {
 	return n, true
 }
 
-// behind returns the insert followed by the operations that write its unique-key entries and lock
+// operations returns the insert followed by the operations that write its unique-key entries and lock
 // its parents. A bundle for a single shard may wait for locks, so the keys are sorted in the order
 // that all statements use.
-func (k *rowKeys) behind(insert plan.Op) []plan.Op {
+func (k *rowKeys) operations(insert plan.Op) []plan.Op {
 	slices.SortStableFunc(k.claims, func(a, b plan.OwnedKey) int {
 		return cmp.Or(cmp.Compare(a.VShard, b.VShard), cmp.Compare(a.Index, b.Index), bytes.Compare(a.Key, b.Key))
 	})

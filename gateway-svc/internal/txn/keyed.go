@@ -19,12 +19,12 @@ import (
 // deadline.
 const settleGrace = 2 * time.Second
 
-// alone executes an autocommit statement that is a single request to one shard. If the response is
+// writeSingleShard executes an autocommit statement that is a single request to one shard. If the response is
 // lost, it asks the shard for the outcome. If the shard has not executed the request, it guarantees
 // that it never will, and the request is sent again.
-func (x *Stmt) alone(ctx context.Context, p *router.Part, params []value.Value, sink func(*value.Batch) error) (int64, error) {
+func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []value.Value, sink func(*value.Batch) error) (int64, error) {
 	if s := x.s.Settled; s != nil {
-		return s.answer(sink)
+		return s.replay(sink)
 	}
 	key := x.s.Key
 	if key == nil {
@@ -39,7 +39,7 @@ func (x *Stmt) alone(ctx context.Context, p *router.Part, params []value.Value, 
 		reply, err := x.t.c.router.Send(ctx, p, req, rows.all())
 		if err != nil && uncertain(err) {
 			op := &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
-			if reply, err = x.t.c.SettleAt(ctx, p, op, rows.rest); err != nil {
+			if reply, err = x.t.c.SettleAt(ctx, p, op, rows.remaining); err != nil {
 				return 0, err
 			}
 			if reply.Outcome != wire.Committed {
@@ -79,10 +79,10 @@ func uncertain(err error) bool {
 // SettleAt asks the shard of p for the outcome of a statement. It calls rows to get a sink for each
 // response. Any error is a StatementCompletionUnknown.
 func (c *Coordinator) SettleAt(ctx context.Context, p *router.Part, op *plan.Settle, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	ctx, cancel := beyond(ctx, settleGrace)
+	ctx, cancel := withGracePeriod(ctx, settleGrace)
 	defer cancel()
 	ask := router.Part{Shard: p.Shard, VShard: p.VShard, Op: op}
-	reply, err := c.settle(ctx, &ask, wire.Idempotency{}, rows)
+	reply, err := c.sendIdempotent(ctx, &ask, wire.Idempotency{}, rows)
 	if err != nil {
 		c.outcome["unknown"].Inc()
 		return nil, errUnknown(err)
@@ -100,8 +100,8 @@ func errUnknown(err error) error {
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the statement is not known")
 }
 
-// beyond returns a context that ends the given duration after ctx does.
-func beyond(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+// withGracePeriod returns a context that ends the given duration after ctx does.
+func withGracePeriod(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
 	return longer, func() {
@@ -129,8 +129,8 @@ func (r *resumed) all() func(*value.Batch) error {
 	}
 }
 
-// rest returns a sink for a repeated response, which skips the rows that were already forwarded.
-func (r *resumed) rest() func(*value.Batch) error {
+// remaining returns a sink for a repeated response, which skips the rows that were already forwarded.
+func (r *resumed) remaining() func(*value.Batch) error {
 	if r.sink == nil {
 		return nil
 	}
@@ -158,8 +158,8 @@ type Settled struct {
 // HasRows reports whether the RETURNING rows were stored with the outcome.
 func (s *Settled) HasRows() bool { return len(s.rows) > 0 }
 
-// answer replays the stored outcome as the response to the statement's only write.
-func (s *Settled) answer(sink func(*value.Batch) error) (int64, error) {
+// replay replays the stored outcome as the response to the statement's only write.
+func (s *Settled) replay(sink func(*value.Batch) error) (int64, error) {
 	rows := s.rows
 	s.rows = nil
 	for _, b := range rows {
@@ -186,7 +186,7 @@ func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled,
 		wg.Go(func() {
 			var rows []*value.Batch
 			part := router.Part{Shard: d, VShard: d.First, Op: op}
-			reply, e := c.settle(ctx, &part, wire.Idempotency{}, func() func(*value.Batch) error {
+			reply, e := c.sendIdempotent(ctx, &part, wire.Idempotency{}, func() func(*value.Batch) error {
 				rows = nil
 				return func(b *value.Batch) error {
 					own := *b
@@ -212,10 +212,10 @@ func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled,
 	return found, nil
 }
 
-// settle sends an idempotent request (Commit, Prepare, Decide or Settle), and resends it until the
+// sendIdempotent sends an idempotent request (Commit, Prepare, Decide or Settle), and resends it until the
 // deadline if the response is lost. Once a response has been lost, a later attempt that reaches no
 // leader leaves the outcome unknown. rows returns a sink for each response, and may be nil.
-func (c *Coordinator) settle(ctx context.Context, p *router.Part, k wire.Idempotency, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
+func (c *Coordinator) sendIdempotent(ctx context.Context, p *router.Part, k wire.Idempotency, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	unknown := false
 	for attempt := 0; ; attempt++ {
 		var sink func(*value.Batch) error

@@ -16,16 +16,16 @@ import (
 // cancels ctx, and the rows that it has seen must still be written.
 func (x *Stmt) SettleKeys(ctx context.Context) error { return x.settleKeys(ctx, false) }
 
-// settlement is the remaining foreign key work of a statement. Referential actions run first and
+// constraintWork is the remaining foreign key work of a statement. Referential actions run first and
 // checks last, so that the checks see the rows in their final state.
-type settlement struct {
+type constraintWork struct {
 	x        *Stmt
-	losses   []loss   // removed keys that await their referential action, in order of removal
-	unheld   []loss   // removed keys that no row may refer to at the end
-	refers   []claims // parent keys that the written rows refer to
-	acted    bool     // an action has run, so a referencing row may have been deleted or changed
-	cascades int      // number of ON UPDATE CASCADE steps so far
-	ts       uint64   // fetched after all parents that lost keys were locked; 0 if not fetched yet
+	losses   []removedKeys // removed keys that await their referential action, in order of removal
+	unheld   []removedKeys // removed keys that no row may refer to at the end
+	refers   []claims      // parent keys that the written rows refer to
+	acted    bool          // an action has run, so a referencing row may have been deleted or changed
+	cascades int           // number of ON UPDATE CASCADE steps so far
+	ts       uint64        // fetched after all parents that lost keys were locked; 0 if not fetched yet
 }
 
 // settleKeys implements SettleKeys. If goesOn is set, the statement is not finished, so references
@@ -34,9 +34,9 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	defer panics.Recover(&err) // Finish must still end the statement.
 	x.settling.Store(true)
 	defer x.settling.Store(false)
-	s := settlement{x: x}
+	s := constraintWork{x: x}
 	for {
-		if err := s.gather(ctx); err != nil {
+		if err := s.takeChangedKeys(ctx); err != nil {
 			return err
 		}
 		if len(s.losses) == 0 {
@@ -44,7 +44,7 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 		}
 		next := s.losses[0]
 		s.losses = s.losses[1:]
-		if err := s.act(ctx, next); err != nil {
+		if err := s.runAction(ctx, next); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	var later []claims
 	waiting := 0
 	for _, c := range s.refers {
-		left, err := s.refer(ctx, c, goesOn)
+		left, err := s.checkParents(ctx, c, goesOn)
 		if err != nil {
 			return err
 		}
@@ -70,9 +70,9 @@ func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	return nil
 }
 
-// gather takes over the keys that writes have reported. It writes the unique-key entries
+// takeChangedKeys takes over the keys that writes have reported. It writes the unique-key entries
 // immediately and queues the rest.
-func (s *settlement) gather(ctx context.Context) error {
+func (s *constraintWork) takeChangedKeys(ctx context.Context) error {
 	x := s.x
 	x.mu.Lock()
 	all := x.claims
@@ -80,27 +80,27 @@ func (s *settlement) gather(ctx context.Context) error {
 	x.mu.Unlock()
 	for _, c := range all {
 		t := x.s.Snapshot.Collection(c.table.ID)
-		own, refers, gone := parted(t, c.keys)
+		own, refers, gone := classifyKeys(t, c.keys)
 		own, err := x.t.deferClaims(t, own)
 		if err != nil {
 			return err
 		}
-		if err := x.claim(ctx, c.table, own); err != nil {
+		if err := x.writeUniqueKeys(ctx, c.table, own); err != nil {
 			return err
 		}
 		if len(refers) > 0 {
 			s.refers = append(s.refers, claims{table: c.table, keys: refers})
 		}
 		if len(gone) > 0 {
-			s.lose(t, gone)
+			s.queueRemovedKeys(t, gone)
 		}
 	}
 	return nil
 }
 
-// parted splits keys into unique keys, references to parents, and referenced keys that were
+// classifyKeys splits keys into unique keys, references to parents, and referenced keys that were
 // removed.
-func parted(c *catalog.Collection, keys plan.OwnedKeys) (own, refers, gone plan.OwnedKeys) {
+func classifyKeys(c *catalog.Collection, keys plan.OwnedKeys) (own, refers, gone plan.OwnedKeys) {
 	for _, k := range keys {
 		switch {
 		case c.Index(k.Index) != nil:
@@ -119,9 +119,9 @@ func isGone(c *catalog.Collection, k *plan.OwnedKey) bool {
 	return k.Index == c.PrimaryKeyID || len(k.From) > 0 && c.Index(k.Index) == nil
 }
 
-// lose queues the keys that were removed from a parent table, for each foreign key that references
+// queueRemovedKeys queues the keys that were removed from a parent table, for each foreign key that references
 // them. As in PostgreSQL, the oldest foreign key comes first.
-func (s *settlement) lose(parent *catalog.Collection, gone plan.OwnedKeys) {
+func (s *constraintWork) queueRemovedKeys(parent *catalog.Collection, gone plan.OwnedKeys) {
 	s.ts = 0
 	all := s.x.s.Snapshot.Referring(parent.ID)
 	slices.SortFunc(all, func(a, b catalog.Reference) int { return cmp.Compare(a.Key.ID, b.Key.ID) })
@@ -130,7 +130,7 @@ func (s *settlement) lose(parent *catalog.Collection, gone plan.OwnedKeys) {
 		if r.Key.Index != 0 {
 			of = parent.Index(r.Key.Index).Keys
 		}
-		deleted, updated := loss{link: link{r, parent}}, loss{link: link{r, parent}}
+		deleted, updated := removedKeys{link: link{r, parent}}, removedKeys{link: link{r, parent}}
 		for _, k := range gone {
 			switch {
 			case k.Index != of:
@@ -140,7 +140,7 @@ func (s *settlement) lose(parent *catalog.Collection, gone plan.OwnedKeys) {
 				updated.keys, updated.rows = append(updated.keys, k.Key), append(updated.rows, k.To)
 			}
 		}
-		for _, l := range []loss{deleted, updated} {
+		for _, l := range []removedKeys{deleted, updated} {
 			if len(l.keys) > 0 {
 				s.losses = append(s.losses, l)
 			}

@@ -26,10 +26,10 @@ func (l link) to() []uint32 { return l.Key.ParentColumns(l.parent) }
 
 func (l link) values(key []byte) ([]value.Value, error) { return l.parent.DecodeKey(l.to(), key) }
 
-// refer locks the parent rows that the written rows refer to, so that they remain until the
+// checkParents locks the parent rows that the written rows refer to, so that they remain until the
 // transaction ends. It fails if a parent is missing. If the statement goes on, a missing parent in
 // the same table may still be inserted, so those references are returned in left.
-func (s *settlement) refer(ctx context.Context, wanted claims, goesOn bool) (left plan.OwnedKeys, err error) {
+func (s *constraintWork) checkParents(ctx context.Context, wanted claims, goesOn bool) (left plan.OwnedKeys, err error) {
 	x := s.x
 	c := x.s.Snapshot.Collection(wanted.table.ID)
 	for i := range c.ForeignKeys {
@@ -56,7 +56,7 @@ func (s *settlement) refer(ctx context.Context, wanted claims, goesOn bool) (lef
 				left = append(left, by[string(key)])
 			}
 		case s.acted:
-			err = s.childless(ctx, l, missing, l.NoParent)
+			err = s.requireNoChildren(ctx, l, missing, l.NoParent)
 		default:
 			var vals []value.Value
 			if vals, err = l.values(missing[0]); err == nil {
@@ -147,7 +147,7 @@ func (x *Stmt) lockRows(ctx context.Context, l link, rows, wanted plan.Keys) (pl
 	src.Lock = plan.ForKeyShare
 	found := make(map[string]bool, len(rows))
 	var row []value.Value
-	err := x.inTurn(ctx, &plan.PointGet{Source: src, Keys: rows}, func(b *value.Batch) error {
+	err := x.writeSequentially(ctx, &plan.PointGet{Source: src, Keys: rows}, func(b *value.Batch) error {
 		for i := range b.N {
 			row = b.Row(row[:0], i)
 			found[string(l.parent.AppendKey(nil, row))] = true
@@ -203,14 +203,14 @@ func (x *Stmt) now() *Stmt {
 	return now
 }
 
-// inTurn executes an operation that writes or locks, on one shard at a time.
-func (x *Stmt) inTurn(ctx context.Context, op plan.Op, sink func(*value.Batch) error) error {
+// writeSequentially executes an operation that writes or locks, on one shard at a time.
+func (x *Stmt) writeSequentially(ctx context.Context, op plan.Op, sink func(*value.Batch) error) error {
 	parts, err := router.Split(x.s.Snapshot, op, nil)
 	if err != nil {
 		return err
 	}
 	for i := range parts {
-		if _, err := x.writePart(ctx, &parts[i], 0, nil, x.heed(sink)); err != nil {
+		if _, err := x.writePart(ctx, &parts[i], 0, nil, x.collectKeys(sink)); err != nil {
 			return err
 		}
 	}

@@ -152,7 +152,7 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 	if locks(p.Op) {
 		reply, err := x.locked(ctx, p, req, sink)
 		if err == nil {
-			x.t.count(p.Shard.ID, reply.VShards)
+			x.t.countStatement(p.Shard.ID, reply.VShards)
 			err = ctx.Err() // After a cancellation, rows may be missing.
 		}
 		return err

@@ -61,12 +61,12 @@ func (x *Stmt) note(r *physical.Request) error {
 	s.writes = s.writes || a.Class == plan.Writes || a.Class == plan.Removes
 	// After a savepoint, the client can continue with the knowledge that a key exists, so an insert
 	// counts as a read.
-	if a.Write != nil && (a.Write.Conflict != nil || x.t.marks > 0) {
+	if a.Write != nil && (a.Write.Conflict != nil || x.t.savepoints > 0) {
 		for _, row := range a.Write.Rows {
 			a.Keys = append(a.Keys, plan.Key{VShard: row.VShard, Key: row.Key})
 		}
 	}
-	if !x.t.readOnly && a.Engine == "" && (a.Scans || len(a.Keys) > 0) && !x.t.made(a.Table.ID) {
+	if !x.t.readOnly && a.Engine == "" && (a.Scans || len(a.Keys) > 0) && !x.t.createdByUncommittedDDL(a.Table.ID) {
 		s.add(&a, r, x.s.TimeZone)
 	}
 	if t := s.tables[a.Table.ID]; t != nil && a.Write != nil {
@@ -75,9 +75,9 @@ func (x *Stmt) note(r *physical.Request) error {
 	return nil
 }
 
-// made reports whether a table was created by uncommitted DDL and so is invisible to other
+// createdByUncommittedDDL reports whether a table was created by uncommitted DDL and so is invisible to other
 // transactions. The caller holds t.mu.
-func (t *Txn) made(id catalog.ID) bool {
+func (t *Txn) createdByUncommittedDDL(id catalog.ID) bool {
 	all := t.c.catalog.Current()
 	return t.changes > 0 && all.Collection(id) != nil && all.Committed().Collection(id) == nil
 }
@@ -131,7 +131,7 @@ func (t *Txn) overwrote(a *plan.About, affected int64) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if reads := t.reads.tables[a.Table.ID]; reads != nil && !reads.inserted && t.marks == 0 {
+	if reads := t.reads.tables[a.Table.ID]; reads != nil && !reads.inserted && t.savepoints == 0 {
 		for _, k := range a.Keys {
 			delete(reads.keys, string(k.Key))
 		}

@@ -84,11 +84,11 @@ func (x *resolver) send(shard uint32) {
 			delete(x.waiting, shard)
 		}
 		x.mu.Unlock()
-		x.tell(shard, batch)
+		x.sendBatch(shard, batch)
 	}
 }
 
-func (x *resolver) tell(shard uint32, batch []plan.Outcome) {
+func (x *resolver) sendBatch(shard uint32, batch []plan.Outcome) {
 	ctx, cancel := context.WithTimeout(x.ctx, 5*time.Second)
 	defer cancel()
 	for _, d := range x.router.Snapshot().Shards() {

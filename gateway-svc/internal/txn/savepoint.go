@@ -26,7 +26,7 @@ func (t *Txn) Mark() *Mark {
 	for id, x := range t.shards {
 		m.statements[id] = x.statements
 	}
-	t.marks++
+	t.savepoints++
 	return m
 }
 
@@ -41,7 +41,7 @@ func (t *Txn) MarkLike(old *Mark) *Mark {
 func (t *Txn) Unmark() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.marks--
+	t.savepoints--
 }
 
 // RollbackTo undoes the writes since the savepoint, even after a failed statement. Locks remain
@@ -97,10 +97,10 @@ func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
 	return nil
 }
 
-// intact reports whether the rest of the transaction can continue after a statement failed with
+// leavesTxnIntact reports whether the rest of the transaction can continue after a statement failed with
 // err. It cannot after an error that calls for a retry of the transaction, or after a deadlock,
 // whose victim must release its locks.
-func intact(err error) bool {
+func leavesTxnIntact(err error) bool {
 	switch c := dberr.CodeOf(err); c {
 	case dberr.LockNotAvailable, dberr.QueryCanceled, dberr.StatementTimeout:
 		return true

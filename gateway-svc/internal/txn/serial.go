@@ -20,7 +20,7 @@ import (
 // timestamp must be known before the outcome is. It then validates the reads at that timestamp, and
 // asks the primary shard, parts[0], to record the commit.
 func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pastRead) error {
-	op := &plan.Decide{Txn: t.id, Anchor: t.anchor, Affected: t.affected}
+	op := &plan.Decide{Txn: t.id, Anchor: t.primaryVShard, Affected: t.affected}
 	err := t.prepare(ctx, parts)
 	if err == nil {
 		op.Commit, err = t.validate(ctx, reads)
@@ -30,9 +30,9 @@ func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pa
 		return cmp.Or(ctx.Err(), lost(unanswered(err)))
 	}
 	for _, x := range parts[1:] {
-		op.Participants = append(op.Participants, x.marks...)
+		op.Participants = append(op.Participants, x.prepareRecords...)
 	}
-	return t.conclude(ctx, parts, op)
+	return t.recordCommit(ctx, parts, op)
 }
 
 // validations is the number of reads that are validated concurrently.
@@ -46,16 +46,16 @@ func (t *Txn) validate(ctx context.Context, reads []pastRead) (uint64, error) {
 	}
 	return at, cmp.Or(each(min(validations, len(reads)), func(i int) (err error) {
 		for ; i < len(reads) && err == nil; i += validations {
-			if err = t.unchanged(ctx, &reads[i], at); errors.Is(err, dberr.ShardMoved) {
-				err = t.unchanged(ctx, &reads[i], at)
+			if err = t.validateRead(ctx, &reads[i], at); errors.Is(err, dberr.ShardMoved) {
+				err = t.validateRead(ctx, &reads[i], at)
 			}
 		}
 		return err
 	})...)
 }
 
-// unchanged validates one read on the shards that currently own its rows.
-func (t *Txn) unchanged(ctx context.Context, r *pastRead, at uint64) error {
+// validateRead validates one read on the shards that currently own its rows.
+func (t *Txn) validateRead(ctx context.Context, r *pastRead, at uint64) error {
 	all := t.c.catalog.Current()
 	if t.dropped(all, r.op.About().Table.ID) {
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: a table was dropped, truncated or rewritten")
@@ -81,10 +81,10 @@ func (t *Txn) dropped(all *catalog.Snapshot, id catalog.ID) bool {
 	return !inUse(all) && (!inUse(all.Committed()) || inUse(all.SeenBy(t.DraftID())))
 }
 
-// explain turns a unique violation into a serialization failure if the transaction's reads have
+// explainUniqueViolation turns a unique violation into a serialization failure if the transaction's reads have
 // changed. The key may have been free when the client checked, in which case the client should
 // retry.
-func (t *Txn) explain(ctx context.Context, err error) error {
+func (t *Txn) explainUniqueViolation(ctx context.Context, err error) error {
 	if t.level != Serializable || dberr.CodeOf(err) != dberr.UniqueViolation {
 		return err
 	}
@@ -94,9 +94,9 @@ func (t *Txn) explain(ctx context.Context, err error) error {
 	return err
 }
 
-// serial reports whether an operation that makes up a whole statement is serializable without
+// needsNoValidation reports whether an operation that makes up a whole statement is serializable without
 // validation.
-func serial(a *plan.About) bool {
+func needsNoValidation(a *plan.About) bool {
 	if a.Write != nil {
 		return a.Write.Conflict == nil || len(a.Write.Rows) == 1
 	}

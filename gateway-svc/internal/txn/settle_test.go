@@ -58,10 +58,10 @@ func TestWhatWasUnknownOnceStaysSo(t *testing.T) {
 				tx := New(Deps{Directory: dir, Catalog: follower}).Begin(ReadCommitted, false)
 				shard := follower.Current().Shards()[0]
 				tx.enlist(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
-				tx.count(shard.ID, []uint16{0})
+				tx.countStatement(shard.ID, []uint16{0})
 				began := time.Now()
 				err := tx.Commit(t.Context())
-				if took := time.Since(began); took > commitPatience+2*settleGrace {
+				if took := time.Since(began); took > commitTimeout+2*settleGrace {
 					t.Errorf("COMMIT took %v", took)
 				}
 				got := dberr.SuccessfulCompletion
@@ -101,7 +101,7 @@ func spanning(dir *scripted, shards ...catalog.Shard) *Txn {
 	tx := c.Begin(ReadCommitted, false)
 	for _, d := range shards {
 		tx.enlist(&router.Part{Shard: d, VShard: d.First})
-		tx.count(d.ID, []uint16{d.First})
+		tx.countStatement(d.ID, []uint16{d.First})
 	}
 	return tx
 }
@@ -145,7 +145,7 @@ func TestCommitAfterTheLeaderTimeout(t *testing.T) {
 			tx := New(Deps{Directory: &scripted{answers: answers}, Catalog: follower, LeaderTimeout: 3 * time.Second}).Begin(ReadCommitted, false)
 			shard := follower.Current().Shards()[0]
 			tx.enlist(&router.Part{Shard: shard, Op: &plan.PointInsert{}})
-			tx.count(shard.ID, []uint16{0})
+			tx.countStatement(shard.ID, []uint16{0})
 			began := time.Now()
 			err := tx.Commit(t.Context())
 			if err == nil || dberr.CodeOf(err) != want || !strings.Contains(dberr.From(err).Message, "shard 1 has had no reachable leader") {

@@ -117,14 +117,14 @@ func (t *Txn) takeSnapshot(ctx context.Context) error {
 	t.mu.Lock()
 	t.snapshot = ts
 	t.mu.Unlock()
-	t.c.hold(t, ts)
+	t.c.pinTimestamp(t, ts)
 	return nil
 }
 
 // choose fixes the timestamp that the statement's reads see.
 func (x *Stmt) choose(ts uint64) {
 	x.readTS, x.chosen = ts, true
-	x.t.c.hold(x, ts)
+	x.t.c.pinTimestamp(x, ts)
 }
 
 // at returns the timestamp for a read with the given number of parts. That is the transaction's
@@ -209,10 +209,10 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	only := x.t.auto && !x.t.Wrote() &&
 		x.s.Shape.Writes == physical.One && x.s.Shape.Reads == physical.None && !x.s.Shape.Locks
 	about := r.Op.About()
-	only = only && (x.t.level != Serializable || serial(&about))
-	unique := x.unique(&about)
+	only = only && (x.t.level != Serializable || needsNoValidation(&about))
+	unique := x.changesSharedKeys(&about)
 	if only && len(parts) == 1 && !(unique && about.Write != nil) || x.s.Settled != nil {
-		n, err := x.alone(ctx, &parts[0], r.Params, sink)
+		n, err := x.writeSingleShard(ctx, &parts[0], r.Params, sink)
 		if !errors.Is(err, dberr.Spreads) {
 			return n, err
 		}
@@ -243,9 +243,9 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	return n, err
 }
 
-// unique reports whether an operation may change keys that concern other shards, namely unique keys
+// changesSharedKeys reports whether an operation may change keys that concern other shards, namely unique keys
 // and foreign keys.
-func (x *Stmt) unique(a *plan.About) bool {
+func (x *Stmt) changesSharedKeys(a *plan.About) bool {
 	c := x.s.Snapshot.Collection(a.Table.ID)
 	return c != nil && (c.Referenced || len(c.ForeignKeys) > 0) || c != nil && slices.ContainsFunc(c.Indexes, func(x catalog.Index) bool { return x.Unique })
 }
@@ -264,7 +264,7 @@ func (x *Stmt) writeParts(ctx context.Context, parts []router.Part, ts uint64, p
 			}
 		}
 		if unique {
-			out = x.heed(out)
+			out = x.collectKeys(out)
 		}
 		n, e := x.writePart(ctx, p, ts, params, out)
 		mu.Lock()
@@ -306,7 +306,7 @@ func (x *Stmt) writePart(ctx context.Context, p *router.Part, ts uint64, params 
 	if err != nil {
 		return 0, err
 	}
-	x.t.count(p.Shard.ID, reply.VShards)
+	x.t.countStatement(p.Shard.ID, reply.VShards)
 	if sink != nil && ctx.Err() != nil {
 		return 0, ctx.Err() // After a cancellation, rows may be missing.
 	}
@@ -318,23 +318,23 @@ func (x *Stmt) writePart(ctx context.Context, p *router.Part, ts uint64, params 
 // report.
 func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 	x.halt()
-	x.t.c.drop(x)
+	x.t.c.unpinTimestamp(x)
 	if err == nil {
 		err = x.SettleKeys(ctx)
 	}
-	if err = x.t.explain(ctx, err); x.t.auto {
+	if err = x.t.explainUniqueViolation(ctx, err); x.t.auto {
 		if err != nil {
 			return errors.Join(err, x.t.Rollback(ctx))
 		}
 		x.t.Under(x.s.Key, affected)
 		return x.t.Commit(ctx)
 	}
-	if err == nil || x.s.Ahead && intact(err) {
+	if err == nil || x.s.Ahead && leavesTxnIntact(err) {
 		return err
 	}
 	x.t.mu.Lock()
 	x.t.failed = true
-	keep := x.t.marks > 0 && intact(err)
+	keep := x.t.savepoints > 0 && leavesTxnIntact(err)
 	x.t.mu.Unlock()
 	if keep {
 		return err
@@ -359,7 +359,7 @@ func (x *Stmt) RowIDs(ctx context.Context, dst []int64) error {
 	wide := len(dst) > fewRows
 	for i := range dst {
 		if len(x.ids.vshards) == 0 {
-			if err := x.stock(ctx, wide); err != nil {
+			if err := x.refillRowIDs(ctx, wide); err != nil {
 				return err
 			}
 		}
@@ -372,9 +372,9 @@ func (x *Stmt) RowIDs(ctx context.Context, dst []int64) error {
 	return nil
 }
 
-// stock fetches a timestamp and chooses the vshards to combine it with: all of them if wide is set,
+// refillRowIDs fetches a timestamp and chooses the vshards to combine it with: all of them if wide is set,
 // and otherwise those of one shard.
-func (x *Stmt) stock(ctx context.Context, wide bool) error {
+func (x *Stmt) refillRowIDs(ctx context.Context, wide bool) error {
 	ts, err := x.t.c.oracle.Fetch(ctx)
 	if err != nil {
 		return err
@@ -382,7 +382,7 @@ func (x *Stmt) stock(ctx context.Context, wide bool) error {
 	first, last := uint16(0), uint16(catalog.VShards-1)
 	if !wide {
 		x.t.mu.Lock()
-		anchored, v := x.t.anchored, x.t.anchor
+		anchored, v := x.t.hasPrimary, x.t.primaryVShard
 		x.t.mu.Unlock()
 		if !anchored {
 			v = uint16(rand.IntN(catalog.VShards))

@@ -45,17 +45,17 @@ type Txn struct {
 
 	lockTimeout time.Duration // for deferred constraint checks; 0 means no limit
 
-	mu       sync.Mutex
-	snapshot uint64 // set by the first statement, except in READ COMMITTED
-	anchored bool
-	anchor   uint16
-	shards   map[uint32]*participant
-	marks    int    // number of active savepoints
-	changes  int    // number of catalog changes requested
-	user     string // user who ran the last statement
-	failed   bool
-	ended    bool
-	deferred map[deferred]bool // true if the key was removed from the parent, false if a row referred to it
+	mu            sync.Mutex
+	snapshot      uint64 // set by the first statement, except in READ COMMITTED
+	hasPrimary    bool
+	primaryVShard uint16
+	shards        map[uint32]*participant
+	savepoints    int    // number of active savepoints
+	changes       int    // number of catalog changes requested
+	user          string // user who ran the last statement
+	failed        bool
+	ended         bool
+	deferred      map[deferred]bool // true if the key was removed from the parent, false if a row referred to it
 	deferrals
 	reads    readSet
 	session  atomic.Uint64     // session of the transaction's statements
@@ -75,10 +75,10 @@ func (t *Txn) commitKey() wire.Idempotency {
 
 // participant is a shard that has seen write statements of the transaction.
 type participant struct {
-	shard      catalog.Shard
-	statements uint32
-	vshards    []uint16 // written or locked
-	marks      []uint16 // vshards of its prepare records, once it has prepared
+	shard          catalog.Shard
+	statements     uint32
+	vshards        []uint16 // written or locked
+	prepareRecords []uint16 // vshards of its prepare records, once it has prepared
 }
 
 func (x *participant) takesPart() bool { return x.statements > 0 && len(x.vshards) > 0 }
@@ -156,15 +156,15 @@ func (t *Txn) enlist(p *router.Part) wire.Txn {
 			t.c.mu.Unlock()
 		}
 	}
-	if !t.anchored {
-		t.anchored, t.anchor = true, p.VShard
+	if !t.hasPrimary {
+		t.hasPrimary, t.primaryVShard = true, p.VShard
 	}
 	x := t.shards[p.Shard.ID]
 	if x == nil {
 		x = &participant{shard: p.Shard}
 		t.shards[p.Shard.ID] = x
 	}
-	return wire.Txn{ID: t.id, Anchor: t.anchor, Statement: x.statements + 1, Snapshot: t.snapshot, Born: t.born}
+	return wire.Txn{ID: t.id, Anchor: t.primaryVShard, Statement: x.statements + 1, Snapshot: t.snapshot, Born: t.born}
 }
 
 // Snapshot returns the timestamp that the transaction reads at. It is 0 before the first statement,
@@ -175,9 +175,9 @@ func (t *Txn) Snapshot() uint64 {
 	return t.snapshot
 }
 
-// count records that a write statement has succeeded on a shard, and makes that shard the primary.
+// countStatement records that a write statement has succeeded on a shard, and makes that shard the primary.
 // The primary releases its locks first, and the most contended rows tend to be written last.
-func (t *Txn) count(shard uint32, vshards []uint16) {
+func (t *Txn) countStatement(shard uint32, vshards []uint16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.shards[shard]
@@ -188,7 +188,7 @@ func (t *Txn) count(shard uint32, vshards []uint16) {
 		}
 	}
 	if len(x.vshards) > 0 {
-		t.anchor = x.vshards[0]
+		t.primaryVShard = x.vshards[0]
 	}
 }
 
@@ -201,7 +201,7 @@ func (t *Txn) reader(shard uint32) wire.Txn {
 	if x == nil || x.statements == 0 {
 		return wire.Txn{Snapshot: t.snapshot}
 	}
-	return wire.Txn{ID: t.id, Anchor: t.anchor, Statement: x.statements, Snapshot: t.snapshot, Born: t.born}
+	return wire.Txn{ID: t.id, Anchor: t.primaryVShard, Statement: x.statements, Snapshot: t.snapshot, Born: t.born}
 }
 
 // written returns the number of the transaction's statements that each shard has executed.
@@ -226,9 +226,9 @@ func (t *Txn) begun(shard uint32) bool {
 	return x != nil && x.statements > 0
 }
 
-// take marks the transaction as ended and returns its participants. parts have written or locked
+// takeParticipants marks the transaction as ended and returns its participants. parts have written or locked
 // rows, and are in vshard order. idle only need to be released. Later calls return nothing.
-func (t *Txn) take() (parts []*participant, idle []*participant) {
+func (t *Txn) takeParticipants() (parts []*participant, idle []*participant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ended {
@@ -251,7 +251,7 @@ func (t *Txn) close() {
 	t.c.mu.Lock()
 	delete(t.c.open, t.id)
 	t.c.mu.Unlock()
-	t.c.drop(t)
+	t.c.unpinTimestamp(t)
 }
 
 // Recorded reports whether a commit would write a commit record, from which another gateway could
@@ -279,9 +279,9 @@ func (t *Txn) Ready(ctx context.Context) error {
 	return nil
 }
 
-// commitPatience limits the duration of a COMMIT. It waits for no locks, only for shards that lack
+// commitTimeout limits the duration of a COMMIT. It waits for no locks, only for shards that lack
 // a leader or a quorum, and the client needs a response eventually.
-const commitPatience = 30 * time.Second
+const commitTimeout = 30 * time.Second
 
 // Commit commits the transaction. An error means that the transaction is aborted, except for
 // StatementCompletionUnknown, which means that the outcome is not known yet.
@@ -293,13 +293,13 @@ func (t *Txn) Commit(ctx context.Context) error {
 		return errors.Join(err, t.Rollback(ctx))
 	}
 	defer t.close()
-	parts, idle := t.take()
+	parts, idle := t.takeParticipants()
 	if t.release(idle); len(parts) == 0 && !t.Drafted() {
 		return nil
 	}
-	limited, end := context.WithTimeout(ctx, commitPatience)
+	limited, end := context.WithTimeout(ctx, commitTimeout)
 	defer end()
-	settling, cancel := beyond(limited, settleGrace)
+	settling, cancel := withGracePeriod(limited, settleGrace)
 	defer cancel()
 	err := panics.Catch(func() error { return t.commit(settling, parts) })
 	if panics.Is(err) {
@@ -307,9 +307,9 @@ func (t *Txn) Commit(ctx context.Context) error {
 		// gateway crashes.
 		err = errUnknown(err)
 	}
-	t.c.outcome[ending(len(parts), err)].Inc()
+	t.c.outcome[outcomeLabel(len(parts), err)].Inc()
 	if ctx.Err() == nil && errors.Is(err, context.Canceled) && dberr.CodeOf(err) != dberr.StatementCompletionUnknown {
-		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: shards did not respond for %v", commitPatience)
+		return dberr.Wrap(err, dberr.SerializationFailure, "could not serialize access: shards did not respond for %v", commitTimeout)
 	}
 	return err
 }
@@ -318,7 +318,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 // A transaction with DDL also needs an abort record, which the catalog waits for.
 func (t *Txn) Rollback(context.Context) error {
 	defer t.close()
-	parts, idle := t.take()
+	parts, idle := t.takeParticipants()
 	if t.release(append(parts, idle...)); t.Drafted() {
 		t.abort(nil, false)
 	}
