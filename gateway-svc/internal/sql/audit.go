@@ -27,7 +27,7 @@ func (p *parser) showAudit(at ast.At) ast.Stmt {
 	switch {
 	case p.isWord(0, "quarantine") && p.peek(1) != '.':
 		p.next()
-		return &ast.ShowQuarantine{at}
+		return &ast.ShowQuarantine{At: at}
 	case !p.isWord(0, "audit") || !p.isWord(1, "log") && p.peek(1) != kwChain:
 		return nil
 	}

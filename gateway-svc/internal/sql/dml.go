@@ -225,7 +225,7 @@ func (p *parser) whereOrCurrent() ast.Expr {
 		return nil
 	}
 	if at := p.here(); p.accept2(kwCurrent, kwOf) {
-		return &ast.CurrentOf{at, p.colID()}
+		return &ast.CurrentOf{At: at, Cursor: p.colID()}
 	}
 	return p.expr()
 }

@@ -61,7 +61,7 @@ func (p *parser) prefix(restricted bool) ast.Expr {
 	switch p.k {
 	case '+':
 		p.next()
-		return &ast.Unary{at, ast.OpName{Op: "+"}, p.exprAt(precUnary, restricted)}
+		return &ast.Unary{At: at, OpName: ast.OpName{Op: "+"}, X: p.exprAt(precUnary, restricted)}
 	case '-':
 		p.next()
 		return p.negate(at, p.exprAt(precUnary, restricted))
@@ -70,19 +70,19 @@ func (p *parser) prefix(restricted bool) ast.Expr {
 			break
 		}
 		p.next()
-		return &ast.Not{at, p.exprAt(precNot, false)}
+		return &ast.Not{At: at, X: p.exprAt(precNot, false)}
 	case tOp, kwOperator:
 		if p.k == kwOperator && p.peek(1) != '(' {
 			break
 		}
 		op := p.operatorName()
-		return &ast.Unary{at, op, p.exprAt(precOp, restricted)}
+		return &ast.Unary{At: at, OpName: op, X: p.exprAt(precOp, restricted)}
 	case kwDefault:
 		if restricted {
 			break
 		}
 		p.next()
-		return &ast.Default{at}
+		return &ast.Default{At: at}
 	}
 	return p.primary()
 }
@@ -91,7 +91,7 @@ func (p *parser) prefix(restricted bool) ast.Expr {
 func (p *parser) negate(at ast.At, x ast.Expr) ast.Expr {
 	n, ok := x.(*ast.Literal)
 	if !ok || n.Kind != ast.IntLiteral && n.Kind != ast.NumericLiteral {
-		return &ast.Unary{at, ast.OpName{Op: "-"}, x}
+		return &ast.Unary{At: at, OpName: ast.OpName{Op: "-"}, X: x}
 	}
 	if text, negative := strings.CutPrefix(n.Text, "-"); negative {
 		n.Text = text
@@ -208,7 +208,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 		switch {
 		case p.k == tTypecast:
 			p.next()
-			left = &ast.Cast{at, left, p.typeName(), ast.CastOperator}
+			left = &ast.Cast{At: at, X: left, Type: p.typeName(), Style: ast.CastOperator}
 		case p.k == kwOr:
 			left = p.chainOr(at, left)
 		case p.k == kwAnd:
@@ -225,7 +225,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 			left = &ast.Func{At: at, Schema: "pg_catalog", Name: "timezone", Args: []ast.Expr{zone, left}, Syntax: ast.AtTimeZoneCall}
 		case p.k == kwCollate:
 			p.next()
-			left = &ast.Collate{at, left, p.anyName()}
+			left = &ast.Collate{At: at, X: left, Name: p.anyName()}
 		default:
 			op := p.operatorName()
 			if q, ok := p.quantified(at, op, left); ok {
@@ -236,7 +236,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 			if prec == precCompare {
 				chained = prec
 			}
-			left = &ast.Binary{at, op, left, right}
+			left = &ast.Binary{At: at, OpName: op, L: left, R: right}
 		}
 		if p.failed != nil {
 			return left
@@ -255,7 +255,7 @@ func (p *parser) chainOr(at ast.At, left ast.Expr) ast.Expr {
 		p.next()
 		args = append(args, p.exprAt(precOr+1, false))
 	}
-	return &ast.Or{at, args}
+	return &ast.Or{At: at, Args: args}
 }
 
 func (p *parser) chainAnd(at ast.At, left ast.Expr) ast.Expr {
@@ -268,7 +268,7 @@ func (p *parser) chainAnd(at ast.At, left ast.Expr) ast.Expr {
 		p.next()
 		args = append(args, p.exprAt(precAnd+1, false))
 	}
-	return &ast.And{at, args}
+	return &ast.And{At: at, Args: args}
 }
 
 // operatorName reads an operator: a symbol, or OPERATOR(schema.symbol).
@@ -328,10 +328,10 @@ func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 	switch p.k {
 	case kwIsnull:
 		p.next()
-		return &ast.IsNull{at, x, false}, precNone
+		return &ast.IsNull{At: at, X: x, Not: false}, precNone
 	case kwNotnull:
 		p.next()
-		return &ast.IsNull{at, x, true}, precNone
+		return &ast.IsNull{At: at, X: x, Not: true}, precNone
 	}
 	p.next()
 	not := p.accept(kwNot)
@@ -342,34 +342,34 @@ func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 	switch p.k {
 	case kwNull:
 		p.next()
-		return &ast.IsNull{at, x, not}, precNone
+		return &ast.IsNull{At: at, X: x, Not: not}, precNone
 	case kwTrue:
 		p.next()
-		return &ast.IsBool{at, x, ast.TestTrue, not}, precNone
+		return &ast.IsBool{At: at, X: x, Test: ast.TestTrue, Not: not}, precNone
 	case kwFalse:
 		p.next()
-		return &ast.IsBool{at, x, ast.TestFalse, not}, precNone
+		return &ast.IsBool{At: at, X: x, Test: ast.TestFalse, Not: not}, precNone
 	case kwUnknown:
 		p.next()
-		return &ast.IsBool{at, x, ast.TestUnknown, not}, precNone
+		return &ast.IsBool{At: at, X: x, Test: ast.TestUnknown, Not: not}, precNone
 	case kwDistinct:
 		p.next()
 		p.expect(kwFrom)
-		return &ast.IsDistinct{at, x, p.exprAt(precIs+1, restricted), not}, precIs
+		return &ast.IsDistinct{At: at, L: x, R: p.exprAt(precIs+1, restricted), Not: not}, precIs
 	case kwDocument:
 		p.next()
-		doc := ast.Expr(&ast.XML{at, "is document", []ast.Expr{x}})
+		doc := ast.Expr(&ast.XML{At: at, Name: "is document", Args: []ast.Expr{x}})
 		if not {
-			doc = &ast.Not{at, doc}
+			doc = &ast.Not{At: at, X: doc}
 		}
 		return doc, precNone
 	case kwNormalized:
 		p.next()
-		return &ast.IsNormalized{at, x, "", not}, precNone
+		return &ast.IsNormalized{At: at, X: x, Form: "", Not: not}, precNone
 	case kwNfc, kwNfd, kwNfkc, kwNfkd:
 		form := p.take()
 		p.expect(kwNormalized)
-		return &ast.IsNormalized{at, x, form, not}, precNone
+		return &ast.IsNormalized{At: at, X: x, Form: form, Not: not}, precNone
 	}
 	p.unexpected()
 	return x, precNone
@@ -396,7 +396,7 @@ func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 			return x, precNone
 		}
 		sel, list := p.parens(false)
-		return &ast.In{at, x, list, sel, not}, precNone
+		return &ast.In{At: at, X: x, List: list, Query: sel, Not: not}, precNone
 	}
 	l := &ast.Like{At: at, X: x, Not: not}
 	op := "~~"
@@ -463,7 +463,7 @@ func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 		if p.accept(')') {
 			return sel, nil
 		}
-		left = p.indirection(&ast.Subquery{at, ast.ScalarSubquery, sel})
+		left = p.indirection(&ast.Subquery{At: at, Kind: ast.ScalarSubquery, Query: sel})
 	} else {
 		left = p.parenthesised(at, list)
 	}
@@ -545,10 +545,10 @@ func (p *parser) indirection(x ast.Expr) ast.Expr {
 			p.next()
 			at := p.here()
 			if p.accept('*') {
-				x = &ast.FieldStar{at, x}
+				x = &ast.FieldStar{At: at, X: x}
 				continue
 			}
-			x = &ast.Field{at, x, p.colLabel()}
+			x = &ast.Field{At: at, X: x, Name: p.colLabel()}
 		case '[':
 			s := &ast.Subscript{At: p.here(), X: x}
 			for p.k == '[' && p.failed == nil {

@@ -142,7 +142,7 @@ func (p *parser) tablePrimary() ast.TableExpr {
 		p.next()
 		p.skipParens()
 		p.alias()
-		return &ast.UnsupportedTable{at, "XMLTABLE"}
+		return &ast.UnsupportedTable{At: at, Name: "XMLTABLE"}
 	}
 	return p.functionOrTable(at)
 }

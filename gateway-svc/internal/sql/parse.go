@@ -440,7 +440,7 @@ func (p *parser) numericOnly() ast.Expr {
 	}
 	if p.k == '-' {
 		p.next()
-		return &ast.Unary{at, ast.OpName{Op: "-"}, p.numberLiteral()}
+		return &ast.Unary{At: at, OpName: ast.OpName{Op: "-"}, X: p.numberLiteral()}
 	}
 	return p.numberLiteral()
 }

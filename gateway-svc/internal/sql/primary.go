@@ -29,7 +29,7 @@ func (p *parser) primary() ast.Expr {
 	case tHex:
 		return &ast.Literal{At: at, Kind: ast.HexLiteral, Text: p.take()}
 	case tParam:
-		x := &ast.Param{at, int(t.num)}
+		x := &ast.Param{At: at, Number: int(t.num)}
 		p.next()
 		if p.k == '.' || p.k == '[' {
 			return p.indirection(x)
@@ -38,7 +38,7 @@ func (p *parser) primary() ast.Expr {
 	case '(':
 		sel, list := p.parens(false)
 		if sel != nil {
-			return p.indirection(&ast.Subquery{at, ast.ScalarSubquery, sel})
+			return p.indirection(&ast.Subquery{At: at, Kind: ast.ScalarSubquery, Query: sel})
 		}
 		if p.failed != nil {
 			return nil
@@ -81,7 +81,7 @@ func (p *parser) keywordExpr(at ast.At) ast.Expr {
 			p.unexpected()
 			return nil
 		}
-		return &ast.Subquery{at, ast.ArraySubquery, p.queryInParens()}
+		return &ast.Subquery{At: at, Kind: ast.ArraySubquery, Query: p.queryInParens()}
 	case kwCast:
 		p.next()
 		p.expect('(')
@@ -183,7 +183,7 @@ func (p *parser) typedLiteral(at ast.At, t *ast.TypeName) ast.Expr {
 	if t.Name == "interval" && t.Schema == "pg_catalog" && len(t.Mods) == 0 {
 		p.intervalFields(t)
 	}
-	return &ast.Cast{at, lit, t, ast.CastPrefix}
+	return &ast.Cast{At: at, X: lit, Type: t, Style: ast.CastPrefix}
 }
 
 // caseExpr reads CASE.

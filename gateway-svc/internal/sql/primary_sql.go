@@ -19,17 +19,17 @@ func (p *parser) sqlFunction(at ast.At) (ast.Expr, bool) {
 	}
 	p.next()
 	if k == kwExists {
-		return &ast.Subquery{at, ast.ExistsSubquery, p.queryInParens()}, true
+		return &ast.Subquery{At: at, Kind: ast.ExistsSubquery, Query: p.queryInParens()}, true
 	}
 	p.expect('(')
 	var x ast.Expr
 	switch k {
 	case kwCoalesce:
-		x = &ast.Coalesce{at, p.exprs()}
+		x = &ast.Coalesce{At: at, Args: p.exprs()}
 	case kwGreatest, kwLeast:
-		x = &ast.MinMax{at, k == kwGreatest, p.exprs()}
+		x = &ast.MinMax{At: at, Greatest: k == kwGreatest, Args: p.exprs()}
 	case kwGrouping:
-		x = &ast.Grouping{at, p.exprs()}
+		x = &ast.Grouping{At: at, Args: p.exprs()}
 	case kwNullif:
 		n := &ast.NullIf{At: at, L: p.expr()}
 		p.expect(',')
@@ -133,7 +133,7 @@ func (p *parser) substring(at ast.At) ast.Expr {
 		if p.accept(kwFrom) {
 			from = p.expr()
 		} else {
-			length = &ast.Cast{-1, length, &ast.TypeName{At: -1, Schema: "pg_catalog", Name: "int4"}, ast.CastOperator}
+			length = &ast.Cast{At: -1, X: length, Type: &ast.TypeName{At: -1, Schema: "pg_catalog", Name: "int4"}, Style: ast.CastOperator}
 		}
 		f.Args = append(f.Args, from, length)
 	case kwSimilar:

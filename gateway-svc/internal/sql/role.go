@@ -191,7 +191,7 @@ func (p *parser) grantHead() (g *ast.Grant, admin bool) {
 	if p.accept(kwAll) {
 		p.accept(kwPrivileges)
 		if p.k == '(' {
-			g.Privileges = []ast.Privilege{{"all", p.columnList()}}
+			g.Privileges = []ast.Privilege{{Name: "all", Columns: p.columnList()}}
 		}
 	} else {
 		for {

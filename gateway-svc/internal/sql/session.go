@@ -559,9 +559,9 @@ func (p *parser) vacuum() ast.Stmt {
 		}
 	}
 	if analyze {
-		return &ast.Analyze{at, options, tables}
+		return &ast.Analyze{At: at, Options: options, Tables: tables}
 	}
-	return &ast.Vacuum{at, options, tables}
+	return &ast.Vacuum{At: at, Options: options, Tables: tables}
 }
 
 // discard reads DISCARD.
@@ -586,7 +586,7 @@ func (p *parser) notify() ast.Stmt {
 	p.next()
 	switch {
 	case k == kwListen:
-		return &ast.Listen{at, p.colID()}
+		return &ast.Listen{At: at, Channel: p.colID()}
 	case k == kwUnlisten && p.accept('*'):
 		return &ast.Unlisten{At: at, All: true}
 	case k == kwUnlisten:

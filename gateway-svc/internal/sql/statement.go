@@ -84,7 +84,7 @@ func (p *parser) statement() ast.Stmt {
 		return p.do()
 	case kwCheckpoint:
 		p.next()
-		return &ast.Checkpoint{at}
+		return &ast.Checkpoint{At: at}
 	case kwCall:
 		p.next()
 		x := p.nameExpr()
@@ -92,7 +92,7 @@ func (p *parser) statement() ast.Stmt {
 		if !ok {
 			p.unexpected()
 		}
-		return &ast.Call{at, f}
+		return &ast.Call{At: at, Func: f}
 	case kwReassign:
 		return p.reassignOwned(at)
 	case kwCluster, kwReindex, kwSecurity, kwImport, kwLoad:
@@ -133,7 +133,7 @@ func (p *parser) extension(at ast.At) ast.Stmt {
 		if second == "catalog" {
 			p.next()
 			p.next()
-			return &ast.CheckCatalog{at}
+			return &ast.CheckCatalog{At: at}
 		}
 	case "cancel":
 		if second == "schema" && p.isWord(2, "job") {
@@ -147,7 +147,7 @@ func (p *parser) extension(at ast.At) ast.Stmt {
 	case "describe":
 		if p.peek(1).isColID() {
 			p.next()
-			return &ast.Describe{at, p.name()}
+			return &ast.Describe{At: at, Name: p.name()}
 		}
 	case "graph":
 		switch second {
@@ -188,7 +188,7 @@ func (p *parser) unsupported(at ast.At, name string) ast.Stmt {
 	for p.k != ';' && p.k != tEOF {
 		p.next()
 	}
-	return &ast.Unsupported{at, name}
+	return &ast.Unsupported{At: at, Name: name}
 }
 
 // unsupportedBody steps over the rest of a statement that may hold others
@@ -211,16 +211,16 @@ func (p *parser) unsupportedBody(at ast.At, name string) ast.Stmt {
 			}
 		case ';':
 			if open == 0 {
-				return &ast.Unsupported{at, name}
+				return &ast.Unsupported{At: at, Name: name}
 			}
 			p.more()
 		case tEOF:
 			if open > 0 {
 				p.unexpected()
 			}
-			return &ast.Unsupported{at, name}
+			return &ast.Unsupported{At: at, Name: name}
 		}
 		p.next()
 	}
-	return &ast.Unsupported{at, name}
+	return &ast.Unsupported{At: at, Name: name}
 }

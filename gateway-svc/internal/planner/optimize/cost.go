@@ -216,7 +216,7 @@ func (lo *Lowerer) estimateAnew(r logical.Rel) (e logical.Estimate) {
 	}
 	for _, in := range logical.Inputs(r) {
 		x := lo.estimate(in)
-		e = logical.Estimate{e.Rows + x.Rows, e.Trips + x.Trips, e.Work + x.Work + x.Rows*rowCost, slices.Concat(e.Lookups, x.Lookups)}
+		e = logical.Estimate{Rows: e.Rows + x.Rows, Trips: e.Trips + x.Trips, Work: e.Work + x.Work + x.Rows*rowCost, Lookups: slices.Concat(e.Lookups, x.Lookups)}
 	}
 	switch r := r.(type) {
 	case *logical.Project:

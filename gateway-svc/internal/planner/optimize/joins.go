@@ -287,7 +287,7 @@ func (s *search) tree(order []int) (out logical.Rel) {
 	for _, i := range order {
 		it, left := s.items[i], st.Joined
 		st, _ = s.step(left, i)
-		e = logical.Estimate{st.Rows, e.Trips + st.trips, st.Cost - e.Trips - st.trips, slices.Concat(e.Lookups, it.est.Lookups)}
+		e = logical.Estimate{Rows: st.Rows, Trips: e.Trips + st.trips, Work: st.Cost - e.Trips - st.trips, Lookups: slices.Concat(e.Lookups, it.est.Lookups)}
 		switch {
 		case out != nil:
 			out = s.joined(out, it, st, left.Rows, e)
