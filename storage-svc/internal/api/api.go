@@ -173,7 +173,7 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 			s.LogPanic(req.Op, err)
 		}
 	}()
-	if !reserved(req.Op) {
+	if !isExemptFromLimit(req.Op) {
 		defer a.running.Add(-1)
 		if a.running.Add(1)-s.Waiting() > a.max {
 			a.full.Add(1)
@@ -181,7 +181,7 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		}
 	}
 	if len(req.Together) > 1 {
-		shards, err := a.together(req.Together)
+		shards, err := a.findShards(req.Together)
 		if err != nil {
 			return nil, err
 		}
@@ -193,16 +193,16 @@ func (a *API) Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		})
 	}
 	if reply, err = s.ExecuteInterruptible(ctx, req, sink, a.interrupted); dberr.CodeOf(err) == dberr.NoLeader {
-		ctx, cancel := context.WithTimeout(ctx, electionPatience)
+		ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 		defer cancel()
 		err = s.AwaitLeader(ctx, err)
 	}
 	return reply, err
 }
 
-// electionPatience is how long a request waits for its shard to elect a leader. It is longer than a
+// electionTimeout is how long a request waits for its shard to elect a leader. It is longer than a
 // leadership transfer takes.
-const electionPatience = 500 * time.Millisecond
+const electionTimeout = 500 * time.Millisecond
 
 // enter registers a request and returns its shard, or nil if the shard is not hosted here. Unless
 // it fails, the caller must call requests.Done.
@@ -216,8 +216,8 @@ func (a *API) enter(id uint32) (*shard.Shard, error) {
 	return a.shards[id], nil
 }
 
-// together returns the shards of a multi-shard read.
-func (a *API) together(parts []wire.ReadPart) ([]*shard.Shard, error) {
+// findShards returns the shards of a multi-shard read.
+func (a *API) findShards(parts []wire.ReadPart) ([]*shard.Shard, error) {
 	shards := make([]*shard.Shard, len(parts))
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -235,9 +235,9 @@ func errDraining() error {
 	return dberr.New(dberr.Draining, "the storage process is shutting down")
 }
 
-// reserved reports whether an operation is exempt from the request limit, because it releases locks
+// isExemptFromLimit reports whether an operation is exempt from the request limit, because it releases locks
 // that other requests wait for.
-func reserved(op plan.Op) bool {
+func isExemptFromLimit(op plan.Op) bool {
 	c := op.About().Class
 	return c == plan.Ends || c == plan.Asks
 }

@@ -46,9 +46,9 @@ func firstShard(s *catalog.Snapshot) *catalog.Shard {
 	return nil
 }
 
-// alone reports whether all shards are hosted only on this node, in which case the local detector
+// hostsAllShards reports whether all shards are hosted only on this node, in which case the local detector
 // sees every wait.
-func (a *API) alone(s *catalog.Snapshot) bool {
+func (a *API) hostsAllShards(s *catalog.Snapshot) bool {
 	for _, d := range s.Shards() {
 		if len(d.Replicas) != 1 || d.Replicas[0] != a.node {
 			return false
@@ -74,7 +74,7 @@ func (a *API) FindDeadlocks(ctx context.Context, d *locktable.Detector) error {
 				return nil
 			}
 			snap := a.catalog.Current()
-			if a.alone(snap) {
+			if a.hostsAllShards(snap) {
 				break
 			}
 			waits, others := d.Waits(time.Now())
@@ -83,7 +83,7 @@ func (a *API) FindDeadlocks(ctx context.Context, d *locktable.Detector) error {
 				continue
 			}
 			told = len(waits) > 0
-			victims, err := a.tell(ctx, firstShard(snap), attempt, &wire.LockWaits{Node: a.node, Waits: waits})
+			victims, err := a.reportWaits(ctx, firstShard(snap), attempt, &wire.LockWaits{Node: a.node, Waits: waits})
 			if err != nil {
 				attempt++
 				continue
@@ -94,8 +94,8 @@ func (a *API) FindDeadlocks(ctx context.Context, d *locktable.Detector) error {
 	}
 }
 
-// tell reports waits to the leader of a shard.
-func (a *API) tell(ctx context.Context, d *catalog.Shard, attempt int, w *wire.LockWaits) (wire.LockVictims, error) {
+// reportWaits reports waits to the leader of a shard.
+func (a *API) reportWaits(ctx context.Context, d *catalog.Shard, attempt int, w *wire.LockWaits) (wire.LockVictims, error) {
 	if d == nil || len(d.Replicas) == 0 {
 		return nil, dberr.New(dberr.NoLeader, "there is no shard map yet")
 	}
@@ -115,7 +115,7 @@ func (a *API) waitsAt(ctx context.Context, node string, w *wire.LockWaits) (wire
 	if !ok {
 		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not support deadlock detection", node)
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	return r.Waits(ctx, w)
 }

@@ -31,9 +31,9 @@ func (g Guarded) Execute(ctx context.Context, req *wire.ExecuteRequest, sink fun
 	return g.API.Execute(ctx, req, sink)
 }
 
-// catalogPatience is how long a request waits for the local catalog to include a grant that its
+// catalogTimeout is how long a request waits for the local catalog to include a grant that its
 // gateway has already seen.
-const catalogPatience = 2 * time.Second
+const catalogTimeout = 2 * time.Second
 
 func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 	by, op := &req.By, req.Op
@@ -70,19 +70,19 @@ func (g Guarded) allow(ctx context.Context, by *wire.Authority, a *plan.About) e
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: the request names no role")
 	}
 	snap := g.catalog.Current()
-	err := g.judge(snap, by, a)
+	err := g.authorize(snap, by, a)
 	if err == nil || snap.Version >= by.Catalog {
 		return err
 	}
-	soon, cancel := context.WithTimeout(ctx, catalogPatience)
+	soon, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
 	if snap, err = g.catalog.AtLeast(soon, by.Catalog); err != nil {
 		return dberr.Wrap(err, dberr.SchemaChanged, "could not serialize access: the storage node has not received the latest privileges")
 	}
-	return g.judge(snap, by, a)
+	return g.authorize(snap, by, a)
 }
 
-func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About) error {
+func (g Guarded) authorize(all *catalog.Snapshot, by *wire.Authority, a *plan.About) error {
 	snap := all.SeenBy(by.Draft)
 	rights := g.Registries.For(snap)
 	role := rights.Role(by.User)
@@ -98,7 +98,7 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	unmet := rights.Unmet(snap, role, by.Needs)
 	switch {
 	case unmet != nil:
-	case (role == nil || !role.Superuser) && a.NeedsAll&^named(by.Needs, a.Table) != 0:
+	case (role == nil || !role.Superuser) && a.NeedsAll&^wholeTablePrivileges(by.Needs, a.Table) != 0:
 		unmet = &plan.Need{Table: a.Table, Privileges: a.NeedsAll}
 	case a.Open || by.Upkeep && a.Needs != 0:
 		return nil
@@ -119,8 +119,8 @@ func (g Guarded) judge(all *catalog.Snapshot, by *wire.Authority, a *plan.About)
 	return security.Refusal(snap, unmet)
 }
 
-// named returns the privileges that the statement requires individually and on the whole table.
-func named(needs []plan.Need, t plan.Table) (all catalog.Privileges) {
+// wholeTablePrivileges returns the privileges that the statement requires individually and on the whole table.
+func wholeTablePrivileges(needs []plan.Need, t plan.Table) (all catalog.Privileges) {
 	for _, n := range needs {
 		if n.Table.ID == t.ID && n.As == "" && n.Columns == nil && !n.AnyColumn && n.Privileges&(n.Privileges-1) == 0 {
 			all |= n.Privileges

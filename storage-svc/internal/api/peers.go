@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// askAgain is the delay before a request to a leaderless shard is retried.
-	askAgain = 20 * time.Millisecond
-	// askOne is the timeout for a non-waiting request to one replica. It keeps an unreachable
+	// retryDelay is the delay before a request to a leaderless shard is retried.
+	retryDelay = 20 * time.Millisecond
+	// attemptTimeout is the timeout for a non-waiting request to one replica. It keeps an unreachable
 	// replica from delaying attempts at the others.
-	askOne = 2 * time.Second
+	attemptTimeout = 2 * time.Second
 )
 
 // Inquire asks the leader of a transaction's primary shard for the outcome.
 func (a *API) Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error) {
-	reply, err := a.ask(ctx, anchor, &plan.Inquire{Txn: id, Anchor: anchor, Wait: wait})
+	reply, err := a.sendToLeader(ctx, anchor, &plan.Inquire{Txn: id, Anchor: anchor, Wait: wait})
 	if err != nil {
 		return wire.NoOutcome, 0, err
 	}
@@ -36,25 +36,25 @@ func (a *API) Resolve(ctx context.Context, o plan.Outcome) error {
 	if len(o.Marks) == 0 {
 		return nil
 	}
-	_, err := a.ask(ctx, o.Marks[0], &plan.Resolve{Outcomes: []plan.Outcome{o}})
+	_, err := a.sendToLeader(ctx, o.Marks[0], &plan.Resolve{Outcomes: []plan.Outcome{o}})
 	return err
 }
 
 // Send sends an engine's own operation to the leader of the shard that owns a vshard.
 func (a *API) Send(ctx context.Context, vshard uint16, op func() plan.Op) error {
-	_, err := a.askAnew(ctx, vshard, op)
+	_, err := a.sendEachAttempt(ctx, vshard, op)
 	return err
 }
 
-// ask sends op to the leader of the shard that owns a vshard. It tries the last known leader and
+// sendToLeader sends op to the leader of the shard that owns a vshard. It tries the last known leader and
 // then each replica in turn, until one responds or ctx ends. An operation may be delivered twice,
 // unless it is engine-specific.
-func (a *API) ask(ctx context.Context, vshard uint16, op plan.Op) (*wire.ExecuteReply, error) {
-	return a.askAnew(ctx, vshard, func() plan.Op { return op })
+func (a *API) sendToLeader(ctx context.Context, vshard uint16, op plan.Op) (*wire.ExecuteReply, error) {
+	return a.sendEachAttempt(ctx, vshard, func() plan.Op { return op })
 }
 
-// askAnew is like sendToLeader, but calls next to create the operation for each attempt.
-func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (*wire.ExecuteReply, error) {
+// sendEachAttempt is like sendToLeader, but calls next to create the operation for each attempt.
+func (a *API) sendEachAttempt(ctx context.Context, vshard uint16, next func() plan.Op) (*wire.ExecuteReply, error) {
 	wait := rpcclient.LeaderWait{Timeout: a.LeaderTimeout}
 	for attempt := 0; ; attempt++ {
 		d, op := a.catalog.Current().ShardOf(vshard), next()
@@ -68,7 +68,7 @@ func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (
 			return reply, nil
 		}
 		hinted := a.leaders.refused(d.ID, node, err)
-		if ctx.Err() != nil || a.ctx.Err() != nil || !repeats(err) || op.About().Engine != "" && dberr.CodeOf(err).Safety() != dberr.Safe {
+		if ctx.Err() != nil || a.ctx.Err() != nil || !isRetryable(err) || op.About().Engine != "" && dberr.CodeOf(err).Safety() != dberr.Safe {
 			return nil, err
 		}
 		if timeout := wait.Check(d.ID, err); timeout != nil {
@@ -78,7 +78,7 @@ func (a *API) askAnew(ctx context.Context, vshard uint16, next func() plan.Op) (
 			continue // The error named another leader.
 		}
 		select {
-		case <-time.After(askAgain):
+		case <-time.After(retryDelay):
 		case <-ctx.Done():
 			return nil, err
 		case <-a.ctx.Done():
@@ -94,14 +94,14 @@ func (a *API) send(ctx context.Context, d *catalog.Shard, node string, op plan.O
 	}
 	if i, ok := op.(*plan.Inquire); !ok || !i.Wait {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, askOne)
+		ctx, cancel = context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
 	}
 	return a.directory.Storage(node).Execute(ctx, req, nil)
 }
 
-// repeats reports whether a retry, later or at another replica, may succeed.
-func repeats(err error) bool {
+// isRetryable reports whether a retry, later or at another replica, may succeed.
+func isRetryable(err error) bool {
 	switch dberr.CodeOf(err).Safety() {
 	case dberr.Safe, dberr.Unknown:
 		return true

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// lookTimeout is the timeout for a status request to another replica.
-	lookTimeout = time.Second
+	// statusTimeout is the timeout for a status request to another replica.
+	statusTimeout = time.Second
 	// caughtUp is the maximum number of entries by which a learner may lag when it is promoted to
 	// voter.
 	caughtUp = 1000
@@ -105,7 +105,7 @@ func (a *API) LookAt(ctx context.Context, id uint32, node string) (*wire.ShardSt
 	if !ok {
 		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not report the status of its replicas", node)
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	return r.Shard(ctx, &wire.ShardRequest{Shard: id, Action: wire.ShardLook})
 }
