@@ -16,9 +16,9 @@ import (
 // maxClaims limits the size in bytes of the keys that one statement changes in one shard.
 const maxClaims = 64 << 20
 
-// owned reports the unique keys that a row gains and loses in one index. w.before and w.after hold
+// reportUniqueKeys reports the unique keys that a row gains and loses in one index. w.before and w.after hold
 // the old and new row.
-func (w *writer) owned(x *index.Index, before, after bool, pk []byte, vshard uint16) error {
+func (w *writer) reportUniqueKeys(x *index.Index, before, after bool, pk []byte, vshard uint16) error {
 	if !x.Desc.Unique || w.table.desc.Life != catalog.InUse {
 		return nil // A table that is being built gets its unique-key entries afterwards.
 	}
@@ -96,14 +96,14 @@ func (w *writer) claim(tx engine.Tx, op *plan.Claim, k *plan.OwnedKey) error {
 			tx.Unlock(prefix, true)
 		case op.Ask:
 			tx.Unlock(prefix, true)
-			w.answer(value.NewString(value.Bytea, string(owner)))
+			w.appendResult(value.NewString(value.Bytea, string(owner)))
 		default:
-			return w.taken(x, k.Key)
+			return w.errKeyTaken(x, k.Key)
 		}
 		return nil
 	}
 	if op.Ask {
-		w.answer(value.Value{})
+		w.appendResult(value.Value{})
 	}
 	switch {
 	case len(k.To) > 0:
@@ -126,7 +126,7 @@ func (w *writer) backfillKey(tx engine.Tx, op *plan.BackfillKeys, k *plan.OwnedK
 		if len(op.Keys) == 1 {
 			return err
 		}
-		w.answer(value.NewString(value.Bytea, string(k.To)))
+		w.appendResult(value.NewString(value.Bytea, string(k.To)))
 		return nil
 	}
 	switch v, err := tx.Get(prefix); {
@@ -134,25 +134,25 @@ func (w *writer) backfillKey(tx engine.Tx, op *plan.BackfillKeys, k *plan.OwnedK
 		return err
 	case v.Exists() && bytes.Equal(v.Payload(), k.To):
 	case v.TS > op.At && !v.Own, op.At < tx.Horizon():
-		w.answer(value.NewString(value.Bytea, string(k.To)))
+		w.appendResult(value.NewString(value.Bytea, string(k.To)))
 	case v.Exists():
-		return w.taken(x, k.Key)
+		return w.errKeyTaken(x, k.Key)
 	default:
 		tx.Put(prefix, mvcc.AppendValue(nil, k.VShard, k.To))
 	}
 	return nil
 }
 
-// answer adds a row of one value to what the operation returns.
-func (w *writer) answer(v value.Value) {
+// appendResult adds a row of one value to what the operation returns.
+func (w *writer) appendResult(v value.Value) {
 	if w.result.Rows == nil {
 		w.result.Rows = value.NewBatch([]value.Type{value.Of(value.Bytea)}, 0)
 	}
 	w.result.Rows.AppendRow([]value.Value{v})
 }
 
-// taken returns the error for a unique key that another row owns.
-func (w *writer) taken(x *index.Index, key []byte) error {
+// errKeyTaken returns the error for a unique key that another row owns.
+func (w *writer) errKeyTaken(x *index.Index, key []byte) error {
 	d := w.table.desc
 	var names, texts []string
 	for _, p := range x.Desc.Parts {

@@ -15,7 +15,7 @@ import (
 // decoded new values if the caller has them.
 func (w *writer) put(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.Version, tuple []byte, vals []value.Value) error {
 	t := w.table
-	if len(t.indexes) > 0 || t.reports() {
+	if len(t.indexes) > 0 || t.reportsKeys() {
 		var err error
 		if vals == nil {
 			if w.next, err = t.decode(w.next, tuple); err != nil {
@@ -33,7 +33,7 @@ func (w *writer) put(tx engine.Tx, prefix, pk []byte, vshard uint16, old *mvcc.V
 				return err
 			}
 		}
-		if err := w.entries(tx, pk, vshard, before, vals); err != nil {
+		if err := w.updateIndexEntries(tx, pk, vshard, before, vals); err != nil {
 			return err
 		}
 	}
@@ -61,12 +61,12 @@ func (w *writer) remove(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.V
 			return err
 		}
 	}
-	if len(w.table.indexes) > 0 || w.table.reports() {
+	if len(w.table.indexes) > 0 || w.table.reportsKeys() {
 		var err error
 		if w.old, err = w.table.decode(w.old, v.Payload()); err != nil {
 			return err
 		}
-		if err := w.entries(tx, pk, vshard, w.old, nil); err != nil {
+		if err := w.updateIndexEntries(tx, pk, vshard, w.old, nil); err != nil {
 			return err
 		}
 	}
@@ -74,22 +74,22 @@ func (w *writer) remove(tx engine.Tx, prefix, pk []byte, vshard uint16, v mvcc.V
 	return nil
 }
 
-// entries updates a row's index entries from its old values to its new ones. before is nil for an
+// updateIndexEntries updates a row's index entries from its old values to its new ones. before is nil for an
 // insert, and after is nil for a delete.
-func (w *writer) entries(tx engine.Tx, pk []byte, vshard uint16, before, after []value.Value) error {
+func (w *writer) updateIndexEntries(tx engine.Tx, pk []byte, vshard uint16, before, after []value.Value) error {
 	if before != nil {
 		w.before.Set(before, vshard, pk)
 	}
 	if after != nil {
 		w.after.Set(after, vshard, pk)
 	}
-	if w.table.reports() {
-		if err := w.refers(before, after, pk, vshard); err != nil {
+	if w.table.reportsKeys() {
+		if err := w.reportForeignKeys(before, after, pk, vshard); err != nil {
 			return err
 		}
 	}
 	for _, x := range w.table.indexes {
-		if err := w.owned(x, before != nil, after != nil, pk, vshard); err != nil {
+		if err := w.reportUniqueKeys(x, before != nil, after != nil, pk, vshard); err != nil {
 			return err
 		}
 		var from, to, had, has []byte

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// reports reports whether writes to the table must report the keys that foreign key checks need.
-func (t *Table) reports() bool {
+// reportsKeys reports whether writes to the table must report the keys that foreign key checks need.
+func (t *Table) reportsKeys() bool {
 	return t.desc.Life == catalog.InUse && (t.desc.Referenced || len(t.desc.ForeignKeys) > 0)
 }
 
@@ -42,12 +42,12 @@ func (t *Table) key(columns []uint32, row []value.Value) (key []byte, nulls int)
 	return key, nulls
 }
 
-// refers reports the parent keys that a changed row now references, and the keys that it loses and
+// reportForeignKeys reports the parent keys that a changed row now references, and the keys that it loses and
 // other rows may reference. The gateway checks both at the end of the statement.
-func (w *writer) refers(before, after []value.Value, pk []byte, vshard uint16) error {
+func (w *writer) reportForeignKeys(before, after []value.Value, pk []byte, vshard uint16) error {
 	d := w.table.desc
 	if d.Referenced && before != nil {
-		if err := w.loses(before, after, pk, vshard); err != nil {
+		if err := w.reportLostKeys(before, after, pk, vshard); err != nil {
 			return err
 		}
 	}
@@ -71,8 +71,8 @@ func (w *writer) refers(before, after []value.Value, pk []byte, vshard uint16) e
 	return nil
 }
 
-// loses reports the keys that a row no longer has, in the format that plan.ReadClaims describes.
-func (w *writer) loses(before, after []value.Value, pk []byte, vshard uint16) error {
+// reportLostKeys reports the keys that a row no longer has, in the format that plan.ReadClaims describes.
+func (w *writer) reportLostKeys(before, after []value.Value, pk []byte, vshard uint16) error {
 	t := w.table
 	for _, k := range t.keys {
 		if !k.index.Referenced || after != nil && !t.differ(k.columns, before, after) {

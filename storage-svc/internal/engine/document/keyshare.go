@@ -32,13 +32,13 @@ func (w *writer) lockRow(tx engine.Tx, prefix []byte, mode plan.LockMode) error 
 		if err := tx.Lock(w.allKeys(), mode); err != nil {
 			return err
 		}
-		return pass(tx, prefix, mode) // Wait for transactions that have already changed its keys.
+		return waitForLock(tx, prefix, mode) // Wait for transactions that have already changed its keys.
 	}
 	return tx.Lock(prefix, mode)
 }
 
-// pass waits until a lock is available, without keeping it.
-func pass(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
+// waitForLock waits until a lock is available, without keeping it.
+func waitForLock(tx engine.Tx, prefix []byte, mode plan.LockMode) error {
 	if err := tx.Lock(prefix, mode); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (w *writer) mayLoseKeys(tx engine.Tx) error {
 	if !w.table.desc.Referenced {
 		return nil
 	}
-	return pass(tx, w.allKeys(), plan.ForUpdate)
+	return waitForLock(tx, w.allKeys(), plan.ForUpdate)
 }
 
 // lockKeys waits for the holders of KEY SHARE locks on a row if an update changes one of its keys.
@@ -70,8 +70,8 @@ func (t *Table) sameKeys(a, b []value.Value) bool {
 	return !slices.ContainsFunc(t.keys, func(k referable) bool { return t.differ(k.columns, a, b) })
 }
 
-// saw saves the version in which a scan found a row that is to be locked with KEY SHARE.
-func (w *writer) saw(prefix []byte, v mvcc.Version) {
+// saveSeenVersion saves the version in which a scan found a row that is to be locked with KEY SHARE.
+func (w *writer) saveSeenVersion(prefix []byte, v mvcc.Version) {
 	if w.seen == nil {
 		w.seen = map[string][]byte{}
 	}

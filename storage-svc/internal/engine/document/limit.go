@@ -41,9 +41,9 @@ func newLimit(src *plan.Source) (l limit, err error) {
 // sorts reports whether the rows must be sorted after they are read.
 func sorts(src *plan.Source) bool { return src.Sorted < len(src.OrderBy) }
 
-// meet counts the last row of b. It reports whether that row is needed, and whether more rows may
+// countRow counts the last row of b. It reports whether that row is needed, and whether more rows may
 // be.
-func (l *limit) meet(c *expr.Ctx, b *value.Batch) (needed, more bool, err error) {
+func (l *limit) countRow(c *expr.Ctx, b *value.Batch) (needed, more bool, err error) {
 	if len(l.keys) == 0 && !l.groups {
 		l.met++
 		return true, l.met != l.most, nil

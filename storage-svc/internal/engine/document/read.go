@@ -163,16 +163,16 @@ func (r *reader) gather(ctx context.Context, b *value.Batch) error {
 		}
 		b.AppendRow(r.vals)
 		bytes += len(v.Value)
-		if err := r.judge(b); err != nil {
+		if err := r.filterLastRow(b); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// judge applies the filter and the limits to the last row of b. It returns io.EOF if no more rows
+// filterLastRow applies the filter and the limits to the last row of b. It returns io.EOF if no more rows
 // are needed.
-func (r *reader) judge(b *value.Batch) error {
+func (r *reader) filterLastRow(b *value.Batch) error {
 	if r.filter.Eval != nil {
 		if v, err := r.filter.Eval(r.ctx, b, b.N-1); err != nil || !v.IsTrue() {
 			return err
@@ -181,7 +181,7 @@ func (r *reader) judge(b *value.Batch) error {
 	if r.about.Top > 0 {
 		r.walk.Count(r.about.Top)
 	}
-	needed, more, err := r.limit.meet(r.ctx, b)
+	needed, more, err := r.limit.countRow(r.ctx, b)
 	if needed {
 		r.passed = append(r.passed, int32(b.N-1))
 	}

@@ -11,13 +11,13 @@ import (
 func notNull(t *Table, column int, vals []value.Value) error {
 	name := t.desc.Columns[column].Name
 	e := dberr.New(dberr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", name, t.desc.Name).
-		WithRow(t.shown(vals)).On(t.desc.Schema, t.desc.Name)
+		WithRow(t.describeRow(vals)).On(t.desc.Schema, t.desc.Name)
 	e.Column = name
 	return e
 }
 
-// shown returns a row's column names and values for an error message.
-func (t *Table) shown(vals []value.Value) (row []string) {
+// describeRow returns a row's column names and values for an error message.
+func (t *Table) describeRow(vals []value.Value) (row []string) {
 	for i, v := range vals {
 		text := "null"
 		if !v.IsNull() {

@@ -52,7 +52,7 @@ type keyRange struct {
 func (t *Table) Summarize(ctx context.Context, view *mvcc.View, shard uint32, depth engine.Depth) (*stats.Summary, error) {
 	d := efforts[depth]
 	r := rand.New(rand.NewPCG(uint64(shard), 0))
-	s := &surveyor{table: t, view: view}
+	s := &sampler{table: t, view: view}
 	if t.opaque != nil {
 		s.table = &Table{desc: &catalog.Collection{}}
 	}
@@ -78,7 +78,7 @@ func (t *Table) Summarize(ctx context.Context, view *mvcc.View, shard uint32, de
 	return s.into.Summary(), nil
 }
 
-type surveyor struct {
+type sampler struct {
 	table *Table
 	view  *mvcc.View
 	into  *stats.Collector
@@ -87,7 +87,7 @@ type surveyor struct {
 
 // stretch samples the first rows of a range. It returns the prefix of the next row, or nil if there
 // is none.
-func (s *surveyor) stretch(k keyRange, rows int) (next []byte, err error) {
+func (s *sampler) stretch(k keyRange, rows int) (next []byte, err error) {
 	c, err := s.view.Scan(k.lower, k.upper, false)
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (s *surveyor) stretch(k keyRange, rows int) (next []byte, err error) {
 }
 
 // halve appends the halves of a range that begins with a row.
-func (s *surveyor) halve(dst []keyRange, k keyRange) ([]keyRange, error) {
+func (s *sampler) halve(dst []keyRange, k keyRange) ([]keyRange, error) {
 	c, err := s.view.Scan(k.lower, k.upper, true)
 	if err != nil {
 		return nil, err

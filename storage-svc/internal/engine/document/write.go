@@ -362,7 +362,7 @@ func (w *writer) check(vals []value.Value, prefix []byte) error {
 		}
 		if !ok.IsNull() && !ok.Bool() {
 			return dberr.New(dberr.CheckViolation, "new row for relation %q violates check constraint %q", t.desc.Name, k.name).
-				WithRow(t.shown(vals)).
+				WithRow(t.describeRow(vals)).
 				On(t.desc.Schema, t.desc.Name).WithConstraint(k.name)
 		}
 	}
@@ -380,7 +380,7 @@ func isDataException(err error) bool {
 func (w *writer) Matches(prefix []byte, v mvcc.Version) (bool, error) {
 	ok, err := w.matches(prefix, v)
 	if ok && w.lock == plan.ForKeyShare {
-		w.saw(prefix, v)
+		w.saveSeenVersion(prefix, v)
 	}
 	return ok, err
 }
