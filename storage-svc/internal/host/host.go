@@ -60,12 +60,12 @@ func (h *Host) Open(ctx context.Context) error {
 	h.unborn = false
 	for i := range snap.Shards() {
 		d := &snap.Shards()[i]
-		if p := parentOf(d); p != nil && h.open[p.ID] == nil && h.left(p.ID) {
+		if p := parentOf(d); p != nil && h.open[p.ID] == nil && h.hasLog(p.ID) {
 			if err := h.start(ctx, p); err != nil {
 				return fmt.Errorf("open shard %d, which was split: %w", p.ID, err)
 			}
 		}
-		if h.open[d.ID] != nil || !h.placed(d) && !h.left(d.ID) {
+		if h.open[d.ID] != nil || !h.placed(d) && !h.hasLog(d.ID) {
 			continue
 		}
 		if ctx.Err() != nil {
@@ -107,8 +107,8 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 // placed reports whether the catalog places a replica of the shard on this node.
 func (h *Host) placed(d *catalog.Shard) bool { return d.On(h.cfg.Node) || d.Learner == h.cfg.Node }
 
-// left reports whether this node has a log for the shard.
-func (h *Host) left(id uint32) bool {
+// hasLog reports whether this node has a log for the shard.
+func (h *Host) hasLog(id uint32) bool {
 	g := h.cfg.Log.Group(uint64(id))
 	last, err := g.LastIndex()
 	if err != nil || last > 0 {
@@ -123,9 +123,9 @@ func (h *Host) start(ctx context.Context, d *catalog.Shard) error {
 	o := h.cfg.Shard
 	o.Node, o.Epoch, o.First, o.Last, o.DB, o.Log = h.cfg.Node, d.Epoch, d.First, d.Last, h.cfg.State, h.cfg.Log.Group(uint64(d.ID))
 	o.Voters, o.Join = d.Replicas, !d.On(h.cfg.Node)
-	left := h.left(d.ID)
+	left := h.hasLog(d.ID)
 	if !left {
-		if begins, err := h.begin(ctx, d, &o); !begins {
+		if begins, err := h.initOptions(ctx, d, &o); !begins {
 			return err
 		}
 	}
@@ -141,12 +141,12 @@ func (h *Host) start(ctx context.Context, d *catalog.Shard) error {
 	return nil
 }
 
-// begin sets the options for a replica that has no log yet. It returns false if the replica must
+// initOptions sets the options for a replica that has no log yet. It returns false if the replica must
 // wait for its state.
-func (h *Host) begin(ctx context.Context, d *catalog.Shard, o *shard.Options) (bool, error) {
+func (h *Host) initOptions(ctx context.Context, d *catalog.Shard, o *shard.Options) (bool, error) {
 	// Check the parent first, because it may still write the new shard's state until it has applied
 	// the split.
-	if !o.Join && h.awaits(ctx, d) {
+	if !o.Join && h.awaitsSplit(ctx, d) {
 		h.unborn = true
 		return false, nil
 	}
@@ -179,7 +179,7 @@ func (h *Host) begin(ctx context.Context, d *catalog.Shard, o *shard.Options) (b
 
 // Run keeps the replicas in line with the catalog until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
-	if err := h.sweep(ctx); err != nil && ctx.Err() == nil {
+	if err := h.removeLeftovers(ctx); err != nil && ctx.Err() == nil {
 		h.cfg.Logger.Warn("cannot delete the remaining data of a removed replica", "error", err)
 	}
 	tick := time.NewTicker(h.cfg.Every)
@@ -197,7 +197,7 @@ func (h *Host) Run(ctx context.Context) error {
 		}
 		h.removeGone(ctx)
 		h.removeSplit(ctx)
-		if due := h.due(); len(due) > 0 && giving.CompareAndSwap(false, true) {
+		if due := h.dueForTransfer(); len(due) > 0 && giving.CompareAndSwap(false, true) {
 			for _, s := range due {
 				h.led[s.ID()] = time.Now()
 			}
@@ -208,7 +208,7 @@ func (h *Host) Run(ctx context.Context) error {
 		}
 		var born <-chan time.Time
 		if h.unborn {
-			born = time.After(birthPause)
+			born = time.After(splitPollInterval)
 		}
 		newer, stop := context.WithCancel(ctx)
 		news := make(chan struct{})
@@ -288,21 +288,21 @@ func (h *Host) discard(ctx context.Context, id uint32, s *shard.Shard) error {
 	return nil
 }
 
-// sweep removes the data of shards that no longer belong here. That covers state without a log,
+// removeLeftovers removes the data of shards that no longer belong here. That covers state without a log,
 // which remains if the process stopped in the middle of discard. It also covers replicas that the
 // catalog no longer mentions, because the shard was moved and split twice while this node was down.
-func (h *Host) sweep(ctx context.Context) error {
+func (h *Host) removeLeftovers(ctx context.Context) error {
 	ids, err := h.cfg.State.Shards()
 	if err != nil {
 		return err
 	}
 	snap := h.cfg.Catalog.Current()
 	for _, id := range ids {
-		if h.open[id] != nil || !h.over(snap, id) {
+		if h.open[id] != nil || !h.isObsolete(snap, id) {
 			continue
 		}
-		if h.left(id) {
-			if named(snap, id) {
+		if h.hasLog(id) {
+			if inCatalog(snap, id) {
 				continue
 			}
 			if err := h.cfg.Log.Group(uint64(id)).Drop(); err != nil {
@@ -317,15 +317,15 @@ func (h *Host) sweep(ctx context.Context) error {
 	return nil
 }
 
-// named reports whether the catalog has a shard or one of its direct children.
-func named(snap *catalog.Snapshot, id uint32) bool {
+// inCatalog reports whether the catalog has a shard or one of its direct children.
+func inCatalog(snap *catalog.Snapshot, id uint32) bool {
 	return WasSplit(snap, id) || slices.ContainsFunc(snap.Shards(), func(d catalog.Shard) bool { return d.ID == id })
 }
 
-// over reports whether a shard has moved elsewhere or was split. A shard that is not in the catalog
+// isObsolete reports whether a shard has moved elsewhere or was split. A shard that is not in the catalog
 // may instead be the future result of a split. IDs only increase, so such a shard is either named
 // in a pending split or has an ID above all listed ones.
-func (h *Host) over(snap *catalog.Snapshot, id uint32) bool {
+func (h *Host) isObsolete(snap *catalog.Snapshot, id uint32) bool {
 	last := uint32(0)
 	for i := range snap.Shards() {
 		d := &snap.Shards()[i]
@@ -341,16 +341,16 @@ func (h *Host) over(snap *catalog.Snapshot, id uint32) bool {
 }
 
 const (
-	// settleFor is how long this node leads a shard before it transfers leadership to the preferred
+	// transferDelay is how long this node leads a shard before it transfers leadership to the preferred
 	// node. The delay keeps leadership stable while processes start and stop.
-	settleFor = 5 * time.Second
-	// near is the maximum number of entries by which the preferred node may lag.
-	near = 1000
+	transferDelay = 5 * time.Second
+	// maxLag is the maximum number of entries by which the preferred node may lag.
+	maxLag = 1000
 )
 
-// due returns the shards whose leadership should now be transferred to the preferred node, which is
+// dueForTransfer returns the shards whose leadership should now be transferred to the preferred node, which is
 // the first replica in the catalog.
-func (h *Host) due() (all []*shard.Shard) {
+func (h *Host) dueForTransfer() (all []*shard.Shard) {
 	snap := h.cfg.Catalog.Current()
 	now := time.Now()
 	for i := range snap.Shards() {
@@ -363,7 +363,7 @@ func (h *Host) due() (all []*shard.Shard) {
 		since, ok := h.led[d.ID]
 		if !ok {
 			h.led[d.ID] = now
-		} else if now.Sub(since) >= settleFor {
+		} else if now.Sub(since) >= transferDelay {
 			all = append(all, s)
 		}
 	}
@@ -382,23 +382,23 @@ func (h *Host) handOver(ctx context.Context, due []*shard.Shard) {
 		if d := &snap.Shards()[i]; len(d.Replicas) == 0 || d.Replicas[0] == h.cfg.Node {
 			continue
 		}
-		if err := h.give(ctx, snap, &snap.Shards()[i], s); err != nil && ctx.Err() == nil {
+		if err := h.transferLeadership(ctx, snap, &snap.Shards()[i], s); err != nil && ctx.Err() == nil {
 			h.cfg.Logger.Debug("cannot transfer shard leadership", "shard", s.ID(), "reason", err)
 		}
 	}
 }
 
-func (h *Host) give(ctx context.Context, snap *catalog.Snapshot, d *catalog.Shard, s *shard.Shard) error {
+func (h *Host) transferLeadership(ctx context.Context, snap *catalog.Snapshot, d *catalog.Shard, s *shard.Shard) error {
 	to := d.Replicas[0]
 	if n := snap.Node(to); n != nil && n.State != catalog.Serving {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is %s", to, n.State)
 	}
 	st := h.cfg.API.StatusOf(ctx, s)
 	i := slices.IndexFunc(st.Replicas, func(r wire.ShardReplica) bool { return r.Node == to })
-	if i < 0 || !st.Replicas[i].Voter || !st.Replicas[i].Reached || st.Replicas[i].Applied+near < st.Commit {
+	if i < 0 || !st.Replicas[i].Voter || !st.Replicas[i].Reached || st.Replicas[i].Applied+maxLag < st.Commit {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is not ready to become the leader", to)
 	}
-	ctx, cancel := context.WithTimeout(ctx, settleFor)
+	ctx, cancel := context.WithTimeout(ctx, transferDelay)
 	defer cancel()
 	return s.Transfer(ctx, to, shard.Patience)
 }

@@ -401,7 +401,7 @@ func TestReplicaThatNobodyKnowsIsRemoved(t *testing.T) {
 	defer n.close()
 	w.await("nothing is left of the shard", func() bool {
 		ids, err := n.state.Shards()
-		return err == nil && len(ids) == 0 && !n.host.left(1)
+		return err == nil && len(ids) == 0 && !n.host.hasLog(1)
 	})
 }
 

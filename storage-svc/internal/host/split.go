@@ -15,8 +15,8 @@ import (
 // had one has applied the split. A lagging replica gets the state of the new shards from the old
 // shard's log, and may need the other replicas' votes for that.
 
-// birthPause is the interval at which the host checks whether a new shard's state exists.
-const birthPause = 10 * time.Millisecond
+// splitPollInterval is the interval at which the host checks whether a new shard's state exists.
+const splitPollInterval = 10 * time.Millisecond
 
 // parentOf reconstructs the descriptor of the shard that d was split from. It returns nil if there
 // is none.
@@ -33,16 +33,16 @@ func WasSplit(snap *catalog.Snapshot, id uint32) bool {
 	return slices.ContainsFunc(snap.Shards(), func(d catalog.Shard) bool { return d.Parent == id })
 }
 
-// awaits reports whether the local replica of d's parent has yet to apply the split that created d.
+// awaitsSplit reports whether the local replica of d's parent has yet to apply the split that created d.
 // It never will if a majority of the nodes has already removed the parent.
-func (h *Host) awaits(ctx context.Context, d *catalog.Shard) bool {
+func (h *Host) awaitsSplit(ctx context.Context, d *catalog.Shard) bool {
 	p := h.open[d.Parent]
 	if p == nil || p.Status().Epoch >= d.Epoch {
 		return false
 	}
 	left := 0
 	for _, node := range d.Replicas {
-		if node == h.cfg.Node || !h.gone(ctx, d.Parent, node) {
+		if node == h.cfg.Node || !h.lacksReplica(ctx, d.Parent, node) {
 			left++
 		}
 		if left > len(d.Replicas)/2 {
@@ -53,8 +53,8 @@ func (h *Host) awaits(ctx context.Context, d *catalog.Shard) bool {
 	return err != nil // Without a leader, no other node is known to have the state.
 }
 
-// gone reports whether a node confirms that it has no replica of a shard.
-func (h *Host) gone(ctx context.Context, id uint32, node string) bool {
+// lacksReplica reports whether a node confirms that it has no replica of a shard.
+func (h *Host) lacksReplica(ctx context.Context, id uint32, node string) bool {
 	_, err := h.cfg.API.LookAt(ctx, id, node)
 	return dberr.CodeOf(err) == dberr.NoLeader
 }
@@ -75,7 +75,7 @@ func (h *Host) removeSplit(ctx context.Context) {
 		if known || len(children) == 0 || ctx.Err() != nil {
 			continue
 		}
-		err := h.needed(ctx, id, s, children)
+		err := h.checkRemovable(ctx, id, s, children)
 		if err == nil {
 			err = h.discard(ctx, id, s)
 		}
@@ -85,9 +85,9 @@ func (h *Host) removeSplit(ctx context.Context) {
 	}
 }
 
-// needed returns the reason why the replica of a split shard must stay, or nil if it can be
+// checkRemovable returns the reason why the replica of a split shard must stay, or nil if it can be
 // removed.
-func (h *Host) needed(ctx context.Context, id uint32, s *shard.Shard, children []*catalog.Shard) error {
+func (h *Host) checkRemovable(ctx context.Context, id uint32, s *shard.Shard, children []*catalog.Shard) error {
 	for _, d := range children {
 		if h.placed(d) && h.open[d.ID] == nil {
 			return errors.New("a new shard is not open yet")
