@@ -196,23 +196,23 @@ func (v *View) scanArea(a *Area, lower, upper []byte, reverse bool) (*areaCursor
 
 func (c *areaCursor) first() {
 	if c.reverse {
-		c.settle(c.iter.Last())
+		c.findCurrentWrite(c.iter.Last())
 	} else {
-		c.settle(c.iter.First())
+		c.findCurrentWrite(c.iter.First())
 	}
 }
 
 func (c *areaCursor) next() {
 	if c.reverse {
 		c.key = AppendBare(c.key[:0], c.area.appendKey(nil, c.prefix))
-		c.settle(c.iter.SeekLT(c.key))
+		c.findCurrentWrite(c.iter.SeekLT(c.key))
 	} else {
-		c.settle(c.iter.NextPrefix())
+		c.findCurrentWrite(c.iter.NextPrefix())
 	}
 }
 
-// settle advances to the current write of the next prefix that has a visible one.
-func (c *areaCursor) settle(ok bool) {
+// findCurrentWrite advances to the current write of the next prefix that has a visible one.
+func (c *areaCursor) findCurrentWrite(ok bool) {
 	for ok {
 		k := c.iter.Key()
 		if !versioned(k) {
@@ -225,7 +225,7 @@ func (c *areaCursor) settle(ok bool) {
 			binary.BigEndian.PutUint64(c.key[n:], ^c.area.Last)
 			bare := bytes.Clone(k[:n])
 			for ok = c.iter.SeekGE(c.key); ok && bytes.Equal(c.iter.Key()[:split(c.iter.Key())], bare); ok = c.iter.Next() {
-				if c.take() {
+				if c.loadWrite() {
 					return
 				}
 			}
@@ -238,7 +238,7 @@ func (c *areaCursor) settle(ok bool) {
 			ok = c.iter.SeekGE(c.key) // This finds a write of this prefix, or the newest of the next.
 			continue
 		}
-		if c.take() {
+		if c.loadWrite() {
 			return
 		}
 		ok = c.err == nil && c.iter.Next()
@@ -249,8 +249,8 @@ func (c *areaCursor) settle(ok bool) {
 	}
 }
 
-// take makes the write at the iterator's position the current one, if it is visible.
-func (c *areaCursor) take() bool {
+// loadWrite makes the write at the iterator's position the current one, if it is visible.
+func (c *areaCursor) loadWrite() bool {
 	seq := timestampOf(c.iter.Key())
 	if seq > c.area.Last || !c.area.live(seq) {
 		return false

@@ -165,8 +165,8 @@ func (c *Cursor) key(moved bool) []byte {
 	return nil
 }
 
-// take makes the version at k, the iterator's position, the next stored version.
-func (c *Cursor) take(k []byte) {
+// loadVersion makes the version at k, the iterator's position, the next stored version.
+func (c *Cursor) loadVersion(k []byte) {
 	var val []byte
 	if val, c.err = c.iter.ValueAndErr(); c.err == nil {
 		c.err = CheckValue(val)
@@ -184,7 +184,7 @@ func (c *Cursor) forward(moved bool) {
 	for k := c.key(moved); k != nil; k = c.key(c.iter.SeekGE(c.seekKey)) {
 		if timestampOf(k) <= c.view.ts {
 			c.stored.prefix = append(c.stored.prefix[:0], prefixOf(k)...)
-			c.take(k)
+			c.loadVersion(k)
 			return
 		}
 		c.seekKey = AppendVersion(c.seekKey[:0], prefixOf(k), c.view.ts) // This finds a version of this prefix, or the newest of the next.
@@ -203,14 +203,14 @@ func (c *Cursor) backward(moved bool) {
 		same := func() bool { return k != nil && bytes.Equal(prefixOf(k), p) }
 		for n := 0; n < steps && same(); n++ {
 			if timestampOf(k) <= c.view.ts {
-				c.take(k)
+				c.loadVersion(k)
 			}
 			k = c.key(c.iter.Prev())
 		}
 		if same() {
 			c.seekKey = AppendVersion(c.seekKey[:0], p, c.view.ts)
 			if k = c.key(c.iter.SeekGE(c.seekKey)); same() {
-				c.take(k)
+				c.loadVersion(k)
 			}
 			k = c.key(c.iter.SeekLT(c.seekKey[:split(c.seekKey)]))
 		}
