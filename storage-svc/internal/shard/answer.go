@@ -8,10 +8,10 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// answered receives Raft's result for one part of an entry. An entry is applied only if all of its
+// handleRaftResult receives Raft's result for one part of an entry. An entry is applied only if all of its
 // parts are, so the first failed part decides. This function handles entries that failed and
 // entries whose leader epoch ended while they were in flight. complete responds to all others.
-func (pr *proposer) answered(e *proposal, resp any, err error) {
+func (pr *proposer) handleRaftResult(e *proposal, resp any, err error) {
 	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,7 +29,7 @@ func (pr *proposer) answered(e *proposal, resp any, err error) {
 		s.lead.restart()
 	}
 	if e.orphan {
-		s.orphans.answer(e, resp, err)
+		s.orphans.handleRaftResult(e, resp, err)
 	}
 }
 
@@ -37,10 +37,10 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(pr.flying) == 0 {
+	if len(pr.proposed) == 0 {
 		return false
 	}
-	e := pr.flying[0]
+	e := pr.proposed[0]
 	for _, l := range entries {
 		if l.Type != raft.LogCommand {
 			continue
@@ -66,8 +66,8 @@ func (pr *proposer) committedFirst(entries []*raft.Log) (answered bool) {
 	return answered
 }
 
-// reached records the index and term that the state machine has applied.
-func (pr *proposer) reached(a state.Applied) {
+// setApplied records the index and term that the state machine has applied.
+func (pr *proposer) setApplied(a state.Applied) {
 	pr.appliedIndex.Store(a.Index)
 	pr.appliedTerm.Store(a.Term)
 }
@@ -76,14 +76,14 @@ func (pr *proposer) reached(a state.Applied) {
 // the current leader epoch, complete ends the epoch.
 func (pr *proposer) complete(done []completion, a state.Applied) {
 	s := pr.s
-	s.reads.standing.end()
-	pr.reached(a)
+	s.reads.undecided.end()
+	pr.setApplied(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lead.reached(a)
+	s.lead.updateEpoch(a)
 	for _, d := range done {
-		s.orphans.settle(d)
-		if d.run != s.lead.run || len(pr.flying) == 0 || pr.flying[0].number != d.number {
+		s.orphans.resolveByEntry(d)
+		if d.run != s.lead.run || len(pr.proposed) == 0 || pr.proposed[0].number != d.number {
 			continue
 		}
 		if !d.ok {
@@ -91,8 +91,8 @@ func (pr *proposer) complete(done []completion, a state.Applied) {
 			s.lead.restart()
 			return
 		}
-		e := pr.flying[0]
-		pr.flying = pr.flying[1:]
+		e := pr.proposed[0]
+		pr.proposed = pr.proposed[1:]
 		for _, k := range e.keys {
 			pr.pending.DeleteNumber(k, e.number)
 		}
@@ -118,10 +118,10 @@ func (pr *proposer) unapplied() *command {
 	}
 	pr.s.mu.Lock()
 	defer pr.s.mu.Unlock()
-	if len(pr.flying) == 0 {
+	if len(pr.proposed) == 0 {
 		return nil
 	}
-	return pr.settled(pr.flying[0].number)
+	return pr.whenApplied(pr.proposed[0].number)
 }
 
 // inFlightBelow returns a command that completes when all pending writes to a collection that may
@@ -132,14 +132,14 @@ func (pr *proposer) inFlightBelow(ts uint64, coll catalog.ID) *command {
 		return nil
 	}
 	number := uint64(0)
-	for _, es := range [2][]*proposal{pr.flying, pr.queue} {
+	for _, es := range [2][]*proposal{pr.proposed, pr.queue} {
 		for _, e := range es {
 			if e.minTS != 0 && e.minTS <= ts {
 				number = e.number
 			}
 		}
 	}
-	return pr.settled(number)
+	return pr.whenApplied(number)
 }
 
 // fail completes all commands that wait for e with err, which may be nil.
@@ -154,10 +154,10 @@ func (e *proposal) fail(err error) {
 // Entries in flight become orphans, whose commands complete when their outcome is known. Caller
 // holds Shard.mu.
 func (pr *proposer) endRun(lost error) {
-	pr.s.orphans.take(pr.flying)
+	pr.s.orphans.addAll(pr.proposed)
 	for _, e := range pr.queue {
 		e.fail(lost)
 	}
-	pr.flying, pr.queue, pr.queued = nil, nil, 0
+	pr.proposed, pr.queue, pr.queued = nil, nil, 0
 	pr.pending.Clear()
 }

@@ -77,8 +77,8 @@ func (a *area) read(shard uint32, last uint64) mvcc.Area {
 	return mvcc.Area{Shard: shard, Number: a.number, Commit: a.commit, Last: last, Limits: a.limits}
 }
 
-// takeOut invalidates the spilled writes of statement from and all later statements.
-func (a *area) takeOut(from uint32) {
+// rollBackFrom invalidates the spilled writes of statement from and all later statements.
+func (a *area) rollBackFrom(from uint32) {
 	if a == nil || a.latest < from {
 		return
 	}

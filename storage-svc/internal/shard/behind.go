@@ -23,10 +23,10 @@ func (s *Shard) applied(key []byte) ([]byte, error) { return s.behind.Get(key) }
 // under Shard.mu.
 func (s *Shard) writeBehind(ctx context.Context) error { return s.behind.Write(ctx) }
 
-// postpone adds an operation's effect on a keyspace to the write-behind buffer, and reports whether
+// bufferKeyspaceOp adds an operation's effect on a keyspace to the write-behind buffer, and reports whether
 // the operation has no other effect. first is the log index at which its entry begins. Nothing is
 // buffered during a split, because the new shards receive their writes from the Pebble batches.
-func (f *fsm) postpone(first uint64, kind byte, key, val []byte) (all bool, err error) {
+func (f *fsm) bufferKeyspaceOp(first uint64, kind byte, key, val []byte) (all bool, err error) {
 	buffer := f.s.behind
 	postpones := f.s.cfg.WriteBehind && f.split == nil
 	switch kind {

@@ -204,8 +204,8 @@ func (y *story) span(id uint32, coll, index catalog.ID, object int) (lower, uppe
 	return mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper)
 }
 
-// tell proposes random entries on a leader and waits for them.
-func (y *story) tell(x *site, entries int) error {
+// proposeEntries proposes random entries on a leader and waits for them.
+func (y *story) proposeEntries(x *site, entries int) error {
 	var last *command
 	x.mu.Lock()
 	if !x.lead.ready {
@@ -214,7 +214,7 @@ func (y *story) tell(x *site, entries int) error {
 	}
 	for range entries {
 		last = newCommand()
-		x.proposer.submit(x.proposer.apart(func(dst []byte) []byte { return y.next(dst, x.id) }), last)
+		x.proposer.submit(x.proposer.openSeparate(func(dst []byte) []byte { return y.next(dst, x.id) }), last)
 	}
 	x.mu.Unlock()
 	if err := x.proposer.waitFor(y.t.Context(), last, true); err != nil {
@@ -231,7 +231,7 @@ func (y *story) meanwhile(x *site, f func()) {
 	defer teller.Wait()
 	defer stop.Store(true)
 	teller.Go(func() {
-		for n := 0; n < 1000 && !stop.Load() && y.tell(x, 2) == nil; n++ {
+		for n := 0; n < 1000 && !stop.Load() && y.proposeEntries(x, 2) == nil; n++ {
 		}
 	})
 	f()

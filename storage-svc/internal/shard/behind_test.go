@@ -59,7 +59,7 @@ func (y *story) live(x *site, steps int) []powerCut {
 		}
 	})
 	for range steps {
-		must(y.t, y.tell(x, 1+y.rng.IntN(4)))
+		must(y.t, y.proposeEntries(x, 1+y.rng.IntN(4)))
 		y.probe(x)
 		switch y.rng.IntN(40) {
 		case 0:
@@ -72,7 +72,7 @@ func (y *story) live(x *site, steps int) []powerCut {
 		case 2, 3:
 			must(y.t, x.db.Flush())
 		case 4, 5, 6: // An entry of an earlier leader epoch is dropped, also on replay.
-			h := entry.Header{Run: state.Run{Term: x.lead.running().Term}, Number: 1, Epoch: 1}
+			h := entry.Header{Run: state.Run{Term: x.lead.currentRun().Term}, Number: 1, Epoch: 1}
 			_, _, err := x.group.Propose(entry.AppendSet(h.Append(nil), storyKey(1, 30000, mvcc.Heads, "late"), mvcc.AppendValue(nil, 0, nil))).Wait(y.t.Context())
 			must(y.t, err)
 		}
@@ -121,7 +121,7 @@ func TestTheLogIsKeptForKeysBehind(t *testing.T) {
 	for range length.Of(3, 6, 100) {
 		x := alone(t, disk, nil)
 		y.whole("after a crash", x.stored())
-		must(t, y.tell(x, 10))
+		must(t, y.proposeEntries(x, 10))
 		y.meanwhile(x, func() {
 			if err := x.group.Snapshot(t.Context()); err != nil && dberr.CodeOf(err) != dberr.Internal { // It fails between the parts of an entry.
 				t.Error(err)
@@ -141,35 +141,35 @@ func TestKeysBehindMove(t *testing.T) {
 		second := func(o *Options) { o.Node, o.Join = "n2", true }
 		from, to := openSite(t, testkit.NewDisk(s), 1, wires, nil), openSite(t, testkit.NewDisk(s), 1, wires, second)
 		must(t, from.WaitReady(ctx))
-		must(t, y.tell(from, 40))
+		must(t, y.proposeEntries(from, 40))
 		must(t, from.group.Snapshot(ctx))
-		must(t, y.tell(from, 10))
+		must(t, y.proposeEntries(from, 10))
 		y.meanwhile(from, func() {
 			must(t, from.group.AddLearner(ctx, "n2"))
 			follow(ctx, t, from, to)
 		})
 		y.check("the copy", to.stored())
-		must(t, y.tell(from, 10))
+		must(t, y.proposeEntries(from, 10))
 		follow(ctx, t, from, to)
 		y.probe(to)
 
 		must(t, from.group.Remove(ctx, "n2"))
-		must(t, y.tell(from, 40))
+		must(t, y.proposeEntries(from, 40))
 		must(t, from.group.Snapshot(ctx))
-		must(t, y.tell(from, 10))
+		must(t, y.proposeEntries(from, 10))
 		must(t, from.group.AddLearner(ctx, "n2"))
 		must(t, from.group.Promote(ctx, "n2"))
 		follow(ctx, t, from, to)
 		y.whole("the second copy", to.stored())
 
-		must(t, y.tell(from, 10))
+		must(t, y.proposeEntries(from, 10))
 		follow(ctx, t, from, to)
 		must(t, from.Transfer(ctx, "n2", 0))
 		must(t, to.WaitReady(ctx))
 		y.probe(to)
 		must(t, to.group.Remove(ctx, "n1"))
 		from.abandon()
-		must(t, y.tell(to, 10))
+		must(t, y.proposeEntries(to, 10))
 		to = openSite(t, to.crash(), 1, wires, second)
 		must(t, to.WaitReady(ctx))
 		y.whole("the moved replica", to.stored())
@@ -193,7 +193,7 @@ func TestCopiesHaveKeysBehind(t *testing.T) {
 	must(t, err)
 	defer other.Close()
 	var copies []contents
-	must(t, y.tell(x, 10))
+	must(t, y.proposeEntries(x, 10))
 	y.meanwhile(x, func() {
 		for range 10 {
 			st, err := (&fsm{s: x.Shard}).Stream(t.Context(), 0)
@@ -215,7 +215,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 	into := catalog.Split{At: 450, Lower: 2, Upper: 3}
 	for s := range seed.Each(t, seed.First(length.Of(2, 4, 50))...) {
 		y, x, ctx := newStory(t, s), alone(t, testkit.NewDisk(s), nil), patiently(t)
-		must(t, y.tell(x, 30))
+		must(t, y.proposeEntries(x, 30))
 		if s%2 == 1 {
 			steps := 0
 			x.opts.Space = func() error { // Stop the split after its first step.
@@ -227,9 +227,9 @@ func TestKeysBehindAreSplit(t *testing.T) {
 			if err := x.Split(ctx, into); dberr.CodeOf(err) != dberr.DiskFull {
 				t.Fatalf("got %v, want that the split stops", err)
 			}
-			must(t, y.tell(x, 10))
+			must(t, y.proposeEntries(x, 10))
 			x = alone(t, x.crash(), nil)
-			must(t, y.tell(x, 10))
+			must(t, y.proposeEntries(x, 10))
 		}
 		y.meanwhile(x, func() { must(t, x.Split(ctx, into)) })
 		halves := contents{}
@@ -239,7 +239,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 		x = openSite(t, x.crash(), into.Lower, nil, nil)
 		must(t, x.WaitReady(ctx))
 		y.after[len(y.after)-1] = x.stored()
-		must(t, y.tell(x, 5))
+		must(t, y.proposeEntries(x, 5))
 		x = openSite(t, x.crash(), into.Lower, nil, nil)
 		y.whole("a new shard after a crash", x.stored())
 		x.abandon()
@@ -250,7 +250,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 func TestKeysBehindInParts(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	key, val := storyKey(1, 30000, mvcc.Heads, "key"), mvcc.AppendValue(nil, 0, make([]byte, 3*x.wal.MaxEntry()))
-	must(t, x.proposer.proposeApart(t.Context(), x.lead.running(), func(dst []byte) []byte { return entry.AppendSet(dst, key, val) }))
+	must(t, x.proposer.proposeSeparately(t.Context(), x.lead.currentRun(), func(dst []byte) []byte { return entry.AppendSet(dst, key, val) }))
 	if got, err := alone(t, x.crash(), nil).applied(key); err != nil || len(got) != len(val) {
 		t.Fatalf("a crash leaves %d bytes of %d: %v", len(got), len(val), err)
 	}
@@ -259,7 +259,7 @@ func TestKeysBehindInParts(t *testing.T) {
 // put writes one key.
 func (x *site) put(key []byte) {
 	x.t.Helper()
-	must(x.t, x.proposer.proposeApart(x.t.Context(), x.lead.running(), func(dst []byte) []byte {
+	must(x.t, x.proposer.proposeSeparately(x.t.Context(), x.lead.currentRun(), func(dst []byte) []byte {
 		return entry.AppendSet(dst, key, mvcc.AppendValue(nil, 0, []byte("value")))
 	}))
 }
@@ -276,7 +276,7 @@ func TestOnlyKeysThatAreBehindLeaveATrace(t *testing.T) {
 	x := alone(t, testkit.NewDisk(1), nil)
 	x.put(numberKey(1))
 	lower, upper := mvcc.CollectionSpan(1, 20000)
-	must(t, x.proposer.proposeApart(t.Context(), x.lead.running(), func(dst []byte) []byte {
+	must(t, x.proposer.proposeSeparately(t.Context(), x.lead.currentRun(), func(dst []byte) []byte {
 		return entry.AppendDeleteRange(dst, mvcc.AppendBare(nil, lower), mvcc.AppendBare(nil, upper))
 	}))
 	if x.lagging() || x.budget.Used() != 0 {

@@ -17,9 +17,9 @@ import (
 // be checked for an early response.
 const blindWrites = 16
 
-// blind reports whether the response to a successful statement would be the same without the
+// canRespondEarly reports whether the response to a successful statement would be the same without the
 // pending writes. Caller holds Shard.mu.
-func (st *statement) blind() (blind bool) {
+func (st *statement) canRespondEarly() (blind bool) {
 	s, tx := st.s, st.tx
 	if !st.onlyCounts() || tx.area != nil || len(s.areas.committed) > 0 || len(tx.undo) > blindWrites {
 		return false

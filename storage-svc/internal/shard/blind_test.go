@@ -22,7 +22,7 @@ func (s *Shard) waits(t *testing.T, txn wire.Txn, op plan.Op) bool {
 		}
 		return n
 	}
-	req, before, done := s.lead.internal(), waiting(), make(chan error, 1)
+	req, before, done := s.lead.internalRequest(), waiting(), make(chan error, 1)
 	req.Txn, req.Op = txn, op
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
@@ -66,7 +66,7 @@ func TestWhoWaitsForPendingWrites(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, clock := only(t)
-			req := s.lead.internal()
+			req := s.lead.internalRequest()
 			req.Op = insertion(c.there)
 			if _, err := s.Execute(t.Context(), req, nil); err != nil {
 				t.Fatal(err)
@@ -104,10 +104,10 @@ func TestALazyResolveReachesTheLog(t *testing.T) {
 		t.Errorf("queries find %d rows before the commit and %d at it, want 0 and 1", before, then)
 	}
 	s.mu.Lock()
-	if s.proposer.settled(s.proposer.number-1) != nil {
+	if s.proposer.whenApplied(s.proposer.number-1) != nil {
 		t.Error("who rests on an applied entry waits for a later one")
 	}
-	applied := s.proposer.settled(s.proposer.number)
+	applied := s.proposer.whenApplied(s.proposer.number)
 	s.mu.Unlock()
 	s.proposer.proposing.Unlock()
 	if err := <-applied.done; err != nil || s.rowsAt(t, commit) != 1 {

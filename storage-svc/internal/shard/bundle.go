@@ -22,17 +22,17 @@ func (s *Shard) bundled(ctx context.Context, req *wire.ExecuteRequest, b *plan.B
 	return first, nil
 }
 
-// named returns the number of rows and keys that the statement names.
-func (st *statement) named() (n int) {
+// countTargets returns the number of rows and keys that the statement names.
+func (st *statement) countTargets() (n int) {
 	for ; st != nil; st = st.next {
 		n += st.w.Targets()
 	}
 	return n
 }
 
-// foreseen fails an operation of a bundle whose result differs from what the gateway predicted.
+// checkBundleResult fails an operation of a bundle whose result differs from what the gateway predicted.
 // Otherwise it clears the result, except for the number of new rows.
-func (st *statement) foreseen() error {
+func (st *statement) checkBundleResult() error {
 	if st.bundle == nil {
 		return nil
 	}

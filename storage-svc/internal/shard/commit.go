@@ -20,7 +20,7 @@ func (ot *openTxns) commit(ctx context.Context, tx *txn, req *wire.ExecuteReques
 		if err != nil {
 			return nil, err
 		}
-		run := s.lead.running()
+		run := s.lead.currentRun()
 		reply, cmd, wrote, again, err := ot.tryCommit(tx, req, fresh)
 		if again {
 			continue
@@ -55,9 +55,9 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		// meantime.
 		o, ts, err := s.records.recordOver(&e, tx.ID, tx.anchor)
 		if err == nil && o == wire.NoOutcome {
-			err = errNotWhole()
+			err = errTxnLost()
 		}
-		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.proposer.settled(e.dep), false, false, err
+		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.proposer.whenApplied(e.dep), false, false, err
 	}
 	ts, ok := s.stamps.assign(fresh)
 	if !ok {
@@ -69,7 +69,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 	}
 	if err := s.floors.validate(tx); err != nil {
 		ot.drop(tx)
-		return nil, s.proposer.settled(e.dep), false, false, err
+		return nil, s.proposer.whenApplied(e.dep), false, false, err
 	}
 	reply = &wire.ExecuteReply{Outcome: wire.Committed}
 	var others []uint16
@@ -81,7 +81,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 		s.stamps.use(fresh)
 		dep := max(e.dep, tx.dep)
 		ot.drop(tx)
-		return reply, s.proposer.settled(dep), false, false, nil
+		return reply, s.proposer.whenApplied(dep), false, false, nil
 	}
 	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()
@@ -118,7 +118,7 @@ func (ot *openTxns) tryCommit(tx *txn, req *wire.ExecuteRequest, fresh uint64) (
 // commitOp executes plan.Commit.
 func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *plan.Commit) (*wire.ExecuteReply, error) {
 	s := ot.s
-	run := s.lead.running()
+	run := s.lead.currentRun()
 	tx, done, cmd, err := ot.findCommit(req, op)
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (ot *openTxns) commitOp(ctx context.Context, req *wire.ExecuteRequest, op *
 		if err := s.lead.confirm(ctx, run); err != nil {
 			return nil, err
 		}
-		return nil, errNotWhole()
+		return nil, errTxnLost()
 	}
 	if done != nil {
 		return done, s.proposer.waitFor(ctx, cmd, true) // The record may still be pending.
@@ -164,7 +164,7 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 	if o != wire.NoOutcome {
 		r := s.reply()
 		r.Outcome, r.CommitTS = o, ts
-		return nil, r, s.proposer.settled(e.dep), nil
+		return nil, r, s.proposer.whenApplied(e.dep), nil
 	}
 	tx := ot.byID[op.Txn]
 	if tx == nil || tx.Statements != op.Statements || tx.busy > 0 {

@@ -16,14 +16,14 @@ import (
 // their outcomes, responds to inquiries and removes old records. The records are in the store.
 // Shard.mu guards the watchers.
 type records struct {
-	s    *Shard
-	book recordBook
+	s        *Shard
+	watchers recordWatchers
 }
 
-// recordBook is the primary shard's in-memory state for undecided transactions: which ones requests
+// recordWatchers is the primary shard's in-memory state for undecided transactions: which ones requests
 // are waiting for, when each was renewed, and which ones other shards have asked about. Guarded by
 // Shard.mu.
-type recordBook struct {
+type recordWatchers struct {
 	waiting map[plan.TxnID]chan struct{} // closed when the transaction is decided
 	renewed map[plan.TxnID]time.Time
 	asked   map[plan.TxnID]inquiry
@@ -34,21 +34,21 @@ type inquiry struct {
 	since  time.Time
 }
 
-func (b *recordBook) init() {
+func (b *recordWatchers) init() {
 	b.waiting = map[plan.TxnID]chan struct{}{}
 	b.renewed = map[plan.TxnID]time.Time{}
 	b.asked = map[plan.TxnID]inquiry{}
 }
 
 // fail wakes all waiting requests so that they retry, and resets the state.
-func (b *recordBook) fail() {
+func (b *recordWatchers) fail() {
 	for _, ch := range b.waiting {
 		close(ch)
 	}
 	b.init()
 }
 
-func (b *recordBook) wait(id plan.TxnID) <-chan struct{} {
+func (b *recordWatchers) wait(id plan.TxnID) <-chan struct{} {
 	ch := b.waiting[id]
 	if ch == nil {
 		ch = make(chan struct{})
@@ -57,7 +57,7 @@ func (b *recordBook) wait(id plan.TxnID) <-chan struct{} {
 	return ch
 }
 
-func (b *recordBook) decided(id plan.TxnID) {
+func (b *recordWatchers) decided(id plan.TxnID) {
 	if ch := b.waiting[id]; ch != nil {
 		close(ch)
 		delete(b.waiting, id)
@@ -66,7 +66,7 @@ func (b *recordBook) decided(id plan.TxnID) {
 	delete(b.asked, id)
 }
 
-func (b *recordBook) renew(id plan.TxnID, t time.Time) { b.renewed[id] = t }
+func (b *recordWatchers) renew(id plan.TxnID, t time.Time) { b.renewed[id] = t }
 
 // record returns the outcome of a transaction whose primary shard this is. It also sees pending
 // records. Caller holds Shard.mu.
@@ -96,7 +96,7 @@ func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outco
 func (rc *records) set(ent *proposal, id plan.TxnID, anchor uint16, commit uint64, participants []uint16) {
 	s := rc.s
 	s.proposer.setSystem(ent, recordKey(s.id, anchor, id), appendRecord(nil, commit, max(commit, s.stamps.maxRead, s.stamps.issued), participants))
-	ent.then = append(ent.then, func() { rc.book.decided(id) })
+	ent.then = append(ent.then, func() { rc.watchers.decided(id) })
 }
 
 // decide records the outcome of a transaction whose primary shard this is. The first recorded
@@ -137,7 +137,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 		return nil, nil, err
 	}
 	if o != wire.NoOutcome {
-		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.proposer.settled(e.dep), nil
+		return &wire.ExecuteReply{Outcome: o, CommitTS: ts}, s.proposer.whenApplied(e.dep), nil
 	}
 	commit := op.Commit
 	reply = &wire.ExecuteReply{Outcome: wire.Committed, CommitTS: commit}
@@ -162,9 +162,9 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	}
 	rc.set(ent, op.Txn, op.Anchor, commit, op.Participants)
 	if p != nil {
-		s.prepared.end(ent, p, commit)
+		s.prepared.applyOutcome(ent, p, commit)
 	} else if tx := s.txns.byID[op.Txn]; tx != nil {
-		s.txns.lose(tx)
+		s.txns.abort(tx)
 	}
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
@@ -175,10 +175,10 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 func (rc *records) inquire(ctx context.Context, req *wire.ExecuteRequest, op *plan.Inquire) (*wire.ExecuteReply, error) {
 	s := rc.s
 	if req.Txn.ID != (plan.TxnID{}) {
-		return nil, s.txns.standBehind(ctx, req, op.Txn)
+		return nil, s.txns.waitForTxn(ctx, req, op.Txn)
 	}
 	for {
-		run := s.lead.running()
+		run := s.lead.currentRun()
 		reply, cmd, decided, err := rc.tryInquire(req, op)
 		if err != nil {
 			return nil, err
@@ -218,26 +218,26 @@ func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire
 	}
 	reply := &wire.ExecuteReply{Outcome: o, CommitTS: ts}
 	if o != wire.NoOutcome {
-		return reply, s.proposer.settled(e.dep), nil, nil
+		return reply, s.proposer.whenApplied(e.dep), nil, nil
 	}
-	if _, ok := rc.book.asked[op.Txn]; !ok {
-		rc.book.asked[op.Txn] = inquiry{op.Anchor, now()}
+	if _, ok := rc.watchers.asked[op.Txn]; !ok {
+		rc.watchers.asked[op.Txn] = inquiry{op.Anchor, now()}
 	}
 	if op.Wait {
-		return nil, nil, rc.book.wait(op.Txn), nil
+		return nil, nil, rc.watchers.wait(op.Txn), nil
 	}
 	reply.Outcome = wire.Pending
 	return reply, nil, nil, nil
 }
 
-// tidy returns abort decisions for the transactions that were inquired about and have not been
+// findAbandoned returns abort decisions for the transactions that were inquired about and have not been
 // renewed in time. Caller holds Shard.mu.
-func (rc *records) tidy(t time.Time) []*plan.Decide {
+func (rc *records) findAbandoned(t time.Time) []*plan.Decide {
 	s := rc.s
 	var aborts []*plan.Decide
-	for id, q := range rc.book.asked {
+	for id, q := range rc.watchers.asked {
 		last := q.since
-		if r, ok := rc.book.renewed[id]; ok && r.After(last) {
+		if r, ok := rc.watchers.renewed[id]; ok && r.After(last) {
 			last = r
 		}
 		if t.Sub(last) > s.cfg.RecoverAfter {
@@ -245,22 +245,22 @@ func (rc *records) tidy(t time.Time) []*plan.Decide {
 			aborts = append(aborts, &plan.Decide{Txn: id, Anchor: q.anchor})
 		}
 	}
-	for id, r := range rc.book.renewed {
+	for id, r := range rc.watchers.renewed {
 		if t.Sub(r) > 2*s.cfg.RenewWithin {
-			delete(rc.book.renewed, id)
+			delete(rc.watchers.renewed, id)
 		}
 	}
 	return aborts
 }
 
-// abandon aborts transactions. It has a timeout, so that an unresponsive oracle cannot block the
+// abortAbandoned aborts transactions. It has a timeout, so that an unresponsive oracle cannot block the
 // janitor's other work. The janitor's next round retries the remaining ones.
-func (rc *records) abandon(ctx context.Context, ds []*plan.Decide) {
+func (rc *records) abortAbandoned(ctx context.Context, ds []*plan.Decide) {
 	s := rc.s
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, d := range ds {
-		if _, err := rc.decide(ctx, s.lead.internal(), d); err != nil {
+		if _, err := rc.decide(ctx, s.lead.internalRequest(), d); err != nil {
 			s.log.Debug("cannot abort an abandoned transaction", "shard", s.id, "error", err)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
 	if leading, _ := s.group.Leadership(); !leading || s.group.Sole() {
 		return nil
 	}
-	if err := s.drain.empty(ctx, patience); err != nil {
+	if err := s.drain.awaitEmpty(ctx, patience); err != nil {
 		return err
 	}
 	for {
@@ -61,22 +61,22 @@ func (s *Shard) Transfer(ctx context.Context, node string, patience time.Duratio
 		return err
 	}
 	defer s.drain.end()
-	if err := s.drain.empty(ctx, patience); err != nil {
+	if err := s.drain.awaitEmpty(ctx, patience); err != nil {
 		return err
 	}
 	return s.group.Transfer(ctx, node)
 }
 
-// empty waits until no transaction is open or patience expires. Transactions that begin after the
+// awaitEmpty waits until no transaction is open or patience expires. Transactions that begin after the
 // call are told to retry until drain.end is called. Autocommit statements are not affected.
-func (d *drain) empty(ctx context.Context, patience time.Duration) error {
+func (d *drain) awaitEmpty(ctx context.Context, patience time.Duration) error {
 	s := d.s
 	s.mu.Lock()
 	if d.users++; d.emptied == nil {
 		d.emptied, d.began = make(chan struct{}), now()
 	}
 	ended := d.emptied
-	s.txns.drained()
+	s.txns.notifyEnded()
 	s.mu.Unlock()
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
@@ -89,7 +89,7 @@ func (d *drain) empty(ctx context.Context, patience time.Duration) error {
 	// The last transaction may have released its write buffer while its commit is still being
 	// logged.
 	s.mu.Lock()
-	last := s.proposer.allSettled()
+	last := s.proposer.whenAllApplied()
 	s.mu.Unlock()
 	if err := s.proposer.waitFor(ctx, last, false); err != nil && ctx.Err() != nil {
 		return err
@@ -113,11 +113,11 @@ func (s *Shard) Draining() bool {
 	return s.drain.emptied != nil
 }
 
-// turnsAway reports whether a transaction that is new to this shard must wait for the next leader.
+// rejects reports whether a transaction that is new to this shard must wait for the next leader.
 // A transaction that began before draining started is admitted, because it may be open in another
 // draining shard of this process. Otherwise two shards could wait for each other's transactions
 // until the timeout. Caller holds Shard.mu.
-func (d *drain) turnsAway(born int64) bool {
+func (d *drain) rejects(born int64) bool {
 	if d.emptied == nil {
 		return false
 	}

@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/storage-svc/internal/shard/locktable"
 )
 
-// earlyAreas manages the spill areas during one leader epoch. It spills write buffers into them,
+// spillAreas manages the spill areas during one leader epoch. It spills write buffers into them,
 // converts committed areas into row versions and removes the others. Guarded by Shard.mu.
-type earlyAreas struct {
+type spillAreas struct {
 	s *Shard
-	// early holds the areas of undecided transactions, and committed those that are not fully
+	// undecided holds the areas of undecided transactions, and committed those that are not fully
 	// converted into versions yet. garbage holds the numbers of areas that have no owner.
-	early     []*area
+	undecided []*area
 	committed []*area
 	garbage   []uint32
 	highest   uint32 // the highest area number in use
@@ -42,8 +42,8 @@ const (
 	movePortion = 512 << 10
 )
 
-// all returns a view of tx's area that includes every write.
-func (tx *txn) all() *mvcc.Area {
+// wholeArea returns a view of tx's area that includes every write.
+func (tx *txn) wholeArea() *mvcc.Area {
 	a := tx.area.read(tx.shard.id, mvcc.Everything)
 	return &a
 }
@@ -56,9 +56,9 @@ func (tx *txn) sequence() uint64 {
 	return mvcc.Sequence(tx.area.rollbacks, tx.Current)
 }
 
-// memory returns tx's write at a prefix if that is still in memory.
-func (tx *txn) memory(prefix []byte) (mvcc.Version, bool) {
-	if v, ok := tx.overlay.Get(prefix); ok || len(tx.sealed) == 0 {
+// getInMemory returns tx's write at a prefix if that is still in memory.
+func (tx *txn) getInMemory(prefix []byte) (mvcc.Version, bool) {
+	if v, ok := tx.buffer.Get(prefix); ok || len(tx.sealed) == 0 {
 		return v, ok
 	}
 	for i := len(tx.sealed) - 1; i >= 0; i-- {
@@ -72,14 +72,14 @@ func (tx *txn) memory(prefix []byte) (mvcc.Version, bool) {
 // writeOut moves all versioned writes from the write buffer into an entry. It includes the values
 // that later statements replaced, so that a rollback to a savepoint can restore them. Caller holds
 // Shard.mu.
-func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
+func (ea *spillAreas) writeOut(tx *txn, ent *proposal) {
 	s := ea.s
 	a := tx.area
 	if a == nil {
 		ea.highest++
 		a = &area{number: ea.highest, id: tx.ID, tx: tx, colls: map[catalog.ID]bool{}, removed: make(chan struct{})}
 		tx.area = a
-		ea.early = append(ea.early, a)
+		ea.undecided = append(ea.undecided, a)
 		s.proposer.setQuiet(ent, areaKey(s.id, a.number), appendArea(nil, areaOpen, a.id, 0, nil))
 	}
 	first := map[string]uint32{} // the first statement to write each prefix that several wrote
@@ -95,36 +95,36 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 		ea.key = key.AppendWrite(ea.key[:0], prefix, v.TS)
 		ea.val = mvcc.AppendEarly(ea.val[:0], uint8(mode), v.Value)
 		ent.data = entry.AppendSet(ent.data, ea.key, ea.val)
-		s.proposer.grown(ent, before)
+		s.proposer.countGrowth(ent, before)
 		a.bytes += int64(len(ea.key) + len(ea.val))
 		a.latest = max(a.latest, mvcc.Statement(v.TS))
 		a.colls[mvcc.CollectionOf(prefix)] = true
 	}
 	for _, r := range tx.older {
-		if !tx.flat[mvcc.CollectionOf(r.prefix)] {
+		if !tx.unversioned[mvcc.CollectionOf(r.prefix)] {
 			put(r.prefix, r.old, r.by-1)
 			if n, ok := first[string(r.prefix)]; !ok || mvcc.Statement(r.old.TS) < n {
 				first[string(r.prefix)] = mvcc.Statement(r.old.TS)
 			}
 		}
 	}
-	layer, stay := tx.overlay, &mvcc.Layer{}
+	layer, stay := tx.buffer, &mvcc.Layer{}
 	var order [][]byte
 	for _, p := range tx.order {
 		v, ok := layer.Get(p)
 		switch {
 		case !ok:
-		case tx.flat[mvcc.CollectionOf(p)]:
+		case tx.unversioned[mvcc.CollectionOf(p)]:
 			stay.Put(p, v)
 			order = append(order, p)
 		default:
 			put(p, v, tx.Current)
 		}
 	}
-	flat := func(p []byte) bool { return tx.flat[mvcc.CollectionOf(p)] }
+	flat := func(p []byte) bool { return tx.unversioned[mvcc.CollectionOf(p)] }
 	tx.older = slices.DeleteFunc(tx.older, func(r replaced) bool { return !flat(r.prefix) })
 	tx.undo = slices.DeleteFunc(tx.undo, func(u undo) bool { return !flat(u.prefix) })
-	tx.overlay, tx.order = stay, order
+	tx.buffer, tx.order = stay, order
 	tx.sealed = append(tx.sealed, sealed{layer, ent.number})
 	ent.then = append(ent.then, func() {
 		if len(tx.sealed) > 0 && tx.sealed[0].layer == layer {
@@ -140,7 +140,7 @@ func (ea *earlyAreas) writeOut(tx *txn, ent *proposal) {
 func (tx *txn) shedLocks(layer *mvcc.Layer, first map[string]uint32) {
 	tx.shard.locks.Shed(&tx.Owner, func(key string, h *locktable.Holder[*txn]) bool {
 		v, ok := layer.Get([]byte(key))
-		if !ok || tx.flat[mvcc.CollectionOf([]byte(key))] { // Unversioned writes stay in memory.
+		if !ok || tx.unversioned[mvcc.CollectionOf([]byte(key))] { // Unversioned writes stay in memory.
 			return false
 		}
 		wrote, ok := first[key]
@@ -153,10 +153,10 @@ func (tx *txn) shedLocks(layer *mvcc.Layer, first map[string]uint32) {
 
 // spill spills the write buffer if it is large. If too many portions are in flight, it returns a
 // command that the caller must wait for. Caller holds Shard.mu.
-func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
+func (ea *spillAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
 	s := ea.s
-	if int64(tx.overlay.Bytes()) > s.cfg.WriteOutAt && tx.versions() {
-		if err := s.space(c); err != nil {
+	if int64(tx.buffer.Bytes()) > s.cfg.WriteOutAt && tx.hasVersionedWrites() {
+		if err := s.checkDiskSpace(c); err != nil {
 			return nil, err
 		}
 		ent, err := s.proposer.open()
@@ -167,7 +167,7 @@ func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
 		s.proposer.kick()
 	}
 	if len(tx.sealed) > maxSealed {
-		wait = s.proposer.settled(tx.sealed[len(tx.sealed)-1-maxSealed].entry)
+		wait = s.proposer.whenApplied(tx.sealed[len(tx.sealed)-1-maxSealed].entry)
 	}
 	total := tx.size()
 	if tx.area != nil {
@@ -184,21 +184,21 @@ func (ea *earlyAreas) spill(tx *txn, c plan.Class) (wait *command, err error) {
 	return wait, nil
 }
 
-// versions reports whether the write buffer has versioned writes, which are the ones that can be
+// hasVersionedWrites reports whether the write buffer has versioned writes, which are the ones that can be
 // spilled.
-func (tx *txn) versions() bool {
-	return slices.ContainsFunc(tx.order, func(p []byte) bool { return !tx.flat[mvcc.CollectionOf(p)] })
+func (tx *txn) hasVersionedWrites() bool {
+	return slices.ContainsFunc(tx.order, func(p []byte) bool { return !tx.unversioned[mvcc.CollectionOf(p)] })
 }
 
-// quiesce waits until none of tx's spilled portions is in flight, because sealed writes cannot be
+// awaitSpilled waits until none of tx's spilled portions is in flight, because sealed writes cannot be
 // rolled back. It needs no context, as it returns when the entries are applied or fail.
-func (ea *earlyAreas) quiesce(tx *txn) {
+func (ea *spillAreas) awaitSpilled(tx *txn) {
 	s := ea.s
 	for {
 		s.mu.Lock()
 		var c *command
 		if n := len(tx.sealed); n > 0 && !tx.lost {
-			c = s.proposer.settled(tx.sealed[n-1].entry)
+			c = s.proposer.whenApplied(tx.sealed[n-1].entry)
 		}
 		s.mu.Unlock()
 		if c == nil || <-c.done != nil {
@@ -209,21 +209,21 @@ func (ea *earlyAreas) quiesce(tx *txn) {
 
 // commitArea makes tx's area count as row versions at the commit timestamp, as part of the entry
 // that commits it. Caller holds Shard.mu.
-func (ea *earlyAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
+func (ea *spillAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 	s := ea.s
 	a := tx.area
 	if a == nil {
 		return
 	}
-	ea.early = slices.DeleteFunc(ea.early, func(b *area) bool { return a == b })
+	ea.undecided = slices.DeleteFunc(ea.undecided, func(b *area) bool { return a == b })
 	// Portions that are not applied yet must be visible among the pending writes.
 	for _, part := range tx.sealed {
 		part.layer.Each(func(p string, v mvcc.Version) {
 			prefix := []byte(p)
-			if tx.flat[mvcc.CollectionOf(prefix)] {
+			if tx.unversioned[mvcc.CollectionOf(prefix)] {
 				return
 			}
-			s.proposer.cover(ent, prefix, mvcc.Version{TS: commit, Value: v.Value, Number: ent.number})
+			s.proposer.addPending(ent, prefix, mvcc.Version{TS: commit, Value: v.Value, Number: ent.number})
 		})
 	}
 	a.commit, a.entry, a.tx, tx.area = commit, ent.number, nil, nil
@@ -239,36 +239,36 @@ func (ea *earlyAreas) commitArea(ent *proposal, tx *txn, commit uint64) {
 
 // abortArea removes the area of a prepared transaction, as part of the entry that aborts it. Caller
 // holds Shard.mu.
-func (ea *earlyAreas) abortArea(ent *proposal, tx *txn) {
+func (ea *spillAreas) abortArea(ent *proposal, tx *txn) {
 	a := tx.area
 	if a == nil {
 		return
 	}
 	tx.area = nil
-	ea.early = slices.DeleteFunc(ea.early, func(b *area) bool { return a == b })
-	ea.wipe(ent, a.number)
+	ea.undecided = slices.DeleteFunc(ea.undecided, func(b *area) bool { return a == b })
+	ea.addRemoval(ent, a.number)
 }
 
 // removeArea removes the spilled writes of a transaction that was aborted or can no longer commit.
 // Caller holds Shard.mu.
-func (ea *earlyAreas) removeArea(tx *txn) {
+func (ea *spillAreas) removeArea(tx *txn) {
 	a := tx.area
 	if a == nil {
 		return
 	}
 	tx.area = nil
-	at := slices.Index(ea.early, a)
+	at := slices.Index(ea.undecided, a)
 	if at < 0 {
 		return // Its leader epoch has ended, and the number may have been reused.
 	}
-	ea.early = slices.Delete(ea.early, at, at+1)
+	ea.undecided = slices.Delete(ea.undecided, at, at+1)
 	ea.garbage = append(ea.garbage, a.number)
-	ea.sweep()
+	ea.removeGarbage()
 }
 
-// sweep removes areas that have no owner. If it cannot, the janitor retries later. Caller holds
+// removeGarbage removes areas that have no owner. If it cannot, the janitor retries later. Caller holds
 // Shard.mu.
-func (ea *earlyAreas) sweep() {
+func (ea *spillAreas) removeGarbage() {
 	s := ea.s
 	if !s.lead.ready {
 		return
@@ -278,14 +278,14 @@ func (ea *earlyAreas) sweep() {
 		if err != nil {
 			return
 		}
-		ea.wipe(ent, ea.garbage[0])
+		ea.addRemoval(ent, ea.garbage[0])
 		ea.garbage = ea.garbage[1:]
 		s.proposer.kick()
 	}
 }
 
-// wipe adds the removal of an area to an entry. Caller holds Shard.mu.
-func (ea *earlyAreas) wipe(ent *proposal, number uint32) {
+// addRemoval adds the removal of an area to an entry. Caller holds Shard.mu.
+func (ea *spillAreas) addRemoval(ent *proposal, number uint32) {
 	s := ea.s
 	a := mvcc.Area{Shard: s.id, Number: number}
 	lower, upper := a.Bounds()
@@ -293,9 +293,9 @@ func (ea *earlyAreas) wipe(ent *proposal, number uint32) {
 	s.proposer.setQuiet(ent, areaKey(s.id, number), nil)
 }
 
-// over returns the committed areas that a view of the newest state must include. It also returns
+// committedViews returns the committed areas that a view of the newest state must include. It also returns
 // the last pending entry that commits one of them, or 0 if there is none. Caller holds Shard.mu.
-func (ea *earlyAreas) over() (areas []mvcc.Area, entry uint64) {
+func (ea *spillAreas) committedViews() (areas []mvcc.Area, entry uint64) {
 	for _, a := range ea.committed {
 		areas = append(areas, a.read(ea.s.id, mvcc.Everything))
 		entry = max(entry, a.entry)
@@ -304,7 +304,7 @@ func (ea *earlyAreas) over() (areas []mvcc.Area, entry uint64) {
 }
 
 // concerns reports whether an area may contain keys within a read's scope. Caller holds Shard.mu.
-func (ea *earlyAreas) concerns(a *area, sc *scope) (bool, error) {
+func (ea *spillAreas) concerns(a *area, sc *scope) (bool, error) {
 	if !a.colls[sc.coll] && len(a.colls) > 0 {
 		return false, nil
 	}
@@ -324,15 +324,15 @@ func (ea *earlyAreas) concerns(a *area, sc *scope) (bool, error) {
 
 // endRun forgets all areas. The next leader epoch reloads them from the store. Caller holds
 // Shard.mu.
-func (ea *earlyAreas) endRun() {
+func (ea *spillAreas) endRun() {
 	for _, a := range ea.committed {
 		close(a.removed) // Wake the waiters so that they check again.
 	}
-	ea.early, ea.committed, ea.garbage = nil, nil, nil
+	ea.undecided, ea.committed, ea.garbage = nil, nil, nil
 }
 
 // adopt installs the loaded areas. It must run after preparedTxns.adopt. Caller holds Shard.mu.
-func (ea *earlyAreas) adopt(l *loaded) {
+func (ea *spillAreas) adopt(l *loaded) {
 	ea.garbage = slices.Clone(l.open)
 	for _, n := range slices.Sorted(maps.Keys(l.areas)) {
 		a := l.areas[n]
@@ -343,7 +343,7 @@ func (ea *earlyAreas) adopt(l *loaded) {
 			ea.move(a)
 		} else if p := ea.s.prepared.byID[a.id]; p != nil {
 			a.tx, p.tx.area = p.tx, a
-			ea.early = append(ea.early, a)
+			ea.undecided = append(ea.undecided, a)
 		} else {
 			ea.garbage = append(ea.garbage, n) // This should be unreachable.
 		}
@@ -353,9 +353,9 @@ func (ea *earlyAreas) adopt(l *loaded) {
 	}
 }
 
-// tidy retries the removals and conversions that failed earlier. Caller holds Shard.mu.
-func (ea *earlyAreas) tidy() {
-	ea.sweep()
+// retryCleanup retries the removals and conversions that failed earlier. Caller holds Shard.mu.
+func (ea *spillAreas) retryCleanup() {
+	ea.removeGarbage()
 	for _, a := range ea.committed {
 		ea.move(a)
 	}

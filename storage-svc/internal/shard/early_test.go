@@ -26,14 +26,14 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 		op := insertion(id)
 		txn.Statement++
 		txn.Anchor = op.Rows[0].VShard
-		if _, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+		if _, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	insert(1)
 	s.mu.Lock()
 	s.cfg.WriteOutAt = 1 << 20
-	c := s.proposer.settled(s.proposer.number)
+	c := s.proposer.whenApplied(s.proposer.number)
 	s.mu.Unlock()
 	if err := s.proposer.waitFor(ctx, c, false); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	s.proposer.proposing.Lock() // Block all proposals.
 	committed := make(chan error, 1)
 	go func() {
-		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch,
+		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch,
 			Op: &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 2}}, nil)
 		committed <- err
 	}()
@@ -64,7 +64,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	go func() {
 		n := 0
 		read := &plan.Scan{Source: plan.Source{Table: plan.Table{ID: 20000, Version: 1}, Columns: []uint32{1}, Types: []value.Type{value.Of(value.Int8)}}}
-		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Op: read}, func(b *value.Batch) error {
+		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Op: read}, func(b *value.Batch) error {
 			n += b.N
 			return nil
 		})
@@ -93,7 +93,7 @@ func TestAreaOfARunThatIsOver(t *testing.T) {
 	s.mu.Unlock()
 	op := insertion(1)
 	txn := wire.Txn{ID: plan.TxnID{1}, Born: 1, Statement: 1, Anchor: op.Rows[0].VShard}
-	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}
 	s.mu.Lock()

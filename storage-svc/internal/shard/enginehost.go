@@ -33,7 +33,7 @@ func (h *engineHost) leads() error {
 }
 
 func (h *engineHost) Now() int64   { return h.s.clock.now() }
-func (h *engineHost) Space() error { return h.s.space(plan.Writes) }
+func (h *engineHost) Space() error { return h.s.checkDiskSpace(plan.Writes) }
 
 func (h *engineHost) Collections() []*catalog.Collection {
 	_ = h.s.clock.check(h.s.ctx, h.s) // If this fails, the clock is only late.
@@ -52,7 +52,7 @@ func (h *engineHost) Iterate(lower, upper []byte) (*pebble.Iterator, error) {
 func (h *engineHost) AwaitApplied(ctx context.Context) error {
 	s := h.s
 	s.mu.Lock()
-	err, cmd := h.leads(), s.proposer.allSettled()
+	err, cmd := h.leads(), s.proposer.whenAllApplied()
 	s.mu.Unlock()
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (h *engineHost) add(p engine.Proposal) (*proposal, error) {
 	}
 	before := len(ent.data)
 	ent.data, ent.then, h.entry = append(ent.data, h.ops...), append(ent.then, p.Applied), ent.number
-	h.s.proposer.grown(ent, before)
+	h.s.proposer.countGrowth(ent, before)
 	h.Discard()
 	for i := range p.Writes {
 		h.s.proposer.addWrite(ent, &p.Writes[i])
@@ -141,7 +141,7 @@ func (h *engineHost) Undecided(id catalog.ID, abort bool) bool {
 	if abort && h.leads() == nil {
 		for _, tx := range s.txns.byID {
 			if _, uses := tx.tables[id]; uses {
-				s.txns.lose(tx)
+				s.txns.abort(tx)
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func (r *engineRequest) check(s *Shard) error {
 	}
 	for _, prefix := range r.locks { // Without the lock, another transaction may have committed since the engine read.
 		if tx := s.txns.byID[r.req.Txn.ID]; tx == nil || s.locks.Holder(&tx.Owner, prefix) == nil {
-			return errNotWhole()
+			return errTxnLost()
 		}
 	}
 	return s.floors.check(r.table.ID, r.table.Version)
@@ -74,7 +74,7 @@ func (r *engineRequest) Propose(p engine.Proposal) error {
 		if !p.ReadUnapplied {
 			return nil
 		}
-		if c := s.proposer.settled(h.entry); c != nil {
+		if c := s.proposer.whenApplied(h.entry); c != nil {
 			r.cmd, c.durable = c, true
 		}
 		return nil
@@ -166,7 +166,7 @@ func (r *engineRequest) WriteWith(ctx context.Context, w engine.Writer) (*wire.E
 		w: w, result: w.Result(), versioned: r.desc.Versioned(),
 	}
 	reply, err := st.run(ctx)
-	return st.answer(ctx, reply, err, r.Send)
+	return st.respond(ctx, reply, err, r.Send)
 }
 
 func (r *engineRequest) UndoWrite() {

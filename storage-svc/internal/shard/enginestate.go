@@ -149,7 +149,7 @@ func (e *engineState) admit(r *engineRequest, class plan.Class) error {
 		return err
 	}
 	if class == plan.Writes {
-		if err := s.proposer.room(); err != nil {
+		if err := s.proposer.checkQueueSize(); err != nil {
 			return err
 		}
 	}

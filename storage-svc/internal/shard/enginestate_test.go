@@ -42,12 +42,12 @@ func TestANewRunSaysThatMessagesMayBeLost(t *testing.T) {
 
 func TestTheKeyOfMessagesIsRemembered(t *testing.T) {
 	s, _ := only(t)
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	key := idempotency.New().Take()
 	req.Op, req.Idempotency = &plan.Feed{Verb: plan.FeedPublish}, key
 	_, err := s.Execute(t.Context(), req, nil)
 	must(t, err)
-	req = s.lead.internal()
+	req = s.lead.internalRequest()
 	req.Op = &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
 	if reply, err := s.Execute(t.Context(), req, nil); err != nil || reply.Outcome != wire.Committed {
 		t.Errorf("got %+v, %v; want that it was carried out", reply, err)

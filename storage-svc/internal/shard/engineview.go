@@ -25,7 +25,7 @@ func (r *engineRequest) ResolveCommitted(ctx context.Context) error {
 	s.mu.Lock()
 	undecided := r.host.undecided(r.table.ID)
 	s.mu.Unlock()
-	_, err := s.prepared.ask(ctx, undecided, false)
+	_, err := s.prepared.fetchOutcomes(ctx, undecided, false)
 	return err
 }
 
@@ -42,7 +42,7 @@ func (r *engineRequest) awaitResolved(ctx context.Context) error {
 			last = p.ending
 		}
 	}
-	cmd := s.proposer.settled(last)
+	cmd := s.proposer.whenApplied(last)
 	s.mu.Unlock()
 	return s.proposer.waitFor(ctx, cmd, false)
 }

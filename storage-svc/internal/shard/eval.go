@@ -56,8 +56,8 @@ const manyWrites = 8
 // Lock acquires a row lock for the transaction. Without a transaction, it only checks that the row
 // is not locked.
 func (e *eval) Lock(prefix []byte, mode plan.LockMode) error {
-	if len(e.s.areas.early) > 0 {
-		if err := e.locate(prefix); err != nil {
+	if len(e.s.areas.undecided) > 0 {
+		if err := e.restoreSpilledLock(prefix); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (e *eval) store() *mvcc.View {
 	if e.view == nil {
 		e.view = mvcc.NewView(e.s.db, mvcc.Newest)
 		if len(e.s.areas.committed) > 0 {
-			areas, entry := e.s.areas.over()
+			areas, entry := e.s.areas.committedViews()
 			e.view.Over(areas...)
 			e.dep = max(e.dep, entry)
 		}
@@ -149,16 +149,16 @@ func (e *eval) store() *mvcc.View {
 
 // own returns the transaction's own write at a prefix.
 func (e *eval) own(prefix []byte) (mvcc.Version, bool, error) {
-	v, ok := e.tx.memory(prefix)
+	v, ok := e.tx.getInMemory(prefix)
 	if ok || e.tx.area == nil {
 		return v, ok, nil
 	}
-	w, ok, err := e.store().Early(e.tx.all(), prefix, false)
+	w, ok, err := e.store().Early(e.tx.wholeArea(), prefix, false)
 	return w.Version, ok, err
 }
 
-// besides returns the second view, which can be used without invalidating the results of the first.
-func (e *eval) besides() *mvcc.View {
+// secondView returns the second view, which can be used without invalidating the results of the first.
+func (e *eval) secondView() *mvcc.View {
 	if e.aside == nil {
 		e.aside = mvcc.NewView(e.s.db, mvcc.Newest)
 	}
@@ -167,22 +167,22 @@ func (e *eval) besides() *mvcc.View {
 
 // wrote reports whether a transaction has written a prefix.
 func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
-	if _, ok := tx.memory(prefix); ok || tx.area == nil {
+	if _, ok := tx.getInMemory(prefix); ok || tx.area == nil {
 		return ok, nil
 	}
-	_, ok, err := e.besides().Early(tx.all(), prefix, false)
+	_, ok, err := e.secondView().Early(tx.wholeArea(), prefix, false)
 	return ok, err
 }
 
-// locate restores the lock of a row that another transaction has spilled into the lock table. It
+// restoreSpilledLock restores the lock of a row that another transaction has spilled into the lock table. It
 // must check even if the table has a lock for the row. The writer may have locked the row again in
 // a weaker mode, and a new leader loads only the locks in prepare records.
-func (e *eval) locate(prefix []byte) error {
-	for _, a := range e.s.areas.early {
+func (e *eval) restoreSpilledLock(prefix []byte) error {
+	for _, a := range e.s.areas.undecided {
 		if a.tx == e.tx {
 			continue
 		}
-		w, ok, err := e.besides().Early(a.tx.all(), prefix, true)
+		w, ok, err := e.secondView().Early(a.tx.wholeArea(), prefix, true)
 		if err != nil {
 			return err
 		}
@@ -238,10 +238,10 @@ func (e *eval) Wrote(prefix []byte) bool {
 	if e.tx == nil {
 		return e.find(prefix) != nil
 	}
-	if v, ok := e.tx.memory(prefix); ok || e.tx.area == nil || e.tx.area.latest < e.tx.Current {
+	if v, ok := e.tx.getInMemory(prefix); ok || e.tx.area == nil || e.tx.area.latest < e.tx.Current {
 		return ok && v.TS == e.tx.sequence()
 	}
-	w, ok, err := e.besides().Early(e.tx.all(), prefix, false)
+	w, ok, err := e.secondView().Early(e.tx.wholeArea(), prefix, false)
 	e.err = errors.Join(e.err, err)
 	return ok && w.Version.TS == e.tx.sequence()
 }
@@ -281,7 +281,7 @@ func (e *eval) close() error {
 	return err
 }
 
-func errNotWhole() error {
+func errTxnLost() error {
 	return dberr.New(dberr.SerializationFailure, "could not serialize access: the shard has lost the transaction's writes or locks").
 		WithDetail("The shard's leader changed, or the transaction's gateway did not renew it in time.")
 }

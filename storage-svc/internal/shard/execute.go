@@ -13,10 +13,10 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// within applies the request's timeout to ctx, unless ctx already has a deadline that is about as
+// withRequestTimeout applies the request's timeout to ctx, unless ctx already has a deadline that is about as
 // early. The check is worthwhile because a timer costs as much as a point read. With MaxTimeoutMS,
 // only the transport's deadline applies.
-func within(ctx context.Context, req *wire.ExecuteRequest) (context.Context, context.CancelFunc) {
+func withRequestTimeout(ctx context.Context, req *wire.ExecuteRequest) (context.Context, context.CancelFunc) {
 	if req.TimeoutMS > 0 && req.TimeoutMS < wire.MaxTimeoutMS {
 		limit := time.Duration(req.TimeoutMS) * time.Millisecond
 		if t, ok := ctx.Deadline(); !ok || time.Until(t) > limit+time.Second {
@@ -45,7 +45,7 @@ func sendUnless(interrupted func() error, sink func(*value.Batch) error, b *valu
 // error. A caller should use it instead of wrapping client in a closure: client is passed to stateful
 // engines through an interface, so such a closure would cost every request an allocation.
 func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteRequest, client func(*value.Batch) error, interrupted func() error) (*wire.ExecuteReply, error) {
-	ctx, cancel := within(ctx, req)
+	ctx, cancel := withRequestTimeout(ctx, req)
 	defer cancel()
 	var sink func(*value.Batch) error
 	if client != nil {
@@ -66,7 +66,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 		}
 		return s.write(ctx, req, sink)
 	case *plan.DropIndex:
-		if err := s.cleaner.unused(ctx, op.Collection, op.Index); err != nil {
+		if err := s.cleaner.checkIndexUnused(ctx, op.Collection, op.Index); err != nil {
 			return nil, err
 		}
 		lower, upper := mvcc.IndexSpan(s.id, op.Collection, op.Index, nil, nil)
@@ -74,7 +74,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 	case *plan.Owners:
 		return s.reads.owners(ctx, req, op, sink)
 	case *plan.DropKeys:
-		if err := s.cleaner.unclaimed(op.Keys); err != nil {
+		if err := s.cleaner.checkKeysUnused(op.Keys); err != nil {
 			return nil, err
 		}
 		lower, upper := mvcc.CollectionSpan(s.id, op.Keys)
@@ -89,7 +89,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 	case *plan.Size:
 		return s.size(ctx, req, op, sink)
 	case *plan.Statistics:
-		return s.statistics.answer(ctx, req, op, sink)
+		return s.statistics.serve(ctx, req, op, sink)
 	case *plan.BackfillKeys:
 		return s.write(ctx, req, sink)
 	case *plan.BackfillIndex:
@@ -105,7 +105,7 @@ func (s *Shard) ExecuteInterruptible(ctx context.Context, req *wire.ExecuteReque
 	case *plan.Inquire:
 		return s.records.inquire(ctx, req, op)
 	case *plan.Settle:
-		return s.outcomes.settle(ctx, req, op, sink)
+		return s.outcomes.resolveOutcome(ctx, req, op, sink)
 	case *plan.Locking:
 		return s.locking(ctx, req, op, sink)
 	case *plan.Renew:

@@ -13,12 +13,12 @@ import (
 // These constants limit the statistics that a shard caches. Evicted statistics are computed again
 // on request.
 const (
-	maxFigures      = 4096
-	maxFiguresBytes = 8 << 20
+	maxCachedTables = 4096
+	maxCachedBytes  = 8 << 20
 )
 
-// figures holds the cached statistics of one table.
-type figures struct {
+// tableStats holds the cached statistics of one table.
+type tableStats struct {
 	changes atomic.Int64 // rows written since the statistics were first requested
 	size    atomic.Int64 // length of summary
 
@@ -36,32 +36,32 @@ type figures struct {
 }
 
 // farOff reports whether the cached row count may be far from the real one.
-func (f *figures) farOff() bool {
+func (f *tableStats) farOff() bool {
 	return f.summary == "" || float64(f.changes.Load()-f.counted) > f.rows/2
 }
 
 // due reports whether a full sample is worth its cost.
-func (f *figures) due(version uint32) bool {
+func (f *tableStats) due(version uint32) bool {
 	return f.rough || f.version < version || float64(f.changes.Load()-f.made) > 50+f.rows/10
 }
 
-// figureBook caches the statistics of the tables for which the leader has received requests.
-type figureBook struct {
+// statsCache caches the statistics of the tables for which the leader has received requests.
+type statsCache struct {
 	mu          sync.Mutex // guards all fields
 	term, epoch uint64     // The cache is reset when these change, as writes may have been missed.
-	tables      map[catalog.ID]*figures
+	tables      map[catalog.ID]*tableStats
 }
 
 // of returns the cache entry of a table. Adding an entry evicts those of dropped tables, and others
 // if the cache is full.
-func (b *figureBook) of(id catalog.ID, term, epoch uint64, snap *catalog.Snapshot) *figures {
+func (b *statsCache) of(id catalog.ID, term, epoch uint64, snap *catalog.Snapshot) *tableStats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.tables == nil || b.term != term || b.epoch != epoch {
-		b.term, b.epoch, b.tables = term, epoch, map[catalog.ID]*figures{}
+		b.term, b.epoch, b.tables = term, epoch, map[catalog.ID]*tableStats{}
 	}
 	if b.tables[id] == nil {
-		b.tables[id] = &figures{}
+		b.tables[id] = &tableStats{}
 		b.trim(id, snap)
 	}
 	return b.tables[id]
@@ -69,10 +69,10 @@ func (b *figureBook) of(id catalog.ID, term, epoch uint64, snap *catalog.Snapsho
 
 // trim evicts entries to stay within the limits, but never the entry of table keep. Caller holds
 // b.mu.
-func (b *figureBook) trim(keep catalog.ID, snap *catalog.Snapshot) {
+func (b *statsCache) trim(keep catalog.ID, snap *catalog.Snapshot) {
 	n, size := 0, int64(0)
 	for id, f := range b.tables {
-		if id != keep && (snap.Collection(id) == nil || n >= maxFigures || size > maxFiguresBytes) {
+		if id != keep && (snap.Collection(id) == nil || n >= maxCachedTables || size > maxCachedBytes) {
 			delete(b.tables, id)
 			continue
 		}
@@ -81,7 +81,7 @@ func (b *figureBook) trim(keep catalog.ID, snap *catalog.Snapshot) {
 }
 
 // count adds the rows that a batch writes to the change counters.
-func (b *figureBook) count(batch *pebble.Batch) {
+func (b *statsCache) count(batch *pebble.Batch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.tables) == 0 {

@@ -30,7 +30,7 @@ type floors struct {
 // at a new leader, of one that never got its response.
 func (fl *floors) raise(ctx context.Context, req *wire.ExecuteRequest, op *plan.Floor) (*wire.ExecuteReply, error) {
 	s := fl.s
-	fl.spare(req.Txn.ID, op)
+	fl.exemptOwner(req.Txn.ID, op)
 	if err := fl.awaitOlder(ctx, op); err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.
 		}
 	}
 	if fl.of[op.Collection] >= op.Version {
-		return s.lead.run, s.proposer.allSettled(), before, nil
+		return s.lead.run, s.proposer.whenAllApplied(), before, nil
 	}
 	ent, err := s.proposer.open()
 	if err != nil {
@@ -114,7 +114,7 @@ func (fl *floors) unlockOlder(id catalog.ID) {
 		switch {
 		case !ok || v >= fl.of[id] || tx.implicit || s.prepared.byID[tx.ID] != nil:
 		case tx.busy > 0 || tx.area != nil: // It may have more locks than the lock table lists.
-			s.txns.lose(tx)
+			s.txns.abort(tx)
 		default: // It stays open, so that its next error can name the table.
 			s.locks.Release(&tx.Owner)
 		}
@@ -156,10 +156,10 @@ func (fl *floors) validate(tx *txn) error {
 	return nil
 }
 
-// spare exempts the transaction that is itself changing a collection from the minimum version of
+// exemptOwner exempts the transaction that is itself changing a collection from the minimum version of
 // that change, because the schema change job processes the rows that it has written. A transaction
 // that an earlier minimum version has invalidated stays invalid.
-func (fl *floors) spare(id plan.TxnID, op *plan.Floor) {
+func (fl *floors) exemptOwner(id plan.TxnID, op *plan.Floor) {
 	s := fl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,14 +16,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// judge is a fake primary shard for all transactions. It decides them when the test tells it to.
-type judge struct {
+// fakePrimary is a fake primary shard for all transactions. It decides them when the test tells it to.
+type fakePrimary struct {
 	nobody
-	now atomic.Pointer[trial]
+	now atomic.Pointer[inquiryRound]
 }
 
-// trial is one round of inquiries, which lasts until the test supplies an outcome.
-type trial struct {
+// inquiryRound is one round of inquiries, which lasts until the test supplies an outcome.
+type inquiryRound struct {
 	once    sync.Once
 	asked   chan struct{}
 	ended   chan struct{}
@@ -31,7 +31,7 @@ type trial struct {
 	commit  uint64
 }
 
-func (j *judge) Inquire(ctx context.Context, _ uint16, _ plan.TxnID, _ bool) (wire.Outcome, uint64, error) {
+func (j *fakePrimary) Inquire(ctx context.Context, _ uint16, _ plan.TxnID, _ bool) (wire.Outcome, uint64, error) {
 	now := j.now.Load()
 	now.once.Do(func() { close(now.asked) })
 	select {
@@ -43,8 +43,8 @@ func (j *judge) Inquire(ctx context.Context, _ uint16, _ plan.TxnID, _ bool) (wi
 }
 
 // answer responds to all waiting inquiries and starts a new round.
-func (j *judge) answer(o wire.Outcome, commit uint64) {
-	was := j.now.Swap(&trial{asked: make(chan struct{}), ended: make(chan struct{})})
+func (j *fakePrimary) answer(o wire.Outcome, commit uint64) {
+	was := j.now.Swap(&inquiryRound{asked: make(chan struct{}), ended: make(chan struct{})})
 	if was != nil {
 		was.outcome, was.commit = o, commit
 		close(was.ended)
@@ -52,13 +52,13 @@ func (j *judge) answer(o wire.Outcome, commit uint64) {
 }
 
 // asked returns a channel that is closed once an inquiry has arrived in the current round.
-func (j *judge) asked() <-chan struct{} { return j.now.Load().asked }
+func (j *fakePrimary) asked() <-chan struct{} { return j.now.Load().asked }
 
 // tried starts a shard that asks a fake primary shard for outcomes, and spills write buffers above
 // writeOutAt bytes.
-func tried(t *testing.T, writeOutAt int64) (*Shard, *ticker, *judge) {
+func tried(t *testing.T, writeOutAt int64) (*Shard, *ticker, *fakePrimary) {
 	s, c := only(t)
-	j := &judge{}
+	j := &fakePrimary{}
 	j.answer(0, 0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,10 +74,10 @@ func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
 	t.Helper()
 	op := insertion(id)
 	txn := wire.Txn{ID: plan.TxnID{byte(id)}, Born: 1, Statement: 1, Anchor: op.Rows[0].VShard}
-	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	req.Op = &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}
 	if _, err := s.Execute(t.Context(), req, nil); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
 
 // floor raises the minimum schema version of a collection in the background.
 func (s *Shard) floor(ctx context.Context, id catalog.ID) <-chan error {
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	req.Op = &plan.Floor{Collection: id, Version: 2}
 	done := make(chan error, 1)
 	go func() {
@@ -100,7 +100,7 @@ func (s *Shard) floor(ctx context.Context, id catalog.ID) <-chan error {
 // rowsAt counts the rows at a timestamp.
 func (s *Shard) rowsAt(t *testing.T, ts uint64) (n int) {
 	t.Helper()
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	req.ReadTS = ts
 	req.Op = &plan.Scan{Source: plan.Source{Table: plan.Table{ID: 20000, Version: 2}, Columns: []uint32{1}, Types: []value.Type{value.Of(value.Int8)}}}
 	if _, err := s.Execute(t.Context(), req, func(b *value.Batch) error { n += b.N; return nil }); err != nil {
@@ -159,7 +159,7 @@ func TestAFloorWaitsForPreparedLocks(t *testing.T) {
 		}},
 		{Op: &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}},
 	} {
-		req.Shard, req.Epoch = s.id, s.lead.internal().Epoch
+		req.Shard, req.Epoch = s.id, s.lead.internalRequest().Epoch
 		if _, err := s.Execute(t.Context(), req, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +207,7 @@ func TestAFloorThatIsRepeatedWaitsAgain(t *testing.T) {
 			s.mu.Lock()
 			s.lead.ready = false
 			s.lead.endRun()
-			s.lead.relead()
+			s.lead.beginRunAsync()
 			s.mu.Unlock()
 			j.answer(wire.Pending, 0)
 			if err := <-raised; dberr.CodeOf(err).Safety() != dberr.Safe {
@@ -256,7 +256,7 @@ func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 		}
 		return n
 	}
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	req.Op = insertion(1)
 	go func() {
 		_, err := s.Execute(t.Context(), req, nil)
@@ -306,7 +306,7 @@ func testOlder(t *testing.T, patience time.Duration) {
 		op.Table.Version = version
 		txn.Statement++
 		txn.Anchor = op.Rows[0].VShard
-		if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+		if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -321,7 +321,7 @@ func testOlder(t *testing.T, patience time.Duration) {
 	if err := <-s.floor(ctx, 20000); (err == nil) != (patience == 0) {
 		t.Fatalf("the floor below an open transaction: got %v", err)
 	}
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	req.Op = &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 2}
 	_, err := s.Execute(t.Context(), req, nil)
 	if patience == 0 {

@@ -19,9 +19,9 @@ import (
 // leader can handle undecided transactions, so a follower redirects reads to it while there are
 // any.
 
-// standing tracks the stored transactions that are undecided, or committed but not yet converted
+// undecidedState tracks the stored transactions that are undecided, or committed but not yet converted
 // into versions. The state machine maintains it, and readers use only the atomic counters.
-type standing struct {
+type undecidedState struct {
 	open map[string]struct{} // keys of prepare records and spill areas
 	// changes is a sequence lock. It is odd while an entry is being applied that changes open or a
 	// minimum schema version. A view that was pinned between two reads of the same even value is
@@ -36,45 +36,45 @@ type standing struct {
 const askAgain = 10 * time.Millisecond
 
 // begin marks the start of a change, which lasts until end is called.
-func (st *standing) begin() {
+func (st *undecidedState) begin() {
 	if st.changes.Load()%2 == 0 {
 		st.changes.Add(1)
 	}
 }
 
-func (st *standing) end() {
+func (st *undecidedState) end() {
 	st.count.Store(int64(len(st.open)))
 	if st.changes.Load()%2 == 1 {
 		st.changes.Add(1)
 	}
 }
 
-// note tracks a write to a system key, which is given without its header. set is false for a
+// trackSystemWrite tracks a write to a system key, which is given without its header. set is false for a
 // delete.
-func (rd *reads) note(kind mvcc.System, key, val []byte, set bool) {
+func (rd *reads) trackSystemWrite(kind mvcc.System, key, val []byte, set bool) {
 	switch kind {
 	case mvcc.SysMark, mvcc.SysArea: // Their keys differ in length, so they cannot collide.
-		rd.standing.begin()
+		rd.undecided.begin()
 		if set {
-			rd.standing.open[string(key)] = struct{}{}
+			rd.undecided.open[string(key)] = struct{}{}
 		} else {
-			delete(rd.standing.open, string(key))
+			delete(rd.undecided.open, string(key))
 		}
 	case mvcc.SysFloor:
-		rd.standing.begin()
+		rd.undecided.begin()
 		rd.s.floors.applied(catalog.ID(binary.BigEndian.Uint32(key)), binary.BigEndian.Uint32(val))
 	}
 }
 
-// stand loads the undecided transactions and minimum schema versions from the store. It runs when a
+// loadUndecided loads the undecided transactions and minimum schema versions from the store. It runs when a
 // replica starts or has installed a Raft snapshot.
-func (rd *reads) stand() error {
-	rd.standing.begin()
-	defer rd.standing.end()
-	rd.standing.open = map[string]struct{}{}
+func (rd *reads) loadUndecided() error {
+	rd.undecided.begin()
+	defer rd.undecided.end()
+	rd.undecided.open = map[string]struct{}{}
 	for _, kind := range [...]mvcc.System{mvcc.SysMark, mvcc.SysArea, mvcc.SysFloor} {
 		err := rd.s.eachSystem(kind, func(key, val []byte) error {
-			rd.note(kind, key, val, true)
+			rd.trackSystemWrite(kind, key, val, true)
 			return nil
 		})
 		if err != nil {
@@ -84,12 +84,12 @@ func (rd *reads) stand() error {
 	return nil
 }
 
-// follows reports whether this replica may serve a read as a follower. Only reads of the newest
+// canReadAsFollower reports whether this replica may serve a read as a follower. Only reads of the newest
 // state outside a transaction qualify.
-func (rd *reads) follows(req *wire.ExecuteRequest, ts uint64) bool {
+func (rd *reads) canReadAsFollower(req *wire.ExecuteRequest, ts uint64) bool {
 	s := rd.s
 	if ts != 0 || req.Txn.ID != (plan.TxnID{}) ||
-		rd.standing.count.Load() > 0 && time.Now().UnixNano() < rd.standing.refused.Load()+int64(askAgain) {
+		rd.undecided.count.Load() > 0 && time.Now().UnixNano() < rd.undecided.refused.Load()+int64(askAgain) {
 		return false
 	}
 	s.mu.Lock()
@@ -97,16 +97,16 @@ func (rd *reads) follows(req *wire.ExecuteRequest, ts uint64) bool {
 	return !s.lead.ready && !s.lead.ended && s.lead.leader != "" && s.lead.leader != s.opts.Node
 }
 
-// followed returns a view of the newest state on a follower. If the error names the leader, the
+// followerView returns a view of the newest state on a follower. If the error names the leader, the
 // client must retry there.
-func (rd *reads) followed(ctx context.Context, req *wire.ExecuteRequest, table plan.Table) (*mvcc.View, error) {
+func (rd *reads) followerView(ctx context.Context, req *wire.ExecuteRequest, table plan.Table) (*mvcc.View, error) {
 	s := rd.s
 	if err := s.group.Follow(ctx); err != nil {
 		return nil, err
 	}
-	n := rd.standing.changes.Load()
-	if n%2 == 1 || rd.standing.count.Load() > 0 {
-		rd.standing.refused.Store(time.Now().UnixNano())
+	n := rd.undecided.changes.Load()
+	if n%2 == 1 || rd.undecided.count.Load() > 0 {
+		rd.undecided.refused.Store(time.Now().UnixNano())
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return nil, s.lead.errNotLeader()
@@ -121,7 +121,7 @@ func (rd *reads) followed(ctx context.Context, req *wire.ExecuteRequest, table p
 	switch {
 	case req.Epoch != s.lead.epoch:
 		err = dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", s.id, s.lead.epoch, req.Epoch)
-	case rd.standing.changes.Load() != n:
+	case rd.undecided.changes.Load() != n:
 		err = s.lead.errNotLeader()
 	default:
 		err = s.floors.check(table.ID, table.Version)

@@ -117,7 +117,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 // write adds the applied position to b and writes it to the store.
 func (f *fsm) write(b *pebble.Batch) error {
 	if f.split != nil {
-		if err := f.split.follow(b); err != nil {
+		if err := f.split.mirrorWrites(b); err != nil {
 			return err
 		}
 	}
@@ -125,7 +125,7 @@ func (f *fsm) write(b *pebble.Batch) error {
 	if err := b.Set(f.key, f.applied.Append(nil), nil); err != nil {
 		return err
 	}
-	f.s.statistics.figures.count(b)
+	f.s.statistics.cache.count(b)
 	if err := f.s.db.Apply(b, pebble.NoSync); err != nil {
 		return err
 	}
@@ -219,11 +219,11 @@ func (f *fsm) op(b *pebble.Batch, h entry.Header, first uint64, kind byte, key, 
 	if !mvcc.OfShard(key, f.s.id) {
 		return dberr.New(dberr.DataCorrupted, "entry writes the key %x of another shard", key)
 	}
-	if all, err := f.postpone(first, kind, key, val); all || err != nil {
+	if all, err := f.bufferKeyspaceOp(first, kind, key, val); all || err != nil {
 		return err
 	}
 	if mvcc.CollectionOf(key) == 0 && (kind == entry.OpSet || kind == entry.OpDelete) {
-		f.s.reads.note(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == entry.OpSet)
+		f.s.reads.trackSystemWrite(mvcc.System(mvcc.IndexOf(key)), mvcc.UserKey(key[:len(key)-1]), val, kind == entry.OpSet)
 	}
 	switch kind {
 	case entry.OpSet:

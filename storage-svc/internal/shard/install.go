@@ -58,7 +58,7 @@ func (f *fsm) Restore(r io.Reader) error {
 	if err := f.s.writeBehind(f.s.ctx); err != nil {
 		return err
 	}
-	f.s.reads.standing.begin()
+	f.s.reads.undecided.begin()
 	a, err := f.s.db.Import(f.s.ctx, f.s.id, r)
 	if err != nil {
 		return fmt.Errorf("install the state of shard %d: %w", f.s.id, err)
@@ -69,7 +69,7 @@ func (f *fsm) Restore(r io.Reader) error {
 		}
 		return err
 	}
-	f.s.lead.installed(a)
+	f.s.lead.resetAfterSnapshot(a)
 	return nil
 }
 
@@ -78,28 +78,28 @@ func (f *fsm) restored(a state.Applied) (err error) {
 	b := f.s.db.NewBatch()
 	defer b.Close()
 	// The data of the new shards was derived from the previous state.
-	if err := errors.Join(f.split.drop(b), f.s.db.Apply(b, pebble.NoSync)); err != nil {
+	if err := errors.Join(f.split.dropChildren(b), f.s.db.Apply(b, pebble.NoSync)); err != nil {
 		return err
 	}
 	if f.split, err = loadSplit(f.s.ctx, f.s.db, f.s.id, true); err != nil {
 		return err
 	}
 	f.applied, f.parts = a, parts{}
-	return f.s.reads.stand()
+	return f.s.reads.loadUndecided()
 }
 
-// installed resets the in-memory state after a snapshot was installed. A leader never receives a
+// resetAfterSnapshot resets the in-memory state after a snapshot was installed. A leader never receives a
 // snapshot, and a former leader's in-memory state ended with its term. The next term reloads the
 // prepare records, minimum schema versions and horizon from the store.
-func (ld *lead) installed(a state.Applied) {
+func (ld *leaderState) resetAfterSnapshot(a state.Applied) {
 	s := ld.s
-	s.proposer.reached(a)
+	s.proposer.setApplied(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ld.reached(a)
+	ld.updateEpoch(a)
 	ld.ready = false
 	ld.endRun()
-	s.orphans.settleInstalled(a)
+	s.orphans.resolveBySnapshot(a)
 	s.metrics.installed.Inc()
 	s.log.Info("installed a Raft snapshot from another replica", "shard", s.id, "index", a.Index)
 }

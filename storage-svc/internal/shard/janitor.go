@@ -20,8 +20,8 @@ func (s *Shard) janitor(ctx context.Context) {
 		case <-time.After(clock.Until(every)):
 		}
 		s.expireClaims(every)
-		if ds := s.tidy(now()); len(ds) > 0 {
-			s.records.abandon(ctx, ds)
+		if ds := s.runCleanup(now()); len(ds) > 0 {
+			s.records.abortAbandoned(ctx, ds)
 		}
 	}
 }
@@ -35,25 +35,25 @@ func (s *Shard) expireOutcomes(ctx context.Context) {
 			return
 		case <-time.After(s.cfg.RecordsFor / 10):
 		}
-		if err := errors.Join(s.records.forget(ctx), s.outcomes.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
+		if err := errors.Join(s.records.removeExpired(ctx), s.outcomes.forgetSessions(ctx, now())); err != nil && ctx.Err() == nil {
 			s.log.Debug("cannot remove old outcomes", "shard", s.id, "error", err)
 		}
 	}
 }
 
-// tidy drops transactions that were not renewed, inquires about old prepared ones, and returns the
+// runCleanup drops transactions that were not renewed, inquires about old prepared ones, and returns the
 // abort decisions that recovery requires.
-func (s *Shard) tidy(t time.Time) []*plan.Decide {
+func (s *Shard) runCleanup(t time.Time) []*plan.Decide {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready {
 		return nil
 	}
-	s.txns.tidy(t)
-	s.areas.tidy()
+	s.txns.dropExpired(t)
+	s.areas.retryCleanup()
 	s.engines.startIdle()
-	s.prepared.tidy(t)
-	return s.records.tidy(t)
+	s.prepared.inquireAboutStale(t)
+	return s.records.findAbandoned(t)
 }
 
 // expireClaims advances the lease timers of the lock manager.
@@ -61,6 +61,6 @@ func (s *Shard) expireClaims(passed time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lead.ready {
-		s.keeper.expire(passed)
+		s.lockManager.expire(passed)
 	}
 }

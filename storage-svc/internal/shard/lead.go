@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// lead tracks the shard's leader and, if that is this replica, the current leader epoch. All state
+// leaderState tracks the shard's leader and, if that is this replica, the current leader epoch. All state
 // that exists only in the leader's memory is set up by adopt and discarded by endRun. Guarded by
 // Shard.mu.
-type lead struct {
+type leaderState struct {
 	s      *Shard
 	epoch  uint64
 	term   uint64
@@ -26,7 +26,7 @@ type lead struct {
 }
 
 // wait waits until fits returns true. It calls fits under Shard.mu after each leadership change.
-func (ld *lead) wait(ctx context.Context, fits func() bool) error {
+func (ld *leaderState) wait(ctx context.Context, fits func() bool) error {
 	s := ld.s
 	for {
 		s.mu.Lock()
@@ -47,15 +47,15 @@ func (ld *lead) wait(ctx context.Context, fits func() bool) error {
 	}
 }
 
-// changed wakes the goroutines that wait for a leadership change. Caller holds Shard.mu.
-func (ld *lead) changed() {
+// notifyChange wakes the goroutines that wait for a leadership change. Caller holds Shard.mu.
+func (ld *leaderState) notifyChange() {
 	close(ld.news)
 	ld.news = make(chan struct{})
 }
 
 // errNotLeader returns an error that redirects the client to the leader, if one is known. Caller
 // holds Shard.mu.
-func (ld *lead) errNotLeader() error {
+func (ld *leaderState) errNotLeader() error {
 	s := ld.s
 	if ld.leader == "" || ld.leader == s.opts.Node {
 		return dberr.New(dberr.NoLeader, "shard %d has no leader at the moment", s.id)
@@ -65,12 +65,12 @@ func (ld *lead) errNotLeader() error {
 	return e
 }
 
-// leadership receives Raft's leadership changes. One goroutine calls it, in order.
-func (ld *lead) leadership(l raftgroup.Leadership) {
+// onLeadershipChange receives Raft's leadership changes. One goroutine calls it, in order.
+func (ld *leaderState) onLeadershipChange(l raftgroup.Leadership) {
 	ld.s.mu.Lock()
 	defer ld.s.mu.Unlock()
 	ld.leader = l.Leader
-	defer ld.changed()
+	defer ld.notifyChange()
 	if ld.ready && (!l.Leading || l.Term != ld.term) {
 		ld.ready = false
 		ld.term = l.Term
@@ -78,18 +78,18 @@ func (ld *lead) leadership(l raftgroup.Leadership) {
 	}
 	ld.term = l.Term
 	if l.Leading && !ld.ready {
-		ld.relead()
+		ld.beginRunAsync()
 	}
 }
 
-// relead starts a new leader epoch in the background, and retries if that fails. Caller holds
+// beginRunAsync starts a new leader epoch in the background, and retries if that fails. Caller holds
 // Shard.mu.
-func (ld *lead) relead() {
+func (ld *leaderState) beginRunAsync() {
 	s := ld.s
 	term := ld.term
 	s.tasks.Go(func() {
 		for s.ctx.Err() == nil {
-			if err := ld.lead(term); err != nil {
+			if err := ld.beginRun(term); err != nil {
 				s.log.Warn("cannot start serving as the shard's leader yet", "shard", s.id, "term", term, "error", err)
 				select {
 				case <-time.After(100 * time.Millisecond):
@@ -103,17 +103,17 @@ func (ld *lead) relead() {
 	})
 }
 
-// lead starts a leader epoch. It proposes an empty entry, from which every replica learns that no
+// beginRun starts a leader epoch. It proposes an empty entry, from which every replica learns that no
 // entry of an earlier epoch may follow. Once that entry is applied, every earlier proposal has been
 // either applied or dropped. The leader then loads its state and continues from a fresh timestamp.
-func (ld *lead) lead(term uint64) error {
+func (ld *leaderState) beginRun(term uint64) error {
 	s := ld.s
 	if leading, now := s.group.Leadership(); !leading || now != term {
 		return nil // Another call handles the newer term.
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
 	defer cancel()
-	run, err := ld.begins(ctx, term)
+	run, err := ld.proposeFirstEntry(ctx, term)
 	if err != nil || run == (state.Run{}) {
 		return err
 	}
@@ -138,8 +138,8 @@ func (ld *lead) lead(term uint64) error {
 	s.leases.beginRun()
 	s.clock.set(asked, ts, true)
 	s.engines.beginRun()
-	s.areas.sweep()
-	ld.changed()
+	s.areas.removeGarbage()
+	ld.notifyChange()
 	if s.opts.Led != nil {
 		s.opts.Led(s.id, term)
 	}
@@ -147,9 +147,9 @@ func (ld *lead) lead(term uint64) error {
 	return nil
 }
 
-// begins appends the first entry of a new leader epoch to the log, after those of earlier epochs,
+// proposeFirstEntry appends the first entry of a new leader epoch to the log, after those of earlier epochs,
 // and waits until it is applied. It returns the zero Run if another call was faster.
-func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
+func (ld *leaderState) proposeFirstEntry(ctx context.Context, term uint64) (state.Run, error) {
 	s := ld.s
 	s.proposer.proposing.Lock()
 	s.mu.Lock()
@@ -178,7 +178,7 @@ func (ld *lead) begins(ctx context.Context, term uint64) (state.Run, error) {
 
 // endRun ends the leader epoch and discards the pending writes. Locks and write buffers may depend
 // on those writes, so they are discarded too. Caller holds Shard.mu.
-func (ld *lead) endRun() {
+func (ld *leaderState) endRun() {
 	s := ld.s
 	lost := ld.errNotLeader()
 	s.proposer.endRun(lost)
@@ -186,25 +186,25 @@ func (ld *lead) endRun() {
 	s.prepared.endRun()
 	s.areas.endRun()
 	s.locks.Reset(lost)
-	s.keeper.close()
-	s.keeper = newKeeper(s, nil)
+	s.lockManager.close()
+	s.lockManager = newLockManager(s, nil)
 	s.txns.endRun()
-	s.records.book.fail()
+	s.records.watchers.fail()
 }
 
 // restart ends a leader epoch in which a proposal has failed, and starts the next one if this
 // replica was serving. Caller holds Shard.mu.
-func (ld *lead) restart() {
+func (ld *leaderState) restart() {
 	ld.endRun()
 	if ld.ready {
 		ld.ready = false
-		ld.relead()
+		ld.beginRunAsync()
 	}
 }
 
-// reached copies the placement epoch from the applied position, if that has one. Caller holds
+// updateEpoch copies the placement epoch from the applied position, if that has one. Caller holds
 // Shard.mu.
-func (ld *lead) reached(a state.Applied) {
+func (ld *leaderState) updateEpoch(a state.Applied) {
 	if a.Epoch != 0 {
 		ld.epoch = a.Epoch
 	}
@@ -212,7 +212,7 @@ func (ld *lead) reached(a state.Applied) {
 
 // check rejects a request if this replica is not a ready leader or the request has another
 // placement epoch. Caller holds Shard.mu.
-func (ld *lead) check(req *wire.ExecuteRequest) error {
+func (ld *leaderState) check(req *wire.ExecuteRequest) error {
 	if req.Epoch < ld.epoch || ld.ready && req.Epoch > ld.epoch {
 		return dberr.New(dberr.ShardMoved, "shard %d is at epoch %d, not %d", ld.s.id, ld.epoch, req.Epoch)
 	}
@@ -222,8 +222,8 @@ func (ld *lead) check(req *wire.ExecuteRequest) error {
 	return nil
 }
 
-// running returns the current leader epoch, to be passed to confirm after an evaluation.
-func (ld *lead) running() state.Run {
+// currentRun returns the current leader epoch, to be passed to confirm after an evaluation.
+func (ld *leaderState) currentRun() state.Run {
 	ld.s.mu.Lock()
 	defer ld.s.mu.Unlock()
 	return ld.run
@@ -232,7 +232,7 @@ func (ld *lead) running() state.Run {
 // confirm verifies with a quorum that this replica was the leader, and therefore had the newest
 // state, when it evaluated something in the given leader epoch. It also fails if the replica has
 // lost and regained leadership since then.
-func (ld *lead) confirm(ctx context.Context, run state.Run) error {
+func (ld *leaderState) confirm(ctx context.Context, run state.Run) error {
 	s := ld.s
 	if err := s.group.Confirm(ctx); err != nil {
 		return err
@@ -245,8 +245,8 @@ func (ld *lead) confirm(ctx context.Context, run state.Run) error {
 	return nil
 }
 
-// internal returns an empty request for the shard's own operations.
-func (ld *lead) internal() *wire.ExecuteRequest {
+// internalRequest returns an empty request for the shard's own operations.
+func (ld *leaderState) internalRequest() *wire.ExecuteRequest {
 	s := ld.s
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,7 +27,7 @@ type loaded struct {
 
 // load reads the spill areas, prepare records, minimum schema versions, horizon, granted table
 // locks and the last outcome of each idempotency session.
-func (ld *lead) load() (*loaded, error) {
+func (ld *leaderState) load() (*loaded, error) {
 	s := ld.s
 	l := &loaded{
 		prepared: map[plan.TxnID]*prepared{}, floors: map[catalog.ID]uint32{}, outcomes: map[[16]byte]lastOutcome{},
@@ -141,19 +141,19 @@ func (s *Shard) eachSystem(kind mvcc.System, f func(key, val []byte) error) erro
 }
 
 // adopt installs the loaded state in the components. Caller holds Shard.mu.
-func (ld *lead) adopt(l *loaded) {
+func (ld *leaderState) adopt(l *loaded) {
 	s := ld.s
 	s.floors.of, s.cleaner.horizon, s.outcomes.last = l.floors, l.horizon, l.outcomes
 	s.proposer.writeStamp = l.stamp
 	s.engines.endRun()
-	s.keeper.close()
-	s.keeper = newKeeper(s, l.claims)
+	s.lockManager.close()
+	s.lockManager = newLockManager(s, l.claims)
 	s.prepared.adopt(l)
 	s.areas.adopt(l)
 }
 
 // loadClaims reads the locks that the lock manager has granted.
-func (ld *lead) loadClaims() (all []lock.Claim, err error) {
+func (ld *leaderState) loadClaims() (all []lock.Claim, err error) {
 	err = ld.s.eachSystem(mvcc.SysLock, func(key, val []byte) error {
 		claims, err := wire.UnpackClaims(val)
 		if err != nil {

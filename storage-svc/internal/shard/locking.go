@@ -21,8 +21,8 @@ const claimsInRow = 1024
 func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s.mu.Lock()
 	run := s.lead.run
-	answer, err := s.keeper.keep(ctx, req, op)
-	stored := s.proposer.settled(s.keeper.entry)
+	answer, err := s.lockManager.execute(ctx, req, op)
+	stored := s.proposer.whenApplied(s.lockManager.entry)
 	s.mu.Unlock()
 	if err != nil && dberr.CodeOf(err) != dberr.LockNotAvailable {
 		return nil, err
@@ -46,9 +46,9 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	return s.reply(), nil
 }
 
-// keep executes one request to the lock manager. Caller holds Shard.mu, which is released during
+// execute executes one request to the lock manager. Caller holds Shard.mu, which is released during
 // waits.
-func (k *keeper) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
+func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
 	if err := k.s.lead.check(req); err != nil {
 		return nil, err
 	}
@@ -59,14 +59,14 @@ func (k *keeper) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Lo
 		return k.watch(ctx, op)
 	case lock.Impose:
 		for _, c := range op.Claims {
-			if k.impose(c) == nil {
+			if k.grantImmediately(c) == nil {
 				answer = append(answer, c)
 			}
 		}
 	case lock.Renew:
 		for _, id := range op.IDs {
 			if c := k.claims[id]; c != nil {
-				c.unheard = 0
+				c.sinceRenewal = 0
 			} else {
 				answer = append(answer, lock.Claim{ID: id})
 			}
@@ -87,7 +87,7 @@ func (k *keeper) keep(ctx context.Context, req *wire.ExecuteRequest, op *plan.Lo
 	return answer, nil
 }
 
-func (k *keeper) acquire(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
+func (k *lockManager) acquire(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
 	c, err := k.enqueue(op)
 	if err != nil {
 		return nil, err
@@ -104,16 +104,16 @@ func (k *keeper) acquire(ctx context.Context, op *plan.Locking) ([]lock.Claim, e
 	return nil, nil
 }
 
-func (k *keeper) watch(ctx context.Context, op *plan.Locking) (answer []lock.Claim, err error) {
-	g := k.impose(lock.Claim{ID: op.Claims[0].ID, Key: gateways})
-	g.heeds = map[uint64]bool{}
+func (k *lockManager) watch(ctx context.Context, op *plan.Locking) (answer []lock.Claim, err error) {
+	g := k.grantImmediately(lock.Claim{ID: op.Claims[0].ID, Key: gateways})
+	g.acknowledged = map[uint64]bool{}
 	for _, number := range op.IDs {
 		if k.announced[number] != nil {
-			g.heeds[number] = true
+			g.acknowledged[number] = true
 		}
 	}
-	known, news := len(g.heeds) == len(op.IDs) && len(op.IDs) == len(k.announced), k.news
-	if k.heard(); known {
+	known, news := len(g.acknowledged) == len(op.IDs) && len(op.IDs) == len(k.announced), k.news
+	if k.regrantAnnounced(); known {
 		if err := k.await(ctx, news, op.Wait, false); err != nil {
 			return nil, err
 		}
@@ -124,11 +124,11 @@ func (k *keeper) watch(ctx context.Context, op *plan.Locking) (answer []lock.Cla
 	return answer, nil
 }
 
-func (k *keeper) leads() bool { return k.s.lead.ready && k.s.keeper == k }
+func (k *lockManager) leads() bool { return k.s.lead.ready && k.s.lockManager == k }
 
 // await releases Shard.mu until an event occurs or a timeout expires. A request that waits for
 // other sessions gives up its capacity slot first.
-func (k *keeper) await(ctx context.Context, event <-chan struct{}, most time.Duration, sessions bool) (err error) {
+func (k *lockManager) await(ctx context.Context, event <-chan struct{}, most time.Duration, sessions bool) (err error) {
 	select {
 	case <-event:
 		return nil

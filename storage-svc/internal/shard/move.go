@@ -10,7 +10,7 @@ import (
 )
 
 // move converts a committed area into row versions in the background. Caller holds Shard.mu.
-func (ea *earlyAreas) move(a *area) {
+func (ea *spillAreas) move(a *area) {
 	s := ea.s
 	if a.moving || a.entry != 0 {
 		return
@@ -27,7 +27,7 @@ func (ea *earlyAreas) move(a *area) {
 	})
 }
 
-func (ea *earlyAreas) moveAll(a *area) error {
+func (ea *spillAreas) moveAll(a *area) error {
 	s := ea.s
 	from := a.read(s.id, mvcc.Everything)
 	if a.resume == nil {
@@ -51,14 +51,14 @@ func (ea *earlyAreas) moveAll(a *area) error {
 
 // movePart proposes the conversion of one part of an area. It fails if the area's leader epoch has
 // ended, in which case the next leader continues.
-func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
+func (ea *spillAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
 	s := ea.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready || !slices.Contains(ea.committed, a) {
 		return nil, s.lead.errNotLeader()
 	}
-	ent := s.proposer.apart(func(dst []byte) []byte {
+	ent := s.proposer.openSeparate(func(dst []byte) []byte {
 		return entry.AppendMove(dst, a.resume, upper, from.Number, a.commit, a.limits)
 	})
 	if last {
@@ -76,7 +76,7 @@ func (ea *earlyAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool
 
 // moving returns a channel that is closed when a committed area that may contain rows of a
 // collection is fully converted. It returns nil if there is no such area. Caller holds Shard.mu.
-func (ea *earlyAreas) moving(coll catalog.ID) <-chan struct{} {
+func (ea *spillAreas) moving(coll catalog.ID) <-chan struct{} {
 	for _, a := range ea.committed {
 		if a.colls[coll] || len(a.colls) == 0 {
 			return a.removed
@@ -89,7 +89,7 @@ func (ea *earlyAreas) moving(coll catalog.ID) <-chan struct{} {
 // versions or removed.
 func (s *Shard) AwaitAreas(ctx context.Context) error { return s.areas.await(ctx) }
 
-func (ea *earlyAreas) await(ctx context.Context) error {
+func (ea *spillAreas) await(ctx context.Context) error {
 	s := ea.s
 	for {
 		s.mu.Lock()
@@ -97,8 +97,8 @@ func (ea *earlyAreas) await(ctx context.Context) error {
 		if len(ea.committed) > 0 {
 			removed = ea.committed[0].removed
 		}
-		ea.sweep()
-		c := s.proposer.allSettled()
+		ea.removeGarbage()
+		c := s.proposer.whenAllApplied()
 		s.mu.Unlock()
 		if removed == nil {
 			return s.proposer.waitFor(ctx, c, false)

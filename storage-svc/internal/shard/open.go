@@ -26,7 +26,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	id := req.Txn.ID
 	if tx := ot.byID[id]; tx != nil {
 		if !implicit && req.Txn.Statement != tx.Statements+1 {
-			return nil, errNotWhole()
+			return nil, errTxnLost()
 		}
 		if tx.busy > 0 {
 			return nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
@@ -34,14 +34,14 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 		tx.renewed = now()
 		return tx, nil
 	}
-	if !implicit && s.drain.turnsAway(req.Txn.Born) {
+	if !implicit && s.drain.rejects(req.Txn.Born) {
 		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
 	}
 	if s.prepared.byID[id] != nil {
 		return nil, dberr.New(dberr.SerializationFailure, "the transaction is already being committed")
 	}
 	if !implicit && req.Txn.Statement > 1 {
-		return nil, errNotWhole()
+		return nil, errTxnLost()
 	}
 	// Only the primary shard can have a commit record. Other shards skip the lookup, which costs as
 	// much as reading a row.
@@ -54,8 +54,8 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	}
 	tx := newTxn(s, locktable.Identity{ID: id, Born: req.Txn.Born, Session: req.Session})
 	tx.anchor, tx.snapshot, tx.implicit, tx.renewed = req.Txn.Anchor, req.Txn.Snapshot, implicit, now()
-	tx.tables, tx.flat = map[catalog.ID]uint32{}, map[catalog.ID]bool{}
-	tx.touched, tx.overlay = map[uint16]struct{}{}, &mvcc.Layer{}
+	tx.tables, tx.unversioned = map[catalog.ID]uint32{}, map[catalog.ID]bool{}
+	tx.touched, tx.buffer = map[uint16]struct{}{}, &mvcc.Layer{}
 	ot.byID[id] = tx
 	return tx, nil
 }
@@ -69,8 +69,8 @@ func (ot *openTxns) drop(tx *txn) {
 	ot.s.locks.Release(&tx.Owner)
 }
 
-// lose drops a transaction and makes its running statement fail. Caller holds Shard.mu.
-func (ot *openTxns) lose(tx *txn) {
+// abort drops a transaction and makes its running statement fail. Caller holds Shard.mu.
+func (ot *openTxns) abort(tx *txn) {
 	tx.lost = true
 	ot.drop(tx)
 }
@@ -78,7 +78,7 @@ func (ot *openTxns) lose(tx *txn) {
 // leave removes a transaction from the set of open ones. Caller holds Shard.mu.
 func (ot *openTxns) leave(tx *txn) {
 	delete(ot.byID, tx.ID)
-	ot.drained()
+	ot.notifyEnded()
 }
 
 // release rolls back a whole transaction, or its statements from op.From on.
@@ -88,7 +88,7 @@ func (ot *openTxns) release(req *wire.ExecuteRequest, op *plan.Release) (*wire.E
 		if busy == nil {
 			return reply, err
 		}
-		ot.s.areas.quiesce(busy)
+		ot.s.areas.awaitSpilled(busy)
 	}
 }
 
@@ -105,7 +105,7 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 	switch {
 	case tx == nil:
 	case op.From <= 1:
-		ot.lose(tx)
+		ot.abort(tx)
 	case tx.busy > 0:
 		return nil, nil, dberr.New(dberr.ActiveTransaction, "another statement of the transaction is running")
 	case op.From > tx.Statements:
@@ -113,8 +113,8 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 		return nil, tx, nil
 	default:
 		e := eval{s: s}
-		if err := errors.Join(tx.takeBack(&e, op.From), e.close()); err != nil {
-			ot.lose(tx) // Its state is unknown after a partial rollback.
+		if err := errors.Join(tx.rollBackFrom(&e, op.From), e.close()); err != nil {
+			ot.abort(tx) // Its state is unknown after a partial rollback.
 			return nil, nil, err
 		}
 	}
@@ -134,7 +134,7 @@ func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.Execu
 		if tx := ot.byID[id]; tx != nil {
 			tx.renewed = t
 		}
-		s.records.book.renew(id, t)
+		s.records.watchers.renew(id, t)
 	}
 	return s.reply(), nil
 }
@@ -146,14 +146,14 @@ func (ot *openTxns) endRun() {
 		tx.lost = true
 	}
 	ot.byID = map[plan.TxnID]*txn{}
-	ot.drained()
+	ot.notifyEnded()
 }
 
-// tidy drops the transactions that were not renewed in time. Caller holds Shard.mu.
-func (ot *openTxns) tidy(t time.Time) {
+// dropExpired drops the transactions that were not renewed in time. Caller holds Shard.mu.
+func (ot *openTxns) dropExpired(t time.Time) {
 	for _, tx := range ot.byID {
 		if tx.busy == 0 && !tx.implicit && t.Sub(tx.renewed) > ot.s.cfg.RenewWithin {
-			ot.lose(tx)
+			ot.abort(tx)
 		}
 	}
 }
@@ -167,9 +167,9 @@ func (ot *openTxns) nextLeft() <-chan struct{} {
 	return ot.left
 }
 
-// drained wakes the goroutines that wait for one transaction, or for all of them, to end. Caller
+// notifyEnded wakes the goroutines that wait for one transaction, or for all of them, to end. Caller
 // holds Shard.mu.
-func (ot *openTxns) drained() {
+func (ot *openTxns) notifyEnded() {
 	if ot.left != nil {
 		close(ot.left)
 		ot.left = nil

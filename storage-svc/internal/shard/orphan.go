@@ -19,23 +19,23 @@ const orphanFor = time.Second
 // commands therefore complete when its outcome is known, not when its epoch ends. Otherwise a write
 // that failed because of a full disk would be reported as having an unknown outcome.
 
-// orphanage holds the orphans whose commands are still waiting. Guarded by Shard.mu.
-type orphanage struct {
+// orphanSet holds the orphans whose commands are still waiting. Guarded by Shard.mu.
+type orphanSet struct {
 	s       *Shard
 	entries []*proposal
 }
 
-// take turns entries in flight into orphans. Caller holds Shard.mu.
-func (o *orphanage) take(flying []*proposal) {
+// addAll turns entries in flight into orphans. Caller holds Shard.mu.
+func (o *orphanSet) addAll(flying []*proposal) {
 	for _, e := range flying {
 		e.orphan = true
 		o.entries = append(o.entries, e)
 	}
 }
 
-// answer completes an orphan if Raft's result determines its outcome. Otherwise it starts a timer
+// handleRaftResult completes an orphan if Raft's result determines its outcome. Otherwise it starts a timer
 // that limits the wait. Caller holds Shard.mu.
-func (o *orphanage) answer(e *proposal, resp any, err error) {
+func (o *orphanSet) handleRaftResult(e *proposal, resp any, err error) {
 	i := slices.Index(o.entries, e)
 	switch {
 	case i < 0:
@@ -47,7 +47,7 @@ func (o *orphanage) answer(e *proposal, resp any, err error) {
 	case dberr.CodeOf(err).Safety() == dberr.Safe:
 		e.fail(err)
 	case o.s.closing.Err() != nil || len(e.cmds) == 0:
-		e.fail(unknownFate(err))
+		e.fail(errUnknownOutcome(err))
 	default:
 		e.cause = err
 		time.AfterFunc(orphanFor, func() { o.expire(e) })
@@ -56,17 +56,17 @@ func (o *orphanage) answer(e *proposal, resp any, err error) {
 	o.entries = slices.Delete(o.entries, i, i+1)
 }
 
-func (o *orphanage) expire(e *proposal) {
+func (o *orphanSet) expire(e *proposal) {
 	o.s.mu.Lock()
 	defer o.s.mu.Unlock()
 	if i := slices.Index(o.entries, e); i >= 0 {
 		o.entries = slices.Delete(o.entries, i, i+1)
-		e.fail(unknownFate(e.cause))
+		e.fail(errUnknownOutcome(e.cause))
 	}
 }
 
-// settle completes the orphans whose outcome follows from an applied entry. Caller holds Shard.mu.
-func (o *orphanage) settle(d completion) {
+// resolveByEntry completes the orphans whose outcome follows from an applied entry. Caller holds Shard.mu.
+func (o *orphanSet) resolveByEntry(d completion) {
 	if len(o.entries) == 0 || !d.ok {
 		return
 	}
@@ -83,15 +83,15 @@ func (o *orphanage) settle(d completion) {
 	})
 }
 
-// settleInstalled completes orphans after a Raft snapshot was installed. The snapshot shows only
+// resolveBySnapshot completes orphans after a Raft snapshot was installed. The snapshot shows only
 // which entries of its last leader epoch were applied. Caller holds Shard.mu.
-func (o *orphanage) settleInstalled(a state.Applied) {
+func (o *orphanSet) resolveBySnapshot(a state.Applied) {
 	o.entries = slices.DeleteFunc(o.entries, func(e *proposal) bool {
 		switch {
 		case e.run == a.Run && e.number <= a.Number:
 			e.fail(nil)
 		case a.Run.After(e.run):
-			e.fail(unknownFate(e.cause)) // It was applied earlier or never will be.
+			e.fail(errUnknownOutcome(e.cause)) // It was applied earlier or never will be.
 		default:
 			return false
 		}
@@ -99,19 +99,19 @@ func (o *orphanage) settleInstalled(a state.Applied) {
 	})
 }
 
-// drop fails all orphans with an unknown outcome when the shard is closed. Caller holds Shard.mu.
-func (o *orphanage) drop() {
+// failAll fails all orphans with an unknown outcome when the shard is closed. Caller holds Shard.mu.
+func (o *orphanSet) failAll() {
 	for _, e := range o.entries {
-		e.fail(unknownFate(e.cause))
+		e.fail(errUnknownOutcome(e.cause))
 	}
 	o.entries = nil
 }
 
-func unknownFate(cause error) error {
+func errUnknownOutcome(cause error) error {
 	if cause == nil {
-		cause = errLostLead
+		cause = errLostLeadership
 	}
 	return dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the shard lost its leader while the write was being replicated")
 }
 
-var errLostLead = errors.New("leadership was lost")
+var errLostLeadership = errors.New("leadership was lost")

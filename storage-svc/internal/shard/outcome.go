@@ -123,14 +123,14 @@ func (oc *outcomes) set(ent *proposal, session [16]byte, o *saved) {
 	var buf [32]byte
 	before := len(ent.data)
 	ent.data = entry.AppendOutcome(ent.data, session, o.append(buf[:0]))
-	oc.s.proposer.grown(ent, before)
+	oc.s.proposer.countGrowth(ent, before)
 }
 
-// settle reports whether the statement with an idempotency key was executed at this shard. If it
+// resolveOutcome reports whether the statement with an idempotency key was executed at this shard. If it
 // was not, settle first replicates an outcome that prevents it from ever being executed.
-func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *plan.Settle, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+func (oc *outcomes) resolveOutcome(ctx context.Context, req *wire.ExecuteRequest, op *plan.Settle, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := oc.s
-	ended, cmd, err := oc.trySettle(req, op)
+	ended, cmd, err := oc.tryResolveOutcome(req, op)
 	if err != nil {
 		return nil, err
 	}
@@ -165,9 +165,9 @@ func (oc *outcomes) settle(ctx context.Context, req *wire.ExecuteRequest, op *pl
 	return reply, nil
 }
 
-// trySettle reports whether the statement was executed. The result is valid once the command has
+// tryResolveOutcome reports whether the statement was executed. The result is valid once the command has
 // completed.
-func (oc *outcomes) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended bool, cmd *command, err error) {
+func (oc *outcomes) tryResolveOutcome(req *wire.ExecuteRequest, op *plan.Settle) (ended bool, cmd *command, err error) {
 	s := oc.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,9 +178,9 @@ func (oc *outcomes) trySettle(req *wire.ExecuteRequest, op *plan.Settle) (ended 
 	case ok && last.sequence > op.Last:
 		return false, nil, errSettled() // The session has moved on, so this request is stale.
 	case ok && last.sequence >= op.First && !last.aborted:
-		return true, s.proposer.settled(last.entry), nil
+		return true, s.proposer.whenApplied(last.entry), nil
 	case ok && last.sequence == op.Last:
-		return false, s.proposer.settled(last.entry), nil
+		return false, s.proposer.whenApplied(last.entry), nil
 	}
 	ent, err := s.proposer.open()
 	if err != nil {

@@ -26,7 +26,7 @@ func (s *Shard) LogPanic(op plan.Op, err error) {
 // half of the writes in the entry, which must never be proposed. The leader therefore discards all queued
 // entries and reloads its state, as it does when a proposal fails. The panic then continues. Caller holds
 // Shard.mu.
-func (ld *lead) restartOnPanic() {
+func (ld *leaderState) restartOnPanic() {
 	if recovered := recover(); recovered != nil {
 		p := panics.Capture(recovered)
 		ld.restart()

@@ -96,9 +96,9 @@ type prepared struct {
 	commit  uint64
 	ending  uint64 // the entry that resolves it, or 0 while it is undecided here
 	asking  bool
-	// told is true if the outcome is durable at the primary shard and all writes are versioned and
+	// readableFromIntents is true if the outcome is durable at the primary shard and all writes are versioned and
 	// in memory. A read at a timestamp can then use the intents directly.
-	told bool
+	readableFromIntents bool
 }
 
 // concerns reports whether the transaction may have written or locked rows of a collection. Locks
@@ -154,7 +154,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	if p := pt.byID[op.Txn]; p != nil { // This is a repeated request.
 		if !p.applied {
-			cmd = s.proposer.allSettled()
+			cmd = s.proposer.whenAllApplied()
 		}
 		return &wire.ExecuteReply{MinCommit: p.minCommit, Marks: p.vshards}, cmd, false, nil
 	}
@@ -164,7 +164,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 		running = 1 // The statement itself carries the Prepare.
 	}
 	if tx == nil || tx.lost || tx.Statements != op.Statements || tx.busy > running {
-		return nil, nil, false, errNotWhole()
+		return nil, nil, false, errTxnLost()
 	}
 	minCommit, ok := s.stamps.assign(fresh)
 	if !ok {
@@ -173,7 +173,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
 	if err := s.floors.validate(tx); err != nil {
-		return nil, s.proposer.settled(e.dep), false, err
+		return nil, s.proposer.whenApplied(e.dep), false, err
 	}
 	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()
@@ -204,7 +204,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	byVShard := map[uint16][]intent{}
 	for _, w := range p.writes {
-		v := home(w, p.vshards)
+		v := intentVShard(w, p.vshards)
 		byVShard[v] = append(byVShard[v], w)
 	}
 	for _, vs := range p.vshards {
@@ -218,9 +218,9 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	return &wire.ExecuteReply{MinCommit: minCommit, Marks: p.vshards}, cmd, false, nil
 }
 
-// home returns the vshard whose prepare record holds an intent. That is the row's vshard, or the
+// intentVShard returns the vshard whose prepare record holds an intent. That is the row's vshard, or the
 // first one for an intent that is only a lock.
-func home(w intent, vshards []uint16) uint16 {
+func intentVShard(w intent, vshards []uint16) uint16 {
 	if w.val == nil {
 		return vshards[0]
 	}

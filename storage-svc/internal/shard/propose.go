@@ -39,12 +39,12 @@ type proposer struct {
 	proposing sync.Mutex
 
 	// Shard.mu guards the fields below.
-	number  uint64      // number of the last entry of this leader epoch
-	queue   []*proposal // evaluated but not proposed; the last one accepts commands
-	flying  []*proposal // proposed but not applied
-	queued  int64       // size of queue in bytes
-	pending mvcc.Layer  // the writes of the queued and in-flight entries
-	key     []byte
+	number   uint64      // number of the last entry of this leader epoch
+	queue    []*proposal // evaluated but not proposed; the last one accepts commands
+	proposed []*proposal // proposed but not applied
+	queued   int64       // size of queue in bytes
+	pending  mvcc.Layer  // the writes of the queued and in-flight entries
+	key      []byte
 	// writeStamp is the last one that was assigned; see writestamp.go.
 	writeStamp uint64
 	// lastLen is the approximate length of the longest recent entry. It is the initial capacity of
@@ -97,7 +97,7 @@ func (pr *proposer) open() (*proposal, error) {
 			return e, nil
 		}
 	}
-	if err := pr.room(); err != nil {
+	if err := pr.checkQueueSize(); err != nil {
 		return nil, err
 	}
 	pr.number++
@@ -106,8 +106,8 @@ func (pr *proposer) open() (*proposal, error) {
 	return e, nil
 }
 
-// room rejects a write while the queue is full. Caller holds Shard.mu.
-func (pr *proposer) room() error {
+// checkQueueSize rejects a write while the queue is full. Caller holds Shard.mu.
+func (pr *proposer) checkQueueSize() error {
 	if pr.queued > maxQueued {
 		pr.s.metrics.Full.Add(1)
 		return dberr.New(dberr.Overloaded, "shard %d has %d MB of writes waiting", pr.s.id, pr.queued>>20)
@@ -115,9 +115,9 @@ func (pr *proposer) room() error {
 	return nil
 }
 
-// apart queues a separate entry for an operation that must come first in its entry. No other
+// openSeparate queues a separate entry for an operation that must come first in its entry. No other
 // commands are batched with it. Caller holds Shard.mu.
-func (pr *proposer) apart(op func(dst []byte) []byte) *proposal {
+func (pr *proposer) openSeparate(op func(dst []byte) []byte) *proposal {
 	pr.number++
 	e := &proposal{run: pr.s.lead.run, number: pr.number, data: op(make([]byte, entry.HeaderLen, 256)), closed: true}
 	pr.queued += int64(len(e.data) - entry.HeaderLen)
@@ -135,7 +135,7 @@ func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 	} else {
 		e.data = entry.AppendSet(e.data, pr.key, val)
 	}
-	pr.grown(e, before)
+	pr.countGrowth(e, before)
 }
 
 // set adds a versioned or unversioned write of a collection to e. ts is the
@@ -156,8 +156,8 @@ func (pr *proposer) set(e *proposal, prefix, val []byte, ts uint64, versioned bo
 	} else {
 		e.data = entry.AppendSet(e.data, pr.key, val)
 	}
-	pr.grown(e, before)
-	pr.cover(e, prefix, v)
+	pr.countGrowth(e, before)
+	pr.addPending(e, prefix, v)
 }
 
 // setSystem adds a write of a system key to e; nil deletes. Caller holds Shard.mu.
@@ -172,27 +172,27 @@ func (pr *proposer) setSystem(e *proposal, prefix, val []byte) {
 		e.data = entry.AppendSet(e.data, pr.key, val)
 		v.Value = mvcc.AppendValue(make([]byte, 0, 3+len(val)), 0, val)
 	}
-	pr.grown(e, before)
-	pr.cover(e, prefix, v)
+	pr.countGrowth(e, before)
+	pr.addPending(e, prefix, v)
 }
 
 // deleteRange adds the removal of the keys from lower up to upper to e. Caller holds Shard.mu.
 func (pr *proposer) deleteRange(e *proposal, lower, upper []byte) {
 	before := len(e.data)
 	e.data = entry.AppendDeleteRange(e.data, lower, upper)
-	pr.grown(e, before)
+	pr.countGrowth(e, before)
 }
 
-// cover makes v visible at prefix among the pending writes until e is applied. Caller holds
+// addPending makes v visible at prefix among the pending writes until e is applied. Caller holds
 // Shard.mu.
-func (pr *proposer) cover(e *proposal, prefix []byte, v mvcc.Version) {
+func (pr *proposer) addPending(e *proposal, prefix []byte, v mvcc.Version) {
 	pr.pending.Put(prefix, v)
 	e.keys = append(e.keys, prefix)
 }
 
-// grown updates the queue size after e.data has grown from the length before. Caller holds
+// countGrowth updates the queue size after e.data has grown from the length before. Caller holds
 // Shard.mu.
-func (pr *proposer) grown(e *proposal, before int) { pr.queued += int64(len(e.data) - before) }
+func (pr *proposer) countGrowth(e *proposal, before int) { pr.queued += int64(len(e.data) - before) }
 
 // stamp records that e has writes at timestamp ts. Caller holds Shard.mu.
 func (pr *proposer) stamp(e *proposal, ts uint64) {
@@ -234,10 +234,10 @@ func (pr *proposer) linger(e *proposal) {
 	e.lingers = true
 }
 
-// settled returns a command that completes when the pending entry with this number is applied, or
+// whenApplied returns a command that completes when the pending entry with this number is applied, or
 // nil if it already is. Caller holds Shard.mu.
-func (pr *proposer) settled(number uint64) *command {
-	for _, es := range [...][]*proposal{pr.flying, pr.queue} {
+func (pr *proposer) whenApplied(number uint64) *command {
+	for _, es := range [...][]*proposal{pr.proposed, pr.queue} {
 		for _, e := range es {
 			if e.number > number {
 				return nil
@@ -252,9 +252,9 @@ func (pr *proposer) settled(number uint64) *command {
 	return nil
 }
 
-// allSettled returns a command that completes when all current entries are applied, or nil if they
+// whenAllApplied returns a command that completes when all current entries are applied, or nil if they
 // already are. Caller holds Shard.mu.
-func (pr *proposer) allSettled() *command { return pr.settled(pr.number) }
+func (pr *proposer) whenAllApplied() *command { return pr.whenApplied(pr.number) }
 
 // waitFor proposes the queued entries and waits for a command. If ctx ends first and wrote is true,
 // the error says that the outcome is unknown.
@@ -308,9 +308,9 @@ func (pr *proposer) proposeAll() {
 		parts := e.header().Proposals(e.data, pr.s.opts.Log.Log().MaxEntry())
 		e.parts = len(parts)
 		for _, data := range parts {
-			err := pr.s.group.ProposeThen(data, func(resp any, err error) { pr.answered(e, resp, err) })
+			err := pr.s.group.ProposeThen(data, func(resp any, err error) { pr.handleRaftResult(e, resp, err) })
 			if err != nil {
-				go pr.answered(e, nil, err) // This must not run while pr.proposing is held.
+				go pr.handleRaftResult(e, nil, err) // This must not run while pr.proposing is held.
 				break
 			}
 		}
@@ -323,17 +323,17 @@ func (pr *proposer) takeEntry() *proposal {
 	s := pr.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(pr.queue) == 0 || len(pr.flying) >= maxInFlight {
+	if len(pr.queue) == 0 || len(pr.proposed) >= maxInFlight {
 		return nil
 	}
 	e := pr.queue[0]
-	if n := len(pr.flying); n > 0 && len(pr.queue) == 1 && !e.closed && len(e.cmds) < len(pr.flying[n-1].cmds) {
+	if n := len(pr.proposed); n > 0 && len(pr.queue) == 1 && !e.closed && len(e.cmds) < len(pr.proposed[n-1].cmds) {
 		return nil // Wait for more commands, so that entries grow with the load.
 	}
 	pr.queue[0] = nil
 	pr.queue = pr.queue[1:]
 	pr.queued -= int64(len(e.data) - entry.HeaderLen)
-	pr.flying = append(pr.flying, e)
+	pr.proposed = append(pr.proposed, e)
 	pr.inFlight.Add(1)
 	e.epoch = s.lead.epoch
 	pr.lastLen = min(max(len(e.data), pr.lastLen-pr.lastLen/8), softEntry)
@@ -345,9 +345,9 @@ func (e *proposal) header() entry.Header {
 	return entry.Header{Run: e.run, Number: e.number, Epoch: e.epoch, MaxTS: e.maxTS}
 }
 
-// proposeApart proposes an operation in a separate entry and waits for it. It fails if the leader
+// proposeSeparately proposes an operation in a separate entry and waits for it. It fails if the leader
 // epoch in which the caller read the state has ended.
-func (pr *proposer) proposeApart(ctx context.Context, run state.Run, op func([]byte) []byte) error {
+func (pr *proposer) proposeSeparately(ctx context.Context, run state.Run, op func([]byte) []byte) error {
 	s := pr.s
 	s.mu.Lock()
 	if !s.lead.ready || s.lead.run != run {
@@ -355,7 +355,7 @@ func (pr *proposer) proposeApart(ctx context.Context, run state.Run, op func([]b
 		return s.lead.errNotLeader()
 	}
 	cmd := newCommand()
-	pr.submit(pr.apart(op), cmd)
+	pr.submit(pr.openSeparate(op), cmd)
 	s.mu.Unlock()
 	return pr.waitFor(ctx, cmd, true)
 }

@@ -101,14 +101,14 @@ func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 	ctx := context.Background()
 	c.pass(time.Hour)
 	id := plan.TxnID{1}
-	if _, err := s.records.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id}); err != nil {
+	if _, err := s.records.decide(ctx, s.lead.internalRequest(), &plan.Decide{Txn: id}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.records.forget(ctx); err != nil {
+	if err := s.records.removeExpired(ctx); err != nil {
 		t.Fatal(err)
 	}
 	late, _ := c.Fetch(ctx)
-	reply, err := s.records.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id, Commit: late})
+	reply, err := s.records.decide(ctx, s.lead.internalRequest(), &plan.Decide{Txn: id, Commit: late})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestAnAbortIsAsYoungAsItIs(t *testing.T) {
 		t.Fatalf("an aborted transaction is %v after a late Decide", reply.Outcome)
 	}
 	c.pass(16 * time.Minute)
-	if err := s.records.forget(ctx); err != nil {
+	if err := s.records.removeExpired(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.mu.Lock()
@@ -133,20 +133,20 @@ func TestCommitTwiceAtOnce(t *testing.T) {
 	ctx := context.Background()
 	op := insertion(1)
 	txn := wire.Txn{ID: plan.TxnID{1}, Anchor: op.Rows[0].VShard, Statement: 1, Born: 1}
-	req := &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}
+	req := &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}
 	if _, err := s.Execute(ctx, req, nil); err != nil {
 		t.Fatal(err)
 	}
-	tx, _, _, err := s.txns.findCommit(s.lead.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
+	tx, _, _, err := s.txns.findCommit(s.lead.internalRequest(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := s.txns.commit(ctx, tx, s.lead.internal())
+	first, err := s.txns.commit(ctx, tx, s.lead.internalRequest())
 	if err != nil {
 		t.Fatal(err)
 	}
 	fresh, _ := c.Fetch(ctx)
-	second, _, wrote, _, err := s.txns.tryCommit(tx, s.lead.internal(), fresh)
+	second, _, wrote, _, err := s.txns.tryCommit(tx, s.lead.internalRequest(), fresh)
 	if err != nil || wrote || second.Outcome != wire.Committed || second.CommitTS != first.CommitTS {
 		t.Fatalf("the second Commit: %+v, wrote %v, %v; the first was at %d", second, wrote, err, first.CommitTS)
 	}
@@ -157,7 +157,7 @@ func TestAFailedCheckIsARead(t *testing.T) {
 	s, c := only(t)
 	ctx := context.Background()
 	insert := func() error {
-		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Op: insertion(1)}, nil)
+		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Op: insertion(1)}, nil)
 		return err
 	}
 	if err := insert(); err != nil {
@@ -195,12 +195,12 @@ func TestOneSilentParticipantKeepsOneRecord(t *testing.T) {
 	told, untold := plan.TxnID{1}, plan.TxnID{2}
 	for id, participant := range map[plan.TxnID]uint16{told: 8, untold: 7} {
 		commit, _ := c.Fetch(ctx)
-		if _, err := s.records.decide(ctx, s.lead.internal(), &plan.Decide{Txn: id, Commit: commit, Participants: []uint16{participant}}); err != nil {
+		if _, err := s.records.decide(ctx, s.lead.internalRequest(), &plan.Decide{Txn: id, Commit: commit, Participants: []uint16{participant}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.pass(16 * time.Minute)
-	if err := s.records.forget(ctx); err != nil {
+	if err := s.records.removeExpired(ctx); err != nil {
 		t.Fatal(err)
 	}
 	s.mu.Lock()
@@ -217,7 +217,7 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 	s, _ := only(t)
 	op := insertion(1)
 	txn := wire.Txn{ID: plan.TxnID{1}, Anchor: op.Rows[0].VShard, Statement: 1, Born: 1}
-	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internal().Epoch, Txn: txn, Op: op}, nil); err != nil {
+	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}
 	commit := func(waiting int64) error {
@@ -229,7 +229,7 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 			s.proposer.queued -= waiting
 			s.mu.Unlock()
 		}()
-		_, err := s.txns.commitOp(t.Context(), s.lead.internal(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
+		_, err := s.txns.commitOp(t.Context(), s.lead.internalRequest(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
 		return err
 	}
 	if err := commit(2 * maxQueued); dberr.CodeOf(err) != dberr.Overloaded {
@@ -261,10 +261,10 @@ func TestLeadersOfOthersAreNotNamed(t *testing.T) {
 	s, c := only(t)
 	s.prepareRow(t, 1)
 	ts, _ := c.Fetch(t.Context())
-	read := s.lead.internal()
+	read := s.lead.internalRequest()
 	read.ReadTS = ts
 	read.Op = &plan.Scan{Source: plan.Source{Table: plan.Table{ID: 20000, Version: 1}, Columns: []uint32{1}, Types: []value.Type{value.Of(value.Int8)}}}
-	write := s.lead.internal()
+	write := s.lead.internalRequest()
 	write.Op = insertion(2)
 	s.mu.Lock()
 	s.stamps.issued = ts

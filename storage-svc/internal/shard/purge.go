@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// unused returns an error unless the ID is a valid index ID that queries no longer use. It waits
+// checkIndexUnused returns an error unless the ID is a valid index ID that queries no longer use. It waits
 // briefly for the local catalog, which may be stale.
-func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
+func (cl *cleaner) checkIndexUnused(ctx context.Context, coll, index catalog.ID) error {
 	if coll == 0 || index == 0 || index+1 == 0 {
 		return dberr.New(dberr.Internal, "ID %d of collection %d is not an index", index, coll)
 	}
@@ -35,8 +35,8 @@ func (cl *cleaner) unused(ctx context.Context, coll, index catalog.ID) error {
 	}
 }
 
-// unclaimed returns an error if an index still uses these unique-key entries.
-func (cl *cleaner) unclaimed(keys catalog.ID) error {
+// checkKeysUnused returns an error if an index still uses these unique-key entries.
+func (cl *cleaner) checkKeysUnused(keys catalog.ID) error {
 	for _, c := range cl.s.opts.Catalog.Current().AllCollections() {
 		if c.ID == keys {
 			return dberr.New(dberr.Internal, "ID %d is a collection, not the unique-key entries of an index", keys)
@@ -89,7 +89,7 @@ func (cl *cleaner) tryPurge(req *wire.ExecuteRequest, lower, upper []byte, build
 			return nil, nil, err
 		}
 		if s.floors.of[building.ID] == building.Version {
-			return s.proposer.allSettled(), nil, nil
+			return s.proposer.whenAllApplied(), nil, nil
 		}
 	}
 	// The conversion of a committed spill area would restore its rows after the purge.

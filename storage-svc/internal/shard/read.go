@@ -18,8 +18,8 @@ import (
 // the engines. It takes Shard.mu to access other components. undecidedState has its own concurrency
 // rules.
 type reads struct {
-	s        *Shard
-	standing standing
+	s         *Shard
+	undecided undecidedState
 }
 
 // read runs a non-locking read on this shard, or on all shards in together if that is not empty.

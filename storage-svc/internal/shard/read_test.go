@@ -26,7 +26,7 @@ func locking(f string) bool {
 func TestAReadBesideALeaderThatTakesOver(t *testing.T) {
 	s, _ := only(t)
 	s.prepareRow(t, 1)
-	req := s.lead.internal()
+	req := s.lead.internalRequest()
 	req.Op = &plan.Scan{Source: plan.Source{Table: plan.Table{ID: 20000, Version: 1}, Columns: []uint32{1}, Types: []value.Type{value.Of(value.Int8)}}}
 	s.mu.Lock()
 	s.lead.ready = false

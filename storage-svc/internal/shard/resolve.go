@@ -13,9 +13,9 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// end adds the resolution of p to ent. It turns the intents into row versions at the commit
+// applyOutcome adds the resolution of p to ent. It turns the intents into row versions at the commit
 // timestamp, or discards them if commit is 0. Caller holds Shard.mu.
-func (pt *preparedTxns) end(ent *proposal, p *prepared, commit uint64) {
+func (pt *preparedTxns) applyOutcome(ent *proposal, p *prepared, commit uint64) {
 	s := pt.s
 	if p.ending != 0 {
 		return
@@ -41,12 +41,12 @@ func (pt *preparedTxns) end(ent *proposal, p *prepared, commit uint64) {
 	pt.forget(p, ent)
 }
 
-// endLazily is like applyOutcome, but no request waits for the entry. Where possible, readers use
+// applyOutcomeLazily is like applyOutcome, but no request waits for the entry. Where possible, readers use
 // the intents instead of waiting for it. Caller holds Shard.mu.
-func (pt *preparedTxns) endLazily(ent *proposal, p *prepared, commit uint64) {
-	p.told = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
+func (pt *preparedTxns) applyOutcomeLazily(ent *proposal, p *prepared, commit uint64) {
+	p.readableFromIntents = p.tx.area == nil && !slices.ContainsFunc(p.writes, func(w intent) bool { return w.val != nil && !w.versioned })
 	awaited := ent.minTS
-	if pt.end(ent, p, commit); p.told {
+	if pt.applyOutcome(ent, p, commit); p.readableFromIntents {
 		ent.minTS = awaited
 	}
 	pt.s.proposer.linger(ent)
@@ -74,14 +74,14 @@ func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (
 	var cmd *command
 	for _, o := range op.Outcomes {
 		if tx := s.txns.byID[o.Txn]; tx != nil && o.Commit == 0 {
-			s.txns.lose(tx)
+			s.txns.abort(tx)
 		}
 		p := pt.byID[o.Txn]
 		if p == nil || p.ending != 0 && op.Lazy {
 			continue
 		}
 		if p.ending != 0 {
-			if c := s.proposer.settled(p.ending); c != nil {
+			if c := s.proposer.whenApplied(p.ending); c != nil {
 				cmd = c
 			}
 			continue
@@ -92,24 +92,24 @@ func (pt *preparedTxns) tryResolve(req *wire.ExecuteRequest, op *plan.Resolve) (
 			return nil, err
 		}
 		if op.Lazy {
-			pt.endLazily(ent, p, o.Commit)
+			pt.applyOutcomeLazily(ent, p, o.Commit)
 			continue
 		}
-		pt.end(ent, p, o.Commit)
+		pt.applyOutcome(ent, p, o.Commit)
 		cmd = newCommand()
 		s.proposer.submit(ent, cmd)
 	}
 	return cmd, nil
 }
 
-// ask fetches the outcomes of transactions in parallel, and returns the latest commit timestamp
+// fetchOutcomes fetches the outcomes of transactions in parallel, and returns the latest commit timestamp
 // among them. If wait is true, it returns only when all are decided.
-func (pt *preparedTxns) ask(ctx context.Context, ps []*prepared, wait bool) (latest uint64, err error) {
+func (pt *preparedTxns) fetchOutcomes(ctx context.Context, ps []*prepared, wait bool) (latest uint64, err error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, p := range ps {
 		wg.Go(func() {
-			commit, e := pt.learn(ctx, p, wait)
+			commit, e := pt.fetchOutcome(ctx, p, wait)
 			mu.Lock()
 			defer mu.Unlock()
 			latest = max(latest, commit)
@@ -120,15 +120,15 @@ func (pt *preparedTxns) ask(ctx context.Context, ps []*prepared, wait bool) (lat
 	return latest, err
 }
 
-// learn asks the primary shard for the outcome of p, and applies it here if it is decided.
-func (pt *preparedTxns) learn(ctx context.Context, p *prepared, wait bool) (commit uint64, err error) {
+// fetchOutcome asks the primary shard for the outcome of p, and applies it here if it is decided.
+func (pt *preparedTxns) fetchOutcome(ctx context.Context, p *prepared, wait bool) (commit uint64, err error) {
 	s := pt.s
 	s.mu.Lock()
 	o, commit := p.outcome, p.commit
 	s.mu.Unlock()
 	if o == wire.NoOutcome {
 		if o, commit, err = s.opts.Peers.Inquire(ctx, p.anchor, p.id, wait); err != nil {
-			return 0, elsewhere(err, "cannot get the outcome of a transaction")
+			return 0, hideRedirect(err, "cannot get the outcome of a transaction")
 		}
 		if o != wire.Committed && o != wire.Aborted {
 			return 0, nil
@@ -143,25 +143,25 @@ func (pt *preparedTxns) learn(ctx context.Context, p *prepared, wait bool) (comm
 	if err != nil {
 		return 0, err
 	}
-	pt.endLazily(ent, p, commit)
+	pt.applyOutcomeLazily(ent, p, commit)
 	return commit, nil
 }
 
-// chase starts an inquiry for each prepared transaction that holds a lock, because its gateway may
+// inquireAboutHolders starts an inquiry for each prepared transaction that holds a lock, because its gateway may
 // be gone.
-func (pt *preparedTxns) chase(key string) {
+func (pt *preparedTxns) inquireAboutHolders(key string) {
 	s := pt.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range s.locks.Holders([]byte(key)) {
 		if p := pt.byID[h.Owner().ID]; p != nil {
-			pt.pursue(p)
+			pt.inquireAsync(p)
 		}
 	}
 }
 
-// pursue waits for the outcome of p in the background. Caller holds Shard.mu.
-func (pt *preparedTxns) pursue(p *prepared) {
+// inquireAsync waits for the outcome of p in the background. Caller holds Shard.mu.
+func (pt *preparedTxns) inquireAsync(p *prepared) {
 	s := pt.s
 	if p.asking || p.ending != 0 {
 		return
@@ -170,7 +170,7 @@ func (pt *preparedTxns) pursue(p *prepared) {
 	s.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, 30*time.Second)
 		defer cancel()
-		_, err := pt.learn(ctx, p, true)
+		_, err := pt.fetchOutcome(ctx, p, true)
 		if err != nil && s.ctx.Err() == nil {
 			s.log.Debug("cannot get the outcome of a prepared transaction", "shard", s.id, "anchor", p.anchor, "error", err)
 		}
@@ -196,7 +196,7 @@ func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*p
 func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) error {
 	s := pt.s
 	for len(ps) > 0 {
-		_, asked := pt.ask(ctx, ps, true)
+		_, asked := pt.fetchOutcomes(ctx, ps, true)
 		s.mu.Lock()
 		if !s.lead.ready || s.lead.run != run {
 			defer s.mu.Unlock()
@@ -207,7 +207,7 @@ func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepa
 			ended = max(ended, p.ending)
 			return p.ending != 0
 		})
-		cmd := s.proposer.settled(ended)
+		cmd := s.proposer.whenApplied(ended)
 		s.mu.Unlock()
 		if err := s.proposer.waitFor(ctx, cmd, false); err != nil && ctx.Err() == nil {
 			return err
@@ -219,12 +219,12 @@ func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepa
 	return nil
 }
 
-// tidy starts inquiries for transactions that have been prepared for more than a second. Caller
+// inquireAboutStale starts inquiries for transactions that have been prepared for more than a second. Caller
 // holds Shard.mu.
-func (pt *preparedTxns) tidy(t time.Time) {
+func (pt *preparedTxns) inquireAboutStale(t time.Time) {
 	for _, p := range pt.byID {
 		if t.Sub(p.since) > time.Second {
-			pt.pursue(p)
+			pt.inquireAsync(p)
 		}
 	}
 }

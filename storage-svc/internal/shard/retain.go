@@ -17,11 +17,11 @@ type record struct {
 	tell []plan.Outcome // the outcomes that its participants must acknowledge first
 }
 
-// old lists the records that were written before timestamp limit.
-func (rc *records) old(limit uint64) (rs []record, err error) {
+// listExpired lists the records that were written before timestamp limit.
+func (rc *records) listExpired(limit uint64) (rs []record, err error) {
 	err = rc.s.eachSystem(mvcc.SysRecord, func(key, val []byte) error {
 		commit, at, participants, err := decodeRecord(val)
-		if err != nil || at >= limit || rc.drafted(plan.TxnID(key[2:])) {
+		if err != nil || at >= limit || rc.hasUncommittedDDL(plan.TxnID(key[2:])) {
 			return err
 		}
 		anchor, id := binary.BigEndian.Uint16(key), plan.TxnID(key[2:])
@@ -35,9 +35,9 @@ func (rc *records) old(limit uint64) (rs []record, err error) {
 	return rs, err
 }
 
-// forget removes records that are older than Config.RecordsFor. A committed transaction's record is
+// removeExpired removes records that are older than Config.RecordsFor. A committed transaction's record is
 // removed only after its participants have acknowledged the outcome.
-func (rc *records) forget(ctx context.Context) error {
+func (rc *records) removeExpired(ctx context.Context) error {
 	s := rc.s
 	s.mu.Lock()
 	ready := s.lead.ready
@@ -56,14 +56,14 @@ func (rc *records) forget(ctx context.Context) error {
 		return nil
 	}
 	limit := fresh - age
-	aged, err := rc.old(limit)
+	aged, err := rc.listExpired(limit)
 	if err != nil {
 		return err
 	}
 	var old [][]byte
 	silent := map[uint16]bool{} // vshards whose shards do not respond
 	for _, r := range aged {
-		if rc.tell(ctx, r.tell, silent) {
+		if rc.notifyParticipants(ctx, r.tell, silent) {
 			old = append(old, r.key)
 		}
 	}
@@ -78,8 +78,8 @@ func (rc *records) forget(ctx context.Context) error {
 	return nil
 }
 
-// tell sends an outcome to participants, and reports whether all of them have acknowledged it.
-func (rc *records) tell(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
+// notifyParticipants sends an outcome to participants, and reports whether all of them have acknowledged it.
+func (rc *records) notifyParticipants(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
 	for _, o := range os {
 		if silent[o.Marks[0]] {
 			return false
@@ -95,8 +95,8 @@ func (rc *records) tell(ctx context.Context, os []plan.Outcome, silent map[uint1
 	return true
 }
 
-// drafted reports whether the catalog has uncommitted DDL that waits for the outcome of a
+// hasUncommittedDDL reports whether the catalog has uncommitted DDL that waits for the outcome of a
 // transaction.
-func (rc *records) drafted(id plan.TxnID) bool {
+func (rc *records) hasUncommittedDDL(id plan.TxnID) bool {
 	return catalog.Drafts.Get(rc.s.opts.Catalog.Current(), catalog.DraftID(id).Key()) != nil
 }

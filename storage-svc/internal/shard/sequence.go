@@ -73,7 +73,7 @@ func (ls *leases) readSequence(ctx context.Context, req *wire.ExecuteRequest, op
 	if err != nil {
 		return nil, err
 	}
-	run := s.lead.running()
+	run := s.lead.currentRun()
 	ls.grant(op.Table.ID, op.Gateway)
 	return s.reads.runQuery(ctx, req, &a, q, func(b *value.Batch) error {
 		if op.Gateway != "" { // Only the leader tracks leases.

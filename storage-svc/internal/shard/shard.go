@@ -43,42 +43,42 @@ type Shard struct {
 	// guards the fields of all components, unless a component's comment says otherwise.
 	mu sync.Mutex
 
-	lead       lead
-	stamps     timestamps
-	proposer   proposer
-	orphans    orphanage
-	txns       openTxns
-	locks      *locktable.Table[*txn]
-	keeper     *keeper // replaced in each leader epoch
-	areas      earlyAreas
-	prepared   preparedTxns
-	records    records
-	outcomes   outcomes
-	floors     floors
-	reads      reads
-	leases     leases
-	statistics statistics
-	drain      drain
-	splitter   splitter
-	cleaner    cleaner
-	engines    engineStates
-	clock      leaderClock
+	lead        leaderState
+	stamps      timestamps
+	proposer    proposer
+	orphans     orphanSet
+	txns        openTxns
+	locks       *locktable.Table[*txn]
+	lockManager *lockManager // replaced in each leader epoch
+	areas       spillAreas
+	prepared    preparedTxns
+	records     records
+	outcomes    outcomes
+	floors      floors
+	reads       reads
+	leases      leases
+	statistics  statistics
+	drain       drain
+	splitter    splitter
+	cleaner     cleaner
+	engines     engineStates
+	clock       leaderClock
 }
 
 // newShard creates and connects the components.
 func newShard(id uint32, o Options) *Shard {
 	s := &Shard{id: id, opts: o, cfg: o.Config, db: o.DB, log: o.Logger, metrics: o.Metrics}
 	s.behind = writebehind.New(o.DB, id, o.Behind, s.fatal)
-	s.lead = lead{s: s, news: make(chan struct{})}
+	s.lead = leaderState{s: s, news: make(chan struct{})}
 	s.proposer = proposer{s: s, wake: make(chan struct{}, 1)}
-	s.orphans = orphanage{s: s}
+	s.orphans = orphanSet{s: s}
 	s.txns = openTxns{s: s, byID: map[plan.TxnID]*txn{}}
-	s.locks = locktable.New[*txn](&s.mu, o.Detector, errNotWhole)
-	s.keeper = newKeeper(s, nil)
-	s.areas = earlyAreas{s: s}
+	s.locks = locktable.New[*txn](&s.mu, o.Detector, errTxnLost)
+	s.lockManager = newLockManager(s, nil)
+	s.areas = spillAreas{s: s}
 	s.prepared = preparedTxns{s: s, byID: map[plan.TxnID]*prepared{}}
 	s.records = records{s: s}
-	s.records.book.init()
+	s.records.watchers.init()
 	s.outcomes = outcomes{s: s, last: map[[16]byte]lastOutcome{}}
 	s.floors = floors{s: s, of: map[catalog.ID]uint32{}}
 	s.reads = reads{s: s}
@@ -103,12 +103,12 @@ func Open(id uint32, o Options) (*Shard, error) {
 	if s.lead.epoch = a.Epoch; s.lead.epoch == 0 {
 		s.lead.epoch = o.Epoch // until the first entry is applied
 	}
-	s.proposer.reached(a)
+	s.proposer.setApplied(a)
 	split, err := loadSplit(s.ctx, o.DB, id, false)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.reads.stand(); err != nil {
+	if err := s.reads.loadUndecided(); err != nil {
 		return nil, err
 	}
 	caughtUp, err := s.catchUp(a)
@@ -130,7 +130,7 @@ func Open(id uint32, o Options) (*Shard, error) {
 	s.tasks.Go(func() { s.proposer.propose(s.ctx) })
 	s.tasks.Go(func() { s.janitor(s.ctx) })
 	s.tasks.Go(func() { s.expireOutcomes(s.ctx) })
-	cancel := s.group.Subscribe(s.lead.leadership)
+	cancel := s.group.Subscribe(s.lead.onLeadershipChange)
 	context.AfterFunc(s.ctx, cancel)
 	return s, nil
 }
@@ -145,7 +145,7 @@ func (s *Shard) Close(ctx context.Context) error {
 	s.stop()
 	s.mu.Lock()
 	s.lead.endRun()
-	s.orphans.drop()
+	s.orphans.failAll()
 	s.mu.Unlock()
 	s.tasks.Wait() // The proposer must stop first, because it adds to inFlight.
 	s.proposer.inFlight.Wait()

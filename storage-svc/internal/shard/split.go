@@ -121,7 +121,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 		return appendSplit(dst, entry.OpSplit, splitKey(s.id), begun.append(nil))
 	}
 	for {
-		run := s.lead.running()
+		run := s.lead.currentRun()
 		p, err := progressOf(s.db, s.id)
 		if err != nil {
 			return err
@@ -145,7 +145,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 				return err
 			}
 		}
-		if err := s.proposer.proposeApart(ctx, run, op); err != nil {
+		if err := s.proposer.proposeSeparately(ctx, run, op); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func appendSplit(dst []byte, kind byte, key, val []byte) []byte {
 func (x *splitter) cutOver(ctx context.Context) error {
 	s := x.s
 	defer s.drain.end()
-	if err := s.drain.empty(ctx, Patience); err != nil {
+	if err := s.drain.awaitEmpty(ctx, Patience); err != nil {
 		return err
 	}
 	for {
@@ -175,7 +175,7 @@ func (x *splitter) cutOver(ctx context.Context) error {
 		if cmd != nil {
 			return x.awaitCut(ctx, cmd)
 		}
-		if _, err := s.prepared.ask(ctx, undecided, true); err != nil {
+		if _, err := s.prepared.fetchOutcomes(ctx, undecided, true); err != nil {
 			return err
 		}
 		if err := s.areas.await(ctx); err != nil {
@@ -195,7 +195,7 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 	}
 	for _, tx := range s.txns.byID {
 		if !tx.implicit { // Its time to finish has expired.
-			s.txns.lose(tx)
+			s.txns.abort(tx)
 		}
 	}
 	for _, p := range s.prepared.byID {
@@ -205,13 +205,13 @@ func (x *splitter) tryCut() (cmd *command, undecided []*prepared, err error) {
 		return nil, undecided, nil
 	}
 	for _, tx := range s.txns.byID { // These have proposed nothing, and are retried at a new shard.
-		s.txns.lose(tx)
+		s.txns.abort(tx)
 	}
-	ent := s.proposer.apart(func(dst []byte) []byte { return appendSplit(dst, entry.OpCut, splitKey(s.id), nil) })
+	ent := s.proposer.openSeparate(func(dst []byte) []byte { return appendSplit(dst, entry.OpCut, splitKey(s.id), nil) })
 	ent.then = append(ent.then, func() {
 		s.lead.ended = true
 		s.lead.endRun()
-		s.lead.changed()
+		s.lead.notifyChange()
 	})
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
@@ -229,7 +229,7 @@ func (x *splitter) awaitCut(ctx context.Context, cmd *command) error {
 		if err != nil {
 			s.mu.Lock()
 			if !s.lead.ready {
-				s.lead.relead()
+				s.lead.beginRunAsync()
 			}
 			s.mu.Unlock()
 		}

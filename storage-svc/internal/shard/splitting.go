@@ -34,10 +34,10 @@ func loadSplit(ctx context.Context, db *state.Store, shard uint32, received bool
 		return nil, nil // This is the progress of the parent shard's split.
 	}
 	x := &splitting{progress: *p, shard: shard, db: db}
-	if there, err := x.there(); err != nil {
+	if there, err := x.childrenExist(); err != nil {
 		return nil, err
 	} else if !there {
-		if err := x.make(ctx); err != nil {
+		if err := x.createChildren(ctx); err != nil {
 			return nil, fmt.Errorf("split the received state of shard %d: %w", shard, err)
 		}
 	}
@@ -47,9 +47,9 @@ func loadSplit(ctx context.Context, db *state.Store, shard uint32, received bool
 	return x, nil
 }
 
-// there reports whether this replica has the new shards. After the cut, it is enough that one of
+// childrenExist reports whether this replica has the new shards. After the cut, it is enough that one of
 // them has an applied position.
-func (x *splitting) there() (bool, error) {
+func (x *splitting) childrenExist() (bool, error) {
 	if !x.cut {
 		own, err := progressOf(x.db, x.Lower)
 		return own != nil, err
@@ -62,12 +62,12 @@ func (x *splitting) there() (bool, error) {
 	return lower != state.Applied{} || upper != state.Applied{}, err
 }
 
-// make copies all of the shard's data to the new shards and flushes it. The keys that show that the
+// createChildren copies all of the shard's data to the new shards and flushes it. The keys that show that the
 // new shards exist are written last.
-func (x *splitting) make(ctx context.Context) error {
+func (x *splitting) createChildren(ctx context.Context) error {
 	b := x.db.NewBatch()
 	defer b.Close()
-	if err := x.drop(b); err != nil {
+	if err := x.dropChildren(b); err != nil {
 		return err
 	}
 	next, end := mvcc.ShardSpan(x.shard)
@@ -91,15 +91,15 @@ func (x *splitting) make(ctx context.Context) error {
 		return err
 	}
 	if x.cut {
-		err = x.found(b, a.Epoch, a.MaxTS)
+		err = x.setInitialPosition(b, a.Epoch, a.MaxTS)
 	} else {
-		err = x.mark(b, x.append(nil), x.Lower, x.Upper)
+		err = x.storeProgress(b, x.append(nil), x.Lower, x.Upper)
 	}
 	return errors.Join(err, x.db.Apply(b, pebble.NoSync), x.db.Flush())
 }
 
-// mark stores the progress of the split in the given shards.
-func (x *splitting) mark(b *pebble.Batch, val []byte, shards ...uint32) error {
+// storeProgress stores the progress of the split in the given shards.
+func (x *splitting) storeProgress(b *pebble.Batch, val []byte, shards ...uint32) error {
 	for _, id := range shards {
 		if err := b.Set(mvcc.AppendBare(nil, splitKey(id)), val, nil); err != nil {
 			return err
@@ -108,8 +108,8 @@ func (x *splitting) mark(b *pebble.Batch, val []byte, shards ...uint32) error {
 	return nil
 }
 
-// found gives the new shards their initial applied position.
-func (x *splitting) found(b *pebble.Batch, epoch, maxTS uint64) error {
+// setInitialPosition gives the new shards their initial applied position.
+func (x *splitting) setInitialPosition(b *pebble.Batch, epoch, maxTS uint64) error {
 	first := state.Founding(epoch, maxTS).Append(nil)
 	for _, id := range [...]uint32{x.Lower, x.Upper} {
 		if err := b.Delete(mvcc.AppendBare(nil, splitKey(id)), nil); err != nil {
@@ -134,18 +134,18 @@ func (f *fsm) beginSplit(b *pebble.Batch, val []byte) error {
 	if err := f.s.writeBehind(context.Background()); err != nil { // The copy reads from the store.
 		return err
 	}
-	if err := f.split.drop(b); err != nil { // Discard the shards of an abandoned split.
+	if err := f.split.dropChildren(b); err != nil { // Discard the shards of an abandoned split.
 		return err
 	}
 	f.split = &splitting{progress: *p, shard: f.s.id, db: f.s.db}
-	if err := f.split.drop(b); err != nil {
+	if err := f.split.dropChildren(b); err != nil {
 		return err
 	}
-	return f.split.mark(b, val, f.s.id, p.Lower, p.Upper)
+	return f.split.storeProgress(b, val, f.s.id, p.Lower, p.Upper)
 }
 
-// drop removes all data of the new shards.
-func (x *splitting) drop(b *pebble.Batch) error {
+// dropChildren removes all data of the new shards.
+func (x *splitting) dropChildren(b *pebble.Batch) error {
 	if x == nil {
 		return nil
 	}
@@ -158,8 +158,8 @@ func (x *splitting) drop(b *pebble.Batch) error {
 	return nil
 }
 
-// follow repeats, within b, each of b's writes to the old shard in the new shards.
-func (x *splitting) follow(b *pebble.Batch) error {
+// mirrorWrites repeats, within b, each of b's writes to the old shard in the new shards.
+func (x *splitting) mirrorWrites(b *pebble.Batch) error {
 	more := x.db.NewBatch()
 	defer more.Close()
 	for r := b.Reader(); ; {
@@ -175,11 +175,11 @@ func (x *splitting) follow(b *pebble.Batch) error {
 		}
 		switch kind {
 		case pebble.InternalKeyKindSet:
-			err = x.give(more, key, val)
+			err = x.copyKey(more, key, val)
 		case pebble.InternalKeyKindDelete:
-			err = x.each(key, nil, func(id uint32) error { return more.Delete(x.moved(key, id), nil) })
+			err = x.eachChild(key, nil, func(id uint32) error { return more.Delete(x.moved(key, id), nil) })
 		case pebble.InternalKeyKindRangeDelete:
-			err = x.each(key, nil, func(id uint32) error {
+			err = x.eachChild(key, nil, func(id uint32) error {
 				return more.DeleteRange(x.moved(key, id), mvcc.AppendMoved(nil, val, id), nil)
 			})
 		default:
@@ -196,15 +196,15 @@ func (x *splitting) moved(key []byte, shard uint32) []byte {
 	return x.key
 }
 
-// give writes a key of the old shard to the new shards that it belongs to.
-func (x *splitting) give(b *pebble.Batch, key, val []byte) error {
-	return x.each(key, val, func(id uint32) error { return b.Set(x.moved(key, id), val, nil) })
+// copyKey writes a key of the old shard to the new shards that it belongs to.
+func (x *splitting) copyKey(b *pebble.Batch, key, val []byte) error {
+	return x.eachChild(key, val, func(id uint32) error { return b.Set(x.moved(key, id), val, nil) })
 }
 
-// each calls f for each new shard that a key belongs to. The key's vshard normally decides. A key
+// eachChild calls f for each new shard that a key belongs to. The key's vshard normally decides. A key
 // that has no vshard, is shared or is being deleted belongs to both. Keys of undecided transactions
 // are not copied, because there are none at the cut. Neither are keys that describe this replica.
-func (x *splitting) each(key, val []byte, f func(shard uint32) error) error {
+func (x *splitting) eachChild(key, val []byte, f func(shard uint32) error) error {
 	vshard, both := uint16(0), val == nil
 	if mvcc.CollectionOf(key) != 0 {
 		if val != nil {
@@ -247,7 +247,7 @@ func (f *fsm) copyOut(b *pebble.Batch, lower, upper []byte) error {
 		return err
 	}
 	f.split.next = slices.Clone(upper)
-	return f.split.mark(b, f.split.append(nil), f.s.id)
+	return f.split.storeProgress(b, f.split.append(nil), f.s.id)
 }
 
 func (x *splitting) copy(b *pebble.Batch, lower, upper []byte) error {
@@ -261,7 +261,7 @@ func (x *splitting) copy(b *pebble.Batch, lower, upper []byte) error {
 		if err != nil {
 			return err
 		}
-		if err := x.give(b, it.Key(), val); err != nil {
+		if err := x.copyKey(b, it.Key(), val); err != nil {
 			return err
 		}
 	}
@@ -279,9 +279,9 @@ func (f *fsm) cut(b *pebble.Batch, maxTS uint64) error {
 	}
 	f.split = nil
 	f.applied.Epoch++
-	if err := x.found(b, f.applied.Epoch, max(f.applied.MaxTS, maxTS)); err != nil {
+	if err := x.setInitialPosition(b, f.applied.Epoch, max(f.applied.MaxTS, maxTS)); err != nil {
 		return err
 	}
 	x.cut, x.next = true, nil
-	return x.mark(b, x.append(nil), f.s.id)
+	return x.storeProgress(b, x.append(nil), f.s.id)
 }

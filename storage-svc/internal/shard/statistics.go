@@ -25,9 +25,9 @@ type Turn chan struct{}
 // NewTurn returns a Turn that is free.
 func NewTurn() Turn { return make(Turn, 1) }
 
-// take waits for the turn and runs work, unless ctx ends first. It then keeps the turn for 19 times
+// runThrottled waits for the turn and runs work, unless ctx ends first. It then keeps the turn for 19 times
 // as long as work took.
-func (t Turn) take(ctx context.Context, work func()) {
+func (t Turn) runThrottled(ctx context.Context, work func()) {
 	select {
 	case t <- struct{}{}:
 	case <-ctx.Done():
@@ -44,12 +44,12 @@ func (t Turn) take(ctx context.Context, work func()) {
 
 // statistics computes and serves table statistics. The cache has its own mutexes.
 type statistics struct {
-	s       *Shard
-	figures figureBook
+	s     *Shard
+	cache statsCache
 }
 
-// answer responds with the statistics of a table.
-func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// serve responds with the statistics of a table.
+func (st *statistics) serve(ctx context.Context, req *wire.ExecuteRequest, op *plan.Statistics, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	s := st.s
 	s.mu.Lock()
 	term, err := s.lead.term, s.lead.check(req)
@@ -57,11 +57,11 @@ func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *
 	if err != nil {
 		return nil, err
 	}
-	f := st.figures.of(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
+	f := st.cache.of(op.Table.ID, term, req.Epoch, s.opts.Catalog.Current())
 	if op.Effort == plan.Analyze {
-		err = st.survey(ctx, op, f)
+		err = st.takeFullSample(ctx, op, f)
 	} else {
-		err = st.glance(ctx, op, f)
+		err = st.takeQuickSample(ctx, op, f)
 	}
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *
 		row[2] = value.NewString(value.Bytea, f.summary)
 	}
 	if !f.queued && f.due(op.Table.Version) {
-		f.queued = st.surveyLater(op.Table, f)
+		f.queued = st.scheduleFullSample(op.Table, f)
 	}
 	f.mu.Unlock()
 	if sink != nil {
@@ -85,8 +85,8 @@ func (st *statistics) answer(ctx context.Context, req *wire.ExecuteRequest, op *
 	return s.reply(), nil
 }
 
-// glance takes a quick sample if that is needed to keep the row count roughly correct.
-func (st *statistics) glance(ctx context.Context, op *plan.Statistics, f *figures) error {
+// takeQuickSample takes a quick sample if that is needed to keep the row count roughly correct.
+func (st *statistics) takeQuickSample(ctx context.Context, op *plan.Statistics, f *tableStats) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if op.Effort == plan.AsKept && !f.farOff() {
@@ -99,15 +99,15 @@ func (st *statistics) glance(ctx context.Context, op *plan.Statistics, f *figure
 	}
 	// The result of a full sample is more accurate, so keep it while it is still plausible.
 	if f.counted = changes; f.rough || sum.Whole() || math.Abs(sum.Rows-f.seemed) > f.seemed/3 {
-		f.keep(sum, op.Table, changes)
+		f.setSummary(sum, op.Table, changes)
 		f.rough, f.seemed = !sum.Whole(), sum.Rows
 	}
 	return nil
 }
 
-// survey recomputes the statistics from a full sample. The old statistics are served in the
+// takeFullSample recomputes the statistics from a full sample. The old statistics are served in the
 // meantime.
-func (st *statistics) survey(ctx context.Context, op *plan.Statistics, f *figures) error {
+func (st *statistics) takeFullSample(ctx context.Context, op *plan.Statistics, f *tableStats) error {
 	f.mu.Lock()
 	stamp, changes := f.stamp, f.changes.Load()
 	f.mu.Unlock()
@@ -123,7 +123,7 @@ func (st *statistics) survey(ctx context.Context, op *plan.Statistics, f *figure
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if op.Effort == plan.Analyze || f.stamp == stamp {
-		f.keep(sum, op.Table, changes)
+		f.setSummary(sum, op.Table, changes)
 		f.seemed = glanced.Rows
 	}
 	if op.Effort == plan.Analyze {
@@ -132,27 +132,27 @@ func (st *statistics) survey(ctx context.Context, op *plan.Statistics, f *figure
 	return nil
 }
 
-// keep caches a summary. changes is the value of the change counter when sampling began. Caller
+// setSummary caches a summary. changes is the value of the change counter when sampling began. Caller
 // holds f.mu.
-func (f *figures) keep(sum *stats.Summary, t plan.Table, changes int64) {
+func (f *tableStats) setSummary(sum *stats.Summary, t plan.Table, changes int64) {
 	f.summary, f.rows, f.stamp = string(sum.Append(nil)), sum.Rows, rand.Int64()|1
 	f.version, f.rough, f.made, f.counted = t.Version, false, changes, changes
 	f.size.Store(int64(len(f.summary)))
 }
 
-// surveyLater schedules a full sample in the background, and reports whether it did.
-func (st *statistics) surveyLater(t plan.Table, f *figures) bool {
+// scheduleFullSample schedules a full sample in the background, and reports whether it did.
+func (st *statistics) scheduleFullSample(t plan.Table, f *tableStats) bool {
 	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.lead.ready || s.opts.Surveys == nil {
 		return false
 	}
-	s.tasks.Go(func() { s.opts.Surveys.take(s.closing, func() { st.surveyQueued(t, f) }) })
+	s.tasks.Go(func() { s.opts.Surveys.runThrottled(s.closing, func() { st.runScheduledSample(t, f) }) })
 	return true
 }
 
-func (st *statistics) surveyQueued(t plan.Table, f *figures) {
+func (st *statistics) runScheduledSample(t plan.Table, f *tableStats) {
 	s := st.s
 	f.mu.Lock()
 	due := f.due(t.Version)
@@ -160,7 +160,7 @@ func (st *statistics) surveyQueued(t plan.Table, f *figures) {
 	if due && s.opts.Catalog.Current().At(t.ID, t.Version) != nil {
 		ctx, cancel := context.WithTimeout(s.closing, time.Minute)
 		defer cancel()
-		if err := panics.Catch(func() error { return st.survey(ctx, &plan.Statistics{Table: t}, f) }); err != nil {
+		if err := panics.Catch(func() error { return st.takeFullSample(ctx, &plan.Statistics{Table: t}, f) }); err != nil {
 			panics.Log(s.log, statisticsWork, err, "shard", s.id, "table", t.ID)
 			s.log.Debug("cannot sample a table for statistics", "shard", s.id, "table", t.ID, "error", err)
 		}
@@ -177,7 +177,7 @@ func (st *statistics) summarize(ctx context.Context, op *plan.Statistics, d engi
 	if err != nil {
 		return nil, err
 	}
-	view, err := s.reads.view(ctx, s.lead.internal(), op.Table, scopeOf(op, s.id))
+	view, err := s.reads.view(ctx, s.lead.internalRequest(), op.Table, scopeOf(op, s.id))
 	if err != nil {
 		return nil, err
 	}

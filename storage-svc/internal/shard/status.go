@@ -69,7 +69,7 @@ func (s *Shard) Queued() int64 {
 func (s *Shard) Proposed() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int64(len(s.proposer.flying))
+	return int64(len(s.proposer.proposed))
 }
 
 // Transactions returns how many transactions are open.

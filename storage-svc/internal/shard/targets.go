@@ -16,14 +16,14 @@ import (
 // chunk is the number of rows that a statement evaluates before it releases the mutex.
 const chunk = 256
 
-// keyed evaluates the rows or keys that the operation names.
-func (st *statement) keyed(ctx context.Context) error {
+// evalNamedRows evaluates the rows or keys that the operation names.
+func (st *statement) evalNamedRows(ctx context.Context) error {
 	if st.tx.snapshot != 0 {
-		if err := st.look(ctx); err != nil {
+		if err := st.findExistingRows(ctx); err != nil {
 			return err
 		}
 	}
-	return st.targets(ctx, st.w.Targets(), func(e *eval, i int) error {
+	return st.evalTargets(ctx, st.w.Targets(), func(e *eval, i int) error {
 		if st.looked && !st.there[i] {
 			return nil
 		}
@@ -31,14 +31,14 @@ func (st *statement) keyed(ctx context.Context) error {
 	})
 }
 
-// names reports whether the operation names existing rows by their keys.
-func (st *statement) names() bool { return len(st.about.Keys) > 0 }
+// namesRows reports whether the operation names existing rows by their keys.
+func (st *statement) namesRows() bool { return len(st.about.Keys) > 0 }
 
-// look determines which of the named rows exist for the statement. It reads at the transaction's
+// findExistingRows determines which of the named rows exist for the statement. It reads at the transaction's
 // snapshot if there is one, and otherwise reads the newest state before the first lock wait. The
 // statement neither waits for nor locks the other rows, even if they appear in the meantime.
-func (st *statement) look(ctx context.Context) (err error) {
-	if st.looked || !st.names() {
+func (st *statement) findExistingRows(ctx context.Context) (err error) {
+	if st.looked || !st.namesRows() {
 		return nil
 	}
 	req := *st.req
@@ -64,7 +64,7 @@ func (st *statement) look(ctx context.Context) (err error) {
 	return nil
 }
 
-// targets evaluates n targets (rows or keys) in order, and waits for row locks where necessary.
+// evalTargets evaluates n targets (rows or keys) in order, and waits for row locks where necessary.
 //
 // # Row locking
 //
@@ -103,7 +103,7 @@ func (st *statement) look(ctx context.Context) (err error) {
 //     reacquires them before it serves.
 //   - A spilled row is locked even if the lock table has no entry for it. eval.Lock restores such
 //     locks on demand.
-func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int) error) error {
+func (st *statement) evalTargets(ctx context.Context, n int, do func(e *eval, i int) error) error {
 	s := st.s
 	waited := "" // the key of the lock that the current target waited for
 	asked := map[*prepared]bool{}
@@ -129,10 +129,10 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 				if !errors.As(err, &b) {
 					return nil, err
 				}
-				if look = st.names() && !st.looked; look {
+				if look = st.namesRows() && !st.looked; look {
 					return nil, nil
 				}
-				if skip, err := st.unwilling(); skip || err != nil {
+				if skip, err := st.checkNoWait(); skip || err != nil {
 					// A holder that has committed no longer counts, although its Resolve may not have
 					// arrived yet.
 					if ask = s.prepared.undecided(b.key, asked); len(ask) > 0 {
@@ -159,12 +159,12 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 			asked[p] = true
 		}
 		if len(ask) > 0 {
-			if _, err := s.prepared.ask(ctx, ask, false); err != nil {
+			if _, err := s.prepared.fetchOutcomes(ctx, ask, false); err != nil {
 				return err
 			}
 		}
 		if look {
-			if err := st.look(ctx); err != nil {
+			if err := st.findExistingRows(ctx); err != nil {
 				return err
 			}
 		}
@@ -180,7 +180,7 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 		}
 		if w != nil {
 			s.metrics.lockWaits.Inc()
-			s.prepared.chase(b.key)
+			s.prepared.inquireAboutHolders(b.key)
 			s.metrics.Waiting.Add(1)
 			err := s.txns.await(ctx, w, time.Duration(st.req.LockTimeoutMS)*time.Millisecond)
 			s.metrics.Waiting.Add(-1)
@@ -195,9 +195,9 @@ func (st *statement) targets(ctx context.Context, n int, do func(e *eval, i int)
 	return nil
 }
 
-// unwilling decides what a statement that must not wait does with a locked row: it fails or skips
+// checkNoWait decides what a statement that must not wait does with a locked row: it fails or skips
 // the row. For a statement that may wait, it returns false and nil.
-func (st *statement) unwilling() (skip bool, err error) {
+func (st *statement) checkNoWait() (skip bool, err error) {
 	if st.req.Prepare != nil || st.bundle != nil && !st.tx.implicit {
 		return false, dberr.New(dberr.WouldWait, "a row is locked by another transaction")
 	}
@@ -217,9 +217,9 @@ func (st *statement) unwilling() (skip bool, err error) {
 	return false, nil
 }
 
-// scanned evaluates the rows that a scan finds. The scan reads the statement's snapshot, and each
+// evalScannedRows evaluates the rows that a scan finds. The scan reads the statement's snapshot, and each
 // row is re-evaluated once it is locked.
-func (st *statement) scanned(ctx context.Context) (err error) {
+func (st *statement) evalScannedRows(ctx context.Context) (err error) {
 	s := st.s
 	src := st.about.Source
 	if len(src.OrderBy) > 0 || src.Aggregate != nil {
@@ -242,7 +242,7 @@ func (st *statement) scanned(ctx context.Context) (err error) {
 	var keys [][]byte
 	var vshards []uint16
 	flush := func() error {
-		err := st.targets(ctx, len(keys), func(e *eval, i int) error {
+		err := st.evalTargets(ctx, len(keys), func(e *eval, i int) error {
 			if most > 0 && st.result.Affected >= most {
 				return nil
 			}

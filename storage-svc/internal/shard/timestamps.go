@@ -35,14 +35,14 @@ func (t *timestamps) assign(fresh uint64) (ts uint64, ok bool) {
 func (s *Shard) fetch(ctx context.Context) (uint64, error) {
 	ts, err := s.opts.Oracle.Fetch(ctx)
 	if err != nil {
-		return 0, elsewhere(err, "cannot get a timestamp")
+		return 0, hideRedirect(err, "cannot get a timestamp")
 	}
 	return ts, nil
 }
 
-// elsewhere converts a routing error from the oracle or another shard into a Busy error. Otherwise
+// hideRedirect converts a routing error from the oracle or another shard into a Busy error. Otherwise
 // the client would mistake it for information about this shard's leader.
-func elsewhere(err error, what string) error {
+func hideRedirect(err error, what string) error {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.ShardMoved, dberr.Draining, dberr.CannotConnectNow:
 		return dberr.Wrap(err, dberr.Busy, "%s at the moment", what)

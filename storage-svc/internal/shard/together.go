@@ -18,7 +18,7 @@ func ReadTogether(ctx context.Context, shards []*Shard, req *wire.ExecuteRequest
 	if req.ReadTS == 0 {
 		return nil, dberr.New(dberr.Internal, "a read of %d shards has no timestamp", len(shards))
 	}
-	ctx, cancel := within(ctx, req)
+	ctx, cancel := withRequestTimeout(ctx, req)
 	defer cancel()
 	return shards[0].reads.read(ctx, req, sink, shards...)
 }

@@ -22,12 +22,12 @@ type txn struct {
 	snapshot uint64
 	implicit bool // It wraps a single autocommit statement.
 
-	// overlay is the write buffer. sealed holds the portions that are being spilled to the area,
+	// buffer is the write buffer. sealed holds the portions that are being spilled to the area,
 	// oldest first. In both, Version.TS is the sequence number of the statement that made the write.
-	overlay *mvcc.Layer
-	sealed  []sealed
-	area    *area
-	undo    []undo // undo log of the running statement
+	buffer *mvcc.Layer
+	sealed []sealed
+	area   *area
+	undo   []undo // undo log of the running statement
 	// older holds the versions that later statements replaced, for rollbacks to a savepoint.
 	older []replaced
 	// past caches the write buffer as of the end of statement pastAt, if a read has needed that.
@@ -37,8 +37,8 @@ type txn struct {
 	tables map[catalog.ID]uint32
 	// order lists the written prefixes in the order of their first write. It still includes prefixes
 	// that a rollback has removed from the write buffer.
-	order [][]byte
-	flat  map[catalog.ID]bool // the unversioned collections that it has used
+	order       [][]byte
+	unversioned map[catalog.ID]bool // the unversioned collections that it has used
 	// touched holds the vshards of all writes. fresh holds those that have not been reported in a
 	// response yet.
 	touched map[uint16]struct{}
@@ -75,7 +75,7 @@ type replaced struct {
 }
 
 func (tx *txn) put(prefix, val []byte) {
-	old, had := tx.overlay.Get(prefix)
+	old, had := tx.buffer.Get(prefix)
 	tx.undo = append(tx.undo, undo{prefix, old, had})
 	if !had {
 		tx.order = append(tx.order, prefix)
@@ -83,12 +83,12 @@ func (tx *txn) put(prefix, val []byte) {
 		tx.older = append(tx.older, replaced{prefix, old, tx.Current})
 	}
 	v := mvcc.Version{TS: tx.sequence(), Value: val, Own: true}
-	tx.overlay.Put(prefix, v)
+	tx.buffer.Put(prefix, v)
 	tx.touch(v.VShard())
 }
 
-// overlayAt returns the write buffer as it was at the end of a statement.
-func (tx *txn) overlayAt(statement uint32) *mvcc.Layer {
+// bufferAt returns the write buffer as it was at the end of a statement.
+func (tx *txn) bufferAt(statement uint32) *mvcc.Layer {
 	if tx.past != nil && tx.pastAt == statement {
 		return tx.past
 	}
@@ -101,7 +101,7 @@ func (tx *txn) overlayAt(statement uint32) *mvcc.Layer {
 	for _, r := range tx.older {
 		keep(r.prefix, r.old)
 	}
-	tx.overlay.Each(func(prefix string, v mvcc.Version) { keep([]byte(prefix), v) })
+	tx.buffer.Each(func(prefix string, v mvcc.Version) { keep([]byte(prefix), v) })
 	return tx.past
 }
 
@@ -110,7 +110,7 @@ const lockBytes = 200
 
 // size returns the transaction's approximate memory use.
 func (tx *txn) size() int64 {
-	n := int64(tx.overlay.Bytes()) + int64(len(tx.Locks()))*lockBytes
+	n := int64(tx.buffer.Bytes()) + int64(len(tx.Locks()))*lockBytes
 	for _, part := range tx.sealed {
 		n += int64(part.layer.Bytes())
 	}
@@ -130,32 +130,32 @@ func (tx *txn) rollback() {
 	for i := len(tx.undo) - 1; i >= 0; i-- {
 		u := tx.undo[i]
 		if u.had {
-			tx.overlay.Put(u.prefix, u.old)
+			tx.buffer.Put(u.prefix, u.old)
 		} else {
-			tx.overlay.Delete(u.prefix)
+			tx.buffer.Delete(u.prefix)
 		}
 	}
 	tx.undo = nil
 	for n := len(tx.older); n > 0 && tx.older[n-1].by >= tx.Current; n-- {
 		tx.older = tx.older[:n-1]
 	}
-	tx.area.takeOut(tx.Current)
+	tx.area.rollBackFrom(tx.Current)
 }
 
-// takeBack undoes the writes and locks of statement from and all later statements. No spilled
+// rollBackFrom undoes the writes and locks of statement from and all later statements. No spilled
 // portion may be in flight.
-func (tx *txn) takeBack(e *eval, from uint32) error {
+func (tx *txn) rollBackFrom(e *eval, from uint32) error {
 	n := len(tx.older)
 	for ; n > 0 && tx.older[n-1].by >= from; n-- {
-		tx.overlay.Put(tx.older[n-1].prefix, tx.older[n-1].old)
+		tx.buffer.Put(tx.older[n-1].prefix, tx.older[n-1].old)
 	}
 	tx.older, tx.past = tx.older[:n], nil
 	for _, p := range tx.order {
-		if v, ok := tx.overlay.Get(p); ok && mvcc.Statement(v.TS) >= from {
-			tx.overlay.Delete(p)
+		if v, ok := tx.buffer.Get(p); ok && mvcc.Statement(v.TS) >= from {
+			tx.buffer.Delete(p)
 		}
 	}
-	tx.area.takeOut(from)
+	tx.area.rollBackFrom(from)
 	tx.Statements = from - 1
 	tx.fresh = slices.Collect(maps.Keys(tx.touched)) // The gateway may have missed earlier responses.
 	for _, l := range slices.Clone(tx.Locks()) {
@@ -166,7 +166,7 @@ func (tx *txn) takeBack(e *eval, from uint32) error {
 		key := []byte(l.Key())
 		if h.FirstStatement() >= from && tx.area != nil {
 			// An earlier lock on the row may have been shed when the row was spilled.
-			w, ok, err := e.besides().Early(tx.all(), key, true)
+			w, ok, err := e.secondView().Early(tx.wholeArea(), key, true)
 			if err != nil {
 				return err
 			}
@@ -184,12 +184,12 @@ func (tx *txn) writes() []intent {
 	ws := make([]intent, 0, len(tx.order))
 	taken := make(map[string]bool, len(tx.order))
 	for _, p := range tx.order {
-		v, ok := tx.overlay.Get(p)
+		v, ok := tx.buffer.Get(p)
 		if !ok || taken[string(p)] {
 			continue
 		}
 		taken[string(p)] = true
-		ws = append(ws, intent{prefix: p, val: v.Value, versioned: !tx.flat[mvcc.CollectionOf(p)]})
+		ws = append(ws, intent{prefix: p, val: v.Value, versioned: !tx.unversioned[mvcc.CollectionOf(p)]})
 	}
 	return ws
 }

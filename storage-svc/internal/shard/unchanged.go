@@ -29,7 +29,7 @@ func (rd *reads) unchanged(ctx context.Context, req *wire.ExecuteRequest) (*wire
 		if p == nil {
 			return s.reply(), nil
 		}
-		if _, err := s.prepared.learn(ctx, p, bytes.Compare(req.Txn.ID[:], p.id[:]) < 0); err != nil {
+		if _, err := s.prepared.fetchOutcome(ctx, p, bytes.Compare(req.Txn.ID[:], p.id[:]) < 0); err != nil {
 			return nil, err
 		}
 		s.mu.Lock()

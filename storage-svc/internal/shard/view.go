@@ -25,8 +25,8 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 			return nil, err
 		}
 	}
-	if rd.follows(req, ts) {
-		return rd.followed(ctx, req, table)
+	if rd.canReadAsFollower(req, ts) {
+		return rd.followerView(ctx, req, table)
 	}
 	own, err := rd.own(req)
 	if err != nil {
@@ -55,14 +55,14 @@ func (rd *reads) view(ctx context.Context, req *wire.ExecuteRequest, table plan.
 		case len(asked) == 0:
 			return view, nil
 		case ts != 0:
-			if _, err := s.prepared.ask(ctx, asked, true); err != nil {
+			if _, err := s.prepared.fetchOutcomes(ctx, asked, true); err != nil {
 				return nil, err
 			}
 		default:
 			// The view was pinned before the inquiries, so a transaction that is still undecided had
 			// not committed at that point. If one has committed, it may depend on writes that are
 			// newer than the view, so the read is repeated at a timestamp.
-			latest, err := s.prepared.ask(ctx, asked, false)
+			latest, err := s.prepared.fetchOutcomes(ctx, asked, false)
 			if err != nil || latest == 0 {
 				return view, errors.Join(err, closeIf(err, view))
 			}
@@ -113,16 +113,16 @@ func (rd *reads) own(req *wire.ExecuteRequest) (o own, err error) {
 	case tx == nil && req.Txn.Statement == 0:
 		return o, nil
 	case tx == nil || tx.Statements < req.Txn.Statement:
-		return o, errNotWhole()
+		return o, errTxnLost()
 	}
-	tx.renewed, o.rests = now(), s.proposer.settled(tx.dep)
+	tx.renewed, o.rests = now(), s.proposer.whenApplied(tx.dep)
 	if req.Txn.Statement < tx.Statements {
-		o.layers = append(o.layers, tx.overlayAt(req.Txn.Statement))
+		o.layers = append(o.layers, tx.bufferAt(req.Txn.Statement))
 		if n := len(tx.sealed); n > 0 { // The values that these portions replaced are only in the area.
-			o.rests = s.proposer.settled(max(tx.dep, tx.sealed[n-1].entry))
+			o.rests = s.proposer.whenApplied(max(tx.dep, tx.sealed[n-1].entry))
 		}
 	} else {
-		o.layers = append(o.layers, tx.overlay)
+		o.layers = append(o.layers, tx.buffer)
 		for i := len(tx.sealed) - 1; i >= 0; i-- {
 			o.layers = append(o.layers, tx.sealed[i].layer)
 		}
@@ -197,7 +197,7 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 	}
 	ending, asked := seen.ending, seen.ask
 	if ending != 0 {
-		if c := s.proposer.settled(ending); c != nil {
+		if c := s.proposer.whenApplied(ending); c != nil {
 			return nil, nil, c, nil
 		}
 	}
@@ -232,14 +232,14 @@ func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
 		c.ending = max(c.ending, a.entry)
 		c.areas = append(c.areas, a.read(s.id, mvcc.Everything))
 	}
-	if len(s.prepared.byID) == 0 || len(s.areas.early) == 0 && !s.prepared.intents.Touches(sc.coll) {
+	if len(s.prepared.byID) == 0 || len(s.areas.undecided) == 0 && !s.prepared.intents.Touches(sc.coll) {
 		return c, nil
 	}
 	for _, p := range s.prepared.byID {
 		if ts != 0 && ts < p.minCommit {
 			continue
 		}
-		if p.told && ts != 0 && !sc.query && p.concerns(sc.coll) {
+		if p.readableFromIntents && ts != 0 && !sc.query && p.concerns(sc.coll) {
 			c.ending = max(c.ending, p.ending)
 			continue
 		}
@@ -258,7 +258,7 @@ func (rd *reads) captured(ts uint64, sc *scope) (c captured, err error) {
 			if w.val == nil || !sc.covers(w.prefix) {
 				continue
 			}
-			if p.ending != 0 && (!p.told || ts == 0) {
+			if p.ending != 0 && (!p.readableFromIntents || ts == 0) {
 				c.ending = max(c.ending, p.ending)
 				break
 			}

@@ -50,10 +50,10 @@ func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeou
 	return err
 }
 
-// standBehind reports to the deadlock detector that the request's transaction waits for another
+// waitForTxn reports to the deadlock detector that the request's transaction waits for another
 // one. It returns when ctx ends or the transaction is chosen as a victim. It uses placeholders for
 // both transactions, so neither needs to have used this shard.
-func (ot *openTxns) standBehind(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
+func (ot *openTxns) waitForTxn(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
 	s := ot.s
 	first := newTxn(s, locktable.Identity{ID: other})
 	second := newTxn(s, locktable.Identity{ID: req.Txn.ID, Born: req.Txn.Born, Session: req.Session})

@@ -21,10 +21,10 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 	if err != nil {
 		return nil, err
 	}
-	if req.Txn.ID == (plan.TxnID{}) && !st.about.Scans && st.named() <= chunk {
+	if req.Txn.ID == (plan.TxnID{}) && !st.about.Scans && st.countTargets() <= chunk {
 		reply, err := st.autocommit(ctx)
 		if !isBlocked(err) {
-			return st.answer(ctx, reply, err, sink)
+			return st.respond(ctx, reply, err, sink)
 		}
 		// A row is locked. Start again as an implicit transaction, which can wait for the lock.
 		if st, err = s.statement(ctx, req, req.Op); err != nil {
@@ -32,7 +32,7 @@ func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 		}
 	}
 	reply, err := st.run(ctx)
-	return st.answer(ctx, reply, err, sink)
+	return st.respond(ctx, reply, err, sink)
 }
 
 // statement prepares an operation of a request for evaluation.
@@ -41,7 +41,7 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 		return s.bundled(ctx, req, b)
 	}
 	about := op.About()
-	if err := s.space(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // Deletes begin with this operation.
+	if err := s.checkDiskSpace(about.Class); err != nil && op.Kind() != plan.KindKeyspaceLend { // Deletes begin with this operation.
 		return nil, err
 	}
 	t, err := s.table(ctx, about.Table)
@@ -63,8 +63,8 @@ func (s *Shard) statement(ctx context.Context, req *wire.ExecuteRequest, op plan
 	return &statement{s: s, req: req, op: op, about: about, table: about.Table, w: w, result: w.Result(), versioned: t.Desc().Versioned()}, nil
 }
 
-// space rejects writes while the disk is full. Deletes are allowed, because they free space.
-func (s *Shard) space(c plan.Class) error {
+// checkDiskSpace rejects writes while the disk is full. Deletes are allowed, because they free space.
+func (s *Shard) checkDiskSpace(c plan.Class) error {
 	if c == plan.Removes || s.opts.Space == nil {
 		return nil
 	}
@@ -89,14 +89,14 @@ type statement struct {
 	looked    bool   // The field above has been computed.
 }
 
-// answer sends the results of a write that has succeeded. In a transaction, a statement whose
+// respond sends the results of a write that has succeeded. In a transaction, a statement whose
 // results cannot be delivered is rolled back. The gateway does not count such a statement, and
 // COMMIT checks the number of statements.
-func (st *statement) answer(ctx context.Context, reply *wire.ExecuteReply, err error, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
+func (st *statement) respond(ctx context.Context, reply *wire.ExecuteReply, err error, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := st.tell(ctx, sink); err != nil {
+	if err := st.sendResults(ctx, sink); err != nil {
 		if st.tx != nil && !st.tx.implicit {
 			_, _ = st.s.txns.release(st.req, &plan.Release{Txn: st.tx.ID, From: st.req.Txn.Statement}) // If this fails, so will COMMIT.
 		}
@@ -105,9 +105,9 @@ func (st *statement) answer(ctx context.Context, reply *wire.ExecuteReply, err e
 	return reply, nil
 }
 
-// tell sends the RETURNING rows and the changed keys to sink. In a transaction, the statement still
+// sendResults sends the RETURNING rows and the changed keys to sink. In a transaction, the statement still
 // succeeds if the client has canceled the delivery of the rows, because the client needs its locks.
-func (st *statement) tell(ctx context.Context, sink func(*value.Batch) error) error {
+func (st *statement) sendResults(ctx context.Context, sink func(*value.Batch) error) error {
 	if rows := st.result.Rows; rows != nil && rows.N > 0 && sink != nil {
 		if err := sink(rows); err != nil && (ctx.Err() == nil || st.tx == nil || st.tx.implicit) {
 			return err
@@ -153,7 +153,7 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 		if waitErr := s.proposer.waitFor(ctx, cmd, wrote); waitErr != nil {
 			return nil, waitErr
 		}
-		if !wrote && judged(err) {
+		if !wrote && dependsOnRows(err) {
 			if confirmErr := s.lead.confirm(ctx, st.during); confirmErr != nil {
 				return nil, confirmErr
 			}
@@ -165,10 +165,10 @@ func (st *statement) autocommit(ctx context.Context) (*wire.ExecuteReply, error)
 	}
 }
 
-// judged reports whether a result depends on the contents of rows. That is true of success, and of
+// dependsOnRows reports whether a result depends on the contents of rows. That is true of success, and of
 // errors that a retry would not fix. Such a result is a read, so it is valid only if this replica
 // is the leader.
-func judged(err error) bool { return err == nil || dberr.CodeOf(err).Safety() == dberr.Final }
+func dependsOnRows(err error) bool { return err == nil || dberr.CodeOf(err).Safety() == dberr.Final }
 
 // evaluate runs the statement under the mutex and queues its writes. again is true if the caller
 // must retry with a newer timestamp.
@@ -201,10 +201,10 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 			if err := part.w.Do(&e, i); err != nil {
 				// A failed check counts as a read.
 				s.stamps.use(fresh)
-				return nil, s.proposer.settled(e.dep), false, false, err
+				return nil, s.proposer.whenApplied(e.dep), false, false, err
 			}
 		}
-		if err := part.foreseen(); err != nil {
+		if err := part.checkBundleResult(); err != nil {
 			return nil, nil, false, false, err
 		}
 	}
@@ -216,7 +216,7 @@ func (st *statement) evaluate(fresh uint64) (reply *wire.ExecuteReply, cmd *comm
 		// The statement wrote nothing, so it counts as a read, and later writes must be ordered after
 		// it.
 		s.stamps.use(fresh)
-		return reply, s.proposer.settled(e.dep), false, false, nil
+		return reply, s.proposer.whenApplied(e.dep), false, false, nil
 	}
 	defer s.lead.restartOnPanic()
 	ent, err := s.proposer.open()
@@ -254,7 +254,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	ended := false // A panic counts as a failure.
 	defer func() {
 		if !implicit && (err != nil || !ended) {
-			s.areas.quiesce(st.tx)
+			s.areas.awaitSpilled(st.tx)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -271,12 +271,12 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	}()
 	for part := st; part != nil; part = part.next {
 		if part.about.Scans {
-			err = part.scanned(ctx)
-		} else if err = part.keyed(ctx); err == nil {
-			err = part.foreseen()
+			err = part.evalScannedRows(ctx)
+		} else if err = part.evalNamedRows(ctx); err == nil {
+			err = part.checkBundleResult()
 		}
 		if err != nil {
-			return nil, st.stands(ctx, err)
+			return nil, st.confirmError(ctx, err)
 		}
 	}
 	switch {
@@ -290,7 +290,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 			reply, err = s.prepared.prepare(ctx, st.req, st.req.Prepare)
 		}
 	default:
-		if !st.holds() || st.result.Missed && st.about.Class == plan.Locks {
+		if !st.hasWritesOrLocks() || st.result.Missed && st.about.Class == plan.Locks {
 			// The response may say that a row does not exist, and no later step would verify that.
 			// COMMIT skips a shard where the transaction has nothing, and is never sent if a missing
 			// parent row fails the statement. So leadership must be confirmed now.
@@ -348,7 +348,7 @@ func (st *statement) enter(implicit bool) error {
 			tx.tables[part.table.ID] = part.table.Version
 		}
 		if !part.versioned {
-			tx.flat[part.table.ID] = true
+			tx.unversioned[part.table.ID] = true
 		}
 		part.req, part.tx = st.req, tx
 	}
@@ -360,8 +360,8 @@ func (st *statement) enter(implicit bool) error {
 	return nil
 }
 
-// holds reports whether the transaction has writes or locks at this shard.
-func (st *statement) holds() bool {
+// hasWritesOrLocks reports whether the transaction has writes or locks at this shard.
+func (st *statement) hasWritesOrLocks() bool {
 	st.s.mu.Lock()
 	defer st.s.mu.Unlock()
 	return len(st.tx.touched)+len(st.tx.Locks()) > 0
@@ -376,16 +376,16 @@ func (st *statement) finish() (*command, error) {
 		return nil, st.lostTxn()
 	}
 	st.tx.Statements = st.tx.Current
-	if st.tx.dep == 0 || st.blind() {
+	if st.tx.dep == 0 || st.canRespondEarly() {
 		return nil, nil
 	}
-	return s.proposer.settled(st.tx.dep), nil
+	return s.proposer.whenApplied(st.tx.dep), nil
 }
 
-// stands returns a statement's error once that error is certain. A check that failed against
+// confirmError returns a statement's error once that error is certain. A check that failed against
 // pending writes, or on a deposed leader, might have passed against the committed state.
-func (st *statement) stands(ctx context.Context, err error) error {
-	if !judged(err) || ctx.Err() != nil {
+func (st *statement) confirmError(ctx context.Context, err error) error {
+	if !dependsOnRows(err) || ctx.Err() != nil {
 		return err
 	}
 	s := st.s
@@ -394,7 +394,7 @@ func (st *statement) stands(ctx context.Context, err error) error {
 		defer s.mu.Unlock()
 		return st.lostTxn()
 	}
-	dep, run := s.proposer.settled(st.tx.dep), s.lead.run
+	dep, run := s.proposer.whenApplied(st.tx.dep), s.lead.run
 	s.mu.Unlock()
 	if waitErr := s.proposer.waitFor(ctx, dep, false); waitErr != nil {
 		return waitErr
@@ -425,5 +425,5 @@ func (st *statement) lostTxn() error {
 	if st.tx.implicit {
 		return st.s.lead.errNotLeader() // Nothing was proposed, so a retry is safe.
 	}
-	return errNotWhole()
+	return errTxnLost()
 }

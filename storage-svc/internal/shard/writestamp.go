@@ -52,6 +52,6 @@ func (pr *proposer) addWrite(e *proposal, w *engine.Write) {
 		} else {
 			e.data = entry.AppendSet(e.data, pr.key, w.Value)
 		}
-		pr.grown(e, before)
+		pr.countGrowth(e, before)
 	}
 }
