@@ -16,12 +16,12 @@ import (
 // designated process. The Board of that process searches all reports for cycles and responds with
 // the victims. See docs/internals/decisions/006.
 const (
-	// waitTells is how long a wait must last before it is reported to the Board.
-	waitTells = 50 * time.Millisecond
+	// reportAfter is how long a wait must last before it is reported to the Board.
+	reportAfter = 50 * time.Millisecond
 	// WaitsAgain is the pause between two reports.
 	WaitsAgain = 100 * time.Millisecond
-	// boardKeeps is how long a report stays valid if it is not repeated.
-	boardKeeps = time.Second
+	// reportTTL is how long a report stays valid if it is not repeated.
+	reportTTL = time.Second
 )
 
 // Begun returns a channel that receives a value when a wait begins.
@@ -37,7 +37,7 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 			continue
 		}
 		for _, e := range edges {
-			if t.Sub(e.since) < waitTells || len(waits) == wire.MaxWaits {
+			if t.Sub(e.since) < reportAfter || len(waits) == wire.MaxWaits {
 				others = true
 				continue
 			}
@@ -59,7 +59,7 @@ func (d *Detector) Refuse(victims wire.LockVictims) {
 	for id, edges := range d.waits {
 		for _, e := range edges {
 			if d.victims[id] == nil && slices.Contains(victims, e.number) {
-				d.refuse(e)
+				d.abortVictim(e)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 	d := NewDetector()
 	own := map[*Wait]bool{}
 	for node, r := range b.reports {
-		if t.Sub(r.at) > boardKeeps {
+		if t.Sub(r.at) > reportTTL {
 			delete(b.reports, node)
 			continue
 		}

@@ -110,12 +110,12 @@ func (d *Detector) search(id plan.TxnID) {
 		if e == nil {
 			return
 		}
-		d.refuse(e)
+		d.abortVictim(e)
 	}
 }
 
-// refuse makes a wait's transaction a victim. Caller holds d.mu.
-func (d *Detector) refuse(e *edge) {
+// abortVictim makes a wait's transaction a victim. Caller holds d.mu.
+func (d *Detector) abortVictim(e *edge) {
 	d.victims[e.waiter.ID] = e.waiter
 	d.refusing.Go(e.waiter.Request.Abort) // Abort locks a shard's mutex, which may not be the caller's.
 }
