@@ -36,11 +36,11 @@ func NewReader(r io.Reader, shard uint32, size int64) (*Reader, error) {
 	d := &Reader{r: bufio.NewReaderSize(r, 64<<10), hash: xxhash.New()}
 	b := make([]byte, headerLen)
 	if _, err := io.ReadFull(d.r, b); err != nil {
-		return nil, cut(err)
+		return nil, mapTruncation(err)
 	}
 	body, sum := b[:headerLen-4], binary.BigEndian.Uint32(b[headerLen-4:])
 	if string(b[:len(magic)]) != magic || crc32.Checksum(body, castagnoli) != sum {
-		return nil, damaged("its header is invalid")
+		return nil, errCorrupt("its header is invalid")
 	}
 	if v := b[len(magic)]; v != version {
 		return nil, dberr.New(dberr.FeatureNotSupported, "the snapshot has version %d; this version reads %d", v, version)
@@ -52,9 +52,9 @@ func NewReader(r io.Reader, shard uint32, size int64) (*Reader, error) {
 	}
 	switch {
 	case d.head.Shard != shard:
-		return nil, damaged("it belongs to shard %d, not %d", d.head.Shard, shard)
+		return nil, errCorrupt("it belongs to shard %d, not %d", d.head.Shard, shard)
 	case d.head.Size < int64(headerLen+trailerLen), size >= 0 && d.head.Size != size:
-		return nil, damaged("its header says %d bytes, but the sender announced %d", d.head.Size, size)
+		return nil, errCorrupt("its header says %d bytes, but the sender announced %d", d.head.Size, size)
 	}
 	d.left = d.head.Size - int64(headerLen)
 	return d, nil
@@ -81,10 +81,10 @@ func (d *Reader) Next() (key, val []byte, err error) {
 		return nil, nil, err
 	}
 	if !mvcc.OfShard(key, d.head.Shard) || !mvcc.WellFormed(key) {
-		return nil, nil, damaged("the key %x does not belong to the shard", key)
+		return nil, nil, errCorrupt("the key %x does not belong to the shard", key)
 	}
 	if d.last != nil && mvcc.Comparer.Compare(d.last, key) >= 0 {
-		return nil, nil, damaged("the key %x does not follow %x", key, d.last)
+		return nil, nil, errCorrupt("the key %x does not follow %x", key, d.last)
 	}
 	d.last = append(d.last[:0], key...)
 	d.keys++
@@ -102,7 +102,7 @@ func (d *Reader) nextBlock() error {
 		return d.finish()
 	}
 	if n > d.left-4-int64(trailerLen) {
-		return damaged("a block claims %d bytes, but only %d remain", n, d.left)
+		return errCorrupt("a block claims %d bytes, but only %d remain", n, d.left)
 	}
 	if err := d.read(head[4:]); err != nil {
 		return err
@@ -120,7 +120,7 @@ func (d *Reader) nextBlock() error {
 		}
 	}
 	if crc32.Checksum(d.block, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-		return damaged("a block's checksum is wrong")
+		return errCorrupt("a block's checksum is wrong")
 	}
 	d.hash.Write(head[:])
 	d.hash.Write(d.block)
@@ -137,15 +137,15 @@ func (d *Reader) finish() error {
 	keys, hash := binary.BigEndian.Uint64(b[:]), binary.BigEndian.Uint64(b[8:])
 	switch {
 	case keys != d.keys:
-		return damaged("it has %d keys instead of %d", d.keys, keys)
+		return errCorrupt("it has %d keys instead of %d", d.keys, keys)
 	case hash != d.hash.Sum64():
-		return damaged("its checksum is wrong")
+		return errCorrupt("its checksum is wrong")
 	case d.left != 0:
-		return damaged("%d bytes are missing", d.left)
+		return errCorrupt("%d bytes are missing", d.left)
 	}
 	if _, err := d.r.ReadByte(); err != io.EOF {
 		if err == nil {
-			return damaged("it has data after its trailer")
+			return errCorrupt("it has data after its trailer")
 		}
 		return err
 	}
@@ -155,17 +155,17 @@ func (d *Reader) finish() error {
 
 func (d *Reader) read(p []byte) error {
 	if int64(len(p)) > d.left {
-		return damaged("it is longer than the %d bytes that it claims", d.head.Size)
+		return errCorrupt("it is longer than the %d bytes that it claims", d.head.Size)
 	}
 	n, err := io.ReadFull(d.r, p)
 	d.left -= int64(n)
-	return cut(err)
+	return mapTruncation(err)
 }
 
-// cut reports an early end of the stream as corruption.
-func cut(err error) error {
+// mapTruncation reports an early end of the stream as corruption.
+func mapTruncation(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return damaged("it is truncated")
+		return errCorrupt("it is truncated")
 	}
 	return err
 }
@@ -173,11 +173,11 @@ func cut(err error) error {
 func nextBytes(b []byte) (val, rest []byte, err error) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {
-		return nil, nil, damaged("a block ends within a key")
+		return nil, nil, errCorrupt("a block ends within a key")
 	}
 	return b[w : w+int(n) : w+int(n)], b[w+int(n):], nil
 }
 
-func damaged(format string, args ...any) error {
+func errCorrupt(format string, args ...any) error {
 	return dberr.New(dberr.DataCorrupted, "the snapshot is corrupt: "+format, args...)
 }
