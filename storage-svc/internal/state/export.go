@@ -141,7 +141,7 @@ type spaced struct {
 // Write implements io.Writer.
 func (w *spaced) Write(p []byte) (int, error) {
 	if w.left -= int64(len(p)); w.left < 0 {
-		if err := w.s.room(spaceEvery); err != nil {
+		if err := w.s.checkFreeSpace(spaceEvery); err != nil {
 			return 0, err
 		}
 		w.left = spaceEvery
@@ -149,8 +149,8 @@ func (w *spaced) Write(p []byte) (int, error) {
 	return w.f.Write(p)
 }
 
-// room fails if writing this many bytes would use the disk's reserve.
-func (s *Store) room(bytes uint64) error {
+// checkFreeSpace fails if writing this many bytes would use the disk's reserve.
+func (s *Store) checkFreeSpace(bytes uint64) error {
 	u, err := s.fs.GetDiskUsage(s.spoolDir)
 	if err != nil || u.TotalBytes == 0 {
 		return nil // The free space is unknown.

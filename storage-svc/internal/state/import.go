@@ -74,7 +74,7 @@ func (s *Store) Import(ctx context.Context, shard uint32, r io.Reader) (a Applie
 	if err := s.fs.MkdirAll(s.spoolDir, 0o755); err != nil {
 		return a, err
 	}
-	if err := s.room(uint64(d.Header().Size)); err != nil {
+	if err := s.checkFreeSpace(uint64(d.Header().Size)); err != nil {
 		return a, err
 	}
 	w := &tables{s: s, shard: shard}

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// patience is how long Pebble waits before it retries a write to a full disk.
-const patience = time.Second
+// retryDelay is how long Pebble waits before it retries a write to a full disk.
+const retryDelay = time.Second
 
 // patientFS makes Pebble wait for free space on a full disk. Without it, Pebble retries a failed
 // flush or compaction in a tight loop, and ends the process if a write to its manifest fails. While
@@ -30,7 +30,7 @@ func (f *patientFS) refused() {
 // Create implements vfs.FS. Every flush and compaction begins with it.
 func (f *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if at := f.full.Load(); at != nil {
-		time.Sleep(patience - time.Since(*at))
+		time.Sleep(retryDelay - time.Since(*at))
 	}
 	file, err := f.FS.Create(name, c)
 	if err == nil && strings.HasPrefix(f.PathBase(name), "MANIFEST") {
@@ -52,6 +52,6 @@ func (f patientFile) Write(p []byte) (n int, err error) {
 		if n += m; !dberr.NoSpace(err) {
 			return n, err
 		}
-		time.Sleep(patience)
+		time.Sleep(retryDelay)
 	}
 }

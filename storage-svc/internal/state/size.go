@@ -18,7 +18,7 @@ func (s *Store) Size(ctx context.Context, lower, upper []byte) (int64, error) {
 	if bytes.Compare(lower, upper) >= 0 {
 		return 0, nil
 	}
-	if n, err := s.filed(lower, upper); err != nil || n > counted {
+	if n, err := s.estimateFromFiles(lower, upper); err != nil || n > counted {
 		return n, err
 	}
 	it, err := s.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
@@ -33,8 +33,8 @@ func (s *Store) Size(ctx context.Context, lower, upper []byte) (int64, error) {
 	return n, errors.Join(ctx.Err(), it.Close())
 }
 
-// filed estimates the size of a range by its share of each file.
-func (s *Store) filed(lower, upper []byte) (n int64, err error) {
+// estimateFromFiles estimates the size of a range by its share of each file.
+func (s *Store) estimateFromFiles(lower, upper []byte) (n int64, err error) {
 	const trailer = 8 // bytes that Pebble adds to a key
 	levels, err := s.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter(lower, upper), pebble.WithApproximateSpanBytes())
 	for _, files := range levels {
