@@ -237,7 +237,7 @@ func (b *Binding) checkField(name uint32, t value.Type) *dberr.Error {
 	case b.badNames[name] != nil:
 		return b.badNames[name]
 	case typeNames[t] == "":
-		return dberr.New(dberr.FeatureNotSupported, "field %q has type %s, which ingestion does not support", b.points.Names[name], t)
+		return dberr.New(dberr.FeatureNotSupported, "field %q has type %s, which ingestion does not support", b.points.Names[name], value.FormatType(t))
 	case col != nil && col.SeriesRole != catalog.FieldRole:
 		return errRole(col, catalog.FieldRole)
 	}

@@ -75,7 +75,7 @@ func TestOnlyExactConversionsSucceed(t *testing.T) {
 			got = value.TextOf(v, &value.Env{ExtraFloatDigits: 1})
 		}
 		if got != c.want {
-			t.Errorf("%s as %s: got %q, want %q", value.TextOf(c.from, nil), value.Of(c.to), got, c.want)
+			t.Errorf("%s as %s: got %q, want %q", value.TextOf(c.from, nil), value.FormatType(value.Of(c.to)), got, c.want)
 		}
 	}
 }
