@@ -33,7 +33,7 @@ type sessions struct {
 // something open.
 type session struct {
 	id         rpcclient.SessionID
-	generation uint64 // generation number of the session's binding to this gateway
+	generation uint64 // counts the session's bindings to gateways
 	users      int    // executions that are using the session; guarded by sessions.mu
 	// remote is set if the frontend is another process. unheard counts the sweeps since that
 	// frontend last renewed the session. Both are guarded by sessions.mu.
