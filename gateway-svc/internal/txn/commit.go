@@ -16,7 +16,7 @@ import (
 
 // commit runs the commit protocol. parts are the shards where the transaction has written or locked
 // rows, in vshard order. The protocol is a two-phase commit in the style of Percolator. The
-// participant that owns the vshard t.anchor is the primary shard, and the commit record in its log
+// participant that owns t.primaryVShard is the primary shard, and the commit record in its log
 // alone decides the outcome.
 //
 // Before the commit, the transaction's writes and row locks exist only at each shard's leader,
