@@ -405,7 +405,7 @@ func (c *cluster) agree() {
 				break
 			}
 			if time.Now().After(deadline) {
-				c.t.Fatalf("the replicas of shard %d stand at %v", d.ID, at)
+				c.t.Fatalf("the replicas of shard %d have the applied indexes %v", d.ID, at)
 			}
 			<-time.After(10 * time.Millisecond)
 		}
@@ -417,14 +417,14 @@ func (c *cluster) await(what string, so func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(5 * time.Minute); !so(); <-time.After(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.t.Fatalf("it does not come about that %s; the first shard:\n%s", what, c.state(c.shards[0].ID))
+			c.t.Fatalf("timed out waiting until %s; the first shard:\n%s", what, c.state(c.shards[0].ID))
 		}
 	}
 }
 
 // truncate removes all of the leader's current entries from the log of every running replica.
-// Leadership may change under load, and a returning replica must need a snapshot regardless of who
-// is then the leader.
+// Leadership may change under load, and a returning replica must need a snapshot regardless of
+// which replica is then the leader.
 func (c *cluster) truncate(id uint32, leader string) {
 	c.t.Helper()
 	last, _ := c.node(leader).log.Group(uint64(id)).LastIndex()

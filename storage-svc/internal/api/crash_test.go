@@ -293,7 +293,7 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 }
 
 // errTakenBack is the result of a large transaction that was rolled back on purpose.
-var errTakenBack = errors.New("taken back")
+var errTakenBack = errors.New("rolled back")
 
 // rewritten and recycled count the rewritten bytes and recycled segments of the logs of all runs.
 var rewritten, recycled atomic.Int64

@@ -362,7 +362,7 @@ func TestLocksOfEarlyWrites(t *testing.T) {
 	_, err := read(plan.ForShare, plan.NoWait, begin(1))
 	wantCode(t, err, dberr.LockNotAvailable)
 	if k, err := read(plan.ForKeyShare, 0, other); err != nil || k != 1 {
-		t.Fatalf("who only references an updated row has %d rows, %v", k, err)
+		t.Fatalf("a KEY SHARE read of an updated row returned %d rows, %v", k, err)
 	}
 	// A delete conflicts with the KEY SHARE lock and waits for it.
 	del := &plan.PointDelete{Source: source(nil), Keys: []plan.Key{key(1)}}
@@ -437,7 +437,7 @@ func TestLocksBehindASavepointOfEarlyWrites(t *testing.T) {
 	short := func(r *wire.ExecuteRequest) { r.LockTimeoutMS = 50 }
 	wantCode(t, n.add(ids[0], 1, short), dberr.LockNotAvailable)
 	if err := n.add(ids[1], 1, short); err != nil {
-		t.Fatalf("a row whose update was taken back: %v", err)
+		t.Fatalf("a row whose update was rolled back: %v", err)
 	}
 	if _, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
 		t.Fatal(err)

@@ -73,7 +73,7 @@ func TestReadsAtAFollower(t *testing.T) {
 
 	do(add, in(tx))
 	if v, err := read(); v != 20 || err != nil {
-		t.Errorf("beside a transaction that has written: got %d, %v", v, err)
+		t.Errorf("during a transaction that has written: got %d, %v", v, err)
 	}
 	do(&plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
 	wantCode(dberr.NotLeader)

@@ -31,7 +31,7 @@ func (n *node) wantSettled(id int64, k wire.Idempotency, o wire.Outcome, affecte
 	n.t.Helper()
 	reply, rows, err := n.settle(id, k)
 	if err != nil || reply.Outcome != o || reply.Affected != affected {
-		n.t.Fatalf("settled as %+v, %v; want outcome %d with %d rows", reply, err, o, affected)
+		n.t.Fatalf("resolved as %+v, %v; want outcome %d with %d rows", reply, err, o, affected)
 	}
 	return rows
 }
@@ -210,13 +210,13 @@ func TestKeyedCommits(t *testing.T) {
 	}
 	n.wantSettled(a, k, wire.Committed, 8)
 	if o := many(k); o != wire.Aborted {
-		t.Fatalf("carried out a second time: outcome %d", o)
+		t.Fatalf("executed a second time: outcome %d", o)
 	}
 	k = k.Statement()
 	n.wantSettled(a, k, wire.Aborted, 0)
 	wantCode(t, one(k), dberr.TooOld)
 	if o := many(k); o != wire.Aborted {
-		t.Fatalf("settled, and then carried out: outcome %d", o)
+		t.Fatalf("executed after it was reported as not executed: outcome %d", o)
 	}
 	n.wantValue(a, 2)
 	n.wantValue(b, 1)

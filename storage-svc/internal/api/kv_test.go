@@ -201,6 +201,6 @@ func TestAKeyStaysLockedWhenRowsAreWrittenOut(t *testing.T) {
 	n.leftover() // This waits until the spilled writes are applied.
 	_, _, err := n.do(k.VShard, &plan.KVPut{Table: cacheTable, Key: k}, func(r *wire.ExecuteRequest) { r.LockTimeoutMS = 1 })
 	if dberr.CodeOf(err) != dberr.LockNotAvailable {
-		t.Errorf("another one who writes the key gets %v, want it to be locked", err)
+		t.Errorf("another writer of the key gets %v, want it to be locked", err)
 	}
 }

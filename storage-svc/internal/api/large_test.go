@@ -70,7 +70,7 @@ func TestWritesLargerThanALogEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := n.do(home, &plan.Commit{Txn: other.ID, Anchor: other.Anchor, Statements: 1}); err != nil {
-		t.Fatalf("a transaction beside the large ones: %v", err)
+		t.Fatalf("a transaction concurrent with the large ones: %v", err)
 	}
 	n.abandon() // Unflushed writes must be replayed from the log.
 	n = start(t, fs, o, nil)

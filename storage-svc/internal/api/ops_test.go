@@ -182,7 +182,7 @@ func TestFloors(t *testing.T) {
 	next.Version = 2
 	n.catalog.Put(catalog.Edit(n.catalog.Current()).PutCollection(next).Snapshot(3))
 	if err := n.insert(2, 1); err != nil {
-		t.Fatalf("a plan of the descriptor before is good until the floor: %v", err)
+		t.Fatalf("a plan for the previous version must work until the minimum version is raised: %v", err)
 	}
 	n.everywhere(&plan.Floor{Collection: 20000, Version: 2})
 	wantCode(t, n.insert(3, 1), dberr.SchemaChanged)
@@ -212,7 +212,7 @@ func TestAFloorEndsWhatWasAbandoned(t *testing.T) {
 	commit, _ := n.oracle.Fetch(t.Context())
 	reply, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit})
 	if err != nil || reply.Outcome != wire.Aborted {
-		t.Errorf("a transaction below the floor was undecided still: %+v, %v", reply, err)
+		t.Errorf("a transaction below the minimum schema version was still undecided: %+v, %v", reply, err)
 	}
 }
 

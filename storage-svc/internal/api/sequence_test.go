@@ -65,7 +65,7 @@ func TestSequences(t *testing.T) {
 		{"once", &plan.ReturnValues{Table: numbers, Rest: sequence.Rest{Stamp: 2, Last: 1, Called: true}}, nil},
 		{"and is drawn again", &plan.DrawValues{Table: numbers, Gateway: "a", Count: 1}, []int64{35, 1, 1, 0, 4}},
 		{"setval", &plan.SetSequence{Table: numbers, Gateway: "a", Last: 1000, Called: true}, nil},
-		{"where it stands", &plan.ReadSequence{Table: numbers, Gateway: "a"}, []int64{1000, 1, 1, 5}},
+		{"the current state", &plan.ReadSequence{Table: numbers, Gateway: "a"}, []int64{1000, 1, 1, 5}},
 	} {
 		if got := n.ask(c.op); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)

@@ -77,7 +77,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 		fill(2)
 		c.truncate(1, leads)
 		c.start(name)
-		c.await(name+" is sent the state", func() bool {
+		c.await(name+" receives a snapshot", func() bool {
 			fill(1) // An idle leader rarely contacts its followers.
 			return c.counted("snapshots_installed_total") > before
 		})
@@ -101,7 +101,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 	if away != "" {
 		c.truncate(1, leader)
 		c.start(away)
-		c.await(away+" is sent the state", func() bool {
+		c.await(away+" receives a snapshot", func() bool {
 			_ = c.shard(1, leader).Group().Barrier(t.Context()) // An idle leader rarely contacts its followers.
 			return c.counted("snapshots_installed_total") > before
 		})
@@ -115,7 +115,7 @@ func testSplit(t *testing.T, sent []string, leader, away string) {
 				t.Fatal(err)
 			}
 			if !first.Founded() {
-				t.Errorf("%s has applied the cut and lacks shard %d: it stands at %+v", name, id, first)
+				t.Errorf("%s has applied the cut and lacks shard %d: its position is %+v", name, id, first)
 			}
 			rows += c.node(name).versions(t, id)
 		}

@@ -113,7 +113,7 @@ func TestPrepareBesideARunningStatement(t *testing.T) {
 // lock mode. Other transactions may reference the row but not change it. The same holds for spilled
 // writes.
 func TestALockIsAsStrongAsWhatIsLeft(t *testing.T) {
-	for name, writeOutAt := range map[string]int64{"in memory": 1 << 20, "written out": 1} {
+	for name, writeOutAt := range map[string]int64{"in memory": 1 << 20, "spilled": 1} {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) {
 				patient(c)
@@ -143,7 +143,7 @@ func TestALockIsAsStrongAsWhatIsLeft(t *testing.T) {
 					src := source(nil)
 					src.Lock, src.LockWait = mode, plan.NoWait
 					if _, _, err := n.do(k.VShard, &plan.PointGet{Source: src, Keys: []plan.Key{k}}); (err == nil) != free {
-						t.Errorf("round %d: lock %v beside it: got %v, want it free: %v", round, mode, err, free)
+						t.Errorf("round %d: concurrent lock %v: got %v, want it free: %v", round, mode, err, free)
 					}
 				}
 			}
@@ -193,7 +193,7 @@ func TestLocksOfPreparedTransactionsSurviveARestart(t *testing.T) {
 	_, _, err := n.do(home, del, short)
 	wantCode(t, err, dberr.LockNotAvailable)
 	if err := n.add(1, 1, short); err != nil {
-		t.Fatalf("an update beside who only references the row: %v", err)
+		t.Fatalf("an update of a row that is only locked with KEY SHARE: %v", err)
 	}
 	decide(references, 0)
 	if _, _, err := n.do(home, del); err != nil {
@@ -285,7 +285,7 @@ func TestAnAnswerThatIsNotTakenDoesNotCount(t *testing.T) {
 			return ctx.Err()
 		})
 		if err == nil {
-			t.Fatal("a write whose keys nobody has taken succeeded")
+			t.Fatal("a write succeeded although its keys were not delivered")
 		}
 		if err := add(t.Context(), 1, take); err != nil {
 			t.Fatalf("statement %d, once more: %v", tx.Statement, err)

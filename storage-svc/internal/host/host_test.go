@@ -296,7 +296,7 @@ func TestReplicasFollowTheCatalog(t *testing.T) {
 	n1.must(t, wire.ShardAddLearner, "n2")
 	w.await("n2 catches up again", func() bool { return n2.caughtUp(n1) })
 	n1.must(t, wire.ShardTransfer, "n3")
-	w.await("n1 is given back the lead", func() bool { return n1.leads(1) })
+	w.await("leadership returns to n1", func() bool { return n1.leads(1) })
 }
 
 // A replica that was moved while its node was down is removed after the restart, but not before it
@@ -339,7 +339,7 @@ func TestAStartDoesNotWaitForAReplicaThatIsElsewhere(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := n2.host.AwaitLeaders(ended, time.Hour); err != nil || n2.shard(1) == nil {
-		t.Errorf("got %v, want a replica for which nobody waits", err)
+		t.Errorf("got %v, want a replica that startup does not wait for", err)
 	}
 }
 
@@ -552,7 +552,7 @@ func TestLeadStays(t *testing.T) {
 	w.await("n1 leads", func() bool { return n.leads(1) })
 	s := n.shard(1)
 	if err := s.Transfer(context.Background(), "n2", shard.Patience); err == nil {
-		t.Error("the lead went to a replica that is none")
+		t.Error("leadership was transferred to a node without a replica")
 	}
 	if s.Draining() {
 		t.Error("the shard still sends transactions away")

@@ -225,7 +225,7 @@ func TestKeysBehindAreSplit(t *testing.T) {
 				return nil
 			}
 			if err := x.Split(ctx, into); dberr.CodeOf(err) != dberr.DiskFull {
-				t.Fatalf("got %v, want that the split stops", err)
+				t.Fatalf("got %v, want the split to stop", err)
 			}
 			must(t, y.proposeEntries(x, 10))
 			x = alone(t, x.crash(), nil)
@@ -303,7 +303,7 @@ func TestALogThatLacksKeysBehindIsRefused(t *testing.T) {
 	must(t, x.group.Snapshot(t.Context()))
 	must(t, errors.Join(x.Close(t.Context()), x.db.SetBehind(1, state.Behind{First: 2})))
 	if _, err := Open(1, x.opts); dberr.CodeOf(err) != dberr.DataCorrupted {
-		t.Fatalf("got %v, want that the state is damaged", err)
+		t.Fatalf("got %v, want a corruption error", err)
 	}
 }
 

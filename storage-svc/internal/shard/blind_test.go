@@ -56,13 +56,13 @@ func TestWhoWaitsForPendingWrites(t *testing.T) {
 		pending, op plan.Op
 		waits       bool
 	}{
-		"an update behind another":      {1, &update, &update, false},
-		"with a condition":              {1, &update, &filtered, true},
-		"with a check":                  {1, &update, &checked, true},
-		"with rows to return":           {1, &update, &returning, true},
-		"an update behind the insert":   {2, insertion(1), &update, true},
-		"an update behind the deletion": {1, remove, &update, true},
-		"an insert behind the deletion": {1, remove, insertion(1), true},
+		"an update after another":      {1, &update, &update, false},
+		"with a condition":             {1, &update, &filtered, true},
+		"with a check":                 {1, &update, &checked, true},
+		"with rows to return":          {1, &update, &returning, true},
+		"an update after the insert":   {2, insertion(1), &update, true},
+		"an update after the deletion": {1, remove, &update, true},
+		"an insert after the deletion": {1, remove, insertion(1), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, clock := only(t)
@@ -105,7 +105,7 @@ func TestALazyResolveReachesTheLog(t *testing.T) {
 	}
 	s.mu.Lock()
 	if s.proposer.whenApplied(s.proposer.number-1) != nil {
-		t.Error("who rests on an applied entry waits for a later one")
+		t.Error("a request that depends on an applied entry waits for a later one")
 	}
 	applied := s.proposer.whenApplied(s.proposer.number)
 	s.mu.Unlock()

@@ -33,10 +33,10 @@ func TestANewRunSaysThatMessagesMayBeLost(t *testing.T) {
 	select {
 	case until := <-w.until:
 		if until.After(opened) {
-			t.Error("those are cut off who have subscribed since the start")
+			t.Error("clients that subscribed after the start would be disconnected")
 		}
 	case <-patiently(t).Done():
-		t.Fatal("nobody is told")
+		t.Fatal("no notification was sent")
 	}
 }
 
@@ -50,6 +50,6 @@ func TestTheKeyOfMessagesIsRemembered(t *testing.T) {
 	req = s.lead.internalRequest()
 	req.Op = &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
 	if reply, err := s.Execute(t.Context(), req, nil); err != nil || reply.Outcome != wire.Committed {
-		t.Errorf("got %+v, %v; want that it was carried out", reply, err)
+		t.Errorf("got %+v, %v; want the outcome Committed", reply, err)
 	}
 }

@@ -50,9 +50,9 @@ func TestPartsOfAnEntry(t *testing.T) {
 		t.Fatal("parts without the first were taken")
 	}
 	if ok, _ := feed(&p, 0, 2); ok || p.pending() {
-		t.Fatal("a part was left out and nobody saw it")
+		t.Fatal("a missing part was not detected")
 	}
 	if ok, whole := feed(&p, append([]int{0, 1}, all...)...); !ok || !whole || !bytes.Equal(p.ops, ops) {
-		t.Fatal("an entry that begins anew is not whole")
+		t.Fatal("an entry that restarts at part 0 is incomplete")
 	}
 }

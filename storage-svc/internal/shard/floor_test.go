@@ -67,7 +67,7 @@ func tried(t *testing.T, writeOutAt int64) (*Shard, *ticker, *fakePrimary) {
 }
 
 // sizes lists the spill thresholds to test.
-var sizes = map[string]int64{"in memory": 1 << 20, "written out": 1}
+var sizes = map[string]int64{"in memory": 1 << 20, "spilled": 1}
 
 // prepareRow prepares a transaction that inserts a row.
 func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
@@ -130,7 +130,7 @@ func TestAFloorWaitsForWhatWasPrepared(t *testing.T) {
 			select {
 			case <-j.asked():
 			case err := <-raised:
-				t.Fatalf("the floor is there, %v, while a transaction below it may commit", err)
+				t.Fatalf("raising the minimum version returned %v while a transaction below it may commit", err)
 			}
 			commit, _ := c.Fetch(t.Context())
 			j.answer(wire.Committed, commit)
@@ -139,7 +139,7 @@ func TestAFloorWaitsForWhatWasPrepared(t *testing.T) {
 			}
 			ts, _ := c.Fetch(t.Context())
 			if got := s.rowsAt(t, ts); got != 1 {
-				t.Errorf("after the floor there are %d rows, want 1", got)
+				t.Errorf("after raising the minimum version there are %d rows, want 1", got)
 			}
 		})
 	}
@@ -169,7 +169,7 @@ func TestAFloorWaitsForPreparedLocks(t *testing.T) {
 	select {
 	case <-j.asked():
 	case err := <-raised:
-		t.Fatalf("the floor is there, %v, while a lock below it is held", err)
+		t.Fatalf("raising the minimum version returned %v while a lock below it is held", err)
 	}
 	j.answer(wire.Aborted, 0)
 	if err := <-raised; err != nil {
@@ -190,7 +190,7 @@ func TestAFloorThatIsRepeatedWaitsAgain(t *testing.T) {
 				select {
 				case <-asked:
 				case err := <-raised:
-					t.Fatalf("the floor is there, %v, while a transaction below it may commit", err)
+					t.Fatalf("raising the minimum version returned %v while a transaction below it may commit", err)
 				}
 				return raised
 			}
@@ -277,7 +277,7 @@ func TestAFloorComesAfterWhatIsInFlight(t *testing.T) {
 		}
 		ts, _ := c.Fetch(t.Context())
 		if got := s.rowsAt(t, ts); got != 1 {
-			t.Errorf("after the floor there are %d rows, want 1", got)
+			t.Errorf("after raising the minimum version there are %d rows, want 1", got)
 		}
 	}
 	if err := <-written; err != nil {
@@ -319,19 +319,19 @@ func testOlder(t *testing.T, patience time.Duration) {
 		end() // Cancel the wait.
 	}
 	if err := <-s.floor(ctx, 20000); (err == nil) != (patience == 0) {
-		t.Fatalf("the floor below an open transaction: got %v", err)
+		t.Fatalf("raising the minimum version during an open transaction: got %v", err)
 	}
 	req := s.lead.internalRequest()
 	req.Op = &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 2}
 	_, err := s.Execute(t.Context(), req, nil)
 	if patience == 0 {
 		if dberr.CodeOf(err) != dberr.SchemaChanged || !strings.Contains(err.Error(), `table "`) {
-			t.Errorf("COMMIT of a row that was written below the floor: got %v, want %v", err, dberr.SchemaChanged)
+			t.Errorf("COMMIT of a row that was written below the minimum version: got %v, want %v", err, dberr.SchemaChanged)
 		}
 		return
 	}
 	if err != nil {
-		t.Errorf("COMMIT beside a schema change: %v", err)
+		t.Errorf("COMMIT during a schema change: %v", err)
 	}
 	if err := <-s.floor(t.Context(), 20000); err != nil {
 		t.Fatal(err)

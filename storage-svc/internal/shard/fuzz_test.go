@@ -68,11 +68,11 @@ func FuzzMark(f *testing.F) {
 		}
 		a2, m2, ws2, err := decodeMark(appendMark(nil, anchor, minCommit, ws))
 		if err != nil || a2 != anchor || m2 != minCommit || len(ws2) != len(ws) {
-			t.Fatalf("a mark does not come back: %v", err)
+			t.Fatalf("a prepare record does not survive a round trip: %v", err)
 		}
 		for i := range ws {
 			if !bytes.Equal(ws[i].prefix, ws2[i].prefix) || !bytes.Equal(ws[i].val, ws2[i].val) || ws[i].versioned != ws2[i].versioned {
-				t.Fatalf("intent %d does not come back", i)
+				t.Fatalf("intent %d does not survive a round trip", i)
 			}
 		}
 	})
@@ -98,7 +98,7 @@ func FuzzMove(f *testing.F) {
 			t.Fatalf("a move of %x becomes one of %x: %v", key, k2, err)
 		}
 		if _, _, err := entry.DecodeMove(1, k2, v2); err != nil {
-			t.Fatalf("a move does not come back: %v", err)
+			t.Fatalf("a move does not survive a round trip: %v", err)
 		}
 	})
 }
@@ -108,7 +108,7 @@ func FuzzArea(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		state, id, commit, limits, err := decodeArea(data)
 		if err == nil && !bytes.Equal(appendArea(nil, state, id, commit, limits), data) {
-			t.Fatal("the state of an area does not come back")
+			t.Fatal("the state of an area does not survive a round trip")
 		}
 	})
 }
@@ -118,7 +118,7 @@ func FuzzRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		commit, at, parts, err := decodeRecord(data)
 		if err == nil && !bytes.Equal(appendRecord(nil, commit, at, parts), data) {
-			t.Fatal("a record does not come back")
+			t.Fatal("a commit record does not survive a round trip")
 		}
 	})
 }

@@ -233,7 +233,7 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 		return err
 	}
 	if err := commit(2 * maxQueued); dberr.CodeOf(err) != dberr.Overloaded {
-		t.Fatalf("got %v, want that the shard is overloaded", err)
+		t.Fatalf("got %v, want an overload error", err)
 	}
 	if err := commit(0); err != nil {
 		t.Fatal(err)

@@ -100,7 +100,7 @@ func TestAreaOfARunThatIsOver(t *testing.T) {
 	defer s.mu.Unlock()
 	tx := s.txns.byID[txn.ID]
 	if tx.area == nil {
-		t.Fatal("nothing was written out")
+		t.Fatal("nothing was spilled")
 	}
 	s.lead.ready = false
 	s.lead.endRun()

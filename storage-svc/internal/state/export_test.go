@@ -234,7 +234,7 @@ func TestCopiesThatAreRefused(t *testing.T) {
 	}
 	try("of another shard", 3, b)
 	try("cut off", 2, b[:len(b)-1])
-	try("more behind it", 2, append(bytes.Clone(b), 0))
+	try("trailing data", 2, append(bytes.Clone(b), 0))
 	for i := range b {
 		c := bytes.Clone(b)
 		c[i] ^= 1
@@ -278,7 +278,7 @@ func TestOneCopyAtATime(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(fmt.Errorf("enough"))
 	if _, err := s.Export(ctx, 2, nil); err == nil {
-		t.Error("a second copy beside the first: got no error")
+		t.Error("a second concurrent export: got no error")
 	}
 	if err := first.Close(); err != nil {
 		t.Error(err)

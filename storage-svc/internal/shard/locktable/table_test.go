@@ -36,11 +36,11 @@ func TestReleaseAfterTheRunLeavesTheNextRunsLocks(t *testing.T) {
 	locks.Acquire(before, key, plan.ForUpdate)
 	locks.Reset(errLost())
 	if !locks.Acquire(after, key, plan.ForUpdate) {
-		t.Fatal("the lock of the ended run is still there")
+		t.Fatal("a lock of the previous leader epoch still exists")
 	}
 	locks.Release(before)
 	if locks.Holder(after, key) == nil {
-		t.Fatal("the next run's lock is gone")
+		t.Fatal("a lock of the next leader epoch is gone")
 	}
 }
 
@@ -71,7 +71,7 @@ func TestAWaitEndsOnce(t *testing.T) {
 	w := locks.Enqueue(waiting, "row", plan.ForUpdate)
 	locks.Reset(errLost())
 	if locks.Leave(w) {
-		t.Fatal("the waiter was still in the queue of the ended run")
+		t.Fatal("the waiter was still in the queue of the previous leader epoch")
 	}
 	<-w.granted
 }
@@ -106,7 +106,7 @@ func TestLockQueue(t *testing.T) {
 		t.Fatal("the writer did not wait for the readers")
 	}
 	if locks.Acquire(b, key, plan.ForUpdate) {
-		t.Fatal("a lock was made stronger beside another holder")
+		t.Fatal("a lock was upgraded despite another holder")
 	}
 	up := locks.Enqueue(b, "row", plan.ForUpdate)
 	locks.Release(c)
