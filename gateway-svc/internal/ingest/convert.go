@@ -33,7 +33,7 @@ func (b *Binding) convertField(given *value.Vec, col *catalog.Column) value.Vec 
 
 func errConflict(col *catalog.Column, given value.Type) *dberr.Error {
 	return dberr.New(dberr.DatatypeMismatch, "field type conflict: field %q has type %s, and the %s value cannot be converted exactly",
-		col.Name, value.FormatType(col.Type), given)
+		col.Name, value.FormatType(col.Type), value.FormatType(given))
 }
 
 // convert returns v as another kind, and whether that is the same value. Only numbers are converted.
