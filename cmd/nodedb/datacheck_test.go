@@ -126,7 +126,7 @@ func TestLogCheckNamesWhatIsDamaged(t *testing.T) {
 		check := func(how string) {
 			t.Helper()
 			out, errs, code := run(t, "log", "check", dir)
-			if code != 3 || !strings.Contains(errs, "damaged in") || !namesDamage(out, path) {
+			if code != 3 || !strings.Contains(errs, "corrupt in") || !namesDamage(out, path) {
 				t.Errorf("%s %s: exit code %d, %s%s", how, c.name, code, out, errs)
 			}
 		}

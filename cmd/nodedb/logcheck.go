@@ -44,7 +44,7 @@ func logCommand() *cobra.Command {
 // damaged is the error of a check that found corruption.
 type damaged struct{ count int }
 
-func (d damaged) Error() string { return fmt.Sprintf("the data is damaged in %d places", d.count) }
+func (d damaged) Error() string { return fmt.Sprintf("the data is corrupt in %d places", d.count) }
 
 // ExitCode returns the exit code for corrupt data.
 func (damaged) ExitCode() int { return process.ExitCorrupted }

@@ -178,7 +178,7 @@ func TestLogCheckFindsDamage(t *testing.T) {
 	}
 	flip(t, segments[0], 4097)
 	out, errs, code = run(t, "log", "check", dir)
-	if code != 3 || !strings.Contains(out, "DAMAGED") || !strings.Contains(out, filepath.Base(segments[0])) || !strings.Contains(errs, "damaged in") {
+	if code != 3 || !strings.Contains(out, "DAMAGED") || !strings.Contains(out, filepath.Base(segments[0])) || !strings.Contains(errs, "corrupt in") {
 		t.Errorf("after a flipped bit: exit code %d, %s%s", code, out, errs)
 	}
 	out, _, code = run(t, "log", "check", "--json", filepath.Join(dir, "storage", "log"))
@@ -254,7 +254,7 @@ func TestMistakesEndWithAUsageCode(t *testing.T) {
 		{[]string{"backup", "list", empty + "/none"}, 0, "there is no backup in " + empty + "/none"},
 		{[]string{"backup", "check", ""}, 2, "want one location"},
 		{[]string{"backup", "check", empty}, 1, "there is no backup in " + empty},
-		{[]string{"backup", "check", spoiled}, 3, "damaged in 1 place"},
+		{[]string{"backup", "check", spoiled}, 3, "corrupt in 1 place"},
 		{[]string{"restore", empty, "more"}, 2, "want one location"},
 		{[]string{"sql", "--addr", "127.0.0.1:1", "-c", "SELECT 1"}, 1, "Is it running?"},
 	} {

@@ -102,7 +102,7 @@ func readIdentity(path string) (Identity, error) {
 		return Identity{}, err
 	}
 	damaged := func(why string) error {
-		return dberr.New(dberr.DataCorrupted, "%s, the process's identity, is damaged: %s", path, why).
+		return dberr.New(dberr.DataCorrupted, "%s, the process's identity, is corrupt: %s", path, why).
 			WithHint("Restore the file, or remove the whole data directory to start as a new node.")
 	}
 	if len(b) > maxIdentity {

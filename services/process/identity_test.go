@@ -73,21 +73,21 @@ func TestIdentityThatDoesNotFitIsRefused(t *testing.T) {
 		t.Errorf("refusals raise the epoch: %+v, %v", id, err)
 	}
 	for _, c := range []struct{ content, want string }{
-		{"", "damaged"},
-		{"{", "damaged"},
-		{`{"version":1,"node":"g1","role":"gateway"}`, "damaged"},
-		{`{"version":1,"node":"../g1","role":"gateway","epoch":3}`, "damaged"},
-		{`{"version":1,"node":"g1","role":"king","epoch":3}`, "damaged"},
-		{`{"version":1,"node":"g1","role":"gateway","epoch":-3}`, "damaged"},
-		{`{"version":1,"node":"g1","role":"gateway","epoch":3,"x":1}`, "damaged"},
+		{"", "corrupt"},
+		{"{", "corrupt"},
+		{`{"version":1,"node":"g1","role":"gateway"}`, "corrupt"},
+		{`{"version":1,"node":"../g1","role":"gateway","epoch":3}`, "corrupt"},
+		{`{"version":1,"node":"g1","role":"king","epoch":3}`, "corrupt"},
+		{`{"version":1,"node":"g1","role":"gateway","epoch":-3}`, "corrupt"},
+		{`{"version":1,"node":"g1","role":"gateway","epoch":3,"x":1}`, "corrupt"},
 		{`{"version":99,"name":"g1"}`, "later release"},
-		{strings.Repeat(" ", 5000), "damaged"},
+		{strings.Repeat(" ", 5000), "corrupt"},
 	} {
 		if err := os.WriteFile(filepath.Join(dir, identityFile), []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		_, err := Boot(dir, pki.Gateway, "g1")
-		if err == nil || !strings.Contains(err.Error(), c.want) || c.want == "damaged" && !errors.Is(err, dberr.DataCorrupted) {
+		if err == nil || !strings.Contains(err.Error(), c.want) || c.want == "corrupt" && !errors.Is(err, dberr.DataCorrupted) {
 			t.Errorf("%.60s: got %v, want %q", c.content, err, c.want)
 		}
 	}
