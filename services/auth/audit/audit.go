@@ -104,7 +104,7 @@ func clip(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)
 // Event decodes the entry. For a corrupt entry, it returns an event that says so.
 func (e *Entry) Event() (v Event) {
 	if json.Unmarshal([]byte(e.Text), &v) != nil {
-		return Event{Actions: []string{"the entry is damaged"}}
+		return Event{Actions: []string{"the entry is corrupt"}}
 	}
 	return v
 }

@@ -50,7 +50,7 @@ func TestVerifyFindsWhatWasDoneToALog(t *testing.T) {
 			e.Hash = e.Sum()
 			return slices.Insert(l, 3, e)
 		}), Head{}, "changed or inserted"},
-		{"made anew", chain(3, 9, func(n uint64) string { return plain(n / 2) }), at(7), "up to entry 7 it is not what it was"},
+		{"regenerated", chain(3, 9, func(n uint64) string { return plain(n / 2) }), at(7), "the entries up to 7 do not match the given head"},
 	} {
 		got, err := Verify(x.log, x.earlier)
 		if x.want == "" && (err != nil || len(x.log) > 0 && got != Head{9, x.log[len(x.log)-1].Hash}) ||

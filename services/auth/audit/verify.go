@@ -25,7 +25,7 @@ func ParseHead(s string) (Head, error) {
 	number, hash, _ := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(number, 10, 64)
 	if b, herr := hex.DecodeString(hash); err != nil || herr != nil || (n > 0) != (len(b) == sha256.Size) {
-		return Head{}, fmt.Errorf("%.80q is no head of an audit log: want NUMBER:HASH", s)
+		return Head{}, fmt.Errorf("%.80q is not a valid audit log head: want NUMBER:HASH", s)
 	}
 	return Head{n, strings.ToLower(hash)}, nil
 }
@@ -41,11 +41,11 @@ func Verify(log []*Entry, earlier Head) (Head, error) {
 		case e.Text == "" && e.Hash == "":
 			return head, broken("entry %d was removed", e.Number)
 		case e.Hash != e.Sum():
-			return head, broken("entry %d was changed or inserted: it is not what its hash says", e.Number)
+			return head, broken("entry %d was changed or inserted: it does not match its hash", e.Number)
 		case i > 0 && (e.Number <= head.Number || e.Previous != head.Hash):
 			return head, broken("entry %d does not follow entry %d: one of them was changed or inserted", e.Number, head.Number)
 		case e.Number == earlier.Number && e.Hash != earlier.Hash, e.Number == earlier.Number+1 && e.Previous != earlier.Hash:
-			return head, broken("up to entry %d it is not what it was", earlier.Number)
+			return head, broken("the entries up to %d do not match the given head", earlier.Number)
 		}
 		head = Head{e.Number, e.Hash}
 	}
@@ -61,7 +61,7 @@ func Verify(log []*Entry, earlier Head) (Head, error) {
 	case oldest < first:
 		return head, broken("entry %d was inserted: the log begins at %d", oldest, first)
 	case earlier.Number > 0 && earlier.Number+1 < oldest:
-		return head, dberr.New(dberr.ObjectNotInPrerequisiteState, "the audit log is sound, but begins at entry %d: it cannot be compared with the head at %d", oldest, earlier.Number).
+		return head, dberr.New(dberr.ObjectNotInPrerequisiteState, "the audit log is intact, but begins at entry %d: it cannot be compared with the head at %d", oldest, earlier.Number).
 			WithHint("Verify more often, or keep more entries: AUDIT KEEP.")
 	}
 	return head, nil

@@ -119,7 +119,7 @@ func (j *Judge) record(r *catalog.Record) error {
 
 var (
 	errSuperuser = denied("must be superuser")
-	errGone      = dberr.New(dberr.SchemaChanged, "what the statement is about is gone")
+	errGone      = dberr.New(dberr.SchemaChanged, "the object of the statement no longer exists")
 )
 
 func denied(format string, args ...any) *dberr.Error {

@@ -49,7 +49,7 @@ func (l *list) change(x *catalog.Granting, grantees []catalog.ID, grantor catalo
 			return err
 		}
 		if len(l.grants) > maxGrants {
-			return dberr.New(dberr.ProgramLimitExceeded, "an object has at most %d grants", maxGrants).
+			return dberr.New(dberr.ProgramLimitExceeded, "an object can have at most %d grants", maxGrants).
 				WithHint("Grant the privileges to one role, and that role to the others.")
 		}
 	}

@@ -39,7 +39,7 @@ func (e *edit) grant(x *catalog.GrantPrivileges) error {
 			t = function(o)
 		}
 		if t == nil {
-			return dberr.New(dberr.SchemaChanged, "%s %d is gone", o.Kind, o.ID)
+			return dberr.New(dberr.SchemaChanged, "%s %d no longer exists", o.Kind, o.ID)
 		}
 		if err := e.grantOn(t, x, grantees); err != nil {
 			return err

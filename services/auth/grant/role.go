@@ -181,7 +181,7 @@ func (e *edit) commentOnRole(x *catalog.CommentOnRole) error {
 	case !e.managesRoles():
 		return denied("must have CREATEROLE privilege")
 	case len(x.Text) > maxText:
-		return dberr.New(dberr.ProgramLimitExceeded, "the comment on a role has at most %d bytes", maxText)
+		return dberr.New(dberr.ProgramLimitExceeded, "the comment on a role can have at most %d bytes", maxText)
 	}
 	u.Comment = x.Text
 	e.put(catalog.Users.Put(u))
@@ -212,7 +212,7 @@ func (e *edit) setForRole(x *catalog.SetForRole) error {
 	case x.Setting == "" || strings.Contains(x.Setting, "="):
 		return dberr.New(dberr.InvalidName, "invalid configuration parameter name \"%s\"", x.Setting)
 	case len(x.Setting)+len(*x.Value) > maxText || i < 0 && len(u.Settings) >= maxSettings:
-		return dberr.New(dberr.ProgramLimitExceeded, "a role has at most %d settings of %d bytes", maxSettings, maxText)
+		return dberr.New(dberr.ProgramLimitExceeded, "a role can have at most %d settings of up to %d bytes each", maxSettings, maxText)
 	case i < 0:
 		u.Settings = append(u.Settings, x.Setting+"="+*x.Value)
 	default:

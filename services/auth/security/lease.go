@@ -21,8 +21,8 @@ func NewLease(length time.Duration) *Lease { return &Lease{length: length, since
 func (l *Lease) Renew(asked time.Time) { l.until.Store(int64(asked.Sub(l.since) + l.length)) }
 
 // ErrLeaseOver is the error of a process whose privilege lease has expired.
-var ErrLeaseOver = dberr.New(dberr.CannotConnectNow, "this process does not know whether its rights are current: its lease has run out").
-	WithHint("It has not heard from the leader of the metadata group for --privilege-lease. Try again, or ask another one.")
+var ErrLeaseOver = dberr.New(dberr.CannotConnectNow, "this process cannot check privileges, because its privilege lease has expired").
+	WithHint("It has had no contact with the leader of the metadata group for longer than --privilege-lease. Try again, or connect to another node.")
 
 // Check fails if the lease has expired.
 func (l *Lease) Check() error {

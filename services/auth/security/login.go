@@ -78,7 +78,7 @@ func (r *Rights) Allows(user string, o Origin, by catalog.Methods) error {
 	methods, err := r.Methods(user, o)
 	if err == nil && methods&by == 0 {
 		err = o.refusal("pg_hba.conf rejects connection", user).
-			WithDetail("The user logs in by %s.", strings.Join(NamesOfMethods(methods), " or "))
+			WithDetail("The user must log in by %s.", strings.Join(NamesOfMethods(methods), " or "))
 	}
 	return err
 }
@@ -89,7 +89,7 @@ func (o Origin) refusal(what, user string) *dberr.Error {
 		encryption = "SSL encryption"
 	}
 	return refusal("%s for host \"%s\", user %.63q, database \"%s\", %s", what, o.Addr, user, o.Database, encryption).
-		WithHint("A superuser finds the rules by SHOW LOGIN RULES.")
+		WithHint("A superuser can list the rules with SHOW LOGIN RULES.")
 }
 
 func (r *Rights) fits(rule *catalog.LoginRule, user string, o Origin) bool {

@@ -26,7 +26,7 @@ const saltBytes = 16
 func ScramVerifier(password string) (string, error) {
 	salt := make([]byte, saltBytes)
 	if _, err := rand.Read(salt); err != nil {
-		return "", fmt.Errorf("draw a salt: %w", err)
+		return "", fmt.Errorf("generate a salt: %w", err)
 	}
 	return scramVerifier(password, salt, ScramIterations)
 }
