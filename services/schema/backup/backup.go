@@ -55,7 +55,7 @@ func SameFormat(program, cluster int) error {
 	if program > cluster {
 		age = "a newer"
 	}
-	return dberr.New(dberr.FeatureNotSupported, "this program is of %s version of NodeDB than the cluster: use the one that the cluster runs", age)
+	return dberr.New(dberr.FeatureNotSupported, "this program is %s version of NodeDB than the cluster: use the version that the cluster runs", age)
 }
 
 // Object is one item of a backup's catalog. One main field is set, together with the fields that
@@ -147,7 +147,7 @@ func AppendRow(dst, row []byte) []byte {
 func NextRow(rows []byte) (row, rest []byte, err error) {
 	n, w := binary.Uvarint(rows)
 	if w <= 0 || n > uint64(len(rows)-w) {
-		return nil, nil, dberr.New(dberr.DataCorrupted, "rows of a backup end within a row")
+		return nil, nil, dberr.New(dberr.DataCorrupted, "the rows of the backup are truncated")
 	}
 	return rows[w : w+int(n)], rows[w+int(n):], nil
 }

@@ -127,8 +127,8 @@ type Revert struct {
 }
 
 // ErrGivenUp is returned to a transaction whose draft has been aborted.
-var ErrGivenUp = dberr.New(dberr.SerializationFailure, "could not serialize access: the transaction's changes of the schema were given up").
-	WithDetail("Its gateway was not heard of for too long.")
+var ErrGivenUp = dberr.New(dberr.SerializationFailure, "could not serialize access: the transaction's schema changes were rolled back").
+	WithDetail("Its gateway was unresponsive for too long.")
 
 const heldMessage = "could not serialize access: another transaction is changing the schema"
 

@@ -23,7 +23,7 @@ const (
 	FeatureColumnPrivileges Feature = "column privileges"
 	FeatureForeignKeys      Feature = "foreign keys"
 	FeatureIndexes          Feature = "indexes"
-	FeatureReferences       Feature = "foreign keys that lead to it"
+	FeatureReferences       Feature = "foreign keys that reference it"
 	FeatureRowSecurity      Feature = "row-level security"
 )
 

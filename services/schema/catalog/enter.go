@@ -64,7 +64,7 @@ func (s *Snapshot) check() error {
 	}
 	for _, p := range Previous.unsorted(s) {
 		if s.Collection(p.ID) == nil {
-			return dberr.New(dberr.DataCorrupted, "catalog: collection %d has a predecessor only", p.ID)
+			return dberr.New(dberr.DataCorrupted, "catalog: collection %d has a previous descriptor but no current one", p.ID)
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func checkKeyspace(c *Collection) error {
 	case IsTemp(c.Schema):
 		return dberr.New(dberr.FeatureNotSupported, "temporary keyspaces are not supported")
 	case c.Schemaless || c.View != nil || !slices.EqualFunc(c.Columns, KeyspaceColumns(), same):
-		return refuseOnKeyspace(c, "other columns than key, kind, value, items and expires")
+		return refuseOnKeyspace(c, "columns other than key, kind, value, items and expires")
 	case slices.ContainsFunc(c.Columns, computed):
 		return refuseOnKeyspace(c, "defaults")
 	case c.HiddenKey || !slices.Equal(c.PrimaryKey, []uint32{KeyColumn}) || len(c.PartitionBy) > 0:

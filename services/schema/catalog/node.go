@@ -79,7 +79,7 @@ func (n *Node) Check() error {
 		return dberr.New(dberr.InvalidParameterValue, "node %q: there is no state %q", n.Name, n.State)
 	}
 	if len(n.Key) > 128 {
-		return dberr.New(dberr.InvalidParameterValue, "node %q: its key's name has %d bytes", n.Name, len(n.Key))
+		return dberr.New(dberr.InvalidParameterValue, "node %q: its key ID is too long (%d bytes)", n.Name, len(n.Key))
 	}
 	for _, addr := range []string{n.Control, n.Transport} {
 		if addr == "" {

@@ -107,7 +107,7 @@ func Restore(version, schema uint64, records []Record) (*Snapshot, error) {
 	b := Edit(nil)
 	for _, r := range records {
 		if r.Key == "" || r.Value == nil || b.set(r) != nil {
-			return nil, dberr.New(dberr.DataCorrupted, "catalog record %s %q has no key or no value, or is there twice", r.Kind, r.Key)
+			return nil, dberr.New(dberr.DataCorrupted, "catalog record %s %q has no key, has no value or is duplicated", r.Kind, r.Key)
 		}
 	}
 	s := b.Snapshot(version)

@@ -89,7 +89,7 @@ func Decode(b []byte) (*Summary, error) {
 		s.prefixes = append(s.prefixes, prefixSummary{p, r.sketch()})
 	}
 	if r.End() != nil {
-		return nil, dberr.New(dberr.ProtocolViolation, "statistics have an unknown form")
+		return nil, dberr.New(dberr.ProtocolViolation, "statistics have an unknown format")
 	}
 	return s, nil
 }
