@@ -37,7 +37,7 @@ func (s *Service) Watch(ctx context.Context, f func(*catalog.Snapshot) error) er
 		state, changed := s.group.Watch()
 		switch {
 		case !s.isMember(s.node):
-			return dberr.New(dberr.CannotConnectNow, "%s is no member of the metadata group any more", s.node)
+			return dberr.New(dberr.CannotConnectNow, "%s is no longer a member of the metadata group", s.node)
 		case leader.Leader != "":
 			lost = nil
 		case lost == nil:
@@ -53,7 +53,7 @@ func (s *Service) Watch(ctx context.Context, f func(*catalog.Snapshot) error) er
 		case <-changed:
 		case <-elected:
 		case <-lost:
-			return dberr.New(dberr.CannotConnectNow, "%s hears nobody who leads the metadata group", s.node)
+			return dberr.New(dberr.CannotConnectNow, "%s has no contact with a leader of the metadata group", s.node)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -63,7 +63,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 		), nil
 	})
 	if err != nil {
-		return fmt.Errorf("make the cluster: %w", err)
+		return fmt.Errorf("create the cluster: %w", err)
 	}
 	s.tellOfHeirs(heirs)
 	return nil

@@ -31,13 +31,13 @@ func Check(dataDir string, id *process.Identity, found func(file string, offset 
 		return 0, false, err
 	}
 	if lost != "" {
-		found(lost, -1, "it is gone, or lacks its files")
+		found(lost, -1, "it is missing or incomplete")
 	}
 	state, applied, err := readCatalog(files.Catalog)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if _, err := os.Stat(files.Marker); err == nil && lost == "" {
-			found(files.Catalog, -1, "the file is missing; a start makes it again if its log was never cut")
+			found(files.Catalog, -1, "the file is missing; the next start rebuilds it if its log was never truncated")
 		}
 		return 0, true, nil
 	case errors.Is(err, dberr.DataCorrupted):
@@ -61,7 +61,7 @@ func Check(dataDir string, id *process.Identity, found func(file string, offset 
 	if n := state.Catalog.Node(id.Node); n != nil && n.Key != "" {
 		own, err := pki.Own{Dir: files.Certificates}.Load()
 		if err != nil || own == nil {
-			found(files.Certificates, -1, fmt.Sprintf("the node's own certificate is gone, or cannot be read (%v)", err))
+			found(files.Certificates, -1, fmt.Sprintf("the node's certificate is missing or cannot be read (%v)", err))
 		} else if err := files.CheckKey(n.Key, pki.KeyID(own.Leaf.PublicKey)); err != nil {
 			found(files.Certificates, -1, err.Error())
 		}

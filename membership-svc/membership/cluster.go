@@ -24,14 +24,14 @@ func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalo
 	}
 	nothing := func() (*rpcclient.JoinReply, error) { return &rpcclient.JoinReply{}, nil }
 	if s.admission == nil {
-		return catalog.Node{}, nil, dberr.New(dberr.FeatureNotSupported, "this process runs without certificates, so that none can join it").
+		return catalog.Node{}, nil, dberr.New(dberr.FeatureNotSupported, "other processes cannot join this one, because it runs without certificates").
 			WithHint("See `nodedb certs init --help`.")
 	}
 	if peer != nil && r.Node.Key != "" {
 		// Another member has admitted the process and is forwarding the request to the leader.
 		id, err := pki.IdentityOf(peer)
 		if err != nil || !id.Role.Hosts(pki.Membership) {
-			return catalog.Node{}, nil, dberr.New(dberr.InvalidAuthorization, "only a membership process may name the key of another")
+			return catalog.Node{}, nil, dberr.New(dberr.InvalidAuthorization, "only a membership process may register the key of another process")
 		}
 		return r.Node, nothing, nil
 	}
@@ -69,7 +69,7 @@ func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, erro
 	if u := s.group.State().Catalog.Committed().User(superuser); id.Role != pki.Gateway || u == nil || !u.Superuser {
 		return false, dberr.New(dberr.InsufficientPrivilege, "%v may not read secrets on behalf of %.64q", id, superuser)
 	}
-	s.log.Info("a gateway reads the catalog's secrets", "node", id.Node, "user", superuser)
+	s.log.Info("a gateway is reading the catalog's secrets", "node", id.Node, "user", superuser)
 	return true, nil
 }
 
@@ -192,13 +192,13 @@ func (s *Service) RemoveMember(ctx context.Context, node string) error {
 		return err
 	}
 	if !s.isMember(node) {
-		return dberr.New(dberr.UndefinedObject, "%q is no member of the metadata group", node)
+		return dberr.New(dberr.UndefinedObject, "%q is not a member of the metadata group", node)
 	}
 	if node == s.node && !s.raft.Sole() {
 		if err := s.raft.Transfer(ctx, ""); err != nil {
 			return err
 		}
-		return dberr.New(dberr.NotLeader, "%s has handed over the lead of membership", node)
+		return dberr.New(dberr.NotLeader, "%s has transferred leadership of the metadata group", node)
 	}
 	return s.raft.Remove(ctx, node)
 }

@@ -66,7 +66,7 @@ func (s *Service) MoveReplica(ctx context.Context, shard uint32, from, to string
 		}
 		next, ok := placement.Apply(st.Catalog.Shards(), placement.Step{Shard: shard, Node: to, Do: placement.Begin, From: from})
 		if !ok {
-			return nil, dberr.New(dberr.ObjectInUse, "a replica of shard %d is being moved already", shard)
+			return nil, dberr.New(dberr.ObjectInUse, "a replica of shard %d is already being moved", shard)
 		}
 		return []metagroup.Record{catalog.ShardMap.Put(&next)}, nil
 	})
@@ -109,7 +109,7 @@ func (s *Service) grownUp(ctx context.Context, shard uint32) error {
 	for _, node := range sh.Replicas {
 		_, err := s.replica(ctx, node, shardCall, wire.ShardRequest{Shard: sh.Parent, Action: wire.ShardLook})
 		if dberr.CodeOf(err) != dberr.NoLeader {
-			return dberr.Wrap(err, dberr.ObjectInUse, "shard %d came out of shard %d, and %s has not finished that split", shard, sh.Parent, node).
+			return dberr.Wrap(err, dberr.ObjectInUse, "shard %d was split from shard %d, and %s has not finished that split", shard, sh.Parent, node).
 				WithHint("Try again when all its replicas are up.")
 		}
 	}

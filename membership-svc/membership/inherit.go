@@ -49,8 +49,8 @@ func inherit(st *metagroup.State, now time.Time) (records []metagroup.Record, he
 
 func (s *Service) tellOfHeirs(heirs []string) {
 	if len(heirs) > 0 {
-		s.log.Warn("users of an earlier version may go on reading, changing and dropping everything, as members of a role",
+		s.log.Warn("users from an earlier version can still read, change and drop everything, because they are members of this role",
 			"role", catalog.OwnAllObjectsName, "users", strings.Join(heirs, ", "),
-			"next", "GRANT each what he needs, then REVOKE "+catalog.OwnAllObjectsName+" FROM him")
+			"next", "GRANT each user the privileges they need, then REVOKE "+catalog.OwnAllObjectsName+" FROM that user")
 	}
 }

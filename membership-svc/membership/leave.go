@@ -42,12 +42,12 @@ func (s *Service) Leave(ctx context.Context, node string) error {
 			return nil, dberr.New(dberr.UndefinedObject, "there is no node %q", node)
 		case s.isMember(node):
 			return nil, dberr.New(dberr.ObjectInUse, "%q is a member of the metadata group", node).
-				WithHint("Remove it there first: nodedb cluster member remove %s", node)
+				WithHint("Remove it from the group first: nodedb cluster member remove %s", node)
 		case hosts(st.Catalog.Shards(), node):
 			return nil, dberr.New(dberr.ObjectInUse, "%q has replicas of shards", node).
 				WithHint("Move them first: nodedb cluster decommission %s", node)
 		case n.State != catalog.Left && !s.silent(node):
-			return nil, dberr.New(dberr.ObjectInUse, "%q runs", node).
+			return nil, dberr.New(dberr.ObjectInUse, "%q is still running", node).
 				WithHint("Stop it first: nodedb cluster drain %s", node)
 		}
 		return []metagroup.Record{catalog.Nodes.Drop(node)}, nil
@@ -159,7 +159,7 @@ func (s *Service) forget(ctx context.Context, state *metagroup.State, a *absence
 	})
 	if err == nil {
 		for _, g := range gone {
-			s.log.Info("a process is taken off the list: it is gone", "node", g.Name, "role", string(g.Role))
+			s.log.Info("removed an unresponsive process from the node list", "node", g.Name, "role", string(g.Role))
 		}
 	}
 	return err

@@ -48,7 +48,7 @@ func (s *Service) place(ctx context.Context) error {
 			s.promote(r.ctx, state, m)
 			err := errors.Join(s.placeNow(r, state, m), s.forget(r.ctx, state, r.absent, now))
 			if err != nil && ctx.Err() == nil && !leaderGone(err) {
-				s.log.Warn("shards are not placed", "error", err)
+				s.log.Warn("shard placement failed; retrying", "error", err)
 				again, applied = time.After(placePause), nil
 			}
 		}
@@ -147,7 +147,7 @@ func (s *Service) placeNow(r *reign, state *metagroup.State, m *movers) error {
 		m.try(ctx, step.Shard, func() error {
 			err := s.step(ctx, step, r.copies)
 			if err != nil && ctx.Err() == nil {
-				s.log.Warn("a shard's replicas are not changed yet", "shard", step.Shard, "node", step.Node, "step", step.Do.String(), "error", err)
+				s.log.Warn("placement step failed; retrying", "shard", step.Shard, "node", step.Node, "step", step.Do.String(), "error", err)
 			}
 			return err
 		})
@@ -217,7 +217,7 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 		return []metagroup.Record{catalog.ShardMap.Put(&next)}, nil
 	})
 	if err == nil {
-		s.log.Info("a shard's replicas change", "shard", step.Shard, "node", step.Node, "step", step.Do.String())
+		s.log.Info("placement step completed", "shard", step.Shard, "node", step.Node, "step", step.Do.String())
 	}
 	return err
 }

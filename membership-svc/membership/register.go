@@ -36,17 +36,17 @@ func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error
 	if known != nil {
 		switch {
 		case known.Key != "" && known.Key != self.Key:
-			return nil, dberr.New(dberr.DuplicateObject, "node %q exists and has another key", self.Name).
-				WithHint("A data directory that was lost cannot have its old name: choose another one.")
+			return nil, dberr.New(dberr.DuplicateObject, "node %q already exists with a different key", self.Name).
+				WithHint("A node that has lost its data directory cannot reuse its name. Choose another name.")
 		case known.Role != "" && known.Role != self.Role:
 			return nil, dberr.New(dberr.DuplicateObject, "node %q exists with role %s", self.Name, known.Role).
 				WithHint("Choose another name.")
 		case known.Epoch > self.Epoch:
-			return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "node %q was started %d times, this is start %d", self.Name, known.Epoch, self.Epoch).
+			return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "node %q has been started %d times, but its data directory counts %d starts", self.Name, known.Epoch, self.Epoch).
 				WithHint("Its data directory is an old copy, or was lost: choose another name.")
 		case known.State == catalog.Left && known.Epoch == self.Epoch:
 			return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "node %q has left the cluster", self.Name).
-				WithHint("Start it anew.")
+				WithHint("Restart it to rejoin.")
 		}
 		if self = asRegistered(self, known); self == *known {
 			return nil, nil
@@ -60,7 +60,7 @@ func register(st *metagroup.State, self catalog.Node) ([]metagroup.Record, error
 	}
 	if self.Number == 0 && self.Hosts(catalog.RoleFrontend) && self.Transport != "" {
 		if self.Number = freeNumber(st.Catalog); self.Number == 0 {
-			return nil, dberr.New(dberr.ProgramLimitExceeded, "a cluster may have %d frontends", catalog.MaxNodeNumber)
+			return nil, dberr.New(dberr.ProgramLimitExceeded, "a cluster can have at most %d frontends", catalog.MaxNodeNumber)
 		}
 	}
 	return []metagroup.Record{catalog.Nodes.Put(&self)}, nil
@@ -89,7 +89,7 @@ func (s *Service) Register(ctx context.Context, self catalog.Node) error {
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
 		if st.Cluster == nil {
-			return nil, dberr.New(dberr.CannotConnectNow, "the cluster is being made")
+			return nil, dberr.New(dberr.CannotConnectNow, "the cluster is still being created")
 		}
 		return register(st, self)
 	})
@@ -146,10 +146,10 @@ func (s *Service) promote(ctx context.Context, state *metagroup.State, m *movers
 		defer cancel()
 		for _, node := range nodes {
 			if err := s.raft.Promote(ctx, node); err != nil {
-				s.log.Warn("a member has no vote yet", "node", node, "error", err)
+				s.log.Warn("could not promote a member to voter; retrying", "node", node, "error", err)
 				return err
 			}
-			s.log.Info("a member has a vote", "node", node)
+			s.log.Info("promoted a member to voter", "node", node)
 		}
 		return nil
 	})

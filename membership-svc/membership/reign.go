@@ -76,7 +76,7 @@ func (s *Service) yields(ctx context.Context) bool {
 	defer cancel()
 	err := s.raft.Transfer(ctx, first)
 	if err != nil {
-		s.log.Info("the first member cannot make the cluster, so that this one does", "first", first, "error", err)
+		s.log.Info("creating the cluster here, because the first initial member is unavailable", "first", first, "error", err)
 	}
 	return err == nil
 }
@@ -135,7 +135,7 @@ func (s *Service) introduce(ctx context.Context) error {
 		if err == nil || dberr.CodeOf(err).Safety() == dberr.Final {
 			return err
 		}
-		s.log.Warn("this process is not registered yet", "error", err)
+		s.log.Warn("could not register this process; retrying", "error", err)
 		if !backoff.Sleep(ctx, backoff.Delay(attempt, registerPause, registerMaxPause)) {
 			return context.Cause(ctx)
 		}
@@ -173,7 +173,7 @@ func (s *Service) keepRegistered(ctx context.Context) error {
 		}
 		var again <-chan time.Time
 		if err != nil && ctx.Err() == nil {
-			s.log.Warn("this process is not registered yet", "error", err)
+			s.log.Warn("could not register this process; retrying", "error", err)
 			again = time.After(backoff.Delay(failures, registerPause, registerMaxPause))
 			failures++
 			applied = nil

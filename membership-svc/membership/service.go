@@ -258,7 +258,7 @@ func (s *Service) join(ctx context.Context, env *process.Env) error {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is one of %d nodes of a cluster, and cannot run without it: start it with --cluster", s.node, n)
 	}
 	if s.joins && s.group.State().Cluster != nil && s.raft.Sole() {
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the data directory of %s has a cluster of its own, and can join no other", s.node).
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the data directory of %s already has its own cluster and cannot join another", s.node).
 			WithHint("Start it without --join, or join with an empty directory.")
 	}
 	if known := s.group.State().Catalog.Node(s.node); known != nil {
@@ -315,7 +315,7 @@ func (s *Service) start(ctx context.Context) error {
 		Join: !slices.Contains(s.cfg.InitialMembers, s.node),
 	})
 	if applied == 0 && errors.Is(err, dberr.DataCorrupted) {
-		return fmt.Errorf("make %s again, which is gone: %w", s.files.Catalog, err)
+		return fmt.Errorf("rebuild the missing file %s: %w", s.files.Catalog, err)
 	}
 	return err
 }

@@ -22,7 +22,7 @@ const (
 func (s *Service) replica(ctx context.Context, node string, timeout time.Duration, req wire.ShardRequest) (*wire.ShardStatus, error) {
 	r, ok := s.storage(node).(rpcclient.Replicas)
 	if !ok {
-		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not tell of its replicas", node)
+		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not support requests about its replicas", node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -145,7 +145,7 @@ func (s *Service) TransferShard(ctx context.Context, id uint32, to string) error
 		return err
 	}
 	if to != "" && !sh.On(to) {
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q has no replica of shard %d that votes", to, id)
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q has no voting replica of shard %d", to, id)
 	}
 	_, err = s.atLeader(ctx, sh, wire.ShardRequest{Shard: id, Action: wire.ShardTransfer, Node: to})
 	return err

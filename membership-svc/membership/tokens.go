@@ -47,7 +47,7 @@ func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token)
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
 		if st.Cluster == nil {
-			return nil, dberr.New(dberr.CannotConnectNow, "the cluster is being made")
+			return nil, dberr.New(dberr.CannotConnectNow, "the cluster is still being created")
 		}
 		tokens, err := edit(s.goodTokens(st))
 		if err != nil {
@@ -64,9 +64,9 @@ func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token)
 func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*rpcclient.JoinToken, string, error) {
 	switch {
 	case s.admission == nil:
-		return nil, "", dberr.New(dberr.FeatureNotSupported, "this process runs without certificates, so that none can join it")
+		return nil, "", dberr.New(dberr.FeatureNotSupported, "other processes cannot join this one, because it runs without certificates")
 	case r.Lifetime <= 0 || r.Lifetime > maxTokenLifetime:
-		return nil, "", dberr.New(dberr.InvalidParameterValue, "a join token is good for up to %v, not for %v", maxTokenLifetime, r.Lifetime)
+		return nil, "", dberr.New(dberr.InvalidParameterValue, "the lifetime of a join token must be positive and at most %v, got %v", maxTokenLifetime, r.Lifetime)
 	}
 	token, err := pki.NewToken(s.admission.Authority()).For(r.Roles...)
 	if err != nil {
@@ -108,7 +108,7 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 		tokens = slices.DeleteFunc(tokens, func(t metagroup.Token) bool { return about(t).ID == id })
 		if len(tokens) == n {
 			return nil, dberr.New(dberr.UndefinedObject, "there is no join token %q", id).
-				WithHint("nodedb cluster token list shows those that are good. The one in the file join-token ends when it is taken out there.")
+				WithHint("To list the valid tokens, run: nodedb cluster token list. To revoke the token in the file join-token, remove it from that file.")
 		}
 		return tokens, nil
 	})
@@ -140,8 +140,8 @@ func (s *Service) spend(token pki.Token, g *pki.Grant) error {
 	return s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
 		i := indexOf(tokens, token)
 		if i < 0 || tokens[i].Node != "" && (tokens[i].Node != g.Identity.Node || tokens[i].Key != g.Key) {
-			return nil, dberr.New(dberr.InvalidAuthorization, "the join token is used up").
-				WithHint("Make another one: nodedb cluster token create")
+			return nil, dberr.New(dberr.InvalidAuthorization, "the join token has already been used").
+				WithHint("Create another one: nodedb cluster token create")
 		}
 		tokens[i].Node, tokens[i].Key = g.Identity.Node, g.Key
 		return tokens, nil

@@ -190,7 +190,7 @@ func TestThreeNodesAreACluster(t *testing.T) {
 	other.line = append(other.line, "--join", first.Control(), "--certs", c.certs, "--control", other.Control(), "--transport", other.Transport())
 	other.launch()
 	<-other.Done()
-	if out := other.tail(5); !strings.Contains(out, "has a cluster of its own") {
+	if out := other.tail(5); !strings.Contains(out, "already has its own cluster") {
 		t.Errorf("a directory with a cluster joins another, or says: %s", out)
 	}
 }

@@ -216,7 +216,7 @@ func TestStorageGrowsAndShrinksUnderLoad(t *testing.T) {
 	}
 	c.AwaitEven(three...)
 	out, err := c.Nodedb(append([]string{"cluster", "decommission", "storage-1"}, c.AdminArgs()...)...)
-	if err == nil || !strings.Contains(out, "without storage-1 there are 2 storage processes for them") {
+	if err == nil || !strings.Contains(out, "without storage-1 there are 2 storage processes to hold them") {
 		t.Errorf("one of three is decommissioned: %v\n%s", err, out)
 	}
 	l.end(t)

@@ -168,7 +168,7 @@ func TestRevokingReachesWhoIsCutOff(t *testing.T) {
 	if got := ada.says(t, read); !strings.Contains(got, "42501") {
 		t.Errorf("storage answers a gateway that is cut off with %q", got)
 	}
-	adaLeased.awaits(t, "SELECT 1", "its lease has run out")
+	adaLeased.awaits(t, "SELECT 1", "its privilege lease has expired")
 	if _, err := pgconn.Connect(t.Context(), "postgres://ada:x@"+leasedFront.SQL()+"/nodedb?sslmode=disable"); err == nil || !strings.Contains(err.Error(), "57P03") {
 		t.Errorf("a login without a lease: got %v", err)
 	}

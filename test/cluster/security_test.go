@@ -203,7 +203,7 @@ func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatalf("it is not refused:\n%s", p.tail(20))
 	}
-	if all := p.tail(5); !strings.Contains(all, "exists and has another key; if its data directory was lost, start it with a different --node") {
+	if all := p.tail(5); !strings.Contains(all, "already exists with a different key; if its data directory was lost, start it with a different --node") {
 		t.Errorf("it is refused with\n%s", all)
 	}
 	p.Name = "gateway-again"

@@ -176,7 +176,7 @@ func handOn[T any](ctx context.Context, s *Server, err error, call func(context.
 	}
 	conn, dialErr := s.cluster.Control(e.Leader)
 	if dialErr != nil {
-		return none, dberr.New(dberr.CannotConnectNow, "membership is led by %s, which this process cannot reach: %v", e.Leader, dialErr)
+		return none, dberr.New(dberr.CannotConnectNow, "cannot reach %s, the leader of the metadata group: %v", e.Leader, dialErr)
 	}
 	t, err := call(metadata.AppendToOutgoingContext(ctx, handedOn, "1"), membershipv1.NewClusterServiceClient(conn))
 	if err != nil {
@@ -352,7 +352,7 @@ func (s *Server) MoveReplica(ctx context.Context, r *membershipv1.MoveReplicaReq
 // SplitShard begins to split a shard.
 func (s *Server) SplitShard(ctx context.Context, r *membershipv1.SplitShardRequest) (*membershipv1.SplitShardResponse, error) {
 	if r.At >= catalog.VShards {
-		return nil, dberr.New(dberr.InvalidParameterValue, "there is no vshard %d: they are 0 to %d", r.At, catalog.VShards-1)
+		return nil, dberr.New(dberr.InvalidParameterValue, "vshard %d does not exist: valid vshards are 0 to %d", r.At, catalog.VShards-1)
 	}
 	sp, err := s.cluster.SplitShard(ctx, r.Shard, uint16(r.At))
 	if err != nil {

@@ -33,7 +33,7 @@ func giveUp(ctx context.Context) *givenUp {
 		if errors.Is(cause, context.DeadlineExceeded) {
 			code = dberr.StatementTimeout
 		}
-		cause = dberr.Wrap(cause, code, "the schema change was given up")
+		cause = dberr.Wrap(cause, code, "the schema change was interrupted")
 	}
 	return &givenUp{cause}
 }
@@ -44,7 +44,7 @@ func isGivenUp(err error) bool {
 }
 
 // errElsewhere is returned to a caller that waits for a job which this member will not finish.
-var errElsewhere = dberr.New(dberr.StatementCompletionUnknown, "the schema change goes on when membership has a leader again")
+var errElsewhere = dberr.New(dberr.StatementCompletionUnknown, "the schema change will continue when the metadata group has a leader again")
 
 // carry runs a job to its end. It returns earlier only when ctx is done, which means that this member
 // has lost leadership or is shutting down. failure.go describes how it handles a panic.
@@ -78,9 +78,9 @@ func (e *Engine) carry(ctx context.Context, r *run) {
 		case ctx.Err() != nil:
 			return
 		case worked && !panics.Is(err):
-			log.Warn("schema change is not advanced", "step", step.Name, "error", err)
+			log.Warn("could not advance the schema change; retrying", "step", step.Name, "error", err)
 		case reversible(j, step) && (permanent(err) || isGivenUp(err)):
-			log.Info("schema change is undone", "step", step.Name, "error", err)
+			log.Info("rolling back the schema change", "step", step.Name, "error", err)
 			r.failure = err
 			if err = e.undo(ctx, j, err); err == nil {
 				continue
@@ -89,12 +89,12 @@ func (e *Engine) carry(ctx context.Context, r *run) {
 				e.fail(ctx, r, j, err, true)
 			} else {
 				r.failure = nil // The step runs again, and may succeed.
-				log.Warn("schema change is not undone yet", "error", err)
+				log.Warn("could not roll back the schema change; retrying", "error", err)
 			}
 		case panics.Is(err):
 			e.fail(ctx, r, j, err, j.Undo)
 		default:
-			log.Warn("schema change waits", "step", step.Name, "error", err)
+			log.Warn("schema change step failed; retrying", "step", step.Name, "error", err)
 		}
 		pause.wait(ctx)
 	}

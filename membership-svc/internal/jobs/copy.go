@@ -86,7 +86,7 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 		if err == nil || permanent(err) || ctx.Err() != nil || attempt == copyAttempts {
 			return err
 		}
-		e.deps.Logger.Info("table is copied anew", "table", source.Name, "attempt", attempt, "error", err)
+		e.deps.Logger.Info("restarting the table copy", "table", source.Name, "attempt", attempt, "error", err)
 	}
 }
 
@@ -178,7 +178,7 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 		attempts := 0
 		err := c.e.execute(ctx, sh, op, c.ts, func() { attempts++ }, func(b *value.Batch) error {
 			if attempts > 1 && rows > 0 {
-				return dberr.New(dberr.StatementCompletionUnknown, "the scan of table %q broke off", c.source.Name)
+				return dberr.New(dberr.StatementCompletionUnknown, "the scan of table %q was interrupted", c.source.Name)
 			}
 			for i := range b.Len() {
 				old = b.Row(old[:0], i)

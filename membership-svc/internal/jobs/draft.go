@@ -39,7 +39,7 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 			return
 		}
 		panics.Log(e.deps.Logger, jobWork, err)
-		e.deps.Logger.Warn("a transaction's changes of the schema are not settled yet", "error", err)
+		e.deps.Logger.Warn("could not finish a transaction's schema changes; retrying", "error", err)
 	}
 }
 

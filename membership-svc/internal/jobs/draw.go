@@ -63,7 +63,7 @@ func (d *drawer) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err
 	return r, err
 }
 
-var errNoSession = dberr.New(dberr.FeatureNotSupported, "of the functions of sequences only nextval() can fill a new column")
+var errNoSession = dberr.New(dberr.FeatureNotSupported, "nextval() is the only sequence function that can fill a new column")
 
 // Current always fails, because a job has no session.
 func (*drawer) Current(uint32) (int64, error) { return 0, errNoSession }

@@ -303,7 +303,7 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 	case <-r.complete:
 		return r.version, r.err
 	case cause := <-r.stalled:
-		return 0, dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the schema change goes on in the background: %s", cause.Message)
+		return 0, dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the schema change continues in the background: %s", cause.Message)
 	case <-ctx.Done():
 	}
 	r.cancel(giveUp(ctx))
@@ -313,7 +313,7 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 	case <-r.complete:
 		return r.version, r.err
 	case <-t.C:
-		return 0, dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "the schema change goes on in the background")
+		return 0, dberr.Wrap(context.Cause(ctx), dberr.StatementCompletionUnknown, "the schema change continues in the background")
 	}
 }
 

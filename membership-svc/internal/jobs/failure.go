@@ -43,7 +43,7 @@ func (e *Engine) fail(ctx context.Context, r *run, j *metagroup.Job, err error, 
 			r.answer(0, cause)
 			return
 		case !panics.Is(failed):
-			log.Warn("schema change is not undone yet", "error", failed)
+			log.Warn("could not roll back the schema change; retrying", "error", failed)
 			r.failure = nil
 			return
 		default:

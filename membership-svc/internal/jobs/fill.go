@@ -60,7 +60,7 @@ func (f *filler) retype(from *wholeRows, t *catalog.SetType) error {
 	}
 	x = expr.MapColumns(x, func(id int) int {
 		if from.of.Column(uint32(id)) == nil || among == &f.drawing {
-			err = dberr.New(dberr.UndefinedColumn, "column %d is not at hand", id)
+			err = dberr.New(dberr.UndefinedColumn, "column %d is not available to the conversion expression", id)
 		}
 		return slices.Index(from.Columns, uint32(id))
 	})

@@ -276,7 +276,7 @@ func TestWithoutFloorsTheyBreak(t *testing.T) {
 					return
 				}
 			}
-			t.Error("nobody noticed")
+			t.Error("the injected bug was not detected")
 		})
 	}
 }
@@ -550,7 +550,7 @@ func (s watched) Execute(ctx context.Context, req *wire.ExecuteRequest, sink fun
 func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 	for name, d := range map[string]*deposed{
 		"it empties the copy": {stopsAt: func(op plan.Op) bool { _, ok := op.(*plan.Truncate); return ok }},
-		"it begins anew": {
+		"it restarts the copy": {
 			stopsAt: func(op plan.Op) bool { _, ok := op.(*plan.BatchInsert); return ok },
 			then:    dberr.New(dberr.ShardMoved, "the shard is at another epoch"),
 		},
@@ -715,10 +715,10 @@ func TestAChangeThatIsGivenUpIsUndone(t *testing.T) {
 		code    dberr.Code
 		message string
 	}{
-		"without a reason":         {nil, dberr.QueryCanceled, "the schema change was given up"},
+		"without a reason":         {nil, dberr.QueryCanceled, "the schema change was interrupted"},
 		"by its user":              {dberr.New(dberr.QueryCanceled, "canceling statement due to user request"), dberr.QueryCanceled, "canceling statement due to user request"},
 		"its connection is broken": {dberr.New(dberr.ConnectionFailure, "the connection ended"), dberr.ConnectionFailure, "the connection ended"},
-		"its time is over":         {context.DeadlineExceeded, dberr.StatementTimeout, "the schema change was given up"},
+		"its time is over":         {context.DeadlineExceeded, dberr.StatementTimeout, "the schema change was interrupted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 1)

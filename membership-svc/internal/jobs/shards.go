@@ -143,7 +143,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 			return nil, dberr.Wrap(err, dberr.ShardMoved, "shard %d was split", sh.ID)
 		}
 		sh = *now
-		e.deps.Logger.Debug("shard is asked again", "shard", sh.ID, "operation", op.Kind(), "error", err)
+		e.deps.Logger.Debug("retrying a shard request", "shard", sh.ID, "operation", op.Kind(), "error", err)
 		pause.wait(ctx)
 	}
 }
@@ -209,7 +209,7 @@ func (e *Engine) raiseFloors(ctx context.Context, ids []catalog.ID) error {
 		if err := e.eachShard(ctx, func(ctx context.Context, sh catalog.Shard) error {
 			return e.execute(ctx, sh, op, 0, nil, nil)
 		}); err != nil {
-			return fmt.Errorf("raise the floor of %q to version %d: %w", c.Name, c.Version, err)
+			return fmt.Errorf("raise the minimum schema version of %q to %d: %w", c.Name, c.Version, err)
 		}
 	}
 	return nil

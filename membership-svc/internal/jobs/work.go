@@ -39,7 +39,7 @@ func (e *Engine) work(ctx context.Context, j *metagroup.Job, w schema.Work) erro
 	case *schema.RestartSequences:
 		return e.restartSequences(ctx, w)
 	}
-	return dberr.New(dberr.Internal, "no way to do %T", w)
+	return dberr.New(dberr.Internal, "unknown kind of schema job work %T", w)
 }
 
 func (e *Engine) collection(id catalog.ID) (*catalog.Collection, error) {
@@ -128,7 +128,7 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 				func() { rows = 0 },
 				func(b *value.Batch) error {
 					if len(b.Cols) < 2 {
-						return dberr.New(dberr.Internal, "backfill was answered with %d columns instead of 2", len(b.Cols))
+						return dberr.New(dberr.Internal, "backfill returned %d columns instead of 2", len(b.Cols))
 					}
 					for i := range b.Len() {
 						last = nil
@@ -144,7 +144,7 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 				return err
 			}
 			if rows != 1 {
-				return dberr.New(dberr.Internal, "backfill was answered with %d rows instead of 1", rows)
+				return dberr.New(dberr.Internal, "backfill returned %d rows instead of 1", rows)
 			}
 			p.After, p.Rows, p.Done = last, p.Rows+seen, last == nil
 			if p.Done && requests < keepEvery && p.Rows <= keepEvery*backfillRows {
@@ -190,7 +190,7 @@ func (e *Engine) checkRows(ctx context.Context, w *schema.CheckRows) error {
 	for _, id := range w.Checks {
 		k := check(c, id)
 		if k == nil {
-			return dberr.New(dberr.UndefinedColumn, "a new check of relation %q is about a column that is dropped", c.Name)
+			return dberr.New(dberr.UndefinedColumn, "a new check constraint of relation %q refers to a dropped column", c.Name)
 		}
 		x, _, err := expr.Decode(k.Expr.Bound)
 		if err != nil {

@@ -154,7 +154,7 @@ func (f *FSM) save(v version) error {
 	}
 	switch err := f.store.write(v.index, v.term, f.stored.state, v.state); {
 	case refused(err):
-		return dberr.Wrap(err, dberr.DiskFull, "no room for catalog file %s", f.store.path)
+		return dberr.Wrap(err, dberr.DiskFull, "not enough disk space to write catalog file %s", f.store.path)
 	case err != nil:
 		return f.fail(dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path))
 	}
@@ -196,7 +196,7 @@ func (f *FSM) Stream(_ context.Context, after uint64) (raftgroup.State, error) {
 	s, index, term := f.applied.state, f.applied.index, f.applied.term
 	f.mu.Unlock()
 	if index < after {
-		return raftgroup.State{}, dberr.New(dberr.NoLeader, "the catalog has applied entry %d, and not %d yet", index, after)
+		return raftgroup.State{}, dberr.New(dberr.NoLeader, "the catalog has applied entry %d, but not yet entry %d", index, after)
 	}
 	b, err := s.append(nil, index, term)
 	if err != nil {
@@ -230,7 +230,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.store.replace(m.Index, m.Term, s); refused(err) {
-		return dberr.Wrap(err, dberr.DiskFull, "no room for catalog file %s", f.store.path)
+		return dberr.Wrap(err, dberr.DiskFull, "not enough disk space to write catalog file %s", f.store.path)
 	} else if err != nil {
 		return dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path)
 	}

@@ -79,11 +79,11 @@ func (g *Group) Leading() (term uint64, err error) {
 	case leading:
 		return term, nil
 	case leader != "":
-		e := dberr.New(dberr.NotLeader, "membership is led by %s", leader)
+		e := dberr.New(dberr.NotLeader, "the leader of the metadata group is %s", leader)
 		e.Leader, e.LeaderTerm = leader, term
 		return 0, e
 	}
-	return 0, dberr.New(dberr.NoLeader, "membership has no leader")
+	return 0, dberr.New(dberr.NoLeader, "the metadata group has no leader")
 }
 
 // Update calls edit with the newest state, commits the records that it returns, and returns the
@@ -153,7 +153,7 @@ func (g *Group) propose(ctx context.Context, e *Entry) (*State, error) {
 	case error:
 		return nil, a
 	}
-	return nil, dberr.New(dberr.Internal, "catalog entry was answered by %T", answer)
+	return nil, dberr.New(dberr.Internal, "applying a catalog entry returned unexpected type %T", answer)
 }
 
 // Bound returns the timestamp oracle's upper bound in the applied state.

@@ -81,7 +81,7 @@ func (o *oldRecord) record() (r Record, err error) {
 		r = Identity.Put(o.Cluster)
 	}
 	if err == nil && r.Key == "" {
-		err = fmt.Errorf("a record says nothing, or has no name")
+		err = fmt.Errorf("a record is empty or has no key")
 	}
 	return r, err
 }

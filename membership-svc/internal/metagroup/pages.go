@@ -62,10 +62,10 @@ func checkPages(b []byte) error {
 		m, ok = other, true
 	}
 	if !ok {
-		return fmt.Errorf("neither of its meta pages is whole")
+		return fmt.Errorf("both of its meta pages are corrupt")
 	}
 	if m.pages < 2 || m.pages > uint64(len(b)/pageSize) {
-		return fmt.Errorf("it has %d pages, and room for %d", m.pages, len(b)/pageSize)
+		return fmt.Errorf("its header counts %d pages, but the file holds %d", m.pages, len(b)/pageSize)
 	}
 	c := &pageCheck{b: b, pages: m.pages, used: map[uint64]bool{0: true, 1: true}}
 	if err := c.tree(m.root, nil, nil, 0); err != nil {
@@ -89,7 +89,7 @@ func (c *pageCheck) take(id uint64) ([]byte, error) {
 	}
 	p := c.b[id*pageSize:]
 	if got := binary.LittleEndian.Uint64(p); got != id {
-		return nil, fmt.Errorf("page %d says that it is %d", id, got)
+		return nil, fmt.Errorf("page %d has ID %d in its header", id, got)
 	}
 	end := id + 1 + uint64(binary.LittleEndian.Uint32(p[12:]))
 	if end > c.pages {
@@ -111,7 +111,7 @@ const maxDepth = 64
 // unlimited.
 func (c *pageCheck) tree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
-		return fmt.Errorf("page %d lies deeper than %d pages", id, maxDepth)
+		return fmt.Errorf("page %d is more than %d levels deep", id, maxDepth)
 	}
 	p, err := c.take(id)
 	if err != nil {
@@ -134,16 +134,16 @@ func (c *pageCheck) page(p, low, high []byte, depth int) error {
 		return fmt.Errorf("its kind is %#x", flags)
 	}
 	if pageHeader+count*elemSize > len(p) {
-		return fmt.Errorf("it has no room for its %d elements", count)
+		return fmt.Errorf("its %d elements do not fit", count)
 	}
 	if flags == branchPage && count == 0 {
-		return fmt.Errorf("it is a branch to nothing")
+		return fmt.Errorf("it is a branch page without children")
 	}
 	// span returns n bytes of the page, starting pos bytes after the element at offset at.
 	span := func(at int, pos uint64, n uint64) ([]byte, error) {
 		from := uint64(at) + pos
 		if from+n > uint64(len(p)) || from < uint64(pageHeader+count*elemSize) {
-			return nil, fmt.Errorf("an element lies at %d to %d of %d bytes", from, from+n, len(p))
+			return nil, fmt.Errorf("an element spans bytes %d to %d of %d", from, from+n, len(p))
 		}
 		return p[from : from+n], nil
 	}
@@ -204,7 +204,7 @@ func (c *pageCheck) bucket(v []byte, depth int) error {
 		return c.tree(root, nil, nil, depth+1)
 	}
 	if p := v[bucketHeader:]; len(p) >= pageHeader && binary.LittleEndian.Uint16(p[8:]) != leafPage {
-		return fmt.Errorf("it holds no leaf")
+		return fmt.Errorf("its inline page is not a leaf")
 	}
 	return c.page(v[bucketHeader:], nil, nil, depth+1)
 }
@@ -219,14 +219,14 @@ func (c *pageCheck) freelist(id uint64) error {
 		return err
 	}
 	if flags := binary.LittleEndian.Uint16(p[8:]); flags != freelistPage {
-		return fmt.Errorf("page %d is no list of free pages: its kind is %#x", id, flags)
+		return fmt.Errorf("page %d is not a list of free pages: its kind is %#x", id, flags)
 	}
 	count, ids := uint64(binary.LittleEndian.Uint16(p[10:])), p[pageHeader:]
 	if count == 0xFFFF {
 		count, ids = binary.LittleEndian.Uint64(ids), ids[8:]
 	}
 	if count > uint64(len(ids)/8) {
-		return fmt.Errorf("page %d has no room for its %d free pages", id, count)
+		return fmt.Errorf("page %d is too small for its list of %d free pages", id, count)
 	}
 	for i := range count {
 		free := binary.LittleEndian.Uint64(ids[i*8:])

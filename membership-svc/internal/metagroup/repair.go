@@ -57,7 +57,7 @@ func (f *FSM) compare(begun func()) (file *State, err error) {
 	case t.Index != stored.index || t.Term != stored.term:
 		return nil, corrupted(s.path, fmt.Errorf("it has entry %d as its last, but %d is applied", t.Index, stored.index))
 	case t.Sum != sum:
-		return nil, corrupted(s.path, errors.New("its records are not those that were written"))
+		return nil, corrupted(s.path, errors.New("its records differ from those that were written"))
 	}
 	want, unfit := memory.Append(nil)
 	got, err := file.Append(nil)
@@ -94,7 +94,7 @@ func (f *FSM) Repair(distrust func(*State) error) (done string, err error) {
 	if err := f.rewrite(); err != nil {
 		return "", errors.Join(damage, err)
 	}
-	return damage.Error() + "; it was written anew from memory", nil
+	return damage.Error() + "; it was rewritten from memory", nil
 }
 
 // rewrite replaces the store's file, which may be arbitrarily corrupt, with a new one. The caller

@@ -97,7 +97,7 @@ func TestAFileThatHasDriftedIsWrittenAnew(t *testing.T) {
 		if _, err := f.Repair(func(*State) error { return errors.New("memory is no better") }); !errors.Is(err, dberr.DataCorrupted) {
 			t.Errorf("where memory is not trusted: got %v", err)
 		}
-		repairs(t, f, dir, "written anew", want)
+		repairs(t, f, dir, "rewritten from memory", want)
 	})
 }
 
@@ -135,7 +135,7 @@ func TestAFileThatIsGoneOrBehindIsWrittenAnew(t *testing.T) {
 		if err := errors.Join(spoil(f), os.Mkdir(left, 0o700), os.WriteFile(filepath.Join(left, FileName), []byte("half"), 0o600)); err != nil {
 			t.Fatal(name, err)
 		}
-		repairs(t, f, dir, "written anew", bytesOf(t, f.State()))
+		repairs(t, f, dir, "rewritten from memory", bytesOf(t, f.State()))
 	}
 }
 

@@ -25,7 +25,7 @@ type State struct {
 }
 
 // ErrConflict is the result of applying an entry that was computed from a different state.
-var ErrConflict = dberr.New(dberr.SchemaChanged, "the catalog changed meanwhile")
+var ErrConflict = dberr.New(dberr.SchemaChanged, "the catalog was changed concurrently")
 
 func empty() *State {
 	return &State{

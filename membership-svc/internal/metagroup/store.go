@@ -107,7 +107,7 @@ func abandon(db *bbolt.DB) {
 }
 
 func corrupted(path string, cause error) error {
-	return dberr.Wrap(cause, dberr.DataCorrupted, "catalog file %s is damaged", path)
+	return dberr.Wrap(cause, dberr.DataCorrupted, "catalog file %s is corrupt", path)
 }
 
 // load initializes a new file, or verifies and reads an existing one. It rewrites a file that is in
@@ -134,7 +134,7 @@ func (s *store) load() (*State, error) {
 	s.sum = t.Sum
 	if err == nil && !slices.ContainsFunc(buckets, func(b []byte) bool { return bytes.Equal(b, recordBucket) }) {
 		if err := s.replace(t.Index, t.Term, state); err != nil {
-			return nil, dberr.Wrap(err, dberr.IOError, "write catalog file %s anew", s.path)
+			return nil, dberr.Wrap(err, dberr.IOError, "rewrite catalog file %s", s.path)
 		}
 	}
 	return state, err
@@ -175,7 +175,7 @@ func readRecords(tx *bbolt.Tx) (t totals, records []Record, err error) {
 		return nil
 	})
 	if err == nil && len(records) == t.Count && t.Sum != 0 && t.Sum != sum {
-		err = errors.New("its records are not those that were written")
+		err = errors.New("its records differ from those that were written")
 	}
 	t.Sum = sum
 	return t, records, err

@@ -87,7 +87,7 @@ func New(g Group, now func() time.Time) *Oracle {
 // still reading, or 0 if there is none.
 func (o *Oracle) Fetch(ctx context.Context, n int, oldest uint64) (uint64, error) {
 	if n < 1 || n > MaxFetch {
-		return 0, dberr.New(dberr.InvalidParameterValue, "%d timestamps asked for at once, at most %d are given", n, MaxFetch)
+		return 0, dberr.New(dberr.InvalidParameterValue, "cannot fetch %d timestamps at once: the number must be from 1 to %d", n, MaxFetch)
 	}
 	for {
 		term, err := o.confirm(ctx)

@@ -169,7 +169,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 					return
 				}
 			}
-			t.Error("nobody noticed")
+			t.Error("the injected bug was not detected")
 		})
 	}
 }

@@ -28,7 +28,7 @@ func CheckDecommission(v View, node string) error {
 			return err
 		}
 		if need := len(without(sh.Replicas, sh.Leaving)); need > len(p.load) {
-			return dberr.New(dberr.ObjectNotInPrerequisiteState, "shard %d has %d replicas, and without %s there are %d storage processes for them",
+			return dberr.New(dberr.ObjectNotInPrerequisiteState, "shard %d has %d replicas, but without %s there are %d storage processes to hold them",
 				sh.ID, need, node, len(p.load)).
 				WithHint("Start another storage process first.")
 		}
@@ -48,15 +48,15 @@ func CheckMove(v View, shard uint32, from, to string) error {
 	_, able := p.load[to]
 	switch {
 	case busy(sh):
-		return dberr.New(dberr.ObjectInUse, "a replica of shard %d is being moved already", shard).WithHint("Wait until it is there: nodedb cluster shards")
+		return dberr.New(dberr.ObjectInUse, "a replica of shard %d is already being moved", shard).WithHint("Wait for the move to finish. To follow it, run: nodedb cluster shards")
 	case !sh.On(from):
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q has no replica of shard %d", from, shard)
 	case n == nil:
 		return dberr.New(dberr.UndefinedObject, "there is no node %q", to)
 	case sh.On(to):
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q has a replica of shard %d", to, shard)
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q already has a replica of shard %d", to, shard)
 	case !able:
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q gets no replicas: it has to be a storage process that serves, is alive, and is not decommissioned", to)
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q cannot receive replicas: it must be a live storage process that is not draining or being decommissioned", to)
 	}
 	return p.checkQuorum(sh)
 }
@@ -74,7 +74,7 @@ func CheckSplit(v View, shard uint32, at uint16) (*catalog.Split, error) {
 	}
 	switch {
 	case busy(sh):
-		return nil, dberr.New(dberr.ObjectInUse, "shard %d is being moved or split already", shard).WithHint("Wait until that is done: nodedb cluster shards")
+		return nil, dberr.New(dberr.ObjectInUse, "shard %d is already being moved or split", shard).WithHint("Wait for that to finish. To follow it, run: nodedb cluster shards")
 	case sh.First == sh.Last:
 		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "shard %d has a single vshard", shard)
 	case at <= sh.First || at > sh.Last:
@@ -104,5 +104,5 @@ func (p *plan) checkQuorum(sh *catalog.Shard) error {
 	}
 	return dberr.New(dberr.ObjectNotInPrerequisiteState, "shard %d has no quorum: of its %d replicas those on %s are dead",
 		sh.ID, len(sh.Replicas), strings.Join(dead, ", ")).
-		WithHint("Bring one of them back first.")
+		WithHint("Restart one of these processes first.")
 }

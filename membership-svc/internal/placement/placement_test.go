@@ -390,7 +390,7 @@ func TestUnsafeRequestsAreRefused(t *testing.T) {
 		{"to itself", nil, func() error { return CheckMove(w.view(), 1, "s00", "s01") }, "has a replica"},
 		{"from nowhere", nil, func() error { return CheckMove(w.view(), 1, "s03", "s01") }, "has no replica"},
 		{"no shard", nil, func() error { return CheckMove(w.view(), 7, "s00", "s03") }, "there is no shard"},
-		{"to a gateway", nil, func() error { return CheckMove(w.view(), 1, "s00", "g1") }, "gets no replicas"},
+		{"to a gateway", nil, func() error { return CheckMove(w.view(), 1, "s00", "g1") }, "cannot receive replicas"},
 		{"too few are left", func() { w.down["s03"] = true }, func() error { return CheckDecommission(w.view(), "s00") }, "there are 2 storage processes"},
 		{"no quorum", func() { w.down["s03"], w.down["s01"], w.down["s02"] = false, true, true }, func() error { return CheckDecommission(w.view(), "s00") }, "no quorum: of its 3 replicas those on s01, s02 are dead"},
 		{"no quorum to move", nil, func() error { return CheckMove(w.view(), 1, "s00", "s03") }, "no quorum"},

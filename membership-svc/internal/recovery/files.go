@@ -34,7 +34,7 @@ func (f Files) Check() error {
 	if path == "" {
 		return err
 	}
-	return dberr.New(dberr.DataCorrupted, "%s is gone, or lacks its files, but this node had it", path).
+	return dberr.New(dberr.DataCorrupted, "%s is missing or incomplete, but this node has used it before", path).
 		WithHint("Restore the whole data directory from a copy.")
 }
 
@@ -63,7 +63,7 @@ func (f Files) CheckKey(registered, own string) error {
 	if registered == "" || own == "" || registered == own {
 		return nil
 	}
-	return dberr.New(dberr.DataCorrupted, "the key of this node is gone from %s: the cluster knows it by another one", f.Certificates).
+	return dberr.New(dberr.DataCorrupted, "the key of this node is missing from %s: the cluster has a different key registered for it", f.Certificates).
 		WithHint("Restore the directory from a copy.")
 }
 

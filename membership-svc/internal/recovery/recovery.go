@@ -31,9 +31,9 @@ func CheckNode(s *metagroup.State, name string, starts uint64) string {
 	nodes := s.Catalog.Nodes()
 	switch known := s.Catalog.Node(name); {
 	case known == nil && len(nodes) == 1 && nodes[0].Key == "": // a standalone server
-		return fmt.Sprintf("it is that of node %s, but the catalog that of %s", name, nodes[0].Name)
+		return fmt.Sprintf("it belongs to node %s, but the catalog belongs to node %s", name, nodes[0].Name)
 	case known != nil && known.Epoch > starts:
-		return fmt.Sprintf("it counts %d starts of %s, the catalog %d", starts, name, known.Epoch)
+		return fmt.Sprintf("it counts %d starts of %s, but the catalog counts %d", starts, name, known.Epoch)
 	}
 	return ""
 }
@@ -88,10 +88,10 @@ func Check(s *metagroup.State) *Report {
 	}
 	for _, j := range s.JobList() {
 		if s.Catalog.Collection(j.Collection) == nil {
-			r.dangling("schema change %d works on collection %d, which is gone", j.ID, j.Collection)
+			r.dangling("schema change %d refers to collection %d, which no longer exists", j.ID, j.Collection)
 		}
 		if j.ID >= s.Counters.NextJob {
-			r.fatal("schema change %d has an ID that was not given out", j.ID)
+			r.fatal("schema change %d has an ID that was never allocated", j.ID)
 		}
 	}
 	return r
@@ -107,7 +107,7 @@ func (r *Report) checkReferences(s *catalog.Snapshot, existing catalog.Targets, 
 	if e, ok := x.Entity(); ok {
 		subject = fmt.Sprintf("%s %q", e.Type, e.Name)
 		if e.Owner != "" && s.User(e.Owner) == nil {
-			r.dangling("%s (%d) belongs to %q, who does not exist", subject, e.ID, e.Owner)
+			r.dangling("%s (%d) belongs to %q, which does not exist", subject, e.ID, e.Owner)
 		}
 	}
 	for _, d := range x.Dangling(existing) {
@@ -126,7 +126,7 @@ func (r *Report) id(s *metagroup.State, ids map[catalog.ID]string, id catalog.ID
 	}
 	ids[id] = who
 	if id >= s.Counters.NextID {
-		r.fatal("%s has ID %d, which was not given out", who, id)
+		r.fatal("%s has ID %d, which was never allocated", who, id)
 	}
 }
 
@@ -145,7 +145,7 @@ func (r *Report) collection(s *metagroup.State, c *catalog.Collection, ids map[c
 	var columns []uint32
 	for _, col := range c.Columns {
 		if slices.Contains(columns, col.ID) || col.ID == catalog.RowID || col.ID >= c.NextColumn {
-			r.fatal("%s: column %q has ID %d, which is not its own", who, col.Name, col.ID)
+			r.fatal("%s: column %q has ID %d, which is duplicate or unallocated", who, col.Name, col.ID)
 		}
 		columns = append(columns, col.ID)
 	}
@@ -174,7 +174,7 @@ func (r *Report) collection(s *metagroup.State, c *catalog.Collection, ids map[c
 			}
 		}
 		if ix.ID >= s.Counters.NextID {
-			r.fatal("%s: index %q has ID %d, which was not given out", who, ix.Name, ix.ID)
+			r.fatal("%s: index %q has ID %d, which was never allocated", who, ix.Name, ix.ID)
 		}
 	}
 }

@@ -43,27 +43,27 @@ func TestContradictionsAreFound(t *testing.T) {
 		fatal bool
 		want  string
 	}{
-		{"an ID to come", func(s *metagroup.State, _ *catalog.Collection) { s.Counters.NextID = 16384 }, true, "was not given out"},
+		{"an ID to come", func(s *metagroup.State, _ *catalog.Collection) { s.Counters.NextID = 16384 }, true, "was never allocated"},
 		{"two of one ID", func(s *metagroup.State, c *catalog.Collection) { c.PrimaryKeyID = c.ID }, true, "same ID"},
 		{"a key over nothing", func(_ *metagroup.State, c *catalog.Collection) { c.PrimaryKey = []uint32{7} }, true, "key names column 7"},
 		{"no key", func(_ *metagroup.State, c *catalog.Collection) { c.PrimaryKey = nil }, true, "has no key"},
 		{"an index over nothing", func(_ *metagroup.State, c *catalog.Collection) { c.Indexes[0].Parts[0].Column = 7 }, true, "index \"i\" names column 7"},
-		{"a column ID to come", func(_ *metagroup.State, c *catalog.Collection) { c.NextColumn = 1 }, true, "not its own"},
+		{"a column ID to come", func(_ *metagroup.State, c *catalog.Collection) { c.NextColumn = 1 }, true, "duplicate or unallocated"},
 		{"a partition outside of the key", func(_ *metagroup.State, c *catalog.Collection) { c.PartitionBy = []uint32{9} }, true, "not in its key"},
 		{"a younger predecessor", func(s *metagroup.State, c *catalog.Collection) {
 			old := *c
 			old.Version = 9
 			s.Catalog = catalog.Edit(s.Catalog).Put(catalog.Previous.Put(&old)).Snapshot(2)
 		}, true, "version 3 after version 9"},
-		{"a job to come", func(s *metagroup.State, _ *catalog.Collection) { s.Counters.NextJob = 1 }, true, "was not given out"},
+		{"a job to come", func(s *metagroup.State, _ *catalog.Collection) { s.Counters.NextJob = 1 }, true, "was never allocated"},
 		{"a node that nobody knows", func(s *metagroup.State, _ *catalog.Collection) {
 			s.Catalog = catalog.Edit(s.Catalog).DropNode("n1").Snapshot(2)
 		}, false, "not registered"},
-		{"an owner that nobody knows", func(s *metagroup.State, c *catalog.Collection) { c.Owner = "x" }, false, "who does not exist"},
+		{"an owner that nobody knows", func(s *metagroup.State, c *catalog.Collection) { c.Owner = "x" }, false, "which does not exist"},
 		{"a policy for nobody", func(_ *metagroup.State, c *catalog.Collection) {
 			c.Policies = []catalog.Policy{{Name: "p", Roles: []catalog.ID{16399}}}
 		}, false, "role 16399 does not exist"},
-		{"a job over nothing", func(s *metagroup.State, _ *catalog.Collection) { s.Jobs[1].Collection = 99 }, false, "which is gone"},
+		{"a job over nothing", func(s *metagroup.State, _ *catalog.Collection) { s.Jobs[1].Collection = 99 }, false, "which no longer exists"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			s, c := sound()

@@ -21,7 +21,7 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 		return nil
 	}
 	if len(x.Actions) > 1 && slices.ContainsFunc(x.Actions, func(a catalog.Action) bool { return a.PutPolicy != nil || a.DropPolicy != 0 }) {
-		return dberr.New(dberr.InvalidParameterValue, "a policy is changed by an ALTER of its own")
+		return dberr.New(dberr.InvalidParameterValue, "a policy change cannot be combined with other ALTER actions")
 	}
 	change := *x
 	change.Actions, change.Drops = slices.Clone(x.Actions), nil
@@ -122,14 +122,14 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		return b.dropPrimaryKey(n)
 	case a.DropIndex != 0:
 		if n.Index(a.DropIndex) == nil {
-			return changed("an index of table %q is gone", n.Name)
+			return changed("an index of table %q no longer exists", n.Name)
 		}
 		if err := b.unreferredIndex(n, n.Index(a.DropIndex)); err != nil {
 			return err
 		}
 	case a.AdoptIndex != 0:
 		if ix := n.Index(a.AdoptIndex); ix == nil || !ix.Enforced() {
-			return changed("an index of table %q is gone", n.Name)
+			return changed("an index of table %q no longer exists", n.Name)
 		}
 	case a.DropExpression != 0:
 		if _, err := publicColumn(n, a.DropExpression); err != nil {
@@ -221,7 +221,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 			return err
 		}
 		if id := catalog.ID(a.RenameIndex.ID); n.Index(id) == nil && (n.HiddenKey || n.PrimaryKeyID != id) {
-			return changed("an index of table %q is gone", n.Name)
+			return changed("an index of table %q no longer exists", n.Name)
 		}
 	case a.RenameConstraint != nil:
 		if err := checkName("constraint", a.RenameConstraint.To); err != nil {
@@ -231,7 +231,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 			return duplicateConstraint(n, a.RenameConstraint.To)
 		}
 		if constraintName(n, catalog.ID(a.RenameConstraint.ID)) == nil {
-			return changed("a constraint of table %q is gone", n.Name)
+			return changed("a constraint of table %q no longer exists", n.Name)
 		}
 	}
 	carryOut(n, a)
@@ -253,7 +253,7 @@ func (b *beginning) prepareAddColumn(n *catalog.Collection, a *catalog.Action) e
 	if col.Missing != nil {
 		dst := []value.Value{{}}
 		if err := value.DecodeTuple(col.Missing, []uint32{1}, []value.Type{col.Type}, dst); err != nil {
-			return dberr.Wrap(err, dberr.InvalidParameterValue, "the value of column %q for rows that exist cannot be read", col.Name)
+			return dberr.Wrap(err, dberr.InvalidParameterValue, "cannot decode the value of column %q for existing rows", col.Name)
 		}
 	}
 	if col.Generated != nil {

@@ -26,14 +26,14 @@ func (b *beginning) auditTable(x *catalog.AuditTable) error {
 
 func checkAuditLevel(v string) error {
 	if l := catalog.AuditLevel(v); l != catalog.AuditNone && !l.Covers(true) {
-		return fmt.Errorf("it is empty, %q or %q", catalog.AuditWrites, catalog.AuditAll)
+		return fmt.Errorf("the level must be empty, %q or %q", catalog.AuditWrites, catalog.AuditAll)
 	}
 	return nil
 }
 
 func checkAuditKeep(v string) error {
 	if n, err := strconv.ParseUint(v, 10, 64); err != nil || n < audit.MinKeep || n > audit.MaxKeep {
-		return fmt.Errorf("from %d to %d entries can be kept", audit.MinKeep, audit.MaxKeep)
+		return fmt.Errorf("the number of entries must be from %d to %d", audit.MinKeep, audit.MaxKeep)
 	}
 	return nil
 }

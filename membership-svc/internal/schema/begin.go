@@ -24,7 +24,7 @@ type Started struct {
 type BusyError struct{ Job uint64 }
 
 // Error names the blocking job.
-func (e *BusyError) Error() string { return fmt.Sprintf("schema change %d is under way", e.Job) }
+func (e *BusyError) Error() string { return fmt.Sprintf("schema change %d is in progress", e.Job) }
 
 // begin implements Begin without regard to uncommitted DDL.
 func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
@@ -94,7 +94,7 @@ func one[T any](what string, x *T) error {
 		}
 	}
 	if n != 1 {
-		return dberr.New(dberr.InvalidParameterValue, "%s says %d things instead of one", what, n)
+		return dberr.New(dberr.InvalidParameterValue, "%s must have exactly one field set, but has %d", what, n)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (b *beginning) current(id catalog.ID) (*catalog.Collection, error) {
 	}
 	c := b.s.Catalog.Collection(id)
 	if c == nil || c.Life != catalog.InUse {
-		return nil, changed("table %d is gone", id)
+		return nil, changed("table %d no longer exists", id)
 	}
 	return c, nil
 }
@@ -151,7 +151,7 @@ func (b *beginning) at(id catalog.ID, version uint32) (*catalog.Collection, erro
 		return nil, err
 	}
 	if c.Version != version {
-		return nil, changed("table %q changed meanwhile", c.Name)
+		return nil, changed("table %q was changed concurrently", c.Name)
 	}
 	return c, nil
 }
@@ -177,7 +177,7 @@ var settings = map[string]func(string) error{
 	GCWindow: func(v string) error {
 		d, err := time.ParseDuration(v)
 		if err == nil && d < MinGCWindow {
-			return fmt.Errorf("at least %v is needed", MinGCWindow)
+			return fmt.Errorf("the value must be at least %v", MinGCWindow)
 		}
 		return err
 	},
@@ -203,7 +203,7 @@ func (b *beginning) comment(x *catalog.Comment) error {
 		}
 	})
 	if of == nil {
-		return changed("what the comment on table %q is about is gone", c.Name)
+		return changed("the commented object in table %q no longer exists", c.Name)
 	}
 	b.put(catalog.Collections.Put(n))
 	return nil

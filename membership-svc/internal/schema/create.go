@@ -51,7 +51,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 		return err
 	}
 	if len(c.Policies) > 0 {
-		return dberr.New(dberr.InvalidObjectDefinition, "a new table has no policies")
+		return dberr.New(dberr.InvalidObjectDefinition, "a table cannot be created with policies")
 	}
 	if err := b.checkView(c); err != nil {
 		return err
@@ -206,7 +206,7 @@ func (b *beginning) defineIndex(c *catalog.Collection, ix *catalog.Index) error 
 	stem := c.Name
 	for _, p := range ix.Parts {
 		if !p.Type.Kind.Known() || !p.Type.Elem.Known() {
-			return dberr.New(dberr.InvalidObjectDefinition, "a part of index %q is of no known type", ix.Name)
+			return dberr.New(dberr.InvalidObjectDefinition, "a column of index %q has an unknown type", ix.Name)
 		}
 		switch col := c.Column(p.Column); {
 		case p.Column == 0 && p.Expr != nil:

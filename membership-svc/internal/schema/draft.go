@@ -108,7 +108,7 @@ func changesOf(from, to *metagroup.State) []metagroup.Record {
 // and its jobs will touch.
 func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 	if in.Number < 1 || len(in.Draft.Marks) > maxMarks {
-		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between changes of the schema", maxMarks)
+		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between schema changes", maxMarks)
 	}
 	holds := map[string]*catalog.Hold{}
 	for _, r := range st.Course(s) {

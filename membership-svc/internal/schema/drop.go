@@ -86,7 +86,7 @@ func (b *beginning) emptyCollections(x *catalog.EmptyCollections) error {
 	for _, id := range x.IDs {
 		for _, r := range b.s.Catalog.Referring(id) {
 			if !slices.Contains(x.IDs, r.Child.ID) { // The gateway did not know of this foreign key.
-				return changed("table %q refers to one that is emptied", r.Child.Name)
+				return changed("table %q references a table that is being truncated", r.Child.Name)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKe
 	}
 	if k.Index == 0 && (p.HiddenKey || len(k.To) > 0) || len(k.Columns) != len(k.ParentColumns(p)) ||
 		slices.ContainsFunc(k.Written, func(at int) bool { return at < 0 || at >= len(k.Columns) }) {
-		return changed("the key of table %q is not what a foreign key is about", p.Name)
+		return changed("the key of table %q no longer matches the foreign key", p.Name)
 	}
 	for _, id := range k.Columns {
 		if _, err := publicColumn(c, id); err != nil {
@@ -128,7 +128,7 @@ func foreign(x *catalog.AlterCollection) *catalog.ForeignKey {
 // addForeignKey begins ADD FOREIGN KEY.
 func (b *beginning) addForeignKey(c *catalog.Collection, x *catalog.AlterCollection) error {
 	if len(x.Actions) != 1 {
-		return dberr.New(dberr.InvalidParameterValue, "a foreign key is added by a change of its own")
+		return dberr.New(dberr.InvalidParameterValue, "adding a foreign key cannot be combined with other ALTER actions")
 	}
 	k := *x.Actions[0].AddForeignKey
 	if err := b.defineForeignKey(c, &k); err != nil {

@@ -143,7 +143,7 @@ func (b *beginning) holder(index catalog.ID) (*catalog.Collection, error) {
 			return c, nil
 		}
 	}
-	return nil, changed("index %d is gone", index)
+	return nil, changed("index %d no longer exists", index)
 }
 
 func dropIndexSteps(j *metagroup.Job) []Step {

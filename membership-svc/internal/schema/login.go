@@ -44,7 +44,7 @@ func (b *beginning) putDenial(d *catalog.Denial) error {
 	}
 	switch {
 	case catalog.Denials.Get(b.s.Catalog, d.Key()) == nil && len(catalog.Denials.All(b.s.Catalog)) >= maxDenials:
-		return dberr.New(dberr.ProgramLimitExceeded, "the deny list has at most %d entries", maxDenials).WithHint("Deny whole networks.")
+		return dberr.New(dberr.ProgramLimitExceeded, "the deny list can have at most %d entries", maxDenials).WithHint("Deny whole networks.")
 	case d.Role != 0:
 		return b.roles(nil, d.Role)
 	case d.APIKey != "":
@@ -58,7 +58,7 @@ func (b *beginning) dropDenial(string) error { return nil }
 
 func (b *beginning) putLoginRules(l *catalog.RuleList) error {
 	if old := b.s.Catalog.Rules(); old.Version != 0 && l.Version != old.Version+1 && !reflect.DeepEqual(&old, l) {
-		return dberr.New(dberr.SerializationFailure, "could not serialize access: the login rules were changed meanwhile")
+		return dberr.New(dberr.SerializationFailure, "could not serialize access: the login rules were changed concurrently")
 	}
 	if len(l.Rules) > maxRules || slices.ContainsFunc(l.Rules, func(r catalog.LoginRule) bool {
 		return len(r.Users)+len(r.Groups)+len(r.From) > maxRuleParts
@@ -89,8 +89,8 @@ func (b *beginning) besideLogins() error {
 	after, now := edit.Snapshot(b.s.Catalog.Version), time.UnixMicro(b.created)
 	restoring, _ := after.Setting(backup.RestoreSetting) // A restore adds the login records one at a time.
 	if restoring == "" && !security.WayIn(after, now) && security.WayIn(b.s.Catalog, now) {
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "no superuser could log in with a password any more").
-			WithHint("Give another superuser a way in first.")
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "this change would leave no superuser able to log in with a password").
+			WithHint("Allow another superuser to log in with a password first.")
 	}
 	return nil
 }

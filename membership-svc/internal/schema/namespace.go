@@ -56,7 +56,7 @@ func (b *beginning) dropSchema(name string) error {
 		return err
 	}
 	if len(within) > 0 { // The gateway did not know of these objects.
-		return changed("something was created in schema %q meanwhile", name)
+		return changed("an object was created concurrently in schema %q", name)
 	}
 	b.forgetSchema(name)
 	return nil

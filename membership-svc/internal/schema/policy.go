@@ -31,7 +31,7 @@ func (b *beginning) preparePolicies(n *catalog.Collection, a *catalog.Action) er
 		}
 	case a.DropPolicy != 0:
 		if policyAt(n, a.DropPolicy) < 0 {
-			return changed("a policy of table %q is gone", n.Name)
+			return changed("a policy of table %q no longer exists", n.Name)
 		}
 	case a.DropColumn != 0 && n.Column(a.DropColumn) != nil:
 		what := "column " + expr.QuoteIdent(n.Column(a.DropColumn).Name) + " of " + described(n)
@@ -57,7 +57,7 @@ func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error
 	case p.ID == 0:
 		p.ID = b.id()
 	case policyAt(n, p.ID) < 0:
-		return changed("a policy of table %q is gone", n.Name)
+		return changed("a policy of table %q no longer exists", n.Name)
 	}
 	if !slices.Contains([]catalog.Privileges{0, catalog.SelectRight, catalog.InsertRight, catalog.UpdateRight, catalog.DeleteRight}, p.Command) ||
 		len(p.Roles) == 0 || len(p.Roles) > maxPolicyRoles {
@@ -65,12 +65,12 @@ func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error
 	}
 	for _, id := range p.Roles {
 		if id != catalog.Everybody && b.s.Catalog.RoleByID(id) == nil {
-			return changed("a role of policy %q is gone", p.Name)
+			return changed("a role of policy %q no longer exists", p.Name)
 		}
 	}
 	for _, v := range p.Conditions() {
 		if len(v.Sources) == 0 || v.Sources[0].ID != n.ID {
-			return dberr.New(dberr.InvalidObjectDefinition, "a condition of policy %q is not about table %q", p.Name, n.Name)
+			return dberr.New(dberr.InvalidObjectDefinition, "a condition of policy %q does not refer to table %q", p.Name, n.Name)
 		}
 		if err := b.checkSources(v); err != nil {
 			return err

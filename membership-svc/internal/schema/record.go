@@ -66,7 +66,7 @@ func (b *beginning) refuseDependents(r catalog.Record) error {
 func (b *beginning) record(r catalog.Record) error {
 	rule := rules[r.Kind]
 	if rule == nil {
-		return dberr.New(dberr.FeatureNotSupported, "a %s cannot be changed as a whole", r.Kind)
+		return dberr.New(dberr.FeatureNotSupported, "a catalog record of kind %q cannot be changed directly", r.Kind)
 	}
 	return rule(b, r)
 }

@@ -12,7 +12,7 @@ import (
 // rights executes a statement that changes roles or privileges.
 func (b *beginning) rights(x *catalog.RightsChange) error {
 	if c := b.s.Cluster; c != nil && !c.Rights { // The upgrade would mistake a new role for an existing user.
-		return dberr.New(dberr.CannotConnectNow, "the users of the earlier version have not got their rights yet")
+		return dberr.New(dberr.CannotConnectNow, "the upgrade has not yet granted privileges to the existing users")
 	}
 	out, err := grant.Apply(b.s.Catalog, x, b.id)
 	if err != nil {

@@ -38,7 +38,7 @@ func (b *beginning) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) er
 	}
 	t := b.s.Catalog.Collection(ref.Collection)
 	if t == nil || t.Life != catalog.InUse || t.Column(ref.Column) == nil {
-		return changed("the column that is to own sequence \"%s\" is gone", c.Name)
+		return changed("the column that should own sequence \"%s\" no longer exists", c.Name)
 	}
 	if t.Owner != c.Owner {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")

@@ -132,7 +132,7 @@ func allSteps(j *metagroup.Job) ([]Step, error) {
 	case c.AlterCollection != nil:
 		return alterSteps(j), nil
 	}
-	return nil, dberr.New(dberr.DataCorrupted, "schema change %d of the catalog is of no known kind", j.ID)
+	return nil, dberr.New(dberr.DataCorrupted, "schema change %d in the catalog has an unknown kind", j.ID)
 }
 
 // publish returns a Publish function that creates the next version of a collection. That function

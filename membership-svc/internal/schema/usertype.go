@@ -28,12 +28,12 @@ func (b *beginning) putType(t *catalog.Type) error {
 		}
 		return nil
 	case old == nil || old.Version != t.Version || old.Form != t.Form:
-		return changed("type %q changed meanwhile", t.Name)
+		return changed("type %q was changed concurrently", t.Name)
 	}
 	if t.Validating != nil {
 		for _, c := range usertype.Columns(b.s.Catalog, t.ID) {
 			if !slices.Contains(*t.Validating, c.Ref()) {
-				return changed("%s has come to use type %q", &c.Use, t.Name)
+				return changed("%s has concurrently started to use type %q", &c.Use, t.Name)
 			}
 		}
 	}
@@ -153,7 +153,7 @@ func (b *beginning) nesting(t *catalog.Type, known map[catalog.ID]int) int {
 func (b *beginning) usable(u usertype.Use) error {
 	switch t := b.s.Catalog.Type(u.Of); {
 	case t == nil:
-		return changed("the type of %s is gone", &u)
+		return changed("the type of %s no longer exists", &u)
 	case catalog.IsRowType(t.ID):
 		return dberr.New(dberr.FeatureNotSupported, "%s cannot use the row type of table \"%s\"", &u, t.Name).
 			WithHint("Create a composite type with CREATE TYPE.")
@@ -164,14 +164,14 @@ func (b *beginning) usable(u usertype.Use) error {
 func (b *beginning) dropType(key string) error {
 	t := catalog.Types.Get(b.s.Catalog, key)
 	if t == nil {
-		return changed("type %s is gone", key)
+		return changed("type %s no longer exists", key)
 	}
 	for _, u := range usertype.Of(b.s.Catalog, t.ID) {
 		if j := b.s.JobOf(u.Table.ID); j != nil && u.Type == nil {
 			return &BusyError{Job: j.ID}
 		}
 		if u.Type != t {
-			return changed("%s has come to use type %q", &u, t.Name)
+			return changed("%s has concurrently started to use type %q", &u, t.Name)
 		}
 	}
 	return nil

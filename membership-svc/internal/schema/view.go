@@ -20,7 +20,7 @@ func (b *beginning) checkView(c *catalog.Collection) error {
 	case v == nil && !c.IsView():
 		return nil
 	case v == nil || v.Fixed == "" && (len(v.Sources) == 0 || len(v.Base) != len(c.Columns)):
-		return dberr.New(dberr.InvalidObjectDefinition, "view %q has no query that fits it", c.Name)
+		return dberr.New(dberr.InvalidObjectDefinition, "view %q has no query that matches its columns", c.Name)
 	case len(v.Query) > maxViewQuery:
 		return dberr.New(dberr.ProgramLimitExceeded, "the query of view %q has more than %d bytes", c.Name, maxViewQuery)
 	case v.Uses(c.ID, 0) || slices.ContainsFunc(b.s.Catalog.Dependents(c.ID), func(d catalog.Dependent) bool { return v.Uses(d.ID, 0) }):
@@ -39,7 +39,7 @@ func (b *beginning) checkSources(v *catalog.View) error {
 		}
 		for _, id := range s.Columns {
 			if _, err := publicColumn(of, id); err != nil {
-				return changed("a column of %s is gone", described(of))
+				return changed("a column of %s no longer exists", described(of))
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func (m *member) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 		return nil, err
 	}
 	if key := m.names[r.Node]; key != "" && key != g.Key {
-		return nil, dberr.New(dberr.DuplicateObject, "node %q exists and has another key", r.Node)
+		return nil, dberr.New(dberr.DuplicateObject, "node %q already exists with a different key", r.Node)
 	}
 	m.names[r.Node] = g.Key
 	m.seen = append(m.seen, r)
