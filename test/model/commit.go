@@ -254,7 +254,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	return r, nil
 }
 
-// end is preparedTxns.end.
+// end is preparedTxns.applyOutcome.
 func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	if pr.ending != 0 {
 		return
@@ -346,7 +346,7 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 	}
 }
 
-// learn is preparedTxns.learn: it asks for the outcome of pr, and carries it out.
+// learn is preparedTxns.fetchOutcome: it asks for the outcome of pr, and carries it out.
 func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err error) {
 	known, commit := pr.known, pr.commit
 	if !known {
@@ -373,7 +373,7 @@ func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err erro
 	return commit, nil
 }
 
-// pursue is preparedTxns.pursue.
+// pursue is preparedTxns.inquireAsync.
 func (s *shard) pursue(pr *prepared) {
 	if pr.asking || pr.ending != 0 || s.m.broken == NeverRecovered {
 		return

@@ -118,7 +118,7 @@ func (s *state) writesOf(number int) map[string][]int {
 	return nil
 }
 
-// writeOut is earlyAreas.writeOut: what is written out stays in memory until it is
+// writeOut is spillAreas.writeOut: what is written out stays in memory until it is
 // applied, and so do its locks.
 func (s *shard) writeOut(e *entry, tx *txn) {
 	if tx.area == nil {
@@ -142,7 +142,7 @@ func (s *shard) writeOut(e *entry, tx *txn) {
 	}
 }
 
-// commitArea is earlyAreas.commitArea.
+// commitArea is spillAreas.commitArea.
 func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	a := tx.area
 	if a == nil {
@@ -163,7 +163,7 @@ func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	})
 }
 
-// removeArea is earlyAreas.removeArea with sweep.
+// removeArea is spillAreas.removeArea with removeGarbage.
 func (s *shard) removeArea(e *entry, tx *txn) {
 	a := tx.area
 	if a == nil {
@@ -174,7 +174,7 @@ func (s *shard) removeArea(e *entry, tx *txn) {
 	s.wipe(e, a.number)
 }
 
-// wipe is earlyAreas.wipe, in an entry of its own if e is nil.
+// wipe is spillAreas.addRemoval, in an entry of its own if e is nil.
 func (s *shard) wipe(e *entry, number int) {
 	if s.m.broken == EarlyLeftBehind || !s.ready && e == nil {
 		return
@@ -189,7 +189,7 @@ func (s *shard) wipe(e *entry, number int) {
 	}
 }
 
-// move is earlyAreas.move: a key at a time becomes a version.
+// move is spillAreas.move: a key at a time becomes a version.
 func (s *shard) move(a *area) {
 	if a.moving || a.entry != 0 {
 		return

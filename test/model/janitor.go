@@ -24,7 +24,7 @@ func (s *shard) janitor(p *proc) {
 	}
 }
 
-// tidy is Shard.tidy.
+// tidy is Shard.runCleanup.
 func (s *shard) tidy() {
 	if !s.ready {
 		return
@@ -77,7 +77,7 @@ func (s *shard) renew(epoch uint64, ids []int) error {
 	return nil
 }
 
-// forget is records.forget and forgetSessions: a record goes after its participants were told.
+// forget is records.removeExpired and forgetSessions: a record goes after its participants were told.
 func (s *shard) forget(p *proc) {
 	if !s.ready {
 		return

@@ -65,7 +65,7 @@ func (s *shard) setOutcome(e *entry, lane int, o outcome) {
 	s.set(e, outcomeKey(lane), 0, &o)
 }
 
-// settle is outcomes.settle and trySettle.
+// settle is outcomes.resolveOutcome and tryResolveOutcome.
 func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import "slices"
 // orphanFor is how long the fate of a write is waited for whose leader changed.
 const orphanFor = 100 * ms
 
-// answerOrphan is orphanage.answer.
+// answerOrphan is orphanSet.handleRaftResult.
 func (s *shard) answerOrphan(e *entry, applied bool, err error) {
 	if !slices.Contains(s.orphans, e) {
 		return
@@ -32,7 +32,7 @@ func (s *shard) answer(e *entry, err error) {
 	}
 }
 
-// settleOrphans is orphanage.settle.
+// settleOrphans is orphanSet.resolveByEntry.
 func (s *shard) settleOrphans(d completion) {
 	if !d.ok {
 		return
@@ -49,7 +49,7 @@ func (s *shard) settleOrphans(d completion) {
 	}
 }
 
-// installed is lead.installed with settleInstalled.
+// installed is leaderState.resetAfterSnapshot with settleInstalled.
 func (s *shard) installed() {
 	s.epoch = s.r.st.epoch
 	s.ready = false

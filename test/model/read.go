@@ -194,7 +194,7 @@ func (s *shard) captured(ts uint64, keys []string) (committed map[string]version
 	return committed, ask, ending
 }
 
-// ask is preparedTxns.ask.
+// ask is preparedTxns.fetchOutcomes.
 func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err error) {
 	done := make([]*signal, len(ps))
 	for i, pr := range ps {

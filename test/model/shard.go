@@ -69,7 +69,7 @@ func (s *shard) clear() {
 	}
 }
 
-// leadership is lead.leadership.
+// leadership is leaderState.onLeadershipChange.
 func (s *shard) leadership(leads bool, term uint64) {
 	if s.ready && (!leads || term != s.term) {
 		s.ready = false
@@ -81,7 +81,7 @@ func (s *shard) leadership(leads bool, term uint64) {
 	}
 }
 
-// relead is lead.relead.
+// relead is leaderState.beginRunAsync.
 func (s *shard) relead() {
 	term := s.term
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
@@ -91,7 +91,7 @@ func (s *shard) relead() {
 	})
 }
 
-// lead is lead.lead.
+// lead is leaderState.beginRun.
 func (s *shard) lead(p *proc, term uint64) error {
 	if leads, now := s.r.leadership(); !leads || now != term {
 		return nil
@@ -120,7 +120,7 @@ func (s *shard) lead(p *proc, term uint64) error {
 	return nil
 }
 
-// begins is lead.begins.
+// begins is leaderState.proposeFirstEntry.
 func (s *shard) begins(p *proc, term uint64) (run, error) {
 	if s.ready || s.term != term {
 		return run{}, nil
@@ -191,7 +191,7 @@ func (s *shard) fetch(p *proc) (uint64, error) {
 	return ts, err
 }
 
-// check is lead.check.
+// check is leaderState.check.
 func (s *shard) check(epoch uint64) error {
 	if !s.ready {
 		return errNotLeader
@@ -285,7 +285,7 @@ func (s *shard) propose(e *entry) {
 	})
 }
 
-// settled is proposer.settled.
+// settled is proposer.whenApplied.
 func (s *shard) settled(number uint64) *signal {
 	if number == 0 || s.m.broken == AnswerBeforeApply {
 		return nil
@@ -317,7 +317,7 @@ func (p *proc) waitFor(c *signal, wrote bool) error {
 	return err
 }
 
-// endRun is lead.endRun. err is what a proposal failed by.
+// endRun is leaderState.endRun. err is what a proposal failed by.
 func (s *shard) endRun(err error) {
 	s.m.trace("shard %d: replica %d ends run %v: %v", s.r.g.id, s.r.i, s.run, err)
 	for _, e := range s.flying {

@@ -241,7 +241,7 @@ func (s *shard) begin(st *stmt) (*txn, error) {
 	return tx, nil
 }
 
-// evaluateIn is statement.keyed: it waits for locks and judges what is newest then.
+// evaluateIn is statement.evalNamedRows: it waits for locks and judges what is newest then.
 func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 	r := &reply{found: map[string][]int{}}
 	was := maps.Clone(tx.overlay)
