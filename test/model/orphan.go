@@ -49,7 +49,7 @@ func (s *shard) settleOrphans(d completion) {
 	}
 }
 
-// installed is leaderState.resetAfterSnapshot with settleInstalled.
+// installed is leaderState.resetAfterSnapshot with resolveBySnapshot.
 func (s *shard) installed() {
 	s.epoch = s.r.st.epoch
 	s.ready = false
