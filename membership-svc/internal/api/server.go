@@ -80,8 +80,8 @@ func Register(r grpc.ServiceRegistrar, c Cluster, certificate func(context.Conte
 	membershipv1.RegisterCatalogServiceServer(r, s)
 }
 
-// piece is the maximum number of bytes of an encoded catalog in one message.
-const piece = 256 << 10
+// maxChunkBytes is the maximum number of bytes of an encoded catalog in one message.
+const maxChunkBytes = 256 << 10
 
 // errOnce ends a watch made on behalf of a superuser after one version, because the role may no
 // longer be a superuser in the next version.
@@ -103,7 +103,7 @@ func (s *Server) Watch(r *membershipv1.WatchRequest, stream grpc.ServerStreaming
 			return err
 		}
 		for {
-			n := min(len(doc), piece)
+			n := min(len(doc), maxChunkBytes)
 			m := &membershipv1.WatchResponse{Version: snap.Version, Piece: doc[:n], Last: n == len(doc)}
 			if err := stream.Send(m); err != nil {
 				return err
@@ -137,13 +137,13 @@ func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 	self, answer, err := s.cluster.Admit(s.certificate(ctx), req)
 	if err != nil {
 		// Only the leader knows for certain which tokens are valid.
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
 			return c.Join(ctx, r)
 		})
 	}
 	if err := s.cluster.Register(ctx, self); err != nil {
 		// The leader trusts this member's decision to admit the process.
-		_, err = handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
+		_, err = forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.JoinResponse, error) {
 			return c.Join(ctx, &membershipv1.JoinRequest{
 				Node: self.Name, Role: string(self.Role), Epoch: self.Epoch, Control: self.Control, Transport: self.Transport, Version: self.Version,
 				Key: self.Key, Draining: self.State == catalog.Draining, Left: self.State == catalog.Left,
@@ -160,25 +160,25 @@ func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 	return &membershipv1.JoinResponse{Cluster: reply.Cluster, Certificate: reply.Certificate, Authorities: reply.Authorities}, nil
 }
 
-// handedOn is the metadata key that marks a call as forwarded to the leader. Such a call is not
+// forwardedKey is the metadata key that marks a call as forwarded to the leader. Such a call is not
 // forwarded again.
-const handedOn = "nodedb-handed-on"
+const forwardedKey = "nodedb-handed-on"
 
-// handOn forwards a call to the leader that err names. If err names no leader or the call was
+// forwardToLeader forwards a call to the leader that err names. If err names no leader or the call was
 // already forwarded, it returns err.
-func handOn[T any](ctx context.Context, s *Server, err error, call func(context.Context, membershipv1.ClusterServiceClient) (T, error)) (none T, _ error) {
+func forwardToLeader[T any](ctx context.Context, s *Server, err error, call func(context.Context, membershipv1.ClusterServiceClient) (T, error)) (none T, _ error) {
 	e, ok := dberr.As(err)
 	if !ok || e.Code != dberr.NotLeader || e.Leader == "" {
 		return none, err
 	}
-	if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(handedOn)) > 0 {
+	if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(forwardedKey)) > 0 {
 		return none, err
 	}
 	conn, dialErr := s.cluster.Control(e.Leader)
 	if dialErr != nil {
 		return none, dberr.New(dberr.CannotConnectNow, "cannot reach %s, the leader of the metadata group: %v", e.Leader, dialErr)
 	}
-	t, err := call(metadata.AppendToOutgoingContext(ctx, handedOn, "1"), membershipv1.NewClusterServiceClient(conn))
+	t, err := call(metadata.AppendToOutgoingContext(ctx, forwardedKey, "1"), membershipv1.NewClusterServiceClient(conn))
 	if err != nil {
 		return none, rpcclient.FromStatus(err)
 	}
@@ -199,7 +199,7 @@ func (s *Server) GetStatus(context.Context, *membershipv1.GetStatusRequest) (*me
 func (s *Server) ListNodes(ctx context.Context, r *membershipv1.ListNodesRequest) (*membershipv1.ListNodesResponse, error) {
 	nodes, err := s.cluster.Nodes()
 	if err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.ListNodesResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.ListNodesResponse, error) {
 			return c.ListNodes(ctx, r)
 		})
 	}
@@ -250,7 +250,7 @@ func members(all []rpcclient.MemberStatus) []*membershipv1.Member {
 // AddMember adds a voter to the metadata group.
 func (s *Server) AddMember(ctx context.Context, r *membershipv1.AddMemberRequest) (*membershipv1.AddMemberResponse, error) {
 	if err := s.cluster.AddMember(ctx, r.Node); err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.AddMemberResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.AddMemberResponse, error) {
 			return c.AddMember(ctx, r)
 		})
 	}
@@ -268,13 +268,13 @@ func (s *Server) RemoveMember(ctx context.Context, r *membershipv1.RemoveMemberR
 		if err == nil {
 			return &membershipv1.RemoveMemberResponse{Members: members(s.cluster.Members())}, nil
 		}
-		resp, err := handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.RemoveMemberResponse, error) {
+		resp, err := forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.RemoveMemberResponse, error) {
 			return c.RemoveMember(ctx, r)
 		})
 		if code := dberr.CodeOf(err); code != dberr.NoLeader && code != dberr.NotLeader || err == nil {
 			return resp, err
 		}
-		if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(handedOn)) > 0 {
+		if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(forwardedKey)) > 0 {
 			return nil, err
 		}
 		select { // an election is under way
@@ -294,7 +294,7 @@ func (s *Server) TransferLeader(ctx context.Context, r *membershipv1.TransferLea
 		return &membershipv1.TransferLeaderResponse{}, nil
 	}
 	if err := s.cluster.TransferLeader(ctx, r.To); err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.TransferLeaderResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.TransferLeaderResponse, error) {
 			return c.TransferLeader(ctx, r)
 		})
 	}
@@ -304,7 +304,7 @@ func (s *Server) TransferLeader(ctx context.Context, r *membershipv1.TransferLea
 // Drain marks a process as draining and asks it to shut down gracefully.
 func (s *Server) Drain(ctx context.Context, r *membershipv1.DrainRequest) (*membershipv1.DrainResponse, error) {
 	if _, err := s.cluster.MarkDraining(ctx, r.Node); err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.DrainResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.DrainResponse, error) {
 			return c.Drain(ctx, r)
 		})
 	}
@@ -321,7 +321,7 @@ func (s *Server) Drain(ctx context.Context, r *membershipv1.DrainRequest) (*memb
 // Leave removes a stopped process from the node list.
 func (s *Server) Leave(ctx context.Context, r *membershipv1.LeaveRequest) (*membershipv1.LeaveResponse, error) {
 	if err := s.cluster.Leave(ctx, r.Node); err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.LeaveResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.LeaveResponse, error) {
 			return c.Leave(ctx, r)
 		})
 	}
@@ -332,7 +332,7 @@ func (s *Server) Leave(ctx context.Context, r *membershipv1.LeaveRequest) (*memb
 func (s *Server) Decommission(ctx context.Context, r *membershipv1.DecommissionRequest) (*membershipv1.DecommissionResponse, error) {
 	d, err := s.cluster.Decommission(ctx, r.Node, r.Cancel)
 	if err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.DecommissionResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.DecommissionResponse, error) {
 			return c.Decommission(ctx, r)
 		})
 	}
@@ -342,7 +342,7 @@ func (s *Server) Decommission(ctx context.Context, r *membershipv1.DecommissionR
 // MoveReplica begins to move a replica.
 func (s *Server) MoveReplica(ctx context.Context, r *membershipv1.MoveReplicaRequest) (*membershipv1.MoveReplicaResponse, error) {
 	if err := s.cluster.MoveReplica(ctx, r.Shard, r.From, r.To); err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.MoveReplicaResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.MoveReplicaResponse, error) {
 			return c.MoveReplica(ctx, r)
 		})
 	}
@@ -356,7 +356,7 @@ func (s *Server) SplitShard(ctx context.Context, r *membershipv1.SplitShardReque
 	}
 	sp, err := s.cluster.SplitShard(ctx, r.Shard, uint16(r.At))
 	if err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.SplitShardResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.SplitShardResponse, error) {
 			return c.SplitShard(ctx, r)
 		})
 	}
@@ -367,7 +367,7 @@ func (s *Server) SplitShard(ctx context.Context, r *membershipv1.SplitShardReque
 func (s *Server) Explain(ctx context.Context, r *membershipv1.ExplainRequest) (*membershipv1.ExplainResponse, error) {
 	found, err := s.cluster.Explain(ctx)
 	if err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.ExplainResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.ExplainResponse, error) {
 			return c.Explain(ctx, r)
 		})
 	}

@@ -13,7 +13,7 @@ import (
 func (s *Server) CreateToken(ctx context.Context, r *membershipv1.CreateTokenRequest) (*membershipv1.CreateTokenResponse, error) {
 	t, text, err := s.cluster.CreateToken(ctx, rpcclient.TokenRequest{Lifetime: r.Lifetime.AsDuration(), Roles: r.Roles, Once: r.Once})
 	if err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.CreateTokenResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.CreateTokenResponse, error) {
 			return c.CreateToken(ctx, r)
 		})
 	}
@@ -30,7 +30,7 @@ func joinToken(t *rpcclient.JoinToken) *membershipv1.JoinToken {
 func (s *Server) ListTokens(ctx context.Context, r *membershipv1.ListTokensRequest) (*membershipv1.ListTokensResponse, error) {
 	tokens, err := s.cluster.Tokens()
 	if err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.ListTokensResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.ListTokensResponse, error) {
 			return c.ListTokens(ctx, r)
 		})
 	}
@@ -44,7 +44,7 @@ func (s *Server) ListTokens(ctx context.Context, r *membershipv1.ListTokensReque
 // RevokeToken invalidates a join token.
 func (s *Server) RevokeToken(ctx context.Context, r *membershipv1.RevokeTokenRequest) (*membershipv1.RevokeTokenResponse, error) {
 	if err := s.cluster.RevokeToken(ctx, r.Id); err != nil {
-		return handOn(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.RevokeTokenResponse, error) {
+		return forwardToLeader(ctx, s, err, func(ctx context.Context, c membershipv1.ClusterServiceClient) (*membershipv1.RevokeTokenResponse, error) {
 			return c.RevokeToken(ctx, r)
 		})
 	}
