@@ -23,7 +23,7 @@ const maxTrimmed = 1000
 // the retention limits.
 func Append(s *metagroup.State, now time.Time, e audit.Event) (records []metagroup.Record) {
 	e.Time = now
-	x, text, keep := s.AuditExtent(), e.Text(), keeps(s)
+	x, text, keep := s.AuditExtent(), e.Text(), maxEntries(s)
 	x.Last++
 	x.Bytes += len(text)
 	for ; x.First < x.Last && (x.Last-x.First >= keep || x.Bytes > audit.MaxBytes) && len(records) < maxTrimmed; x.First++ {
@@ -39,7 +39,7 @@ func Append(s *metagroup.State, now time.Time, e audit.Event) (records []metagro
 	return append(records, metagroup.AuditEntries.Put(entry), metagroup.AuditExtents.Put(&x))
 }
 
-func keeps(s *metagroup.State) uint64 {
+func maxEntries(s *metagroup.State) uint64 {
 	v, _ := s.Catalog.Committed().Setting(audit.KeepSetting)
 	if n, err := strconv.ParseUint(v, 10, 64); err == nil {
 		return n
