@@ -46,11 +46,11 @@ func (e *Engine) claimIndex(ctx context.Context, c *catalog.Collection, d *catal
 	if err != nil {
 		return err
 	}
-	return e.eachShard(ctx, (&claimer{e: e, table: c, index: x, rows: rowsOf(c)}).shard)
+	return e.eachShard(ctx, (&claimer{e: e, table: c, index: x, rows: rowsOf(c)}).claimShard)
 }
 
-// shard processes the rows of one shard in portions, reading each portion at a fresh timestamp.
-func (c *claimer) shard(ctx context.Context, sh catalog.Shard) error {
+// claimShard processes the rows of one shard in portions, reading each portion at a fresh timestamp.
+func (c *claimer) claimShard(ctx context.Context, sh catalog.Shard) error {
 	for span := (plan.Span{}); ; {
 		p, err := c.read(ctx, sh, &plan.RangeScan{Source: c.rows.Source, Span: span})
 		if err != nil {
@@ -59,7 +59,7 @@ func (c *claimer) shard(ctx context.Context, sh catalog.Shard) error {
 		again, err := c.claim(ctx, p)
 		for _, row := range again {
 			if err == nil {
-				err = c.row(ctx, sh, row)
+				err = c.claimRow(ctx, sh, row)
 			}
 		}
 		if err != nil || p.rows < rowsAtOnce {
@@ -69,9 +69,9 @@ func (c *claimer) shard(ctx context.Context, sh catalog.Shard) error {
 	}
 }
 
-// row creates the unique-key entry of one row. It retries until no writer changes the row between
+// claimRow creates the unique-key entry of one row. It retries until no writer changes the row between
 // the read and the write.
-func (c *claimer) row(ctx context.Context, sh catalog.Shard, row plan.Owner) error {
+func (c *claimer) claimRow(ctx context.Context, sh catalog.Shard, row plan.Owner) error {
 	for {
 		p, err := c.read(ctx, sh, &plan.PointGet{Source: c.rows.Source, Keys: []plan.Key{row.Row()}})
 		if err != nil {

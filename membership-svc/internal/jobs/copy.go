@@ -73,7 +73,7 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		if c.target, err = e.anew(ctx, j, w); err != nil {
+		if c.target, err = e.newTargetVersion(ctx, j, w); err != nil {
 			return err
 		}
 		if err := e.truncate(ctx, c.target); err != nil {
@@ -82,7 +82,7 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 		if c.ts, err = e.deps.Timestamp(ctx, 0); err != nil {
 			return err
 		}
-		err := c.all(ctx)
+		err := c.copyAll(ctx)
 		if err == nil || permanent(err) || ctx.Err() != nil || attempt == copyAttempts {
 			return err
 		}
@@ -90,8 +90,8 @@ func (e *Engine) copyRows(ctx context.Context, j *metagroup.Job, w *schema.CopyR
 	}
 }
 
-// anew publishes and returns a version of the target that no earlier attempt has used.
-func (e *Engine) anew(ctx context.Context, j *metagroup.Job, w *schema.CopyRows) (*catalog.Collection, error) {
+// newTargetVersion publishes and returns a version of the target that no earlier attempt has used.
+func (e *Engine) newTargetVersion(ctx context.Context, j *metagroup.Job, w *schema.CopyRows) (*catalog.Collection, error) {
 	s, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		if now := s.Jobs[j.ID]; now == nil || now.Step != j.Step || now.Undo != j.Undo {
 			return nil, errElsewhere // Another member has advanced the job.
@@ -104,12 +104,12 @@ func (e *Engine) anew(ctx context.Context, j *metagroup.Job, w *schema.CopyRows)
 	return s.Catalog.Collection(w.Target), nil
 }
 
-// all copies all rows. If new columns take values from sequences, the values are assigned in key
+// copyAll copies all rows. If new columns take values from sequences, the values are assigned in key
 // order across all shards, so the rows are copied one key range at a time.
-func (c *copier) all(ctx context.Context) error {
+func (c *copier) copyAll(ctx context.Context) error {
 	for c.span = (plan.Span{}); ; c.span = (plan.Span{Lower: c.span.Upper}) {
 		if c.fill.draws() {
-			keys, err := c.bound(ctx)
+			keys, err := c.limitSpan(ctx)
 			if err != nil {
 				return err
 			}
@@ -118,7 +118,7 @@ func (c *copier) all(ctx context.Context) error {
 			}
 		}
 		c.begun = nil
-		if err := c.e.eachShard(ctx, c.shard); err != nil || c.span.Upper == nil {
+		if err := c.e.eachShard(ctx, c.copyShard); err != nil || c.span.Upper == nil {
 			return err
 		}
 		if _, err := c.e.deps.Timestamp(ctx, c.ts); err != nil { // Report that ts is still in use.
@@ -127,9 +127,9 @@ func (c *copier) all(ctx context.Context) error {
 	}
 }
 
-// bound ends the current key range at the first key where a shard has returned its share of
+// limitSpan ends the current key range at the first key where a shard has returned its share of
 // keysAtOnce. It returns the sorted keys in that range.
-func (c *copier) bound(ctx context.Context) ([]string, error) {
+func (c *copier) limitSpan(ctx context.Context) ([]string, error) {
 	src := c.from.Source
 	src.Limit = int64(min(keysAtOnce/max(len(c.e.deps.Group.State().Catalog.Shards()), 1), rowsAtOnce))
 	for _, at := range c.from.places {
@@ -160,8 +160,8 @@ func (c *copier) bound(ctx context.Context) ([]string, error) {
 	return slices.Compact(all), err // A shard and its successors after a split may return the same keys.
 }
 
-// shard copies the rows of one shard, with a bounded number of rows per request.
-func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
+// copyShard copies the rows of one shard, with a bounded number of rows per request.
+func (c *copier) copyShard(ctx context.Context, sh catalog.Shard) error {
 	if err := c.begin(&sh); err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (c *copier) shard(ctx context.Context, sh catalog.Shard) error {
 				if err := fill(last, b, i, row); err != nil {
 					return err
 				}
-				if err := c.row(ctx, buffers, row); err != nil {
+				if err := c.bufferRow(ctx, buffers, row); err != nil {
 					return err
 				}
 			}
@@ -236,8 +236,8 @@ type buffer struct {
 	bytes int
 }
 
-// row adds a row of the target to its shard's buffer.
-func (c *copier) row(ctx context.Context, buffers map[uint32]*buffer, row []value.Value) error {
+// bufferRow adds a row of the target to its shard's buffer.
+func (c *copier) bufferRow(ctx context.Context, buffers map[uint32]*buffer, row []value.Value) error {
 	vals := row[c.to.first:]
 	for i := range vals {
 		if col := &c.target.Columns[i]; col.NotNull && vals[i].IsNull() {
@@ -293,7 +293,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 		de, _ := dberr.As(err)
 		if err != nil && (de == nil || de.Code.Safety() == dberr.Unknown) {
 			settle := &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
-			reply, lost := c.e.ask(ctx, buf.shard, settle, 0, nil, nil)
+			reply, lost := c.e.executeWithReply(ctx, buf.shard, settle, 0, nil, nil)
 			if lost != nil {
 				return errors.Join(err, lost)
 			}

@@ -13,10 +13,10 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// settle waits for the outcome of a transaction and then publishes or discards its uncommitted DDL.
+// resolveDraft waits for the outcome of a transaction and then publishes or discards its uncommitted DDL.
 // It returns early if this member loses leadership. The primary shard aborts the transaction when
 // it is asked about one that is no longer being renewed.
-func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
+func (e *Engine) resolveDraft(ctx context.Context, id catalog.DraftID) {
 	for pause := (retryDelay{}); ctx.Err() == nil; pause.wait(ctx) {
 		sh := e.deps.Group.State().Catalog.ShardOf(catalog.DraftAnchor)
 		if sh == nil {
@@ -24,14 +24,14 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 		}
 		var reply *wire.ExecuteReply
 		err := panics.Catch(func() (err error) {
-			reply, err = e.ask(ctx, *sh, &plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor, Wait: true}, 0, nil, nil)
+			reply, err = e.executeWithReply(ctx, *sh, &plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor, Wait: true}, 0, nil, nil)
 			return err
 		})
 		if err != nil {
 			panics.Log(e.deps.Logger, jobWork, err)
 			continue // A transaction may outlast the request timeout.
 		}
-		_, err = e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
+		_, err = e.updateCancelingJobs(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := schema.End(s, id, reply.CommitTS, e.deps.Now())
 			return append(records, auditlog.DraftEnded(s, e.deps.Now(), id, 0, reply.CommitTS != 0)...), err
 		})
@@ -43,15 +43,15 @@ func (e *Engine) settle(ctx context.Context, id catalog.DraftID) {
 	}
 }
 
-// interrupting applies edit to the state. If a job blocks the edit, it cancels the job if that is
+// updateCancelingJobs applies edit to the state. If a job blocks the edit, it cancels the job if that is
 // still possible, waits for it to end and retries.
-func (e *Engine) interrupting(ctx context.Context, edit func(*metagroup.State) ([]metagroup.Record, error)) (version uint64, err error) {
+func (e *Engine) updateCancelingJobs(ctx context.Context, edit func(*metagroup.State) ([]metagroup.Record, error)) (version uint64, err error) {
 	for {
 		var busy *schema.BusyError
 		state, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := edit(s)
 			if errors.As(err, &busy) { // The job cannot end during this update.
-				e.run(busy.Job).cancel(&givenUp{catalog.ErrGivenUp})
+				e.run(busy.Job).cancel(&canceledError{catalog.ErrGivenUp})
 			}
 			return records, err
 		})
@@ -59,7 +59,7 @@ func (e *Engine) interrupting(ctx context.Context, edit func(*metagroup.State) (
 			return state.Catalog.Version, nil
 		}
 		if busy != nil {
-			err = e.ended(ctx, busy.Job)
+			err = e.awaitJobEnd(ctx, busy.Job)
 		}
 		if err != nil {
 			return 0, err
@@ -67,9 +67,9 @@ func (e *Engine) interrupting(ctx context.Context, edit func(*metagroup.State) (
 	}
 }
 
-// settled waits until the uncommitted DDL with this ID has been published or discarded, and returns
+// awaitDraftEnd waits until the uncommitted DDL with this ID has been published or discarded, and returns
 // the catalog version.
-func (e *Engine) settled(ctx context.Context, id catalog.DraftID) (uint64, error) {
+func (e *Engine) awaitDraftEnd(ctx context.Context, id catalog.DraftID) (uint64, error) {
 	if _, err := e.deps.Group.Leading(); err != nil { // A follower may not know of the draft yet.
 		return 0, err
 	}
@@ -81,7 +81,7 @@ func (e *Engine) settled(ctx context.Context, id catalog.DraftID) (uint64, error
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return 0, giveUp(ctx).cause
+			return 0, cancellationOf(ctx).cause
 		}
 	}
 }
@@ -89,11 +89,11 @@ func (e *Engine) settled(ctx context.Context, id catalog.DraftID) (uint64, error
 // jobKey is the context key under which a step's requests find their *metagroup.Job.
 type jobKey struct{}
 
-// onBehalf returns the transaction that a request names when its job belongs to uncommitted DDL.
+// txnForRequest returns the transaction that a request names when its job belongs to uncommitted DDL.
 // Reads then see the transaction's writes, and raising the minimum schema version does not abort
 // it. The job's own writes are not part of the transaction, but they go to objects that only the
 // transaction sees.
-func onBehalf(ctx context.Context, shard uint32, op plan.Op) wire.Txn {
+func txnForRequest(ctx context.Context, shard uint32, op plan.Op) wire.Txn {
 	j, _ := ctx.Value(jobKey{}).(*metagroup.Job)
 	if j == nil || j.Statements[shard] == 0 && op.Kind() != plan.KindRangeScan { // A scan may need the transaction's new enum labels.
 		return wire.Txn{}

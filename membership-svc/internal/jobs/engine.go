@@ -98,24 +98,24 @@ func (e *Engine) Wake() {
 func (e *Engine) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	now := newReign(ctx, 0)
+	now := newLeaderTerm(ctx, 0)
 	defer func() { now.end() }()
 	for {
 		state, changed := e.deps.Group.Watch()
 		term, err := e.deps.Group.Leading()
 		if err != nil || term != now.term {
 			now.end()
-			now = newReign(ctx, term)
+			now = newLeaderTerm(ctx, term)
 		}
 		if err != nil {
-			e.disown(state)
+			e.releaseWaiters(state)
 		}
 		if err == nil {
 			for _, d := range catalog.Drafts.All(state.Catalog) {
 				if _, awaited := e.settling.LoadOrStore(d.ID, true); !awaited {
 					reign := now.ctx
 					wg.Go(func() {
-						e.settle(reign, d.ID)
+						e.resolveDraft(reign, d.ID)
 						e.settling.Delete(d.ID)
 						e.Wake()
 					})
@@ -128,7 +128,7 @@ func (e *Engine) Run(ctx context.Context) error {
 				}
 				reign := now.ctx
 				wg.Go(func() {
-					e.carry(reign, r)
+					e.runJob(reign, r)
 					e.mu.Lock()
 					delete(e.runs, r.id)
 					e.mu.Unlock()
@@ -145,15 +145,15 @@ func (e *Engine) Run(ctx context.Context) error {
 	}
 }
 
-// reign is a term in which this member is the leader. Jobs stop running here when the term ends.
-type reign struct {
+// leaderTerm is a term in which this member is the leader. Jobs stop running here when the term ends.
+type leaderTerm struct {
 	term uint64
 	ctx  context.Context
 	end  context.CancelFunc
 }
 
-func newReign(ctx context.Context, term uint64) reign {
-	r := reign{term: term}
+func newLeaderTerm(ctx context.Context, term uint64) leaderTerm {
+	r := leaderTerm{term: term}
 	r.ctx, r.end = context.WithCancel(ctx)
 	return r
 }
@@ -170,14 +170,14 @@ func (e *Engine) run(id uint64) *run {
 	return r
 }
 
-// disown releases the callers that wait for jobs which were committed just before this member lost
+// releaseWaiters releases the callers that wait for jobs which were committed just before this member lost
 // leadership. Another member will execute those jobs.
-func (e *Engine) disown(state *metagroup.State) {
+func (e *Engine) releaseWaiters(state *metagroup.State) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for id, r := range e.runs {
 		if state.Jobs[id] != nil && !r.launched {
-			r.answer(0, errElsewhere)
+			r.deliverResult(0, errElsewhere)
 			delete(e.runs, id)
 		}
 	}
@@ -193,8 +193,8 @@ func (e *Engine) launch(r *run) bool {
 	return true
 }
 
-// undoPatience is how long a canceled change waits to find out whether it was rolled back.
-const undoPatience = 2 * time.Second
+// rollbackTimeout is how long a canceled change waits to find out whether it was rolled back.
+const rollbackTimeout = 2 * time.Second
 
 // Change executes one change and waits until it is complete. It returns the first catalog version
 // in which the change is visible. If ctx is done first, the change is rolled back if that is still
@@ -204,9 +204,9 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 	defer panics.Recover(&err)
 	switch {
 	case c.Settled != nil:
-		return e.settled(ctx, *c.Settled)
+		return e.awaitDraftEnd(ctx, *c.Settled)
 	case c.Revert != nil:
-		return e.interrupting(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
+		return e.updateCancelingJobs(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := schema.Revert(s, c.Revert)
 			return append(records, auditlog.DraftEnded(s, e.deps.Now(), c.Revert.Draft, c.Revert.Mark, false)...), err
 		})
@@ -220,7 +220,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			if started, err = schema.Begin(s, c, e.deps.Now()); err != nil {
 				return nil, err
 			}
-			if err := e.judge(s.Catalog, c.Drafted); err != nil {
+			if err := e.authorizeChange(s.Catalog, c.Drafted); err != nil {
 				return nil, err
 			}
 			// Register the runs before the entry commits, so that no job can end unobserved.
@@ -234,7 +234,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			return append(started.Records, auditlog.Began(s, e.deps.Now(), c, started.Course(s), started.Undoable())...), nil
 		})
 		if draft, held := catalog.HeldBy(err); held && c.Drafted == nil {
-			if _, err := e.settled(ctx, draft); err != nil {
+			if _, err := e.awaitDraftEnd(ctx, draft); err != nil {
 				return 0, err
 			}
 			continue
@@ -248,7 +248,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 		if !errors.As(err, &busy) {
 			break
 		}
-		if err := e.ended(ctx, busy.Job); err != nil {
+		if err := e.awaitJobEnd(ctx, busy.Job); err != nil {
 			return 0, err
 		}
 	}
@@ -266,10 +266,10 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 	return version, nil
 }
 
-// judge authorizes a change against the catalog as the client's transaction sees it. A change that
+// authorizeChange authorizes a change against the catalog as the client's transaction sees it. A change that
 // names no client is not checked: it comes from this process, because other processes may not send
 // one.
-func (e *Engine) judge(s *catalog.Snapshot, d *catalog.Drafted) error {
+func (e *Engine) authorizeChange(s *catalog.Snapshot, d *catalog.Drafted) error {
 	if d == nil || d.By == nil || d.Change == nil {
 		return nil
 	}
@@ -277,8 +277,8 @@ func (e *Engine) judge(s *catalog.Snapshot, d *catalog.Drafted) error {
 	return authorize.New(s, e.deps.Registries.For(s), *d.By).Change(d.Change)
 }
 
-// ended waits for the end of a job. It fails if the job is halted.
-func (e *Engine) ended(ctx context.Context, job uint64) error {
+// awaitJobEnd waits for the end of a job. It fails if the job is halted.
+func (e *Engine) awaitJobEnd(ctx context.Context, job uint64) error {
 	for {
 		state, changed := e.deps.Group.Watch()
 		if state.Jobs[job] == nil {
@@ -306,8 +306,8 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 		return 0, dberr.Wrap(cause, dberr.StatementCompletionUnknown, "the schema change continues in the background: %s", cause.Message)
 	case <-ctx.Done():
 	}
-	r.cancel(giveUp(ctx))
-	t := time.NewTimer(undoPatience)
+	r.cancel(cancellationOf(ctx))
+	t := time.NewTimer(rollbackTimeout)
 	defer t.Stop()
 	select {
 	case <-r.complete:
@@ -318,15 +318,15 @@ func (e *Engine) await(ctx context.Context, r *run) (uint64, error) {
 }
 
 // cancel requests a rollback of the job.
-func (r *run) cancel(why *givenUp) {
+func (r *run) cancel(why *canceledError) {
 	r.once.Do(func() {
 		r.why = why
 		close(r.canceled)
 	})
 }
 
-// answer delivers the job's result to the waiting caller. Only the first result counts.
-func (r *run) answer(version uint64, err error) {
+// deliverResult delivers the job's result to the waiting caller. Only the first result counts.
+func (r *run) deliverResult(version uint64, err error) {
 	select {
 	case <-r.complete:
 		return

@@ -40,7 +40,7 @@ func (e *Engine) fail(ctx context.Context, r *run, j *metagroup.Job, err error, 
 		switch failed := e.forceRollback(ctx, j.ID); {
 		case failed == nil:
 			log.Warn("schema change was rolled back by restoring the table's earlier definition", "error", err)
-			r.answer(0, cause)
+			r.deliverResult(0, cause)
 			return
 		case !panics.Is(failed):
 			log.Warn("could not roll back the schema change; retrying", "error", failed)
@@ -79,7 +79,7 @@ func (e *Engine) halt(ctx context.Context, r *run, cause error) {
 	close(e.halted)
 	e.halted = make(chan struct{})
 	e.mu.Unlock()
-	r.answer(0, dberr.From(cause).WithDetail("Schema job %d is halted, and the change may be partly done.", r.id).WithHint(haltedHint, r.id))
+	r.deliverResult(0, dberr.From(cause).WithDetail("Schema job %d is halted, and the change may be partly done.", r.id).WithHint(haltedHint, r.id))
 	for ctx.Err() == nil {
 		state, changed := e.deps.Group.Watch()
 		if state.Jobs[r.id] == nil {

@@ -47,7 +47,7 @@ func (w *world) awaitNoJobs() {
 	for state, changed := w.fsm.Watch(); len(state.Jobs) > 0; state, changed = w.fsm.Watch() {
 		<-changed
 	}
-	if err := w.sound(); err != nil {
+	if err := w.checkInvariants(); err != nil {
 		w.t.Error(err)
 	}
 }

@@ -26,7 +26,7 @@ type filler struct {
 	plain     []filling // evaluated over the old row
 	generated []filling // evaluated last, over the new row
 
-	sequences drawer
+	sequences sequenceAllocator
 	drawn     map[string][]value.Value // results of drawing, by the row's old key
 }
 
@@ -38,7 +38,7 @@ type filling struct {
 
 func newFiller(e *Engine, j *metagroup.Job, from, to *wholeRows, w *schema.CopyRows) (*filler, error) {
 	added, now := w.Added, time.UnixMicro(j.Created)
-	f := &filler{to: to, now: now, types: e.deps.Group.State().Catalog.SeenBy(j.Draft), sequences: newDrawer(e)}
+	f := &filler{to: to, now: now, types: e.deps.Group.State().Catalog.SeenBy(j.Draft), sequences: newSequenceAllocator(e)}
 	for i := range added {
 		if err := f.add(&added[i]); err != nil {
 			return nil, dberr.Wrap(err, dberr.InvalidObjectDefinition, "the values of column %q cannot be computed", added[i].Name)

@@ -45,8 +45,8 @@ func (w *world) withTable() {
 	w.points = 0
 }
 
-// story is a schema change that a test interrupts.
-type story struct {
+// scenario is a schema change that a test interrupts.
+type scenario struct {
 	name   string
 	change func(t *catalog.Collection) *catalog.Change
 	// made reports whether the change took effect. A change must take effect completely or not at
@@ -60,7 +60,7 @@ func alter(t *catalog.Collection, actions ...catalog.Action) *catalog.Change {
 	return &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: t.ID, Version: t.Version, Actions: actions}}
 }
 
-var stories = []story{
+var scenarios = []scenario{
 	{
 		name: "create index",
 		change: func(t *catalog.Collection) *catalog.Change {
@@ -182,10 +182,10 @@ var stories = []story{
 	},
 }
 
-func storyNamed(name string) *story {
-	for i := range stories {
-		if stories[i].name == name {
-			return &stories[i]
+func scenarioNamed(name string) *scenario {
+	for i := range scenarios {
+		if scenarios[i].name == name {
+			return &scenarios[i]
 		}
 	}
 	panic(name)
@@ -193,7 +193,7 @@ func storyNamed(name string) *story {
 
 // attempt runs the change with a crash at one crash point, restarts the member, and returns any
 // inconsistency. more is false if the change ended before that point.
-func attempt(t *testing.T, s *story, crashAt int, plant func(*world)) (more bool, err error) {
+func attempt(t *testing.T, s *scenario, crashAt int, plant func(*world)) (more bool, err error) {
 	w := newWorld(t, uint64(crashAt))
 	defer func() { w.fsm.Close() }()
 	w.crashAt = -1 // No crash and no NULLs during setup.
@@ -215,7 +215,7 @@ func attempt(t *testing.T, s *story, crashAt int, plant func(*world)) (more bool
 		w.write()
 		w.mu.Unlock()
 	}
-	if err := w.sound(); err != nil {
+	if err := w.checkInvariants(); err != nil {
 		return crashed, err
 	}
 	after := w.table("t")
@@ -237,8 +237,8 @@ func attempt(t *testing.T, s *story, crashAt int, plant func(*world)) (more bool
 // gateways write with old descriptors. The next leader must complete it or roll it back, and the
 // data in the shards must match the result.
 func TestACrashAtAnyStepLeavesNothingHalfDone(t *testing.T) {
-	for i := range stories {
-		s := &stories[i]
+	for i := range scenarios {
+		s := &scenarios[i]
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			for at := 1; ; at++ {
@@ -263,8 +263,8 @@ func TestACrashAtAnyStepLeavesNothingHalfDone(t *testing.T) {
 // Minimum schema versions are what stops a stale process from writing with an old schema. Without
 // them, the scenarios above must fail.
 func TestWithoutFloorsTheyBreak(t *testing.T) {
-	for i := range stories {
-		s := &stories[i]
+	for i := range scenarios {
+		s := &scenarios[i]
 		if s.name == "rename" || s.name == "add column that is not null to a table with rows" {
 			continue // The first needs no minimum version, and the second is rolled back.
 		}
@@ -293,12 +293,12 @@ func TestAnIndexThatCannotBeFilledIsTakenBack(t *testing.T) {
 	}
 	before := w.table("t")
 	w.live(func(ctx context.Context, e *Engine) {
-		_, err := e.Change(ctx, storyNamed("create index").change(before))
+		_, err := e.Change(ctx, scenarioNamed("create index").change(before))
 		if !errors.Is(err, dberr.DivisionByZero) {
 			t.Errorf("got %v, want the backfill's error", err)
 		}
 	})
-	if err := w.sound(); err != nil {
+	if err := w.checkInvariants(); err != nil {
 		t.Error(err)
 	}
 	if got := w.table("t"); len(got.Indexes) != 1 || got.Version <= before.Version {
@@ -325,14 +325,14 @@ func TestManyRowsAreCheckedInPieces(t *testing.T) {
 			}
 			put(first+many, nil)
 			w.live(func(ctx context.Context, e *Engine) {
-				_, err := e.Change(ctx, storyNamed(name).change(before))
+				_, err := e.Change(ctx, scenarioNamed(name).change(before))
 				if !errors.Is(err, dberr.NotNullViolation) && !errors.Is(err, dberr.CheckViolation) {
 					t.Errorf("got %v, want that the last row is in the way", err)
 				}
 			})
 			put(first+many, new(int64))
 			w.live(func(ctx context.Context, e *Engine) {
-				if _, err := e.Change(ctx, storyNamed(name).change(w.table("t"))); err != nil {
+				if _, err := e.Change(ctx, scenarioNamed(name).change(w.table("t"))); err != nil {
 					t.Error(err)
 				}
 			})
@@ -383,7 +383,7 @@ func TestWhatIsReadInPiecesIsKept(t *testing.T) {
 			}
 			change := alter(c, catalog.Action{AddForeignKey: &catalog.ForeignKey{Name: "t_b_fkey", Columns: []uint32{2}, Parent: w.table("p").ID}})
 			if name != "add foreign key" {
-				change = storyNamed(name).change(c)
+				change = scenarioNamed(name).change(c)
 			}
 			w.live(func(ctx context.Context, e *Engine) {
 				if _, err := e.Change(ctx, change); err != nil {
@@ -410,7 +410,7 @@ func TestAddPrimaryKeyCopiesEveryRow(t *testing.T) {
 		return nil
 	}
 	w.live(func(ctx context.Context, e *Engine) {
-		if _, err := e.Change(ctx, storyNamed("add primary key").change(before)); err != nil {
+		if _, err := e.Change(ctx, scenarioNamed("add primary key").change(before)); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -463,7 +463,7 @@ func TestAddPrimaryKeyBesideSplitsInARow(t *testing.T) {
 		return nil
 	}
 	w.live(func(ctx context.Context, e *Engine) {
-		if _, err := e.Change(ctx, storyNamed("add primary key").change(before)); err != nil {
+		if _, err := e.Change(ctx, scenarioNamed("add primary key").change(before)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -571,7 +571,7 @@ func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 			go func() {
 				defer close(gone)
 				// It may or may not learn that the new leader has completed the change.
-				_, err := d.believer.Change(ctx, storyNamed("add primary key").change(before))
+				_, err := d.believer.Change(ctx, scenarioNamed("add primary key").change(before))
 				t.Logf("the deposed member answers: %v", err)
 			}()
 			<-d.stopped
@@ -596,7 +596,7 @@ func TestADeposedMemberDoesNotSpoilTheCopy(t *testing.T) {
 			if got := w.rowsOf(w.table("t")); len(want) == 0 || !maps.EqualFunc(got, want, maps.Equal) {
 				t.Errorf("got rows %v, want %v", got, want)
 			}
-			if err := w.sound(); err != nil {
+			if err := w.checkInvariants(); err != nil {
 				t.Error(err)
 			}
 		})
@@ -623,7 +623,7 @@ func TestADeposedMemberDoesNotSpoilTheIndex(t *testing.T) {
 	gone := make(chan struct{})
 	go func() {
 		defer close(gone)
-		_, err := d.believer.Change(ctx, storyNamed("create unique index").change(before))
+		_, err := d.believer.Change(ctx, scenarioNamed("create unique index").change(before))
 		t.Logf("the deposed member answers: %v", err)
 	}()
 	<-d.stopped
@@ -640,7 +640,7 @@ func TestADeposedMemberDoesNotSpoilTheIndex(t *testing.T) {
 	for state, changed := w.fsm.Watch(); len(state.Jobs) > 0; state, changed = w.fsm.Watch() {
 		<-changed
 	}
-	if err := w.sound(); err != nil {
+	if err := w.checkInvariants(); err != nil {
 		t.Error(err)
 	}
 }
@@ -660,7 +660,7 @@ func TestUniqueIndexesThatAnEarlierVersionBegan(t *testing.T) {
 			defer func() { w.fsm.Close() }()
 			w.withTable()
 			before := w.table("t")
-			j := &metagroup.Job{ID: 99, Collection: before.ID, Before: before, Step: x.step, Change: *storyNamed("create unique index").change(before)}
+			j := &metagroup.Job{ID: 99, Collection: before.ID, Before: before, Step: x.step, Change: *scenarioNamed("create unique index").change(before)}
 			ix := &j.Change.CreateIndex.Index
 			ix.ID, ix.Keys, ix.Name, ix.State = 20000, 20001, "u", x.state
 			now := *before
@@ -675,7 +675,7 @@ func TestUniqueIndexesThatAnEarlierVersionBegan(t *testing.T) {
 			if got := w.table("t"); got.Closed || (got.Index(ix.ID) == nil) != j.Undo {
 				t.Errorf("got %+v", got)
 			}
-			if err := w.sound(); err != nil {
+			if err := w.checkInvariants(); err != nil {
 				t.Error(err)
 			}
 		})
@@ -693,7 +693,7 @@ func TestAddPrimaryKeyOverDuplicatesSaysWhich(t *testing.T) {
 		entry(w.shards[1], before.ID, before.Indexes[0].ID, 100+key)
 	}
 	w.live(func(ctx context.Context, e *Engine) {
-		_, err := e.Change(ctx, storyNamed("add primary key").change(before))
+		_, err := e.Change(ctx, scenarioNamed("add primary key").change(before))
 		de, _ := dberr.As(err)
 		if !errors.Is(err, dberr.UniqueViolation) || de.Message != `could not create unique index "t_pkey"` || de.Detail != "Key (a)=(7) is duplicated." {
 			t.Errorf("got %v, %+v", err, de)
@@ -702,7 +702,7 @@ func TestAddPrimaryKeyOverDuplicatesSaysWhich(t *testing.T) {
 	if got := w.table("t"); got == nil || got.ID != before.ID || !got.HiddenKey {
 		t.Errorf("got %+v", got)
 	}
-	if err := w.sound(); err != nil {
+	if err := w.checkInvariants(); err != nil {
 		t.Error(err)
 	}
 }
@@ -733,12 +733,12 @@ func TestAChangeThatIsGivenUpIsUndone(t *testing.T) {
 				return nil
 			}
 			w.live(func(_ context.Context, e *Engine) {
-				_, err := e.Change(ctx, storyNamed("create index").change(w.table("t")))
+				_, err := e.Change(ctx, scenarioNamed("create index").change(w.table("t")))
 				if de, _ := dberr.As(err); de == nil || de.Code != x.code || de.Message != x.message {
 					t.Errorf("got %v, want %v, %q", err, x.code, x.message)
 				}
 			})
-			if err := w.sound(); err != nil {
+			if err := w.checkInvariants(); err != nil {
 				t.Error(err)
 			}
 			if got := len(w.table("t").Indexes); got != 1 {
@@ -767,7 +767,7 @@ func TestChangesOfOneTableFollowEachOther(t *testing.T) {
 		}
 		w.mu.Unlock()
 		go func() {
-			_, err := e.Change(ctx, storyNamed("create index").change(before))
+			_, err := e.Change(ctx, scenarioNamed("create index").change(before))
 			first <- err
 		}()
 		<-begun

@@ -86,7 +86,7 @@ func (e *Engine) Cancel(ctx context.Context, id uint64) error {
 			return nil, errIrreversible(id)
 		}
 		canceled = e.run(id)
-		canceled.cancel(&givenUp{errCanceledByOperator})
+		canceled.cancel(&canceledError{errCanceledByOperator})
 		return nil, nil
 	})
 	if err != nil || canceled == nil {
@@ -95,7 +95,7 @@ func (e *Engine) Cancel(ctx context.Context, id uint64) error {
 	select {
 	case <-canceled.complete:
 	case <-ctx.Done():
-		return giveUp(ctx).cause
+		return cancellationOf(ctx).cause
 	}
 	switch {
 	case canceled.err == nil:

@@ -15,18 +15,18 @@ import (
 	"nodedb.internal/services/base/panics"
 )
 
-// givenUp is the cause of work that stops because its caller canceled it, timed out or
+// canceledError is the cause of work that stops because its caller canceled it, timed out or
 // disconnected.
-type givenUp struct{ cause error }
+type canceledError struct{ cause error }
 
 // Error returns the caller's reason.
-func (g *givenUp) Error() string { return g.cause.Error() }
+func (g *canceledError) Error() string { return g.cause.Error() }
 
 // Unwrap returns the caller's reason.
-func (g *givenUp) Unwrap() error { return g.cause }
+func (g *canceledError) Unwrap() error { return g.cause }
 
-// giveUp returns the error for a change whose caller's context is done.
-func giveUp(ctx context.Context) *givenUp {
+// cancellationOf returns the error for a change whose caller's context is done.
+func cancellationOf(ctx context.Context) *canceledError {
 	cause := context.Cause(ctx)
 	if _, ok := dberr.As(cause); !ok {
 		code := dberr.QueryCanceled
@@ -35,23 +35,23 @@ func giveUp(ctx context.Context) *givenUp {
 		}
 		cause = dberr.Wrap(cause, code, "the schema change was interrupted")
 	}
-	return &givenUp{cause}
+	return &canceledError{cause}
 }
 
-func isGivenUp(err error) bool {
-	var g *givenUp
+func isCanceled(err error) bool {
+	var g *canceledError
 	return errors.As(err, &g)
 }
 
 // errElsewhere is returned to a caller that waits for a job which this member will not finish.
 var errElsewhere = dberr.New(dberr.StatementCompletionUnknown, "the schema change will continue when the metadata group has a leader again")
 
-// carry runs a job to its end. It returns earlier only when ctx is done, which means that this member
+// runJob runs a job to its end. It returns earlier only when ctx is done, which means that this member
 // has lost leadership or is shutting down. failure.go describes how it handles a panic.
-func (e *Engine) carry(ctx context.Context, r *run) {
+func (e *Engine) runJob(ctx context.Context, r *run) {
 	log := e.deps.Logger.With("job", r.id)
 	// A waiting client gets an answer even if another member ends the job.
-	defer r.answer(0, errElsewhere)
+	defer r.deliverResult(0, errElsewhere)
 	pause := retryDelay{}
 	for ctx.Err() == nil {
 		if _, err := e.deps.Group.Leading(); err != nil {
@@ -79,7 +79,7 @@ func (e *Engine) carry(ctx context.Context, r *run) {
 			return
 		case worked && !panics.Is(err):
 			log.Warn("could not advance the schema change; retrying", "step", step.Name, "error", err)
-		case reversible(j, step) && (permanent(err) || isGivenUp(err)):
+		case reversible(j, step) && (permanent(err) || isCanceled(err)):
 			log.Info("rolling back the schema change", "step", step.Name, "error", err)
 			r.failure = err
 			if err = e.undo(ctx, j, err); err == nil {
@@ -118,11 +118,11 @@ func reversible(j *metagroup.Job, step *schema.Step) bool { return !step.Final &
 func (e *Engine) runStep(ctx context.Context, r *run, j *metagroup.Job, steps []schema.Step) (worked bool, err error) {
 	defer panics.Recover(&err)
 	step := &steps[j.Step-1]
-	if err := e.do(ctx, r, j, step); err != nil {
+	if err := e.executeStep(ctx, r, j, step); err != nil {
 		return false, err
 	}
 	if step.Complete {
-		r.answer(e.deps.Group.State().Catalog.Version, r.rollbackCause(j))
+		r.deliverResult(e.deps.Group.State().Catalog.Version, r.rollbackCause(j))
 	}
 	return true, e.advance(ctx, j, steps)
 }
@@ -136,9 +136,9 @@ func (r *run) rollbackCause(j *metagroup.Job) error {
 	return r.failure
 }
 
-// do raises the minimum schema versions that a step requires, and then does the step's work. A
+// executeStep raises the minimum schema versions that a step requires, and then does the step's work. A
 // cancellation interrupts it only while the job is reversible.
-func (e *Engine) do(ctx context.Context, r *run, j *metagroup.Job, step *schema.Step) error {
+func (e *Engine) executeStep(ctx context.Context, r *run, j *metagroup.Job, step *schema.Step) error {
 	if reversible(j, step) {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
@@ -160,7 +160,7 @@ func (e *Engine) do(ctx context.Context, r *run, j *metagroup.Job, step *schema.
 			err = e.work(ctx, j, w)
 		}
 	}
-	if cause := context.Cause(ctx); err != nil && isGivenUp(cause) {
+	if cause := context.Cause(ctx); err != nil && isCanceled(cause) {
 		return cause
 	}
 	return err
@@ -220,8 +220,8 @@ func (e *Engine) undo(ctx context.Context, j *metagroup.Job, cause error) error 
 	return err
 }
 
-// progress stores the progress of the current step's work in one shard.
-func (e *Engine) progress(ctx context.Context, j *metagroup.Job, shard uint32, p metagroup.Progress) error {
+// saveProgress stores the progress of the current step's work in one shard.
+func (e *Engine) saveProgress(ctx context.Context, j *metagroup.Job, shard uint32, p metagroup.Progress) error {
 	_, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 		now := s.Jobs[j.ID]
 		if now == nil || now.Step != j.Step || now.Undo != j.Undo {

@@ -12,20 +12,22 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// drawer implements nextval() for a job. It allocates values from the shards as a gateway does, and
+// sequenceAllocator implements nextval() for a job. It allocates values from the shards as a gateway does, and
 // never sets a sequence. A repeated attempt or a deposed leader therefore leaves at most a gap.
-type drawer struct {
+type sequenceAllocator struct {
 	e      *Engine
 	wanted int64 // number of values to allocate when none is left
 	left   map[uint32]sequence.Range
 }
 
-var _ expr.Sequences = (*drawer)(nil)
+var _ expr.Sequences = (*sequenceAllocator)(nil)
 
-func newDrawer(e *Engine) drawer { return drawer{e: e, left: map[uint32]sequence.Range{}} }
+func newSequenceAllocator(e *Engine) sequenceAllocator {
+	return sequenceAllocator{e: e, left: map[uint32]sequence.Range{}}
+}
 
 // Next returns the next value of a sequence.
-func (d *drawer) Next(ctx context.Context, oid uint32) (v int64, err error) {
+func (d *sequenceAllocator) Next(ctx context.Context, oid uint32) (v int64, err error) {
 	r := d.left[oid]
 	for pause := (retryDelay{}); r.Count == 0; {
 		if r, err = d.draw(ctx, catalog.ID(oid)); errors.Is(err, dberr.ShardMoved) || errors.Is(err, dberr.SchemaChanged) {
@@ -39,7 +41,7 @@ func (d *drawer) Next(ctx context.Context, oid uint32) (v int64, err error) {
 	return v, nil
 }
 
-func (d *drawer) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err error) {
+func (d *sequenceAllocator) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err error) {
 	s := d.e.deps.Group.State().Catalog
 	c, sh := s.Collection(id), s.ShardOf(plan.SequenceVShard(id))
 	switch {
@@ -66,13 +68,15 @@ func (d *drawer) draw(ctx context.Context, id catalog.ID) (r sequence.Range, err
 var errNoSession = dberr.New(dberr.FeatureNotSupported, "nextval() is the only sequence function that can fill a new column")
 
 // Current always fails, because a job has no session.
-func (*drawer) Current(uint32) (int64, error) { return 0, errNoSession }
+func (*sequenceAllocator) Current(uint32) (int64, error) { return 0, errNoSession }
 
 // Last always fails, because a job has no session.
-func (*drawer) Last() (int64, error) { return 0, errNoSession }
+func (*sequenceAllocator) Last() (int64, error) { return 0, errNoSession }
 
 // Set always fails, because a job must not set a sequence.
-func (*drawer) Set(context.Context, uint32, int64, bool) error { return errNoSession }
+func (*sequenceAllocator) Set(context.Context, uint32, int64, bool) error { return errNoSession }
 
 // Standing always fails, because a job supports only nextval().
-func (*drawer) Standing(context.Context, uint32) (int64, bool, error) { return 0, false, errNoSession }
+func (*sequenceAllocator) Standing(context.Context, uint32) (int64, bool, error) {
+	return 0, false, errNoSession
+}

@@ -40,7 +40,7 @@ func (e *Engine) eachShard(ctx context.Context, f func(ctx context.Context, sh c
 		if len(todo) == 0 {
 			return nil
 		}
-		err := together(ctx, todo, func(ctx context.Context, sh catalog.Shard) error {
+		err := runOnShards(ctx, todo, func(ctx context.Context, sh catalog.Shard) error {
 			err := f(ctx, sh)
 			if errors.Is(err, dberr.ShardMoved) && e.shard(sh.ID) == nil {
 				return nil // The next round visits the shards that replaced it.
@@ -56,8 +56,8 @@ func (e *Engine) eachShard(ctx context.Context, f func(ctx context.Context, sh c
 	}
 }
 
-// together calls f concurrently for the given shards and returns the first error.
-func together(ctx context.Context, shards []catalog.Shard, f func(context.Context, catalog.Shard) error) error {
+// runOnShards calls f concurrently for the given shards and returns the first error.
+func runOnShards(ctx context.Context, shards []catalog.Shard, f func(context.Context, catalog.Shard) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
@@ -90,17 +90,17 @@ func together(ctx context.Context, shards []catalog.Shard, f func(context.Contex
 // the results to rows. Each attempt delivers them from the start, so execute calls again before
 // every attempt. It returns an error from rows or a permanent error without retrying.
 func (e *Engine) execute(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) error {
-	_, err := e.ask(ctx, sh, op, readTS, again, rows)
+	_, err := e.executeWithReply(ctx, sh, op, readTS, again, rows)
 	return err
 }
 
-// ask is like execute, but also returns the reply.
-func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// executeWithReply is like execute, but also returns the reply.
+func (e *Engine) executeWithReply(ctx context.Context, sh catalog.Shard, op plan.Op, readTS uint64, again func(), rows func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	pause := retryDelay{}
 	wait := rpcclient.LeaderWait{Timeout: e.deps.LeaderTimeout}
 	hint := ""
 	var refused error
-	txn := onBehalf(ctx, sh.ID, op)
+	txn := txnForRequest(ctx, sh.ID, op)
 	sink := func(b *value.Batch) error {
 		if rows != nil {
 			refused = rows(b)
@@ -128,7 +128,7 @@ func (e *Engine) ask(ctx context.Context, sh catalog.Shard, op plan.Op, readTS u
 			return nil, context.Cause(ctx)
 		}
 		if txn.Statement > 0 && errors.Is(err, dberr.SerializationFailure) { // The shard has lost the transaction.
-			return nil, &givenUp{err}
+			return nil, &canceledError{err}
 		}
 		if permanent(err) || errors.Is(err, dberr.SchemaChanged) && e.outdated(op.About().Table) {
 			return nil, err

@@ -151,7 +151,7 @@ func (e *Engine) backfill(ctx context.Context, j *metagroup.Job, w *schema.Backf
 				return nil // Repeating this little work is cheaper than a Raft entry.
 			}
 			if p.Done || requests%keepEvery == 0 {
-				if err := e.progress(ctx, j, sh.ID, p); err != nil {
+				if err := e.saveProgress(ctx, j, sh.ID, p); err != nil {
 					return err
 				}
 				if _, err := e.deps.Timestamp(ctx, ts); err != nil { // Report that ts is still in use.
@@ -229,9 +229,9 @@ func check(c *catalog.Collection, id catalog.ID) *catalog.Check {
 	return nil
 }
 
-// judged returns a source that yields each row's primary key, followed by the value of a condition.
+// conditionSource returns a source that yields each row's primary key, followed by the value of a condition.
 // The condition refers to columns by ID.
-func judged(c *catalog.Collection, cond expr.Expr) (plan.Source, error) {
+func conditionSource(c *catalog.Collection, cond expr.Expr) (plan.Source, error) {
 	used := map[uint32]bool{}
 	for _, id := range c.PrimaryKey {
 		used[id] = true
@@ -266,7 +266,7 @@ func judged(c *catalog.Collection, cond expr.Expr) (plan.Source, error) {
 // anyRow reports whether a condition holds for a row in any shard. Each request looks
 // at a bounded number of rows, so that none runs out of time.
 func (e *Engine) anyRow(ctx context.Context, c *catalog.Collection, cond expr.Expr, ts uint64) (bool, error) {
-	src, err := judged(c, cond)
+	src, err := conditionSource(c, cond)
 	if err != nil {
 		return false, err
 	}
