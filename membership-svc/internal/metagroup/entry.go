@@ -105,7 +105,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	var err error
 	switch {
 	case f.Format > entryFormat:
-		return nil, newer("entry", f.Format)
+		return nil, errNewerFormat("entry", f.Format)
 	case f.Format < 1:
 		return nil, dberr.New(dberr.DataCorrupted, "catalog entry has no format")
 	case f.Format == 1:
@@ -122,7 +122,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	return &e, nil
 }
 
-func newer(what string, format int) error {
+func errNewerFormat(what string, format int) error {
 	return dberr.New(dberr.FeatureNotSupported, "catalog %s has format %d; this version knows %d and older", what, format, entryFormat).
 		WithHint("Start the version that wrote it, or a newer one.")
 }

@@ -153,7 +153,7 @@ func (f *FSM) save(v version) error {
 		return f.broken
 	}
 	switch err := f.store.write(v.index, v.term, f.stored.state, v.state); {
-	case refused(err):
+	case isDiskFull(err):
 		return dberr.Wrap(err, dberr.DiskFull, "not enough disk space to write catalog file %s", f.store.path)
 	case err != nil:
 		return f.fail(dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path))
@@ -217,7 +217,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	}
 	switch {
 	case m.Format > entryFormat:
-		return newer("image", m.Format)
+		return errNewerFormat("image", m.Format)
 	case m.Format == 1:
 		if m, err = oldImage(b); err != nil {
 			return err
@@ -229,7 +229,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.store.replace(m.Index, m.Term, s); refused(err) {
+	if err := f.store.replace(m.Index, m.Term, s); isDiskFull(err) {
 		return dberr.Wrap(err, dberr.DiskFull, "not enough disk space to write catalog file %s", f.store.path)
 	} else if err != nil {
 		return dberr.Wrap(err, dberr.IOError, "write catalog file %s", f.store.path)

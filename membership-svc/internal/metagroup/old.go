@@ -115,9 +115,9 @@ var oldBuckets = map[string]string{
 	"settings": catalog.Settings.Name(), "shards": catalog.ShardMap.Name(), "nodes": catalog.Nodes.Name(), "jobs": Jobs.Name(),
 }
 
-// refuseOld marks the file so that releases which know only format 1 report it as too new. If its
+// markAsNewer marks the file so that releases which know only format 1 report it as too new. If its
 // buckets were missing, they would report corruption, and users might restore a backup.
-func refuseOld(tx *bbolt.Tx) error {
+func markAsNewer(tx *bbolt.Tx) error {
 	for name := range oldBuckets {
 		if _, err := tx.CreateBucket([]byte(name)); err != nil {
 			return err

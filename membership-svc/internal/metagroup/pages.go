@@ -81,9 +81,9 @@ type pageCheck struct {
 	used  map[uint64]bool
 }
 
-// take returns a page, including its overflow pages, and marks it as used. It fails if the page is
+// usePage returns a page, including its overflow pages, and marks it as used. It fails if the page is
 // referenced twice.
-func (c *pageCheck) take(id uint64) ([]byte, error) {
+func (c *pageCheck) usePage(id uint64) ([]byte, error) {
 	if id < 2 || id >= c.pages {
 		return nil, fmt.Errorf("page %d is out of range", id)
 	}
@@ -113,7 +113,7 @@ func (c *pageCheck) tree(id uint64, low, high []byte, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("page %d is more than %d levels deep", id, maxDepth)
 	}
-	p, err := c.take(id)
+	p, err := c.usePage(id)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (c *pageCheck) freelist(id uint64) error {
 	if id == noFreelist {
 		return fmt.Errorf("it has no list of free pages")
 	}
-	p, err := c.take(id)
+	p, err := c.usePage(id)
 	if err != nil {
 		return err
 	}

@@ -267,10 +267,10 @@ func (s *store) update(f func(tx *bbolt.Tx, sum *uint64) error) error {
 	return err
 }
 
-// refused reports whether a write failed because the disk is full, which leaves the file's contents
+// isDiskFull reports whether a write failed because the disk is full, which leaves the file's contents
 // unchanged. A failed sync does not qualify, because its effect is unknown. bbolt returns the error
 // of a sync unwrapped.
-func refused(err error) bool {
+func isDiskFull(err error) bool {
 	op, ok := errors.AsType[*fs.PathError](err)
 	return ok && op.Op == "write" && dberr.NoSpace(err)
 }
@@ -293,7 +293,7 @@ func (s *store) replace(index, term uint64, state *State) error {
 				return err
 			}
 		}
-		if err := refuseOld(tx); err != nil {
+		if err := markAsNewer(tx); err != nil {
 			return err
 		}
 		return put(tx, sum, index, term, nil, state)
