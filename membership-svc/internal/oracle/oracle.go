@@ -51,19 +51,19 @@ type Oracle struct {
 	now     func() time.Time
 	readers readers
 
-	mu      sync.Mutex
-	round   *round        // fetches waiting for the next confirmation; nil if there are none
-	busy    bool          // a confirmation is running or its baton is being passed
-	term    uint64        // term for which next and bound are valid; initially 0
-	next    uint64        // lowest timestamp that may be issued next
-	bound   uint64        // only timestamps below it may be issued
-	waiting atomic.Int64  // callers of confirm
-	raising chan struct{} // closed when the running raise of the bound ends; nil if there is none
-	reign   reign         // for Horizon
+	mu         sync.Mutex
+	round      *round        // fetches waiting for the next confirmation; nil if there are none
+	busy       bool          // a confirmation is running or its baton is being passed
+	term       uint64        // term for which next and bound are valid; initially 0
+	next       uint64        // lowest timestamp that may be issued next
+	bound      uint64        // only timestamps below it may be issued
+	waiting    atomic.Int64  // callers of confirm
+	raising    chan struct{} // closed when the running raise of the bound ends; nil if there is none
+	leaderTerm leaderTerm    // for Horizon
 }
 
-// reign records when Horizon first saw this member as the leader in a term.
-type reign struct {
+// leaderTerm records when Horizon first saw this member as the leader in a term.
+type leaderTerm struct {
 	term  uint64
 	since time.Time
 }
@@ -94,7 +94,7 @@ func (o *Oracle) Fetch(ctx context.Context, n int, oldest uint64) (uint64, error
 		if err != nil {
 			return 0, err
 		}
-		first, ok, err := o.take(ctx, term, uint64(n)*tso.Step)
+		first, ok, err := o.allocate(ctx, term, uint64(n)*tso.Step)
 		if err != nil {
 			return 0, err
 		}
@@ -118,7 +118,7 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 		if !o.busy {
 			o.busy = true
 			o.mu.Unlock()
-			return o.alone(ctx)
+			return o.confirmUnbatched(ctx)
 		}
 		r := o.round
 		if r == nil {
@@ -128,7 +128,7 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 		o.mu.Unlock()
 		select {
 		case <-r.baton:
-			o.carry(ctx, r)
+			o.confirmRound(ctx, r)
 		case <-r.done:
 		case <-ctx.Done():
 			return 0, canceled(ctx)
@@ -144,30 +144,30 @@ func (o *Oracle) confirm(ctx context.Context) (uint64, error) {
 	}
 }
 
-// alone confirms leadership without a round, for a caller that found no confirmation running.
-func (o *Oracle) alone(ctx context.Context) (uint64, error) {
-	defer o.handOn()
-	term, err := o.lead(ctx)
+// confirmUnbatched confirms leadership without a round, for a caller that found no confirmation running.
+func (o *Oracle) confirmUnbatched(ctx context.Context) (uint64, error) {
+	defer o.passBaton()
+	term, err := o.confirmLeadership(ctx)
 	if ctx.Err() != nil {
 		return 0, canceled(ctx)
 	}
 	return term, err
 }
 
-// carry confirms leadership for a round and then passes the baton to the next round.
-func (o *Oracle) carry(ctx context.Context, r *round) {
+// confirmRound confirms leadership for a round and then passes the baton to the next round.
+func (o *Oracle) confirmRound(ctx context.Context, r *round) {
 	o.mu.Lock()
 	o.round = nil // Later callers must wait for a confirmation that starts after this one.
 	o.mu.Unlock()
-	if r.term, r.err = o.lead(ctx); r.err != nil && ctx.Err() != nil {
+	if r.term, r.err = o.confirmLeadership(ctx); r.err != nil && ctx.Err() != nil {
 		r.err = carrierLeft{r.err}
 	}
 	close(r.done)
-	o.handOn()
+	o.passBaton()
 }
 
-// handOn ends a confirmation and starts the next round, if one is waiting.
-func (o *Oracle) handOn() {
+// passBaton ends a confirmation and starts the next round, if one is waiting.
+func (o *Oracle) passBaton() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.round != nil {
@@ -182,9 +182,9 @@ type carrierLeft struct{ error }
 
 func (carrierLeft) gaveUp() {}
 
-// lead confirms leadership with a quorum, and returns a term that was the same before and after the
+// confirmLeadership confirms leadership with a quorum, and returns a term that was the same before and after the
 // confirmation.
-func (o *Oracle) lead(ctx context.Context) (uint64, error) {
+func (o *Oracle) confirmLeadership(ctx context.Context) (uint64, error) {
 	for {
 		before, err := o.group.Leading()
 		if err != nil {
@@ -200,9 +200,9 @@ func (o *Oracle) lead(ctx context.Context) (uint64, error) {
 	}
 }
 
-// take issues a range of size timestamp units in term, waiting for the bound to be raised if
+// allocate issues a range of size timestamp units in term, waiting for the bound to be raised if
 // necessary. ok is false if the oracle has moved on to a later term.
-func (o *Oracle) take(ctx context.Context, term, size uint64) (first uint64, ok bool, err error) {
+func (o *Oracle) allocate(ctx context.Context, term, size uint64) (first uint64, ok bool, err error) {
 	for {
 		o.mu.Lock()
 		if term < o.term {

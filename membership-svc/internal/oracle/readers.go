@@ -80,10 +80,10 @@ func (o *Oracle) Horizon(ctx context.Context, keep time.Duration) (uint64, error
 	}
 	now := o.now()
 	o.mu.Lock()
-	if o.reign.term != term {
-		o.reign.term, o.reign.since = term, now
+	if o.leaderTerm.term != term {
+		o.leaderTerm.term, o.leaderTerm.since = term, now
 	}
-	settled := now.Sub(o.reign.since) >= Lease
+	settled := now.Sub(o.leaderTerm.since) >= Lease
 	o.mu.Unlock()
 	if !settled {
 		return 0, nil
