@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// copyPatience is how long a copy may stall while no other copy makes progress either. Other
+	// copyStallTimeout is how long a copy may stall while no other copy makes progress either. Other
 	// copies count because a process sends and receives only one at a time. A copy also gets as much
 	// extra time as it has already spent making progress, because it may have had to start over.
-	copyPatience = 3 * time.Minute
+	copyStallTimeout = 3 * time.Minute
 	// avoidFor is how long a node receives no new replicas after a copy to it has stalled.
 	avoidFor = 10 * time.Minute
 	// lookEvery limits the time that counts between two calls of Look, so that a pause of this
@@ -86,7 +86,7 @@ func (c *Copies) Look(shards []catalog.Shard, now time.Time) (stuck map[uint32]b
 			x.idle += passed
 		}
 		c.shards[sh.ID] = x
-		x.stuck = x.stuck || x.idle > copyPatience+x.worked
+		x.stuck = x.stuck || x.idle > copyStallTimeout+x.worked
 		if x.stuck {
 			stuck[sh.ID] = true
 			c.avoided[x.node] = avoidFor

@@ -50,16 +50,16 @@ type plan struct {
 func Next(v View) []Step {
 	p := newPlan(v)
 	for i := range v.Shards {
-		p.goOn(&v.Shards[i])
+		p.continueMove(&v.Shards[i])
 	}
 	for i := range v.Shards {
 		p.repair(&v.Shards[i])
 	}
-	if len(p.steps)-p.kept < MaxMoves && !p.weak() {
-		p.evenReplicas()
+	if len(p.steps)-p.kept < MaxMoves && !p.repairPending() {
+		p.balanceReplicas()
 	}
 	if len(p.steps) == p.kept {
-		p.evenLeads()
+		p.balanceLeaders()
 	}
 	return p.steps
 }
@@ -105,8 +105,8 @@ func (p *plan) add(s Step) {
 	p.steps = append(p.steps, s)
 }
 
-// goOn adds the next step of a move or split that is in progress.
-func (p *plan) goOn(sh *catalog.Shard) {
+// continueMove adds the next step of a move or split that is in progress.
+func (p *plan) continueMove(sh *catalog.Shard) {
 	if !busy(sh) {
 		return
 	}
@@ -121,13 +121,13 @@ func (p *plan) goOn(sh *catalog.Shard) {
 			do = Abandon
 		case p.Stuck[sh.ID]:
 			p.kept++
-			if !p.needy(sh) || p.taker(sh) != "" {
+			if !p.needsLearner(sh) || p.repairTarget(sh) != "" {
 				do = Abandon
 			}
 		}
 		p.add(Step{Shard: sh.ID, Node: sh.Learner, Do: do})
 	case sh.Replicas[0] == sh.Leaving:
-		heir := p.heir(sh)
+		heir := p.nextLeader(sh)
 		if heir == "" { // All replicas must move, one after another.
 			if i := slices.IndexFunc(sh.Replicas[1:], func(r string) bool { return !p.Down(r) }); i >= 0 {
 				heir = sh.Replicas[1+i]
@@ -141,8 +141,8 @@ func (p *plan) goOn(sh *catalog.Shard) {
 	}
 }
 
-// needy reports whether a shard needs the replica that it is about to get.
-func (p *plan) needy(sh *catalog.Shard) bool {
+// needsLearner reports whether a shard needs the replica that it is about to get.
+func (p *plan) needsLearner(sh *catalog.Shard) bool {
 	return len(sh.Replicas) < p.Goal.Replication || sh.Leaving != "" && p.unfit(sh.Leaving)
 }
 
@@ -152,7 +152,7 @@ func (p *plan) repair(sh *catalog.Shard) {
 		return
 	}
 	if first := sh.Replicas[0]; p.unfit(first) {
-		if heir := p.heir(sh); heir != "" {
+		if heir := p.nextLeader(sh); heir != "" {
 			if p.handed < MaxMoves {
 				p.handed++
 				p.lead(sh, heir)
@@ -161,16 +161,16 @@ func (p *plan) repair(sh *catalog.Shard) {
 		}
 	}
 	if len(sh.Replicas) < p.Goal.Replication {
-		p.begin(sh, p.taker(sh), "")
+		p.begin(sh, p.repairTarget(sh), "")
 		return
 	}
 	if i := slices.IndexFunc(sh.Replicas, p.unfit); i >= 0 {
-		p.begin(sh, p.taker(sh), sh.Replicas[i])
+		p.begin(sh, p.repairTarget(sh), sh.Replicas[i])
 	}
 }
 
-// taker returns the node that should receive a replica for a repair, or "" if no node can now.
-func (p *plan) taker(sh *catalog.Shard) string {
+// repairTarget returns the node that should receive a replica for a repair, or "" if no node can now.
+func (p *plan) repairTarget(sh *catalog.Shard) string {
 	without, underWay := slices.Clone(sh.Replicas), 0
 	for node, n := range p.copies {
 		if n >= MaxMoves {
@@ -206,9 +206,9 @@ func (p *plan) unfit(node string) bool {
 	return n == nil || n.State == catalog.Left || n.Decommissioning || p.Gone(node)
 }
 
-// heir returns the replica that should take over leadership from the first one: the live, staying
+// nextLeader returns the replica that should take over leadership from the first one: the live, staying
 // replica whose node leads the fewest shards. It returns "" if there is none.
-func (p *plan) heir(sh *catalog.Shard) string {
+func (p *plan) nextLeader(sh *catalog.Shard) string {
 	able := map[string]int{}
 	for _, r := range without(sh.Replicas[1:], sh.Leaving) {
 		if n, ok := p.leads[r]; ok {
@@ -230,17 +230,17 @@ func (p *plan) alive(replicas []string) (n int) {
 	return n
 }
 
-// weak reports whether some shard needs a repair that has not started. Balancing waits for that,
+// repairPending reports whether some shard needs a repair that has not started. Balancing waits for that,
 // because the repair would change the counts.
-func (p *plan) weak() bool {
+func (p *plan) repairPending() bool {
 	return slices.ContainsFunc(p.Shards, func(sh catalog.Shard) bool {
 		return slices.ContainsFunc(without(sh.Replicas, sh.Leaving), p.unfit)
 	})
 }
 
-// evenReplicas moves replicas from the nodes with the most to those with the fewest. It skips
+// balanceReplicas moves replicas from the nodes with the most to those with the fewest. It skips
 // shards that have a replica down.
-func (p *plan) evenReplicas() {
+func (p *plan) balanceReplicas() {
 	for len(p.steps)-p.kept < MaxMoves {
 		from, to := most(p.load), least(p.load, nil)
 		if from == "" || p.load[from]-p.load[to] < 2 {
@@ -264,10 +264,10 @@ func (p *plan) evenReplicas() {
 	}
 }
 
-// evenLeads transfers one leadership if some node leads at least two shards more than another. It
+// balanceLeaders transfers one leadership if some node leads at least two shards more than another. It
 // takes the first step of the shortest chain of transfers between such nodes, so the next call
 // finds a shorter chain.
-func (p *plan) evenLeads() {
+func (p *plan) balanceLeaders() {
 	top := most(p.leads)
 	if top == "" {
 		return
