@@ -12,8 +12,8 @@ import (
 
 // alterCollection validates the actions by applying them in order to a copy of the descriptor, so
 // that each action sees the earlier ones.
-func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
-	c, err := b.behind(x.ID, x.Version)
+func (b *changeBuilder) alterCollection(x *catalog.AlterCollection) error {
+	c, err := b.currentAtOptionalVersion(x.ID, x.Version)
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 	}
 	change := *x
 	change.Actions, change.Drops = slices.Clone(x.Actions), nil
-	if foreign(x) != nil {
+	if addedForeignKey(x) != nil {
 		return b.addForeignKey(c, &change)
 	}
 	if rewrites(x) {
@@ -40,7 +40,7 @@ func (b *beginning) alterCollection(x *catalog.AlterCollection) error {
 		// An owner bypasses policies, so the shards must reject plans that were made for the previous
 		// owner.
 		stepwise = stepwise || !namesOnly(&change.Actions[i]) || change.Actions[i].SetOwner != "" && c.RowSecurity
-		if err := b.dropsAlong(c, &change, &change.Actions[i]); err != nil {
+		if err := b.addDroppedSequences(c, &change, &change.Actions[i]); err != nil {
 			return err
 		}
 	}
@@ -65,8 +65,8 @@ func namesOnly(a *catalog.Action) bool {
 		a.AdoptIndex != 0
 }
 
-// dropsAlong adds to x.Drops the sequences that are dropped as a result of an action.
-func (b *beginning) dropsAlong(c *catalog.Collection, x *catalog.AlterCollection, a *catalog.Action) error {
+// addDroppedSequences adds to x.Drops the sequences that are dropped as a result of an action.
+func (b *changeBuilder) addDroppedSequences(c *catalog.Collection, x *catalog.AlterCollection, a *catalog.Action) error {
 	var ids []catalog.ID
 	switch {
 	case a.DropColumn != 0:
@@ -75,7 +75,7 @@ func (b *beginning) dropsAlong(c *catalog.Collection, x *catalog.AlterCollection
 		}
 		ids = owned(b.s, c.ID, a.DropColumn)
 		what := "column " + expr.QuoteIdent(c.Column(a.DropColumn).Name) + " of table " + expr.QuoteIdent(c.Name)
-		if err := b.unused(what, ids, nil, a.DropColumn); err != nil {
+		if err := b.checkSequencesUnused(what, ids, nil, a.DropColumn); err != nil {
 			return err
 		}
 	case a.SetIdentity != nil && a.SetIdentity.Identity == catalog.NoIdentity:
@@ -87,8 +87,8 @@ func (b *beginning) dropsAlong(c *catalog.Collection, x *catalog.AlterCollection
 
 // prepare validates action a against n and assigns its IDs. It then applies the action to n as far
 // as later actions of the same statement need to see it.
-func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
-	if err := one("an action of ALTER", a); err != nil {
+func (b *changeBuilder) prepare(n *catalog.Collection, a *catalog.Action) error {
+	if err := checkExactlyOneField("an action of ALTER", a); err != nil {
 		return err
 	}
 	if err := n.CheckAction(a); err != nil {
@@ -115,21 +115,21 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		if err := prepareDropColumn(n, a.DropColumn); err != nil {
 			return err
 		}
-		if err := b.unreferredColumn(n, a.DropColumn); err != nil {
+		if err := b.checkColumnNotReferenced(n, a.DropColumn); err != nil {
 			return err
 		}
 	case a.DropPrimaryKey:
 		return b.dropPrimaryKey(n)
 	case a.DropIndex != 0:
 		if n.Index(a.DropIndex) == nil {
-			return changed("an index of table %q no longer exists", n.Name)
+			return errSchemaChanged("an index of table %q no longer exists", n.Name)
 		}
-		if err := b.unreferredIndex(n, n.Index(a.DropIndex)); err != nil {
+		if err := b.checkIndexNotReferenced(n, n.Index(a.DropIndex)); err != nil {
 			return err
 		}
 	case a.AdoptIndex != 0:
 		if ix := n.Index(a.AdoptIndex); ix == nil || !ix.Enforced() {
-			return changed("an index of table %q no longer exists", n.Name)
+			return errSchemaChanged("an index of table %q no longer exists", n.Name)
 		}
 	case a.DropExpression != 0:
 		if _, err := publicColumn(n, a.DropExpression); err != nil {
@@ -139,7 +139,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 		k := *a.AddCheck
 		a.AddCheck = &k
 		if k.Name == "" {
-			a.AddCheck.Name = choose(n.Name, "check", func(s string) bool { return n.CheckNamed(s) != nil })
+			a.AddCheck.Name = chooseName(n.Name, "check", func(s string) bool { return n.CheckNamed(s) != nil })
 		} else if err := checkName("constraint", k.Name); err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 			return err
 		}
 		if id := catalog.ID(a.RenameIndex.ID); n.Index(id) == nil && (n.HiddenKey || n.PrimaryKeyID != id) {
-			return changed("an index of table %q no longer exists", n.Name)
+			return errSchemaChanged("an index of table %q no longer exists", n.Name)
 		}
 	case a.RenameConstraint != nil:
 		if err := checkName("constraint", a.RenameConstraint.To); err != nil {
@@ -231,14 +231,14 @@ func (b *beginning) prepare(n *catalog.Collection, a *catalog.Action) error {
 			return duplicateConstraint(n, a.RenameConstraint.To)
 		}
 		if constraintName(n, catalog.ID(a.RenameConstraint.ID)) == nil {
-			return changed("a constraint of table %q no longer exists", n.Name)
+			return errSchemaChanged("a constraint of table %q no longer exists", n.Name)
 		}
 	}
-	carryOut(n, a)
+	applyAction(n, a)
 	return nil
 }
 
-func (b *beginning) prepareAddColumn(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) prepareAddColumn(n *catalog.Collection, a *catalog.Action) error {
 	col := *a.AddColumn
 	a.AddColumn = &col
 	if !n.Engine.Has(catalog.Widens) {
@@ -306,9 +306,9 @@ func freeColumnName(c *catalog.Collection, name string) error {
 	return nil
 }
 
-// carryOut applies the final effect of action a to n. Dropping a column also drops the indexes and
+// applyAction applies the final effect of action a to n. Dropping a column also drops the indexes and
 // constraints that use it.
-func carryOut(n *catalog.Collection, a *catalog.Action) {
+func applyAction(n *catalog.Collection, a *catalog.Action) {
 	switch {
 	case a.AddColumn != nil:
 		n.Columns = append(n.Columns, *a.AddColumn)

@@ -33,7 +33,7 @@ func alterSteps(j *metagroup.Job) []Step {
 	if rows := rowsToCheck(j); rows != nil {
 		steps = append(steps, Step{Name: "validating", Publish: publish(id, func(n *catalog.Collection) {
 			for i := range actions {
-				obey(n, &actions[i])
+				enforceForNewRows(n, &actions[i])
 			}
 		}), Floor: floor, Work: []Work{rows}})
 	}
@@ -44,7 +44,7 @@ func alterSteps(j *metagroup.Job) []Step {
 	}
 	after := next(before, func(n *catalog.Collection) {
 		for i := range actions {
-			carryOut(n, &actions[i])
+			applyAction(n, &actions[i])
 		}
 	})
 	var columns []uint32
@@ -80,7 +80,7 @@ func alterSteps(j *metagroup.Job) []Step {
 	}
 	drops := j.Change.AlterCollection.Drops
 	done := publish(id, func(n *catalog.Collection) {
-		if become(n, after); actions[0].PutPolicy != nil || actions[0].DropPolicy != 0 {
+		if adoptDescriptor(n, after); actions[0].PutPolicy != nil || actions[0].DropPolicy != 0 {
 			n.Policies = after.Policies
 		}
 	})
@@ -129,8 +129,8 @@ func addColumn(n *catalog.Collection, col *catalog.Column, state catalog.State) 
 	n.Columns = append(n.Columns, c)
 }
 
-// obey makes writers enforce an action, before the existing rows are checked.
-func obey(n *catalog.Collection, a *catalog.Action) {
+// enforceForNewRows makes writers enforce an action, before the existing rows are checked.
+func enforceForNewRows(n *catalog.Collection, a *catalog.Action) {
 	switch {
 	case a.AddColumn != nil:
 		addColumn(n, a.AddColumn, catalog.Public)
@@ -180,7 +180,7 @@ func rowsToCheck(j *metagroup.Job) *CheckRows {
 // IDs are not reused, because rows may hold values under them.
 func undoAlter(j *metagroup.Job) []Step {
 	id := j.Collection
-	restore := publish(id, func(n *catalog.Collection) { become(n, j.Before) })
+	restore := publish(id, func(n *catalog.Collection) { adoptDescriptor(n, j.Before) })
 	return []Step{{
 		Name: "as before", Publish: func(s *metagroup.State) []metagroup.Record {
 			records := restore(s)

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-func (b *beginning) auditTable(x *catalog.AuditTable) error {
+func (b *changeBuilder) auditTable(x *catalog.AuditTable) error {
 	if err := checkAuditLevel(string(x.Level)); err != nil {
 		return dberr.Wrap(err, dberr.InvalidParameterValue, "invalid audit level %q", x.Level)
 	}

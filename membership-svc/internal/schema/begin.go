@@ -28,10 +28,10 @@ func (e *BusyError) Error() string { return fmt.Sprintf("schema change %d is in 
 
 // begin implements Begin without regard to uncommitted DDL.
 func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, error) {
-	if err := one("a change of the catalog", c); err != nil {
+	if err := checkExactlyOneField("a change of the catalog", c); err != nil {
 		return nil, err
 	}
-	b := &beginning{s: s, counters: s.Counters, created: now.UnixMicro()}
+	b := &changeBuilder{s: s, counters: s.Counters, created: now.UnixMicro()}
 	var err error
 	switch {
 	case c.CreateCollection != nil:
@@ -68,15 +68,15 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := b.besideTypes(); err != nil {
+	if err := b.checkTypeUses(); err != nil {
 		return nil, err
 	}
-	if err := b.ownersStay(); err != nil {
+	if err := b.checkOwnersNotDropped(); err != nil {
 		return nil, err
 	}
 	b.Records = withACLs(s, b.Records)
 	b.Records = append(b.Records, s.Catalog.AutoDrops(b.Records)...)
-	if err := b.besideLogins(); err != nil {
+	if err := b.checkSuperuserCanLogIn(); err != nil {
 		return nil, err
 	}
 	if b.counters != s.Counters {
@@ -85,8 +85,8 @@ func begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	return &b.Started, nil
 }
 
-// one returns an error unless exactly one field of a change or an action is set.
-func one[T any](what string, x *T) error {
+// checkExactlyOneField returns an error unless exactly one field of a change or an action is set.
+func checkExactlyOneField[T any](what string, x *T) error {
 	n, v := 0, reflect.ValueOf(x).Elem()
 	for i := range v.NumField() {
 		if !v.Field(i).IsZero() {
@@ -99,25 +99,25 @@ func one[T any](what string, x *T) error {
 	return nil
 }
 
-// beginning collects the first records of a change.
-type beginning struct {
+// changeBuilder collects the first records of a change.
+type changeBuilder struct {
 	Started
 	s        *metagroup.State
 	counters metagroup.Counters
 	created  int64
 }
 
-func (b *beginning) put(r metagroup.Record) { b.Records = append(b.Records, r) }
+func (b *changeBuilder) put(r metagroup.Record) { b.Records = append(b.Records, r) }
 
 // id allocates an ID. IDs are never reused.
-func (b *beginning) id() catalog.ID {
+func (b *changeBuilder) id() catalog.ID {
 	id := b.counters.NextID
 	b.counters.NextID++
 	return id
 }
 
 // start creates a job and publishes its first step in the same entry.
-func (b *beginning) start(j *metagroup.Job) error {
+func (b *changeBuilder) start(j *metagroup.Job) error {
 	j.ID = b.counters.NextJob
 	b.counters.NextJob++
 	j.Step, j.Created = 1, b.created
@@ -132,40 +132,40 @@ func (b *beginning) start(j *metagroup.Job) error {
 }
 
 // current returns a collection that is in use and that no job works on.
-func (b *beginning) current(id catalog.ID) (*catalog.Collection, error) {
+func (b *changeBuilder) current(id catalog.ID) (*catalog.Collection, error) {
 	if j := b.s.JobOf(id); j != nil {
 		return nil, &BusyError{Job: j.ID}
 	}
 	c := b.s.Catalog.Collection(id)
 	if c == nil || c.Life != catalog.InUse {
-		return nil, changed("table %d no longer exists", id)
+		return nil, errSchemaChanged("table %d no longer exists", id)
 	}
 	return c, nil
 }
 
-// at is like current, but also checks that the collection has the version on which the change was
+// currentAtVersion is like current, but also checks that the collection has the version on which the change was
 // based.
-func (b *beginning) at(id catalog.ID, version uint32) (*catalog.Collection, error) {
+func (b *changeBuilder) currentAtVersion(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	c, err := b.current(id)
 	if err != nil {
 		return nil, err
 	}
 	if c.Version != version {
-		return nil, changed("table %q was changed concurrently", c.Name)
+		return nil, errSchemaChanged("table %q was changed concurrently", c.Name)
 	}
 	return c, nil
 }
 
-// behind is like at, but accepts version 0, which a change has when it follows other changes of the
+// currentAtOptionalVersion is like at, but accepts version 0, which a change has when it follows other changes of the
 // same statement.
-func (b *beginning) behind(id catalog.ID, version uint32) (*catalog.Collection, error) {
+func (b *changeBuilder) currentAtOptionalVersion(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	if version == 0 {
 		return b.current(id)
 	}
-	return b.at(id, version)
+	return b.currentAtVersion(id, version)
 }
 
-func changed(format string, args ...any) error {
+func errSchemaChanged(format string, args ...any) error {
 	return dberr.New(dberr.SchemaChanged, format, args...)
 }
 
@@ -191,7 +191,7 @@ const (
 	MinGCWindow     = time.Minute
 )
 
-func (b *beginning) comment(x *catalog.Comment) error {
+func (b *changeBuilder) comment(x *catalog.Comment) error {
 	c, err := b.current(x.Collection)
 	if err != nil {
 		return err
@@ -203,7 +203,7 @@ func (b *beginning) comment(x *catalog.Comment) error {
 		}
 	})
 	if of == nil {
-		return changed("the commented object in table %q no longer exists", c.Name)
+		return errSchemaChanged("the commented object in table %q no longer exists", c.Name)
 	}
 	b.put(catalog.Collections.Put(n))
 	return nil

@@ -232,7 +232,7 @@ func TestUniqueConstraintsAreNamedAndCommentedOn(t *testing.T) {
 func TestRenamedForeignKeysKeepTheirNameInOlderVersions(t *testing.T) {
 	old := &catalog.Collection{ForeignKeys: []catalog.ForeignKey{{ID: 5, Name: "a"}}}
 	n := next(old, func(n *catalog.Collection) {
-		carryOut(n, &catalog.Action{RenameConstraint: &catalog.Rename{ID: 5, To: "b"}})
+		applyAction(n, &catalog.Action{RenameConstraint: &catalog.Rename{ID: 5, To: "b"}})
 	})
 	if old.ForeignKeys[0].Name != "a" || n.ForeignKeys[0].Name != "b" {
 		t.Errorf("got %q, and before %q", n.ForeignKeys[0].Name, old.ForeignKeys[0].Name)
@@ -291,7 +291,7 @@ func TestNamesAreChosenAsPostgreSQLDoes(t *testing.T) {
 			t.Errorf("no index is named %s: %+v", want, s.Catalog.Lookup("public", "t").Indexes)
 		}
 	}
-	long := choose(strings.Repeat("ü", 40), "pkey", func(string) bool { return false })
+	long := chooseName(strings.Repeat("ü", 40), "pkey", func(string) bool { return false })
 	if len(long) > 63 || !strings.HasSuffix(long, "ü_pkey") {
 		t.Errorf("got %q", long)
 	}

@@ -11,7 +11,7 @@ import (
 // prepareType validates a change of a column's type. Without a rewrite, it accepts a type that
 // includes all values of the old one, or a shorter text type if the rows turn out to fit. Any other
 // type requires copying the rows.
-func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) prepareType(n *catalog.Collection, a *catalog.Action) error {
 	x := *a.SetType
 	a.SetType = &x
 	col, err := publicColumn(n, x.Column)
@@ -34,7 +34,7 @@ func (b *beginning) prepareType(n *catalog.Collection, a *catalog.Action) error 
 	case compatible(col.Type, x.Type):
 		x.Fits = nil
 	case x.Fits != nil && compatible(col.Type, x.Type.Bare()):
-		x.Fits = &catalog.Check{ID: b.id(), Name: choose(col.Name, "fits", n.HasConstraint), Expr: x.Fits.Expr, State: catalog.WriteOnly}
+		x.Fits = &catalog.Check{ID: b.id(), Name: chooseName(col.Name, "fits", n.HasConstraint), Expr: x.Fits.Expr, State: catalog.WriteOnly}
 	default:
 		return NeedsRewrite(col)
 	}

@@ -16,7 +16,7 @@ const (
 	maxIndexParts = 32
 )
 
-func (b *beginning) createCollection(x *catalog.CreateCollection) error {
+func (b *changeBuilder) createCollection(x *catalog.CreateCollection) error {
 	c := next(&x.Collection, func(n *catalog.Collection) { n.Version = 1 })
 	if err := b.inSchema(c.Schema); err != nil {
 		return err
@@ -62,7 +62,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 	for i := range c.Checks {
 		k := &c.Checks[i]
 		if k.Name == "" {
-			k.Name = choose(c.Name, "check", func(n string) bool { return c.CheckNamed(n) != nil })
+			k.Name = chooseName(c.Name, "check", func(n string) bool { return c.CheckNamed(n) != nil })
 		} else if err := checkName("constraint", k.Name); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (b *beginning) createCollection(x *catalog.CreateCollection) error {
 			return err
 		}
 	}
-	referenced(c, c.ForeignKeys)
+	markReferenced(c, c.ForeignKeys)
 	if len(parents(c.ID, c.ForeignKeys)) > 0 {
 		c.Closed = true
 		b.put(catalog.Collections.Put(c))
@@ -149,7 +149,7 @@ func checkType(column string, t value.Type) error {
 }
 
 // defineKey checks the primary key, or gives the collection a hidden one.
-func (b *beginning) defineKey(c *catalog.Collection) error {
+func (b *changeBuilder) defineKey(c *catalog.Collection) error {
 	if c.HiddenKey || len(c.PrimaryKey) == 0 {
 		if len(c.PartitionBy) > 0 {
 			return dberr.New(dberr.InvalidTableDefinition, "PARTITION BY of table %q needs a primary key", c.Name)
@@ -178,7 +178,7 @@ func (b *beginning) defineKey(c *catalog.Collection) error {
 	}
 	used := func(n string) bool { return n == c.Name || taken(b.s, c.Schema, n) }
 	if c.PrimaryKeyName == "" {
-		c.PrimaryKeyName = choose(c.Name, "pkey", used)
+		c.PrimaryKeyName = chooseName(c.Name, "pkey", used)
 	} else if err := checkName("constraint", c.PrimaryKeyName); err != nil {
 		return err
 	} else if used(c.PrimaryKeyName) {
@@ -190,7 +190,7 @@ func (b *beginning) defineKey(c *catalog.Collection) error {
 
 // defineIndex checks an index that is to be added to c, names it if it has no
 // name, and gives it an ID.
-func (b *beginning) defineIndex(c *catalog.Collection, ix *catalog.Index) error {
+func (b *changeBuilder) defineIndex(c *catalog.Collection, ix *catalog.Index) error {
 	if !c.Engine.Has(catalog.Indexes) {
 		return dberr.New(dberr.FeatureNotSupported, "collection %q cannot have indexes: its engine is %s", c.Name, c.Engine)
 	}
@@ -224,7 +224,7 @@ func (b *beginning) defineIndex(c *catalog.Collection, ix *catalog.Index) error 
 		return slices.ContainsFunc(c.Indexes, func(o catalog.Index) bool { return o.Name == n })
 	}
 	if ix.Name == "" {
-		ix.Name = choose(stem, "idx", used)
+		ix.Name = chooseName(stem, "idx", used)
 	} else if err := checkName("index", ix.Name); err != nil {
 		return err
 	} else if used(ix.Name) {

@@ -79,13 +79,13 @@ func (st *Started) Course(s *metagroup.State) []metagroup.Record {
 	after := s.After(st.Records)
 	all := changesOf(s, after)
 	for _, id := range st.Jobs {
-		all = append(all, ahead(after, after.Jobs[id])...)
+		all = append(all, pendingRecords(after, after.Jobs[id])...)
 	}
 	return all
 }
 
-// ahead returns the records that a job has yet to put in the catalog before its change is complete.
-func ahead(s *metagroup.State, j *metagroup.Job) (all []metagroup.Record) {
+// pendingRecords returns the records that a job has yet to put in the catalog before its change is complete.
+func pendingRecords(s *metagroup.State, j *metagroup.Job) (all []metagroup.Record) {
 	steps, _ := Steps(j) // A job with invalid steps writes nothing.
 	steps = untilComplete(steps)
 	for i := j.Step; i < len(steps); i++ {
@@ -113,12 +113,12 @@ func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 	holds := map[string]*catalog.Hold{}
 	for _, r := range st.Course(s) {
 		if holds[r.Place()] == nil {
-			holds[r.Place()] = hold(s.Catalog, in, &r)
+			holds[r.Place()] = lockRecord(s.Catalog, in, &r)
 		}
-		note(holds[r.Place()], r)
+		trackLockedValue(holds[r.Place()], r)
 	}
 	for _, j := range s.JobList() {
-		touched := append(ahead(s, j), catalog.Collections.Drop(j.Collection.Key()), catalog.Collections.Drop(j.Target.Key()))
+		touched := append(pendingRecords(s, j), catalog.Collections.Drop(j.Collection.Key()), catalog.Collections.Drop(j.Target.Key()))
 		if slices.ContainsFunc(touched, func(r metagroup.Record) bool { return holds[r.Place()] != nil }) {
 			return &BusyError{Job: j.ID}
 		}
@@ -143,9 +143,9 @@ func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 	return nil
 }
 
-// hold returns the lock on a record that is about to change. The lock keeps the earlier values that
+// lockRecord returns the lock on a record that is about to change. The lock keeps the earlier values that
 // a rollback to each savepoint needs.
-func hold(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.Hold {
+func lockRecord(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.Hold {
 	h := &catalog.Hold{Draft: in.Draft.ID, Indexes: map[catalog.ID]catalog.ID{}}
 	all := []catalog.Before{{Change: in.Number, Record: s.Now(r)}}
 	if old := catalog.Holds.Get(s, r.Place()); old != nil {
@@ -157,12 +157,12 @@ func hold(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.
 			h.Before = append(h.Before, b)
 		}
 	}
-	note(h, s.Now(r))
+	trackLockedValue(h, s.Now(r))
 	return h
 }
 
-// note updates a lock's size and its set of indexes for one value that the record takes.
-func note(h *catalog.Hold, r catalog.Record) {
+// trackLockedValue updates a lock's size and its set of indexes for one value that the record takes.
+func trackLockedValue(h *catalog.Hold, r catalog.Record) {
 	b, _ := json.Marshal(r) // A failure is reported when the entry is encoded.
 	h.Bytes = max(h.Bytes, len(b))
 	if c, ok := r.Value.(*catalog.Collection); ok {

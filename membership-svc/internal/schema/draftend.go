@@ -19,13 +19,13 @@ func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, 
 			records = append(records, restored(s.Catalog, r))
 		}
 	}
-	return records, idle(s, x.Draft)
+	return records, checkNoJobs(s, x.Draft)
 }
 
 // End returns the records that end a draft and start removing the rows and index entries that are
 // no longer needed. commit is the transaction's commit timestamp, or 0 if it aborted.
 func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) ([]metagroup.Record, error) {
-	b := &beginning{s: s, counters: s.Counters, created: now.UnixMicro()}
+	b := &changeBuilder{s: s, counters: s.Counters, created: now.UnixMicro()}
 	for _, h := range s.Catalog.HoldsOf(id) {
 		r := restored(s.Catalog, h.At(0))
 		if commit != 0 {
@@ -39,11 +39,11 @@ func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) (
 			b.sweep(c, h.Indexes)
 		}
 	}
-	return append(b.Records, catalog.Drafts.Drop(id.Key()), metagroup.IDs.Put(&b.counters)), idle(s, id)
+	return append(b.Records, catalog.Drafts.Drop(id.Key()), metagroup.IDs.Put(&b.counters)), checkNoJobs(s, id)
 }
 
-// idle returns a *BusyError while a draft has a job.
-func idle(s *metagroup.State, id catalog.DraftID) error {
+// checkNoJobs returns a *BusyError while a draft has a job.
+func checkNoJobs(s *metagroup.State, id catalog.DraftID) error {
 	for _, j := range s.Jobs {
 		if j.Draft == id {
 			return &BusyError{Job: j.ID}
@@ -92,7 +92,7 @@ func committed(s *catalog.Snapshot, before *catalog.Record, commit uint64) metag
 // sweep starts a job that removes the data that a draft has left behind in a collection. had holds
 // every index that the collection had during the draft. The job's Before contains only the indexes
 // to remove and the Life.
-func (b *beginning) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) {
+func (b *changeBuilder) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) {
 	left := &catalog.Collection{ID: c.ID, Life: c.Life}
 	for _, id := range slices.Sorted(maps.Keys(had)) {
 		if c.Index(id) == nil {
@@ -105,7 +105,7 @@ func (b *beginning) sweep(c *catalog.Collection, had map[catalog.ID]catalog.ID) 
 }
 
 // startSweep begins a job that removes the entries of left's indexes, and the rows if left is being dropped.
-func (b *beginning) startSweep(left *catalog.Collection) {
+func (b *changeBuilder) startSweep(left *catalog.Collection) {
 	b.put(metagroup.Jobs.Put(&metagroup.Job{ID: b.counters.NextJob, Collection: left.ID, Before: left, Sweeps: true, Step: 1, Created: b.created}))
 	b.counters.NextJob++
 }

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-func (b *beginning) dropCollections(x *catalog.DropCollections) error {
+func (b *changeBuilder) dropCollections(x *catalog.DropCollections) error {
 	all := slices.Clone(x.IDs)
 	for _, id := range x.IDs {
 		all = append(all, owned(b.s, id, 0)...)
@@ -19,21 +19,21 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 			continue // forEachCollection reports the error.
 		}
 		stays := func(r catalog.Reference) bool { return !slices.Contains(all, r.Child.ID) }
-		if err := b.unreferred(c, "table "+c.Name, "table "+c.Name, stays); err != nil {
+		if err := b.checkNotReferenced(c, "table "+c.Name, "table "+c.Name, stays); err != nil {
 			return err
 		}
 		what := "table "
 		if c.IsSequence() {
 			what = "sequence "
 		}
-		if err := b.unused(what+expr.QuoteIdent(c.Name), append(owned(b.s, id, 0), id), all, 0); err != nil {
+		if err := b.checkSequencesUnused(what+expr.QuoteIdent(c.Name), append(owned(b.s, id, 0), id), all, 0); err != nil {
 			return err
 		}
 	}
-	if err := b.unviewed(x.IDs, all); err != nil {
+	if err := b.checkNoDependentViews(x.IDs, all); err != nil {
 		return err
 	}
-	return b.each(all, func(c *catalog.Collection, id []catalog.ID) error {
+	return b.forEachCollection(all, func(c *catalog.Collection, id []catalog.ID) error {
 		if c.IsView() { // Shards store nothing for a view.
 			b.put(catalog.Collections.Drop(c.ID.Key()))
 			return nil
@@ -44,9 +44,9 @@ func (b *beginning) dropCollections(x *catalog.DropCollections) error {
 	})
 }
 
-// each calls f once for every distinct collection in ids. It also passes a slice that holds only
+// forEachCollection calls f once for every distinct collection in ids. It also passes a slice that holds only
 // that collection's ID.
-func (b *beginning) each(ids []catalog.ID, f func(c *catalog.Collection, id []catalog.ID) error) error {
+func (b *changeBuilder) forEachCollection(ids []catalog.ID, f func(c *catalog.Collection, id []catalog.ID) error) error {
 	for i, id := range ids {
 		if slices.Contains(ids[:i], id) {
 			continue
@@ -82,15 +82,15 @@ func removeSteps(id catalog.ID) []Step {
 	}
 }
 
-func (b *beginning) emptyCollections(x *catalog.EmptyCollections) error {
+func (b *changeBuilder) emptyCollections(x *catalog.EmptyCollections) error {
 	for _, id := range x.IDs {
 		for _, r := range b.s.Catalog.Referring(id) {
 			if !slices.Contains(x.IDs, r.Child.ID) { // The gateway did not know of this foreign key.
-				return changed("table %q references a table that is being truncated", r.Child.Name)
+				return errSchemaChanged("table %q references a table that is being truncated", r.Child.Name)
 			}
 		}
 	}
-	return b.each(x.IDs, func(c *catalog.Collection, id []catalog.ID) error {
+	return b.forEachCollection(x.IDs, func(c *catalog.Collection, id []catalog.ID) error {
 		target := b.replacement(c)
 		b.put(catalog.Collections.Put(target))
 		return b.start(&metagroup.Job{

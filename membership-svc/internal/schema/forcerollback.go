@@ -13,7 +13,7 @@ import (
 // job must not have removed any data yet. New jobs raise the minimum schema version and remove the rows
 // and index entries that the job has written.
 func ForceRollback(s *metagroup.State, j *metagroup.Job, now time.Time) []metagroup.Record {
-	b := &beginning{s: s, counters: s.Counters, created: now.UnixMicro()}
+	b := &changeBuilder{s: s, counters: s.Counters, created: now.UnixMicro()}
 	b.put(metagroup.EndJob(j.ID))
 	current := s.Catalog.Collection(j.Collection)
 	if current == nil || j.Before == nil || j.Draft != (catalog.DraftID{}) { // A transaction's abort restores its tables.
@@ -43,8 +43,8 @@ func ForceRollback(s *metagroup.State, j *metagroup.Job, now time.Time) []metagr
 }
 
 // restoreDescriptor replaces the current descriptor of a job's table by the one from before the job.
-func (b *beginning) restoreDescriptor(current *catalog.Collection, j *metagroup.Job) {
-	restored := next(current, func(n *catalog.Collection) { become(n, j.Before) })
+func (b *changeBuilder) restoreDescriptor(current *catalog.Collection, j *metagroup.Job) {
+	restored := next(current, func(n *catalog.Collection) { adoptDescriptor(n, j.Before) })
 	b.put(catalog.Collections.Put(restored))
 	left := &catalog.Collection{ID: current.ID}
 	if x := j.Change.CreateIndex; x != nil {

@@ -15,7 +15,7 @@ import (
 // writes.
 
 // defineForeignKey checks a foreign key of c, and gives it its ID.
-func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKey) error {
+func (b *changeBuilder) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKey) error {
 	if err := checkName("constraint", k.Name); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (b *beginning) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKe
 	}
 	if k.Index == 0 && (p.HiddenKey || len(k.To) > 0) || len(k.Columns) != len(k.ParentColumns(p)) ||
 		slices.ContainsFunc(k.Written, func(at int) bool { return at < 0 || at >= len(k.Columns) }) {
-		return changed("the key of table %q no longer matches the foreign key", p.Name)
+		return errSchemaChanged("the key of table %q no longer matches the foreign key", p.Name)
 	}
 	for _, id := range k.Columns {
 		if _, err := publicColumn(c, id); err != nil {
@@ -66,18 +66,18 @@ func parents(id catalog.ID, keys []catalog.ForeignKey) (ids []catalog.ID) {
 func refer(id catalog.ID, keys []catalog.ForeignKey, edit func(n *catalog.Collection)) func(*metagroup.State) []metagroup.Record {
 	return func(s *metagroup.State) []metagroup.Record {
 		records := publish(id, func(n *catalog.Collection) {
-			referenced(n, keys)
+			markReferenced(n, keys)
 			edit(n)
 		})(s)
 		for _, p := range parents(id, keys) {
-			records = append(records, publish(p, func(n *catalog.Collection) { referenced(n, keys) })(s)...)
+			records = append(records, publish(p, func(n *catalog.Collection) { markReferenced(n, keys) })(s)...)
 		}
 		return records
 	}
 }
 
-// referenced marks table n and its indexes as referenced if any of the foreign keys points to them.
-func referenced(n *catalog.Collection, keys []catalog.ForeignKey) {
+// markReferenced marks table n and its indexes as referenced if any of the foreign keys points to them.
+func markReferenced(n *catalog.Collection, keys []catalog.ForeignKey) {
 	for i := range keys {
 		if k := &keys[i]; k.Parent == n.ID {
 			n.Referenced = true
@@ -88,10 +88,10 @@ func referenced(n *catalog.Collection, keys []catalog.ForeignKey) {
 	}
 }
 
-// become replaces n with the descriptor that a job planned. It keeps n's policies and the parent
+// adoptDescriptor replaces n with the descriptor that a job planned. It keeps n's policies and the parent
 // IDs of its foreign keys, because the tables that they refer to may have been replaced in the
 // meantime.
-func become(n, planned *catalog.Collection) {
+func adoptDescriptor(n, planned *catalog.Collection) {
 	keys := slices.Clone(planned.ForeignKeys)
 	for i := range keys {
 		if at := slices.IndexFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return k.ID == keys[i].ID }); at >= 0 {
@@ -103,8 +103,8 @@ func become(n, planned *catalog.Collection) {
 	n.Version, n.NextColumn, n.ForeignKeys, n.Policies = version, column, keys, policies
 }
 
-// bornSteps returns the steps that open a new table with foreign keys for writes.
-func bornSteps(j *metagroup.Job) []Step {
+// createTableSteps returns the steps that open a new table with foreign keys for writes.
+func createTableSteps(j *metagroup.Job) []Step {
 	id, to := j.Collection, parents(j.Collection, j.Before.ForeignKeys)
 	return []Step{
 		{Name: "referenced", Publish: refer(id, j.Before.ForeignKeys, func(*catalog.Collection) {}), Floor: append(to, id)},
@@ -115,8 +115,8 @@ func bornSteps(j *metagroup.Job) []Step {
 	}
 }
 
-// foreign returns the foreign key that an ALTER adds, or nil.
-func foreign(x *catalog.AlterCollection) *catalog.ForeignKey {
+// addedForeignKey returns the foreign key that an ALTER adds, or nil.
+func addedForeignKey(x *catalog.AlterCollection) *catalog.ForeignKey {
 	for i := range x.Actions {
 		if k := x.Actions[i].AddForeignKey; k != nil {
 			return k
@@ -126,7 +126,7 @@ func foreign(x *catalog.AlterCollection) *catalog.ForeignKey {
 }
 
 // addForeignKey begins ADD FOREIGN KEY.
-func (b *beginning) addForeignKey(c *catalog.Collection, x *catalog.AlterCollection) error {
+func (b *changeBuilder) addForeignKey(c *catalog.Collection, x *catalog.AlterCollection) error {
 	if len(x.Actions) != 1 {
 		return dberr.New(dberr.InvalidParameterValue, "adding a foreign key cannot be combined with other ALTER actions")
 	}
@@ -141,7 +141,7 @@ func (b *beginning) addForeignKey(c *catalog.Collection, x *catalog.AlterCollect
 // foreignSteps returns the steps of ADD FOREIGN KEY. The table is briefly closed to writes until
 // both tables have the key. Existing rows are then checked.
 func foreignSteps(j *metagroup.Job) []Step {
-	id, k := j.Collection, *foreign(j.Change.AlterCollection)
+	id, k := j.Collection, *addedForeignKey(j.Change.AlterCollection)
 	to := parents(id, []catalog.ForeignKey{k})
 	added := k
 	added.NotValid = true
@@ -176,7 +176,7 @@ func foreignSteps(j *metagroup.Job) []Step {
 // undoForeign returns the step that removes a new foreign key again. The parent table stays marked
 // as referenced, so its writes still report the keys that they remove.
 func undoForeign(j *metagroup.Job) []Step {
-	id, k := j.Collection, foreign(j.Change.AlterCollection)
+	id, k := j.Collection, addedForeignKey(j.Change.AlterCollection)
 	return []Step{{
 		Name: "as before", Floor: []catalog.ID{id}, Complete: true, Final: true,
 		Publish: publish(id, func(n *catalog.Collection) {
@@ -186,9 +186,9 @@ func undoForeign(j *metagroup.Job) []Step {
 	}}
 }
 
-// unreferred returns an error if a foreign key needs a part of table c that is being dropped. In
+// checkNotReferenced returns an error if a foreign key needs a part of table c that is being dropped. In
 // the error, what names the dropped object and on names the object that the key depends on.
-func (b *beginning) unreferred(c *catalog.Collection, what, on string, needs func(catalog.Reference) bool) error {
+func (b *changeBuilder) checkNotReferenced(c *catalog.Collection, what, on string, needs func(catalog.Reference) bool) error {
 	var lines []string
 	for _, r := range b.s.Catalog.Referring(c.ID) {
 		if needs(r) {
@@ -202,22 +202,22 @@ func (b *beginning) unreferred(c *catalog.Collection, what, on string, needs fun
 		WithDetail("%s", strings.Join(lines, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// unreferredIndex is unreferred for an index.
-func (b *beginning) unreferredIndex(c *catalog.Collection, x *catalog.Index) error {
+// checkIndexNotReferenced is unreferred for an index.
+func (b *changeBuilder) checkIndexNotReferenced(c *catalog.Collection, x *catalog.Index) error {
 	what := "index " + x.Name
 	if x.Constraint {
 		what = "constraint " + x.Name + " on table " + c.Name
 	}
-	return b.unreferred(c, what, "index "+x.Name, func(r catalog.Reference) bool {
+	return b.checkNotReferenced(c, what, "index "+x.Name, func(r catalog.Reference) bool {
 		return r.Key.Index == x.ID && (r.Child.ID != c.ID || c.ForeignKeyNamed(r.Key.Name) != nil)
 	})
 }
 
-// unreferredColumn is unreferred for a column of n. It ignores n's own foreign keys that are
+// checkColumnNotReferenced is unreferred for a column of n. It ignores n's own foreign keys that are
 // already dropped or are dropped with the column.
-func (b *beginning) unreferredColumn(n *catalog.Collection, id uint32) error {
+func (b *changeBuilder) checkColumnNotReferenced(n *catalog.Collection, id uint32) error {
 	what := "column " + n.Column(id).Name + " of table " + n.Name
-	return b.unreferred(n, what, what, func(r catalog.Reference) bool {
+	return b.checkNotReferenced(n, what, what, func(r catalog.Reference) bool {
 		goes := r.Child.ID == n.ID && (n.ForeignKeyNamed(r.Key.Name) == nil || slices.Contains(r.Key.Columns, id))
 		return !goes && slices.Contains(r.Key.To, id)
 	})

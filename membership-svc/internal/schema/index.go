@@ -8,13 +8,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-func (b *beginning) createIndex(x *catalog.CreateIndex) error {
+func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
 	if x.IfNotExists && x.Index.Name != "" {
 		if c := b.s.Catalog.Collection(x.Collection); c != nil && taken(b.s, c.Schema, x.Index.Name) {
 			return nil
 		}
 	}
-	c, err := b.behind(x.Collection, x.Version)
+	c, err := b.currentAtOptionalVersion(x.Collection, x.Version)
 	if err != nil {
 		return err
 	}
@@ -95,15 +95,15 @@ func undoCreateIndex(j *metagroup.Job) []Step {
 	return steps
 }
 
-func (b *beginning) dropIndexes(x *catalog.DropIndexes) error {
+func (b *changeBuilder) dropIndexes(x *catalog.DropIndexes) error {
 	byTable := map[catalog.ID][]catalog.ID{}
 	var tables []catalog.ID
 	for _, index := range x.Indexes {
-		c, err := b.holder(index)
+		c, err := b.tableOfIndex(index)
 		if err != nil {
 			return err
 		}
-		if err := b.unreferredIndex(c, c.Index(index)); err != nil {
+		if err := b.checkIndexNotReferenced(c, c.Index(index)); err != nil {
 			return err
 		}
 		if byTable[c.ID] == nil {
@@ -128,8 +128,8 @@ func (b *beginning) dropIndexes(x *catalog.DropIndexes) error {
 	return nil
 }
 
-// holder returns the collection that an index belongs to.
-func (b *beginning) holder(index catalog.ID) (*catalog.Collection, error) {
+// tableOfIndex returns the collection that an index belongs to.
+func (b *changeBuilder) tableOfIndex(index catalog.ID) (*catalog.Collection, error) {
 	for _, c := range b.s.Catalog.AllCollections() {
 		if c.Life == catalog.Dropping {
 			continue
@@ -143,7 +143,7 @@ func (b *beginning) holder(index catalog.ID) (*catalog.Collection, error) {
 			return c, nil
 		}
 	}
-	return nil, changed("index %d no longer exists", index)
+	return nil, errSchemaChanged("index %d no longer exists", index)
 }
 
 func dropIndexSteps(j *metagroup.Job) []Step {

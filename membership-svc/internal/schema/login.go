@@ -15,7 +15,7 @@ import (
 // names and networks.
 const maxKeys, maxDenials, maxRules, maxRuleParts = 10_000, 10_000, 256, 32
 
-func (b *beginning) putKey(k *catalog.APIKey) error {
+func (b *changeBuilder) putKey(k *catalog.APIKey) error {
 	if err := security.CheckKeyName(k.Name); err != nil {
 		return err
 	}
@@ -31,15 +31,15 @@ func (b *beginning) putKey(k *catalog.APIKey) error {
 	return b.roles(nil, k.Role)
 }
 
-func (b *beginning) hasKey(name string) error {
+func (b *changeBuilder) hasKey(name string) error {
 	if catalog.APIKeys.Get(b.s.Catalog, name) == nil {
 		return dberr.New(dberr.UndefinedObject, "API key %q does not exist", name)
 	}
 	return nil
 }
 
-func (b *beginning) putDenial(d *catalog.Denial) error {
-	if err := one("a denial", &d.Denied); err != nil {
+func (b *changeBuilder) putDenial(d *catalog.Denial) error {
+	if err := checkExactlyOneField("a denial", &d.Denied); err != nil {
 		return err
 	}
 	switch {
@@ -54,9 +54,9 @@ func (b *beginning) putDenial(d *catalog.Denial) error {
 	return err
 }
 
-func (b *beginning) dropDenial(string) error { return nil }
+func (b *changeBuilder) dropDenial(string) error { return nil }
 
-func (b *beginning) putLoginRules(l *catalog.RuleList) error {
+func (b *changeBuilder) putLoginRules(l *catalog.RuleList) error {
 	if old := b.s.Catalog.Rules(); old.Version != 0 && l.Version != old.Version+1 && !reflect.DeepEqual(&old, l) {
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: the login rules were changed concurrently")
 	}
@@ -71,8 +71,8 @@ func (b *beginning) putLoginRules(l *catalog.RuleList) error {
 // loginKinds lists the record kinds that determine which roles can log in.
 var loginKinds = []string{catalog.Users.Name(), catalog.Memberships.Name(), catalog.Denials.Name(), catalog.LoginRules.Name()}
 
-// besideLogins refuses a change that locks the last superuser out.
-func (b *beginning) besideLogins() error {
+// checkSuperuserCanLogIn refuses a change that locks the last superuser out.
+func (b *changeBuilder) checkSuperuserCanLogIn() error {
 	mayLockOut := func(r catalog.Record) bool {
 		isNewRole := r.Kind == catalog.Users.Name() && b.s.Catalog.User(r.Key) == nil
 		return slices.Contains(loginKinds, r.Kind) && !isNewRole

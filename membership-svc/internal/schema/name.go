@@ -55,9 +55,9 @@ func relationName(s *metagroup.State, schema, name string) error {
 	return nil
 }
 
-// chooseOf generates the name table_column_suffix as PostgreSQL does, truncating the longer of the
+// chooseColumnName generates the name table_column_suffix as PostgreSQL does, truncating the longer of the
 // two names.
-func chooseOf(table, column, suffix string, taken func(string) bool) string {
+func chooseColumnName(table, column, suffix string, taken func(string) bool) string {
 	for n := 0; ; n++ {
 		end := "_" + suffix
 		if n > 0 {
@@ -85,9 +85,9 @@ func cutRunes(s string, n int) string {
 	return s[:n]
 }
 
-// choose generates the name stem_suffix as PostgreSQL does. It truncates the stem to fit, and
+// chooseName generates the name stem_suffix as PostgreSQL does. It truncates the stem to fit, and
 // appends a number if the name is taken.
-func choose(stem, suffix string, taken func(string) bool) string {
+func chooseName(stem, suffix string, taken func(string) bool) string {
 	for n := 0; ; n++ {
 		end := "_" + suffix
 		if n > 0 {

@@ -8,21 +8,21 @@ import (
 )
 
 // inSchema returns an error if the schema does not exist.
-func (b *beginning) inSchema(name string) error {
+func (b *changeBuilder) inSchema(name string) error {
 	if b.s.Catalog.SchemaNamed(name) == nil {
 		return dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
 	}
 	return nil
 }
 
-func (b *beginning) freeSchemaName(name string) error {
+func (b *changeBuilder) freeSchemaName(name string) error {
 	if b.s.Catalog.SchemaNamed(name) != nil {
 		return dberr.New(dberr.DuplicateSchema, "schema \"%s\" already exists", name)
 	}
 	return checkName("schema", name)
 }
 
-func (b *beginning) createSchema(x *catalog.CreateSchema) error {
+func (b *changeBuilder) createSchema(x *catalog.CreateSchema) error {
 	s := x.Schema
 	if x.IfNotExists && b.inSchema(s.Name) == nil {
 		return nil
@@ -36,7 +36,7 @@ func (b *beginning) createSchema(x *catalog.CreateSchema) error {
 }
 
 // schemaRecord drops a schema, or restores it from a backup's record.
-func (b *beginning) schemaRecord(r catalog.Record) error {
+func (b *changeBuilder) schemaRecord(r catalog.Record) error {
 	v, ok := r.Value.(*catalog.Schema)
 	if !ok || v.Dropped {
 		return b.dropSchema(r.Key)
@@ -50,19 +50,19 @@ func (b *beginning) schemaRecord(r catalog.Record) error {
 	return nil
 }
 
-func (b *beginning) dropSchema(name string) error {
-	within, err := b.rehoused(name, name)
+func (b *changeBuilder) dropSchema(name string) error {
+	within, err := b.moveSchemaContents(name, name)
 	if err != nil {
 		return err
 	}
 	if len(within) > 0 { // The gateway did not know of these objects.
-		return changed("an object was created concurrently in schema %q", name)
+		return errSchemaChanged("an object was created concurrently in schema %q", name)
 	}
 	b.forgetSchema(name)
 	return nil
 }
 
-func (b *beginning) forgetSchema(name string) {
+func (b *changeBuilder) forgetSchema(name string) {
 	if name == catalog.PublicSchema {
 		b.put(catalog.Schemas.Put(&catalog.Schema{Name: name, Dropped: true}))
 	} else {
@@ -70,7 +70,7 @@ func (b *beginning) forgetSchema(name string) {
 	}
 }
 
-func (b *beginning) alterSchema(x *catalog.AlterSchema) error {
+func (b *changeBuilder) alterSchema(x *catalog.AlterSchema) error {
 	if err := b.inSchema(x.Name); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (b *beginning) alterSchema(x *catalog.AlterSchema) error {
 		if err := b.freeSchemaName(x.RenameTo); err != nil {
 			return err
 		}
-		within, err := b.rehoused(x.Name, x.RenameTo)
+		within, err := b.moveSchemaContents(x.Name, x.RenameTo)
 		if err != nil {
 			return err
 		}
@@ -92,8 +92,8 @@ func (b *beginning) alterSchema(x *catalog.AlterSchema) error {
 	return nil
 }
 
-// rehoused returns the records that move every object in schema from to schema to.
-func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
+// moveSchemaContents returns the records that move every object in schema from to schema to.
+func (b *changeBuilder) moveSchemaContents(from, to string) (all []catalog.Record, _ error) {
 	for _, e := range b.s.Catalog.Entities() {
 		if e.Schema == "" || e.Schema != from {
 			continue
@@ -109,7 +109,7 @@ func (b *beginning) rehoused(from, to string) (all []catalog.Record, _ error) {
 }
 
 // moved returns the record that moves a collection to another schema.
-func (b *beginning) moved(id catalog.ID, to string) (catalog.Record, error) {
+func (b *changeBuilder) moved(id catalog.ID, to string) (catalog.Record, error) {
 	c, err := b.current(id)
 	if err != nil {
 		return catalog.Record{}, err
@@ -117,7 +117,7 @@ func (b *beginning) moved(id catalog.ID, to string) (catalog.Record, error) {
 	return catalog.Collections.Put(next(c, func(n *catalog.Collection) { n.Schema = to })), nil
 }
 
-func (b *beginning) moveCollection(x *catalog.MoveCollection) error {
+func (b *changeBuilder) moveCollection(x *catalog.MoveCollection) error {
 	if err := b.inSchema(x.Schema); err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (b *beginning) moveCollection(x *catalog.MoveCollection) error {
 	return nil
 }
 
-func (b *beginning) putExtension(e *catalog.Extension) error {
+func (b *changeBuilder) putExtension(e *catalog.Extension) error {
 	if err := checkName("extension", e.Name); err != nil {
 		return err
 	}
@@ -158,4 +158,4 @@ func (b *beginning) putExtension(e *catalog.Extension) error {
 
 // dropExtension always allows the drop, because stored expressions call an extension's functions by
 // number.
-func (b *beginning) dropExtension(string) error { return nil }
+func (b *changeBuilder) dropExtension(string) error { return nil }

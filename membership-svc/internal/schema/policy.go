@@ -19,7 +19,7 @@ const (
 
 // preparePolicies validates an action against the policies that it affects: those of n and those
 // that use n.
-func (b *beginning) preparePolicies(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) preparePolicies(n *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.PutPolicy != nil, a.SetRowSecurity != nil, a.ForceRowSecurity != nil:
 		if n.Kind() != "table" {
@@ -31,7 +31,7 @@ func (b *beginning) preparePolicies(n *catalog.Collection, a *catalog.Action) er
 		}
 	case a.DropPolicy != 0:
 		if policyAt(n, a.DropPolicy) < 0 {
-			return changed("a policy of table %q no longer exists", n.Name)
+			return errSchemaChanged("a policy of table %q no longer exists", n.Name)
 		}
 	case a.DropColumn != 0 && n.Column(a.DropColumn) != nil:
 		what := "column " + expr.QuoteIdent(n.Column(a.DropColumn).Name) + " of " + described(n)
@@ -47,7 +47,7 @@ func (b *beginning) preparePolicies(n *catalog.Collection, a *catalog.Action) er
 }
 
 // definePolicy checks a policy for n, and gives a new one its ID.
-func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error {
+func (b *changeBuilder) definePolicy(n *catalog.Collection, p *catalog.Policy) error {
 	if err := checkName("policy", p.Name); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error
 	case p.ID == 0:
 		p.ID = b.id()
 	case policyAt(n, p.ID) < 0:
-		return changed("a policy of table %q no longer exists", n.Name)
+		return errSchemaChanged("a policy of table %q no longer exists", n.Name)
 	}
 	if !slices.Contains([]catalog.Privileges{0, catalog.SelectRight, catalog.InsertRight, catalog.UpdateRight, catalog.DeleteRight}, p.Command) ||
 		len(p.Roles) == 0 || len(p.Roles) > maxPolicyRoles {
@@ -65,7 +65,7 @@ func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error
 	}
 	for _, id := range p.Roles {
 		if id != catalog.Everybody && b.s.Catalog.RoleByID(id) == nil {
-			return changed("a role of policy %q no longer exists", p.Name)
+			return errSchemaChanged("a role of policy %q no longer exists", p.Name)
 		}
 	}
 	for _, v := range p.Conditions() {
@@ -76,10 +76,10 @@ func (b *beginning) definePolicy(n *catalog.Collection, p *catalog.Policy) error
 			return err
 		}
 	}
-	return fewPolicies(next(n, func(n *catalog.Collection) { putPolicy(n, p) }))
+	return checkPolicyLimits(next(n, func(n *catalog.Collection) { putPolicy(n, p) }))
 }
 
-func fewPolicies(n *catalog.Collection) error {
+func checkPolicyLimits(n *catalog.Collection) error {
 	size := 0
 	for i := range n.Policies {
 		for _, v := range n.Policies[i].Conditions() {
@@ -110,7 +110,7 @@ func putPolicy(n *catalog.Collection, p *catalog.Policy) {
 
 // policiesOn returns one line of error detail for each policy that uses a collection or its column,
 // which what names. It skips the policies of the tables in gone.
-func (b *beginning) policiesOn(id catalog.ID, column uint32, what string, gone []catalog.ID) (lines []string) {
+func (b *changeBuilder) policiesOn(id catalog.ID, column uint32, what string, gone []catalog.ID) (lines []string) {
 	for _, p := range b.s.Catalog.Policies(func(p *catalog.Policy) bool { return p.Uses(id, column) }) {
 		if !slices.Contains(gone, p.Table.ID) {
 			lines = append(lines, "policy "+p.Name+" on "+described(p.Table)+" depends on "+what)
@@ -119,9 +119,9 @@ func (b *beginning) policiesOn(id catalog.ID, column uint32, what string, gone [
 	return lines
 }
 
-// following returns a copy of policies in which references to collection from point to collection
+// retargetPolicies returns a copy of policies in which references to collection from point to collection
 // to.
-func following(policies []catalog.Policy, from, to catalog.ID) []catalog.Policy {
+func retargetPolicies(policies []catalog.Policy, from, to catalog.ID) []catalog.Policy {
 	policies = slices.Clone(policies)
 	for i := range policies {
 		p := &policies[i]

@@ -7,27 +7,27 @@ import (
 
 // rules holds, for each kind of record that can be put or dropped directly, the function that
 // validates the record and assigns its IDs. Other kinds are changed in other ways.
-var rules = map[string]func(b *beginning, r catalog.Record) error{
-	catalog.Users.Name():    rule(catalog.Users, (*beginning).putUser, nil),
-	catalog.Settings.Name(): rule(catalog.Settings, (*beginning).putSetting, nil),
+var rules = map[string]func(b *changeBuilder, r catalog.Record) error{
+	catalog.Users.Name():    rule(catalog.Users, (*changeBuilder).putUser, nil),
+	catalog.Settings.Name(): rule(catalog.Settings, (*changeBuilder).putSetting, nil),
 
-	catalog.Memberships.Name(): rule(catalog.Memberships, (*beginning).putMembership, nil),
-	catalog.ACLs.Name():        rule(catalog.ACLs, (*beginning).putACL, nil),
-	catalog.DefaultACLs.Name(): rule(catalog.DefaultACLs, (*beginning).putDefaultACL, nil),
+	catalog.Memberships.Name(): rule(catalog.Memberships, (*changeBuilder).putMembership, nil),
+	catalog.ACLs.Name():        rule(catalog.ACLs, (*changeBuilder).putACL, nil),
+	catalog.DefaultACLs.Name(): rule(catalog.DefaultACLs, (*changeBuilder).putDefaultACL, nil),
 
-	catalog.Schemas.Name():    (*beginning).schemaRecord,
-	catalog.Types.Name():      rule(catalog.Types, (*beginning).putType, (*beginning).dropType),
-	catalog.Extensions.Name(): rule(catalog.Extensions, (*beginning).putExtension, (*beginning).dropExtension),
+	catalog.Schemas.Name():    (*changeBuilder).schemaRecord,
+	catalog.Types.Name():      rule(catalog.Types, (*changeBuilder).putType, (*changeBuilder).dropType),
+	catalog.Extensions.Name(): rule(catalog.Extensions, (*changeBuilder).putExtension, (*changeBuilder).dropExtension),
 
-	catalog.APIKeys.Name():    rule(catalog.APIKeys, (*beginning).putKey, (*beginning).hasKey),
-	catalog.Denials.Name():    rule(catalog.Denials, (*beginning).putDenial, (*beginning).dropDenial),
-	catalog.LoginRules.Name(): rule(catalog.LoginRules, (*beginning).putLoginRules, nil),
+	catalog.APIKeys.Name():    rule(catalog.APIKeys, (*changeBuilder).putKey, (*changeBuilder).hasKey),
+	catalog.Denials.Name():    rule(catalog.Denials, (*changeBuilder).putDenial, (*changeBuilder).dropDenial),
+	catalog.LoginRules.Name(): rule(catalog.LoginRules, (*changeBuilder).putLoginRules, nil),
 }
 
 // rule builds the rule for one kind. put may modify its copy of the value. If drop is nil, records
 // of the kind cannot be dropped.
-func rule[V any](k *catalog.Kind[V], put func(*beginning, *V) error, drop func(b *beginning, key string) error) func(*beginning, catalog.Record) error {
-	return func(b *beginning, r catalog.Record) error {
+func rule[V any](k *catalog.Kind[V], put func(*changeBuilder, *V) error, drop func(b *changeBuilder, key string) error) func(*changeBuilder, catalog.Record) error {
+	return func(b *changeBuilder, r catalog.Record) error {
 		v, ok := r.Value.(*V)
 		switch {
 		case ok:
@@ -52,7 +52,7 @@ func rule[V any](k *catalog.Kind[V], put func(*beginning, *V) error, drop func(b
 }
 
 // refuseDependents refuses to drop a record without which other entities cannot exist.
-func (b *beginning) refuseDependents(r catalog.Record) error {
+func (b *changeBuilder) refuseDependents(r catalog.Record) error {
 	e, ok := b.s.Catalog.EntityAt(r)
 	if !ok {
 		return nil
@@ -63,7 +63,7 @@ func (b *beginning) refuseDependents(r catalog.Record) error {
 	return nil
 }
 
-func (b *beginning) record(r catalog.Record) error {
+func (b *changeBuilder) record(r catalog.Record) error {
 	rule := rules[r.Kind]
 	if rule == nil {
 		return dberr.New(dberr.FeatureNotSupported, "a catalog record of kind %q cannot be changed directly", r.Kind)
@@ -71,7 +71,7 @@ func (b *beginning) record(r catalog.Record) error {
 	return rule(b, r)
 }
 
-func (b *beginning) putUser(u *catalog.User) error {
+func (b *changeBuilder) putUser(u *catalog.User) error {
 	if err := checkName("role", u.Name); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (b *beginning) putUser(u *catalog.User) error {
 // maxSetting is the size of the longest value of a setting, in bytes.
 const maxSetting = 64 << 10
 
-func (b *beginning) putSetting(p *catalog.Setting) error {
+func (b *changeBuilder) putSetting(p *catalog.Setting) error {
 	if err := checkName("setting", p.Name); err != nil {
 		return err
 	}

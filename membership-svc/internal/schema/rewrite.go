@@ -20,7 +20,7 @@ func rewrites(x *catalog.AlterCollection) bool {
 
 // rewrite begins an ALTER that copies the table. The rows are copied to a new collection, which has
 // its own ID and all actions applied, and which then takes over the name.
-func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) error {
+func (b *changeBuilder) rewrite(c *catalog.Collection, x *catalog.AlterCollection) error {
 	n := next(c, func(*catalog.Collection) {})
 	for i := range x.Actions {
 		a := &x.Actions[i]
@@ -31,7 +31,7 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 			return dberr.New(dberr.FeatureNotSupported, "these actions cannot be combined: one of them rewrites table %q", c.Name).
 				WithHint("Use two statements.")
 		}
-		if err := b.dropsAlong(c, x, a); err != nil {
+		if err := b.addDroppedSequences(c, x, a); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (b *beginning) rewrite(c *catalog.Collection, x *catalog.AlterCollection) e
 	})
 }
 
-func (b *beginning) addPrimaryKey(old, target *catalog.Collection, key *catalog.AddPrimaryKey) error {
+func (b *changeBuilder) addPrimaryKey(old, target *catalog.Collection, key *catalog.AddPrimaryKey) error {
 	switch {
 	case !target.HiddenKey:
 		return dberr.New(dberr.InvalidTableDefinition, "multiple primary keys for table %q are not allowed", target.Name)
@@ -85,7 +85,7 @@ func (b *beginning) addPrimaryKey(old, target *catalog.Collection, key *catalog.
 
 // dropPrimaryKey replaces the primary key of n with a hidden key. It ignores n's own foreign keys
 // that are already dropped.
-func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
+func (b *changeBuilder) dropPrimaryKey(n *catalog.Collection) error {
 	switch {
 	case n.HiddenKey:
 		return dberr.New(dberr.UndefinedObject, "table %q has no primary key", n.Name)
@@ -93,7 +93,7 @@ func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
 		return dberr.New(dberr.FeatureNotSupported, "the primary key of collection %q cannot be dropped", n.Name)
 	}
 	what := "constraint " + n.PrimaryKeyName + " on table " + n.Name
-	err := b.unreferred(n, what, "index "+n.PrimaryKeyName, func(r catalog.Reference) bool {
+	err := b.checkNotReferenced(n, what, "index "+n.PrimaryKeyName, func(r catalog.Reference) bool {
 		return r.Key.Index == 0 && (r.Child.ID != n.ID || n.ForeignKeyNamed(r.Key.Name) != nil)
 	})
 	if err != nil {
@@ -113,7 +113,7 @@ func (b *beginning) dropPrimaryKey(n *catalog.Collection) error {
 // addFilled creates the sequence of a new column, if it needs one. The job stores added, which
 // determines the values of existing rows. Later actions may have given the target's column a
 // different default.
-func (b *beginning) addFilled(target *catalog.Collection, added *catalog.Column) (err error) {
+func (b *changeBuilder) addFilled(target *catalog.Collection, added *catalog.Column) (err error) {
 	stored := target.Column(added.ID)
 	if added.Sequence = 0; added.New != nil {
 		added.Sequence, err = b.ownSequence(target, added, added.New)
@@ -146,7 +146,7 @@ func converted(j *metagroup.Job) (all []*catalog.SetType) {
 }
 
 // replacement returns the collection that is to replace c.
-func (b *beginning) replacement(c *catalog.Collection) *catalog.Collection {
+func (b *changeBuilder) replacement(c *catalog.Collection) *catalog.Collection {
 	return next(c, func(n *catalog.Collection) {
 		n.Origin = n.Object().ID
 		n.ID, n.Version, n.Life = b.id(), 1, catalog.Building
@@ -199,7 +199,7 @@ func replace(id, target catalog.ID, drops ...catalog.ID) func(*metagroup.State, 
 	return func(s *metagroup.State, ts uint64) []metagroup.Record {
 		follow := func(n *catalog.Collection) {
 			n.ForeignKeys, n.View = slices.Clone(n.ForeignKeys), n.View.Following(id, target)
-			n.Policies = following(n.Policies, id, target)
+			n.Policies = retargetPolicies(n.Policies, id, target)
 			for i := range n.ForeignKeys {
 				if n.ForeignKeys[i].Parent == id {
 					n.ForeignKeys[i].Parent = target

@@ -10,7 +10,7 @@ import (
 )
 
 // rights executes a statement that changes roles or privileges.
-func (b *beginning) rights(x *catalog.RightsChange) error {
+func (b *changeBuilder) rights(x *catalog.RightsChange) error {
 	if c := b.s.Cluster; c != nil && !c.Rights { // The upgrade would mistake a new role for an existing user.
 		return dberr.New(dberr.CannotConnectNow, "the upgrade has not yet granted privileges to the existing users")
 	}
@@ -26,7 +26,7 @@ func (b *beginning) rights(x *catalog.RightsChange) error {
 			err = checkName("role", v.Name)
 		case nil:
 			if r.Kind == catalog.Users.Name() {
-				err = b.noHeir(r.Key)
+				err = b.checkNoPendingOwnerChange(r.Key)
 			}
 		}
 		if err != nil {
@@ -37,8 +37,8 @@ func (b *beginning) rights(x *catalog.RightsChange) error {
 	return nil
 }
 
-// noHeir returns a *BusyError while a job is about to make a role the owner of something.
-func (b *beginning) noHeir(role string) error {
+// checkNoPendingOwnerChange returns a *BusyError while a job is about to make a role the owner of something.
+func (b *changeBuilder) checkNoPendingOwnerChange(role string) error {
 	for _, j := range b.s.JobList() {
 		if a := j.Change.AlterCollection; a != nil && slices.ContainsFunc(a.Actions, func(a catalog.Action) bool { return a.SetOwner == role }) {
 			return &BusyError{Job: j.ID}
@@ -52,10 +52,10 @@ func withACLs(s *metagroup.State, records []metagroup.Record) []metagroup.Record
 	return append(records, grant.Along(s.Catalog, s.After(records).Catalog, records)...)
 }
 
-// ownersStay rejects an owner that uncommitted DDL has dropped or renamed, which makes the change
+// checkOwnersNotDropped rejects an owner that uncommitted DDL has dropped or renamed, which makes the change
 // wait for that transaction. It accepts a name that the change itself gives to a role. Other owners
 // need not exist, because a restore creates roles last.
-func (b *beginning) ownersStay() error {
+func (b *changeBuilder) checkOwnersNotDropped() error {
 	check := func(owner string) error {
 		named := func(r catalog.Record) bool { return r.Kind == catalog.Users.Name() && r.Key == owner && r.Value != nil }
 		if b.s.Catalog.User(owner) == nil && b.s.Catalog.Committed().User(owner) != nil && !slices.ContainsFunc(b.Records, named) {
@@ -75,10 +75,12 @@ func (b *beginning) ownersStay() error {
 
 // The following rules validate records from a restore: the roles that they mention must exist.
 
-func (b *beginning) putMembership(m *catalog.Membership) error { return b.roles(nil, m.Member, m.Role) }
-func (b *beginning) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }
+func (b *changeBuilder) putMembership(m *catalog.Membership) error {
+	return b.roles(nil, m.Member, m.Role)
+}
+func (b *changeBuilder) putDefaultACL(d *catalog.DefaultACL) error { return b.roles(d.Grants, d.Role) }
 
-func (b *beginning) putACL(a *catalog.ACL) error {
+func (b *changeBuilder) putACL(a *catalog.ACL) error {
 	if a.Object.Column != 0 {
 		for _, c := range b.s.Catalog.Collections() {
 			if c.Object().ID != a.Object.ID {
@@ -92,7 +94,7 @@ func (b *beginning) putACL(a *catalog.ACL) error {
 	return b.roles(a.Grants)
 }
 
-func (b *beginning) roles(grants []catalog.Grant, ids ...catalog.ID) error {
+func (b *changeBuilder) roles(grants []catalog.Grant, ids ...catalog.ID) error {
 	for _, g := range grants {
 		if ids = append(ids, g.Grantor); g.Grantee != catalog.Everybody {
 			ids = append(ids, g.Grantee)

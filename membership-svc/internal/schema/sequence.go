@@ -20,7 +20,7 @@ func checkSequence(name string, o *sequence.Options) error {
 }
 
 // defineSequence validates and completes the descriptor for CREATE SEQUENCE.
-func (b *beginning) defineSequence(c *catalog.Collection) error {
+func (b *changeBuilder) defineSequence(c *catalog.Collection) error {
 	if len(c.Columns)+len(c.Indexes)+len(c.Checks) > 0 {
 		return dberr.New(dberr.InvalidParameterValue, "sequence \"%s\" has columns", c.Name)
 	}
@@ -32,13 +32,13 @@ func (b *beginning) defineSequence(c *catalog.Collection) error {
 }
 
 // checkOwner validates the OWNED BY column of a sequence.
-func (b *beginning) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) error {
+func (b *changeBuilder) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) error {
 	if ref == nil || ref.Collection == 0 {
 		return nil
 	}
 	t := b.s.Catalog.Collection(ref.Collection)
 	if t == nil || t.Life != catalog.InUse || t.Column(ref.Column) == nil {
-		return changed("the column that should own sequence \"%s\" no longer exists", c.Name)
+		return errSchemaChanged("the column that should own sequence \"%s\" no longer exists", c.Name)
 	}
 	if t.Owner != c.Owner {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
@@ -50,7 +50,7 @@ func (b *beginning) checkOwner(c *catalog.Collection, ref *catalog.ColumnRef) er
 }
 
 // ownSequence creates the sequence of a serial or identity column of c.
-func (b *beginning) ownSequence(c *catalog.Collection, column *catalog.Column, x *catalog.NewSequence) (catalog.ID, error) {
+func (b *changeBuilder) ownSequence(c *catalog.Collection, column *catalog.Column, x *catalog.NewSequence) (catalog.ID, error) {
 	used := func(n string) bool {
 		return n == c.Name || taken(b.s, c.Schema, n) ||
 			slices.ContainsFunc(b.Records, func(r metagroup.Record) bool {
@@ -60,7 +60,7 @@ func (b *beginning) ownSequence(c *catalog.Collection, column *catalog.Column, x
 	}
 	name := x.Name
 	if name == "" {
-		name = chooseOf(c.Name, column.Name, "seq", used)
+		name = chooseColumnName(c.Name, column.Name, "seq", used)
 	} else if err := checkName("relation", name); err != nil {
 		return 0, err
 	} else if used(name) {
@@ -79,7 +79,7 @@ func (b *beginning) ownSequence(c *catalog.Collection, column *catalog.Column, x
 }
 
 // ownSequences creates the sequences of a new collection's serial and identity columns.
-func (b *beginning) ownSequences(c *catalog.Collection) error {
+func (b *changeBuilder) ownSequences(c *catalog.Collection) error {
 	for i := range c.Columns {
 		col := &c.Columns[i]
 		if col.New == nil {
@@ -104,10 +104,10 @@ func owned(s *metagroup.State, id catalog.ID, column uint32) (all []catalog.ID) 
 	return all
 }
 
-// unused returns an error if a remaining column uses one of the sequences in ids. It ignores the
+// checkSequencesUnused returns an error if a remaining column uses one of the sequences in ids. It ignores the
 // collections in dropped, and the owning column if that is being dropped. what names the dropped
 // object in the error.
-func (b *beginning) unused(what string, ids, dropped []catalog.ID, column uint32) error {
+func (b *changeBuilder) checkSequencesUnused(what string, ids, dropped []catalog.ID, column uint32) error {
 	var uses []string
 	for _, id := range ids {
 		c := b.s.Catalog.Collection(id)
@@ -120,7 +120,7 @@ func (b *beginning) unused(what string, ids, dropped []catalog.ID, column uint32
 			}
 			for i := range t.Columns {
 				col := &t.Columns[i]
-				if !draws(col, c.ID) || column != 0 && c.OwnedBy.Collection == t.ID && col.ID == column {
+				if !usesSequence(col, c.ID) || column != 0 && c.OwnedBy.Collection == t.ID && col.ID == column {
 					continue
 				}
 				name, table := expr.QuoteIdent(col.Name), expr.QuoteIdent(t.Name)
@@ -139,8 +139,8 @@ func (b *beginning) unused(what string, ids, dropped []catalog.ID, column uint32
 		WithDetail("%s", strings.Join(uses, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// draws reports whether a column's default uses a sequence.
-func draws(col *catalog.Column, id catalog.ID) bool {
+// usesSequence reports whether a column's default uses a sequence.
+func usesSequence(col *catalog.Column, id catalog.ID) bool {
 	if col.Default == nil {
 		return col.Sequence == id
 	}
@@ -154,7 +154,7 @@ func draws(col *catalog.Column, id catalog.ID) bool {
 }
 
 // prepareIdentity checks SET IDENTITY, and creates the sequence of a new one.
-func (b *beginning) prepareIdentity(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) prepareIdentity(n *catalog.Collection, a *catalog.Action) error {
 	x := *a.SetIdentity
 	a.SetIdentity = &x
 	col, err := publicColumn(n, x.Column)
@@ -180,7 +180,7 @@ func (b *beginning) prepareIdentity(n *catalog.Collection, a *catalog.Action) er
 }
 
 // prepareOptions checks ALTER SEQUENCE.
-func (b *beginning) prepareOptions(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) prepareOptions(n *catalog.Collection, a *catalog.Action) error {
 	if !n.IsSequence() {
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", n.Name)
 	}

@@ -108,10 +108,10 @@ func allSteps(j *metagroup.Job) ([]Step, error) {
 	case c.CreateCollection != nil && j.Undo:
 		return dropSteps(j), nil
 	case c.CreateCollection != nil:
-		return bornSteps(j), nil
-	case c.AlterCollection != nil && foreign(c.AlterCollection) != nil && j.Undo:
+		return createTableSteps(j), nil
+	case c.AlterCollection != nil && addedForeignKey(c.AlterCollection) != nil && j.Undo:
 		return undoForeign(j), nil
-	case c.AlterCollection != nil && foreign(c.AlterCollection) != nil:
+	case c.AlterCollection != nil && addedForeignKey(c.AlterCollection) != nil:
 		return foreignSteps(j), nil
 	case c.CreateIndex != nil && j.Undo:
 		return undoCreateIndex(j), nil

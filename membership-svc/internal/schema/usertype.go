@@ -15,7 +15,7 @@ const maxNesting = 24
 
 // putType creates a type that has no ID, restores one that has no Version, and otherwise replaces
 // the given version. It assigns IDs to new labels and checks.
-func (b *beginning) putType(t *catalog.Type) error {
+func (b *changeBuilder) putType(t *catalog.Type) error {
 	*t = *t.Clone()
 	old, restored := catalog.Types.Get(b.s.Catalog, t.ID.Key()), t.ID != 0 && t.Version == 0
 	switch {
@@ -28,12 +28,12 @@ func (b *beginning) putType(t *catalog.Type) error {
 		}
 		return nil
 	case old == nil || old.Version != t.Version || old.Form != t.Form:
-		return changed("type %q was changed concurrently", t.Name)
+		return errSchemaChanged("type %q was changed concurrently", t.Name)
 	}
 	if t.Validating != nil {
 		for _, c := range usertype.Columns(b.s.Catalog, t.ID) {
 			if !slices.Contains(*t.Validating, c.Ref()) {
-				return changed("%s has concurrently started to use type %q", &c.Use, t.Name)
+				return errSchemaChanged("%s has concurrently started to use type %q", &c.Use, t.Name)
 			}
 		}
 	}
@@ -44,7 +44,7 @@ func (b *beginning) putType(t *catalog.Type) error {
 	if err := b.typeName(t); err != nil {
 		return err
 	}
-	if err := b.number(t); err != nil || restored { // A restore may send the type's dependencies later.
+	if err := b.assignTypeIDs(t); err != nil || restored { // A restore may send the type's dependencies later.
 		return err
 	}
 	if old != nil && !sameFields(old, t) {
@@ -56,7 +56,7 @@ func (b *beginning) putType(t *catalog.Type) error {
 		if u.Of == t.ID && u.Column != nil && !u.Default {
 			return dberr.New(dberr.InvalidTableDefinition, "composite type %s cannot be made a member of itself", t.Name)
 		}
-		if err := b.usable(u); err != nil {
+		if err := b.checkTypeUsable(u); err != nil {
 			return err
 		}
 	}
@@ -94,7 +94,7 @@ func checkDefinition(t *catalog.Type) error {
 }
 
 // typeName checks that a type's name is available and that its schema exists.
-func (b *beginning) typeName(t *catalog.Type) error {
+func (b *changeBuilder) typeName(t *catalog.Type) error {
 	if other := b.s.Catalog.TypeNamed(t.Schema, t.Name); other != nil && other.ID != t.ID {
 		return errTypeExists(t.Name)
 	}
@@ -113,9 +113,9 @@ func errTypeExists(name string) *dberr.Error {
 	return dberr.New(dberr.DuplicateObject, "type \"%s\" already exists", name)
 }
 
-// number assigns the IDs that a type lacks, and advances the counter past the IDs that it already
+// assignTypeIDs assigns the IDs that a type lacks, and advances the counter past the IDs that it already
 // has.
-func (b *beginning) number(t *catalog.Type) error {
+func (b *changeBuilder) assignTypeIDs(t *catalog.Type) error {
 	ids := []*catalog.ID{new(t.Origin())}
 	for i := range t.Labels {
 		ids = append(ids, &t.Labels[i].ID)
@@ -135,7 +135,7 @@ func (b *beginning) number(t *catalog.Type) error {
 	return nil
 }
 
-func (b *beginning) nesting(t *catalog.Type, known map[catalog.ID]int) int {
+func (b *changeBuilder) nesting(t *catalog.Type, known map[catalog.ID]int) int {
 	if known[t.ID] == 0 {
 		known[t.ID] = 1
 		for i := range t.Columns {
@@ -148,12 +148,12 @@ func (b *beginning) nesting(t *catalog.Type, known map[catalog.ID]int) int {
 	return known[t.ID]
 }
 
-// usable rejects the use of a type that no longer exists, or of a table's row type, which can
+// checkTypeUsable rejects the use of a type that no longer exists, or of a table's row type, which can
 // disappear with its table.
-func (b *beginning) usable(u usertype.Use) error {
+func (b *changeBuilder) checkTypeUsable(u usertype.Use) error {
 	switch t := b.s.Catalog.Type(u.Of); {
 	case t == nil:
-		return changed("the type of %s no longer exists", &u)
+		return errSchemaChanged("the type of %s no longer exists", &u)
 	case catalog.IsRowType(t.ID):
 		return dberr.New(dberr.FeatureNotSupported, "%s cannot use the row type of table \"%s\"", &u, t.Name).
 			WithHint("Create a composite type with CREATE TYPE.")
@@ -161,17 +161,17 @@ func (b *beginning) usable(u usertype.Use) error {
 	return nil
 }
 
-func (b *beginning) dropType(key string) error {
+func (b *changeBuilder) dropType(key string) error {
 	t := catalog.Types.Get(b.s.Catalog, key)
 	if t == nil {
-		return changed("type %s no longer exists", key)
+		return errSchemaChanged("type %s no longer exists", key)
 	}
 	for _, u := range usertype.Of(b.s.Catalog, t.ID) {
 		if j := b.s.JobOf(u.Table.ID); j != nil && u.Type == nil {
 			return &BusyError{Job: j.ID}
 		}
 		if u.Type != t {
-			return changed("%s has concurrently started to use type %q", &u, t.Name)
+			return errSchemaChanged("%s has concurrently started to use type %q", &u, t.Name)
 		}
 	}
 	return nil
@@ -200,9 +200,9 @@ func usesHeld(s *catalog.Snapshot, r catalog.Record, draft catalog.DraftID) bool
 	return false
 }
 
-// besideTypes checks the collections that the change puts: no type may have the same name, and
+// checkTypeUses checks the collections that the change puts: no type may have the same name, and
 // newly used types must exist.
-func (b *beginning) besideTypes() error {
+func (b *changeBuilder) checkTypeUses() error {
 	for _, r := range b.Records {
 		c, ok := r.Value.(*catalog.Collection)
 		if !ok || c.Life == catalog.Dropping {
@@ -221,7 +221,7 @@ func (b *beginning) besideTypes() error {
 			before = usertype.By(old)
 		}
 		for _, u := range usertype.By(c) {
-			if err := b.usable(u); err != nil && !slices.ContainsFunc(before, func(o usertype.Use) bool { return o.Of == u.Of }) {
+			if err := b.checkTypeUsable(u); err != nil && !slices.ContainsFunc(before, func(o usertype.Use) bool { return o.Of == u.Of }) {
 				return err
 			}
 		}

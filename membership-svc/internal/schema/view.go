@@ -14,7 +14,7 @@ const maxViewQuery = 256 << 10
 
 // checkView validates the query of a view. Every object that it uses must exist and have no running
 // job. It accepts a collection that is not a view.
-func (b *beginning) checkView(c *catalog.Collection) error {
+func (b *changeBuilder) checkView(c *catalog.Collection) error {
 	v := c.View
 	switch {
 	case v == nil && !c.IsView():
@@ -31,7 +31,7 @@ func (b *beginning) checkView(c *catalog.Collection) error {
 
 // checkSources checks that the collections and columns that a stored query uses exist and have no
 // running job.
-func (b *beginning) checkSources(v *catalog.View) error {
+func (b *changeBuilder) checkSources(v *catalog.View) error {
 	for _, s := range v.Sources {
 		of, err := b.current(s.ID)
 		if err != nil {
@@ -39,7 +39,7 @@ func (b *beginning) checkSources(v *catalog.View) error {
 		}
 		for _, id := range s.Columns {
 			if _, err := publicColumn(of, id); err != nil {
-				return changed("a column of %s no longer exists", described(of))
+				return errSchemaChanged("a column of %s no longer exists", described(of))
 			}
 		}
 	}
@@ -48,13 +48,13 @@ func (b *beginning) checkSources(v *catalog.View) error {
 
 // prepareView validates an action against the views that it affects: n itself and the views that
 // use n.
-func (b *beginning) prepareView(n *catalog.Collection, a *catalog.Action) error {
+func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.SetView != nil:
 		if n.View == nil || a.SetView.View == nil {
 			return dberr.New(dberr.WrongObjectType, "%q is not a view", n.Name)
 		}
-		after := next(n, func(n *catalog.Collection) { carryOut(n, a) })
+		after := next(n, func(n *catalog.Collection) { applyAction(n, a) })
 		if err := defineColumns(after); err != nil {
 			return err
 		}
@@ -77,16 +77,16 @@ func (b *beginning) prepareView(n *catalog.Collection, a *catalog.Action) error 
 }
 
 // viewing returns the views that use a column, and its name.
-func (b *beginning) viewing(c *catalog.Collection, column uint32) ([]*catalog.Collection, string) {
+func (b *changeBuilder) viewing(c *catalog.Collection, column uint32) ([]*catalog.Collection, string) {
 	if col := c.Column(column); col != nil {
 		return b.s.Catalog.Viewing(c.ID, column), col.Name
 	}
 	return nil, ""
 }
 
-// unviewed returns an error if a remaining view or policy uses a dropped collection. named holds
+// checkNoDependentViews returns an error if a remaining view or policy uses a dropped collection. named holds
 // the collections that the statement names, and all also includes those dropped with them.
-func (b *beginning) unviewed(named, all []catalog.ID) error {
+func (b *changeBuilder) checkNoDependentViews(named, all []catalog.ID) error {
 	lines := b.dependents(all...)
 	for _, id := range all {
 		if c := b.s.Catalog.Collection(id); c != nil {
@@ -102,7 +102,7 @@ func (b *beginning) unviewed(named, all []catalog.ID) error {
 	return stillUsed("desired object(s) because other objects depend on them", lines)
 }
 
-func (b *beginning) dependents(ids ...catalog.ID) (lines []string) {
+func (b *changeBuilder) dependents(ids ...catalog.ID) (lines []string) {
 	for _, d := range b.s.Catalog.Dependents(ids...) {
 		lines = append(lines, describeEntity(d.Entity)+" depends on "+describeEntity(d.On))
 	}
