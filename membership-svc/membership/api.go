@@ -63,18 +63,18 @@ func (s *Service) Watch(ctx context.Context, f func(*catalog.Snapshot) error) er
 // Change executes one catalog change and waits briefly for it to reach the processes that serve
 // clients. See jobs.Engine.
 func (s *Service) Change(ctx context.Context, c *catalog.Change) (uint64, error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return 0, err
 	}
 	version, err := s.engine.Change(ctx, c)
 	if err == nil {
-		s.spread(ctx, version)
+		s.propagateCatalog(ctx, version)
 	}
 	return version, err
 }
 
-// spread waits briefly until other processes have received a catalog version.
-func (s *Service) spread(ctx context.Context, version uint64) {
+// propagateCatalog waits briefly until other processes have received a catalog version.
+func (s *Service) propagateCatalog(ctx context.Context, version uint64) {
 	if s.peers.Spread != nil {
 		// Followers learn that an entry is committed from the next entry.
 		_ = s.raft.Barrier(ctx) // A failure only delays them.
@@ -84,7 +84,7 @@ func (s *Service) spread(ctx context.Context, version uint64) {
 
 // Timestamps issues n timestamps. See oracle.Oracle.
 func (s *Service) Timestamps(ctx context.Context, n int, oldest uint64) (uint64, error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return 0, err
 	}
 	return s.oracle.Fetch(ctx, n, oldest)
@@ -93,7 +93,7 @@ func (s *Service) Timestamps(ctx context.Context, n int, oldest uint64) (uint64,
 // Horizon returns the timestamp below which old row versions may be garbage collected. The setting
 // gc_window determines how far it stays behind the clock.
 func (s *Service) Horizon(ctx context.Context) (uint64, error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return 0, err
 	}
 	return s.oracle.Horizon(ctx, s.window())
@@ -108,7 +108,7 @@ func (s *Service) window() time.Duration {
 	return schema.DefaultGCWindow
 }
 
-func (s *Service) up() error {
+func (s *Service) checkReady() error {
 	select {
 	case <-s.ready:
 		return nil

@@ -39,7 +39,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 		records, err := register(st, s.self(st.Catalog.Node(s.node)))
 		if heirs = nil; err == nil && lacksRights(st) {
 			var more []metagroup.Record
-			more, heirs = inherit(st, s.now())
+			more, heirs = upgradeToPrivileges(st, s.now())
 			return append(records, more...), nil
 		}
 		if err != nil || st.Cluster != nil {
@@ -65,7 +65,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create the cluster: %w", err)
 	}
-	s.tellOfHeirs(heirs)
+	s.logUpgradedUsers(heirs)
 	return nil
 }
 

@@ -19,7 +19,7 @@ var _ api.Cluster = (*Service)(nil)
 
 // Admit authenticates a join request. See api.Cluster.
 func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalog.Node, func() (*rpcclient.JoinReply, error), error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return catalog.Node{}, nil, err
 	}
 	nothing := func() (*rpcclient.JoinReply, error) { return &rpcclient.JoinReply{}, nil }
@@ -63,7 +63,7 @@ func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, erro
 	if err != nil || id.Role.KnowsSecrets() || superuser == "" {
 		return id.Role.KnowsSecrets(), err
 	}
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return false, err
 	}
 	if u := s.group.State().Catalog.Committed().User(superuser); id.Role != pki.Gateway || u == nil || !u.Superuser {
@@ -77,7 +77,7 @@ func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, erro
 func (s *Service) Status() rpcclient.ClusterStatus {
 	startup := s.startup()
 	st := rpcclient.ClusterStatus{Node: s.node, Phase: startup.Phase, Ready: startup.Ready && s.unavailable() == nil}
-	if s.up() != nil {
+	if s.checkReady() != nil {
 		return st
 	}
 	state, leader := s.group.State(), s.raft.Leader()
@@ -93,7 +93,7 @@ func (s *Service) Status() rpcclient.ClusterStatus {
 
 // Members returns the members of the metadata group, as this one knows them.
 func (s *Service) Members() []rpcclient.MemberStatus {
-	if s.up() != nil {
+	if s.checkReady() != nil {
 		return nil
 	}
 	leader := s.raft.Leader().Leader
@@ -139,9 +139,9 @@ var livenessNames = map[liveness.State]rpcclient.Liveness{
 	liveness.Left: rpcclient.Dead,
 }
 
-// unheard is how long it takes until a process that has never responded to this member is
+// neverSeenTimeout is how long it takes until a process that has never responded to this member is
 // considered dead.
-const unheard = 5 * time.Second
+const neverSeenTimeout = 5 * time.Second
 
 func (s *Service) alive(node string) rpcclient.Liveness {
 	switch {
@@ -151,14 +151,14 @@ func (s *Service) alive(node string) rpcclient.Liveness {
 		return rpcclient.Unknown
 	}
 	state := s.peers.Liveness.State(node)
-	if a := s.absent.Load(); state == liveness.Unknown && a != nil && a.longer(node, unheard, time.Now()) {
+	if a := s.absent.Load(); state == liveness.Unknown && a != nil && a.longer(node, neverSeenTimeout, time.Now()) {
 		return rpcclient.Dead // It died before this member became the leader.
 	}
 	return livenessNames[state]
 }
 
 func (s *Service) leading() error {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return err
 	}
 	_, err := s.group.Leading()
@@ -214,7 +214,7 @@ func (s *Service) TransferLeader(ctx context.Context, to string) error {
 
 // MarkDraining records in the catalog that a process has been asked to drain.
 func (s *Service) MarkDraining(ctx context.Context, node string) (*catalog.Node, error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return nil, err
 	}
 	st, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {

@@ -70,7 +70,7 @@ func (c *controls) close() error {
 
 // Control connects to the control interface of a process.
 func (s *Service) Control(node string) (grpc.ClientConnInterface, error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return nil, err
 	}
 	snap := s.group.State().Catalog

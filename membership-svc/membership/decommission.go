@@ -79,7 +79,7 @@ func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*cat
 	if err := s.leading(); err != nil {
 		return nil, err
 	}
-	if err := s.grownUp(ctx, shard); err != nil {
+	if err := s.checkParentSplitFinished(ctx, shard); err != nil {
 		return nil, err
 	}
 	var split *catalog.Split
@@ -99,15 +99,15 @@ func (s *Service) SplitShard(ctx context.Context, shard uint32, at uint16) (*cat
 	return split, err
 }
 
-// grownUp returns an error if a replica has not yet finished the split that created this shard.
+// checkParentSplitFinished returns an error if a replica has not yet finished the split that created this shard.
 // That replica may still need the shard's data.
-func (s *Service) grownUp(ctx context.Context, shard uint32) error {
+func (s *Service) checkParentSplitFinished(ctx context.Context, shard uint32) error {
 	sh, err := s.shard(shard)
 	if err != nil || sh.Parent == 0 {
 		return err
 	}
 	for _, node := range sh.Replicas {
-		_, err := s.replica(ctx, node, shardCall, wire.ShardRequest{Shard: sh.Parent, Action: wire.ShardLook})
+		_, err := s.callReplica(ctx, node, shardCall, wire.ShardRequest{Shard: sh.Parent, Action: wire.ShardLook})
 		if dberr.CodeOf(err) != dberr.NoLeader {
 			return dberr.Wrap(err, dberr.ObjectInUse, "shard %d was split from shard %d, and %s has not finished that split", shard, sh.Parent, node).
 				WithHint("Try again when all its replicas are up.")

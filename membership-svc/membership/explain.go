@@ -37,7 +37,7 @@ func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Fa
 			f.AuthorityEnds = c.Authorities[0].NotAfter
 		}
 	}
-	slots := make(chan struct{}, lookers)
+	slots := make(chan struct{}, maxConcurrentLookups)
 	var wg sync.WaitGroup
 	look := func(ask func(context.Context)) {
 		slots <- struct{}{}
@@ -63,7 +63,7 @@ func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Fa
 	return f
 }
 
-func (s *Service) aboutNode(ctx context.Context, n *catalog.Node, v *rpcclient.View, a *absence, now time.Time) explain.Node {
+func (s *Service) aboutNode(ctx context.Context, n *catalog.Node, v *rpcclient.View, a *nodeTimers, now time.Time) explain.Node {
 	about := explain.Node{Node: *n, Liveness: s.alive(n.Name), Seen: v.Of(n.Name)}
 	if a != nil {
 		about.Silent, about.Draining = a.since(n.Name, now)
@@ -78,7 +78,7 @@ func (s *Service) aboutNode(ctx context.Context, n *catalog.Node, v *rpcclient.V
 
 func (s *Service) aboutShard(ctx context.Context, sh catalog.Shard) explain.Shard {
 	about := explain.Shard{Shard: sh}
-	st, err := s.atLeader(ctx, &sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardStatusOf})
+	st, err := s.callShardLeader(ctx, &sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardStatusOf})
 	if err != nil {
 		return about
 	}

@@ -16,9 +16,9 @@ import (
 // been upgraded yet.
 func lacksRights(st *metagroup.State) bool { return st.Cluster != nil && !st.Cluster.Rights }
 
-// inherit returns the records that introduce privileges in such a cluster, and the names of the
+// upgradeToPrivileges returns the records that introduce privileges in such a cluster, and the names of the
 // users who keep full access.
-func inherit(st *metagroup.State, now time.Time) (records []metagroup.Record, heirs []string) {
+func upgradeToPrivileges(st *metagroup.State, now time.Time) (records []metagroup.Record, heirs []string) {
 	users := st.Catalog.Users()
 	for _, u := range st.Catalog.Committed().Users() { // Include users that an open transaction is dropping.
 		if st.Catalog.User(u.Name) == nil {
@@ -47,7 +47,7 @@ func inherit(st *metagroup.State, now time.Time) (records []metagroup.Record, he
 	return append(records, metagroup.Identity.Put(&cluster)), heirs
 }
 
-func (s *Service) tellOfHeirs(heirs []string) {
+func (s *Service) logUpgradedUsers(heirs []string) {
 	if len(heirs) > 0 {
 		s.log.Warn("users from an earlier version can still read, change and drop everything, because they are members of this role",
 			"role", catalog.OwnAllObjectsName, "users", strings.Join(heirs, ", "),

@@ -14,7 +14,7 @@ func TestTheRightsOfEarlierUsersAreGivenOnceAndAudited(t *testing.T) {
 	users := catalog.Edit(nil).PutUser(&catalog.User{ID: catalog.FirstUser, Name: "root", Superuser: true}).
 		PutUser(&catalog.User{ID: catalog.FirstID, Name: "ada"})
 	st := &metagroup.State{Catalog: users.Snapshot(1), Kept: new(catalog.Snapshot), Cluster: &metagroup.Cluster{}}
-	records, _ := inherit(st, time.Now())
+	records, _ := upgradeToPrivileges(st, time.Now())
 	if st = st.After(records); lacksRights(st) {
 		t.Error("they would be given again")
 	}

@@ -8,7 +8,7 @@ import (
 
 // SchemaJobs lists the schema jobs that have not ended.
 func (s *Service) SchemaJobs(ctx context.Context) ([]rpcclient.SchemaJob, error) {
-	state, err := s.newest(ctx)
+	state, err := s.confirmedState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -22,14 +22,14 @@ func (s *Service) CancelSchemaJob(ctx context.Context, id uint64) error {
 	}
 	err := s.engine.Cancel(ctx, id)
 	if err == nil {
-		s.spread(ctx, s.group.State().Catalog.Version)
+		s.propagateCatalog(ctx, s.group.State().Catalog.Version)
 	}
 	return err
 }
 
 // haltedJobs reports a halted schema job as a finding of this process.
 func (s *Service) haltedJobs() error {
-	if s.up() != nil {
+	if s.checkReady() != nil {
 		return nil
 	}
 	return s.engine.Trouble()

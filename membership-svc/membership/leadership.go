@@ -36,15 +36,15 @@ func (l *leadership) get() (raftgroup.Leadership, <-chan struct{}) {
 	return l.now, l.changed
 }
 
-// settle waits until this member can serve requests. That is the case when it is the leader, after
+// waitUntilServing waits until this member can serve requests. That is the case when it is the leader, after
 // creating the cluster if necessary, or when it is one of several members and has received the
 // cluster's state.
-func (s *Service) settle(ctx context.Context) error {
+func (s *Service) waitUntilServing(ctx context.Context) error {
 	for {
 		now, elected := s.leads.get()
 		state, applied := s.group.Watch()
 		switch {
-		case now.Leading && state.Cluster == nil && s.yields(ctx):
+		case now.Leading && state.Cluster == nil && s.yieldToFirstMember(ctx):
 		case now.Leading:
 			err := s.bootstrap(ctx)
 			if err == nil || !leaderGone(err) {
@@ -62,17 +62,17 @@ func (s *Service) settle(ctx context.Context) error {
 	}
 }
 
-// yieldPatience is how long a leader tries to let the first initial member create the cluster.
-const yieldPatience = 5 * time.Second
+// yieldTimeout is how long a leader tries to let the first initial member create the cluster.
+const yieldTimeout = 5 * time.Second
 
-// yields transfers leadership to the first initial member, and reports whether it succeeded. That
+// yieldToFirstMember transfers leadership to the first initial member, and reports whether it succeeded. That
 // member then creates the cluster and writes the generated password where operators expect it.
-func (s *Service) yields(ctx context.Context) bool {
+func (s *Service) yieldToFirstMember(ctx context.Context) bool {
 	if len(s.cfg.InitialMembers) == 0 || s.cfg.InitialMembers[0] == s.node {
 		return false
 	}
 	first := s.cfg.InitialMembers[0]
-	ctx, cancel := context.WithTimeout(ctx, yieldPatience)
+	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)
 	defer cancel()
 	err := s.raft.Transfer(ctx, first)
 	if err != nil {
@@ -127,9 +127,9 @@ const (
 	registerMaxPause = 2 * time.Second
 )
 
-// introduce registers a process that is waiting to be added to the group. It retries until it
+// registerUntilAccepted registers a process that is waiting to be added to the group. It retries until it
 // succeeds or fails permanently.
-func (s *Service) introduce(ctx context.Context) error {
+func (s *Service) registerUntilAccepted(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
 		err := s.peers.Register(ctx, s.peers.Self)
 		if err == nil || dberr.CodeOf(err).Safety() == dberr.Final {

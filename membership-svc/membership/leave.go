@@ -46,7 +46,7 @@ func (s *Service) Leave(ctx context.Context, node string) error {
 		case hosts(st.Catalog.Shards(), node):
 			return nil, dberr.New(dberr.ObjectInUse, "%q has replicas of shards", node).
 				WithHint("Move them first: nodedb cluster decommission %s", node)
-		case n.State != catalog.Left && !s.silent(node):
+		case n.State != catalog.Left && !s.isUnresponsive(node):
 			return nil, dberr.New(dberr.ObjectInUse, "%q is still running", node).
 				WithHint("Stop it first: nodedb cluster drain %s", node)
 		}
@@ -55,9 +55,9 @@ func (s *Service) Leave(ctx context.Context, node string) error {
 	return err
 }
 
-// silent reports whether a process is unresponsive. It returns false if this process has no failure
+// isUnresponsive reports whether a process is unresponsive. It returns false if this process has no failure
 // detector.
-func (s *Service) silent(node string) bool {
+func (s *Service) isUnresponsive(node string) bool {
 	if node == s.node || s.peers.Liveness == nil {
 		return false
 	}
@@ -68,20 +68,20 @@ func (s *Service) silent(node string) bool {
 	return true
 }
 
-// absence tracks since when processes have been unresponsive or draining. It belongs to one leader
+// nodeTimers tracks since when processes have been unresponsive or draining. It belongs to one leader
 // term, so a new leader starts its own observation.
-type absence struct {
+type nodeTimers struct {
 	mu               sync.Mutex // guards the fields below
 	silent, draining map[string]time.Time
 	records          map[string]catalog.Node // node records at the last observation
 }
 
-func newAbsence() *absence {
-	return &absence{silent: map[string]time.Time{}, draining: map[string]time.Time{}, records: map[string]catalog.Node{}}
+func newNodeTimers() *nodeTimers {
+	return &nodeTimers{silent: map[string]time.Time{}, draining: map[string]time.Time{}, records: map[string]catalog.Node{}}
 }
 
 // observe records which processes are unresponsive or draining now.
-func (a *absence) observe(nodes []*catalog.Node, silent func(string) bool, now time.Time) {
+func (a *nodeTimers) observe(nodes []*catalog.Node, silent func(string) bool, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	is := map[string]*catalog.Node{}
@@ -95,13 +95,13 @@ func (a *absence) observe(nodes []*catalog.Node, silent func(string) bool, now t
 	for name, n := range is {
 		a.records[name] = *n
 	}
-	note(a.silent, is, now, func(n *catalog.Node) bool { return silent(n.Name) })
-	note(a.draining, is, now, func(n *catalog.Node) bool { return n.State == catalog.Draining })
+	trackSince(a.silent, is, now, func(n *catalog.Node) bool { return silent(n.Name) })
+	trackSince(a.draining, is, now, func(n *catalog.Node) bool { return n.State == catalog.Draining })
 }
 
-// note updates since so that it holds exactly the nodes that satisfy is, each with the time when it
+// trackSince updates since so that it holds exactly the nodes that satisfy is, each with the time when it
 // first did.
-func note(since map[string]time.Time, nodes map[string]*catalog.Node, now time.Time, is func(*catalog.Node) bool) {
+func trackSince(since map[string]time.Time, nodes map[string]*catalog.Node, now time.Time, is func(*catalog.Node) bool) {
 	for name, n := range nodes {
 		if _, ok := since[name]; !is(n) {
 			delete(since, name)
@@ -118,7 +118,7 @@ func note(since map[string]time.Time, nodes map[string]*catalog.Node, now time.T
 
 // since returns how long a process has been unresponsive and how long it has been draining. Each is
 // 0 if it is not.
-func (a *absence) since(node string, now time.Time) (silent, draining time.Duration) {
+func (a *nodeTimers) since(node string, now time.Time) (silent, draining time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t, ok := a.silent[node]; ok {
@@ -132,14 +132,14 @@ func (a *absence) since(node string, now time.Time) (silent, draining time.Durat
 
 // longer reports whether a process has been unresponsive for longer than d. It returns false if d
 // is 0.
-func (a *absence) longer(node string, d time.Duration, now time.Time) bool {
+func (a *nodeTimers) longer(node string, d time.Duration, now time.Time) bool {
 	silent, _ := a.since(node, now)
 	return d > 0 && silent > d
 }
 
-// forget removes from the node list the eligible processes that have been unresponsive for longer
+// removeStaleNodes removes from the node list the eligible processes that have been unresponsive for longer
 // than ForgetAfter. A process that does come back registers again.
-func (s *Service) forget(ctx context.Context, state *metagroup.State, a *absence, now time.Time) error {
+func (s *Service) removeStaleNodes(ctx context.Context, state *metagroup.State, a *nodeTimers, now time.Time) error {
 	var gone []catalog.Node
 	for _, n := range state.Catalog.Nodes() {
 		if a.longer(n.Name, s.cfg.ForgetAfter, now) && (n.State == catalog.Left || leaves(state.Catalog.Shards(), n)) {

@@ -10,7 +10,7 @@ import (
 // A change of a process's catalog record shows that it was alive, and restarts its unresponsive
 // time even if the failure detector never saw it respond.
 func TestSilenceBeginsAnewWithEachWord(t *testing.T) {
-	a, began := newAbsence(), time.Now()
+	a, began := newNodeTimers(), time.Now()
 	silent := func(string) bool { return true }
 	look := func(after time.Duration, s catalog.NodeState) (since time.Duration) {
 		a.observe([]*catalog.Node{{Name: "g1", State: s}}, silent, began.Add(after))

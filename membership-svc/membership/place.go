@@ -27,7 +27,7 @@ const (
 func (s *Service) place(ctx context.Context) error {
 	m := &movers{running: map[uint32]bool{}, ended: make(chan struct{}, 1), moving: &s.moving}
 	defer m.wg.Wait()
-	var r *reign
+	var r *leaderTerm
 	defer func() { r.end() }()
 	for {
 		now, elected := s.leads.get()
@@ -39,14 +39,14 @@ func (s *Service) place(ctx context.Context) error {
 		var again <-chan time.Time
 		if now.Leading && state.Cluster != nil {
 			if r == nil {
-				r = newReign(ctx, now.Term)
+				r = newLeaderTerm(ctx, now.Term)
 				s.absent.Store(r.absent)
 			}
 			again = time.After(placeEvery)
 			now := time.Now()
-			r.absent.observe(state.Catalog.Nodes(), s.silent, now)
+			r.absent.observe(state.Catalog.Nodes(), s.isUnresponsive, now)
 			s.promote(r.ctx, state, m)
-			err := errors.Join(s.placeNow(r, state, m), s.forget(r.ctx, state, r.absent, now))
+			err := errors.Join(s.placeNow(r, state, m), s.removeStaleNodes(r.ctx, state, r.absent, now))
 			if err != nil && ctx.Err() == nil && !leaderGone(err) {
 				s.log.Warn("shard placement failed; retrying", "error", err)
 				again, applied = time.After(placePause), nil
@@ -64,23 +64,23 @@ func (s *Service) place(ctx context.Context) error {
 	}
 }
 
-// reign is a term in which this member is the leader. The steps that it started are canceled when
+// leaderTerm is a term in which this member is the leader. The steps that it started are canceled when
 // it ends.
-type reign struct {
+type leaderTerm struct {
 	term   uint64
 	ctx    context.Context
 	cancel context.CancelFunc
-	absent *absence
+	absent *nodeTimers
 	copies *placement.Copies
 }
 
-func newReign(ctx context.Context, term uint64) *reign {
-	r := &reign{term: term, absent: newAbsence(), copies: placement.NewCopies()}
+func newLeaderTerm(ctx context.Context, term uint64) *leaderTerm {
+	r := &leaderTerm{term: term, absent: newNodeTimers(), copies: placement.NewCopies()}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	return r
 }
 
-func (r *reign) end() {
+func (r *leaderTerm) end() {
 	if r != nil {
 		r.cancel()
 	}
@@ -135,7 +135,7 @@ func (m *movers) end(shard uint32) {
 	}
 }
 
-func (s *Service) placeNow(r *reign, state *metagroup.State, m *movers) error {
+func (s *Service) placeNow(r *leaderTerm, state *metagroup.State, m *movers) error {
 	ctx := r.ctx
 	if len(state.Catalog.Shards()) == 0 {
 		return s.firstMap(ctx, state)
@@ -177,23 +177,23 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 	switch step.Do {
 	case placement.Finish:
 		// The node opens its replica once it has received the catalog change.
-		st, err := s.replica(ctx, step.Node, shardCall, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardLook})
+		st, err := s.callReplica(ctx, step.Node, shardCall, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardLook})
 		if err != nil {
 			return err
 		}
 		copies.Saw(sh.ID, step.Node, st.Applied, st.Copied)
-		if _, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardAddLearner, Node: step.Node}); err != nil {
+		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardAddLearner, Node: step.Node}); err != nil {
 			return err
 		}
-		if _, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardPromote, Node: step.Node}); err != nil {
+		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardPromote, Node: step.Node}); err != nil {
 			return err
 		}
 	case placement.Abandon:
-		if _, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardRemove, Node: step.Node}); err != nil {
+		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardRemove, Node: step.Node}); err != nil {
 			return err
 		}
 	case placement.Lead:
-		if _, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardTransfer, Node: step.Node}); err != nil {
+		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardTransfer, Node: step.Node}); err != nil {
 			return err
 		}
 	case placement.Remove:
@@ -204,7 +204,7 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 		if sh.Split == nil {
 			return nil // The split is already finished.
 		}
-		st, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardSplit, Split: *sh.Split})
+		st, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardSplit, Split: *sh.Split})
 		if err != nil || st.Epoch == sh.Epoch {
 			return err // The next attempt continues the split.
 		}
@@ -225,7 +225,7 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 // removeReplica removes a replica from its Raft group. If the replica is the leader, leadership is
 // transferred first.
 func (s *Service) removeReplica(ctx context.Context, sh *catalog.Shard, node string) error {
-	st, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardStatusOf})
+	st, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardStatusOf})
 	if err != nil {
 		return err
 	}
@@ -234,11 +234,11 @@ func (s *Service) removeReplica(ctx context.Context, sh *catalog.Shard, node str
 		if heir == node || s.dead(heir) {
 			heir = "" // Choose the most up-to-date replica.
 		}
-		if _, err := s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardTransfer, Node: heir}); err != nil {
+		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardTransfer, Node: heir}); err != nil {
 			return err
 		}
 	}
-	_, err = s.atLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardRemove, Node: node})
+	_, err = s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardRemove, Node: node})
 	return err
 }
 

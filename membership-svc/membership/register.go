@@ -84,7 +84,7 @@ func freeNumber(snap *catalog.Snapshot) int {
 // Register adds a process to the catalog or updates its record. The function register describes
 // which requests are rejected.
 func (s *Service) Register(ctx context.Context, self catalog.Node) error {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return err
 	}
 	_, err := s.group.Update(ctx, func(st *metagroup.State) ([]metagroup.Record, error) {
@@ -109,9 +109,9 @@ func (s *Service) Register(ctx context.Context, self catalog.Node) error {
 // promoted automatically.
 const ownVoters = 3
 
-// due returns the learners to promote so that there are three voters. It returns none until enough
+// learnersToPromote returns the learners to promote so that there are three voters. It returns none until enough
 // learners are available, because two voters are less available than one.
-func due(members []rpcclient.MemberStatus, able func(node string) bool) []string {
+func learnersToPromote(members []rpcclient.MemberStatus, able func(node string) bool) []string {
 	missing := ownVoters
 	var learners []string
 	for _, m := range members {
@@ -137,7 +137,7 @@ func (s *Service) promote(ctx context.Context, state *metagroup.State, m *movers
 		n := state.Catalog.Node(node)
 		return n != nil && n.Role == catalog.RoleAll && n.State == catalog.Serving && !n.Decommissioning && s.alive(node) == rpcclient.Alive
 	}
-	nodes := due(s.Members(), able)
+	nodes := learnersToPromote(s.Members(), able)
 	if len(nodes) == 0 {
 		return
 	}

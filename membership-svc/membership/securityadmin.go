@@ -19,9 +19,9 @@ type processes interface {
 	CheckServices(ctx context.Context) ([]rpcclient.Repair, error)
 }
 
-// newest returns a state that includes every change committed before the call. It requires
+// confirmedState returns a state that includes every change committed before the call. It requires
 // leadership.
-func (s *Service) newest(ctx context.Context) (*metagroup.State, error) {
+func (s *Service) confirmedState(ctx context.Context) (*metagroup.State, error) {
 	if err := s.leading(); err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (s *Service) newest(ctx context.Context) (*metagroup.State, error) {
 
 // Version returns the version of the newest catalog.
 func (s *Service) Version(ctx context.Context) (uint64, error) {
-	st, err := s.newest(ctx)
+	st, err := s.confirmedState(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -48,7 +48,7 @@ func (s *Service) Digest(ctx context.Context, doubt bool) (d rpcclient.Digest, e
 			return d, err
 		}
 	}
-	st, err := s.newest(ctx)
+	st, err := s.confirmedState(ctx)
 	if err != nil {
 		return d, err
 	}
@@ -77,7 +77,7 @@ func (s *Service) CheckAll(ctx context.Context) ([]rpcclient.Repair, error) {
 
 // Quarantine returns the records that recovery checks have quarantined.
 func (s *Service) Quarantine(ctx context.Context) ([]*rpcclient.Quarantined, error) {
-	st, err := s.newest(ctx)
+	st, err := s.confirmedState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (s *Service) Quarantine(ctx context.Context) ([]*rpcclient.Quarantined, err
 
 // AuditLog returns the newest entries of the audit log.
 func (s *Service) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error) {
-	st, err := s.newest(ctx)
+	st, err := s.confirmedState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (s *Service) AuditLog(ctx context.Context, limit int) ([]*audit.Entry, erro
 // Audit appends a gateway's event to the audit log. It rewrites the event's identifiers so that the
 // event cannot pass for a catalog change or its outcome.
 func (s *Service) Audit(ctx context.Context, e audit.Event) error {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return err
 	}
 	e.Txn, e.Jobs = "rows "+e.Txn, nil
@@ -110,7 +110,7 @@ func (s *Service) Audit(ctx context.Context, e audit.Event) error {
 // file, checks the records against each other, and verifies the audit log. It returns an error if
 // the catalog is unusable.
 func (s *Service) check(ctx context.Context) (found []rpcclient.Repair, err error) {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return nil, err
 	}
 	add := func(subject, problem string, a rpcclient.Action) {

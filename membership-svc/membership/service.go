@@ -78,9 +78,9 @@ type Service struct {
 	admission   *pki.Admission
 	credentials credentials.TransportCredentials
 	keys        *pki.Keyring
-	absent      atomic.Pointer[absence] // from this member's latest term as leader
-	joins       bool                    // the process joins an existing group
-	enrolled    chan struct{}           // signals that the group may have a new learner; capacity 1
+	absent      atomic.Pointer[nodeTimers] // from this member's latest term as leader
+	joins       bool                       // the process joins an existing group
+	enrolled    chan struct{}              // signals that the group may have a new learner; capacity 1
 
 	watchers, moving atomic.Int64 // counts of catalog watchers and of running placement steps
 
@@ -129,7 +129,7 @@ func (s *Service) Build(env *process.Env) error {
 	}
 	s.node, s.dir, s.log = env.Node(), filepath.Join(env.DataDir(), Directory), env.Logger()
 	s.files, s.registries = filesIn(env.DataDir()), env.Registries()
-	if err := s.meet(env); err != nil {
+	if err := s.initPeers(env); err != nil {
 		return err
 	}
 	if s.cfg.PasswordFile == "" {
@@ -145,7 +145,7 @@ func (s *Service) Build(env *process.Env) error {
 		s.storage = env.Directory().Storage
 	}
 	if s.admission = env.Admission(); s.admission != nil {
-		s.admission.Issued, s.admission.Spend = s.issued, s.spend
+		s.admission.Issued, s.admission.Spend = s.issued, s.redeemToken
 	}
 	if s.keys = env.Keys(); s.keys != nil {
 		s.credentials = credentials.NewTLS(s.keys.Client(pki.Expect{}, "h2"))
@@ -215,8 +215,8 @@ func (s *Service) openCatalog(fatal func(error)) error {
 	return s.files.Mark()
 }
 
-// meet determines the node record, the peers and the initial members of this process.
-func (s *Service) meet(env *process.Env) error {
+// initPeers determines the node record, the peers and the initial members of this process.
+func (s *Service) initPeers(env *process.Env) error {
 	if s.findPeers != nil {
 		var err error
 		if s.peers, err = s.findPeers(env); err != nil {
@@ -270,7 +270,7 @@ func (s *Service) join(ctx context.Context, env *process.Env) error {
 	s.engine = jobs.New(jobs.Deps{
 		Group: s.group, Registries: s.registries, Storage: env.Directory().Storage, Now: s.now, Logger: s.log,
 		Timestamp: func(ctx context.Context, oldest uint64) (uint64, error) { return s.oracle.Fetch(ctx, 1, oldest) },
-		Spread:    s.spread, LeaderTimeout: env.LeaderTimeout(),
+		Spread:    s.propagateCatalog, LeaderTimeout: env.LeaderTimeout(),
 	})
 	s.mu.Lock()
 	s.stopUp = s.raft.Subscribe(func(l raftgroup.Leadership) {
@@ -280,11 +280,11 @@ func (s *Service) join(ctx context.Context, env *process.Env) error {
 	s.mu.Unlock()
 	if !slices.Contains(s.cfg.InitialMembers, s.node) && s.peers.Register != nil && s.group.State().Cluster == nil {
 		// A process must be registered before it can be added.
-		if err := s.introduce(ctx); err != nil {
+		if err := s.registerUntilAccepted(ctx); err != nil {
 			return err
 		}
 	}
-	if err := s.settle(ctx); err != nil {
+	if err := s.waitUntilServing(ctx); err != nil {
 		return err
 	}
 	close(s.ready)

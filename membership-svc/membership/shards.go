@@ -18,8 +18,8 @@ const (
 	shardChange = 30 * time.Second
 )
 
-// replica sends a request to one replica of a shard.
-func (s *Service) replica(ctx context.Context, node string, timeout time.Duration, req wire.ShardRequest) (*wire.ShardStatus, error) {
+// callReplica sends a request to one replica of a shard.
+func (s *Service) callReplica(ctx context.Context, node string, timeout time.Duration, req wire.ShardRequest) (*wire.ShardStatus, error) {
 	r, ok := s.storage(node).(rpcclient.Replicas)
 	if !ok {
 		return nil, dberr.New(dberr.FeatureNotSupported, "%s does not support requests about its replicas", node)
@@ -29,9 +29,9 @@ func (s *Service) replica(ctx context.Context, node string, timeout time.Duratio
 	return r.Shard(ctx, &req)
 }
 
-// atLeader sends a request to the leader of a shard. It tries each replica and each leader hint at
+// callShardLeader sends a request to the leader of a shard. It tries each replica and each leader hint at
 // most once.
-func (s *Service) atLeader(ctx context.Context, sh *catalog.Shard, req wire.ShardRequest) (st *wire.ShardStatus, err error) {
+func (s *Service) callShardLeader(ctx context.Context, sh *catalog.Shard, req wire.ShardRequest) (st *wire.ShardStatus, err error) {
 	err = dberr.New(dberr.NoLeader, "shard %d has no replicas", sh.ID)
 	asked := map[string]bool{}
 	queue := append([]string(nil), sh.Replicas...)
@@ -41,7 +41,7 @@ func (s *Service) atLeader(ctx context.Context, sh *catalog.Shard, req wire.Shar
 			continue
 		}
 		asked[node] = true
-		if st, err = s.replica(ctx, node, shardChange, req); err == nil {
+		if st, err = s.callReplica(ctx, node, shardChange, req); err == nil {
 			return st, nil
 		}
 		e, ok := dberr.As(err)
@@ -58,17 +58,17 @@ func (s *Service) atLeader(ctx context.Context, sh *catalog.Shard, req wire.Shar
 	return nil, err
 }
 
-// lookers is the number of status requests that run concurrently.
-const lookers = 16
+// maxConcurrentLookups is the number of status requests that run concurrently.
+const maxConcurrentLookups = 16
 
 // Shards returns the shard map, and the leaders that the replicas name.
 func (s *Service) Shards(ctx context.Context) []rpcclient.ShardStatus {
-	if s.up() != nil {
+	if s.checkReady() != nil {
 		return nil
 	}
 	shards := s.group.State().Catalog.Shards()
 	all := make([]rpcclient.ShardStatus, len(shards))
-	slots := make(chan struct{}, lookers)
+	slots := make(chan struct{}, maxConcurrentLookups)
 	var wg sync.WaitGroup
 	for i := range shards {
 		sh := &shards[i]
@@ -81,24 +81,24 @@ func (s *Service) Shards(ctx context.Context) []rpcclient.ShardStatus {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			all[i].Leader, all[i].Term, all[i].Lags = s.standing(ctx, sh)
+			all[i].Leader, all[i].Term, all[i].Lags = s.shardLeadership(ctx, sh)
 		})
 	}
 	wg.Wait()
 	return all
 }
 
-// standing returns a shard's leader. It prefers a replica that reports itself as the leader, and
+// shardLeadership returns a shard's leader. It prefers a replica that reports itself as the leader, and
 // otherwise takes the leader that a replica names, in both cases for the highest term. lags holds
 // the number of entries by which each responding replica lags.
-func (s *Service) standing(ctx context.Context, sh *catalog.Shard) (leader string, term uint64, lags map[string]uint64) {
+func (s *Service) shardLeadership(ctx context.Context, sh *catalog.Shard) (leader string, term uint64, lags map[string]uint64) {
 	var mu sync.Mutex
 	var sure bool
 	commit, applied := uint64(0), map[string]uint64{}
 	var wg sync.WaitGroup
 	for _, node := range sh.Replicas {
 		wg.Go(func() {
-			st, err := s.replica(ctx, node, shardCall, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardLook})
+			st, err := s.callReplica(ctx, node, shardCall, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardLook})
 			if err != nil {
 				return
 			}
@@ -137,7 +137,7 @@ func (s *Service) shard(id uint32) (*catalog.Shard, error) {
 // TransferShard transfers leadership of a shard to a replica. If to is empty, it chooses the most
 // up-to-date one.
 func (s *Service) TransferShard(ctx context.Context, id uint32, to string) error {
-	if err := s.up(); err != nil {
+	if err := s.checkReady(); err != nil {
 		return err
 	}
 	sh, err := s.shard(id)
@@ -147,6 +147,6 @@ func (s *Service) TransferShard(ctx context.Context, id uint32, to string) error
 	if to != "" && !sh.On(to) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%q has no voting replica of shard %d", to, id)
 	}
-	_, err = s.atLeader(ctx, sh, wire.ShardRequest{Shard: id, Action: wire.ShardTransfer, Node: to})
+	_, err = s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: id, Action: wire.ShardTransfer, Node: to})
 	return err
 }

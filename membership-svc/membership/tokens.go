@@ -20,8 +20,8 @@ const (
 	spendTime = 10 * time.Second
 )
 
-// about returns the public description of a token. Its ID is a prefix of its hash.
-func about(t metagroup.Token) rpcclient.JoinToken {
+// describeToken returns the public description of a token. Its ID is a prefix of its hash.
+func describeToken(t metagroup.Token) rpcclient.JoinToken {
 	if t.Roles == nil {
 		t.Roles = pki.Token{}.Roles()
 	}
@@ -31,8 +31,8 @@ func about(t metagroup.Token) rpcclient.JoinToken {
 	}
 }
 
-// goodTokens returns the join tokens that have not expired.
-func (s *Service) goodTokens(st *metagroup.State) []metagroup.Token {
+// validTokens returns the join tokens that have not expired.
+func (s *Service) validTokens(st *metagroup.State) []metagroup.Token {
 	if st.Cluster == nil {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (s *Service) updateTokens(ctx context.Context, edit func([]metagroup.Token)
 		if st.Cluster == nil {
 			return nil, dberr.New(dberr.CannotConnectNow, "the cluster is still being created")
 		}
-		tokens, err := edit(s.goodTokens(st))
+		tokens, err := edit(s.validTokens(st))
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*r
 	if err != nil {
 		return nil, "", err
 	}
-	made := about(t)
+	made := describeToken(t)
 	return &made, token.Text(), nil
 }
 
@@ -94,8 +94,8 @@ func (s *Service) Tokens() ([]rpcclient.JoinToken, error) {
 		return nil, err
 	}
 	var all []rpcclient.JoinToken
-	for _, t := range s.goodTokens(s.group.State()) {
-		all = append(all, about(t))
+	for _, t := range s.validTokens(s.group.State()) {
+		all = append(all, describeToken(t))
 	}
 	return all, nil
 }
@@ -105,7 +105,7 @@ func (s *Service) Tokens() ([]rpcclient.JoinToken, error) {
 func (s *Service) RevokeToken(ctx context.Context, id string) error {
 	return s.updateTokens(ctx, func(tokens []metagroup.Token) ([]metagroup.Token, error) {
 		n := len(tokens)
-		tokens = slices.DeleteFunc(tokens, func(t metagroup.Token) bool { return about(t).ID == id })
+		tokens = slices.DeleteFunc(tokens, func(t metagroup.Token) bool { return describeToken(t).ID == id })
 		if len(tokens) == n {
 			return nil, dberr.New(dberr.UndefinedObject, "there is no join token %q", id).
 				WithHint("To list the valid tokens, run: nodedb cluster token list. To revoke the token in the file join-token, remove it from that file.")
@@ -120,7 +120,7 @@ func (s *Service) issued(token pki.Token) (bool, error) {
 	if err := s.leading(); err != nil {
 		return false, err
 	}
-	return indexOf(s.goodTokens(s.group.State()), token) >= 0, nil
+	return indexOf(s.validTokens(s.group.State()), token) >= 0, nil
 }
 
 func indexOf(tokens []metagroup.Token, token pki.Token) int {
@@ -128,10 +128,10 @@ func indexOf(tokens []metagroup.Token, token pki.Token) int {
 	return slices.IndexFunc(tokens, func(t metagroup.Token) bool { return bytes.Equal(t.Hash, hash[:]) })
 }
 
-// spend binds a single-use token to the process that it admits. That process may use it again,
+// redeemToken binds a single-use token to the process that it admits. That process may use it again,
 // because the response may have been lost.
-func (s *Service) spend(token pki.Token, g *pki.Grant) error {
-	tokens := s.goodTokens(s.group.State())
+func (s *Service) redeemToken(token pki.Token, g *pki.Grant) error {
+	tokens := s.validTokens(s.group.State())
 	if i := indexOf(tokens, token); i >= 0 && !tokens[i].Once {
 		return nil
 	}
