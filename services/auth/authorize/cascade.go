@@ -16,69 +16,69 @@ import (
 // In this file, an object is "droppable" if the client could drop it, either directly or through
 // CASCADE from an object that it depends on.
 
-// goes caches the result of f for an object, because many views may depend on the same one.
-func (j *Judge) goes(o catalog.Object, f func() bool) bool {
-	if _, known := j.going[o]; !known {
-		if j.going == nil {
-			j.going = map[catalog.Object]bool{}
+// cachedDroppable caches the result of f for an object, because many views may depend on the same one.
+func (j *Judge) cachedDroppable(o catalog.Object, f func() bool) bool {
+	if _, known := j.droppable[o]; !known {
+		if j.droppable == nil {
+			j.droppable = map[catalog.Object]bool{}
 		}
-		j.going[o] = false
-		j.going[o] = f()
+		j.droppable[o] = false
+		j.droppable[o] = f()
 	}
-	return j.going[o]
+	return j.droppable[o]
 }
 
-func (j *Judge) collectionGoes(c *catalog.Collection) bool {
-	return c != nil && j.goes(c.Object(), func() bool {
+func (j *Judge) collectionDroppable(c *catalog.Collection) bool {
+	return c != nil && j.cachedDroppable(c.Object(), func() bool {
 		// A session may drop its temporary objects, whichever role created them.
-		return j.MayDrop(c.Owner, c.Schema, "", "") == nil || c.Schema == j.by.Temp || c.View != nil && (j.queryGoes(c.View) || j.loses(c, (*usertype.Use).Whole))
+		return j.MayDrop(c.Owner, c.Schema, "", "") == nil || c.Schema == j.by.Temp || c.View != nil && (j.queryDroppable(c.View) || j.usesDroppableType(c, (*usertype.Use).Whole))
 	})
 }
 
-// queryGoes reports whether a stored query depends on a droppable collection, column or function.
-func (j *Judge) queryGoes(v *catalog.View) bool {
+// queryDroppable reports whether a stored query depends on a droppable collection, column or function.
+func (j *Judge) queryDroppable(v *catalog.View) bool {
 	for _, s := range v.Sources {
-		if of := j.snap.Collection(s.ID); j.collectionGoes(of) || of != nil && j.columnGoes(of, s.Columns...) {
+		if of := j.snap.Collection(s.ID); j.collectionDroppable(of) || of != nil && j.columnDroppable(of, s.Columns...) {
 			return true
 		}
 	}
 	words := strings.FieldsFunc(v.Query, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	return slices.ContainsFunc(words, j.functionGoes)
+	return slices.ContainsFunc(words, j.functionDroppable)
 }
 
-func (j *Judge) typeGoes(id catalog.ID) bool {
+func (j *Judge) typeDroppable(id catalog.ID) bool {
 	t := catalog.Types.Get(j.snap, id.Key())
-	return t != nil && j.goes(t.Object(), func() bool {
+	return t != nil && j.cachedDroppable(t.Object(), func() bool {
 		return j.MayDrop(t.Owner, t.Schema, "", "") == nil ||
-			slices.ContainsFunc(usertype.ByType(t), func(u usertype.Use) bool { return u.Whole() && j.typeGoes(u.Of) })
+			slices.ContainsFunc(usertype.ByType(t), func(u usertype.Use) bool { return u.Whole() && j.typeDroppable(u.Of) })
 	})
 }
 
-// loses reports whether a part of a collection that part selects uses a droppable type.
-func (j *Judge) loses(c *catalog.Collection, part func(*usertype.Use) bool) bool {
-	return slices.ContainsFunc(usertype.By(c), func(u usertype.Use) bool { return part(&u) && j.typeGoes(u.Of) })
+// usesDroppableType reports whether a part of a collection that part selects uses a droppable type.
+func (j *Judge) usesDroppableType(c *catalog.Collection, part func(*usertype.Use) bool) bool {
+	return slices.ContainsFunc(usertype.By(c), func(u usertype.Use) bool { return part(&u) && j.typeDroppable(u.Of) })
 }
 
-func (j *Judge) functionGoes(name string) bool {
+func (j *Judge) functionDroppable(name string) bool {
 	of := extension.Of(name)
 	return of != nil && j.dropExtension(catalog.Extensions.Get(j.snap, of.Name)) == nil
 }
 
-// exprGoes reports whether a stored expression depends on a droppable function, sequence or type.
+// exprDroppable reports whether a stored expression depends on a droppable function, sequence or type.
 // stored may be nil.
-func (j *Judge) exprGoes(stored *catalog.Expr) (goes bool) {
+func (j *Judge) exprDroppable(stored *catalog.Expr) (goes bool) {
 	e := decoded(stored)
 	if e == nil {
 		return false
 	}
-	expr.Relations(e, func(oid uint32) { goes = goes || j.collectionGoes(j.snap.Collection(catalog.ID(oid))) })
+	expr.Relations(e, func(oid uint32) { goes = goes || j.collectionDroppable(j.snap.Collection(catalog.ID(oid))) })
 	expr.DefinedTypes(e, func(oid uint32) {
 		id, _ := catalog.ElemOID(catalog.ID(oid))
-		goes = goes || j.typeGoes(id)
+		goes = goes || j.typeDroppable(id)
 	})
 	expr.Walk(e, func(x expr.Expr) bool {
 		call, ok := x.(*expr.Call)
-		goes = goes || ok && j.functionGoes(called(call))
+		goes = goes || ok && j.functionDroppable(called(call))
 		return !goes
 	})
 	return goes
@@ -95,75 +95,75 @@ func decoded(stored *catalog.Expr) expr.Expr {
 	return e
 }
 
-// columnGoes reports whether any of the columns is droppable.
-func (j *Judge) columnGoes(c *catalog.Collection, ids ...uint32) bool {
+// columnDroppable reports whether any of the columns is droppable.
+func (j *Judge) columnDroppable(c *catalog.Collection, ids ...uint32) bool {
 	return slices.ContainsFunc(ids, func(id uint32) bool {
 		col := c.Column(id)
 		if col == nil {
 			return false
 		}
 		typ, _ := catalog.ElemOID(col.TypeOID())
-		return j.typeGoes(typ) || j.exprGoes(col.Generated)
+		return j.typeDroppable(typ) || j.exprDroppable(col.Generated)
 	})
 }
 
-func (j *Judge) checkGoes(c *catalog.Collection, k *catalog.Check) bool {
+func (j *Judge) checkDroppable(c *catalog.Collection, k *catalog.Check) bool {
 	var over []uint32
 	if e := decoded(&k.Expr); e != nil {
 		expr.Columns(e, func(x *expr.Column) { over = append(over, uint32(x.Index)) })
 	}
-	return j.exprGoes(&k.Expr) || j.columnGoes(c, over...)
+	return j.exprDroppable(&k.Expr) || j.columnDroppable(c, over...)
 }
 
-func (j *Judge) indexGoes(c *catalog.Collection, x *catalog.Index) bool {
-	return j.collectionGoes(c) || j.exprGoes(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return j.exprGoes(p.Expr) })
+func (j *Judge) indexDroppable(c *catalog.Collection, x *catalog.Index) bool {
+	return j.collectionDroppable(c) || j.exprDroppable(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return j.exprDroppable(p.Expr) })
 }
 
-// follows reports whether an action on another owner's collection is a consequence of a change that
+// isCascadedAction reports whether an action on another owner's collection is a consequence of a change that
 // the client may make to its own objects.
-func (j *Judge) follows(c *catalog.Collection, a *catalog.Action) bool {
+func (j *Judge) isCascadedAction(c *catalog.Collection, a *catalog.Action) bool {
 	switch {
 	case a.DropColumn != 0:
-		return j.columnGoes(c, a.DropColumn)
+		return j.columnDroppable(c, a.DropColumn)
 	case a.SetDefault != nil && a.SetDefault.Default == nil:
 		col := c.Column(a.SetDefault.Column)
-		return col != nil && (j.exprGoes(col.Default) || j.collectionGoes(j.snap.Collection(col.Sequence)))
+		return col != nil && (j.exprDroppable(col.Default) || j.collectionDroppable(j.snap.Collection(col.Sequence)))
 	case a.DropForeignKey != "":
 		k := c.ForeignKeyNamed(a.DropForeignKey)
 		if k == nil {
 			return false
 		}
 		parent := j.snap.Collection(k.Parent)
-		return j.collectionGoes(parent) || parent != nil && j.columnGoes(parent, k.To...)
+		return j.collectionDroppable(parent) || parent != nil && j.columnDroppable(parent, k.To...)
 	case a.DropCheck != "":
 		k := c.CheckNamed(a.DropCheck)
 		// A missing check is harmless. A domain's check is added only by the preceding change.
-		return k == nil || j.checkGoes(c, k) || j.validates(c, k)
+		return k == nil || j.checkDroppable(c, k) || j.validatesOwnDomain(c, k)
 	case a.DropPolicy != 0:
 		return slices.ContainsFunc(c.Policies, func(p catalog.Policy) bool {
-			return p.ID == a.DropPolicy && slices.ContainsFunc(p.Conditions(), j.queryGoes)
-		}) || j.loses(c, func(u *usertype.Use) bool { return u.Policy != nil && u.Policy.ID == a.DropPolicy })
+			return p.ID == a.DropPolicy && slices.ContainsFunc(p.Conditions(), j.queryDroppable)
+		}) || j.usesDroppableType(c, func(u *usertype.Use) bool { return u.Policy != nil && u.Policy.ID == a.DropPolicy })
 	case a.AddCheck != nil:
-		return j.validates(c, a.AddCheck)
+		return j.validatesOwnDomain(c, a.AddCheck)
 	}
 	return false
 }
 
-// validates reports whether a check validates a domain that the client owns and the table uses.
-func (j *Judge) validates(c *catalog.Collection, k *catalog.Check) bool {
+// validatesOwnDomain reports whether a check validates a domain that the client owns and the table uses.
+func (j *Judge) validatesOwnDomain(c *catalog.Collection, k *catalog.Check) bool {
 	t := catalog.Types.Get(j.snap, k.Domain.Key())
 	return t != nil && t.Form == catalog.Domain && j.ownsType(t) == nil &&
 		slices.ContainsFunc(usertype.Columns(j.snap, t.ID), func(col usertype.Column) bool { return col.Table.ID == c.ID })
 }
 
-// shrinks reports whether t differs from old only by the removal of droppable fields and checks.
-func (j *Judge) shrinks(old, t *catalog.Type) bool {
+// onlyDropsDroppableParts reports whether t differs from old only by the removal of droppable fields and checks.
+func (j *Judge) onlyDropsDroppableParts(old, t *catalog.Type) bool {
 	was, now, left := old.AsTable(), t.AsTable(), old.Clone()
-	left.Columns = slices.DeleteFunc(left.Columns, func(c catalog.Column) bool { return now.ColumnNamed(c.Name) == nil && j.columnGoes(was, c.ID) })
+	left.Columns = slices.DeleteFunc(left.Columns, func(c catalog.Column) bool { return now.ColumnNamed(c.Name) == nil && j.columnDroppable(was, c.ID) })
 	for i := range left.Columns {
 		left.Columns[i].ID = uint32(i + 1)
 	}
-	left.Checks = slices.DeleteFunc(left.Checks, func(k catalog.Check) bool { return now.CheckNamed(k.Name) == nil && j.checkGoes(was, &k) })
+	left.Checks = slices.DeleteFunc(left.Checks, func(k catalog.Check) bool { return now.CheckNamed(k.Name) == nil && j.checkDroppable(was, &k) })
 	a, _ := json.Marshal(left) // In the stored form, an empty list equals nil.
 	b, _ := json.Marshal(t)
 	return len(left.Columns)+len(left.Checks) < len(old.Columns)+len(old.Checks) && bytes.Equal(a, b)

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// with calls f with a collection's descriptor, or fails if the collection no longer exists.
-func (j *Judge) with(id catalog.ID, f func(*catalog.Collection) error) error {
+// withCollection calls f with a collection's descriptor, or fails if the collection no longer exists.
+func (j *Judge) withCollection(id catalog.ID, f func(*catalog.Collection) error) error {
 	if c := j.snap.Collection(id); c != nil {
 		return f(c)
 	}
@@ -18,7 +18,7 @@ func (j *Judge) with(id catalog.ID, f func(*catalog.Collection) error) error {
 
 func (j *Judge) each(ids []catalog.ID, f func(*catalog.Collection) error) error {
 	for _, id := range ids {
-		if err := j.with(id, f); err != nil {
+		if err := j.withCollection(id, f); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func (j *Judge) MayTruncate(c *catalog.Collection, restart bool) error {
 }
 
 func (j *Judge) createCollection(c *catalog.Collection) error {
-	owner, err := j.as(c.Owner)
+	owner, err := j.forOwner(c.Owner)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (j *Judge) createCollection(c *catalog.Collection) error {
 
 // mayRefer requires REFERENCES on the parent table of a foreign key, or on each referenced column.
 func (j *Judge) mayRefer(k *catalog.ForeignKey) error {
-	return j.with(k.Parent, func(parent *catalog.Collection) error {
+	return j.withCollection(k.Parent, func(parent *catalog.Collection) error {
 		lacks := func(column uint32) bool {
 			o := parent.Object()
 			o.Column = column
@@ -85,7 +85,7 @@ func (j *Judge) mayRefer(k *catalog.ForeignKey) error {
 }
 
 func (j *Judge) dropCollection(c *catalog.Collection) error {
-	if j.collectionGoes(c) {
+	if j.collectionDroppable(c) {
 		return nil
 	}
 	return j.Owns(c)
@@ -98,7 +98,7 @@ func (j *Judge) dropIndexes(ids []catalog.ID) error {
 		if at < 0 {
 			return errGone
 		}
-		if c, x := all[at], all[at].Index(id); !j.indexGoes(c, x) {
+		if c, x := all[at], all[at].Index(id); !j.indexDroppable(c, x) {
 			return j.MustOwn(c.Owner, "index", x.Name)
 		}
 	}
@@ -111,7 +111,7 @@ func (j *Judge) alterCollection(c *catalog.Collection, actions []catalog.Action)
 		return others
 	}
 	for i := range actions {
-		if others != nil && !j.follows(c, &actions[i]) {
+		if others != nil && !j.isCascadedAction(c, &actions[i]) {
 			return others
 		}
 		if err := j.action(c, &actions[i]); err != nil {
@@ -146,7 +146,7 @@ func (j *Judge) addColumn(c *catalog.Collection, col *catalog.Column) error {
 	case col.New != nil:
 		return cmp.Or(err, j.MayCreateIn(c.Schema))
 	case col.Sequence != 0:
-		return cmp.Or(err, j.mayDraw(col.Sequence))
+		return cmp.Or(err, j.mayUseSequence(col.Sequence))
 	}
 	return err
 }
@@ -167,7 +167,7 @@ func (j *Judge) mayFill(f *catalog.Fill) error {
 			case !ok:
 				err = denied("must be superuser to fill a column from a sequence that is not named by a constant")
 			case !named.Value.IsNull():
-				err = cmp.Or(err, j.mayDraw(catalog.ID(named.Value.Int())))
+				err = cmp.Or(err, j.mayUseSequence(catalog.ID(named.Value.Int())))
 			}
 		}
 		return true
@@ -175,8 +175,8 @@ func (j *Judge) mayFill(f *catalog.Fill) error {
 	return err
 }
 
-func (j *Judge) mayDraw(id catalog.ID) error {
-	return j.with(id, func(s *catalog.Collection) error { return j.Needs(catalog.UsageRight|catalog.UpdateRight, s) })
+func (j *Judge) mayUseSequence(id catalog.ID) error {
+	return j.withCollection(id, func(s *catalog.Collection) error { return j.Needs(catalog.UsageRight|catalog.UpdateRight, s) })
 }
 
 // called returns the name of a call's function.

@@ -10,11 +10,11 @@ import (
 
 // Judge authorizes the changes of one client against one catalog snapshot.
 type Judge struct {
-	snap   *catalog.Snapshot
-	rights *security.Rights
-	by     catalog.Client
-	role   *security.Role // nil if the client's role does not exist
-	going  map[catalog.Object]bool
+	snap      *catalog.Snapshot
+	rights    *security.Rights
+	by        catalog.Client
+	role      *security.Role // nil if the client's role does not exist
+	droppable map[catalog.Object]bool
 }
 
 // New returns the Judge for a client. snap is the catalog as the client's transaction sees it.
@@ -32,7 +32,7 @@ func Trusting(snap *catalog.Snapshot) *Judge {
 func (j *Judge) Change(c *catalog.Change) error {
 	switch {
 	case j.superuser():
-		return j.heirsExist(c)
+		return j.checkNewOwnersExist(c)
 	case c.CreateCollection != nil:
 		return j.createCollection(&c.CreateCollection.Collection)
 	case c.DropCollections != nil:
@@ -40,15 +40,15 @@ func (j *Judge) Change(c *catalog.Change) error {
 	case c.EmptyCollections != nil:
 		return j.each(c.EmptyCollections.IDs, func(t *catalog.Collection) error { return j.MayTruncate(t, c.EmptyCollections.Restart) })
 	case c.AlterCollection != nil:
-		return j.with(c.AlterCollection.ID, func(t *catalog.Collection) error { return j.alterCollection(t, c.AlterCollection.Actions) })
+		return j.withCollection(c.AlterCollection.ID, func(t *catalog.Collection) error { return j.alterCollection(t, c.AlterCollection.Actions) })
 	case c.CreateIndex != nil:
-		return j.with(c.CreateIndex.Collection, j.MayIndex)
+		return j.withCollection(c.CreateIndex.Collection, j.MayIndex)
 	case c.DropIndexes != nil:
 		return j.dropIndexes(c.DropIndexes.Indexes)
 	case c.MoveCollection != nil:
-		return j.with(c.MoveCollection.ID, func(t *catalog.Collection) error { return cmp.Or(j.Owns(t), j.MayCreateIn(c.MoveCollection.Schema)) })
+		return j.withCollection(c.MoveCollection.ID, func(t *catalog.Collection) error { return cmp.Or(j.Owns(t), j.MayCreateIn(c.MoveCollection.Schema)) })
 	case c.Comment != nil:
-		return j.with(c.Comment.Collection, j.Owns)
+		return j.withCollection(c.Comment.Collection, j.Owns)
 	case c.CreateSchema != nil:
 		return j.createSchema(&c.CreateSchema.Schema)
 	case c.AlterSchema != nil:
@@ -56,7 +56,7 @@ func (j *Judge) Change(c *catalog.Change) error {
 	case c.Rights != nil && c.Rights.As == j.by.User: // Package grant authorizes it.
 		return nil
 	case c.Rights != nil && c.Rights.Grant != nil: // Inside CREATE SCHEMA, a GRANT runs as the schema's owner.
-		_, err := j.as(c.Rights.As)
+		_, err := j.forOwner(c.Rights.As)
 		return err
 	case c.PutSetting != nil:
 		return j.putSetting(c.PutSetting.Name)
@@ -66,10 +66,10 @@ func (j *Judge) Change(c *catalog.Change) error {
 	return errSuperuser
 }
 
-// heirsExist rejects a new owner that was dropped after the change was planned, because the next
+// checkNewOwnersExist rejects a new owner that was dropped after the change was planned, because the next
 // role with that name would own the object. For clients other than superusers, forOwner performs
 // this check.
-func (j *Judge) heirsExist(c *catalog.Change) error {
+func (j *Judge) checkNewOwnersExist(c *catalog.Change) error {
 	var heirs []string
 	switch {
 	case c.AlterCollection != nil:
@@ -142,9 +142,9 @@ func (j *Judge) has(some catalog.Privileges, o catalog.Object, owner string) boo
 	return j.superuser() || j.rights.Privileges(j.role, o, owner)&some != 0
 }
 
-// as returns the Judge for the role that will own an object. The client must be a member of that
+// forOwner returns the Judge for the role that will own an object. The client must be a member of that
 // role, so that it could regain the object with SET ROLE.
-func (j *Judge) as(owner string) (*Judge, error) {
+func (j *Judge) forOwner(owner string) (*Judge, error) {
 	if j.superuser() {
 		return j, nil
 	}
@@ -157,7 +157,7 @@ func (j *Judge) as(owner string) (*Judge, error) {
 
 // giveTo authorizes OWNER TO for an object in a schema.
 func (j *Judge) giveTo(owner, schema string) error {
-	to, err := j.as(owner)
+	to, err := j.forOwner(owner)
 	if err != nil {
 		return err
 	}

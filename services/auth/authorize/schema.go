@@ -31,7 +31,7 @@ func (j *Judge) MayCreateSchema(owner string) error {
 	if !j.onDatabase(catalog.CreateRight) {
 		return j.errDatabase()
 	}
-	_, err := j.as(owner)
+	_, err := j.forOwner(owner)
 	return err
 }
 
@@ -59,7 +59,7 @@ func (j *Judge) alterSchema(x *catalog.AlterSchema) error {
 	}
 	given := x.Owner != "" && x.Owner != s.Owner
 	if given {
-		if _, err := j.as(x.Owner); err != nil {
+		if _, err := j.forOwner(x.Owner); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (j *Judge) putExtension(e *catalog.Extension) error {
 	case !j.onDatabase(catalog.CreateRight):
 		return refused.WithHint("Must have CREATE privilege on current database to create this extension.")
 	}
-	_, err := j.as(e.Owner)
+	_, err := j.forOwner(e.Owner)
 	return err
 }
 

@@ -27,7 +27,7 @@ func (j *Judge) putType(t *catalog.Type) error {
 	old := catalog.Types.Get(j.snap, t.ID.Key())
 	switch {
 	case t.ID == 0:
-		owner, err := j.as(t.Owner)
+		owner, err := j.forOwner(t.Owner)
 		if err != nil {
 			return err
 		}
@@ -38,7 +38,7 @@ func (j *Judge) putType(t *catalog.Type) error {
 		return errGone
 	}
 	err := j.ownsType(old)
-	if err != nil && j.shrinks(old, t) {
+	if err != nil && j.onlyDropsDroppableParts(old, t) {
 		return nil
 	}
 	if t.Owner != old.Owner {
@@ -56,7 +56,7 @@ func (j *Judge) dropType(t *catalog.Type) error {
 	switch {
 	case t == nil:
 		return errGone
-	case j.typeGoes(t.ID):
+	case j.typeDroppable(t.ID):
 		return nil
 	}
 	return j.ownsType(t)
