@@ -21,7 +21,7 @@ func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []ca
 		}
 	}
 	for o, t := range was {
-		more = append(more, follow(before, after, t, now[o])...)
+		more = append(more, updateACLs(before, after, t, now[o])...)
 	}
 	there := map[string]bool{}
 	for i := 0; i < len(records) && more != nil; i++ {
@@ -31,9 +31,9 @@ func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []ca
 	return slices.DeleteFunc(more, func(r catalog.Record) bool { return there[r.Place()] })
 }
 
-// follow returns the ACL changes for an object that existed before. now is nil if the object was
+// updateACLs returns the ACL changes for an object that existed before. now is nil if the object was
 // dropped.
-func follow(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Record) {
+func updateACLs(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Record) {
 	for _, part := range was.Parts() {
 		switch acl := catalog.ACLs.Get(after, part.Key()); {
 		case acl == nil:

@@ -112,7 +112,7 @@ func (e *edit) hierarchy() *security.Hierarchy {
 	return e.roles
 }
 
-func (e *edit) tell(code dberr.Code, format string, args ...any) {
+func (e *edit) addNotice(code dberr.Code, format string, args ...any) {
 	if len(e.notices) < maxNotices {
 		e.notices = append(e.notices, Notice{code, fmt.Sprintf(format, args...)})
 	}

@@ -62,7 +62,7 @@ func (e *edit) addMember(role *security.Role, member *catalog.User, grantor cata
 	case role.Reaches(member.ID):
 		return invalid("role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
 	case old != nil && (old.Admin || !admin):
-		e.tell(dberr.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
+		e.addNotice(dberr.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
 	default:
 		e.put(catalog.Memberships.Put(m))
 	}
@@ -73,7 +73,7 @@ func (e *edit) removeMember(role, member *catalog.User, onlyOption bool) {
 	key := (&catalog.Membership{Member: member.ID, Role: role.ID}).Key()
 	switch old := catalog.Memberships.Get(e.snap, key); {
 	case old == nil:
-		e.tell(dberr.Warning, "role \"%s\" is not a member of role \"%s\"", member.Name, role.Name)
+		e.addNotice(dberr.Warning, "role \"%s\" is not a member of role \"%s\"", member.Name, role.Name)
 	case onlyOption:
 		m := *old
 		m.Admin = false

@@ -112,7 +112,7 @@ func (e *edit) reassign(x *catalog.ReassignOwned) error {
 		}
 	}
 	for _, u := range slices.DeleteFunc(from, func(u *catalog.User) bool { return u.Name == x.To }) {
-		e.handOver(u.Name, x.To)
+		e.replaceOwner(u.Name, x.To)
 	}
 	return nil
 }
@@ -132,8 +132,8 @@ func (e *edit) mayReassign(from *catalog.User) error {
 	return nil
 }
 
-// handOver replaces one owner name with another in all objects.
-func (e *edit) handOver(from, to string) {
+// replaceOwner replaces one owner name with another in all objects.
+func (e *edit) replaceOwner(from, to string) {
 	var records []catalog.Record
 	for _, x := range e.snap.Entities() {
 		if x.Owner == from {

@@ -57,14 +57,14 @@ func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.
 		whole = all
 	case alien == 0:
 	case t.Kind == catalog.SequenceObject:
-		e.tell(dberr.InvalidGrantOperation, "sequence \"%s\" only supports USAGE, SELECT, and UPDATE privileges", t.Name)
+		e.addNotice(dberr.InvalidGrantOperation, "sequence \"%s\" only supports USAGE, SELECT, and UPDATE privileges", t.Name)
 		whole &= all
 	default:
 		return invalid("invalid privilege type %s for %s", alien.Names()[0], t.Kind)
 	}
 	g := &granting{edit: e, x: &x.Granting, grantees: grantees, of: t, above: e.snap.Grants(t.Object, t.Owner)}
 	if whole != 0 {
-		if err := g.on(t.Object, whole, x.All); err != nil {
+		if err := g.changeACL(t.Object, whole, x.All); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.
 		if wanted &= catalog.ColumnRights; wanted == 0 {
 			continue
 		}
-		if err := g.on(part, wanted, wanted == catalog.ColumnRights); err != nil {
+		if err := g.changeACL(part, wanted, wanted == catalog.ColumnRights); err != nil {
 			return err
 		}
 	}
@@ -102,9 +102,9 @@ type granting struct {
 	above    []catalog.Grant // grants on the whole object at the start of the statement
 }
 
-// on changes one ACL as far as the current user can. If all is true, a partial result causes no
+// changeACL changes one ACL as far as the current user can. If all is true, a partial result causes no
 // warning.
-func (g *granting) on(part catalog.Object, wanted catalog.Privileges, all bool) error {
+func (g *granting) changeACL(part catalog.Object, wanted catalog.Privileges, all bool) error {
 	owner, old := g.snap.OwnerID(g.of.Owner), g.snap.Grants(part, g.of.Owner)
 	known, _ := part.Kind.Privileges()
 	seen, what := old, fmt.Sprintf("\"%s\"", g.of.Name)
@@ -125,9 +125,9 @@ func (g *granting) on(part catalog.Object, wanted catalog.Privileges, all bool) 
 		code, done = dberr.PrivilegeNotRevoked, "could be revoked"
 	}
 	if can == 0 {
-		g.tell(code, "no privileges %s for %s", done, what)
+		g.addNotice(code, "no privileges %s for %s", done, what)
 	} else if can != wanted && !all {
-		g.tell(code, "not all privileges %s for %s", done, what)
+		g.addNotice(code, "not all privileges %s for %s", done, what)
 	}
 	l := g.list(old, owner)
 	if err := l.change(g.x, g.grantees, grantor, can); err != nil {

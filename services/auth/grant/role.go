@@ -160,7 +160,7 @@ func (e *edit) renameRole(x *catalog.RenameRole) error {
 	}
 	renamed := *u
 	renamed.Name = x.To
-	e.handOver(u.Name, x.To)
+	e.replaceOwner(u.Name, x.To)
 	e.put(catalog.Users.Drop(u.Name), catalog.Users.Put(&renamed))
 	return nil
 }
