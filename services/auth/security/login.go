@@ -63,7 +63,7 @@ func (r *Rights) methods(user string, o Origin) (catalog.Methods, error) {
 	}
 	for i := 0; all != nil && i < len(all.Rules); i++ {
 		switch rule := &all.Rules[i]; {
-		case !r.fits(rule, user, o):
+		case !r.ruleMatches(rule, user, o):
 		case rule.Methods == 0:
 			return 0, o.refusal("pg_hba.conf rejects connection", user)
 		default:
@@ -92,7 +92,7 @@ func (o Origin) refusal(what, user string) *dberr.Error {
 		WithHint("A superuser can list the rules with SHOW LOGIN RULES.")
 }
 
-func (r *Rights) fits(rule *catalog.LoginRule, user string, o Origin) bool {
+func (r *Rights) ruleMatches(rule *catalog.LoginRule, user string, o Origin) bool {
 	if rule.TLS != nil && *rule.TLS != o.TLS ||
 		len(rule.From) > 0 && !slices.ContainsFunc(rule.From, func(p netip.Prefix) bool { return p.Contains(o.Addr) }) {
 		return false
