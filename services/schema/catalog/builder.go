@@ -76,7 +76,7 @@ func (b *Builder) Snapshot(version uint64) *Snapshot {
 	if b.names != nil {
 		s.names = &b.names.table
 	}
-	s.sights = sights(&s)
+	s.sights = newVisibilityCache(&s)
 	return &s
 }
 

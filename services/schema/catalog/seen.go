@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// sight holds what a snapshot from SeenBy knows about drafts.
-type sight struct {
+// draftVisibility holds what a snapshot from SeenBy knows about drafts.
+type draftVisibility struct {
 	viewer string
 	others []DraftID
 	held   map[ID]held
@@ -19,9 +19,9 @@ type held struct {
 	readable bool
 }
 
-// sights returns an empty cache for the results of SeenBy, keyed by DraftID. It returns nil if the
+// newVisibilityCache returns an empty cache for the results of SeenBy, keyed by DraftID. It returns nil if the
 // snapshot has no drafts.
-func sights(s *Snapshot) *sync.Map {
+func newVisibilityCache(s *Snapshot) *sync.Map {
 	if t := s.tables[Drafts.name]; t == nil || t.len == 0 {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (s *Snapshot) SeenBy(id DraftID) *Snapshot {
 }
 
 func (s *Snapshot) seenBy(id DraftID) *Snapshot {
-	b, in := Edit(s), sight{held: map[ID]held{}}
+	b, in := Edit(s), draftVisibility{held: map[ID]held{}}
 	for _, d := range Drafts.unsorted(s) {
 		if b.set(Drafts.Drop(d.ID.Key())); d.ID == id {
 			in.viewer = id.Key()

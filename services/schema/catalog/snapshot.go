@@ -22,7 +22,7 @@ type Snapshot struct {
 	settings map[string]string
 	// See SeenBy.
 	sights *sync.Map
-	sight  sight
+	sight  draftVisibility
 }
 
 // Len returns how many records there are.
