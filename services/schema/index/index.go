@@ -60,9 +60,9 @@ type Index struct {
 	where *exec.Compiled
 	// columns and types hold each column's position in a row and its type, indexed by column ID, for
 	// stored expressions. They are nil if the index has no expressions.
-	columns []int
-	types   []value.Type
-	beside  bool // unique-key entries are in the same vshard as their rows
+	columns   []int
+	types     []value.Type
+	colocated bool // unique-key entries are in the same vshard as their rows
 }
 
 type part struct {
@@ -101,9 +101,9 @@ func New(c *catalog.Collection, d *catalog.Index) (*Index, error) {
 	if stored {
 		x.layOut(c)
 	}
-	x.beside = !c.HiddenKey
+	x.colocated = !c.HiddenKey
 	for _, id := range c.Partition() {
-		x.beside = x.beside && slices.ContainsFunc(d.Parts, func(p catalog.IndexPart) bool { return p.Column == id })
+		x.colocated = x.colocated && slices.ContainsFunc(d.Parts, func(p catalog.IndexPart) bool { return p.Column == id })
 	}
 	return x, nil
 }
@@ -219,7 +219,7 @@ func (x *Index) Claim(c *expr.Ctx, r *Row) (vshard uint16, key []byte, ok bool, 
 		}
 		key = value.AppendKey(key, v, false, false)
 	}
-	if x.beside {
+	if x.colocated {
 		return r.entry.VShard, key, true, nil
 	}
 	return catalog.VShard(x.Desc.Keys, key), key, true, nil
