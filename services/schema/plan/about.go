@@ -89,8 +89,8 @@ func (a About) scanning(x Access) About {
 	return a
 }
 
-// behind returns the Access for all rows after a key, or for all rows if key is empty.
-func behind(key []byte) Access {
+// accessAfter returns the Access for all rows after a key, or for all rows if key is empty.
+func accessAfter(key []byte) Access {
 	if len(key) == 0 {
 		return Access{}
 	}

@@ -230,7 +230,7 @@ func (o *Truncate) About() About {
 	return About{Class: Removes, Table: o.Table, Needs: catalog.TruncateRight, Source: &Source{Table: o.Table}}.scanning(Access{})
 }
 func (o *BackfillIndex) About() About {
-	return About{Class: Maintains, Table: o.Table}.scanning(behind(o.After))
+	return About{Class: Maintains, Table: o.Table}.scanning(accessAfter(o.After))
 }
 func (o *DropIndex) About() About { return About{Class: Maintains} }
 

@@ -51,7 +51,7 @@ func (o *KVDelete) About() About {
 	return About{Class: Removes, Table: o.Table, Needs: toDelete, Engine: catalog.KeyValue}
 }
 func (o *KVScan) About() About {
-	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue}.scanning(behind(o.After))
+	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue}.scanning(accessAfter(o.After))
 }
 
 func (o *KVGet) Items() Items    { return &o.Key }

@@ -63,18 +63,18 @@ func (o *ReturnValues) About() About {
 	return About{Class: Writes, Table: o.Table, Open: true, Engine: catalog.Sequence}
 }
 
-func (o *DrawValues) Items() Items   { return itself(o.Table.ID) }
-func (o *ReadSequence) Items() Items { return itself(o.Table.ID) }
-func (o *SetSequence) Items() Items  { return itself(o.Table.ID) }
-func (o *ReturnValues) Items() Items { return itself(o.Table.ID) }
+func (o *DrawValues) Items() Items   { return singleItem(o.Table.ID) }
+func (o *ReadSequence) Items() Items { return singleItem(o.Table.ID) }
+func (o *SetSequence) Items() Items  { return singleItem(o.Table.ID) }
+func (o *ReturnValues) Items() Items { return singleItem(o.Table.ID) }
 
 func (o *DrawValues) Only([]int) Op   { return o }
 func (o *ReadSequence) Only([]int) Op { return o }
 func (o *SetSequence) Only([]int) Op  { return o }
 func (o *ReturnValues) Only([]int) Op { return o }
 
-// itself is the single item of an operation on a collection that is stored in one vshard.
-type itself catalog.ID
+// singleItem is the single item of an operation on a collection that is stored in one vshard.
+type singleItem catalog.ID
 
-func (itself) Len() int               { return 1 }
-func (c itself) At(int) (uint16, int) { return SequenceVShard(catalog.ID(c)), 0 }
+func (singleItem) Len() int               { return 1 }
+func (c singleItem) At(int) (uint16, int) { return SequenceVShard(catalog.ID(c)), 0 }
