@@ -149,7 +149,7 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 	}
 	_, err := g.join(g.follower(), catalog.Node{Name: "s0", Role: catalog.RoleStorage, Epoch: 1}, key)
 	if e, ok := dberr.As(err); !ok || e.Code != dberr.ObjectNotInPrerequisiteState || e.Hint == "" {
-		t.Errorf("the dead self of a process joins: got %#v", err)
+		t.Errorf("a process joins with an older epoch: got %#v", err)
 	}
 	// A process that lost its data directory has a different key.
 	if _, err := g.join(g.follower(), catalog.Node{Name: "s0", Role: catalog.RoleStorage, Epoch: 3}, newKey(t)); !errors.Is(err, dberr.DuplicateObject) {
@@ -157,7 +157,7 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 	}
 	// Only a member may vouch for another process's key.
 	if _, err := c.Join(ctx, rpcclient.JoinRequest{Node: catalog.Node{Name: "x", Role: catalog.RoleStorage, Epoch: 3, Key: "k"}}); !errors.Is(err, dberr.InvalidAuthorization) {
-		t.Errorf("an admin hands on a process: got %v", err)
+		t.Errorf("an admin forwards a join request: got %v", err)
 	}
 	for _, m := range g.all() {
 		await(t, m, func(s *catalog.Snapshot) bool { return len(s.Shards()) == 4 && len(s.Nodes()) == 5 })
@@ -181,7 +181,7 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 		t.Errorf("status: got %+v, %v", st, err)
 	}
 	if err := c.TransferLeader(ctx, 0, "m9"); err == nil {
-		t.Error("a stranger is to lead")
+		t.Error("leadership was transferred to an unknown node")
 	}
 	to := g.follower().name
 	if err := settled(func() error { return c.TransferLeader(ctx, 0, to) }); err != nil {
@@ -218,7 +218,7 @@ func TestWatchersFollowWhicheverMemberAnswers(t *testing.T) {
 		for i := 0; ctx.Err() == nil; i++ {
 			_ = controls[i%3].Watch(ctx, f.Current().Version, func(s *catalog.Snapshot) error {
 				if s.Version <= f.Current().Version {
-					t.Errorf("version %d is sent to who has %d", s.Version, f.Current().Version)
+					t.Errorf("version %d was sent to a watcher that has %d", s.Version, f.Current().Version)
 				}
 				return f.Put(s)
 			})

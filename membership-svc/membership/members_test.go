@@ -171,7 +171,7 @@ func (g *group) leader(not ...string) *member {
 		select { // No event signals an election to all members.
 		case <-time.After(5 * time.Millisecond):
 		case <-g.t.Context().Done():
-			g.t.Fatal("nobody leads")
+			g.t.Fatal("no member is the leader")
 		}
 	}
 }
@@ -202,7 +202,7 @@ func TestThreeMembersAreReadyAndOneLeads(t *testing.T) {
 				continue // it leads
 			}
 			if e, ok := dberr.As(err); !ok || e.Code != dberr.NotLeader || e.Leader == m.name || g.members[e.Leader] == nil || e.LeaderTerm == 0 {
-				t.Errorf("%s of %s: got %#v, want who leads", what, m.name, err)
+				t.Errorf("%s of %s: got %#v, want NotLeader with a leader hint", what, m.name, err)
 			}
 		}
 	}
@@ -358,7 +358,7 @@ func TestProcessesAreRegistered(t *testing.T) {
 		{"another key", node(func(n *catalog.Node) { n.Epoch, n.Key = 9, "other" }), dberr.DuplicateObject},
 		{"another role", node(func(n *catalog.Node) { n.Epoch, n.Role = 9, catalog.RoleGateway }), dberr.DuplicateObject},
 		{"a new address with a newer epoch", node(func(n *catalog.Node) { n.Epoch, n.Control = 4, "b:1" }), 0},
-		{"its dead self", node(nil), dberr.ObjectNotInPrerequisiteState},
+		{"the previous epoch again", node(nil), dberr.ObjectNotInPrerequisiteState},
 	} {
 		err := m.Register(t.Context(), x.n)
 		if x.code == 0 && err != nil || x.code != 0 && !errors.Is(err, x.code) {

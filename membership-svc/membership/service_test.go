@@ -182,7 +182,7 @@ func TestCollectionsOutliveARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again := snapshot(t, m, v).Lookup("public", "b"); again.ID <= b.ID {
-		t.Errorf("b was created anew with ID %d, after %d", again.ID, b.ID)
+		t.Errorf("b was created again with ID %d, after %d", again.ID, b.ID)
 	}
 }
 
@@ -239,7 +239,7 @@ func TestWatchSendsEveryChangeInOrder(t *testing.T) {
 	}
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want that it was cancelled", err)
+		t.Errorf("got %v, want a cancellation", err)
 	}
 }
 
@@ -279,7 +279,7 @@ func TestADamagedCatalogIsNotServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := p.Ready(t.Context()); !errors.Is(err, dberr.DataCorrupted) || !strings.Contains(err.Error(), path) {
-		t.Errorf("got %v, want that %s is damaged", err, path)
+		t.Errorf("got %v, want an error that reports %s as corrupt", err, path)
 	}
 	if err := p.Wait(); !errors.Is(err, dberr.DataCorrupted) {
 		t.Errorf("stopped because of %v", err)
@@ -353,7 +353,7 @@ func TestNothingIsAnsweredBeforeTheServiceIsUp(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		if err := membership.New(membership.Config{}).Watch(t.Context(), nil); !errors.Is(err, dberr.CannotConnectNow) {
-			t.Errorf("Watch: got %v, want that another member is to be asked", err)
+			t.Errorf("Watch: got %v, want CannotConnectNow", err)
 		}
 	})
 }

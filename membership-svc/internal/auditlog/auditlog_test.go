@@ -30,12 +30,12 @@ func TestRetentionKeepsTheChainVerifiable(t *testing.T) {
 		t.Error(err)
 	}
 	if s.Catalog.Version != 1 || s.Catalog.Len() != 1 {
-		t.Error("followers get something of the log")
+		t.Error("the audit log leaks into the followers' catalog")
 	}
 	x.Bytes += audit.MaxBytes - 50*len(all[0].Text)
 	s = s.After([]metagroup.Record{metagroup.AuditExtents.Put(&x)})
 	if s = s.After(Append(s, time.Unix(0, 0), audit.Event{User: "ada"})); len(Newest(s, 0)) != 50 || Verify(s) != nil {
-		t.Errorf("with room for 50 it keeps %d: %v", len(Newest(s, 0)), Verify(s))
+		t.Errorf("with space for 50 entries, the log keeps %d: %v", len(Newest(s, 0)), Verify(s))
 	}
 }
 

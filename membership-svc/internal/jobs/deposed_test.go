@@ -21,6 +21,6 @@ func TestADeposedLeaderDoesNotSayThatNothingIsToDo(t *testing.T) {
 	w.withTable()
 	there := &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *w.table("t"), IfNotExists: true}}
 	if _, err := w.member(sleeper{w}, w, w.timestamp).Change(t.Context(), there); !errors.Is(err, dberr.NotLeader) {
-		t.Errorf("got %v, want to be sent to the leader", err)
+		t.Errorf("got %v, want NotLeader", err)
 	}
 }

@@ -327,7 +327,7 @@ func TestManyRowsAreCheckedInPieces(t *testing.T) {
 			w.live(func(ctx context.Context, e *Engine) {
 				_, err := e.Change(ctx, scenarioNamed(name).change(before))
 				if !errors.Is(err, dberr.NotNullViolation) && !errors.Is(err, dberr.CheckViolation) {
-					t.Errorf("got %v, want that the last row is in the way", err)
+					t.Errorf("got %v, want a constraint violation in the last row", err)
 				}
 			})
 			put(first+many, new(int64))
@@ -428,7 +428,7 @@ func TestAddPrimaryKeyCopiesEveryRow(t *testing.T) {
 		for k := range sh.rows[after.ID] {
 			v := after.VShardOf([]value.Value{value.NewInt(value.Int4, k)})
 			if owner := w.fsm.State().Catalog.ShardOf(v); owner.ID != sh.id {
-				t.Errorf("row %d lies in shard %d, want %d", k, sh.id, owner.ID)
+				t.Errorf("row %d is in shard %d, want %d", k, sh.id, owner.ID)
 			}
 		}
 	}

@@ -302,7 +302,7 @@ func TestAnUnreadableEntryStopsTheReplica(t *testing.T) {
 	newer := &hraft.Log{Index: 2, Term: 1, Type: hraft.LogCommand, Data: []byte(`{"format":3}`)}
 	f.ApplyBatch([]*hraft.Log{good, newer})
 	if !errors.Is(fatal, dberr.FeatureNotSupported) {
-		t.Errorf("got %v, want that the format is too new", fatal)
+		t.Errorf("got %v, want an error about a newer format", fatal)
 	}
 	if index, _, _ := f.Persisted(t.Context()); index != 0 || f.State().Catalog.Node("a") != nil {
 		t.Error("half of a batch was applied")

@@ -56,7 +56,7 @@ func TestTheFileCatchesUpWhenThereIsRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	if index, _, err := f.Persisted(t.Context()); index != entries || err != nil {
-		t.Fatalf("with room: durable to %d, %v", index, err)
+		t.Fatalf("after freeing space: durable to %d, %v", index, err)
 	}
 	want := bytesOf(t, f.State())
 	if reopen(); !bytes.Equal(bytesOf(t, f.State()), want) {

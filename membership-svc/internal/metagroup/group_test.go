@@ -139,7 +139,7 @@ func TestAnUpdateThatWaitsCanGiveUp(t *testing.T) {
 	_, err := m.g.Update(t.Context(), func(*State) ([]Record, error) {
 		cancel()
 		if _, err := m.g.Update(ctx, nil); !errors.Is(err, dberr.QueryCanceled) {
-			t.Errorf("got %v, want that it was cancelled", err)
+			t.Errorf("got %v, want a cancellation", err)
 		}
 		return nil, nil
 	})

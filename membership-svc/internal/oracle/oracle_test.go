@@ -284,7 +284,7 @@ func TestAFetchThatIsGivenUpDoesNotHoldOthersUp(t *testing.T) {
 		cancel()
 		for _, ch := range []chan error{carrier, left} {
 			if err := <-ch; !errors.Is(err, dberr.QueryCanceled) {
-				t.Errorf("given up: got %v", err)
+				t.Errorf("canceled fetch: got %v", err)
 			}
 		}
 		for {

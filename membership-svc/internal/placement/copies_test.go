@@ -88,7 +88,7 @@ func TestRepairBesideNodesThatTakeNoCopies(t *testing.T) {
 	}
 	for _, node := range broken {
 		if n := x.taken[node]; n == 0 || n > 2*MaxMoves {
-			t.Errorf("%d copies were taken back from %s", n, node)
+			t.Errorf("%d copies were abandoned on %s", n, node)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestACopyThatHasNowhereElseToGo(t *testing.T) {
 	})
 	x.run(time.Hour)
 	if n := x.taken["s02"]; n > 0 {
-		t.Errorf("%d copies were taken back, and nobody else can take them", n)
+		t.Errorf("%d copies were abandoned, although no other node can receive them", n)
 	}
 	for i := range x.shards { // Make one node the leader of all shards.
 		x.shards[i].Replicas = []string{"s00", "s01"}
@@ -116,12 +116,12 @@ func TestACopyThatHasNowhereElseToGo(t *testing.T) {
 		leads[sh.Replicas[0]]++
 	}
 	if leads["s01"] == 0 {
-		t.Errorf("leads are not evened out: %v", leads)
+		t.Errorf("leaders are not balanced: %v", leads)
 	}
 	room = true
 	x.run(time.Minute)
 	if err := check(x.goal, x.nodes, x.shards); err != nil {
-		t.Errorf("when there is room: %v", err)
+		t.Errorf("after freeing space: %v", err)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestCopiesThatGetFurtherStay(t *testing.T) {
 	})
 	x.run(20 * time.Hour)
 	if len(x.shards[0].Replicas) != 3 || len(x.taken) > 0 {
-		t.Errorf("replicas %v, taken back: %v", x.shards[0].Replicas, x.taken)
+		t.Errorf("replicas %v, abandoned: %v", x.shards[0].Replicas, x.taken)
 	}
 }
 
@@ -165,6 +165,6 @@ func TestCopiesWaitForTheirTurn(t *testing.T) {
 		}
 	}
 	if len(x.taken) > 0 {
-		t.Errorf("taken back: %v", x.taken)
+		t.Errorf("abandoned: %v", x.taken)
 	}
 }

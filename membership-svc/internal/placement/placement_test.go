@@ -43,7 +43,7 @@ func TestTheFirstMap(t *testing.T) {
 		{"one process has all", Goal{4, 3, 1}, []*catalog.Node{{Name: "n1", Role: catalog.RoleAll}}, "n1 n1 n1 n1"},
 		{"too few for now", Goal{4, 3, 3}, nodes(2), ""},
 		{"nobody stores", Goal{4, 3, 0}, []*catalog.Node{{Name: "g1", Role: catalog.RoleGateway}}, ""},
-		{"who drains or has left gets nothing", Goal{2, 3, 1}, []*catalog.Node{
+		{"draining and departed nodes get no replicas", Goal{2, 3, 1}, []*catalog.Node{
 			{Name: "a", Role: catalog.RoleStorage, State: catalog.Draining}, {Name: "b", Role: catalog.RoleStorage, State: catalog.Left},
 			{Name: "c", Role: catalog.RoleStorage},
 		}, "c c"},
@@ -178,7 +178,7 @@ func (w *world) safe(before, after *catalog.Shard) error {
 	case len(after.Replicas) < n && alive(after) <= len(after.Replicas)/2:
 		return fmt.Errorf("it lost its quorum")
 	case len(after.Replicas) < n && (before.Leaving == "" || after.On(before.Leaving)):
-		return fmt.Errorf("it lost another than the one that is to go")
+		return fmt.Errorf("it lost a replica other than the leaving one")
 	case len(after.Replicas) > n+1 || len(after.Replicas) < n-1:
 		return fmt.Errorf("two at once")
 	case len(after.Replicas) > w.goal.Replication+1:
@@ -236,7 +236,7 @@ func TestShardsMoveWhateverHappens(t *testing.T) {
 		clear(w.full)
 		for n := 0; w.step(rt, pick); n++ {
 			if n > 1000 {
-				rt.Fatalf("there is always more to do: %s, %+v", show(w.shards), Next(w.view()))
+				rt.Fatalf("placement does not converge: %s, %+v", show(w.shards), Next(w.view()))
 			}
 		}
 		var able []*catalog.Node
@@ -275,7 +275,7 @@ func TestPlacementFollowsTheProcesses(t *testing.T) {
 				return begun
 			}
 			if n > 500 {
-				t.Fatalf("there is always more to do: %s", show(w.shards))
+				t.Fatalf("placement does not converge: %s", show(w.shards))
 			}
 		}
 	}
@@ -354,7 +354,7 @@ func TestRepairGoesOnWhereOneNodeTakesNoCopies(t *testing.T) {
 						return
 					}
 					if w.shards, _ = Apply(w.shards, steps[0]); n > 500 {
-						t.Fatalf("there is always more to do: %s", show(w.shards))
+						t.Fatalf("placement does not converge: %s", show(w.shards))
 					}
 				}
 			}
@@ -417,7 +417,7 @@ func TestALearnerThatDiesIsGivenUp(t *testing.T) {
 		}
 	}
 	if steps := Next(w.view()); len(steps) != 0 {
-		t.Errorf("there is no third node, and yet: %v", steps)
+		t.Errorf("got steps %v, want none without a third node", steps)
 	}
 	if _, ok := Apply(w.shards, Step{Shard: 9, Node: "s01", Do: Begin}); ok {
 		t.Error("a shard that is not there begins a move")

@@ -143,8 +143,8 @@ func (b *changeBuilder) current(id catalog.ID) (*catalog.Collection, error) {
 	return c, nil
 }
 
-// currentAtVersion is like current, but also checks that the collection has the version on which the change was
-// based.
+// currentAtVersion is like current, but also checks that the collection has the version on which
+// the change was based.
 func (b *changeBuilder) currentAtVersion(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	c, err := b.current(id)
 	if err != nil {
@@ -156,8 +156,8 @@ func (b *changeBuilder) currentAtVersion(id catalog.ID, version uint32) (*catalo
 	return c, nil
 }
 
-// currentAtOptionalVersion is like at, but accepts version 0, which a change has when it follows other changes of the
-// same statement.
+// currentAtOptionalVersion is like currentAtVersion, but accepts version 0, which a change has when
+// it follows other changes of the same statement.
 func (b *changeBuilder) currentAtOptionalVersion(id catalog.ID, version uint32) (*catalog.Collection, error) {
 	if version == 0 {
 		return b.current(id)

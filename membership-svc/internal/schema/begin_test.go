@@ -101,7 +101,7 @@ func TestCreatedCollectionsAreOpen(t *testing.T) {
 	c := tableOf("restored")
 	c.Closed = true
 	if s = finish(t, s, create(c)); s.Catalog.Lookup("public", "restored").Closed {
-		t.Error("nobody will ever write to the table")
+		t.Error("the restored table is still closed to writes")
 	}
 }
 
@@ -267,7 +267,7 @@ func TestATableUnderChangeIsBusy(t *testing.T) {
 	} {
 		var busy *BusyError
 		if _, err := Begin(s, ch, time.Unix(1, 0)); !errors.As(err, &busy) || busy.Job != started.Jobs[0] {
-			t.Errorf("got %v, want that job %d is awaited", err, started.Jobs[0])
+			t.Errorf("got %v, want a BusyError for job %d", err, started.Jobs[0])
 		}
 	}
 }

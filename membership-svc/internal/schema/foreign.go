@@ -202,7 +202,7 @@ func (b *changeBuilder) checkNotReferenced(c *catalog.Collection, what, on strin
 		WithDetail("%s", strings.Join(lines, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// checkIndexNotReferenced is unreferred for an index.
+// checkIndexNotReferenced is checkNotReferenced for an index.
 func (b *changeBuilder) checkIndexNotReferenced(c *catalog.Collection, x *catalog.Index) error {
 	what := "index " + x.Name
 	if x.Constraint {
@@ -213,8 +213,8 @@ func (b *changeBuilder) checkIndexNotReferenced(c *catalog.Collection, x *catalo
 	})
 }
 
-// checkColumnNotReferenced is unreferred for a column of n. It ignores n's own foreign keys that are
-// already dropped or are dropped with the column.
+// checkColumnNotReferenced is checkNotReferenced for a column of n. It ignores n's own foreign keys
+// that are already dropped or are dropped with the column.
 func (b *changeBuilder) checkColumnNotReferenced(n *catalog.Collection, id uint32) error {
 	what := "column " + n.Column(id).Name + " of table " + n.Name
 	return b.checkNotReferenced(n, what, what, func(r catalog.Reference) bool {

@@ -90,7 +90,7 @@ func undo(t *testing.T, s *metagroup.State, j *metagroup.Job) {
 	}
 	c := s.Catalog.Collection(j.Collection)
 	if c == nil || c.Life != catalog.InUse || len(c.Columns) != len(j.Before.Columns) || len(c.Indexes) != len(j.Before.Indexes) || len(c.Checks) != len(j.Before.Checks) {
-		t.Fatalf("undone, and yet %+v instead of %+v", c, j.Before)
+		t.Fatalf("after the rollback: got %+v, want %+v", c, j.Before)
 	}
 }
 

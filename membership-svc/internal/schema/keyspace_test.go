@@ -41,7 +41,7 @@ func TestAKeyspaceKeepsItsSeedAndItsForm(t *testing.T) {
 		"rights on a column": {Record: new(catalog.ACLs.Put(&catalog.ACL{Object: catalog.Object{Kind: catalog.TableObject, ID: k.Object().ID, Column: 1}}))},
 	} {
 		if _, err := Begin(s, change, time.Unix(1, 0)); !errors.Is(err, dberr.FeatureNotSupported) {
-			t.Errorf("%s: got %v, want that it is not supported", name, err)
+			t.Errorf("%s: got %v, want feature_not_supported", name, err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestWhatHidesRowsRaisesTheFloor(t *testing.T) {
 		}
 		steps, err := Steps(s.After(started.Records).Jobs[started.Jobs[0]])
 		if err != nil || !slices.ContainsFunc(steps, func(st Step) bool { return st.Complete && slices.Contains(st.Floor, c.ID) }) {
-			t.Errorf("action %d: got %+v, %v, want a floor", i, steps, err)
+			t.Errorf("action %d: got %+v, %v, want a step that raises the minimum schema version", i, steps, err)
 		}
 		s = finish(t, s, alter(c, action()))
 		c = s.Catalog.Collection(c.ID)

@@ -71,7 +71,7 @@ func TestHeadsAreReadAsTheyArePrinted(t *testing.T) {
 	}
 	for _, s := range []string{"", "7", "7:ab", "x:" + strings.Repeat("ab", 32), "7:" + strings.Repeat("zz", 32)} {
 		if _, err := ParseHead(s); err == nil {
-			t.Errorf("%q is taken", s)
+			t.Errorf("%q was accepted", s)
 		}
 	}
 }

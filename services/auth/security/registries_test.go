@@ -64,7 +64,7 @@ func TestEachRegistryIsRepaired(t *testing.T) {
 			rs, store := NewRegistries(), withAll(n)
 			newest := func() *catalog.Snapshot { return store }
 			if found := rs.Repair(newest); found != nil {
-				t.Fatalf("of sound registries: %v", found)
+				t.Fatalf("findings in intact registries: %v", found)
 			}
 			want := rs.all[i].(spoilable).spoil(how, withAll(1), withAll(2))
 			if found := rs.Repair(newest); len(found) != 1 || found[0] != want {
@@ -146,14 +146,14 @@ func TestALeaseCountsFromTheQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, asked := NewLease(3*time.Second), time.Now()
 		if !errors.Is(l.Check(), error(ErrLeaseOver)) || (*Lease)(nil).Check() != nil {
-			t.Error("a new lease holds, or none does not")
+			t.Error("a new lease is valid, or a nil lease is not")
 		}
 		time.Sleep(2 * time.Second)
 		if l.Renew(asked); l.Check() != nil {
-			t.Error("it does not hold when it is renewed")
+			t.Error("the lease is not valid after a renewal")
 		}
 		if time.Sleep(time.Second); l.Check() == nil {
-			t.Error("it holds beyond its length")
+			t.Error("the lease is still valid after its duration")
 		}
 	})
 }

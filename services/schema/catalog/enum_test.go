@@ -28,7 +28,7 @@ func TestLabelsKeepTheirOrderUntilThereIsNoRoom(t *testing.T) {
 			e.Labels[at].ID = ID(added + 1)
 		}
 		if added < c.least {
-			t.Errorf("%s: room for %d labels, want %d", name, added, c.least)
+			t.Errorf("%s: %d labels fit, want %d", name, added, c.least)
 		}
 		for i, l := range e.Labels[1:] {
 			if before := e.Labels[i]; before.Place >= l.Place || before.Order >= l.Order {

@@ -90,11 +90,11 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if len(b) < len(whole) && bytes.HasPrefix(whole, b) {
-			t.Fatal("a part is taken for the whole")
+			t.Fatal("a truncated summary was accepted")
 		}
 		for _, c := range Merge([]*Summary{s}, 1).columns {
 			if math.IsNaN(c.Equal(number(1)) + c.Below(number(1))) {
-				t.Fatal("a share is no number")
+				t.Fatal("a share is NaN")
 			}
 		}
 	})
