@@ -107,6 +107,7 @@ func (x *Stmt) start(ctx context.Context, parts []router.Part, ts uint64, r *phy
 		// A shard's parts run sequentially, because locking reads are numbered statements of the
 		// transaction.
 		x.wg.Go(func() {
+			growStack()
 			var err error
 			for i := range parts {
 				s := to(first + i)
