@@ -89,6 +89,9 @@ func (c *collection) recordsInMemory(first int32, filters []tagFilter) ([]record
 // scanRows sends the result of a scan. Its view stays valid if the shard loses its leader meanwhile.
 func (c *collection) scanRows(ctx context.Context, r engine.Request, op *plan.SeriesScan) (*wire.ExecuteReply, error) {
 	err := c.withSelection(ctx, r, &op.Source, &op.SeriesSelection, func(s *selection) (err error) {
+		if len(s.series) == 0 && !scan.HasRowsWithoutSeries(op) {
+			return nil // A query for a few series ends here on most shards.
+		}
 		rows, err := scan.Open(s.source, r.Collection(), op, s.series, s.env, s.budget)
 		if err != nil {
 			return err

@@ -36,6 +36,9 @@ type aggregator struct {
 	tagSet    int32
 	key       []byte
 
+	// While the keys of the groups arrive in ascending order, a key can only belong to the last group.
+	// The first key that is out of order fills positions and sets indexed.
+	indexed   bool
 	positions map[groupKey]int32
 	groups    []group
 	states    []fieldState // len(needs) for each group
@@ -51,9 +54,11 @@ type aggregator struct {
 // needs says what the calls read of one field.
 type needs struct{ summary, first, last bool }
 
-type groupKey struct {
-	tagSet int32
-	bucket int64
+// groupKey has no padding, so a map hashes and compares it as one piece of memory.
+type groupKey struct{ tagSet, bucket int64 }
+
+func (k groupKey) precedes(other groupKey) bool {
+	return k.tagSet < other.tagSet || k.tagSet == other.tagSet && k.bucket < other.bucket
 }
 
 type group struct {
@@ -140,7 +145,7 @@ func (a *aggregator) collect(ctx context.Context) (err error) {
 		clear(a.tagSets)
 		clear(a.positions)
 		a.tagValues, a.groups, a.states = a.tagValues[:0], a.groups[:0], a.states[:0]
-		a.tagBytes, a.series, a.sent = 0, -1, 0
+		a.tagBytes, a.series, a.sent, a.indexed = 0, -1, 0, false
 	}
 	for !a.ended && (len(a.groups) < 2 || a.tagBytes+len(a.groups)*(64+80*len(a.needs)) < maxGroupBytes) {
 		if a.segment == nil || a.row == a.segment.Rows {
@@ -165,7 +170,7 @@ func (a *aggregator) addBucket() error {
 			return err
 		}
 	}
-	key, from, to, first, last := groupKey{tagSet: a.tagSet}, a.row, s.Rows, s.First, s.Last
+	key, from, to, first, last := groupKey{tagSet: int64(a.tagSet)}, a.row, s.Rows, s.First, s.Last
 	if a.bucketAt >= 0 {
 		var end int64
 		if key.bucket, end = a.buckets.locate(first); end <= last {
@@ -267,13 +272,36 @@ func (a *aggregator) findTagSet(position int) error {
 
 // findGroup returns the position of a group, which it creates if necessary.
 func (a *aggregator) findGroup(key groupKey) int {
+	if !a.indexed {
+		last := len(a.groups) - 1
+		if last < 0 || a.groups[last].precedes(key) {
+			return a.addGroup(key)
+		}
+		if a.groups[last].groupKey == key {
+			return last
+		}
+		a.indexed = true
+		for at := range a.groups {
+			a.positions[a.groups[at].groupKey] = int32(at)
+		}
+	}
 	at, known := a.positions[key]
 	if !known {
-		at = int32(len(a.groups))
-		a.positions[key], a.groups = at, append(a.groups, group{groupKey: key})
-		a.states = append(a.states, make([]fieldState, len(a.needs))...)
+		at = int32(a.addGroup(key))
+		a.positions[key] = at
 	}
 	return int(at)
+}
+
+// addGroup appends an empty group and returns its position.
+func (a *aggregator) addGroup(key groupKey) int {
+	if len(a.groups) == cap(a.groups) {
+		more := max(len(a.groups), 16)
+		a.groups, a.states = slices.Grow(a.groups, more), slices.Grow(a.states, more*len(a.needs))
+	}
+	a.groups = append(a.groups, group{groupKey: key})
+	a.states = append(a.states, make([]fieldState, len(a.needs))...)
+	return len(a.groups) - 1
 }
 
 func (a *aggregator) appendGroup(b *value.Batch, at int) (err error) {

@@ -58,6 +58,12 @@ func Open(src store.Source, desc *catalog.Collection, op *plan.SeriesScan, selec
 	return s, nil
 }
 
+// HasRowsWithoutSeries reports whether a scan returns something even if it selects no series: block
+// counts, or the single group of an aggregate without GROUP BY.
+func HasRowsWithoutSeries(op *plan.SeriesScan) bool {
+	return op.CountBlocks || op.Source.Aggregate != nil && len(op.Source.Aggregate.GroupBy) == 0
+}
+
 // Close frees the scan.
 func (s *Scan) Close() error { return s.segments.reader.Close() }
 

@@ -27,7 +27,10 @@ type runSet struct {
 	// nextVShard is a lower bound for the next vshard that has blocks.
 	nextVShard   uint16
 	lower, upper []byte
-	counts       BlockCounts
+	// While positioned is set, the cursor is at the first directory from gapStart on.
+	positioned bool
+	gapStart   []byte
+	counts     BlockCounts
 }
 
 // BlockCounts says how many blocks a Reader has taken rows from.
@@ -40,6 +43,7 @@ type BlockCounts struct {
 
 func (rs *runSet) startSlice(slice uint32) {
 	rs.closeRuns()
+	rs.positioned = false
 	rs.slice, rs.nextVShard, rs.upper = slice, 0, rs.source.directorySpan(slice, 0).Upper
 }
 
@@ -65,8 +69,7 @@ func (rs *runSet) seek(run uint64, p point) (blockID, bool, error) {
 	if bytes.Compare(rs.lower, rs.upper) >= 0 {
 		return blockID{}, false, nil
 	}
-	rs.cursor.Narrow(rs.lower, rs.upper)
-	if !rs.cursor.Next() {
+	if rs.positioned = rs.moveCursor(); !rs.positioned {
 		return blockID{}, false, rs.cursor.Err()
 	}
 	id, ok := parseBlockKey(rs.cursor.Prefix())
@@ -74,6 +77,26 @@ func (rs *runSet) seek(run uint64, p point) (blockID, bool, error) {
 		return id, false, codec.ErrCorrupt
 	}
 	return id, true, nil
+}
+
+// moveCursor moves the cursor to the first directory from rs.lower on, and reports whether there is
+// one. That is often the current directory or the next one, which are much cheaper to reach than by a seek.
+func (rs *runSet) moveCursor() bool {
+	if rs.positioned && bytes.Compare(rs.gapStart, rs.lower) <= 0 {
+		if bytes.Compare(rs.lower, rs.cursor.Prefix()) <= 0 {
+			return true
+		}
+		rs.gapStart = append(append(rs.gapStart[:0], rs.cursor.Prefix()...), 0)
+		if !rs.cursor.Next() {
+			return false
+		}
+		if bytes.Compare(rs.lower, rs.cursor.Prefix()) <= 0 {
+			return true
+		}
+	}
+	rs.gapStart = append(rs.gapStart[:0], rs.lower...)
+	rs.cursor.Narrow(rs.lower, rs.upper)
+	return rs.cursor.Next()
 }
 
 // openVShard opens the first block of each run of a vshard. The vshards of a slice must not descend.
