@@ -52,8 +52,11 @@ func appendNumericBinary(dst []byte, v Value) []byte {
 	digits := buf[:0] // least significant first
 	fracDigits := (scale + decimal.BaseDigits - 1) / decimal.BaseDigits
 	pad := fracDigits*decimal.BaseDigits - scale // pads the scale to whole base-10000 digits
-	if m := decimal.Magnitude(v.n); v.s == "" && m < 1<<62/1000 {
-		for m *= decimal.Pow10s[pad]; m > 0; m /= numericBase {
+	if m := decimal.Magnitude(v.n); v.s == "" {
+		// Only the lowest digit is padded, because padding all of m could overflow.
+		unit := decimal.Pow10s[decimal.BaseDigits-pad]
+		digits = append(digits, uint16(m%unit*decimal.Pow10s[pad]))
+		for m /= unit; m > 0; m /= numericBase {
 			digits = append(digits, uint16(m%numericBase))
 		}
 	} else {
