@@ -117,13 +117,13 @@ func (s *Sort) charge() error {
 }
 
 func (s *Sort) sort() {
-	s.order = s.order[:0]
+	s.order = slices.Grow(s.order[:0], s.rows.N)
 	for i := range s.rows.N {
 		s.order = append(s.order, int32(i))
 	}
-	slices.SortStableFunc(s.order, func(i, j int32) int {
-		return compareKeys(s.Keys, &s.keys, int(i), &s.keys, int(j))
-	})
+	if len(s.order) > 1 {
+		mergeSort(s.order, make([]int32, len(s.order)/2), rowOrder(s.Keys, &s.keys))
+	}
 	if s.Limit > 0 && int64(len(s.order)) > s.Limit {
 		s.order = s.order[:s.Limit]
 	}

@@ -1,6 +1,7 @@
 package value
 
 import (
+	"slices"
 	"unsafe"
 )
 
@@ -80,6 +81,21 @@ func (v *Vec) At(i int) Value {
 
 // Fixed returns the integers of a column of a fixed kind. The slice aliases the column's memory.
 func (v *Vec) Fixed() []int64 { return v.fix }
+
+// Text returns value i of a text or varchar column, or "" for NULL. The string aliases the column's memory.
+func (v *Vec) Text(i int) string { return aliasString(v.data[v.off[i]:v.off[i+1]]) }
+
+// MayHaveNulls returns false only if no value is NULL.
+func (v *Vec) MayHaveNulls() bool { return len(v.nulls) > 0 }
+
+// Grow makes room for n more values, apart from the bytes of those that have no fixed size.
+func (v *Vec) Grow(n int) {
+	if v.Type.Kind.IsFixed() {
+		v.fix = slices.Grow(v.fix, n)
+	} else {
+		v.off = slices.Grow(v.off, n)
+	}
+}
 
 // Truncate keeps the first n values.
 func (v *Vec) Truncate(n int) {
