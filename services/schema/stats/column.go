@@ -111,3 +111,11 @@ func position(v value.Value, skip int) float64 {
 	}
 	return math.NaN()
 }
+
+// Bounds returns the lowest and the highest sampled value. Both are NULL if there is none.
+func (c *Column) Bounds() (low, high value.Value) {
+	if len(c.steps) == 0 {
+		return low, high
+	}
+	return c.steps[0].v, c.steps[len(c.steps)-1].v
+}

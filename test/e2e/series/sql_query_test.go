@@ -121,6 +121,17 @@ func TestExplainShowsPushdownAndBlocks(t *testing.T) {
 	}
 }
 
+func TestPlannerEstimatesTimeBuckets(t *testing.T) {
+	t.Parallel()
+	s := start(t).sql(t)
+	s.do(createCPU, `INSERT INTO cpu (time, host) SELECT timestamptz '2030-01-01 00:00+00' + i * interval '1 minute', 'a' FROM generate_series(0, 1409) i`,
+		`ANALYZE cpu`)
+	got := s.do(`EXPLAIN SELECT time_bucket('1 hour', time), count(*) FROM cpu GROUP BY 1`)
+	if !regexp.MustCompile(`rows\W+2[34]\b`).MatchString(got) {
+		t.Errorf("the plan does not expect one group per hour: %s", got)
+	}
+}
+
 func TestPoliciesHideSeries(t *testing.T) {
 	t.Parallel()
 	n := start(t)

@@ -252,6 +252,8 @@ func (lo *Lowerer) groups(by []expr.Expr, rows float64) float64 {
 	for _, x := range by {
 		if d := lo.spreadOf(x).distinct; d > 0 {
 			n *= d
+		} else if d, ok := lo.countBuckets(x); ok {
+			n *= d
 		} else {
 			n *= rows
 		}
