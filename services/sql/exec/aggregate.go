@@ -139,6 +139,9 @@ func (a *Aggregate) Next(ctx context.Context, b *value.Batch) error {
 		a.charged = 0
 		return io.EOF
 	}
+	for i := range b.Cols {
+		b.Cols[i].Grow(min(a.groups.len()-a.at, BatchRows))
+	}
 	for ; a.at < a.groups.len() && b.N < BatchRows; a.at++ {
 		if err := a.appendGroup(b, a.at); err != nil {
 			return err

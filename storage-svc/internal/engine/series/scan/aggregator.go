@@ -131,6 +131,9 @@ func (a *aggregator) Next(ctx context.Context, b *value.Batch) error {
 	if len(a.groups) == 0 {
 		return io.EOF
 	}
+	for i := range b.Cols {
+		b.Cols[i].Grow(min(len(a.groups)-a.sent, exec.BatchRows, exec.BatchBytes/8/len(b.Cols)))
+	}
 	for ; a.sent < len(a.groups) && b.N < exec.BatchRows && (b.N%32 != 0 || b.Bytes() < exec.BatchBytes); a.sent++ {
 		if err := a.appendGroup(b, a.sent); err != nil {
 			return err

@@ -62,7 +62,7 @@ func (s Source) NewReader(selection Selection) (*Reader, error) {
 }
 
 // Close frees the Reader.
-func (r *Reader) Close() error { return r.runs.cursor.Close() }
+func (r *Reader) Close() error { return r.runs.close() }
 
 // Slices returns the slices that may have selected rows, in ascending order.
 func (r *Reader) Slices() ([]uint32, error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"sync"
 
 	"nodedb.internal/storage-svc/internal/engine/series/codec"
 	"nodedb.internal/storage-svc/internal/mvcc"
@@ -15,6 +16,9 @@ type runCursor struct {
 	chunk int
 	ended bool
 }
+
+// runCursors keeps the buffers of closed readers, which a short query would otherwise spend much of its time allocating.
+var runCursors = sync.Pool{New: func() any { return new(runCursor) }}
 
 // runSet moves forward through the runs of one slice, one vshard at a time.
 type runSet struct {
@@ -52,6 +56,19 @@ func (rs *runSet) closeRuns() {
 		rs.count(&run.block)
 	}
 	rs.open = rs.open[:0]
+}
+
+// close frees the cursors.
+func (rs *runSet) close() error {
+	rs.closeRuns()
+	for _, run := range rs.open[:cap(rs.open)] {
+		if run != nil {
+			run.source, run.wanted = nil, nil
+			runCursors.Put(run)
+		}
+	}
+	rs.open = nil
+	return rs.cursor.Close()
 }
 
 func (rs *runSet) count(b *block) {
@@ -116,7 +133,8 @@ func (rs *runSet) openVShard(vshard uint16) error {
 		}
 		n := len(rs.open)
 		if rs.open = slices.Grow(rs.open, 1)[:n+1]; rs.open[n] == nil {
-			rs.open[n] = &runCursor{block: block{source: rs.source, wanted: rs.fields}}
+			rs.open[n] = runCursors.Get().(*runCursor)
+			rs.open[n].source, rs.open[n].wanted = rs.source, rs.fields
 		}
 		if err := rs.load(rs.open[n]); err != nil || id.run == math.MaxUint64 {
 			return err
