@@ -20,12 +20,12 @@ import (
 	"nodedb.internal/services/base/atomicfile"
 )
 
-// lifetime of a certificate that the frontend makes. Clients cannot check it
-// against an authority, so it is not replaced before.
+// lifetime is the validity period of a certificate that the frontend generates. No CA signs that
+// certificate, so clients may have pinned it, and the frontend does not rotate it.
 const lifetime = 10 * 365 * 24 * time.Hour
 
-// certificate returns the certificate for clients: the configured one, or the
-// frontend's own in dir, which the first start makes.
+// certificate returns the TLS certificate for client connections. If none is configured, it uses a
+// self-signed certificate in dir, which it generates at the first start.
 func (c *Config) certificate(dir string, now time.Time) (*tls.Certificate, error) {
 	if !c.TLS {
 		return nil, nil
@@ -37,7 +37,7 @@ func (c *Config) certificate(dir string, now time.Time) (*tls.Certificate, error
 		}
 		return &cert, nil
 	}
-	// One file, so that a crash leaves both parts or none.
+	// The certificate and its key share one file, so that a crash leaves either both or neither.
 	file := filepath.Join(dir, "tls.pem")
 	both, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -55,7 +55,7 @@ func (c *Config) certificate(dir string, now time.Time) (*tls.Certificate, error
 	return &cert, nil
 }
 
-// makeCertificate returns a self-signed certificate and its key, PEM.
+// makeCertificate returns a self-signed certificate followed by its key, in PEM format.
 func makeCertificate(now time.Time) ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -73,7 +73,7 @@ func makeCertificate(now time.Time) ([]byte, error) {
 		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,
-		IsCA:                  true, // so that sslrootcert can name it
+		IsCA:                  true, // so that clients can use it as sslrootcert
 		DNSNames:              []string{"localhost"},
 		IPAddresses:           []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
@@ -92,7 +92,7 @@ func makeCertificate(now time.Time) ([]byte, error) {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})...), nil
 }
 
-// writeSecret makes a durable file that only its owner can read.
+// writeSecret durably writes a file that only its owner can read.
 func writeSecret(file string, b []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err

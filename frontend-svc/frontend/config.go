@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/base/config"
 )
 
-// Config are the settings of a frontend.
+// Config contains the settings of a frontend.
 type Config struct {
 	PG     listener.Config
 	Native listener.Config
@@ -21,8 +21,8 @@ type Config struct {
 	RESP   resp.Config
 	ILP    ilp.Config
 	Login  listener.LoginConfig
-	// TLS offers encryption. CertFile and KeyFile name the certificate; without
-	// them the frontend makes one of its own at its first start.
+	// TLS enables encryption for clients. CertFile and KeyFile name the certificate. Without them,
+	// the frontend generates a self-signed certificate at its first start.
 	TLS               bool
 	CertFile, KeyFile string
 }
@@ -37,7 +37,7 @@ func DefaultConfig() Config {
 	return c
 }
 
-// Validate refuses what cannot work.
+// Validate returns an error if the settings are invalid.
 func (c *Config) Validate() error {
 	if (c.CertFile == "") != (c.KeyFile == "") {
 		return fmt.Errorf("pg-tls-cert and pg-tls-key must be set together")
@@ -45,7 +45,7 @@ func (c *Config) Validate() error {
 	if c.Login.ClientCA != "" && !c.TLS {
 		return fmt.Errorf("client-ca requires pg-tls")
 	}
-	if c.PG.Addr == listener.Off { // backups, and the other commands, come through it
+	if c.PG.Addr == listener.Off { // backups and other CLI commands need this listener
 		return fmt.Errorf("pg-addr %q: want host:port", c.PG.Addr)
 	}
 	for _, d := range c.doors() {

@@ -22,14 +22,14 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// door is a protocol that the frontend speaks.
+// door describes the listener for one client protocol: its settings and its constructor.
 type door struct {
 	listener.Protocol
 	cfg   *listener.Config
 	build func(*process.Env, listener.Options) (*listener.Door, error)
 }
 
-// doors lists them all, in the order in which their sockets are opened.
+// doors returns all listeners, in the order in which their sockets are opened.
 func (c *Config) doors() []door {
 	return []door{
 		{pgwire.Protocol, &c.PG, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
@@ -50,11 +50,12 @@ func (c *Config) doors() []door {
 	}
 }
 
-// addrs returns where a door listens, in the order of preference.
+// addrs returns the addresses that a listener tries to bind, in order of preference.
 //
-// A port that nobody has asked for must not keep another process on the machine from
-// starting. So the usual ones are for the process that has the usual port of PostgreSQL's
-// protocol, and a node of a cluster leaves the port behind that to the next node.
+// A port that the operator did not ask for must not prevent another process on the same machine
+// from starting. Therefore only the process that uses the default port of the PostgreSQL protocol
+// takes the default ports of the other protocols. A cluster node also leaves the port after that
+// one free, because the next node may use it.
 func (c *Config) addrs(d door, clustered bool) []string {
 	if d.cfg.Addr != listener.Auto {
 		return []string{d.cfg.Addr}
@@ -67,8 +68,8 @@ func (c *Config) addrs(d door, clustered bool) []string {
 	return []string{"127.0.0.1:" + strconv.Itoa(d.Port), free}
 }
 
-// Addr returns the address of the door whose protocol has that name: "pgwire", "native",
-// "http", "resp" or "ilp". It is nil before Boot has passed, and for a door that is off.
+// Addr returns the address of the listener for the named protocol: "pgwire", "native", "http",
+// "resp" or "ilp". It returns nil before the Boot phase has completed, and for a disabled listener.
 func (f *Frontend) Addr(name string) net.Addr {
 	if d := f.door(name); d != nil {
 		return d.Addr()
@@ -76,7 +77,7 @@ func (f *Frontend) Addr(name string) net.Addr {
 	return nil
 }
 
-// PGAddr is the Addr at which PostgreSQL clients are served.
+// PGAddr returns the address of the PostgreSQL listener.
 func (f *Frontend) PGAddr() net.Addr { return f.Addr(pgwire.Protocol.Name) }
 
 func (f *Frontend) door(name string) *listener.Door {
@@ -85,7 +86,8 @@ func (f *Frontend) door(name string) *listener.Door {
 	return f.opened[name]
 }
 
-// buildDoors has the doors answer from the first phase of startup to the last of shutdown.
+// buildDoors registers the listeners with the process lifecycle, so that they respond to clients
+// from the first phase of startup to the last phase of shutdown.
 func (f *Frontend) buildDoors(env *process.Env) {
 	doors := slices.DeleteFunc(f.cfg.doors(), func(d door) bool { return d.cfg.Addr == listener.Off })
 	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.open(env, doors) })
@@ -102,7 +104,7 @@ func (f *Frontend) buildDoors(env *process.Env) {
 			return f.door(d.Name).Serve(ctx, lifecycle.Hard(ctx))
 		}, process.StopIn(lifecycle.Closed))
 		if env.Clustered() {
-			// Clients go to another frontend while this process hands over what it leads.
+			// Clients move to another frontend while this process transfers its leaderships.
 			env.Leave(d.Clients, ifOpen((*listener.Door).Leave))
 		}
 		env.Drain(lifecycle.DrainingListeners, d.Name, ifOpen((*listener.Door).Drain))
@@ -115,7 +117,7 @@ func (f *Frontend) buildDoors(env *process.Env) {
 	}
 }
 
-// open makes the doors and opens their sockets.
+// open creates the listeners and opens their sockets.
 func (f *Frontend) open(env *process.Env, doors []door) error {
 	cert, err := f.cfg.certificate(filepath.Join(env.DataDir(), "frontend"), time.Now())
 	if err != nil {
@@ -143,7 +145,7 @@ func (f *Frontend) open(env *process.Env, doors []door) error {
 		if err := open.Listen(f.cfg.addrs(d, env.Clustered())...); err != nil {
 			return fmt.Errorf("%s socket: %w", d.Name, err)
 		}
-		// Startup may fail before Serve has the socket.
+		// Startup may fail before Serve takes ownership of the socket.
 		if !env.Drain(lifecycle.Closed, d.Name+" socket", func(context.Context) error { open.CloseSocket(); return nil }) {
 			open.CloseSocket()
 		}
@@ -155,7 +157,8 @@ func (f *Frontend) open(env *process.Env, doors []door) error {
 	return nil
 }
 
-// status leaves out why a start has failed: that may name files and peers.
+// status returns the process status that unauthenticated clients may see. It omits the reason for a
+// failed startup, which may contain the names of files and peers.
 func status(env *process.Env) listener.Status {
 	snap := env.Lifecycle().Snapshot()
 	phase, failed := env.Stopping()

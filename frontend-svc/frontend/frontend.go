@@ -1,9 +1,9 @@
-// Package frontend is the service that clients connect to: it speaks their
-// protocols, checks who they are, and keeps their sessions. Statements go to a
-// gateway; a frontend stores nothing but its own certificate.
+// Package frontend is the service that clients connect to. It implements their protocols,
+// authenticates them, and holds their sessions. It sends statements to a gateway, and stores
+// nothing except its own certificate.
 //
-// Client ports open in phase Boot and answer that the server is starting
-// until every phase has passed.
+// The client ports open in the Boot phase. Until all startup phases have completed, clients get an
+// error that says that the server is starting.
 package frontend
 
 import (
@@ -18,13 +18,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Frontend is the service.
+// Frontend is the frontend service.
 type Frontend struct {
 	cfg     Config
 	catalog *catalog.Follower
 
 	mu     sync.Mutex
-	opened map[string]*listener.Door // by the names of their protocols
+	opened map[string]*listener.Door // keyed by protocol name
 }
 
 var (
@@ -35,13 +35,13 @@ var (
 // New returns a frontend with the default settings.
 func New() *Frontend { return With(DefaultConfig()) }
 
-// With returns a frontend with these settings.
+// With returns a frontend with the given settings.
 func With(cfg Config) *Frontend { return &Frontend{cfg: cfg, opened: map[string]*listener.Door{}} }
 
 // Name returns "frontend-svc".
 func (f *Frontend) Name() string { return "frontend-svc" }
 
-// Build connects the parts.
+// Build registers the frontend's startup gates, background tasks and listeners with the process.
 func (f *Frontend) Build(env *process.Env) error {
 	if err := f.cfg.Validate(); err != nil {
 		return &process.UsageError{Cause: err}

@@ -31,15 +31,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// backend is all that a frontend needs behind it: a gateway and a catalog with
-// one user.
+// backend provides everything that a frontend depends on: a gateway, and a catalog with one user.
 type backend struct {
 	rpcclient.Membership
 	gw   *fakegateway.Gateway
 	snap *catalog.Snapshot
-	// hold keeps the last phase from passing until it is closed.
+	// hold blocks the last startup phase until it is closed.
 	hold  chan struct{}
-	fails int // watches that fail before one works
+	fails int // number of Watch calls that fail before one succeeds
 }
 
 func (b *backend) Name() string { return "backend" }
@@ -123,8 +122,8 @@ func url(f *Frontend) string {
 	return fmt.Sprintf("postgres://nodedb:pw@%s/nodedb?sslmode=require", f.PGAddr())
 }
 
-// The port is open from Boot on and says that the server starts, until
-// every phase has passed.
+// The port is open from the Boot phase on, and reports that the server is starting until all phases
+// have completed.
 func TestService(t *testing.T) {
 	b := newBackend()
 	b.fails = 2
@@ -161,8 +160,8 @@ func TestService(t *testing.T) {
 	c.Close(ctx)
 }
 
-// A client port has nothing to do with certificates of clients: it asks for none,
-// so that a process of the cluster that shows its own is no user for that.
+// Without --client-ca, a client port does not request client certificates. A cluster process
+// therefore cannot log in as a user by presenting its node certificate.
 func TestClientCertificatesAreNotAskedFor(t *testing.T) {
 	b := newBackend()
 	close(b.hold)
@@ -190,11 +189,11 @@ func TestClientCertificatesAreNotAskedFor(t *testing.T) {
 	}
 }
 
-// Startup that fails leaves no port and no goroutine behind.
+// A failed startup leaves no open port and no running goroutine.
 func TestStartupFails(t *testing.T) {
 	b := newBackend()
 	cfg := DefaultConfig()
-	cfg.PG.Addr = "192.0.2.1:0" // an address of documentation, no machine's
+	cfg.PG.Addr = "192.0.2.1:0" // reserved for documentation, so no machine has it
 	p, err := process.Start(process.Options{DataDir: t.TempDir()}, b, With(cfg))
 	if err != nil {
 		t.Fatal(err)
@@ -300,7 +299,7 @@ func TestPsql(t *testing.T) {
 			t.Errorf("%s: got:\n%swant:\n%s", c.sql, got, c.want)
 		}
 	}
-	locale = "C" // as in a bare container
+	locale = "C" // as in a minimal container
 	if got := psql("pw", "disable", "", "-t", "-c", "\\encoding", "-c", "VALUES ('größer')"); got != "SQL_ASCII\ngrößer\n" {
 		t.Errorf("without a locale: got %s", got)
 	}

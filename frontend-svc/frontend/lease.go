@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// gatewayOf returns what the process's sessions send their statements to.
+// gatewayOf returns the gateway to which the sessions of this process send their statements.
 func gatewayOf(env *process.Env) rpcclient.Gateway {
 	if env.Lease() == nil {
 		return env.Directory().Gateway()
@@ -17,13 +17,15 @@ func gatewayOf(env *process.Env) rpcclient.Gateway {
 	return leased{env.Directory().Gateway(), env.Lease()}
 }
 
-// leased passes on no statement while the frontend may have missed that its sessions are to end.
+// leased is a gateway that rejects requests while the privilege lease is expired. During that time
+// the frontend may have missed a catalog change that terminates its sessions.
 type leased struct {
 	rpcclient.Gateway
 	lease *security.Lease
 }
 
-// Execute runs a statement, or tends a session's locks.
+// Execute runs a statement if the lease is valid. Requests that renew or release a session's
+// advisory locks always pass.
 func (l leased) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
 	if err := l.lease.Check(); err != nil && req.Tend == 0 {
 		return nil, err
@@ -31,7 +33,8 @@ func (l leased) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink
 	return l.Gateway.Execute(ctx, req, sink)
 }
 
-// Keyspace carries out commands of Redis's clients, or fetches messages for them.
+// Keyspace executes Redis commands or fetches Pub/Sub messages if the lease is valid. A request
+// that closes a feed always passes.
 func (l leased) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
 	if feed, ok := req.Op.(*plan.Feed); !ok || feed.Verb != plan.FeedClose {
 		if err := l.lease.Check(); err != nil {
