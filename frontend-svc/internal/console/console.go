@@ -1,8 +1,9 @@
-// Package console has the pages with which people look at a database in a browser: plain ES
-// modules in static, served as they are. They know nothing but the HTTP API, so serving them
-// takes no login.
+// Package console contains the web console. It consists of plain ES modules in the directory
+// static, which are served without a build step. The pages get all data from the HTTP API, so
+// serving them requires no login.
 //
-// No module makes markup of a string: elements come from h in dom.js, and text stays text.
+// To rule out HTML injection, no module turns a string into markup. All elements are created by the
+// function h in dom.js, which inserts strings as text.
 package console
 
 import (
@@ -19,10 +20,11 @@ import (
 //go:embed static
 var static embed.FS
 
-// types do not depend on the machine's table: browsers refuse modules of a wrong one.
+// types maps file extensions to media types. The machine's MIME table is not used, because browsers
+// reject a module that is served with the wrong type.
 var types = map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 
-// Handler serves the page at / and its parts under /console/.
+// Handler serves the console's page at / and its assets under /console/.
 func Handler() http.Handler { return http.HandlerFunc(serve) }
 
 func serve(w http.ResponseWriter, r *http.Request) {
