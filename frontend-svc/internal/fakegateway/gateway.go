@@ -1,6 +1,6 @@
-// Package fakegateway is a gateway for tests of sessions and listeners. It keeps
-// transactions as a gateway does, and understands a handful of statements, which
-// it does not look at closely:
+// Package fakegateway is a gateway for tests of sessions and listeners. It tracks
+// transaction state like a real gateway, and understands a few statements, which
+// it parses loosely:
 //
 //	BEGIN, COMMIT, ROLLBACK
 //	SAVEPOINT name, RELEASE name, ROLLBACK TO name
@@ -18,8 +18,8 @@
 //	DECLARE name [BINARY] [HOLD] FOR sql, FETCH n name, MOVE n name, CLOSE name|ALL
 //	PANIC
 //
-// A parameter has the type that the client gave, or int4. Statements are
-// separated by semicolons, wherever they stand. Calls are noted in Log.
+// A parameter has the type that the client specified, or int4. Statements are
+// split at every semicolon, even inside quotes. Calls are recorded in Log.
 package fakegateway
 
 import (
@@ -35,13 +35,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Gateway is the fake. It is safe for concurrent use.
+// Gateway is a fake gateway. It is safe for concurrent use.
 type Gateway struct {
-	// Quiet keeps no Log, for benchmarks.
+	// Quiet disables the Log, for benchmarks.
 	Quiet bool
-	// BatchRows is the size of ROWS' batches; 0 is 100.
+	// BatchRows is the number of rows per batch that ROWS returns. Zero means 100.
 	BatchRows int
-	// Int8Rows makes the first column of ROWS an int8: set it to change a plan.
+	// Int8Rows makes the first column of ROWS an int8. Tests set it to simulate a changed plan.
 	Int8Rows bool
 
 	mu       sync.Mutex
@@ -66,7 +66,7 @@ func New() *Gateway {
 	return &Gateway{sessions: map[rpcclient.SessionID]*state{}, changed: make(chan struct{})}
 }
 
-// Log returns the calls since the last time.
+// Log returns and clears the recorded calls.
 func (g *Gateway) Log() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -75,22 +75,22 @@ func (g *Gateway) Log() []string {
 	return log
 }
 
-// Produced returns how many rows sinks have taken.
+// Produced returns the number of rows that sinks have accepted.
 func (g *Gateway) Produced() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.produced
 }
 
-// Sessions returns how many sessions there are.
+// Sessions returns the number of open sessions.
 func (g *Gateway) Sessions() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return len(g.sessions)
 }
 
-// Await returns when a call has been noted that begins with prefix, or false
-// when ctx ends.
+// Await waits until the log contains a call that begins with prefix. It returns false if ctx ends
+// first.
 func (g *Gateway) Await(ctx context.Context, prefix string) bool {
 	for {
 		g.mu.Lock()
@@ -132,7 +132,7 @@ func (g *Gateway) session(id rpcclient.SessionID) *state {
 	return st
 }
 
-// Describe answers what a statement takes and yields.
+// Describe returns the parameter types and result columns of a statement.
 func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
 	g.note("describe %q", req.SQL)
 	sql := strings.TrimSpace(req.SQL)
@@ -189,7 +189,7 @@ func valueColumns(s string, ps []value.Type) []rpcclient.Column {
 		t := value.Of(value.Int4)
 		switch {
 		case strings.HasPrefix(p, "$"):
-			if n, _ := strconv.Atoi(p[1:]); n >= 1 && n <= len(ps) { // else running it fails
+			if n, _ := strconv.Atoi(p[1:]); n >= 1 && n <= len(ps) { // otherwise Execute fails
 				t = ps[n-1]
 			}
 		case strings.HasPrefix(p, "'"), p == "NULL":
@@ -260,7 +260,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	return res, nil
 }
 
-// CopyData gathers what COPY IN gets.
+// CopyData collects the data of a COPY IN.
 func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) (*rpcclient.Result, error) {
 	st := g.session(req.Session.ID)
 	g.mu.Lock()
@@ -272,7 +272,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	case req.Fail != "":
 		res.Err = dberr.New(dberr.QueryCanceled, "COPY from stdin failed: %s", req.Fail)
 	case req.Done:
-		// psql sends the end marker as well.
+		// psql also sends the end-of-data marker.
 		st.copied = bytes.TrimSuffix(st.copied, []byte("\\.\n"))
 		res.Tag = fmt.Sprintf("COPY %d", strings.Count(string(st.copied), "\n"))
 		g.log = append(g.log, fmt.Sprintf("copied %q", st.copied))
@@ -294,7 +294,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	return res, nil
 }
 
-// End ends the implicit block.
+// End commits or rolls back the implicit transaction block.
 func (g *Gateway) End(ctx context.Context, s *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
 	g.note("end commit=%v", commit)
 	st := g.session(s.ID)
@@ -311,7 +311,7 @@ func (g *Gateway) End(ctx context.Context, s *rpcclient.Session, commit bool) (*
 	return res, nil
 }
 
-// Close forgets a session.
+// Close removes a session.
 func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
 	g.note("close")
 	g.mu.Lock()
@@ -320,7 +320,7 @@ func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
 	return nil
 }
 
-// Cancel stops what a session runs.
+// Cancel cancels the running statements of a session.
 func (g *Gateway) Cancel(ctx context.Context, id rpcclient.SessionID) error {
 	g.note("cancel")
 	st := g.session(id)
@@ -334,7 +334,7 @@ func (g *Gateway) Cancel(ctx context.Context, id rpcclient.SessionID) error {
 
 var errCanceled = dberr.New(dberr.QueryCanceled, "canceling statement due to user request")
 
-// split finds the statements of a text.
+// split returns the positions of the statements in sql.
 func split(sql string) []rpcclient.StatementSpan {
 	spans := []rpcclient.StatementSpan{}
 	start := 0
@@ -352,7 +352,7 @@ func split(sql string) []rpcclient.StatementSpan {
 	return spans
 }
 
-// Keyspace says that there is none.
+// Keyspace always fails, because the fake has no keyspaces.
 func (g *Gateway) Keyspace(context.Context, *rpcclient.KeyspaceRequest) ([]byte, error) {
 	return nil, dberr.New(dberr.FeatureNotSupported, "this gateway has no keyspaces")
 }
