@@ -1,8 +1,8 @@
-// Package issuer checks the JSON Web Tokens (RFC 7519) of one identity provider, against its keys
-// (JWKS, RFC 7517) in a file or at a URL.
+// Package issuer verifies the JSON Web Tokens (RFC 7519) of one identity provider against the
+// provider's public keys (JWKS, RFC 7517), which it reads from a file or a URL.
 //
-// It says whose a token is; whether he may log in is left to the listener. Keys are read when a token
-// needs them. An Issuer is safe for concurrent use.
+// The package only determines which user a token identifies. The listener decides whether that user
+// may log in. Keys are loaded when a token needs them. An Issuer is safe for concurrent use.
 package issuer
 
 import (
@@ -24,17 +24,18 @@ import (
 
 const (
 	maxToken = 16 << 10
-	leeway   = 30 * time.Second // for clocks that differ
+	leeway   = 30 * time.Second // tolerated clock skew
 )
 
-// algorithms are those with public keys: with any other, who can check a token can make one.
+// algorithms lists the supported signature algorithms. All use public keys, because with a shared
+// secret anyone who can verify a token can also forge one.
 var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
-// Config says whose tokens count.
+// Config specifies which tokens are accepted.
 type Config struct {
-	Keys             string // a file or a URL; empty: nobody's
+	Keys             string // a file or a URL; empty disables JWTs
 	Issuer, Audience string
-	Algorithms       string // parted by commas
+	Algorithms       string // comma-separated
 	UserClaim        string
 	Refresh          time.Duration
 }
@@ -54,7 +55,7 @@ func (c *Config) Configure(set *config.Set) {
 	set.Duration(&c.Refresh, "jwt-refresh", "how long the keys from --jwt-keys are cached before they are reloaded")
 }
 
-// Validate refuses what would let strangers in.
+// Validate rejects settings that are incomplete or insecure.
 func (c *Config) Validate() error {
 	switch {
 	case c.Keys == "":
@@ -72,18 +73,19 @@ func (c *Config) Validate() error {
 	return checkSource(c.Keys)
 }
 
-// Issuer is an identity provider.
+// Issuer verifies the tokens of one identity provider.
 type Issuer struct {
 	cfg    Config
 	log    *slog.Logger
 	parser *jwt.Parser
-	keys   atomic.Pointer[keySet] // nil until they were read
+	keys   atomic.Pointer[keySet] // nil until the first successful load
 
-	mu    sync.Mutex // of him who reads the keys; guards tried
+	mu    sync.Mutex // held while loading the keys; guards tried
 	tried time.Time
 }
 
-// New returns the Issuer of a valid Config, nil if that names none. A file has to be there.
+// New returns the Issuer for a valid Config, or nil if cfg.Keys is empty. If the keys are in a
+// file, New loads it immediately and fails if it cannot.
 func New(cfg Config, log *slog.Logger) (*Issuer, error) {
 	if cfg.Keys == "" {
 		return nil, nil
@@ -102,10 +104,11 @@ func New(cfg Config, log *slog.Logger) (*Issuer, error) {
 	return i, nil
 }
 
-// IsToken tells whether a text has the form of a JWT.
+// IsToken reports whether s looks like a JWT.
 func IsToken(s string) bool { return strings.HasPrefix(s, "eyJ") && strings.Count(s, ".") == 2 }
 
-// User returns whose a token is. Errors are for the log, and do not have the token.
+// User verifies a token and returns the user name in it. Its errors are meant for the server log,
+// and never contain the token.
 func (i *Issuer) User(token string) (string, error) {
 	switch {
 	case i == nil:
@@ -130,7 +133,8 @@ func (i *Issuer) User(token string) (string, error) {
 
 var errNoKeys = errors.New("the keys from --jwt-keys cannot be loaded")
 
-// key returns what has signed a token. Keys that are due are read by one client, while others go on.
+// key returns the public key that verifies a token. When the cached keys are due for a refresh, one
+// caller reloads them while the others keep using the cache.
 func (i *Issuer) key(t *jwt.Token) (any, error) {
 	if keys := i.keys.Load(); keys != nil && time.Since(keys.read) > i.cfg.Refresh && i.mu.TryLock() {
 		i.refresh()
@@ -140,7 +144,7 @@ func (i *Issuer) key(t *jwt.Token) (any, error) {
 	if unknown == nil {
 		return key, nil
 	}
-	i.mu.Lock() // the provider may have a new one
+	i.mu.Lock() // the provider may have added the key since the last load
 	defer i.mu.Unlock()
 	failed := i.refresh()
 	key, err := i.find(t)
@@ -158,7 +162,7 @@ func (i *Issuer) find(t *jwt.Token) (any, error) {
 	return keys.Keyfunc.Keyfunc(t)
 }
 
-// refresh reads the keys, unless that was tried a moment ago. Caller holds i.mu.
+// refresh reloads the keys, unless the last attempt was very recent. The caller holds i.mu.
 func (i *Issuer) refresh() error {
 	if time.Since(i.tried) < min(pause, i.cfg.Refresh) {
 		return nil

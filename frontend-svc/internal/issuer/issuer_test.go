@@ -32,7 +32,8 @@ func (s *signer) jwks() string {
 	return fmt.Sprintf(`{"keys":[{"kty":"unheard of"},{"kty":"OKP","crv":"Ed25519","kid":%q,"x":%q}]}`, s.kid, base64.RawURLEncoding.EncodeToString(s.public))
 }
 
-// sign makes a good token, but for the claims given; nil takes one away.
+// sign returns a token with valid claims, overridden by those in other. A nil value removes a
+// claim.
 func (s *signer) sign(method jwt.SigningMethod, key any, other jwt.MapClaims) string {
 	claims := jwt.MapClaims{"iss": "idp", "aud": "db", "sub": "ada", "exp": time.Now().Add(time.Hour).Unix()}
 	maps.Copy(claims, other)
@@ -47,7 +48,7 @@ func (s *signer) token(other jwt.MapClaims) string {
 	return s.sign(jwt.SigningMethodEdDSA, s.secret, other)
 }
 
-// provider serves keys on loopback.
+// provider is an identity provider that serves its keys on a loopback port.
 type provider struct {
 	*Issuer
 	keys  atomic.Pointer[string]
@@ -73,7 +74,7 @@ func serve(t *testing.T, keys string) *provider {
 	return p
 }
 
-// pass has time go by.
+// pass simulates the passing of time by moving the Issuer's timestamps back.
 func (p *provider) pass(d time.Duration) {
 	keys := p.Issuer.keys.Load()
 	p.tried, keys.read = p.tried.Add(-d), keys.read.Add(-d)

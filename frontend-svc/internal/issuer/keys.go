@@ -20,13 +20,14 @@ import (
 const (
 	maxKeys   = 256 << 10 // bytes
 	fetchTime = 5 * time.Second
-	// pause is between two readings, however many tokens name keys that nobody knows.
+	// pause is the minimum time between two loads, so that tokens with unknown key IDs cannot flood
+	// the provider with requests.
 	pause = 10 * time.Second
-	// grace is how long keys that are due still count while they cannot be read.
+	// grace is how long cached keys stay valid past their refresh time if they cannot be reloaded.
 	grace = time.Hour
 )
 
-// keySet is what was read at one time.
+// keySet contains the keys from one load, and the time of that load.
 type keySet struct {
 	keyfunc.Keyfunc
 	read time.Time
@@ -34,7 +35,7 @@ type keySet struct {
 
 func isURL(source string) bool { return strings.Contains(source, "://") }
 
-// checkSource refuses a URL on the way to which others could change the keys.
+// checkSource rejects a URL from which the keys could be tampered with in transit.
 func checkSource(source string) error {
 	if !isURL(source) {
 		return nil
@@ -67,7 +68,8 @@ func open(source string) (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
-// readKeys passes over keys that are not for signatures, or not understood (RFC 7517, section 5).
+// readKeys loads a JWKS. It skips keys that are not for signatures or that it cannot parse (RFC
+// 7517, section 5).
 func readKeys(source string) (*keySet, error) {
 	r, err := open(source)
 	if err != nil {
