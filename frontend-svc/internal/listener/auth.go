@@ -9,14 +9,14 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// ErrMalformed answers what is no message of SCRAM.
+// ErrMalformed is the error for an invalid SCRAM message.
 var ErrMalformed = dberr.New(dberr.ProtocolViolation, "malformed SCRAM message")
 
-// Challenge has a client prove its password, or its API key, by SCRAM-SHA-256 (RFC 5802, RFC 7677).
-// A user that does not exist goes through the same exchange as one whose password is wrong, and
-// gets the same answer.
+// Challenge is a SCRAM-SHA-256 exchange (RFC 5802, RFC 7677) in which a client proves that it knows
+// its password or API key. A user that does not exist goes through the same exchange, and gets the
+// same error, as one whose password is wrong.
 type Challenge struct {
-	// Binds tells whether the client may bind its proof to the certificate.
+	// Binds reports whether the client may use channel binding.
 	Binds bool
 
 	claim        *Claim
@@ -24,10 +24,12 @@ type Challenge struct {
 	conversation *scram.ServerConversation
 }
 
-// Challenges tells whether the client may have a Challenge.
+// Challenges reports whether the login rules let the client authenticate with a password or API
+// key, and so with a Challenge.
 func (cl *Claim) Challenges() bool { return cl.Methods&cl.login.Method != 0 }
 
-// Challenge begins the exchange. The name within it does not count: libpq leaves it empty.
+// Challenge begins a SCRAM exchange. The user name inside the SCRAM messages is ignored, because
+// libpq leaves it empty.
 func (cl *Claim) Challenge() (*Challenge, error) {
 	if !cl.Challenges() {
 		return nil, cl.otherMethod(cl.login.Method)
@@ -49,7 +51,7 @@ func (cl *Claim) Challenge() (*Challenge, error) {
 	return ch, nil
 }
 
-// First answers the client's first message.
+// First returns the response to the client's first message.
 func (ch *Challenge) First(message string) (string, error) {
 	answer, err := ch.conversation.Step(message)
 	if err != nil {
@@ -58,7 +60,7 @@ func (ch *Challenge) First(message string) (string, error) {
 	return answer, nil
 }
 
-// Final checks the client's proof, and returns the server's.
+// Final verifies the client's proof. It returns the login and the server's final message.
 func (ch *Challenge) Final(ctx context.Context, message string) (*security.Login, string, error) {
 	answer, err := ch.conversation.Step(message)
 	cl := ch.claim

@@ -9,35 +9,35 @@ import (
 	"nodedb.internal/services/base/config"
 )
 
-// Addresses that are none.
+// These are the special values of Config.Addr.
 const (
-	Auto = "auto" // the frontend finds a port of loopback
-	Off  = "off"  // the door stays closed
+	Auto = "auto" // the frontend chooses a loopback port
+	Off  = "off"  // the listener is disabled
 )
 
-// Config are the tunables of a Door.
+// Config contains the settings of a Listener.
 type Config struct {
 	Addr     string // host:port, Auto or Off
-	Database string // the database that there is
+	Database string // name of the only database
 
-	// MaxConnections bounds sessions, of which Reserved are for superusers, and as
-	// many more connections that have not proven who they are.
+	// MaxConnections limits the number of sessions, of which Reserved are kept for superusers. The
+	// same limit applies separately to unauthenticated connections.
 	MaxConnections, Reserved int
-	// StartTimeout is for the start, up to the proof of who the client is.
+	// StartTimeout limits the handshake, including authentication.
 	StartTimeout time.Duration
-	// WriteTimeout is how long a client may take none of what is sent to it.
+	// WriteTimeout is how long a write may block on a client that does not read.
 	WriteTimeout time.Duration
 	// MessageTimeout is how long Receive waits for the end, or the next ProgressStep bytes, of a
 	// message that has begun. Zero means no limit.
 	MessageTimeout time.Duration
-	// CheckInterval is how often a client with a running statement is looked
-	// after: is it still there?
+	// CheckInterval is how often the listener checks whether a client with a running statement has
+	// disconnected.
 	CheckInterval time.Duration
-	// DrainTimeout is for open transactions when the server stops.
+	// DrainTimeout is how long open transactions may continue when the server stops.
 	DrainTimeout time.Duration
 
-	// MaxMessage is the longest message in bytes. LargeMemory bounds the memory
-	// of all messages longer than a few KiB that are being received.
+	// MaxMessage is the maximum length of a message in bytes. LargeMemory limits the total memory
+	// for receiving messages that are longer than a few KiB.
 	MaxMessage, LargeMemory config.Size
 
 	Session session.Limits
@@ -61,7 +61,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate refuses what cannot work.
+// Validate returns an error if the settings are invalid.
 func (c *Config) Validate(p Protocol) error {
 	if c.Addr != Auto && c.Addr != Off {
 		if _, port, err := net.SplitHostPort(c.Addr); err != nil {
@@ -83,7 +83,7 @@ func (c *Config) Validate(p Protocol) error {
 	return nil
 }
 
-// Configure registers the settings of a door.
+// Configure registers the settings of the listener for protocol p.
 func (c *Config) Configure(p Protocol, set *config.Set) {
 	addr := "listen address for " + p.Clients
 	if c.Addr == Auto {

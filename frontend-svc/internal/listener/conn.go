@@ -16,30 +16,31 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Conn is one client's connection. Its goroutine owns it; others may call Context, Cut
-// and Interrupt.
+// Conn is one client's connection. It belongs to the goroutine that serves the client. Other
+// goroutines may call only Context, Cut and Interrupt.
 type Conn struct {
 	net.Conn // the socket, or TLS over it
 	Door     *Door
 	Remote   string
 	TLS      *tls.ConnectionState // nil without encryption
-	PID      int32                // of its last session
+	PID      int32                // PID of its most recent session
 
-	addr   netip.Addr      // the client's
-	login  *security.Login // of the last Register
-	proven string          // the verifier of the last password that was right
+	addr   netip.Addr      // the client's IP address
+	login  *security.Login // set by the most recent Register
+	proven string          // verifier of the last correct password
 	halted chan struct{}   // closed when stopped is set
 
 	raw    net.Conn // the socket
 	r      *reader  // nil before the first message
 	ctx    context.Context
 	cancel context.CancelFunc
-	// patience is the time for a write, 0 if it has none of its own; expires is the
-	// deadline that the socket has.
+	// patience is the time limit for a write, or 0 if Write does not set deadlines. writeDeadline is
+	// the deadline that is currently set on the socket.
 	patience time.Duration
 	expires  time.Time
 
-	// reserved is the memory for long messages that it holds, out of the share of payer.
+	// reserved is how much memory for long messages the connection holds. It counts against the
+	// share of the role payer.
 	reserved int
 	payer    catalog.ID
 
@@ -49,29 +50,31 @@ type Conn struct {
 	messageDue time.Time
 	inputEnded bool // see InputEnded
 
-	// Of its start; the door's mutex guards them.
+	// These fields describe the handshake. Listener.mu guards them.
 	from       netip.Prefix // the client's network
-	arrival    uint64       // its number among all connections
-	spoke      bool         // it has said what it wants
-	turned     bool         // it gave up its place to another
+	arrival    uint64       // sequence number among all connections
+	spoke      bool         // the client has sent its first request
+	turned     bool         // evicted in favor of a newer connection
 	registered bool
 
-	// counted is the role of login until Logout: a connection of HTTP may end under its request.
+	// counted is the role whose CONNECTION LIMIT the connection counts against, until Logout. It is
+	// atomic because an HTTP connection may end while its request is still running.
 	counted atomic.Pointer[security.Role]
 
-	messages atomic.Uint64 // received so far
-	checked  uint64        // messages at the last look of watchClients
+	messages atomic.Uint64 // number of messages received
+	checked  uint64        // value of messages at the last check by watchClients
 	busy     atomic.Bool   // not waiting for the client
 
 	mu          sync.Mutex
-	waiting     bool  // for a message
-	idle        bool  // waiting between transactions
-	stopped     error // what it is to end with as soon as it waits
+	waiting     bool  // blocked waiting for a message
+	idle        bool  // waiting outside a transaction
+	stopped     error // error that the next wait for the client returns
 	interrupted bool
-	deadline    time.Time // of reads
+	deadline    time.Time // current read deadline
 }
 
-// NewConn makes a connection of nc. It has no seat: those of the door's socket get one.
+// NewConn wraps nc in a Conn. The connection does not get a startup slot, unlike those that the
+// listener accepts from its own socket.
 func (d *Door) NewConn(nc net.Conn) *Conn {
 	c := &Conn{Conn: nc, Door: d, raw: nc, Remote: nc.RemoteAddr().String(), halted: make(chan struct{})}
 	c.addr = security.Address(c.Remote)
@@ -79,22 +82,22 @@ func (d *Door) NewConn(nc net.Conn) *Conn {
 	return c
 }
 
-// Context is that of everything that runs for the client. It ends when the client is
-// gone, or cut off.
+// Context returns the context for all work done for the client. It is canceled when the client
+// disconnects or the server terminates the connection.
 func (c *Conn) Context() context.Context { return c.ctx }
 
-// Read counts what it reads.
+// Read reads from the connection and counts the bytes in the metrics.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.Door.Metrics.in.Add(float64(max(n, 0)))
 	return n, err
 }
 
-// Write gives the client WriteTimeout to take b.
+// Write writes b, and fails if the client does not accept it within WriteTimeout.
 func (c *Conn) Write(b []byte) (int, error) {
 	if c.patience > 0 {
-		// Moving the deadline costs more than looking at the clock: it is moved
-		// when a quarter of the time is used up.
+		// Setting the deadline costs more than reading the clock, so it is renewed only after a
+		// quarter of the timeout has passed.
 		if now := time.Now(); c.expires.Sub(now) < c.patience*3/4 {
 			c.expires = now.Add(c.patience)
 			c.SetWriteDeadline(c.expires)
@@ -105,7 +108,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Started ends the client's start: it has time now, and may send long messages.
+// Started marks the end of the handshake. It removes the handshake's deadline and allows long
+// messages.
 func (c *Conn) Started() {
 	c.SetDeadline(time.Time{})
 	c.patience = c.Door.Config.WriteTimeout
@@ -116,13 +120,14 @@ func (c *Conn) Started() {
 	}
 }
 
-// Run is the life of a connection with a session: start leads to it, loop serves it, and
-// tell sends the error that ends either. The Context has ended afterwards.
+// Run serves a connection that has a session. It calls start for the handshake and then loop for
+// the requests. If either fails, tell sends the error to the client. The connection's Context is
+// canceled when Run returns.
 func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 	defer c.cancel()
 	if err := c.Guard(start); err != nil {
 		if c.Door.turnedAway(c) {
-			err = ErrTooMany // and that is why nothing could be read
+			err = ErrTooMany // the eviction is what made the read fail
 		}
 		if err != ErrQuiet {
 			c.Door.Logger.Info("a client was refused", "remote", c.Remote, "err", err)
@@ -137,7 +142,8 @@ func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 	}
 }
 
-// Guard runs f; a panic costs the connection and not the process.
+// Guard runs f and converts a panic into an error, so that the panic ends only the connection and
+// not the process.
 func (c *Conn) Guard(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -148,7 +154,7 @@ func (c *Conn) Guard(f func() error) (err error) {
 	return f()
 }
 
-// farewell sends the error that ends the connection.
+// farewell sends the error that terminates the connection.
 func (c *Conn) farewell(err error, tell func(error) error) {
 	if e, ok := dberr.As(err); !ok {
 		c.Door.Logger.Debug("a connection ended", "remote", c.Remote, "err", err)
@@ -165,8 +171,8 @@ func (c *Conn) farewell(err error, tell func(error) error) {
 	if tell(err) != nil || !c.unread(err) {
 		return
 	}
-	// Closing with unread bytes resets the connection, and the client may never
-	// read why.
+	// Closing a socket with unread input resets the connection, and the client may then never read
+	// the error.
 	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
 		t.CloseWrite()
 		c.discardInput()
@@ -195,8 +201,9 @@ func (c *Conn) discardInput() {
 	}
 }
 
-// seeOut is farewell for a client in the middle of a pipeline, whose replies a reset would destroy. What it
-// sends is thrown away meanwhile: it may not read before it has written all.
+// seeOut is sendFinalError for a client in the middle of a pipeline, whose pending replies a
+// connection reset would destroy. It discards the client's input while it writes, because the
+// client may not read until it has written everything.
 func (c *Conn) seeOut(err error, tell func(error) error) {
 	c.raw.SetReadDeadline(time.Now().Add(2 * time.Second))
 	gone := make(chan struct{})
@@ -210,7 +217,7 @@ func (c *Conn) seeOut(err error, tell func(error) error) {
 	}
 }
 
-// unread reports whether the client may have sent more than was read.
+// unread reports whether the client may have sent data that was not read.
 func (c *Conn) unread(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.ProtocolViolation, dberr.ProgramLimitExceeded, dberr.OutOfMemory, dberr.Internal, dberr.TooManyConnections:

@@ -1,33 +1,40 @@
-// Package listener is what all doors of a frontend have in common. A door is a port with
-// a protocol; each protocol is a folder here, and an entry in the frontend's list.
+// Package listener contains the code that all client protocols of a frontend share. A Listener is a
+// TCP port that serves one protocol. Each protocol has a subpackage here, and an entry in the list
+// in package frontend.
 //
-// A Door accepts connections and gives each a goroutine, in which the protocol leads its
-// Conn through these steps: Admit when the client has said what it wants, Claim and a proof, or
-// Login, then Register, NewSession, Started, and Receive or ReceiveBytes until one side ends.
-// NewHTTP puts net/http behind a door. Tell is the one table of how errors are told.
+// A Listener accepts connections and starts a goroutine for each. In that goroutine, the protocol
+// takes its Conn through these steps:
+//
+//  1. Admit, once the client has sent its first request.
+//  2. Claim followed by a proof of identity, or Login.
+//  3. Register, NewSession and Started.
+//  4. Receive or ReceiveBytes, until either side ends the connection.
+//
+// NewHTTP runs net/http on a Listener. Tell converts errors for the clients of all protocols.
 //
 // # Logins
 //
-// A protocol only carries names and proofs. Who gets in is decided here, by the registries of
-// package security and the frontend's Logins, which also slows guessing; docs/guides/authentication.md has the rules.
+// A protocol only transports user names and credentials. This package decides who may log in, using
+// the registries of package security and the frontend's Logins, which also throttles password
+// guessing. The rules are in docs/guides/authentication.md.
 //
 // # States
 //
-// Until the process is ready Admit refuses with ErrStarting, and with ErrStopping once
-// the door drains. Draining ends connections between transactions with ErrShutdown;
-// those that are in one when the time is up are cut.
+// Admit fails with ErrStarting until the process is ready, and with ErrStopping once the listener
+// is draining. Draining closes each connection with ErrShutdown as soon as it is outside a
+// transaction. Connections that are still in a transaction at the deadline are terminated.
 //
 // # Limits
 //
-// Connections, those that have not proven who they are, the length of messages,
-// the memory of long ones, and the time for the start and for each write are
-// bounded by Config, for each door by itself.
+// Config limits, for each listener separately, the number of sessions and of unauthenticated
+// connections, the length of a message, the memory for long messages, and the time for the
+// handshake and for each write.
 //
-// There may be as many connections that have not proven who they are as sessions.
-// With one more, the one that is least likely to become a session gives up its
-// place, and is told so with 53300: of the address that has most of them, one that
-// has not said what it wants, the oldest. So whoever says at once who he is
-// gets in, however many others are silent.
+// There may be as many unauthenticated connections as sessions. When one more arrives, the listener
+// evicts the one that is least likely to become a session, with too_many_connections (53300). It
+// picks the address with the most unauthenticated connections, prefers a connection that has not
+// sent a request yet, and then the oldest. A client that authenticates promptly therefore gets in,
+// however many idle connections there are.
 //
-// A Door is safe for concurrent use.
+// A Listener is safe for concurrent use.
 package listener

@@ -22,48 +22,50 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Protocol names what is spoken at a door.
+// Protocol describes the protocol that a listener serves.
 type Protocol struct {
-	Name    string // in logs, and in metrics: nodedb_NAME_errors_total
-	Prefix  string // of settings and queues: PREFIX-addr, PREFIX_sessions
-	Clients string // for people: "PostgreSQL clients"
-	Port    int    // the usual one
+	Name    string // used in logs and metrics: nodedb_NAME_errors_total
+	Prefix  string // used in settings and queues: PREFIX-addr, PREFIX_sessions
+	Clients string // used in messages: "PostgreSQL clients"
+	Port    int    // default port
 	ALPN    string
-	Lowest  byte // with which a client may begin
+	Lowest  byte // lowest valid first byte of a connection
 }
 
-// Status is what anybody may know of the process behind a door.
+// Status is the state of the process, as shown to unauthenticated clients.
 type Status struct {
 	// State is "starting", "ready", "unavailable", "draining" or "failed". A server is
 	// unavailable while it cannot reach a quorum of the metadata group.
 	State string `json:"state"`
-	// Phase is that of startup or shutdown.
+	// Phase is the current startup or shutdown phase.
 	Phase string `json:"phase"`
-	// Waiting names the gates that keep the phase of startup from passing.
+	// Waiting names the gates that block the current startup phase.
 	Waiting []string `json:"waiting,omitempty"`
 }
 
-// Options are what all doors of a frontend get from it.
+// Options contains the dependencies that a frontend provides to all its listeners.
 type Options struct {
 	Gateway rpcclient.Gateway
-	// Lease lets nobody log in once it has run out; nil never does.
+	// Lease blocks all logins while it is expired. A nil Lease never expires.
 	Lease *security.Lease
-	// Catalog returns the newest snapshot; version 0 is none yet.
+	// Catalog returns the latest catalog snapshot, which has version 0 until one has arrived.
 	Catalog func() *catalog.Snapshot
-	// Logins decides who gets in; nil gives the door its own, for passwords and keys.
+	// Logins authenticates clients. If it is nil, the listener creates its own, which supports
+	// passwords and API keys.
 	Logins *Logins
-	// Ready reports whether clients may come in. Once it has said so it is not asked
-	// again; nil is always.
+	// Ready reports whether the server accepts clients. It is not called again after it has returned
+	// true. Nil means always ready.
 	Ready  func() bool
 	Status func() Status
-	// Certificate is the server's; nil refuses encryption.
+	// Certificate is the server's TLS certificate. Nil disables TLS.
 	Certificate *tls.Certificate
 	Logger      *slog.Logger
-	// Metrics is where the door's metrics are registered; nil is nowhere.
+	// Metrics is the registry for the listener's metrics. It may be nil.
 	Metrics prometheus.Registerer
 }
 
-// Door is a port, and the connections that came through it. Its fields do not change.
+// Door is a TCP port for one protocol, together with the connections that it has accepted. Its
+// exported fields do not change.
 type Door struct {
 	Options
 	Protocol Protocol
@@ -73,33 +75,33 @@ type Door struct {
 	serve   func(*Conn)
 	tls     *tls.Config
 	binding []byte
-	// beside, if not nil, runs as long as Serve does.
+	// beside, if not nil, runs in its own goroutine for as long as Serve does.
 	beside func(context.Context)
 
 	ln      net.Listener
 	enabled atomic.Bool
-	leaving context.Context // ends when the door begins to drain
+	leaving context.Context // canceled when the listener begins to drain
 	leave   context.CancelFunc
-	cutting context.Context // ends when it cuts those who have not left
+	cutting context.Context // canceled when the remaining connections are terminated
 	cut     context.CancelFunc
-	left    chan struct{} // closed by allLeft: it drains, and active is 0
+	left    chan struct{} // closed by allLeft, when draining and active is 0
 	allLeft func()
-	large   atomic.Int64 // memory of long messages
+	large   atomic.Int64 // memory reserved for long messages
 	shares  roleShares   // the same memory, by role
 	held    session.Counts
-	// How often there was no room.
+	// These count how often a startup slot, a session slot or message memory was unavailable.
 	crowded, full, tooLarge atomic.Uint64
 	wg                      sync.WaitGroup
 
 	mu      sync.Mutex
-	conns   map[*Conn]struct{} // all
-	active  int                // those that have proven who they are
-	turned  int                // those that are told that there is no room
-	arrived uint64             // connections so far
+	conns   map[*Conn]struct{} // all open connections
+	active  int                // connections that are authenticated and registered
+	turned  int                // evicted connections that have not closed yet
+	arrived uint64             // connections accepted so far
 }
 
-// New returns a door that has no socket yet. serve is the life of a connection, which is
-// closed when it returns.
+// New returns a listener that has no socket yet. It calls serve for each connection, and closes the
+// connection when serve returns.
 func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 	if err := cfg.Validate(p); err != nil {
 		return nil, err
@@ -141,8 +143,8 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 	return d, nil
 }
 
-// Listen opens the socket at the first of addrs that can be had. Clients that connect are
-// answered once Serve runs.
+// Listen opens the socket on the first of addrs that it can bind. Clients that connect get no
+// response until Serve runs.
 func (d *Door) Listen(addrs ...string) (err error) {
 	for _, addr := range addrs {
 		if d.ln, err = net.Listen("tcp", addr); err == nil {
@@ -162,14 +164,14 @@ func (d *Door) isEnabled() bool {
 	return d.enabled.Load()
 }
 
-// CloseSocket closes the socket, for a door whose Serve may not have run.
+// CloseSocket closes the socket of a listener whose Serve may never have run.
 func (d *Door) CloseSocket() {
 	d.leave()
 	d.ln.Close()
 }
 
-// Serve accepts clients until ctx ends, then drains: hard is when what is still
-// open is cut. It returns when all connections are closed.
+// Serve accepts clients until ctx ends, and then drains the listener. Connections that are still
+// open when hard ends are terminated. Serve returns when all connections are closed.
 func (d *Door) Serve(ctx, hard context.Context) error {
 	var others sync.WaitGroup
 	defer others.Wait()
@@ -206,7 +208,7 @@ func (d *Door) accept(ctx context.Context) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept %s: %w", d.Protocol.Clients, err)
 		default:
-			// Out of file descriptors, mostly: others will be closed.
+			// The usual cause is a lack of file descriptors, which ends when other connections close.
 			d.Logger.Warn("accepting a client failed", "err", err)
 			backoff.Sleep(ctx, backoff.Delay(failures, 5*time.Millisecond, time.Second))
 			failures++
@@ -214,14 +216,14 @@ func (d *Door) accept(ctx context.Context) error {
 	}
 }
 
-// admitSocket starts a connection's goroutine.
+// admitSocket starts the goroutine for a newly accepted connection.
 func (d *Door) admitSocket(nc net.Conn) {
 	nc = socket.Stream(nc)
 	d.Metrics.opened.Inc()
 	c := d.NewConn(nc)
 	nc.SetDeadline(time.Now().Add(d.Config.StartTimeout))
 	if !d.seat(c) {
-		// No goroutine is spent, and no answer that might block.
+		// Close the socket without starting a goroutine or sending an error, which could block.
 		d.Metrics.Refuse(ErrTooMany)
 		nc.Close()
 		c.cancel()
@@ -246,8 +248,8 @@ func (d *Door) each(f func(*Conn)) {
 	}
 }
 
-// watchClients cancels the statements of clients that have gone: nobody reads
-// from a connection while its statement runs, so nobody else would notice.
+// watchClients cancels the statements of clients that have disconnected. Nothing reads from a
+// connection while its statement runs, so the disconnect would otherwise go unnoticed.
 func (d *Door) watchClients(ctx context.Context) {
 	tick := time.NewTicker(d.Config.CheckInterval)
 	defer tick.Stop()

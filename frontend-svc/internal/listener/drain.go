@@ -5,16 +5,18 @@ import (
 	"time"
 )
 
-// Draining is closed when connections are to end between transactions.
+// Draining returns a channel that is closed when the listener begins to drain. From then on,
+// connections must close as soon as they are outside a transaction.
 func (d *Door) Draining() <-chan struct{} { return d.leaving.Done() }
 
-// Context is that of what runs for several clients at once. It ends when all of them are cut.
+// Context returns the context for work that serves several clients at once. It is canceled when the
+// listener terminates its remaining connections.
 func (d *Door) Context() context.Context { return d.cutting }
 
 func (d *Door) draining() bool { return d.leaving.Err() != nil }
 
-// Leave admits no clients any more, and ends connections between transactions. It returns
-// when all that were registered have ended, or ctx has.
+// Leave stops admitting clients, and closes each connection as soon as it is outside a transaction.
+// It returns when all registered connections have closed or ctx ends.
 func (d *Door) Leave(ctx context.Context) {
 	d.leave()
 	if d.Sessions() == 0 {
@@ -27,8 +29,8 @@ func (d *Door) Leave(ctx context.Context) {
 	}
 }
 
-// Drain is Leave, and cuts what is still there when ctx ends or DrainTimeout has passed.
-// The socket stays open, to tell those who come.
+// Drain calls Leave, and terminates the connections that remain when ctx ends or DrainTimeout has
+// passed. The socket stays open, so that new clients get a shutdown error.
 func (d *Door) Drain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, d.Config.DrainTimeout)
 	defer cancel()
@@ -41,7 +43,7 @@ func (d *Door) Drain(ctx context.Context) {
 	select {
 	case <-d.left:
 	case <-time.After(d.Config.DrainTimeout / 3):
-		// What has not ended by itself is stuck in a write: closing ends that.
+		// The remaining connections are blocked in a write, which closing the socket interrupts.
 		d.each(func(c *Conn) { c.raw.Close() })
 		<-d.left
 	}

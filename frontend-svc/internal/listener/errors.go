@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Why a client is refused, or its connection ends.
+// These errors refuse a client or terminate its connection.
 var (
 	ErrStarting = dberr.New(dberr.CannotConnectNow, "the database system is starting up")
 	ErrStopping = dberr.New(dberr.CannotConnectNow, "the database system is shutting down").
@@ -17,23 +17,24 @@ var (
 	ErrShutdown = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
 )
 
-// ErrQuiet ends a connection without a word: there is nobody to tell, or all has
-// been said.
+// ErrQuiet closes a connection without sending an error, because the client has disconnected or has
+// already received its last message.
 var ErrQuiet = errors.New("the connection has ended")
 
-// ErrInterrupted is what Receive returns for Interrupt.
+// ErrInterrupted is returned by Receive after a call to Interrupt.
 var ErrInterrupted = errors.New("the wait for the client was interrupted")
 
-// ending are the codes after which the connection is closed, wherever they come
-// from: their severity is FATAL.
+// ending contains the codes that close the connection, whatever their origin. Their severity is
+// FATAL.
 var ending = map[dberr.Code]bool{
 	dberr.IdleInTransactionTimeout: true,
 	dberr.IdleSessionTimeout:       true,
 	dberr.AdminShutdown:            true,
 }
 
-// said replaces codes that mean something only between services: of a request that could
-// not be placed before its deadline. Every other goes by its row in dberr's catalogue.
+// said replaces the codes that are meaningful only between services. They reach the frontend when a
+// request could not be routed or completed before its deadline. All other codes are reported as
+// dberr's catalog defines them.
 var said = map[dberr.Code]dberr.Code{
 	dberr.NotLeader:  dberr.SerializationFailure,
 	dberr.ShardMoved: dberr.SerializationFailure,
@@ -42,17 +43,18 @@ var said = map[dberr.Code]dberr.Code{
 	dberr.TooOld:     dberr.QueryCanceled,
 }
 
-// Told is an error as clients learn it, the same at every door.
+// Told is an error in the form in which clients receive it. It is the same for all protocols.
 type Told struct {
-	// Error has a Message, and the code's advice if it had no Hint.
+	// Error always has a Message. If the original error had no Hint, it has the code's default
+	// advice.
 	*dberr.Error
-	// Info has the code in each door's tongue.
+	// Info contains the representation of the code in each protocol.
 	dberr.Info
-	// Fatal errors end the connection.
+	// Fatal is set if the error closes the connection.
 	Fatal bool
 }
 
-// Tell returns what a client is told of err.
+// Tell converts err to the form that is sent to clients.
 func Tell(err error) Told {
 	e := *dberr.From(err)
 	e.Hint = cmp.Or(e.Hint, e.Code.Info().Advice)
@@ -64,8 +66,8 @@ func Tell(err error) Told {
 	return Told{Error: &e, Info: *info, Fatal: ending[e.Code]}
 }
 
-// Retry says what may be sent again: the "request", its whole "transaction", "no"thing that
-// would help; or that its outcome is "unknown".
+// Retry returns what the client may retry: "request", the whole "transaction", or "no" if retrying
+// would not help. It returns "unknown" if the outcome of the request is unknown.
 func (t Told) Retry() string {
 	return [...]string{dberr.Final: "no", dberr.Restart: "transaction", dberr.Safe: "request", dberr.Unknown: "unknown"}[t.Safety]
 }

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Every code can be told in the tongue of every door.
+// Every error code has a valid representation in every protocol.
 func TestEveryCode(t *testing.T) {
 	state, prefix := regexp.MustCompile(`^[0-9A-Z]{5}$`), regexp.MustCompile(`^[A-Z]+$`)
 	for _, code := range dberr.Codes() {

@@ -10,39 +10,41 @@ import (
 )
 
 const (
-	freeFailures = 5                     // cost nothing: people mistype
-	firstDelay   = 50 * time.Millisecond // for the next one; it doubles with each further one
+	freeFailures = 5                     // failures without a delay, because people mistype
+	firstDelay   = 50 * time.Millisecond // doubles with each further failure
 	maxDelay     = 2 * time.Second
-	maxFailures  = 30               // that are remembered
-	forgetEvery  = 10 * time.Second // one of them
+	maxFailures  = 30               // cap on the failure count
+	forgetEvery  = 10 * time.Second // the count drops by one per interval
 	maxQueue     = 8 * time.Second
 	guessSlots   = 1 << 13
 )
 
-// guesses says how long the answer to a login has to wait. It counts failures by address, by user
-// and by the pair of both, in tables of a fixed size. Addresses and users whose hashes meet share a
-// count. Pairs never do, or guesses under many names would have everybody refused.
+// guesses computes how long the response to a login attempt is delayed, to slow down password
+// guessing. It counts failures per address, per user, and per pair of both, in fixed-size hash
+// tables. Addresses or users whose hashes collide share a count. Pairs never do, because guesses
+// under many user names would otherwise lock everybody out.
 //
-// A pair that has logged in before waits for its own failures only. Any other waits for those of its
-// address and its user too, and its attempts take turns, so that many at once gain nothing.
+// A pair that has logged in successfully before is delayed only by its own failures. Any other pair
+// is also delayed by the failures of its address and of its user, and its attempts are queued one
+// after another, so that parallel guessing gains nothing.
 type guesses struct {
 	seed maphash.Seed
 
 	mu               sync.Mutex
 	addresses, users [guessSlots]failures
-	pairs            [guessSlots]pair   // each the last that has failed there
-	known            [guessSlots]uint64 // hashes of pairs
-	since            time.Time          // of all times
+	pairs            [guessSlots]pair   // each slot holds the last pair that failed
+	known            [guessSlots]uint64 // hashes of pairs that have logged in
+	since            time.Time          // origin of all stored times
 }
 
-// pair is a user at an address.
+// pair counts the failures of one user from one address.
 type pair struct {
 	hash uint64
 	failures
-	turn time.Duration // when the last attempt that waits is answered
+	turn time.Duration // when the last queued attempt gets its response
 }
 
-// failures is a count that falls with time, kept as the time at which it is 0.
+// failures is a count that decays over time. It is stored as the time at which it reaches 0.
 type failures time.Duration
 
 func (f failures) delay(now time.Duration) time.Duration {
@@ -64,8 +66,9 @@ func (g *guesses) hashes(from netip.Prefix, name string) (address, user, pair ui
 	return address, user, maphash.Comparable(g.seed, [2]uint64{address, user})
 }
 
-// note counts an attempt. Its delay does not depend on whether it is right; without ok it gets no
-// answer at all, since too many wait before it.
+// note records a login attempt and returns the delay for its response. The delay does not depend on
+// whether the credentials are right. If ok is false, too many attempts are queued, and the client
+// must not learn the result of this one.
 func (g *guesses) note(from netip.Prefix, name string, right bool, at time.Time) (delay time.Duration, ok bool) {
 	a, u, p := g.hashes(from, name)
 	now := at.Sub(g.since)

@@ -17,7 +17,7 @@ func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
 			t.Fatalf("%s: got %v, %v, want %v", what, got, ok, delay)
 		}
 	}
-	for meet := true; meet; { // slots are shared by chance
+	for meet := true; meet; { // retry with a new seed until no slots collide
 		g.init()
 		slots := map[uint64]bool{}
 		for _, from := range []netip.Prefix{home, cafe, thief} {

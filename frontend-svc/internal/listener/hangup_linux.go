@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hungUp reports whether the peer has closed its side, also where unread bytes
-// lie in front of that.
+// hungUp reports whether the peer has closed its side of the connection, even if unread data
+// precedes the close.
 func hungUp(nc net.Conn) bool {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
@@ -28,7 +28,7 @@ func hungUp(nc net.Conn) bool {
 	return gone || err != nil
 }
 
-// underWay reports whether the socket has bytes that were not read, or not sent.
+// underWay reports whether the socket has unread or unsent bytes.
 func underWay(nc net.Conn) (some bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

@@ -4,8 +4,9 @@ package listener
 
 import "net"
 
-// hungUp cannot tell here; keep-alive and the next write find out.
+// hungUp cannot detect a closed connection on this platform. TCP keep-alive or the next write
+// detects it instead.
 func hungUp(net.Conn) bool { return false }
 
-// underWay cannot tell either.
+// underWay cannot inspect the socket's queues on this platform.
 func underWay(net.Conn) bool { return false }

@@ -14,18 +14,18 @@ import (
 
 const (
 	maxHeader = 32 << 10
-	// keepAlive is how long a connection of HTTP keeps its place between requests.
+	// keepAlive is how long an HTTP connection may stay idle between requests.
 	keepAlive = 2 * time.Minute
 )
 
 type connKey struct{}
 
-// ConnOf returns the connection of a request that came through a door of NewHTTP.
+// ConnOf returns the connection of a request that arrived at a listener created by NewHTTP.
 func ConnOf(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
 
-// NewHTTP returns a door that speaks HTTP/1.1, with and without TLS. h calls Admit and
-// Register of ConnOf its requests, and bounds their bodies. If it hijacks a connection
-// it watches Draining, and closes it.
+// NewHTTP returns a listener for HTTP/1.1, with and without TLS. The handler h must call Admit and
+// Register on the ConnOf each request, and must limit the size of request bodies. If it hijacks a
+// connection, it must watch Draining and close the connection itself.
 func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
 	return NewHTTPOrPlain(p, cfg, o, h, nil)
 }
@@ -58,7 +58,7 @@ func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain fun
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          slog.NewLogLogger(d.Logger.Handler(), slog.LevelWarn),
 
-		DisableGeneralOptionsHandler: true, // which would wait for a body for ever
+		DisableGeneralOptionsHandler: true, // it would wait indefinitely for a body
 	}
 	d.beside = func(ctx context.Context) {
 		context.AfterFunc(d.leaving, func() { server.SetKeepAlivesEnabled(false) })
@@ -68,7 +68,7 @@ func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain fun
 	return d, nil
 }
 
-// handover is the net.Listener through which net/http gets a door's connections.
+// handover is the net.Listener through which net/http receives the connections of a Listener.
 type handover struct {
 	door   *Door
 	plain  func(*Conn) // nil if the port accepts only HTTP
@@ -117,7 +117,7 @@ func (c *Conn) peekLine() ([]byte, error) {
 	return head, nil
 }
 
-// Accept returns the next connection that has sent something.
+// Accept returns the next connection that has sent data.
 func (h *handover) Accept() (net.Conn, error) {
 	select {
 	case c := <-h.conns:
@@ -127,22 +127,23 @@ func (h *handover) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept; net/http calls it once.
+// Close makes Accept fail. net/http calls it only once.
 func (h *handover) Close() error {
 	close(h.closed)
 	return nil
 }
 
-// Addr returns the door's address.
+// Addr returns the listener's address.
 func (h *handover) Addr() net.Addr { return h.door.Addr() }
 
-// lent is a connection in the hands of net/http, which cannot undo the door's deadlines.
+// lent is a connection that net/http is serving. It prevents net/http from overriding the deadlines
+// that the listener has set.
 type lent struct {
 	*Conn
 	giveBack func()
 }
 
-// SetReadDeadline does nothing once the door has ended all reading.
+// SetReadDeadline sets the read deadline, unless the listener has stopped all reading.
 func (l *lent) SetReadDeadline(t time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,13 +153,14 @@ func (l *lent) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetDeadline is SetReadDeadline.
+// SetDeadline sets only the read deadline.
 func (l *lent) SetDeadline(t time.Time) error { return l.SetReadDeadline(t) }
 
-// SetWriteDeadline does nothing: every write has WriteTimeout.
+// SetWriteDeadline does nothing, because WriteTimeout applies to every write.
 func (l *lent) SetWriteDeadline(time.Time) error { return nil }
 
-// CloseWrite lets a client read its refusal although what it sent was not read.
+// CloseWrite half-closes the socket, so that a client can read an error response even if its
+// request was not read completely.
 func (l *lent) CloseWrite() error {
 	if t, ok := l.raw.(interface{ CloseWrite() error }); ok {
 		return t.CloseWrite()
@@ -166,7 +168,7 @@ func (l *lent) CloseWrite() error {
 	return nil
 }
 
-// Close gives the connection back to the door.
+// Close closes the connection and lets the listener's goroutine for it finish.
 func (l *lent) Close() error {
 	defer l.giveBack()
 	return l.Conn.Close()

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// withPassword returns a catalog whose user ada has that password.
+// withPassword returns a catalog in which the user ada has the given password.
 func withPassword(t *testing.T, password string, version uint64) *catalog.Snapshot {
 	client, err := scram.SHA256.NewClient("", password, "")
 	if err != nil {
@@ -52,7 +52,7 @@ func TestLifeOfADoorOfHTTP(t *testing.T) {
 	}
 	cfg := DefaultConfig()
 	cfg.MaxConnections, cfg.Reserved = 1, 0
-	cfg.DrainTimeout = time.Hour // connections between requests do not need it
+	cfg.DrainTimeout = time.Hour // idle connections must close without waiting for it
 	d, err := NewHTTP(Protocol{Name: "test"}, cfg, Options{Ready: ready.Load, Catalog: users.Load},
 		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := enter(r); err != nil {

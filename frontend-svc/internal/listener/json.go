@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// CheckSurrogates refuses valid JSON that has half a character, of which encoding/json makes
-// U+FFFD without a word: different keys would be one.
+// CheckSurrogates rejects otherwise valid JSON that contains an unpaired UTF-16 surrogate.
+// encoding/json would silently replace it with U+FFFD, so that different keys could become equal.
 func CheckSurrogates(text []byte) error {
 	unit := func(escape []byte) rune {
 		if !bytes.HasPrefix(escape, []byte(`\u`)) {

@@ -17,10 +17,11 @@ import (
 var errGuessing = dberr.New(dberr.TooManyConnections, "too many failed logins for this user from this address").
 	WithHint("Try again in a few seconds.")
 
-// Claim is a client's word of who it is. One of its methods proves it, and returns the Login for
-// Register. Until then nothing tells whether the user exists.
+// Claim is a login attempt: the client has given a user name but has not proven it yet. One of its
+// methods verifies the credentials and returns the Login to pass to Register. Until then, nothing
+// reveals whether the user exists.
 type Claim struct {
-	// Methods are those that the login rules leave to the client.
+	// Methods contains the authentication methods that the login rules allow for this client.
 	Methods catalog.Methods
 
 	c      *Conn
@@ -28,9 +29,9 @@ type Claim struct {
 	login  security.Login
 }
 
-// Claim begins the login of a client that says it is user.
+// Claim begins a login attempt for the given user name.
 func (c *Conn) Claim(user string) (*Claim, error) {
-	if _, secret := security.KeyName(user); secret { // and would be logged
+	if _, secret := security.KeyName(user); secret { // user names are logged, which would leak the key
 		return nil, dberr.New(dberr.InvalidAuthorization, "an API key cannot be used as the user name").
 			WithHint("Send the key as the password, with the user name %sNAME.", security.KeyUser)
 	}
@@ -38,7 +39,7 @@ func (c *Conn) Claim(user string) (*Claim, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case cl.login.Method == catalog.ByKey: // whose role has its rule when the key is proven
+	case cl.login.Method == catalog.ByKey: // the role's rule is checked after the key is verified
 		cl.Methods = catalog.ByKey
 		err = cl.rights.DeniedAddress(cl.login.Addr)
 	default:
@@ -62,8 +63,9 @@ func (c *Conn) claim(user string) (*Claim, error) {
 	}}}, nil
 }
 
-// Login is for protocols whose clients send what they have at once: a password, an API key, a JWT, or
-// nothing but a certificate. All but the first say whose they are, and need no user.
+// Login authenticates a client that sends its credentials in one step: a password, an API key, a
+// JWT, or only a client certificate. All except a password identify their user, so user may be
+// empty for them.
 func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login, error) {
 	if _, key := security.KeyName(secret); key {
 		login, _, err := c.ClientKey(ctx, user, secret)
@@ -111,8 +113,8 @@ func (c *Conn) Trust(user string) (*security.Login, error) {
 	return cl.admit()
 }
 
-// ClientKey is Login for a password or an API key. It returns the client's key of SCRAM too, which
-// must not be changed.
+// ClientKey is Login for a password or an API key. It also returns the SCRAM client key, which the
+// caller must not modify.
 func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Login, []byte, error) {
 	name := user
 	if key, ok := security.KeyName(secret); ok {
@@ -130,9 +132,10 @@ func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Lo
 	return login, key, err
 }
 
-// Resume is Login by what a door has given out after ClientKey: proves says whether that is good for an
-// account. Otherwise the error is invalid. Whoever guesses a password can make such a proof of his
-// guess, so it meets the same rules, waits and is logged as the password would.
+// Resume is Login for a token that a protocol issued after ClientKey. The function proves reports
+// whether the token is valid for an account. If it is not, Resume returns the error invalid. An
+// attacker can compute such a token from a guessed password, so the same login rules, delays and
+// logging apply as for a password.
 func (c *Conn) Resume(ctx context.Context, user string, proves func(*security.Account) bool, invalid error) (*security.Login, error) {
 	cl, err := c.Claim(user)
 	if err != nil {
@@ -150,7 +153,8 @@ func (c *Conn) Resume(ctx context.Context, user string, proves func(*security.Ac
 	return login, err
 }
 
-// CommonName returns whom the client's certificate names; empty if it has none.
+// CommonName returns the common name in the client's certificate, or "" if the client has no valid
+// certificate.
 func (c *Conn) CommonName() string {
 	t := c.TLS
 	if t == nil || len(t.VerifiedChains) == 0 || time.Now().After(t.VerifiedChains[0][0].NotAfter) {
@@ -159,12 +163,13 @@ func (c *Conn) CommonName() string {
 	return t.VerifiedChains[0][0].Subject.CommonName
 }
 
-// Certified tells whether the client's certificate is proof enough.
+// Certified reports whether the client's certificate alone authenticates it.
 func (cl *Claim) Certified() bool {
 	return cl.Methods&catalog.ByCertificate != 0 && cl.login.Name != "" && cl.c.CommonName() == cl.login.Name
 }
 
-// ByCertificate ends the login of a client that is Certified, or of which there is nothing else to ask.
+// ByCertificate completes the login of a client that is Certified, or for which no other method is
+// available.
 func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
 	if cl.Methods&catalog.ByCertificate == 0 {
 		return nil, cl.otherMethod(cl.login.Method)
@@ -179,7 +184,7 @@ func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
 	return cl.admit()
 }
 
-// otherMethod returns the error for a method that is not among the claim's.
+// otherMethod returns the error for an authentication method that the login rules do not allow.
 func (cl *Claim) otherMethod(m catalog.Methods) error {
 	return cl.rights.Allows(cl.login.Name, cl.login.Origin, m)
 }
@@ -213,7 +218,8 @@ func (cl *Claim) tooOld() bool {
 	return l.Method == catalog.ByPassword && l.Expired(clock.Now()) && !l.Rescues(l.Role)
 }
 
-// conclude ends a login by password or key, which was right or not.
+// conclude completes a login by password or API key. right says whether the client's proof was
+// correct.
 func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, error) {
 	l := &cl.login
 	switch {
@@ -226,7 +232,8 @@ func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, err
 	case cl.tooOld():
 		return nil, cl.fail(ctx, "the password has expired")
 	}
-	// A right password waits as a wrong one does, or who guesses would not wait for the answer.
+	// A correct password is delayed like a wrong one. Otherwise an attacker could take any delay to
+	// mean a wrong guess, and would not have to wait for the response.
 	if l.Method == catalog.ByPassword && cl.c.proven != l.SCRAM {
 		if err := cl.wait(ctx, true); err != nil {
 			return nil, err
@@ -236,7 +243,8 @@ func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, err
 	return cl.admit()
 }
 
-// fail logs why a proof is none, and returns what the client is told, when that is due.
+// fail logs why authentication failed, waits for the throttling delay, and returns the error for
+// the client.
 func (cl *Claim) fail(ctx context.Context, why string) error {
 	l, c := &cl.login, cl.c
 	method, user := security.NamesOfMethods(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
@@ -254,7 +262,8 @@ func (cl *Claim) fail(ctx context.Context, why string) error {
 	return dberr.New(dberr.InvalidPassword, "password authentication failed for user %.63q", l.Name)
 }
 
-// wait holds an answer back for as long as earlier failures demand. Its errors do not tell the answer.
+// wait delays the response for as long as earlier failures require. Its errors do not reveal
+// whether the credentials were right.
 func (cl *Claim) wait(ctx context.Context, right bool) error {
 	c, l := cl.c, cl.c.Door.Logins
 	delay, ok := l.guesses.note(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
@@ -276,7 +285,7 @@ func (cl *Claim) wait(ctx context.Context, right bool) error {
 	}
 }
 
-// admit ends the login of a client that has proven who it is, by the rights as they are by now.
+// admit completes the login of an authenticated client, and checks it against the latest catalog.
 func (cl *Claim) admit() (*security.Login, error) {
 	l, logins := &cl.login, cl.c.Door.Logins
 	if l.Role == nil {

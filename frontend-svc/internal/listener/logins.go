@@ -21,12 +21,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// LoginConfig is what the catalog does not say about logins.
+// LoginConfig contains the login settings that are not stored in the catalog.
 type LoginConfig struct {
-	// ClientCA is a file with the authorities of clients' certificates; empty: none is asked for.
+	// ClientCA is a file with the CA certificates that verify client certificates. If it is empty,
+	// clients are not asked for a certificate.
 	ClientCA string
 	JWT      issuer.Config
-	// Rescue is that of security.Origin, for clients on loopback.
+	// Rescue sets security.Origin.Rescue for clients that connect from a loopback address.
 	Rescue bool
 }
 
@@ -38,12 +39,13 @@ func (c *LoginConfig) Configure(set *config.Set) {
 	c.JWT.Configure(set)
 }
 
-// Logins is what the doors of a frontend share to decide who gets in. It is safe for concurrent use.
+// Logins is the authentication state that all listeners of a frontend share. It is safe for
+// concurrent use.
 type Logins struct {
 	catalog     func() *catalog.Snapshot
 	registries  *security.Registries
 	rescue      bool
-	authorities *x509.CertPool // nil: no certificate counts
+	authorities *x509.CertPool // nil if client certificates are not accepted
 	issuer      *issuer.Issuer
 	passwords   passwords
 	guesses     guesses
@@ -52,10 +54,11 @@ type Logins struct {
 	slowed, ended prometheus.Counter
 
 	mu sync.Mutex
-	in map[catalog.ID]int // how often each role is logged in
+	in map[catalog.ID]int // number of logged-in connections per role
 }
 
-// NewLogins needs Catalog, Logger and Metrics of the Options.
+// NewLogins returns the authentication state for a frontend. It uses only Catalog, Logger and
+// Metrics from o.
 func NewLogins(cfg LoginConfig, rs *security.Registries, o Options) (_ *Logins, err error) {
 	l := &Logins{
 		catalog: o.Catalog, registries: rs, rescue: cfg.Rescue, in: map[catalog.ID]int{},
@@ -102,7 +105,8 @@ func readAuthorities(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// count notes that a role is logged in once more, unless that is above its CONNECTION LIMIT.
+// count counts one more connection for a role. It fails if that would exceed the role's CONNECTION
+// LIMIT.
 func (l *Logins) count(role *security.Role) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,9 +125,10 @@ func (l *Logins) uncount(role *security.Role) {
 	}
 }
 
-// standing returns the session.Client's Standing of a login.
+// standing returns the function for session.Client.Standing, which checks whether a login still has
+// access.
 func (l *Logins) standing(login *security.Login, log *slog.Logger) func() *dberr.Error {
-	var good atomic.Pointer[security.Rights] // by which it was last found so
+	var good atomic.Pointer[security.Rights] // the privileges at the last successful check
 	var told atomic.Bool
 	expires := login.Method == catalog.ByKey && login.Until != nil
 	return func() *dberr.Error {
@@ -145,18 +150,18 @@ func (l *Logins) standing(login *security.Login, log *slog.Logger) func() *dberr
 	}
 }
 
-// Expel ends the sessions that have lost their standing, until ctx ends: when the catalog
-// changes, and every second, for keys that expire.
+// Expel terminates sessions whose login has lost access, until ctx ends. It checks after every
+// catalog change, and also once per second because API keys expire.
 func Expel(ctx context.Context, sessions *session.Registry, f *catalog.Follower) error {
 	for ctx.Err() == nil {
 		version := f.Current().Version
 		sessions.Review()
 		second, cancel := context.WithTimeout(ctx, clock.Until(time.Second))
-		_, _ = f.Newer(second, version) // either is a reason to look
+		_, _ = f.Newer(second, version) // check again after a change or the timeout
 		cancel()
 	}
 	return nil
 }
 
-// Rights returns who may do what, at least as new as a snapshot.
+// Rights returns the privileges as of snap or a newer catalog version.
 func (l *Logins) Rights(snap *catalog.Snapshot) *security.Rights { return l.registries.For(snap) }

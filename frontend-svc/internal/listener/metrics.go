@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/base/telemetry"
 )
 
-// Metrics count what clients do. Statements are counted by the first word of
-// their command tags, errors by SQLSTATE; both sets are closed.
+// Metrics contains the counters of one listener. Statements are counted by the first word of their
+// command tag, and errors by SQLSTATE. Both label sets are bounded.
 type Metrics struct {
 	opened, vanished prometheus.Counter
 	in, out          prometheus.Counter
@@ -44,7 +44,7 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 	for _, k := range kinds {
 		m.statements[k] = all.WithLabelValues(strings.ToLower(k))
 	}
-	for _, err := range []error{ErrTooMany, errReserved, ErrStarting, ErrStopping} { // so that they are there before the first
+	for _, err := range []error{ErrTooMany, errReserved, ErrStarting, ErrStopping} { // export these series as 0 from the start
 		m.refused.WithLabelValues(Tell(err).SQLState)
 	}
 	m.errors.WithLabelValues(dberr.Internal.SQLState())
@@ -55,7 +55,7 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// queues registers what waits at the door, or takes one of its places.
+// queues registers the metrics for the listener's bounded resources.
 func (d *Door) queues(r prometheus.Registerer) {
 	count := func(f func() int) func() int64 {
 		return func() int64 {
@@ -73,13 +73,13 @@ func (d *Door) queues(r prometheus.Registerer) {
 	telemetry.Queue(r, d.Protocol.Prefix+"_row_bytes", h.RowBytes.Load, &h.RowBytesRefused)
 }
 
-// Refuse counts a client that was not let in.
+// Refuse counts a refused client.
 func (m *Metrics) Refuse(err error) { m.refused.WithLabelValues(Tell(err).SQLState).Inc() }
 
-// Failure counts an error that was sent in a session.
+// Failure counts an error that was sent in an established session.
 func (m *Metrics) Failure(err error) { m.errors.WithLabelValues(Tell(err).SQLState).Inc() }
 
-// Completed counts a statement.
+// Completed counts a completed statement.
 func (m *Metrics) Completed(tag string) {
 	kind, _, _ := strings.Cut(tag, " ")
 	if c, ok := m.statements[kind]; ok {

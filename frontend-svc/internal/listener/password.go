@@ -16,16 +16,16 @@ const (
 	maxRemembered = 4096 // passwords
 )
 
-// passwords remembers those that were right: deriving a key takes a millisecond, and
-// some protocols send the password with every request.
+// passwords caches correct passwords, because deriving a key takes a millisecond and some protocols
+// send the password with every request.
 type passwords struct {
 	secret string
-	// deriving has a place for each key that is being derived, so that wrong passwords
-	// leave processors to others.
+	// deriving is a semaphore that limits concurrent key derivations, so that wrong passwords cannot
+	// occupy all CPUs.
 	deriving chan struct{}
 
 	mu   sync.RWMutex
-	keys map[[sha256.Size]byte][]byte // clients' keys, by digests of secret, verifier and password
+	keys map[[sha256.Size]byte][]byte // SCRAM client keys, by digest of secret, verifier and password
 }
 
 func (p *passwords) init() {
@@ -53,8 +53,8 @@ func (p *passwords) remember(verifier, password string, key []byte) {
 	p.keys[p.digest(verifier, password)] = key
 }
 
-// check returns the client's key of an account's password, nil if it is another. An account that
-// has none takes as long as one that has.
+// check returns the SCRAM client key if password is the account's password, and nil otherwise. It
+// takes equally long for an account that has no password.
 func (p *passwords) check(ctx context.Context, r *security.Rights, a *security.Account, password string) ([]byte, error) {
 	if password == "" || len(password) > maxPassword {
 		return nil, nil
@@ -68,7 +68,7 @@ func (p *passwords) check(ctx context.Context, r *security.Rights, a *security.A
 	case <-ctx.Done():
 		return nil, dberr.Wrap(ctx.Err(), dberr.Busy, "too many clients are logging in")
 	}
-	if key := p.known(a.SCRAM, password); key != nil { // another has brought it meanwhile
+	if key := p.known(a.SCRAM, password); key != nil { // another client derived it while this one waited
 		return key, nil
 	}
 	stored := r.Verifier(a)
@@ -80,12 +80,13 @@ func (p *passwords) check(ctx context.Context, r *security.Rights, a *security.A
 	return key, nil
 }
 
-// empty tells whether a verifier is that of the empty password, which is none. Clients make
-// verifiers themselves, and SCRAM does not show what they have proven.
+// empty reports whether a verifier belongs to the empty password, which is never accepted. This
+// needs a check because clients can compute verifiers themselves, and SCRAM does not reveal which
+// password was proven.
 func (p *passwords) empty(verifier string, stored security.Verifier) bool {
 	key := p.known(verifier, "")
 	if key == nil {
-		key, _, _ = security.ScramKeys("", stored.Salt, stored.Iterations) // without a key nothing is accepted
+		key, _, _ = security.ScramKeys("", stored.Salt, stored.Iterations) // on error, the nil key is not accepted
 		p.remember(verifier, "", key)
 	}
 	return stored.Accepts(key)

@@ -9,24 +9,24 @@ import (
 
 const (
 	readBuffer = 8 << 10
-	// growStep is how much memory a long message gets before any of it has come.
+	// growStep is how much memory a long message gets before its body has arrived.
 	growStep = 64 << 10
-	// maxClaim is the longest length that is a message at all.
+	// maxClaim is the largest body length that a valid message header can declare.
 	maxClaim = 1 << 30
 	// ProgressStep is how many bytes of a message have to arrive to renew its deadline, so that
 	// a client cannot hold memory by sending one byte now and then.
 	ProgressStep = 32 << 10
 )
 
-// reader cuts the client's bytes into messages. A body is valid until the next
-// call. Memory for a body grows with the bytes that have arrived, not with the
-// length that was claimed.
+// reader splits the client's input into messages. A body is valid until the next call. The memory
+// for a body grows with the bytes that have arrived, and not with the length that the header
+// declares.
 type reader struct {
 	src  io.Reader
 	buf  []byte
-	r, w int // buf[r:w] was read and not used
-	max  int // longest body
-	// reserve accounts for memory beyond readBuffer; false is too much.
+	r, w int // buf[r:w] has been read but not consumed
+	max  int // maximum body length
+	// reserve accounts for memory beyond readBuffer. It returns false if not enough is available.
 	reserve func(n int) bool
 	// progress, if set, is called when the reader begins to wait for the rest of a message, and
 	// after each ProgressStep bytes of it.
@@ -39,8 +39,7 @@ func newReader(src io.Reader, max int, reserve func(int) bool) *reader {
 	return &reader{src: src, buf: make([]byte, readBuffer), max: max, reserve: reserve}
 }
 
-// ready reports whether the next message is here in full, so that next will not
-// wait.
+// ready reports whether the next message is completely buffered, so that next will not block.
 func (r *reader) ready() bool {
 	if r.w-r.r < 5 {
 		return false
@@ -49,7 +48,7 @@ func (r *reader) ready() bool {
 	return n < maxClaim && r.w-r.r >= 1+int(n)
 }
 
-// next returns the next message: its type and body.
+// next returns the type and body of the next message.
 func (r *reader) next() (byte, []byte, error) {
 	if r.r == r.w {
 		r.r, r.w = 0, 0
@@ -142,7 +141,7 @@ func (r *reader) shrink() {
 	}
 }
 
-// release gives all memory back; the reader is not used any more.
+// release frees all memory. The reader must not be used afterwards.
 func (r *reader) release() {
 	if r.buf != nil {
 		r.reserve(readBuffer - len(r.buf))

@@ -15,8 +15,8 @@ func raw(typ byte, claim uint32, body string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{typ}, claim), body...)
 }
 
-// Messages come out as they went in, however they are cut, and large ones give
-// their memory back.
+// The reader returns the same messages however the input is split into reads, and releases the
+// memory of large ones.
 func TestReader(t *testing.T) {
 	var in []byte
 	var want []string
@@ -69,7 +69,7 @@ func TestReaderRefuses(t *testing.T) {
 	}
 }
 
-// A length that is claimed costs nothing; only bytes that come do.
+// Memory is reserved for the bytes that arrive, and not for the length that a header declares.
 func TestReaderGrowsWithTheBytes(t *testing.T) {
 	reserved, peak := 0, 0
 	r := newReader(bytes.NewReader(raw('Q', 60<<20, strings.Repeat("x", 100_000))), 64<<20, func(n int) bool {

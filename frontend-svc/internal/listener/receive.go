@@ -10,17 +10,18 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// maxStart is the longest message before Started, as in PostgreSQL.
+// maxStart is the maximum length of a message before Started, as in PostgreSQL.
 const maxStart = 65_535
 
-// past is a deadline that ends a read at once.
+// past is a deadline that interrupts a read immediately.
 var past = time.Unix(1, 0)
 
-// Wait says how a connection waits for its client.
+// Wait specifies how a connection waits for its client.
 type Wait struct {
-	// Idle is between transactions: a door that drains ends the connection.
+	// Idle is set outside a transaction, where a draining listener closes the connection.
 	Idle bool
-	// Late is the error of a client that is silent beyond Until; the zero time is never.
+	// Late is the error that is returned if the client has sent nothing by Until. A zero Until means
+	// no deadline.
 	Until time.Time
 	Late  error
 	// Streaming is set within a COPY or a pipeline. A client's driver may then keep the end of a
@@ -66,19 +67,19 @@ func (c *Conn) reader() *reader {
 	return c.r
 }
 
-// Buffered reports whether the next message is here in full.
+// Buffered reports whether the next message has arrived completely.
 func (c *Conn) Buffered() bool { return c.reader().ready() }
 
-// Next returns the next message, for the client's start and when it is Buffered. A message
-// is a byte for its type, its length without that byte (four bytes, big-endian), and a
-// body, which is valid until the next one is read.
+// Next returns the next message. Use it during the handshake, or when Buffered is true. A message
+// consists of a type byte, a four-byte big-endian length that excludes the type byte, and a body.
+// The body is valid until the next message is read.
 func (c *Conn) Next() (byte, []byte, error) {
 	c.messages.Add(1)
 	typ, body, err := c.reader().next()
 	return typ, body, quiet(err)
 }
 
-// quiet makes ErrQuiet of the socket's errors.
+// quiet converts socket errors to ErrQuiet.
 func quiet(err error) error {
 	if err == nil {
 		return nil
@@ -89,8 +90,8 @@ func quiet(err error) error {
 	return ErrQuiet
 }
 
-// Receive is Next for a connection that has Started: it watches the time and the door's
-// end. After ErrInterrupted it may be called again, and nothing is lost.
+// Receive is Next for a connection that has Started. It also enforces timeouts and reacts when the
+// listener drains. After ErrInterrupted it can be called again without losing input.
 func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 	defer c.resume()
 	c.awaiting = w
@@ -111,8 +112,8 @@ func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 	}
 }
 
-// ReceiveBytes is Receive for a protocol that cuts its messages itself: it reads at least one
-// byte into b. Before Started, w.Until has to end the wait.
+// ReceiveBytes is Receive for a protocol that does its own framing. It reads at least one byte into
+// b. Before Started, the caller must set w.Until to bound the wait.
 func (c *Conn) ReceiveBytes(b []byte, w Wait) (int, error) {
 	defer c.resume()
 	for {
@@ -135,10 +136,11 @@ func (c *Conn) ReceiveBytes(b []byte, w Wait) (int, error) {
 // way, and not because the connection broke.
 func (c *Conn) InputEnded() bool { return c.inputEnded }
 
-// HungUp reports whether the client has closed its side, as far as the system tells.
+// HungUp reports whether the client has closed its side, if the operating system can detect that.
 func (c *Conn) HungUp() bool { return hungUp(c.raw) }
 
-// wait notes that the connection waits for its client, unless it is not to.
+// wait marks the connection as waiting for its client and sets the read deadline. It returns an
+// error instead if the connection is stopped, interrupted, or idle on a draining listener.
 func (c *Conn) wait(w Wait) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,7 +159,7 @@ func (c *Conn) wait(w Wait) error {
 	return nil
 }
 
-// readUntil sets the deadline of reads. Caller holds c.mu.
+// readUntil sets the read deadline. The caller holds c.mu.
 func (c *Conn) readUntil(t time.Time) {
 	if t != c.deadline {
 		c.raw.SetReadDeadline(t)
@@ -173,14 +175,15 @@ func (c *Conn) resume() {
 	c.mu.Unlock()
 }
 
-// Waiting reports whether the connection waits in Receive, and until when.
+// Waiting reports whether the connection is blocked in Receive, and with which deadline.
 func (c *Conn) Waiting() (until time.Time, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.deadline, c.waiting
 }
 
-// wake has a connection look at the door's state if it is between transactions.
+// wake interrupts the read of a connection that is outside a transaction, so that it notices that
+// the listener is draining.
 func (c *Conn) wake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +192,7 @@ func (c *Conn) wake() {
 	}
 }
 
-// Interrupt has the Receive that waits, or else the next one, return ErrInterrupted.
+// Interrupt makes the current call to Receive, or else the next one, return ErrInterrupted.
 func (c *Conn) Interrupt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,13 +202,13 @@ func (c *Conn) Interrupt() {
 	}
 }
 
-// Cut ends a connection with ErrShutdown, whatever it is doing.
+// Cut terminates the connection with ErrShutdown, even during a statement.
 func (c *Conn) Cut() {
 	c.stop(ErrShutdown)
 	c.cancel()
 }
 
-// stop ends all reading.
+// stop interrupts the current read, and makes all further waits for the client fail with why.
 func (c *Conn) stop(why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -216,16 +219,17 @@ func (c *Conn) stop(why error) {
 	c.readUntil(past)
 }
 
-// Lost tells why a connection whose Context has ended, or whose write has failed, cannot go
-// on: it was cut, or the client is gone.
+// Lost returns why a connection cannot continue after its Context has ended or a write has failed.
+// That is the server's reason if it terminated the connection, or ErrQuiet if the client
+// disconnected.
 func (c *Conn) Lost() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return cmp.Or(c.stopped, ErrQuiet)
 }
 
-// busySinceLastCheck reports whether the same message is being worked on as at
-// the last call. Only watchClients calls it.
+// busySinceLastCheck reports whether the connection is still processing the same message as at the
+// previous call. Only watchClients calls it.
 func (c *Conn) busySinceLastCheck() bool {
 	n := c.messages.Load()
 	same := n == c.checked && n > 0

@@ -8,11 +8,11 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// starting counts connections that have not proven who they are. Caller holds d.mu.
+// starting returns the number of unauthenticated connections. The caller holds d.mu.
 func (d *Door) starting() int { return len(d.conns) - d.active - d.turned }
 
-// seat gives a new connection a place to start, another's if all are taken. It is
-// false if too many others are still being told of that.
+// seat gives a new connection a startup slot, and evicts another connection if all slots are taken.
+// It returns false if too many evicted connections have not closed yet.
 func (d *Door) seat(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -33,8 +33,8 @@ func (d *Door) seat(c *Conn) bool {
 	return true
 }
 
-// leastLikely returns the connection that starts and gives up its place before all
-// others; there is one. Caller holds d.mu.
+// leastLikely returns the unauthenticated connection to evict first. At least one must exist. The
+// caller holds d.mu.
 func (d *Door) leastLikely() (out *Conn) {
 	from := map[netip.Prefix]int{}
 	for c := range d.conns {
@@ -59,15 +59,15 @@ func (d *Door) leastLikely() (out *Conn) {
 	return out
 }
 
-// turnedAway reports whether c gave up its place to another.
+// turnedAway reports whether c was evicted in favor of a newer connection.
 func (d *Door) turnedAway(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return c.turned
 }
 
-// network returns whom an address belongs to: one of IPv4 is a host, and a host has
-// 64 bits of IPv6 to itself (RFC 4291, section 2.5.4).
+// network returns the prefix that identifies a client's host: the whole address for IPv4, and the
+// first 64 bits for IPv6, because a host can choose the other 64 (RFC 4291, section 2.5.4).
 func network(a net.Addr) netip.Prefix {
 	t, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -78,7 +78,8 @@ func network(a net.Addr) netip.Prefix {
 	return p
 }
 
-// Admit refuses a client that has said what it wants, if it cannot have that now.
+// Admit is called when a client has sent its first request. It fails if the server is starting or
+// stopping, or has no free session slot.
 func (c *Conn) Admit() error {
 	d := c.Door
 	switch {
@@ -86,7 +87,7 @@ func (c *Conn) Admit() error {
 		return ErrStopping
 	case !d.isEnabled():
 		return ErrStarting
-	case c.registered: // which only this goroutine changes
+	case c.registered: // no lock needed: only this goroutine sets it
 		return nil
 	}
 	d.mu.Lock()
@@ -99,10 +100,11 @@ func (c *Conn) Admit() error {
 	return nil
 }
 
-// Register gives a client that has proven who it is a place, unless it has one, until its
-// connection ends. The login counts against its role's CONNECTION LIMIT until then, or Logout.
+// Register gives an authenticated client a session slot, unless it already has one. The client
+// keeps the slot until its connection ends. The login counts against the role's CONNECTION LIMIT
+// until then, or until Logout.
 func (c *Conn) Register(login *security.Login) error {
-	if had := c.counted.Load(); had == nil || had.ID != login.Role.ID { // who logs in again is still one
+	if had := c.counted.Load(); had == nil || had.ID != login.Role.ID { // logging in again as the same role counts once
 		if err := c.Door.Logins.count(login.Role); err != nil {
 			return err
 		}
@@ -113,7 +115,8 @@ func (c *Conn) Register(login *security.Login) error {
 	return c.place(login.Role)
 }
 
-// Logout is for protocols whose every request is a login.
+// Logout stops counting the connection against its role's CONNECTION LIMIT. Protocols that
+// authenticate every request call it after each one.
 func (c *Conn) Logout() {
 	if role := c.counted.Swap(nil); role != nil {
 		c.Door.Logins.uncount(role)
@@ -130,7 +133,7 @@ func (c *Conn) place(user *security.Role) error {
 	switch {
 	case c.turned:
 		return ErrTooMany
-	case d.draining(), c.ctx.Err() != nil: // nobody would wait for it, or forget it
+	case d.draining(), c.ctx.Err() != nil: // the drain would not wait for it, or its slot would leak
 		return ErrStopping
 	case d.active >= d.Config.MaxConnections:
 		d.full.Add(1)
@@ -144,7 +147,7 @@ func (c *Conn) place(user *security.Role) error {
 	return nil
 }
 
-// Full is an error while the door has no place for another ordinary user.
+// Full returns an error while the listener has no session slot for another non-superuser.
 func (d *Door) Full() error {
 	n := d.Sessions()
 	if n < d.Config.MaxConnections-d.Config.Reserved {
@@ -154,7 +157,7 @@ func (d *Door) Full() error {
 		WithHint("Close idle connections, add a frontend, or raise --%s-max-connections.", d.Protocol.Prefix)
 }
 
-// Sessions counts the connections that are registered.
+// Sessions returns the number of registered connections.
 func (d *Door) Sessions() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -8,13 +8,14 @@ import (
 	"nodedb.internal/frontend-svc/internal/session"
 )
 
-// NewSession returns a session for the client that is registered, and sets c.PID to its process ID. When others
-// end the session, they end the connection.
+// NewSession returns a session for the registered client, and sets c.PID to its process ID.
+// Terminating the session from outside also terminates the connection.
 func (c *Conn) NewSession() *session.Session {
 	return c.NewSessionWith(session.Client{})
 }
 
-// NewSessionWith is NewSession for a door that has a Wake, an Interrupt or an End of its own.
+// NewSessionWith is NewSession for a protocol that provides its own Wake, Interrupt or End
+// callbacks.
 func (c *Conn) NewSessionWith(client session.Client) *session.Session {
 	d, user := c.Door, c.login.Role
 	client.User, client.Superuser, client.Database = user.Name, user.Superuser, d.Config.Database
@@ -29,14 +30,15 @@ func (c *Conn) NewSessionWith(client session.Client) *session.Session {
 	return s
 }
 
-// terminate ends the connection, also one whose client does not take what is written.
+// terminate ends the connection. It closes the socket after a delay, in case a write is blocked on
+// a client that does not read.
 func (c *Conn) terminate(why error) {
 	c.stop(why)
 	c.cancel()
 	time.AfterFunc(3*time.Second, func() { c.raw.Close() })
 }
 
-// CloseSession ends a session, also of a client that is gone.
+// CloseSession closes a session. It works even if the client has disconnected.
 func (c *Conn) CloseSession(s *session.Session) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

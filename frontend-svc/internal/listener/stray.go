@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// sendAway ends a connection whose first byte is another protocol's: the client has the wrong
-// port, and each side would wait for the other. It is told in PostgreSQL's tongue, which is
-// none that a native client waits for more of.
+// sendAway closes a connection whose first byte belongs to another protocol. The client has
+// connected to the wrong port, and both sides would otherwise wait for each other. The error uses
+// PostgreSQL's format, which a native client also reads as a complete frame.
 func (c *Conn) sendAway(first byte) {
 	err := dberr.New(dberr.ProtocolViolation, "this port is for %s", c.Door.Protocol.Clients)
 	c.Door.Metrics.Refuse(err)
@@ -24,8 +24,8 @@ func (c *Conn) sendAway(first byte) {
 	})
 }
 
-// declineEncryption answers PostgreSQL's requests for GSSAPI and SSL, which are all that has
-// eight bytes: libpq does not show an error that comes in place of their answer.
+// declineEncryption declines PostgreSQL's GSSAPI and SSL requests, which are its only 8-byte
+// startup packets. libpq does not display an error that it receives in response to them.
 func (c *Conn) declineEncryption() {
 	var head [8]byte
 	for range 2 {

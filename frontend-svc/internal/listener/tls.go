@@ -10,11 +10,11 @@ import (
 	"net"
 )
 
-// recordTLS is the first byte of a TLS handshake, with which no protocol begins.
+// recordTLS is the first byte of a TLS handshake. No client protocol begins with it.
 const recordTLS = 0x16
 
-// Sniff waits for the client's first byte, and encrypts the connection if that begins a
-// handshake: one port serves clients with and without TLS.
+// Sniff waits for the client's first byte, and starts TLS if it begins a handshake. This lets one
+// port serve clients with and without TLS.
 func (c *Conn) Sniff() error {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(c.Conn, first); err != nil {
@@ -31,8 +31,8 @@ func (c *Conn) Sniff() error {
 	return nil
 }
 
-// Encrypt makes the connection a TLS one. What a client sent in clear and was not read
-// reaches the handshake and fails it.
+// Encrypt performs the TLS handshake. Any unread plaintext that the client has already sent becomes
+// input to the handshake and makes it fail.
 func (c *Conn) Encrypt() error {
 	if c.Door.tls == nil {
 		return ErrQuiet
@@ -47,13 +47,13 @@ func (c *Conn) Encrypt() error {
 	return nil
 }
 
-// prefixed gives back bytes that were read ahead.
+// prefixed is a connection that first returns bytes that were read ahead.
 type prefixed struct {
 	net.Conn
 	first []byte
 }
 
-// Read returns the first bytes, then the connection's.
+// Read returns the bytes that were read ahead, and then reads from the connection.
 func (p *prefixed) Read(b []byte) (int, error) {
 	if len(p.first) > 0 {
 		n := copy(b, p.first)
@@ -63,8 +63,8 @@ func (p *prefixed) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// endpointBinding is the channel binding tls-server-end-point of a certificate
-// (RFC 5929, section 4.1); nil if its signature has no hash of its own.
+// endpointBinding returns the tls-server-end-point channel binding of a certificate (RFC 5929,
+// section 4.1). It returns nil if the signature algorithm defines no hash function for it.
 func endpointBinding(cert *x509.Certificate) []byte {
 	var h hash.Hash
 	switch cert.SignatureAlgorithm {

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// TypeName returns the name of a column's type, as SQL spells it, without modifiers.
+// TypeName returns the SQL name of a column's type, without modifiers.
 func (d *Door) TypeName(t value.Type) string {
 	switch {
 	case t.Kind == value.Null || t.Kind == value.Unknown:
@@ -18,9 +18,9 @@ func (d *Door) TypeName(t value.Type) string {
 	return d.Catalog().TypeName(t.Ref)
 }
 
-// TextParam reads a parameter of type t from text that is valid.
+// TextParam parses a parameter of type t. The caller has already validated the encoding of text.
 func TextParam(t value.Type, text string, env *value.Env) (value.Value, error) {
-	if t.Ref != 0 { // only the gateway knows labels and fields
+	if t.Ref != 0 { // only the gateway can parse user-defined types
 		return value.NewText(text), nil
 	}
 	switch t.Kind {
@@ -28,12 +28,12 @@ func TextParam(t value.Type, text string, env *value.Env) (value.Value, error) {
 		return value.NewText(text), nil
 	case value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper:
 		if !digits(text) {
-			// Only the gateway knows the names.
+			// Only the gateway can resolve object names.
 			return value.NewText(text), nil
 		}
 	}
 	if isTime(t.Kind) && len(text) > 0 && text[0]|0x20 >= 'a' && text[0]|0x20 <= 'z' {
-		// 'now', 'tomorrow' and the like.
+		// Values such as 'now' and 'tomorrow' need the current time.
 		e := *env
 		e.Now = clock.Now()
 		env = &e
