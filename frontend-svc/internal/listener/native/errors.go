@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// refuse makes err the answer to the request, and the end of an open transaction.
+// refuse makes err the response to the request, and marks an open transaction as failed.
 func (c *conn) refuse(err error) {
 	c.s.Fail()
 	c.Door.Metrics.Failure(err)
@@ -18,11 +18,11 @@ func (c *conn) refuse(err error) {
 	c.done = protocol.Reply{Error: c.tell("ERROR", err)}
 }
 
-// farewell sends the error that ends the connection. The client takes it for the answer to
-// whichever request has none.
+// farewell sends the error that terminates the connection. The client treats it as the response to
+// its oldest unanswered request.
 func (c *conn) farewell(err error) error {
 	if dberr.CodeOf(err) == dberr.AdminShutdown && !c.running {
-		err = dberr.New(dberr.Draining, "%s", dberr.From(err).Message) // nothing of a request was done
+		err = dberr.New(dberr.Draining, "%s", dberr.From(err).Message) // no part of a request was executed
 	}
 	e := c.tell("FATAL", err)
 	if c.running {
@@ -32,13 +32,13 @@ func (c *conn) farewell(err error) error {
 	return c.out.flush()
 }
 
-// tell returns err for the client. What its code says of a statement may not hold for the
-// request.
+// tell converts err for the client. It adjusts the retry advice, because what is safe for one
+// statement may not be safe for the whole request.
 func (c *conn) tell(severity string, err error) *protocol.Error {
 	t := listener.Tell(err)
 	switch {
 	case t.Safety == dberr.Unknown:
-	case c.out.completed: // a script, which may have committed on its way
+	case c.out.completed: // an earlier statement of the script may have committed
 		t.Safety = dberr.Final
 	case t.Safety == dberr.Safe && c.inBlock:
 		t.Safety = dberr.Restart

@@ -13,14 +13,14 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 )
 
-// What a request in JSON may have: more than any that makes sense.
+// These limits for a JSON request are far above what a valid request needs.
 const (
 	maxDepth  = 8
 	maxTokens = 1 << 18
 )
 
-// fromJSON returns a request as MessagePack. A number that is no int64 becomes its text, and so
-// loses no digit.
+// fromJSON converts a JSON request to MessagePack. A number that is not an int64 becomes a string,
+// so that it loses no digits.
 func fromJSON(body []byte) ([]byte, error) {
 	if !utf8.Valid(body) || !json.Valid(body) {
 		return nil, errors.New("the body is not valid JSON")

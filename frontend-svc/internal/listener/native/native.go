@@ -1,8 +1,8 @@
-// Package native serves NodeDB's own protocol: the frames of client/protocol, as docs/reference/native.md
-// describes them.
+// Package native serves NodeDB's native protocol. Package client/protocol defines its frames, and
+// docs/reference/native.md describes them.
 //
-// Each connection has one goroutine and one session. Requests are answered in their order, and
-// answers are written when no request waits, or when they are long.
+// Each connection has one goroutine and one session. Requests are answered in order. Responses are
+// buffered, and written when no further request is waiting or the buffer is full.
 package native
 
 import (
@@ -17,12 +17,12 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Protocol is the native one.
+// Protocol describes the native protocol.
 var Protocol = listener.Protocol{
 	Name: "native", Prefix: "native", Clients: "native clients", Port: 6433, ALPN: protocol.ALPN, Lowest: byte(protocol.Hello),
 }
 
-// New returns a door for its clients.
+// New returns a listener for native clients.
 func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
 	return listener.New(Protocol, cfg, o, serve)
 }
@@ -36,9 +36,9 @@ type conn struct {
 	watcher *listener.CancelWatcher
 
 	req  protocol.Request
-	done protocol.Reply // what ends the answer to req
-	// inBlock: a transaction was open after the last request. running: req is begun, and not
-	// answered.
+	done protocol.Reply // the final frame of the response to req
+	// inBlock is set if a transaction was open after the previous request. running is set while req
+	// has begun but has no response yet.
 	inBlock, running bool
 }
 
@@ -51,7 +51,7 @@ func serve(lc *listener.Conn) {
 	}
 }
 
-// loop serves the client's requests until it goes, or has to.
+// loop serves requests until the client disconnects or the connection is terminated.
 func (c *conn) loop() error {
 	id := c.s.ID()
 	c.watcher = c.NewCancelWatcher(byte(protocol.Cancel), func() { c.cancelStatement(id) })
@@ -96,7 +96,7 @@ func (c *conn) cancelStatement(id rpcclient.SessionID) {
 	}
 }
 
-// receive returns the next request, and passes notifications on while it waits.
+// receive returns the next request. While it waits, it sends notifications to the client.
 func (c *conn) receive() (protocol.Op, []byte, error) {
 	wait := listener.Wait{Idle: !c.inBlock}
 	if timeout, late := c.s.IdleTimeout(); timeout > 0 {
@@ -118,7 +118,7 @@ func (c *conn) receive() (protocol.Op, []byte, error) {
 	}
 }
 
-// decode reads c.req, and has it answered in its own encoding.
+// decode parses body into c.req, and selects the same encoding for the response.
 func (c *conn) decode(body []byte) (err error) {
 	if c.out.json = len(body) > 0 && body[0] == '{'; c.out.json {
 		body, err = fromJSON(body)
@@ -137,7 +137,7 @@ func (c *conn) decode(body []byte) (err error) {
 	return dberr.New(dberr.ProtocolViolation, "invalid request: %v", err)
 }
 
-// answer ends a request.
+// answer sends the Done frame and resets the per-request state.
 func (c *conn) answer() {
 	if c.s != nil {
 		switch c.s.Status() {

@@ -26,7 +26,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// recorded is a client that has sent all that it will.
+// recorded is a connection with fixed input, which records its output.
 type recorded struct {
 	net.Conn
 	in  io.Reader
@@ -40,7 +40,7 @@ func (*recorded) SetReadDeadline(time.Time) error  { return nil }
 func (*recorded) SetWriteDeadline(time.Time) error { return nil }
 func (*recorded) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 
-// tame is a fake gateway that neither sleeps, nor panics, nor yields much.
+// tame is a fake gateway that rejects statements that would sleep, panic or return many rows.
 type tame struct{ *fakegateway.Gateway }
 
 var wild = regexp.MustCompile(`(?i)sleep|panic|\d{4}`)
@@ -52,12 +52,12 @@ func (g tame) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink r
 	return g.Gateway.Execute(ctx, req, sink)
 }
 
-// newDoor returns one without a socket, for the user of RFC 7677's example.
+// newDoor returns a listener without a socket. Its user is the one from the example in RFC 7677.
 func newDoor(t testing.TB) *listener.Door {
 	users := catalog.Edit(nil).PutUser(&catalog.User{ID: 10, Name: "user", SCRAM: "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$" +
 		"WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="}).Snapshot(1)
 	cfg, gw := listener.DefaultConfig(), fakegateway.New()
-	cfg.MaxConnections, cfg.LargeMemory, gw.Quiet = math.MaxInt, math.MaxInt64, true // without seats nothing is given back
+	cfg.MaxConnections, cfg.LargeMemory, gw.Quiet = math.MaxInt, math.MaxInt64, true // connections from NewConn never release their slots
 	d, err := New(cfg, listener.Options{
 		Gateway: tame{gw}, Catalog: func() *catalog.Snapshot { return users },
 		Status: func() listener.Status { return listener.Status{State: "ready", Phase: "GatewayEnable"} },
@@ -79,11 +79,11 @@ var (
 	pid   = regexp.MustCompile(`"pid":\d+`)
 )
 
-// exchange returns the answers to in, a frame a line.
+// exchange sends in and returns the responses, one frame per line.
 func exchange(t *testing.T, d *listener.Door, in []byte) string {
 	nc := &recorded{in: bytes.NewReader(in)}
 	serve(d.NewConn(nc))
-	if len(in) > 0 && in[0] < d.Protocol.Lowest { // a client of PostgreSQL is sent away in its own tongue
+	if len(in) > 0 && in[0] < d.Protocol.Lowest { // a PostgreSQL client gets an error in its own protocol
 		if !strings.Contains(nc.out.String(), "this port is for native clients") {
 			t.Fatalf("who has the wrong port is told %q", &nc.out)
 		}
@@ -101,7 +101,7 @@ func exchange(t *testing.T, d *listener.Door, in []byte) string {
 	return lines.String()
 }
 
-// Each case is a connection: a "session" has logged in, a "stranger" has not.
+// Each case is one connection. A "session" case starts logged in, and a "stranger" case does not.
 func TestConversations(t *testing.T) {
 	d := newDoor(t)
 	datadriven.RunTest(t, "testdata/conversations", func(t *testing.T, c *datadriven.TestData) string {
@@ -121,8 +121,8 @@ func TestConversations(t *testing.T) {
 	})
 }
 
-// FuzzRequests: whatever a client sends, before or after it has logged in, the connection ends
-// without a panic, and what was answered is frames.
+// FuzzRequests checks that any input, before or after login, ends the connection without a panic
+// and produces only well-formed frames.
 func FuzzRequests(f *testing.F) {
 	f.Add([]byte("\x000"))
 	f.Add(frame(protocol.Status, ""))

@@ -13,21 +13,21 @@ import (
 )
 
 const (
-	// writeAt is how much is gathered before it is written in the middle of an answer.
+	// writeAt is the buffer size at which output is written in the middle of a response.
 	writeAt  = 32 << 10
 	maxFrame = 1 << 30
 )
 
-// output gathers the frames to a client.
+// output buffers the frames for a client.
 type output struct {
 	session.Discard
 	c         *conn
 	buf       []byte
-	err       error // the first failure; nothing is written after it
-	json      bool  // the last request was
-	completed bool  // a statement of the request has
+	err       error // the first error; nothing is written after it
+	json      bool  // the last request was in JSON
+	completed bool  // a statement of the current request has completed
 
-	// Memory that is used again.
+	// These fields are reused to avoid allocations.
 	reply   protocol.Reply
 	columns []protocol.Column
 	text    []byte
@@ -43,7 +43,7 @@ func (o *output) send(op protocol.Op, r protocol.Reply) error {
 	return o.seal(at)
 }
 
-// seal completes the last frame, which begins at that offset.
+// seal completes the last frame, which begins at offset at, and flushes the buffer if it is full.
 func (o *output) seal(at int) error {
 	if body := at + protocol.HeaderSize; o.json && o.err == nil {
 		var text bytes.Buffer
@@ -79,15 +79,15 @@ func (o *output) describe(cols []rpcclient.Column) []protocol.Column {
 	return o.columns
 }
 
-// Columns announces rows.
+// Columns sends the description of the rows that follow.
 func (o *output) Columns(cols []rpcclient.Column) error {
 	return o.send(protocol.Columns, protocol.Reply{Columns: o.describe(cols)})
 }
 
-// BinaryColumns is Columns: values have one form here.
+// BinaryColumns is the same as Columns, because this protocol has only one format for values.
 func (o *output) BinaryColumns(cols []rpcclient.Column) error { return o.Columns(cols) }
 
-// Rows sends a frame for each.
+// Rows sends one frame per row.
 func (o *output) Rows(b *value.Batch, from, to int) error {
 	for i := from; i < to; i++ {
 		at := len(o.buf)
@@ -102,7 +102,7 @@ func (o *output) Rows(b *value.Batch, from, to int) error {
 	return nil
 }
 
-// Notice passes one on.
+// Notice sends a notice.
 func (o *output) Notice(n *rpcclient.Notice) error {
 	return o.send(protocol.Notice, protocol.Reply{Error: &protocol.Error{
 		Severity: n.Severity, SQLState: n.SQLState, Position: n.Position,
@@ -110,7 +110,7 @@ func (o *output) Notice(n *rpcclient.Notice) error {
 	}})
 }
 
-// Complete ends a statement.
+// Complete sends the command tag of a statement.
 func (o *output) Complete(tag string) error {
 	o.completed = true
 	o.c.Door.Metrics.Completed(tag)

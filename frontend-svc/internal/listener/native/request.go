@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// dispatch does what c.req asks for.
+// dispatch executes c.req.
 func (c *conn) dispatch(ctx context.Context, op protocol.Op) error {
 	req := &c.req
 	if err := checkText(req.SQL, req.Name); err != nil {
@@ -121,7 +121,8 @@ func (c *conn) begin(ctx context.Context) error {
 	return c.s.Script(ctx, text, &c.out)
 }
 
-// commit differs from COMMIT in that it is an error where nothing was committed.
+// commit commits the open transaction. Unlike SQL's COMMIT, it returns an error if the transaction
+// had failed and was rolled back instead.
 func (c *conn) commit(ctx context.Context) error {
 	failed := c.s.Status() == rpcclient.Failed
 	err := c.s.Script(ctx, "COMMIT", &c.out)

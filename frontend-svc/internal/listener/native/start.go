@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// start leads a client from its first byte to its session.
+// start performs the handshake, authenticates the client and creates its session.
 func (c *conn) start() error {
 	if err := c.Sniff(); err != nil {
 		return err
@@ -50,7 +50,8 @@ func (c *conn) start() error {
 	return nil
 }
 
-// expect reads a request of the client's start, and answers Status before it.
+// expect reads the next handshake request, which must have the opcode want. It answers any Status
+// requests that come first.
 func (c *conn) expect(want protocol.Op) error {
 	for c.out.flush() == nil {
 		op, body, err := c.Next()

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// appendValue appends v as what the encoding has for it, or else as its text.
+// appendValue appends v as the matching type of the encoding, or as text if there is none.
 func (o *output) appendValue(dst []byte, v value.Value) []byte {
 	switch k := v.Kind(); {
 	case k == value.Null:
@@ -35,7 +35,7 @@ func (o *output) appendValue(dst []byte, v value.Value) []byte {
 	return msgp.AppendStringFromBytes(dst, o.text)
 }
 
-// param makes a parameter of type t: v counts as its text would.
+// param converts v to a parameter of type t, as if the client had sent the text form of v.
 func param(t value.Type, v any, env *value.Env) (value.Value, error) {
 	var text string
 	switch v := v.(type) {
@@ -60,7 +60,7 @@ func param(t value.Type, v any, env *value.Env) (value.Value, error) {
 	if err := value.CheckText(text); err != nil {
 		return value.Value{}, err
 	}
-	if t.Kind == value.Array && strings.HasPrefix(text, "[") { // no literal of an array is JSON
+	if t.Kind == value.Array && strings.HasPrefix(text, "[") { // a SQL array literal is never valid JSON
 		if doc, err := value.ParseJSON(text); err == nil {
 			return arrayParam(t, value.JSONRoot(doc), env)
 		}
