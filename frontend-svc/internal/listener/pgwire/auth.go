@@ -16,7 +16,7 @@ const (
 	scramPlus  = "SCRAM-SHA-256-PLUS"
 )
 
-// authenticate has the client prove that it is the user of that name.
+// authenticate authenticates the client as the named user.
 func (c *conn) authenticate(name string) (*security.Login, error) {
 	claim, err := c.Claim(name)
 	switch {
@@ -31,7 +31,7 @@ func (c *conn) authenticate(name string) (*security.Login, error) {
 	return claim.ByCertificate(c.ctx)
 }
 
-// askForToken has the client send its password as it is: a JWT cannot be proven by SCRAM.
+// askForToken requests a cleartext password, because a JWT cannot be verified through SCRAM.
 func (c *conn) askForToken(name string) (*security.Login, error) {
 	c.w.send(&pgproto3.AuthenticationCleartextPassword{})
 	if err := c.w.flush(); err != nil {
@@ -99,7 +99,7 @@ func (c *conn) challenge(claim *listener.Claim) (*security.Login, error) {
 	return login, nil
 }
 
-// receiveAuth returns the body of the next message, which answers a challenge.
+// receiveAuth returns the body of the next message, which must be an authentication response.
 func (c *conn) receiveAuth() ([]byte, error) {
 	typ, body, err := c.Next()
 	if err != nil {

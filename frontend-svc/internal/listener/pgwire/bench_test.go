@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// loopConn feeds the same bytes again and again, and drops what is written: a
-// client that costs nothing.
+// loopConn simulates a client at almost no cost. It returns the same input repeatedly and discards
+// the output.
 type loopConn struct {
 	net.Conn
 	in    []byte
@@ -45,7 +45,7 @@ func (c *loopConn) SetDeadline(time.Time) error      { return nil }
 func (c *loopConn) Close() error                     { return nil }
 func (c *loopConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 
-// detached is a connection with a session, and no server around it.
+// detached returns a connection with a session, whose server has no socket.
 func detached(t testing.TB, nc net.Conn, gw rpcclient.Gateway) *conn {
 	s, err := newServer(listener.DefaultConfig(), listener.Options{Gateway: gw})
 	if err != nil {
@@ -58,7 +58,7 @@ func detached(t testing.TB, nc net.Conn, gw rpcclient.Gateway) *conn {
 	return c
 }
 
-// still is a gateway that costs next to nothing.
+// still is a gateway that returns a fixed result at almost no cost.
 type still struct {
 	rpcclient.Gateway
 	cols  []rpcclient.Column
@@ -121,7 +121,7 @@ func benchmarkLoop(b *testing.B, gw rpcclient.Gateway, prepare, each []byte) {
 	c.loop()
 }
 
-// One prepared point SELECT: Bind, Describe, Execute, Sync.
+// Each operation is one prepared point SELECT: Bind, Describe, Execute and Sync.
 func BenchmarkPointSelect(b *testing.B) {
 	prepare := encode(&pgproto3.Parse{Name: "s", Query: "SELECT"})
 	for _, f := range []struct {
@@ -144,7 +144,7 @@ func BenchmarkSimpleSelect(b *testing.B) {
 	benchmarkLoop(b, newStill(1), nil, encode(&pgproto3.Query{String: "SELECT * FROM t WHERE id = 5"}))
 }
 
-// A thousand rows of four columns an operation.
+// Each operation encodes 1,000 rows of four columns.
 func BenchmarkRows(b *testing.B) {
 	for _, f := range []struct {
 		name string
@@ -166,8 +166,8 @@ func BenchmarkRows(b *testing.B) {
 	}
 }
 
-// The same over TCP: 8 clients, each waits for its answer. The clients share the
-// machine.
+// This is BenchmarkPointSelect over TCP, with 8 clients that each wait for their response. The
+// clients run on the same machine as the server.
 func BenchmarkPointSelectTCP(b *testing.B) {
 	r := start(b, nil, nil)
 	r.Gateway = newStill(1)

@@ -10,25 +10,26 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// conn is one client's connection. Its goroutine owns everything but what mu guards.
+// conn is one client's connection. Only its goroutine may use it, except for the fields that mu
+// guards.
 type conn struct {
 	*listener.Conn
 	srv *server
 	w   writer
-	ctx context.Context // of everything that runs for the client
+	ctx context.Context // for all work done for the client
 
 	key []byte
 	id  rpcclient.SessionID
 	s   *session.Session
 	out output
 
-	// pending is an Execute that waits to know what follows it.
+	// pending is an Execute that is deferred until the next message arrives.
 	pending execute
-	// skip: an error occurred, everything up to Sync is dropped.
+	// skip is set after an error, and discards all messages up to the next Sync.
 	skip bool
-	// due: the client waits for what is in the write buffer.
+	// due is set if the client is waiting for data that is in the write buffer.
 	due bool
-	// ready: the client was told that it may go on, and has sent nothing since.
+	// ready is set from ReadyForQuery until the client's next message.
 	ready bool
 
 	mu       sync.Mutex
@@ -46,7 +47,7 @@ func newConn(s *server, c *listener.Conn) *conn {
 	return &conn{Conn: c, srv: s, ctx: c.Context(), w: writer{conn: c}}
 }
 
-// serve is the connection's life.
+// serve runs the connection from the handshake until it closes.
 func (c *conn) serve() {
 	c.Run(c.start, c.loop, func(err error) error {
 		c.w.sendError("FATAL", err)
@@ -60,8 +61,8 @@ func (c *conn) serve() {
 	c.w.rest()
 }
 
-// receive returns the next message. If it has to wait it first writes what the
-// client is waiting for.
+// receive returns the next message. Before it blocks, it flushes any output that the client is
+// waiting for.
 func (c *conn) receive() (byte, []byte, error) {
 	if c.Buffered() {
 		c.ready = false
@@ -86,8 +87,8 @@ func (c *conn) receive() (byte, []byte, error) {
 	}
 }
 
-// wait says how to wait for the client. It can be silent for too long between Query or
-// Sync and the next message; one that is within a COPY or a pipeline is not idle.
+// wait returns the options for waiting for the next message. The idle timeouts apply only after
+// ReadyForQuery, because a client in a COPY or a pipeline is not idle.
 func (c *conn) wait() listener.Wait {
 	w := listener.Wait{Idle: c.s.Status() == rpcclient.Idle && !c.pending.set && !c.inCopy, Streaming: !c.ready}
 	if c.ready {
@@ -98,7 +99,8 @@ func (c *conn) wait() listener.Wait {
 	return w
 }
 
-// interrupted does what the wait for the client was interrupted for; nil is to wait on.
+// interrupted handles an interrupted wait, which means that notifications have arrived or a COPY
+// was canceled. If it returns nil, the caller resumes waiting.
 func (c *conn) interrupted() error {
 	if c.ready {
 		c.notifications()
@@ -113,7 +115,7 @@ func (c *conn) interrupted() error {
 	return nil
 }
 
-// interruptCopy ends the wait for COPY data.
+// interruptCopy cancels a COPY that is waiting for data from the client.
 func (c *conn) interruptCopy() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,18 +9,18 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// copyChunk is how much data of a client's small messages is passed on at once.
+// copyChunk is the size up to which small CopyData messages are combined.
 const copyChunk = 64 << 10
 
 var errCopyCanceled = dberr.New(dberr.QueryCanceled, "canceling statement due to user request")
 
-// copySource reads COPY data from a client. psql sends a message a line: they
-// are gathered.
+// copySource reads COPY data from a client. It combines small messages, because psql sends one
+// message per line.
 type copySource struct {
 	c    *conn
 	buf  []byte
-	long []byte // a long message that comes after buf
-	last error  // what comes after both
+	long []byte // a long message to return after buf
+	last error  // the error to return after buf and long
 }
 
 func newCopySource(c *conn) *copySource {
@@ -66,7 +66,8 @@ func (s *copySource) Next() ([]byte, error) {
 			}
 			s.finish(&session.CopyFailure{Message: message})
 		case 'H', 'S':
-			// Clients send Sync behind Execute before they know of the COPY.
+			// Clients send Sync or Flush after Execute, before they learn that the statement is a
+			// COPY.
 		case 'X':
 			s.finish(listener.ErrQuiet)
 		default:

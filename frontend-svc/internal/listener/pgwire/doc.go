@@ -1,15 +1,15 @@
-// Package pgwire serves PostgreSQL's frontend/backend protocol, versions 3.0 and
-// 3.2 (PostgreSQL 18 documentation, chapter "Frontend/Backend Protocol").
+// Package pgwire serves PostgreSQL's frontend/backend protocol, versions 3.0 and 3.2 (PostgreSQL 18
+// documentation, chapter "Frontend/Backend Protocol").
 //
-// Each connection has one goroutine, which reads a message, does what it says through a
-// session, and appends the answer to a buffer that is written at Sync, at Flush, when it
-// is large, and before the connection waits for its client. Messages are decoded and
-// encoded by pgproto3, data rows by this package. Framing, limits and draining are
-// package listener's.
+// Each connection has one goroutine, which reads a message, executes it through a session, and
+// appends the response to a buffer. The buffer is written at Sync, at Flush, when it is full, and
+// before the connection waits for a client that expects a response. pgproto3 decodes and encodes
+// most messages, while this package encodes data rows itself. Package listener handles framing,
+// limits and draining.
 //
 // # Statements of the extended protocol
 //
-// An Execute is carried out when the next message is known: followed by Sync it
-// runs by itself, followed by anything else it runs in an implicit block that
-// Sync ends. A client cannot tell, as answers are only due at Sync and Flush.
+// An Execute is deferred until the next message has arrived. If that is Sync, the statement runs in
+// autocommit. Otherwise it runs in an implicit transaction block, which Sync ends. Clients cannot
+// observe the deferral, because responses are due only at Sync and Flush.
 package pgwire

@@ -63,8 +63,8 @@ func (w *writer) sendNotice(n *rpcclient.Notice) {
 	w.end(at)
 }
 
-// field appends a field unless it is empty. Fields end with a zero byte, so
-// there can be none within; what is not UTF-8 would upset clients.
+// field appends a field unless it is empty. It replaces zero bytes, which would terminate the
+// field, and invalid UTF-8, which clients cannot decode.
 func (w *writer) field(typ byte, s string) {
 	if s == "" {
 		return

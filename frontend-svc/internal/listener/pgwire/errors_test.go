@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// decodeError reads an ErrorResponse back.
+// decodeError decodes the ErrorResponse in w.
 func decodeError(t *testing.T, w *writer) *pgproto3.ErrorResponse {
 	t.Helper()
 	var m pgproto3.ErrorResponse
@@ -22,8 +22,8 @@ func decodeError(t *testing.T, w *writer) *pgproto3.ErrorResponse {
 	return &m
 }
 
-// Every code has a place in the protocol: a severity that fits what happens to
-// the connection, a SQLSTATE that is one, and a message.
+// Every error code is sent with a valid SQLSTATE, a message, and a severity that matches whether
+// the connection is closed.
 func TestEveryCode(t *testing.T) {
 	valid := regexp.MustCompile(`^[0-9A-Z]{5}$`)
 	for _, code := range dberr.Codes() {
@@ -63,7 +63,8 @@ func TestErrorFields(t *testing.T) {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 
-	// What carries no code is internal; bytes that would break the message do not.
+	// An error without a code is reported as internal, and bytes that would corrupt the message are
+	// replaced.
 	w = &writer{}
 	w.sendError("ERROR", errors.New("a\x00b\xffc"))
 	if m = decodeError(t, w); m.Code != "XX000" || m.Message != "a\ufffdb\ufffdc" {

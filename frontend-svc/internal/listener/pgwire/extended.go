@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// fields reads the parts of a message in place. After a part that is not there
-// bad is set, and everything reads as zero.
+// fields reads the fields of a message without copying. After a read past the end, bad is set and
+// all further reads return zero values.
 type fields struct {
 	b   []byte
 	bad bool
@@ -61,10 +61,10 @@ func (f *fields) uint32() uint32 {
 	return 0
 }
 
-// end reports whether the message was all that it should be.
+// end reports whether all fields were present and no bytes remain.
 func (f *fields) end() bool { return !f.bad && len(f.b) == 0 }
 
-// name returns a name of a statement or portal.
+// name decodes the name of a statement or portal.
 func (c *conn) name(b []byte) (string, error) {
 	if len(b) == 0 {
 		return "", nil
@@ -72,7 +72,7 @@ func (c *conn) name(b []byte) (string, error) {
 	return c.text(b)
 }
 
-// parse serves Parse: prepare a statement.
+// parse handles a Parse message, which prepares a statement.
 func (c *conn) parse(body []byte) error {
 	var m pgproto3.Parse
 	if err := m.Decode(body); err != nil {
@@ -93,7 +93,7 @@ func (c *conn) parse(body []byte) error {
 	return nil
 }
 
-// bind serves Bind: open a portal.
+// bind handles a Bind message, which opens a portal.
 func (c *conn) bind(body []byte) error {
 	f := fields{b: body}
 	portal, err := c.name(f.cstring())
@@ -152,14 +152,13 @@ func (c *conn) bind(body []byte) error {
 	return nil
 }
 
-// Most clients want all columns in one format.
+// These shared slices save an allocation when all columns have the same format, as is usual.
 var (
 	allText   = []int16{0}
 	allBinary = []int16{1}
 )
 
-// formats reads a list of format codes. Whether they are any is seen when they
-// are used.
+// formats reads a list of format codes. The codes are validated when they are used.
 func (f *fields) formats() []int16 {
 	n := f.uint16()
 	raw := f.bytes(2 * n)
@@ -182,7 +181,7 @@ func errFormatCode(code int16) error {
 	return dberr.New(dberr.InvalidParameterValue, "unsupported format code: %d", code)
 }
 
-// describe serves Describe, of a statement or a portal.
+// describe handles a Describe message for a statement or a portal.
 func (c *conn) describe(body []byte) error {
 	f := fields{b: body}
 	what := f.byte()
@@ -226,7 +225,7 @@ func (c *conn) describeColumns(cols []rpcclient.Column, formats []int16) {
 	c.w.describe(cols, formats)
 }
 
-// execute notes an Execute: it runs when the next message is known.
+// execute handles an Execute message by deferring it until the next message has arrived.
 func (c *conn) execute(body []byte) error {
 	f := fields{b: body}
 	portal, err := c.name(f.cstring())
@@ -244,8 +243,8 @@ func (c *conn) execute(body []byte) error {
 	return nil
 }
 
-// runPending carries the Execute out that the message typ follows. used: the
-// message belonged to its COPY.
+// runPending runs the deferred Execute, now that the next message (typ and body) has arrived. used
+// reports whether the statement was a COPY that consumed that message.
 func (c *conn) runPending(typ byte, body []byte) (used bool, err error) {
 	e := c.pending
 	c.pending = execute{}
@@ -261,7 +260,7 @@ func (c *conn) runPending(typ byte, body []byte) (used bool, err error) {
 	return used, c.extended(err)
 }
 
-// close serves Close, of a statement or a portal.
+// close handles a Close message for a statement or a portal.
 func (c *conn) close(body []byte) error {
 	f := fields{b: body}
 	what := f.byte()
@@ -290,8 +289,8 @@ func (c *conn) short(typ byte) {
 	c.w.buf = append(c.w.buf, typ, 0, 0, 0, 4)
 }
 
-// sameColumns reports whether rows are as they were described: a client decodes
-// by what it was told.
+// sameColumns reports whether two results have the same column names and types. A client decodes
+// rows according to the description that it received earlier.
 func sameColumns(a, b []rpcclient.Column) bool {
 	return slices.EqualFunc(a, b, func(x, y rpcclient.Column) bool {
 		return x.Name == y.Name && x.Type == y.Type

@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// FuzzMessages: whatever a client sends after its start, the loop ends, and what
-// it answered is made of messages.
+// FuzzMessages checks that any input after the handshake ends the loop and produces only
+// well-formed messages.
 func FuzzMessages(f *testing.F) {
 	f.Add(encode(&pgproto3.Query{String: "VALUES (1)"}, &pgproto3.Terminate{}))
 	f.Add(encode(&pgproto3.Parse{Name: "s", Query: "VALUES ($1)"}, &pgproto3.Describe{ObjectType: 'S', Name: "s"},
@@ -55,8 +55,8 @@ type recordConn struct {
 
 func (c *recordConn) Write(b []byte) (int, error) { c.out = append(c.out, b...); return len(b), nil }
 
-// awake is a fake gateway that never sleeps, whatever the case of the word, and
-// yields few rows.
+// awake is a fake gateway that skips statements that would sleep or return many rows, in upper or
+// lower case.
 type awake struct{ *fakegateway.Gateway }
 
 func (g awake) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
@@ -67,7 +67,7 @@ func (g awake) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink 
 	return g.Gateway.Execute(ctx, req, sink)
 }
 
-// FuzzStart: whatever a client sends first, it gets an answer or the end.
+// FuzzStart checks that the handshake neither hangs nor crashes on any input.
 func FuzzStart(f *testing.F) {
 	f.Add(startBytes(version30, "user", "nodedb"))
 	f.Add(append(request(codeSSL), startBytes(version32, "user", "a", "options", `-c a=b\ c`)...))

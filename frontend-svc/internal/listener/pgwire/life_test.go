@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/testkit/pgscript"
 )
 
-// awaitSessions returns when n sessions are open.
+// awaitSessions waits until exactly n sessions are open.
 func (r *rig) awaitSessions(t testing.TB, n int) {
 	t.Helper()
 	ctx := bounded(t)
@@ -49,7 +49,7 @@ func TestCancel(t *testing.T) {
 	c := r.connect(t)
 	ctx := bounded(t)
 
-	// A wrong key changes nothing.
+	// A cancel request with a wrong key has no effect.
 	go func() {
 		r.gw.Await(ctx, "asleep")
 		other := r.dial(t)
@@ -66,7 +66,7 @@ func TestCancel(t *testing.T) {
 		t.Error(err)
 	}
 
-	// Cancel with a long key, of a suspended portal's statement.
+	// Canceling also works with the long key of protocol 3.2.
 	v32, err := pgx.Connect(ctx, r.url("nodedb", password, "sslmode=disable&min_protocol_version=3.2&max_protocol_version=3.2"))
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +145,7 @@ func TestTimeouts(t *testing.T) {
 	r.awaitSessions(t, 0)
 }
 
-// A client that is within a COPY or a pipeline is not idle, however long it is silent.
+// The idle timeouts do not apply to a client in a COPY or a pipeline.
 func TestIdleIsBetweenCommands(t *testing.T) {
 	r := start(t, nil, nil)
 	for _, c := range []struct {
@@ -200,7 +200,7 @@ func (r *rig) onlyClient(t testing.TB) *conn {
 	return nil
 }
 
-// waitsUntil returns the time up to which the server waits for c, once it does.
+// waitsUntil waits until the server blocks reading from c, and returns the read deadline.
 func (c *conn) waitsUntil(t testing.TB) time.Time {
 	for ctx := bounded(t); ctx.Err() == nil; runtime.Gosched() {
 		if until, waiting := c.Waiting(); waiting {
@@ -211,7 +211,7 @@ func (c *conn) waitsUntil(t testing.TB) time.Time {
 	return time.Time{}
 }
 
-// A client that is gone does not leave its statement running.
+// The statement of a client that disconnects is canceled.
 func TestVanishedClient(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs Linux")
@@ -219,7 +219,7 @@ func TestVanishedClient(t *testing.T) {
 	r := start(t, nil, func(c *listener.Config) { c.CheckInterval = 5 * time.Millisecond })
 	s := r.script(t)
 	query(t, s, "SLEEP")
-	query(t, s, "VALUES (1)") // unread bytes do not hide that it is gone
+	query(t, s, "VALUES (1)") // unread input must not hide the disconnect
 	if !r.gw.Await(bounded(t), "asleep") {
 		t.Fatal("the statement does not run")
 	}
@@ -230,7 +230,7 @@ func TestVanishedClient(t *testing.T) {
 	r.awaitSessions(t, 0)
 }
 
-// A client that does not read costs a buffer, and ends.
+// A client that does not read uses a bounded amount of memory, and is eventually disconnected.
 func TestClientThatDoesNotRead(t *testing.T) {
 	r := start(t, nil, func(c *listener.Config) { c.WriteTimeout = 100 * time.Millisecond })
 	s := r.script(t)
@@ -271,7 +271,7 @@ func TestDrain(t *testing.T) {
 	<-done
 }
 
-// A server that leaves serves transactions that are open for as long as it may.
+// Leave lets open transactions continue until its context ends, regardless of DrainTimeout.
 func TestLeave(t *testing.T) {
 	r := start(t, nil, func(c *listener.Config) { c.DrainTimeout = time.Millisecond })
 	idle, open := r.script(t), r.script(t)
@@ -294,7 +294,7 @@ func TestLeave(t *testing.T) {
 	<-left
 }
 
-// What does not end in time is cut, and told.
+// Connections that outlast the drain timeout are terminated with an error.
 func TestDrainCuts(t *testing.T) {
 	r := start(t, nil, func(c *listener.Config) { c.DrainTimeout = 20 * time.Millisecond })
 	busy, open := r.script(t), r.script(t)
@@ -310,7 +310,7 @@ func TestDrainCuts(t *testing.T) {
 	expectEnd(t, open, bye)
 }
 
-// A panic costs one connection.
+// A panic terminates only its own connection.
 func TestPanic(t *testing.T) {
 	r := start(t, nil, nil)
 	s := r.script(t)
@@ -329,8 +329,9 @@ func TestPanic(t *testing.T) {
 	r.awaitSessions(t, 0)
 }
 
-// A plan whose columns changed is refused to a client that decodes by the old
-// ones; without Describe too, as the formats were chosen for those.
+// A statement whose result columns have changed fails, because the client would decode the rows
+// with the old columns. This also applies without Describe, since the client chose its formats for
+// the old columns.
 func TestChangedPlan(t *testing.T) {
 	r := start(t, nil, nil)
 	c := r.connect(t)

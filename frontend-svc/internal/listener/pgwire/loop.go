@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// loop serves the client's messages until it goes, or has to.
+// loop serves messages until the client disconnects or the connection is terminated.
 func (c *conn) loop() error {
 	for {
 		typ, body, err := c.receive()
@@ -65,16 +65,16 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 		}
 		return c.sync()
 	case 'c', 'd', 'f':
-		// What was on its way when a COPY failed.
+		// Ignore COPY messages that were in flight when a COPY failed.
 		return nil
 	}
 	return dberr.New(dberr.ProtocolViolation, "invalid frontend message type %d", typ)
 }
 
-// query serves a Query: a script in one message.
+// query handles a Query message, which may contain several statements.
 func (c *conn) query(body []byte) error {
 	err := func() error {
-		var q pgproto3.Query // whose only zero byte is the last
+		var q pgproto3.Query // Decode requires that only the last byte is zero
 		if err := q.Decode(body); err != nil {
 			return errFormat
 		}
@@ -96,7 +96,7 @@ func (c *conn) query(body []byte) error {
 	return c.flush()
 }
 
-// sync ends the block of the messages before it.
+// sync handles a Sync message, which ends the implicit transaction block of the preceding messages.
 func (c *conn) sync() error {
 	c.skip = false
 	c.out.begin(nil, nil, false)
@@ -117,8 +117,8 @@ func (c *conn) flush() error {
 	return nil
 }
 
-// extended takes the outcome of a message of the extended protocol: an error
-// goes to the client, and what follows up to Sync is dropped.
+// extended handles the outcome of an extended-protocol message. It sends an error to the client,
+// and makes the loop discard all messages up to the next Sync.
 func (c *conn) extended(err error) error {
 	if err == nil {
 		return nil
@@ -128,7 +128,8 @@ func (c *conn) extended(err error) error {
 	return c.refuse(err)
 }
 
-// refuse sends err, unless it or the state of the connection ends it.
+// refuse sends err to the client and returns nil. If err is fatal or the connection is broken, it
+// instead returns the error that terminates the connection.
 func (c *conn) refuse(err error) error {
 	if c.w.err != nil || c.ctx.Err() != nil {
 		return c.Lost()
@@ -140,7 +141,7 @@ func (c *conn) refuse(err error) error {
 	return nil
 }
 
-// fail sends err as the statement's.
+// fail sends err as the error of the current statement.
 func (c *conn) fail(err error) {
 	c.srv.Metrics.Failure(err)
 	if dberr.CodeOf(err) == dberr.Internal {
@@ -151,7 +152,7 @@ func (c *conn) fail(err error) {
 	c.due = true
 }
 
-// report sends the settings that clients watch and that changed.
+// report sends a ParameterStatus message for each reported setting that has changed.
 func (c *conn) report() {
 	for _, p := range c.s.Reports() {
 		at := c.w.begin('S')
@@ -161,7 +162,8 @@ func (c *conn) report() {
 	}
 }
 
-// readyForQuery says that the client may go on, and the transaction's status.
+// readyForQuery sends pending notifications and setting changes, and then ReadyForQuery with the
+// transaction status.
 func (c *conn) readyForQuery() {
 	c.notifications()
 	c.report()
@@ -173,13 +175,13 @@ func (c *conn) readyForQuery() {
 
 var errFormat = dberr.New(dberr.ProtocolViolation, "invalid message format")
 
-// text returns text that the client has sent.
+// text converts text from the client's encoding and validates it.
 func (c *conn) text(b []byte) (string, error) {
 	text, err := c.s.Charset().Text(b)
 	return string(text), err
 }
 
-// string is text for what was made a string already.
+// string is like text, for input that is already a string.
 func (c *conn) string(s string) (string, error) {
 	if !c.s.Charset().Converts() && utf8.ValidString(s) {
 		return s, nil

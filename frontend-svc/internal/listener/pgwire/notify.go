@@ -2,7 +2,8 @@ package pgwire
 
 import "encoding/binary"
 
-// notifications sends those that wait for the session; the last of them stay in the buffer.
+// notifications sends the session's pending notifications. The last ones stay in the write buffer
+// until the caller flushes it.
 func (c *conn) notifications() {
 	for _, n := range c.s.Notifications() {
 		at := c.w.begin('A')

@@ -12,23 +12,23 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// output encodes what a session yields. One serves all statements of a
-// connection; begin prepares it for the next message's.
+// output encodes the results of a session. A connection uses the same output for all its
+// statements, and calls begin to reset it for each message.
 type output struct {
 	c *conn
-	// described: the client has been told of want by Describe, or could have
-	// been; else it is told before the rows.
+	// described is set if the client has received the columns in want from Describe, or could have.
+	// Otherwise a RowDescription is sent before the rows.
 	described bool
 	want      []rpcclient.Column
 	formats   []int16
 
 	rows    rows
-	copying bool        // COPY TO STDOUT is under way
-	part    []byte      // of COPY's rows: the beginning of one whose rest is to come
-	source  *copySource // of COPY FROM STDIN
+	copying bool        // COPY TO STDOUT is in progress
+	part    []byte      // the beginning of an incomplete COPY row
+	source  *copySource // set during COPY FROM STDIN
 
-	// next is the message behind the Execute that runs, which a COPY may need;
-	// 0 once that has taken it.
+	// next is the type of the message that follows the running Execute, which a COPY may need. It is
+	// 0 once the COPY has consumed the message.
 	next     byte
 	nextBody []byte
 }
@@ -37,13 +37,13 @@ var _ session.Output = (*output)(nil)
 
 var errPlanChanged = dberr.New(dberr.FeatureNotSupported, "cached plan must not change result type")
 
-// begin prepares for a message. tell: rows are described before they come.
+// begin resets the output for a new message. If tell is set, rows are preceded by a RowDescription.
 func (o *output) begin(want []rpcclient.Column, formats []int16, tell bool) {
 	o.want, o.formats, o.described = want, formats, !tell
 	o.done()
 }
 
-// done ends a statement, however it ended.
+// done resets the per-statement state, after success or failure.
 func (o *output) done() {
 	o.copying, o.part, o.rows.binary = false, nil, o.rows.binary[:0]
 	if o.source != nil {
@@ -52,7 +52,8 @@ func (o *output) done() {
 	}
 }
 
-// Columns describes the rows that follow, if the client does not know.
+// Columns sends a RowDescription if the client does not have one yet. Otherwise it checks that the
+// columns have not changed.
 func (o *output) Columns(cols []rpcclient.Column) error {
 	if o.described {
 		if !sameColumns(cols, o.want) {
@@ -64,7 +65,7 @@ func (o *output) Columns(cols []rpcclient.Column) error {
 	return o.rows.reset(cols, o.formats, o.c.s.Env(), o.c.s.Charset())
 }
 
-// Rows encodes rows, and writes when there are many.
+// Rows encodes rows, and flushes the buffer whenever it is full.
 func (o *output) Rows(b *value.Batch, from, to int) error {
 	if len(b.Cols) != len(o.rows.binary) {
 		return dberr.New(dberr.Internal, "received rows with %d columns, but %d columns were described", len(b.Cols), len(o.rows.binary))
@@ -97,7 +98,8 @@ func (o *output) CopyOut(columns int, binary bool) error {
 	return nil
 }
 
-// CopyOutData sends each row as a message of its own: some clients take one for a row.
+// CopyOutData sends each row as a separate message, because some clients assume one row per
+// message.
 func (o *output) CopyOutData(p []byte) error {
 	if len(o.part) > 0 {
 		o.part = append(o.part, p...)
@@ -117,7 +119,7 @@ func (o *output) CopyOutData(p []byte) error {
 			return err
 		}
 	}
-	if at > 0 || len(o.part) == 0 { // else part has grown
+	if at > 0 || len(o.part) == 0 { // otherwise part already holds all of p
 		o.part = append(o.part[:0], p[at:]...)
 	}
 	return nil
@@ -129,7 +131,7 @@ func (o *output) Notice(n *rpcclient.Notice) error {
 	return nil
 }
 
-// Complete ends a statement.
+// Complete sends CommandComplete, after CopyDone if the statement was a COPY TO STDOUT.
 func (o *output) Complete(tag string) error {
 	if o.copying {
 		o.c.short('c')
@@ -142,13 +144,13 @@ func (o *output) Complete(tag string) error {
 	return nil
 }
 
-// Empty ends a statement that was none.
+// Empty sends EmptyQueryResponse.
 func (o *output) Empty() error {
 	o.c.short('I')
 	return nil
 }
 
-// Suspended says that the portal has more rows.
+// Suspended sends PortalSuspended.
 func (o *output) Suspended() error {
 	o.c.short('s')
 	return nil

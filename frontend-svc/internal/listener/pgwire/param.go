@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// param reads a parameter that is not NULL.
+// param decodes a parameter that is not NULL.
 func param(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.Charset) (value.Value, error) {
 	if format != 0 && format != 1 {
 		return value.Value{}, errFormatCode(format)
@@ -21,7 +21,7 @@ func param(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.C
 			return value.Value{}, err
 		}
 	}
-	if format == 1 && t.Ref != 0 { // only the gateway knows users' types
+	if format == 1 && t.Ref != 0 { // only the gateway can decode user-defined types
 		switch {
 		case t.Kind.Textual():
 			return value.NewText(string(raw)), nil
@@ -47,8 +47,8 @@ func errBinaryArray(cs *charset.Charset) error {
 		WithHint("Set client_encoding to UTF8, or use the text format.")
 }
 
-// integer reads the usual forms of an integer; all else is for the value
-// package, errors too.
+// integer is a fast path for the common forms of an integer. It returns false for anything else,
+// including invalid input, which package value then handles.
 func integer(k value.Kind, format int16, raw []byte) (int64, bool) {
 	size := 0
 	switch k {
@@ -72,7 +72,7 @@ func integer(k value.Kind, format int16, raw []byte) (int64, bool) {
 		shift := 64 - 8*size
 		return int64(n<<shift) >> shift, true
 	}
-	// One digit fewer than the type holds cannot overflow.
+	// A number with fewer digits than the type's maximum cannot overflow.
 	digits, negative := raw, false
 	if len(raw) > 0 && raw[0] == '-' {
 		digits, negative = raw[1:], true

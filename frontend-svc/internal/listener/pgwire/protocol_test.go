@@ -75,8 +75,8 @@ func gatewayLog(r *rig) string {
 // script is a connection that is driven message by message.
 type script = pgscript.Conn
 
-// dialScript connects and proves who user is; params are added to the startup
-// message. The answers from AuthenticationOk on are still to be read.
+// dialScript connects and authenticates as user, adding params to the startup message. The
+// responses from AuthenticationOk on are left for the caller to read.
 func dialScript(t testing.TB, r *rig, user, pass string, params map[string]string) *script {
 	t.Helper()
 	s := pgscript.New(r.dial(t))
@@ -88,7 +88,7 @@ func dialScript(t testing.TB, r *rig, user, pass string, params map[string]strin
 	return s
 }
 
-// expectEnd checks that the server says want, and no more.
+// expectEnd checks that the server sends exactly want and then closes the connection.
 func expectEnd(t *testing.T, s *script, want string) {
 	t.Helper()
 	s.NC.SetReadDeadline(time.Now().Add(20 * time.Second))

@@ -10,18 +10,18 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// maxRow bounds one DataRow; clients refuse longer messages.
+// maxRow limits the length of a DataRow, because clients reject longer messages.
 const maxRow = 1 << 30
 
 // rows encodes the rows of one statement.
 type rows struct {
-	binary  []bool // by column
+	binary  []bool // one entry per column
 	env     *value.Env
 	charset *charset.Charset
 }
 
-// reset prepares for rows of these columns. formats are a Bind's: none is text,
-// one is for all.
+// reset prepares for rows with the given columns. formats is as in a Bind message: empty means
+// text, and a single code applies to all columns.
 func (r *rows) reset(cols []rpcclient.Column, formats []int16, env *value.Env, cs *charset.Charset) error {
 	r.binary = r.binary[:0]
 	r.env, r.charset = env, cs
@@ -38,8 +38,8 @@ func (r *rows) reset(cols []rpcclient.Column, formats []int16, env *value.Env, c
 	return nil
 }
 
-// BinaryColumns describes rows that go out in binary, unless the client has said by
-// Bind how it wants them.
+// BinaryColumns is Columns for a binary cursor. The rows are sent in binary, unless the client has
+// chosen the formats with Bind.
 func (o *output) BinaryColumns(cols []rpcclient.Column) error {
 	if !o.described {
 		formats := o.formats
@@ -49,7 +49,7 @@ func (o *output) BinaryColumns(cols []rpcclient.Column) error {
 	return o.Columns(cols)
 }
 
-// InBinary tells whether a column goes out in binary.
+// InBinary reports whether a column is sent in binary.
 func (o *output) InBinary(column int) bool { return o.rows.binary[column] }
 
 // formatOf returns the format of value i: 0 is text, 1 binary.
@@ -139,7 +139,7 @@ func (w *writer) describe(cols []rpcclient.Column, formats []int16) {
 		w.buf = binary.BigEndian.AppendUint16(w.buf, uint16(c.Attr))
 		oid, size := c.Type.OID(), c.Type.Size()
 		if c.Type.Kind == value.Null || c.Type.Kind == value.Unknown {
-			// PostgreSQL says text where nothing decides the type.
+			// PostgreSQL reports text for an expression of unknown type.
 			oid, size = value.Of(value.Text).OID(), -1
 		}
 		w.buf = binary.BigEndian.AppendUint32(w.buf, oid)

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The usual types are encoded without allocating, in both formats.
+// Common types are encoded without allocation, in both formats.
 func TestRowsDoNotAllocate(t *testing.T) {
 	row := []value.Value{
 		value.NewInt(value.Int4, -42), value.NewInt(value.Int8, 1<<40), value.NewText("some text"), value.NewBool(true),
@@ -47,7 +47,7 @@ func TestParam(t *testing.T) {
 		kind   value.Kind
 		format int16
 		raw    string
-		want   string // printed, or the error's code
+		want   string // the value as text, or the error's SQLSTATE
 	}{
 		{value.Int4, 0, "42", "42"}, {value.Int4, 0, "-7", "-7"}, {value.Int4, 0, " 8 ", "8"},
 		{value.Int4, 0, "2147483647", "2147483647"}, {value.Int4, 0, "2147483648", "22003"}, {value.Int4, 0, "", "22P02"},

@@ -12,19 +12,19 @@ import (
 	"nodedb.internal/frontend-svc/internal/listener"
 )
 
-// Protocol is PostgreSQL's.
+// Protocol describes the PostgreSQL protocol.
 var Protocol = listener.Protocol{Name: "pgwire", Prefix: "pg", Clients: "PostgreSQL clients", Port: 6432, ALPN: alpn}
 
-// server is what the connections of a door share.
+// server is the state that all connections of a listener share.
 type server struct {
 	*listener.Door
 	cancels prometheus.Counter
 
 	mu    sync.Mutex
-	byPID map[int32]*conn // those with a session
+	byPID map[int32]*conn // connections that have a session
 }
 
-// New returns a door for clients of PostgreSQL's protocol.
+// New returns a listener for PostgreSQL clients.
 func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
 	s, err := newServer(cfg, o)
 	return s.Door, err
@@ -41,8 +41,8 @@ func newServer(cfg listener.Config, o listener.Options) (s *server, err error) {
 	return s, err
 }
 
-// activate makes a session known to cancel requests, by a key of 4 bytes, or 32 from
-// protocol 3.2 on.
+// activate generates the connection's cancel key and registers it for cancel requests. The key has
+// 4 bytes, or 32 if long is set, for protocol 3.2.
 func (s *server) activate(c *conn, long bool) {
 	c.key = make([]byte, 4)
 	if long {
@@ -60,8 +60,8 @@ func (s *server) forget(c *conn) {
 	s.mu.Unlock()
 }
 
-// cancelRequest stops what the session is running that the request names, if its
-// key is right. The requester learns nothing.
+// cancelRequest cancels the running statement of the session that the request names, if the key
+// matches. The requester gets no response in either case.
 func (s *server) cancelRequest(body []byte) {
 	if len(body) < 12 || len(body) > 264 {
 		return

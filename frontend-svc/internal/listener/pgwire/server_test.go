@@ -29,7 +29,7 @@ const (
 	scramRounds = 4096
 )
 
-// verifier makes PostgreSQL's stored form of a password.
+// verifier returns the SCRAM verifier of a password, in PostgreSQL's format.
 func verifier(password string) string {
 	salt := []byte("0123456789abcdef")
 	salted, err := pbkdf2.Key(sha256.New, password, salt, scramRounds, sha256.Size)
@@ -54,12 +54,12 @@ func users() *catalog.Snapshot {
 		Snapshot(1)
 }
 
-// rig is a running server over a fake gateway.
+// rig is a running server that uses a fake gateway.
 type rig struct {
 	*server
 	starting *atomic.Bool
 	gw       *fakegateway.Gateway
-	stop     func() // begins the drain and waits for its end
+	stop     func() // drains the server and waits until it has stopped
 }
 
 // start runs a server. change may alter its settings; cert may be nil.
@@ -120,14 +120,14 @@ func (r *rig) connect(t testing.TB) *pgx.Conn {
 	return c
 }
 
-// bounded returns a context in which a test that hangs fails.
+// bounded returns a context with a timeout, so that a test fails instead of hanging.
 func bounded(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// dial opens a bare connection.
+// dial opens a plain TCP connection to the server.
 func (r *rig) dial(t testing.TB) net.Conn {
 	t.Helper()
 	nc, err := net.Dial("tcp", r.Addr().String())

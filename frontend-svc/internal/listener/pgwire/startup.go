@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// The codes that stand where a startup message has its version.
+// These codes take the place of the protocol version in a startup packet.
 const (
 	codeCancel = 80877102
 	codeSSL    = 80877103
@@ -30,15 +30,15 @@ const (
 	alpn     = "postgresql"
 )
 
-// startMessage is what a client says first.
+// startMessage is a parsed StartupMessage.
 type startMessage struct {
 	version uint32
 	params  map[string]string
-	unknown []string // protocol options that we do not know
+	unknown []string // unrecognized protocol options
 }
 
-// greet goes through encryption requests up to the startup message. It answers
-// cancel requests, which end the connection: listener.ErrQuiet.
+// greet handles encryption requests and returns the startup message that follows them. After a
+// cancel request it returns listener.ErrQuiet, which closes the connection.
 func (c *conn) greet() (*startMessage, error) {
 	if err := c.Sniff(); err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func parseStart(version uint32, b []byte) (*startMessage, error) {
 	return m, nil
 }
 
-// start leads a client from its first byte to its session.
+// start performs the handshake, authenticates the client and creates its session.
 func (c *conn) start() error {
 	m, err := c.greet()
 	if err != nil {
@@ -182,7 +182,7 @@ func (c *conn) start() error {
 	return c.w.flush()
 }
 
-// isOff reads a boolean parameter: absent and false alike.
+// isOff reports whether a boolean parameter is absent or false.
 func isOff(v string) bool {
 	switch strings.ToLower(v) {
 	case "", "false", "off", "no", "0":
@@ -225,9 +225,9 @@ func (c *conn) settingsOf(params map[string]string) error {
 	return nil
 }
 
-// parseOptions reads the command line that libpq sends as "options": words at
-// blanks, a backslash takes the next byte as it is; -c name=value and
-// --name=value are settings.
+// parseOptions parses the command line that libpq sends as "options". Words are separated by white
+// space, and a backslash escapes the next byte. Settings have the form -c name=value or
+// --name=value.
 func parseOptions(s string) ([][2]string, error) {
 	var words []string
 	var word []byte

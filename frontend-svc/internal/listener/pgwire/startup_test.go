@@ -37,7 +37,7 @@ func testCertificate(t testing.TB) *tls.Certificate {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// startBytes is a startup message as bytes.
+// startBytes returns an encoded startup message.
 func startBytes(version uint32, params ...string) []byte {
 	b := binary.BigEndian.AppendUint32(make([]byte, 4), version)
 	for _, p := range params {
@@ -52,7 +52,7 @@ func request(code uint32) []byte {
 	return binary.BigEndian.AppendUint32([]byte{0, 0, 0, 8}, code)
 }
 
-// withoutSettings drops the lines that every start has.
+// withoutSettings removes the ParameterStatus lines that every handshake produces.
 func withoutSettings(s string) string {
 	var kept []string
 	for _, l := range strings.SplitAfter(s, "\n") {
@@ -69,8 +69,8 @@ func TestStart(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		bytes  []byte
-		answer string // single bytes that come first
-		user   string // who authenticates; nobody if empty
+		answer string // expected responses to encryption requests
+		user   string // the user to authenticate as, if any
 		pass   string
 		want   string
 	}{
@@ -139,8 +139,7 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// A user who does not exist has the same salt each time, and as many rounds as
-// one who does.
+// A nonexistent user gets the same salt every time, and the same iteration count as a real user.
 func TestUnknownUserLooksReal(t *testing.T) {
 	r := start(t, nil, nil)
 	challenge := func(user string) string {
@@ -183,7 +182,7 @@ func TestEncryption(t *testing.T) {
 		c.Close(ctx)
 	}
 
-	// Bytes behind an SSLRequest in clear text are no part of what follows.
+	// Plaintext that follows an SSLRequest is not treated as part of the encrypted stream.
 	nc := r.dial(t)
 	nc.Write(append(request(codeSSL), startBytes(version30, "user", "nodedb")...))
 	b, _ := io.ReadAll(nc)
@@ -191,7 +190,7 @@ func TestEncryption(t *testing.T) {
 		t.Errorf("got %q", b)
 	}
 
-	// Direct TLS needs ALPN, so that no other protocol's client gets in.
+	// Direct TLS requires ALPN, which keeps out clients of other protocols.
 	tc := tls.Client(r.dial(t), &tls.Config{InsecureSkipVerify: true})
 	s := pgscript.New(tc)
 	if err := tc.Handshake(); err != nil {
@@ -200,7 +199,7 @@ func TestEncryption(t *testing.T) {
 	expectEnd(t, s, "Error FATAL 08P01 received direct SSL connection request without ALPN protocol negotiation extension\nend\n")
 }
 
-// Until it is enabled a server tells every client that it is starting.
+// Until the server is ready, every client gets the error that it is starting up.
 func TestStarting(t *testing.T) {
 	r := start(t, testCertificate(t), nil)
 	r.starting.Store(true)
@@ -242,8 +241,8 @@ func TestConnectionLimits(t *testing.T) {
 	r.connect(t)
 }
 
-// Clients that do not say who they are keep nobody out who does, and those that have
-// to go for him hear why.
+// Idle unauthenticated connections cannot lock out a client that authenticates. Those that are
+// evicted for it receive an error.
 func TestSilentClients(t *testing.T) {
 	r := start(t, nil, func(c *listener.Config) { c.MaxConnections, c.Reserved = 3, 0 })
 	var silent []*script
@@ -257,7 +256,7 @@ func TestSilentClients(t *testing.T) {
 	}
 }
 
-// As many clients as there may be sessions can start at the same time.
+// Up to MaxConnections clients can be in the handshake at the same time.
 func TestAllAtOnce(t *testing.T) {
 	r := start(t, nil, func(c *listener.Config) { c.MaxConnections = 300 })
 	var all []net.Conn

@@ -11,20 +11,19 @@ import (
 )
 
 const (
-	// writeAt is how much is gathered before rows are written in the middle of an
-	// answer.
+	// writeAt is the buffer size at which output is written in the middle of a response.
 	writeAt = 32 << 10
 )
 
 var writeBuffers = sync.Pool{New: func() any { b := make([]byte, 0, writeAt+8<<10); return &b }}
 
-// writer gathers the messages to a client and writes many at once.
+// writer buffers the messages for a client, so that many are sent with one write.
 type writer struct {
 	conn   io.Writer
 	buf    []byte
-	pooled *[]byte // where buf came from, if from the pool
-	err    error   // the first failure; nothing is written after it
-	// charset returns the client's encoding; nil before it has a session.
+	pooled *[]byte // the pool entry that buf came from, if any
+	err    error   // the first error; nothing is written after it
+	// charset returns the client's encoding. It is nil until the client has a session.
 	charset func() *charset.Charset
 }
 
@@ -49,7 +48,7 @@ func (w *writer) send(m pgproto3.BackendMessage) {
 	w.buf = b
 }
 
-// begin appends a message's type and room for its length; end fills that in.
+// begin appends a message's type and a placeholder for its length, which end fills in.
 func (w *writer) begin(typ byte) int {
 	w.room()
 	w.buf = append(w.buf, typ, 0, 0, 0, 0)
@@ -60,7 +59,7 @@ func (w *writer) end(at int) {
 	binary.BigEndian.PutUint32(w.buf[at:], uint32(len(w.buf)-at))
 }
 
-// relieve writes what there is if it is much.
+// relieve flushes the buffer if it holds at least writeAt bytes.
 func (w *writer) relieve() error {
 	if len(w.buf) < writeAt {
 		return w.err
@@ -68,7 +67,7 @@ func (w *writer) relieve() error {
 	return w.flush()
 }
 
-// flush writes everything.
+// flush writes all buffered messages.
 func (w *writer) flush() error {
 	if w.err == nil && len(w.buf) > 0 {
 		_, w.err = w.conn.Write(w.buf)
@@ -77,7 +76,7 @@ func (w *writer) flush() error {
 	return w.err
 }
 
-// rest gives the buffer back to the pool while the connection waits.
+// rest returns an empty buffer to the pool, so that an idle connection holds none.
 func (w *writer) rest() {
 	if w.buf == nil || len(w.buf) > 0 {
 		return
