@@ -23,10 +23,10 @@ type operation struct {
 	Limit      int             `json:"limit"`
 }
 
-// key is a string, a number or a boolean, or an array of those.
+// key is a document key. In JSON it is a string, a number, a boolean, or an array of those.
 type key []string
 
-// UnmarshalJSON takes the text of each part.
+// UnmarshalJSON stores the text of each part of the key.
 func (k *key) UnmarshalJSON(text []byte) error {
 	parts := list[json.RawMessage]{text}
 	if text[0] == '[' || text[0] == 'n' {
@@ -77,7 +77,8 @@ func (c *call) batch() error {
 	})
 }
 
-// runBatch appends the fields of a batch's answer to out, which must have room before it commits.
+// runBatch runs a batch and appends the fields of its response to out. It reserves the memory for
+// the response before it commits.
 func (c *call) runBatch(b *batch, out *buffer) error {
 	ops := make([]rpcclient.Operation, len(b.Operations))
 	for i := range ops {

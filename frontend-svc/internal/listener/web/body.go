@@ -17,12 +17,13 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// strangersBody is the longest body of who has not logged in.
+// strangersBody is the maximum body length for an unauthenticated request.
 const strangersBody = 8 << 10
 
 func (c *call) readUntil(t time.Time) { http.NewResponseController(c.w).SetReadDeadline(t) }
 
-// body reads the request's JSON. Its type is demanded since no form of a page can claim it.
+// body reads the request's JSON body. It requires a JSON Content-Type, which an HTML form cannot
+// send, as a defense against cross-site request forgery.
 func (c *call) body() ([]byte, error) {
 	if kind := c.contentType(); kind != "application/json" && (kind != "application/merge-patch+json" || c.r.Method != http.MethodPatch) {
 		return nil, refusal(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
@@ -80,7 +81,8 @@ func (c *call) read(v any) error {
 	return decode(body, v)
 }
 
-// decode refuses fields that v has not: a misspelt one may be the one that asks for a transaction.
+// decode parses JSON into v. It rejects unknown fields, because ignoring a misspelled one such as
+// "transaction" would silently change the request.
 func decode(text []byte, v any) error {
 	if !utf8.Valid(text) {
 		return dberr.New(dberr.CharacterNotInRepertoire, "invalid byte sequence for encoding \"UTF8\"")
@@ -110,7 +112,8 @@ func strict(text []byte) *json.Decoder {
 	return d
 }
 
-// list is an array of a request, which is refused before too many elements take memory.
+// list is an array in a request. Decoding fails as soon as it has too many elements, before they
+// use up memory.
 type list[T any] []T
 
 // UnmarshalJSON reads the elements.

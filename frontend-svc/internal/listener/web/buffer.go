@@ -12,15 +12,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// small is what a buffer may hold without asking the door.
+// small is how many bytes a buffer may hold without reserving memory from the listener.
 const small = 32 << 10
 
-// buffer holds a body, a message or an answer, within the door's memory for long ones.
+// buffer holds a request body, a WebSocket message or a response. A large buffer counts against the
+// listener's memory for long messages.
 type buffer struct {
 	b    []byte
 	door *listener.Door
-	role catalog.ID // whose share of that memory it uses
-	held int        // of that memory
+	role catalog.ID // the role whose share of that memory it uses
+	held int        // bytes reserved
 }
 
 var buffers = sync.Pool{New: func() any { return &buffer{b: make([]byte, 0, 1024)} }}
@@ -46,7 +47,7 @@ func (b *buffer) free() {
 
 var errNoMemory = dberr.New(dberr.Busy, "too many large requests and responses are in progress")
 
-// account asks the door for what the buffer has grown by.
+// account reserves memory from the listener for the buffer's growth since the last call.
 func (b *buffer) account() error {
 	if len(b.b) <= small+b.held {
 		return nil
@@ -59,7 +60,7 @@ func (b *buffer) account() error {
 	return nil
 }
 
-// fill reads r to its end. progress is called whenever it has come a good deal further.
+// fill reads r to its end. It calls progress after every listener.ProgressStep bytes.
 func (b *buffer) fill(r io.Reader, limit int, progress func()) error {
 	for {
 		before := len(b.b)
@@ -98,7 +99,7 @@ func (b *buffer) string(s string) *buffer {
 	return b
 }
 
-// comma parts what follows from what came before in the same array or object.
+// comma appends a comma, unless the next element is the first of its array or object.
 func (b *buffer) comma() *buffer {
 	if last := b.b[len(b.b)-1]; last != '[' && last != '{' {
 		b.raw(",")
@@ -106,11 +107,11 @@ func (b *buffer) comma() *buffer {
 	return b
 }
 
-// json appends what is not worth writing by hand.
+// json appends v using encoding/json, for output that is not worth encoding by hand.
 func (b *buffer) json(v any) *buffer {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // strings and whole numbers only
+		panic(err) // callers pass only strings and integers, which cannot fail
 	}
 	b.b = append(b.b, text...)
 	return b

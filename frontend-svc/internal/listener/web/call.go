@@ -13,11 +13,11 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// call is a request and its answer.
+// call is one HTTP request and its response.
 type call struct {
 	s    *server
 	conn *listener.Conn
-	ctx  context.Context // ends when the client goes
+	ctx  context.Context // canceled when the client disconnects
 	r    *http.Request
 	w    http.ResponseWriter
 	id   string
@@ -28,7 +28,7 @@ type call struct {
 	status int
 	header http.Header
 	out    *buffer
-	sent   bool // the answer went, or goes, another way
+	sent   bool // the handler has taken over sending the response
 }
 
 func (s *server) handler(serve func(*call) error) http.HandlerFunc {
@@ -50,7 +50,8 @@ func (s *server) handler(serve func(*call) error) http.HandlerFunc {
 		if err == nil {
 			err = c.conn.Guard(func() error { return serve(c) })
 		}
-		// Before the client hears: its next request finds no lock of this one.
+		// Release before responding, so that the client's next request cannot find locks that this
+		// one still holds.
 		c.release()
 		switch {
 		case c.sent:
@@ -62,7 +63,7 @@ func (s *server) handler(serve func(*call) error) http.HandlerFunc {
 	}
 }
 
-// requestID returns the client's if it is fit for a log, or a new one.
+// requestID returns the client's X-Request-Id if it is safe to log, and otherwise generates one.
 func requestID(r *http.Request) string {
 	id := r.Header.Get("X-Request-Id")
 	if id == "" || len(id) > 64 || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -71,7 +72,7 @@ func requestID(r *http.Request) string {
 	return id
 }
 
-// admit lets the client in.
+// admit admits and authenticates the client, as far as the route's access level requires.
 func (c *call) admit(who access) error {
 	if who == always {
 		return nil
@@ -97,7 +98,7 @@ func (c *call) session() *session.Session {
 	return c.sess
 }
 
-// release gives back all but the answer.
+// release frees all resources of the call except the response buffer.
 func (c *call) release() {
 	if c.sess != nil {
 		c.conn.CloseSession(c.sess)
@@ -109,7 +110,8 @@ func (c *call) release() {
 	c.conn.Logout()
 }
 
-// send sends the answer. That a client does not take it ends its connection, and no more.
+// send sends the response. It ignores write errors, whose only consequence is that the connection
+// closes.
 func (c *call) send(contentType []string) {
 	if len(c.out.b) == 0 {
 		c.w.WriteHeader(c.status)

@@ -12,7 +12,7 @@ import (
 
 const collectionsPath = "/v1/collections/"
 
-// counted is the statement that an operation counts as.
+// counted maps each operation to the kind of statement that it counts as in the metrics.
 var counted = [...]string{
 	rpcclient.Get: "SELECT", rpcclient.List: "SELECT", rpcclient.Put: "INSERT", rpcclient.Insert: "INSERT",
 	rpcclient.Patch: "UPDATE", rpcclient.Delete: "DELETE",
@@ -40,23 +40,23 @@ func document(verb rpcclient.Verb) func(*call) error {
 	}
 }
 
-// operation returns one on what the URL names.
+// operation returns an operation on the collection and key that the URL names.
 func (c *call) operation(verb rpcclient.Verb) *rpcclient.Operation {
 	op := &rpcclient.Operation{Verb: verb, Schema: c.r.URL.Query().Get("schema"), Collection: c.r.PathValue("name")}
-	path := c.r.URL.RawPath // EscapedPath forgets %2F if anything else should have been escaped
+	path := c.r.URL.RawPath // EscapedPath loses %2F if the path also has unescaped special characters
 	if path == "" {
 		path = c.r.URL.EscapedPath()
 	}
 	parts := strings.Split(path, "/")
 	op.Key = parts[min(len(parts), strings.Count(collectionsPath, "/")+1):]
 	for i, part := range op.Key {
-		op.Key[i], _ = url.PathUnescape(part) // net/http has refused what cannot be
+		op.Key[i], _ = url.PathUnescape(part) // net/http has already rejected invalid escapes
 	}
 	return op
 }
 
-// etags returns those of a header, at least one if it is there. Weak ones match nothing unless
-// they may.
+// etags returns the ETags in a header, and at least one if the header is present. Unless weak is
+// set, a weak ETag keeps its W/ prefix and so matches nothing.
 func etags(r *http.Request, header string, weak bool) (tags []string) {
 	for _, line := range r.Header[header] {
 		for tag := range strings.SplitSeq(line, ",") {
@@ -69,7 +69,7 @@ func etags(r *http.Request, header string, weak bool) (tags []string) {
 	return tags
 }
 
-// operate answers with the document, unless it has one of the ETags that the client knows.
+// operate runs op and responds with the document, or with 304 if the document's ETag is in known.
 func (c *call) operate(op *rpcclient.Operation, known []string) error {
 	o, err := c.session().Operate(c.ctx, op)
 	if err != nil {
@@ -94,7 +94,7 @@ func (c *call) operate(op *rpcclient.Operation, known []string) error {
 		c.header.Set("Location", location(op, d.Key))
 	}
 	if c.out.raw(d.JSON); op.Writes() {
-		return nil // which stands
+		return nil // the write has taken effect, so a lack of memory must not fail it
 	}
 	return c.out.account()
 }

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Values of headers, which all answers share.
+// These header values are shared by all responses.
 var (
 	dataPolicy = []string{"default-src 'none'; frame-ancestors 'none'"}
 	pagePolicy = []string{"default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; " +
@@ -21,11 +21,12 @@ var (
 	jsonType = []string{"application/json"}
 )
 
-// checkHost refuses names that the operator has not given: whoever owns a name can have it lead
-// to this machine, and a browser then takes his page for one of this server.
+// checkHost rejects host names that the operator has not configured, to prevent DNS rebinding. The
+// owner of a name can point it at this machine, and a browser then treats the owner's page as
+// having this server's origin.
 func (s *server) checkHost(r *http.Request) error {
 	name := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
-	if r.Host == "" || name == "localhost" || slices.Contains(s.hosts, name) { // none: a balancer's check by HTTP/1.0
+	if r.Host == "" || name == "localhost" || slices.Contains(s.hosts, name) { // a load balancer's HTTP/1.0 health check has no Host
 		return nil
 	}
 	if _, err := netip.ParseAddr(name); err == nil {
@@ -35,8 +36,8 @@ func (s *server) checkHost(r *http.Request) error {
 		WithHint("Use the server's IP address, or add the name to --http-hosts."), http.StatusMisdirectedRequest}
 }
 
-// checkOrigin refuses what a browser sends for another's page, be it of another port only. The
-// scheme is not compared: a proxy may have ended TLS.
+// checkOrigin rejects requests that a browser sends for a page of another origin, even if only the
+// port differs. It does not compare the scheme, because a proxy may have terminated TLS.
 func checkOrigin(r *http.Request) error {
 	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
 	_, host, _ := strings.Cut(origin, "://")
@@ -46,7 +47,8 @@ func checkOrigin(r *http.Request) error {
 	return nil
 }
 
-// literally refuses the paths that mux would redirect: a DELETE would go on to another key.
+// literally rejects the paths that mux would clean and redirect, because a redirected DELETE would
+// apply to a different key.
 func (s *server) literally(mux *http.ServeMux) http.HandlerFunc {
 	refuse := s.handler(func(*call) error {
 		return dberr.New(dberr.ProtocolViolation, "the path contains an empty segment or a dot segment").
@@ -61,7 +63,8 @@ func (s *server) literally(mux *http.ServeMux) http.HandlerFunc {
 	}
 }
 
-// checkQuery refuses parameters that would be passed over: a write would go to another schema.
+// checkQuery rejects unknown query parameters in requests other than GET and HEAD. Ignoring a
+// misspelled one could send a write to the wrong schema.
 func checkQuery(r *http.Request) error {
 	if r.URL.RawQuery == "" {
 		return nil

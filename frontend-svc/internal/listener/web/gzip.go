@@ -8,11 +8,11 @@ import (
 	"sync"
 )
 
-// compressFrom is the length below which an answer is not worth compressing.
+// compressFrom is the minimum length of a response that is worth compressing.
 const compressFrom = 2 << 10
 
 var compressors = sync.Pool{New: func() any {
-	z, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is a valid one
+	z, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // cannot fail with a valid level
 	return z
 }}
 
@@ -27,7 +27,7 @@ func takesGzip(r *http.Request) bool {
 	return false
 }
 
-// compress returns where the answer is to be written, and what ends it.
+// compress returns a writer that compresses the response, and a function that finishes it.
 func (c *call) compress() (z *gzip.Writer, done func()) {
 	c.header.Set("Content-Encoding", "gzip")
 	c.header.Set("Vary", "Accept-Encoding")

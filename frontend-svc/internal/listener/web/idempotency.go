@@ -19,9 +19,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// The answer to a request with an Idempotency-Key is a row that commits with what the request
-// does. The row is inserted first, so that a second request waits for the first one's outcome.
-// The table is the first superuser's: its users have no right on it.
+// The response to a request with an Idempotency-Key is stored as a row, which commits in the same
+// transaction as the request's changes. The row is inserted first, so that a concurrent request
+// with the same key waits for the outcome of the first. The table belongs to the first superuser,
+// and the roles that send the requests have no privileges on it.
 const (
 	answersSchema = wire.OwnSchema
 	answersTable  = "answers"
@@ -30,25 +31,27 @@ const (
 	createSchema = "CREATE SCHEMA IF NOT EXISTS " + answersSchema
 	createTable  = "CREATE TABLE IF NOT EXISTS " + answers + ` (key text PRIMARY KEY, request text NOT NULL,
 		made timestamptz NOT NULL DEFAULT now(), status int, header jsonb, body text)`
-	// Those of a version without rights are the user's who came first. The first statement fails
-	// on a view, should he have put one there a moment ago.
+	// In a release without privileges, the table and schema belonged to the user who needed them
+	// first. takeOver transfers them to the superuser. Its first statement fails if that user has
+	// just replaced the table with a view.
 	takeOver = "ALTER TABLE " + answers + " DISABLE ROW LEVEL SECURITY; ALTER TABLE " + answers + " OWNER TO CURRENT_USER; " +
 		"ALTER SCHEMA " + answersSchema + " OWNER TO CURRENT_USER"
 	claimKey = "INSERT INTO " + answers + " (key, request) VALUES ($1, $2) ON CONFLICT DO NOTHING"
-	// Keys are hashes, so the rows behind one are a fair sample: of each eight, at most about one
-	// is kept for too long.
+	// Every sweepEvery requests, sweepKeys deletes the expired rows among those that follow the
+	// request's key. Keys are hashes, so these rows are a uniform sample, and at most about one row
+	// in eight is kept past its expiry.
 	sweepEvery = 64
 	sweepKeys  = "DELETE FROM " + answers + " WHERE made < now() - interval '24 hours' AND key = ANY (ARRAY(" +
 		"(SELECT key FROM " + answers + " WHERE key > $1 ORDER BY key LIMIT 512) UNION ALL " +
 		"(SELECT key FROM " + answers + " ORDER BY key LIMIT 8)))"
 
-	maxKept = 1 << 20 // bytes of an answer
+	maxKept = 1 << 20 // maximum bytes of a stored response
 )
 
-// answerHeaders are those that belong to a good answer.
+// answerHeaders lists the headers that belong to a successful response.
 var answerHeaders = []string{"Etag", "Location"}
 
-// kept is a row of answers.
+// kept is a row of the table of stored responses.
 type kept struct {
 	Request string            `json:"request"`
 	Status  int               `json:"status"`
@@ -58,8 +61,8 @@ type kept struct {
 
 func (c *call) idempotencyKey() string { return c.r.Header.Get("Idempotency-Key") }
 
-// persist is once for operations, which can be run again as a whole when they meet a deadlock,
-// a new leader or a changed schema.
+// persist is runIdempotent with retries. It is for document operations, which can be repeated as a
+// whole after a deadlock, a leader change or a schema change.
 func (c *call) persist(f func() error) error {
 	for wait := 5 * time.Millisecond; ; wait *= 4 {
 		err := c.once(f)
@@ -78,7 +81,8 @@ func (c *call) persist(f func() error) error {
 	}
 }
 
-// once has f make the answer, unless one was made for the request's key before.
+// once calls f to produce the response, unless a response is already stored for the request's
+// Idempotency-Key.
 func (c *call) once(f func() error) error {
 	if c.idempotencyKey() == "" {
 		return f()
@@ -88,7 +92,8 @@ func (c *call) once(f func() error) error {
 		body = c.in.b
 	}
 	key := digest(nil, c.user.Name, c.idempotencyKey())
-	// With the key, which is not kept, so that who reads the row cannot guess a password in the body.
+	// The digest includes the Idempotency-Key, which is not stored itself, so that a reader of the
+	// row cannot test guesses of a password in the body.
 	request := digest(body, c.idempotencyKey(), c.r.Method, c.r.URL.RequestURI(), c.r.Header["If-Match"], c.r.Header["If-None-Match"])
 	own := c.session().AsFrontend
 	if err := own(func() error { return c.tendAnswers(key) }); err != nil {
@@ -118,7 +123,8 @@ func digest(body []byte, texts ...any) string {
 	return hex.EncodeToString(h.Sum(nil)[:20])
 }
 
-// tendAnswers makes the table if there is none, and now and then removes old rows.
+// tendAnswers creates the table of stored responses if it does not exist, and periodically deletes
+// expired rows.
 func (c *call) tendAnswers(key string) error {
 	var todo []string
 	snap := c.s.door.Catalog()
@@ -145,8 +151,9 @@ func (c *call) tendAnswers(key string) error {
 	return nil
 }
 
-// untouched tells whether a superuser can take the table over: it has no query or expression that
-// would then run with his rights, and no grant that would show others the answers.
+// untouched reports whether a superuser can safely take ownership of the table. The table must have
+// no query or expression that would then run with superuser privileges, and no grant that would
+// expose the responses to other roles.
 func untouched(snap *catalog.Snapshot, t *catalog.Collection) bool {
 	granted := func(column uint32) bool {
 		o := t.Object()
@@ -194,7 +201,7 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 		return fmt.Errorf("read %s: %w", answers, err)
 	case k.Request != request:
 		return refusal(http.StatusUnprocessableEntity, "the Idempotency-Key was used for another request")
-	case k.Status/100 != 2: // SQL has changed the row
+	case k.Status/100 != 2: // the row was modified through SQL
 		return dberr.New(dberr.StatementCompletionUnknown, "the stored response for this Idempotency-Key is lost")
 	}
 	for _, name := range answerHeaders {
@@ -208,13 +215,13 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 	return nil
 }
 
-// tagged keeps a statement's tag.
+// tagged is an Output that records a statement's command tag.
 type tagged struct {
 	session.Discard
 	tag string
 }
 
-// Complete keeps the tag.
+// Complete records the tag.
 func (t *tagged) Complete(tag string) error {
 	t.tag = tag
 	return nil

@@ -15,7 +15,7 @@ import (
 
 const maxPage = 1000
 
-// page returns which part of a list is asked for.
+// page returns the pagination parameters of the request.
 func (c *call) page() (cursor string, limit int, err error) {
 	q := c.r.URL.Query()
 	if limit, err = strconv.Atoi(cmp.Or(q.Get("limit"), "100")); err != nil || limit < 1 || limit > maxPage {
@@ -71,7 +71,7 @@ func (c collection) compare(d collection) int {
 	return cmp.Or(cmp.Compare(c.Schema, d.Schema), cmp.Compare(c.Name, d.Name))
 }
 
-// collectionOf returns one without Kind for what is not listed.
+// collectionOf describes a collection. It leaves Kind empty for those that are not listed.
 func collectionOf(c *catalog.Collection) collection {
 	about := collection{Schema: c.Schema, Name: c.Name, Key: []string{}}
 	switch {

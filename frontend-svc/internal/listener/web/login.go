@@ -42,7 +42,8 @@ func (c *call) resume(text string) (*security.Login, error) {
 	return c.conn.Resume(c.ctx, t.user(), t.proves, errToken)
 }
 
-// cookieName has the port in it: browsers keep the cookies of all servers of a host together.
+// cookieName returns the name of the login cookie. The name includes the port, because browsers
+// share cookies among all ports of a host.
 func (c *call) cookieName() string { return "nodedb" + (&url.URL{Host: c.r.Host}).Port() }
 
 func (c *call) setCookie(token string, seconds int) {

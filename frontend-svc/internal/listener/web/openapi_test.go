@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// described returns an object within the description.
+// described returns the object at path in the OpenAPI description.
 func described(t *testing.T, path ...string) map[string]any {
 	t.Helper()
 	at, err := openAPI()
@@ -25,7 +25,7 @@ func described(t *testing.T, path ...string) map[string]any {
 }
 
 func TestOpenAPIHasTheRoutes(t *testing.T) {
-	served, listed := map[string]bool{}, map[string]bool{} // whether they need no login
+	served, listed := map[string]bool{}, map[string]bool{} // true for routes that need no login
 	for _, r := range routes {
 		for method := range r.methods {
 			served[strings.ToLower(method)+" "+strings.Replace(r.path, "...", "", 1)] = r.access != users

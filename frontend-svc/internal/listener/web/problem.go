@@ -30,28 +30,28 @@ type problem struct {
 	RequestID  string `json:"request_id"`
 }
 
-// withStatus is an error for which HTTP has a better status than its code has.
+// withStatus is an error with an HTTP status that overrides the default for its code.
 type withStatus struct {
 	error
 	status int
 }
 
-// Unwrap returns the error itself.
+// Unwrap returns the wrapped error.
 func (e *withStatus) Unwrap() error { return e.error }
 
-// atIndex is the error of one of a request's statements or operations.
+// atIndex is the error of the statement or operation at index in a request.
 type atIndex struct {
 	error
 	index int
 }
 
-// Unwrap returns the error itself.
+// Unwrap returns the wrapped error.
 func (e *atIndex) Unwrap() error { return e.error }
 
-// partly is the error of a request of which something is committed.
+// partly is the error of a request that has already committed some of its statements.
 type partly struct{ error }
 
-// Unwrap returns the error itself.
+// Unwrap returns the wrapped error.
 func (e partly) Unwrap() error { return e.error }
 
 func malformed(format string, args ...any) error {
@@ -60,7 +60,7 @@ func malformed(format string, args ...any) error {
 
 func refusal(status int, message string) error { return &withStatus{malformed("%s", message), status} }
 
-// brief cuts a text that may quote a value of any length.
+// brief truncates a message, which may quote a value of any length.
 func brief(text string) string {
 	if len(text) <= small {
 		return text
@@ -77,7 +77,7 @@ func problemOf(err error, requestID string) *problem {
 	}
 	if e, ok := errors.AsType[*withStatus](err); ok {
 		p.Status = e.status
-	} else if p.Status == http.StatusRequestTimeout { // upon which browsers send a request again
+	} else if p.Status == http.StatusRequestTimeout { // browsers automatically repeat a request after a 408
 		p.Status = http.StatusGatewayTimeout
 	}
 	if e, ok := errors.AsType[*atIndex](err); ok {
@@ -89,7 +89,7 @@ func problemOf(err error, requestID string) *problem {
 	return p
 }
 
-// problem counts an error, and returns what the client is told.
+// problem counts and logs an error, and converts it for the client.
 func (c *call) problem(err error) *problem {
 	if code := dberr.CodeOf(err); code == dberr.QueryCanceled || code == dberr.Internal {
 		if cause := cmp.Or(c.cut(), err); errors.As(err, new(partly)) {
@@ -113,7 +113,7 @@ func (c *call) problem(err error) *problem {
 	return p
 }
 
-// cut returns why the server has ended the connection, if it has.
+// cut returns the reason if the server has terminated the connection, and nil otherwise.
 func (c *call) cut() error {
 	if err := c.conn.Lost(); err != listener.ErrQuiet {
 		return err
@@ -121,7 +121,7 @@ func (c *call) cut() error {
 	return nil
 }
 
-// fail sends an error in place of the answer.
+// fail sends an error instead of the response.
 func (c *call) fail(err error) {
 	p := c.problem(err)
 	for _, name := range answerHeaders {
@@ -135,7 +135,7 @@ func (c *call) fail(err error) {
 		c.header.Set("Connection", "close")
 	case http.StatusUnauthorized:
 		c.header.Set("WWW-Authenticate", `Bearer realm="NodeDB"`)
-		if !strings.HasPrefix(c.r.UserAgent(), "Mozilla/") { // a browser would ask by a dialog of its own
+		if !strings.HasPrefix(c.r.UserAgent(), "Mozilla/") { // a browser would show its own login dialog
 			c.header.Add("WWW-Authenticate", `Basic realm="NodeDB", charset="UTF-8"`)
 		}
 	}

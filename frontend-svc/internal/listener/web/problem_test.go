@@ -9,7 +9,7 @@ import (
 
 func TestEveryCodeIsAProblem(t *testing.T) {
 	for _, code := range dberr.Codes() {
-		if code.SQLState() < "02" { // no errors
+		if code.SQLState() < "02" { // success and warning codes
 			continue
 		}
 		p := problemOf(dberr.New(code, ""), "id")

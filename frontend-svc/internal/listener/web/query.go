@@ -17,7 +17,7 @@ type statement struct {
 	Params json.RawMessage `json:"params"`
 }
 
-// query asks for SQL to be run.
+// query is a request to run SQL.
 type query struct {
 	statement
 	Statements  list[statement] `json:"statements"`
@@ -26,9 +26,9 @@ type query struct {
 	shape
 }
 
-// shape says how rows are wanted.
+// shape specifies how many rows are returned, and in which format.
 type shape struct {
-	MaxRows uint32 `json:"max_rows"` // 0: all
+	MaxRows uint32 `json:"max_rows"` // 0 means no limit
 	Format  string `json:"format"`
 }
 
@@ -41,10 +41,10 @@ func (s shape) check() error {
 
 type settings map[string]string
 
-// maxSettings bounds the JSON of a request's settings.
+// maxSettings limits the length of a request's settings, in bytes of JSON.
 const maxSettings = 4 << 10
 
-// UnmarshalJSON refuses too many.
+// UnmarshalJSON decodes the settings, unless they are too long.
 func (s *settings) UnmarshalJSON(text []byte) error {
 	if len(text) > maxSettings {
 		return dberr.New(dberr.ProgramLimitExceeded, "the settings are longer than %d bytes", maxSettings)
@@ -52,7 +52,7 @@ func (s *settings) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*map[string]string)(s))
 }
 
-// prepare checks the query and gives its settings to the session.
+// prepare validates the query and applies its settings to the session.
 func (q *query) prepare(ctx context.Context, s *session.Session) error {
 	if (q.Statements == nil) == (q.SQL == nil) || q.SQL == nil && q.Params != nil {
 		return malformed(`a query must have either "sql" or "statements"`)
@@ -76,7 +76,7 @@ func (q *query) prepare(ctx context.Context, s *session.Session) error {
 	return nil
 }
 
-// run runs the statements into r.
+// run executes the statements and writes their results to r.
 func (q *query) run(ctx context.Context, r *results) error {
 	if q.Transaction {
 		return r.s.Atomically(ctx, func() error { return q.each(ctx, r) })
@@ -100,7 +100,7 @@ func (q *query) each(ctx context.Context, r *results) error {
 	return nil
 }
 
-// collect appends the fields of a query's answer to out.
+// collect runs a query and appends the fields of its response to out.
 func (c *call) collect(q *query, out *buffer) error {
 	return c.gather(q.shape, out, func(r *results) error { return q.run(c.ctx, r) })
 }
@@ -121,7 +121,8 @@ func (c *call) readQuery() (*query, error) {
 	return q, q.prepare(c.ctx, c.session())
 }
 
-// leftOpen fails a request that has ended well, but not its transaction.
+// leftOpen returns an error for a request that succeeded but left its transaction open. Otherwise
+// it returns err.
 func (c *call) leftOpen(err error) error {
 	if err != nil || c.sess.Status() == rpcclient.Idle {
 		return err
@@ -142,7 +143,8 @@ func (c *call) query() error {
 	}))
 }
 
-// stream answers a query line by line. An error has its status until the first rows have gone.
+// stream responds to a query with newline-delimited JSON. An error sets the HTTP status only if no
+// output has been sent yet. Otherwise it becomes the last line.
 func (c *call) stream() error {
 	q, err := c.readQuery()
 	if err != nil {
@@ -170,11 +172,11 @@ func (c *call) stream() error {
 	return err
 }
 
-// lines sends a call's answer as it grows.
+// lines sends a call's response incrementally.
 type lines struct {
 	c    *call
 	w    io.Writer
-	done func() // of compression
+	done func() // finishes the compression, if any
 }
 
 func (l *lines) flush() error {

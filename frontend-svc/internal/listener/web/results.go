@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// maxNotices is how many notices an answer has; further ones are dropped.
+// maxNotices limits the notices in one response. Further notices are dropped.
 const maxNotices = 100
 
 type notice struct {
@@ -21,19 +21,19 @@ type notice struct {
 	Advice   string `json:"advice,omitempty"`
 }
 
-// results writes what statements yield as JSON: an element of an array for each, or with flush
-// a line for columns, each row and the end.
+// results encodes the results of statements as JSON. Normally each statement becomes one element of
+// an array. If flush is set, the columns, each row and the command tag become separate lines.
 type results struct {
 	session.Discard
 	shape
 	s         *session.Session
 	out       *buffer
 	flush     func() error
-	committed bool // something has
+	committed bool // part of the request has committed
 	notices   []notice
 	scratch   []byte
 
-	// Of the statement that runs.
+	// These fields describe the running statement.
 	described bool
 	rows      uint32
 	truncated bool
@@ -50,7 +50,7 @@ func (r *results) Columns(cols []rpcclient.Column) error {
 	return nil
 }
 
-// BinaryColumns is Columns: JSON has one form.
+// BinaryColumns is the same as Columns, because JSON has no binary format.
 func (r *results) BinaryColumns(cols []rpcclient.Column) error { return r.Columns(cols) }
 
 func (b *buffer) columns(cols []rpcclient.Column) *buffer {
@@ -63,7 +63,7 @@ func (b *buffer) columns(cols []rpcclient.Column) *buffer {
 
 func (b *buffer) typeName(t value.Type) *buffer { return b.string(b.door.TypeName(t)) }
 
-// Rows appends rows, as many as are wanted and fit.
+// Rows appends rows until it reaches MaxRows or the response is too large.
 func (r *results) Rows(b *value.Batch, from, to int) error {
 	for i := from; i < to; i++ {
 		if r.truncated = r.MaxRows > 0 && r.rows == r.MaxRows; r.truncated || r.full {
@@ -97,7 +97,7 @@ func (r *results) overflows() bool {
 func (r *results) row(b *value.Batch, i int) (err error) {
 	line, env := append(r.out.b, '['), r.s.Env()
 	most := math.MaxInt
-	if r.flush == nil { // an answer that is longer is not sent: it need not be made
+	if r.flush == nil { // a longer response would be rejected, so stop building it
 		most = int(r.out.door.Config.MaxMessage)
 	}
 	for j := 0; j < len(b.Cols) && len(line) <= most; j++ {
@@ -115,7 +115,7 @@ func (r *results) row(b *value.Batch, i int) (err error) {
 			if line, err = value.AppendJSONText(line, v, env); err != nil {
 				return err
 			}
-			for ; r.flush != nil && at < len(line); at++ { // type json keeps its white space
+			for ; r.flush != nil && at < len(line); at++ { // json values keep their newlines, which would split the line
 				if line[at] == '\n' || line[at] == '\r' {
 					line[at] = ' '
 				}
@@ -141,7 +141,7 @@ func (r *results) Complete(tag string) error {
 	r.out.door.Metrics.Completed(tag)
 	r.committed = r.committed || tag == "COMMIT" || r.s.Status() == rpcclient.Idle
 	switch command := strings.TrimRight(tag, " 0123456789"); {
-	case r.truncated: // nobody has counted
+	case r.truncated: // the total number of rows is unknown
 		r.out.raw(`"tag":`).string(command).raw(`,"truncated":true}`)
 	case command != tag:
 		r.out.raw(`"tag":`).string(tag).raw(`,"count":`).raw(tag[strings.LastIndexByte(tag, ' ')+1:]).raw("}")
@@ -164,7 +164,7 @@ func (r *results) errFull() error {
 	return e
 }
 
-// Notice keeps a notice for the end.
+// Notice stores a notice for the end of the response.
 func (r *results) Notice(n *rpcclient.Notice) error {
 	if len(r.notices) < maxNotices {
 		r.notices = append(r.notices, notice{n.Severity, n.SQLState, n.Message, n.Detail, n.Hint})

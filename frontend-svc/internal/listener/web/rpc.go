@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// The codes of JSON-RPC 2.0.
+// These are the error codes of JSON-RPC 2.0.
 const (
 	rpcParse    = -32700
 	rpcRequest  = -32600
@@ -20,7 +20,7 @@ const (
 	rpcDatabase = -32000
 )
 
-// request is a message of JSON-RPC 2.0.
+// request is a JSON-RPC 2.0 request.
 type request struct {
 	Version string          `json:"jsonrpc"`
 	ID      json.RawMessage `json:"id"`
@@ -29,10 +29,11 @@ type request struct {
 
 	text *buffer
 	err  error
-	code int // of err
+	code int // JSON-RPC code of err
 }
 
-// parse tells whether the text is a request. One that is none is answered, with or without an ID.
+// parse reports whether the text is a valid request. An invalid one always gets an error response,
+// even if it has no ID.
 func (r *request) parse() bool {
 	r.err = decode(r.text.b, r)
 	if r.err == nil && (r.Version != "2.0" || r.Method == "") {
@@ -50,10 +51,10 @@ func (r *request) parse() bool {
 	return false
 }
 
-// procedure appends the fields of its result to out.
+// procedure implements a JSON-RPC method. It appends the fields of its result to out.
 type procedure func(s *socket, r *request, out *buffer) error
 
-// taking returns the procedure that has f do its work.
+// taking returns a procedure that decodes the request's parameters and calls f.
 func taking[P any](f func(*socket, *P, *buffer) error) procedure {
 	return func(s *socket, r *request, out *buffer) error {
 		params := new(P)
@@ -80,14 +81,14 @@ var procedures = map[string]procedure{
 	"unlisten":   taking(func(s *socket, p *channel, _ *buffer) error { return s.run("UNLISTEN " + p.quoted()) }),
 	"notify":     taking((*socket).post),
 	"ping":       nothing,
-	"cancel":     nothing, // more than receive has done
+	"cancel":     nothing, // receive has already canceled the statement
 }
 
 func nothing(*socket, *request, *buffer) error { return nil }
 
 var transactionStates = map[rpcclient.TxnStatus]string{rpcclient.Idle: "idle", rpcclient.Open: "open", rpcclient.Failed: "failed"}
 
-// answer carries out a request. Its error is the socket's, not the request's.
+// answer executes a request and sends the response. It returns an error only if the socket fails.
 func (s *socket) answer(r *request) error {
 	defer r.text.free()
 	out := s.newBuffer()
@@ -104,7 +105,7 @@ func (s *socket) answer(r *request) error {
 	if r.err == nil {
 		out.comma().raw(`"transaction":`).string(transactionStates[s.sess.Status()])
 	} else {
-		s.sess.Refuse() // a commit that is on its way must not keep the rest
+		s.sess.Refuse() // fail the transaction, so that a pipelined commit cannot commit the rest
 		p := s.problem(s.sess.Cause(r.err))
 		if p.Retry == "request" && (inBlock || s.sess.Status() != rpcclient.Idle) {
 			p.Retry = "transaction"
@@ -196,7 +197,8 @@ func (s *socket) begin(m *transactionModes, _ *buffer) error {
 	return s.run(sql)
 }
 
-// commit fails where SQL's COMMIT answers ROLLBACK.
+// commit commits the open transaction. It returns an error where SQL's COMMIT would return the tag
+// ROLLBACK.
 func (s *socket) commit(*struct{}, *buffer) error {
 	var end tagged
 	if err := s.sess.Script(s.ctx, "COMMIT", &end); err != nil || end.tag == "COMMIT" {

@@ -1,9 +1,10 @@
-// Package web is the door for HTTP and WebSocket. openapi.yaml has its routes, docs/reference/http.md is
-// its manual.
+// Package web is the listener for HTTP and WebSocket clients. openapi.yaml lists its routes, and
+// docs/reference/http.md is its manual.
 //
-// Every request has a session of its own, and a WebSocket one for its life. Nothing is kept here
-// between requests: tokens are checked against the catalog, and the answers for idempotency keys
-// are rows of a table, so that any frontend may get the next request.
+// Each request gets its own session, and a WebSocket keeps one session until it closes. The package
+// holds no client state between requests: tokens are verified against the catalog, and the
+// responses for idempotency keys are stored in a table. Any frontend can therefore serve the next
+// request.
 package web
 
 import (
@@ -22,16 +23,17 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Protocol names the door.
+// Protocol describes the HTTP protocol.
 var Protocol = listener.Protocol{Name: "http", Prefix: "http", Clients: "HTTP clients", Port: 6480, ALPN: "http/1.1", Lowest: '\n'}
 
-// Config are the door's tunables. MaxMessage bounds bodies, and answers that are no streams.
+// Config contains the settings of the HTTP listener. MaxMessage limits request bodies, and
+// responses that are not streamed.
 type Config struct {
 	listener.Config
-	// Hosts are the names by which clients may call the server, parted by commas. Addresses
-	// and localhost need no entry.
+	// Hosts is a comma-separated list of the host names that clients may use for the server. IP
+	// addresses and localhost are always allowed.
 	Hosts string
-	// TokenLife is how long a login lasts.
+	// TokenLife is how long a login token is valid.
 	TokenLife time.Duration
 }
 
@@ -42,7 +44,7 @@ func DefaultConfig() Config {
 	return c
 }
 
-// Configure registers the settings that other doors do not have.
+// Configure registers the settings that are specific to HTTP.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup(Protocol.Clients)
 	set.String(&c.Hosts, "http-hosts", "host names that HTTP clients may use for this server, in addition to IP addresses and localhost")
@@ -56,11 +58,11 @@ func (c *Config) Configure(set *config.Set) {
 	})
 }
 
-// Deps are what this door needs beside the Options of all.
+// Deps contains the dependencies that this listener needs in addition to listener.Options.
 type Deps struct {
-	// Overview asks how the cluster is.
+	// Overview fetches the state of the cluster.
 	Overview func(context.Context) (*rpcclient.Overview, error)
-	// Console gets what is asked for outside of /v1/, without a login; it may be nil.
+	// Console serves the paths outside /v1/, without authentication. It may be nil.
 	Console http.Handler
 }
 
@@ -70,20 +72,20 @@ type server struct {
 	deps     Deps
 	hosts    []string
 	overview recent
-	keyed    atomic.Uint64 // requests with an idempotency key
+	keyed    atomic.Uint64 // counts requests with an idempotency key
 }
 
-// access is who may use a route.
+// access specifies who may use a route.
 type access uint8
 
 const (
-	always access = iota // anybody, also while the process starts or stops
+	always access = iota // any client, even during startup and shutdown
 	anybody
 	users
 )
 
-// methods are what a route does, by the request's method. What they put into the call's answer
-// is sent unless they fail.
+// methods maps HTTP methods to the handlers of a route. If a handler succeeds, the contents of
+// call.out are sent as the response.
 type methods map[string]func(*call) error
 
 type route struct {
@@ -112,7 +114,7 @@ var routes = []route{
 	{"/v1/ws", users, methods{"GET": (*call).upgrade}},
 }
 
-// New returns the door, which has no socket yet.
+// New returns the HTTP listener, which has no socket yet.
 func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Door, err error) {
 	s := &server{cfg: cfg, deps: deps, hosts: strings.Fields(strings.ReplaceAll(strings.ToLower(cfg.Hosts), ",", " "))}
 	mux := http.NewServeMux()
@@ -140,7 +142,7 @@ func (r route) serve(c *call) error {
 		return err
 	}
 	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
-		return malformed("the Idempotency-Key header must not be empty or repeated") // its client counts on it
+		return malformed("the Idempotency-Key header must not be empty or repeated") // the client relies on the key, so it cannot be ignored
 	}
 	if err := c.admit(r.access); err != nil {
 		return err

@@ -18,11 +18,12 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// readAhead is how many requests of a socket wait while one runs. Behind them, a cancel and the
-// client's end are not noticed.
+// readAhead is how many requests of a socket are queued while one runs. While the queue is full, a
+// cancel request or a disconnect is not noticed.
 const readAhead = 16
 
-// socket is a WebSocket and its session. One goroutine reads, the handler's runs the requests.
+// socket is a WebSocket and its session. One goroutine reads requests, and the HTTP handler's
+// goroutine executes them.
 type socket struct {
 	*call
 	ws       *websocket.Conn
@@ -39,9 +40,9 @@ func (c *call) upgrade() error {
 	c.sent = true
 	ws, err := websocket.Accept(c.w, c.r, nil)
 	if err != nil {
-		return err // which Accept has answered
+		return err // Accept has already sent the error response
 	}
-	ws.SetReadLimit(-1) // fill has it
+	ws.SetReadLimit(-1) // fill enforces the limit
 	s := &socket{call: c, ws: ws, requests: make(chan *request, readAhead), notified: make(chan struct{}, 1)}
 	c.ctx, s.stop = context.WithCancelCause(c.conn.Context())
 	c.sess = c.conn.NewSessionWith(session.Client{Door: "websocket", Wake: s.wake, End: s.terminate})
@@ -62,10 +63,10 @@ func (c *call) upgrade() error {
 	return nil
 }
 
-// receive reads requests until the client or the session ends.
+// receive reads requests until the client disconnects or the session ends.
 func (s *socket) receive(id rpcclient.SessionID) error {
 	for {
-		_, message, err := s.ws.Reader(context.Background()) // whose end would close without a word
+		_, message, err := s.ws.Reader(context.Background()) // canceling this context would close the socket without an error message
 		if err != nil {
 			return err
 		}
@@ -94,7 +95,7 @@ func (s *socket) fill(b *buffer, message io.Reader) error {
 	return b.fill(message, int(s.s.cfg.MaxMessage), func() { deadline.Reset(timeout) })
 }
 
-// serve answers requests in their order, and returns why it does not any more.
+// serve answers requests in order, and returns the reason why it stopped.
 func (s *socket) serve() error {
 	for s.ctx.Err() == nil {
 		if err := s.notify(); err != nil {
@@ -111,7 +112,8 @@ func (s *socket) serve() error {
 	return cmp.Or(s.cut(), context.Cause(s.ctx))
 }
 
-// await returns the next request, if nothing else happens first.
+// await waits for the next request. It returns no request if a notification, a timeout or a
+// shutdown comes first.
 func (s *socket) await() (*request, error) {
 	var draining <-chan struct{}
 	if s.sess.Status() == rpcclient.Idle {
@@ -135,7 +137,8 @@ func (s *socket) await() (*request, error) {
 	return nil, nil
 }
 
-// terminate ends the socket, also one whose client does not take what is written.
+// terminate ends the socket. It closes the connection after a delay, in case a write is blocked on
+// a client that does not read.
 func (s *socket) terminate(why error) {
 	s.stop(why)
 	time.AfterFunc(3*time.Second, func() { s.conn.Close() })
@@ -157,18 +160,18 @@ func (s *socket) notify() error {
 	return nil
 }
 
-// tell sends what the client has not asked for.
+// tell sends a JSON-RPC notification, which is a message that the client did not request.
 func (s *socket) tell(method string, params any) error {
 	s.out.b = s.out.b[:0]
 	return s.write(s.out.raw(`{"jsonrpc":"2.0","method":`).string(method).raw(`,"params":`).json(params).raw("}"))
 }
 
-// write has the door's WriteTimeout.
+// write sends a message. The listener's WriteTimeout applies.
 func (s *socket) write(b *buffer) error {
 	return s.ws.Write(context.Background(), websocket.MessageText, b.b)
 }
 
-// close tells the client why the socket ends, unless that was its own doing.
+// close closes the socket. If the server is the one that ends it, close first sends the reason.
 func (s *socket) close(err error) {
 	defer s.ws.CloseNow()
 	if _, typed := dberr.As(err); !typed {

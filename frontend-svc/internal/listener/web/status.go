@@ -55,9 +55,10 @@ func (c *call) getCluster() error {
 	return err
 }
 
-// recent is the last overview: however many look, the cluster is asked once a second.
+// recent caches the last overview, so that the cluster is queried at most once per second however
+// many clients ask.
 type recent struct {
-	mu       sync.Mutex // guards the others
+	mu       sync.Mutex // guards the fields below
 	at       time.Time
 	overview *rpcclient.Overview
 	err      error
