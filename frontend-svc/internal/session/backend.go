@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// backend is what other goroutines have of a session.
+// backend is the part of a session that other goroutines may use.
 type backend struct {
 	registry *Registry
 	gw       rpcclient.Gateway
@@ -26,10 +26,10 @@ type backend struct {
 	doing wire.Activity // guarded by mu
 }
 
-// shownQuery is how many bytes of a statement others see.
+// shownQuery is how many bytes of a statement pg_stat_activity shows.
 const shownQuery = 1023
 
-// register makes the session known to others.
+// register adds the session to its Registry, which assigns its PID.
 func (s *Session) register(c Client) {
 	r := s.limits.Registry
 	if r == nil {
@@ -49,10 +49,11 @@ func (s *Session) unregister() {
 	s.backend.registry.leave(s.backend)
 }
 
-// PID is the number by which clients and operators know the session.
+// PID returns the process ID by which clients and operators identify the session.
 func (s *Session) PID() int32 { return s.backend.pid }
 
-// Ended returns why the session runs nothing any more, or nil. Any goroutine may ask.
+// Ended returns the reason if the session has been terminated, and nil otherwise. Any goroutine may
+// call it.
 func (s *Session) Ended() error {
 	if why := s.backend.ended.Load(); why != nil {
 		return why
@@ -60,27 +61,29 @@ func (s *Session) Ended() error {
 	return nil
 }
 
-// Work shows what the client has asked for that is no SQL, until Rest. It fails once the session has ended.
+// Work marks the session as active until Rest, for a request that is not SQL. It fails if the
+// session has been terminated.
 func (s *Session) Work(what string) error { return s.work(what) }
 
-// Rest shows that the session waits for its client.
+// Rest marks the session as waiting for its client.
 func (s *Session) Rest() { s.rest() }
 
-// Activity returns what others see of the session. Any goroutine may ask.
+// Activity returns the session's entry for pg_stat_activity. Any goroutine may call it.
 func (s *Session) Activity() wire.Activity { return s.backend.activity() }
 
-// Name sets application_name without asking a gateway.
+// Name sets application_name without contacting a gateway.
 func (s *Session) Name(application string) {
 	s.applySettings(map[string]string{"application_name": cut(application, 63)}, nil)
 }
 
-// work shows that the session runs a statement, until rest.
+// work marks the session as running sql, until markIdle. It fails if the session has been
+// terminated or has lost access.
 func (s *Session) work(sql string) error {
 	s.backend.review()
 	if err := s.Ended(); err != nil {
 		return err
 	}
-	if len(sql) > 16*shownQuery { // not to be kept for the sake of its beginning
+	if len(sql) > 16*shownQuery { // do not retain a long statement just to show its beginning
 		sql = strings.Clone(sql[:shownQuery])
 	}
 	b, now := s.backend, clock.Now().UnixMicro()
@@ -94,7 +97,7 @@ func (s *Session) work(sql string) error {
 	return nil
 }
 
-// rest shows that the session waits for its client.
+// rest marks the session as waiting for its client.
 func (s *Session) rest() {
 	b, now := s.backend, clock.Now().UnixMicro()
 	b.mu.Lock()
@@ -106,12 +109,14 @@ func (s *Session) rest() {
 	}
 }
 
-// publish passes on those of the settings that concern others.
+// publish updates the state that other goroutines derive from the settings: the application name
+// and the LISTEN channels.
 func (s *Session) publish() {
 	s.backend.mu.Lock()
 	s.backend.doing.Application = s.settings.get("application_name")
 	s.backend.mu.Unlock()
-	// What a block asks for is collected before it commits: it may notify itself.
+	// A LISTEN in an open transaction starts collecting notifications before the commit, because the
+	// transaction may notify its own session.
 	s.subscribe(append(s.info.Channels(), wire.Channels(s.info.Settings[wire.Listening])...))
 }
 
@@ -123,17 +128,17 @@ func (b *backend) activity() wire.Activity {
 	return a
 }
 
-// cut returns the whole characters in the first n bytes of s.
+// cut returns the complete characters in the first n bytes of s.
 func cut(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
-// end ends the session from outside; the first reason counts.
+// end terminates the session from any goroutine. Only the first reason is kept.
 func (b *backend) end(why *dberr.Error) {
 	if b.ended.CompareAndSwap(nil, why) && b.client.End != nil {
 		b.client.End(why)
 	}
 }
 
-// review ends a session that has lost its standing.
+// review terminates the session if its login has lost access.
 func (b *backend) review() {
 	if b.client.Standing == nil {
 		return

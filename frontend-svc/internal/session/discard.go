@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Discard is an Output that keeps nothing and refuses COPY. Others embed it.
+// Discard is an Output that discards all results and rejects COPY. Other outputs embed it.
 type Discard struct{}
 
 var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is supported only over the PostgreSQL protocol")
@@ -21,7 +21,8 @@ func (Discard) Complete(string) error                  { return nil }
 func (Discard) Empty() error                           { return nil }
 func (Discard) Suspended() error                       { return nil }
 
-// CopyIn returns a source that fails: the gateway has begun, and must hear of it.
+// CopyIn returns a source that fails, instead of an error, because the gateway has already begun
+// the COPY and must be told to abort it.
 func (Discard) CopyIn(*rpcclient.CopyIn) (CopySource, error) { return noCopy{}, nil }
 
 type noCopy struct{}

@@ -1,30 +1,28 @@
-// Package session keeps a client's session: its settings, prepared statements,
-// portals and cursors, and runs its statements at a gateway.
+// Package session holds a client's session, which consists of its settings, prepared statements,
+// portals and cursors, and runs its statements on a gateway.
 //
-// The frontend owns these, so that a client stays connected while a gateway
-// restarts; the gateway owns the open transaction, which it finds by the
-// session's ID. Protocols know nothing of gateways: a listener decodes what its
-// client sends, calls a Session, and encodes what the Session hands to its
-// Output.
+// The frontend owns this state, so that a client stays connected while a gateway restarts. The
+// gateway owns the open transaction, which it finds by the session's ID. Protocols do not deal with
+// gateways: a listener decodes the client's messages, calls a Session, and encodes what the Session
+// passes to its Output.
 //
 // # Transactions
 //
-// A statement runs by itself, in the transaction that BEGIN opened, or in an
-// implicit block: the statements of a script, or those between two Syncs of
-// PostgreSQL's extended protocol. End of script and Sync end the block. What the
-// frontend refuses by itself (a parameter that does not parse, a cursor that
-// does not exist) fails an open transaction as well: Fail.
+// A statement runs in autocommit, in a transaction block that BEGIN opened, or in an implicit
+// transaction block. An implicit block spans the statements of one script, or the statements
+// between two Sync messages of PostgreSQL's extended protocol. Errors that the frontend detects
+// itself, such as an invalid parameter or an unknown cursor, also abort an open transaction. The
+// listener reports them by calling Fail.
 //
 // # Portals
 //
-// A portal that is read to its end in one go runs in the caller's goroutine, its
-// batches go straight to the Output. A portal with a row limit, and a cursor,
-// run in a goroutine of their own, whose sink keeps a bounded queue and blocks
-// when the client does not ask for more: the gateway then produces nothing.
+// A portal that is executed without a row limit runs in the caller's goroutine, and its batches go
+// directly to the Output. A portal with a row limit, or a cursor, runs in its own goroutine and
+// writes to a bounded queue. If the client stops fetching, the queue fills up and blocks the
+// gateway.
 //
-// ROLLBACK TO closes the portals and cursors that were opened since the savepoint, and
-// ROLLBACK also the cursors WITH HOLD of its transaction. What was read of older ones
-// stays read.
+// ROLLBACK TO closes the portals and cursors that were opened after the savepoint. Older ones keep
+// their current position. ROLLBACK also closes the WITH HOLD cursors that its transaction declared.
 //
-// A Session belongs to one goroutine, the client's.
+// A Session belongs to the one goroutine that serves its client.
 package session

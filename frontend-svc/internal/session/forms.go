@@ -10,12 +10,12 @@ import (
 
 // Formatted is an Output whose client may want columns in binary.
 type Formatted interface {
-	// InBinary tells that of a column of the rows that are going out.
+	// InBinary reports whether a column of the current result is sent in binary.
 	InBinary(column int) bool
 }
 
-// giveRows hands rows of a portal to out. Of a cursor's columns that come in both forms (see
-// rpcclient.EitherFormat) it gets the one that it wants.
+// giveRows passes rows of a portal to out. Some columns of a cursor arrive in both text and binary
+// form (see rpcclient.EitherFormat). For those, it selects the form that out wants.
 func giveRows(out Output, cols []rpcclient.Column, b *value.Batch, from, to int) error {
 	both := func(i int) bool { return b.Cols[i].Type.Elem == value.Bytea && cols[i].Type.Elem != value.Bytea }
 	var chosen *value.Batch

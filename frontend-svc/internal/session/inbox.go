@@ -9,19 +9,19 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Notification is what a session has sent to a channel.
+// Notification is a message that a session has sent to a channel with NOTIFY.
 type Notification = wire.Notification
 
-// inbox has the notifications that wait for a session. The post's mutex guards it; the session
-// may read channels and bytes without.
+// inbox holds the pending notifications of a session. dispatcher.mu guards it, but the session may
+// read channels and bytes without the lock.
 type inbox struct {
 	channels []string
 	waiting  []Notification
 	bytes    atomic.Int64
 }
 
-// Notifications takes those that wait, in their order. Within a transaction block there are
-// none. A door asks after each statement, and when Client.Wake was called.
+// Notifications removes and returns the pending notifications, in order. It returns none inside a
+// transaction block. A listener calls it after each statement, and after Client.Wake was called.
 func (s *Session) Notifications() []Notification {
 	if s.backend.inbox.bytes.Load() == 0 || s.status != rpcclient.Idle {
 		return nil
@@ -32,7 +32,7 @@ func (s *Session) Notifications() []Notification {
 	return slices.DeleteFunc(p.empty(b), func(n Notification) bool { return !p.listeners[n.Channel][b] })
 }
 
-// subscribe makes these the channels whose notifications are collected.
+// subscribe sets the channels whose notifications are collected for the session.
 func (s *Session) subscribe(channels []string) {
 	b, p := s.backend, &s.backend.registry.post
 	if slices.Equal(channels, b.inbox.channels) || b.client.Wake == nil {
@@ -56,7 +56,7 @@ func (s *Session) subscribe(channels []string) {
 	}
 }
 
-// refuseDeaf fails a LISTEN of a client that nothing can be sent to unasked.
+// refuseDeaf makes a LISTEN fail if the client's protocol cannot deliver unsolicited messages.
 func (s *Session) refuseDeaf(res *rpcclient.Result) {
 	if res.Tag == "LISTEN" && s.backend.client.Wake == nil {
 		delete(res.Settings, wire.Listening)

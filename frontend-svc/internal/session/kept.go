@@ -2,8 +2,8 @@ package session
 
 import "nodedb.internal/services/rpc/rpcclient"
 
-// kept describes the session's prepared statements and portals to the gateway. The
-// unnamed statement is not shown, as in PostgreSQL.
+// kept describes the session's prepared statements and portals for the gateway. As in PostgreSQL,
+// the unnamed statement is not shown.
 func (s *Session) kept() *rpcclient.Kept {
 	k := &rpcclient.Kept{}
 	for name, st := range s.statements {

@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A gateway that has slept commits after those who were ended for it have come back.
+// A gateway that was paused reports a commit after the frontend has marked it as in doubt. Sessions
+// that are listening by then receive the notification.
 func TestOutcomesThatComeLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRegistry("", new(catalog.Follower))

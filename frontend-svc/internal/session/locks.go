@@ -13,24 +13,26 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// locking is the gateway of one session, and has its advisory locks: it adds them to each
-// statement, and renews them through whichever gateway there is. Where that fails it ends the
-// session, before anybody else can get them.
+// locking wraps the gateway of one session and tracks the session's advisory locks. It attaches
+// them to each statement, and renews them through any available gateway. If renewal fails, it
+// terminates the session before another session can acquire the locks.
 type locking struct {
 	rpcclient.Gateway
 	end func(why *dberr.Error)
 
-	mu      sync.Mutex   // guards all below
-	claims  []lock.Claim // replaced, never changed
-	running int          // statements
-	// gone are claims that the keeper does not have. A statement that runs may have released them.
+	mu      sync.Mutex   // guards the fields below
+	claims  []lock.Claim // replaced as a whole, never modified
+	running int          // number of running statements
+	// gone contains the locks that the lock manager reported missing at the last renewal. A running
+	// statement may have released them legitimately.
 	gone    map[uint64]bool
-	trusted time.Time          // until when the others are certain
-	stop    context.CancelFunc // ends the renewals; nil: there are none
+	trusted time.Time          // the other locks are certainly held until this time
+	stop    context.CancelFunc // stops the renewals; nil if none are running
 	over    bool
 }
 
-// Execute runs a statement.
+// Execute runs a statement with the session's locks attached, and records the locks that it
+// acquired or released.
 func (l *locking) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
 	if !l.enter(req) {
 		return nil, rpcclient.ErrLocksLost
@@ -49,17 +51,18 @@ func (l *locking) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	return res, err
 }
 
-// unanswered tells whether a call that failed may have run at a gateway.
+// unanswered reports whether a failed call may nevertheless have run on a gateway.
 func unanswered(err error) bool {
 	code := dberr.CodeOf(err)
 	return code == dberr.SerializationFailure || code.Safety() == dberr.Unknown
 }
 
-// enter begins a statement, unless locks are lost.
+// enter counts a statement as running and attaches the locks to req. It returns false if the locks
+// have been lost.
 func (l *locking) enter(req *rpcclient.GatewayRequest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stop != nil && time.Until(l.trusted) < 0 { // this process has slept
+	if l.stop != nil && time.Until(l.trusted) < 0 { // renewal is overdue, for example because the process was paused
 		l.renew(context.Background())
 	}
 	if l.over {
@@ -70,7 +73,8 @@ func (l *locking) enter(req *rpcclient.GatewayRequest) bool {
 	return true
 }
 
-// change takes over what a statement has done. Caller holds l.mu.
+// change applies the lock changes that a statement reported, and starts or stops the renewals. The
+// caller holds l.mu.
 func (l *locking) change(changed []lock.Claim) {
 	all := map[uint64]lock.Claim{}
 	for _, c := range slices.Concat(l.claims, changed) {
@@ -89,7 +93,7 @@ func (l *locking) change(changed []lock.Claim) {
 	}
 }
 
-// rest ends the renewals. Caller holds l.mu.
+// rest stops the renewals. The caller holds l.mu.
 func (l *locking) rest() {
 	if l.stop != nil {
 		l.stop()
@@ -110,10 +114,10 @@ func (l *locking) keep(ctx context.Context) {
 	}
 }
 
-// renewWithin is how long one gateway is waited for.
+// renewWithin is the timeout for one renewal or release request.
 const renewWithin = 3 * lock.RenewEvery / 2
 
-// renew renews the claims once. Caller holds l.mu, which is let go meanwhile.
+// renew renews the locks once. The caller holds l.mu, which is released during the request.
 func (l *locking) renew(ctx context.Context) {
 	claims, sent := l.claims, time.Now()
 	l.mu.Unlock()
@@ -133,8 +137,9 @@ func (l *locking) renew(ctx context.Context) {
 	}
 }
 
-// judge ends the session if a claim is gone that it has not released, or, if the renewal came late,
-// may not have. Caller holds l.mu.
+// judge terminates the session if the lock manager no longer has a lock that the session believes
+// it holds. Normally it waits until no statement is running, because a statement may have released
+// the lock. After a late renewal it does not wait. The caller holds l.mu.
 func (l *locking) judge(late bool) {
 	if (late || l.running == 0) && len(l.gone) > 0 && slices.ContainsFunc(l.claims, func(c lock.Claim) bool { return l.gone[c.ID] }) {
 		l.lose()
@@ -147,7 +152,8 @@ func (l *locking) lose() {
 	l.end(rpcclient.ErrLocksLost)
 }
 
-// tend asks as a session of its own, which any gateway serves.
+// tend sends a renewal or release. It uses a new session ID, so that any gateway can serve the
+// request.
 func (l *locking) tend(ctx context.Context, verb lock.Verb, claims []lock.Claim) ([]lock.Claim, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewWithin)
 	defer cancel()
@@ -160,7 +166,8 @@ func (l *locking) tend(ctx context.Context, verb lock.Verb, claims []lock.Claim)
 	return res.Locks, res.Err
 }
 
-// release gives up all locks for good. It need not succeed: nobody renews them.
+// release releases all locks when the session closes. A failure is harmless, because locks that are
+// not renewed expire.
 func (l *locking) release(ctx context.Context) {
 	l.mu.Lock()
 	claims := l.claims

@@ -10,19 +10,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// What a batch may have, and yield.
+// These constants limit the number of operations in a batch and the size of its results.
 const (
 	MaxBatch   = 1000
 	batchBytes = 32 << 20
 )
 
-// Outcome is what came of an operation.
+// Outcome is the result of an operation.
 type Outcome struct {
-	// Found: a row was read, written or deleted.
+	// Found is set if a row was read, written or deleted.
 	Found bool
-	// Documents are those that were read, or as they are written now.
+	// Documents contains the documents that were read, or the new versions of those that were
+	// written.
 	Documents []Document
-	// Next is the cursor of a list's next page; empty on the last one.
+	// Next is the cursor for the next page of a list. It is empty on the last page.
 	Next string
 }
 
@@ -32,7 +33,7 @@ type Document struct {
 	ETag, JSON string
 }
 
-// Operate runs an operation without SQL, by itself or in the open transaction.
+// Operate runs a document operation, in the open transaction or else in autocommit.
 func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome, error) {
 	if err := checkNames(op.Schema, op.Collection); err != nil {
 		s.Refuse()
@@ -66,8 +67,8 @@ func checkNames(names ...string) error {
 	return nil
 }
 
-// Batch runs operations as one transaction, or in the open one. With an error come the
-// outcomes of those before the one that failed, of which nothing stays.
+// Batch runs operations in the open transaction, or else in one new transaction. On error, it also
+// returns the outcomes of the operations before the failed one, although none of them takes effect.
 func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []Outcome, err error) {
 	err = s.Atomically(ctx, func() error {
 		if len(ops) > MaxBatch {
@@ -92,8 +93,9 @@ func (s *Session) Batch(ctx context.Context, ops []rpcclient.Operation) (all []O
 	return all, err
 }
 
-// Atomically runs f in a transaction, which it commits unless f fails; or in the open one,
-// which fails with f. Statements of f cannot end it.
+// Atomically runs f in a new transaction, which it commits if f succeeds and rolls back otherwise.
+// If a transaction is already open, f runs in it, and an error from f aborts it. The statements
+// that f runs are not allowed to end the transaction.
 func (s *Session) Atomically(ctx context.Context, f func() error) error {
 	own := s.status == rpcclient.Idle
 	outer := s.atomic
@@ -110,14 +112,14 @@ func (s *Session) Atomically(ctx context.Context, f func() error) error {
 	case err == nil && own:
 		return s.Script(ctx, "COMMIT", Discard{})
 	case own:
-		_ = s.Script(context.WithoutCancel(ctx), "ROLLBACK", Discard{}) // the block is over either way
+		_ = s.Script(context.WithoutCancel(ctx), "ROLLBACK", Discard{}) // the block ends even if this fails
 	case err != nil:
 		s.Refuse()
 	}
 	return err
 }
 
-// errNotAtomic refuses a statement that would end the transaction of Atomically.
+// errNotAtomic returns the error for a statement that would end the transaction of Atomically.
 func errNotAtomic(sql string) error {
 	what := "ROLLBACK"
 	if sqlword.Commits(sql) {
@@ -132,7 +134,7 @@ type documents struct {
 	Outcome
 }
 
-// Rows keeps documents.
+// Rows collects the documents.
 func (d *documents) Rows(b *value.Batch, from, to int) error {
 	for i := from; i < to; i++ {
 		text := func(column int) string { return strings.Clone(b.Cols[column].At(i).Str()) }
@@ -145,8 +147,8 @@ func (d *documents) Rows(b *value.Batch, from, to int) error {
 	return nil
 }
 
-// AsFrontend has the statements and operations of do be the frontend's own: see GatewayRequest.Own.
-// They must have no text of the client's.
+// AsFrontend runs do with its statements and operations marked as the frontend's own (see
+// GatewayRequest.Own). They run as a superuser, so their SQL must not contain text from the client.
 func (s *Session) AsFrontend(do func() error) error {
 	s.own = true
 	defer func() { s.own = false }()

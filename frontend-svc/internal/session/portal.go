@@ -14,29 +14,29 @@ import (
 
 var errNotQuery = dberr.New(dberr.FeatureNotSupported, "only queries can be executed with a row limit")
 
-// Portal is a statement with its parameters, ready to run or running: of the
-// protocol's Bind, or of DECLARE.
+// Portal is a statement with its parameters, which is ready to run or is running. The protocol's
+// Bind message or DECLARE creates it.
 type Portal struct {
 	name      string
 	statement *Statement // nil for a cursor
 	cursor    *rpcclient.Cursor
-	desc      *rpcclient.Description // as the client knows it; nil for a cursor
+	desc      *rpcclient.Description // as described to the client; nil for a cursor
 	params    []value.Value
-	// Formats are the listener's: how the client wants the columns.
+	// Formats contains the column formats that the client requested, as the listener passed them.
 	Formats []int16
 
 	stream *stream
-	ran    bool // to its end
-	told   bool // its failure is known to the client: it cannot be run any more
+	ran    bool // the statement has run to completion
+	told   bool // the client has received its error, so it cannot run again
 	since  uint64
-	number uint64 // among those of the session
-	kept   bool   // a cursor WITH HOLD of a transaction that was committed
-	binary bool   // a cursor whose rows go out in binary
-	text   string // what the client sent
+	number uint64 // sequence number within the session
+	kept   bool   // a WITH HOLD cursor whose transaction has committed
+	binary bool   // a cursor whose rows are sent in binary
+	text   string // the SQL that the client sent
 	made   time.Time
 }
 
-// Columns returns what the portal yields, nil if no rows.
+// Columns returns the portal's result columns, or nil if it returns no rows.
 func (p *Portal) Columns() []rpcclient.Column { return p.columns() }
 
 func (p *Portal) columns() []rpcclient.Column {
@@ -49,8 +49,8 @@ func (p *Portal) columns() []rpcclient.Column {
 	return nil
 }
 
-// Bind opens a portal. The unnamed one replaces the one before; formats and
-// params are the portal's from here on.
+// Bind opens a portal. An unnamed portal replaces the previous one. The portal takes ownership of
+// formats and params.
 func (s *Session) Bind(name string, st *Statement, desc *rpcclient.Description, params []value.Value, formats []int16) (*Portal, error) {
 	if old := s.portals[name]; old != nil {
 		if name != "" {
@@ -81,7 +81,7 @@ func (s *Session) Portal(name string) (*Portal, error) {
 	return p, nil
 }
 
-// ClosePortal closes a portal; one that does not exist is fine.
+// ClosePortal closes a portal. It is not an error if the portal does not exist.
 func (s *Session) ClosePortal(name string) {
 	if p := s.portals[name]; p != nil {
 		s.dropPortal(p)
@@ -95,7 +95,7 @@ func (s *Session) addPortal(p *Portal) {
 	s.limits.Counts.Portals.Add(1)
 }
 
-// dropPortal closes p; its statement ends without failing.
+// dropPortal closes p. Its statement is stopped without an error.
 func (s *Session) dropPortal(p *Portal) {
 	s.stopStream(p)
 	delete(s.portals, p.name)
@@ -112,7 +112,7 @@ func (s *Session) stopStream(p *Portal) {
 	p.stream.stop()
 	s.streams--
 	if !p.ran && s.results == p.since && p.stream.res != nil {
-		// The last word on the transaction is this one's: nothing ran since.
+		// No statement has completed since this one began, so its transaction status is the latest.
 		s.status, s.implicit = p.stream.res.TxnStatus, p.stream.res.ImplicitOpen
 	}
 	if !p.ran && !p.told && s.unseen == nil {
@@ -121,7 +121,8 @@ func (s *Session) stopStream(p *Portal) {
 	p.stream = nil
 }
 
-// closePortals closes what ends with a transaction; with held, everything.
+// closePortals closes the portals that end with a transaction. If held is set, it also closes WITH
+// HOLD cursors.
 func (s *Session) closePortals(held bool) {
 	for _, p := range s.portals {
 		if held || p.cursor == nil || !p.cursor.Hold {
@@ -130,8 +131,8 @@ func (s *Session) closePortals(held bool) {
 	}
 }
 
-// Execute runs a portal, or what is left of it, for at most limit rows (0 is
-// all). implicit: in an implicit block.
+// Execute runs or resumes a portal, and returns at most limit rows, or all rows if limit is 0. If
+// implicit is set, the statement runs in an implicit transaction block.
 func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit bool, out Output) error {
 	if err := s.work(p.text); err != nil {
 		return err
@@ -160,7 +161,7 @@ func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit
 	return s.finish(ctx, res, out)
 }
 
-// request makes req the one for p's statement.
+// request fills in req for the statement of p.
 func (s *Session) request(req *rpcclient.GatewayRequest, p *Portal, implicit bool) (err error) {
 	st := p.statement
 	if implicit && s.status == rpcclient.Idle && runsAlone(st.prepared.SQL) {
@@ -177,8 +178,8 @@ func (s *Session) request(req *rpcclient.GatewayRequest, p *Portal, implicit boo
 	return err
 }
 
-// executePart runs a portal through a stream, and always in a block: there is
-// more to come.
+// executePart runs a portal through a stream. It always uses a transaction block, because the
+// client may fetch more rows later.
 func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out Output) error {
 	if s.Status() == rpcclient.Failed {
 		return errInFailed
@@ -195,7 +196,7 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 	}
 	late := s.timedPortal(p)
 	if cols := p.stream.columns(); cols != nil {
-		s.noteBlock() // which the statement may have begun
+		s.noteBlock() // the statement may have begun a block
 		if err := out.Columns(cols); err != nil {
 			late()
 			return err
@@ -208,7 +209,7 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 	cols := p.stream.columns()
 	taken, end, err := p.stream.take(n, func(b *value.Batch, from, to int) error { return giveRows(out, cols, b, from, to) })
 	if err == nil && !end && rpcclient.TakesLocks(p.text) {
-		p.stream.quiesce() // the next statement has to know of them
+		p.stream.quiesce() // the next statement must include the locks that this one takes
 	}
 	if lateErr := late(); err == nil && !end {
 		err = lateErr
@@ -226,8 +227,8 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 	return out.Complete(lastPart(res.Tag, taken))
 }
 
-// lastPart is the tag of a statement whose rows went out in parts: it counts
-// those of the last one.
+// lastPart returns the command tag for a statement whose rows were fetched in several parts. Its
+// count covers only the last part.
 func lastPart(tag string, rows int64) string {
 	i := strings.LastIndexByte(tag, ' ') + 1
 	if i == len(tag) || strings.Trim(tag[i:], "0123456789") != "" {
@@ -236,14 +237,14 @@ func lastPart(tag string, rows int64) string {
 	return tag[:i] + strconv.FormatInt(rows, 10)
 }
 
-// start begins a portal's statement in a goroutine.
+// start starts the statement of a portal in a new goroutine.
 func (s *Session) start(ctx context.Context, p *Portal, limit int, whole bool, req *rpcclient.GatewayRequest) {
 	p.since = s.results
 	s.streams++
 	p.stream = startStream(ctx, limit, s.limits.Counts, whole, func(ctx context.Context, sink rpcclient.Sink) (*rpcclient.Result, error) {
 		res, err := s.gw.Execute(ctx, req, sink)
 		if err == nil && res.NeedsKept {
-			req.Kept = s.kept() // the session waits for the statement to begin
+			req.Kept = s.kept() // safe, because the session is waiting for the statement to begin
 			res, err = s.gw.Execute(ctx, req, sink)
 		}
 		if err != nil {
@@ -256,9 +257,9 @@ func (s *Session) start(ctx context.Context, p *Portal, limit int, whole bool, r
 	})
 }
 
-// timedPortal bounds by statement_timeout how long the client waits for p's
-// statement: until it calls late, once. If that returns an error the statement was
-// canceled, and the client is to get the error unless it gets the statement's own.
+// timedPortal applies statement_timeout to one wait for the statement of p. The caller must call
+// late exactly once when the wait is over. If late returns an error, the statement was canceled,
+// and the client must get that error unless it gets the statement's own.
 func (s *Session) timedPortal(p *Portal) (late func() error) {
 	if s.settings.statementTimeout <= 0 {
 		return func() error { return nil }
@@ -274,7 +275,7 @@ func (s *Session) timedPortal(p *Portal) (late func() error) {
 	}
 }
 
-// endStream takes over the result of a statement whose rows were all taken.
+// endStream applies the result of a statement whose rows have all been consumed or queued.
 func (s *Session) endStream(ctx context.Context, p *Portal, out Output) (*rpcclient.Result, error) {
 	if err := p.stream.wait(ctx); err != nil {
 		return nil, err
@@ -292,14 +293,14 @@ func (s *Session) endStream(ctx context.Context, p *Portal, out Output) (*rpccli
 	}
 	if res.Err != nil {
 		p.told = true
-		s.Fail() // the gateway may not have: its client might never have come this far
+		s.Fail() // the gateway may have left the transaction intact, in case the client never fetched this far
 		return nil, res.Err
 	}
 	return res, nil
 }
 
-// declare opens a cursor and waits until its statement reads: a cursor sees the
-// rows of its DECLARE.
+// declare opens a cursor and waits until its statement has begun to read, so that the cursor sees
+// the data as of its DECLARE.
 func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclient.GatewayRequest, out Output) error {
 	if s.portals[c.Name] != nil {
 		return errCursorExists(c.Name)
@@ -324,7 +325,7 @@ func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclie
 		return err
 	}
 	if p.stream.columns() == nil || c.Hold {
-		// It failed, or all of it is wanted now.
+		// The statement has failed, or the cursor is WITH HOLD and needs all its rows now.
 		if err := p.stream.wait(ctx); err != nil {
 			return err
 		}
@@ -343,7 +344,7 @@ func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclie
 	return nil
 }
 
-// fetch moves a cursor forward and returns by how many rows.
+// fetch moves a cursor forward and returns the number of rows that it moved.
 func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (int64, error) {
 	p := s.portals[f.Name]
 	if p == nil || f.Name == "" {
@@ -356,7 +357,7 @@ func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (in
 		if err := giveRows(out, p.stream.columns(), b, from, to); err != rpcclient.ErrEnough {
 			return err
 		}
-		return nil // the cursor moves as far as it was told to
+		return nil // the cursor still moves by the requested count
 	}
 	columns := out.Columns
 	if p.binary {
@@ -382,9 +383,9 @@ func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (in
 	return n, err
 }
 
-// Cause returns what a client is to be told in place of err. A portal's statement
-// may fail while the client does something else, which is then refused because
-// the transaction has failed: that statement's error comes first, once.
+// Cause returns the error to report to the client instead of err. A portal's statement can fail in
+// the background, after which the client's next statement is rejected because the transaction is
+// aborted. In that case Cause returns the portal's error, once.
 func (s *Session) Cause(err error) error {
 	if dberr.CodeOf(err) != dberr.InFailedTransaction {
 		return err

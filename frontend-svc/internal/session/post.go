@@ -8,42 +8,46 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Bounds of notifications, in bytes.
+// These constants limit the memory for notifications, in bytes.
 const (
-	maxHeld    = 64 << 20  // that wait for the outcome of a transaction
-	maxInbox   = 32 << 20  // that wait for one session
-	maxInboxes = 256 << 20 // for all of them; beyond it none may have more than smallInbox
+	maxHeld    = 64 << 20  // waiting for the outcome of a transaction
+	maxInbox   = 32 << 20  // pending for one session
+	maxInboxes = 256 << 20 // pending for all sessions; above it, each is limited to smallInbox
 	smallInbox = 256 << 10
 )
 
 const (
-	// senderSilence is how long a gateway may be silent that owes an outcome. One that lives
-	// writes every second.
+	// senderSilence is how long the frontend waits for a message from a gateway that owes it an
+	// outcome. A live gateway sends one every second.
 	senderSilence = 5 * time.Second
-	// senderMemory is for how long a gateway's letters are known when they come again.
+	// senderMemory is how long the frontend remembers a gateway, so that it can recognize duplicate
+	// messages.
 	senderMemory = 24 * time.Hour
 )
 
-// post hands notifications to those who listen, in the order in which their transactions
-// began to commit. See docs/internals/notifications.md.
+// post delivers notifications to listening sessions, in the order in which their transactions began
+// to commit. A gateway announces the notifications before the commit and sends the outcome
+// afterwards. Announcements are queued until their outcome and all earlier outcomes are known. See
+// docs/internals/notifications.md.
 type post struct {
-	mu        sync.Mutex // guards all, and the inboxes
+	mu        sync.Mutex // guards all fields and the sessions' inboxes
 	listeners map[string]map[*backend]bool
 	senders   map[uint64]*sender
-	held      []*parcel // the first one is undecided
+	held      []*parcel // queued announcements; the first has no outcome yet
 	heldBytes int
-	inboxes   int64 // bytes in all of them
+	inboxes   int64 // total bytes in all inboxes
 }
 
-// sender is a gateway.
+// sender is the frontend's state for one gateway that sends notifications.
 type sender struct {
-	last      uint64             // of its letters
-	undecided map[uint64]*parcel // also those that were given up: they may commit yet
+	last      uint64             // number of the last message received
+	undecided map[uint64]*parcel // includes those marked as in doubt, which may still commit
 	heard     time.Time
 	timer     *time.Timer
 }
 
-// parcel is an announcement, whose Kind becomes the outcome.
+// parcel is a message that announces notifications. Its Kind is overwritten with the outcome when
+// that arrives.
 type parcel = wire.Letter
 
 func missed(why string) *dberr.Error {
@@ -61,7 +65,7 @@ func (p *post) init() {
 	p.listeners, p.senders = map[string]map[*backend]bool{}, map[uint64]*sender{}
 }
 
-// take reads a gateway's letters.
+// take processes the messages from a gateway.
 func (p *post) take(in *wire.Post) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +85,7 @@ func (p *post) take(in *wire.Post) {
 			clear(from.undecided)
 		case of != nil && of.Kind == wire.LetterAnnounced:
 			of.Kind = l.Kind
-		case of != nil: // for those who have come to listen since it was given up
+		case of != nil: // a late outcome, for sessions that began to listen after it was marked as in doubt
 			p.hold(&parcel{Kind: l.Kind, Notifications: of.Notifications})
 		case l.Kind != wire.LetterAborted:
 			p.missedAll()
@@ -98,7 +102,7 @@ func (p *post) take(in *wire.Post) {
 
 func (p *post) hold(l *parcel) { p.held, p.heldBytes = append(p.held, l), p.heldBytes+l.Size() }
 
-// sender finds or makes what is known of a gateway.
+// sender returns the state for a gateway, and creates it if necessary.
 func (p *post) sender(id uint64) *sender {
 	if s := p.senders[id]; s != nil {
 		return s
@@ -121,15 +125,15 @@ func (p *post) sender(id uint64) *sender {
 	return s
 }
 
-// giveUp waits for no outcome that the gateway owes.
+// giveUp stops waiting for the outcomes that the gateway owes, and marks them as in doubt.
 func (s *sender) giveUp() {
 	for _, l := range s.undecided {
 		l.Kind = wire.LetterInDoubt
 	}
 }
 
-// release hands out the parcels that no undecided one is in front of. One that holds up too
-// much counts as in doubt.
+// release delivers the announcements at the head of the queue whose outcome is known. If the queue
+// exceeds maxHeld, it treats the undecided announcement at the head as in doubt.
 func (p *post) release() {
 	for len(p.held) > 0 && (p.held[0].Kind != wire.LetterAnnounced || p.heldBytes > maxHeld) {
 		l := p.held[0]
@@ -168,7 +172,7 @@ func (p *post) deliver(b *backend, n Notification) {
 	}
 }
 
-// empty takes what is in an inbox.
+// empty removes and returns the contents of an inbox.
 func (p *post) empty(b *backend) []Notification {
 	all := b.inbox.waiting
 	b.inbox.waiting = nil
@@ -176,7 +180,7 @@ func (p *post) empty(b *backend) []Notification {
 	return all
 }
 
-// missedAll ends all who listen.
+// missedAll terminates all listening sessions, because they may have missed notifications.
 func (p *post) missedAll() {
 	for _, all := range p.listeners {
 		for b := range all {

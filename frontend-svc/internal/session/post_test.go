@@ -33,7 +33,7 @@ func TestWhatBecomesOfAnnouncements(t *testing.T) {
 			r := NewRegistry("", new(catalog.Follower))
 			s := New(nil, Client{Wake: func() {}}, Limits{Registry: r})
 			s.subscribe([]string{"a"})
-			for range 2 { // the first answer is lost
+			for range 2 { // the gateway repeats its messages after a lost response
 				r.post.take(&wire.Post{Letters: c.letters})
 			}
 			time.Sleep(2 * senderSilence)

@@ -6,13 +6,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Refuse is Fail for protocols without Sync.
+// Refuse is Fail for protocols that have no Sync message.
 func (s *Session) Refuse() {
 	s.Fail()
 	s.errored = false
 }
 
-// Query runs a statement whose parameters are a JSON array; without any, a script.
+// Query runs a statement whose parameters are given as a JSON array. Without parameters, sql may
+// contain several statements.
 func (s *Session) Query(ctx context.Context, sql, params string, out Output) error {
 	if err := value.CheckText(sql); err != nil {
 		return err

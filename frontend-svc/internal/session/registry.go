@@ -13,14 +13,14 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Registry has the sessions of a frontend, whichever door they came by, and is where gateways
-// reach them. It is safe for concurrent use.
+// Registry contains the sessions of a frontend, for all protocols. Gateways call it to list,
+// interrupt and notify them. It is safe for concurrent use.
 type Registry struct {
 	node    string
 	catalog *catalog.Follower
 	rights  *security.Registries
 	post    post
-	untidy  chan struct{} // a temporary schema may have lost its session
+	untidy  chan struct{} // signals that a temporary schema may have lost its session
 
 	mu    sync.Mutex // guards byPID and last
 	byPID map[int32]*backend
@@ -29,17 +29,17 @@ type Registry struct {
 
 var _ rpcclient.Frontend = (*Registry)(nil)
 
-// NewRegistry returns the Registry of the frontend on that node.
+// NewRegistry returns the Registry for the frontend on the named node.
 func NewRegistry(node string, f *catalog.Follower) *Registry {
 	r := &Registry{node: node, catalog: f, rights: security.NewRegistries(), untidy: make(chan struct{}, 1), byPID: map[int32]*backend{}, last: 1000}
 	r.post.init()
 	return r
 }
 
-// pids is how many PIDs a frontend has: the millions of a PID are its node's number.
+// pids is the size of each frontend's PID range. A PID divided by pids is the number of its node.
 const pids = 1_000_000
 
-// enter gives b a PID that no other session of the cluster has.
+// enter registers b under a PID that is unique in the cluster.
 func (r *Registry) enter(b *backend) {
 	var base int32
 	if n := r.catalog.Current().Node(r.node); n != nil {
@@ -65,7 +65,7 @@ func (r *Registry) leave(b *backend) {
 	}
 }
 
-// Sessions returns what all sessions do.
+// Sessions returns the current activity of all sessions.
 func (r *Registry) Sessions(context.Context) (wire.Activities, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,7 +76,7 @@ func (r *Registry) Sessions(context.Context) (wire.Activities, error) {
 	return all, nil
 }
 
-// Review ends the sessions that have lost their standing, whatever they are doing.
+// Review terminates the sessions whose login has lost access, even during a statement.
 func (r *Registry) Review() {
 	r.mu.Lock()
 	all := slices.Collect(maps.Values(r.byPID))
@@ -88,11 +88,12 @@ func (r *Registry) Review() {
 
 var errTerminated = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
 
-// JudgeBy gives it the registries of its process, before it is used.
+// JudgeBy sets the security registries that authorize Interrupt. Call it before the Registry is
+// used.
 func (r *Registry) JudgeBy(rs *security.Registries) { r.rights = rs }
 
-// Interrupt cancels what a session runs, or ends it, for who has the rights of its user or of
-// pg_signal_backend.
+// Interrupt cancels a session's running statement, or terminates the session. The requesting role
+// needs the privileges of the session's user or of pg_signal_backend.
 func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool, error) {
 	r.mu.Lock()
 	b := r.byPID[req.PID]
@@ -107,7 +108,7 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 	case req.Terminate && b.client.End != nil:
 		b.end(errTerminated)
 		return true, nil
-	case req.Terminate: // its door learns of it with the next statement
+	case req.Terminate: // the listener finds out at the next statement
 		b.end(errTerminated)
 		r.leave(b)
 		return true, b.gw.Close(ctx, b.id)
@@ -117,7 +118,7 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 	return true, b.gw.Cancel(ctx, b.id)
 }
 
-// allow refuses who may not interrupt the sessions of a user.
+// allow returns an error if the requesting role may not interrupt the session of client c.
 func (r *Registry) allow(req *wire.Interruption, c *Client) error {
 	rights := r.rights.For(r.catalog.Current().Committed())
 	who, owner := rights.Role(req.User), rights.Known(c.User, catalog.ID(c.UserID))
@@ -134,21 +135,21 @@ func (r *Registry) allow(req *wire.Interruption, c *Client) error {
 	return dberr.New(dberr.InsufficientPrivilege, "must be a member of the role whose %s is being %s or member of pg_signal_backend", what, done)
 }
 
-// Post takes a gateway's notifications.
+// Post receives notification messages from a gateway.
 func (r *Registry) Post(_ context.Context, p *wire.Post) error {
 	r.post.take(p)
 	return nil
 }
 
-// Waiting returns the bytes of notifications that wait for an outcome, or for a session.
+// Waiting returns the total bytes of notifications that are waiting for an outcome or for delivery.
 func (r *Registry) Waiting() int64 {
 	r.post.mu.Lock()
 	defer r.post.mu.Unlock()
 	return r.post.inboxes + int64(r.post.heldBytes)
 }
 
-// Watch ends those who listen when the cluster has forgotten this frontend, and again when it
-// is back: no gateway writes to it in between. It returns when ctx ends.
+// Watch terminates the listening sessions when this frontend is removed from the catalog, and again
+// when it rejoins, because no gateway sends it notifications in between. It returns when ctx ends.
 func (r *Registry) Watch(ctx context.Context) error {
 	for snap := r.catalog.Current(); ; {
 		next, err := r.catalog.Newer(ctx, snap.Version)

@@ -15,9 +15,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sink passes a statement's rows from the gateway on to the client. It keeps the
-// client's first error: that one counts, whatever the gateway makes of it. ErrEnough is
-// none: the statement is completed without further rows.
+// sink forwards a statement's rows from the gateway to the client. It records the Output's first
+// error, which takes precedence over the error that the gateway returns. ErrEnough is not recorded,
+// because it only makes the statement complete without further rows.
 type sink struct {
 	out Output
 	err error
@@ -30,20 +30,20 @@ func (k *sink) keep(err error) error {
 	return err
 }
 
-// Columns announces rows.
+// Columns forwards the description of the rows.
 func (k *sink) Columns(cols []rpcclient.Column) error { return k.keep(k.out.Columns(cols)) }
 
-// Batch hands rows on.
+// Batch forwards rows.
 func (k *sink) Batch(b *value.Batch) error { return k.keep(k.out.Rows(b, 0, b.Len())) }
 
-// CopyOut announces COPY data.
+// CopyOut forwards the start of a COPY TO STDOUT.
 func (k *sink) CopyOut(columns int, binary bool) error { return k.keep(k.out.CopyOut(columns, binary)) }
 
-// CopyOutData hands COPY data on.
+// CopyOutData forwards COPY data.
 func (k *sink) CopyOutData(p []byte) error { return k.keep(k.out.CopyOutData(p)) }
 
-// Script runs a text of one or several statements: several run in an implicit
-// block, of which the first error ends all.
+// Script runs one or more statements. Several statements run in one implicit transaction block, and
+// the first error rolls it back and skips the rest.
 func (s *Session) Script(ctx context.Context, sql string, out Output) error {
 	return s.script(ctx, sql, nil, "", out)
 }
@@ -66,7 +66,7 @@ func (s *Session) script(ctx context.Context, sql string, types []uint32, argume
 		s.Fail()
 	}
 	if s.implicit {
-		// An error's block; that of a good script has ended.
+		// End the implicit block if it is still open, as it is after an error.
 		if endErr := s.end(ctx, err == nil, out); err == nil {
 			err = endErr
 		}
@@ -82,7 +82,7 @@ func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclien
 	if len(spans) == 0 {
 		return out.Empty()
 	}
-	before, at := 0, 0 // characters in front of byte at
+	before, at := 0, 0 // before counts the characters that precede byte offset at
 	for i, span := range spans {
 		if span.Start < at || span.End < span.Start || span.End > len(sql) {
 			return dberr.New(dberr.Internal, "the gateway returned the invalid statement range %d to %d for a script of %d bytes", span.Start, span.End, len(sql))
@@ -93,7 +93,8 @@ func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclien
 		s.req = rpcclient.GatewayRequest{Session: s.info, SQL: strings.Clone(sql[span.Start:span.End]), Implicit: true}
 		res, err := s.run(ctx, &s.req, out)
 		if err == nil && i == len(spans)-1 && s.implicit && res.CopyIn == nil && len(res.Session) == 0 {
-			// Errors of the commit come before the last command's completion.
+			// Commit first, so that a commit error is reported instead of the last statement's command
+			// tag.
 			err = s.end(ctx, true, out)
 		}
 		if err == nil {
@@ -106,7 +107,7 @@ func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclien
 	return nil
 }
 
-// shift moves the position of an error in a part of a script to the whole.
+// shift converts an error position within one statement to a position within the whole script.
 func shift(err error, chars int) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Position <= 0 || chars == 0 {
@@ -117,7 +118,7 @@ func shift(err error, chars int) error {
 	return &c
 }
 
-// run executes a statement in this goroutine. A failed statement is an error.
+// run executes a statement in the calling goroutine. It returns an error if the statement fails.
 func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Output) (*rpcclient.Result, error) {
 	req.Own = s.own
 	if s.atomic && endsTransaction(req.SQL) {
@@ -125,7 +126,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 	}
 	told := s.Status() == rpcclient.Failed && s.unseen == nil
 	if s.streams > 0 && endsTransaction(req.SQL) {
-		// Their statements end before the transaction does.
+		// The portals' statements must end before the transaction does.
 		s.closePortals(false)
 		req.Session = s.info
 	}
@@ -133,7 +134,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		s.goBack(req.SQL)
 	}
 	if s.streams > 0 && mayWrite(req.SQL) {
-		// Portals see nothing of what is written behind them.
+		// Open portals must not see later writes, so wait until each has finished or is blocked.
 		for _, p := range s.portals {
 			if p.stream == nil {
 				continue
@@ -176,7 +177,8 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		return res, nil
 	}
 	if res.Err == nil && res.Tag == "ROLLBACK" && !told && sqlword.Commits(req.SQL) {
-		// Who has heard of no error takes any answer to a COMMIT for one.
+		// The COMMIT rolled back, but the client has not seen an error yet, and would take any
+		// successful response for a commit.
 		if res.Err = s.unseen; res.Err == nil {
 			res.Err = dberr.New(dberr.SerializationFailure, "the transaction has failed, and was rolled back").WithHint("Run the transaction again.")
 		}
@@ -186,7 +188,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		return nil, err
 	}
 	if open && s.status == rpcclient.Idle && res.Err != nil {
-		s.ended(false) // a COMMIT that failed
+		s.ended(false) // the COMMIT failed
 	}
 	s.follow(req.SQL, res.Tag)
 	if err := cmp.Or(s.sink.err, res.Err); err != nil {
@@ -209,10 +211,11 @@ func noGateway(err error) bool {
 	return false
 }
 
-// over ends a block whose COMMIT or ROLLBACK did not get through: the client's next
-// statement is outside of it, and a ROLLBACK has nothing that could fail.
+// over ends a transaction block whose COMMIT or ROLLBACK got no result from the gateway. The
+// client's next statement runs outside the block. A COMMIT returns err, and a ROLLBACK always
+// succeeds.
 func (s *Session) over(ctx context.Context, sql string, err error) (*rpcclient.Result, error) {
-	_ = s.gw.Close(ctx, s.info.ID) // a gateway that does not hear it ends the block by itself
+	_ = s.gw.Close(ctx, s.info.ID) // an unreachable gateway ends the block by itself
 	s.lose()
 	if sqlword.Commits(sql) {
 		return nil, s.timeoutError(ctx, err)
@@ -220,8 +223,8 @@ func (s *Session) over(ctx context.Context, sql string, err error) (*rpcclient.R
 	return &rpcclient.Result{Tag: "ROLLBACK"}, nil
 }
 
-// unreached notes that a request did not get through: an open transaction
-// cannot go on, and an implicit block may or may not have begun.
+// unreached records that a request got no result from the gateway. An open transaction is aborted.
+// An implicit block may or may not have begun, so it is treated as open.
 func (s *Session) unreached(implicit bool) {
 	if implicit && s.status == rpcclient.Idle {
 		s.status, s.implicit = rpcclient.Open, true
@@ -229,7 +232,7 @@ func (s *Session) unreached(implicit bool) {
 	s.Fail()
 }
 
-// finish does what a good statement asks of the session, and completes it.
+// finish performs the session actions of a successful statement, and sends its command tag.
 func (s *Session) finish(ctx context.Context, res *rpcclient.Result, out Output) error {
 	if res.CopyIn != nil {
 		return s.copyIn(ctx, res.CopyIn, out)
@@ -253,7 +256,7 @@ func (s *Session) finish(ctx context.Context, res *rpcclient.Result, out Output)
 	return out.Complete(tag)
 }
 
-// act carries out one action; its tag, if it has one, replaces the gateway's.
+// act performs one session action. If it returns a tag, that replaces the gateway's command tag.
 func (s *Session) act(ctx context.Context, a *rpcclient.SessionAction, req *rpcclient.GatewayRequest, out Output) (tag string, err error) {
 	switch {
 	case a.Prepare != nil:
@@ -294,7 +297,7 @@ func (s *Session) act(ctx context.Context, a *rpcclient.SessionAction, req *rpcc
 	return "", nil
 }
 
-// copyIn feeds the client's data to the COPY that the gateway has begun.
+// copyIn forwards the client's data to the COPY that the gateway has begun.
 func (s *Session) copyIn(ctx context.Context, in *rpcclient.CopyIn, out Output) error {
 	src, err := out.CopyIn(in)
 	if err != nil {
@@ -318,7 +321,7 @@ func (s *Session) copyIn(ctx context.Context, in *rpcclient.CopyIn, out Output) 
 				req.Fail = "no reason given"
 			}
 		default:
-			// The client broke off, by mistake or by will.
+			// The client canceled the COPY, violated the protocol or disconnected.
 			req.Fail, broken = err.Error(), err
 		}
 		res, err := s.gw.CopyData(ctx, req)
@@ -339,7 +342,7 @@ func (s *Session) copyIn(ctx context.Context, in *rpcclient.CopyIn, out Output) 
 	}
 }
 
-// Set gives a setting the value that the client asked for at its start.
+// Set applies a setting that the client specified when it connected.
 func (s *Session) Set(ctx context.Context, name, v string, out Output) error {
 	var b strings.Builder
 	b.WriteString("SET ")
@@ -384,7 +387,7 @@ func quote(s string, q byte) string {
 	return b.String()
 }
 
-// timed bounds a statement by statement_timeout.
+// timed returns a context that expires after statement_timeout.
 func (s *Session) timed(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.settings.statementTimeout <= 0 {
 		return ctx, func() {}
@@ -394,8 +397,8 @@ func (s *Session) timed(ctx context.Context) (context.Context, context.CancelFun
 
 var errStatementTimeout = dberr.New(dberr.StatementTimeout, "canceling statement due to statement timeout")
 
-// timeoutError says statement timeout where that is why err came about. An
-// outcome that is unknown stays so.
+// timeoutError returns the statement timeout error if the timeout caused err. An error that reports
+// an unknown outcome is never replaced.
 func (s *Session) timeoutError(ctx context.Context, err error) error {
 	if context.Cause(ctx) != error(errStatementTimeout) {
 		return err
@@ -410,9 +413,8 @@ func (s *Session) timeoutError(ctx context.Context, err error) error {
 	return errStatementTimeout
 }
 
-// endsTransaction tells whether a statement begins with a word that ends a
-// transaction. It only decides whether portals are closed early: what it misses
-// the gateway ends.
+// endsTransaction reports whether a statement begins with a keyword that ends a transaction. It
+// looks only at the first words. If it misses a statement, the gateway still ends the transaction.
 func endsTransaction(sql string) bool {
 	switch w, _ := sqlword.Next(sql); w {
 	case "commit", "end", "abort":
@@ -424,8 +426,7 @@ func endsTransaction(sql string) bool {
 	return false
 }
 
-// mayWrite tells whether a statement may change rows. What only looks as if costs
-// a wait.
+// mayWrite reports whether a statement may modify rows. A false positive costs only a wait.
 func mayWrite(sql string) bool {
 	switch sqlword.First(sql) {
 	case "fetch", "move", "close", "declare", "select", "values", "table", "show", "set", "reset",
@@ -435,8 +436,9 @@ func mayWrite(sql string) bool {
 	return true
 }
 
-// runsAlone tells whether a statement is refused in a block, that of a pipeline too: the first
-// one of a pipeline is in none yet.
+// runsAlone reports whether a statement cannot run inside a transaction block, including the
+// implicit block of a pipeline. Such a statement runs in autocommit if it is the first of its
+// pipeline.
 func runsAlone(sql string) bool {
 	switch sqlword.First(sql) {
 	case "vacuum", "discard":
@@ -447,9 +449,8 @@ func runsAlone(sql string) bool {
 	return false
 }
 
-// beginsTransaction tells whether a statement opens a transaction: it needs no
-// implicit block around it. What it misses the gateway makes an open transaction
-// of.
+// beginsTransaction reports whether a statement opens a transaction, and so needs no implicit
+// block. If it misses a statement, the gateway converts the implicit block into an explicit one.
 func beginsTransaction(sql string) bool {
 	word := sqlword.First(sql)
 	return word == "begin" || word == "start"

@@ -2,13 +2,13 @@ package session
 
 import "nodedb.internal/services/sql/sqlword"
 
-// savepoint is where ROLLBACK TO leads: the portals that were opened later end.
+// savepoint records which portals ROLLBACK TO must close: those that were opened after it.
 type savepoint struct {
 	name   string
-	opened uint64 // the last portal before it
+	opened uint64 // number of the last portal opened before it
 }
 
-// saved returns the number of the newest savepoint of that name, -1 if there is none.
+// saved returns the index of the newest savepoint with the given name, or -1 if there is none.
 func (s *Session) saved(name string) int {
 	for i := len(s.savepoints) - 1; i >= 0; i-- {
 		if s.savepoints[i].name == name {
@@ -18,8 +18,8 @@ func (s *Session) saved(name string) int {
 	return -1
 }
 
-// goBack closes the portals that sql ends if it is a ROLLBACK TO: before it runs,
-// since they may be reading what it takes back.
+// goBack closes the portals that were opened after the savepoint, if sql is a ROLLBACK TO. It is
+// called before the statement runs, because the portals may be reading writes that it undoes.
 func (s *Session) goBack(sql string) {
 	name, ok := rollbackTo(sql)
 	if !ok {
@@ -34,8 +34,8 @@ func (s *Session) goBack(sql string) {
 	}
 }
 
-// follow keeps up with the savepoints and the end of the transaction: sql has
-// completed with tag.
+// follow updates the savepoints and notes the end of the transaction, after sql has completed with
+// the given command tag.
 func (s *Session) follow(sql, tag string) {
 	switch tag {
 	case "SAVEPOINT":
@@ -55,8 +55,8 @@ func (s *Session) follow(sql, tag string) {
 	}
 }
 
-// ended notes the end of a transaction. Its cursors WITH HOLD stay if it was
-// committed; those of earlier ones do in any case.
+// ended records the end of a transaction. The WITH HOLD cursors that it declared stay open only if
+// it committed. Those of earlier transactions always stay open.
 func (s *Session) ended(committed bool) {
 	s.savepoints = s.savepoints[:0]
 	for _, p := range s.portals {
@@ -70,7 +70,7 @@ func (s *Session) ended(committed bool) {
 	}
 }
 
-// rollbackTo returns the savepoint that a statement goes back to, if it does.
+// rollbackTo returns the name of the savepoint if sql is a ROLLBACK TO.
 func rollbackTo(sql string) (name string, ok bool) {
 	w, rest := sqlword.Next(sql)
 	if w != "rollback" {
@@ -85,7 +85,7 @@ func rollbackTo(sql string) (name string, ok bool) {
 	return sqlword.Last(rest), true
 }
 
-// declaresBinary tells whether a DECLARE is that of a BINARY cursor.
+// declaresBinary reports whether a DECLARE statement declares a BINARY cursor.
 func declaresBinary(sql string) bool {
 	_, sql = sqlword.Next(sql) // DECLARE
 	_, sql = sqlword.Next(sql) // the name

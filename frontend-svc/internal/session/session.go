@@ -14,67 +14,67 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Output takes what a statement yields, in the order in which the client is to
-// see it. Its errors end the statement: the client is gone, or may not have
-// what it asked for.
+// Output receives the results of a statement, in the order in which the client must see them. An
+// error from one of its methods ends the statement. It means that the client has disconnected, or
+// that its request cannot be fulfilled.
 type Output interface {
-	// Columns comes before rows, also where there will be none.
+	// Columns is called before the rows, even if the result is empty.
 	Columns(cols []rpcclient.Column) error
-	// BinaryColumns comes instead where the statement asks for binary rows. What the
-	// client has asked for counts more.
+	// BinaryColumns is called instead of Columns if the statement asks for binary rows. Formats that
+	// the client requested through its protocol take precedence.
 	BinaryColumns(cols []rpcclient.Column) error
-	// Rows hands over rows [from, to) of b; b is the caller's again afterwards.
+	// Rows receives the rows [from, to) of b. It must not retain b.
 	Rows(b *value.Batch, from, to int) error
 	CopyOut(columns int, binary bool) error
 	CopyOutData(p []byte) error
-	// CopyIn asks for the client's data. The source is read to its end unless
-	// the statement fails.
+	// CopyIn requests COPY data from the client. The source is read to its end unless the statement
+	// fails.
 	CopyIn(in *rpcclient.CopyIn) (CopySource, error)
 	Notice(n *rpcclient.Notice) error
-	// Complete ends a statement with its command tag; Empty one without content;
-	// Suspended a portal whose row limit was reached.
+	// Complete ends a statement with its command tag. Empty ends an empty statement. Suspended ends
+	// an execution that has reached its portal's row limit.
 	Complete(tag string) error
 	Empty() error
 	Suspended() error
 }
 
-// CopySource yields a client's COPY data.
+// CopySource supplies a client's COPY data.
 type CopySource interface {
-	// Next returns the next piece, valid until the following call; io.EOF at the
-	// end, a *CopyFailure if the client gave up, and anything else if it is gone.
+	// Next returns the next chunk, which is valid until the following call. It returns io.EOF at the
+	// end of the data, a *CopyFailure if the client aborted the COPY, and any other error if the
+	// connection failed.
 	Next() ([]byte, error)
 }
 
-// CopyFailure says that the client, and not the data, ended a COPY.
+// CopyFailure reports that the client aborted a COPY.
 type CopyFailure struct{ Message string }
 
 // Error returns the client's message.
 func (f *CopyFailure) Error() string { return f.Message }
 
-// Limits bound what one session may hold.
+// Limits restricts the resources of one session.
 type Limits struct {
-	// Statements and Portals count prepared statements and open portals.
+	// Statements and Portals limit the number of prepared statements and open portals.
 	Statements, Portals int
-	// StatementBytes bounds the text of all prepared statements.
+	// StatementBytes limits the total text of all prepared statements.
 	StatementBytes int
-	// StreamBytes is how far a suspended portal is read ahead.
+	// StreamBytes is how many bytes of rows a suspended portal reads ahead.
 	StreamBytes int
-	// HeldBytes bounds the rows of a cursor WITH HOLD, which are kept in memory.
+	// HeldBytes limits the rows of a WITH HOLD cursor, which are kept in memory.
 	HeldBytes int
-	// Counts is what sessions with these limits hold together; nil counts nothing
-	// that anybody sees.
+	// Counts receives the total usage of all sessions with these limits, for metrics. It may be nil.
 	Counts *Counts
-	// Registry is where others find these sessions; nil is nowhere.
+	// Registry is where these sessions are registered. If it is nil, they are not visible to others.
 	Registry *Registry
 }
 
-// Counts is what sessions hold, and how often they were refused more.
+// Counts contains the resources that sessions hold, and how often they have hit a limit.
 type Counts struct {
 	Statements, Portals, RowBytes                      atomic.Int64
 	StatementsRefused, PortalsRefused, RowBytesRefused atomic.Uint64
 }
 
-// DefaultLimits are generous for applications and bounded for all others.
+// DefaultLimits returns limits that ordinary applications do not reach.
 func DefaultLimits() Limits {
 	return Limits{
 		Statements:     10_000,
@@ -85,27 +85,29 @@ func DefaultLimits() Limits {
 	}
 }
 
-// Client is who has a session.
+// Client describes the client of a session.
 type Client struct {
 	User       string
 	UserID     uint32
 	Database   string
 	RemoteAddr string
 	Superuser  bool
-	// Settings are those of the user, as name=value: checked, and in their canonical form.
+	// Settings contains the role's default settings as name=value, validated and in canonical form.
 	Settings []string
-	// Door is the protocol that the client speaks.
+	// Door is the name of the protocol that the client uses.
 	Door string
 
-	// These are called by other goroutines, must neither block nor use the Session, and may be nil.
+	// The following callbacks may be nil. They are called from other goroutines, and must neither
+	// block nor use the Session.
 
-	// Wake says that notifications wait. A client without it cannot LISTEN.
+	// Wake signals that notifications are pending. A client without it cannot use LISTEN.
 	Wake func()
-	// End asks to cancel what runs, to tell the client why, and to close the session.
+	// End asks the listener to cancel the running statement, send the reason to the client, and
+	// close the session.
 	End func(why error)
-	// Interrupt says that the statement is canceled, which may wait for the client.
+	// Interrupt signals that the statement is being canceled, in case it is waiting for the client.
 	Interrupt func()
-	// Standing says why the client may not have its session any more, if so.
+	// Standing returns the reason if the client has lost access, and nil otherwise.
 	Standing func() *dberr.Error
 }
 
@@ -114,37 +116,37 @@ type Session struct {
 	gw      rpcclient.Gateway
 	limits  Limits
 	backend *backend
-	locks   locking // gw is this
+	locks   locking // gw points to this field
 	own     bool    // see AsFrontend
-	// info is what gateways see. It is replaced and never changed: statements
-	// that run hold it.
+	// info is the session state that is sent to gateways. It is replaced and never modified, because
+	// running statements refer to it.
 	info     *rpcclient.Session
 	settings settings
-	initial  map[string]string // what the client asked for at its start
+	initial  map[string]string // the settings at the end of the handshake
 
 	statements     map[string]*Statement
 	statementBytes int
 	portals        map[string]*Portal
-	spare          *Portal // the last unnamed portal, for use again
-	streams        int     // portals with a running stream
-	opened         uint64  // portals so far
+	spare          *Portal // the last unnamed portal, kept for reuse
+	streams        int     // number of portals with a stream
+	opened         uint64  // number of portals opened so far
 	savepoints     []savepoint
 
 	status   rpcclient.TxnStatus
 	implicit bool // the open transaction is an implicit block
-	atomic   bool // the open transaction is not for statements to end
+	atomic   bool // statements may not end the open transaction
 	errored  bool // a statement failed since the last Sync
 	results  uint64
-	// unseen is why the open transaction has failed, if that was a portal's statement that
-	// was closed before its client came to the error.
+	// unseen is the error that aborted the open transaction, if it came from a portal that was
+	// closed before the client had fetched up to the error.
 	unseen error
 
-	// Of the statement that runs in this goroutine.
+	// These fields belong to the statement that runs in the session's own goroutine.
 	req  rpcclient.GatewayRequest
 	sink sink
 }
 
-// New returns the session of a client that has proven who it is.
+// New returns a session for an authenticated client.
 func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 	if limits.Counts == nil {
 		limits.Counts = &Counts{}
@@ -166,7 +168,8 @@ func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 	return s
 }
 
-// beginWith applies the user's settings. The encoding of a client is not for its user to say.
+// beginWith applies the role's default settings. It ignores client_encoding, which depends on the
+// client and not on the role.
 func (s *Session) beginWith(settings []string) {
 	if len(settings) == 0 {
 		return
@@ -181,10 +184,10 @@ func (s *Session) beginWith(settings []string) {
 	s.Started()
 }
 
-// ID names the session in the cluster.
+// ID returns the session's cluster-wide identifier.
 func (s *Session) ID() rpcclient.SessionID { return s.info.ID }
 
-// Status is the transaction's as the client is to see it.
+// Status returns the transaction status to report to the client.
 func (s *Session) Status() rpcclient.TxnStatus {
 	if s.status != rpcclient.Idle && s.info.Failed {
 		return rpcclient.Failed
@@ -192,24 +195,25 @@ func (s *Session) Status() rpcclient.TxnStatus {
 	return s.status
 }
 
-// Env returns what text input and output depend on. It is not changed any more.
+// Env returns the settings that text input and output depend on. The returned value is never
+// modified.
 func (s *Session) Env() *value.Env { return s.settings.env }
 
 // Charset returns the encoding of the client's text.
 func (s *Session) Charset() *charset.Charset { return s.settings.charset }
 
-// Reports returns the settings that clients watch and that changed since the
-// last call, in PostgreSQL's spelling.
+// Reports returns the reported settings (PostgreSQL's ParameterStatus) that have changed since the
+// last call, with PostgreSQL's capitalization.
 func (s *Session) Reports() []Report { return s.settings.takeReports() }
 
 // Setting returns a setting of the session.
 func (s *Session) Setting(name string) string { return s.settings.get(name) }
 
-// ReadOnly tells that default_transaction_read_only is on.
+// ReadOnly reports whether default_transaction_read_only is on.
 func (s *Session) ReadOnly() bool { return s.settings.readOnly }
 
-// IdleTimeout returns how long the client may be silent now, and the error that
-// it gets afterwards; 0 is for ever.
+// IdleTimeout returns how long the client may stay idle in its current state, and the error that it
+// gets after that. Zero means no limit.
 func (s *Session) IdleTimeout() (time.Duration, *dberr.Error) {
 	if s.status != rpcclient.Idle {
 		if d := s.settings.idleInTransaction; d > 0 {
@@ -228,8 +232,8 @@ var (
 	errIdleSession       = dberr.New(dberr.IdleSessionTimeout, "terminating connection due to idle-session timeout")
 )
 
-// Fail records that the frontend refused something: the open transaction has
-// failed, and Sync rolls an implicit block back.
+// Fail records an error that the frontend has detected. It aborts the open transaction, and makes
+// Sync roll back an implicit block.
 func (s *Session) Fail() {
 	s.errored = true
 	if s.status == rpcclient.Open && !s.info.Failed {
@@ -240,10 +244,10 @@ func (s *Session) Fail() {
 	}
 }
 
-// ImplicitOpen reports an implicit block that End has to end.
+// ImplicitOpen reports whether an implicit transaction block is open, which Sync must end.
 func (s *Session) ImplicitOpen() bool { return s.implicit }
 
-// Close ends the session; an open transaction is rolled back.
+// Close ends the session and rolls back any open transaction.
 func (s *Session) Close(ctx context.Context) error {
 	defer s.unregister()
 	defer s.locks.release(ctx)
@@ -256,8 +260,8 @@ func (s *Session) Close(ctx context.Context) error {
 	return s.gw.Close(ctx, s.info.ID)
 }
 
-// Sync ends an implicit block: committed, or rolled back if a statement of it
-// failed.
+// Sync ends an implicit transaction block. It commits the block, or rolls it back if one of its
+// statements failed.
 func (s *Session) Sync(ctx context.Context, out Output) error {
 	commit := !s.errored
 	s.errored = false
@@ -272,15 +276,15 @@ func (s *Session) Sync(ctx context.Context, out Output) error {
 	return err
 }
 
-// end ends the implicit block.
+// end commits or rolls back the implicit transaction block.
 func (s *Session) end(ctx context.Context, commit bool, out Output) error {
 	s.closePortals(false)
 	if !s.implicit {
-		return nil // the portal's statement ended before it began
+		return nil // the portal's statement ended before it opened the block
 	}
 	res, err := s.gw.End(ctx, s.info, commit)
 	if err != nil {
-		s.lose() // either way: no client can refer to it any more
+		s.lose() // whatever the outcome, the client can no longer refer to the block
 		return err
 	}
 	s.ended(commit && res.Err == nil)
@@ -291,7 +295,7 @@ func (s *Session) end(ctx context.Context, commit bool, out Output) error {
 	return failed
 }
 
-// lose forgets the block that is open.
+// lose resets the session's state after its open transaction block has been lost.
 func (s *Session) lose() {
 	s.implicit, s.status, s.unseen = false, rpcclient.Idle, nil
 	s.clearFailed()
@@ -300,8 +304,7 @@ func (s *Session) lose() {
 	s.ended(false)
 }
 
-// settle takes over what a result says of transaction and settings, and passes
-// its notices on.
+// settle applies the transaction status and the settings in a result, and forwards its notices.
 func (s *Session) settle(res *rpcclient.Result, out Output) error {
 	s.results++
 	s.refuseDeaf(res)
@@ -337,8 +340,7 @@ func (s *Session) settle(res *rpcclient.Result, out Output) error {
 	return nil
 }
 
-// undoChanges gives the settings that changed in a lost block the values that they
-// had before it.
+// undoChanges restores the settings that a lost transaction block had changed.
 func (s *Session) undoChanges() {
 	set, unset := map[string]string{}, []string(nil)
 	for _, c := range s.info.Changes {
@@ -349,11 +351,11 @@ func (s *Session) undoChanges() {
 		}
 	}
 	s.applySettings(set, unset)
-	s.info.Changes = nil // of the copy that this has made
+	s.info.Changes = nil // safe, because applySettings has just copied info
 }
 
-// Started ends the client's start: the settings that it brought are what RESET
-// goes back to.
+// Started marks the end of the handshake. The current settings become the values that RESET
+// restores.
 func (s *Session) Started() { s.initial = s.info.Settings }
 
 func (s *Session) clearFailed() {
@@ -364,7 +366,7 @@ func (s *Session) clearFailed() {
 	}
 }
 
-// noteBlock tells gateways of the block that is open now.
+// noteBlock records in info which kind of transaction block is open, so that gateways receive it.
 func (s *Session) noteBlock() {
 	block := rpcclient.NoBlock
 	switch {

@@ -21,11 +21,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// recorder is an Output that writes down what it gets.
+// recorder is an Output that records its calls.
 type recorder struct {
 	b    strings.Builder
-	data []string // for COPY
-	fail error    // of Rows
+	data []string // input for COPY
+	fail error    // error that Rows returns
 }
 
 func (r *recorder) say(format string, args ...any) error {
@@ -33,7 +33,7 @@ func (r *recorder) say(format string, args ...any) error {
 	return nil
 }
 
-// said returns what came since the last call.
+// said returns and clears the recorded calls.
 func (r *recorder) said() string {
 	s := strings.TrimSuffix(r.b.String(), "; ")
 	r.b.Reset()
@@ -132,7 +132,7 @@ func TestBackPressure(t *testing.T) {
 	}
 }
 
-// An error behind rows that were read ahead comes when the client gets there.
+// An error that follows prefetched rows is reported when the client fetches up to it.
 func TestLateError(t *testing.T) {
 	s, out := open(t, fakegateway.New(), nil)
 	ctx := context.Background()
@@ -150,7 +150,7 @@ func TestLateError(t *testing.T) {
 	}
 }
 
-// elsewhere is a gateway that notes which block its callers believe open.
+// elsewhere is a gateway that records which kind of transaction block the session reports to End.
 type elsewhere struct {
 	*fakegateway.Gateway
 	block rpcclient.Block
@@ -161,8 +161,8 @@ func (g *elsewhere) End(ctx context.Context, s *rpcclient.Session, commit bool) 
 	return g.Gateway.End(ctx, s, commit)
 }
 
-// An implicit block that a portal read in parts has begun is one like any other: gateways
-// hear of it, and its end tells of an error that the client has not come to.
+// An implicit block that a portal with a row limit has begun behaves like any other. The session
+// reports it to gateways, and ending it returns an error that the client has not fetched up to.
 func TestBlockOfAPortalInParts(t *testing.T) {
 	for sql, want := range map[string]dberr.Code{
 		"ROWS 3":      dberr.SuccessfulCompletion,
@@ -186,8 +186,8 @@ func TestBlockOfAPortalInParts(t *testing.T) {
 	}
 }
 
-// A COMMIT that rolls back, since the query of a cursor has failed where its client had not
-// come to, is an error. It is none where the client knows that the transaction has failed.
+// If a cursor's query fails beyond the rows that were fetched, COMMIT rolls back and returns that
+// error. It returns no error if the client already knows that the transaction is aborted.
 func TestCommitBehindACursorThatFailed(t *testing.T) {
 	for _, told := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -210,8 +210,8 @@ func TestCommitBehindACursorThatFailed(t *testing.T) {
 	}
 }
 
-// A cursor whose statement waits for somebody else, behind the rows that were fetched, is
-// closed without that, and the transaction is none the worse for it.
+// A cursor whose statement is blocked after the fetched rows can be closed without waiting for it,
+// and closing it does not abort the transaction.
 func TestClosingWhatWaits(t *testing.T) {
 	for _, end := range []string{"COMMIT", "ROLLBACK", "CLOSE c"} {
 		t.Run(end, func(t *testing.T) {
@@ -232,12 +232,12 @@ func TestClosingWhatWaits(t *testing.T) {
 	}
 }
 
-// Who waits for a statement that is read in parts waits for statement_timeout at
-// most. The time between the parts is the client's.
+// statement_timeout limits each wait for a statement that is fetched in parts. The time between
+// fetches does not count.
 func TestTimeoutInParts(t *testing.T) {
 	const timeout = time.Second
 	for name, c := range map[string]struct{ before, late string }{
-		"portal":                {"", ""}, // by Execute, with a row limit
+		"portal":                {"", ""}, // uses Execute with a row limit
 		"FETCH":                 {"DECLARE c FOR SLEEPAFTER 2; FETCH 2 c", "FETCH 1 c"},
 		"DECLARE":               {"TAG A", "DECLARE c FOR SLEEP"},
 		"DECLARE HOLD":          {"TAG A", "DECLARE c HOLD FOR SLEEPAFTER 2"},
@@ -292,7 +292,7 @@ func (panicky) Execute(context.Context, *rpcclient.GatewayRequest, rpcclient.Sin
 	panic("as asked")
 }
 
-// deaf is a gateway that cannot be reached for some statements.
+// deaf is a gateway that is unreachable for statements marked LOST.
 type deaf struct{ *fakegateway.Gateway }
 
 func (g deaf) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
@@ -302,7 +302,7 @@ func (g deaf) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink r
 	return g.Gateway.Execute(ctx, req, sink)
 }
 
-// A request that does not get through fails the transaction that it was for.
+// A request that does not reach the gateway aborts its transaction.
 func TestUnreachedGateway(t *testing.T) {
 	gw := deaf{fakegateway.New()}
 	s, out := open(t, gw, nil)
@@ -320,7 +320,7 @@ func TestUnreachedGateway(t *testing.T) {
 	if err := s.Script(ctx, "ROLLBACK", out); err != nil || s.Status() != rpcclient.Idle {
 		t.Errorf("got %v, status %c", err, s.Status())
 	}
-	// The end of a block is its end, heard or not.
+	// COMMIT and ROLLBACK end the block even if they do not reach the gateway.
 	for sql, fails := range map[string]bool{"COMMIT /* LOST */": true, "ROLLBACK /* LOST */": false, "ABORT /* LOST */": false} {
 		s.Script(ctx, "BEGIN", out)
 		if err := s.Script(ctx, sql, out); (err != nil) != fails || s.Status() != rpcclient.Idle {
@@ -335,7 +335,7 @@ func TestUnreachedGateway(t *testing.T) {
 		t.Errorf("a block that was to begin: got %v, status %c", err, s.Status())
 	}
 	s.Script(ctx, "ROLLBACK", out)
-	// In a script the block may have begun: it is rolled back.
+	// In a script, the implicit block may have begun, so it is rolled back.
 	gw.Log()
 	if err := s.Script(ctx, "TAG A; LOST B", out); !errors.Is(err, dberr.ConnectionFailure) || s.Status() != rpcclient.Idle {
 		t.Errorf("got %v, status %c", err, s.Status())
@@ -345,7 +345,7 @@ func TestUnreachedGateway(t *testing.T) {
 	}
 }
 
-// The client's error counts, and not what a gateway makes of it.
+// An error from the Output takes precedence over the error that the gateway returns for it.
 func TestClientErrorCounts(t *testing.T) {
 	s, out := open(t, fakegateway.New(), nil)
 	out.fail = dberr.New(dberr.FeatureNotSupported, "no")
@@ -354,7 +354,7 @@ func TestClientErrorCounts(t *testing.T) {
 	}
 }
 
-// A client that is gone in the middle of COPY ends it.
+// A client that disconnects during a COPY aborts it.
 func TestBrokenCopy(t *testing.T) {
 	gw := fakegateway.New()
 	s, out := open(t, gw, nil)
@@ -400,7 +400,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// What the client brought at its start is what RESET goes back to.
+// RESET restores the settings that the client specified when it connected.
 func TestInitialSettings(t *testing.T) {
 	gw := fakegateway.New()
 	s, out := open(t, gw, nil)
@@ -466,7 +466,8 @@ func TestDuration(t *testing.T) {
 	}
 }
 
-// What was refused before the first row of a part leaves no block behind.
+// If the Output rejects the first rows of a portal with a row limit, no transaction block stays
+// open.
 func TestRefusedPart(t *testing.T) {
 	gw := fakegateway.New()
 	s, out := open(t, gw, nil)

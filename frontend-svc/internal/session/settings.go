@@ -12,15 +12,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ServerVersion is what clients parse to learn what they may ask: PostgreSQL's
-// version whose dialect this is, then our name.
+// ServerVersion is the server_version that clients parse to detect features. It consists of the
+// PostgreSQL version whose dialect NodeDB implements, and the product name.
 const ServerVersion = "15.0 (NodeDB)"
 
-// Report is a setting that clients watch.
+// Report is a setting whose changes are reported to the client.
 type Report struct{ Name, Value string }
 
-// reported are the settings that PostgreSQL 15 reports, in its spelling, by
-// their lower-case names.
+// reported maps the lower-case names of the settings that PostgreSQL 15 reports to their usual
+// capitalization.
 var reported = map[string]string{
 	"application_name":              "application_name",
 	"client_encoding":               "client_encoding",
@@ -37,8 +37,8 @@ var reported = map[string]string{
 	"timezone":                      "TimeZone",
 }
 
-// defaults are the settings that the frontend itself acts on or reports; all
-// others are the gateway's business.
+// defaults contains the default values of the settings that the frontend uses or reports. The
+// gateway handles all other settings.
 var defaults = map[string]string{
 	"application_name":                    "",
 	"bytea_output":                        "hex",
@@ -61,15 +61,15 @@ var defaults = map[string]string{
 	"timezone":                            "UTC",
 }
 
-// settings are the ones that the frontend acts on, with what follows from them.
+// settings contains the settings that the frontend uses, and the values derived from them.
 type settings struct {
 	user      string            // the default of session_authorization
-	superuser bool              // and of is_superuser
-	current   map[string]string // those that differ
-	changed   []string          // reported ones that changed, in order; at first shared
+	superuser bool              // the default of is_superuser
+	current   map[string]string // values that override the defaults
+	changed   []string          // reported settings that changed, in order; initially shared
 
 	env               *value.Env
-	charset           *charset.Charset // of the client
+	charset           *charset.Charset // the client's encoding
 	statementTimeout  time.Duration
 	idleInTransaction time.Duration
 	idleSession       time.Duration
@@ -77,7 +77,8 @@ type settings struct {
 	readOnly          bool
 }
 
-// unchanged are settings as they begin. A request by HTTP is a session: it makes none of this.
+// unchanged contains the initial settings. They are computed only once, because every HTTP request
+// creates a session.
 var unchanged = func() (t settings) {
 	t.changed = slices.Clip(slices.Sorted(maps.Keys(reported)))
 	t.derive()
@@ -144,8 +145,8 @@ func (t *settings) takeReports() []Report {
 	return all
 }
 
-// derive computes what follows from the settings. The gateway has checked them:
-// what cannot be read here changes nothing.
+// derive recomputes the values that depend on the settings. The gateway has already validated the
+// settings, so a value that cannot be parsed here is ignored.
 func (t *settings) derive() {
 	if env, err := value.NewEnv(t.current); err == nil {
 		t.env = env
@@ -168,7 +169,7 @@ var timeUnits = []struct {
 	{"s", time.Second}, {"h", time.Hour}, {"d", 24 * time.Hour},
 }
 
-// duration reads a time setting whose plain numbers are milliseconds.
+// duration parses a time setting whose default unit is milliseconds.
 func duration(v string) time.Duration {
 	v = strings.TrimSpace(v)
 	unit := time.Millisecond
@@ -202,7 +203,7 @@ func severityRank(s string) int {
 	return 2
 }
 
-// shows tells whether the client wants a notice; INFO always goes through.
+// shows reports whether client_min_messages lets a notice through. INFO is always sent.
 func (t *settings) shows(n *rpcclient.Notice) bool {
 	return n.Severity == "INFO" || severityRank(n.Severity) >= t.minMessages
 }

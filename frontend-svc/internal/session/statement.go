@@ -9,24 +9,23 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Statement is a prepared statement: of the protocol's Parse, or of PREPARE.
+// Statement is a prepared statement. The protocol's Parse message or PREPARE creates it.
 type Statement struct {
 	prepared rpcclient.PreparedStatement
-	// desc is what the gateway said of it; nil until somebody asks for one that
-	// PREPARE made.
+	// desc is the gateway's description of the statement. After PREPARE, it is nil until it is first
+	// needed.
 	desc *rpcclient.Description
-	// executes is the statement that this one's EXECUTE names; empty if it is
-	// none.
+	// executes is the name of the statement that this one runs, if this one is an EXECUTE.
 	executes string
-	text     string // what the client sent
+	text     string // the SQL that the client sent
 	since    time.Time
 	runs     uint64
 }
 
-// Name returns the statement's name; the unnamed one's is empty.
+// Name returns the statement's name, which is empty for the unnamed statement.
 func (st *Statement) Name() string { return st.prepared.Name }
 
-// Parse prepares a statement. The unnamed statement replaces the one before.
+// Parse prepares a statement. An unnamed statement replaces the previous one.
 func (s *Session) Parse(ctx context.Context, name, sql string, types []uint32) error {
 	if name == "" {
 		s.dropStatement("")
@@ -44,8 +43,7 @@ func (s *Session) Parse(ctx context.Context, name, sql string, types []uint32) e
 	return nil
 }
 
-// Describe returns the prepared statement of that name, with what it takes and
-// yields.
+// Describe returns the parameter types and result columns of a prepared statement.
 func (s *Session) Describe(ctx context.Context, name string) (*rpcclient.Description, error) {
 	st, err := s.statement(ctx, name)
 	if err != nil {
@@ -54,7 +52,7 @@ func (s *Session) Describe(ctx context.Context, name string) (*rpcclient.Descrip
 	return s.resolveCursor(st.desc), nil
 }
 
-// Statement returns a prepared statement for Bind, and what it takes and yields.
+// Statement returns a prepared statement and its description, for use with Bind.
 func (s *Session) Statement(ctx context.Context, name string) (*Statement, *rpcclient.Description, error) {
 	st, err := s.statement(ctx, name)
 	if err != nil {
@@ -63,11 +61,12 @@ func (s *Session) Statement(ctx context.Context, name string) (*Statement, *rpcc
 	return st, s.resolveCursor(st.desc), nil
 }
 
-// CloseStatement forgets a prepared statement; one that does not exist is fine.
+// CloseStatement deallocates a prepared statement. It is not an error if the statement does not
+// exist.
 func (s *Session) CloseStatement(name string) { s.dropStatement(name) }
 
-// statement finds a prepared statement, and asks the gateway about it if nobody
-// has yet.
+// statement looks up a prepared statement, and fetches its description from the gateway if it has
+// none yet.
 func (s *Session) statement(ctx context.Context, name string) (*Statement, error) {
 	st := s.statements[name]
 	if st == nil {
@@ -99,7 +98,7 @@ func (s *Session) describe(ctx context.Context, st *Statement) error {
 	return nil
 }
 
-// resolveCursor gives the description of a FETCH the columns of its cursor.
+// resolveCursor adds the columns of the cursor to the description of a FETCH.
 func (s *Session) resolveCursor(d *rpcclient.Description) *rpcclient.Description {
 	if d.Cursor == "" {
 		return d
@@ -120,7 +119,7 @@ func (s *Session) prepared(name string) (*rpcclient.PreparedStatement, error) {
 	return &st.prepared, nil
 }
 
-// execute finds the statement that EXECUTE names, which then runs.
+// execute looks up the statement that EXECUTE names, and counts one execution of it.
 func (s *Session) execute(name string) (*rpcclient.PreparedStatement, error) {
 	p, err := s.prepared(name)
 	if err == nil {

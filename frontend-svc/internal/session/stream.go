@@ -11,15 +11,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// stream runs a statement in its own goroutine and keeps its rows until the
-// client asks for them. It is the statement's Sink: with limit bytes in the
-// queue it blocks, and with it the gateway.
+// stream runs a statement in its own goroutine and queues its rows until the client fetches them.
+// It is the statement's Sink. When the queue holds limit bytes, Batch blocks, which also blocks the
+// gateway.
 type stream struct {
 	limit int
 	held  *Counts
-	// cancel ends the statement; it fails, unless the client has enough.
+	// cancel stops the statement. The statement fails unless the cause is rpcclient.ErrEnough.
 	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when Execute has returned; then res and err are good
+	done   chan struct{} // closed when Execute has returned and res and err are set
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -27,20 +27,21 @@ type stream struct {
 	started bool // Columns was called
 	queue   []*value.Batch
 	bytes   int
-	closed  bool // nobody will take any more rows
-	blocked bool // Batch waits for room
+	closed  bool // no more rows will be fetched
+	blocked bool // Batch is waiting for space in the queue
 	ended   bool
-	// over: more than limit bytes, and the queue may not block (cursors WITH
-	// HOLD must fit).
+	// whole is set if all rows must fit in the queue, as for a WITH HOLD cursor. over is set if they
+	// exceeded limit.
 	whole, over bool
 
 	res *rpcclient.Result
 	err error
 
-	pos int // rows of queue[0] that were taken; the reader's own
+	pos int // rows of queue[0] already fetched; used only by the reader
 }
 
-// startStream runs execute in a goroutine. whole asks for all rows at once.
+// startStream runs execute in a new goroutine. If whole is set, the stream queues all rows without
+// blocking.
 func startStream(ctx context.Context, limit int, held *Counts, whole bool,
 	execute func(ctx context.Context, sink rpcclient.Sink) (*rpcclient.Result, error)) *stream {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -58,7 +59,8 @@ func startStream(ctx context.Context, limit int, held *Counts, whole bool,
 	return t
 }
 
-// guarded makes an error of a panic: it must cost a statement, not the process.
+// guarded runs f and converts a panic into an error, so that the panic fails only the statement and
+// not the process.
 func guarded(f func() (*rpcclient.Result, error)) (res *rpcclient.Result, err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -70,7 +72,7 @@ func guarded(f func() (*rpcclient.Result, error)) (res *rpcclient.Result, err er
 
 var _ rpcclient.Sink = (*stream)(nil)
 
-// Columns keeps the description.
+// Columns stores the description of the rows.
 func (t *stream) Columns(cols []rpcclient.Column) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -104,16 +106,16 @@ func (t *stream) Batch(b *value.Batch) error {
 	return nil
 }
 
-// hold accounts for n more bytes of queued rows. Caller holds t.mu.
+// hold accounts for n more bytes of queued rows. The caller holds t.mu.
 func (t *stream) hold(n int) {
 	t.bytes += n
 	t.held.RowBytes.Add(int64(n))
 }
 
-// CopyOut refuses: COPY is no query, and gateways run it in one go.
+// CopyOut fails, because COPY is not a query and cannot be suspended.
 func (t *stream) CopyOut(int, bool) error { return errNotQuery }
 
-// CopyOutData refuses as CopyOut does.
+// CopyOutData fails for the same reason as CopyOut.
 func (t *stream) CopyOutData([]byte) error { return errNotQuery }
 
 // columns waits until the statement has begun, and returns its columns.
@@ -126,8 +128,8 @@ func (t *stream) columns() []rpcclient.Column {
 	return t.cols
 }
 
-// begun waits until the statement has yielded rows (all, if it is to be whole), or
-// has ended: from then on its shards read what they read, whatever is written later.
+// begun waits until the statement has produced rows (all of them if whole is set) or has ended.
+// From then on, later writes do not change what its shards read.
 func (t *stream) begun() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,7 +138,8 @@ func (t *stream) begun() {
 	}
 }
 
-// failsNext waits for more rows, and reports whether an error comes in their place.
+// failsNext waits for more rows, and reports whether the statement failed instead of producing
+// them.
 func (t *stream) failsNext() bool {
 	t.begun()
 	t.mu.Lock()
@@ -144,7 +147,7 @@ func (t *stream) failsNext() bool {
 	return t.ended && len(t.queue) == 0 && (t.err != nil || t.res.Err != nil)
 }
 
-// quiesce waits until the statement has ended, or waits itself.
+// quiesce waits until the statement has ended or is blocked on a full queue.
 func (t *stream) quiesce() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -153,8 +156,8 @@ func (t *stream) quiesce() {
 	}
 }
 
-// take hands at most n rows to rows, all if n is negative, and returns how many
-// they were. end: the statement has ended, there are no more.
+// take passes up to n rows to the function rows, or all rows if n is negative, and returns their
+// number. end reports that the statement has ended and no rows remain.
 func (t *stream) take(n int64, rows func(b *value.Batch, from, to int) error) (taken int64, end bool, err error) {
 	for n < 0 || taken < n {
 		t.mu.Lock()
@@ -189,8 +192,9 @@ func (t *stream) take(n int64, rows func(b *value.Batch, from, to int) error) (t
 	return taken, false, nil
 }
 
-// stop ends the statement, if it has not ended, and waits until it has. One that waits in
-// Batch hears there that its client has enough; one that waits for a row's lock would not.
+// stop stops the statement if it is still running, and waits until it has ended. A statement that
+// is blocked in Batch gets ErrEnough from it. Any other statement is canceled, because it may be
+// waiting for a row lock.
 func (t *stream) stop() {
 	t.mu.Lock()
 	if !t.blocked {
@@ -204,8 +208,8 @@ func (t *stream) stop() {
 	<-t.done
 }
 
-// failure returns the error with which the statement has failed its transaction; nil
-// while it runs.
+// failure returns the error with which the statement aborted its transaction, if any. It returns
+// nil while the statement is running.
 func (t *stream) failure() error {
 	select {
 	case <-t.done:
@@ -218,7 +222,7 @@ func (t *stream) failure() error {
 	return t.err
 }
 
-// wait waits for the end of a statement whose rows were all taken or queued.
+// wait waits for the end of a statement whose rows have all been fetched or queued.
 func (t *stream) wait(ctx context.Context) error {
 	select {
 	case <-t.done:
@@ -228,7 +232,7 @@ func (t *stream) wait(ctx context.Context) error {
 	}
 }
 
-// clone copies a batch: a Sink may not keep what it is given.
+// clone copies a batch, because a Sink must not retain the batches that it receives.
 func clone(b *value.Batch) *value.Batch {
 	c := value.NewBatch(b.Types(), b.Len())
 	for i := range b.Cols {

@@ -15,16 +15,17 @@ import (
 
 const (
 	dropsAtOnce = 8
-	dropTime    = 30 * time.Second // for one schema
-	dropPause   = time.Second      // before those that failed are tried again
+	dropTime    = 30 * time.Second // timeout for dropping one schema
+	dropPause   = time.Second      // delay before failed drops are retried
 )
 
 var errTempLost = dberr.New(dberr.AdminShutdown, "terminating connection because its temporary tables were dropped").
 	WithDetail("The cluster declared the session's frontend dead, or another session dropped its temporary schema.")
 
-// DropTemporaries drops temporary schemas that no session has any more, until ctx ends: those of
-// this frontend, of its earlier starts too, and those of frontends that are gone. The catalog
-// says which there are, so that it does not matter how a session has ended.
+// DropTemporaries drops the temporary schemas whose session no longer exists, until ctx ends. It
+// covers the sessions of this frontend, including those from before a restart, and of frontends
+// that have left the cluster. It finds the schemas in the catalog, so it does not matter how a
+// session ended.
 func (r *Registry) DropTemporaries(ctx context.Context, gw rpcclient.Gateway, log *slog.Logger) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -50,7 +51,7 @@ func (r *Registry) DropTemporaries(ctx context.Context, gw rpcclient.Gateway, lo
 	}
 }
 
-// tidy has DropTemporaries look again.
+// tidy makes DropTemporaries check again.
 func (r *Registry) tidy() {
 	select {
 	case r.untidy <- struct{}{}:
@@ -58,8 +59,8 @@ func (r *Registry) tidy() {
 	}
 }
 
-// followTemporaries ends sessions whose temporary schema goes: their names would lead to other
-// tables.
+// followTemporaries terminates sessions whose temporary schema has been dropped, because their
+// table names would otherwise resolve to different tables.
 func (r *Registry) followTemporaries(ctx context.Context) {
 	for snap := r.catalog.Current(); ; {
 		r.tidy()
@@ -78,7 +79,7 @@ func (r *Registry) followTemporaries(ctx context.Context) {
 	}
 }
 
-// owner returns the session of a temporary schema, if it is here.
+// owner returns the session that owns a temporary schema, or nil if it is not on this frontend.
 func (r *Registry) owner(s *catalog.Schema) *backend {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,7 +89,8 @@ func (r *Registry) owner(s *catalog.Schema) *backend {
 	return nil
 }
 
-// orphans are the temporary schemas whose session is not here, and cannot be elsewhere.
+// orphans returns the temporary schemas whose session is not on this frontend and cannot be on
+// another one.
 func (r *Registry) orphans(snap *catalog.Snapshot) (names []string) {
 	nodes := snap.Nodes()
 	for _, s := range snap.Schemas() {
@@ -102,7 +104,7 @@ func (r *Registry) orphans(snap *catalog.Snapshot) (names []string) {
 	return names
 }
 
-// dropSchema fails at a gateway that has not heard of the schema yet.
+// dropSchema drops a schema. It fails if the gateway's catalog does not contain the schema yet.
 func dropSchema(ctx context.Context, gw rpcclient.Gateway, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, dropTime)
 	defer cancel()
