@@ -1,4 +1,4 @@
-// The page of sessions and of what statements have cost.
+// The Activity page shows the open sessions and the statement statistics.
 import {query, records, select} from './api.js';
 import {fill, h, refill} from './dom.js';
 import {coloured} from './editor.js';
@@ -11,7 +11,7 @@ const orders = {
   'By mean time': 'mean_exec_time', 'By total time': 'total_exec_time', 'By longest time': 'max_exec_time', 'By calls': 'calls',
 };
 
-// The alias tells this page's own statements from those that it is about.
+// The alias nodedb_console marks the console's own statements, so that they can be filtered out.
 const statements = order => `
   SELECT pid, usename, application_name, state, query, query_start, backend_start, protocol, frontend,
     extract(epoch FROM clock_timestamp() - state_change) * 1000 AS age
@@ -54,7 +54,8 @@ const statement = (sql, of) => sql && button(h('code', coloured(shorten(sql, 130
 
 function sessionTable(sessions, changed) {
   if (sessions.length === 0) return empty('Nothing is running.');
-  // The session may have gone on since it was shown: a time says what is meant.
+  // The session may have moved on since it was displayed. Comparing the start time ensures that only
+  // the displayed statement or session is interrupted.
   async function interrupt(s, verb, since, done) {
     const [row] = await select(`SELECT pg_${verb}_backend(pid) AS done FROM pg_stat_activity nodedb_console
       WHERE pid = $1 AND ${since} = $2`, {params: [Number(s.pid), s[since]]});

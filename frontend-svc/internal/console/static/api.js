@@ -1,6 +1,7 @@
-// Calls of the HTTP API. They fail with an Error that has the fields of the server's problem.
+// These functions call the HTTP API. On failure they throw an Error with the fields of the server's
+// error response.
 
-// request sends body, which is JSON already, and returns a response that is no error.
+// request sends body, which is already encoded as JSON, and returns the response if it is successful.
 export async function request(method, path, {body, headers, signal} = {}) {
   let response;
   try {
@@ -21,7 +22,7 @@ export const get = async (path, signal) => (await request('GET', path, {signal})
 export const post = async (path, value, signal) =>
   (await request('POST', path, {body: JSON.stringify(value), signal})).json();
 
-// query runs SQL. Values come as text, as psql shows them: no digit is lost.
+// query runs SQL. Values are returned as text, as psql shows them, so that numbers lose no digits.
 export const query = (sql, {signal, ...more} = {}) =>
   post('query', {sql, format: 'text', max_rows: 1000, settings: {application_name: 'console'}, ...more}, signal);
 

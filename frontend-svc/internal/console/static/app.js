@@ -1,4 +1,4 @@
-// The frame: who is logged in, and which page the address names.
+// The application shell handles the login, and shows the page that the URL's fragment selects.
 import {activity} from './activity.js';
 import {get, post, request} from './api.js';
 import {cluster} from './cluster.js';
@@ -8,7 +8,8 @@ import {series} from './series.js';
 import {forget, sql} from './sql.js';
 import {brand, button, icon, note, toast} from './widgets.js';
 
-// A page gets the user, the address's parameters and a signal that it is left, and returns elements.
+// A page's draw function receives the user, the URL parameters, and a signal that aborts when the user
+// leaves the page. It returns the page's elements.
 const pages = [
   {name: 'cluster', title: 'Cluster', draw: cluster, superuser: true},
   {name: 'sql', title: 'SQL', draw: sql},
@@ -71,7 +72,7 @@ function logout() {
   }, error => toast(error.message));
 }
 
-// flip changes between the system's colours and the others.
+// flip switches between the system's colour scheme and the opposite one.
 function flip() {
   const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
   root.style.colorScheme = root.style.colorScheme === other ? '' : other;

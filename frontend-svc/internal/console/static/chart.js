@@ -1,4 +1,4 @@
-// A column of numbers over another column: as bars, or as a line.
+// This module plots a numeric column against another column, as a bar chart or a line chart.
 import {fill, h, svg} from './dom.js';
 import {shorten} from './format.js';
 import {choice} from './widgets.js';
@@ -18,7 +18,7 @@ export function chart(columns, rows) {
     choice('Labels', names(columns), 0, i => { x = columns[i]; draw(); })), canvas];
 }
 
-// lineChart draws the second column over the first, without controls.
+// lineChart plots the second column against the first, without controls.
 export function lineChart(columns, rows) {
   const canvas = h('div.chart');
   new ResizeObserver(() => paint(canvas, columns, rows, columns[0], columns[1], true)).observe(canvas);
@@ -32,11 +32,11 @@ function paint(canvas, columns, rows, x, y, line) {
   fill(canvas, svg('svg', {width, height, role: 'img', 'aria-label': `${y.name} by ${x.name}`}, plot(points, line, width)));
 }
 
-// position is where a label lies on a scale; NaN if its column has none.
+// position returns a label's numeric position on the x axis, or NaN if its column is not a number or time.
 const position = (column, label) => column.numeric ? Number(label) :
   timed(column) ? Date.parse(label.replace(' ', 'T').replace(/T.*[+-]\d\d$/, '$&:00')) : NaN;
 
-// ticks are round numbers that take in the values, and 0.
+// ticks returns round numbers for the y axis, which span all values and 0.
 function ticks(values) {
   const low = Math.min(0, ...values), high = Math.max(0, ...values) || (low ? 0 : 1);
   const rough = Math.max(high / 5 - low / 5, 1e-300), power = 10 ** Math.floor(Math.log10(rough));
@@ -53,7 +53,7 @@ function plot(points, line, width) {
   const y = scale(marks[0], marks.at(-1), height - margin.bottom, margin.top);
   const title = p => svg('title', `${p.label}: ${p.text}`), thick = Math.min(band * 0.7, 64);
   const letters = !line && band > 35 ? Math.floor(band / 7) : 20;
-  let free = 0; // from where on there is room for a label
+  let free = 0; // the leftmost x at which the next label may start
   return [
     marks.map(n => [
       svg('line', {x1: margin.left, x2: right, y1: y(n), y2: y(n)}),

@@ -1,4 +1,4 @@
-// The page of processes and shards, with what `nodedb cluster explain` says of them.
+// The Cluster page shows the processes, the shards, and the findings of `nodedb cluster explain`.
 import {get} from './api.js';
 import {h, refill} from './dom.js';
 import {number} from './format.js';

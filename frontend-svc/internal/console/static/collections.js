@@ -1,4 +1,4 @@
-// The page that lists collections, and the documents of one.
+// The Collections page lists the collections, and shows the documents of the selected one.
 import {get, query, quote, request, select} from './api.js';
 import {address, edit} from './document.js';
 import {fill, h, refill} from './dom.js';
@@ -39,8 +39,8 @@ function browser(c, signal) {
   const size = h('span.muted'), content = h('div.data', empty('Loading…'));
   const failed = error => fill(content, problem(error));
   select('SELECT pg_size_pretty(pg_total_relation_size($1::text::regclass)) AS size', {params: [qualified(c)], signal})
-    .then(([row]) => fill(size, row.size), () => {}); // the rows tell what is wrong
-  const keyspace = c.kind === 'keyspace'; // what its keys hold may be huge
+    .then(([row]) => fill(size, row.size), () => {}); // loading the rows reports any error
+  const keyspace = c.kind === 'keyspace'; // its values may be huge, so they are not loaded
   if (keyspace || !c.key?.length) {
     query(`SELECT ${keyspace ? 'key, kind, expires' : '*'} FROM ${qualified(c)} LIMIT ${pageSize}`, {signal}).then(({results: [r]}) => fill(content,
       table('Rows', r.columns, r.rows),
@@ -49,7 +49,7 @@ function browser(c, signal) {
     return card(title(c), size, content);
   }
 
-  let shown; // the cursors of the pages up to the one that is shown
+  let shown; // the cursors of all pages up to the current one
   const open = key => edit(c, key, () => load(shown));
   const turn = (text, to) => button(text, () => load(to), {disabled: !to, 'aria-label': text + ' page'});
   const load = cursors => page(c, (shown = cursors).at(-1), signal).then(({documents, next}) => refill(content,
@@ -66,7 +66,7 @@ function browser(c, signal) {
     button('New', () => open(null), {class: 'primary'})], content);
 }
 
-// page reads documents, whose numbers keep their digits where the browser is able to.
+// page loads one page of documents. Numbers keep all their digits if the browser supports JSON.rawJSON.
 async function page(c, cursor, signal) {
   const response = await request('GET', address(c, [], {limit: pageSize, cursor}), {signal});
   return JSON.parse(await response.text(),

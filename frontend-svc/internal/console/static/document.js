@@ -1,18 +1,19 @@
-// The dialog in which a document is made, changed or deleted.
+// This module implements the dialog that creates, edits and deletes a document.
 import {request} from './api.js';
 import {h} from './dom.js';
 import {indent, shorten} from './format.js';
 import {action, ask, button, dialog, problem, toast} from './widgets.js';
 
-// address is that of a document, or without a key of its collection.
+// address returns the API path of a document, or of its collection if key is empty.
 export function address({schema, name}, key, params) {
   const path = [name, ...key];
-  // A browser would resolve these, and reach something else.
+  // A browser would normalize such a segment, and request a different resource.
   if (path.some(part => /^\.{0,2}$/.test(part))) throw new Error('A name or key that is empty, "." or ".." cannot be part of a URL. Use SQL instead.');
   return `collections/${path.map(encodeURIComponent).join('/')}?${new URLSearchParams({schema, ...params})}`;
 }
 
-// edit opens the document of that key, or a new one. What others have changed meanwhile is not overwritten.
+// edit opens the document with the given key, or a new one. It saves with If-Match, so that it does not
+// overwrite a concurrent change.
 export async function edit(collection, key, changed) {
   const title = key ? shorten(key.join(', '), 80) : 'New document';
   let json = JSON.stringify(Object.fromEntries(collection.key.map(name => [name, '']))), headers;

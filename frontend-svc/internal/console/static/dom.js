@@ -1,8 +1,8 @@
-// Elements. Strings become text or values of attributes, never markup.
+// These functions build DOM elements. Strings become text or attribute values, and never markup.
 
 const present = x => x !== null && x !== undefined && x !== false;
 
-// fill replaces an element's children: lists are flattened, null and false left out.
+// fill replaces an element's children. It flattens arrays, and omits null, undefined and false.
 export function fill(element, ...children) {
   element.replaceChildren(...children.flat(Infinity).filter(present));
   return element;
@@ -19,12 +19,12 @@ const maker = namespace => (selector, ...children) => {
   return fill(element, children);
 };
 
-// h('tag.class', {attribute, onevent}, ...children) makes an element; the attributes may be left out.
+// h('tag.class', {attribute, onevent}, ...children) creates an element. The attributes are optional.
 export const h = maker('http://www.w3.org/1999/xhtml');
 export const svg = maker('http://www.w3.org/2000/svg');
 
-// refill is fill for what is drawn again and again: elements with the same name keep focus and
-// scroll position.
+// refill is fill for content that is redrawn repeatedly. Elements with the same aria-label keep their
+// focus and scroll position.
 export function refill(element, ...children) {
   const named = () => [...element.querySelectorAll('[aria-label]')].map(e => [e.getAttribute('aria-label'), e]);
   const was = new Map(named().map(([name, e]) => [name, [e.scrollLeft, e.scrollTop, e === document.activeElement]]));

@@ -1,14 +1,15 @@
-// The editor of SQL: a text area over a coloured copy of its text, and a list of completions.
+// The SQL editor is a text area on top of a syntax-highlighted copy of its text, with a completion list.
 import {fill, h} from './dom.js';
 import {complete, tokens} from './words.js';
 
-// Longer texts have neither colours nor completion.
+// A text with more characters than this gets no highlighting and no completion.
 const longest = 20000;
 
 export const coloured = sql =>
   sql.length > longest ? sql : tokens(sql).map(t => t.kind ? h(`span.${t.kind}`, t.text) : t.text);
 
-// editor returns the element, its text area, how to replace the text, and how to tell it the columns.
+// editor returns its element and text area, a function set that replaces the text, and a function know
+// that supplies the columns for completion.
 export function editor(onrun) {
   const copy = h('pre', {'aria-hidden': true});
   const list = h('ul', {id: 'offers', role: 'listbox', 'aria-label': 'Completions'});
@@ -20,7 +21,7 @@ export function editor(onrun) {
   const element = h('div.editor', copy, area, list);
   let columns = [], word = '', offers = [], chosen = 0, typing = false;
 
-  // paint returns an element that stands where the word at the caret begins.
+  // paint redraws the highlighted copy, and returns a marker at the start of the word at the caret.
   function paint() {
     const at = offers.length ? area.selectionStart - word.length : 0, mark = h('span');
     fill(copy, coloured(area.value.slice(0, at)), mark, coloured(area.value.slice(at)), '\n');
@@ -56,7 +57,7 @@ export function editor(onrun) {
 
   function accept(offer) {
     area.selectionStart -= word.length;
-    document.execCommand('insertText', false, offer.text); // unlike setRangeText it can be undone
+    document.execCommand('insertText', false, offer.text); // unlike setRangeText, this can be undone
     close();
   }
 

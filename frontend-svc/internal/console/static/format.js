@@ -1,4 +1,4 @@
-// Numbers, times and JSON for people.
+// These functions format numbers, durations and JSON for display.
 
 export const number = n => Number(n).toLocaleString('en');
 
@@ -12,7 +12,7 @@ export function duration(ms) {
   return `${n.toFixed(n < 1 ? 2 : n < 10 ? 1 : 0)} ${unit}`;
 }
 
-// indent lays JSON out without reading its numbers, which may have more digits than JavaScript's.
+// indent pretty-prints JSON without parsing its numbers, which may exceed JavaScript's precision.
 export function indent(json) {
   let depth = 0;
   const line = () => '\n' + '  '.repeat(depth);

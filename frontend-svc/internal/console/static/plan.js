@@ -1,11 +1,11 @@
-// What EXPLAIN (FORMAT JSON) says, as a tree.
+// This module shows the output of EXPLAIN (FORMAT JSON) as a tree.
 import {h} from './dom.js';
 import {count, duration, number} from './format.js';
 import {card, share} from './widgets.js';
 
 const figure = /^(Node Type|Plans|Plan (Rows|Width)|(Startup|Total) Cost|Actual .*)$/;
 
-// time is in milliseconds, those of the inputs included: measured, or else estimated.
+// time returns a node's measured or else estimated time in milliseconds, including its inputs.
 const time = node => 'Actual Total Time' in node ? node['Actual Total Time'] * node['Actual Loops'] : node['Total Cost'];
 
 export function plan({Plan: root, 'Execution Time': took}) {

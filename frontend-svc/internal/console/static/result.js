@@ -1,4 +1,4 @@
-// The result of one statement: as a table, a chart or a plan.
+// This module shows the result of one statement as a table, a chart or a plan.
 import {chart} from './chart.js';
 import {fill, h} from './dom.js';
 import {count} from './format.js';

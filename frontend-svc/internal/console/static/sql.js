@@ -1,4 +1,4 @@
-// The page that runs statements.
+// The SQL page runs statements and shows their results.
 import {query} from './api.js';
 import {coloured, editor} from './editor.js';
 import {fill, h} from './dom.js';
@@ -7,8 +7,8 @@ import {result} from './result.js';
 import {button, dialog, empty, heading, note, notices, problem} from './widgets.js';
 import {loadColumns, tokens} from './words.js';
 
-// What stays while other pages are shown, and while a login has expired; in memory only, since
-// statements may hold secrets.
+// desk holds the editor, history and results, which survive switching pages and an expired login. It is
+// kept only in memory, because statements may contain secrets.
 let desk;
 
 export function forget() {
@@ -28,14 +28,14 @@ export function sql({user}) {
 function newDesk() {
   let history = [], running;
   const {element, area, set, know} = editor(explains => run(explains ? 'FORMAT JSON' : ''));
-  const learn = () => loadColumns().then(know, () => {}); // keywords are completed without
+  const learn = () => loadColumns().then(know, () => {}); // on failure, keywords are still completed
   const status = h('span.muted', {role: 'status'});
   const output = h('div.stack', empty('Ctrl+Enter runs the text or the selection. Ctrl+Space completes names. ' +
     'Each run uses a new session.'));
   const stop = () => running?.abort();
   const go = button('Run', () => running ? stop() : run(''), {class: 'primary'});
 
-  // run runs the text, or explains it with these options.
+  // run executes the text. If options is not empty, it runs EXPLAIN with those options instead.
   async function run(options) {
     const selected = area.value.slice(area.selectionStart, area.selectionEnd);
     const text = selected || area.value;
@@ -78,7 +78,7 @@ function newDesk() {
   ]};
 }
 
-// explain refuses a script, whose other statements would be run.
+// explain rejects a text with several statements, because all but the first would be executed.
 function explain(sql, options) {
   const all = tokens(sql).filter(t => t.kind !== 'comment' && t.text.trim());
   if (all.some((t, i) => t.text !== ';' && all[i - 1]?.text === ';')) {
@@ -87,7 +87,7 @@ function explain(sql, options) {
   return query(sql, options);
 }
 
-// place shows the line of an error, with a mark.
+// place shows the line that contains an error, and highlights the word at the error's position.
 function place(text, at) {
   const lines = text.slice(0, at).split('\n'), [, word, rest] = text.slice(at).match(/^(\w+|.?)(.*)/u);
   return h('pre.card.place', h('span.muted', `Line ${lines.length}: `),

@@ -1,4 +1,4 @@
-// What all pages are made of.
+// These are the widgets that all pages share.
 import {fill, h, svg} from './dom.js';
 import {shorten} from './format.js';
 
@@ -45,12 +45,12 @@ export function share(part, whole) {
   return h('span.share', bar);
 }
 
-// choice is a list of texts; onchange gets the number of the chosen one.
+// choice returns a drop-down list. onchange receives the index of the selected text.
 export const choice = (label, texts, chosen, onchange) =>
   h('select', {'aria-label': label, onchange: e => onchange(e.target.selectedIndex)},
     texts.map((text, i) => h('option', {selected: i === chosen}, text)));
 
-// table shows rows under columns: names, or {name, type, numeric}. Long texts open in a dialog.
+// table returns a table of rows. A column is a name or {name, type, numeric}. Long values open in a dialog.
 export function table(label, columns, rows) {
   const cell = value => {
     if (value === null) return h('span.null', 'NULL');
@@ -63,7 +63,7 @@ export function table(label, columns, rows) {
     h('tbody', rows.map(row => h('tr', row.map((value, i) => h('td', side(columns[i]), cell(value))))))));
 }
 
-// dialog opens one, with buttons beside Close, and returns it.
+// dialog opens and returns a modal dialog, which has a Close button followed by the given buttons.
 export function dialog(title, content, ...buttons) {
   const box = h('dialog', {'aria-label': title, onclose: () => box.remove()},
     h('h2', title), content, h('footer', button('Close', () => box.close()), buttons));
@@ -72,7 +72,7 @@ export function dialog(title, content, ...buttons) {
   return box;
 }
 
-// action is a button that shows in errors why its work has failed.
+// action returns a button that calls work, and shows any failure in the element errors.
 export function action(text, kind, errors, work) {
   let busy = false;
   return button(text, async () => {
@@ -84,7 +84,7 @@ export function action(text, kind, errors, work) {
   }, {class: kind});
 }
 
-// ask does what cannot be undone after a question.
+// ask requests confirmation before it calls work, for actions that cannot be undone.
 export function ask(question, text, verb, work) {
   const errors = h('div');
   const box = dialog(question, [h('p', text), errors],
@@ -97,8 +97,9 @@ export function toast(text) {
   setTimeout(() => message.remove(), 3000);
 }
 
-// live calls load now and every two seconds until signal ends, but not while the page is hidden or
-// somebody selects in it. It returns the state, a place for errors, and how to load at once.
+// live calls load now and every two seconds until signal aborts. It pauses while the page is hidden
+// or the user is interacting with it. It returns a status badge, an element for errors, and a function
+// that reloads immediately.
 export function live(signal, load) {
   const state = h('span'), errors = h('div');
   let timer;

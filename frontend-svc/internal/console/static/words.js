@@ -1,4 +1,4 @@
-// The words of SQL, as far as colours and completion need them.
+// This module tokenizes SQL, as far as syntax highlighting and completion require.
 import {quote, select} from './api.js';
 
 const keywords = new Set(`ALL ALTER ANALYZE AND ANY ARRAY AS ASC BEGIN BETWEEN BY CASCADE CASE CAST CHECK COLLECTION
@@ -16,20 +16,20 @@ const token = new RegExp([
   /\s+|[^]/,
 ].map(part => part.source).join('|'), 'gu');
 
-// tokens cuts a text into {text, kind}; blanks and signs have no kind.
+// tokens splits a text into {text, kind}. White space and punctuation have no kind.
 export const tokens = sql => [...sql.matchAll(token)].map(({0: text, groups}) => ({
   text, kind: keywords.has(text.toUpperCase()) ? 'keyword' : Object.keys(groups).find(kind => groups[kind]),
 }));
 
 const spell = name => /^[a-z_][a-z\d_]*$/.test(name) && !keywords.has(name.toUpperCase()) ? name : quote(name);
 
-// loadColumns returns those of all tables.
+// loadColumns returns the columns of all user tables.
 export const loadColumns = () => select(`
   SELECT table_schema AS schema, table_name AS relation, column_name AS name, data_type AS type
   FROM information_schema.columns nodedb_console WHERE table_schema NOT IN ('pg_catalog', 'information_schema')`,
 {max_rows: 10000});
 
-// complete returns the word that ends at the caret, and what it may become: {text, about}.
+// complete returns the word that ends at the caret, and its possible completions as {text, about}.
 export function complete(sql, caret, columns) {
   const before = tokens(sql.slice(0, caret));
   const word = before.at(-1)?.kind ? before.pop().text : '';
