@@ -88,15 +88,15 @@ func TestOnlyGoodTokensCount(t *testing.T) {
 	}
 	for name, token := range map[string]string{
 		"expired":                  s.token(jwt.MapClaims{"exp": time.Now().Add(-time.Hour).Unix()}),
-		"for ever":                 s.token(jwt.MapClaims{"exp": nil}),
+		"without an expiry":        s.token(jwt.MapClaims{"exp": nil}),
 		"not yet valid":            s.token(jwt.MapClaims{"nbf": time.Now().Add(time.Hour).Unix()}),
-		"of another issuer":        s.token(jwt.MapClaims{"iss": "other"}),
+		"from another issuer":      s.token(jwt.MapClaims{"iss": "other"}),
 		"without an issuer":        s.token(jwt.MapClaims{"iss": nil}),
 		"for another audience":     s.token(jwt.MapClaims{"aud": "other"}),
 		"without an audience":      s.token(jwt.MapClaims{"aud": nil}),
-		"of nobody":                s.token(jwt.MapClaims{"sub": 7}),
+		"without a user name":      s.token(jwt.MapClaims{"sub": 7}),
 		"too long":                 s.token(jwt.MapClaims{"more": strings.Repeat("x", maxToken)}),
-		"signed by another":        newSigner("1").token(nil),
+		"with a wrong signature":   newSigner("1").token(nil),
 		"by an unknown key":        newSigner("2").token(nil),
 		"not signed":               s.sign(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, nil),
 		"signed by the public key": s.sign(jwt.SigningMethodHS256, []byte(s.public), nil),
@@ -131,9 +131,9 @@ func TestKeysAreReadAgain(t *testing.T) {
 
 	p.keys.Store(new(strings.Repeat(" ", maxKeys) + first.jwks()))
 	p.pass(p.cfg.Refresh)
-	want("while the answer is too long", first, true)
+	want("while the JWKS is too long", first, true)
 	p.pass(grace)
-	want("when that has lasted", first, false)
+	want("after the grace period", first, false)
 }
 
 func TestSettingsThatWouldLetStrangersIn(t *testing.T) {
@@ -150,7 +150,7 @@ func TestSettingsThatWouldLetStrangersIn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if change(&c); c.Validate() == nil {
-			t.Errorf("%s is taken", name)
+			t.Errorf("%s is accepted", name)
 		}
 	}
 }

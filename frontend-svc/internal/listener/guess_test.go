@@ -30,7 +30,7 @@ func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
 	}
 	want("at home", home, "ada", true, 0)
 	for range freeFailures {
-		want("a slip", thief, "ada", false, 0)
+		want("a typo", thief, "ada", false, 0)
 	}
 	want("one too many", thief, "ada", false, firstDelay)
 	want("another at once", thief, "ada", false, firstDelay+2*firstDelay)
@@ -42,7 +42,7 @@ func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
 		}
 	}
 	if _, ok := g.note(thief, "ada", true, now); ok || answered > 10 {
-		t.Errorf("of many at once %d are answered; the right one: %v", answered, ok)
+		t.Errorf("%d parallel guesses got a response; the correct password got one: %v", answered, ok)
 	}
 	want("at home meanwhile", home, "ada", true, 0)
 	want("another user", cafe, "bob", true, 0)

@@ -96,7 +96,7 @@ func TestLifeOfADoorOfHTTP(t *testing.T) {
 	full := d.Full()
 	d.Drain(t.Context())
 	if full == nil || d.Full() != nil {
-		t.Errorf("full with its one client: %v; without: %v", full, d.Full())
+		t.Errorf("Full with one client: %v; with none: %v", full, d.Full())
 	}
 	get("ada:new", 503)
 }

@@ -16,9 +16,9 @@ func TestLeastLikely(t *testing.T) {
 		want    uint64
 	}{
 		{"the oldest", []client{{addr: "10.0.0.1"}, {addr: "10.0.0.1"}}, 0},
-		{"not one that has spoken", []client{{addr: "10.0.0.1", spoke: true}, {addr: "10.0.0.1"}}, 1},
+		{"not one that has sent a request", []client{{addr: "10.0.0.1", spoke: true}, {addr: "10.0.0.1"}}, 1},
 		{"not one with a session", []client{{addr: "10.0.0.1", registered: true}, {addr: "10.0.0.1", spoke: true}}, 1},
-		{"of the address with most", []client{{addr: "10.0.0.1"}, {addr: "10.0.0.2", spoke: true}, {addr: "10.0.0.2", spoke: true}}, 1},
+		{"from the address with the most connections", []client{{addr: "10.0.0.1"}, {addr: "10.0.0.2", spoke: true}, {addr: "10.0.0.2", spoke: true}}, 1},
 		{"a host has many addresses", []client{{addr: "2001:db8::1"}, {addr: "2001:db8:1::1"}, {addr: "2001:db8:1::2"}}, 1},
 	} {
 		s := &Door{conns: map[*Conn]struct{}{}}

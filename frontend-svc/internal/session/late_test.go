@@ -21,7 +21,7 @@ func TestOutcomesThatComeLate(t *testing.T) {
 		s.subscribe([]string{"a"})
 		take(wire.Letter{Number: 3, Kind: wire.LetterCommitted, Of: 2})
 		if heard := s.Notifications(); len(heard) != 1 || s.Ended() != nil {
-			t.Errorf("heard %v and ended with %v", heard, s.Ended())
+			t.Errorf("received %v and ended with %v", heard, s.Ended())
 		}
 		if take(wire.Letter{Number: 4, Kind: wire.LetterCommitted, Of: 1}); s.Ended() == nil {
 			t.Error("a commit whose announcement was missed goes unnoticed")

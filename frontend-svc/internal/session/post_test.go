@@ -22,12 +22,12 @@ func TestWhatBecomesOfAnnouncements(t *testing.T) {
 		heard   string
 		ended   error
 	}{
-		"they keep their order":             {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2), outcome(4, wire.LetterCommitted, 1)}, "xy", nil},
-		"one is aborted":                    {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2), outcome(4, wire.LetterAborted, 1)}, "y", nil},
-		"one is in doubt":                   {[]wire.Letter{x, outcome(2, wire.LetterInDoubt, 1)}, "", errInDoubt},
-		"the gateway dies":                  {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2)}, "", errInDoubt},
-		"it dies with one of other channel": {[]wire.Letter{announce(1, "b", "x"), y, outcome(3, wire.LetterCommitted, 2)}, "y", nil},
-		"letters were dropped":              {[]wire.Letter{outcome(9, wire.LetterMissed, 0)}, "", errCutOff},
+		"they keep their order":       {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2), outcome(4, wire.LetterCommitted, 1)}, "xy", nil},
+		"one is aborted":              {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2), outcome(4, wire.LetterAborted, 1)}, "y", nil},
+		"one is in doubt":             {[]wire.Letter{x, outcome(2, wire.LetterInDoubt, 1)}, "", errInDoubt},
+		"the gateway dies":            {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2)}, "", errInDoubt},
+		"in doubt on another channel": {[]wire.Letter{announce(1, "b", "x"), y, outcome(3, wire.LetterCommitted, 2)}, "y", nil},
+		"messages were dropped":       {[]wire.Letter{outcome(9, wire.LetterMissed, 0)}, "", errCutOff},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := NewRegistry("", new(catalog.Follower))
@@ -42,7 +42,7 @@ func TestWhatBecomesOfAnnouncements(t *testing.T) {
 				heard += n.Payload
 			}
 			if heard != c.heard || s.Ended() != c.ended {
-				t.Errorf("%s: heard %q and ended with %v, want %q and %v", name, heard, s.Ended(), c.heard, c.ended)
+				t.Errorf("%s: received %q and ended with %v, want %q and %v", name, heard, s.Ended(), c.heard, c.ended)
 			}
 		})
 	}

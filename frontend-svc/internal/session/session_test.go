@@ -237,11 +237,11 @@ func TestClosingWhatWaits(t *testing.T) {
 func TestTimeoutInParts(t *testing.T) {
 	const timeout = time.Second
 	for name, c := range map[string]struct{ before, late string }{
-		"portal":                {"", ""}, // uses Execute with a row limit
-		"FETCH":                 {"DECLARE c FOR SLEEPAFTER 2; FETCH 2 c", "FETCH 1 c"},
-		"DECLARE":               {"TAG A", "DECLARE c FOR SLEEP"},
-		"DECLARE HOLD":          {"TAG A", "DECLARE c HOLD FOR SLEEPAFTER 2"},
-		"write behind a cursor": {"DECLARE c FOR SLEEPAFTER 2", "TAG INSERT 0 1"},
+		"portal":               {"", ""}, // uses Execute with a row limit
+		"FETCH":                {"DECLARE c FOR SLEEPAFTER 2; FETCH 2 c", "FETCH 1 c"},
+		"DECLARE":              {"TAG A", "DECLARE c FOR SLEEP"},
+		"DECLARE HOLD":         {"TAG A", "DECLARE c HOLD FOR SLEEPAFTER 2"},
+		"write after a cursor": {"DECLARE c FOR SLEEPAFTER 2", "TAG INSERT 0 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -332,7 +332,7 @@ func TestUnreachedGateway(t *testing.T) {
 	}
 	s.Script(ctx, "BEGIN", out)
 	if err := s.Script(ctx, "ROLLBACK AND CHAIN /* LOST */", out); err == nil || s.Status() != rpcclient.Failed {
-		t.Errorf("a block that was to begin: got %v, status %c", err, s.Status())
+		t.Errorf("after a lost ROLLBACK AND CHAIN: got %v, status %c", err, s.Status())
 	}
 	s.Script(ctx, "ROLLBACK", out)
 	// In a script, the implicit block may have begun, so it is rolled back.

@@ -85,7 +85,7 @@ func exchange(t *testing.T, d *listener.Door, in []byte) string {
 	serve(d.NewConn(nc))
 	if len(in) > 0 && in[0] < d.Protocol.Lowest { // a PostgreSQL client gets an error in its own protocol
 		if !strings.Contains(nc.out.String(), "this port is for native clients") {
-			t.Fatalf("who has the wrong port is told %q", &nc.out)
+			t.Fatalf("a client on the wrong port got %q", &nc.out)
 		}
 		return ""
 	}

@@ -25,7 +25,7 @@ func (r *rig) awaitSessions(t testing.TB, n int) {
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%d sessions stay, want %d", got, n)
+			t.Fatalf("%d sessions are open, want %d", got, n)
 		}
 		runtime.Gosched()
 	}
@@ -181,7 +181,7 @@ func TestIdleIsBetweenCommands(t *testing.T) {
 				s.Read(t, 0, c.answer)
 			}
 			if got := r.onlyClient(t).waitsUntil(t); got.IsZero() == c.idle {
-				t.Errorf("%s, %s: the client may be silent until %v", c.name, block, got)
+				t.Errorf("%s, %s: the read deadline is %v", c.name, block, got)
 			}
 			s.NC.Close()
 			r.awaitSessions(t, 0)
@@ -196,7 +196,7 @@ func (r *rig) onlyClient(t testing.TB) *conn {
 	for _, c := range r.byPID {
 		return c
 	}
-	t.Fatal("nobody is there")
+	t.Fatal("no connection has a session")
 	return nil
 }
 
@@ -236,7 +236,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	s := r.script(t)
 	query(t, s, "ROWS 100000000")
 	if !r.gw.Await(bounded(t), "close") {
-		t.Fatal("the connection stays")
+		t.Fatal("the connection was not closed")
 	}
 	if n := r.gw.Produced(); n > 5_000_000 {
 		t.Errorf("%d rows were produced for a client that does not read", n)
@@ -286,7 +286,7 @@ func TestLeave(t *testing.T) {
 	expectEnd(t, idle, bye)
 	select {
 	case <-left:
-		t.Error("it left a transaction behind")
+		t.Error("Leave returned while a transaction was open")
 	default:
 	}
 	query(t, open, "COMMIT")

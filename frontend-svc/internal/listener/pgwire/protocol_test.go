@@ -14,15 +14,15 @@ import (
 
 // TestProtocol runs the scripts of testdata/protocol. Commands:
 //
-//	connect [name]         a session, which the following commands use
-//	use name               go back to another session
-//	send [until=Type] [ready=n]   sends messages, one a line, and prints the answers up
+//	connect [name]         opens a session, which the following commands use
+//	use name               switches to another session
+//	send [until=Type] [ready=n]   sends messages, one per line, and prints the responses up
 //	                       to n ReadyForQuery (default: as many as Sync and Query were sent), or
 //	                       to the first message of that type; "end" is the end of
-//	                       the connection. Then what the gateway was asked.
+//	                       the connection. It then prints the gateway's calls.
 //	gateway                waits for a call that begins with the input
 //
-// Messages are written as package pgscript says.
+// Package pgscript defines the syntax of the messages.
 func TestProtocol(t *testing.T) {
 	datadriven.Walk(t, "testdata/protocol", func(t *testing.T, path string) {
 		r := start(t, nil, func(c *listener.Config) {

@@ -36,7 +36,7 @@ func TestRowsDoNotAllocate(t *testing.T) {
 		buf := make([]byte, 0, 4096)
 		var err error
 		if n := testing.AllocsPerRun(100, func() { _, err = r.append(buf, b, 0) }); n != 0 || err != nil {
-			t.Errorf("format %d: %v allocations a row, %v", format, n, err)
+			t.Errorf("format %d: %v allocations per row, %v", format, n, err)
 		}
 	}
 }

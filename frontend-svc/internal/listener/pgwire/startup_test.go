@@ -103,7 +103,7 @@ func TestStart(t *testing.T) {
 			"AuthenticationOk\nKey of 4 bytes\nReady I\n"},
 		{"unknown setting", startBytes(version30, "user", "nodedb", "nonsense", "1"), "", "nodedb", password,
 			"Error FATAL 42704 unrecognized configuration parameter \"nonsense\"\nend\n"},
-		{"options that are none", startBytes(version30, "user", "nodedb", "options", "-z"), "", "nodedb", password,
+		{"invalid options", startBytes(version30, "user", "nodedb", "options", "-z"), "", "nodedb", password,
 			"Error FATAL 42601 invalid command-line argument for server process: -z\nend\n"},
 		{"replication", startBytes(version30, "user", "nodedb", "replication", "database"), "", "", "",
 			"Error FATAL 0A000 replication connections are not supported\nend\n"},

@@ -17,7 +17,7 @@ func TestEveryCodeIsAProblem(t *testing.T) {
 			t.Errorf("%v: got %+v", code, p)
 		}
 		if p := problemOf(partly{dberr.New(code, "")}, "id"); p.Retry != "no" && p.Retry != "unknown" {
-			t.Errorf("%v: a request of which a part stays may be sent again: %s", code, p.Retry)
+			t.Errorf("%v: a partly committed request is marked as retryable: %s", code, p.Retry)
 		}
 	}
 }

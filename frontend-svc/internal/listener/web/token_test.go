@@ -24,15 +24,15 @@ func TestTokensEnd(t *testing.T) {
 		user  *security.Account
 		good  bool
 	}{
-		"in its time":               {token, ada, true},
-		"after it":                  {newToken(ada, key, now), ada, false},
-		"made of the verifier":      {newToken(ada, v.StoredKey, now.Add(time.Hour)), ada, false},
-		"cut short":                 {token[:20], ada, false},
-		"with another claim":        {token + "AAAA", ada, false},
-		"with a new password":       {token, account(7, two), false},
-		"of a user that is gone":    {token, &security.Account{Name: "ada"}, false},
-		"of an earlier namesake":    {token, account(8, one), false},
-		"of one without a password": {newToken(bare, key, now.Add(time.Hour)), bare, false},
+		"before it expires":        {token, ada, true},
+		"expired":                  {newToken(ada, key, now), ada, false},
+		"forged from the verifier": {newToken(ada, v.StoredKey, now.Add(time.Hour)), ada, false},
+		"truncated":                {token[:20], ada, false},
+		"with another claim":       {token + "AAAA", ada, false},
+		"with a new password":      {token, account(7, two), false},
+		"dropped user":             {token, &security.Account{Name: "ada"}, false},
+		"recreated user":           {token, account(8, one), false},
+		"user without a password":  {newToken(bare, key, now.Add(time.Hour)), bare, false},
 	} {
 		if read, ok := readToken(c.token, now); (ok && read.proves(c.user)) != c.good {
 			t.Errorf("%s: want good = %v", name, c.good)
