@@ -5,6 +5,7 @@
 //
 //	make.sql      what was run on an empty database
 //	make.redis    what redis-cli was given after that, if anything
+//	make.sh       the script that wrote the archives, if it took more than these two files
 //	check.sql     questions, one per line: statements, or the meta-commands in psql_test.go
 //	backups.tgz   a directory of backups, of which the newest is restored
 //	cluster.tgz   the directories of a cluster, as package cluster lays them out: three

@@ -1,0 +1,17 @@
+select count(*), sum(id), max(name) from person;
+select * from no_key order by a;
+select * from shop.orders order by id;
+select * from shop.large, shop.totals;
+select id, doc from notes;
+select value from sessions where key = 's1';
+select * from db0 order by 1;
+select host, rack, count(*), min(time), max(time) from metrics group by host, rack order by host, rack;
+select * from metrics where host = 'a' and (time < '2024-05-06 00:02Z' or time >= '2024-05-07 00:00Z') order by time;
+select host, count(*) as as_written from metrics, generate_series(0, 279) i where time = timestamptz '2024-05-06 00:00Z' + i * interval '30 seconds' and f8 = sqrt(i::float8) and f4 = i / 4.0 and i8 = i * 10000000000 and i4 = i * i and i2 = i % 7 - 3 and up = (i % 3 = 0) and note is not distinct from nullif('n' || i % 5, 'n0') and seen = timestamptz '2020-01-01 00:00Z' + i * interval '1 day' group by host order by host;
+select time_bucket('1 hour', time) as hour, count(*), min(f8), max(f8), sum(i4), first(i8, time), last(f4, time) from metrics where host is null group by hour order by hour;
+select count(*) as hidden from metrics where host = 'hidden';
+select time, site, level, hits, ok, state from probes order by level;
+select count(*), first(level, time), last(level, time) from probes;
+select collection_name, slice_seconds, max_series from nodedb_series order by 1;
+select collection_name, column_name, role, data_type from nodedb_series_columns order by collection_name, column_number;
+select collection_name, policy_name, drop_after, paused from nodedb_retention_policies;
