@@ -236,10 +236,6 @@ func (b *builder) keep(text []byte) string {
 func (b *builder) addRow(s *scanner, ref seriesRef, line int64) {
 	t := ref.table
 	p, row := &t.Points, len(t.Lines)
-	if row > 0 && row == cap(t.Lines) {
-		// Doubling copies a large table far less often than append does.
-		t.grow(min(row, max(ChunkBytes-b.bytes, 0)/(rowBytes+cellBytes*len(p.Fields))+1))
-	}
 	// New fields are added in the order of the line, which becomes the order of the columns.
 	for i := range s.fields {
 		f := &s.fields[i]
@@ -270,15 +266,6 @@ func (b *builder) addRow(s *scanner, ref seriesRef, line int64) {
 	p.SeriesOf, p.Times, t.Lines = append(p.SeriesOf, ref.position), append(p.Times, s.time), append(t.Lines, line)
 	b.bytes += rowBytes + cellBytes*len(p.Fields)
 	b.Points++
-}
-
-// grow makes room for more rows.
-func (t *table) grow(rows int) {
-	p := &t.Points
-	p.SeriesOf, p.Times, t.Lines = slices.Grow(p.SeriesOf, rows), slices.Grow(p.Times, rows), slices.Grow(t.Lines, rows)
-	for i := range p.Fields {
-		p.Fields[i].Grow(rows)
-	}
 }
 
 // repeatedWithOtherKind reports whether a later value of another type replaces the first field.
