@@ -1,9 +1,10 @@
-// Package joinorder finds the order in which to join relations. It knows no SQL: its caller says
-// what it costs to join one more relation to some others.
+// Package joinorder finds the order in which to join relations. It does not depend on SQL: the
+// caller supplies the cost of joining one more relation to a set of others.
 //
-// The search is dynamic programming over sets of relations, by their size (Selinger et al. 1979).
-// Of each size only the cheapest sets are taken further, so that the work is bounded by a count
-// and not by a clock: load never changes a plan. Up to 11 relations that is all sets.
+// The search uses dynamic programming over sets of relations of increasing size (Selinger et al.
+// 1979). Only the cheapest sets of each size are extended. The work is therefore bounded by a step
+// count and not by a timeout, so system load never changes a plan. With up to 11 relations, all
+// sets are considered.
 package joinorder
 
 import (
@@ -12,20 +13,21 @@ import (
 	"slices"
 )
 
-// Max is how many relations there may be.
+// Max is the maximum number of relations.
 const Max = 64
 
-// Set is a set of relations, by their numbers.
+// Set is a bit set of relation numbers.
 type Set uint64
 
-// Of is the set of one relation, Below that of all before one.
+// Of returns the set that contains only relation i. Below returns the set of all relations numbered
+// less than i.
 func Of(i int) Set    { return 1 << i }
 func Below(i int) Set { return 1<<i - 1 }
 
-// Within reports whether o has all relations of s.
+// Within reports whether s is a subset of o.
 func (s Set) Within(o Set) bool { return s&^o == 0 }
 
-// Only returns the one relation of a set, -1 if it has more or none.
+// Only returns the only relation of the set, or -1 if the set does not have exactly one.
 func (s Set) Only() int {
 	if bits.OnesCount64(uint64(s)) != 1 {
 		return -1
@@ -33,27 +35,29 @@ func (s Set) Only() int {
 	return bits.TrailingZeros64(uint64(s))
 }
 
-// Joined is some relations, joined. Its zero value is none.
+// Joined is the estimated result of joining a set of relations. The zero value is the empty set.
 type Joined struct {
 	Set        Set
 	Rows, Cost float64
 }
 
-// Step joins relation i to some others, which may be none; false if it cannot come next.
+// Step joins relation i to the relations in to, which may be empty. It returns false if i cannot
+// come next.
 type Step func(to Joined, i int) (next Joined, ok bool)
 
-// steps is about how many steps a search may try.
+// steps is the approximate maximum number of steps that a search tries.
 const steps = 30_000
 
-// better is what an order has to save to replace one that is closer to the written order.
+// better is the cost ratio that an order must beat to replace one that is closer to the order in
+// the query.
 const better = 0.99
 
 type state struct {
 	Joined
-	last, before int // the relation that came last, and the state that it was joined to
+	last, before int // the last relation joined, and the index of the state that it was joined to
 }
 
-// Best returns the cheapest order of n relations that it finds; nil if there is none.
+// Best returns the cheapest order of n relations that it finds, or nil if there is no valid order.
 func Best(n int, step Step) ([]int, Joined) {
 	width := max(1, 2*steps/(n*n))
 	levels := [][]state{{{}}}
@@ -80,7 +84,7 @@ func Best(n int, step Step) ([]int, Joined) {
 		if len(next) == 0 {
 			return nil, Joined{}
 		}
-		if len(next) > width { // rows count, since each will cost again
+		if len(next) > width { // Rank by rows too, because each row adds cost in later steps.
 			slices.SortFunc(next, func(a, b state) int {
 				return cmp.Or(cmp.Compare(a.Cost+a.Rows, b.Cost+b.Rows), cmp.Compare(a.Set, b.Set))
 			})

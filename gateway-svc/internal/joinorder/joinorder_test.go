@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// graph returns the step of random relations, each of which has an edge to one before it.
+// graph returns the Step function for n random relations, each of which is connected to an earlier
+// one.
 func graph(rng *rand.Rand, n int, tried *int) Step {
 	rows, to := make([]float64, n), make([]int, n)
 	for i := range n {
