@@ -17,31 +17,31 @@ type AccessKind uint8
 
 const (
 	AllRows    AccessKind = iota
-	ByKey                 // rows of certain primary keys
+	ByKey                 // rows with given primary keys
 	ByKeyRange            // a span of the primary key
 	ByIndex               // a span of a secondary index
 )
 
-// Access finds rows of a collection. Its expressions see no row: they are made
-// of parameters, constants, outer rows and subqueries.
+// Access describes how to find rows of a collection. Its expressions have no input row: they
+// consist of parameters, constants, outer references and subqueries.
 type Access struct {
 	Kind AccessKind
-	// Index is what a span is one of: for ByKeyRange, the primary key as an index.
+	// Index is the index that the spans belong to. For ByKeyRange, it is the primary key described
+	// as an index.
 	Index *catalog.Index
 	Range
-	Or      []Range // further ones
+	Or      []Range // additional ranges
 	Reverse bool
-	// Partition holds the values of the partition columns where all are bound:
-	// only their vshards are read.
+	// Partition holds the values of the partition columns, if the query constrains all of them. Only
+	// the vshards of those values are read.
 	Partition []Part
 }
 
-// Range is some of the keys, or of an index's entries.
+// Range selects a set of primary keys or index entries.
 type Range struct {
-	// Parts are the values of the leading columns: of all for ByKey.
+	// Parts holds the values of the leading key columns. For ByKey, it covers all key columns.
 	Parts []Part
-	// Bounded tells that the column Next, which follows them, is not NULL, and lies within
-	// Lower and Upper.
+	// Bounded is set if Next, the column after Parts, must be non-NULL and between Lower and Upper.
 	Bounded      bool
 	Next         PartDef
 	Lower, Upper *Bound
@@ -53,7 +53,7 @@ type PartDef struct {
 	Type value.Type
 }
 
-// Part is a key column that equals one of Vals, an element of Array, or what Probe has.
+// Part is a key column that must equal one of Vals, an element of Array, or a value of Probe.
 type Part struct {
 	PartDef
 	Vals  []exec.Compiled
@@ -61,8 +61,8 @@ type Part struct {
 	Probe *Probe
 }
 
-// Probe is one of the keys of a LookupJoin. Beside it, parts have other keys of the same join, or
-// one value.
+// Probe refers to one key of a LookupJoin. In a range that has a probe, every other part is either
+// another key of the same join or a single value.
 type Probe struct{ Slot, Key int }
 
 func probeOf(parts []Part) *Probe {
@@ -74,19 +74,19 @@ func probeOf(parts []Part) *Probe {
 	return nil
 }
 
-// Bound is an end of a range.
+// Bound is the lower or upper bound of a range.
 type Bound struct {
 	X         exec.Compiled
 	Inclusive bool
 }
 
-// KeyOf encodes a primary key. Where the partition key is all of it, its encoding
-// serves for both.
+// KeyOf encodes a primary key and computes its vshard. If the partition key is the whole primary
+// key, one encoding serves for both.
 func KeyOf(c *catalog.Collection, vals []value.Value) plan.Key {
 	return keyIn(make([]byte, 0, keyRoom), c, vals)
 }
 
-// keyRoom is enough for most keys.
+// keyRoom is a buffer size that is large enough for most keys.
 const keyRoom = 24
 
 func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
@@ -97,11 +97,11 @@ func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
 	return plan.Key{VShard: catalog.VShard(c.ID, key), Key: key}
 }
 
-// maxKeys is how many keys one statement may name by lists.
+// maxKeys is the maximum number of keys that the value lists of one access may produce.
 const maxKeys = 100_000
 
-// fit converts v to a key column's type without changing its value. below and
-// above tell that v lies outside of the type.
+// fit converts v to the type of a key column without changing its value. below and above report
+// that v is outside the range of that type.
 func fit(v value.Value, t value.Type) (out value.Value, below, above bool) {
 	if v.Kind() == t.Kind {
 		return v, false, false
@@ -115,7 +115,7 @@ func fit(v value.Value, t value.Type) (out value.Value, below, above bool) {
 	return v.As(t.Kind), false, false
 }
 
-// fitted returns v as a value of the column; false if the column equals it in no row.
+// fitted converts v to the column's type. It returns false if no value of the column can equal v.
 func (p *PartDef) fitted(v value.Value) (value.Value, bool) {
 	if v.IsNull() {
 		return v, false
@@ -124,8 +124,8 @@ func (p *PartDef) fitted(v value.Value) (value.Value, bool) {
 	return v, !below && !above
 }
 
-// values evaluates what a part may equal; NULLs and what does not fit are left
-// out.
+// values evaluates the values that the part may equal and appends them to dst. It omits NULLs and
+// values outside the range of the column's type.
 func (p *Part) values(x *Execution, dst []value.Value) ([]value.Value, error) {
 	add := func(v value.Value) {
 		if v, ok := p.fitted(v); ok {
@@ -153,7 +153,7 @@ func (p *Part) values(x *Execution, dst []value.Value) ([]value.Value, error) {
 	return dst, nil
 }
 
-// OneKey reports that an access ByKey finds one key at most.
+// OneKey reports whether a ByKey access selects at most one key.
 func (a *Access) OneKey() bool {
 	for _, p := range a.Parts {
 		if len(p.Vals) > 1 || p.Array != nil || p.Probe != nil {
@@ -163,7 +163,7 @@ func (a *Access) OneKey() bool {
 	return true
 }
 
-// Keys returns the primary keys that the access names, without duplicates.
+// Keys returns the primary keys that the access selects, sorted and without duplicates.
 func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 	if len(a.Parts) == 1 && len(a.Parts[0].Vals) == 1 && a.Parts[0].Array == nil {
 		v, err := a.Parts[0].Vals[0].Eval(x.C, nil, 0)
@@ -174,7 +174,7 @@ func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 		if !ok {
 			return nil, nil
 		}
-		one := &struct { // one allocation
+		one := &struct { // allocated together
 			key  [1]plan.Key
 			room [keyRoom]byte
 		}{}
@@ -195,7 +195,8 @@ func (a *Access) EachKey(x *Execution, f func([]value.Value)) error {
 	return err
 }
 
-// combine calls f with each combination of values that parts may have; false if these are too many.
+// combine calls f with each combination of the values of parts. It returns false if there are too
+// many combinations.
 func combine(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err error) {
 	lists, row, n := make([][]value.Value, len(parts)), make([]value.Value, len(parts)), 1
 	for i := range parts {
@@ -227,7 +228,7 @@ func combine(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err er
 	return true, nil
 }
 
-// product calls f for every combination of one value of each list.
+// product calls f for each element of the Cartesian product of lists, which it stores in row.
 func product(lists [][]value.Value, row []value.Value, i int, f func()) {
 	if i == len(lists) {
 		f()
@@ -248,7 +249,7 @@ func SortKeys(keys []plan.Key) []plan.Key {
 	return slices.CompactFunc(keys, func(a, b plan.Key) bool { return bytes.Equal(a.Key, b.Key) })
 }
 
-// vshards returns the vshards that Partition leads to; nil is all. none tells
+// vshards returns the vshards that Partition selects, where nil means all of them. none reports
 // that no row can match.
 func (a *Access) vshards(x *Execution, c *catalog.Collection) (shards []uint16, none bool, err error) {
 	if a.Partition == nil {
@@ -266,11 +267,12 @@ func (a *Access) vshards(x *Execution, c *catalog.Collection) (shards []uint16, 
 	return shards, ok && len(shards) == 0, err
 }
 
-// maxSpanBytes is how much of a request its spans may take.
+// maxSpanBytes is the maximum total size of the spans in one request.
 const maxSpanBytes = 1 << 20
 
-// spans returns the ranges of keys, in order and apart from each other; none if no row can match.
-// Where they are too many it returns the span of everything, and false: lists stay in the filter.
+// spans returns the key ranges to read, sorted and disjoint. The result is empty if no row can
+// match. If there are too many ranges, it returns a single unbounded span and false. That is
+// correct because value lists also remain in the filter.
 func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 	if len(a.Parts) == 0 && !a.Bounded {
 		return []plan.Span{{}}, true, nil
@@ -298,7 +300,8 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 	return United(all), true, nil
 }
 
-// each calls f with the range for each combination of its parts' values; false if these are too many.
+// each calls f with the index range for each combination of the values of r.Parts. It returns false
+// if there are too many combinations.
 func (r *Range) each(x *Execution, f func(*kind.Range)) (ok bool, err error) {
 	out := kind.Range{Bounded: r.Bounded}
 	var noLower, noUpper bool
@@ -314,7 +317,7 @@ func (r *Range) each(x *Execution, f func(*kind.Range)) (ok bool, err error) {
 	})
 }
 
-// United sorts spans, and makes one of those that overlap.
+// United sorts spans and merges those that overlap.
 func United(spans []plan.Span) []plan.Span {
 	slices.SortFunc(spans, func(a, b plan.Span) int { return bytes.Compare(a.Lower, b.Lower) })
 	out := spans[:min(1, len(spans))]
@@ -330,7 +333,7 @@ func United(spans []plan.Span) []plan.Span {
 	return out
 }
 
-// index returns the ID of the index as operations name it.
+// index returns the index ID to use in shard operations, where 0 means the primary key.
 func (a *Access) index() catalog.ID {
 	if a.Kind == ByIndex {
 		return a.Index.ID
@@ -338,8 +341,8 @@ func (a *Access) index() catalog.ID {
 	return 0
 }
 
-// within returns the bound among the values of t: open where all of them pass it.
-// none tells that no value does.
+// within evaluates the bound and converts it to type t. The result is unbounded if every value of t
+// satisfies the bound. none reports that no value does.
 func (b *Bound) within(x *Execution, t value.Type, upper bool) (out kind.Bound, none bool, err error) {
 	if b == nil {
 		return out, false, nil

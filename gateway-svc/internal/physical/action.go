@@ -8,24 +8,27 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Action is the update by which a foreign key changes the rows whose parent went, or got
-// another key. That key is the parameters of its expressions.
+// Action is the referential action of a foreign key: the update of the child rows whose parent row
+// was deleted or had its key changed. The parameters of its expressions are the parent's new key.
 type Action struct {
-	// InPlace is the update as shards carry it out, but for its filter; nil: they cannot.
+	// InPlace is the update that shards execute, without its filter. It is nil if shards cannot
+	// execute the update.
 	InPlace *plan.Update
-	// Needs are those of the children's owner: the functions of their defaults and checks.
+	// Needs are the privileges that the owner of the child table requires for the functions in its
+	// defaults and checks.
 	Needs []plan.Need
 
-	// Source reads and locks the input of Rewrite, with the old values. The foreign key's columns
-	// are at Key in it, and those at At get Set.
+	// Source reads and locks the child rows, with their old values, as the input of Rewrite. Key
+	// holds the positions of the foreign key columns in those rows. The columns at the positions in
+	// At are assigned the values of Set.
 	Source  plan.Source
 	Key, At []int
 	Set     []exec.Compiled
 	Rewrite Rewrite
 }
 
-// Run changes the rows of Source that read hands to its sink. next returns the parent's new key
-// for an old one.
+// Run updates the rows of Source that read passes to its sink. next maps an old parent key to the
+// new one.
 func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*value.Batch) error) error, next func(old []value.Value) []value.Value) error {
 	params := x.C.Params
 	defer func() { x.C.Params = params }()

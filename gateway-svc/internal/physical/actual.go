@@ -10,24 +10,24 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Estimate is what the planner expects of one run of a node, its inputs included.
+// Estimate is the planner's estimate for one run of a node, including its inputs.
 type Estimate struct {
-	Start, Cost float64 // µs until the first row, and the last
+	Start, Cost float64 // µs until the first row and until the last row
 	Rows        float64
-	Width       int // bytes a row
+	Width       int // bytes per row
 }
 
-// actual is what all runs of a node came to, its inputs included.
+// actual holds the measurements of all runs of a node, including its inputs.
 type actual struct {
 	loops, rows  int64
-	ended        int64 // runs that were read to their end
+	ended        int64 // runs that were read to the end
 	start, total time.Duration
 	notes        []ExplainProp
 	counters     map[string]int64
 }
 
-// Open makes the operator of a node. Nodes open their inputs by it, so that EXPLAIN
-// ANALYZE sees their rows.
+// Open creates the operator of a node. Nodes open their inputs through this method, so that EXPLAIN
+// ANALYZE can count their rows.
 func (x *Execution) Open(ctx context.Context, n Node) (exec.Operator, error) {
 	if x.actuals == nil {
 		return n.Open(ctx, x)
@@ -42,7 +42,8 @@ func (x *Execution) Open(ctx context.Context, n Node) (exec.Operator, error) {
 	return m, nil
 }
 
-// Measure is Open for an operator that yields the rows of n and was made in another way.
+// Measure instruments an operator for EXPLAIN ANALYZE, as Open does. It is for an operator that
+// produces the rows of n but was not created by Open.
 func (x *Execution) Measure(n Node, op exec.Operator) exec.Operator {
 	if x.actuals == nil {
 		return op
@@ -52,7 +53,8 @@ func (x *Execution) Measure(n Node, op exec.Operator) exec.Operator {
 	return &measured{op: op, a: a}
 }
 
-// Note gives a node a property that EXPLAIN ANALYZE shows; the last value of a name stays.
+// Note sets a property of a node that EXPLAIN ANALYZE shows. It replaces an earlier value with the
+// same name.
 func (x *Execution) Note(n Node, name, value string) {
 	if x.actuals == nil {
 		return
@@ -88,7 +90,7 @@ func (x *Execution) actual(n Node) *actual {
 	return x.actuals[n]
 }
 
-// measured counts one run of a node.
+// measured wraps an operator to measure one run of a node.
 type measured struct {
 	op             exec.Operator
 	a              *actual

@@ -13,16 +13,18 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// arbitrated inserts rows whose ON CONFLICT is about unique indexes. Row by row, it
-// claims the keys first. If all were free the row is inserted; if one was not, its owner
-// is what the row conflicts with. Rows go this way, too, if the gateway has to judge their
-// conflicts by policies.
+// arbitrated inserts rows whose ON CONFLICT clause involves unique indexes.
+//
+// It processes one row at a time, and first reserves the row's keys in the arbiter indexes. If all
+// keys are free, it inserts the row. If a key is taken, the row that owns the key is the
+// conflicting row. Rows also take this path if the gateway has to check their conflicts against row
+// policies.
 type arbitrated struct {
 	*inserter
 	arbiters []*index.Index
 	row      index.Row
-	wrote    map[string]bool // owners that the statement has written
-	judge    *conflictJudge  // nil: shards judge
+	wrote    map[string]bool // the rows that the statement has written, as plan.Owner values
+	judge    *conflictJudge  // nil if shards evaluate the policies
 }
 
 func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
@@ -66,8 +68,8 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 	})
 }
 
-// insert inserts a row, or does what the statement says of its conflict. An owner that is
-// gone, or has another key by the time that its row is locked, is none.
+// insert inserts a row or applies the statement's conflict action. If the conflicting row has been
+// deleted or has a different key by the time it is locked, insert tries again.
 func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value) error {
 	for ctx.Err() == nil {
 		owner, by, err := a.add(ctx, r, vals)
@@ -106,15 +108,15 @@ func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value
 	return ctx.Err()
 }
 
-// add inserts a row whose keys are free. Else it returns the row that it conflicts with, if there is
-// more to do, and the index; 0 for the primary key.
+// add inserts a row if its keys are free. Otherwise, if the conflict action still has to be
+// applied, it returns the conflicting row and the ID of the index, where 0 means the primary key.
 func (a *arbitrated) add(ctx context.Context, r *plan.Row, vals []value.Value) (plan.Owner, catalog.ID, error) {
 	claimed, owner, by, err := a.claim(ctx, r, vals)
 	if err != nil {
 		return nil, 0, err
 	}
 	if owner == nil {
-		var taken *plan.Conflict // nil: the row fails where its primary key is taken
+		var taken *plan.Conflict // if nil, a duplicate primary key is an error
 		if a.n.KeyArbiter {
 			taken = &plan.Conflict{}
 		}
@@ -131,8 +133,8 @@ func (a *arbitrated) add(ctx context.Context, r *plan.Row, vals []value.Value) (
 	return owner, by, a.release(ctx, claimed)
 }
 
-// judged locks the row that a proposed one conflicts with by an index, and fails unless the
-// policies allow its change. It is false if the two conflict no more.
+// judged locks the row that conflicts with the proposed row in the index by, and returns an error
+// unless the row policies allow the update. It returns false if the two rows no longer conflict.
 func (a *arbitrated) judged(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
 	old, err := a.judge.lock(ctx, there)
 	if err != nil || old == nil {
@@ -155,8 +157,8 @@ func (a *arbitrated) judged(ctx context.Context, there plan.Key, by catalog.ID, 
 	return true, a.judge.allow(old, proposed)
 }
 
-// claim claims a row's keys in the arbiters. It ends at the first that another row has,
-// which it returns with the index.
+// claim reserves a row's keys in the arbiter indexes. It stops at the first key that another row
+// owns, and returns that row and the index.
 func (a *arbitrated) claim(ctx context.Context, r *plan.Row, vals []value.Value) (claimed plan.OwnedKeys, owner plan.Owner, by catalog.ID, err error) {
 	a.row.Set(vals, r.VShard, r.Key)
 	for _, x := range a.arbiters {
@@ -183,7 +185,7 @@ func (a *arbitrated) claim(ctx context.Context, r *plan.Row, vals []value.Value)
 	return claimed, nil, 0, nil
 }
 
-// release gives claimed keys back.
+// release frees keys that claim has reserved.
 func (a *arbitrated) release(ctx context.Context, keys plan.OwnedKeys) error {
 	if len(keys) == 0 {
 		return nil
@@ -195,7 +197,7 @@ func (a *arbitrated) release(ctx context.Context, keys plan.OwnedKeys) error {
 	return err
 }
 
-// write sends one row: a new one, or one that conflicts with the row of its key.
+// write sends one row to its shard, with c as the action to take if a row with its key exists.
 func (a *arbitrated) write(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
 	op := &plan.PointInsert{Write: plan.Write{Table: TableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}, Conflict: c}}
 	var sink func(*value.Batch) error

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// CheckOption passes on the rows that its input has written, and fails at one that a view would
-// not show. They begin with the columns of Maker.
+// CheckOption implements WITH CHECK OPTION. It passes on the rows that its input has written, and
+// fails if the view would not show one of them. The rows begin with the columns of Maker.
 type CheckOption struct {
 	Input Node
 	Maker *RowMaker
@@ -17,7 +17,7 @@ type CheckOption struct {
 	Cond  exec.Compiled
 }
 
-// Types are those of the input.
+// Types returns the column types of the input.
 func (n *CheckOption) Types() []value.Type { return n.Input.Types() }
 
 // Explain describes the node.
@@ -25,7 +25,8 @@ func (n *CheckOption) Explain(e *Explainer) *ExplainNode {
 	return (&ExplainNode{Name: "check option", Inputs: e.nodes(n.Input)}).Add("view", n.View)
 }
 
-// Open makes the operator. It looks at all rows before it yields one: its user may not want all.
+// Open creates the operator. The operator checks all rows before it returns the first, because its
+// consumer may not read all of them.
 func (n *CheckOption) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {

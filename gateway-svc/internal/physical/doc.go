@@ -1,12 +1,10 @@
-// Package physical holds plans that are ready to run: trees of nodes that read
-// from shards, virtual tables and functions, and combine the rows at the
-// gateway.
+// Package physical defines executable plans: trees of nodes that read from shards, virtual tables
+// and functions, and combine the rows at the gateway.
 //
-// A Prepared is made once by planner, cached, and run any number of times, by
-// any number of goroutines at once, each time with an Execution of its own. It
-// never changes. Running it opens operators (services/sql/exec) for its nodes and
-// asks a Remote for what shards do.
+// The planner creates a Prepared once. It is immutable, so it can be cached and run any number of
+// times, by several goroutines at once. Each run has its own Execution. Running a plan opens an
+// operator (services/sql/exec) for each node, and sends the work for the shards to a Remote.
 //
-// Package planner decides what a plan looks like. Retry, routing, timestamps
-// and transactions are the Remote's.
+// Package planner decides the shape of a plan. The Remote handles retries, routing, timestamps and
+// transactions.
 package physical

@@ -11,11 +11,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// longParam is the size from which a parameter does not go to every shard
-// whether its operation names it or not.
+// longParam is the size in bytes above which a parameter is not attached to every request. It is
+// instead substituted into the expressions that refer to it.
 const longParam = 1 << 10
 
-// begin readies x for one run of p.
+// begin prepares x for one run of p.
 func (x *Execution) begin(ctx context.Context, p *Prepared) {
 	x.prepared = p
 	x.affected = 0
@@ -49,8 +49,8 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 // have passed through Bind.
 func (x *Execution) NewRequest(op plan.Op) *Request { return &Request{Op: op, Params: x.params} }
 
-// subquery runs subplan id and hands its rows on until row returns false. The
-// rows of a subplan that is not correlated are kept.
+// subquery runs subplan id and passes its rows to row until row returns false. The rows of an
+// uncorrelated subplan are cached.
 func (x *Execution) subquery(ctx context.Context, id int, row func([]value.Value) (bool, error)) error {
 	p := x.prepared.Subplans[id]
 	ctx, cancel := context.WithCancel(ctx)
@@ -92,5 +92,5 @@ func (x *Execution) subquery(ctx context.Context, id int, row func([]value.Value
 	return err
 }
 
-// errEnough ends the reading of a subplan whose caller has seen enough.
+// errEnough stops the reading of a subplan whose caller needs no more rows.
 var errEnough = errors.New("enough rows")

@@ -10,21 +10,22 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// ExplainNode is a line of EXPLAIN with what is below it.
+// ExplainNode is a node in the output of EXPLAIN, with its properties and inputs.
 type ExplainNode struct {
 	Name   string
 	Props  []ExplainProp
 	Inputs []*ExplainNode
 
-	estimate *Estimate // nil: not shown
-	actual   *actual   // nil: not shown
-	timed    bool      // with its times
+	estimate *Estimate // nil if not shown
+	actual   *actual   // nil if not shown
+	timed    bool      // actual times are shown
 }
 
-// ExplainProp is a property of a node, in the order of printing.
+// ExplainProp is a property of a node. Properties are printed in the order in which they were
+// added.
 type ExplainProp struct{ Name, Value string }
 
-// Add adds a property if it has a value.
+// Add adds a property unless its value is empty.
 func (n *ExplainNode) Add(name, val string) *ExplainNode {
 	if val != "" {
 		n.Props = append(n.Props, ExplainProp{name, val})
@@ -37,15 +38,15 @@ func appendInt(b []byte, n int64) []byte { return strconv.AppendInt(b, n, 10) }
 // Explainer collects what EXPLAIN shows.
 type Explainer struct {
 	Prepared *Prepared
-	// Execution, if there is one, has the parameters that tell which shards a read
-	// goes to.
+	// Execution, if not nil, supplies the parameter values that determine which shards a read goes
+	// to.
 	Execution *Execution
 
 	costs, timing bool
-	actuals       map[Node]*actual // nil: the plan did not run
+	actuals       map[Node]*actual // nil if the plan was not run
 }
 
-// shards tells to which shards a read goes.
+// shards describes the shards that a read goes to.
 func (e *Explainer) shards(r *Read) string {
 	a := &r.Access
 	if a.Kind != ByKey && a.Partition == nil {
@@ -114,7 +115,7 @@ func (n *Filter) Explain(e *Explainer) *ExplainNode {
 	return (&ExplainNode{Name: "filter", Inputs: e.nodes(n.Input)}).Add("filter", n.Text)
 }
 
-// Explain describes the node: a projection is not worth a line.
+// Explain describes the input, because a projection has no line of its own.
 func (n *Project) Explain(e *Explainer) *ExplainNode {
 	if _, one := n.Input.(OneRow); one {
 		return &ExplainNode{Name: "result"}

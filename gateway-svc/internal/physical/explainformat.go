@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Lines renders a description as text, two blanks a level.
+// Lines renders the description as text, indented by two spaces per level.
 func (n *ExplainNode) Lines() []string {
 	var out []string
 	n.lines(&out, 0)
@@ -29,7 +29,8 @@ func (n *ExplainNode) lines(out *[]string, depth int) {
 	}
 }
 
-// figures is the end of a node's line, in PostgreSQL's form. Costs and times are milliseconds.
+// figures returns the estimates and measurements at the end of a node's line, in PostgreSQL's
+// format. Costs and times are in milliseconds.
 func (n *ExplainNode) figures() (s string) {
 	if e := n.estimate; e != nil {
 		s = fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%d)", e.Start/1000, e.Cost/1000, e.Rows, e.Width)
@@ -73,7 +74,7 @@ func jsonNode(n *ExplainNode) map[string]any {
 	return m
 }
 
-// whole rounds to a number that JSON has.
+// whole rounds f to an integer, and replaces values that JSON cannot represent.
 func whole(f float64) float64 {
 	if f < math.MaxFloat64 {
 		return math.Round(f)

@@ -11,20 +11,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Explain yields the description of a plan; with Analyze after running it.
+// Explain returns the description of a plan. If Analyze is set, it runs the plan first.
 type Explain struct {
 	Plan    *Prepared
 	Analyze bool
-	Costs   bool // estimates are shown
-	// Uncounted: what the nodes have done is not shown.
+	Costs   bool // show estimates
+	// Uncounted hides the measurements of the nodes.
 	Uncounted bool
-	Timing    bool // with Analyze: the times of nodes
-	Summary   bool // with Analyze: the time of the whole
+	Timing    bool // with Analyze, show the time of each node
+	Summary   bool // with Analyze, show the total time
 	JSON      bool
 	JSONType  value.Type
 }
 
-// Types is one column: lines of text, or one JSON document.
+// Types returns a single column, which holds lines of text or one JSON document.
 func (n *Explain) Types() []value.Type { return []value.Type{n.JSONType} }
 
 // Explain describes the node.
@@ -68,7 +68,7 @@ func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	return &exec.Batches{List: []*value.Batch{b}}, nil
 }
 
-// run runs the plan in an execution of its own on the same remote.
+// run runs the plan in a separate execution that uses the same Remote.
 func (n *Explain) run(ctx context.Context, x *Execution) (map[Node]*actual, error) {
 	inner := &Execution{
 		C: x.C, Remote: x.Remote, Snapshot: x.Snapshot, Memory: x.Memory, Apart: x.Apart, Kept: x.Kept,
@@ -83,8 +83,8 @@ func (n *Explain) run(ctx context.Context, x *Execution) (map[Node]*actual, erro
 	return inner.actuals, err
 }
 
-// Describe returns the plan's description, subplans and CTEs included. With an
-// execution, which may be nil, it says which shards are read.
+// Describe returns the plan's description, including subplans and CTEs. If x is not nil, the
+// description also names the shards that are read.
 func (p *Prepared) Describe(x *Execution) *ExplainNode {
 	return (&Explainer{Prepared: p, Execution: x}).plan()
 }
@@ -105,8 +105,8 @@ func (e *Explainer) plan() *ExplainNode {
 	return root
 }
 
-// node describes a node with its figures. One that has no line of its own adds what
-// that of its input lacks.
+// node describes a node with its estimates and measurements. A node that has no line of its own
+// fills in the values that the line of its input lacks.
 func (e *Explainer) node(n Node) *ExplainNode {
 	x := n.Explain(e)
 	judged := x.estimate != nil
@@ -130,11 +130,11 @@ func (e *Explainer) node(n Node) *ExplainNode {
 	return x
 }
 
-// farOff is the factor from which a wrong estimate is pointed out.
+// farOff is the error factor at which EXPLAIN ANALYZE points out a wrong estimate.
 const farOff = 10
 
-// yieldsEstimated reports whether a node yields the rows that its estimate counts. That of a read
-// is of those before shards group or limit them; a write may yield none.
+// yieldsEstimated reports whether a node's output can be compared with its estimate. The estimate
+// of a read counts rows before shards group or limit them, and a write may return no rows.
 func yieldsEstimated(n Node) bool {
 	if r, ok := n.(*Read); ok {
 		return r.Source.Aggregate == nil && r.Limit == nil
@@ -142,7 +142,7 @@ func yieldsEstimated(n Node) bool {
 	return len(n.Types()) > 0
 }
 
-// inJSON has names and labels as they stand within a string of JSON.
+// inJSON escapes type names and enum labels for use inside a JSON string.
 type inJSON struct{ value.Types }
 
 func escaped(s string) string {

@@ -5,18 +5,21 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Guard is something that a plan assumes about the values of its parameters.
+// Guard is an assumption that a plan makes about the values of its parameters.
 type Guard struct {
-	// Holds gets a value for each parameter. It is safe for concurrent use.
+	// Holds reports whether the assumption is true for params, which has a value for each parameter.
+	// It is safe for concurrent use.
 	Holds func(params []value.Value) bool
-	// Exact: where it does not hold the plan yields wrong rows. Otherwise it may be slow.
+	// Exact is set if the plan returns wrong rows when the assumption is false. Otherwise the plan
+	// may only be slow.
 	Exact bool
 }
 
 // Suits reports whether all guards hold.
 func (p *Prepared) Suits(params []value.Value) bool { return p.holds(params, true) }
 
-// Serves reports whether the plan yields the right rows: its exact guards hold.
+// Serves reports whether the plan returns correct rows for params, that is, whether its exact
+// guards hold.
 func (p *Prepared) Serves(params []value.Value) bool { return p.holds(params, false) }
 
 func (p *Prepared) holds(params []value.Value, all bool) bool {

@@ -9,18 +9,19 @@ import (
 )
 
 type (
-	// HashJoin joins by equal keys.
+	// HashJoin joins rows that have equal keys.
 	HashJoin struct {
 		Left, Right         Node
 		Kind                exec.JoinKind
 		LeftKeys, RightKeys []exec.Compiled
 		On                  *exec.Compiled
 		Text, OnText        string
-		Single, NotIn       bool // as exec.HashJoin has them
+		Single, NotIn       bool // see exec.HashJoin
 		Out                 []value.Type
 	}
 
-	// LoopJoin tries all pairs, or reads the right side anew for each left row.
+	// LoopJoin is a nested loop join. If Lateral is set, it reads the right side again for each left
+	// row.
 	LoopJoin struct {
 		Left, Right Node
 		Kind        exec.JoinKind
@@ -57,32 +58,34 @@ func KeptTypes(n Node, keep []int) []value.Type {
 	return types
 }
 
-// NewHashJoin completes j.
+// NewHashJoin sets the output types of j and returns j.
 func NewHashJoin(j *HashJoin) *HashJoin {
 	j.Out = joinTypes(j.Kind, j.Left.Types(), j.Right)
 	return j
 }
 
-// NewLoopJoin completes j.
+// NewLoopJoin sets the output types of j and returns j.
 func NewLoopJoin(j *LoopJoin) *LoopJoin {
 	j.Out = joinTypes(j.Kind, KeptTypes(j.Left, j.Keep), j.Right)
 	return j
 }
 
-// Types are the columns of both sides, or of the left one.
+// Types returns the column types of both sides, or only of the left side for a semijoin or
+// antijoin.
 func (j *HashJoin) Types() []value.Type { return j.Out }
 
-// Types are the columns of both sides, or of the left one.
+// Types returns the column types of both sides, or only of the left side for a semijoin or
+// antijoin.
 func (j *LoopJoin) Types() []value.Type { return j.Out }
 
-// Open makes the operator.
+// Open creates the operator.
 func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	l, err := x.Open(ctx, j.Left)
 	if err != nil {
 		return nil, err
 	}
 	h := j.operator(x, l)
-	var right exec.Operator // opened when it is needed: without left rows it is not
+	var right exec.Operator // opened on first use, so not at all if the left side is empty
 	h.Right = exec.SourceFunc(func(next context.Context, b *value.Batch) (err error) {
 		if right == nil {
 			if right, err = x.Open(ctx, j.Right); err != nil {
@@ -102,7 +105,7 @@ func (j *HashJoin) operator(x *Execution, left exec.Operator) *exec.HashJoin {
 	}
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (j *LoopJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	l, err := x.Open(ctx, j.Left)
 	if err != nil {
@@ -117,8 +120,8 @@ func (j *LoopJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	return n, nil
 }
 
-// deferred opens a side that does not depend on the outer row when the first
-// outer row asks for it, and keeps its rows.
+// deferred is the inner side of a nested loop that does not depend on the outer row. It opens the
+// node for the first outer row and caches its rows.
 type deferred struct {
 	ctx    context.Context
 	node   Node
@@ -137,8 +140,8 @@ func (d *deferred) Open(ctx context.Context, b *value.Batch, i int) (exec.Operat
 	return d.replay.Open(ctx, b, i)
 }
 
-// lateral opens a side anew for each outer row, which its expressions see as
-// the nearest of the outer rows.
+// lateral is the inner side of a lateral join. It opens the node again for each outer row, which
+// the node's expressions see as the innermost outer row.
 type lateral struct {
 	node Node
 	x    *Execution
@@ -158,7 +161,7 @@ func (l *lateral) Open(ctx context.Context, b *value.Batch, i int) (exec.Operato
 	return in, nil
 }
 
-// inner runs an operator with one more outer row.
+// inner runs an operator with an additional outer row.
 type inner struct {
 	x      *Execution
 	row    []value.Value

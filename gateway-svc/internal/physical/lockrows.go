@@ -9,29 +9,30 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// LockRows locks rows of one collection that its input has found, and puts what
-// they have become in their place: PostgreSQL's node of that name. A row that is
-// gone, or that Rows' filter or Judge refuses as it is now, is left out.
+// LockRows locks the rows of one collection that its input has found, and replaces them with their
+// latest versions, like PostgreSQL's node of the same name. It omits a row that has been deleted,
+// or whose latest version fails the filter of Rows or Judge.
 type LockRows struct {
 	Input Node
 	On    string // name of the collection, for EXPLAIN
-	// Key are the columns of the input that hold the key, RowsKey those of Rows.
-	// A row whose key is NULL (of an outer join) is passed on.
+	// Key holds the positions of the key columns in the input, and RowsKey holds their positions in
+	// Rows. A row whose key is NULL, which comes from an outer join, is passed on unchanged.
 	Key, RowsKey []int
 	KeyTypes     []value.Type
 	// Rows reads and locks rows by key. Keys does so instead if the collection's engine supplies it.
 	Rows *Read
 	Keys KeyLocker
-	// From are columns of Rows, To the columns of the input in whose place they go.
+	// The columns of Rows at the positions in From replace the input columns at the positions in To.
 	From, To []int
-	// Joined are columns that left joins have added; beside a row that has changed they are Rejoin.
+	// Joined holds the positions of the columns that left joins have added. For a row that has
+	// changed, they are recomputed with Rejoin.
 	Joined []int
 	Rejoin []exec.Compiled
-	// Judge is what a row that has changed must still satisfy; nil: nothing.
+	// Judge is the condition that a changed row must still satisfy. It may be nil.
 	Judge *exec.Compiled
-	// One locks one row after the other, as they are asked for.
+	// One locks rows one at a time, as they are requested.
 	One bool
-	// Outer keeps a row that would be left out, with NULLs for To.
+	// Outer keeps a row that would otherwise be omitted, with NULLs in the columns of To.
 	Outer bool
 }
 
@@ -49,10 +50,10 @@ type KeyLocker interface {
 // EncodeKey implements KeyLocker.
 func (r *Read) EncodeKey(vals []value.Value) plan.Key { return KeyOf(r.Coll, vals) }
 
-// Types are the columns of the input.
+// Types returns the column types of the input.
 func (n *LockRows) Types() []value.Type { return n.Input.Types() }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *LockRows) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -79,7 +80,7 @@ type rowLocker struct {
 	x    *Execution
 	in   exec.Operator
 	rows KeyLocker
-	// found are rows of the input, from next on not locked yet.
+	// found is a batch of input rows. The rows from index next onward are not locked yet.
 	found value.Batch
 	next  int
 }
@@ -106,7 +107,8 @@ func (l *rowLocker) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// lock locks the rows from..to of what was found, and adds to b what is left.
+// lock locks the rows of l.found in the range [from, to), and appends those that still qualify to
+// b.
 func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) error {
 	n := l.n
 	keys, at := l.keys(from, to)
@@ -147,7 +149,8 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 	return nil
 }
 
-// judge brings the rest of a changed row up to date, and tells whether it stays.
+// judge recomputes the joined columns of a changed row, and reports whether the row still
+// qualifies.
 func (l *rowLocker) judge(row []value.Value) (ok bool, err error) {
 	n := l.n
 	now := value.NewBatch(n.Types(), 2)
@@ -165,7 +168,8 @@ func (l *rowLocker) judge(row []value.Value) (ok bool, err error) {
 	return v.IsTrue(), err
 }
 
-// keys returns the distinct keys of rows, and each row's; nil for none.
+// keys returns the distinct keys of the rows in [from, to), and the key of each row, which is nil
+// if it contains NULL.
 func (l *rowLocker) keys(from, to int) (keys []plan.Key, at [][]byte) {
 	vals := make([]value.Value, len(l.n.Key))
 rows:
@@ -183,7 +187,7 @@ rows:
 	return SortKeys(keys), at
 }
 
-// read locks the rows of some keys and returns them, and where each is.
+// read locks the rows with the given keys. It returns them, and a map from key to row index.
 func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, map[string]int, error) {
 	rows := value.NewBatch(l.rows.Types(), len(keys))
 	where := make(map[string]int, len(keys))
@@ -208,7 +212,7 @@ func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, ma
 	return rows, where, err
 }
 
-// identical tells whether two values of one column are stored alike.
+// identical reports whether two values of one column have the same stored encoding.
 func identical(a, b value.Value) bool {
 	if a.IsNull() || b.IsNull() {
 		return a.IsNull() && b.IsNull()

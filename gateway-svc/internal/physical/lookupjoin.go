@@ -10,36 +10,42 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// LookupJoin is a hash join that reads, for each batch of left rows, only the right rows with
-// their keys. When that has cost as much as reading all, the remaining rows are joined with Right;
-// if that outgrows memory, lookups go on. Either way the left order stays.
+// LookupJoin is a hash join that reads, for each batch of left rows, only the right rows that have
+// their keys. Once the lookups have cost as much as reading the whole right side, it joins the
+// remaining rows with all of Right. If Right does not fit in memory, it continues with lookups. In
+// both cases it preserves the order of the left rows.
 type LookupJoin struct {
 	*HashJoin
-	// Probed yields at least those rows of Right that have the Keys of a batch, which its accesses
-	// find in Slot.
+	// Probed returns at least the rows of Right that match the Keys of a batch. Its accesses read
+	// those keys from Slot.
 	Probed Node
 	Keys   []exec.Compiled
 	Slot   int
-	// Most is how many keys are worth looking up, if each has PerKey rows.
+	// Most is the number of keys up to which lookups are cheaper than a hash join, assuming PerKey
+	// rows per key.
 	Most, PerKey float64
-	// ByHash tells that more are expected: none is looked up unless the left side ends soon.
+	// ByHash is set if more than Most keys are expected. Lookups are then used only if the left side
+	// turns out to be small.
 	ByHash bool
 }
 
-// FirstLookups is how many left rows are looked up first: a limit may want few.
+// FirstLookups is the number of left rows in the first batch. It is small because a limit may need
+// only a few rows.
 const FirstLookups = 64
 
-// peekRows is how many left rows are read at most before a join goes ByHash.
+// peekRows is the maximum number of left rows that a ByHash join reads before it commits to the
+// hash join.
 const peekRows = 2000
 
-// Batches grow fourfold, up to so many rows, bytes of rows, and bytes of keys.
+// Each batch is four times as large as the previous one, up to these limits on rows, row bytes and
+// key bytes.
 const (
 	lookupRows     = 4096
 	lookupBytes    = 1 << 20
 	lookupKeyBytes = 256 << 10
 )
 
-// Open makes the operator.
+// Open creates the operator.
 func (j *LookupJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	left, err := x.Open(ctx, j.Left)
 	l := &lookups{j: j, x: x, left: left, size: int(min(FirstLookups, j.Most)), limit: lookupRows, worth: j.Most}
@@ -61,15 +67,15 @@ func (j *LookupJoin) Explain(e *Explainer) *ExplainNode {
 type lookups struct {
 	j    *LookupJoin
 	x    *Execution
-	left exec.Operator // nil at its end
-	// waiting are left rows, from at on not joined yet.
+	left exec.Operator // nil once it is exhausted
+	// waiting buffers left rows. The rows from index at onward are not joined yet.
 	waiting     value.Batch
 	at          int
-	size, limit int            // of the next batch, and of all
-	keys        int            // how many were looked up
-	worth       float64        // how many more are worth it
-	tooLarge    bool           // all of Right does not fit into memory
-	join        *exec.HashJoin // under way
+	size, limit int            // the size of the next batch, and the maximum batch size
+	keys        int            // the number of keys looked up so far
+	worth       float64        // the number of further keys that are worth looking up
+	tooLarge    bool           // Right does not fit in memory
+	join        *exec.HashJoin // the join in progress
 }
 
 func (l *lookups) Next(ctx context.Context, b *value.Batch) error {
@@ -100,7 +106,7 @@ func (l *lookups) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// fill reads left rows until a batch of them waits.
+// fill reads left rows until a full batch is buffered.
 func (l *lookups) fill(ctx context.Context) error {
 	if l.left == nil || l.waiting.N-l.at >= l.size {
 		return nil
@@ -121,7 +127,7 @@ func (l *lookups) fill(ctx context.Context) error {
 	return nil
 }
 
-// next returns the first n of the rows that wait.
+// next returns the first n buffered rows.
 func (l *lookups) next(n int) *value.Batch {
 	b := value.NewBatch(l.j.Left.Types(), n)
 	if n > 0 {
@@ -130,7 +136,8 @@ func (l *lookups) next(n int) *value.Batch {
 	return b
 }
 
-// lookUp begins to join up to n rows. If their partners do not fit into memory, batches get smaller.
+// lookUp starts to join up to n rows by lookup. If their matches do not fit in memory, it reduces
+// the batch size instead.
 func (l *lookups) lookUp(ctx context.Context, n int) error {
 	keys := make([][]value.Value, 0, n)
 	all := make([]value.Value, 0, n*len(l.j.Keys))
@@ -156,7 +163,7 @@ func (l *lookups) lookUp(ctx context.Context, n int) error {
 	return err
 }
 
-// giveWay begins to join all remaining rows by hash.
+// giveWay starts a hash join of all remaining left rows with the whole right side.
 func (l *lookups) giveWay(ctx context.Context) error {
 	rest := &exec.UnionAll{Inputs: []exec.Operator{&exec.Batches{List: []*value.Batch{l.next(l.waiting.N - l.at)}}}}
 	if l.left != nil {
@@ -172,8 +179,8 @@ func (l *lookups) giveWay(ctx context.Context) error {
 	return err
 }
 
-// begin reads a right side into the hash table of a join, and returns how many rows it had. Nothing
-// else of it stays: no stream, no memory.
+// begin builds the hash table of a join from right, and returns the number of rows read. It
+// releases the streams of right and all memory other than the hash table.
 func (l *lookups) begin(ctx context.Context, right Node, left exec.Operator) (rows int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

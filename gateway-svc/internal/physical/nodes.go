@@ -19,7 +19,7 @@ type (
 		Out  []value.Type
 	}
 
-	// SetFunc adds the columns of set-returning calls.
+	// SetFunc appends the results of set-returning function calls to its input rows.
 	SetFunc struct {
 		Input      Node
 		Keep       []int // the columns of Input that the result has; nil means all
@@ -29,20 +29,20 @@ type (
 		Out        []value.Type
 	}
 
-	// Filter keeps rows.
+	// Filter keeps the rows for which Cond is true.
 	Filter struct {
 		Input Node
 		Cond  exec.Compiled
 		Text  string // for EXPLAIN
 	}
 
-	// Project computes columns.
+	// Project computes its output columns from its input rows.
 	Project struct {
 		Input Node
 		*exec.Projection
 	}
 
-	// Group aggregates.
+	// Group groups and aggregates rows.
 	Group struct {
 		Input Node
 		*exec.Aggregation
@@ -59,7 +59,7 @@ type (
 		Calls []string // for EXPLAIN
 	}
 
-	// Sort sorts; with Limit it keeps the first rows only.
+	// Sort sorts rows. If Limit is set, it keeps only the first rows.
 	Sort struct {
 		Input         Node
 		Keys          []exec.Key
@@ -67,21 +67,21 @@ type (
 		Limit, Offset *exec.Compiled
 	}
 
-	// Limit passes on a part of the rows.
+	// Limit applies LIMIT and OFFSET.
 	Limit struct {
 		Input         Node
 		Count, Offset *exec.Compiled
-		Head          bool // the rows before Offset are passed on, too
+		Head          bool // the rows before Offset are returned too
 	}
 
-	// Distinct passes on one row, or Count rows, for each value of On; nil is all columns.
+	// Distinct returns one row, or Count rows, for each value of On. A nil On means all columns.
 	Distinct struct {
 		Input Node
 		On    []exec.Compiled
 		Count *exec.Compiled
 	}
 
-	// Union concatenates.
+	// Union concatenates the rows of its inputs.
 	Union struct {
 		Inputs []Node
 	}
@@ -94,7 +94,7 @@ type (
 
 	// CTERead reads the shared rows of a CTE.
 	CTERead struct {
-		Lazy   bool // the CTE is read only as far as one of its readers asks
+		Lazy   bool // the CTE is evaluated only as far as a reader needs
 		Number int
 		Name   string
 		Out    []value.Type
@@ -104,12 +104,12 @@ type (
 	VirtualRead struct {
 		Table   VirtualTable
 		Name    string
-		Columns []int // columns yielded
+		Columns []int // the columns to return
 		Filter  *exec.Compiled
 		Text    string
-		// Equal holds what columns must equal, for the table's own use.
+		// Equal maps columns to the values that they must equal. It becomes VirtualCtx.Equal.
 		Equal map[int]exec.Compiled
-		All   []value.Type // types of all columns, the last is tableoid
+		All   []value.Type // the types of all columns; the last is tableoid
 		Out   []value.Type
 	}
 )
@@ -129,15 +129,15 @@ func (n *SetOp) Types() []value.Type       { return n.Left.Types() }
 func (n *CTERead) Types() []value.Type     { return n.Out }
 func (n *VirtualRead) Types() []value.Type { return n.Out }
 
-// Open makes the operator.
+// Open creates the operator.
 func (OneRow) Open(context.Context, *Execution) (exec.Operator, error) { return &exec.One{}, nil }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Values) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	return &exec.Values{Rows: n.Rows, Types: n.Out, C: x.C}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *SetFunc) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -146,7 +146,7 @@ func (n *SetFunc) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	return &exec.ProjectSet{Input: in, Calls: n.Calls, Ordinality: n.Ordinality, Keep: n.Keep, InputTypes: KeptTypes(n.Input, n.Keep), C: x.C}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Filter) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -155,7 +155,7 @@ func (n *Filter) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	return &exec.Filter{Input: exec.Paced(in, n.Cond), Cond: n.Cond, C: x.C}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Project) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -164,7 +164,7 @@ func (n *Project) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	return &exec.Project{Input: exec.Paced(in, n.Projection.Exprs...), Projection: n.Projection, C: x.C}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Group) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -173,7 +173,7 @@ func (n *Group) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	return &exec.Aggregate{Input: in, Aggregation: n.Aggregation, Sets: n.Sets, C: x.C, Memory: x.Memory}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Window) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -182,7 +182,7 @@ func (n *Window) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	return &exec.Window{Input: in, Windowing: n.Windowing, C: x.C, Memory: x.Memory}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Sort) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	limit, err := limitOf(x, n.Limit, n.Offset)
 	if err != nil {
@@ -198,7 +198,7 @@ func (n *Sort) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	return &exec.Sort{Input: in, Keys: n.Keys, Limit: max(limit, 0), C: x.C, Memory: x.Memory}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Limit) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	count, err := rowCount(x, n.Count, "LIMIT", -1)
 	if err != nil {
@@ -222,7 +222,7 @@ func (n *Limit) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	return &exec.Limit{Input: in, Count: count, Offset: offset}, err
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Distinct) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.Open(ctx, n.Input)
 	if err != nil {
@@ -237,7 +237,7 @@ func (n *Distinct) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	return &exec.Distinct{Input: in, On: n.On, More: count - 1, C: x.C, Memory: x.Memory}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Union) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	u := &exec.UnionAll{}
 	for _, in := range n.Inputs {
@@ -250,7 +250,7 @@ func (n *Union) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	return u, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *SetOp) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	l, err := x.Open(ctx, n.Left)
 	if err != nil {
@@ -263,7 +263,7 @@ func (n *SetOp) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	return &exec.SetOp{Left: l, Right: r, Except: n.Except, All: n.All, Types: n.Types(), Memory: x.Memory}, nil
 }
 
-// Open reads the CTE when it is the first of its readers.
+// Open creates the operator. The first reader of a CTE starts its query.
 func (n *CTERead) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if n.Lazy {
 		ctx = x.whole // the CTE outlives a subquery that is its first reader
@@ -325,7 +325,7 @@ func (n *VirtualRead) Open(ctx context.Context, x *Execution) (exec.Operator, er
 	return &exec.Project{Input: op, Projection: columnsOnly(n.Columns, n.Out), C: x.C}, nil
 }
 
-// columnsOnly projects to some columns.
+// columnsOnly returns a projection that selects the given columns.
 func columnsOnly(cols []int, types []value.Type) *exec.Projection {
 	es := make([]expr.Expr, len(cols))
 	for i, c := range cols {
@@ -339,31 +339,31 @@ func columnsOnly(cols []int, types []value.Type) *exec.Projection {
 }
 
 type (
-	// InputRows yields the rows that the execution was given (COPY FROM).
+	// InputRows returns the rows of Execution.Input, for COPY FROM.
 	InputRows struct {
 		Out []value.Type
 	}
 
-	// Input are such rows.
+	// Input supplies the rows of COPY FROM.
 	Input interface {
 		exec.Operator
-		// Places says where the rows come from that Next has yielded last.
+		// Places returns the input locations of the rows that Next returned last.
 		Places() Places
 	}
 
-	// Places says where rows come from, as the Context of errors.
+	// Places describes the input locations of rows, for the Context field of errors.
 	Places interface {
-		// Row is the place of row i, and what it was.
+		// Row returns the location and the content of row i.
 		Row(i int) string
-		// Line is the place alone.
+		// Line returns only the location of row i.
 		Line(i int) string
 	}
 )
 
-// Types are the columns of the rows.
+// Types returns the column types of the rows.
 func (n *InputRows) Types() []value.Type { return n.Out }
 
-// Open hands over the execution's rows.
+// Open returns Execution.Input.
 func (n *InputRows) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	if x.Input == nil {
 		return exec.Empty{}, nil

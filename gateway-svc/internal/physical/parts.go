@@ -8,15 +8,18 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Parts runs a statement that consists of several writes: those of its WITH, or the actions of
-// MERGE. Each runs once and to its end, before the first row is yielded. None sees what another
-// has written, and a row is changed by the first that comes to it.
+// Parts runs a statement that consists of several writes: the data-modifying queries in its WITH
+// clause, or the actions of MERGE. Each part runs exactly once and to completion before the first
+// row is returned. No part sees the writes of another, and a row is changed only by the first part
+// that reaches it.
 type Parts struct {
-	// Before and After are the numbers of CTEs that run around Main.
+	// Before and After hold the numbers of the CTEs that run before and after Main.
 	Before, After []int
-	// Main is nil for MERGE, which counts the rows of all parts and must not meet one twice.
+	// Main is nil for MERGE, which reports the total row count of all parts and fails if it reaches
+	// a row twice.
 	Main Node
-	// Query tells that Main writes nothing: what it yields is counted.
+	// Query is set if Main does not write. The statement then reports the number of rows that Main
+	// returns.
 	Query bool
 }
 
@@ -28,13 +31,13 @@ type RangeDelete interface {
 	DeletesRange()
 }
 
-// changed are the keys of the rows that the parts of a statement have updated or deleted.
+// changed holds the keys of the rows that the parts of a statement have updated or deleted.
 type changed struct {
 	keys  map[catalog.ID]map[string]bool
 	merge bool
 }
 
-// upserts tells whether an INSERT is a part that may change rows which were there.
+// upserts reports whether the INSERT is one of several parts and may change existing rows.
 func (n *Insert) upserts(x *Execution) bool {
 	return x.changed != nil && (n.Overwrite || n.Conflict != nil && len(n.Conflict.Set) > 0)
 }
@@ -46,7 +49,7 @@ func (n *Insert) NoteWritten(x *Execution, key string) {
 	}
 }
 
-// noteChanged keeps later parts off those of the pending rows that were written.
+// noteChanged records the pending rows that were written, so that later parts do not change them.
 func (w *inserter) noteChanged() {
 	m := w.n.Maker
 	seen := w.x.NewKeyReader(m.Coll, 0, KeyOf).seen
@@ -67,7 +70,7 @@ func (w *inserter) noteChanged() {
 	}
 }
 
-// Types are those of Main.
+// Types returns the column types of Main.
 func (n *Parts) Types() []value.Type {
 	if n.Main == nil {
 		return nil
@@ -83,7 +86,7 @@ func (n *Parts) Explain(e *Explainer) *ExplainNode {
 	return &ExplainNode{Name: "with writes", Inputs: e.nodes(n.Main)}
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Parts) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	if x.changed == nil {
 		x.changed = &changed{keys: map[catalog.ID]map[string]bool{}}
@@ -116,7 +119,7 @@ func (n *Parts) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 
 func (x *Execution) runParts(ctx context.Context, numbers []int) error {
 	for _, n := range numbers {
-		if _, err := (&CTERead{Number: n}).Open(ctx, x); err != nil { // which reads all of it
+		if _, err := (&CTERead{Number: n}).Open(ctx, x); err != nil { // Open reads the whole CTE
 			return err
 		}
 	}

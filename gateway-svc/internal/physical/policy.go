@@ -11,24 +11,25 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Security is what a plan has to do with row policies.
+// Security describes how row policies affect a plan.
 type Security struct {
-	// Rights have said which policies apply, so that the plan is stale with others; nil if none of
-	// its tables has row security.
+	// Rights holds the privileges that determined which policies apply. The plan is stale for other
+	// privileges. It is nil if none of the plan's tables has row security.
 	Rights *security.Rights
-	// Binding: policies do apply.
+	// Binding is set if at least one policy applies.
 	Binding bool
-	// AtGateway: some nodes yield rows that a policy hides.
+	// AtGateway is set if the gateway evaluates a policy, so that some nodes return rows that the
+	// policy hides.
 	AtGateway bool
 }
 
-// Constant reports whether x is a subquery that has one value for an execution.
+// Constant reports whether x is a subquery whose value is the same throughout an execution.
 func Constant(x expr.Expr) bool {
 	q, ok := x.(*expr.Subquery)
 	return ok && !q.Correlated && len(q.Left) == 0
 }
 
-// valueOf evaluates an expression that sees no row.
+// valueOf evaluates an expression that has no input row, and returns the result as a constant.
 func valueOf(c *expr.Ctx, x expr.Expr) (expr.Expr, error) {
 	f, err := exec.Compile(x)
 	if err != nil {
@@ -38,17 +39,18 @@ func valueOf(c *expr.Ctx, x expr.Expr) (expr.Expr, error) {
 	return &expr.Const{Value: v.Clone(), Typ: x.Type()}, err
 }
 
-// conflictJudge applies policies that shards cannot evaluate to ON CONFLICT DO UPDATE. It works out
-// what the shard will make of a locked row, so that a refused one is never written: an error of a
-// constraint would tell of hidden rows.
+// conflictJudge applies row policies that shards cannot evaluate to ON CONFLICT DO UPDATE. It
+// computes the row that the shard would produce from the locked row, so that a rejected row is
+// never written. Otherwise a constraint violation could reveal hidden rows.
 type conflictJudge struct {
 	n      *Insert
 	x      *Execution
 	source plan.Source
-	// These see the row that is there and then the proposed one, which is what pair holds.
-	where *exec.Compiled // nil: none
+	// where and set are evaluated over pair, which holds the existing row followed by the proposed
+	// row.
+	where *exec.Compiled // nil if there is no WHERE clause
 	set   []exec.Compiled
-	at    []int // the columns of set
+	at    []int // the positions of the columns that set assigns
 	pair  *value.Batch
 	one   *value.Batch
 }
@@ -75,7 +77,7 @@ func newConflictJudge(w *inserter) (*conflictJudge, error) {
 	return j, err
 }
 
-// lock locks a row and returns it as it is now; nil if it is gone.
+// lock locks a row and returns its latest version, or nil if it has been deleted.
 func (j *conflictJudge) lock(ctx context.Context, key plan.Key) (row []value.Value, err error) {
 	rows, err := j.x.Remote.Read(ctx, &Request{Op: &plan.PointGet{Source: j.source, Keys: []plan.Key{key}}})
 	if err != nil {
@@ -90,8 +92,8 @@ func (j *conflictJudge) lock(ctx context.Context, key plan.Key) (row []value.Val
 	return row, err
 }
 
-// allow fails unless the policies allow the row that is there, before anything is computed of it,
-// and what it becomes.
+// allow returns an error unless the policies allow both the existing row and the updated row. It
+// checks the existing row before it evaluates any expression on it.
 func (j *conflictJudge) allow(old, proposed []value.Value) error {
 	if err := j.demand(j.n.Replaced, old); err != nil {
 		return err

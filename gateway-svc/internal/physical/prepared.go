@@ -17,71 +17,76 @@ import (
 
 // Prepared is a planned statement.
 type Prepared struct {
-	// Params are the parameters' types; values of an execution have them.
+	// Params holds the types of the parameters. The values of an execution must have these types.
 	Params []value.Type
-	// Columns describe the result; nil: the statement yields no rows.
+	// Columns describes the result. It is nil if the statement returns no rows.
 	Columns []rpcclient.Column
-	// Command is the first words of the command tag: SELECT, INSERT, CREATE TABLE.
+	// Command is the start of the command tag, such as SELECT, INSERT or CREATE TABLE.
 	Command string
-	// Counted: the tag ends with a number of rows (INSERT with 0 before it).
+	// Counted is set if the tag ends with a row count. For INSERT, a 0 precedes the count.
 	Counted bool
-	// Tables are the collections that the plan rests on. It is stale when one of
-	// them has another version, or when Names leads elsewhere.
+	// Tables lists the collections that the plan depends on. The plan is stale if the version of one
+	// of them has changed, or if one of Names resolves differently.
 	Tables []plan.Table
-	// Needs are checked whenever the statement runs.
+	// Needs lists the required privileges, which are checked on every execution.
 	Needs []plan.Need
-	// Given are the columns of tables for which it names a value: errors may show these.
+	// Given lists the table columns for which the statement supplies a value. Errors may show the
+	// values of these columns.
 	Given []catalog.ColumnRef
-	// Identities are the sequences of the identity columns that it fills, which takes no right on them.
+	// Identities lists the sequences of the identity columns that the statement fills. Using them
+	// this way requires no privilege.
 	Identities []catalog.ID
-	// Modes has those of them that the statement does more with than to read them.
+	// Modes holds the table lock mode for each of Tables that the statement does more than read.
 	Modes map[catalog.ID]lock.Mode
-	// Names tells what names of the statement led to, in the order of looking:
-	// where ID is 0 the name led nowhere. A plan is stale when that changes.
+	// Names records how the names in the statement were resolved, in lookup order. An ID of 0 means
+	// that the name was not found. The plan is stale if any of these results changes.
 	Names    []NameRef
 	Shape    Shape
 	Security Security
-	// ReadAt is the timestamp that the plan was made for: it uses no index that is
-	// younger. 0: any that is not older than the plan.
+	// ReadAt is the read timestamp that the plan was made for, and the plan uses no index that is
+	// newer. If it is 0, the plan is valid for any timestamp that is not older than the plan.
 	ReadAt uint64
-	// NoParams is the error for a statement with parameters that comes without.
+	// NoParams is the error to return if the statement has parameters but is run without values.
 	NoParams *dberr.Error
-	// ReadOnly: the statement writes nothing, not even locks.
+	// ReadOnly is set if the statement neither writes nor locks rows.
 	ReadOnly bool
-	// ShowsKept: the statement reads Execution.Kept.
+	// ShowsKept is set if the statement reads Execution.Kept.
 	ShowsKept bool
-	// Once: it may call a function that is expr.Overload.Once.
+	// Once is set if the statement may call a function that is marked expr.Overload.Once.
 	Once bool
-	// Root yields the rows; nil for a change of the catalog.
+	// Root produces the rows. It is nil for a statement that only changes the catalog.
 	Root Node
-	// Changes are what the statement does to the catalog, in order; nil for
-	// statements that do not.
+	// Changes lists the statement's changes to the catalog, in order. It is nil if there are none.
 	Changes []*catalog.Change
-	// Sequences are changed after that, by rules that look at where they stand.
+	// Sequences lists sequence changes that are applied after Changes, because they depend on the
+	// current value of the sequence.
 	Sequences []SequenceChange
-	// Notices are shown whenever the statement runs (IF EXISTS, IF NOT EXISTS).
+	// Notices are sent on every execution, for example for IF EXISTS and IF NOT EXISTS.
 	Notices []rpcclient.Notice
-	// AsOf is AS OF SYSTEM TIME's time, over parameters; nil without.
+	// AsOf computes the time of AS OF SYSTEM TIME from the parameters. It is nil without that
+	// clause.
 	AsOf *exec.Compiled
-	// CopyIn describes the values that COPY FROM takes; nil for other statements.
-	// They come from Execution.Input.
+	// CopyIn describes the columns that COPY FROM reads from Execution.Input. It is nil for other
+	// statements.
 	CopyIn []rpcclient.Column
 	// CopyBatchBytes is the size after which COPY FROM commits outside a transaction block. If it is
 	// 0, the COPY is one transaction.
 	CopyBatchBytes int
-	// Subplans by the ID of expr.Subquery.
+	// Subplans holds the plans of subqueries, indexed by expr.Subquery.ID.
 	Subplans []*Subplan
-	// CTEs by number: queries that are read once and used several times.
+	// CTEs holds the plans of the WITH queries that are evaluated once and shared, indexed by
+	// CTERead.Number.
 	CTEs []Node
-	// Slots are how many per-execution places nodes use, see Execution.slot.
+	// Slots is the number of per-execution slots through which nodes pass data, such as lookup keys
+	// and work tables.
 	Slots int
-	// Guards say for which values of the parameters the plan was made.
+	// Guards describe the parameter values for which the plan was made.
 	Guards []Guard
 	// Estimates are filled in by the planner unless the map is nil.
 	Estimates map[Node]Estimate
 }
 
-// SequenceChange is what ALTER TABLE says about the sequence of an identity column.
+// SequenceChange is a change that ALTER TABLE makes to the sequence of an identity column.
 type SequenceChange struct {
 	// The column identifies the sequence, because the same statement may create the sequence or give
 	// the table a new ID.
@@ -98,8 +103,8 @@ func (s *SequenceChange) Sequence(snap *catalog.Snapshot) *catalog.Collection {
 	return nil
 }
 
-// Overlooks reports whether the plan may use an index that lacks versions which a
-// read at a timestamp sees.
+// Overlooks reports whether the plan may use an index that is too new for a read at timestamp at,
+// and therefore lacks row versions that the read must see.
 func (p *Prepared) Overlooks(snap *catalog.Snapshot, at uint64) bool {
 	if at == 0 || p.ReadAt == at {
 		return false
@@ -115,8 +120,8 @@ func (p *Prepared) Overlooks(snap *catalog.Snapshot, at uint64) bool {
 	return false
 }
 
-// Replaced returns a collection of the plan that replaced another one after a
-// timestamp that is read at, and so has no versions of that time; nil if none did.
+// Replaced returns a collection of the plan that replaced another collection after the read
+// timestamp at, and therefore has no row versions from that time. It returns nil if there is none.
 func (p *Prepared) Replaced(snap *catalog.Snapshot, at uint64) *catalog.Collection {
 	if at == 0 {
 		return nil
@@ -129,7 +134,7 @@ func (p *Prepared) Replaced(snap *catalog.Snapshot, at uint64) *catalog.Collecti
 	return nil
 }
 
-// NameRef is what a name led to.
+// NameRef records the object that a name resolved to.
 type NameRef struct {
 	Schema, Name string
 	ID           catalog.ID
@@ -143,16 +148,16 @@ type Subplan struct {
 
 // Node is a part of a plan. Nodes are immutable.
 type Node interface {
-	// Types are the columns that the node yields.
+	// Types returns the types of the node's output columns.
 	Types() []value.Type
-	// Open makes the operator of one execution. Work begins with the first Next.
+	// Open creates the operator for one execution. Work begins with the first call of Next.
 	Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	// Explain describes the node and its inputs.
 	Explain(e *Explainer) *ExplainNode
 }
 
-// Execution is what one run of a Prepared works with. Context, parameters and
-// session are in C. It belongs to one goroutine.
+// Execution holds the state of one run of a Prepared. C holds the context, the parameters and the
+// session. An Execution is not safe for concurrent use.
 type Execution struct {
 	C      *expr.Ctx
 	Remote Remote
@@ -162,16 +167,16 @@ type Execution struct {
 	Memory   *exec.Budget
 	// Input yields the rows of COPY FROM.
 	Input Input
-	// Apart keeps a write's reads apart from what it writes: see source.
+	// Apart makes a write read all of its input before it writes anything. See openWriteInput.
 	Apart bool
-	// Kept is what the session's frontend keeps; nil unless the plan shows it.
+	// Kept is the session state that the frontend holds. It is nil unless Prepared.ShowsKept is set.
 	Kept  *rpcclient.Kept
 	Sizes Sizes // may be nil
 
 	prepared *Prepared
 	affected int64
-	// params go with requests: without the large ones, if long, which are put in
-	// the place of the expressions that name them.
+	// params holds the parameters that are sent with requests. If long is set, large parameters are
+	// omitted from it, and are instead substituted into the expressions that refer to them.
 	params  []value.Value
 	long    bool
 	actuals map[Node]*actual // nil unless EXPLAIN ANALYZE runs the plan
@@ -179,16 +184,16 @@ type Execution struct {
 	*shared                  // nil for a plan without slots, subplans and CTEs
 }
 
-// shared is what several nodes of an execution use.
+// shared holds the state that several nodes of an execution share.
 type shared struct {
 	slots    []any
 	subplans []*exec.Replay
 	ctes     []*exec.Replay
-	whole    context.Context // of the run, if it has CTEs
+	whole    context.Context // the context of the whole run; set only if the plan has CTEs
 }
 
-// Run executes p. Rows go to sink, which may be nil if there are none to be
-// expected. It returns how many rows were yielded or, by a write, written.
+// Run executes p and passes its rows to sink, which may be nil if no rows are expected. It returns
+// the number of rows returned or, for a write, the number of rows written.
 func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch) error) (_ int64, err error) {
 	defer panics.Recover(&err) // The caller ends the statement as it does after any other error.
 	if !p.Serves(x.C.Params) {
@@ -197,7 +202,7 @@ func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch
 	if !p.brief() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
-		defer cancel() // streams that were not read to their end
+		defer cancel() // closes the streams that were not read to the end
 	}
 	x.begin(ctx, p)
 	op, err := x.Open(ctx, p.Root)
@@ -221,7 +226,7 @@ func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch
 	return rows, nil
 }
 
-// brief reports that no stream can be left open: the plan writes only, or reads
+// brief reports whether the plan cannot leave a stream open, because it only writes or only reads
 // rows by key.
 func (p *Prepared) brief() bool {
 	if p.Shape.Reads == None {

@@ -18,20 +18,21 @@ type Read struct {
 	Access Access
 	// Selection replaces Access for an engine that finds rows with an operation of its own.
 	Selection Selection
-	// Gate sees no row: unless it is true nothing is read, and no key is computed.
+	// Gate is a condition without an input row. Unless it is true, nothing is read and no key is
+	// computed.
 	Gate *exec.Compiled
-	// Dynamic tells that expressions of Source hold what must be replaced by
-	// values for each execution: outer rows and stable functions.
+	// Dynamic is set if the expressions of Source contain outer references or stable functions,
+	// which must be replaced with their values on each execution.
 	Dynamic bool
-	// Limit and Offset bound the rows that each shard returns, where all of the
-	// filter is the shards'.
+	// Limit and Offset limit the rows that each shard returns. They are set only if the shards
+	// evaluate the whole filter.
 	Limit, Offset *exec.Compiled
-	// Many tells that the access is expected to find more rows than a small read has.
+	// Many is set if the access is expected to find more than wire.SmallRows rows.
 	Many bool
-	// Top bounds the rows of each span.
+	// Top limits the number of rows read from each span.
 	Top *exec.Compiled
-	// Merge keys, over the columns returned: shards return rows in this order and
-	// are merged by it.
+	// Merge holds sort keys over the returned columns. If it is set, shards return their rows in
+	// this order and the gateway merges them.
 	Merge []exec.Key
 	Out   []value.Type
 }
@@ -46,14 +47,14 @@ type Selection interface {
 	Explain(n *ExplainNode)
 }
 
-// Types are the columns returned.
+// Types returns the types of the returned columns.
 func (r *Read) Types() []value.Type { return r.Out }
 
 func tooManyKeys() error {
 	return dberr.New(dberr.ProgramLimitExceeded, "cannot look up more than %d keys in one key list", maxKeys)
 }
 
-// Open asks the shards.
+// Open sends the read to the shards.
 func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if r.Gate != nil {
 		if v, err := r.Gate.Eval(x.C, nil, 0); err != nil || !v.IsTrue() {
@@ -91,7 +92,7 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	return r.Start(ctx, x, req)
 }
 
-// scan returns the operation that reads the spans of the access; nil if there are none.
+// scan returns the operation that reads the spans of the access, or nil if there are no spans.
 func (r *Read) scan(x *Execution, src plan.Source) (plan.Op, error) {
 	a := &r.Access
 	spans, apart, err := a.spans(x)
@@ -135,7 +136,7 @@ func (r *Read) OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exe
 	if len(keys) == 0 {
 		return r.empty(), nil
 	}
-	both := &struct { // one allocation
+	both := &struct { // allocated together
 		Request
 		get plan.PointGet
 	}{}
@@ -146,12 +147,12 @@ func (r *Read) OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exe
 	return r.Start(ctx, x, &both.Request)
 }
 
-// empty yields nothing; of an aggregation without groups the one empty group
-// comes from the gateway's final step.
+// empty returns an operator without rows. For an aggregation without GROUP BY, the final step at
+// the gateway still produces the single result row.
 func (r *Read) empty() exec.Operator { return exec.Empty{} }
 
-// source completes the source for one execution. none tells that no row is
-// wanted.
+// source sets src to the read's source, completed for this execution. none reports that the limit
+// is 0.
 func (r *Read) source(x *Execution, src *plan.Source) (none bool, err error) {
 	*src = r.Source
 	if r.Limit != nil || r.Offset != nil {
@@ -170,8 +171,8 @@ func (r *Read) source(x *Execution, src *plan.Source) (none bool, err error) {
 	return false, err
 }
 
-// limitOf is how many rows a limit needs, those that the offset skips included;
-// -1 is all.
+// limitOf returns the number of rows that a limit needs, including those that the offset skips. It
+// returns -1 for all rows.
 func limitOf(x *Execution, limit, offset *exec.Compiled) (int64, error) {
 	n, err := rowCount(x, limit, "LIMIT", -1)
 	if err != nil {
@@ -187,7 +188,7 @@ func limitOf(x *Execution, limit, offset *exec.Compiled) (int64, error) {
 	return n + o, nil
 }
 
-// rowCount evaluates LIMIT or OFFSET; NULL and none are def.
+// rowCount evaluates LIMIT or OFFSET. It returns def if the clause is absent or NULL.
 func rowCount(x *Execution, c *exec.Compiled, what string, def int64) (int64, error) {
 	if c == nil {
 		return def, nil
@@ -205,7 +206,7 @@ func rowCount(x *Execution, c *exec.Compiled, what string, def int64) (int64, er
 	return v.Int(), nil
 }
 
-// bindSource replaces what depends on the execution in all expressions.
+// bindSource applies Bind to all expressions of src.
 func bindSource(c *expr.Ctx, src *plan.Source) error {
 	var err error
 	bind := func(e expr.Expr) expr.Expr {
@@ -251,7 +252,7 @@ func bindSource(c *expr.Ctx, src *plan.Source) error {
 }
 
 // Bind replaces outer references, stable functions, long parameters and Constant subqueries in e
-// by their values, so that e can be evaluated elsewhere.
+// with their values, so that a shard can evaluate e.
 func Bind(c *expr.Ctx, e expr.Expr) (expr.Expr, error) {
 	e, err := expr.Rewrite(e, func(x expr.Expr) (expr.Expr, error) {
 		switch x := x.(type) {
@@ -276,8 +277,9 @@ func Bind(c *expr.Ctx, e expr.Expr) (expr.Expr, error) {
 	return e, unknownSetting(c, e)
 }
 
-// unknownSetting returns the error of a current_setting that was not folded. Other calls that fail
-// are left to fail where they are evaluated, but no shard knows the session.
+// unknownSetting returns the error of a current_setting call that could not be folded. Other
+// failing calls are left to fail when they are evaluated, but this one cannot be, because shards do
+// not know the session's settings.
 func unknownSetting(c *expr.Ctx, e expr.Expr) (err error) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		if call, ok := x.(*expr.Call); ok && len(call.Args) > 0 && err == nil {

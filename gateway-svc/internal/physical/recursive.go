@@ -9,9 +9,9 @@ import (
 )
 
 type (
-	// Recursive yields the rows of First, then those of Step, which reads the
-	// rows that the last round has yielded, until a round yields none. Without
-	// All rows that were yielded before are left out.
+	// Recursive returns the rows of First, and then runs Step repeatedly until an iteration returns
+	// no rows. Step reads the rows of the previous iteration. Unless All is set, rows that were
+	// already returned are omitted.
 	Recursive struct {
 		First, Step Node
 		Slot        int
@@ -20,7 +20,7 @@ type (
 		Out         []value.Type
 	}
 
-	// WorkRead reads the rows of the last round.
+	// WorkRead reads the rows of the previous iteration of a Recursive.
 	WorkRead struct {
 		Slot int
 		Name string
@@ -31,7 +31,7 @@ type (
 func (n *Recursive) Types() []value.Type { return n.Out }
 func (n *WorkRead) Types() []value.Type  { return n.Out }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Recursive) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	first, err := x.Open(ctx, n.First)
 	if err != nil {
@@ -45,18 +45,18 @@ func (n *Recursive) Open(ctx context.Context, x *Execution) (exec.Operator, erro
 	return r, nil
 }
 
-// rounds runs a Recursive.
+// rounds is the operator of a Recursive.
 type rounds struct {
 	n       *Recursive
 	x       *Execution
-	op      exec.Operator // the round at hand
+	op      exec.Operator // the current iteration
 	fresh   *exec.Distinct
-	yielded []*value.Batch // by this round
+	yielded []*value.Batch // the rows of the current iteration
 	charged int
 }
 
-// next yields the rows of the round at hand, as often as there is one; an empty
-// batch ends a round.
+// next reads from whichever iteration is current, so that one Distinct operator can serve all
+// iterations.
 func (r *rounds) next(ctx context.Context, b *value.Batch) error {
 	return r.op.Next(ctx, b)
 }
@@ -97,7 +97,8 @@ func (r *rounds) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// Open reads copies: consumers may take columns out of their batches.
+// Open creates an operator that returns copies of the rows, because consumers may take columns out
+// of their batches.
 func (n *WorkRead) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	rows, _ := x.slots[n.Slot].([]*value.Batch)
 	return exec.SourceFunc(func(_ context.Context, b *value.Batch) error {

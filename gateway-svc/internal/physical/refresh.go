@@ -9,7 +9,8 @@ import (
 // Refresh empties or fills a materialized view, which its statement has locked.
 type Refresh struct{ Node }
 
-// Open makes the operator. Rows are written as they come: no view's query reads the view.
+// Open creates the operator. Rows are written as they arrive, which is safe because a view's query
+// cannot read the view itself.
 func (n *Refresh) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	x.Apart = false
 	return x.Open(ctx, n.Node)

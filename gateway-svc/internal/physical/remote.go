@@ -9,49 +9,48 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Remote carries out operations at shard leaders on behalf of one statement: it
-// splits a request by shard, adds transaction, timestamp and deadline, retries
-// what may be retried, and runs shards side by side. It belongs to one
-// statement; calls are made one after the other, but streams stay open between
-// them.
+// Remote executes operations at shard leaders on behalf of one statement. It splits a request by
+// shard, adds the transaction, timestamp and deadline, retries where that is safe, and contacts the
+// shards concurrently. Its methods are called one at a time, but streams stay open between calls.
 //
-// What it holds for a stream ends when the stream is at its end, or with ctx.
+// The resources of a stream are released when the stream ends or when ctx is canceled.
 type Remote interface {
-	// Read starts r at all shards that it concerns and returns their rows as one
-	// stream in no order between shards.
+	// Read starts r on all shards that it involves, and returns their rows as one stream. Rows of
+	// different shards come in no particular order.
 	Read(ctx context.Context, r *Request) (exec.Operator, error)
-	// ReadEach returns streams of one or more shards, every one in the order of the
-	// request (Source.OrderBy, or the key or index order of its span), for an
-	// ordered merge. Streams fill in the background, within bounds.
+	// ReadEach returns separate streams for an ordered merge. Each stream covers one or more shards
+	// and is in the order of the request: Source.OrderBy, or the key or index order of its span.
+	// Streams prefetch a bounded amount in the background.
 	ReadEach(ctx context.Context, r *Request) ([]exec.Operator, error)
-	// Write carries out r, an insert, update, delete or truncate, and returns how
-	// many rows it wrote. Returned rows go to sink, which may be nil.
+	// Write executes r, which is an insert, update, delete or truncate, and returns the number of
+	// rows written. Returned rows go to sink, which may be nil.
 	Write(ctx context.Context, r *Request, sink func(*value.Batch) error) (affected int64, err error)
-	// Moved tells that the rows which the last Write deleted come back under other keys.
+	// Moved reports that the rows which the last Write deleted will be inserted again under new
+	// keys.
 	Moved(c *catalog.Collection, from []plan.Key, to []plan.Row)
-	// RowIDs fills dst with new hidden row IDs. They embed their vshard: one on
-	// the shard of the transaction's anchor for a few, spread over all for many.
+	// RowIDs fills dst with new hidden row IDs. A row ID contains its vshard. A few IDs get a vshard
+	// on the transaction's primary shard, and many IDs are spread over all shards.
 	RowIDs(ctx context.Context, dst []int64) error
 }
 
-// Request is one operation for as many shards as it concerns. It is not changed
-// after it was handed over, and may share its operation with other executions:
-// a Remote copies what it splits.
+// Request is one operation for all shards that it involves. It must not be modified after it has
+// been passed to a Remote, and it may share its operation with other executions. A Remote therefore
+// copies whatever it splits.
 type Request struct {
-	// Op is complete for this execution. Keys and rows of keyed operations
-	// (PointGet, PointUpdate, PointDelete, inserts, kv) name their vshards and
-	// are split by them, order kept; other operations go to every shard that owns
-	// one of VShards.
+	// Op is the operation, completed for this execution. In keyed operations (PointGet, PointUpdate,
+	// PointDelete, inserts and key-value operations), each key or row carries its vshard, and the
+	// operation is split by vshard with the order preserved. Other operations go to every shard that
+	// owns one of VShards.
 	Op plan.Op
-	// Params are what expr.Param in Op refers to.
+	// Params holds the values of the expr.Param nodes in Op.
 	Params []value.Value
-	// VShards limits scans and bulk writes to rows of these; nil is all.
+	// VShards restricts scans and bulk writes to these vshards. nil means all.
 	VShards []uint16
-	// Many tells that a read is not expected to be a small one.
+	// Many is set if a read is expected to return more than wire.SmallRows rows.
 	Many bool
 }
 
-// Count tells how many requests a plan makes.
+// Count is the number of requests that a plan makes: none, at most one, or many.
 type Count uint8
 
 const (
@@ -60,17 +59,16 @@ const (
 	Many
 )
 
-// Shape tells what an execution will ask of its Remote, so that the Remote can
-// choose how: a plan with one write and no read needs no transaction if the
-// request goes to one shard, and one with one read and no write needs no
-// timestamp if it does.
+// Shape describes the requests that an execution will make, so that the Remote can choose the
+// cheapest way to run them. If a plan's only request goes to a single shard, a write needs no
+// transaction and a read needs no timestamp.
 type Shape struct {
 	Reads, Writes Count
-	// Locks tells that reads take row locks, so that they need a transaction.
+	// Locks is set if reads take row locks, and therefore need a transaction.
 	Locks bool
-	// Moves tells that rows which are deleted come back under other keys.
+	// Moves is set if deleted rows may be inserted again under new keys.
 	Moves bool
-	// Parts tells that reads may follow writes, which they must not see, and that a later write
-	// may bring the keys that an earlier one refers to.
+	// Parts is set if the statement has several parts. Reads may then follow writes that they must
+	// not see, and a later write may insert the keys that an earlier write references.
 	Parts bool
 }

@@ -7,15 +7,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// inOrder puts the rows that shards have returned into the order in which they were sent:
-// clients give the nth key that comes back to their nth object. The collection has a primary
-// key.
+// inOrder sorts the rows that shards have returned into the order in which they were sent, because
+// clients assign the nth returned key to their nth object. The collection must have a primary key.
 func (m *RowMaker) inOrder(sent []plan.Row, returned []*value.Batch) []*value.Batch {
 	if len(sent) == 1 {
 		return returned
 	}
 	places := make(map[string]int, len(sent))
-	for i, r := range slices.Backward(sent) { // of two with one key the first is written
+	for i, r := range slices.Backward(sent) { // if two rows have the same key, the first is written
 		places[string(r.Key)] = i
 	}
 	type row struct {
@@ -33,7 +32,7 @@ func (m *RowMaker) inOrder(sent []plan.Row, returned []*value.Batch) []*value.Ba
 			key = m.Coll.AppendKey(key[:0], vals)
 			place, ok := places[string(key)]
 			if !ok {
-				return returned // what one shard remembers of an earlier try, which drew other keys
+				return returned // a shard replayed the result of an earlier attempt, which generated other keys
 			}
 			rows = append(rows, row{b, r, place})
 		}

@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// KeyReader takes the keys off the front of input rows, each key once.
+// KeyReader reads primary keys from the leading columns of input rows, and skips duplicates.
 type KeyReader struct {
 	coll   *catalog.Collection
 	encode KeyEncoder
 	vals   []value.Value // one element for each column of the key
 	seen   map[string]bool
-	// once tells that a key must not be met twice; err, that one was.
+	// once is set if a duplicate key is an error. err is set when one is found.
 	once bool
 	err  error
 }
@@ -42,8 +42,8 @@ func (x *Execution) NewKeyReader(c *catalog.Collection, n int, encode KeyEncoder
 var errMergedTwice = dberr.New(dberr.CardinalityViolation, "MERGE command cannot affect row a second time").
 	WithHint("Ensure that not more than one source row matches any one target row.")
 
-// Take returns the key of row i, false if it was met before or has no row (the
-// NULLs of an outer join).
+// Take returns the key of row i. It returns false if the key was already seen, or if it is NULL
+// because an outer join found no row.
 func (k *KeyReader) Take(b *value.Batch, i int) (plan.Key, bool) {
 	vals := k.vals
 	for c := range vals {
@@ -62,7 +62,7 @@ func (k *KeyReader) Take(b *value.Batch, i int) (plan.Key, bool) {
 	return key, true
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Rewrite) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.source(ctx, n.Input)
 	if err != nil {
@@ -71,15 +71,14 @@ func (n *Rewrite) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error { return n.run(ctx, x, in, out) }}, nil
 }
 
-// rewritten is what a Rewrite will write.
+// rewritten holds the rows that a Rewrite will write.
 type rewritten struct {
-	stay  []plan.Row // under the key that they had
-	fresh []plan.Row // under a new one
-	gone  []plan.Key // keys that the fresh ones had
+	stay  []plan.Row // rows whose key is unchanged
+	fresh []plan.Row // rows whose key has changed
+	gone  []plan.Key // the old keys of the rows whose key has changed
 }
 
-// run reads all of the input before it writes, so that it does not meet its own
-// rows.
+// run reads the whole input before it writes, so that it does not see its own writes.
 func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
 	kr := x.NewKeyReader(n.Maker.Coll, len(n.KeyTypes), KeyOf)
 	var w rewritten
@@ -136,8 +135,8 @@ func (n *Rewrite) take(x *Execution, kr *KeyReader, b *value.Batch, w *rewritten
 	return KeepRows(x, out)(&value.Batch{Cols: append(append([]value.Vec(nil), made.Cols...), extra...), N: made.N})
 }
 
-// write removes the rows whose key changes, overwrites those that stay, and puts
-// the others under their new keys, where they must not meet another row.
+// write deletes the rows whose key changes, overwrites the rows whose key is unchanged, and then
+// inserts the deleted rows under their new keys. A new key that already exists is an error.
 func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
 	c := n.Maker.Coll
 	if len(w.gone) > 0 {
@@ -166,7 +165,7 @@ func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
 	return put(w.fresh, false)
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.source(ctx, n.Input)
 	if err != nil {

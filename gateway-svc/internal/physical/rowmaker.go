@@ -13,23 +13,24 @@ import (
 // columns, checks constraints and encodes. It is immutable.
 type RowMaker struct {
 	Coll *catalog.Collection
-	// Columns are all columns that are written, ascending by ID.
+	// Columns lists all columns that are written, in ascending order of ID.
 	Columns []RowColumn
-	Types   []value.Type // of Columns
-	IDs     []uint32     // of Columns
+	Types   []value.Type // the types of Columns
+	IDs     []uint32     // the IDs of Columns
 	Checks  []Check
-	// Policy sees Columns, and fails at a row that row policies refuse; nil: none do.
+	// Policy is evaluated over Columns, and returns an error for a row that the row policies reject.
+	// It is nil if no policy applies.
 	Policy *exec.Compiled
 	keyAt  []int // positions of the primary key's columns
 }
 
-// RowColumn says where a column's value comes from: column Input of the input,
-// or, where that is negative, Default, or Generated, or NULL.
+// RowColumn describes the source of a column's value. Input is the position of the value in the
+// input row. If Input is negative, the value comes from Default or Generated, or is NULL.
 type RowColumn struct {
 	Column    *catalog.Column
 	Input     int
-	Default   *exec.Compiled // sees no row
-	Generated *exec.Compiled // sees the row's Columns
+	Default   *exec.Compiled // evaluated without an input row
+	Generated *exec.Compiled // evaluated over the row's Columns
 	NotNull   bool
 }
 
@@ -39,7 +40,7 @@ type Check struct {
 	Expr exec.Compiled
 }
 
-// Init completes m from Columns.
+// Init computes the derived fields of m from Columns, and returns m.
 func (m *RowMaker) Init() *RowMaker {
 	for i := range m.Columns {
 		m.Types = append(m.Types, m.Columns[i].Column.Type)
@@ -57,7 +58,8 @@ func (m *RowMaker) Init() *RowMaker {
 	return m
 }
 
-// Fill fills rows, reset to the maker's columns, from the rows of in.
+// Fill resets rows to the maker's columns, fills it with complete rows built from in, and checks
+// them.
 func (m *RowMaker) Fill(x *Execution, in, rows *value.Batch) error {
 	rows.Reset(m.Types)
 	generated := false
@@ -137,7 +139,7 @@ func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 	return nil
 }
 
-// AtInputRow adds to an error where row i comes from, if the execution was given its rows.
+// AtInputRow adds the input location of row i to an error, if the rows come from COPY FROM.
 func (x *Execution) AtInputRow(i int, err error) error {
 	if e, ok := dberr.As(err); ok && x.Input != nil && e.Context == "" {
 		return e.WithContext("%s", x.Input.Places().Row(i))
@@ -145,7 +147,7 @@ func (x *Execution) AtInputRow(i int, err error) error {
 	return err
 }
 
-// shown returns row r as errors have it.
+// shown returns row r for an error detail, as alternating column names and values.
 func (m *RowMaker) shown(x *Execution, rows *value.Batch, r int) (row []string) {
 	for i := range m.Columns {
 		if m.Columns[i].Column.State != catalog.Public {
@@ -160,8 +162,8 @@ func (m *RowMaker) shown(x *Execution, rows *value.Batch, r int) (row []string) 
 	return row
 }
 
-// Encode appends the rows to dst. hidden holds a row ID for each where the
-// collection has no primary key.
+// Encode encodes the rows and appends them to dst. If the collection has no primary key, hidden
+// holds a row ID for each row.
 func (m *RowMaker) Encode(x *Execution, rows *value.Batch, hidden []int64, dst []plan.Row) ([]plan.Row, error) {
 	vals := make([]value.Value, 0, len(m.Columns))
 	key := make([]value.Value, len(m.keyAt), len(m.keyAt)+1)
@@ -186,8 +188,8 @@ func (m *RowMaker) Encode(x *Execution, rows *value.Batch, hidden []int64, dst [
 	return dst, nil
 }
 
-// nulls are the columns whose NULL must be written: a row without the column
-// would read as what rows have that are older than it.
+// nulls returns the columns whose NULL must be stored explicitly. If such a column were omitted, it
+// would be read as the value for rows that predate the column (Column.Missing).
 func (m *RowMaker) nulls(vals []value.Value) []uint32 {
 	var ids []uint32
 	for i := range m.Columns {

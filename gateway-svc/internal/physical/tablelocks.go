@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// EachLock calls f with the tables that the statement locks by using them, in PostgreSQL's modes.
+// EachLock calls f for each table that the statement locks implicitly, with the lock mode that
+// PostgreSQL uses.
 func (p *Prepared) EachLock(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode)) {
 	if _, empties := p.Root.(*Truncate); empties || len(p.Changes) > 0 {
 		p.EachAltered(snap, f)
@@ -17,8 +18,9 @@ func (p *Prepared) EachLock(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode
 	}
 }
 
-// EachAltered is EachLock for the tables that the statement alters or empties. Those to which
-// their foreign keys lead come first, as they do for most writers.
+// EachAltered is like EachLock, but covers only the tables that the statement alters or truncates.
+// Tables that their new foreign keys reference come first, because most writers lock them in that
+// order.
 func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.Mode)) {
 	if t, ok := p.Root.(*Truncate); ok {
 		for _, c := range t.Colls {
@@ -41,7 +43,7 @@ func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.M
 	}
 }
 
-// referred returns the tables to which a change adds foreign keys.
+// referred returns the tables referenced by the foreign keys that a change adds.
 func referred(c *catalog.Change) (ids []catalog.ID) {
 	if x := c.CreateCollection; x != nil {
 		for _, k := range x.Collection.ForeignKeys {
@@ -56,7 +58,7 @@ func referred(c *catalog.Change) (ids []catalog.ID) {
 	return ids
 }
 
-// altered returns the tables that a change of the catalog is about.
+// altered returns the tables that a catalog change affects, and the lock mode that it needs.
 func altered(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID, _ lock.Mode) {
 	switch {
 	case c.CreateIndex != nil:

@@ -9,19 +9,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// VirtualTable is a table whose rows are computed from the catalog: those of
-// pg_catalog and information_schema. It is read-only.
+// VirtualTable is a read-only table whose rows are computed from the catalog, such as the tables of
+// pg_catalog and information_schema.
 type VirtualTable interface {
-	// ID is the table's OID in pg_class, below catalog.FirstID.
+	// ID returns the table's OID in pg_class, which is below catalog.FirstID.
 	ID() catalog.ID
-	// ShowsKept tells that the rows are those of VirtualCtx.Kept.
+	// ShowsKept reports whether the rows come from VirtualCtx.Kept.
 	ShowsKept() bool
-	// Columns are the columns, numbered from 1 in order.
+	// Columns returns the columns in order. Their attribute numbers start at 1.
 	Columns() []VirtualColumn
-	// Rows yields the rows: row is called with a value for each column and keeps
-	// nothing of the slice. Equal holds what the query wants columns to equal, by
-	// column number from 0, where that is known beforehand; a table may use it to
-	// look at fewer objects, and is filtered afterwards in any case.
+	// Rows calls row for each row, with a value for each column. row must not retain the slice.
+	//
+	// v.Equal maps 0-based column numbers to the values that the query requires, where those are
+	// known in advance. A table may use it to look at fewer objects. The rows are filtered
+	// afterwards in any case.
 	Rows(ctx context.Context, v *VirtualCtx, row func([]value.Value) error) error
 }
 
@@ -32,33 +33,32 @@ type VirtualColumn struct {
 	NotNull bool
 }
 
-// SequenceColumns are those of a sequence, which is read as a table of one row.
+// SequenceColumns are the columns of a sequence, which can be read as a table with one row.
 var SequenceColumns = []VirtualColumn{
 	{Name: "last_value", Type: value.Of(value.Int8), NotNull: true},
 	{Name: "log_cnt", Type: value.Of(value.Int8), NotNull: true},
 	{Name: "is_called", Type: value.Of(value.Bool), NotNull: true},
 }
 
-// VirtualCtx is what a virtual table may look at.
+// VirtualCtx holds the data from which a virtual table computes its rows.
 type VirtualCtx struct {
 	Snapshot *catalog.Snapshot
 	C        *expr.Ctx
 	Equal    map[int]value.Value
-	// Kept is what the session's frontend keeps, for tables that show it.
+	// Kept is the session state that the frontend holds, for the tables that show it.
 	Kept  *rpcclient.Kept
 	Sizes Sizes // may be nil
 }
 
-// Sizes knows how large tables are.
+// Sizes provides the estimated sizes of tables.
 type Sizes interface {
-	// Rows is about how many a table has; -1: unknown.
+	// Rows returns the approximate number of rows in a table, or -1 if it is unknown.
 	Rows(catalog.ID) float64
 }
 
-// VirtualSchema finds virtual tables by schema and name. What it holds is fixed
-// when it is made.
+// VirtualSchema finds virtual tables by schema and name. Its set of tables never changes.
 type VirtualSchema interface {
 	VirtualTable(schema, name string) VirtualTable
-	// HasSchema reports whether there is such a schema of virtual tables.
+	// HasSchema reports whether schema is a schema of virtual tables.
 	HasSchema(schema string) bool
 }

@@ -18,31 +18,31 @@ type (
 	Insert struct {
 		Input    Node
 		Maker    *RowMaker
-		Conflict *plan.Conflict // template
-		// Arbiters are the unique indexes that Conflict is about, and KeyArbiter tells
-		// that the primary key is, too. Without any it is about the key alone.
+		Conflict *plan.Conflict // a template; see BindConflict
+		// Arbiters lists the unique indexes that Conflict applies to. KeyArbiter is set if it also
+		// applies to the primary key. If Arbiters is empty, it applies only to the primary key.
 		Arbiters   []catalog.ID
 		KeyArbiter bool
-		Dynamic    bool // Conflict holds what depends on the execution
+		Dynamic    bool // Conflict has expressions that must be bound on each execution
 		Overwrite  bool // UPSERT
-		// Replaced and Replacing are like Maker.Policy for a row that is there, and for the one that
-		// takes its place; nil where shards judge them, by Conflict.
+		// Replaced and Replacing are like Maker.Policy, for the existing row and for the row that
+		// replaces it. They are nil if shards evaluate the policies as part of Conflict.
 		Replaced, Replacing *exec.Compiled
-		// Returning tells that the written rows are yielded, all columns of Maker.
+		// Returning is set if the node returns the written rows, with all columns of Maker.
 		Returning bool
 		Out       []value.Type
 	}
 
-	// BulkUpdate changes rows where they are.
+	// BulkUpdate updates rows on their shards, without reading them into the gateway.
 	BulkUpdate struct {
 		Coll    *catalog.Collection
-		Update  plan.Update // template
+		Update  plan.Update // a template, completed for each execution
 		Access  Access
 		Dynamic bool
-		Out     []value.Type // of what is returned
+		Out     []value.Type // the types of the returned columns
 	}
 
-	// BulkDelete removes rows where they are.
+	// BulkDelete deletes rows on their shards, without reading them into the gateway.
 	BulkDelete struct {
 		Coll      *catalog.Collection
 		Source    plan.Source
@@ -52,21 +52,22 @@ type (
 		Out       []value.Type
 	}
 
-	// Rewrite writes rows anew that its input has read and locked: UPDATE where
-	// shards cannot compute the new values, or the key changes. The input yields
-	// the old key's columns, the new values that Maker takes, and what else is to
-	// be returned. A row that is met twice is changed once.
+	// Rewrite writes new versions of rows that its input has read and locked. It implements UPDATE
+	// when shards cannot compute the new values or when the primary key changes.
+	//
+	// Each input row has the columns of the old key, then the new values for Maker, and then any
+	// extra columns to return. A row that appears twice is updated once.
 	Rewrite struct {
 		Input     Node
-		Maker     *RowMaker // inputs count from the column after the key's
+		Maker     *RowMaker // its input positions start after the key columns
 		KeyTypes  []value.Type
-		Returning bool // yields Maker's columns, then the extra ones
+		Returning bool // return Maker's columns, followed by the extra columns
 		Extra     []value.Type
 		Out       []value.Type
 	}
 
-	// DeleteKeys removes the rows whose keys its input yields first. It yields the
-	// other columns.
+	// DeleteKeys deletes the rows whose keys are in the leading columns of its input. It returns the
+	// remaining columns.
 	DeleteKeys struct {
 		Input    Node
 		Coll     *catalog.Collection
@@ -89,9 +90,9 @@ func (n *Rewrite) Types() []value.Type    { return n.Out }
 func (n *DeleteKeys) Types() []value.Type { return n.Out }
 func (n *Truncate) Types() []value.Type   { return nil }
 
-// source opens what a write reads its rows from. Where the transaction has written
-// before, shards show a read all that it has written, the statement's own rows
-// included: everything is read before the first row is written.
+// source opens the input of a write. If the transaction has already written, shards show a read all
+// of the transaction's writes, including those of the current statement. In that case x.Apart is
+// set, and the whole input is read before the first row is written.
 func (x *Execution) source(ctx context.Context, n Node) (exec.Operator, error) {
 	in, err := x.Open(ctx, n)
 	if err != nil || !x.Apart {
@@ -125,7 +126,8 @@ func (x *Execution) OpenWrite(ctx context.Context, input Node, run func(ctx cont
 // AddAffected adds to the number of rows that the statement reports as written.
 func (x *Execution) AddAffected(rows int64) { x.affected += rows }
 
-// written yields what run returns, once it has run.
+// written is the operator of a write. It calls run on the first Next, and then returns the batches
+// that run has collected.
 type written struct {
 	run  func(ctx context.Context, out *[]*value.Batch) error
 	rows *exec.Batches
@@ -142,7 +144,7 @@ func (w *written) Next(ctx context.Context, b *value.Batch) error {
 	return w.rows.Next(ctx, b)
 }
 
-// KeepRows is a sink that keeps copies of batches.
+// KeepRows returns a sink that appends a copy of each batch to out.
 func KeepRows(x *Execution, out *[]*value.Batch) func(*value.Batch) error {
 	return func(b *value.Batch) error {
 		if b.N == 0 {
@@ -159,13 +161,13 @@ func KeepRows(x *Execution, out *[]*value.Batch) func(*value.Batch) error {
 	}
 }
 
-// MaxWriteRows and writeBytes bound one write request.
+// MaxWriteRows and MaxWriteBytes limit the size of one write request.
 const (
 	MaxWriteRows  = 2000
 	MaxWriteBytes = 1 << 20
 )
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	in, err := x.source(ctx, n.Input)
 	if err != nil {
@@ -202,11 +204,11 @@ type inserter struct {
 	out      *[]*value.Batch
 	pending  []plan.Row
 	bytes    int
-	returned []*value.Batch // rows of pending
-	given    []given        // where they come from, if the execution was given them
+	returned []*value.Batch // the RETURNING rows for pending
+	given    []given        // the input locations of pending, for COPY FROM
 }
 
-// given is where the pending rows from begin on come from.
+// given holds the input locations of the pending rows from index begin onward.
 type given struct {
 	begin int
 	Places
@@ -253,7 +255,8 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 	return w.flush(ctx)
 }
 
-// mayConflict reports that only shards know which rows are written. Hidden keys are new.
+// mayConflict reports whether ON CONFLICT may skip or change rows, so that only the shards know
+// which rows are written. Hidden keys are always new and never conflict.
 func (w *inserter) mayConflict() bool { return w.conflict != nil && !w.n.Maker.Coll.HiddenKey }
 
 func (w *inserter) flush(ctx context.Context) error {
@@ -294,8 +297,8 @@ func (w *inserter) flush(ctx context.Context) error {
 	return nil
 }
 
-// place adds to the error for a key that is there already which of the pending rows has it:
-// the second one, if two have.
+// place adds the input location of the offending row to a duplicate key error. If two pending rows
+// have that key, it uses the second.
 func (w *inserter) place(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Code != dberr.UniqueViolation || w.given == nil || e.Context != "" {
@@ -337,7 +340,7 @@ func (m *RowMaker) DuplicateError(x *Execution, vals []value.Value) *dberr.Error
 	return e
 }
 
-// AllColumns is what a write returns that yields whole rows.
+// AllColumns returns the RETURNING list for a write that returns whole rows.
 func (m *RowMaker) AllColumns() *plan.Returning {
 	r := &plan.Returning{Columns: m.IDs}
 	for i, t := range m.Types {
@@ -362,7 +365,7 @@ func bindConflict(c *expr.Ctx, t *plan.Conflict) (*plan.Conflict, error) {
 	return &out, err
 }
 
-// BindChecks is Bind for the checks of a row, which may ask what only the session knows.
+// BindChecks applies Bind to row checks, which may depend on session state.
 func BindChecks(c *expr.Ctx, checks []plan.RowCheck) (bound []plan.RowCheck, err error) {
 	bound = slices.Clone(checks)
 	for i := 0; i < len(bound) && err == nil; i++ {
@@ -373,7 +376,8 @@ func BindChecks(c *expr.Ctx, checks []plan.RowCheck) (bound []plan.RowCheck, err
 	return bound, err
 }
 
-// target completes what a bulk write is directed at.
+// target evaluates the keys, or the spans and vshards, that a bulk write applies to. none reports
+// that no row can match.
 func target(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, acc plan.Access, shards []uint16, none bool, err error) {
 	if a.Kind == ByKey {
 		keys, err = a.Keys(x, c)
@@ -391,7 +395,7 @@ func target(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, ac
 	return nil, acc, shards, len(spans) == 0, err
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *BulkUpdate) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
 		keys, acc, shards, none, err := target(x, n.Coll, &n.Access)
@@ -440,7 +444,7 @@ func bindUpdate(c *expr.Ctx, u *plan.Update) (err error) {
 	return err
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
 		keys, acc, shards, none, err := target(x, n.Coll, &n.Access)
@@ -463,7 +467,7 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 	}}, nil
 }
 
-// Open makes the operator.
+// Open creates the operator.
 func (n *Truncate) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	return exec.SourceFunc(func(ctx context.Context, b *value.Batch) error {
 		b.Truncate(0)
