@@ -10,7 +10,8 @@ func (s *ColumnSet) Add(id int) {
 	(*s)[id>>6] |= 1 << (id & 63)
 }
 
-// Has is false for a negative ID, which a layout uses for a placeholder column.
+// Has reports whether id is in the set. It returns false for a negative ID, which a layout uses for
+// a placeholder column.
 func (s ColumnSet) Has(id int) bool {
 	return id >= 0 && id>>6 < len(s) && s[id>>6]&(1<<(id&63)) != 0
 }
@@ -23,7 +24,7 @@ func (s *ColumnSet) AddColumns(cs []Column) {
 
 func (s ColumnSet) Clone() ColumnSet { return append(ColumnSet(nil), s...) }
 
-// With returns the columns of both sets.
+// With returns the union of the two sets.
 func (s ColumnSet) With(o ColumnSet) ColumnSet {
 	if len(s) < len(o) {
 		s, o = o, s

@@ -17,13 +17,15 @@ type CTE struct {
 	Lazy            bool      // the query is shared, and runs only as far as a reader needs
 }
 
-// IsInlined tells that the CTE's only user reads its query itself.
+// IsInlined reports whether the CTE's query is planned in place of the reference to it, instead of
+// being materialized.
 func (c *CTE) IsInlined() bool { return (c.Uses == 1 && !c.Materialized) || c.NotMaterialized }
 
-// IsTransparent tells that what its user wants may go into the CTE's query.
+// IsTransparent reports whether the optimizer may push conditions, orderings and limits from the
+// CTE's only reader into its query.
 func (c *CTE) IsTransparent() bool { return c.Uses == 1 && c.IsInlined() && !c.Volatile }
 
-// InlineCTE is the CTE's query under the columns of its use.
+// InlineCTE returns the CTE's query, projected to the column IDs of the reference r.
 func InlineCTE(r *CTERead) Rel {
 	p := &Project{Input: r.CTE.Rel, Out: r.Out}
 	cols := r.CTE.Rel.Columns()

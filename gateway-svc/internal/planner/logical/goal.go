@@ -6,15 +6,17 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Goal is what is wanted of a rel's rows. It goes down to where paths and joins are chosen.
+// Goal describes the order and the number of rows that the consumer of a Rel needs. It is passed
+// down to where access paths and join orders are chosen.
 type Goal struct {
 	Keys  []expr.SortKey
-	Rows  float64     // about so many, the first ones; 0: all
-	Limit *Limit      // that says exactly how many; nil: nothing does
-	Each  []expr.Expr // of each group with the same values of these; nil: of all rows
+	Rows  float64     // approximate number of leading rows needed; 0 means all
+	Limit *Limit      // the limit that gives the exact number, or nil
+	Each  []expr.Expr // if not nil, the goal applies to each group with equal values of these
 }
 
-// Through returns the goal with its expressions as they read further down; false if one cannot go there.
+// Through returns the goal with its expressions translated by below into the terms of an input. It
+// returns false if an expression cannot be translated.
 func (g Goal) Through(below func(expr.Expr) expr.Expr) (Goal, bool) {
 	g.Keys, g.Each = slices.Clone(g.Keys), slices.Clone(g.Each)
 	for i := range g.Keys {

@@ -9,44 +9,49 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A rel is a bound query or a part of one. Its expressions name columns by IDs
-// that are unique in the statement: expr.Column.Index is a column ID until
-// lowering replaces it by a position. So conditions move between rels unchanged,
-// and a column that no input of an expression has is one of an outer query.
+// Rel is a relational operator: a bound query or a part of one.
+//
+// Its expressions refer to columns by IDs that are unique in the statement: expr.Column.Index is a
+// column ID until lowering replaces it with a position. Conditions can therefore move between
+// operators unchanged. A column that none of an operator's inputs provides belongs to an outer
+// query.
 type Rel interface {
-	// Columns are the columns that the rel yields, in order.
+	// Columns returns the operator's output columns, in order.
 	Columns() []Column
 }
 
-// Column is a column of a rel.
+// Column is an output column of a Rel.
 type Column struct {
 	ID   int
 	Name string
 	Type value.Type
-	// Table and attr say which column of a table it is; 0 if none.
+	// Table and Attr identify the table column that the values come from. They are 0 if there is
+	// none.
 	Table catalog.ID
 	Attr  uint32
 }
 
 type (
-	// OneRow is a row without columns.
+	// OneRow produces a single row without columns.
 	OneRow struct{}
 
-	// Scan reads a collection. A column's attr is its column ID there.
+	// Scan reads a collection. The Attr of each output column is its column ID in the collection.
 	Scan struct {
 		Collection *catalog.Collection
 		Out        []Column
 		Conds      []expr.Expr
 		Lock       plan.LockMode
 		Wait       plan.LockWait
-		Use        *RelationUse // nil for the table that is written
-		RowKey     int          // ID of the hidden key's column, -1 if not read
-		Goal       *Goal        // nil: all rows in any order
-		// Policy hides rows from conds, and from all above. Once it is among conds, as the first
-		// policyConds of them, nothing may be taken from these: see whole.
+		Use        *RelationUse // nil for the target table of a write
+		RowKey     int          // column ID of the hidden primary key, or -1 if it is not read
+		Goal       *Goal        // nil means all rows, in any order
+		// Policy holds the row policy conditions, which hide rows from Conds and from all operators
+		// above the scan. WithPolicy moves them to the front of Conds and sets PolicyConds to their
+		// number. After that, no condition may be removed from Conds.
 		Policy      []expr.Expr
 		PolicyConds int
-		// Planned, here and below: it has come out of a block, and is lowered as it is.
+		// Planned is set, here and in Filter and Join, on an operator that join ordering has
+		// produced. Such an operator is lowered as it is.
 		Planned bool
 	}
 
@@ -58,14 +63,14 @@ type (
 		Conds []expr.Expr
 	}
 
-	// Values is VALUES.
+	// Values is a VALUES list.
 	Values struct {
 		Rows [][]expr.Expr
 		Out  []Column
 	}
 
-	// SetFunc adds the columns of set-returning calls to its input, which is
-	// oneRel for a function in FROM.
+	// SetFunc appends the results of set-returning function calls to the rows of its input. For a
+	// function in FROM, the input is OneRow.
 	SetFunc struct {
 		Input      Rel
 		Calls      []*expr.Call
@@ -73,7 +78,7 @@ type (
 		Added      []Column
 	}
 
-	// Project computes columns.
+	// Project computes its output columns from the rows of its input.
 	Project struct {
 		Input Rel
 		Exprs []expr.Expr
@@ -87,32 +92,34 @@ type (
 		Planned bool
 	}
 
-	// Join joins. A lateral right side refers to columns of the left one.
+	// Join combines the rows of two inputs. If Lateral is set, the right side refers to columns of
+	// the left side.
 	Join struct {
 		JoinSpec
 		Left, Right Rel
 		On          []expr.Expr
 		Lateral     bool
 		Planned     bool
-		// Lookup reads r by keys, as physical.LookupJoin says; nil: all of r is read.
+		// Lookup, if not nil, reads the right side by key, as physical.LookupJoin describes.
+		// Otherwise the whole right side is read.
 		Lookup     *Lookup
 		ByHash     bool
 		MaxLookups float64
 	}
 
-	// Group groups: out is the grouping values, then the aggregates.
+	// Group groups and aggregates rows. Out lists the grouping values and then the aggregates.
 	Group struct {
 		Input Rel
 		By    []expr.Expr
 		Calls []expr.AggCall
 		Out   []Column
-		Sets  []exec.GroupingSet // with them the last of by stands for the number of the set
-		Keyed bool               // its user takes no row for the group without rows
-		Limit *Limit             // in comes group by group, and only so many of them have to be whole
+		Sets  []exec.GroupingSet // if set, the last expression of By is the number of the grouping set
+		Keyed bool               // the consumer needs no output row for an empty input
+		Limit *Limit             // if set, the input is ordered by group, and only this many groups must be complete
 	}
 
-	// Window adds the results of window functions to rows that come in order of by
-	// and then order.
+	// Window appends the results of window functions to its input rows, which must be sorted by By
+	// and then by Order.
 	Window struct {
 		Input Rel
 		By    []expr.Expr
@@ -124,11 +131,11 @@ type (
 	Sort struct {
 		Input        Rel
 		Keys         []expr.SortKey
-		ExpectedRows float64 // about so many rows will be asked for; 0: all, or what a limit says
+		ExpectedRows float64 // approximate number of rows that will be read; 0 means all, or as many as a limit allows
 	}
 
-	// TopN keeps, of the rows with the same values of by, the first count in the order of keys.
-	// A loose one may keep more.
+	// TopN keeps the first Count rows, in the order of Keys, of each group of rows with equal values
+	// of By. If Loose is set, it may keep more.
 	TopN struct {
 		Input Rel
 		By    []expr.Expr
@@ -137,35 +144,36 @@ type (
 		Loose bool
 	}
 
-	// Lock locks the rows of scan that in yields, which is made of it, and
-	// yields them as they are then: without those that are in's no more.
+	// Lock locks the rows of Scan that Input produces. Scan is a part of Input. Lock returns the
+	// latest version of each locked row, and leaves out the rows that no longer satisfy the
+	// conditions of Input.
 	Lock struct {
 		Input Rel
 		Scan  *Scan
 		Mode  plan.LockMode
 		Wait  plan.LockWait
-		// OneAtATime tells that there is a limit above: no row is locked before it is
-		// asked for.
+		// OneAtATime is set if there is a limit above. A row is then locked only when it is
+		// requested.
 		OneAtATime bool
-		// On is set where scan is the right side of a left join by it: a row whose partner is
-		// one no more stays, without.
+		// On is the join condition if Scan is the right side of a left join. If the locked row no
+		// longer satisfies it, the left row is kept, with NULLs for the right side.
 		On expr.Expr
 	}
 
-	// Limit has nil for what is not limited.
+	// Limit applies LIMIT and OFFSET. Count or Offset is nil if its clause is absent.
 	Limit struct {
 		Input         Rel
 		Count, Offset expr.Expr
-		KeepsOffset   bool // the rows before the offset stay, for a limit further up
+		KeepsOffset   bool // the rows before the offset are returned too, for a limit further up
 	}
 
-	// Distinct keeps the first row for each value of on; nil is all columns.
+	// Distinct keeps the first row for each value of On. A nil On means all columns.
 	Distinct struct {
 		Input Rel
 		On    []expr.Expr
 	}
 
-	// SetOp is UNION, INTERSECT or EXCEPT; both sides have the types of out, by
+	// SetOp is UNION, INTERSECT or EXCEPT. The columns of both inputs have the types of Out, by
 	// position.
 	SetOp struct {
 		Kind        SetKind
@@ -174,40 +182,41 @@ type (
 		Out         []Column
 	}
 
-	// Recursive is WITH RECURSIVE: first, then step over and over.
+	// Recursive is a WITH RECURSIVE query. It evaluates First once and then Step repeatedly.
 	Recursive struct {
 		Name        string
 		All, Used   bool
 		First, Step Rel
 		Out         []Column
-		Slot        int // of the rows that step reads
+		Slot        int // the execution slot of the work table that Step reads
 	}
 
-	// WorkRead reads the rows of the step before.
+	// WorkRead reads the work table of a recursive query: the rows of the previous iteration.
 	WorkRead struct {
 		Recursive *Recursive
 		Out       []Column
 	}
 
-	// CTERead reads a query that is read once and used several times.
+	// CTERead is a reference to a WITH query.
 	CTERead struct {
 		CTE *CTE
 		Out []Column
 	}
 )
 
-// JoinSpec is how a join treats its right side.
+// JoinSpec describes how a join treats its right side.
 type JoinSpec struct {
 	Kind exec.JoinKind
-	// Scalar: a left join that stands for a subquery; single: a second partner is an error.
+	// Scalar marks a left join that replaces a scalar subquery. If Single is set, a second matching
+	// row is an error.
 	Scalar, Single bool
-	NotIn          bool // an antijoin for which NULL may equal anything
+	NotIn          bool // an antijoin with the semantics of NOT IN: NULL may equal anything
 }
 
-// IsFilter reports whether the join keeps left rows that have a partner, once.
+// IsFilter reports whether the join returns each left row that has a match exactly once.
 func (j JoinSpec) IsFilter() bool { return j.Kind == exec.SemiJoin || j.Kind == exec.FirstJoin }
 
-// CanSwap reports whether the join's sides may change places.
+// CanSwap reports whether the two sides of the join may be swapped.
 func (j JoinSpec) CanSwap() bool {
 	return j.Kind == exec.InnerJoin || j.Kind == exec.LeftJoin && !j.Scalar
 }
@@ -251,7 +260,8 @@ func (r *CTERead) Columns() []Column  { return r.Out }
 func (r *Recursive) Columns() []Column { return r.Out }
 func (r *WorkRead) Columns() []Column  { return r.Out }
 
-// AppendColumns appends the columns of r, each once however many joins lie above it.
+// AppendColumns appends the output columns of r to dst. It copies each column only once, however
+// deeply joins are nested.
 func AppendColumns(dst []Column, r Rel) []Column {
 	j, ok := r.(*Join)
 	if !ok {
@@ -263,7 +273,7 @@ func AppendColumns(dst []Column, r Rel) []Column {
 	return AppendColumns(dst, j.Right)
 }
 
-// Ref returns the expression of a column.
+// Ref returns an expression that refers to the column.
 func (c *Column) Ref() *expr.Column {
 	return &expr.Column{Index: c.ID, Typ: c.Type, Name: c.Name}
 }
@@ -282,7 +292,7 @@ func Conjuncts(dst []expr.Expr, e expr.Expr) []expr.Expr {
 	return append(dst, e)
 }
 
-// Conjunction joins conditions; nil for none.
+// Conjunction combines conditions with AND. It returns nil if there are none.
 func Conjunction(es []expr.Expr) expr.Expr {
 	switch len(es) {
 	case 0:

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ReplaceColumns puts expressions in the place of those columns for which by has one.
+// ReplaceColumns replaces each column reference in x for which by returns a non-nil expression.
 func ReplaceColumns(x expr.Expr, by func(id int) expr.Expr) expr.Expr {
 	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		if c, ok := x.(*expr.Column); ok {
@@ -20,8 +20,9 @@ func ReplaceColumns(x expr.Expr, by func(id int) expr.Expr) expr.Expr {
 	return x
 }
 
-// Substitute returns x with the columns out replaced by the expressions that they are made of; nil if
-// one has none, or none that may be computed again.
+// Substitute returns x with each column of out replaced by the corresponding expression of exprs.
+// It returns nil if a column has no expression, if the expression is not repeatable, or if the
+// result is too large.
 func Substitute(x expr.Expr, out []Column, exprs []expr.Expr) expr.Expr {
 	ok := true
 	made := ReplaceColumns(x, func(id int) expr.Expr {
@@ -40,11 +41,12 @@ func Substitute(x expr.Expr, out []Column, exprs []expr.Expr) expr.Expr {
 	return made
 }
 
-// maxGrowth is how many nodes an expression may gain from one projection. Without a limit it
-// doubles with each that names a column twice.
+// maxGrowth is the number of nodes that one substitution may add to an expression. Without a limit,
+// the size would double with each projection that refers to a column twice.
 const maxGrowth = 4096
 
-// GrewTooMuch reports whether x has grown too much by getting expressions in the place of its columns.
+// GrewTooMuch reports whether made, the result of substituting the columns of x, has more than
+// maxGrowth additional nodes.
 func GrewTooMuch(x, made expr.Expr) bool {
 	room := maxGrowth
 	expr.Walk(x, func(expr.Expr) bool { room++; return true })
@@ -52,7 +54,8 @@ func GrewTooMuch(x, made expr.Expr) bool {
 	return room < 0
 }
 
-// Below returns an expression as it reads below the projection; nil if it cannot go there.
+// Below rewrites x in terms of the projection's input. It returns nil if x cannot move below the
+// projection.
 func (r *Project) Below(x expr.Expr) expr.Expr {
 	if _, one := r.Input.(OneRow); one || HasSubquery(x) {
 		return nil
@@ -60,7 +63,8 @@ func (r *Project) Below(x expr.Expr) expr.Expr {
 	return Substitute(x, r.Out, r.Exprs)
 }
 
-// Below returns a condition that leaves out whole groups as it reads for their rows.
+// Below rewrites a condition that rejects whole groups in terms of the input rows. It returns nil
+// for any other condition.
 func (r *Group) Below(c expr.Expr) expr.Expr {
 	if len(r.By) == 0 || r.Sets != nil || !IsHarmless(c) {
 		return nil
@@ -68,7 +72,7 @@ func (r *Group) Below(c expr.Expr) expr.Expr {
 	return Substitute(c, r.Out, r.By)
 }
 
-// Below returns what puts a condition into the terms of one side.
+// Below returns a function that rewrites a condition in terms of one input of the set operation.
 func (r *SetOp) Below(side Rel) func(expr.Expr) expr.Expr {
 	cols := KeepColumns(side, side.Columns()).(*Project).Exprs
 	return func(c expr.Expr) expr.Expr {
@@ -79,7 +83,7 @@ func (r *SetOp) Below(side Rel) func(expr.Expr) expr.Expr {
 	}
 }
 
-// Below returns a condition if it leaves out whole groups.
+// Below returns c if it accepts or rejects whole groups, and nil otherwise.
 func (r *TopN) Below(c expr.Expr) expr.Expr {
 	own, ok := ColumnsOf(r), IsHarmless(c)
 	expr.Walk(c, func(x expr.Expr) bool {
@@ -96,8 +100,8 @@ func (r *TopN) Below(c expr.Expr) expr.Expr {
 	return c
 }
 
-// IsHarmless reports whether an expression fails for no row, and says the same of equal values: it
-// may be computed for rows that the statement does not ask for.
+// IsHarmless reports whether an expression cannot fail for any row and gives the same result for
+// equal values. Such an expression may be evaluated for rows that the statement does not ask for.
 func IsHarmless(x expr.Expr) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -118,15 +122,17 @@ func IsHarmless(x expr.Expr) bool {
 	return ok
 }
 
-// IsWideningCast reports whether a cast keeps every value as it is.
+// IsWideningCast reports whether a cast preserves every value.
 func IsWideningCast(c *expr.Cast) bool {
 	return (c.To == value.Of(value.Int8) || c.To == value.Of(value.Text)) && IsKeyComparable(c.To, c.X.Type())
 }
 
-// IsPlainValue reports whether x has one value for the whole statement.
+// IsPlainValue reports whether x has the same value throughout the statement.
 func IsPlainValue(x expr.Expr) bool { return x != nil && !HasColumns(x) && !expr.IsVolatile(x) }
 
-// EmptyGroupValue returns what stands for a column of the group where NULL is not its value without rows.
+// EmptyGroupValue returns a replacement for the aggregate column id if that aggregate does not
+// return NULL for an empty input: count becomes COALESCE(count, 0). It returns nil for other
+// columns.
 func (r *Group) EmptyGroupValue(id int) expr.Expr {
 	for i := range r.Calls {
 		if name := expr.Lookup(r.Calls[i].Func).Name; r.Out[i].ID == id && (name == "count" || name == "regr_count") {
@@ -137,7 +143,7 @@ func (r *Group) EmptyGroupValue(id int) expr.Expr {
 	return nil
 }
 
-// PassThrough hands on a column of the input.
+// PassThrough adds an input column to the output unchanged.
 func (r *Project) PassThrough(c Column) {
 	r.Exprs, r.Out = append(r.Exprs, c.Ref()), append(r.Out, c)
 }
@@ -151,7 +157,7 @@ func KeepColumns(r Rel, cols []Column) Rel {
 	return p
 }
 
-// WithoutOutput drops what EXISTS does not look at: order and projection.
+// WithoutOutput removes the sorts and projections at the top of r, which do not affect EXISTS.
 func WithoutOutput(r Rel) Rel {
 	for {
 		switch x := r.(type) {
@@ -165,18 +171,19 @@ func WithoutOutput(r Rel) Rel {
 	}
 }
 
-// IsRepeatable reports whether an expression may be computed in several places in place of one.
+// IsRepeatable reports whether an expression may be duplicated: it is small, is not volatile and
+// has no subquery.
 func IsRepeatable(x expr.Expr) bool {
 	size := 0
 	expr.Walk(x, func(expr.Expr) bool { size++; return size <= maxRepeated })
 	return size <= maxRepeated && !HasSubquery(x) && !expr.IsVolatile(x)
 }
 
-// maxRepeated is how many nodes such an expression may have.
+// maxRepeated is the maximum number of nodes in a repeatable expression.
 const maxRepeated = 256
 
-// IsKeyComparable reports whether a value of type x can be looked up in keys of type
-// key: it is the same kind, or one whose values are found by conversion.
+// IsKeyComparable reports whether a value of type x can be looked up in a key column of type key.
+// That is so if both are of the same kind, both are integers, or both are text.
 func IsKeyComparable(key, x value.Type) bool {
 	if key.Kind == x.Kind {
 		return key.Kind != value.Array || key.Elem == x.Elem

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// SameExpr reports whether two bound expressions are the same but for their
-// places in the text.
+// SameExpr reports whether two bound expressions are equal, ignoring their positions in the SQL
+// text.
 func SameExpr(a, b expr.Expr) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
@@ -31,7 +31,7 @@ func SameExpr(a, b expr.Expr) bool {
 	return true
 }
 
-// sameNode compares what two nodes have beside their children.
+// sameNode compares two nodes without comparing their children.
 func sameNode(a, b expr.Expr) bool {
 	switch a := a.(type) {
 	case *expr.Const:
@@ -72,7 +72,7 @@ func sameNode(a, b expr.Expr) bool {
 		return ok && len(a.Whens) == len(b.Whens) && (a.Else == nil) == (b.Else == nil)
 	case *expr.Cast:
 		b, ok := b.(*expr.Cast)
-		return ok && a.To == b.To && (a.Explicit == b.Explicit || a.To.Mod == 0) // only an explicit cast cuts to a length
+		return ok && a.To == b.To && (a.Explicit == b.Explicit || a.To.Mod == 0) // only an explicit cast truncates to a length
 	case *expr.In:
 		b, ok := b.(*expr.In)
 		return ok && a.Negate == b.Negate && a.Eq == b.Eq

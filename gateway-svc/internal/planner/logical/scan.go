@@ -8,14 +8,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// RelationUse is a relation as a statement names it.
+// RelationUse is one reference to a relation in a statement.
 type RelationUse struct {
 	Relation *catalog.Collection
 	As       string       // see plan.Need.As
-	Within   *RelationUse // the view in whose text it is read
+	Within   *RelationUse // the view whose definition contains the reference
 }
 
-// WithPolicy returns the scan with its policy as the first conditions.
+// WithPolicy returns the scan with its row policy moved to the front of its conditions. It does not
+// modify r.
 func (r *Scan) WithPolicy() *Scan {
 	if len(r.Policy) == 0 {
 		return r
@@ -25,7 +26,7 @@ func (r *Scan) WithPolicy() *Scan {
 	return &s
 }
 
-// Key are the columns of the scan's primary key.
+// Key returns the columns of the scan's primary key.
 func (r *Scan) Key() []Column {
 	if r.Collection.HiddenKey {
 		return []Column{{ID: r.RowKey, Type: value.Of(value.Int8)}}
@@ -41,7 +42,8 @@ func (r *Scan) Key() []Column {
 	return out
 }
 
-// CanReorder reports whether a scan may be read with other conditions than its own.
+// CanReorder reports whether the optimizer may add conditions to the scan or move its conditions
+// elsewhere.
 func (r *Scan) CanReorder() bool {
 	return r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Scans)
 }

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Inputs returns the rels that r reads.
+// Inputs returns the input operators of r.
 func Inputs(r Rel) []Rel {
 	switch r := r.(type) {
 	case *SetFunc:
@@ -40,7 +40,8 @@ func Inputs(r Rel) []Rel {
 	return nil
 }
 
-// AnyExpr reports whether f is true of an expression of r alone.
+// AnyExpr reports whether f is true for any expression of r itself. It does not visit the inputs of
+// r.
 func AnyExpr(r Rel, f func(expr.Expr) bool) (found bool) {
 	_ = MapOwnExprs(r, func(x expr.Expr) (expr.Expr, error) {
 		found = found || f(x)
@@ -49,7 +50,7 @@ func AnyExpr(r Rel, f func(expr.Expr) bool) (found bool) {
 	return found
 }
 
-// WalkExprs calls f for every expression of r and what is below it.
+// WalkExprs calls f for every expression of r and of the operators below it.
 func WalkExprs(r Rel, f func(expr.Expr)) {
 	_ = MapExprs(r, func(e expr.Expr) (expr.Expr, error) {
 		f(e)
@@ -57,7 +58,8 @@ func WalkExprs(r Rel, f func(expr.Expr)) {
 	})
 }
 
-// MapExprs replaces every expression of r and what is below it, in place.
+// MapExprs replaces, in place, every expression of r and of the operators below it with the result
+// of f.
 func MapExprs(r Rel, f func(expr.Expr) (expr.Expr, error)) error {
 	if err := MapOwnExprs(r, f); err != nil {
 		return err
@@ -70,7 +72,7 @@ func MapExprs(r Rel, f func(expr.Expr) (expr.Expr, error)) error {
 	return nil
 }
 
-// MapOwnExprs replaces the expressions of r alone.
+// MapOwnExprs is like MapExprs, but does not visit the inputs of r.
 func MapOwnExprs(r Rel, f func(expr.Expr) (expr.Expr, error)) error {
 	var err error
 	one := func(e *expr.Expr) {
