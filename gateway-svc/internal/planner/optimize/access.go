@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// ChooseAccess makes the best access to a scan's rows.
+// ChooseAccess picks the cheapest access path for a scan and compiles it.
 func (lo *Lowerer) ChooseAccess(r *logical.Scan) (a physical.Access, p *AccessPath, err error) {
 	p = lo.bestPath(r)
 	lo.Plan.Guards = append(lo.Plan.Guards, p.guards...)
@@ -50,7 +50,7 @@ func (lo *Lowerer) columnOf(r *logical.Scan, attr uint32) keyColumn {
 	return keyColumn{def: physical.PartDef{Name: "?"}}
 }
 
-// indexColumns are the parts of an index as expressions over the scan.
+// indexColumns returns the parts of an index as expressions over the scan's columns.
 func (lo *Lowerer) indexColumns(r *logical.Scan, ix *catalog.Index) []keyColumn {
 	var ks []keyColumn
 	for i := range ix.Parts {
@@ -67,7 +67,7 @@ func (lo *Lowerer) indexColumns(r *logical.Scan, ix *catalog.Index) []keyColumn 
 	return ks
 }
 
-// stored returns a stored expression over the scan's columns.
+// stored decodes an expression from the catalog and rewrites it in terms of the scan's columns.
 func (lo *Lowerer) stored(r *logical.Scan, s *catalog.Expr) (expr.Expr, error) {
 	e, _, err := expr.Decode(s.Bound)
 	if err != nil {

@@ -9,50 +9,55 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// A block is the relations under a tree of joins and filters, and the conditions between them,
-// apart from the order in which they were written. Making one changes no rel.
+// A block holds the relations below a tree of joins and filters, and the conditions between them,
+// independently of the order in which the query lists them. Building a block does not modify the
+// logical plan.
 type block struct {
 	lo    *Lowerer
 	items []*item
 	conds []*cond
-	cols  logical.ColumnSet // of all items
-	// dissolve tells that plain projections give way to what is below them. defined are their columns,
-	// and stuck tells that one is named where its expression cannot be put.
+	cols  logical.ColumnSet // the columns of all items
+	// If inline is set, simple projections are replaced by their inputs. defined maps the columns of
+	// those projections to their expressions, and inlinedCols is the set of these columns.
+	// inlineFailed is set if such a column is used where its expression cannot be substituted.
 	dissolve, stuck bool
 	defined         map[int]expr.Expr
 	gone            logical.ColumnSet
 }
 
-// item is a relation of a block. Only inner joins are taken apart: the right side of any other
-// join is one item, and so is whatever is no join.
+// item is one relation of a join block. Only inner joins are flattened. The right side of any other
+// join is a single item, and so is any operator that is not a join.
 type item struct {
 	rel  logical.Rel
 	cols logical.ColumnSet
 	logical.JoinSpec
 	lateral bool
-	needs   joinorder.Set // that have to come before it
-	conds   []*cond       // that are about it and other items
-	own     []expr.Expr   // that are about it alone
+	needs   joinorder.Set // the items that must be joined before this one
+	conds   []*cond       // the conditions that involve this item and others
+	own     []expr.Expr   // the conditions that involve only this item
 	est     logical.Estimate
-	lookups map[uint64]*logical.Lookup // by the numbers of the conds that give keys; nil where they find nothing
-	drives  []expr.Expr                // by which a semijoin is made distinct to come first; nil: it cannot
+	lookups map[uint64]*logical.Lookup // keyed by the bit set of the conds that supply keys; nil if no index can use them
+	drives  []expr.Expr                // keys on which a semijoin's right side is deduplicated so that it can come first; nil if it cannot
 }
 
-// cond is a condition of a block.
+// cond is a condition of a join block.
 type cond struct {
 	x     expr.Expr
 	items joinorder.Set
-	on    *item // whose ON it is; nil: it holds for all rows
+	on    *item // the item whose ON clause it belongs to; nil if it applies to all rows
 	share float64
-	// sides are those of an equality, and of the items that each names.
+	// For an equality, sides holds the two operands, and of holds the items that each operand refers
+	// to.
 	sides [2]expr.Expr
 	of    [2]joinorder.Set
-	// class is the equivalence class of both sides, from 1. A derived condition follows from others.
+	// class is the 1-based equivalence class of both operands. derived is set if the condition is
+	// implied by others.
 	class   int
 	derived bool
 }
 
-// optimized returns r with its joins in order, and its subqueries joined where they can be.
+// optimized returns r with its joins ordered, and with its subqueries converted to joins where
+// possible.
 func (lo *Lowerer) optimized(r logical.Rel) logical.Rel {
 	if !isBlock(r) {
 		return r
@@ -93,7 +98,7 @@ func (lo *Lowerer) block(r logical.Rel) *block {
 	return k
 }
 
-// add adds a rel by an inner join. There will be no more than room items then.
+// add adds r to the block as if by an inner join. Afterwards the block has at most room items.
 func (k *block) add(r logical.Rel, room int) {
 	from, opt := len(k.items), k.lo.opt
 	var conds []expr.Expr
@@ -142,7 +147,8 @@ func (k *block) add(r logical.Rel, room int) {
 	}
 }
 
-// dissolved adds what is below a projection in its place, if that is of any use.
+// dissolved adds the input of a projection instead of the projection itself, if that is possible
+// and useful. It reports whether it did.
 func (k *block) dissolved(r logical.Rel, room int) bool {
 	if c, ok := r.(*logical.CTERead); ok && c.CTE.IsTransparent() {
 		r = logical.InlineCTE(c)
@@ -168,10 +174,10 @@ func (k *block) dissolved(r logical.Rel, room int) bool {
 	return true
 }
 
-// visible are the columns that what is added next may name.
+// visible returns the columns that the next item or condition may refer to.
 func (k *block) visible() logical.ColumnSet { return k.cols.With(k.gone) }
 
-// resolve puts expressions in the place of the columns of dissolved projections.
+// resolve replaces the columns of inlined projections in x with their expressions.
 func (k *block) resolve(x expr.Expr) expr.Expr {
 	if len(k.defined) == 0 || k.stuck {
 		return x
@@ -185,7 +191,8 @@ func (k *block) resolve(x expr.Expr) expr.Expr {
 	return x
 }
 
-// addItem adds a rel as it is, or with what it says about other items turned into conditions.
+// addItem adds r as a single item. If r refers to other items, addItem tries to turn those
+// references into join conditions.
 func (k *block) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, room int) {
 	opt, self := k.lo.opt, joinorder.Of(len(k.items))
 	it := &item{rel: r, JoinSpec: how, lateral: opt.refers(r, k.visible())}
@@ -196,13 +203,14 @@ func (k *block) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, roo
 			it.needs, k.stuck = k.itemsOf(opt.mentioned(r)), k.stuck || opt.refers(r, k.gone)
 		}
 	}
-	if how.Scalar { // it may fail, and so sees no row that the others leave out
+	if how.Scalar { // It can fail, so it must not see rows that the earlier items reject.
 		it.needs = self - 1
 	}
 	it.cols = logical.ColumnsOf(it.rel)
 	k.items, k.cols = append(k.items, it), k.cols.With(it.cols)
 	for _, x := range on {
-		// These are hash joins, whose keys must not turn into constants.
+		// NOT IN joins and single-row joins must be hash joins, so their keys must not turn into
+		// constants.
 		k.stuck = k.stuck || (how.NotIn || how.Single) && opt.UsesAny(x, k.gone)
 		switch x = k.resolve(x); {
 		case how.Kind == exec.InnerJoin:
@@ -217,7 +225,7 @@ func (k *block) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, roo
 	}
 }
 
-// addCond adds a condition that stood over some items.
+// addCond adds a condition that the query applies to the items in under.
 func (k *block) addCond(x expr.Expr, under joinorder.Set, room int) {
 	if logical.HasSubquery(x) && !expr.IsVolatile(x) && len(k.items) < room {
 		if j := k.lo.semiJoin(x, k.visible(), k.neverNull); j != nil {
@@ -225,7 +233,7 @@ func (k *block) addCond(x expr.Expr, under joinorder.Set, room int) {
 			return
 		}
 		x = k.lo.scalars(x, k.visible(), func(j *logical.Join) bool {
-			ok := !j.Single && len(k.items) < room // another condition may be what keeps it from failing
+			ok := !j.Single && len(k.items) < room // a single-row join can fail, and another condition may be what prevents that
 			if ok {
 				k.addItem(j.Right, logical.JoinSpec{Kind: j.Kind}, j.On, room)
 			}
@@ -260,7 +268,7 @@ func (k *block) neverNull(x expr.Expr) bool {
 	return slices.ContainsFunc(k.items, func(it *item) bool { return it.Kind == exec.InnerJoin && neverNull(it.rel, x) })
 }
 
-// distribute gives each item the conditions that are about it alone.
+// distribute moves each condition that involves only one item to that item.
 func (k *block) distribute() {
 	k.conds = slices.DeleteFunc(k.conds, func(c *cond) bool {
 		if i := c.items.Only(); i >= 0 {
@@ -273,7 +281,8 @@ func (k *block) distribute() {
 	})
 }
 
-// restored puts the columns of dissolved projections back on top of the joined items of r.
+// restored adds a projection on top of joined that computes the columns of r which came from
+// inlined projections.
 func (k *block) restored(r, joined logical.Rel) logical.Rel {
 	if len(k.defined) == 0 {
 		return joined

@@ -8,31 +8,31 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// What things cost, in microseconds.
+// Estimated costs, in microseconds.
 const (
-	tripCost   = 40   // a read
-	shardCost  = 5    // each shard that it asks
-	seekCost   = 2    // a key, or a span in one shard
-	scanCost   = 0.3  // a row that follows another
-	entryCost  = 1.5  // a row that an index leads to
-	returnCost = 0.2  // a row that a shard returns
-	keepCost   = 0.2  // a row in a hash table, or one that is sorted
-	rowCost    = 0.05 // a row that passes an operator
+	tripCost   = 40   // per read request
+	shardCost  = 5    // per shard that a read contacts
+	seekCost   = 2    // per key, or per span in one shard
+	scanCost   = 0.3  // per row read sequentially
+	entryCost  = 1.5  // per row fetched through a secondary index
+	returnCost = 0.2  // per row that a shard returns
+	keepCost   = 0.2  // per row that is put in a hash table or sorted
+	rowCost    = 0.05 // per row that passes through an operator
 
-	// leastScan is how many rows a scan of everything is reckoned with at least: a plan that was
-	// made for an empty table has to do while it grows.
+	// leastScan is the minimum number of rows assumed for a full scan, because a plan that was made
+	// for an empty table must remain acceptable while the table grows.
 	leastScan = 1000
-	// farEnd is how much rarer than they are the matches of an ordered read count: all of them may
-	// lie at its far end.
+	// farEnd is a penalty factor for an ordered read with a filter. Matching rows are assumed to be
+	// this many times rarer than estimated, because they may all be at the far end of the range.
 	farEnd = 10
 )
 
-// memo is what optimizing has found out about a statement.
+// memo caches what the optimizer has computed for a statement.
 type memo struct {
-	origins   map[int]origin // by column
-	probes    map[int]probe  // by the column that stands for a key
+	origins   map[int]origin // keyed by column ID
+	probes    map[int]probe  // keyed by the ID of the placeholder column for a lookup key
 	estimates map[logical.Rel]logical.Estimate
-	blocks    map[logical.Rel]logical.Rel // as they are joined
+	blocks    map[logical.Rel]logical.Rel // the ordered form of each join block
 	guarded   map[[3]any]bool
 }
 
@@ -43,7 +43,7 @@ func (opt *Optimizer) memo() *memo {
 	return opt.learnt
 }
 
-// pathCost estimates a scan that goes by a path.
+// pathCost estimates the cost of a scan that uses the access path p.
 func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate) {
 	r = r.WithPolicy()
 	for _, c := range r.Out {
@@ -86,7 +86,8 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 	return e
 }
 
-// untilEnough estimates how many of all rows a path reads until it has the first ones.
+// untilEnough estimates how many of the table's rows a path reads before it has found the first
+// wanted rows.
 func (lo *Lowerer) untilEnough(g *logical.Goal, p *AccessPath, wanted, filter, all float64) float64 {
 	if filter < 1 {
 		wanted *= farEnd / max(filter, 1/all)
@@ -94,7 +95,7 @@ func (lo *Lowerer) untilEnough(g *logical.Goal, p *AccessPath, wanted, filter, a
 	switch {
 	case p.sorted == len(g.Keys):
 		return wanted
-	case p.sorted > 0: // and those that are equal to the last so far
+	case p.sorted > 0: // plus the rows that tie with the last one on the sorted prefix
 		if s := lo.spreadOf(g.Keys[p.sorted-1].X); s.distinct > 0 {
 			return wanted + all/s.distinct
 		}
@@ -102,8 +103,8 @@ func (lo *Lowerer) untilEnough(g *logical.Goal, p *AccessPath, wanted, filter, a
 	return max(all, leastScan)
 }
 
-// rest returns the conditions that leave out rows which the path finds, and whether shards judge
-// all of them.
+// rest returns the conditions that still filter the rows which the path finds, and whether shards
+// can evaluate all of them.
 func (p *AccessPath) rest(lo *Lowerer, r *logical.Scan) (rest []expr.Expr, pushed bool) {
 	used, exact := map[int]bool{}, p.ExactConds()
 	for i := range p.ranges {
@@ -122,16 +123,16 @@ func (p *AccessPath) rest(lo *Lowerer, r *logical.Scan) (rest []expr.Expr, pushe
 	return rest, pushed
 }
 
-// predicate returns the conditions of a path's partial index.
+// predicate returns the conjuncts of the predicate of the path's index, if it is a partial index.
 func (lo *Lowerer) predicate(r *logical.Scan, p *AccessPath) []expr.Expr {
 	if p.index == nil || p.index.Where == nil {
 		return nil
 	}
-	w, _ := lo.stored(r, p.index.Where) // covers has read it
+	w, _ := lo.stored(r, p.index.Where) // indexCoversScan has already decoded it without error
 	return logical.Conjuncts(nil, w)
 }
 
-// entries estimates how many rows a path looks at, and in how many spans or keys.
+// entries estimates how many rows a path examines, and how many spans or keys it reads.
 func (lo *Lowerer) entries(r *logical.Scan, p *AccessPath) (rows, spans float64) {
 	t, all := lo.table(r.Collection)
 	part := lo.share(lo.predicate(r, p), logical.ColumnsOf(r))
@@ -153,7 +154,7 @@ func (lo *Lowerer) entries(r *logical.Scan, p *AccessPath) (rows, spans float64)
 		}
 		share := lo.termShare(kr.parts)
 		if t != nil && len(kr.parts) > 0 && (len(kr.parts) > 1 || lo.spreadOf(kr.parts[0].of).column == nil) {
-			id := p.index.ID // which knows of expressions, and of columns that depend on each other
+			id := p.index.ID // index statistics cover expressions and correlated columns
 			if p.kind != physical.ByIndex {
 				id = 0
 			}
@@ -166,7 +167,7 @@ func (lo *Lowerer) entries(r *logical.Scan, p *AccessPath) (rows, spans float64)
 	return min(rows, all), spans
 }
 
-// estimate estimates a rel.
+// estimate returns the estimated row count and cost of r. The result is cached.
 func (lo *Lowerer) estimate(r logical.Rel) logical.Estimate {
 	r = lo.optimized(r)
 	e, ok := lo.opt.memo().estimates[r]
@@ -236,7 +237,7 @@ func (lo *Lowerer) estimateAnew(r logical.Rel) (e logical.Estimate) {
 	return e
 }
 
-// inherit notes where the columns come from that are other columns.
+// inherit records the origin of each output column that is a plain copy of another column.
 func (lo *Lowerer) inherit(out []logical.Column, from []expr.Expr) {
 	origins := lo.opt.memo().origins
 	for i, x := range from {
@@ -246,7 +247,7 @@ func (lo *Lowerer) inherit(out []logical.Column, from []expr.Expr) {
 	}
 }
 
-// groups estimates how many distinct values so many rows have.
+// groups estimates the number of distinct values of by in the given number of rows.
 func (lo *Lowerer) groups(by []expr.Expr, rows float64) float64 {
 	n := 1.0
 	for _, x := range by {
@@ -261,7 +262,7 @@ func (lo *Lowerer) groups(by []expr.Expr, rows float64) float64 {
 	return min(n, rows)
 }
 
-// note keeps the estimate of a node for EXPLAIN.
+// note records the estimate of a node for EXPLAIN.
 func (lo *Lowerer) note(n physical.Node, r logical.Rel) {
 	if lo.Plan.Estimates == nil || n == nil {
 		return
@@ -270,7 +271,8 @@ func (lo *Lowerer) note(n physical.Node, r logical.Rel) {
 	lo.Plan.Estimates[n] = physical.Estimate{Start: e.Trips, Cost: e.Total(), Rows: e.Rows, Width: lo.width(r)}
 }
 
-// width estimates the bytes of a row: each column has its share of its table's.
+// width estimates the size of a row in bytes. It assumes that all columns of a table have the same
+// size.
 func (lo *Lowerer) width(r logical.Rel) (bytes int) {
 	for _, c := range r.Columns() {
 		n := 8

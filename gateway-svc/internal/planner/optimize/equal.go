@@ -8,7 +8,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Equated returns the sides of a condition l = r whose values hash alike.
+// Equated returns the operands of a condition l = r. ok is true only if they can serve as the keys
+// of a hash join.
 func Equated(c expr.Expr) (l, r expr.Expr, ok bool) {
 	call, ok := c.(*expr.Call)
 	if !ok || len(call.Args) != 2 || expr.Comparison(call.Func) != expr.EQ {
@@ -18,14 +19,15 @@ func Equated(c expr.Expr) (l, r expr.Expr, ok bool) {
 	return l, r, !logical.HasSubquery(c) && !expr.IsVolatile(c) && logical.IsKeyComparable(l.Type(), r.Type())
 }
 
-// member is a column of an item, in an equivalence class.
+// member is a column of an item that belongs to an equivalence class.
 type member struct {
 	x     expr.Expr
 	item  *item
 	class int
 }
 
-// member returns a side of an equality as one; without an item if it is no column.
+// member returns one operand of an equality as a member. The result has no item if the operand is
+// not a column.
 func (k *block) member(c *cond, side int) member {
 	if _, ok := StripRelabel(c.sides[side]).(*expr.Column); !ok || c.of[side] == 0 {
 		return member{}
@@ -33,12 +35,13 @@ func (k *block) member(c *cond, side int) member {
 	return member{x: c.sides[side], item: k.items[c.of[side].Only()]}
 }
 
-// maxMembers is up to how many columns in classes a block's conditions are derived for.
+// maxMembers limits the number of columns in the equivalence classes of one join block.
 const maxMembers = 128
 
-// equate adds what follows from equalities. Columns that inner joins equate form a class: each
-// equals each, and what a term says of one holds for all. The right side of another join learns
-// from its ON, and gives nothing back.
+// equate adds the conditions that equalities imply. Columns that inner joins equate form an
+// equivalence class: each member equals every other member, and a term on one member holds for all
+// of them. The right side of any other join receives conditions through its ON clause, but
+// contributes none.
 func (k *block) equate() {
 	members := k.classes()
 	said := make([][]term, len(members))
@@ -69,7 +72,8 @@ func (k *block) equate() {
 	}
 }
 
-// classes finds the equivalence classes, and notes them in the conditions that make them.
+// classes computes the equivalence classes, and records the class in each condition that
+// contributes to one.
 func (k *block) classes() (members []member) {
 	place := func(m member) int {
 		at := slices.IndexFunc(members, func(o member) bool { return logical.SameExpr(o.x, m.x) })
@@ -100,17 +104,18 @@ func (k *block) classes() (members []member) {
 	return members
 }
 
-// termsOf returns what an item's own conditions say about a column.
+// termsOf returns the terms that an item's own conditions impose on the member's column.
 func (k *block) termsOf(m member) []term {
 	return slices.DeleteFunc(k.lo.terms(m.item.own, m.item.cols), func(t term) bool {
 		return notNull(&t) || !logical.SameExpr(t.of, StripRelabel(m.x)) || logical.HasSubquery(m.item.own[t.cond])
 	})
 }
 
-// maxLearnt is how many conditions an item has at most that learns another.
+// maxLearnt is the number of conditions above which an item receives no more implied conditions.
 const maxLearnt = 32
 
-// learn makes terms about an equal column conditions of the member's item.
+// learn copies terms on an equivalent column to the member's item, rewritten for the member's
+// column.
 func (m member) learn(terms []term) {
 	for i := 0; i < len(terms) && len(m.item.own) <= maxLearnt; i++ {
 		if x := terms[i].about(m.x); x != nil && !logical.ContainsExpr(m.item.own, x) {

@@ -10,11 +10,13 @@ import (
 
 var FalseConst = &expr.Const{Value: value.NewBool(false), Typ: value.Of(value.Bool)}
 
-// GatewayHides reports whether shards cannot tell by themselves which rows the policy shows.
+// GatewayHides reports whether the gateway has to evaluate the scan's row policy because shards
+// cannot.
 func GatewayHides(r *logical.Scan) bool { return slices.ContainsFunc(r.Policy, GatewaysOwn) }
 
-// guardByPolicy returns conditions of which the first n are a policy's, so that no error of the others
-// tells of a row that those hide.
+// guardByPolicy rearranges conds, whose first n elements come from a row policy. Conditions that
+// can fail are evaluated only for rows that pass the policy, so that an error cannot reveal a
+// hidden row.
 func guardByPolicy(conds []expr.Expr, n int) []expr.Expr {
 	if n == 0 {
 		return conds
@@ -33,13 +35,14 @@ func guardByPolicy(conds []expr.Expr, n int) []expr.Expr {
 	return append(safe, OnlyIf(logical.Conjunction(conds[:n]), logical.Conjunction(risky), FalseConst))
 }
 
-// OnlyIf is x where cond is true, and otherwise elsewhere, where x is not evaluated.
+// OnlyIf returns CASE WHEN cond THEN x ELSE otherwise END, which evaluates x only if cond is true.
 func OnlyIf(cond, x, otherwise expr.Expr) expr.Expr {
 	return &expr.Case{Whens: []expr.When{{Cond: cond, Then: x}}, Else: otherwise, Typ: x.Type()}
 }
 
-// infallible reports whether x only compares plain values that are there. Even a part without
-// columns tells of a row, if it fails where the row has made it evaluated.
+// infallible reports whether x only compares existing scalar values, and therefore cannot fail.
+// Even a subexpression without columns can reveal a row, if it fails and is evaluated only because
+// of that row.
 func infallible(x expr.Expr) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -52,7 +55,7 @@ func infallible(x expr.Expr) bool {
 		default:
 			ok = false
 		}
-		ok = ok && x.Type().Kind != value.Record && x.Type().Kind != value.Array // whose parts may lack an order
+		ok = ok && x.Type().Kind != value.Record && x.Type().Kind != value.Array // their elements may not be comparable
 		return ok
 	})
 	return ok

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// weigh gives the conditions between items their shares, and the items their conditions.
+// weigh estimates the selectivity of each join condition and attaches the condition to the items
+// that it involves. It also determines which semijoins can come first.
 func (k *block) weigh() {
 	for _, c := range k.conds {
 		if c.of[0] != 0 && c.of[1] != 0 {
@@ -40,7 +41,8 @@ func (k *block) weigh() {
 	}
 }
 
-// distinct estimates how many values a side of an equality has, of those that its terms leave.
+// distinct estimates the number of distinct values of one operand of an equality, after the terms
+// on that operand are applied.
 func (k *block) distinct(c *cond, side int) float64 {
 	m, i := k.member(c, side), c.of[side].Only()
 	if d := k.lo.spreadOf(c.sides[side]).distinct; d > 0 && m.item != nil {
@@ -52,8 +54,8 @@ func (k *block) distinct(c *cond, side int) float64 {
 	return k.items[i].est.Rows
 }
 
-// side returns the side of an equality that is about item i alone, while the other is about other
-// items; -1 if there is none.
+// side returns the index of the operand of an equality that involves only item i, provided that the
+// other operand involves only other items. It returns -1 if there is none.
 func (c *cond) side(i int) int {
 	for side := range 2 {
 		if other := c.of[1-side]; c.of[side] == joinorder.Of(i) && other != 0 && other&joinorder.Of(i) == 0 {
@@ -63,26 +65,28 @@ func (c *cond) side(i int) int {
 	return -1
 }
 
-// search is one search for the order of a block's items.
+// search is one search for the join order of a block's items.
 type search struct {
 	*block
-	// first, if not nil, has to come first, as head, and its order has to stay.
+	// first, if not nil, is the item that must come first and whose row order must be preserved.
+	// head is the plan that reads it.
 	first *item
 	head  logical.Rel
-	est   logical.Estimate // of head
+	est   logical.Estimate // the estimate for head
 }
 
-// step is how an item is joined to others.
+// step describes how one item is joined to the preceding items.
 type step struct {
 	joinorder.Joined
-	trips  float64 // of its cost
+	trips  float64 // the part of the cost that is due to round trips
 	lookup *logical.Lookup
-	hashed float64 // the work of reading all of the item into a hash table
-	swap   bool    // the others go into the hash table
+	hashed float64 // the cost of reading the whole item into a hash table
+	swap   bool    // the hash table is built from the preceding items instead
 }
 
-// due calls f with the conditions that can be judged once item i has joined a set. Of one class only
-// the first counts, and derived ones are not needed beside it.
+// due calls f for each condition of the item that can be evaluated once the items in set are
+// joined. Only the first condition of each equivalence class counts toward the selectivity, and
+// derived conditions of that class after it are skipped.
 func (it *item) due(set joinorder.Set, f func(n int, c *cond, counts bool)) {
 	var seen [maxMembers + 2]bool
 	for n, c := range it.conds {
@@ -93,11 +97,11 @@ func (it *item) due(set joinorder.Set, f func(n int, c *cond, counts bool)) {
 	}
 }
 
-// joins reports whether a condition decides which rows of the item are joined; others judge what
-// comes of the join.
+// joins reports whether c is a join condition of the item. Other conditions filter the result of
+// the join.
 func (it *item) joins(c *cond) bool { return it.Kind == exec.InnerJoin || c.on == it }
 
-// begin makes item i the first.
+// begin returns the step that starts a join order with item i.
 func (s *search) begin(i int) (st step, ok bool) {
 	it, e := s.items[i], s.items[i].est
 	switch {
@@ -115,7 +119,7 @@ func (s *search) begin(i int) (st step, ok bool) {
 // manyRows keeps the estimates of large products finite.
 const manyRows = 1e30
 
-// step joins item i to others in the cheapest way.
+// step returns the cheapest way to join item i to the items in to.
 func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 	it := s.items[i]
 	switch {
@@ -140,7 +144,7 @@ func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 		}
 	})
 	e := it.est
-	partners := e.Rows * other * max(equal, min(least, 1/max(e.Rows, to.Rows))) // columns of one key depend on each other
+	partners := e.Rows * other * max(equal, min(least, 1/max(e.Rows, to.Rows))) // the columns of a composite key are correlated
 	st.Rows = min(manyRows, max(1, to.Rows*rowsPerLeftRow(it.JoinSpec, partners)*after))
 	st.trips, st.hashed = e.Trips, e.Work+e.Rows*keepCost
 	work := st.hashed
@@ -162,7 +166,8 @@ func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 	return st, true
 }
 
-// rowsPerLeftRow estimates how many rows a join makes of one that has so many partners.
+// rowsPerLeftRow estimates how many rows a join produces for a left row that has the given number
+// of matches.
 func rowsPerLeftRow(j logical.JoinSpec, partners float64) float64 {
 	switch {
 	case j.Scalar:
@@ -177,7 +182,8 @@ func rowsPerLeftRow(j logical.JoinSpec, partners float64) float64 {
 	return partners
 }
 
-// lookupBy returns the lookup of item i by some of its conditions; nil if they find no rows.
+// lookupBy returns a lookup of item i that uses the conditions in the bit set conds as keys. It
+// returns nil if no access path can use them.
 func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
 	it := k.items[i]
 	l, ok := it.lookups[conds]
@@ -185,7 +191,7 @@ func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
 		return l
 	}
 	var keys []expr.Expr
-	only := it.IsFilter() || it.Kind == exec.AntiJoin // one row of each key will do
+	only := it.IsFilter() || it.Kind == exec.AntiJoin // one row per key is enough
 	for n, c := range it.conds {
 		if n < 63 && conds&(1<<n) != 0 {
 			keys = append(keys, c.sides[c.side(i)])
@@ -215,8 +221,8 @@ func (s *search) best() ([]int, joinorder.Joined) {
 	})
 }
 
-// join returns r, of which the block was made, with its items in the cheapest order, and whether
-// its rows come in the order of a goal, which may be nil.
+// join returns r, from which the block was built, with its items in the cheapest order. It also
+// reports whether the rows come in the order that g requires. g may be nil.
 func (k *block) join(r logical.Rel, g *logical.Goal) (out logical.Rel, ordered bool) {
 	s := &search{block: k}
 	order, all := s.best()
@@ -234,8 +240,9 @@ func (k *block) join(r logical.Rel, g *logical.Goal) (out logical.Rel, ordered b
 	return k.restored(r, s.tree(order)), false
 }
 
-// early returns the search for a join that has the first rows of a goal, of so many, before it has
-// read all: it begins with the item that gives their order. It is nil if there is none.
+// early returns a search for a plan that produces the first rows of the goal without reading all of
+// its input. Such a plan starts with the item that provides the goal's order. rows is the estimated
+// size of the whole join. early returns nil if there is no such plan.
 func (k *block) early(g logical.Goal, first int, rows float64) *search {
 	g.Keys = slices.Clone(g.Keys)
 	var cols logical.ColumnSet
@@ -255,7 +262,7 @@ func (k *block) early(g logical.Goal, first int, rows float64) *search {
 		return nil
 	}
 	s := &search{block: k, first: it, head: scan}
-	keeps := g.Limit != nil && // every row of the item comes out of the join
+	keeps := g.Limit != nil && // every row of the item appears in the result of the join
 		!slices.ContainsFunc(k.items, func(o *item) bool { return o != it && o.Kind != exec.LeftJoin }) &&
 		!slices.ContainsFunc(k.conds, func(c *cond) bool { return c.on == nil })
 	if !keeps {
@@ -280,7 +287,7 @@ func (k *block) early(g logical.Goal, first int, rows float64) *search {
 	return s
 }
 
-// tree joins the items in an order.
+// tree builds the tree of joins for the given order of items.
 func (s *search) tree(order []int) (out logical.Rel) {
 	var st step
 	var e logical.Estimate
@@ -302,7 +309,7 @@ func (s *search) tree(order []int) (out logical.Rel) {
 	return out
 }
 
-// joined carries a step out, whose left side has so many rows.
+// joined builds the join for one step. rows is the estimated size of its left side.
 func (s *search) joined(left logical.Rel, it *item, st step, rows float64, e logical.Estimate) logical.Rel {
 	j := &logical.Join{JoinSpec: it.JoinSpec, Left: left, Right: it.rel, Lateral: it.lateral, Planned: true, Lookup: st.lookup}
 	after := &logical.Filter{Input: j, Planned: true}

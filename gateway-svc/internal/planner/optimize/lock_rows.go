@@ -14,11 +14,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// judged adds to conds what r demands of a row of s, beside the conditions of s
-// itself, for as long as it is joined with the same rows: PostgreSQL's
-// EvalPlanQual. It returns false where r is not made of scans, filters, inner
-// joins, and left joins and semijoins that have s at their left:
-// there rows are locked before they are joined.
+// judged appends to conds the conditions, other than those of s itself, that a row of s must
+// satisfy to stay in r while it is joined with the same rows. They are re-evaluated for a row that
+// has changed, as in PostgreSQL's EvalPlanQual.
+//
+// It returns false unless r consists of scans, filters, sorts, locks, inner joins, and left joins,
+// semijoins and antijoins that have s on their left side. In other plans, rows are locked before
+// they are joined.
 func judged(conds []expr.Expr, r logical.Rel, s *logical.Scan) ([]expr.Expr, bool) {
 	switch r := r.(type) {
 	case *logical.Scan:
@@ -31,9 +33,9 @@ func judged(conds []expr.Expr, r logical.Rel, s *logical.Scan) ([]expr.Expr, boo
 		return judged(conds, r.Input, s)
 	case *logical.Join:
 		switch r.Kind {
-		case exec.SemiJoin, exec.AntiJoin: // by what does not change, or without partner
+		case exec.SemiJoin, exec.AntiJoin: // joined on an unchanging key, or there is no matching row
 			return judged(conds, r.Left, s)
-		case exec.LeftJoin: // see rejoined
+		case exec.LeftJoin: // see recheckLeftJoins
 			return judged(conds, r.Left, s)
 		case exec.FirstJoin:
 			return judged(append(conds, r.On...), r.Left, s)
@@ -49,8 +51,8 @@ func judged(conds []expr.Expr, r logical.Rel, s *logical.Scan) ([]expr.Expr, boo
 	return nil, false
 }
 
-// rejoined returns what the right columns of the left joins over s are once a row of s has changed:
-// NULL where ON holds no more.
+// rejoined returns expressions for the right-side columns of the left joins above s, to be
+// evaluated after a row of s has changed. Each is NULL if the ON condition no longer holds.
 func (opt *Optimizer) rejoined(r logical.Rel, s *logical.Scan) map[int]expr.Expr {
 	at := slices.IndexFunc(logical.Inputs(r), func(in logical.Rel) bool { return logical.ContainsScan(in, s) })
 	if at < 0 {
@@ -70,8 +72,8 @@ func (opt *Optimizer) rejoined(r logical.Rel, s *logical.Scan) map[int]expr.Expr
 	return now
 }
 
-// LockScan wraps r, which is made of s, so that the rows of s are locked that r
-// yields; false if it cannot be.
+// LockScan wraps r, which contains s, in an operator that locks the rows of s that r produces. It
+// returns false if that is not possible.
 func (opt *Optimizer) LockScan(r logical.Rel, s *logical.Scan, mode plan.LockMode, wait plan.LockWait) (*logical.Lock, bool) {
 	if _, ok := judged(nil, r, s); !ok || !IsLockable(s.Collection) {
 		return nil, false
@@ -83,13 +85,13 @@ func (opt *Optimizer) LockScan(r logical.Rel, s *logical.Scan, mode plan.LockMod
 	return &logical.Lock{Input: r, Scan: s, Mode: mode, Wait: wait}, true
 }
 
-// IsLockable tells whether rows of c can be locked, and others put in their place.
+// IsLockable reports whether rows of c can be locked and replaced by their latest versions.
 func IsLockable(c *catalog.Collection) bool {
 	return !c.Engine.Lacks(catalog.RowLocks)
 }
 
-// partners makes semijoins around s yield the row that they have found, unless
-// they are by the key of s, which stays what it is.
+// partners makes the semijoins above s return the matching row, so that their conditions can be
+// re-evaluated. That is unnecessary for a semijoin on the primary key of s, which does not change.
 func (opt *Optimizer) partners(r logical.Rel, s *logical.Scan) {
 	if j, ok := r.(*logical.Join); ok && j.Kind == exec.SemiJoin && logical.ContainsScan(j.Left, s) && !opt.byKey(j, s) {
 		j.Kind = exec.FirstJoin
@@ -101,7 +103,7 @@ func (opt *Optimizer) partners(r logical.Rel, s *logical.Scan) {
 	}
 }
 
-// byKey reports whether a join's conditions are nothing but equalities with columns of the key of s.
+// byKey reports whether all conditions of a join are equalities with primary key columns of s.
 func (opt *Optimizer) byKey(j *logical.Join, s *logical.Scan) bool {
 	eqs := opt.equalities(j.On, logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right))
 	return len(eqs) == len(j.On) && !slices.ContainsFunc(eqs, func(e equality) bool {
@@ -109,12 +111,12 @@ func (opt *Optimizer) byKey(j *logical.Join, s *logical.Scan) bool {
 	})
 }
 
-// SortAndLock sorts the rows of r and locks them then, before a view or a subquery computes its
-// columns of them. It returns r and false if none can be locked so late.
+// SortAndLock sorts the rows of r and then locks them, below the projection of a view or subquery.
+// It returns r and false if no scan can be locked that late.
 func (opt *Optimizer) SortAndLock(r logical.Rel, keys []expr.SortKey) (logical.Rel, bool) {
 	switch r := r.(type) {
 	case *logical.Sort:
-		if len(keys) > 0 { // PostgreSQL locks all that is sorted once more
+		if len(keys) > 0 { // PostgreSQL locks all rows of a subquery whose result is sorted again.
 			return r, false
 		}
 		if out, locked := opt.SortAndLock(r.Input, r.Keys); locked {
@@ -162,8 +164,8 @@ func (opt *Optimizer) SortAndLock(r logical.Rel, keys []expr.SortKey) (logical.R
 	return out, true
 }
 
-// asked makes r lock its rows one by one, as they are asked for: there is a limit
-// above, and nothing between that reads all of them.
+// asked makes r lock its rows one at a time, as they are requested. It is called for the input of a
+// limit, and stops at any operator that reads its whole input.
 func (opt *Optimizer) asked(r logical.Rel) {
 	switch r := r.(type) {
 	case *logical.Project:
@@ -187,9 +189,10 @@ func (opt *Optimizer) asked(r logical.Rel) {
 		opt.asked(r.Input)
 	case *logical.CTERead:
 		if r.CTE.Uses == 1 && r.CTE.Locks && r.CTE.Correlated {
-			r.CTE.Materialized = false // it cannot be shared
+			r.CTE.Materialized = false // a correlated query cannot be shared
 		}
-		// One that is lowered already has a user that reads all of it, or is lazy by now.
+		// A CTE that has already been lowered either has a reader that consumes all of it or is
+		// already lazy.
 		if r.CTE.Locks && r.CTE.Number < 0 {
 			r.CTE.Lazy = true
 			opt.asked(r.CTE.Rel)
@@ -197,7 +200,7 @@ func (opt *Optimizer) asked(r logical.Rel) {
 	}
 }
 
-// lockRows lowers a lockRel.
+// lockRows lowers a logical.Lock.
 func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, error) {
 	s := r.Scan.WithPolicy()
 	if lo.never(s.Conds) {
@@ -228,7 +231,7 @@ func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, e
 		return Lowered{}, err
 	}
 	n := &physical.LockRows{Input: in.Node, KeyTypes: logical.TypesOf(key), One: r.OneAtATime, Outer: r.On != nil, On: s.Collection.Name}
-	// The rows by their key, as they are once they are locked.
+	// Plan the read that locks the rows by key and returns their latest versions.
 	var own logical.ColumnSet
 	for _, c := range append(append([]logical.Column(nil), s.Out...), logical.Column{ID: s.RowKey}) {
 		if c.ID >= 0 && in.cols.index(c.ID) >= 0 {
@@ -258,8 +261,8 @@ func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, e
 	return Lowered{Node: n, cols: in.cols}, err
 }
 
-// lockedAnew gives n what reads and locks the columns own. It returns them, and conds with what that
-// leaves to judge.
+// lockedAnew sets up n to lock rows by key and read the columns in own. It returns the layout of
+// those columns, and conds extended by the conditions that this read does not evaluate.
 func (lo *Lowerer) lockedAnew(n *physical.LockRows, r *logical.Lock, own logical.ColumnSet, conds []expr.Expr) (cols Layout, _ []expr.Expr, _ error) {
 	s := r.Scan.WithPolicy()
 	if e, ok := engines.Of(s.Collection).(engine.Locker); ok {

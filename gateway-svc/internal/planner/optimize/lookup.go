@@ -10,13 +10,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// probe is one of a lookup's keys.
+// probe identifies one key of a lookup.
 type probe struct {
 	*logical.Lookup
 	key int
 }
 
-// maxLookedUp is of how many rels a side may consist that is looked up: it is planned twice.
+// maxLookedUp is the maximum number of operators in the right side of a lookup join. The limit
+// exists because that side is planned twice.
 const maxLookedUp = 16
 
 // workPerKey returns the estimated cost of looking up one key.
@@ -24,8 +25,8 @@ func workPerKey(l *logical.Lookup) float64 { return l.Estimate.Work + l.Estimate
 
 var one = &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: value.Of(value.Int8)}
 
-// lookup returns the lookup of r by some keys, for which one row each may be enough; nil if they
-// find no rows.
+// lookup plans a lookup of r by keys. If first is set, one row per key is enough. It returns nil if
+// no access path can use the keys.
 func (lo *Lowerer) lookup(r logical.Rel, keys []expr.Expr, first bool) *logical.Lookup {
 	if size := 0; lo.opt.LookupKeys < 0 || !lo.opt.rereadable(r, &size) {
 		return nil
@@ -48,7 +49,7 @@ func (lo *Lowerer) lookup(r logical.Rel, keys []expr.Expr, first bool) *logical.
 	return l
 }
 
-// rereadable reports whether r is small, and may be read any number of times, or in part.
+// rereadable reports whether r is small and can safely be read partially or any number of times.
 func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
 	if *size++; *size > maxLookedUp {
 		return false
@@ -57,7 +58,7 @@ func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
 	switch r := r.(type) {
 	case *logical.Scan:
 		ok = r.Lock == plan.NoLock && r.Collection.Engine.Has(catalog.Lookups)
-	case *logical.Lock, *logical.Limit: // a limit may leave other rows each time
+	case *logical.Lock, *logical.Limit: // a limit may return different rows each time
 		ok = false
 	case *logical.Distinct:
 		ok = r.On == nil
@@ -77,7 +78,8 @@ func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
 	return ok && !slices.ContainsFunc(below, func(in logical.Rel) bool { return !opt.rereadable(in, size) })
 }
 
-// probeOf returns the key that an expression stands for; none if it is a value.
+// probeOf returns the lookup key for which x is the placeholder, or the zero probe for any other
+// expression.
 func (opt *Optimizer) probeOf(x expr.Expr) probe {
 	if c, ok := x.(*expr.Column); ok && opt.learnt != nil {
 		return opt.learnt.probes[c.Index]

@@ -9,17 +9,17 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Lowerer turns rels into nodes: it gives columns positions, chooses how rows
-// are found, and pushes work down to the shards.
+// Lowerer turns logical operators into physical nodes. It assigns positions to columns, chooses
+// access paths and pushes work down to the shards.
 type Lowerer struct {
 	opt  *Optimizer
 	Plan *physical.Prepared
-	// outer are the columns of the rows of the queries around, nearest last.
+	// outer holds the layouts of the rows of the enclosing queries, innermost last.
 	outer []Layout
 	Reads int
 }
 
-// Layout is the column IDs of a batch, by position.
+// Layout lists the column IDs of a batch, by position.
 type Layout []int
 
 func (l Layout) index(id int) int {
@@ -43,15 +43,15 @@ func (l Layout) only(need logical.ColumnSet) (kept Layout, positions []int) {
 	return kept, positions
 }
 
-// Lowered is a lowered rel. A read to which work may still be pushed has open set;
-// node and cols are set by close.
+// Lowered is the result of lowering an operator. For a read that can still accept pushed-down work,
+// only Open is set, and close later sets Node and cols.
 type Lowered struct {
 	Node physical.Node
 	cols Layout
 	Open *OpenRead
 }
 
-// lower lowers r; need are the columns that are used above it.
+// lower lowers r. need holds the columns that the operators above r use.
 func (lo *Lowerer) lower(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
 	r = lo.optimized(r)
 	l, err := lo.lowerAsIs(r, need)
@@ -111,7 +111,7 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 	return Lowered{}, unsupported("query is not supported")
 }
 
-// closed lowers r to a finished node.
+// closed lowers r to a finished node, into which no more work can be pushed.
 func (lo *Lowerer) closed(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
 	l, err := lo.lower(r, need)
 	if err != nil {
@@ -120,7 +120,7 @@ func (lo *Lowerer) closed(r logical.Rel, need logical.ColumnSet) (Lowered, error
 	return lo.close(l, need)
 }
 
-// needed adds the columns that expressions name to a set.
+// needed returns a copy of set extended by the columns that es refer to.
 func (lo *Lowerer) needed(set logical.ColumnSet, es ...expr.Expr) logical.ColumnSet {
 	out := set.Clone()
 	for _, e := range es {
@@ -131,8 +131,8 @@ func (lo *Lowerer) needed(set logical.ColumnSet, es ...expr.Expr) logical.Column
 	return out
 }
 
-// LowerExpr gives the columns of e their positions in cols, or in outer rows.
-// Subqueries are lowered on the way, seeing cols as the nearest outer row.
+// LowerExpr replaces the column IDs in e with positions in cols or in an outer row. It also lowers
+// subqueries, for which cols is the innermost outer row.
 func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
 	if e == nil {
 		return nil, nil
@@ -171,13 +171,13 @@ func (lo *Lowerer) column(c *expr.Column, cols Layout) (expr.Expr, error) {
 	return nil, unsupported("column \"%s\" cannot be referenced here", c.Name).At(lo.opt.Text.ColumnPosition(c))
 }
 
-// maxCopies is how often a subquery may be lowered. One that both finds and judges rows is lowered
-// twice, and so is all within it.
+// maxCopies limits how many times one subquery may be lowered. A subquery that serves both to find
+// rows and to filter them is lowered twice, and so is everything nested in it.
 const maxCopies = 4096
 
 func (lo *Lowerer) subquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
 	sub := lo.opt.Subqueries[q.ID]
-	if sub.plan > 0 && !q.Correlated { // rows are judged twice where they are locked
+	if sub.plan > 0 && !q.Correlated { // conditions are evaluated twice when rows are locked
 		c := *q
 		c.ID = sub.plan - 1
 		return &c, nil
@@ -204,10 +204,10 @@ func (lo *Lowerer) subquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
 	return &c, nil
 }
 
-// wanted are all columns of r.
+// wanted returns the set of all columns of r.
 func (lo *Lowerer) wanted(r logical.Rel) logical.ColumnSet { return logical.ColumnsOf(r) }
 
-// arrange projects a closed node to just these columns in this order.
+// arrange projects a finished node to exactly the given columns, in that order.
 func (lo *Lowerer) arrange(l Lowered, cols []logical.Column) (Lowered, error) {
 	same := len(l.cols) == len(cols)
 	for i := range cols {
@@ -229,7 +229,7 @@ func (lo *Lowerer) arrange(l Lowered, cols []logical.Column) (Lowered, error) {
 	return lo.Project(l.Node, es, out)
 }
 
-// Project puts a Project over a node.
+// Project adds a physical.Project on top of n.
 func (lo *Lowerer) Project(n physical.Node, es []expr.Expr, cols Layout) (Lowered, error) {
 	p, err := exec.NewProjection(es)
 	if err != nil {
@@ -273,7 +273,7 @@ func (lo *Lowerer) project(r *logical.Project, need logical.ColumnSet) (Lowered,
 	need = need.Clone()
 	for i, e := range r.Exprs {
 		if expr.IsVolatile(e) {
-			need.Add(r.Out[i].ID) // for what it does: nextval, pg_sleep
+			need.Add(r.Out[i].ID) // evaluated for its side effects, as with nextval or pg_sleep
 		}
 		if need.Has(r.Out[i].ID) {
 			es = append(es, e)
@@ -314,7 +314,7 @@ func (lo *Lowerer) filter(r *logical.Filter, need logical.ColumnSet) (Lowered, e
 }
 
 func (lo *Lowerer) filtered(in Lowered, conds []expr.Expr) (Lowered, error) {
-	if len(conds) == 0 { // all of them became a join's
+	if len(conds) == 0 { // all of them became join conditions
 		return in, nil
 	}
 	c, x, err := lo.Compile(logical.Conjunction(conds), in.cols)
@@ -328,7 +328,7 @@ func (lo *Lowerer) setOp(r *logical.SetOp) (Lowered, error) {
 	var nodes []physical.Node
 	for _, in := range []logical.Rel{r.Left, r.Right} {
 		if s, ok := in.(*logical.SetOp); ok && s.Kind == logical.Union && s.All && r.Kind == logical.Union && len(nodes) == 0 {
-			// A chain of UNIONs is one concatenation.
+			// A chain of UNIONs becomes a single concatenation.
 			l, err := lo.setOp(s)
 			if err != nil {
 				return Lowered{}, err
@@ -366,7 +366,7 @@ func hasColumn(e expr.Expr) bool {
 	return found
 }
 
-// LowerRoot lowers the outermost rel.
+// LowerRoot lowers the outermost operator of a plan.
 func (lo *Lowerer) LowerRoot(r logical.Rel) (physical.Node, error) {
 	l, err := lo.closed(r, lo.wanted(r))
 	if err != nil {

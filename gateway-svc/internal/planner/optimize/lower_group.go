@@ -71,7 +71,7 @@ func (lo *Lowerer) group(r *logical.Group, need logical.ColumnSet) (Lowered, err
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-// aggCall maps the expressions of a call.
+// aggCall returns a copy of an aggregate call with f applied to each of its expressions.
 func (lo *Lowerer) aggCall(c *expr.AggCall, f func(expr.Expr) (expr.Expr, error)) (expr.AggCall, error) {
 	out := *c
 	out.Args = make([]expr.Expr, len(c.Args))
@@ -94,7 +94,7 @@ func (lo *Lowerer) aggCall(c *expr.AggCall, f func(expr.Expr) (expr.Expr, error)
 	return out, err
 }
 
-// window lowers window functions, whose input is sorted as they need it.
+// window lowers window functions. The input is already sorted in the order that they require.
 func (lo *Lowerer) window(r *logical.Window, need logical.ColumnSet) (Lowered, error) {
 	var es []expr.Expr
 	_ = logical.MapOwnExprs(r, func(e expr.Expr) (expr.Expr, error) {
@@ -170,7 +170,8 @@ func (lo *Lowerer) sort(r *logical.Sort, need logical.ColumnSet, l *logical.Limi
 	return in, err
 }
 
-// sorted sorts rows in the gateway; l, which may be nil, says how many are wanted.
+// sorted adds a sort at the gateway. If l is not nil, the sort keeps only the rows that this limit
+// needs.
 func (lo *Lowerer) sorted(in Lowered, by []expr.SortKey, l *logical.Limit) (_ Lowered, err error) {
 	n := &physical.Sort{Input: in.Node}
 	keys := make([]expr.SortKey, len(by))
@@ -230,8 +231,8 @@ func (lo *Lowerer) limited(r *logical.Limit, need logical.ColumnSet) (Lowered, e
 	return lo.close(in, need)
 }
 
-// top lowers the first rows of each group. Where a span has those of one group in order, shards
-// read no further.
+// top lowers a logical.TopN. If each span of the access path holds the rows of one group in order,
+// shards stop reading a span after its first rows.
 func (lo *Lowerer) top(r *logical.TopN, need logical.ColumnSet) (Lowered, error) {
 	need = lo.needed(need, r.By...)
 	for _, k := range r.Keys {

@@ -10,14 +10,15 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// equality is a condition of a join that equates the two sides.
+// equality is a join condition that equates an expression of the left side with one of the right
+// side.
 type equality struct {
 	l, r expr.Expr
 	cond int
 }
 
-// join lowers a join: by hash where sides are equated, with lookups where that was
-// decided, by trying all pairs otherwise.
+// join lowers a join. It uses a hash join if there are equalities, adds lookups if join ordering
+// chose them, and uses a nested loop otherwise.
 func (lo *Lowerer) join(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
 	need = lo.needed(need, r.On...)
 	if r.Lateral {
@@ -78,7 +79,7 @@ func (lo *Lowerer) join(r *logical.Join, need logical.ColumnSet) (Lowered, error
 	return out, err
 }
 
-// lookupJoin puts lookups in front of a hash join.
+// lookupJoin wraps a hash join in a physical.LookupJoin.
 func (lo *Lowerer) lookupJoin(r *logical.Join, hash *physical.HashJoin, eqs []equality, need logical.ColumnSet) (physical.Node, error) {
 	l := r.Lookup
 	l.Slot = lo.Plan.Slots
@@ -95,7 +96,7 @@ func (lo *Lowerer) lookupJoin(r *logical.Join, hash *physical.HashJoin, eqs []eq
 	return j, err
 }
 
-// those returns the columns of r that are needed, its hidden key included.
+// those returns the columns of r that are in need, including its hidden primary key.
 func those(r logical.Rel, need logical.ColumnSet) []logical.Column {
 	cols := slices.Clone(r.Columns())
 	if s, ok := r.(*logical.Scan); ok && s.RowKey >= 0 {
@@ -111,7 +112,8 @@ func (lo *Lowerer) joined(k exec.JoinKind, l, both Layout) Layout {
 	return both
 }
 
-// loopJoin lowers a join that tries all pairs. keep is physical.LoopJoin.Keep, and l.cols has only those columns.
+// loopJoin lowers a join to a nested loop. keep becomes physical.LoopJoin.Keep, and l.cols contains
+// only those columns.
 func (lo *Lowerer) loopJoin(r *logical.Join, l, rr Lowered, both Layout, keep []int) (Lowered, error) {
 	on, x, err := lo.Compile(logical.Conjunction(r.On), both)
 	if err != nil {
@@ -143,7 +145,8 @@ func (lo *Lowerer) lateral(r *logical.Join, need logical.ColumnSet) (Lowered, er
 	return lo.loopJoin(r, l, rr, slices.Concat(l.cols, rr.cols), keep)
 }
 
-// equalities finds the conditions l = r between two sets of columns.
+// equalities returns the conditions of the form l = r in which l uses only the left columns and r
+// only the right columns.
 func (opt *Optimizer) equalities(conds []expr.Expr, left, right logical.ColumnSet) (out []equality) {
 	only := func(x expr.Expr, of, other logical.ColumnSet) bool {
 		return opt.UsesAny(x, of) && !opt.UsesAny(x, other)

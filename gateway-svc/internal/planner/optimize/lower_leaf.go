@@ -124,8 +124,8 @@ func (lo *Lowerer) recursive(r *logical.Recursive) (Lowered, error) {
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-// cloneable reports whether a rel may be lowered more than once: lowering does
-// not change rels, but conditions pushed into them would.
+// cloneable reports whether an operator may be lowered more than once. It is always false: lowering
+// does not modify operators, but pushing conditions into them would.
 func (lo *Lowerer) cloneable(logical.Rel) bool { return false }
 
 func (lo *Lowerer) virtual(r *logical.VirtualScan, need logical.ColumnSet) (Lowered, error) {
@@ -163,7 +163,8 @@ func (lo *Lowerer) virtual(r *logical.VirtualScan, need logical.ColumnSet) (Lowe
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-// virtualEqual notes column = value for the table's own use.
+// virtualEqual records a condition of the form column = value, which the virtual table can use to
+// look at fewer objects.
 func (lo *Lowerer) virtualEqual(n *physical.VirtualRead, x expr.Expr) error {
 	c, ok := x.(*expr.Call)
 	if !ok || len(c.Args) != 2 || expr.Comparison(c.Func) != expr.EQ {

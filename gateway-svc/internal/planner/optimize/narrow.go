@@ -7,13 +7,14 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// narrow returns r with more conditions, as far down as they may go. r stays as it is.
+// narrow returns r with additional conditions, pushed down as far as possible. It does not modify
+// r.
 func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 	if len(conds) == 0 {
 		return r
 	}
 	var up []expr.Expr
-	// sink returns in with the conditions that below puts into its terms; the others go up.
+	// sink pushes into in the conditions that below can translate, and collects the others in up.
 	sink := func(in logical.Rel, below func(expr.Expr) expr.Expr) logical.Rel {
 		var down []expr.Expr
 		for _, c := range conds {
@@ -70,9 +71,9 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 		w.Input, r = sink(w.Input, (&logical.TopN{Input: x, By: w.By}).Below), &w
 	case *logical.SetOp:
 		s := *x
-		conds = slices.DeleteFunc(slices.Clone(conds), opt.isProbe) // one side may find nothing by them
+		conds = slices.DeleteFunc(slices.Clone(conds), opt.isProbe) // one input may be unable to use the probes
 		s.Left = sink(s.Left, s.Below(s.Left))
-		up = nil // both sides take the same
+		up = nil // both inputs reject the same conditions
 		s.Right, r = sink(s.Right, s.Below(s.Right)), &s
 	default:
 		if isBlock(r) {
@@ -93,7 +94,7 @@ func ifHarmless(c expr.Expr) expr.Expr {
 	return nil
 }
 
-// neverNull reports whether x is a column of r that has no NULLs.
+// neverNull reports whether x is a column of r that cannot be NULL.
 func neverNull(r logical.Rel, x expr.Expr) bool {
 	switch r := r.(type) {
 	case *logical.Project:

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// goalOf returns the goal of a limit, which may be nil.
+// goalOf returns the goal that a limit sets for its input. l may be nil.
 func (lo *Lowerer) goalOf(l *logical.Limit) (g logical.Goal) {
 	if l == nil || l.Count == nil {
 		return g
@@ -30,7 +30,8 @@ func (lo *Lowerer) goalOf(l *logical.Limit) (g logical.Goal) {
 	return g
 }
 
-// wanting returns r made for a goal, and whether its rows come in the goal's order without more ado.
+// wanting returns r planned for the goal g. ordered reports whether its rows already come in the
+// goal's order, so that no sort is needed.
 func (lo *Lowerer) wanting(r logical.Rel, g logical.Goal) (out logical.Rel, ordered bool) {
 	if isBlock(r) {
 		if g.Each != nil {
@@ -64,8 +65,9 @@ func GatewaysOwn(x expr.Expr) bool {
 	return !ok
 }
 
-// firstGroups lets shards stop at the groups that a limit wants, if an index has their rows in
-// order: a group among the first of all is among the first of every shard that has it.
+// firstGroups lets shards stop after the groups that a limit needs, if an index returns the rows in
+// group order. This is correct because a group that is among the first groups overall is also among
+// the first groups of every shard that has it.
 func (lo *Lowerer) firstGroups(r *logical.Group, g logical.Goal) logical.Rel {
 	scan, ok := r.Input.(*logical.Scan)
 	if !ok || !scan.CanReorder() || isBlock(scan) || r.Limit != nil || g.Limit == nil || len(r.By) == 0 || r.Sets != nil {
@@ -92,8 +94,9 @@ func (lo *Lowerer) firstGroups(r *logical.Group, g logical.Goal) logical.Rel {
 	return &logical.Limit{Input: &logical.Sort{Input: &first, Keys: g.Keys}, Count: g.Limit.Count, Offset: g.Limit.Offset, KeepsOffset: true}
 }
 
-// extremes returns, for a group of nothing but min and max, the few rows that have these, if
-// indexes lead there; else its input.
+// extremes optimizes an aggregation that consists only of min and max. If indexes can find the
+// extreme values, it returns a plan that reads only the rows with those values. Otherwise it
+// returns the aggregation's input.
 func (lo *Lowerer) extremes(r *logical.Group, need logical.ColumnSet) logical.Rel {
 	scan, ok := r.Input.(*logical.Scan)
 	if !ok || !scan.CanReorder() || len(r.By) > 0 || len(r.Calls) == 0 || slices.ContainsFunc(scan.WithPolicy().Conds, GatewaysOwn) {
@@ -121,8 +124,9 @@ func (lo *Lowerer) extremes(r *logical.Group, need logical.ColumnSet) logical.Re
 	return all
 }
 
-// late moves a projection that shards cannot compute above its limit, so that it is computed for the
-// rows that stay. It returns nil where there is none, or the order needs it.
+// late moves a projection that shards cannot compute above its limit, so that it is computed only
+// for the rows that the limit keeps. It returns nil if there is no such projection or if the sort
+// depends on it.
 func (opt *Optimizer) late(r *logical.Limit) logical.Rel {
 	in, g := r.Input, logical.Goal{}
 	if s, ok := in.(*logical.Sort); ok {
@@ -154,8 +158,9 @@ func (opt *Optimizer) projectsVolatile(r logical.Rel) bool {
 	return ok && (slices.ContainsFunc(p.Exprs, opt.HasVolatile) || opt.projectsVolatile(p.Input))
 }
 
-// limitBelowVolatile is late for a volatile projection. As in PostgreSQL, the projection is evaluated
-// for the rows that OFFSET skips, and for none after the last row of the result.
+// limitBelowVolatile is projectAfterLimit for a volatile projection. As in PostgreSQL, the
+// projection is evaluated for the rows that OFFSET skips, and for none after the last row of the
+// result.
 func limitBelowVolatile(r *logical.Limit) logical.Rel {
 	p, ok := r.Input.(*logical.Project)
 	if !ok || r.Count == nil {
@@ -174,7 +179,7 @@ func limitBelowVolatile(r *logical.Limit) logical.Rel {
 	return &logical.Limit{Input: above, Count: r.Count, Offset: r.Offset}
 }
 
-// topOf returns the input of r made for its goal.
+// topOf returns the input of r, planned for the goal that r sets, and that goal.
 func (lo *Lowerer) topOf(r *logical.TopN) (logical.Rel, logical.Goal) {
 	g := logical.Goal{Keys: r.Keys, Each: r.By, Rows: lo.goalOf(&logical.Limit{Count: r.Count}).Rows}
 	in, _ := lo.wanting(r.Input, g)

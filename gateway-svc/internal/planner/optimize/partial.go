@@ -10,9 +10,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// covers reports whether an index has entries for all rows that the scan wants. A partial one
-// does if each part of its predicate is a condition or follows from one: guards say for which
-// parameters.
+// covers reports whether an index has entries for all rows that the scan needs. A partial index
+// does if each conjunct of its predicate is a condition of the scan or is implied by one. The
+// guards describe the parameter values for which the implications hold.
 func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
 	if ix.Where == nil {
 		return nil, true
@@ -35,7 +35,7 @@ func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (gua
 			switch {
 			case varies && ok:
 				guards = append(guards, physical.Guard{Holds: holds, Exact: true})
-			case varies: // other parameters are worth another plan
+			case varies: // parameter values that can use the index deserve a new plan
 				lo.guard(have, ix, func(params []value.Value) bool { return !holds(params) })
 			}
 			return ok
@@ -47,10 +47,10 @@ func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (gua
 	return guards, true
 }
 
-// implication returns whether all rows that one term is true for satisfy another about the same
-// column, and whether that depends on parameters.
+// implication returns a function that reports whether the term have implies the term want, which is
+// on the same column. varies reports whether the answer depends on parameters.
 func implication(have, want *term) (holds func(params []value.Value) bool, varies bool) {
-	if notNull(want) { // as every term says
+	if notNull(want) { // every term implies IS NOT NULL
 		return func([]value.Value) bool { return true }, false
 	}
 	has, wants := knownValues(have), knownValues(want)

@@ -16,13 +16,14 @@ type AccessPath struct {
 	kind   physical.AccessKind
 	index  *catalog.Index
 	cols   []keyColumn
-	ranges []keyRange // of the index; none: all of it
-	// partition are the terms that say which shards have the rows; nil: all may.
+	ranges []keyRange // the ranges of the index to read; nil means the whole index
+	// partition holds the terms that determine which shards have the rows. If it is nil, any shard
+	// may have them.
 	partition []*term
-	// sorted is how many of the wanted keys, from the first on, rows come in the order of.
+	// sorted is the number of leading sort keys of the goal that the path's order satisfies.
 	sorted  int
 	reverse bool
-	// guards are what the predicate of a partial index demands of parameters.
+	// guards are the conditions on parameters under which a partial index can be used.
 	guards []physical.Guard
 }
 
@@ -32,7 +33,8 @@ type keyColumn struct {
 	def physical.PartDef
 }
 
-// keyRange is what terms say about an index: values of its first columns, and bounds of the next.
+// keyRange is a range of an index, given by terms: equalities on its leading columns and bounds on
+// the next column.
 type keyRange struct {
 	parts                 []*term
 	lower, upper, notNull *term
@@ -48,8 +50,9 @@ func (r *keyRange) terms() []*term {
 	return all
 }
 
-// ExactConds returns the numbers of the conditions that need no filter. Several spans fulfil none: if
-// they turn out to be too many, the whole index is read.
+// ExactConds returns the indexes of the conditions that the path guarantees, and that therefore
+// need no filter. A path with several spans guarantees none, because the whole index is read if
+// there turn out to be too many spans.
 func (p *AccessPath) ExactConds() map[int]bool {
 	if len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, several) {
 		return nil
@@ -61,12 +64,12 @@ func (p *AccessPath) ExactConds() map[int]bool {
 	return done
 }
 
-// bestPath returns the cheapest way to a scan's rows.
+// bestPath returns the cheapest access path for a scan.
 func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
 	r = r.WithPolicy()
 	all := lo.paths(r)
 	if len(all) == 1 {
-		return all[0] // whatever the statistics say
+		return all[0] // there is no choice, so statistics are not needed
 	}
 	best, least := all[0], lo.pathCost(r, all[0]).Total()
 	for _, p := range all[1:] {
@@ -77,7 +80,7 @@ func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
 	return best
 }
 
-// paths lists the ways to a scan's rows: by each index, with and without the keys of lookups.
+// paths lists the access paths of a scan: each usable index, with and without the keys of lookups.
 func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
 	terms := lo.terms(r.Conds, logical.ColumnsOf(r))
 	key := lo.keyColumns(r)
@@ -121,8 +124,9 @@ func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
 	return all
 }
 
-// choices returns which terms may be used together: all but the keys of lookups, or those of one
-// lookup and no lists, which would multiply them.
+// choices returns the sets of terms that a path may use together. The first set has all terms
+// except the keys of lookups. Each further set has the keys of one lookup and no value lists, which
+// would multiply the number of keys.
 func choices(terms []term) [][]term {
 	all := [][]term{terms}
 	var seen []*logical.Lookup
@@ -134,17 +138,19 @@ func choices(terms []term) [][]term {
 		seen = append(seen, by)
 		all[0] = slices.DeleteFunc(slices.Clone(all[0]), func(t term) bool { return t.probe.Lookup == by })
 		if find(terms, terms[i].of, func(t *term) bool { return t.list != nil && len(t.list) <= maxKnown }) != nil {
-			continue // a short list need not wait for the other side
+			continue // a short list can be read without waiting for the other side of the join
 		}
 		all = append(all, slices.DeleteFunc(slices.Clone(terms), func(t term) bool { return several(&t) && t.probe.Lookup != by }))
 	}
 	return all
 }
 
-// maxListKeys is how many keys lists may make before a scan is chosen.
+// maxListKeys is the maximum number of keys that value lists may produce. Above it, a scan is
+// chosen.
 const maxListKeys = 100_000
 
-// bind returns a term with the values of each column; nil if one has none.
+// bind returns an equality term for each column in cols. It returns nil if a column has none, or if
+// the terms produce too many keys.
 func bind(cols []keyColumn, terms []term) (parts []*term) {
 	n := 1
 	for i := range cols {
@@ -160,14 +166,14 @@ func bind(cols []keyColumn, terms []term) (parts []*term) {
 	return parts
 }
 
-// maxAlternatives is how many sides an OR may have that is read as ranges.
+// maxAlternatives is the maximum number of branches of an OR that is read as index ranges.
 const maxAlternatives = 1024
 
-// maxOrs is how many ORs of a scan are tried for that.
+// maxOrs is the maximum number of OR conditions of a scan that are tried as index ranges.
 const maxOrs = 16
 
-// alternatives returns, for each condition that is an OR and no list, the terms of its sides. A
-// comparison of rows is one: (a, b) > (x, y) is bound as a > x OR a = x AND b > y.
+// alternatives returns the terms of each branch of each OR condition that is not simply a value
+// list. Row comparisons are included, because (a, b) > (x, y) is bound as a > x OR a = x AND b > y.
 func (lo *Lowerer) alternatives(r *logical.Scan, terms []term) (ors [][][]term) {
 	for i, c := range r.Conds {
 		or, ok := c.(*expr.Or)
@@ -186,8 +192,8 @@ func (lo *Lowerer) alternatives(r *logical.Scan, terms []term) (ors [][][]term) 
 	return ors
 }
 
-// match returns the ways to read an index: by what terms say, which may be nothing, and by that
-// together with each OR all of whose sides say more.
+// match returns the ways to read an index. The first uses only terms, and is nil if they do not
+// restrict the index. There is one more for each OR whose branches all restrict the index further.
 func match(ix *catalog.Index, cols []keyColumn, terms []term, ors [][][]term) [][]keyRange {
 	ways := [][]keyRange{nil}
 	if r, ok := matchRange(ix, cols, terms); ok {
@@ -209,7 +215,8 @@ func match(ix *catalog.Index, cols []keyColumn, terms []term, ors [][][]term) []
 	return ways
 }
 
-// matchRange asks an index which terms it serves: none, if only newer versions know its kind.
+// matchRange asks the index's access method which terms it can use. It returns false for an access
+// method that only newer versions know.
 func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, ok bool) {
 	k, err := index.Of(ix.Method)
 	if err != nil {
@@ -236,8 +243,8 @@ func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, 
 	return r, true
 }
 
-// orderOf finds out how much of the wanted order a path has: over all its rows, or, where the
-// first rows of each group are wanted, within each span.
+// orderOf determines how much of the goal's order a path provides, and sets p.sorted and p.reverse.
+// If the goal asks for the first rows of each group, only the order within each span matters.
 func (lo *Lowerer) orderOf(p *AccessPath, r *logical.Scan, terms []term) {
 	p.sorted, p.reverse = 0, false
 	k, err := index.Of(p.index.Method)
@@ -274,12 +281,12 @@ func (lo *Lowerer) orderOf(p *AccessPath, r *logical.Scan, terms []term) {
 	}
 }
 
-// binds reports whether x has one value within each span of the path.
+// binds reports whether x is constant within each span of the path.
 func (p *AccessPath) binds(x expr.Expr) bool {
 	return len(p.ranges) == 1 && slices.ContainsFunc(p.ranges[0].parts, func(t *term) bool { return logical.SameExpr(t.of, StripRelabel(x)) })
 }
 
-// tops reports whether the first rows of each span are all that a goal can want.
+// tops reports whether the first rows of each span include all rows that the goal needs.
 func (p *AccessPath) tops(g *logical.Goal) bool {
 	return g != nil && g.Each != nil && p.kind != physical.ByKey && p.sorted == len(g.Keys) &&
 		!slices.ContainsFunc(g.Each, func(x expr.Expr) bool { return !p.binds(x) })

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// AddUsedColumns collects the columns that e names, those that its subqueries name
-// included.
+// AddUsedColumns adds to set the columns that e refers to, including those in its correlated
+// subqueries.
 func (opt *Optimizer) AddUsedColumns(set *logical.ColumnSet, e expr.Expr) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		switch x := x.(type) {
@@ -24,14 +24,15 @@ func (opt *Optimizer) AddUsedColumns(set *logical.ColumnSet, e expr.Expr) {
 	})
 }
 
-// mentioned returns the columns that the expressions in r name: its own, and those of queries around it.
+// mentioned returns the columns that the expressions in r refer to, including columns of outer
+// queries.
 func (opt *Optimizer) mentioned(r logical.Rel) (set logical.ColumnSet) {
 	_ = logical.MapOwnExprs(r, func(e expr.Expr) (expr.Expr, error) {
 		opt.AddUsedColumns(&set, e)
 		return e, nil
 	})
 	if c, ok := r.(*logical.CTERead); ok && c.CTE.Correlated {
-		if c.CTE.Names == nil { // once: it may be used by others that are used many times
+		if c.CTE.Names == nil { // cached, because nested CTEs could make the walk exponential
 			c.CTE.Names = append(opt.mentioned(c.CTE.Rel), 0)
 		}
 		return c.CTE.Names
@@ -42,12 +43,12 @@ func (opt *Optimizer) mentioned(r logical.Rel) (set logical.ColumnSet) {
 	return set
 }
 
-// refers reports whether something in r names a column of set.
+// refers reports whether any expression in r refers to a column of set.
 func (opt *Optimizer) refers(r logical.Rel, set logical.ColumnSet) bool {
 	return len(set) > 0 && Overlap(opt.mentioned(r), set)
 }
 
-// UsesAny reports whether e names a column of set.
+// UsesAny reports whether e refers to a column of set.
 func (opt *Optimizer) UsesAny(e expr.Expr, set logical.ColumnSet) bool {
 	var u logical.ColumnSet
 	opt.AddUsedColumns(&u, e)
@@ -63,7 +64,7 @@ func Overlap(a, b logical.ColumnSet) bool {
 	return false
 }
 
-// Filter applies conditions to r as far down as they may go.
+// Filter applies conditions to r, and pushes them down as far as possible. It may modify r.
 func (opt *Optimizer) Filter(r logical.Rel, conds []expr.Expr) logical.Rel {
 	if len(conds) == 0 {
 		return r
@@ -103,7 +104,7 @@ func (opt *Optimizer) push(r logical.Rel, conds []expr.Expr) logical.Rel {
 	return &logical.Filter{Input: r, Conds: conds}
 }
 
-// pushProject moves conditions below a projection whose columns they name.
+// pushProject moves conditions below a projection by substituting its expressions for its columns.
 func (opt *Optimizer) pushProject(r *logical.Project, conds []expr.Expr) logical.Rel {
 	if _, ok := r.Input.(logical.OneRow); ok {
 		return &logical.Filter{Input: r, Conds: conds}
@@ -143,11 +144,12 @@ func (opt *Optimizer) pushProject(r *logical.Project, conds []expr.Expr) logical
 	return &logical.Filter{Input: r, Conds: up}
 }
 
-// pushJoin distributes conditions over a join.
+// pushJoin pushes each condition into one side of a join, adds it to the join conditions, or keeps
+// it above the join.
 func (opt *Optimizer) pushJoin(j *logical.Join, conds []expr.Expr) logical.Rel {
 	lset, rset := logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right)
 	if j.Kind == exec.LeftJoin {
-		// A condition that NULLs of the right side fail makes the join an inner one.
+		// A condition that rejects NULLs of the right side turns the left join into an inner join.
 		for _, c := range conds {
 			if rejectsNull(c, rset) {
 				j.Kind = exec.InnerJoin
@@ -177,7 +179,8 @@ func (opt *Optimizer) pushJoin(j *logical.Join, conds []expr.Expr) logical.Rel {
 	return &logical.Filter{Input: j, Conds: up}
 }
 
-// PushJoinConds moves conditions of ON to the side that they are about.
+// PushJoinConds pushes each ON condition that involves only one side into that side, if the kind of
+// join allows it.
 func (opt *Optimizer) PushJoinConds(j *logical.Join) {
 	on := j.On
 	j.On = nil
@@ -201,8 +204,8 @@ func (opt *Optimizer) PushJoinConds(j *logical.Join) {
 	}
 }
 
-// rejectsNull reports whether e cannot be true where the columns of set are all
-// NULL: it is a strict comparison with one of them.
+// rejectsNull reports whether e cannot be true when all columns of set are NULL. It recognizes
+// strict functions, IN and IS NOT NULL applied directly to such a column.
 func rejectsNull(e expr.Expr, set logical.ColumnSet) bool {
 	switch e := e.(type) {
 	case *expr.Call:
@@ -225,7 +228,7 @@ func rejectsNull(e expr.Expr, set logical.ColumnSet) bool {
 	return false
 }
 
-// CallsVolatile reports whether reading r calls a volatile function, be it in a subquery.
+// CallsVolatile reports whether evaluating r calls a volatile function, directly or in a subquery.
 func (opt *Optimizer) CallsVolatile(r logical.Rel) bool {
 	if c, ok := r.(*logical.CTERead); ok {
 		return c.CTE.Volatile
@@ -233,7 +236,7 @@ func (opt *Optimizer) CallsVolatile(r logical.Rel) bool {
 	return logical.AnyExpr(r, opt.HasVolatile) || slices.ContainsFunc(logical.Inputs(r), opt.CallsVolatile)
 }
 
-// HasVolatile is callsVolatile for an expression.
+// HasVolatile is like CallsVolatile for an expression.
 func (opt *Optimizer) HasVolatile(x expr.Expr) bool {
 	found := expr.IsVolatile(x)
 	expr.Walk(x, func(x expr.Expr) bool {

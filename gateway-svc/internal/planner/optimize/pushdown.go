@@ -15,22 +15,22 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// OpenRead is a read of one collection while work is pushed down to it.
+// OpenRead is a read of one collection that can still accept pushed-down work.
 type OpenRead struct {
 	Read *physical.Read
 	scan *logical.Scan
 	path *AccessPath
-	// Columns are the columns of Source.Columns.
+	// Columns holds the column IDs that correspond to Read.Source.Columns.
 	Columns Layout
-	// out are the columns to return, as expressions over cols.
+	// out holds the columns to return, as expressions over Columns.
 	out []outCol
 	// GatewayConds holds conditions that shards cannot evaluate, over column IDs.
 	GatewayConds []expr.Expr
 	// Selection has the conditions that an engine.Selector takes over. It is nil for other engines.
 	Selection *engine.Selection
-	// merged are the keys that rows come in the order of.
+	// merged holds the sort keys by which the shards order their rows.
 	merged []expr.SortKey
-	closed bool // nothing may be pushed any more
+	closed bool // no more work may be pushed down
 }
 
 type outCol struct {
@@ -38,8 +38,8 @@ type outCol struct {
 	x  expr.Expr // lowered, over Source.Columns
 }
 
-// CanPushDown reports whether shards can evaluate e, which is lowered, and whether
-// parts of it must be replaced by values for each execution first.
+// CanPushDown reports whether shards can evaluate the lowered expression e. dynamic reports whether
+// parts of e must first be replaced with their values on each execution.
 func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	ok = true
 	var visit func(e expr.Expr) (columns bool)
@@ -56,7 +56,7 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 		case *expr.Subquery:
 			ok = false
 		case *expr.RowCtor:
-			ok = ok && e.Names == nil // they do not travel
+			ok = ok && e.Names == nil // field names are not sent to shards
 		case *expr.Call:
 			f := expr.Lookup(e.Func)
 			switch {
@@ -84,7 +84,7 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	return ok, dynamic
 }
 
-// never reports that a condition is false whatever the row.
+// never reports whether one of the conditions is a constant that is not true.
 func (lo *Lowerer) never(conds []expr.Expr) bool {
 	for _, c := range conds {
 		if hasColumn(c) || logical.HasSubquery(c) {
@@ -135,7 +135,8 @@ func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, 
 	return l, err
 }
 
-// gate returns the conditions of a scan that are about outer rows alone; nil if there are none.
+// gate compiles the conditions of a scan that depend only on outer rows. It returns nil if there
+// are none.
 func (lo *Lowerer) gate(r *logical.Scan) (*exec.Compiled, error) {
 	own := logical.ColumnsOf(r)
 	c, _, err := lo.Compile(logical.Conjunction(slices.DeleteFunc(slices.Clone(r.Conds), func(c expr.Expr) bool {
@@ -144,7 +145,7 @@ func (lo *Lowerer) gate(r *logical.Scan) (*exec.Compiled, error) {
 	return c, err
 }
 
-// scanBy opens a read that finds its rows by a, which is made of p.
+// scanBy opens a read that uses the access a, which was compiled from the path p.
 func (lo *Lowerer) scanBy(r *logical.Scan, need logical.ColumnSet, a physical.Access, p *AccessPath) (Lowered, error) {
 	done := p.ExactConds()
 	o := &OpenRead{scan: r, path: p, Read: &physical.Read{Coll: r.Collection, Access: a}}
@@ -179,7 +180,8 @@ func (lo *Lowerer) scanBy(r *logical.Scan, need logical.ColumnSet, a physical.Ac
 	return Lowered{Open: o}, nil
 }
 
-// divide gives conditions to the shards as far as they can evaluate them. The first are a policy's.
+// divide assigns each condition to the shards if they can evaluate it, and to the gateway
+// otherwise. The first policy conditions come from row policies.
 func (lo *Lowerer) divide(o *OpenRead, conds []expr.Expr, policy int) error {
 	var filters []expr.Expr
 	policyAbove := 0
@@ -207,7 +209,8 @@ func (lo *Lowerer) divide(o *OpenRead, conds []expr.Expr, policy int) error {
 	return nil
 }
 
-// sourceColumns sets the columns that the read decodes, ascending by ID.
+// sourceColumns sets the columns that the read decodes, in ascending order of their IDs in the
+// collection.
 func (lo *Lowerer) sourceColumns(o *OpenRead, used logical.ColumnSet) {
 	type src struct {
 		attr uint32
@@ -234,8 +237,9 @@ func (lo *Lowerer) sourceColumns(o *OpenRead, used logical.ColumnSet) {
 	}
 }
 
-// substitute replaces the columns that an open read returns by what they are
-// over its source; false if e names others than these and outer ones.
+// substitute rewrites e, which refers to the output columns of an open read, in terms of the read's
+// source columns. It returns false if e refers to other columns than these and those of outer
+// queries, or if shards cannot evaluate it.
 func (lo *Lowerer) substitute(o *OpenRead, e expr.Expr) (expr.Expr, bool) {
 	if logical.HasSubquery(e) {
 		return nil, false
@@ -291,7 +295,7 @@ func (lo *Lowerer) pushProject(o *OpenRead, r *logical.Project, need logical.Col
 	return true
 }
 
-// pushSort makes the shards return rows in order, to be merged.
+// pushSort makes the shards return sorted rows, which the gateway merges.
 func (lo *Lowerer) pushSort(o *OpenRead, keys []expr.SortKey, l *logical.Limit) (bool, error) {
 	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil || o.Read.Access.Kind == physical.ByKey || o.Read.Source.Lock != plan.NoLock {
 		return false, nil
@@ -329,7 +333,7 @@ func (lo *Lowerer) limits(o *OpenRead, l *logical.Limit) error {
 	return err
 }
 
-// pushLimit bounds what each shard returns.
+// pushLimit limits the number of rows that each shard returns.
 func (lo *Lowerer) pushLimit(o *OpenRead, l *logical.Limit) error {
 	if o.closed || len(o.GatewayConds) > 0 {
 		return nil
@@ -338,8 +342,8 @@ func (lo *Lowerer) pushLimit(o *OpenRead, l *logical.Limit) error {
 	return lo.limits(o, l)
 }
 
-// pushGroup makes the shards aggregate their rows in part. The returned
-// aggregate is what they do.
+// pushGroup makes the shards compute partial aggregates. It returns the aggregation that the shards
+// perform.
 func (lo *Lowerer) pushGroup(o *OpenRead, r *logical.Group) (*plan.Aggregate, bool, error) {
 	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil || o.Read.Source.Lock != plan.NoLock {
 		return nil, false, nil
@@ -391,7 +395,7 @@ func (o *OpenRead) aggregated() physical.Node {
 	return o.Read
 }
 
-// pushDistinct makes each shard return distinct rows only.
+// pushDistinct makes each shard remove duplicates from its rows.
 func (lo *Lowerer) pushDistinct(o *OpenRead) {
 	if o.closed || len(o.GatewayConds) > 0 || o.merged != nil || len(o.out) == 0 || o.Read.Access.Kind == physical.ByKey ||
 		o.Read.Source.Lock != plan.NoLock {
@@ -408,7 +412,7 @@ func (lo *Lowerer) pushDistinct(o *OpenRead) {
 	o.closed = true
 }
 
-// close finishes an open read: it returns the columns of need at least.
+// close finishes an open read. The resulting node returns at least the columns in need.
 func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
 	o := l.Open
 	if o == nil {
@@ -436,7 +440,7 @@ func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
 	}
 	r := o.Read
 	switch {
-	case r.Source.Aggregate != nil: // distinct: all of out, in order
+	case r.Source.Aggregate != nil: // a pushed-down DISTINCT returns all of o.out, in order
 		cols = nil
 		for i, g := range r.Source.Aggregate.GroupBy {
 			cols = append(cols, o.out[i].id)

@@ -11,22 +11,22 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// What is assumed where statistics say nothing.
+// Default estimates, used when there are no statistics.
 const (
-	someRows     = 100_000 // of a table
-	someDistinct = 1000    // values of a column
-	someElements = 10      // of an array
-	someShare    = 0.3     // of rows that pass a condition
-	oneBound     = 0.1     // of rows beyond an unknown value; between two, its square
+	someRows     = 100_000 // rows in a table
+	someDistinct = 1000    // distinct values in a column
+	someElements = 10      // elements in an array
+	someShare    = 0.3     // selectivity of an arbitrary condition
+	oneBound     = 0.1     // selectivity of one range bound; two bounds give its square
 )
 
-// origin is the column of a table that a column of the statement has its values from.
+// origin identifies the table column from which a column of the statement takes its values.
 type origin struct {
 	coll *catalog.Collection
 	attr uint32
 }
 
-// table returns a collection's statistics, which may be nil, and how many rows it is taken to have.
+// table returns a collection's statistics, which may be nil, and its estimated number of rows.
 func (lo *Lowerer) table(c *catalog.Collection) (*stats.Table, float64) {
 	if lo.opt.Stats != nil {
 		if t := lo.opt.Stats(c); t != nil {
@@ -36,10 +36,10 @@ func (lo *Lowerer) table(c *catalog.Collection) (*stats.Table, float64) {
 	return nil, someRows
 }
 
-// spread is how the values of an expression are spread over rows.
+// spread describes the distribution of the values of an expression.
 type spread struct {
-	column         *stats.Column // nil: unknown
-	distinct, rows float64       // 0 where it is no column of a table
+	column         *stats.Column // nil if there are no statistics
+	distinct, rows float64       // 0 if the expression is not a table column
 }
 
 func (lo *Lowerer) spreadOf(x expr.Expr) (s spread) {
@@ -65,15 +65,15 @@ func (lo *Lowerer) spreadOf(x expr.Expr) (s spread) {
 	return s
 }
 
-// known is a value that a plan can be made for: a constant, or a parameter.
+// known is a value that is available at planning time: a constant or a parameter.
 type known struct {
 	constant value.Value
-	param    int // its number, from 1
+	param    int // 1-based parameter number, or 0 for a constant
 }
 
 func (k known) varies() bool { return k.param > 0 }
 
-// of returns the value, NULL where it is not known.
+// of returns the value, or NULL if it is not available.
 func (k known) of(params []value.Value) value.Value {
 	if k.param > 0 && k.param <= len(params) {
 		return params[k.param-1]
@@ -88,7 +88,7 @@ func knownValue(x expr.Expr) (known, bool) {
 	if c, ok := x.(*expr.Cast); ok && logical.IsWideningCast(c) {
 		x = c.X
 	}
-	x, _ = expr.Fold(x) // its error comes when it is lowered
+	x, _ = expr.Fold(x) // an error is reported later, when x is lowered
 	switch x := x.(type) {
 	case *expr.Const:
 		return known{constant: x.Value}, true
@@ -98,10 +98,11 @@ func knownValue(x expr.Expr) (known, bool) {
 	return known{}, false
 }
 
-// maxKnown is how many values of a list are looked at one by one.
+// maxKnown is the maximum length of a list whose values are examined individually.
 const maxKnown = 32
 
-// knownValues returns what a term compares with; nil unless all of it is known.
+// knownValues returns the values that a term compares with. It returns nil unless all of them are
+// known.
 func knownValues(t *term) (all []known) {
 	if len(t.list) > maxKnown {
 		return nil
@@ -116,7 +117,7 @@ func knownValues(t *term) (all []known) {
 	return all
 }
 
-// share estimates which part of the rows passes some conditions on the columns own.
+// share estimates the fraction of rows that satisfy conditions on the columns in own.
 func (lo *Lowerer) share(conds []expr.Expr, own logical.ColumnSet) float64 {
 	terms := lo.terms(conds, own)
 	all, done := make([]*term, len(terms)), make([]bool, len(conds))
@@ -132,7 +133,7 @@ func (lo *Lowerer) share(conds []expr.Expr, own logical.ColumnSet) float64 {
 	return share
 }
 
-// otherShare is share for a condition that is no term.
+// otherShare estimates the selectivity of a condition that is not a term.
 func (lo *Lowerer) otherShare(c expr.Expr, own logical.ColumnSet) float64 {
 	switch c := c.(type) {
 	case *expr.Or:
@@ -158,7 +159,7 @@ func (lo *Lowerer) otherShare(c expr.Expr, own logical.ColumnSet) float64 {
 	return someShare
 }
 
-// termShare is share for terms. Columns are taken to be independent of each other.
+// termShare estimates the selectivity of terms. It assumes that columns are independent.
 func (lo *Lowerer) termShare(terms []*term) float64 {
 	share := 1.0
 	for terms = slices.Clone(terms); len(terms) > 0; {
@@ -176,14 +177,14 @@ func (lo *Lowerer) termShare(terms []*term) float64 {
 	return share
 }
 
-// A plan serves parameters for which a column's terms leave up to guardFactor times more or fewer
-// rows than it was made for. Below fewRows it makes no difference.
+// A cached plan suits new parameter values if the terms on a column select at most guardFactor
+// times more or fewer rows than it was planned for. Row counts below fewRows are treated as equal.
 const (
 	guardFactor = 8
 	fewRows     = 16
 )
 
-// columnShare is share for those of some terms that are about one column.
+// columnShare estimates the selectivity of the terms that are on the column of.
 func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
 	s := lo.spreadOf(of)
 	var f func([]value.Value) float64
@@ -213,7 +214,8 @@ func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
 	return share
 }
 
-// equal returns the share of a term's values by the parameters, and the values that it rests on.
+// equal returns a function that computes the selectivity of an equality term from the parameters,
+// and the values on which the selectivity depends.
 func (s spread) equal(t *term) (func([]value.Value) float64, []known) {
 	each, n := 1.0/someDistinct, float64(max(1, len(t.list)))
 	if s.distinct > 0 {
@@ -246,7 +248,7 @@ func elements(array value.Value) float64 {
 	return float64(value.ArrayLen(array))
 }
 
-// between is equal for a range, one of whose bounds may be nil.
+// between is like equal for a range. One of the bounds may be nil.
 func (s spread) between(low, high *term) (func([]value.Value) float64, []known) {
 	guess, bounds := 1.0, make([]known, 2)
 	for i, t := range []*term{low, high} {
@@ -280,10 +282,11 @@ func (s spread) below(v value.Value, orEqual bool) float64 {
 	return s.column.Below(v)
 }
 
-// maxGuards bounds what each execution of a cached plan looks at.
+// maxGuards limits the number of guards that each execution of a cached plan checks.
 const maxGuards = 16
 
-// guard notes, once for a term and what it is about, for which parameters the plan is a good one.
+// guard records the parameter values for which the plan is efficient. It adds at most one guard for
+// each pair of t and about.
 func (lo *Lowerer) guard(t *term, about any, holds func([]value.Value) bool) {
 	key, m := [3]any{t.values()[0], t.array, about}, lo.opt.memo()
 	if m.guarded[key] || len(m.guarded) == maxGuards {

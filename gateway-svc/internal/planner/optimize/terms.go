@@ -8,19 +8,19 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// term is a condition that can find rows by a key: Of is a column of the scan,
-// or an expression that an index may have.
+// term is a condition that an index can use to find rows. Its operand, of, is a column of the scan
+// or an expression that may be indexed.
 type term struct {
-	cond  int // number of the condition
+	cond  int // index of the condition
 	of    expr.Expr
-	op    expr.CompareOp // none: IS NOT NULL
-	x     expr.Expr      // what of is compared with
-	list  []expr.Expr    // of IN
-	array expr.Expr      // of = ANY
-	probe probe          // that x stands for
+	op    expr.CompareOp // NoCompare stands for IS NOT NULL
+	x     expr.Expr      // the value that the operand is compared with
+	list  []expr.Expr    // the values of IN
+	array expr.Expr      // the array of = ANY
+	probe probe          // the lookup key for which x is the placeholder
 }
 
-// terms finds what conditions offer. own are the columns of the scan.
+// terms extracts the terms from conditions. own holds the columns of the scan.
 func (lo *Lowerer) terms(conds []expr.Expr, own logical.ColumnSet) []term {
 	var out []term
 	foreign := func(e expr.Expr) bool { return !lo.opt.UsesAny(e, own) }
@@ -79,7 +79,8 @@ func (lo *Lowerer) terms(conds []expr.Expr, own logical.ColumnSet) []term {
 	return out
 }
 
-// listOf reads a = 1 OR a = 2 as a list of values, nil if it is something else.
+// listOf converts a = 1 OR a = 2 to a term with a list of values. It returns nil if the condition
+// has another form.
 func (lo *Lowerer) listOf(or *expr.Or, own logical.ColumnSet) *term {
 	out := &term{op: expr.EQ}
 	for _, a := range or.Args {
@@ -114,7 +115,7 @@ func flip(op expr.CompareOp) expr.CompareOp {
 	return op
 }
 
-// StripRelabel looks through casts between text kinds, which change nothing.
+// StripRelabel removes a cast from varchar to text, which does not change the value.
 func StripRelabel(e expr.Expr) expr.Expr {
 	if c, ok := e.(*expr.Cast); ok && c.To.Kind == value.Text && c.To.Mod == 0 && c.X.Type().Kind == value.Varchar {
 		return c.X
@@ -141,7 +142,8 @@ func upper(t *term) bool   { return t.op == expr.LT || t.op == expr.LE }
 func several(t *term) bool { return equal(t) && !single(t) }
 func notNull(t *term) bool { return t.op == expr.NoCompare }
 
-// valuesOf returns the term that leaves a column the fewest values; nil if none names values.
+// valuesOf returns an equality term on a column, preferring one with a single value. It returns nil
+// if there is none.
 func valuesOf(terms []term, of expr.Expr) *term {
 	if t := find(terms, of, single); t != nil {
 		return t
@@ -149,7 +151,7 @@ func valuesOf(terms []term, of expr.Expr) *term {
 	return find(terms, of, equal)
 }
 
-// values returns the list of a term, or its one value.
+// values returns the term's list of values, or its single value.
 func (t *term) values() []expr.Expr {
 	if t.list != nil {
 		return t.list
@@ -157,7 +159,8 @@ func (t *term) values() []expr.Expr {
 	return []expr.Expr{t.x}
 }
 
-// about returns the condition that says the same of another expression; nil if there is none.
+// about returns the term's condition applied to another expression. It returns nil if there is no
+// suitable comparison operator.
 func (t *term) about(of expr.Expr) expr.Expr {
 	var typ value.Type
 	if t.array != nil {

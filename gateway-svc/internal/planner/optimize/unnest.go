@@ -9,9 +9,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// semiJoin returns the join, without its left side, that a condition [NOT] EXISTS (query) or
-// x [NOT] IN (query) on the columns outer comes to; nil if there is none. While the statement is
-// bound, sure is nil, and only what needs no estimate is joined; later it tells what is never NULL.
+// semiJoin converts a condition [NOT] EXISTS (query) or x [NOT] IN (query) on the columns in outer
+// to a semijoin or antijoin, whose left side the caller sets. It returns nil if that is not
+// possible.
+//
+// During binding, sure is nil, and only conversions that need no cost estimate are made. Later,
+// sure reports whether an expression is never NULL.
 func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr.Expr) bool) *logical.Join {
 	opt, j := lo.opt, &logical.Join{JoinSpec: logical.JoinSpec{Kind: exec.SemiJoin}}
 	n, not := c.(*expr.Not)
@@ -45,7 +48,7 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 	if !correlated {
 		return j
 	}
-	if p, ok := j.Right.(*logical.Project); ok { // its columns are computed for rows that the rest of ON leaves
+	if p, ok := j.Right.(*logical.Project); ok { // its columns are then computed only for rows that pass the rest of ON
 		for i := range j.On {
 			if j.On[i] = p.Below(j.On[i]); j.On[i] == nil {
 				return nil
@@ -64,7 +67,7 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 	return j
 }
 
-// unlimited drops a limit that makes no difference to EXISTS.
+// unlimited removes a limit that does not affect EXISTS.
 func unlimited(r logical.Rel) logical.Rel {
 	if l, ok := r.(*logical.Limit); ok && l.Offset == nil && !logical.LocksRows(r) {
 		if k, _ := knownValue(l.Count); !k.constant.IsNull() && k.constant.Int() > 0 {
@@ -74,8 +77,9 @@ func unlimited(r logical.Rel) logical.Rel {
 	return r
 }
 
-// scalars returns x with columns of left joins in the place of subqueries about the columns outer,
-// as far as take takes these joins. Those that x may leave unevaluated stay.
+// scalars replaces the scalar subqueries in x that are correlated with outer by columns of left
+// joins. It offers each join to take, and keeps the subquery if take returns false. It also keeps
+// subqueries that x evaluates only conditionally.
 func (lo *Lowerer) scalars(x expr.Expr, outer logical.ColumnSet, take func(*logical.Join) bool) expr.Expr {
 	joined := map[int]expr.Expr{}
 	var visit func(x expr.Expr) bool
@@ -104,14 +108,15 @@ func (lo *Lowerer) scalars(x expr.Expr, outer logical.ColumnSet, take func(*logi
 	return x
 }
 
-// scalar returns the left join, without its left side, that yields the value of a subquery, and that
-// value; nil if there is none.
+// scalar converts a scalar subquery to a left join, whose left side the caller sets. It also
+// returns the expression for the subquery's value. It returns nil if that is not possible.
 func (lo *Lowerer) scalar(r logical.Rel, outer logical.ColumnSet) (j *logical.Join, result expr.Expr) {
 	j = &logical.Join{JoinSpec: logical.JoinSpec{Kind: exec.LeftJoin, Scalar: true, Single: true}}
 	result, ok := r.Columns()[0].Ref(), false
 	if p, is := r.(*logical.Project); is && logical.IsRepeatable(p.Exprs[0]) {
 		if g, is := p.Input.(*logical.Group); is && len(g.By) == 0 {
-			// Its one group becomes one for each key that has rows, and the others get the values of none.
+			// The single group becomes one group for each key that has rows. Keys without rows get the
+			// values that the aggregates have for an empty input.
 			byKey := *g
 			byKey.Keyed = true
 			r, result, j.Single = &byKey, logical.ReplaceColumns(p.Exprs[0], g.EmptyGroupValue), false
@@ -123,9 +128,10 @@ func (lo *Lowerer) scalar(r logical.Rel, outer logical.ColumnSet) (j *logical.Jo
 	return j, result
 }
 
-// unnested returns a projection with its subqueries joined to its input; nil if none can be.
+// unnested returns the projection with its subqueries converted to joins with its input. It returns
+// nil if none can be converted.
 func (lo *Lowerer) unnested(r *logical.Project, need logical.ColumnSet) *logical.Project {
-	if !slices.ContainsFunc(r.Exprs, logical.HasSubquery) || logical.LocksRows(r) { // a join reads ahead
+	if !slices.ContainsFunc(r.Exprs, logical.HasSubquery) || logical.LocksRows(r) { // a join reads ahead, and would lock too many rows
 		return nil
 	}
 	p := &logical.Project{Input: r.Input, Exprs: slices.Clone(r.Exprs), Out: r.Out}
@@ -143,9 +149,9 @@ func (lo *Lowerer) unnested(r *logical.Project, need logical.ColumnSet) *logical
 	return p
 }
 
-// uncorrelated returns r for all values of the columns outer at once, and the conditions that pick
-// the rows for one. It is false unless that cannot fail where r does not, and an index or its size
-// makes it cheap.
+// uncorrelated decorrelates r. It returns a plan that produces the rows for all values of the outer
+// columns at once, and the join conditions that select the rows for one outer row. It returns false
+// if the new plan could fail where r does not, or if it is neither small nor able to use an index.
 func (lo *Lowerer) uncorrelated(r logical.Rel, outer logical.ColumnSet) (in logical.Rel, on []expr.Expr, ok bool) {
 	if in, on, ok = (puller{lo.opt, outer, true}).pull(r); !ok {
 		return nil, nil, false
@@ -157,7 +163,8 @@ func (lo *Lowerer) uncorrelated(r logical.Rel, outer logical.ColumnSet) (in logi
 	return in, on, lo.lookup(in, keys, false) != nil || lo.estimate(in).Work < someRows*scanCost
 }
 
-// guarded returns conditions if one of them may be what keeps another from failing.
+// guarded returns the conditions if there are several, because one of them may be what prevents
+// another from failing.
 func guarded(on []expr.Expr) []expr.Expr {
 	if len(on) < 2 {
 		return nil
@@ -165,18 +172,20 @@ func guarded(on []expr.Expr) []expr.Expr {
 	return on
 }
 
-// risky reports whether reading all of r may fail, or never end, where reading some of it does not.
+// risky reports whether reading all of r may fail or never end, even though reading a part of it
+// would succeed.
 func risky(r logical.Rel) bool {
 	switch r := r.(type) {
 	case *logical.Recursive:
 		return true
-	case *logical.CTERead: // a shared one is read whole in any case
+	case *logical.CTERead: // a shared CTE is read completely in any case
 		return r.CTE.Uses == 1 && r.CTE.IsInlined() && risky(r.CTE.Rel)
 	}
 	return logical.AnyExpr(r, func(x expr.Expr) bool { return !logical.IsHarmless(x) }) || slices.ContainsFunc(logical.Inputs(r), risky)
 }
 
-// keysOf returns, of the equalities between the columns own and outer, the sides of own.
+// keysOf returns the operands on the own side of the equalities between the column sets own and
+// outer.
 func (opt *Optimizer) keysOf(conds []expr.Expr, own, outer logical.ColumnSet) (keys []expr.Expr) {
 	for _, e := range opt.equalities(conds, outer, own) {
 		keys = append(keys, e.r)
@@ -184,16 +193,16 @@ func (opt *Optimizer) keysOf(conds []expr.Expr, own, outer logical.ColumnSet) (k
 	return keys
 }
 
-// puller takes the conditions that name the columns outer out of rels: of scans, filters and
-// joins, and, if it is deep, from below projections, groups and limits.
+// puller extracts the conditions that refer to the columns in outer from scans, filters and joins.
+// If deep is set, it also extracts them from below projections, groupings and limits.
 type puller struct {
 	opt   *Optimizer
 	outer logical.ColumnSet
 	deep  bool
 }
 
-// pull returns r without such conditions, and with the columns that they need; false if anything
-// else of r names outer.
+// pull returns r without the correlated conditions, extended by the columns that they need, and the
+// conditions themselves. It returns false if anything else in r refers to the outer columns.
 func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
 	if !p.opt.refers(r, p.outer) {
 		return r, nil, true
@@ -213,7 +222,7 @@ func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
 		s := *r
 		s.Conds = take(s.Conds)
 		out, ok = &s, s.CanReorder()
-	case *logical.VirtualScan: // which finds its rows faster by a condition
+	case *logical.VirtualScan: // a virtual table finds its rows faster if it keeps the condition
 		v := *r
 		v.Conds = take(v.Conds)
 		out, ok = &v, !p.deep
@@ -284,13 +293,14 @@ func (p puller) pullThrough(r logical.Rel) (out logical.Rel, on []expr.Expr, ok 
 	return nil, nil, false
 }
 
-// sorts reports whether something in r puts rows in order.
+// sorts reports whether r contains a sort.
 func sorts(r logical.Rel) bool {
 	_, is := r.(*logical.Sort)
 	return is || slices.ContainsFunc(logical.Inputs(r), sorts)
 }
 
-// mayFail reports whether an aggregate refuses some values: NULL as a key, arrays of different sizes.
+// mayFail reports whether an aggregate rejects some inputs, such as a NULL object key or arrays of
+// different sizes.
 func mayFail(c expr.AggCall) bool {
 	return len(c.Args) > 1 && expr.Lookup(c.Func).Name != "string_agg" || len(c.Args) == 1 && c.Args[0].Type().Kind == value.Array
 }
