@@ -12,20 +12,23 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// constant names the calls that stand for values in a stored query. There is no such function.
+// constant is the name of the placeholder calls that represent constants in a stored query. No
+// function has this name.
 const constant = "$constant"
 
-// Constant returns what is stored for a literal of a user's type: labels may be renamed.
+// Constant returns the stored form of a literal of a user-defined type. It is not stored as text,
+// because enum labels can be renamed.
 func Constant(c *expr.Const) ast.Expr {
 	return &ast.Func{Name: constant, Args: []ast.Expr{&ast.Literal{Kind: ast.StringLiteral, Text: hex.EncodeToString(expr.Append(nil, c))}}}
 }
 
-// call turns a Constant into a literal again, and gives the function of an extension its schema.
+// call turns the result of Constant back into a literal, and qualifies a function of an extension
+// with the extension's current schema.
 func (r *renaming) call(f *ast.Func) ast.Expr {
 	if f.Name == constant && len(f.Args) == 1 {
 		if l, ok := f.Args[0].(*ast.Literal); ok {
 			b, _ := hex.DecodeString(l.Text)
-			x, _, _ := expr.Decode(b) // what cannot be read stays a call, which fails
+			x, _, _ := expr.Decode(b) // an undecodable constant remains a call, which fails to bind
 			if c, ok := x.(*expr.Const); ok {
 				return &ast.Literal{Kind: ast.StringLiteral, Text: value.TextOf(c.Value, &value.Env{ExtraFloatDigits: 1, Types: r.snap})}
 			}
@@ -54,7 +57,8 @@ func (r *renaming) typeName(n *ast.TypeName) *ast.TypeName {
 	return now
 }
 
-// Calls returns a function of some extensions that a view calls, if there is one. v may be nil.
+// Calls returns the name of a function that the view calls and that belongs to one of the
+// extensions, or "" if there is none. v may be nil.
 func Calls(v *catalog.View, extensions []string) (name string) {
 	if v == nil {
 		return ""

@@ -7,13 +7,13 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql"
 )
 
-// maxName is the size of the longest identifier, in bytes.
+// maxName is the maximum length of an identifier, in bytes.
 const maxName = 63
 
-// Names are those that are taken, with how often each was asked for.
+// Names records the names that are in use, and how many times each was requested.
 type Names map[string]int
 
-// Fresh takes and returns a name: the one that is asked for, or that with a number.
+// Fresh reserves and returns an unused name: want itself, or want with a numeric suffix.
 func (n Names) Fresh(want string) string {
 	name := want
 	for ; n[name] > 0; n[want]++ {
@@ -24,7 +24,7 @@ func (n Names) Fresh(want string) string {
 	return name
 }
 
-// Qualified returns a name as SQL; schema may be empty.
+// Qualified returns a name quoted for SQL, with its schema unless schema is empty.
 func Qualified(schema, name string) string {
 	if schema == "" {
 		return sql.QuoteName(name)

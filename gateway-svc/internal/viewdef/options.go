@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Option returns the value of a view's option in lower case, empty if it is not set.
+// Option returns the value of a view option in lower case, or "" if it is not set.
 func Option(v *catalog.View, name string) string {
 	for _, o := range v.Options {
 		if val, ok := strings.CutPrefix(o, name+"="); ok {
@@ -18,8 +18,8 @@ func Option(v *catalog.View, name string) string {
 	return ""
 }
 
-// Writable reports whether a column of a table or view can be written; column 0: whether rows
-// can be deleted.
+// Writable reports whether a column of a table or view can be written. For column 0, it reports
+// whether rows can be deleted.
 func Writable(snap *catalog.Snapshot, c *catalog.Collection, column uint32) bool {
 	for c != nil && c.IsView() && c.View.Fixed == "" {
 		if column != 0 {
@@ -37,8 +37,9 @@ func Updatable(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	return slices.ContainsFunc(c.Columns, func(col catalog.Column) bool { return Writable(snap, c, col.ID) })
 }
 
-// RunsAs returns the role whose rights count for what a view reads: its owner, or, with
-// security_invoker, the empty name of whoever runs the statement.
+// RunsAs returns the role whose privileges apply to the relations that a view reads. That is the
+// view's owner. For a security_invoker view it returns "", which stands for the role that runs the
+// statement.
 func RunsAs(snap *catalog.Snapshot, view *catalog.Collection) string {
 	if invoker, _ := value.Parse(value.Of(value.Bool), Option(view.View, "security_invoker"), nil); invoker.IsTrue() {
 		return ""
@@ -46,7 +47,8 @@ func RunsAs(snap *catalog.Snapshot, view *catalog.Collection) string {
 	return Owner(snap, view)
 }
 
-// Owner returns the name of a relation's owner. What is nobody's is the first user's.
+// Owner returns the name of a relation's owner. A relation without an owner belongs to the first
+// user.
 func Owner(snap *catalog.Snapshot, c *catalog.Collection) string {
 	if snap.User(c.Owner) != nil {
 		return c.Owner
@@ -54,5 +56,5 @@ func Owner(snap *catalog.Snapshot, c *catalog.Collection) string {
 	if first := snap.RoleByID(catalog.FirstUser); first != nil {
 		return first.Name
 	}
-	return "?" // no role, and not the empty name of the caller
+	return "?" // matches no role; "" would mean the current role
 }

@@ -8,13 +8,13 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// OfPolicy returns a condition of one of a table's policies as a view, which has no columns.
+// OfPolicy wraps a condition of one of a table's row policies in a view without columns.
 func OfPolicy(table *catalog.Collection, cond *catalog.View) *catalog.Collection {
 	return &catalog.Collection{Schema: table.Schema, Name: table.Name, Engine: catalog.Viewed, View: cond}
 }
 
-// Condition returns one of a policy as CREATE POLICY takes it. The table's columns have its name
-// before them only if there are subqueries.
+// Condition returns a policy condition in the form that CREATE POLICY accepts. Columns are
+// qualified with the table name only if the condition has subqueries.
 func Condition(snap *catalog.Snapshot, table *catalog.Collection, cond *catalog.View, visible Visible) (string, error) {
 	text, err := Text(snap, OfPolicy(table, cond), visible)
 	if err != nil {

@@ -1,8 +1,9 @@
-// Package viewdef says a view's query in the names that things have now.
+// Package viewdef renders a view's query with the current names of the objects that it uses.
 //
-// The catalog keeps the query with the names of the time of its definition, and the IDs of what
-// they meant (catalog.View). Text is both what the planner puts in the view's place and what
-// pg_get_viewdef shows, so that a dump means what the view does. All is safe for concurrent use.
+// The catalog stores the query with the names that were valid when the view was defined, together
+// with the IDs that they resolved to (catalog.View). The planner expands a view with the result of
+// Text, and pg_get_viewdef shows the result of Text too, so a dumped view has the same meaning as
+// the original. All functions are safe for concurrent use.
 package viewdef
 
 import (
@@ -17,12 +18,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Visible reports whether a relation (value.Regclass) or a type (value.Regtype) is found without
-// its schema.
+// Visible reports whether a relation (value.Regclass) or a type (value.Regtype) can be found on the
+// search path, without schema qualification.
 type Visible func(k value.Kind, id catalog.ID) bool
 
-// Text returns the query of a view. If visible is nil it is for the planner: all names are qualified,
-// and constants of type regclass are OIDs, which take no right on a schema.
+// Text returns the query of a view. If visible is nil, it returns the form for the planner: all
+// names are qualified, and regclass constants are OIDs, whose use requires no privilege on a
+// schema.
 func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (string, error) {
 	q, err := Parse(c.View.Query)
 	if err != nil {
@@ -46,7 +48,7 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 	return format.Query(titled(q, c), r.swap), nil
 }
 
-// Parse reads a view's query.
+// Parse parses the stored query of a view.
 func Parse(text string) (*ast.Select, error) {
 	stmt, err := sql.ParseOne(text)
 	if q, ok := stmt.(*ast.Select); ok && err == nil {
@@ -55,12 +57,12 @@ func Parse(text string) (*ast.Select, error) {
 	return nil, dberr.New(dberr.DataCorrupted, "the query of a view cannot be read: %v", err)
 }
 
-// renaming leads from the names of a stored query to those of a snapshot.
+// renaming maps the names in a stored query to the names in a catalog snapshot.
 type renaming struct {
 	snap                  *catalog.Snapshot
 	view                  *catalog.View
 	visible               Visible
-	items                 map[string]*item // by their stored alias
+	items                 map[string]*item // keyed by stored alias
 	aliases, ctes, pinned Names
 }
 
@@ -68,10 +70,10 @@ type renaming struct {
 type item struct {
 	name    ast.Name
 	alias   ast.Alias
-	columns map[string]string // by their stored names
+	columns map[string]string // current column names, keyed by stored name
 }
 
-// note finds the names that the query gives.
+// note records the aliases and CTE names that the query defines.
 func (r *renaming) note(node any) any {
 	switch n := node.(type) {
 	case *ast.Table:
@@ -133,7 +135,7 @@ func (r *renaming) swap(node any) any {
 		return r.column(n)
 	case *ast.Table:
 		if it := r.items[n.Alias.Name]; it != nil {
-			if n.Name, n.Alias.Name = it.name, it.alias.Name; len(it.columns) > 0 { // those of a sequence stay
+			if n.Name, n.Alias.Name = it.name, it.alias.Name; len(it.columns) > 0 { // the column aliases of a sequence are kept
 				n.Alias = it.alias
 			}
 		}
@@ -166,13 +168,13 @@ func (r *renaming) column(c *ast.ColumnRef) *ast.ColumnRef {
 	}
 	it := r.items[c.Parts[0]]
 	name, ok := it.columns[c.Parts[1]]
-	if !ok { // a field of documents
+	if !ok { // a field of a document
 		name = c.Parts[1]
 	}
 	return &ast.ColumnRef{Parts: []string{it.alias.Name, name}}
 }
 
-// query leaves out AS where it says nothing, and renames what is locked.
+// query omits redundant AS clauses and renames the tables in locking clauses.
 func (r *renaming) query(q *ast.Select) {
 	for i, t := range q.Targets {
 		if c, ok := t.X.(*ast.ColumnRef); ok && len(c.Parts) == 2 && r.column(c).Parts[1] == t.Name {
@@ -188,7 +190,8 @@ func (r *renaming) query(q *ast.Select) {
 	}
 }
 
-// titled returns q with the names of the view's columns: a dump has no list of them.
+// titled returns q with its output columns named after the view's columns, because a dump does not
+// list a view's columns separately.
 func titled(q *ast.Select, c *catalog.Collection) *ast.Select {
 	first := q
 	for first.Op != ast.NoSetOp {
