@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Action plans what SET NULL, SET DEFAULT or ON UPDATE CASCADE do to some columns of a foreign key.
+// Action plans the referential action SET NULL, SET DEFAULT or ON UPDATE CASCADE for the given
+// columns of a foreign key.
 func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefAction, columns []uint32) (a *physical.Action, err error) {
 	b, c := newBinder(&Context{Snapshot: snap}, ""), r.Child
 	read, input := slices.Clone(c.PrimaryKey), map[uint32]int{}
@@ -62,7 +63,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 	return a, err
 }
 
-// actionValue is what an action puts into a column.
+// actionValue returns the value that a referential action assigns to a column.
 func (b *binder) actionValue(r catalog.Reference, action catalog.RefAction, col *catalog.Column) (expr.Expr, error) {
 	switch action {
 	case catalog.RefSetNull:

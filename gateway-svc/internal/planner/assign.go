@@ -12,15 +12,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// assignment is a bound clause of SET.
+// assignment is one bound assignment of a SET clause.
 type assignment struct {
 	col    *catalog.Column
 	x      expr.Expr
 	offset int
 }
 
-// assignments binds SET. Fields of a schemaless collection, and paths into jsonb
-// columns, become changes of the column that holds them.
+// assignments binds a SET clause. An assignment to a field of a schemaless collection, or to a path
+// within a column, becomes an assignment to the column that contains it.
 func (b *binder) assignments(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
 	if b.through[c] != nil {
 		return b.assignThrough(s, c, list, item)
@@ -85,7 +85,8 @@ func (b *binder) assignments(s *scope, c *catalog.Collection, list []ast.Assign,
 	return out, nil
 }
 
-// assigned binds the values of one clause, one for each column; nil is DEFAULT.
+// assigned binds the right-hand side of one assignment. It returns a value and a text offset for
+// each target column. A nil value means DEFAULT.
 func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]expr.Expr, []int, error) {
 	one := func(e ast.Expr, col *catalog.Column) (expr.Expr, error) {
 		if isDefault(e) {
@@ -152,8 +153,8 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]exp
 	return nil, nil, b.errorf(start(a.Value), dberr.FeatureNotSupported, "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression")
 }
 
-// assignPath sets a part of a jsonb column or an array, over what earlier clauses
-// have made of the column.
+// assignPath binds an assignment to a part of a jsonb, array or composite column. It applies on top
+// of any earlier assignment to the same column in out.
 func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *catalog.Column, path []ast.PathStep, x expr.Expr, at, offset int) ([]assignment, error) {
 	if col.Type.Kind != value.JSONB && !isComposite(col.Type) && !(col.Type.Kind == value.Array && elementPath(path)) {
 		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", col.Name, value.FormatType(col.Type))
@@ -170,7 +171,7 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 	}
 	if base == nil {
 		sc, _ := item.find(col.Name)
-		unread := *sc // what stays of the value is not shown
+		unread := *sc // The rest of the old value is not revealed, so SELECT is not required.
 		unread.use = nil
 		base = b.colExpr(item, &unread, offset)
 	}
@@ -192,7 +193,7 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 		return append(out, assignment{col, y, offset}), nil
 	}
 	var keys []expr.Expr
-	missing := "{}" // what a NULL column is taken for
+	missing := "{}" // the document that replaces a NULL column value
 	for _, p := range path {
 		if p.Index == nil {
 			keys = append(keys, &expr.Const{Value: value.NewText(p.Field), Typ: textType})
@@ -216,7 +217,7 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 	v := x
 	var err error
 	if undecided(x.Type()) {
-		// A literal is JSON, as it would be for the whole column.
+		// An untyped literal is parsed as JSON, as it would be for the whole column.
 		if v, err = b.coerce(x, jsonbType, expr.Assignment, at); err != nil {
 			return nil, err
 		}
@@ -241,20 +242,20 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 	return append(out, assignment{col, y, offset}), nil
 }
 
-// orJSON is x, or the document text where x is NULL.
+// orJSON returns COALESCE(x, text), with text parsed as jsonb.
 func orJSON(x expr.Expr, text string) (expr.Expr, error) {
 	doc, err := value.ParseJSON(text)
 	return &expr.Coalesce{Args: []expr.Expr{x, &expr.Const{Value: doc, Typ: jsonbType}}, Typ: jsonbType}, err
 }
 
-// elementPath reports whether path is one element of an array.
+// elementPath reports whether path selects a single array element.
 func elementPath(path []ast.PathStep) bool {
 	return !slices.ContainsFunc(path, func(p ast.PathStep) bool {
 		return p.Index == nil || p.Index.Slice || p.Index.Upper == nil
 	})
 }
 
-// assignElement is the array base with x in place of an element.
+// assignElement returns an expression for the array base with one element replaced by x.
 func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, path []ast.PathStep, x expr.Expr, at int) (expr.Expr, error) {
 	subs := &expr.ArrayCtor{Typ: value.ArrayOf(value.Int4)}
 	for _, p := range path {
@@ -276,7 +277,8 @@ func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, pa
 	return &expr.Call{Func: expr.ArraySet, Args: []expr.Expr{base, subs, x}, Typ: col.Type, Pos: b.position(at)}, nil
 }
 
-// generatedSet adds the generated columns, computed from the new values.
+// generatedSet appends to set an assignment for each generated column, computed from the new
+// values.
 func (b *binder) generatedSet(c *catalog.Collection, ids []uint32, values map[uint32]expr.Expr, set *[]plan.Assign) error {
 	for i := range c.Columns {
 		col := &c.Columns[i]

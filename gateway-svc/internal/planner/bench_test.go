@@ -29,7 +29,7 @@ func benchServer(b *testing.B) *server {
 	return s
 }
 
-// BenchmarkParseAndPlan is what a point select costs that is in no cache.
+// BenchmarkParseAndPlan measures parsing and planning a point select that is not cached.
 func BenchmarkParseAndPlan(b *testing.B) {
 	s := benchServer(b)
 	c := s.context()
@@ -45,7 +45,8 @@ func BenchmarkParseAndPlan(b *testing.B) {
 	}
 }
 
-// BenchmarkParseAndPlanJoin is a query of some size.
+// BenchmarkParseAndPlanJoin measures parsing and planning a query with a join, grouping and
+// sorting.
 func BenchmarkParseAndPlanJoin(b *testing.B) {
 	s := benchServer(b)
 	c := s.context()
@@ -62,7 +63,7 @@ func BenchmarkParseAndPlanJoin(b *testing.B) {
 	}
 }
 
-// nothing is a Remote that answers at once, to measure what comes before it.
+// nothing is a Remote that returns at once, so that benchmarks measure only the gateway.
 type nothing struct{}
 
 func (nothing) Read(context.Context, *physical.Request) (exec.Operator, error) {
@@ -81,16 +82,15 @@ func (nothing) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}
 
 func (nothing) RowIDs(context.Context, []int64) error { return nil }
 
-// BenchmarkCachedPointSelect is a run of a plan that is there already, without
-// what the shard does.
+// BenchmarkCachedPointSelect measures running a cached plan, without the work of the shard.
 func BenchmarkCachedPointSelect(b *testing.B) { benchRun(b, pointSelect, value.NewInt(value.Int4, 1)) }
 
-// BenchmarkCachedInsert is the same for a row to write.
+// BenchmarkCachedInsert measures the same for an insert of one row.
 func BenchmarkCachedInsert(b *testing.B) {
 	benchRun(b, "INSERT INTO t (id, name, n) VALUES ($1, 'x', 5)", value.NewInt(value.Int4, 1))
 }
 
-// BenchmarkCachedUpdate is the same for an update by key.
+// BenchmarkCachedUpdate measures the same for an update by key.
 func BenchmarkCachedUpdate(b *testing.B) {
 	benchRun(b, "UPDATE t SET n = n + 1 WHERE id = $1", value.NewInt(value.Int4, 1))
 }

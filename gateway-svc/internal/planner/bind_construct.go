@@ -37,7 +37,7 @@ func (b *binder) unify(what string, xs []expr.Expr, offsets []int) (value.Type, 
 	}
 	t, err := expr.CommonType(what, types)
 	if err != nil {
-		// PostgreSQL points at the first expression that does not fit.
+		// PostgreSQL reports the position of the first expression whose type does not match.
 		for n := 2; n <= len(types); n++ {
 			if _, e := expr.CommonType(what, types[:n]); e != nil {
 				return t, b.at(e, offsets[n-1])
@@ -70,8 +70,8 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 		}
 		arg, volatile = shareOperand(arg)
 	}
-	// PostgreSQL puts ELSE first when it looks for the common type, but reads it last:
-	// a condition may have decided the type of a parameter.
+	// PostgreSQL considers ELSE first when it chooses the common type, but binds it last. That
+	// matters because a WHEN condition may determine the type of a parameter.
 	results, offsets := []expr.Expr{nil}, []int{0}
 	for i := range e.Whens {
 		w := &e.Whens[i]
@@ -156,7 +156,7 @@ func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
 		return nil, err
 	}
 	if c, ok := eq.(*expr.Call); ok && len(c.Args) == 2 {
-		// The result is the operator's left argument, as it is converted for it.
+		// The result is the operator's left argument, after its conversion for the operator.
 		if l.Type().Kind != c.Args[0].Type().Kind {
 			l = c.Args[0]
 		}
@@ -223,8 +223,8 @@ func (b *binder) arrayCtor(s *scope, e *ast.ArrayCtor, want value.Type) (expr.Ex
 	return out, nil
 }
 
-// vectorCtor binds ARRAY[...] that is cast to int2vector or oidvector, which other arrays cannot
-// be. It goes through their text, where a NULL is an error.
+// vectorCtor binds an ARRAY[...] constructor that is cast to int2vector or oidvector. Other arrays
+// cannot be cast to these types. The conversion goes through text, so a NULL element is an error.
 func (b *binder) vectorCtor(s *scope, a *ast.ArrayCtor, elem value.Kind, t value.Type) (expr.Expr, error) {
 	x, err := b.arrayCtor(s, a, value.ArrayOf(elem))
 	if err != nil {
@@ -239,7 +239,7 @@ func (b *binder) vectorCtor(s *scope, a *ast.ArrayCtor, elem value.Kind, t value
 
 func (b *binder) cast(s *scope, e *ast.Cast) (expr.Expr, error) {
 	to := e.Type
-	if to.Name == "aclitem" && (to.Schema == "" || to.Schema == "pg_catalog") { // the catalogs have its text
+	if to.Name == "aclitem" && (to.Schema == "" || to.Schema == "pg_catalog") { // the system catalogs represent aclitem as text
 		to = new(*to)
 		to.Name = "text"
 	}
@@ -275,7 +275,7 @@ func (b *binder) castTo(s *scope, e *ast.Cast, t value.Type) (expr.Expr, error) 
 	}
 	at := e.Pos()
 	if x.Type().Kind == value.Unknown {
-		at = start(e.X) // the literal, as PostgreSQL reports bad input
+		at = start(e.X) // PostgreSQL reports invalid input at the literal
 	}
 	return b.coerce(x, t, expr.Explicit, at)
 }
@@ -338,7 +338,7 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 	}
 	t := x.Type()
 	if elem, ok := vectorElem(t); ok {
-		// The catalogs' vectors are arrays, from 0.
+		// int2vector and oidvector are subscripted as arrays whose first index is 0.
 		t = value.ArrayOf(elem)
 		if x, err = b.coerce(x, t, expr.Explicit, start(e.X)); err != nil {
 			return nil, err
@@ -403,7 +403,7 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 	return out, nil
 }
 
-// nameChar binds a subscript of a name, whose elements are its bytes.
+// nameChar binds a subscript of a value of type name, which selects one byte.
 func (b *binder) nameChar(s *scope, x expr.Expr, e *ast.Subscript) (expr.Expr, error) {
 	if len(e.Index) != 1 || e.Index[0].Slice {
 		return nil, b.unsupported(-1, "slices of fixed-length arrays not implemented")
@@ -418,7 +418,7 @@ func (b *binder) nameChar(s *scope, x expr.Expr, e *ast.Subscript) (expr.Expr, e
 	return &expr.Call{Func: expr.NameChar, Args: []expr.Expr{x, i}, Typ: value.Of(value.Char), Pos: b.position(e.Pos())}, nil
 }
 
-// jsonSubscript binds a subscript of jsonb: an integer or a text.
+// jsonSubscript binds a subscript of a jsonb value, which must be an integer or text.
 func (b *binder) jsonSubscript(s *scope, e ast.Expr) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
@@ -434,7 +434,7 @@ func (b *binder) jsonSubscript(s *scope, e ast.Expr) (expr.Expr, error) {
 		WithHint("jsonb subscript must be coercible to either integer or text.")
 }
 
-// sqlValue binds the functions that are written without parentheses.
+// sqlValue binds a function that is written without parentheses, such as CURRENT_DATE.
 func (b *binder) sqlValue(e *ast.SQLValue) (expr.Expr, error) {
 	var to value.Type
 	name := "now"

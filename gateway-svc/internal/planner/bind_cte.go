@@ -41,7 +41,7 @@ func (s *cteScope) find(name string) *withQuery {
 
 func (s *cteScope) has(c *withQuery) bool { return s != nil && (s.cte == c || s.next.has(c)) }
 
-// with binds the CTEs of a query into its scope.
+// with binds the queries of a WITH clause and adds them to the scope s.
 func (b *binder) with(s *scope, w *ast.With) error {
 	if w == nil {
 		return nil
@@ -66,7 +66,7 @@ func (b *binder) with(s *scope, w *ast.With) error {
 			}
 			n.write = c.Stmt
 		}
-		if b.parts != nil && b.parts.with == w { // a write is lowered before all uses are counted
+		if b.parts != nil && b.parts.with == w { // Materialize the CTE, because a write is lowered before all uses are counted.
 			n.Materialized, n.NotMaterialized = true, false
 		}
 		list = append(list, n)
@@ -91,7 +91,7 @@ func (b *binder) with(s *scope, w *ast.With) error {
 	return nil
 }
 
-// bindCTE binds a query of WITH unless it is bound.
+// bindCTE binds a WITH query unless it is already bound.
 func (b *binder) bindCTE(n *withQuery, recursive bool) error {
 	switch {
 	case n.around == nil:
@@ -127,7 +127,7 @@ func (b *binder) bindCTE(n *withQuery, recursive bool) error {
 	return nil
 }
 
-// useCTE reads a CTE in FROM. Every use has columns of its own.
+// useCTE binds a reference to a CTE in FROM. Each reference gets its own column IDs.
 func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *scopeItem, error) {
 	if err := b.bindCTE(c, true); err != nil {
 		return nil, nil, err
@@ -136,7 +136,7 @@ func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *sco
 		return nil, nil, b.unsupported(t.Pos(), "WITH query \"%s\" does not have a RETURNING clause", c.Name)
 	}
 	c.Uses++
-	for ; c.Correlated && s != nil && s.ctes.has(c); s = s.parent { // up to the query of its WITH
+	for ; c.Correlated && s != nil && s.ctes.has(c); s = s.parent { // mark the scopes up to the query that has the WITH clause
 		s.correlated = true
 	}
 	var out []logical.Column
@@ -149,7 +149,7 @@ func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *sco
 	}
 	it := itemOf(c.Name, "", out)
 	if c.working != nil {
-		// Within the recursive term: the rows of the step before.
+		// Within the recursive term, the name refers to the work table.
 		if c.working.Used {
 			return nil, nil, b.errorf(t.Pos(), dberr.InvalidRecursion, "recursive reference to query \"%s\" must not appear more than once", c.Name)
 		}
@@ -159,8 +159,8 @@ func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *sco
 	return &logical.CTERead{CTE: &c.CTE, Out: out}, it, b.alias(it, &t.Alias, c.Name)
 }
 
-// recursive binds a query that refers to itself: a term that does not, UNION
-// [ALL] one that does.
+// recursive binds a recursive WITH query, which must have the form non-recursive-term UNION [ALL]
+// recursive-term.
 func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) error {
 	if q.Op != ast.Union || mentions(q.Left, n.Name) {
 		return b.errorf(offset, dberr.InvalidRecursion, "recursive query \"%s\" does not have the form non-recursive-term UNION [ALL] recursive-term", n.Name)
@@ -212,7 +212,8 @@ func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) er
 		if err != nil {
 			return b.at(err, targetOffset(q.Right, i))
 		}
-		// A typmod of the first term alone would round or cut the values of the recursive term.
+		// If only the non-recursive term had a typmod, it would round or truncate the values of the
+		// recursive term.
 		if want := rec.Out[i].Type; t.Bare() != want.Bare() || want.Mod != 0 && t != want {
 			return b.errorf(targetOffset(q.Left, i), dberr.DatatypeMismatch, "recursive query \"%s\" column %d has type %s in non-recursive term but type %s overall", n.Name, i+1, value.FormatType(rec.Out[i].Type), value.FormatType(t)).
 				WithHint("Cast the output of the non-recursive term to the correct type.")
@@ -229,7 +230,7 @@ func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) er
 	return nil
 }
 
-// mentions reports whether a query names a table that could be itself.
+// mentions reports whether the FROM clauses of q contain the unqualified table name.
 func mentions(q *ast.Select, name string) bool {
 	if q == nil {
 		return false

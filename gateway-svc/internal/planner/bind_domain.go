@@ -12,11 +12,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// maxGuarded is how many values of users' types a value may be made of.
+// maxGuarded limits the total number of nested user-defined types and constraints in one type.
 const maxGuarded = 10_000
 
-// guarded returns x, a value for a column, behind the constraints of the domains that the column's
-// type is or has in it; x itself if there is no domain.
+// guarded wraps x, a value for col, in checks of the domain constraints that apply to the column's
+// type or to its components. It returns x itself if no domain is involved.
 func (b *binder) guarded(col *catalog.Column, x expr.Expr) (expr.Expr, error) {
 	if col.Domain == 0 && col.Type.Ref == 0 {
 		return x, nil
@@ -37,7 +37,7 @@ func (b *binder) guard(col *catalog.Column, x expr.Expr, budget *int) (expr.Expr
 	return (&expr.Guard{OID: uint32(col.TypeOID()), Schema: t.Schema, Name: t.Name, Elements: array, Rules: rules}).Over(x), nil
 }
 
-// rules returns what values of a type obey, in the order in which PostgreSQL asks.
+// rules returns the constraints on values of a type, in the order in which PostgreSQL checks them.
 func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err error) {
 	if *budget -= 1 + len(t.Checks); *budget < 0 {
 		return nil, b.errorf(-1, dberr.StatementTooComplex, "type is too complex: it contains more than %d nested types and constraints", maxGuarded)
@@ -81,7 +81,8 @@ func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err err
 	return rules, nil
 }
 
-// domainRule is a check of a domain, or without one its NOT NULL.
+// domainRule returns the rule for the CHECK constraint k of a domain, or for its NOT NULL
+// constraint if k is nil.
 func domainRule(t *catalog.Type, k *catalog.Check) (expr.Rule, error) {
 	v := expr.Guarded(t.Columns[0].Type)
 	if k == nil {
@@ -99,7 +100,7 @@ func domainRule(t *catalog.Type, k *catalog.Check) (expr.Rule, error) {
 	return expr.Rule{Name: k.Name, Cond: x}, err
 }
 
-// absent is IS NULL, but false for a row of NULLs.
+// absent returns x IS NULL, except that the result is false for a row whose fields are all NULL.
 func absent(x expr.Expr) expr.Expr {
 	if x.Type().Kind == value.Record {
 		x = &expr.RowCtor{Fields: []expr.Expr{x}}
@@ -107,10 +108,10 @@ func absent(x expr.Expr) expr.Expr {
 	return &expr.IsNull{X: x}
 }
 
-// passes is the condition that is true unless x fails.
+// passes returns a condition that evaluates x and is always true, unless x raises an error.
 func passes(x expr.Expr) expr.Expr { return &expr.IsNull{X: &expr.IsNull{X: x}, Negate: true} }
 
-// domainDefault is the default of the column's domain, nil if there is none.
+// domainDefault returns the default of the column's domain, or nil if there is none.
 func (b *binder) domainDefault(col *catalog.Column) *catalog.Expr {
 	if col.Domain != 0 {
 		if t := b.Snapshot.Type(col.Domain); t != nil {
@@ -120,8 +121,9 @@ func (b *binder) domainDefault(col *catalog.Column) *catalog.Expr {
 	return nil
 }
 
-// declaredCall is plainCall for the functions that need more of a type than their argument tells; nil
-// for other calls.
+// declaredCall binds a call of a function that depends on the declared type of its argument:
+// pg_typeof, or json_populate_record and its variants. It returns nil for calls that plainCall can
+// bind.
 func (b *binder) declaredCall(s *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (_ expr.Expr, err error) {
 	typeOf := e.Name == "pg_typeof" && len(args) == 1
 	if !typeOf && (len(args) == 0 || !populatesRecord(e.Name)) {
@@ -140,7 +142,7 @@ func (b *binder) declaredCall(s *scope, e *ast.Func, args []expr.Expr, types []v
 	}
 	x, err := b.plainCall(s, e, args, types, shape)
 	if err != nil || s.clause == clauseFunctionFrom && strings.HasSuffix(e.Name, "set") {
-		return x, err // in FROM, unpacked checks the rows of a set
+		return x, err // in FROM, expandComposites checks the rows of a set
 	}
 	return b.guarded(&catalog.Column{Type: x.Type()}, x)
 }

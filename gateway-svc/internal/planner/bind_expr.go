@@ -19,8 +19,8 @@ var (
 	unknownType = value.Of(value.Unknown)
 )
 
-// expr binds an expression. Literals and parameters whose type nothing has
-// decided yet come back with kind Unknown.
+// expr binds an expression. A literal or parameter whose type is not determined yet has kind
+// Unknown.
 func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	if err := b.enter(e.Pos()); err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (b *binder) literal(e *ast.Literal) (expr.Expr, error) {
 // columnRef resolves a name of one to four parts.
 func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 	if e.Star && len(e.Parts) > 0 {
-		// t.* as an argument is the whole row.
+		// In an expression, t.* stands for the whole row.
 		schema, name := "", e.Parts[len(e.Parts)-1]
 		if len(e.Parts) > 1 {
 			schema = e.Parts[len(e.Parts)-2]
@@ -217,7 +217,8 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 	return nil, b.noColumnRef(e, strings.Join(e.Parts, "."))
 }
 
-// noColumnRef is the error for a name that is no column; what shows it.
+// noColumnRef returns the error for a name that does not resolve to a column. what is the name as
+// the message shows it.
 func (b *binder) noColumnRef(e *ast.ColumnRef, what string) error {
 	switch e.Parts[len(e.Parts)-1] {
 	case "ctid", "xmin", "xmax", "cmin", "cmax", "tableoid":
@@ -226,7 +227,7 @@ func (b *binder) noColumnRef(e *ast.ColumnRef, what string) error {
 	return b.errorf(e.Pos(), dberr.UndefinedColumn, "column %s does not exist", what)
 }
 
-// resolve finds the column that parts name; nil if there is none.
+// resolve finds the column with the given name parts. It returns nil if there is none.
 func (b *binder) resolve(s *scope, parts []string, offset int) (expr.Expr, error) {
 	switch len(parts) {
 	case 1:
@@ -234,7 +235,7 @@ func (b *binder) resolve(s *scope, parts []string, offset int) (expr.Expr, error
 		if x != nil || err != nil {
 			return x, err
 		}
-		// The name of a FROM item alone is its whole row.
+		// The bare name of a FROM item stands for its whole row.
 		it, level, err := b.item(s, "", parts[0], offset)
 		if it == nil || err != nil {
 			return nil, err
@@ -253,7 +254,7 @@ func (b *binder) resolve(s *scope, parts []string, offset int) (expr.Expr, error
 }
 
 func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
-	// A function with one scalar column is that column.
+	// The whole row of a function that returns one scalar column is that column.
 	if it.scalar || len(it.cols) == 1 && it.cols[0].table == 0 && it.cols[0].name == it.name {
 		return b.colExpr(it, &it.cols[0], offset)
 	}
@@ -267,7 +268,7 @@ func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
 	if it.side == nil || it.joined {
 		return r
 	}
-	// A row that an outer join has not found is NULL, not a row of NULLs.
+	// If an outer join finds no match, the whole row is NULL, not a row of NULLs.
 	var told expr.Expr
 	if k := b.neverNull(it); k != nil {
 		told = b.refer(k, it.name, offset)
@@ -289,7 +290,7 @@ func (b *binder) fieldName(it *scopeItem, c *scopeCol) string {
 	return c.name
 }
 
-// neverNull returns a column of a table's key, nil for items that have none.
+// neverNull returns a primary key column of the item's table, or nil if the item has none.
 func (b *binder) neverNull(it *scopeItem) *scopeCol {
 	if it.table == "" || len(it.cols) == 0 {
 		return nil
@@ -327,7 +328,7 @@ func (b *binder) condition(s *scope, e ast.Expr, what string) (expr.Expr, error)
 	return b.boolean(b.docAs(x, boolType), what, start(e))
 }
 
-// vectorElem returns the kind of the elements of int2vector and oidvector.
+// vectorElem returns the element kind of int2vector or oidvector. It returns false for other types.
 func vectorElem(t value.Type) (value.Kind, bool) {
 	switch t.Kind {
 	case value.Int2Vector:

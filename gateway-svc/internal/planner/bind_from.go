@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// from binds FROM and puts its items into s.
+// from binds a FROM clause and adds its items to s.
 func (b *binder) from(s *scope, list []ast.TableExpr) (logical.Rel, error) {
 	var out logical.Rel
 	for _, t := range list {
@@ -38,7 +38,7 @@ func (b *binder) from(s *scope, list []ast.TableExpr) (logical.Rel, error) {
 	return out, nil
 }
 
-// distinctNames refuses a name that two items of FROM share.
+// distinctNames returns an error if two FROM items have the same name.
 func (b *binder) distinctNames(have, items []*scopeItem, offset int) error {
 	for _, it := range items {
 		if !it.rels || it.name == "" {
@@ -53,8 +53,8 @@ func (b *binder) distinctNames(have, items []*scopeItem, offset int) error {
 	return nil
 }
 
-// tableExpr binds an item of FROM. left are the items to its left, which a
-// LATERAL one may refer to; whether it does is the third result.
+// tableExpr binds one FROM item. left holds the items to its left, which a LATERAL item may refer
+// to. The third result reports whether it does.
 func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	if err := b.enter(t.Pos()); err != nil {
 		return nil, nil, false, err
@@ -114,7 +114,7 @@ func (b *binder) table(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) 
 		}
 		vr := b.scanVirtual(v, t.Name.Name)
 		r, cols = vr, vr.Out[:len(vr.Out)-1]
-	case c != nil && c.View != nil && b.defining == nil: // a definition needs its columns only
+	case c != nil && c.View != nil && b.defining == nil: // a view definition needs only the view's columns
 		if r, cols, err = b.readView(u); err != nil {
 			return nil, nil, err
 		}
@@ -155,7 +155,7 @@ func indexCol(it *scopeItem, name string) int {
 	return -1
 }
 
-// scan reads all public columns of a collection.
+// scan returns a scan of all public columns of a collection.
 func (b *binder) scan(c *catalog.Collection) *logical.Scan {
 	r := &logical.Scan{Collection: c, RowKey: -1, Out: make([]logical.Column, 0, len(c.Columns))}
 	for i := range c.Columns {
@@ -170,8 +170,8 @@ func (b *binder) scan(c *catalog.Collection) *logical.Scan {
 	return r
 }
 
-// scanVirtual reads all columns of a virtual table, and after them its OID, which
-// * does not show.
+// scanVirtual returns a scan of all columns of a virtual table, followed by tableoid, which * does
+// not include.
 func (b *binder) scanVirtual(v physical.VirtualTable, name string) *logical.VirtualScan {
 	r := &logical.VirtualScan{Table: v, Name: name}
 	b.showsKept = b.showsKept || v.ShowsKept()
@@ -201,11 +201,11 @@ func (b *binder) alias(it *scopeItem, a *ast.Alias, table string) error {
 	return nil
 }
 
-// lateralScope is the scope of an item of FROM that may refer to those at its
-// left.
+// lateralScope returns the scope for a FROM item. If lateral is set, the item may refer to the
+// items to its left.
 func lateralScope(s *scope, left []*scopeItem, lateral bool) *scope {
 	if !lateral {
-		// Others see the outer queries only.
+		// An item that is not LATERAL sees only the outer queries.
 		return &scope{parent: s.parent, ctes: s.ctes, clause: s.clause, unseen: left}
 	}
 	return &scope{parent: s.parent, ctes: s.ctes, items: left, clause: s.clause}
@@ -243,8 +243,7 @@ func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (log
 	return r, []*scopeItem{it}, t.Lateral && inner.correlated, nil
 }
 
-// funcTable binds functions in FROM: set-returning ones, and plain ones, which
-// yield one row.
+// funcTable binds function calls in FROM. A function that does not return a set produces one row.
 func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	if len(t.Defs) > 0 && (t.Ordinality || len(t.Funcs) > 1) {
 		return nil, nil, false, b.errorf(t.Defs[0].Pos(), dberr.SyntaxError, "WITH ORDINALITY cannot be used with a column definition list").
@@ -255,7 +254,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 	around.clause = clauseFunctionFrom
 	r := &logical.SetFunc{Input: logical.OneRow{}, Ordinality: t.Ordinality}
 	name := t.Alias.Name
-	declared := map[int]*catalog.Column{} // the columns of definition lists, by ID
+	declared := map[int]*catalog.Column{} // the columns of column definition lists, by column ID
 	for i := range t.Funcs {
 		f := &t.Funcs[i]
 		defs := f.Defs
@@ -303,7 +302,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 			r.Added = append(r.Added, cols...)
 			continue
 		}
-		// A plain function: one row, made by a projection.
+		// A function that does not return a set becomes a projection of one row.
 		if len(t.Funcs) > 1 || t.Ordinality {
 			return nil, nil, false, b.unsupported(start(f.Func), "only set-returning functions are supported here")
 		}
@@ -410,15 +409,15 @@ func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*
 	return &d, cols, nil
 }
 
-// outNames are the columns of functions that name theirs: an alias names the
-// table only.
+// outNames maps functions that have a named output column to that name. For these functions, an
+// alias names only the table and not the column.
 var outNames = map[string]string{
 	"json_array_elements": "value", "json_array_elements_text": "value",
 	"jsonb_array_elements": "value", "jsonb_array_elements_text": "value",
 	"pg_partition_ancestors": "relid",
 }
 
-// isSetColumn reports whether x is just what the only call of sets yields.
+// isSetColumn reports whether x is exactly the result of the only call in sets.
 func isSetColumn(x expr.Expr, sets *setCalls) bool {
 	switch x := x.(type) {
 	case *expr.Column:
@@ -430,7 +429,7 @@ func isSetColumn(x expr.Expr, sets *setCalls) bool {
 	return false
 }
 
-// refersTo reports whether x names a column of items.
+// refersTo reports whether x refers to a column of one of the items.
 func refersTo(x expr.Expr, items []*scopeItem) bool {
 	var set logical.ColumnSet
 	for _, it := range items {

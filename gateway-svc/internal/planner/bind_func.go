@@ -15,7 +15,7 @@ type grouping struct {
 	calls []expr.AggCall
 	out   []logical.Column
 	ops   []groupingOp
-	// having is set where HAVING makes a query grouped that has no aggregate.
+	// grouped is set if the query is grouped: it has an aggregate, GROUP BY or HAVING.
 	grouped bool
 	// matches is set if GROUP BY or DISTINCT requires expressions of several clauses to match.
 	matches bool
@@ -93,7 +93,7 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 	}
 	res, err := expr.ResolveFunc(e.Name, types, shape)
 	if err != nil {
-		// A type's name with one argument is a cast.
+		// A call of a type name with one argument is a cast.
 		if len(args) == 1 && !expr.Known(e.Name) {
 			if t, ok := value.TypeByName(e.Name); ok && (types[0].Kind == value.Unknown || expr.CanCast(types[0], t, expr.Explicit)) {
 				return b.coerce(args[0], t, expr.Explicit, e.Pos())
@@ -101,7 +101,7 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 		}
 		return nil, b.at(err, e.Pos())
 	}
-	if res.Func == nil { // a cast that is written like a call
+	if res.Func == nil { // a cast written in function call syntax
 		return b.build(&res, args, e.Pos())
 	}
 	b.callsOnce = b.callsOnce || res.Func.Once
@@ -137,8 +137,8 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 	return s.sets.add(b, c, e.Name), nil
 }
 
-// add puts the call beside the query's others and returns its column. Calls that are the
-// same are one: it is how GROUP BY and ORDER BY name those of the targets.
+// add adds a set-returning call to the query and returns its result. Identical calls share one
+// result, which lets GROUP BY and ORDER BY refer to the calls in the select list.
 func (t *setCalls) add(b *binder, c *expr.Call, name string) expr.Expr {
 	cols, first := expr.SetColumns(c), 0
 	for _, o := range t.calls {
@@ -157,7 +157,7 @@ func (t *setCalls) add(b *binder, c *expr.Call, name string) expr.Expr {
 	return t.result(cols, first)
 }
 
-// result is the value of the call whose columns begin at first.
+// result returns the value of the call whose output columns start at index first.
 func (t *setCalls) result(cols []expr.SetColumn, first int) expr.Expr {
 	if len(cols) == 1 {
 		return t.out[first].Ref()
@@ -170,7 +170,7 @@ func (t *setCalls) result(cols []expr.SetColumn, first int) expr.Expr {
 	return r
 }
 
-// split takes out the calls that any of xs names.
+// split removes and returns the calls whose results any of xs refers to.
 func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
 	var u logical.ColumnSet
 	for _, x := range xs {
@@ -191,7 +191,7 @@ func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
 	return named
 }
 
-// over puts the calls on top of r.
+// over returns r with the set-returning calls applied to it.
 func (t *setCalls) over(r logical.Rel) logical.Rel {
 	if len(t.calls) == 0 {
 		return r
@@ -211,9 +211,9 @@ func (b *binder) setNotAllowed(s *scope, e *ast.Func) error {
 	return b.errorf(e.Pos(), dberr.FeatureNotSupported, "set-returning functions are not allowed in %s", clauseNames[s.clause])
 }
 
-// aggregateLevel returns the scope of the query that an aggregate belongs to: the
-// innermost one whose columns its arguments name, s itself if they name none. nested tells
-// that they have an aggregate of that query.
+// aggregateLevel returns the scope of the query that an aggregate belongs to. That is the innermost
+// query whose columns the arguments refer to, or s if they refer to no column. nested reports that
+// the arguments contain an aggregate of that query.
 func (b *binder) aggregateLevel(s *scope, args []expr.Expr) (at *scope, nested bool) {
 	var u logical.ColumnSet
 	for _, a := range args {
@@ -400,8 +400,8 @@ func (b *binder) aggOrder(e *ast.Func, order, args []expr.Expr) ([]expr.SortKey,
 	return keys, nil
 }
 
-// add puts the call beside the query's others, once if it is among them, and
-// returns its column.
+// add adds an aggregate call to the query, unless an identical call exists, and returns its result
+// column.
 func (g *grouping) add(b *binder, call expr.AggCall, name string) *expr.Column {
 	g.grouped = true
 	if !aggVolatile(&call) {

@@ -41,7 +41,7 @@ func (b *binder) groupBy(s *scope, items []ast.GroupItem, targets []target) ([]e
 	return by, nil
 }
 
-// groupAlso adds x to what is grouped by, unless it is there.
+// groupAlso adds x to the grouping expressions unless it is already among them.
 func (b *binder) groupAlso(s *scope, by []expr.Expr, x expr.Expr, offset int) ([]expr.Expr, error) {
 	var named logical.ColumnSet
 	b.opt.AddUsedColumns(&named, x)
@@ -58,14 +58,14 @@ func (b *binder) groupAlso(s *scope, by []expr.Expr, x expr.Expr, offset int) ([
 	}
 	if !logical.ContainsExpr(by, x) {
 		by = append(by, x)
-		if len(by) > maxTargets { // PostgreSQL has them in its target list
+		if len(by) > maxTargets { // PostgreSQL counts grouping expressions as target list entries.
 			return nil, b.errorf(-1, dberr.TooManyColumns, "target lists can have at most %d entries", maxTargets)
 		}
 	}
 	return by, nil
 }
 
-// aggregateIn returns the first aggregate in x, nil if there is none.
+// aggregateIn returns the first aggregate in x, or nil if there is none.
 func aggregateIn(g *grouping, x expr.Expr) *expr.Column {
 	var found *expr.Column
 	expr.Columns(x, func(c *expr.Column) {
@@ -78,8 +78,8 @@ func aggregateIn(g *grouping, x expr.Expr) *expr.Column {
 	return found
 }
 
-// groupItem binds one item: the number of a target, a column of the input, the
-// name of a target, or an expression.
+// groupItem binds one GROUP BY item. In order of precedence, it is a position in the select list,
+// an input column, the name of an output column, or an expression.
 func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, error) {
 	if l, ok := e.(*ast.Literal); ok {
 		return b.numbered(l, "GROUP BY", targets, len(targets))
@@ -95,7 +95,7 @@ func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, e
 		if i, err := b.named(c, "GROUP BY", targets, len(targets)); err != nil {
 			return nil, err
 		} else if i >= 0 {
-			if b.defining != nil { // a column that is added later would take the name
+			if b.defining != nil { // Store the position, because a table column added later would take over the name.
 				b.defining.swaps[c] = &ast.Literal{Kind: ast.IntLiteral, Int: int32(i + 1)}
 			}
 			return targets[i].x, nil
@@ -108,18 +108,18 @@ func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, e
 	return b.known(x, start(e))
 }
 
-// inputColumn finds a name among the columns of the query's own FROM.
+// inputColumn resolves a name among the columns of the query's own FROM clause.
 func (b *binder) inputColumn(s *scope, c *ast.ColumnRef) (expr.Expr, error) {
 	own := *s
 	own.parent = nil
 	x, err := b.column(&own, c.Parts[0], c.Pos())
 	if _, isDoc := x.(*expr.Call); isDoc {
-		return nil, nil // fields of documents come after names of targets
+		return nil, nil // output column names take precedence over document fields
 	}
 	return x, err
 }
 
-// numbered finds the target that an integer names.
+// numbered returns the select list entry at the position that an integer literal gives.
 func (b *binder) numbered(l *ast.Literal, what string, targets []target, visible int) (expr.Expr, error) {
 	if l.Kind != ast.IntLiteral {
 		return nil, b.errorf(l.Pos(), dberr.SyntaxError, "non-integer constant in %s", what)
@@ -133,7 +133,7 @@ func (b *binder) numbered(l *ast.Literal, what string, targets []target, visible
 	return t.x, err
 }
 
-// named finds the target with a name, -1 if there is none.
+// named returns the index of the select list entry with the given name, or -1 if there is none.
 func (b *binder) named(c *ast.ColumnRef, what string, targets []target, visible int) (int, error) {
 	found := -1
 	for i := range targets[:visible] {
@@ -156,14 +156,14 @@ func (b *binder) named(c *ast.ColumnRef, what string, targets []target, visible 
 	return found, err
 }
 
-// orderItem is a sort key: a target.
+// orderItem is a sort key that refers to an entry of the target list.
 type orderItem struct {
 	target           int
 	desc, nullsFirst bool
 }
 
-// orderBy binds ORDER BY; expressions that are not among the targets are added
-// behind the visible ones.
+// orderBy binds ORDER BY. Expressions that are not in the select list are appended to targets,
+// after the visible ones.
 func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int) ([]target, []orderItem, error) {
 	var order []orderItem
 	for i := range q.OrderBy {
@@ -205,8 +205,8 @@ func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int)
 	return targets, order, nil
 }
 
-// orderTarget finds the target that an item of ORDER BY names by number or name,
-// -1 if it is an expression.
+// orderTarget returns the index of the target that an ORDER BY item refers to by position or name,
+// or -1 if the item is an expression.
 func (b *binder) orderTarget(s *scope, e ast.Expr, targets []target, visible int) (int, error) {
 	switch e := e.(type) {
 	case *ast.Literal:
@@ -222,7 +222,7 @@ func (b *binder) orderTarget(s *scope, e ast.Expr, targets []target, visible int
 	return -1, nil
 }
 
-// sortKey makes the key of an item and checks that its type has an order.
+// sortKey builds the sort key for an ORDER BY item, and checks that its type is orderable.
 func (b *binder) sortKey(o *ast.SortItem, x expr.Expr) (expr.SortKey, error) {
 	k := expr.SortKey{X: x, Desc: o.Desc}
 	if o.Using != nil {
@@ -253,8 +253,8 @@ func nullsFirst(o *ast.SortItem) bool {
 	return o.Desc
 }
 
-// distinctOn binds DISTINCT ON's expressions and adds those that are not among
-// the targets.
+// distinctOn binds the expressions of DISTINCT ON, and appends to targets those that are not there
+// yet.
 func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible int, order []orderItem) ([]target, []expr.Expr, error) {
 	var on []expr.Expr
 	var at []int
@@ -285,7 +285,7 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 		at = append(at, i)
 		on = append(on, targets[i].x)
 	}
-	// ORDER BY must begin with these.
+	// ORDER BY must begin with the DISTINCT ON expressions.
 	for i := 0; i < len(order) && i < len(at); i++ {
 		ok := false
 		for _, a := range at {
@@ -298,8 +298,8 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 	return targets, on, nil
 }
 
-// orderOutput applies ORDER BY and LIMIT to a query whose columns are all that
-// it may be ordered by: a set operation or VALUES.
+// orderOutput applies ORDER BY and LIMIT to a set operation or VALUES, which can be ordered only by
+// its output columns.
 func (b *binder) orderOutput(s *scope, q *ast.Select, r logical.Rel) (logical.Rel, error) {
 	cols := r.Columns()
 	targets := make([]target, len(cols))
@@ -344,18 +344,18 @@ func (b *binder) orderOutput(s *scope, q *ast.Select, r logical.Rel) (logical.Re
 	return b.limit(s, q, r)
 }
 
-// grouped turns the expressions above a GROUP BY into ones over its output.
+// grouped rewrites the expressions above a GROUP BY in terms of its output columns.
 type grouped struct {
 	b     *binder
 	s     *scope
 	by    []expr.Expr
 	sets  []exec.GroupingSet
 	out   []logical.Column
-	local logical.ColumnSet // columns of the query's FROM
-	above logical.ColumnSet // columns of its set-returning calls and window functions
+	local logical.ColumnSet // the columns of the query's FROM clause
+	above logical.ColumnSet // the result columns of its set-returning calls and window functions
 }
 
-// apply puts the grouping over r and rewrites what is above it in place.
+// apply adds the grouping on top of r, and rewrites the expressions above it in place.
 func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (logical.Rel, error) {
 	below, written := sets.split(g.by), len(g.by)
 	r = below.over(r)
@@ -414,7 +414,7 @@ func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, orde
 			return nil, err
 		}
 	}
-	// Columns keep their place in tables for the description of the result.
+	// Remember the source table of each grouping column, for the row description of the result.
 	for i := range g.out {
 		if g.out[i].Table != 0 {
 			g.s.items = append(g.s.items, &scopeItem{cols: []scopeCol{{id: g.out[i].ID, table: g.out[i].Table, attr: g.out[i].Attr}}})
@@ -449,7 +449,7 @@ func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-// inSubquery rewrites what a correlated subquery refers to of this query.
+// inSubquery rewrites the references from a correlated subquery to the columns of this query.
 func (g *grouped) inSubquery(e *expr.Subquery) error {
 	sub := g.b.opt.Subqueries[e.ID]
 	if !sub.Correlated {
@@ -478,7 +478,7 @@ func (g *grouped) inSubquery(e *expr.Subquery) error {
 	})
 }
 
-// name is the column as PostgreSQL names it in errors: with its table.
+// name returns the column's name qualified with its table, as PostgreSQL shows it in errors.
 func (g *grouped) name(e *expr.Column) string {
 	if strings.Contains(e.Name, ".") {
 		return e.Name
@@ -493,8 +493,8 @@ func (g *grouped) name(e *expr.Column) string {
 	return e.Name
 }
 
-// dependent adds a column to the grouping if the whole primary key of its table
-// is grouped by, upon which it depends.
+// dependent adds a column to the grouping if it is functionally dependent on it, that is, if the
+// query groups by the whole primary key of its table. It returns nil otherwise.
 func (g *grouped) dependent(e *expr.Column) expr.Expr {
 	for _, it := range g.s.items {
 		for i := range it.cols {

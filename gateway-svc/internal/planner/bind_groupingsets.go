@@ -11,30 +11,30 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// PostgreSQL's limits.
+// These limits are the same as PostgreSQL's.
 const (
 	maxGroupingSets = 4096
 	maxCube         = 12
 	maxGroupingArgs = 31
 )
 
-// groupingOp is a call of GROUPING, and the column that has its result.
+// groupingOp is a call of GROUPING, with the column that holds its result.
 type groupingOp struct {
 	call *ast.Grouping
 	args []expr.Expr
 	out  logical.Column
 }
 
-// expansion turns a GROUP BY into sets of places in by.
+// expansion expands a GROUP BY clause into grouping sets. Each set is a set of indexes into by.
 type expansion struct {
 	b       *binder
 	s       *scope
 	targets []target
 	by      []expr.Expr
-	named   map[int]int // which target stands for a place
+	named   map[int]int // maps an index into by to the target that it refers to
 }
 
-// groupingSets binds GROUP BY. The sets are nil for a plain one.
+// groupingSets binds GROUP BY. The returned sets are nil for a plain GROUP BY.
 func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr.Expr, []exec.GroupingSet, error) {
 	if !slices.ContainsFunc(q.GroupBy, func(it ast.GroupItem) bool { return it.Kind > ast.GroupEmpty }) {
 		by, err := b.groupBy(s, q.GroupBy, targets)
@@ -70,7 +70,7 @@ func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr
 
 var errTooManySets = dberr.New(dberr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
 
-// product returns the unions of each of as with each of bs.
+// product returns the union of each set in as with each set in bs.
 func product(as, bs []logical.ColumnSet) (out []logical.ColumnSet) {
 	for _, a := range as {
 		for _, b := range bs {
@@ -80,7 +80,7 @@ func product(as, bs []logical.ColumnSet) (out []logical.ColumnSet) {
 	return out
 }
 
-// item returns the sets that an item stands for.
+// item returns the grouping sets that a GROUP BY item expands to.
 func (e *expansion) item(it *ast.GroupItem) (sets []logical.ColumnSet, err error) {
 	if it.Kind == ast.GroupSets {
 		for i := range it.Sets {
@@ -118,7 +118,7 @@ func (e *expansion) item(it *ast.GroupItem) (sets []logical.ColumnSet, err error
 	return sets, nil
 }
 
-// element adds an expression, or a list of them in parentheses, to a set.
+// element adds an expression, or a parenthesized list of expressions, to a grouping set.
 func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
 	if list, ok := x.(*ast.RowCtor); ok && !list.Explicit {
 		for _, f := range list.Fields {
@@ -135,7 +135,7 @@ func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
 	}
 	if e.by, err = e.b.groupAlso(e.s, e.by, by, start(x)); err == nil {
 		at := indexExpr(e.by, by)
-		if at < 0 { // it is like no expression, not even itself
+		if at < 0 { // logical.SameExpr does not match the expression even with itself
 			at = len(e.by) - 1
 		}
 		set.Add(at)
@@ -153,7 +153,8 @@ func indexExpr(list []expr.Expr, x expr.Expr) int {
 	return slices.IndexFunc(list, func(o expr.Expr) bool { return logical.SameExpr(o, x) })
 }
 
-// groupingCall binds GROUPING(...), which belongs to a query as an aggregate does.
+// groupingCall binds GROUPING(...), which belongs to a query level by the same rules as an
+// aggregate.
 func (b *binder) groupingCall(s *scope, e *ast.Grouping) (expr.Expr, error) {
 	if len(e.Args) > maxGroupingArgs {
 		return nil, b.errorf(e.Pos(), dberr.TooManyArguments, "GROUPING must have fewer than %d arguments", maxGroupingArgs+1)
@@ -178,8 +179,8 @@ func (b *binder) groupingCall(s *scope, e *ast.Grouping) (expr.Expr, error) {
 	return g.ops[i].out.Ref(), nil
 }
 
-// inSets makes r group by each of the query's sets, and adds the results of GROUPING. The first
-// written of its values are those of GROUP BY.
+// inSets makes r group by each of the query's grouping sets, and adds the results of GROUPING
+// calls. written is the number of leading grouping values that the GROUP BY clause lists.
 func (g *grouped) inSets(r *logical.Group, written int) (logical.Rel, error) {
 	zero, number := &expr.Const{Value: value.NewInt(value.Int4, 0), Typ: int4Type}, logical.Column{}
 	if r.Sets = g.sets; g.sets != nil {
@@ -215,7 +216,7 @@ func (g *grouped) inSets(r *logical.Group, written int) (logical.Rel, error) {
 	return p, nil
 }
 
-// always reports whether every set groups by the value at a place.
+// always reports whether every grouping set contains the grouping value at index at.
 func always(sets []exec.GroupingSet, at int) bool {
 	return !slices.ContainsFunc(sets, func(without exec.GroupingSet) bool { return slices.Contains(without, at) })
 }

@@ -14,7 +14,7 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []
 	if err != nil {
 		return nil, nil, false, err
 	}
-	// The right side sees the left one if it is LATERAL; not over RIGHT and FULL.
+	// A LATERAL right side may refer to the left side, except in a RIGHT or FULL join.
 	seen := append([]*scopeItem(nil), left...)
 	bad := t.Kind == ast.RightJoin || t.Kind == ast.FullJoin
 	for _, it := range litems {
@@ -91,18 +91,18 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []
 	return j, items, llat || rlat && refersToLeft(r, left), nil
 }
 
-// outerSide is the side of an outer join that may be missing in a row.
+// outerSide is the nullable side of an outer join.
 type outerSide struct {
 	of *logical.Rel
-	// present is a column of the side that is never NULL, made by marked when it is
-	// asked for.
+	// present is an added column that is never NULL in a real row of the side. marked is the
+	// projection that adds it. Both are created on demand.
 	present *logical.Column
 	marked  *logical.Project
-	around  *outerSide // the nearest one that this is a part of
+	around  *outerSide // the nearest enclosing nullable side
 }
 
-// missable notes that items are on a side that may be missing. What was already
-// missing further in stays so.
+// missable records that items are on the nullable side of an outer join. Items that are already on
+// the nullable side of a nested join keep that side, which is linked to the new one.
 func missable(items []*scopeItem, side *outerSide) {
 	for _, it := range items {
 		if it.side == nil {
@@ -119,8 +119,8 @@ func missable(items []*scopeItem, side *outerSide) {
 	}
 }
 
-// presence returns the column that is NULL in rows in which the join has found
-// nothing for the side, other than a row of NULLs.
+// presence returns a column that is NULL exactly if the outer join found no match on this side. It
+// distinguishes a missing row from a row of NULLs.
 func (b *binder) presence(o *outerSide) *logical.Column {
 	if o.present != nil {
 		return o.present
@@ -142,7 +142,7 @@ func (b *binder) presence(o *outerSide) *logical.Column {
 	return o.present
 }
 
-// refersToLeft reports whether a rel names a column of items at its left.
+// refersToLeft reports whether r refers to a column of the items to its left.
 func refersToLeft(r logical.Rel, left []*scopeItem) bool {
 	if len(left) == 0 {
 		return false
@@ -152,7 +152,7 @@ func refersToLeft(r logical.Rel, left []*scopeItem) bool {
 	return found
 }
 
-// hideColumns makes items reachable by qualified names only.
+// hideColumns returns copies of items whose columns can be referenced only by qualified names.
 func hideColumns(items []*scopeItem) []*scopeItem {
 	out := make([]*scopeItem, len(items))
 	for i, it := range items {
@@ -163,7 +163,7 @@ func hideColumns(items []*scopeItem) []*scopeItem {
 	return out
 }
 
-// naturalColumns are the names that both sides have, in the left side's order.
+// naturalColumns returns the column names that both sides have, in the order of the left side.
 func (b *binder) naturalColumns(l, r []*scopeItem) []string {
 	var names []string
 	for _, it := range l {
@@ -194,8 +194,8 @@ func findPlain(items []*scopeItem, name string) (*scopeCol, int) {
 	return found, n
 }
 
-// using joins by equal columns and returns the item with the merged columns
-// first, then the others of both sides.
+// using binds the USING clause of a join. It returns an item that has the merged columns, followed
+// by the remaining columns of both sides.
 func (b *binder) using(s *scope, j *logical.Join, t *ast.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
 	out := &scopeItem{plain: true}
 	for i, n := range names {

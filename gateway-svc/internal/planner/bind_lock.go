@@ -21,7 +21,8 @@ func lockName(s ast.LockStrength) string {
 	return [...]string{"", "FOR KEY SHARE", "FOR SHARE", "FOR NO KEY UPDATE", "FOR UPDATE"}[s]
 }
 
-// lockTable notes that the statement writes to a table, or locks rows of it.
+// lockTable records the table lock mode that the statement needs because it writes to the table or
+// locks its rows.
 func (b *binder) lockTable(c *catalog.Collection, m lock.Mode) {
 	if b.depend(c); b.modes == nil {
 		b.modes = map[catalog.ID]lock.Mode{}
@@ -29,7 +30,7 @@ func (b *binder) lockTable(c *catalog.Collection, m lock.Mode) {
 	b.modes[c.ID] = max(b.modes[c.ID], m)
 }
 
-// locking marks the scans of a query whose rows it locks.
+// locking applies the locking clauses of a query, such as FOR UPDATE, to its scans.
 func (b *binder) locking(s *scope, q *ast.Select, r logical.Rel) error {
 	what := lockName(q.Locking[0].Strength)
 	switch {
@@ -72,7 +73,7 @@ func (b *binder) locking(s *scope, q *ast.Select, r logical.Rel) error {
 	return b.lockable(r)
 }
 
-// lockable refuses locks on rows of materialized views.
+// lockable returns an error if r locks rows of a materialized view.
 func (b *binder) lockable(r logical.Rel) error {
 	if s, ok := r.(*logical.Scan); ok && s.Lock != plan.NoLock && s.Collection.View != nil && b.defining == nil {
 		return b.errorf(-1, dberr.WrongObjectType, "cannot lock rows in materialized view \"%s\"", s.Collection.Name)
@@ -85,8 +86,8 @@ func (b *binder) lockable(r logical.Rel) error {
 	return nil
 }
 
-// lockScans marks the scans below r, those that read a column of ids if it is
-// not nil.
+// lockScans applies a locking clause to the scans below r. If ids is not nil, it applies only to
+// scans that provide one of those columns.
 func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking) error {
 	switch r := r.(type) {
 	case *logical.Scan:
@@ -111,7 +112,7 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 		if err := b.lockScans(r.Left, ids, l); err != nil {
 			return err
 		}
-		if !r.IsFilter() && r.Kind != exec.AntiJoin { // those are subqueries of WHERE
+		if !r.IsFilter() && r.Kind != exec.AntiJoin { // the right side of these joins is a subquery in WHERE
 			return b.lockScans(r.Right, ids, l)
 		}
 	case *logical.Project:
@@ -132,8 +133,8 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 	return nil
 }
 
-// asOf binds AS OF SYSTEM TIME's argument: a time, an interval back from now, or
-// text of one of these, which is read when the statement runs.
+// asOf binds the argument of AS OF SYSTEM TIME. It may be a time, an interval relative to now, or
+// text for either, which is parsed when the statement runs.
 func (b *binder) asOf(e ast.Expr) (*exec.Compiled, error) {
 	x, err := b.expr(&scope{}, e)
 	if err != nil {

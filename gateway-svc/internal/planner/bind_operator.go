@@ -12,7 +12,7 @@ import (
 )
 
 func (b *binder) unary(s *scope, e *ast.Unary) (expr.Expr, error) {
-	// A minus before a number is part of it, so that -2147483648 is an int4.
+	// A minus sign before a number is part of the literal, so that -2147483648 is an int4.
 	if l, ok := e.X.(*ast.Literal); ok && e.Op == "-" && e.Schema == "" {
 		switch l.Kind {
 		case ast.IntLiteral:
@@ -49,7 +49,7 @@ func (b *binder) binary(s *scope, e *ast.Binary) (expr.Expr, error) {
 	return b.infix(e.Op, l, r, e.Pos())
 }
 
-// infix binds an operator over bound operands.
+// infix binds a binary operator whose operands are already bound.
 func (b *binder) infix(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
 	l, r = b.docOperands(op, l, r)
 	l, err := b.likeOther(l, r, offset)
@@ -62,7 +62,7 @@ func (b *binder) infix(op string, l, r expr.Expr, offset int) (expr.Expr, error)
 	return b.operator(op, l, r, offset)
 }
 
-// operator resolves an operator; l is nil for a prefix one.
+// operator resolves an operator. l is nil for a prefix operator.
 func (b *binder) operator(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
 	var lt value.Type
 	args := []expr.Expr{r}
@@ -77,13 +77,14 @@ func (b *binder) operator(op string, l, r expr.Expr, offset int) (expr.Expr, err
 	return b.build(&res, args, offset)
 }
 
-// build makes the call of a resolution, settling parameters.
+// build creates the call for a resolved function or operator, and assigns types to untyped
+// parameters and literals.
 func (b *binder) build(res *expr.Resolution, args []expr.Expr, offset int) (expr.Expr, error) {
 	for i := range args {
 		if i < len(res.ArgTypes) {
 			args[i] = b.settle(args[i], res.ArgTypes[i])
 			if c, ok := args[i].(*expr.Const); ok && c.Typ.Kind == value.Unknown {
-				// Bad text is reported where it stands, not at the operator.
+				// Report invalid input at the literal, not at the operator.
 				x, err := b.coerce(c, res.ArgTypes[i], expr.Implicit, b.literalOffset(c, offset))
 				if err != nil {
 					return nil, err
@@ -102,7 +103,8 @@ func (b *binder) build(res *expr.Resolution, args []expr.Expr, offset int) (expr
 	return x, nil
 }
 
-// compare returns the function for l op r where both have one type after all.
+// compare resolves l op r. It returns the comparison function and the operands, converted to its
+// argument types.
 func (b *binder) compare(op string, l, r expr.Expr, offset int) (fn expr.FuncID, cl, cr expr.Expr, err error) {
 	x, err := b.infix(op, l, r, offset)
 	if err != nil {
@@ -151,7 +153,7 @@ func (b *binder) isDistinct(s *scope, e *ast.IsDistinct) (expr.Expr, error) {
 	return &expr.IsDistinct{L: l, R: r, Eq: fn, Negate: e.Not}, nil
 }
 
-// between becomes two comparisons, as PostgreSQL makes of it.
+// between expands BETWEEN into two comparisons, as PostgreSQL does.
 func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
 	x, err := b.expr(s, e.X)
 	if err != nil {
@@ -246,9 +248,9 @@ func (b *binder) like(s *scope, e *ast.Like) (expr.Expr, error) {
 	return b.infix(op, x, p, e.Pos())
 }
 
-// function binds a call by name over bound arguments.
+// function binds a call that the planner itself generates. The arguments are already bound.
 func (b *binder) function(name string, args []expr.Expr, offset int) (expr.Expr, error) {
-	defer b.needless(len(b.needs)) // the statement does not name it
+	defer b.needless(len(b.needs)) // the statement does not name the function, so EXECUTE is not required
 	types := make([]value.Type, len(args))
 	for i, a := range args {
 		types[i] = a.Type()

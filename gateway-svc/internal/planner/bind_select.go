@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// query binds a SELECT, VALUES or set operation in scope s, which is new and has
-// the enclosing query as parent. want are the types that undecided columns take
-// (the columns of an INSERT); nil is text.
+// query binds a SELECT, VALUES or set operation. s is a new scope whose parent is the enclosing
+// query. want gives the types for untyped output columns, for example the target columns of an
+// INSERT. If it is nil, they become text.
 func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	if err := b.enter(q.Pos()); err != nil {
 		return nil, err
@@ -47,8 +47,8 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	if err != nil {
 		return nil, err
 	}
-	// In the order in which PostgreSQL looks at the clauses, so that the first of
-	// several errors is the same.
+	// Bind the clauses in the same order as PostgreSQL, so that a query with several errors reports
+	// the same one first.
 	s.clause = clauseSelect
 	sets, windows := &setCalls{}, &windowCalls{named: q.Windows}
 	s.group, s.sets, s.windows = &grouping{matches: len(q.GroupBy) > 0 || q.Distinct || len(q.DistinctOn) > 0}, sets, windows
@@ -110,7 +110,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 			return nil, b.errorf(b.refOffset(c), dberr.WindowingError, "window functions are not allowed in GROUP BY")
 		}
 	}
-	s.clause, s.windows = clauseOrderBy, windows // DISTINCT ON and WINDOW may name the same
+	s.clause, s.windows = clauseOrderBy, windows // DISTINCT ON and WINDOW follow the rules of ORDER BY
 	var distinctOn []expr.Expr
 	if len(q.DistinctOn) > 0 {
 		if targets, distinctOn, err = b.distinctOn(s, q, targets, visible, order); err != nil {
@@ -135,9 +135,9 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	return b.finish(s, q, sets.over(windows.over(s.gapfill.over(r))), targets, visible, order, distinctOn)
 }
 
-// finish puts projection, DISTINCT, ORDER BY, LIMIT and locking on top.
+// finish adds row locking, the projection, DISTINCT, ORDER BY and LIMIT on top of r.
 func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (logical.Rel, error) {
-	inOrder := false // already
+	inOrder := false // set if locking has already sorted the rows
 	if len(q.Locking) > 0 {
 		if err := b.locking(s, q, r); err != nil {
 			return nil, err
@@ -231,7 +231,8 @@ func (b *binder) postponeVolatile(p *logical.Project, keys []expr.SortKey, on []
 	return before, after
 }
 
-// origin tells which table column a column of the query's FROM is.
+// origin returns the table column from which a column of the query's FROM clause comes, or zeros if
+// there is none.
 func (b *binder) origin(s *scope, id int) (table catalog.ID, attr uint32) {
 	for _, it := range s.items {
 		for i := range it.cols {
@@ -259,7 +260,8 @@ func (b *binder) limit(s *scope, q *ast.Select, in logical.Rel) (logical.Rel, er
 	return l, nil
 }
 
-// rowCount binds the argument of what, which counts rows; nil for none.
+// rowCount binds a row count, such as the argument of LIMIT. what names the clause in errors. It
+// returns nil if e is nil.
 func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	if e == nil {
 		return nil, nil
@@ -274,7 +276,8 @@ func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Exp
 	return b.coerce(x, int8Type, expr.Assignment, start(e))
 }
 
-// fixed binds the argument of what, which is the same for all rows of s.
+// fixed binds an expression that must not refer to the columns of s. what names the clause in
+// errors.
 func (b *binder) fixed(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	outer := &scope{parent: s.parent, ctes: s.ctes, clause: c}
 	x, err := b.expr(outer, e)
@@ -285,7 +288,7 @@ func (b *binder) fixed(s *scope, e ast.Expr, c clause, what string) (expr.Expr, 
 	return x, err
 }
 
-// namesColumn reports whether e is a name that the query's FROM knows.
+// namesColumn reports whether e is a column name that resolves in s.
 func (b *binder) namesColumn(s *scope, e ast.Expr) bool {
 	c, ok := e.(*ast.ColumnRef)
 	if !ok || c.Star {

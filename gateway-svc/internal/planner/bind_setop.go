@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// values binds VALUES: its rows have the common types of their columns.
+// values binds a VALUES list, and converts each column to the common type of its values.
 func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	s.clause = clauseValues
 	n := len(q.Values[0])
@@ -48,8 +48,8 @@ func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (logical.Rel
 	return b.orderOutput(s, q, v)
 }
 
-// unifyColumn converts a column of VALUES; one of undecided literals only takes
-// the type that is wanted.
+// unifyColumn converts the values of one VALUES column to a common type. If all of them are
+// untyped, they get the type in want.
 func (b *binder) unifyColumn(what string, col []expr.Expr, offsets []int, j int, want []value.Type) (value.Type, error) {
 	open := true
 	for _, x := range col {
@@ -122,7 +122,7 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (logic
 	return b.orderOutput(s, q, out)
 }
 
-// sideColumn converts a column of one side of a set operation.
+// sideColumn converts a column of one input of a set operation to type t.
 func (b *binder) sideColumn(side logical.Rel, c logical.Column, t value.Type, offset int) (expr.Expr, error) {
 	if undecided(c.Type) {
 		err := b.decide(side, c.ID, t, offset)
@@ -132,8 +132,8 @@ func (b *binder) sideColumn(side logical.Rel, c logical.Column, t value.Type, of
 	return b.coerce(c.Ref(), t, expr.Implicit, offset)
 }
 
-// decide gives a type to a literal or parameter that a SELECT list left open: the
-// column id of r.
+// decide assigns type t to the output column id of r, which is a literal or parameter that the
+// select list left untyped.
 func (b *binder) decide(r logical.Rel, id int, t value.Type, offset int) error {
 	p, ok := r.(*logical.Project)
 	if !ok {
@@ -156,10 +156,11 @@ func (b *binder) decide(r logical.Rel, id int, t value.Type, offset int) error {
 	return nil
 }
 
-// undecided tells of the type of a literal or parameter that has none yet.
+// undecided reports whether t is the type of a literal or parameter whose type is not determined
+// yet.
 func undecided(t value.Type) bool { return t.Kind == value.Unknown || t.Kind == value.Null }
 
-// converted projects in to xs, unless these are its columns.
+// converted returns a projection of in to xs, or in itself if xs are simply its columns.
 func (b *binder) converted(in logical.Rel, xs []expr.Expr) logical.Rel {
 	same := true
 	for i, x := range xs {
@@ -196,7 +197,7 @@ func targetOffset(q *ast.Select, i int) int {
 	case i < len(q.Targets):
 		return start(q.Targets[i].X)
 	case len(q.Targets) > 0:
-		return start(q.Targets[len(q.Targets)-1].X) // a star's columns stand where it does
+		return start(q.Targets[len(q.Targets)-1].X) // columns expanded from a star have the position of the star
 	}
 	return q.Pos()
 }

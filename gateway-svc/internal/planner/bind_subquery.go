@@ -42,7 +42,7 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 		x, _ = b.docOperands("=", x, list[0])
 		types[0] = x.Type()
 	}
-	// As PostgreSQL: one array comparison if all elements have a common type.
+	// As in PostgreSQL, use a single list comparison if all elements have a common type.
 	if t, err := expr.CommonType("IN", types); err == nil && plain && len(list) > 1 {
 		if x.Type().Kind == value.Unknown {
 			if x, err = b.coerce(x, t, expr.Implicit, start(e.X)); err != nil {
@@ -55,8 +55,8 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 			return nil, err
 		}
 		for i := range list {
-			// A literal is read as the common type, which the operator may not have:
-			// names of tables are compared as their numbers.
+			// Parse a literal as the common type first, because the operator may take another type.
+			// For example, regclass names are compared as OIDs.
 			for _, to := range []value.Type{t, cp.Type()} {
 				if list[i], err = b.coerce(list[i], to, expr.Implicit, start(e.List[i])); err != nil {
 					return nil, err
@@ -125,8 +125,8 @@ func isStar(e ast.Expr) bool {
 	return false
 }
 
-// leftRow binds the left side of IN or a quantified comparison with a query: the
-// fields of a row, or the one expression.
+// leftRow binds the left side of IN or of a quantified comparison with a subquery. It returns the
+// fields of a row constructor, or a single expression.
 func (b *binder) leftRow(s *scope, e ast.Expr) ([]expr.Expr, error) {
 	if row, ok := e.(*ast.RowCtor); ok {
 		return b.rowFields(s, row)
@@ -180,7 +180,7 @@ func (b *binder) rowCompare(s *scope, op string, l, r *ast.RowCtor, offset int) 
 	return b.fieldsCompare(op, ls, rs, offset)
 }
 
-// fieldsCompare is rowCompare of fields that are bound.
+// fieldsCompare is like rowCompare for fields that are already bound.
 func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.Expr, error) {
 	all := func(op string, n int) ([]expr.Expr, error) {
 		parts := make([]expr.Expr, n)
@@ -293,7 +293,7 @@ func (b *binder) subquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
 	switch e.Kind {
 	case ast.ExistsSubquery:
 		out.Kind, out.Typ = expr.Exists, boolType
-		if b.lockedReads && logical.LocksRows(r) { // its first row, and no other
+		if b.lockedReads && logical.LocksRows(r) { // lock only the first row
 			r = &logical.Limit{Input: r, Count: &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: int8Type}}
 		} else {
 			r = logical.WithoutOutput(r)
@@ -417,7 +417,7 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 	return out, nil
 }
 
-// rowSubquery binds (a, b) op (query), where the query yields at most one row.
+// rowSubquery binds (a, b) op (query), where the query returns at most one row.
 func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquery, offset int) (expr.Expr, error) {
 	left, err := b.rowFields(s, l)
 	if err != nil {

@@ -11,10 +11,10 @@ type target struct {
 	x      expr.Expr
 	name   string
 	offset int
-	stored *ast.ColumnRef // of the column that a star stands for
+	stored *ast.ColumnRef // for a column expanded from a star, its name in a stored view
 }
 
-// noteRow remembers what a column that is a row consists of.
+// noteRow records the fields of a row-valued column.
 func (b *binder) noteRow(id int, row *expr.RowCtor) {
 	if b.rows == nil {
 		b.rows = map[int]*expr.RowCtor{}
@@ -22,8 +22,7 @@ func (b *binder) noteRow(id int, row *expr.RowCtor) {
 	b.rows[id] = row
 }
 
-// rowOf returns the fields of a row-valued expression, nil if they are not
-// known.
+// rowOf returns the fields of a row-valued expression, or nil if they are not known.
 func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
 	if isComposite(x.Type()) {
 		return b.fieldsOf(x)
@@ -33,7 +32,7 @@ func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
 		return x
 	case *expr.Case:
 		if row, ok := x.Else.(*expr.RowCtor); ok && len(x.Whens) == 1 {
-			return row // a whole row of an outer join: its fields are NULL with it
+			return row // the whole row of an outer join, whose fields are NULL whenever the row is
 		}
 	case *expr.Column:
 		row := b.rows[x.Index]

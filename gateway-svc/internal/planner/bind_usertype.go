@@ -20,7 +20,7 @@ func dotted(schema, name string) string {
 	return schema + "." + name
 }
 
-// typeNamed finds a user's type or a row type; nil if there is none.
+// typeNamed finds a user-defined type or a table's row type. It returns nil if there is none.
 func (b *binder) typeNamed(qualifier, name string) (*catalog.Type, error) {
 	if qualifier != "" && qualifier != "pg_catalog" && !b.hasSchema(qualifier) {
 		return nil, b.errorf(-1, dberr.InvalidSchemaName, "schema \"%s\" does not exist", qualifier)
@@ -42,7 +42,8 @@ func (b *binder) typeNamed(qualifier, name string) (*catalog.Type, error) {
 	return nil, nil
 }
 
-// userType returns Type and Domain for a name that no built-in type has.
+// userType resolves a name that is not a built-in type. It returns a column with Type and Domain
+// set.
 func (b *binder) userType(n *ast.TypeName) (catalog.Column, error) {
 	array := n.ArrayDims > 0
 	t, err := b.typeNamed(n.Schema, n.Name)
@@ -68,12 +69,13 @@ func (b *binder) userType(n *ast.TypeName) (catalog.Column, error) {
 	return col, nil
 }
 
-// TypeNamed resolves the name of a type in a statement's text; of a domain it is the type below.
+// TypeNamed resolves a type name in a statement's text. For a domain, it returns the base type.
 func TypeNamed(c *Context, text string, n *ast.TypeName) (value.Type, error) {
 	return newBinder(c, text).typeName(n)
 }
 
-// toDefined converts a literal or a row to a user's type. It is nil where expr.Coerce does that.
+// toDefined converts a literal or a row to a user-defined type. It returns nil for conversions that
+// expr.Coerce handles.
 func (b *binder) toDefined(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
 	if k, ok := e.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
 		v, err := expr.ReadDefined(k.Value.Str(), to, b.Snapshot)
@@ -89,7 +91,7 @@ func (b *binder) toDefined(e expr.Expr, to value.Type, cc expr.CastContext, offs
 	if to.Kind != value.Record || e.Type() != value.Of(value.Record) {
 		return nil, nil
 	}
-	if c, ok := e.(*expr.Case); ok { // as the whole row of an outer join is
+	if c, ok := e.(*expr.Case); ok { // for example, the whole row of an outer join
 		return b.branchesTo(c, to, cc, offset)
 	}
 	row := b.rowOf(e)
@@ -119,7 +121,7 @@ func (b *binder) branchesTo(c *expr.Case, to value.Type, cc expr.CastContext, of
 	return out, err
 }
 
-// composite is a row that has the types of these fields as a value of their type.
+// composite converts row, whose fields already have the right types, to the composite type t.
 func composite(row expr.Expr, t value.Type, fields []value.Field) expr.Expr {
 	like := &expr.Const{Value: value.NewComposite(fields, make([]value.Value, len(fields))), Typ: t}
 	return &expr.Call{Func: expr.AsComposite, Args: []expr.Expr{row, like}, Typ: t}
@@ -157,10 +159,11 @@ func (b *binder) rowAs(row *expr.RowCtor, to value.Type, fields []value.Field, c
 	return out, nil
 }
 
-// rowField is known for a field of ROW(), which a composite type may yet decide otherwise.
+// rowField is like defaultToText for a field of ROW(). It remembers the untyped original, because a
+// later conversion to a composite type may choose another type.
 func (b *binder) rowField(open expr.Expr, offset int) (expr.Expr, error) {
 	if p, ok := open.(*expr.Param); ok && b.params[p.Index].Kind != value.Null {
-		open = b.settle(open, textType) // another field has decided it
+		open = b.settle(open, textType) // another field has already determined its type
 	}
 	x, err := b.known(open, offset)
 	if err == nil && x != open {
@@ -172,14 +175,16 @@ func (b *binder) rowField(open expr.Expr, offset int) (expr.Expr, error) {
 	return x, err
 }
 
-// reused notes that something rests on the type that a parameter has.
+// reused records that something depends on the current type of a parameter, which therefore cannot
+// change any more.
 func (b *binder) reused(param int) {
 	if b.paramsReused != nil {
 		b.paramsReused[param] = true
 	}
 }
 
-// likeOther gives a ROW() that is compared with a value of a composite type the types of its fields.
+// likeOther converts the fields of x to the field types of other, if x is a ROW() constructor and
+// other has a composite type.
 func (b *binder) likeOther(x, other expr.Expr, offset int) (expr.Expr, error) {
 	row, ok := x.(*expr.RowCtor)
 	if !ok || !isComposite(other.Type()) {
@@ -194,7 +199,7 @@ func (b *binder) likeOther(x, other expr.Expr, offset int) (expr.Expr, error) {
 
 func isComposite(t value.Type) bool { return t.Kind == value.Record && t.Ref != 0 }
 
-// fieldsOf takes a value of a composite type apart.
+// fieldsOf splits a value of a composite type into its fields.
 func (b *binder) fieldsOf(x expr.Expr) *expr.RowCtor {
 	fields, _ := b.Snapshot.Fields(x.Type().Ref)
 	row := &expr.RowCtor{}
@@ -204,7 +209,7 @@ func (b *binder) fieldsOf(x expr.Expr) *expr.RowCtor {
 	return row
 }
 
-// withField is base, of a composite type, with x in the field that a path leads to.
+// withField returns the composite value base with the field at path replaced by x.
 func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x expr.Expr, at, offset int) (expr.Expr, error) {
 	t := base.Type()
 	if len(path) == 0 {
@@ -214,7 +219,7 @@ func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x
 		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", column, value.FormatType(t))
 	}
 	row := b.fieldsOf(base)
-	if c, ok := base.(*expr.Call); ok && c.Func == expr.AsComposite { // of an earlier clause
+	if c, ok := base.(*expr.Call); ok && c.Func == expr.AsComposite { // the result of an earlier assignment
 		row.Fields = slices.Clone(c.Args[0].(*expr.RowCtor).Fields)
 	}
 	i := slices.Index(row.Names, path[0].Field)
@@ -230,9 +235,9 @@ func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x
 	return composite(&expr.RowCtor{Fields: row.Fields}, t, fields), nil
 }
 
-// unpacked returns what functions yield in FROM. A function's composite result becomes one column per
-// field. A column of a definition list, which declared has by its ID, stays one column, and its
-// values are checked against the domains in its type.
+// unpacked expands the results of functions in FROM. A composite result becomes one column per
+// field. A column from a column definition list, which declared holds by ID, stays one column, and
+// its values are checked against the domains in its type.
 func (b *binder) unpacked(r logical.Rel, declared map[int]*catalog.Column) (_ logical.Rel, err error) {
 	p, changed := &logical.Project{Input: r}, false
 	for _, c := range r.Columns() {

@@ -10,11 +10,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// windowCalls collects the window functions of one query, those over the same partitions
-// in the same order together.
+// windowCalls collects the window function calls of one query. Calls with the same partitioning and
+// order share a logical.Window.
 type windowCalls struct {
 	named   []ast.Window
-	defined []*logical.Window // what named is bound to, used or not
+	defined []*logical.Window // the bound form of named, including unused windows
 	rels    []*logical.Window
 }
 
@@ -61,8 +61,8 @@ func (b *binder) window(s *scope, e *ast.Func) (expr.Expr, error) {
 	return c, nil
 }
 
-// inWindow returns a scope for what stands in the call or definition of a window, where
-// there may be aggregates but neither sets nor windows.
+// inWindow returns the scope for the expressions in a window function call or window definition.
+// They may contain aggregates, but not set-returning functions or window functions.
 func (s *scope) inWindow(construct string) *scope {
 	c := *s
 	c.windows, c.sets, c.noSets, c.noWindows = nil, nil, construct, true
@@ -104,7 +104,8 @@ func (b *binder) windowFunction(e *ast.Func, args []expr.Expr, types []value.Typ
 	return expr.AggCall{Func: c.Func, Args: c.Args, Typ: c.Typ}, nil
 }
 
-// windowOf binds partitions and order of a window, which may name one of the query's.
+// windowOf binds the PARTITION BY and ORDER BY clauses of a window, which may refer to one of the
+// query's named windows.
 func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*logical.Window, *ast.Frame, error) {
 	out, frame := &logical.Window{}, w.Frame
 	if w.Ref != "" {
@@ -160,7 +161,8 @@ func (b *binder) windowKey(s *scope, o *ast.SortItem) (expr.SortKey, error) {
 	return b.sortKey(o, x)
 }
 
-// define binds the definitions of WINDOW, so that those that nobody uses are right as well.
+// define binds the definitions in the WINDOW clause, so that errors in unused windows are reported
+// too.
 func (t *windowCalls) define(b *binder, s *scope) error {
 	for i := range t.named {
 		w := &t.named[i]
@@ -178,8 +180,8 @@ func (t *windowCalls) define(b *binder, s *scope) error {
 	return nil
 }
 
-// frame binds a frame; without one it is that from the partition's first row to the
-// last peer of the current one.
+// frame binds a window frame. The default frame extends from the first row of the partition to the
+// last peer of the current row.
 func (b *binder) frame(s *scope, f *ast.Frame, order []expr.SortKey, window int) (expr.Frame, error) {
 	if f == nil {
 		return expr.Frame{End: expr.Bound{Kind: expr.CurrentRow}}, nil
@@ -217,12 +219,12 @@ func (b *binder) frameBound(s *scope, f *ast.Frame, x *ast.Bound, order []expr.S
 	return out, err
 }
 
-// rangeBound makes the expressions by which the sort key is compared.
+// rangeBound builds the expressions that compare the sort key with a RANGE offset.
 func (b *binder) rangeBound(out *expr.Bound, key expr.SortKey, at int) error {
 	step := key.X.Type().Bare()
 	switch step.Kind {
 	case value.Int2, value.Int4, value.Int8:
-		step = int8Type // which does not overflow where the key nearly does
+		step = int8Type // avoids overflow for keys near the limit of a smaller type
 	case value.Float4:
 		step = value.Of(value.Float8)
 	case value.Float8, value.Numeric:
@@ -253,7 +255,7 @@ func (b *binder) rangeBound(out *expr.Bound, key expr.SortKey, at int) error {
 	return err
 }
 
-// add puts the call beside the query's others and returns its column.
+// add adds a window function call to the query and returns its result column.
 func (t *windowCalls) add(b *binder, w *logical.Window, call expr.WindowCall, name string) *expr.Column {
 	i := slices.IndexFunc(t.rels, func(o *logical.Window) bool { return sameWindow(o, w) })
 	if i < 0 {
@@ -284,7 +286,7 @@ func sameFrame(a, b *expr.Frame) bool {
 	return a.Mode == b.Mode && a.Exclude == b.Exclude && same(&a.Start, &b.Start) && same(&a.End, &b.End)
 }
 
-// in returns the first result of a window function in x, nil if there is none.
+// in returns the first window function result that x refers to, or nil if there is none.
 func (t *windowCalls) in(x expr.Expr) *expr.Column {
 	var found *expr.Column
 	expr.Columns(x, func(c *expr.Column) {
@@ -297,7 +299,7 @@ func (t *windowCalls) in(x expr.Expr) *expr.Column {
 	return found
 }
 
-// over puts the calls on top of r, each after a sort by what it needs.
+// over adds the windows on top of r, each preceded by the sort that it needs.
 func (t *windowCalls) over(r logical.Rel) logical.Rel {
 	for _, w := range t.rels {
 		keys := make([]expr.SortKey, 0, len(w.By)+len(w.Order))

@@ -17,59 +17,60 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// binder binds one statement. It is used once.
+// binder resolves the names and types of one statement. It cannot be reused.
 type binder struct {
 	*Context
 	text   string
-	params []value.Type // kind Null: seen but not decided; Unknown never
-	// noParams is the error for the first parameter where none comes.
+	params []value.Type // kind Null means not determined yet; never kind Unknown
+	// noParams is the error to report for the first parameter if no values are supplied.
 	noParams *dberr.Error
 	// opt numbers the columns and subqueries of the statement, and optimizes what was bound.
 	opt  optimize.Optimizer
 	refs []colRef
-	// literals remembers where undecided literals stand; literalAt is the one that
-	// was looked up last: long lists ask for one after the other.
+	// literals records the text positions of untyped literals. literalAt is the index of the last
+	// one looked up, which speeds up the sequential lookups for long lists.
 	literals  []literalRef
 	literalAt int
-	// runes is how many there are in text before the offset near, which was asked
-	// for last: the next one is not far.
+	// runes is the number of characters in text before the byte offset near, which is the last
+	// offset converted. The next offset is usually close to it.
 	near, runes int
 	allCTEs     []*withQuery
 	tables      []plan.Table
 	names       []physical.NameRef
 	depth       int
-	// generatedIDs are the generated columns of a table that is being created.
+	// generatedIDs holds the IDs of the generated columns of the table that is being created.
 	generatedIDs map[uint32]bool
-	// rows tells what columns of subqueries that are rows consist of.
+	// rows holds the fields of the row-valued columns of subqueries, by column ID.
 	rows map[int]*expr.RowCtor
 	// repeated is nil until a subquery is bound that may have to match another one.
 	repeated *subqueryClasses
-	// needsTemp: the session's temporary schema is to be made first.
+	// needsTemp is set if the session's temporary schema must be created first.
 	needsTemp bool
-	// madeText has what undecided fields of ROW() were; paramsReused which parameters were named
-	// again since.
+	// madeText maps each ROW() field that defaulted to text to its untyped original. paramsReused
+	// holds the parameters that have been referenced again since.
 	madeText     map[expr.Expr]expr.Expr
 	paramsReused map[int]bool
-	// collated is what COLLATE has said, for definitions: all collations compare bytes.
+	// collated records COLLATE clauses for stored definitions. They have no other effect, because
+	// all collations compare bytes.
 	collated map[expr.Expr]string
 	// env is the result of Context.Env, once a literal has needed it.
 	env *value.Env
-	// showsKept is Prepared.ShowsKept.
+	// showsKept becomes Prepared.ShowsKept.
 	showsKept bool
-	// callsOnce is Prepared.Once.
+	// callsOnce becomes Prepared.Once.
 	callsOnce bool
-	// lockedReads tells that some read takes row locks.
+	// lockedReads is set if any read takes row locks.
 	lockedReads bool
-	parts       *parts // nil unless WITH writes
+	parts       *parts // nil unless WITH has data-modifying statements
 
-	defining        *definition                      // of a view
-	through         map[*catalog.Collection]*through // see writtenTo
-	views, viewText int                              // that were read
+	defining        *definition                      // set while a view definition is bound
+	through         map[*catalog.Collection]*through // see resolveWriteTarget
+	views, viewText int                              // the number of views expanded, and the total length of their text
 	needs           []plan.Need
 	identities      []catalog.ID
 	given           []catalog.ColumnRef
-	// as is the owner of the view whose text is being bound, empty where the caller's rights
-	// count; within is the use of that view, if it is read.
+	// as is the owner of the view whose definition is being bound, or "" if the current role's
+	// privileges apply. within is the reference to that view, if the statement reads it.
 	as      string
 	within  *logical.RelationUse
 	inViews int
@@ -77,7 +78,7 @@ type binder struct {
 	security      physical.Security
 	inPolicies    []catalog.ID // the tables whose policies are being bound
 	policyChanges []policyChange
-	// modes become Prepared.Modes.
+	// modes becomes Prepared.Modes.
 	modes map[catalog.ID]lock.Mode
 }
 
@@ -94,8 +95,7 @@ func newBinder(c *Context, text string) *binder {
 // ColumnPosition implements optimize.Text.
 func (b *binder) ColumnPosition(c *expr.Column) int { return b.position(b.refOffset(c)) }
 
-// colRef remembers where in the text a column was named, for errors that are
-// found later.
+// colRef records the text position of a column reference, for errors that are detected later.
 type colRef struct {
 	c   *expr.Column
 	pos int
@@ -106,7 +106,8 @@ type literalRef struct {
 	pos int
 }
 
-// literalOffset returns where a literal stands, def if it is none of the text's.
+// literalOffset returns the byte offset of a literal, or def if the literal is not from the
+// statement's text.
 func (b *binder) literalOffset(c *expr.Const, def int) int {
 	for i := b.literalAt; i < min(b.literalAt+2, len(b.literals)); i++ {
 		if b.literals[i].c == c {
@@ -123,10 +124,10 @@ func (b *binder) literalOffset(c *expr.Const, def int) int {
 	return def
 }
 
-// maxDepth is how deep queries and expressions may nest while they are bound.
+// maxDepth is the maximum nesting depth of queries and expressions during binding.
 const maxDepth = 2000
 
-// PostgreSQL's limits of a table's columns and of a query's.
+// PostgreSQL's limits on the number of columns in a table and in a target list.
 const (
 	maxColumns = 1600
 	maxTargets = 1664
@@ -146,12 +147,13 @@ func (b *binder) position(offset int) int {
 	return b.runes + 1
 }
 
-// errorf makes an error at a byte offset.
+// errorf returns an error whose position is the given byte offset. An offset of -1 means no
+// position.
 func (b *binder) errorf(offset int, c dberr.Code, format string, args ...any) *dberr.Error {
 	return dberr.New(c, format, args...).At(b.position(offset))
 }
 
-// at puts the place into an error that has none.
+// at sets the position of an error that has none.
 func (b *binder) at(err error, offset int) error {
 	if e, ok := dberr.As(err); ok {
 		return e.At(b.position(offset))
@@ -159,7 +161,7 @@ func (b *binder) at(err error, offset int) error {
 	return err
 }
 
-// unsupported refuses what NodeDB does not do.
+// unsupported returns the error for a feature that NodeDB does not support.
 func (b *binder) unsupported(offset int, what string, args ...any) *dberr.Error {
 	return b.errorf(offset, dberr.FeatureNotSupported, what, args...)
 }
@@ -186,7 +188,7 @@ func (b *binder) refer(c *scopeCol, qualifier string, offset int) *expr.Column {
 	return e
 }
 
-// refOffset returns where a column was named, -1 if unknown.
+// refOffset returns the byte offset of a column reference, or -1 if it is unknown.
 func (b *binder) refOffset(c *expr.Column) int {
 	for i := len(b.refs) - 1; i >= 0; i-- {
 		if b.refs[i].c == c {
@@ -196,7 +198,7 @@ func (b *binder) refOffset(c *expr.Column) int {
 	return -1
 }
 
-// param returns parameter number n (from 1) as an expression.
+// param returns an expression for the parameter $n.
 func (b *binder) param(n, offset int) (expr.Expr, error) {
 	if n < 1 || n > 65535 {
 		return nil, b.errorf(offset, dberr.UndefinedParameter, "there is no parameter $%d", n)
@@ -216,8 +218,7 @@ func (b *binder) param(n, offset int) (expr.Expr, error) {
 	return &expr.Param{Index: n - 1, Typ: t}, nil
 }
 
-// settle decides the type of an undecided parameter; other expressions are
-// returned as they are.
+// settle assigns type t to an untyped parameter. It returns other expressions unchanged.
 func (b *binder) settle(e expr.Expr, t value.Type) expr.Expr {
 	p, ok := e.(*expr.Param)
 	if !ok || p.Typ.Kind != value.Unknown {
@@ -237,7 +238,7 @@ func (b *binder) settle(e expr.Expr, t value.Type) expr.Expr {
 	return &expr.Param{Index: p.Index, Typ: t}
 }
 
-// coerce converts e to a type as far as the context allows.
+// coerce converts e to a type, if the cast context allows it.
 func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
 	e = b.settle(e, to)
 	if e.Type() == to {
@@ -249,7 +250,8 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 		}
 	}
 	if to.Mod != 0 && e.Type().Kind == value.Unknown && to.Kind != value.Interval {
-		// What is wrong with the text has a place, what exceeds the length has none.
+		// As in PostgreSQL, an error about invalid input has a position, but an error about the
+		// length does not.
 		x, err := b.coerceChecked(e, to.Bare(), cc, offset)
 		if err != nil {
 			return nil, b.at(err, offset)
@@ -295,8 +297,7 @@ func (b *binder) readSessionLiteral(c *expr.Cast) (v value.Value, ok bool, err e
 	return v, true, err
 }
 
-// known makes an undecided literal or parameter text, as PostgreSQL does for
-// columns of a result.
+// known converts an untyped literal or parameter to text, as PostgreSQL does for result columns.
 func (b *binder) known(e expr.Expr, offset int) (expr.Expr, error) {
 	if !undecided(e.Type()) {
 		return e, nil
@@ -304,7 +305,7 @@ func (b *binder) known(e expr.Expr, offset int) (expr.Expr, error) {
 	return b.coerce(e, value.Of(value.Text), expr.Implicit, offset)
 }
 
-// boolean converts a condition; what names the clause in the error.
+// boolean converts a condition to boolean. what names the clause in errors.
 func (b *binder) boolean(e expr.Expr, what string, offset int) (expr.Expr, error) {
 	e = b.settle(e, value.Of(value.Bool))
 	t := e.Type()
@@ -317,7 +318,7 @@ func (b *binder) boolean(e expr.Expr, what string, offset int) (expr.Expr, error
 	return b.coerce(e, value.Of(value.Bool), expr.Implicit, offset)
 }
 
-// depend notes that the plan rests on a collection.
+// depend records that the plan depends on a collection.
 func (b *binder) depend(c *catalog.Collection) {
 	for _, t := range b.tables {
 		if t.ID == c.ID {
@@ -383,7 +384,7 @@ func (b *binder) lookupIn(schema, name string) *catalog.Collection {
 	return c
 }
 
-// missing is the error for a relation that is not there.
+// missing returns the error for a relation that does not exist.
 func (b *binder) missing(n *ast.Name) error {
 	if n.Schema != "" {
 		return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s.%s\" does not exist", n.Schema, n.Name)
@@ -391,13 +392,14 @@ func (b *binder) missing(n *ast.Name) error {
 	return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s\" does not exist", n.Name)
 }
 
-// changeable refuses a collection whose rows cannot be written, or not now.
+// changeable returns an error if the rows of a collection cannot be written, permanently or at the
+// moment. Otherwise it records the table lock for the write.
 func (b *binder) changeable(c *catalog.Collection) error {
 	if c.Kind() != "table" {
 		return b.errorf(-1, dberr.WrongObjectType, "cannot change %s \"%s\"", c.Kind(), c.Name)
 	}
 	if c.Closed {
-		return catalog.ErrRewriting // a later version can be written to
+		return catalog.ErrRewriting // a later version will be writable
 	}
 	b.lockTable(c, lock.RowExclusive)
 	return nil
@@ -418,7 +420,7 @@ func (b *binder) relation(n *ast.Name) (*catalog.Collection, error) {
 	return c, nil
 }
 
-// object finds a collection for DDL, whose errors have no place in the text.
+// object finds a collection for a DDL statement. Its errors have no position, as in PostgreSQL.
 func (b *binder) object(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedTable {

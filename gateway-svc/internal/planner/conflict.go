@@ -36,7 +36,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if !optimize.IsLockable(c) {
 		return b.unsupported(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on %s collections; use UPSERT", c.Engine.Noun())
 	}
-	// Both rows have all columns: the existing one's first, then EXCLUDED's.
+	// The expressions see all columns of the existing row, followed by all columns of EXCLUDED.
 	m := n.Maker
 	var existing, excluded []logical.Column
 	var cols optimize.Layout
@@ -69,7 +69,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	if err != nil {
 		return err
 	}
-	b.given = slices.DeleteFunc(b.given, func(o catalog.ColumnRef) bool { return o.Collection == c.ID }) // the row may be an old one
+	b.given = slices.DeleteFunc(b.given, func(o catalog.ColumnRef) bool { return o.Collection == c.ID }) // an error must not show values of the existing row
 	b.needToAssign(c, oc.Set)
 	lo := b.opt.NewLowerer(nil)
 	place := func(x expr.Expr, what string) (expr.Expr, error) {
@@ -121,8 +121,8 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	return err
 }
 
-// arbiters finds the constraints that ON CONFLICT is about: those on the columns that it
-// names, the one of the name that it gives, or all.
+// arbiters finds the arbiter constraints of ON CONFLICT: those on the listed columns, the one with
+// the given name, or all of them if there is no conflict target.
 func (b *binder) arbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collection) error {
 	oc := q.OnConflict
 	if oc.Constraint != "" {
@@ -174,7 +174,7 @@ func (b *binder) arbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collecti
 	}
 	for i := range c.Indexes {
 		ix := &c.Indexes[i]
-		if !ix.Enforced() && !(all && ix.Claimed()) { // one that is being built refuses rows already
+		if !ix.Enforced() && !(all && ix.Claimed()) { // an index that is being built already rejects duplicates
 			continue
 		}
 		fits := all
@@ -216,8 +216,8 @@ func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
 	return nil
 }
 
-// infers tells whether an index has just the columns and expressions that ON CONFLICT
-// names, and covers the rows that its WHERE does.
+// infers reports whether an index has exactly the columns and expressions of the conflict target
+// and, if it is partial, whether the target's WHERE clause implies its predicate.
 func infers(ix *catalog.Index, named map[uint32]bool, exprs []expr.Expr, where expr.Expr) (bool, error) {
 	columns, left := 0, slices.Clone(exprs)
 	for i := range ix.Parts {
@@ -258,8 +258,8 @@ func decodeFolded(s *catalog.Expr) (expr.Expr, error) {
 	return expr.Fold(x)
 }
 
-// rowChecks are the constraints of a changed row, for shards; ids are the
-// columns that their expressions see.
+// rowChecks returns the constraints that shards check on an updated row. ids lists the columns of
+// the row that the expressions are evaluated over.
 func (b *binder) rowChecks(c *catalog.Collection, ids []uint32) ([]plan.RowCheck, error) {
 	pos := map[int]int{}
 	for i, id := range ids {

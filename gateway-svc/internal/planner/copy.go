@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// planCopy plans COPY: TO is a query, FROM an insert of the rows that the
-// execution is given. Formats and their options are the caller's.
+// planCopy plans COPY. COPY TO is planned as a query, and COPY FROM as an insert of the rows in
+// Execution.Input. The caller handles formats and their options.
 func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if q.Table == nil {
 		s, ok := q.Query.(*ast.Select)
@@ -117,7 +117,7 @@ func (b *binder) copyOut(p *physical.Prepared, q *ast.Copy, c *catalog.Collectio
 	return nil
 }
 
-// copyForced checks that the table has the columns of FORCE_QUOTE and its like.
+// copyForced checks that the table has the columns listed in options such as FORCE_QUOTE.
 func (b *binder) copyForced(c *catalog.Collection, q *ast.Copy) error {
 	for i := range q.Options {
 		for _, n := range q.Options[i].List {
@@ -129,8 +129,7 @@ func (b *binder) copyForced(c *catalog.Collection, q *ast.Copy) error {
 	return nil
 }
 
-// copyColumns resolves COPY's column list; without one, all columns that are not
-// generated.
+// copyColumns resolves the column list of COPY. The default is all columns that are not generated.
 func (b *binder) copyColumns(c *catalog.Collection, names []string) ([]*catalog.Column, error) {
 	var out []*catalog.Column
 	if len(names) == 0 {

@@ -14,8 +14,8 @@ import (
 
 func lowerWords(s string) string { return strings.ToLower(s) }
 
-// altered finds the table of an ALTER. It is nil, with a notice, where IF EXISTS
-// excuses that there is none.
+// altered finds the table of an ALTER statement. If the table does not exist and ifExists is set,
+// it adds a notice and returns nil.
 func (b *binder) altered(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
 	p.Changes = []*catalog.Change{}
 	c, err := b.ownObject(n)
@@ -44,8 +44,8 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	}
 	next := c.NextColumn
 	var actions []catalog.Action
-	now := *c                    // as the actions before leave it
-	var behind []*catalog.Change // of what the columns have to be there for
+	now := *c                    // the table after the actions planned so far
+	var behind []*catalog.Change // changes that must follow, because they need the new columns
 	var added []*ast.ColumnDef
 	for _, clause := range inPasses(c, q.Actions) {
 		if c.View != nil {
@@ -65,7 +65,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 			added = append(added, clause.Column)
 		}
 	}
-	for _, d := range added { // they may lead to any key of the statement
+	for _, d := range added { // Foreign keys come last, because they may reference any key that the statement adds.
 		more, err := b.columnKeys(&now, d, ast.ForeignKey)
 		if err != nil {
 			return err
@@ -81,7 +81,8 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	return nil
 }
 
-// alterClause plans one clause, and makes c what that leaves of the table. behind are changes of their own.
+// alterClause plans one clause of ALTER TABLE, and updates c to reflect it. behind holds separate
+// changes that must be applied after the actions.
 func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
 	if actions, handled, err := engines.Of(c).Alter(engineBinder{b}, c, a); handled {
 		return actions, nil, err
@@ -106,8 +107,8 @@ func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast
 	return actions, append(conform, keys...), err
 }
 
-// alter adds actions to the statement's change of a table: a second one would be over a version
-// that the first has replaced.
+// alter appends actions to the statement's change of a table. A second change for the same table
+// would fail, because it would expect the version that the first one has replaced.
 func (b *binder) alter(p *physical.Prepared, c *catalog.Collection, actions []catalog.Action) {
 	for i, change := range p.Changes {
 		if x := change.AlterCollection; len(actions) > 0 && x != nil && x.ID == c.ID {
@@ -169,7 +170,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 	case ast.ReplicaIdentity:
 		return nil, checkReplicaIdentity(c, a.Name)
 	case ast.ResetOptions, ast.SetStatistics, ast.SetStorage, ast.SetLogged, ast.SetUnlogged, ast.Tune:
-		return nil, nil // nothing here depends on them
+		return nil, nil // these have no effect in NodeDB
 	case ast.ValidateConstraint:
 		switch foreign, check := c.ForeignKeyNamed(a.Name), c.CheckNamed(a.Name); {
 		case a.Name == c.PrimaryKeyName && !c.HiddenKey, c.IndexNamed(a.Name) != nil:
@@ -230,7 +231,8 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 	return b.setType(p, c, col, a)
 }
 
-// dropPrimaryKey takes the key from c, the statement's own copy of a table.
+// dropPrimaryKey removes the primary key from c, which is the statement's private copy of the
+// table.
 func (b *binder) dropPrimaryKey(p *physical.Prepared, c *catalog.Collection, cascade bool) []catalog.Action {
 	if cascade {
 		b.dropViewsOnce(p, map[catalog.ID]bool{}, b.Snapshot.GroupingByKey(c.ID))
@@ -240,7 +242,7 @@ func (b *binder) dropPrimaryKey(p *physical.Prepared, c *catalog.Collection, cas
 	return []catalog.Action{{DropPrimaryKey: true}}
 }
 
-// dropColumn drops a column; its indexes and constraints go along.
+// dropColumn drops a column, together with its indexes and constraints.
 func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, cascade bool) (out []catalog.Action) {
 	if c.IsKey(col.ID) {
 		out = b.dropPrimaryKey(p, c, cascade)

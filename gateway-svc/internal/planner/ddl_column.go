@@ -12,7 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// addColumn plans ADD COLUMN. A default that is no constant is left in Fill, for who runs the plan.
+// addColumn plans ADD COLUMN. A default that is not immutable is stored in Column.Fill, to be
+// evaluated when the plan runs.
 func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) ([]catalog.Action, error) {
 	d := a.Column
 	if c.Schemaless {
@@ -48,7 +49,7 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.A
 			k.Columns = []string{d.Name}
 			key, err = b.addConstraint(&more, &k)
 			out = append(out, key...)
-		case ast.UniqueConstraint, ast.ForeignKey: // see columnKeys
+		case ast.UniqueConstraint, ast.ForeignKey: // see planColumnKeys
 		default:
 			err = b.columnConstraint(&creation{coll: &more}, d, &col, &k)
 		}
@@ -73,7 +74,8 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.A
 	return out, err
 }
 
-// Missing evaluates a default to what all old rows have in a new column.
+// Missing evaluates the default of a new column, and encodes it as the value that all existing rows
+// have in that column.
 func Missing(c *expr.Ctx, e expr.Expr) ([]byte, error) {
 	f, err := expr.Compile(e)
 	if err != nil {

@@ -84,14 +84,14 @@ func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 	return nil
 }
 
-// commentOnOther plans a comment on what lies in no schema.
+// commentOnOther plans a comment on an object that does not belong to a schema.
 func (b *binder) commentOnOther(p *physical.Prepared, kind ast.ObjectType, name, text string) error {
 	var r catalog.Record
 	switch kind {
 	case "SCHEMA":
 		return b.alterSchema(p, &catalog.AlterSchema{Name: name, Comment: &text})
 	case "EXTENSION":
-		if name == plpgsql { // it was skipped
+		if name == plpgsql { // CREATE EXTENSION skips plpgsql too
 			return nil
 		}
 		old := catalog.Extensions.Get(b.Snapshot, name)
@@ -104,7 +104,7 @@ func (b *binder) commentOnOther(p *physical.Prepared, kind ast.ObjectType, name,
 	case "ROLE":
 		return b.changeRights(p, catalog.RightsChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
 	case "DATABASE":
-		if name != b.Database { // as a dump of another one has it
+		if name != b.Database { // happens when a dump of another database is restored
 			warning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
 			return nil
 		}

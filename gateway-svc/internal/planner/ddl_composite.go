@@ -29,7 +29,7 @@ func (b *binder) addField(t *catalog.Type, d *ast.ColumnDef) error {
 	return err
 }
 
-// memberType is columnType within a type, where there are no serials.
+// memberType is like columnType for a field of a type, which cannot be serial.
 func (b *binder) memberType(d *ast.ColumnDef, id uint32) (catalog.Column, error) {
 	if _, err := b.typeName(d.Type); err != nil {
 		return catalog.Column{}, err
@@ -50,8 +50,8 @@ func (b *binder) fieldExists(t *catalog.Type, name string) error {
 	return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", name, t.Name)
 }
 
-// alterField plans a clause about an ATTRIBUTE. The catalog refuses it for a type that is in use,
-// since values have their fields' names and types in them.
+// alterField plans an ATTRIBUTE clause of ALTER TYPE. The catalog rejects the change if the type is
+// in use, because stored values contain the names and types of their fields.
 func (b *binder) alterField(p *physical.Prepared, t *catalog.Type, a *ast.AlterAction) error {
 	switch col := t.AsTable().ColumnNamed(a.Name); {
 	case t.Form != catalog.Composite:

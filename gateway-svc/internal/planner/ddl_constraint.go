@@ -28,7 +28,7 @@ func (b *binder) columnConstraint(c *creation, d *ast.ColumnDef, col *catalog.Co
 		}
 		col.NotNull = true
 	case ast.NullConstraint, ast.DefaultConstraint, ast.GeneratedConstraint:
-		// Those with expressions come when all columns are known.
+		// Constraints with expressions are bound later, when all columns are known.
 	case ast.CheckConstraint:
 		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
 	case ast.PrimaryKey, ast.UniqueConstraint, ast.ForeignKey:
@@ -61,7 +61,7 @@ func (b *binder) tableConstraint(c *creation, k *ast.Constraint) error {
 	return b.refuseConstraint(k)
 }
 
-// refuseConstraint refuses the constraints that NodeDB does not have.
+// refuseConstraint returns the error for a kind of constraint that NodeDB does not support.
 func (b *binder) refuseConstraint(k *ast.Constraint) error {
 	if k.Kind == ast.ExcludeConstraint {
 		return b.unsupported(k.Pos(), "EXCLUDE constraints are not supported")
@@ -151,7 +151,7 @@ func (b *binder) check(coll *catalog.Collection, k pendingCheck, taken func(stri
 	return catalog.Check{Name: name, Expr: *b.stored(x, k.x)}, nil
 }
 
-// onlyColumn is the name of the one column that x is about, if there is just one.
+// onlyColumn returns the name of the column that x refers to, or "" unless there is exactly one.
 func onlyColumn(coll *catalog.Collection, x expr.Expr) string {
 	name := ""
 	several := false
@@ -169,8 +169,8 @@ func onlyColumn(coll *catalog.Collection, x expr.Expr) string {
 
 const maxName = 63
 
-// objectName makes the name of a constraint or an index as PostgreSQL does: the
-// longer of the two first parts gives way where they are too long.
+// objectName generates the name of a constraint or index as PostgreSQL does. If the name is too
+// long, the longer of table and column is truncated.
 func objectName(table, column, label string) string {
 	room := maxName - len(label) - 1
 	if column != "" {
@@ -200,7 +200,7 @@ func chooseName(table, column, label string, taken func(string) bool) string {
 	return name
 }
 
-// choose appends the first number that makes a name free.
+// choose returns name if it is free, and otherwise appends the lowest number that makes it free.
 func choose(name string, taken func(string) bool) string {
 	if !taken(name) {
 		return name

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// notice adds a NOTICE that the statement shows when it runs.
+// notice adds a NOTICE that is sent when the statement runs.
 func notice(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 	e := dberr.New(c, format, args...)
 	p.Notices = append(p.Notices, rpcclient.Notice{Severity: "NOTICE", SQLState: c.SQLState(), Message: e.Message})
@@ -26,17 +26,17 @@ func warning(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 	p.Notices[len(p.Notices)-1].Severity = "WARNING"
 }
 
-// creation is a CREATE TABLE or COLLECTION while it is bound.
+// creation holds the state of a CREATE TABLE or CREATE COLLECTION while it is bound.
 type creation struct {
 	stmt     *ast.CreateTable
 	coll     *catalog.Collection
 	keyName  string
-	keyAt    int // where the primary key was written, -1: nowhere
+	keyAt    int // byte offset of the primary key clause, or -1
 	checks   []pendingCheck
 	uniques  []ast.Constraint
 	foreigns []ast.Constraint
-	names    map[string]bool // of constraints
-	// given are the columns, by ID, that come from a query or from likes.
+	names    map[string]bool // the constraint names in use
+	// given holds the columns that come from a query or from a LIKE clause, by column ID.
 	given map[uint32]catalog.Column
 	likes []*likeness
 }
@@ -106,7 +106,7 @@ func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map
 
 var onCommits = map[string]catalog.OnCommit{"DROP": catalog.DropTable, "DELETE ROWS": catalog.DeleteRows}
 
-// refuseTable refuses what NodeDB's tables do not have.
+// refuseTable returns an error for table features that NodeDB does not support.
 func (b *binder) refuseTable(q *ast.CreateTable, schema string) error {
 	switch {
 	case len(q.Inherits) > 0:
@@ -128,7 +128,7 @@ func (b *binder) refuseTable(q *ast.CreateTable, schema string) error {
 	return nil
 }
 
-// engine sets the kind of the collection.
+// engine sets the collection's engine from the TYPE clause.
 func (b *binder) engine(c *creation) error {
 	q := c.stmt
 	if !q.Collection {
@@ -154,7 +154,8 @@ func (b *binder) engine(c *creation) error {
 	return nil
 }
 
-// schemaless gives the collection its key and the column for all other fields.
+// schemaless gives a schemaless collection its primary key column, id, and the doc column for all
+// other fields.
 func (b *binder) schemaless(c *creation) error {
 	id, err := b.function("gen_random_uuid", nil, -1)
 	if err != nil {
@@ -177,7 +178,7 @@ func (b *binder) schemaless(c *creation) error {
 	return nil
 }
 
-// columns takes over the columns and their constraints.
+// columns adds the declared columns and constraints to the new table.
 func (b *binder) columns(c *creation) error {
 	q := c.stmt
 	if len(q.Columns) > maxColumns {
@@ -233,7 +234,7 @@ func IsSystemColumn(name string) bool {
 	return false
 }
 
-// columnType makes a column of a definition's name and type.
+// columnType creates a column from the name and type in a column definition.
 func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 	col := catalog.Column{Name: d.Name, State: catalog.Public}
 	if d.Tag {
@@ -265,7 +266,7 @@ func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 	return col, checkColumnStorage(d, col.Type)
 }
 
-// storable refuses the types that no column can have.
+// storable returns an error if columns cannot have type t.
 func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) error {
 	switch t.Kind {
 	case value.Unknown, value.Record, value.Void, value.AnyElement, value.AnyArray, value.Any, value.Trigger, value.Internal, value.CString:
@@ -278,7 +279,8 @@ func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) err
 	return nil
 }
 
-// key completes the primary key; without one rows get a hidden key.
+// key completes the primary key and the partition key. A table without a primary key gets a hidden
+// one.
 func (b *binder) key(c *creation) error {
 	coll := c.coll
 	if len(coll.PrimaryKey) == 0 {
@@ -313,8 +315,8 @@ func (b *binder) key(c *creation) error {
 	return nil
 }
 
-// tableOptions reads WITH (...): storage parameters of PostgreSQL are accepted
-// and mean nothing here.
+// tableOptions processes the WITH (...) clause. PostgreSQL's storage parameters are accepted and
+// ignored.
 func (b *binder) tableOptions(c *creation) error {
 	for i := range c.stmt.With {
 		o := &c.stmt.With[i]

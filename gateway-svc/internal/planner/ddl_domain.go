@@ -109,7 +109,8 @@ func dropDomainCheck(t *catalog.Type, name string) {
 	t.Checks = slices.DeleteFunc(t.Checks, func(k catalog.Check) bool { return k.Name == name })
 }
 
-// validateDomain has all columns of a domain looked at for a check of it, or for NULLs.
+// validateDomain plans the validation of all table columns that use a domain against its CHECK
+// constraint k, or against NOT NULL if k is nil.
 func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalog.Check) error {
 	rule, err := domainRule(t, k)
 	if err != nil {
@@ -137,11 +138,11 @@ func storedColumnOf(col *catalog.Column) expr.Expr {
 	return &expr.Column{Index: int(col.ID), Typ: col.Type}
 }
 
-// lookOver returns the changes that fail if x, which is about a column, does for some row. The table
-// gets a check and loses it again, which also waits for those who write by older plans. domain is
-// the one that is altered, if any.
+// lookOver returns catalog changes that evaluate x, an expression on col, for every row, and fail
+// if x raises an error. They add a temporary CHECK constraint and drop it again, which also waits
+// for writers that still use older plans. domain is the domain that is being altered, or 0.
 func (b *binder) lookOver(domain catalog.ID, c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change, err error) {
-	if b.Env != nil { // shards have no now()
+	if b.Env != nil { // shards cannot evaluate stable functions such as now()
 		env := b.Env()
 		if x, err = expr.FoldStable(&expr.Ctx{Env: env, TxnTime: env.Now, StmtTime: env.Now}, x); err != nil {
 			return nil, err
@@ -154,7 +155,8 @@ func (b *binder) lookOver(domain catalog.ID, c *catalog.Collection, col *catalog
 	return changes, nil
 }
 
-// oldRowsConform returns the changes that hold what rows have in a new column against its domains.
+// oldRowsConform returns the changes that check the values of existing rows in a new column against
+// the column's domain constraints.
 func (b *binder) oldRowsConform(c *catalog.Collection, col *catalog.Column) ([]*catalog.Change, error) {
 	plain := storedColumnOf(col)
 	x, err := b.guarded(col, plain)

@@ -44,7 +44,8 @@ func (b *binder) planDropTypes(p *physical.Prepared, q *ast.Drop) error {
 	return b.dropTypes(p, d)
 }
 
-// dropTypesBehind drops types and all that needs them, behind the collections of their schemas.
+// dropTypesBehind drops types and their dependents. It runs after the collections in gone have been
+// dropped.
 func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, gone []catalog.ID) error {
 	if len(types) == 0 {
 		return nil
@@ -57,16 +58,17 @@ func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, go
 	return b.dropTypes(p, d)
 }
 
-// typeDrop is what goes with some types.
+// typeDrop lists the objects that are dropped together with some types.
 type typeDrop struct {
-	types     []catalog.ID // each before those that it needs
+	types     []catalog.ID // each type precedes the types that it depends on
 	views     []catalog.ID
 	entities  []catalog.Entity // dependents that are not collections
-	parts     []usertype.Use   // of what stays
+	parts     []usertype.Use   // the dependent parts of tables and types that are not dropped themselves
 	lost, why []string
 }
 
-// typeDropOf finds what goes with types, but for collections that are gone by then.
+// typeDropOf finds the objects that must be dropped with types. It ignores the collections in gone,
+// which are dropped earlier.
 func (b *binder) typeDropOf(types []*catalog.Type, gone []catalog.ID) *typeDrop {
 	d, uses, seen := &typeDrop{}, usertype.All(b.Snapshot), map[catalog.ID]bool{}
 	var found []usertype.Use
@@ -124,7 +126,7 @@ func (d *typeDrop) tell(what, on string) {
 	d.lost, d.why = append(d.lost, what), append(d.why, what+" depends on "+on)
 }
 
-// viewsOver adds the views that go with the columns and views of d.
+// viewsOver adds to d the views and other entities that depend on its columns, views and types.
 func (b *binder) viewsOver(d *typeDrop, gone []catalog.ID) {
 	add := func(v *catalog.Collection, on string) {
 		if !slices.Contains(d.views, v.ID) && !slices.Contains(gone, v.ID) {
@@ -150,7 +152,8 @@ func (b *binder) viewsOver(d *typeDrop, gone []catalog.ID) {
 	}
 }
 
-// goesAlong reports whether a default, check or index is about one of the columns that go.
+// goesAlong reports whether a default, CHECK constraint or index involves one of the dropped
+// columns.
 func goesAlong(u usertype.Use, columns map[*catalog.Column]bool) bool {
 	along := u.Default && columns[u.Column]
 	over := func(x *catalog.Expr) {
@@ -174,16 +177,16 @@ func goesAlong(u usertype.Use, columns map[*catalog.Column]bool) bool {
 	return along
 }
 
-// dropTypes adds the changes that drop all that d has.
+// dropTypes adds the changes that drop everything in d.
 func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 	dropRecords(p, d.entities)
 	first := len(p.Changes)
 	if len(d.views) > 0 {
 		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: d.views}})
 	}
-	rest := map[catalog.ID]*catalog.Type{} // of types that lose a part
+	rest := map[catalog.ID]*catalog.Type{} // modified copies of the types that lose a field or constraint
 	columns := map[*catalog.Column]bool{}
-	var generated, others []usertype.Use // the former need the latter
+	var generated, others []usertype.Use // generated columns go first, because they depend on the others
 	for _, u := range d.parts {
 		if u.Column != nil && u.Column.Generated != nil {
 			generated = append(generated, u)
@@ -229,12 +232,12 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 		return slices.ContainsFunc(d.views, func(id catalog.ID) bool { return p.Uses(id, 0) }) ||
 			slices.ContainsFunc(d.parts, func(u usertype.Use) bool { return columns[u.Column] && p.Uses(u.Table.ID, u.Column.ID) })
 	}))
-	keys := &physical.Prepared{} // those that lead to the columns go first
+	keys := &physical.Prepared{} // foreign keys that reference the dropped columns are dropped first
 	b.dropForeigns(keys, func(r catalog.Reference) bool {
 		return slices.ContainsFunc(r.Key.To, func(id uint32) bool { return columns[b.Snapshot.Collection(r.Key.Parent).Column(id)] })
 	})
 	for _, c := range keys.Changes {
-		c.AlterCollection.Version = 0 // other changes may come before
+		c.AlterCollection.Version = 0 // skip the version check, because other changes may come earlier
 	}
 	p.Changes = slices.Insert(p.Changes, first, keys.Changes...)
 	for _, id := range slices.Sorted(maps.Keys(rest)) {

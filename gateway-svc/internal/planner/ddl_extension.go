@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/expr/extension"
 )
 
-// plpgsql is the extension that every PostgreSQL has: schemas that were dumped there ask for it
-// whether they use it or not.
+// plpgsql is the extension that every PostgreSQL database has. Schema dumps from PostgreSQL create
+// it whether they use it or not.
 const plpgsql = "plpgsql"
 
 // planCreateExtension plans CREATE EXTENSION.
@@ -76,7 +76,8 @@ func (b *binder) noExtension(name string) error {
 	return b.errorf(-1, dberr.UndefinedObject, "extension \"%s\" does not exist", name)
 }
 
-// removeExtensions drops extensions, and what calls their functions in tables that stay.
+// removeExtensions drops extensions, and the objects that call their functions. It ignores the
+// collections in gone, which are dropped anyway.
 func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []catalog.ID, cascade bool) error {
 	if len(names) == 0 {
 		return nil
@@ -121,7 +122,8 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 	return nil
 }
 
-// dropExpressions drops the parts of a table that have an expression which goes.
+// dropExpressions drops the indexes, constraints, defaults and generated columns of a table for
+// whose expression goes returns true.
 func (b *binder) dropExpressions(p *physical.Prepared, c *catalog.Collection, goes func(e *catalog.Expr, what string) bool) {
 	table := "table " + b.shownName(c.Schema, c.Name)
 	for _, ix := range c.Indexes {
@@ -149,7 +151,8 @@ func (b *binder) dropExpressions(p *physical.Prepared, c *catalog.Collection, go
 	}
 }
 
-// calledOf returns a function of some extensions that a stored expression calls, if there is one.
+// calledOf returns a function that the stored expression calls and that belongs to one of the
+// extensions, or nil if there is none.
 func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
 	if e == nil {
 		return nil
@@ -170,8 +173,9 @@ func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
 	return found
 }
 
-// homeOf returns the schema in which a virtual table of that name would be. The view that is called
-// as its extension has a second name in the schema of that.
+// homeOf returns the schema in which to look for a virtual table with the name n. A view that is
+// named after its extension is in pg_catalog, but can also be qualified with the extension's
+// schema.
 func (b *binder) homeOf(n *ast.Name) string {
 	if e := catalog.Extensions.Get(b.Snapshot, n.Name); e != nil && e.Schema == n.Schema {
 		return "pg_catalog"
@@ -179,12 +183,12 @@ func (b *binder) homeOf(n *ast.Name) string {
 	return n.Schema
 }
 
-// callable refuses the call of a function that is not in the schema that it names, or whose
-// extension was not created.
+// callable returns an error if a called function is not in the schema that the call names, or if
+// its extension has not been created.
 func (b *binder) callable(e *ast.Func) error {
 	system := e.Schema == "" || e.Schema == "pg_catalog" || e.Schema == "information_schema" && e.Name == "_pg_expandarray"
 	of := extension.Of(e.Name)
-	if e.Name == "gen_random_uuid" && !system { // pgcrypto has one of its own
+	if e.Name == "gen_random_uuid" && !system { // pgcrypto also provides this function
 		of = extension.Named("pgcrypto")
 	}
 	if of == nil && system {

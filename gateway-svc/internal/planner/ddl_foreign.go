@@ -42,7 +42,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 			return fk, err
 		}
 		if fk.Parent = parent.ID; parent.ID == c.ID {
-			parent = c // with what the statement has added
+			parent = c // use the copy that includes the statement's additions
 		}
 	}
 	if err := parent.CheckFeature(catalog.FeatureReferences); err != nil {
@@ -72,7 +72,8 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 	return fk, b.settable(c, &fk)
 }
 
-// lastsAsLong refuses a foreign key between tables whose rows go at different times.
+// lastsAsLong returns an error for a foreign key between tables whose rows have different
+// lifetimes, such as a temporary and a permanent table.
 func (b *binder) lastsAsLong(c, parent *catalog.Collection) error {
 	switch temp := catalog.IsTemp(c.Schema); {
 	case temp && !catalog.IsTemp(parent.Schema):
@@ -97,7 +98,8 @@ func (b *binder) foreignColumns(c *catalog.Collection, names []string) (ids []ui
 	return ids, nil
 }
 
-// referredKey finds the key of the parent that some columns refer to, and puts them in its order.
+// referredKey finds the key of the parent table that columns reference, and stores the columns in
+// fk in the order of that key.
 func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *ast.References) error {
 	to, err := b.foreignColumns(parent, r.Columns)
 	switch {
@@ -129,8 +131,8 @@ func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collecti
 	return nil
 }
 
-// uniqueOver returns some columns in the order of the unique index over them, nil if that is the
-// primary key.
+// uniqueOver finds the unique key that consists of the given columns, and returns them in the order
+// of its index. It returns nil if the key is the primary key.
 func (b *binder) uniqueOver(c *catalog.Collection, columns []uint32) ([]uint32, error) {
 	sorted := slices.Compact(slices.Sorted(slices.Values(columns)))
 	if len(sorted) < len(columns) {
@@ -176,7 +178,7 @@ func (b *binder) checkKeyTypes(constraint string, from, to *catalog.Column) erro
 		WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name, value.FormatType(from.Type), value.FormatType(to.Type))
 }
 
-// settable refuses actions that would set a generated column.
+// settable returns an error if a referential action would assign to a generated column.
 func (b *binder) settable(c *catalog.Collection, fk *catalog.ForeignKey) error {
 	event := ""
 	switch {
@@ -199,15 +201,15 @@ func (b *binder) foreigns(c *creation) error {
 		if err != nil {
 			return err
 		}
-		fk.NotValid = false // there are no rows
+		fk.NotValid = false // a new table has no rows to validate
 		c.names[fk.Name] = true
 		c.coll.ForeignKeys = append(c.coll.ForeignKeys, fk)
 	}
 	return nil
 }
 
-// alterForeign returns what adds a foreign key to c, as the actions before leave it; nil for
-// other actions.
+// alterForeign returns the change that adds a foreign key to c, which reflects the earlier actions
+// of the statement. It returns nil for other kinds of action.
 func (b *binder) alterForeign(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
 	if a.Kind != ast.AddConstraint || a.Constraint.Kind != ast.ForeignKey {
 		return nil, nil
@@ -216,7 +218,7 @@ func (b *binder) alterForeign(c *catalog.Collection, a *ast.AlterAction) (*catal
 	if err != nil {
 		return nil, err
 	}
-	c.ForeignKeys = append(slices.Clone(c.ForeignKeys), fk) // the next needs another name
+	c.ForeignKeys = append(slices.Clone(c.ForeignKeys), fk) // reserve the name for later actions
 	return &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{{AddForeignKey: &fk}}}}, nil
 }
 
@@ -235,7 +237,8 @@ func (b *binder) alterConstraint(c *catalog.Collection, k *ast.Constraint) ([]ca
 	return []catalog.Action{{SetDeferral: &catalog.SetDeferral{Name: k.Name, Deferrable: k.Deferrable, Deferred: k.InitiallyDeferred}}}, nil
 }
 
-// dropForeigns drops the foreign keys that lead to what is dropped with CASCADE.
+// dropForeigns drops the foreign keys for which leads returns true: those that reference an object
+// dropped with CASCADE.
 func (b *binder) dropForeigns(p *physical.Prepared, leads func(catalog.Reference) bool) {
 	var lost []string
 	for _, c := range b.Snapshot.Collections() {
@@ -251,8 +254,8 @@ func (b *binder) dropForeigns(p *physical.Prepared, leads func(catalog.Reference
 	cascades(p, lost)
 }
 
-// truncated adds, with CASCADE, the tables that refer to those that are emptied, and
-// refuses to leave rows without their parents.
+// truncated returns the tables that TRUNCATE empties. With CASCADE, it adds the tables that
+// reference them. Without CASCADE, such a table is an error unless it is already listed.
 func (b *binder) truncated(p *physical.Prepared, colls []*catalog.Collection, cascade bool) ([]*catalog.Collection, error) {
 	for i := 0; i < len(colls); i++ {
 		for _, r := range b.Snapshot.Referring(colls[i].ID) {

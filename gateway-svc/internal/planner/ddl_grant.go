@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// grantKinds are the objects that GRANT knows, by its words.
+// grantKinds maps the object type keywords of GRANT to object kinds.
 var grantKinds = map[ast.ObjectType]catalog.ObjectKind{
 	"TABLE": catalog.TableObject, "SEQUENCE": catalog.SequenceObject, "SCHEMA": catalog.SchemaObject,
 	"TYPE": catalog.TypeObject, "DOMAIN": catalog.TypeObject, "DATABASE": catalog.DatabaseObject,
@@ -38,13 +38,14 @@ func (b *binder) grant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 		x.Objects = append(x.Objects, objects...)
 	}
 	known, _ := grantKinds[q.Type].Privileges()
-	if q.Type == "TABLE" { // it may be a sequence
+	if q.Type == "TABLE" { // ON TABLE also accepts sequences
 		known |= catalog.UsageRight
 	}
 	return x, b.privileges(q, known, x)
 }
 
-// privileges reads who gets which of the known privileges.
+// privileges stores the grantees and privileges of q in x. known holds the privileges that are
+// valid for the kind of object.
 func (b *binder) privileges(q *ast.Grant, known catalog.Privileges, x *catalog.GrantPrivileges) error {
 	x.Granting = catalog.Granting{Revoke: q.Revoke, All: q.Privileges == nil, Grantees: b.roleNames(q.Grantees), Option: q.GrantOption, Cascade: q.Cascade}
 	x.Columns = map[string]catalog.Privileges{}
@@ -62,7 +63,7 @@ func (b *binder) privileges(q *ast.Grant, known catalog.Privileges, x *catalog.G
 			return b.errorf(-1, dberr.InvalidGrantOperation, "column privileges are only valid for relations")
 		case pr.Columns != nil && name == "ALL":
 			named = may
-		case name == "RULE": // as old dumps have it
+		case name == "RULE": // accepted and ignored, because old dumps contain it
 		case named == 0 && name != "SET" && name != "ALTER SYSTEM":
 			return b.errorf(-1, dberr.SyntaxError, "unrecognized privilege type \"%s\"", pr.Name)
 		case named&may == 0:
@@ -78,7 +79,7 @@ func (b *binder) privileges(q *ast.Grant, known catalog.Privileges, x *catalog.G
 	return nil
 }
 
-// grantedOn returns the objects that one of the names of a GRANT means.
+// grantedOn resolves the ith object name of a GRANT to the objects that it denotes.
 func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) {
 	var o catalog.Object
 	switch n, kind := &q.Names[i], grantKinds[q.Type]; {
@@ -165,7 +166,7 @@ func (b *binder) grantedType(n *ast.Name, as ast.ObjectType) (none catalog.Objec
 	return t.Object(), nil
 }
 
-// grantedFunction finds a built-in function; by its name alone where arguments are nil.
+// grantedFunction finds a built-in function. If arguments is nil, it matches by name only.
 func (b *binder) grantedFunction(n *ast.Name, arguments []*ast.TypeName, as ast.ObjectType) (none catalog.Object, _ error) {
 	var types []value.Type
 	var names []string

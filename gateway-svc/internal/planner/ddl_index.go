@@ -90,7 +90,7 @@ func (b *binder) indexPredicate(c *catalog.Collection, e ast.Expr) (*catalog.Exp
 	return b.stored(x, e), nil
 }
 
-// joinLabels makes the middle of an index's name: what comes twice is numbered.
+// joinLabels builds the middle part of a generated index name. Duplicate labels get a number.
 func joinLabels(labels []string) string {
 	for i := range labels {
 		labels[i] = choose(labels[i], func(n string) bool { return slices.Contains(labels[:i], n) })
@@ -98,7 +98,8 @@ func joinLabels(labels []string) string {
 	return strings.Join(labels, "_")
 }
 
-// indexPart binds a key of an index and returns its name within the index's.
+// indexPart binds one key of an index. It also returns the label for that key in a generated index
+// name.
 func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.IndexPart, string, error) {
 	out := catalog.IndexPart{Desc: p.Desc, NullsFirst: nullsFirst(&ast.SortItem{Desc: p.Desc, Nulls: p.Nulls})}
 	if p.OpClass != nil {
@@ -125,7 +126,7 @@ func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.Ind
 	}
 	name := "expr"
 	if p.Expr == nil {
-		// A field of documents is indexed as the text that comparisons see.
+		// A document field is indexed as text, which is the form that comparisons use.
 		x, name = b.docAs(x, textType), p.Column
 	}
 	if x, err = b.known(x, start(e)); err != nil {
@@ -141,7 +142,8 @@ func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.Ind
 	return out, name, nil
 }
 
-// indexOptions reads WITH (...) as text, which the index's kind understands.
+// indexOptions returns the options of WITH (...) as text, for the index's access method to
+// interpret.
 func indexOptions(with []ast.Option) map[string]string {
 	if len(with) == 0 {
 		return nil
@@ -162,7 +164,7 @@ func (b *binder) relationExists(schema, name string) bool {
 	return ix != nil || pk
 }
 
-// findIndex finds an index by name; pk tells that it is a primary key's.
+// findIndex finds an index by name. pk reports that the name belongs to a primary key.
 func (b *binder) findIndex(schema, name string) (c *catalog.Collection, ix *catalog.Index, pk bool) {
 	for _, c := range b.Snapshot.Collections() {
 		if schema != "" && c.Schema != schema {
@@ -243,7 +245,7 @@ func (b *binder) dropTables(p *physical.Prepared, q *ast.Drop) error {
 	return b.dropCollections(p, ids, q.Cascade)
 }
 
-// dropCollections drops collections; with cascade, what depends on them too.
+// dropCollections drops collections. With cascade, it also drops the objects that depend on them.
 func (b *binder) dropCollections(p *physical.Prepared, ids []catalog.ID, cascade bool) error {
 	if len(ids) == 0 {
 		return nil

@@ -11,15 +11,16 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// likeness is a LIKE of CREATE TABLE.
+// likeness is a LIKE clause of CREATE TABLE.
 type likeness struct {
 	*ast.TableLike
 	of  *catalog.Collection
-	ids map[uint32]uint32 // of the new table's columns, by those of the old one's
-	err error             // the first of expr
+	ids map[uint32]uint32 // maps column IDs of the source table to those of the new table
+	err error             // the first error from the expr method
 }
 
-// includes tells whether something is taken over: the last word on it counts.
+// includes reports whether the clause copies the given property. The last INCLUDING or EXCLUDING
+// option that covers it decides.
 func (l *likeness) includes(what string) (yes bool) {
 	for _, o := range l.Options {
 		if how, of, _ := strings.Cut(o, " "); of == what || of == "ALL" {
@@ -36,7 +37,7 @@ func (l *likeness) comment(text string) string {
 	return ""
 }
 
-// expr returns a stored expression over the columns of the new table.
+// expr rewrites a stored expression of the source table in terms of the new table's columns.
 func (l *likeness) expr(e *catalog.Expr) *catalog.Expr {
 	if e == nil {
 		return nil
@@ -50,8 +51,8 @@ func (l *likeness) expr(e *catalog.Expr) *catalog.Expr {
 	return &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}
 }
 
-// likes puts the columns of other tables among those that the statement defines, where their
-// LIKE stands.
+// likes expands each LIKE clause into the columns of its source table, at the position of the
+// clause in the column list.
 func (b *binder) likes(c *creation) error {
 	q, own := *c.stmt, c.stmt.Columns
 	c.stmt, q.Columns = &q, nil
@@ -68,7 +69,7 @@ func (b *binder) likes(c *creation) error {
 			return b.errorf(l.Table.Pos(), dberr.WrongObjectType, "relation \"%s\" is invalid in LIKE clause", l.of.Name).
 				WithDetail("This operation is not supported for sequences.")
 		}
-		if l.of.ID != 0 { // else a type
+		if l.of.ID != 0 { // an ID of 0 means that the source is a composite type
 			if err := b.judge().Needs(catalog.SelectRight, l.of); err != nil {
 				return err
 			}
@@ -79,7 +80,7 @@ func (b *binder) likes(c *creation) error {
 			l.ids[col.ID] = uint32(len(q.Columns))
 		}
 		if len(q.Columns) > maxColumns {
-			break // and is refused
+			break // addColumns reports the error
 		}
 		for _, col := range columns {
 			c.given[l.ids[col.ID]] = b.likeColumn(l, col)
@@ -90,7 +91,8 @@ func (b *binder) likes(c *creation) error {
 	return nil
 }
 
-// model finds what LIKE names: a relation, or a composite type as a table of its fields.
+// model finds the source of a LIKE clause: a relation, or a composite type presented as a table of
+// its fields.
 func (b *binder) model(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if dberr.CodeOf(err) == dberr.UndefinedTable {
@@ -133,7 +135,7 @@ func typedLike(old *catalog.Column) catalog.Column {
 	return catalog.Column{Name: old.Name, Type: old.Type, Domain: old.Domain, Collation: old.Collation, State: catalog.Public}
 }
 
-// likeConstraints takes over checks, keys and indexes.
+// likeConstraints copies the CHECK constraints, keys and indexes that a LIKE clause includes.
 func (b *binder) likeConstraints(c *creation, l *likeness) error {
 	for _, k := range l.of.Checks {
 		if l.includes("CONSTRAINTS") && k.State != catalog.WriteOnly {
@@ -182,7 +184,7 @@ func (b *binder) likeIndex(c *creation, l *likeness, ix catalog.Index) {
 	c.coll.Indexes = append(c.coll.Indexes, ix)
 }
 
-// partLabel is what a part adds to the name of its index.
+// partLabel returns the label for an index part in a generated index name.
 func partLabel(c *catalog.Collection, part *catalog.IndexPart) string {
 	if part.Expr == nil {
 		return c.Column(part.Column).Name

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// marked makes a new table the collection that it was dumped of, if a constraint says so: see
-// catalog.Collection.Mark.
+// marked checks whether the constraint k is a dump marker (see catalog.Collection.Mark). If so, it
+// turns the new table into the kind of collection that was dumped, and returns true.
 func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
 	coll := c.coll
 	if c.stmt.Collection || !coll.SetMark(k.Name) {
@@ -37,8 +37,8 @@ func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
 	return true, b.primaryKey(c, key)
 }
 
-// keyAgain tells an ADD PRIMARY KEY that a dump has for a collection which got that key by its
-// mark. All that it can change is the key's name.
+// keyAgain recognizes the ADD PRIMARY KEY that a dump contains for a collection which already got
+// that key from its dump marker. Such a clause can only change the name of the key.
 func (b *binder) keyAgain(c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, again bool) {
 	if ids, _ := b.keyColumns(c, k); c.Mark() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
 		return nil, false

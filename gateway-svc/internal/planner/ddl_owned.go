@@ -16,7 +16,7 @@ func (b *binder) planDropOwned(p *physical.Prepared, q *ast.DropOwned) error {
 	if err := b.changeRights(p, catalog.RightsChange{Disown: roles}); err != nil {
 		return err
 	}
-	disown := p.Changes[0] // comes last: the current user may need what it revokes
+	disown := p.Changes[0] // applied last, because the current user may need the privileges that it revokes
 	p.Changes = nil
 	set, foreign := b.ownedEntities(roles)
 	var lost, why []string

@@ -7,8 +7,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// judge is asked about what a statement names, where PostgreSQL asks: before much else can be
-// wrong with it, and even if nothing is to be done. The plan's changes are judged when it runs.
+// judge returns the authorizer for checks during planning. The binder checks the objects that a
+// statement names at the same points as PostgreSQL: before most other errors, and even if the
+// statement has nothing to do. The plan's changes are authorized again when it runs.
 func (b *binder) judge() *authorize.Judge {
 	if b.Rights == nil || b.Tidying {
 		return authorize.Trusting(b.Snapshot)
@@ -16,7 +17,7 @@ func (b *binder) judge() *authorize.Judge {
 	return authorize.New(b.Snapshot, b.Rights, catalog.Client{User: b.User, Database: b.Database, Temp: b.Temp.Name})
 }
 
-// ownObject is object for a statement that only the owner may give.
+// ownObject is like findObject for a statement that only the object's owner may run.
 func (b *binder) ownObject(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.object(n)
 	if err == nil {
@@ -28,7 +29,8 @@ func (b *binder) ownObject(n *ast.Name) (*catalog.Collection, error) {
 	return c, nil
 }
 
-// ownsCommented refuses who may not COMMENT on a collection, or on a part of it.
+// ownsCommented returns an error unless the current role may comment on a collection or on a part
+// of it.
 func (b *binder) ownsCommented(c *catalog.Collection, what ast.ObjectType) error {
 	if what == "COLUMN" || what == "CONSTRAINT" {
 		return b.judge().MustOwn(c.Owner, "relation", c.Name)
@@ -36,7 +38,7 @@ func (b *binder) ownsCommented(c *catalog.Collection, what ast.ObjectType) error
 	return b.judge().Owns(c)
 }
 
-// mayTruncate wants the privilege for all tables, those that CASCADE has added too.
+// mayTruncate checks the TRUNCATE privilege on all tables, including those that CASCADE has added.
 func (b *binder) mayTruncate(n *physical.Truncate, restart bool) error {
 	j := b.judge()
 	for _, c := range n.Colls {

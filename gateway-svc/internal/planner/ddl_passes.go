@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// The passes in which PostgreSQL carries out the clauses of one ALTER TABLE, however they are written.
+// PostgreSQL executes the clauses of one ALTER TABLE in these passes, regardless of the order in
+// which they are written.
 const (
 	dropPass = iota
 	typePass
@@ -17,7 +18,7 @@ const (
 	identityOptionsPass // It follows ADD GENERATED, which is in defaultPass.
 )
 
-// inPasses returns the clauses of an ALTER of c in the order of their passes.
+// inPasses returns the clauses of an ALTER TABLE on c, sorted by pass.
 func inPasses(c *catalog.Collection, clauses []ast.AlterAction) []*ast.AlterAction {
 	all := make([]*ast.AlterAction, len(clauses))
 	for i := range clauses {
@@ -32,7 +33,7 @@ func pass(c *catalog.Collection, a *ast.AlterAction) int {
 	case ast.DropColumn, ast.DropConstraint, ast.DropIdentity:
 		return dropPass
 	case ast.DropDefault, ast.DropNotNull, ast.DropExpression:
-		if c.ColumnNamed(a.Name) != nil { // else the statement may add it
+		if c.ColumnNamed(a.Name) != nil { // otherwise the same statement may add the column
 			return dropPass
 		}
 	case ast.SetIdentity:
@@ -51,7 +52,8 @@ func pass(c *catalog.Collection, a *ast.AlterAction) int {
 	return defaultPass
 }
 
-// foresee lets later clauses of a statement see in c, its own copy of a table, what actions will do.
+// foresee applies actions to c, the statement's private copy of a table, so that later clauses see
+// their effects.
 func foresee(c *catalog.Collection, actions []catalog.Action) {
 	c.Columns, c.Indexes = slices.Clone(c.Columns), slices.Clone(c.Indexes)
 	c.Checks, c.ForeignKeys = slices.Clone(c.Checks), slices.Clone(c.ForeignKeys)

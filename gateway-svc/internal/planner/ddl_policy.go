@@ -74,7 +74,8 @@ func (b *binder) commentOnPolicy(p *physical.Prepared, q *ast.Comment) error {
 	return b.putPolicy(p, c, policy, &ast.PolicyClauses{})
 }
 
-// policyTable finds the table of a policy that is made or changed. Conditions are bound for its owner only.
+// policyTable finds the table of a policy that is being created or changed. It checks ownership
+// first, so that conditions are bound only for the table's owner.
 func (b *binder) policyTable(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.ownObject(n)
 	if err == nil && c.Kind() != "table" {
@@ -99,7 +100,8 @@ func (b *binder) noPolicy(c *catalog.Collection, name string) error {
 	return b.errorf(-1, dberr.UndefinedObject, "policy \"%s\" for table \"%s\" does not exist", name, c.Name)
 }
 
-// fitsCommand refuses a condition about rows that the policy's command does not have.
+// fitsCommand returns an error for a USING or WITH CHECK clause that does not apply to the policy's
+// command.
 func (b *binder) fitsCommand(policy *catalog.Policy, q *ast.PolicyClauses) error {
 	switch {
 	case q.Check != nil && (policy.Command == catalog.SelectRight || policy.Command == catalog.DeleteRight):
@@ -110,7 +112,7 @@ func (b *binder) fitsCommand(policy *catalog.Policy, q *ast.PolicyClauses) error
 	return nil
 }
 
-// putPolicy stores a policy with the clauses that are given.
+// putPolicy applies the clauses in q to a policy and stores it.
 func (b *binder) putPolicy(p *physical.Prepared, c *catalog.Collection, policy *catalog.Policy, q *ast.PolicyClauses) (err error) {
 	if q.Roles != nil {
 		policy.Roles, err = b.policyRoles(p, q.Roles)
@@ -144,17 +146,17 @@ func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalo
 	return ids, nil
 }
 
-// defineCondition returns what is stored of USING or WITH CHECK.
+// defineCondition binds the condition of USING or WITH CHECK and returns its stored form.
 func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog.View, error) {
 	own := newBinder(b.Context, b.text)
-	own.beginDefinition() // nothing is read: no policy applies, and views stay whole
+	own.beginDefinition() // no rows are read, so policies are not applied and views are not expanded
 	table := &ast.Table{Name: ast.Name{At: -1, Schema: c.Schema, Name: c.Name}}
 	s := &scope{parent: &scope{}, clause: clausePolicy}
 	rows, err := own.from(s, []ast.TableExpr{table})
 	if err != nil {
 		return nil, err
 	}
-	x, err := own.condition(s, cond, "POLICY") // for the words of errors
+	x, err := own.condition(s, cond, "POLICY") // bound as POLICY first, for the wording of errors
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +174,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 	for _, s := range v.Sources {
 		b.depend(b.Snapshot.Collection(s.ID))
 	}
-	// Nothing is stored that cannot be read again.
+	// Verify that the stored form can be bound again.
 	own = newBinder(b.Context, "")
 	err = own.inView(viewdef.OfPolicy(c, v), func(q *ast.Select) error {
 		_, _, err := own.define(q)
@@ -184,7 +186,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 	return v, err
 }
 
-// rowSecurityAction plans ENABLE ROW LEVEL SECURITY and its like.
+// rowSecurityAction returns the action for ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY.
 func rowSecurityAction(kind ast.AlterKind) catalog.Action {
 	if kind == ast.EnableRowSecurity || kind == ast.DisableRowSecurity {
 		return catalog.Action{SetRowSecurity: new(kind == ast.EnableRowSecurity)}
@@ -192,7 +194,8 @@ func rowSecurityAction(kind ast.AlterKind) catalog.Action {
 	return catalog.Action{ForceRowSecurity: new(kind == ast.ForceRowSecurity)}
 }
 
-// policyChange is what becomes of a policy since something that it names is dropped.
+// policyChange is a change to a policy that is needed because an object that it refers to is
+// dropped.
 type policyChange struct {
 	catalog.TablePolicy
 	action catalog.Action
@@ -202,8 +205,9 @@ func (b *binder) changesPolicy(p catalog.TablePolicy) bool {
 	return slices.ContainsFunc(b.policyChanges, func(c policyChange) bool { return c.ID == p.ID })
 }
 
-// losePolicies has the statement drop the policies of which goes is true, and returns what they
-// are called, but for those that it drops already and those of tables that are gone.
+// losePolicies makes the statement drop the policies for which goes returns true, and returns their
+// descriptions for messages. It skips policies that the statement already changes and policies of
+// the tables in gone.
 func (b *binder) losePolicies(gone map[catalog.ID]bool, goes func(*catalog.Policy) bool) (lost []string) {
 	for _, p := range b.Snapshot.Policies(goes) {
 		if !gone[p.Table.ID] && !b.changesPolicy(p) {
@@ -214,7 +218,7 @@ func (b *binder) losePolicies(gone map[catalog.ID]bool, goes func(*catalog.Polic
 	return lost
 }
 
-// leavePolicies takes roles out of the policies that stay.
+// leavePolicies removes roles from the policies of all tables that are not in gone.
 func (b *binder) leavePolicies(roles []string, gone []catalog.ID) {
 	named := func(id catalog.ID) bool {
 		u := b.Snapshot.RoleByID(id)
@@ -227,7 +231,8 @@ func (b *binder) leavePolicies(roles []string, gone []catalog.ID) {
 	}
 }
 
-// changePolicies puts policyChanges before the other changes, which then find later versions of the tables.
+// changePolicies inserts policyChanges before the plan's other changes. Those then skip the version
+// check for the same tables, because the versions will have advanced.
 func (b *binder) changePolicies(p *physical.Prepared) {
 	for _, c := range b.policyChanges {
 		for _, later := range p.Changes {

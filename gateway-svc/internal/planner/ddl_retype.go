@@ -13,16 +13,18 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// retyping binds anew what rests on the columns whose values an ALTER TABLE rewrites.
+// retyping rebinds the indexes and constraints that depend on columns whose values an ALTER TABLE
+// rewrites.
 type retyping struct {
 	*binder
 	was, now *catalog.Collection
-	types    map[uint32]*catalog.SetType // by column
+	types    map[uint32]*catalog.SetType // keyed by column ID
 	actions  []catalog.Action
 }
 
-// retyped completes the actions that make one table of another. Checks and foreign keys over columns
-// that are rewritten are dropped and added again, the latter by changes that are to come behind.
+// retyped completes the actions that turn the table was into now. CHECK constraints and foreign
+// keys on rewritten columns are dropped and added again. The foreign keys are added by the returned
+// changes, which must be applied after the actions.
 func (b *binder) retyped(p *physical.Prepared, was, now *catalog.Collection, actions []catalog.Action) ([]catalog.Action, []*catalog.Change, error) {
 	r := &retyping{binder: b, was: was, now: now, types: map[uint32]*catalog.SetType{}, actions: actions}
 	var last *catalog.SetType
@@ -51,7 +53,7 @@ func (b *binder) retyped(p *physical.Prepared, was, now *catalog.Collection, act
 	return r.actions, behind, err
 }
 
-// columnsOf returns the IDs of the columns that stored expressions look at, in order.
+// columnsOf returns the sorted IDs of the columns that the stored expressions refer to.
 func columnsOf(all ...*catalog.Expr) []uint32 {
 	ids := map[uint32]bool{}
 	for _, e := range all {
@@ -65,7 +67,7 @@ func columnsOf(all ...*catalog.Expr) []uint32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// indexColumns returns the IDs of the columns that an index looks at.
+// indexColumns returns the IDs of the columns that an index refers to.
 func indexColumns(ix *catalog.Index) []uint32 {
 	columns := columnsOf(ix.Where)
 	for _, p := range ix.Parts {
@@ -76,13 +78,13 @@ func indexColumns(ix *catalog.Index) []uint32 {
 	return columns
 }
 
-// concerns tells whether one of some columns is rewritten, and none is dropped.
+// concerns reports whether at least one of the columns is rewritten and none is dropped.
 func (r *retyping) concerns(columns []uint32) bool {
 	return slices.ContainsFunc(columns, func(id uint32) bool { return r.types[id] != nil }) &&
 		!slices.ContainsFunc(columns, func(id uint32) bool { return r.now.Column(id) == nil })
 }
 
-// anew binds a stored expression by its text, if it has to be.
+// anew binds a stored expression again from its SQL text, if it refers to a rewritten column.
 func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
 	if !r.concerns(columnsOf(e)) {
 		return e, nil
@@ -106,13 +108,13 @@ func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, err
 	}
 	if e, ok := dberr.As(err); ok {
 		bare := *e
-		bare.Position = 0 // in a text that the client has not sent
+		bare.Position = 0 // the position refers to a text that the client did not send
 		return nil, &bare
 	}
 	return bound, err
 }
 
-// index gives an index the new types; false: it needs none.
+// index updates an index for the new column types. It returns false if the index is not affected.
 func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
 	if !r.concerns(indexColumns(ix)) {
 		return false, nil
@@ -157,7 +159,8 @@ func (r *retyping) checks() error {
 	return nil
 }
 
-// foreignKeys drops those with an end that is rewritten, and returns what adds them again.
+// foreignKeys drops the foreign keys whose referencing or referenced columns are rewritten, and
+// returns the changes that add them again.
 func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, err error) {
 	table := func(id catalog.ID) *catalog.Collection {
 		if id == r.now.ID {
@@ -170,8 +173,8 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 			child, parent, drop := table(c.ID), table(k.Parent), catalog.Action{DropForeignKey: k.Name}
 			switch {
 			case c.Life == catalog.Dropping, child == r.now && slices.Contains(r.actions, drop),
-				parent == r.now && parent.HiddenKey && k.Index == 0,             // it goes with the primary key, or keeps that from going
-				parent == r.now && k.Index != 0 && parent.Index(k.Index) == nil, // likewise
+				parent == r.now && parent.HiddenKey && k.Index == 0,             // it is dropped with the primary key, or prevents dropping that
+				parent == r.now && k.Index != 0 && parent.Index(k.Index) == nil, // the same for a unique index
 				!(child == r.now && r.concerns(k.Columns) || parent == r.now && r.concerns(k.ParentColumns(parent))):
 				continue
 			case c.Life != catalog.InUse:
@@ -190,7 +193,8 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 	return behind, nil
 }
 
-// matches refuses a foreign key whose ends cannot be compared any more; false: a column of it goes.
+// matches returns an error if the columns of a foreign key can no longer be compared. It returns
+// false if one of them is dropped.
 func (r *retyping) matches(k *catalog.ForeignKey, child, parent *catalog.Collection) (bool, error) {
 	for i, id := range k.ParentColumns(parent) {
 		from, to := child.Column(k.Columns[i]), parent.Column(id)

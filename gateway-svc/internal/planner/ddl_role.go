@@ -86,7 +86,8 @@ func grantCommand(revoke bool) string {
 	return "GRANT"
 }
 
-// changeRights adds a change to the plan, with the notices that it has over the catalog as it is here.
+// changeRights adds a change of roles or privileges to the plan. It also adds the notices that the
+// change produces when it is applied to the current snapshot.
 func (b *binder) changeRights(p *physical.Prepared, c catalog.RightsChange) error {
 	c.As, c.Session, c.Database = b.User, b.SessionUser, b.Database
 	out, err := grant.Apply(b.Snapshot, &c, func() catalog.ID { return ^catalog.ID(0) })
@@ -104,7 +105,8 @@ func (b *binder) changeRights(p *physical.Prepared, c catalog.RightsChange) erro
 	return nil
 }
 
-// roleName returns the name of the role that a statement means, whether there is one or not.
+// roleName resolves CURRENT_USER, CURRENT_ROLE and SESSION_USER to a role name. It does not check
+// that the role exists.
 func (b *binder) roleName(name string) string {
 	switch name {
 	case "current_user", "current_role":
@@ -144,7 +146,7 @@ func (b *binder) planCreateRole(p *physical.Prepared, q *ast.CreateRole) error {
 	return err
 }
 
-// roleOptions returns a role without a name that has these options.
+// roleOptions returns an unnamed role definition with the given options.
 func (b *binder) roleOptions(p *physical.Prepared, options []ast.RoleOption) (x *catalog.CreateRole, err error) {
 	x = &catalog.CreateRole{}
 	to, seen := &x.Options, map[string]bool{}
@@ -189,10 +191,12 @@ func (b *binder) roleOptions(p *physical.Prepared, options []ast.RoleOption) (x 
 	return x, nil
 }
 
-// What a client's own verifier may have: frontends do its iterations when they are sent a password.
+// These limits apply to a SCRAM verifier that the client supplies, because frontends must run its
+// iterations whenever they receive a plain-text password.
 const maxIterations, maxSalt = 100_000, 256
 
-// verifier returns what is kept of a password. Clients may have made that themselves, as psql does.
+// verifier returns the SCRAM verifier to store for a password. The password may already be a
+// verifier, for example one that psql has computed.
 func verifier(p *physical.Prepared, password string) (string, error) {
 	switch v, made := security.ParseVerifier(password); {
 	case password == "":
@@ -226,7 +230,8 @@ func (b *binder) alterRole(p *physical.Prepared, q *ast.AlterRole, c *catalog.Ri
 	return err
 }
 
-// setForRole checks the value now: sessions begin with it as it is.
+// setForRole binds ALTER ROLE ... SET and RESET. It validates the value now, because new sessions
+// use it without checking.
 func (b *binder) setForRole(q *ast.AlterRole) (*catalog.SetForRole, error) {
 	x := &catalog.SetForRole{Name: b.roleName(q.Name)}
 	if err := b.thisDatabase(cmp.Or(q.Database, b.Database)); err != nil {

@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// role returns the user that a statement means.
+// role resolves a role specification to the name of an existing role. An empty name means the
+// current user.
 func (b *binder) role(name string) (string, error) {
 	if name = cmp.Or(b.roleName(name), b.User); name != b.User && b.Snapshot.User(name) == nil {
 		return "", b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", name)
@@ -79,7 +80,7 @@ func (b *binder) alterSchema(p *physical.Prepared, x *catalog.AlterSchema) error
 	return nil
 }
 
-// movesTo checks SET SCHEMA.
+// movesTo checks that SET SCHEMA may move an object from one schema to another.
 func (b *binder) movesTo(from, to string) error {
 	switch {
 	case to != TempAlias && !b.hasSchema(to):
@@ -139,7 +140,8 @@ func (b *binder) dropSchemas(p *physical.Prepared, q *ast.Drop) error {
 	return nil
 }
 
-// stillNeeded is the error of a DROP without CASCADE; why has a line for each thing in its way.
+// stillNeeded returns the error for a DROP without CASCADE that has dependents. why has one line
+// for each dependent object.
 func (b *binder) stillNeeded(kind string, names, why []string) error {
 	e := b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop desired object(s) because other objects depend on them")
 	if len(names) == 1 {
@@ -148,8 +150,8 @@ func (b *binder) stillNeeded(kind string, names, why []string) error {
 	return e.WithDetail("%s", strings.Join(why, "\n")).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// emptySchemas drops all that lies in schemas, with what depends on it elsewhere, and returns a
-// line for each thing that lay there.
+// emptySchemas drops all objects in the given schemas, and their dependents in other schemas. It
+// returns one message line for each object that was in the schemas.
 func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []string, _ error) {
 	var set dropSet
 	var lost []string
@@ -171,7 +173,7 @@ func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []
 	return within, b.dropAll(p, &set, true)
 }
 
-// shownName is a name as messages have it: qualified unless its schema is searched.
+// shownName returns a name as messages show it: qualified unless its schema is on the search path.
 func (b *binder) shownName(schema, name string) string {
 	if slices.Contains(b.SearchPath, schema) {
 		return expr.QuoteIdent(name)
@@ -179,7 +181,8 @@ func (b *binder) shownName(schema, name string) string {
 	return expr.QuoteIdent(schema) + "." + expr.QuoteIdent(name)
 }
 
-// DiscardTemp plans the end of all that is in the session's temporary schema, which stays.
+// DiscardTemp plans the dropping of all objects in the session's temporary schema. The schema
+// itself remains.
 func DiscardTemp(c *Context) (*physical.Prepared, error) {
 	b, p := newBinder(c, ""), &physical.Prepared{Command: "DISCARD TEMP"}
 	if _, err := b.emptySchemas(p, []string{c.Temp.Name}); err != nil {

@@ -14,7 +14,8 @@ func storedExpr(e expr.Expr, text string) *catalog.Expr {
 	return &catalog.Expr{SQL: text, Bound: expr.Append(nil, e)}
 }
 
-// stored is storedExpr for x, which b has bound of e.
+// stored returns the catalog form of x, which is the bound form of e, including its COLLATE
+// clauses.
 func (b *binder) stored(x expr.Expr, e ast.Expr) *catalog.Expr {
 	s, n := storedExpr(x, format.Expr(e)), 0
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -30,8 +31,8 @@ func (b *binder) stored(x expr.Expr, e ast.Expr) *catalog.Expr {
 	return s
 }
 
-// rowScope is the scope of expressions over a row of a collection: columns have
-// their own IDs.
+// rowScope returns the scope for expressions over one row of a collection. In this scope, column
+// IDs are the catalog's column IDs.
 func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 	it := &scopeItem{name: coll.Name, schema: coll.Schema, rels: true, plain: true}
 	for i := range coll.Columns {
@@ -48,7 +49,8 @@ func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 	return &scope{items: []*scopeItem{it}, clause: c}
 }
 
-// stand binds an expression that is to be stored.
+// stand binds an expression that will be stored in the catalog. It must not contain subqueries or
+// parameters.
 func (b *binder) stand(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
@@ -92,7 +94,7 @@ func (b *binder) storedColumns(c *creation) error {
 	return nil
 }
 
-// storedColumn binds a column's default, or what generates it.
+// storedColumn binds a column's default or generation expression.
 func (b *binder) storedColumn(coll *catalog.Collection, d *ast.ColumnDef, col *catalog.Column) error {
 	for k := range d.Constraints {
 		var err error
@@ -100,7 +102,7 @@ func (b *binder) storedColumn(coll *catalog.Collection, d *ast.ColumnDef, col *c
 		case ast.DefaultConstraint:
 			switch {
 			case col.Identity != catalog.NoIdentity:
-				at := kc.Pos() // of the later one
+				at := kc.Pos() // report the position of the later clause
 				for _, k := range d.Constraints {
 					if k.Kind == ast.IdentityConstraint {
 						at = max(at, k.Pos())
@@ -155,16 +157,16 @@ func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, er
 		return nil, err
 	}
 	switch e.(type) {
-	case *ast.Binary, *ast.Func: // operators and calls are shown as they are stored
+	case *ast.Binary, *ast.Func: // keep operators and calls unfolded, because they are displayed as stored
 	default:
 		x = folded
 	}
 	return b.stored(x, e), nil
 }
 
-// relationsNamed puts constants in the place of sequences' names, so that what is stored
-// goes on to mean them when they are renamed. Tables stay names: TRUNCATE gives them other
-// IDs.
+// relationsNamed replaces regclass literals that name sequences with OID constants, so that the
+// stored expression survives a rename of the sequence. Tables keep their names, because TRUNCATE
+// gives a table a new ID.
 func (b *binder) relationsNamed(x expr.Expr) (expr.Expr, error) {
 	if b.Objects == nil {
 		return x, nil
@@ -217,8 +219,8 @@ func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e ast.
 	return b.stored(x, e), nil
 }
 
-// isGenerated reports whether a column of a table that is being created is
-// generated: those further on in the list are not bound yet.
+// isGenerated reports whether a column is generated. It also works for the later columns of a new
+// table, whose expressions are not bound yet.
 func isGenerated(b *binder, coll *catalog.Collection, k *catalog.Column) bool {
 	return k.Generated != nil || b.generatedIDs[k.ID]
 }

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// TableAs plans the table of a CREATE TABLE AS with a query; FillTable plans its rows.
+// TableAs plans the creation of the table for a CREATE TABLE AS with a query. FillTable plans the
+// insertion of its rows.
 func TableAs(c *Context, text string, q *ast.CreateTableAs, types []value.Type) (*physical.Prepared, error) {
 	b, p := newBinder(c, text), &physical.Prepared{}
 	b.params = slices.Clone(types)
@@ -56,19 +57,20 @@ func (b *binder) planTableAs(p *physical.Prepared, q *ast.CreateTableAs) error {
 	err := b.defineTable(p, table, given)
 	p.Command = "CREATE TABLE AS"
 	for _, c := range p.Changes {
-		c.CreateCollection.IfNotExists = false // or the rows might go into the table of one who was faster
+		c.CreateCollection.IfNotExists = false // otherwise the rows could go into a table that another session created first
 	}
 	return err
 }
 
-// FillTable plans that the rows of a query go into the table that was made for them.
+// FillTable plans the insertion of a query's rows into the table that TableAs has created for them.
 func FillTable(c *Context, text string, q *ast.Select, into *catalog.Collection, types []value.Type) (*physical.Prepared, error) {
 	rows := *q
 	rows.With, c.unseen = nil, c.Snapshot.Lookup(into.Schema, into.Name)
 	p, err := Plan(c, text, &ast.Insert{With: q.With, Table: ast.Name{At: -1, Schema: into.Schema, Name: into.Name}, Query: &rows}, types)
 	if err == nil {
 		p.Command = "SELECT"
-		// The table is the caller's own, whatever he has of it by default.
+		// The current role owns the new table, so require ownership instead of privileges, which
+		// default privileges may have withheld.
 		p.Needs = slices.DeleteFunc(p.Needs, func(n plan.Need) bool { return n.Table.ID == c.unseen.ID })
 		p.Needs = append(p.Needs, plan.Need{Table: plan.Table{ID: c.unseen.ID, Version: c.unseen.Version}})
 	}

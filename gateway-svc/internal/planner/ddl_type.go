@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// setType plans ALTER COLUMN TYPE. Where the column is only cast, stored values are taken to stay as
-// they are, until Context.Rewrite says otherwise.
+// setType plans ALTER COLUMN TYPE. If the column is only cast, the plan assumes that the stored
+// values stay the same, unless Context.Rewrite is set.
 func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *ast.AlterAction) ([]catalog.Action, error) {
 	was := b.Snapshot.Collection(c.ID)
 	switch old := was.Column(col.ID); {
@@ -68,7 +68,8 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	return append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID, Default: d}}), err
 }
 
-// transform binds USING, which may be nil, but for its last cast to t.
+// transform binds the USING expression, which may be nil, without its final cast to t. how is the
+// context for that cast.
 func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.Type, using ast.Expr) (x expr.Expr, how expr.CastContext, err error) {
 	name := value.FormatType(t.Bare())
 	if using == nil {
@@ -95,7 +96,8 @@ func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.T
 	return x, expr.Assignment, err
 }
 
-// rewriting makes a change of a type one that gives each row the value of an expression.
+// rewriting turns a type change into a table rewrite, which assigns the value of using to the
+// column in each row.
 func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *catalog.SetType, using expr.Expr) (err error) {
 	col := c.Column(set.Column)
 	for i := range c.Columns {
@@ -127,7 +129,8 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 	return index.Define(&catalog.Index{Parts: []catalog.IndexPart{{Column: col.ID, Type: set.Type}}})
 }
 
-// looksUp tells whether an expression may need names or settings that the copying of rows lacks.
+// looksUp reports whether an expression may need catalog names or session settings, which are not
+// available while a table is rewritten.
 func looksUp(e expr.Expr) (found bool) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		switch x := x.(type) {
@@ -145,14 +148,14 @@ func looksUp(e expr.Expr) (found bool) {
 
 var lookups = regexp.MustCompile(`^(pg_|has_|format_type|current_setting|set_config)|_description$`)
 
-// recast gives a column's default, or what generates it, a new type.
+// recast converts a column's default or generation expression to a new type.
 func (b *binder) recast(col *catalog.Column, e *catalog.Expr, t value.Type, what string) (*catalog.Expr, error) {
 	x, err := decodeStored(e)
 	if err != nil {
 		return nil, err
 	}
 	if k, ok := x.(*expr.Cast); ok && !k.Explicit {
-		x = k.X // without the old type
+		x = k.X // remove the implicit cast to the old type
 	}
 	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() {
 		x = &expr.Const{Typ: t}
@@ -170,7 +173,8 @@ func (b *binder) notRecast(col *catalog.Column, t value.Type, what string) error
 	return b.errorf(-1, dberr.DatatypeMismatch, "%s for column \"%s\" cannot be cast automatically to type %s", what, col.Name, value.FormatType(t.Bare()))
 }
 
-// fits is the check that a cast to t leaves the text in a column as it is.
+// fits returns a CHECK constraint which verifies that a cast to t does not change the text in a
+// column.
 func (b *binder) fits(col *catalog.Column, t value.Type, how expr.CastContext) (*catalog.Check, error) {
 	was := &expr.Column{Index: int(col.ID), Typ: col.Type, Name: col.Name}
 	cast, err := b.coerce(was, t, how, -1)

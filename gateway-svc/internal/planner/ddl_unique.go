@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// uniqueConstraint makes the index of a UNIQUE constraint.
+// uniqueConstraint returns the index that implements a UNIQUE constraint.
 func (b *binder) uniqueConstraint(c *catalog.Collection, k *ast.Constraint, taken func(string) bool) (catalog.Index, error) {
 	ix := catalog.Index{Name: k.Name, Unique: true, NullsNotDistinct: k.NullsNotDistinct, Constraint: true}
 	ix.Deferrable, ix.Deferred = k.Deferrable, k.InitiallyDeferred
@@ -37,8 +37,9 @@ func (b *binder) uniqueConstraint(c *catalog.Collection, k *ast.Constraint, take
 	return ix, nil
 }
 
-// merge leaves out the UNIQUE constraints that say what the primary key or one before
-// them does, as PostgreSQL has it. That one takes their name if it has none.
+// merge removes the UNIQUE constraints that duplicate the primary key or an earlier UNIQUE
+// constraint, as PostgreSQL does. If the remaining constraint is unnamed, it takes the name of the
+// duplicate.
 func (c *creation) merge() {
 	var key []string
 	for _, id := range c.coll.PrimaryKey {
@@ -81,7 +82,8 @@ func (b *binder) uniques(c *creation) error {
 	return nil
 }
 
-// keyNameTaken tells which names a new key of a table cannot have. c lacks what its statement drops.
+// keyNameTaken returns a function that reports whether a name is unavailable for a new key of c. c
+// must already reflect what the statement drops.
 func (b *binder) keyNameTaken(c *catalog.Collection) func(string) bool {
 	return func(name string) bool {
 		owner, _, _ := b.findIndex(c.Schema, name)
@@ -89,20 +91,21 @@ func (b *binder) keyNameTaken(c *catalog.Collection) func(string) bool {
 	}
 }
 
-// addUnique returns what adds a UNIQUE constraint.
+// addUnique returns the change that adds a UNIQUE constraint.
 func (b *binder) addUnique(c *catalog.Collection, k *ast.Constraint) (*catalog.Change, error) {
 	ix, err := b.uniqueConstraint(c, k, b.keyNameTaken(c))
 	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedColumn {
-		e.Position = 0 // as PostgreSQL has it in ALTER
+		e.Position = 0 // PostgreSQL reports no position in ALTER TABLE
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.Indexes = append(slices.Clone(c.Indexes), ix) // a foreign key may follow that refers to it
+	c.Indexes = append(slices.Clone(c.Indexes), ix) // a later foreign key in the statement may reference it
 	return &catalog.Change{CreateIndex: &catalog.CreateIndex{Collection: c.ID, Index: ix}}, nil
 }
 
-// alterKeys returns what adds a UNIQUE constraint or a foreign key: a change of its own; nil for other actions.
+// alterKeys returns the separate change that adds a UNIQUE constraint or a foreign key. It returns
+// nil for other kinds of action.
 func (b *binder) alterKeys(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
 	if a.Kind == ast.AddConstraint && a.Constraint.Kind == ast.UniqueConstraint {
 		return b.addUnique(c, a.Constraint)
@@ -110,7 +113,8 @@ func (b *binder) alterKeys(c *catalog.Collection, a *ast.AlterAction) (*catalog.
 	return b.alterForeign(c, a)
 }
 
-// columnKeys returns what a new column's constraints of a kind add behind it.
+// columnKeys returns the changes for a new column's constraints of the given kind. They must be
+// applied after the column is added.
 func (b *binder) columnKeys(c *catalog.Collection, d *ast.ColumnDef, kind ast.ConstraintKind) (all []*catalog.Change, err error) {
 	for i := range d.Constraints {
 		k := d.Constraints[i]

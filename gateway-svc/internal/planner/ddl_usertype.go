@@ -54,7 +54,8 @@ func putType(t *catalog.Type) *catalog.Change {
 	return &catalog.Change{Record: new(catalog.Types.Put(t))}
 }
 
-// withoutPlace takes the position out of an error: PostgreSQL has none for definitions of types.
+// withoutPlace removes the position from an error, because PostgreSQL reports none for type
+// definitions.
 func withoutPlace(err error) error {
 	if e, ok := dberr.As(err); ok && e.Position != 0 {
 		bare := *e
@@ -72,7 +73,8 @@ func (b *binder) newType(n *ast.Name, form catalog.Form) (*catalog.Type, error) 
 	return &catalog.Type{Schema: schema, Name: n.Name, Owner: b.User, Form: form}, err
 }
 
-// ownType returns a copy of the type that a statement is to change, which only its owner may give.
+// ownType returns a copy of the type that a statement changes, and checks that the current role
+// owns it.
 func (b *binder) ownType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
 	t, err := b.usersType(n, as)
 	if err != nil {
@@ -81,7 +83,7 @@ func (b *binder) ownType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) 
 	return t, b.judge().MustOwn(t.Owner, "type", b.shownName(t.Schema, t.Name))
 }
 
-// usersType returns a copy of a type that a user has defined.
+// usersType returns a copy of a user-defined type.
 func (b *binder) usersType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
 	t, err := b.typeNamed(n.Schema, n.Name)
 	_, builtin := value.TypeByName(n.Name)

@@ -10,8 +10,9 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// usingIndex plans ADD CONSTRAINT ... USING INDEX. A plain UNIQUE constraint adopts the index as it is;
-// a primary key, or a constraint that is deferrable, is built in its place.
+// usingIndex plans ADD CONSTRAINT ... USING INDEX. A plain UNIQUE constraint adopts the existing
+// index. For a primary key or a deferrable constraint, the index is dropped and the constraint is
+// built in its place.
 func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, behind []*catalog.Change, err error) {
 	ix, err := b.adoptable(c, k)
 	if err != nil {
@@ -47,7 +48,8 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.
 	return append(drop, actions...), behind, err
 }
 
-// adoptable finds the index of USING INDEX, which has to be one that the constraint might have made.
+// adoptable finds the index named in USING INDEX, and checks that it is equivalent to one that the
+// constraint would create.
 func (b *binder) adoptable(c *catalog.Collection, k *ast.Constraint) (*catalog.Index, error) {
 	refuse := func(code dberr.Code, is string) (*catalog.Index, error) {
 		return nil, b.errorf(k.Pos(), code, "index \"%s\" %s", k.UsingIndex, is)

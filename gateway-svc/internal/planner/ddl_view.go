@@ -58,7 +58,7 @@ func (b *binder) planCreateView(p *physical.Prepared, q *ast.CreateView) error {
 	return nil
 }
 
-// defineView gives c its query and its columns, the first of which have these names.
+// defineView sets the query and the columns of c. names gives the names of the leading columns.
 func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string) error {
 	switch {
 	case q.Into != nil:
@@ -92,7 +92,7 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 		own.ID, own.Name = uint32(i+1), col.Name
 		c.Columns = append(c.Columns, own)
 	}
-	// Nothing is stored that cannot be read again.
+	// Verify that the stored form can be bound again.
 	again, back := newBinder(b.Context, ""), logical.Rel(nil)
 	err = again.inView(c, func(q *ast.Select) (err error) {
 		_, back, err = again.define(q)
@@ -109,8 +109,8 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	return nil
 }
 
-// castDomain returns the domain to which a column of r is cast, or 0. A dump declares a view by such
-// casts of NULL where its query has to wait for a primary key.
+// castDomain returns the domain to which a column of r is cast, or 0. When a view's query depends
+// on a primary key that is restored later, a dump first declares the view with such casts of NULL.
 func (b *binder) castDomain(r logical.Rel, column int) catalog.ID {
 	if p, ok := r.(*logical.Project); ok {
 		at := slices.IndexFunc(p.Out, func(c logical.Column) bool { return c.ID == column })
@@ -135,7 +135,7 @@ func (b *binder) usesTemp(v *catalog.View) bool {
 	return slices.ContainsFunc(v.Sources, func(s catalog.ViewSource) bool { return catalog.IsTemp(b.Snapshot.Collection(s.ID).Schema) })
 }
 
-// replaceView gives a view the query of c, which may have more columns.
+// replaceView replaces the query of the view old with that of c, which may have additional columns.
 func (b *binder) replaceView(p *physical.Prepared, old, c *catalog.Collection) error {
 	if err := b.judge().Owns(old); err != nil {
 		return err
@@ -191,8 +191,8 @@ func setViewOptions(v *catalog.View, list []ast.Option, reset bool) error {
 	return nil
 }
 
-// alterView plans a clause of ALTER on c, the statement's own copy of a view. It is false for
-// those that are planned as a table's.
+// alterView plans one ALTER clause on c, the statement's private copy of a view. done is false for
+// clauses that are planned in the same way as for a table.
 func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catalog.Action, done bool, err error) {
 	plain := c.IsView()
 	switch options := a.Kind == ast.SetOptions || a.Kind == ast.ResetOptions; {
@@ -208,14 +208,15 @@ func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catal
 	return nil, true, notFor(c, "this ALTER action cannot be performed on relation \"%s\"")
 }
 
-// notFor refuses what is not done with this kind of collection; format has a place for its name.
+// notFor returns the error for an operation that this kind of collection does not support. format
+// must have one verb, for the collection's name.
 func notFor(c *catalog.Collection, format string) error {
 	return dberr.New(dberr.WrongObjectType, format, c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 }
 
 func isView(t ast.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VIEW" }
 
-// isA refuses a collection that is not of the kind that a statement says.
+// isA returns an error unless a collection is of the object type that the statement names.
 func isA(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 	if t == "TIMESERIES" {
 		wrong, _ := dberr.As(c.RequireTimeSeries())
@@ -230,14 +231,15 @@ func isA(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 	return dberr.New(dberr.WrongObjectType, "\"%s\" is not a %s", c.Name, lowerWords(string(t)))
 }
 
-// dropViewsOf drops the views that go with a column.
+// dropViewsOf drops the views that depend on a column.
 func (b *binder) dropViewsOf(p *physical.Prepared, c *catalog.Collection, col *catalog.Column) {
 	gone := map[catalog.ID]bool{}
 	b.ownedBy(gone, c.ID, col.ID)
 	b.dropViewsOnce(p, gone, b.Snapshot.Viewing(c.ID, col.ID))
 }
 
-// dropViewsOnce drops what dropViews finds, but what the statement drops already.
+// dropViewsOnce drops views and their dependents, except for those that the statement already
+// drops.
 func (b *binder) dropViewsOnce(p *physical.Prepared, gone map[catalog.ID]bool, views []*catalog.Collection) {
 	for _, change := range p.Changes {
 		for i := 0; change.DropCollections != nil && i < len(change.DropCollections.IDs); i++ {
@@ -250,8 +252,9 @@ func (b *binder) dropViewsOnce(p *physical.Prepared, gone map[catalog.ID]bool, v
 	}
 }
 
-// dropViews adds some views to gone, and all that depend on what is there. It returns them, and says so.
-// Dependents that are not collections are dropped right away.
+// dropViews adds the views in first to gone, and then everything that depends on an object in gone.
+// It reports these objects in a notice, and returns the IDs of the collections among them for the
+// caller to drop. It drops the other dependents itself.
 func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first ...*catalog.Collection) (ids []catalog.ID) {
 	for _, c := range first {
 		gone[c.ID] = true

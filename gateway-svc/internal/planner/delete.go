@@ -51,7 +51,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 		}
 		lo.Reads = 0
 	}
-	var extra []logical.Column // what RETURNING may name of USING
+	var extra []logical.Column // the columns of USING that RETURNING may refer to
 	if q.Returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
@@ -89,8 +89,8 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	return b.returning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, &from{items: w.s.items[1:], cols: extra}, lo)
 }
 
-// planTruncate plans TRUNCATE: new collections take the names of the old ones, or,
-// in a transaction that may be rolled back, the rows are deleted.
+// planTruncate plans TRUNCATE. In autocommit mode, new empty collections replace the old ones. In a
+// transaction that may be rolled back, the rows are deleted instead.
 func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	p.Command = "TRUNCATE TABLE"
 	n := &physical.Truncate{}

@@ -7,13 +7,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Fields of schemaless documents are named like columns. Such a name is doc ->
-// 'name', a jsonb; beside another operand, or cast, it takes that one's type by
-// way of its text, so that name = 'Bob' and age > 30 mean what they say.
+// A statement can refer to a field of a schemaless document as if it were a column. Such a name
+// means doc -> 'name', which is a jsonb value. If it is cast, or used with another operand, it is
+// converted through text to the type of that cast or operand. Conditions such as name = 'Bob' and
+// age > 30 therefore work as expected.
+//
+// jsonOps lists the operators whose operands are not converted.
 
 var jsonOps = map[string]bool{"->": true, "->>": true, "#>": true, "#>>": true, "@>": true, "<@": true, "?": true, "?|": true, "?&": true, "||": true, "#-": true, "@?": true, "@@": true}
 
-// fieldOf makes x -> 'name'.
+// fieldOf returns the expression x -> 'name'.
 func (b *binder) fieldOf(x expr.Expr, name string, offset int) expr.Expr {
 	e, err := b.operator("->", x, &expr.Const{Value: value.NewText(name), Typ: textType}, -1)
 	if err != nil {
@@ -22,8 +25,8 @@ func (b *binder) fieldOf(x expr.Expr, name string, offset int) expr.Expr {
 	return e
 }
 
-// docPath returns x as a call of -> on jsonb with a text key that begins at a
-// column, nil if it is something else.
+// docPath returns x as a call of -> if x is a document field that was referenced like a column.
+// Otherwise it returns nil.
 func docPath(x expr.Expr) *expr.Call {
 	c, ok := x.(*expr.Call)
 	if !ok || len(c.Args) != 2 || c.Typ.Kind != value.JSONB || c.Args[0].Type().Kind != value.JSONB {
@@ -46,12 +49,11 @@ func isDocField(c *expr.Call) bool {
 	return ok && lastPart(col.Name) == "doc" && c.Pos == docPos
 }
 
-// docPos marks fields that were named like columns: what is written with -> has
-// the operator's position.
+// docPos is the position of a field that was referenced like a column. An explicit -> has the
+// position of the operator instead.
 const docPos = 0
 
-// docAs reads a field as a type, by way of its text; other expressions are
-// returned as they are.
+// docAs converts a document field to type t, through text. It returns other expressions unchanged.
 func (b *binder) docAs(x expr.Expr, t value.Type) expr.Expr {
 	c := docPath(x)
 	if c == nil || t.Kind == value.JSONB || t.Kind == value.JSON {
@@ -72,7 +74,7 @@ func (b *binder) docAs(x expr.Expr, t value.Type) expr.Expr {
 	return out
 }
 
-// docOperands converts operands that are fields for an operator between them.
+// docOperands converts the operands of a binary operator that are document fields.
 func (b *binder) docOperands(op string, l, r expr.Expr) (expr.Expr, expr.Expr) {
 	ld, rd := docPath(l) != nil, docPath(r) != nil
 	if !ld && !rd || jsonOps[op] {
@@ -82,7 +84,7 @@ func (b *binder) docOperands(op string, l, r expr.Expr) (expr.Expr, expr.Expr) {
 		t := x.Type()
 		switch t.Kind {
 		case value.Int2, value.Int4, value.Int8:
-			// A field that is not whole is not an error.
+			// Use numeric, so that a field with a fraction is not an error.
 			return value.Of(value.Numeric)
 		}
 		return t
@@ -104,7 +106,7 @@ func (b *binder) docOperands(op string, l, r expr.Expr) (expr.Expr, expr.Expr) {
 	return l, r
 }
 
-// document binds { name: value, ... } to a jsonb.
+// document binds a document literal { name: value, ... } as a jsonb value.
 func (b *binder) document(s *scope, e *ast.Document) (expr.Expr, error) {
 	var args []expr.Expr
 	seen := map[string]bool{}

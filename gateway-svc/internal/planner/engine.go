@@ -99,7 +99,7 @@ func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e 
 	if policy != nil {
 		b.security.AtGateway = true
 	}
-	if policy == nil || !logical.HasSubquery(policy) { // For a subquery, overRows has chosen the shape.
+	if policy == nil || !logical.HasSubquery(policy) { // For a subquery, compileRowCheck has chosen the shape.
 		p.Shape = shape
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// planExplain plans EXPLAIN: the plan of the statement within, shown or, with
-// ANALYZE, run and shown.
+// planExplain plans EXPLAIN, which shows the plan of the statement inside it. With ANALYZE, it runs
+// that plan first.
 func (b *binder) planExplain(p *physical.Prepared, q *ast.Explain) error {
 	n := &physical.Explain{Costs: true, Timing: true, Summary: true}
 	format := "text"
@@ -57,7 +57,8 @@ func (b *binder) planExplain(p *physical.Prepared, q *ast.Explain) error {
 	if inner.Root == nil {
 		return b.unsupported(-1, "this statement cannot be explained")
 	}
-	// Statistics are of all rows, and so are the counts below a policy.
+	// Hide estimates and row counts that could reveal rows which a policy hides. Statistics cover
+	// all rows, and so do the counts of the nodes below a policy.
 	n.Plan, n.Costs, n.Uncounted = inner, n.Costs && !b.security.Binding, b.security.AtGateway
 	p.Command = "EXPLAIN"
 	p.Root, p.Guards = n, inner.Guards

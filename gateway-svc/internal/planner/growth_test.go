@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Planning ends for statements in which something doubles with each level.
+// Planning must terminate for statements whose expressions or subqueries double in size with each
+// nesting level.
 func TestPlansDoNotDouble(t *testing.T) {
 	s := newServer()
 	for _, ddl := range []string{`CREATE TABLE t (a int PRIMARY KEY, b int)`, `CREATE INDEX ON t (b)`} {

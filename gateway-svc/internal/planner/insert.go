@@ -14,16 +14,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// insertion is an INSERT or UPSERT while it is bound.
+// insertion holds the state of an INSERT or UPSERT while it is bound.
 type insertion struct {
 	stmt *ast.Insert
 	coll *catalog.Collection
-	// cols are the columns that the source's values go to; nil entries are fields
-	// of a schemaless collection, named in fields.
+	// cols holds the target column for each source value. A nil entry stands for a field of a
+	// schemaless collection, whose name is in fields.
 	cols   []*catalog.Column
 	fields []string
 	in     logical.Rel
-	// input is where columns are among those of in.
+	// input maps the ID of each target column to its position in the output of in.
 	input map[uint32]int
 }
 
@@ -89,7 +89,8 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 	return b.returning(p, returning, c, maker, insertedAs(q), s.ctes, nil, lo)
 }
 
-// insertedAs is the name by which a statement knows its table.
+// insertedAs returns the name by which an INSERT refers to its table: the alias, or else the table
+// name.
 func insertedAs(q *ast.Insert) string { return cmp.Or(q.Alias.Name, q.Table.Name) }
 
 // maxRowsInOneWrite is the length of the longest VALUES list that is planned as a single request.
@@ -108,7 +109,7 @@ func countRows(r logical.Rel) int {
 	return -1
 }
 
-// insertColumns resolves the column list; without one, all columns in order.
+// insertColumns resolves the column list of an INSERT. The default is all columns, in order.
 func (b *binder) insertColumns(ins *insertion) error {
 	c, q := b.face(ins.coll), ins.stmt
 	if len(q.Columns) == 0 {
@@ -182,7 +183,7 @@ func (b *binder) insertSource(s *scope, ins *insertion) error {
 	return b.insertRows(ins, r, [][]expr.Expr{exprs}, func(_, i int) int { return targetOffset(src, i) })
 }
 
-// insertWidth compares how many values there are with how many columns.
+// insertWidth checks the number of values against the number of target columns.
 func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) error {
 	if n > len(ins.cols) {
 		return b.errorf(offset(len(ins.cols)), dberr.SyntaxError, "INSERT has more expressions than target columns")
@@ -194,11 +195,11 @@ func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) erro
 	return b.through[ins.coll].assignable(ins.coll, ins.cols)
 }
 
-// insertValues binds VALUES; DEFAULT may stand in it. Those of MERGE are computed for each row
-// of ins.in, which s names.
+// insertValues binds the VALUES list of an INSERT, which may contain DEFAULT. For MERGE, the values
+// are computed for each row of ins.in, whose columns are in the scope s.
 func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	vs := &scope{items: s.items, unseen: s.unseen, ctes: s.ctes, clause: clauseValues}
-	if len(q.Values) == 1 && ins.in == nil { // which is a SELECT list to PostgreSQL
+	if len(q.Values) == 1 && ins.in == nil { // PostgreSQL treats a single row as a select list
 		vs.sets = &setCalls{}
 	}
 	n := len(q.Values[0])
@@ -245,7 +246,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	return b.insertRows(ins, in, rows, func(r, i int) int { return start(q.Values[r][i]) })
 }
 
-// insertArray binds an array that may be empty, as its column's type says.
+// insertArray binds an array constructor. An empty array gets the column's type t.
 func (b *binder) insertArray(s *scope, a *ast.ArrayCtor, t value.Type) (expr.Expr, error) {
 	if len(a.Elems) > 0 {
 		return b.arrayCtor(s, a, value.Type{})
@@ -253,8 +254,8 @@ func (b *binder) insertArray(s *scope, a *ast.ArrayCtor, t value.Type) (expr.Exp
 	return b.arrayCtor(s, a, t)
 }
 
-// insertRows converts expressions to the columns' types and makes the source of
-// them: a projection of in, or, without it, values.
+// insertRows converts rows of expressions to the types of the target columns, and sets ins.in to
+// their source. That is a projection of in, or a VALUES list if in is nil.
 func (b *binder) insertRows(ins *insertion, in logical.Rel, rows [][]expr.Expr, offset func(r, i int) int) error {
 	var out []logical.Column
 	docAt := -1
@@ -290,7 +291,7 @@ func (b *binder) insertRows(ins *insertion, in logical.Rel, rows [][]expr.Expr, 
 				continue
 			}
 			if c.Identity != catalog.NoIdentity && ins.stmt.Overriding == ast.OverridingUser {
-				if x, err = b.defaultOf(c); err != nil { // whatever was given
+				if x, err = b.defaultOf(c); err != nil { // OVERRIDING USER VALUE ignores the given value
 					return err
 				}
 			}

@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// documents binds INSERT INTO t { ... }: fields go to the columns of their
-// names, others to column doc of a schemaless collection.
+// documents binds INSERT INTO t { ... }. Each field goes to the column with the same name. In a
+// schemaless collection, the remaining fields go to the doc column.
 func (b *binder) documents(s *scope, ins *insertion) error {
 	vs := &scope{ctes: s.ctes, clause: clauseValues}
 	docs := ins.stmt.Documents
@@ -87,8 +87,8 @@ func (b *binder) literalDocument(s *scope, ins *insertion, d *ast.Document, cols
 	return row, b.fillDefaults(row, cols)
 }
 
-// docFieldValue binds a field that is a column: an array literal in brackets
-// becomes an array where the column is one.
+// docFieldValue binds the value of a field that corresponds to a column. A list in brackets becomes
+// a SQL array if the column has an array type.
 func (b *binder) docFieldValue(s *scope, e ast.Expr, c *catalog.Column) (expr.Expr, error) {
 	if a, ok := e.(*ast.DocArray); ok && c.Type.Kind == value.Array {
 		e = &ast.ArrayCtor{At: a.At, Elems: a.Elems}
@@ -103,7 +103,7 @@ func (b *binder) docFieldValue(s *scope, e ast.Expr, c *catalog.Column) (expr.Ex
 		return nil, err
 	}
 	if c.Type.Kind == value.Text && x.Type().Kind != value.Unknown && x.Type().Kind != value.JSONB {
-		return b.coerce(x, c.Type, expr.Explicit, start(e)) // id: 7 is '7'
+		return b.coerce(x, c.Type, expr.Explicit, start(e)) // for example, id: 7 stores '7'
 	}
 	return b.assign(c, x, start(e))
 }
@@ -121,7 +121,7 @@ func (b *binder) fillDefaults(row []expr.Expr, cols []*catalog.Column) error {
 	return nil
 }
 
-// anyDocument takes a document that an expression yields apart.
+// anyDocument splits a document that is the result of an expression into column values.
 func (b *binder) anyDocument(s *scope, ins *insertion, e ast.Expr, cols []*catalog.Column) ([]expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {

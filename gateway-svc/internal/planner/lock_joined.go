@@ -7,22 +7,23 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// lockJoined locks the rows of a query's tables after they were joined and put in
-// order, as PostgreSQL does, and below a LIMIT no more of them than it asks for
-// (see asked): so several workers can each take another job with ORDER BY ...
-// LIMIT 1 FOR UPDATE SKIP LOCKED. A row that changed meanwhile keeps its place in the
-// order. It returns what to project from, and whether that is in order.
+// lockJoined locks the rows of a query's tables after they have been joined and sorted, as
+// PostgreSQL does. Below a LIMIT, only the requested rows are locked (see lockOnDemand in package
+// optimize). Several workers can therefore each take a different job with ORDER BY ... LIMIT 1 FOR
+// UPDATE SKIP LOCKED. A row that has changed in the meantime keeps its place in the order.
+//
+// lockJoined returns the input for the projection, and whether that input is already sorted.
 func (b *binder) lockJoined(s *scope, q *ast.Select, r logical.Rel, targets []target, order []orderItem) (logical.Rel, bool) {
 	if scan, alone := r.(*logical.Scan); alone && !optimize.GatewayHides(scan) && q.Limit == nil && (!s.part || len(order) == 0) {
-		return r, false // its rows are locked where they are read
+		return r, false // the scan locks its rows as it reads them
 	}
 	keys, _ := sortKeys(targets, order)
 	out, locked := b.opt.SortAndLock(r, keys)
 	return out, locked && len(keys) > 0
 }
 
-// sortKeys are the keys of ORDER BY over what targets are made of; false if they
-// cannot be computed twice.
+// sortKeys returns the ORDER BY keys as expressions over the input of the projection. It returns
+// false if they cannot safely be evaluated twice.
 func sortKeys(targets []target, order []orderItem) ([]expr.SortKey, bool) {
 	keys := make([]expr.SortKey, len(order))
 	for i, o := range order {

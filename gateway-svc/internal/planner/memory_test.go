@@ -17,9 +17,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// memory is a Remote over maps: what storage does with each operation, without
-// versions, locks or shards of its own. Requests are kept for tests that ask
-// what was sent.
+// memory is a Remote that stores rows in maps. It executes each operation as the storage service
+// would, but without versions, locks or real shards. It logs requests for tests that check what was
+// sent.
 type memory struct {
 	snapshot *catalog.Snapshot
 	rows     map[catalog.ID]map[string]memRow
@@ -57,7 +57,7 @@ func (m *memory) Read(ctx context.Context, r *physical.Request) (exec.Operator, 
 	return &exec.UnionAll{Inputs: each}, nil
 }
 
-// rowAt is a row where a scan meets it.
+// rowAt is a row as a scan finds it.
 type rowAt struct {
 	key    string
 	vshard uint16
@@ -109,7 +109,7 @@ func (m *memory) ReadEach(ctx context.Context, r *physical.Request) ([]exec.Oper
 	return out, nil
 }
 
-// find returns the rows that an operation looks at, in its order.
+// find returns the rows that an operation reads, in the operation's order.
 func (m *memory) find(op plan.Op, params []value.Value) (*plan.Source, []rowAt, error) {
 	switch op := op.(type) {
 	case *plan.PointGet:
@@ -267,8 +267,8 @@ func (m *memory) decode(c *catalog.Collection, rows []rowAt, ids []uint32, types
 	return b, nil
 }
 
-// pipeline is what a shard does with the rows of a source. Expressions go
-// through their wire form first.
+// pipeline processes the rows of a source as a shard would. Expressions are first encoded and
+// decoded, as if they were sent over the wire.
 func (m *memory) pipeline(src *plan.Source, rows []rowAt, params []value.Value) (exec.Operator, error) {
 	c := m.snapshot.At(src.Table.ID, src.Table.Version)
 	if c == nil {
@@ -461,7 +461,8 @@ func evalOne(e expr.Expr, b *value.Batch, params []value.Value) (value.Value, er
 	return f(&expr.Ctx{Context: context.Background(), Params: params}, b, 0)
 }
 
-// set computes a changed row: old has the columns ids, see what Set looks at.
+// set computes an updated row. old is the existing row with the columns in ids, and see is the row
+// that the assignments are evaluated over.
 func (m *memory) set(c *catalog.Collection, ids []uint32, set []plan.Assign, see, old *value.Batch, params []value.Value) ([]byte, error) {
 	vals := old.Row(nil, 0)
 	for _, a := range set {
@@ -486,7 +487,7 @@ func (m *memory) returned(c *catalog.Collection, ret *plan.Returning, r rowAt, s
 	return exec.Drain(context.Background(), &exec.Project{Input: &exec.Batches{List: []*value.Batch{b}}, Projection: p, C: &expr.Ctx{}}, sink)
 }
 
-// change updates or, without u, deletes rows.
+// change updates rows, or deletes them if u is nil.
 func (m *memory) change(src *plan.Source, u *plan.Update, rows []rowAt, ret *plan.Returning, params []value.Value, sink func(*value.Batch) error) (int64, error) {
 	c := m.snapshot.At(src.Table.ID, src.Table.Version)
 	var n int64
@@ -543,7 +544,8 @@ func (m *memory) duplicate(c *catalog.Collection, tuple []byte) error {
 		WithDetail("Key (%s)=(%s) already exists.", strings.Join(names, ", "), strings.Join(vals, ", "))
 }
 
-// checkRow applies constraints to a changed row; ids are what checks see.
+// checkRow checks the constraints on an updated row. ids lists the columns that the checks are
+// evaluated over.
 func (m *memory) checkRow(c *catalog.Collection, ids []uint32, checks []plan.RowCheck, tuple []byte, params []value.Value) error {
 	b, err := m.decode(c, []rowAt{{tuple: tuple}}, ids, nil)
 	if err != nil {

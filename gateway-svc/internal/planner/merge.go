@@ -14,18 +14,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// merging is a MERGE while it is planned.
+// merging holds the state of a MERGE while it is planned.
 type merging struct {
 	*written
-	source  *scope // what WHEN NOT MATCHED sees
+	source  *scope // the scope of WHEN NOT MATCHED
 	join    *logical.Join
 	on      expr.Expr
-	cols    []logical.Column // of target and source
+	cols    []logical.Column // the columns of the target and the source
 	secured *secured
 }
 
-// planMerge plans MERGE. The source is joined with the target, partners are locked, and each row
-// gets the number of its WHEN. These rows are kept, and every WHEN is a write that reads its own.
+// planMerge plans MERGE. The plan joins the source with the target, locks the matched target rows,
+// and tags each row with the number of the WHEN clause that applies to it. These rows are
+// materialized. Each WHEN clause then becomes a separate write, which reads the rows with its
+// number.
 func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 	m, err := b.mergeJoin(q)
 	if err != nil {
@@ -36,7 +38,7 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 		return err
 	}
 	var in logical.Rel = m.join
-	if logical.IsRepeatable(choice) { // rows that nothing is done about are not locked
+	if logical.IsRepeatable(choice) { // do not lock rows that no clause acts on
 		in = &logical.Filter{Input: in, Conds: []expr.Expr{&expr.IsNull{X: choice, Negate: true}}, Planned: true}
 	}
 	rows := &logical.Project{Input: &logical.Lock{Input: in, Scan: m.scan, Mode: plan.ForNoKeyUpdate, On: m.on}}
@@ -71,7 +73,7 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 	if len(byAction[ast.MergeDelete])+len(byAction[ast.MergeUpdate]) == 0 {
 		b.needToWrite(m.coll, catalog.SelectRight, nil)
 	}
-	// Keys are given up before they are taken.
+	// Delete and update before inserting, so that keys are freed before they are reused.
 	order := slices.Concat([]int{kept.Number}, byAction[ast.MergeDelete], byAction[ast.MergeUpdate], byAction[ast.MergeInsert])
 	p.Command, p.Counted, p.Root, p.Shape = "MERGE", true, &physical.Parts{Before: order}, partsShape
 	return nil
@@ -111,7 +113,7 @@ func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
 		return nil, b.errorf(-1, dberr.DuplicateAlias, "name \"%s\" specified more than once", w.item.name).
 			WithDetail("The name is used both as MERGE target table and data source.")
 	}
-	b.fromColumns(m.source.items) // whole rows of outer joins get their column
+	b.fromColumns(m.source.items) // adds the presence columns for whole-row references to outer joins
 	if m.cols = slices.Concat(w.scan.Out, source.Columns()); w.coll.HiddenKey {
 		m.cols = append(m.cols, w.scan.Key()...)
 	}
@@ -127,10 +129,11 @@ func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
 	return m, nil
 }
 
-// mergeChoice returns the number of the WHEN that acts on a row, NULL if none does.
+// mergeChoice returns an expression for the number of the WHEN clause that acts on a row. It is
+// NULL if no clause does.
 func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, error) {
 	nothing := &expr.Const{Typ: int4Type}
-	// By whether the row is matched.
+	// These maps are keyed by whether the row is matched.
 	scopes := map[bool]*scope{true: m.s, false: m.source}
 	cases, closed := map[bool][]expr.When{}, map[bool]bool{}
 	for i, w := range whens {
@@ -162,7 +165,7 @@ func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, erro
 	return choice, nil
 }
 
-// mergeAction makes p do what a WHEN says with the rows of m.in.
+// mergeAction sets the root of p to the write that a WHEN clause performs on the rows of m.in.
 func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWhen) error {
 	lo := b.opt.NewLowerer(p)
 	switch when.Action {

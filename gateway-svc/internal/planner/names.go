@@ -9,18 +9,18 @@ import (
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// lastPart returns the column's name of a qualified one.
+// lastPart returns the last component of a qualified name.
 func lastPart(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 // start returns the byte offset of an expression's first character.
 func start(e ast.Expr) int {
 	if c, ok := e.(*ast.Cast); ok && c.Style == ast.CastPrefix {
-		return start(c.X) // PostgreSQL has made a constant of it, at the literal
+		return start(c.X) // PostgreSQL treats the cast as a constant at the position of the literal
 	}
 	return int(ast.Start(e))
 }
 
-// columnName is the name that PostgreSQL gives to a column without AS.
+// columnName returns the name that PostgreSQL gives to an output column without AS.
 func columnName(e ast.Expr) string {
 	if n, _ := figureName(e); n != "" {
 		return n
@@ -28,8 +28,8 @@ func columnName(e ast.Expr) string {
 	return "?column?"
 }
 
-// figureName returns the name and how strongly it is meant: 0 none, 1 weak (a
-// type's name), 2 strong.
+// figureName returns the implicit column name of an expression and its strength: 0 for no name, 1
+// for a weak name such as a type name, and 2 for a strong name.
 func figureName(e ast.Expr) (string, int) {
 	switch e := e.(type) {
 	case *ast.ColumnRef:

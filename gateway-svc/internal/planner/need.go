@@ -14,10 +14,11 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// What a statement needs is noted as its names are bound, so that it does not depend on what the
-// plan makes of them.
+// The binder records required privileges as it resolves names, so that they do not depend on how
+// the optimizer transforms the plan.
 
-// use returns that of a relation which is named here; nil for none.
+// use returns a RelationUse for a reference to c at the current point of binding. It returns nil if
+// c is nil.
 func (b *binder) use(c *catalog.Collection) *logical.RelationUse {
 	if c == nil {
 		return nil
@@ -25,15 +26,16 @@ func (b *binder) use(c *catalog.Collection) *logical.RelationUse {
 	return &logical.RelationUse{Relation: c, As: b.as, Within: b.within}
 }
 
-// readBy has it take SELECT on a relation to name the item's columns; nil: nothing.
+// readBy makes references to the item's columns require the SELECT privilege on u. If u is nil,
+// they require no privilege.
 func (it *scopeItem) readBy(u *logical.RelationUse) {
 	for i := range it.cols {
 		it.cols[i].use = u
 	}
 }
 
-// need notes that the statement needs a privilege on some columns; without, on any. With no
-// privilege it needs ownership. u may be nil.
+// need records that the statement requires a privilege on the given columns of u, or on any column
+// if none are given. A privilege of 0 means ownership. u may be nil.
 func (b *binder) need(u *logical.RelationUse, privilege catalog.Privileges, columns ...uint32) {
 	if u == nil {
 		return
@@ -50,7 +52,8 @@ func (b *binder) need(u *logical.RelationUse, privilege catalog.Privileges, colu
 	}
 }
 
-// noted returns the statement's need for what n is about, which it adds if it is new.
+// noted returns the statement's entry for the object, privilege and role of n. It adds n if there
+// is no such entry.
 func (b *binder) noted(n plan.Need) *plan.Need {
 	for i := len(b.needs) - 1; i >= 0; i-- {
 		if o := &b.needs[i]; o.Table == n.Table && o.Function == n.Function && o.Privileges == n.Privileges && o.As == n.As && o.Schema == n.Schema {
@@ -64,11 +67,12 @@ func (b *binder) noted(n plan.Need) *plan.Need {
 	return &b.needs[len(b.needs)-1]
 }
 
-// needless forgets all needs but the first n.
+// needless discards all required privileges except the first n.
 func (b *binder) needless(n int) { b.needs = b.needs[:n] }
 
-// needSchema refuses a qualifier that the role may not use, before it learns what is there. The
-// names in a view were looked up when that was made, and CREATE TABLE AS does not look for its table.
+// needSchema requires the USAGE privilege on a schema that qualifies a name. It fails at once, so
+// that the role does not learn what the schema contains. Names in a view are exempt because they
+// were resolved when the view was created, and so is the new table of CREATE TABLE AS.
 func (b *binder) needSchema(name string, offset int) error {
 	if b.inViews > 0 || name == "" || b.unseen != nil && b.unseen.Schema == name && offset < 0 {
 		return nil
@@ -80,8 +84,8 @@ func (b *binder) needSchema(name string, offset int) error {
 	return nil
 }
 
-// needVirtual refuses a table of the system to a view whose owner may not read it. Whether the
-// current user may, the table asks when it is read.
+// needVirtual returns an error if a view reads a system table that the view's owner may not read.
+// For the current user, the table itself checks the privilege when it is read.
 func (b *binder) needVirtual(v physical.VirtualTable) error {
 	if t, ok := v.(interface{ Refuses(*security.Role) error }); ok && b.as != "" && b.defining == nil && b.Rights != nil {
 		return t.Refuses(b.Rights.Role(b.as))
@@ -89,12 +93,13 @@ func (b *binder) needVirtual(v physical.VirtualTable) error {
 	return nil
 }
 
-// needFunction is for who runs the statement, in a view too.
+// needFunction requires the EXECUTE privilege on a function. It always applies to the role that
+// runs the statement, even within a view.
 func (b *binder) needFunction(id expr.FuncID) {
 	b.noted(plan.Need{Privileges: catalog.ExecuteRight, Function: catalog.ID(id)})
 }
 
-// needCalls notes the functions of a stored expression.
+// needCalls requires the EXECUTE privilege on the functions that a stored expression calls.
 func (b *binder) needCalls(e expr.Expr) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(*expr.Call); ok {
@@ -104,7 +109,8 @@ func (b *binder) needCalls(e expr.Expr) {
 	})
 }
 
-// mayEvaluate refuses changes that apply a function to a table's rows which the user may not execute.
+// mayEvaluate returns an error if the changes apply a function to a table's rows and the current
+// user may not execute that function.
 func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 	if len(changes) == 0 || b.Rights == nil {
 		return nil
@@ -125,7 +131,7 @@ func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 	return nil
 }
 
-// evaluatedBy returns the encoded expressions that a change evaluates for the rows that are there.
+// evaluatedBy returns the encoded expressions that a change evaluates for existing rows.
 func evaluatedBy(c *catalog.Change) (all [][]byte) {
 	add := func(e *catalog.Expr, f *catalog.Fill) {
 		if e != nil {
@@ -154,8 +160,9 @@ func evaluatedBy(c *catalog.Change) (all [][]byte) {
 	return all
 }
 
-// needToWrite notes a privilege on columns of the table that is written, as the statement knows
-// them, and on what they are in each view on the way.
+// needToWrite requires a privilege on columns of the target of a write, which have the names that
+// the statement uses. For a write through views, it requires the privilege on the corresponding
+// columns of each view and of the base table.
 func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges, columns []*catalog.Column) {
 	t, ids := b.through[c], make([]uint32, len(columns))
 	for i, col := range columns {
@@ -175,7 +182,8 @@ func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges
 	}
 }
 
-// needToAssign notes the columns of SET. A field of a document is a part of column doc.
+// needToAssign requires the UPDATE privilege on the columns of a SET clause. A document field
+// counts as the doc column.
 func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 	var columns []*catalog.Column
 	for i := range list {
@@ -184,10 +192,10 @@ func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 			if col == nil {
 				col = c.ColumnNamed("doc")
 			}
-			if col.ID == 0 { // a view computes it
+			if col.ID == 0 { // a computed column of a view
 				continue
 			}
-			if columns = append(columns, col); len(t.Path) == 0 && col.Name == t.Name { // else the rest of the value is old
+			if columns = append(columns, col); len(t.Path) == 0 && col.Name == t.Name { // a partial assignment keeps old data, which errors must not show
 				b.give(c, col)
 			}
 		}
@@ -195,8 +203,9 @@ func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 	b.needToWrite(c, catalog.UpdateRight, columns)
 }
 
-// needToInsert notes the columns that get values. Documents give all of them one, and UPSERT
-// changes all but the key of a row that is there.
+// needToInsert requires the INSERT privilege on the columns that receive values. An insert of
+// documents assigns all columns. UPSERT also requires the UPDATE privilege on all columns except
+// the key.
 func (b *binder) needToInsert(ins *insertion) {
 	c := ins.coll
 	var given, replaced []*catalog.Column
@@ -210,7 +219,7 @@ func (b *binder) needToInsert(ins *insertion) {
 			}
 		}
 	}
-	for i := 0; len(ins.input) > 0 && i < len(ins.cols); i++ { // none with DEFAULT VALUES
+	for i := 0; len(ins.input) > 0 && i < len(ins.cols); i++ { // ins.input is empty for DEFAULT VALUES
 		if ins.cols[i] != nil {
 			given = append(given, ins.cols[i])
 		} else {
@@ -223,7 +232,8 @@ func (b *binder) needToInsert(ins *insertion) {
 	}
 }
 
-// give notes Prepared.Given. A generated column is computed of others, whatever is said of it.
+// give adds columns to Prepared.Given. It skips generated columns, whose values always come from
+// other columns.
 func (b *binder) give(c *catalog.Collection, columns ...*catalog.Column) {
 	for _, col := range columns {
 		if col.Generated == nil {
@@ -232,7 +242,8 @@ func (b *binder) give(c *catalog.Collection, columns ...*catalog.Column) {
 	}
 }
 
-// needArbiters notes that ON CONFLICT reads the columns of the constraints that it names.
+// needArbiters requires the SELECT privilege on the columns of the arbiter constraints of ON
+// CONFLICT.
 func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 	var columns []*catalog.Column
 	add := func(id uint32) {
@@ -244,7 +255,7 @@ func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 		if s == nil {
 			return
 		}
-		if e, err := decodeStored(s); err == nil { // else the index was not found to fit
+		if e, err := decodeStored(s); err == nil { // an index that cannot be decoded would not have been chosen
 			expr.Columns(e, func(col *expr.Column) { add(uint32(col.Index)) })
 		}
 	}
@@ -261,7 +272,8 @@ func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 	b.needToWrite(c, catalog.SelectRight, columns)
 }
 
-// needToTruncate notes some tables. ON COMMIT was asked for by their owners, whoever the session is now.
+// needToTruncate requires the TRUNCATE privilege on tables. The truncation for ON COMMIT DELETE
+// ROWS runs as each table's owner, regardless of the session's current role.
 func (b *binder) needToTruncate(tables []*catalog.Collection) {
 	for _, c := range tables {
 		if b.Tidying {

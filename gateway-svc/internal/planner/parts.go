@@ -8,14 +8,14 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// parts is a statement whose WITH writes, while it is planned.
+// parts holds the state of a statement with data-modifying WITH queries while it is planned.
 type parts struct {
 	p    *physical.Prepared
 	with *ast.With
-	ctes *cteScope // what the part sees that is being planned
+	ctes *cteScope // the WITH queries visible to the part that is being planned
 }
 
-// partsShape is that of any statement with several writes.
+// partsShape is the shape of every statement that has several writes.
 var partsShape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true, Parts: true}
 
 // outermost returns the scope of a statement, or of a part of one.
@@ -26,7 +26,7 @@ func (b *binder) outermost() *scope {
 	return &scope{ctes: b.parts.ctes}
 }
 
-// withOf returns the WITH of a statement, if it has one.
+// withOf returns the WITH clause of a statement, or nil if it has none.
 func withOf(stmt ast.Stmt) *ast.With {
 	switch s := stmt.(type) {
 	case *ast.Select:
@@ -70,7 +70,7 @@ func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	return nil
 }
 
-// mayWrite refuses a write in WITH where there must be none.
+// mayWrite returns an error if a data-modifying statement is not allowed in the WITH clause w.
 func (b *binder) mayWrite(w *ast.With, c *ast.CTE) error {
 	if _, ok := c.Stmt.(*ast.Merge); ok {
 		return b.unsupported(c.Pos(), "MERGE not supported in WITH query")
@@ -81,7 +81,7 @@ func (b *binder) mayWrite(w *ast.With, c *ast.CTE) error {
 	return nil
 }
 
-// writeCTE plans the write of a CTE.
+// writeCTE plans a data-modifying WITH query.
 func (b *binder) writeCTE(c *withQuery) error {
 	p, around := b.parts.p, b.parts.ctes
 	b.parts.ctes = c.ctes
@@ -93,11 +93,11 @@ func (b *binder) writeCTE(c *withQuery) error {
 	for _, col := range p.Columns {
 		out = append(out, b.opt.NewColumn(col.Name, col.Type))
 	}
-	c.Rel, c.Number = &logical.WorkRead{Out: out}, part(p) // which has rows of its own, too: it is never lowered
+	c.Rel, c.Number = &logical.WorkRead{Out: out}, part(p) // a placeholder that supplies the columns and is never lowered
 	return nil
 }
 
-// part makes a CTE of what p does so far, and returns its number.
+// part moves the current root of p into a new CTE, and returns the number of that CTE.
 func part(p *physical.Prepared) int {
 	p.CTEs, p.Root, p.Columns = append(p.CTEs, p.Root), nil, nil
 	return len(p.CTEs) - 1

@@ -16,63 +16,69 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Context is what names and types of a statement mean where it is planned.
+// Context holds the catalog and session state with which a statement is planned.
 type Context struct {
 	Snapshot *catalog.Snapshot
-	// SearchPath without the implicit pg_catalog. CREATE passes over the first Implied of them,
-	// which search_path does not name.
+	// SearchPath is the search path without the implicit pg_catalog. Its first Implied entries are
+	// not listed in search_path, so CREATE skips them.
 	SearchPath []string
 	Implied    int
-	// Temp is the session's temporary schema, as it is or would be.
+	// Temp is the session's temporary schema, which may not exist yet.
 	Temp catalog.Schema
-	// unseen is a table that its bare name does not find: the query that fills it is older.
+	// unseen is the new table of CREATE TABLE AS. Unqualified names in the query do not resolve to
+	// it, because the query logically precedes the table.
 	unseen *catalog.Collection
 
-	User     string // the current one
+	User     string // the current user
 	Rights   *security.Rights
 	Database string
 	// SessionUser and Setting are needed by statements about roles.
 	SessionUser string
 	Setting     func(name string) string
 
-	Virtual physical.VirtualSchema // nil: none
-	Objects expr.Catalog           // finds the relations that stored expressions name; nil: they are found later
-	// Env tells how the session reads literals; nil: those of a view are read when it is.
+	Virtual physical.VirtualSchema // may be nil
+	Objects expr.Catalog           // resolves relation names in stored expressions; if nil, they are resolved later
+	// Env returns the session settings for parsing literals. If it is nil, the literals in a view
+	// are parsed each time the view is used.
 	Env func() *value.Env
-	// Alone: the statement is a transaction of its own, and may be a change of the
-	// catalog where it else would write rows.
+	// Alone is set if the statement runs in autocommit mode. It may then be planned as a catalog
+	// change where it would otherwise write rows.
 	Alone bool
-	// Tidying: no client has given the statement, which clears away what is temporary.
+	// Tidying is set for a statement that the server itself issues to clean up temporary objects.
 	Tidying bool
-	// Rewrite: every change of a column's type copies the rows.
+	// Rewrite makes every change of a column's type rewrite the table.
 	Rewrite bool
-	// ReadAt is the timestamp that the statement reads at, where that is known to be
-	// older than the snapshot's indexes may be; 0: now.
+	// ReadAt is the statement's read timestamp, if that may be older than some indexes in the
+	// snapshot. 0 means the present.
 	ReadAt uint64
-	// Stats returns the figures of a table. It may be nil, and so may its result. It is
-	// called only where a choice depends on them: the plan rests on those that it returned.
+	// Stats returns the statistics of a table. Both the function and its result may be nil. It is
+	// called only when a planning decision needs statistics, so the plan depends on exactly those
+	// that it returned.
 	Stats func(*catalog.Collection) *stats.Table
-	// Params are the values of the first execution; nil where they are unknown. Nobody has
-	// checked yet that they are as many as the statement takes, or of its types.
+	// Params holds the parameter values of the first execution, or nil if they are unknown. Their
+	// number and types have not been checked against the statement yet.
 	Params []value.Value
-	// WrittenOrder: tables are joined in the order in which they are written.
+	// WrittenOrder makes the planner join tables in the order in which the query lists them.
 	WrittenOrder bool
-	// LookupKeys is 0 where cost decides about lookup joins, and negative for none. Otherwise
-	// they are used wherever possible, and give way to a hash join after so many keys.
+	// LookupKeys controls lookup joins. If it is 0, they are chosen by cost, and if it is negative,
+	// they are disabled. A positive value forces them wherever possible, and is the number of keys
+	// after which they switch to a hash join.
 	LookupKeys int
-	// NoRowSecurity: a statement fails where policies would bind it.
+	// NoRowSecurity makes a statement fail if row policies would apply to it.
 	NoRowSecurity bool
-	// Estimates: the plan gets them, as one within EXPLAIN always does.
+	// Estimates makes the planner fill in Prepared.Estimates, which it always does for EXPLAIN.
 	Estimates bool
-	// Meter counts the memory that planning takes, and ends it with the statement. It may be nil.
+	// Meter accounts for the memory that planning uses, and stops planning when the statement is
+	// canceled. It may be nil.
 	Meter *planmem.Meter
 }
 
-// Plan plans one statement of text: SELECT, VALUES, INSERT, UPSERT, UPDATE,
-// DELETE, TRUNCATE, EXPLAIN, and the statements that change the catalog.
-// Statements about the session and its transaction are not planned: they are
-// answered by FeatureNotSupported. paramTypes are those that the client gave;
-// kind Null where it left one open.
+// Plan plans stmt, which was parsed from text. It accepts SELECT, VALUES, INSERT, UPSERT, UPDATE,
+// DELETE, MERGE, TRUNCATE, COPY, EXPLAIN, and statements that change the catalog. Session and
+// transaction control statements fail with FeatureNotSupported.
+//
+// paramTypes holds the parameter types that the client specified, with kind Null for any that it
+// left unspecified.
 func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*physical.Prepared, error) {
 	b := newBinder(c, text)
 	b.params = append([]value.Type(nil), paramTypes...)
@@ -86,7 +92,7 @@ func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*phy
 		p.Estimates = map[physical.Node]physical.Estimate{}
 	}
 	if err := b.statement(p, stmt); err != nil {
-		for _, t := range b.tables { // it may be another one by the time that it can be used
+		for _, t := range b.tables { // a locked table may look different once it is usable, so report the lock instead
 			if held := c.Snapshot.Held(t.ID, false); held != nil {
 				return nil, held
 			}
@@ -96,7 +102,7 @@ func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*phy
 	return b.done(p)
 }
 
-// done completes p with what the binder has learnt.
+// done completes p with the information that the binder has collected.
 func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	for i, t := range b.params {
 		if t.Kind == value.Null {
@@ -113,9 +119,9 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 	if err := b.mayEvaluate(p.Changes); err != nil {
 		return nil, err
 	}
-	if p.Root != nil { // a definition only names what it will read
+	if p.Root != nil { // a definition reads nothing, so it needs no privileges on its sources
 		p.Needs, p.Identities = b.needs, b.identities
-		if !p.Shape.Parts { // what one part gives, the rows of another may have had
+		if !p.Shape.Parts { // with several parts, an error could show old values of a row from another part
 			p.Given = b.given
 		}
 	}
@@ -150,7 +156,7 @@ func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 	return nil
 }
 
-// yield makes p the plan that yields the rows of r.
+// yield makes p a plan that returns the rows of r.
 func (b *binder) yield(p *physical.Prepared, r logical.Rel) (err error) {
 	p.Command, p.Counted = "SELECT", true
 	lo := b.opt.NewLowerer(p)
@@ -164,7 +170,8 @@ func (b *binder) yield(p *physical.Prepared, r logical.Rel) (err error) {
 	return nil
 }
 
-// Arguments plans EXECUTE's arguments: a row of the types that its statement takes.
+// Arguments plans the arguments of EXECUTE. The plan returns one row with the parameter types of
+// the prepared statement.
 func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*physical.Prepared, error) {
 	b := newBinder(c, text)
 	s := &scope{clause: clauseExecute}
@@ -200,7 +207,7 @@ func count(n int) physical.Count {
 	return physical.Many
 }
 
-// describe describes result columns; never nil.
+// describe returns the description of result columns. The result is never nil.
 func describe(cols []logical.Column) []rpcclient.Column {
 	out := make([]rpcclient.Column, len(cols))
 	for i, c := range cols {

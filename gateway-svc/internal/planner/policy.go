@@ -14,18 +14,20 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// A scan yields no row that its policy hides, so nothing above it has to know of policies. Its other
-// conditions may find rows by keys, which computes nothing of any row; as filters they come behind
-// the policy, unless they cannot fail.
+// A scan never returns a row that its policy hides, so the operators above it need not know about
+// policies. The scan's other conditions may be used to find rows by key, because that evaluates
+// nothing on any row. As filters, they run after the policy unless they cannot fail.
 
-// secured is a table whose policies bind the role that uses it. nil is one whose policies do not.
+// secured is a table whose row policies apply to the role that uses it. A nil *secured means that
+// no policies apply.
 type secured struct {
 	table    *catalog.Collection
 	as       string            // see plan.Need.As
-	policies []*catalog.Policy // those about the role
+	policies []*catalog.Policy // the policies that apply to the role
 }
 
-// secured tells whether and how the policies of a table bind a role.
+// secured returns the row policies of a table that apply to the role as, or to the current user if
+// as is empty. It returns nil if row security does not apply.
 func (b *binder) secured(c *catalog.Collection, as string) (*secured, error) {
 	if !c.RowSecurity || b.defining != nil {
 		return nil, nil
@@ -53,19 +55,21 @@ func (b *binder) secured(c *catalog.Collection, as string) (*secured, error) {
 	return t, nil
 }
 
-// clauseOf picks the condition of a policy; nil if it has none.
+// clauseOf selects one condition of a policy. It returns nil if the policy has no such condition.
 type clauseOf func(*catalog.Policy) *catalog.View
 
 func using(p *catalog.Policy) *catalog.View     { return p.Using }
 func withCheck(p *catalog.Policy) *catalog.View { return cmp.Or(p.Check, p.Using) }
 
-// policyCond is the condition of a restrictive policy, or, without a name, that of all permissive ones.
+// policyCond is the condition of one restrictive policy or, if name is empty, the combined
+// condition of all permissive policies.
 type policyCond struct {
 	name string
 	x    expr.Expr
 }
 
-// policyConds returns what the policies for a command ask of a row, which has the table's columns.
+// policyConds returns the conditions that the policies for a command impose on row, which has the
+// table's columns.
 func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clauseOf, row []logical.Column) ([]policyCond, error) {
 	conds := make([]policyCond, 1)
 	var permissive []expr.Expr
@@ -93,8 +97,8 @@ func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clau
 	return conds, nil
 }
 
-// policyExpr binds a stored condition over a row. It takes no privilege to name the row's columns;
-// subqueries are read by the role that the policy binds.
+// policyExpr binds a stored policy condition over a row. References to the row's columns require no
+// privilege. Subqueries are checked against the role that the policy applies to.
 func (b *binder) policyExpr(t *secured, cond *catalog.View, row []logical.Column) (x expr.Expr, err error) {
 	if len(cond.Sources) > 1 {
 		if slices.Contains(b.inPolicies, t.table.ID) {
@@ -115,7 +119,7 @@ func (b *binder) policyExpr(t *secured, cond *catalog.View, row []logical.Column
 	return x, err
 }
 
-// rowItem returns the item by which a row of a table is named.
+// rowItem returns the scope item through which expressions refer to a row of a table.
 func rowItem(c *catalog.Collection, name string, row []logical.Column) *scopeItem {
 	it := itemOf(name, c.Schema, row)
 	if i := indexCol(it, "doc"); c.Schemaless && i >= 0 {
@@ -124,11 +128,11 @@ func rowItem(c *catalog.Collection, name string, row []logical.Column) *scopeIte
 	return it
 }
 
-// restrict leaves a scan the rows that the policies for some commands show.
+// restrict limits a scan to the rows that the policies for all the given commands allow.
 func (b *binder) restrict(r *logical.Scan, t *secured, commands ...catalog.Privileges) error {
 	for i := 0; t != nil && i < len(commands); i++ {
 		if i > 0 && !slices.ContainsFunc(t.policies, func(p *catalog.Policy) bool { return p.Command != 0 }) {
-			break // the same for all
+			break // all policies are FOR ALL, so every command has the same conditions
 		}
 		conds, err := b.policyConds(t, commands[i], using, r.Out)
 		if err != nil {
@@ -145,7 +149,7 @@ func (b *binder) restrict(r *logical.Scan, t *secured, commands ...catalog.Privi
 	return nil
 }
 
-// restrictRead is restrict for a table in FROM.
+// restrictRead applies the row policies for a command to a table in FROM.
 func (b *binder) restrictRead(r *logical.Scan, command catalog.Privileges) error {
 	if !r.Collection.RowSecurity {
 		return nil

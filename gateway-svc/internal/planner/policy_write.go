@@ -18,7 +18,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// securedTarget is secured for the table that is written.
+// securedTarget returns the row policies that apply to the target table of a write.
 func (b *binder) securedTarget(c *catalog.Collection) (*secured, error) {
 	if t := b.through[c]; t != nil {
 		return b.secured(c, t.uses[len(t.views)].As)
@@ -26,7 +26,8 @@ func (b *binder) securedTarget(c *catalog.Collection) (*secured, error) {
 	return b.secured(c, b.as)
 }
 
-// commands returns those whose policies apply to a write: who reads the rows is bound as SELECT is, too.
+// commands returns the commands whose policies apply to a write. If the statement also reads the
+// rows, that includes SELECT.
 func commands(write catalog.Privileges, reads bool) []catalog.Privileges {
 	if reads {
 		return []catalog.Privileges{write, catalog.SelectRight}
@@ -34,7 +35,8 @@ func commands(write catalog.Privileges, reads bool) []catalog.Privileges {
 	return []catalog.Privileges{write}
 }
 
-// violation has PostgreSQL's words for a row that fails a policy, with a place for its name.
+// violation is PostgreSQL's message format for a row that violates a policy. The verb is for the
+// policy's name.
 type violation string
 
 const (
@@ -43,7 +45,8 @@ const (
 	targetRow   violation = "target row violates row-level security policy%s (USING expression)"
 )
 
-// demand returns the condition that is true if a row meets the policies for some commands, and else fails.
+// demand returns a condition that is true if a row satisfies the policies for the given commands,
+// and raises an error otherwise.
 func (b *binder) demand(t *secured, v violation, row []logical.Column, commands ...catalog.Privileges) (expr.Expr, error) {
 	var all []expr.Expr
 	for _, command := range commands {
@@ -65,7 +68,7 @@ func (b *binder) demand(t *secured, v violation, row []logical.Column, commands 
 	return logical.Conjunction(all), nil
 }
 
-// returnsRow reports whether a RETURNING over s names a column of row.
+// returnsRow reports whether a RETURNING list, bound in s, refers to a column of row.
 func (b *binder) returnsRow(s scope, list []ast.Target, row []logical.Column) (bool, error) {
 	s.clause = clauseReturning
 	targets, err := b.targets(&s, list)
@@ -74,7 +77,8 @@ func (b *binder) returnsRow(s scope, list []ast.Target, row []logical.Column) (b
 	return slices.ContainsFunc(targets, func(t target) bool { return b.opt.UsesAny(t.x, own) }), err
 }
 
-// secureWrite applies the policies to UPDATE or DELETE, once all but its RETURNING is bound.
+// secureWrite applies row policies to an UPDATE or DELETE. It is called after everything except
+// RETURNING is bound.
 func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assignment, returning []ast.Target) error {
 	t, err := b.securedTarget(w.coll)
 	if t == nil {
@@ -93,7 +97,9 @@ func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assig
 	return err
 }
 
-// secureMerge has a WHEN of MERGE fail at a row that it may not change, where own tells that it is its turn.
+// secureMerge applies row policies to one WHEN clause of MERGE. own is the condition that selects
+// the rows of this clause. The returned condition also raises an error for a selected row that may
+// not be changed.
 func (b *binder) secureMerge(m *merging, action ast.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
 	command := catalog.DeleteRight
 	switch {
@@ -112,7 +118,7 @@ func (b *binder) secureMerge(m *merging, action ast.MergeAction, own expr.Expr) 
 	return optimize.OnlyIf(own, allowed, optimize.FalseConst), nil
 }
 
-// madeAs returns where a maker's rows have the columns of row.
+// madeAs returns the layout of a RowMaker's rows in terms of the column IDs of row.
 func madeAs(m *physical.RowMaker, row []logical.Column) optimize.Layout {
 	cols := make(optimize.Layout, len(m.IDs))
 	for i, attr := range m.IDs {
@@ -124,19 +130,20 @@ func madeAs(m *physical.RowMaker, row []logical.Column) optimize.Layout {
 	return cols
 }
 
-// overRows compiles a condition on row, which may be nil, for the rows of a maker.
+// overRows compiles x, a condition on the columns of row, for evaluation over the rows of a
+// RowMaker. x may be nil.
 func overRows(lo *optimize.Lowerer, m *physical.RowMaker, x expr.Expr, row []logical.Column) (*exec.Compiled, error) {
 	if x == nil {
 		return nil, nil
 	}
 	if logical.HasSubquery(x) {
-		lo.Plan.Shape = partsShape // whose reads do not see what the statement writes
+		lo.Plan.Shape = partsShape // so that the subquery does not see the statement's own writes
 	}
 	c, _, err := lo.Compile(x, madeAs(m, row))
 	return c, err
 }
 
-// checkNew has a maker refuse the rows that may not be inserted.
+// checkNew makes a RowMaker reject the rows that the INSERT policies do not allow.
 func (b *binder) checkNew(lo *optimize.Lowerer, t *secured, m *physical.RowMaker, reads bool) error {
 	if t == nil {
 		return nil
@@ -149,7 +156,8 @@ func (b *binder) checkNew(lo *optimize.Lowerer, t *secured, m *physical.RowMaker
 	return err
 }
 
-// secureInsert applies row policies and the conditions of views to INSERT or UPSERT, whose plan has its shape.
+// secureInsert applies row policies and the conditions of views to an INSERT or UPSERT. The plan's
+// shape must already be set.
 func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *insertion, ctes *cteScope) error {
 	q := ins.stmt
 	t, err := b.securedTarget(ins.coll)
@@ -199,8 +207,9 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 
 func updatesOnConflict(n *physical.Insert) bool { return n.Conflict != nil && len(n.Conflict.Set) > 0 }
 
-// overwriteByConflict makes UPSERT an ON CONFLICT DO UPDATE, which sees the row that is there. It
-// stays where no row can be changed: all columns are the key, or that is hidden.
+// overwriteByConflict turns an UPSERT into ON CONFLICT DO UPDATE, which can check the existing row.
+// It leaves the UPSERT unchanged if no row can be modified, because all columns are in the primary
+// key or the key is hidden.
 func overwriteByConflict(n *physical.Insert) {
 	m := n.Maker
 	k := &plan.Conflict{Columns: m.IDs}
@@ -252,8 +261,8 @@ func (b *binder) secureConflict(lo *optimize.Lowerer, n *physical.Insert, old, c
 	return nil
 }
 
-// forShards returns a lowered condition of ON CONFLICT as shards get it, with subqueries that become
-// values when it is bound; nil if they cannot evaluate it.
+// forShards returns a lowered ON CONFLICT condition in the form that is sent to shards, or nil if
+// they cannot evaluate it. Its subqueries are replaced with their values when the plan runs.
 func forShards(lo *optimize.Lowerer, x expr.Expr) expr.Expr {
 	x, _ = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return asArray(lo, x), nil })
 	bound, _ := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
@@ -268,8 +277,7 @@ func forShards(lo *optimize.Lowerer, x expr.Expr) expr.Expr {
 	return x
 }
 
-// asArray turns x IN (query), which is lowered, into x = ANY (ARRAY(query)) where the query is
-// the same for all rows.
+// asArray turns a lowered x IN (query) into x = ANY (ARRAY(query)), if the query is uncorrelated.
 func asArray(lo *optimize.Lowerer, x expr.Expr) expr.Expr {
 	q, ok := x.(*expr.Subquery)
 	if !ok || q.Correlated || len(q.Left) != 1 {
@@ -286,7 +294,8 @@ func asArray(lo *optimize.Lowerer, x expr.Expr) expr.Expr {
 	return x
 }
 
-// checkSet has shards evaluate check over what set makes of a row, whose columns are ids.
+// checkSet makes shards evaluate check over the row that results from the assignments in set. ids
+// lists the columns of that row.
 func checkSet(set []plan.Assign, ids []uint32, check expr.Expr) {
 	check = logical.ReplaceColumns(check, func(at int) expr.Expr {
 		if i := slices.IndexFunc(set, func(a plan.Assign) bool { return a.Column == ids[at] }); i >= 0 {

@@ -16,9 +16,10 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// TestAgainstPostgres runs testdata/compare on the planner and on a PostgreSQL 15
-// server: rows, tags, columns' names and errors must be the same. A statement below a line that begins with
-// "-- differs:" runs on both, but is known to have another result.
+// TestAgainstPostgres runs the statements in testdata/compare through the planner and on a
+// PostgreSQL 15 server. The rows, command tags, column names and errors must be the same. A
+// statement below a line that begins with "-- differs:" runs on both, but is known to have a
+// different result.
 func TestAgainstPostgres(t *testing.T) {
 	dsn := peer.StartPostgres(t, "lc_messages=C", "fsync=off").DSN()
 	ctx := context.Background()
@@ -61,14 +62,14 @@ func TestAgainstPostgres(t *testing.T) {
 	}
 }
 
-// comparison is a statement of a file.
+// comparison is one statement of a test file.
 type comparison struct {
 	text    string
 	differs bool
 }
 
-// statements splits a file: one statement a line, or until the line that ends
-// with a semicolon.
+// statements splits a test file into statements. Each statement ends with a line that ends in a
+// semicolon.
 func statements(text string) []comparison {
 	var out []comparison
 	var cur []string
@@ -90,7 +91,7 @@ func statements(text string) []comparison {
 	return out
 }
 
-// unordered tells that the rows of a statement may come in any order.
+// unordered reports whether the rows of a statement may come in any order.
 func unordered(stmt string) bool { return !strings.Contains(strings.ToUpper(stmt), "ORDER BY") }
 
 func (s *server) outcome(stmt string) string {
@@ -137,7 +138,7 @@ func postgres(ctx context.Context, c *pgconn.PgConn, stmt string) string {
 	}
 	var out strings.Builder
 	r := res[0]
-	for _, f := range r.FieldDescriptions { // pgconn has them where there are rows
+	for _, f := range r.FieldDescriptions { // pgconn provides these only if there are rows
 		fmt.Fprintf(&out, "%s:%d ", f.Name, f.DataTypeOID)
 	}
 	var rows []string

@@ -9,15 +9,14 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// from is what RETURNING may name beside the written table.
+// from holds the items, other than the target table, that RETURNING may refer to.
 type from struct {
 	items []*scopeItem
 	cols  []logical.Column
 }
 
-// fromColumns are the columns of items that RETURNING may name. It is called
-// before the items' rel is locked and lowered, since a row of an outer join needs
-// a column more.
+// fromColumns returns the columns of items that RETURNING may refer to. It must be called before
+// the items' plan is locked and lowered, because it may add a presence column to an outer join.
 func (b *binder) fromColumns(items []*scopeItem) []logical.Column {
 	var out []logical.Column
 	told := map[*outerSide]bool{}
@@ -35,8 +34,8 @@ func (b *binder) fromColumns(items []*scopeItem) []logical.Column {
 	return out
 }
 
-// returning puts the projection of RETURNING over the plan's root, which yields
-// all columns of m, then those of more.
+// returning adds the projection for RETURNING on top of the plan's root. The root returns all
+// columns of m, followed by the columns of more.
 func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *from, lo *optimize.Lowerer) error {
 	var cols optimize.Layout
 	it := &scopeItem{name: name, schema: c.Schema, rels: true, plain: true}
@@ -70,7 +69,7 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 	}
 	var xs []expr.Expr
 	var out []logical.Column
-	plain := true // nothing that can fail
+	plain := true // no expression can fail
 	for i := range targets {
 		t := &targets[i]
 		if t.x, err = b.known(t.x, t.offset); err != nil {
@@ -99,7 +98,7 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 	if lo.Reads > 0 {
 		p.Shape.Reads = physical.Many
 	}
-	if !plain { // the write must not stand before they are computed
+	if !plain { // the write must not commit before the expressions are evaluated
 		p.Shape.Writes = physical.Many
 	}
 	return nil

@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// writable reports whether writers give the column a value.
+// writable reports whether writes must store a value for the column.
 func writable(c *catalog.Column) bool { return c.State != catalog.DeleteOnly }
 
-// maker prepares the writing of rows whose values come from input columns: input
-// tells which, by column ID; columns that are not in it take their default.
+// maker returns a RowMaker for a collection. input maps column IDs to positions in the input rows.
+// Columns that are not in input get their defaults.
 func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.RowMaker, error) {
-	if input == nil { // it describes rows, and makes none
+	if input == nil { // the maker only describes rows, so defaults and checks need no privileges
 		defer b.needless(len(b.needs))
 	}
 	m := &physical.RowMaker{Coll: c}
@@ -69,7 +69,7 @@ func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.R
 	return m.Init(), nil
 }
 
-// guardRows has the values of a column checked against its domains.
+// guardRows adds a check of the ith column's values against its domain constraints.
 func (b *binder) guardRows(m *physical.RowMaker, i int) error {
 	col := m.Columns[i].Column
 	if col.Domain == 0 && col.Type.Kind != value.Record && col.Type.Elem != value.Record {
@@ -84,8 +84,7 @@ func (b *binder) guardRows(m *physical.RowMaker, i int) error {
 	return err
 }
 
-// storedOver compiles a stored expression over columns at these positions by
-// column ID.
+// storedOver compiles a stored expression. pos maps column IDs to positions in the row.
 func (b *binder) storedOver(s *catalog.Expr, pos map[int]int) (*exec.Compiled, error) {
 	e, err := decodeStored(s)
 	if err != nil {
@@ -118,12 +117,12 @@ func (b *binder) assign(col *catalog.Column, x expr.Expr, offset int) (expr.Expr
 	return b.coerce(x, col.Type, expr.Assignment, offset)
 }
 
-// noColumn is the error for a column that a written table does not have.
+// noColumn returns the error for a column that the target table does not have.
 func (b *binder) noColumn(c *catalog.Collection, name string, offset int) error {
 	return b.errorf(offset, dberr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, c.Name)
 }
 
-// generatedOnly refuses a value for a generated column.
+// generatedOnly returns the error for a value that is assigned to a generated column.
 func (b *binder) generatedOnly(col *catalog.Column, verb string, offset int) error {
 	return b.errorf(-1, dberr.GeneratedAlways, "%s", verb).WithDetail("Column \"%s\" is a generated column.", col.Name)
 }
@@ -133,7 +132,7 @@ func isDefault(e ast.Expr) bool {
 	return ok
 }
 
-// defaultOf is a column's default as an expression.
+// defaultOf returns the expression for a column's default.
 func (b *binder) defaultOf(col *catalog.Column) (expr.Expr, error) {
 	switch {
 	case col.Default == nil && col.Sequence != 0:

@@ -9,41 +9,42 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// scope is what names in an expression may mean: the items of one query's FROM,
-// then those of the queries around it.
+// scope determines what the names in an expression can refer to: first the FROM items of one query,
+// and then those of the enclosing queries.
 type scope struct {
 	parent *scope
 	items  []*scopeItem
-	// correlated is set when a name of this query, or below, was found in parent.
+	// correlated is set if a name in this query, or in a query nested in it, resolved in parent or
+	// above.
 	correlated bool
-	// clause is where the expression stands, for errors: WHERE, GROUP BY, ...
+	// clause is the clause that contains the expression, such as WHERE. It is used in errors.
 	clause clause
-	// group collects aggregates; nil where the query has none (yet).
+	// group collects the query's aggregates. It is nil where aggregates are not allowed.
 	group *grouping
 	sets  *setCalls
 	// noSets names the construct that forbids set-returning calls.
 	noSets string
-	// windows collects window functions; nil where there must be none, as noWindows
-	// says because the expression belongs to one.
+	// windows collects window function calls. It is nil where they are not allowed. noWindows is set
+	// if the reason is that the expression is itself part of a window call or definition.
 	windows   *windowCalls
 	noWindows bool
 	// gapfill collects the calls that fill gaps. inFill is set within their arguments.
 	gapfill *gapfillCalls
 	inFill  bool
-	// unseen are items of the same FROM that the expression must not refer to.
+	// unseen lists the items of the same FROM clause that the expression must not refer to.
 	unseen []*scopeItem
 	inAgg  bool // within the arguments of an aggregate
-	// part tells that the query is one of WITH, FROM or EXISTS, of which the one around it
-	// may ask for some rows only.
+	// part is set for a query in WITH, FROM or EXISTS, of which the enclosing query may read only
+	// some rows.
 	part bool
-	// open tells that the query is a side of a set operation, which decides the types
-	// of its literals and parameters.
+	// open is set for an input of a set operation, which determines the types of the query's untyped
+	// literals and parameters.
 	open bool
 	ctes *cteScope
 }
 
-// without returns a scope in which set-returning calls are refused; done hands
-// back what was found out in it.
+// without returns a copy of the scope in which set-returning calls are not allowed. The caller must
+// call done, which copies the correlated flag back to s.
 func (s *scope) without(construct string) (inner *scope, done func()) {
 	c := *s
 	if c.sets != nil {
@@ -52,7 +53,7 @@ func (s *scope) without(construct string) (inner *scope, done func()) {
 	return &c, func() { s.correlated = s.correlated || c.correlated }
 }
 
-// clause is a place where expressions stand.
+// clause identifies the part of a statement that contains an expression.
 type clause uint8
 
 const (
@@ -82,7 +83,8 @@ const (
 	clausePolicy
 )
 
-// in what PostgreSQL calls the places: "aggregate functions are not allowed in".
+// clauseNames holds PostgreSQL's names for the clauses, as in "aggregate functions are not allowed
+// in ...".
 var clauseNames = [...]string{
 	clauseOther: "this context", clauseSelect: "SELECT", clauseFrom: "FROM clause of its own query level",
 	clauseOn: "JOIN conditions", clauseWhere: "WHERE", clauseGroupBy: "GROUP BY", clauseHaving: "HAVING",
@@ -96,27 +98,27 @@ var clauseNames = [...]string{
 
 // scopeItem is an item of FROM.
 type scopeItem struct {
-	name   string // alias or table name; empty: no name
-	schema string // of a table without alias
-	table  string // the table's own name; empty if it is none
+	name   string // the alias or table name; may be empty
+	schema string // set for a table without an alias
+	table  string // the table's real name; empty if the item is not a table
 	cols   []scopeCol
-	// rels tells that qualified names reach it, plain that unqualified ones do.
+	// rels is set if qualified names can refer to the item, and plain is set if unqualified names
+	// can.
 	rels, plain bool
-	// side is set where the item may be missing in a row: an outer join's other
-	// side.
+	// side is set if the item is on the nullable side of an outer join.
 	side *outerSide
-	// joined items are joins under one name: their row is never NULL.
+	// joined is set for a join with an alias. Its whole row is never NULL.
 	joined bool
-	// working items are the rows of the step before of WITH RECURSIVE.
+	// working is set for the work table of a recursive query.
 	working bool
-	// scalar items are functions with one scalar column: the item's name alone is
-	// that column.
+	// scalar is set for a function with one scalar column. The item's bare name then refers to that
+	// column.
 	scalar bool
-	// lateralOnly items are seen by LATERAL items to their right; lateralBad ones
-	// must not be, since the join is RIGHT or FULL.
+	// lateralOnly is set for an item that only LATERAL items to its right can see. lateralBad is set
+	// if such a reference is an error, because the join is RIGHT or FULL.
 	lateralOnly, lateralBad bool
-	// doc is the document column of a schemaless collection: names that are no
-	// column are its fields.
+	// doc is the document column of a schemaless collection. Names that do not match a column refer
+	// to its fields.
 	doc *scopeCol
 }
 
@@ -127,13 +129,15 @@ type scopeCol struct {
 	typ   value.Type
 	table catalog.ID
 	attr  uint32
-	// merged is the value of a column that JOIN USING has merged of two.
+	// merged, if not nil, is the expression for the column's value, for example for a column that
+	// JOIN USING has merged from two columns.
 	merged expr.Expr
-	// hidden columns are reached by name, not by *.
+	// hidden is set for a column that can be referenced by name but that * does not include.
 	hidden bool
-	// stored is how the view that is being defined names it.
+	// stored is the column's name in the stored form of the view that is being defined.
 	stored *ast.ColumnRef
-	// use is the relation on whose column attr it takes SELECT to name this one; nil: none.
+	// use, if not nil, is the relation on whose column attr a reference to this column requires the
+	// SELECT privilege.
 	use *logical.RelationUse
 }
 
@@ -161,8 +165,8 @@ func (it *scopeItem) find(name string) (*scopeCol, int) {
 	return found, n
 }
 
-// column resolves a name without qualifier. A nil expression without an error
-// means that there is none.
+// column resolves an unqualified column name. It returns nil, and no error, if there is no such
+// column.
 func (b *binder) column(s *scope, name string, offset int) (expr.Expr, error) {
 	for level := s; level != nil; level = level.parent {
 		var found *scopeCol
@@ -197,7 +201,7 @@ func (b *binder) column(s *scope, name string, offset int) (expr.Expr, error) {
 	return nil, nil
 }
 
-// docField finds name as a field of the only schemaless item of a level.
+// docField resolves name as a document field, if the scope level has exactly one schemaless item.
 func (b *binder) docField(level *scope, name string, offset int) expr.Expr {
 	var doc *scopeCol
 	for _, it := range level.items {
@@ -222,8 +226,8 @@ func (b *binder) colExpr(it *scopeItem, c *scopeCol, offset int) expr.Expr {
 	return b.refer(c, it.name, offset)
 }
 
-// cross marks the queries between the one that named a column and the one that
-// has it.
+// cross marks as correlated each scope from the one that contains a column reference up to, but not
+// including, the one that provides the column.
 func cross(from, to *scope) {
 	for s := from; s != to; s = s.parent {
 		s.correlated = true
@@ -235,7 +239,7 @@ func (b *binder) badLateral(it *scopeItem, offset int) error {
 		WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.")
 }
 
-// item finds an item of FROM by its name, nil if there is none.
+// item finds a FROM item by name, and returns it with its scope. It returns nil if there is none.
 func (b *binder) item(s *scope, schema, name string, offset int) (*scopeItem, *scope, error) {
 	for level := s; level != nil; level = level.parent {
 		var found *scopeItem
@@ -281,7 +285,7 @@ func (b *binder) qualified(s *scope, schema, table, name string, offset int) (ex
 	return nil, nil
 }
 
-// noItem is the error for a table name that FROM does not have.
+// noItem returns the error for a table name that is not in FROM.
 func (b *binder) noItem(s *scope, schema, table string, offset int) error {
 	e := b.errorf(offset, dberr.UndefinedTable, "missing FROM-clause entry for table \"%s\"", table)
 	for level := s; level != nil; level = level.parent {

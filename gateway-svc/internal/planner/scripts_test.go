@@ -20,7 +20,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// server runs statements on a memory, changes of the catalog included.
+// server runs statements, including catalog changes, against the in-memory Remote.
 type server struct {
 	mem    *memory
 	nextID catalog.ID
@@ -97,7 +97,7 @@ func (s *server) execute(p *physical.Prepared, params []value.Value) (rows []str
 
 func (s *server) id() catalog.ID { s.nextID++; return s.nextID - 1 }
 
-// change applies what the membership service would, at once.
+// change applies a catalog change as the membership service would, but in a single step.
 func (s *server) change(c *catalog.Change) error {
 	b := catalog.Edit(s.mem.snapshot)
 	switch {
@@ -157,7 +157,7 @@ func (s *server) change(c *catalog.Change) error {
 	return nil
 }
 
-// failure renders an error as psql with verbosity would: place included.
+// failure renders an error like psql in verbose mode, including its position.
 func failure(err error) string {
 	e := dberr.From(err)
 	out := fmt.Sprintf("ERROR %s: %s", e.Code.SQLState(), e.Error())
@@ -173,9 +173,9 @@ func failure(err error) string {
 	return out
 }
 
-// TestScripts runs testdata/scripts: `exec` runs statements and prints rows and tags,
-// `plan` prints plans, `columns` the description of results, `sent` what the
-// last exec asked of the shards.
+// TestScripts runs the scripts in testdata/scripts. The `exec` command runs statements and prints
+// their rows and tags, `plan` prints plans, and `columns` prints result descriptions. The `sent`
+// argument also prints the requests sent to the shards.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		s := newServer()

@@ -8,10 +8,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// TempAlias is what every session may call its temporary schema.
+// TempAlias is the name by which every session can refer to its own temporary schema.
 const TempAlias = "pg_temp"
 
-// schemaOf returns the schema that a qualifier means.
+// schemaOf returns the schema that a qualifier refers to. It resolves TempAlias.
 func (b *binder) schemaOf(written string) string {
 	if written == TempAlias && b.Temp.Name != "" {
 		return b.Temp.Name
@@ -19,8 +19,9 @@ func (b *binder) schemaOf(written string) string {
 	return written
 }
 
-// searched returns where a name with that qualifier, or with none, is looked for. Schemas that
-// do not exist are among them: a plan rests on what was not found there.
+// searched returns the schemas in which to look for a name with the given qualifier, which may be
+// empty. The result includes schemas that do not exist, because a plan also depends on names that
+// were not found.
 func (b *binder) searched(qualifier string) []string {
 	if qualifier == "" {
 		return b.SearchPath
@@ -28,21 +29,21 @@ func (b *binder) searched(qualifier string) []string {
 	return []string{b.schemaOf(qualifier)}
 }
 
-// willFind tells whether a name leads to a table once that is created.
+// willFind reports whether the name n will resolve to the table c once c has been created.
 func (b *binder) willFind(n *ast.Name, c *catalog.Collection) bool {
 	schemas := b.searched(n.Schema)
 	first := slices.IndexFunc(schemas, func(s string) bool { return s == c.Schema || b.lookupIn(s, n.Name) != nil })
 	return n.Name == c.Name && (first >= 0 && schemas[first] == c.Schema || n.Schema == "" && b.needsTemp)
 }
 
-// hasSchema reports whether there is such a schema.
+// hasSchema reports whether the schema exists.
 func (b *binder) hasSchema(name string) bool {
 	return b.systemSchema(name) || b.Snapshot.SchemaNamed(b.schemaOf(name)) != nil
 }
 
 func (b *binder) systemSchema(name string) bool { return b.Virtual != nil && b.Virtual.HasSchema(name) }
 
-// othersTemp tells the temporary schema of another session.
+// othersTemp reports whether schema is the temporary schema of another session.
 func (b *binder) othersTemp(schema string) bool {
 	return catalog.IsTemp(schema) && schema != b.Temp.Name
 }
@@ -51,7 +52,7 @@ func (b *binder) noSchema(name string, offset int) error {
 	return b.errorf(offset, dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
 }
 
-// newName finds the schema that a new object goes to, which takes CREATE on it.
+// newName returns the schema for a new object, and checks the CREATE privilege on it.
 func (b *binder) newName(n *ast.Name) (string, error) {
 	schema, err := b.creationSchema(n)
 	if err != nil {
@@ -60,8 +61,8 @@ func (b *binder) newName(n *ast.Name) (string, error) {
 	return schema, b.at(b.judge().MayCreateIn(schema), n.Pos())
 }
 
-// creationSchema finds the schema for a new name. The session's temporary one comes with the first
-// thing in it.
+// creationSchema returns the schema for a new object. The session's temporary schema is created
+// together with the first object in it.
 func (b *binder) creationSchema(n *ast.Name) (string, error) {
 	schema := b.schemaOf(n.Schema)
 	if schema == "" {
@@ -86,7 +87,7 @@ func (b *binder) creationSchema(n *ast.Name) (string, error) {
 	return schema, nil
 }
 
-// newRelation is newName for what may be TEMPORARY.
+// newRelation is like schemaForNewObject for a relation that may be declared TEMPORARY.
 func (b *binder) newRelation(n *ast.Name, how ast.Persistence) (string, error) {
 	if how == ast.Temporary && n.Schema == "" {
 		n = &ast.Name{At: n.At, Schema: TempAlias, Name: n.Name}

@@ -15,26 +15,27 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sequenceTable is a sequence as SELECT sees it: one row.
+// sequenceTable presents a sequence to SELECT as a table with one row.
 type sequenceTable struct{ c *catalog.Collection }
 
 var _ physical.VirtualTable = sequenceTable{}
 
-// ID is the sequence's OID.
+// ID returns the sequence's OID.
 func (t sequenceTable) ID() catalog.ID { return t.c.ID }
 
-// ShowsKept tells that frontends have nothing to do with it.
+// ShowsKept returns false, because a sequence does not depend on frontend state.
 func (t sequenceTable) ShowsKept() bool { return false }
 
-// Columns are PostgreSQL's.
+// Columns returns the columns that a sequence has in PostgreSQL.
 func (t sequenceTable) Columns() []physical.VirtualColumn { return physical.SequenceColumns }
 
-// SequenceReader is expr.Sequences.Standing for a plan that has the right among its needs.
+// SequenceReader reads the state of a sequence like expr.Sequences.Standing, but for a plan that
+// already lists the required privilege in its Needs.
 type SequenceReader interface {
 	Read(ctx context.Context, oid uint32) (last int64, called bool, err error)
 }
 
-// Rows yields where the sequence stands.
+// Rows returns the current state of the sequence.
 func (t sequenceTable) Rows(ctx context.Context, v *physical.VirtualCtx, row func([]value.Value) error) error {
 	at, ok := v.C.Sequences.(SequenceReader)
 	if !ok {
@@ -47,7 +48,7 @@ func (t sequenceTable) Rows(ctx context.Context, v *physical.VirtualCtx, row fun
 	return row([]value.Value{value.NewInt(value.Int8, last), value.NewInt(value.Int8, 0), value.NewBool(called)})
 }
 
-// drawn is the default of a column that draws from a sequence.
+// drawn returns the default of a column whose values come from a sequence: a call of nextval.
 func (b *binder) drawn(col *catalog.Column) (expr.Expr, error) {
 	if col.Identity != catalog.NoIdentity && !slices.Contains(b.identities, col.Sequence) {
 		b.identities = append(b.identities, col.Sequence)
@@ -60,12 +61,13 @@ func (b *binder) drawn(col *catalog.Column) (expr.Expr, error) {
 	return b.coerce(x, col.Type, expr.Assignment, -1)
 }
 
-// serials are the types that stand for an integer column with a sequence.
+// serials maps the serial type names to the integer kinds of their columns.
 var serials = map[string]value.Kind{
 	"smallserial": value.Int2, "serial2": value.Int2, "serial": value.Int4, "serial4": value.Int4, "bigserial": value.Int8, "serial8": value.Int8,
 }
 
-// serialColumn makes a column of a serial type; ok is false for other types.
+// serialColumn sets up col as a serial column. ok is false if the declared type is not a serial
+// type.
 func (b *binder) serialColumn(d *ast.ColumnDef, col *catalog.Column) (ok bool, err error) {
 	kind, ok := serials[d.Type.Name]
 	if !ok || d.Type.Schema != "" && d.Type.Schema != "pg_catalog" {
@@ -114,7 +116,8 @@ func identityOf(always bool) catalog.Identity {
 	return catalog.ByDefault
 }
 
-// givenIdentity refuses a value for a column that is always generated.
+// givenIdentity returns an error for an explicit value in a GENERATED ALWAYS identity column,
+// unless the statement has OVERRIDING.
 func (b *binder) givenIdentity(col *catalog.Column, o ast.Overriding) error {
 	if col == nil || col.Identity != catalog.Always || o != ast.NoOverriding {
 		return nil
@@ -155,7 +158,7 @@ func (b *binder) planCreateSequence(p *physical.Prepared, q *ast.CreateSequence)
 	return nil
 }
 
-// alterIdentity plans what ALTER COLUMN says of an identity column.
+// alterIdentity plans an ALTER COLUMN clause that adds, changes or drops an identity.
 func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col *catalog.Column, a *ast.AlterAction) ([]catalog.Action, error) {
 	set := &catalog.SetIdentity{Column: col.ID}
 	switch a.Kind {
@@ -203,7 +206,8 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 	return []catalog.Action{{SetIdentity: set}}, nil
 }
 
-// ownedBy adds to gone the sequences that go with a table, or with one column of it.
+// ownedBy adds to gone the sequences that a table owns. If column is not 0, it adds only those that
+// this column owns.
 func (b *binder) ownedBy(gone map[catalog.ID]bool, table catalog.ID, column uint32) {
 	for _, c := range b.Snapshot.Collections() {
 		if o := c.OwnedBy; o != nil && o.Collection == table && (column == 0 || o.Column == column) {
@@ -212,9 +216,9 @@ func (b *binder) ownedBy(gone map[catalog.ID]bool, table catalog.ID, column uint
 	}
 }
 
-// dropDefaults drops the defaults that draw from sequences which are about to go, and says
-// so. Tables that are in gone, too, need nothing. Identity columns keep theirs: the catalog
-// refuses to drop their sequences.
+// dropDefaults drops the column defaults that use the sequences in gone, and reports them in a
+// notice. It skips tables that are in gone themselves. It also skips identity columns, whose
+// sequences the catalog refuses to drop.
 func (b *binder) dropDefaults(p *physical.Prepared, gone map[catalog.ID]bool) {
 	var lost []string
 	for _, c := range b.Snapshot.Collections() {
@@ -230,7 +234,8 @@ func (b *binder) dropDefaults(p *physical.Prepared, gone map[catalog.ID]bool) {
 	cascades(p, lost)
 }
 
-// cascades tells what a DROP takes along: in one notice, with what it has told just before.
+// cascades reports the objects that a DROP cascades to. If the previous notice is also about a
+// cascade, the two are merged into one.
 func cascades(p *physical.Prepared, lost []string) {
 	const to = "drop cascades to "
 	if last := len(p.Notices) - 1; last >= 0 && strings.HasPrefix(p.Notices[last].Message, to) {
@@ -247,7 +252,7 @@ func cascades(p *physical.Prepared, lost []string) {
 	}
 }
 
-// drawsOf reports whether a column's default is drawn from one of some sequences.
+// drawsOf reports whether a column's default uses one of the given sequences.
 func drawsOf(col *catalog.Column, of map[catalog.ID]bool) bool {
 	if col.Default == nil {
 		return of[col.Sequence]

@@ -7,13 +7,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// typeName resolves the name of a type with its modifiers; of a domain it is the type below.
+// typeName resolves a type name with its modifiers. For a domain, it returns the base type.
 func (b *binder) typeName(n *ast.TypeName) (value.Type, error) {
 	col, err := b.declaredType(n)
 	return col.Type, err
 }
 
-// declaredType returns Type and Domain of a column of that type.
+// declaredType resolves a type name, and returns a column with Type and Domain set.
 func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	if n.PctType {
 		return col, b.unsupported(n.Pos(), "%%TYPE is not supported")
@@ -23,7 +23,7 @@ func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	}
 	t, ok := value.TypeByName(n.Name)
 	if n.Name == "char" {
-		t, ok = value.Of(value.Char), true // quoted: the type of one byte
+		t, ok = value.Of(value.Char), true // the quoted name "char" is the single-byte type
 	}
 	if !ok || n.Schema != "" && n.Schema != "pg_catalog" {
 		return b.userType(n)
@@ -41,7 +41,7 @@ func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	return col, nil
 }
 
-// typmod turns modifiers into PostgreSQL's typmod, -1 for none.
+// typmod converts type modifiers to PostgreSQL's typmod, which is -1 if there are none.
 func (b *binder) typmod(n *ast.TypeName, t value.Type) (int32, error) {
 	mods := make([]int32, len(n.Mods))
 	for i, m := range n.Mods {

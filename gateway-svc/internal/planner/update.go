@@ -14,22 +14,25 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// written is what UPDATE and DELETE have in common while they are bound.
+// written holds the state that UPDATE and DELETE share while they are bound.
 type written struct {
 	coll *catalog.Collection
 	scan *logical.Scan
 	item *scopeItem
 	s    *scope
-	in   logical.Rel // the scan, joined with FROM or USING, filtered
-	// solo: shards may find the rows by themselves. They would meet what other parts have written.
+	in   logical.Rel // the scan, joined with FROM or USING and filtered by WHERE
+	// solo is set if shards may find the target rows by themselves. That is not possible with FROM
+	// or USING, or if shards would see rows that other parts of the statement have written.
 	solo  bool
-	held  bool      // the rows of in are locked
+	held  bool      // the rows of in are already locked
 	where expr.Expr // may be nil
-	// check, over the columns of scan, fails at a new row that policies refuse; nil: none do.
+	// check is evaluated over the columns of scan, and raises an error for a new row that the row
+	// policies reject. It is nil if no policy applies.
 	check expr.Expr
 }
 
-// writeTarget binds the table that is written, what it is joined with, and WHERE.
+// writeTarget binds the target table of a write, the tables that it is joined with, and the WHERE
+// clause.
 func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.TableExpr, where ast.Expr) (*written, error) {
 	c, err := b.writtenTo(&t.Name, v)
 	if err != nil {
@@ -128,7 +131,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	return b.rewrite(p, lo, w, set, returning)
 }
 
-// bulkUpdate plans an update that shards carry out alone; false if they cannot.
+// bulkUpdate plans an update that shards execute by themselves. It returns false if they cannot.
 func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) (bool, error) {
 	if !w.solo || w.coll.Engine.Lacks(catalog.Updates) || w.in != logical.Rel(w.scan) || w.check != nil && optimize.GatewaysOwn(w.check) {
 		return false, nil
@@ -148,7 +151,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writt
 	if err != nil {
 		return false, err
 	}
-	// All columns: checks and generated columns see them, and what is returned.
+	// Read all columns, because checks, generated columns and RETURNING may use any of them.
 	for _, c := range w.scan.Out {
 		need.Add(c.ID)
 	}
@@ -203,8 +206,8 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writt
 	return true, b.returning(p, returning, w.coll, m, w.item.name, w.s.ctes, nil, lo)
 }
 
-// locked is the target's rows with what they are joined with, locked: where the
-// shards can judge a row by themselves they lock it as they read it.
+// locked returns the target rows, with the rows that they are joined with, and locks the target
+// rows. If shards can evaluate all conditions by themselves, they lock each row as they read it.
 func (b *binder) locked(lo *optimize.Lowerer, w *written, mode plan.LockMode) (logical.Rel, error) {
 	if w.held {
 		return w.in, nil
@@ -228,19 +231,19 @@ func (b *binder) locked(lo *optimize.Lowerer, w *written, mode plan.LockMode) (l
 	return r, nil
 }
 
-// rewrite plans an update whose new rows the gateway computes: it reads and
-// locks the rows, and puts new ones in their place.
+// rewrite plans an update whose new rows the gateway computes. The plan reads and locks the rows,
+// and then writes their new versions.
 func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) error {
 	partial, err := b.checkEngineUpdate(w.coll, set)
 	if err != nil {
 		return err
 	}
 	key := w.scan.Key()
-	var extra []logical.Column // what RETURNING may name of FROM
+	var extra []logical.Column // the columns of FROM that RETURNING may refer to
 	if returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
-	mode := plan.ForNoKeyUpdate // shards make it stronger where a unique key changes
+	mode := plan.ForNoKeyUpdate // shards upgrade the lock if a unique key changes
 	if slices.ContainsFunc(set, func(a assignment) bool { return w.coll.IsKey(a.col.ID) }) {
 		mode = plan.ForUpdate
 	}
@@ -261,7 +264,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 	for i := range w.scan.Out {
 		c := w.scan.Out[i]
 		var x expr.Expr = c.Ref()
-		if partial && w.check == nil && !w.coll.IsKey(c.Attr) { // they need not be read
+		if partial && w.check == nil && !w.coll.IsKey(c.Attr) { // a partial update does not need the old values
 			x = &expr.Const{Typ: c.Type}
 		}
 		for _, a := range set {

@@ -16,8 +16,9 @@ func isBarrier(view *catalog.Collection) bool {
 	return on.IsTrue()
 }
 
-// barred returns the conjuncts of a condition that stands above so many of the views through which c is
-// written. Wherever the plan puts them, they are not evaluated for a row that a security barrier hides.
+// barred returns the conjuncts of cond, a condition of a write to c through views. above is the
+// number of those views that are below the condition. The conjuncts are wrapped so that they are
+// never evaluated for a row that a security barrier hides, wherever the optimizer moves them.
 func (b *binder) barred(c *catalog.Collection, row scopeItem, above int, cond expr.Expr) ([]expr.Expr, error) {
 	conds, t := logical.Conjuncts(nil, cond), b.through[c]
 	for above > 0 && !isBarrier(t.views[len(t.views)-above]) {
@@ -27,7 +28,7 @@ func (b *binder) barred(c *catalog.Collection, row scopeItem, above int, cond ex
 		if above == 0 || discreet(x) {
 			continue
 		}
-		shown, err := b.seenThrough(c, new(row)) // anew: a subquery has one place
+		shown, err := b.seenThrough(c, new(row)) // bind the conditions again, because a subquery can appear only once in a plan
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +41,8 @@ func (b *binder) barred(c *catalog.Collection, row scopeItem, above int, cond ex
 	return conds, nil
 }
 
-// discreet reports whether x is an equality that computes nothing of a row, so that no error tells of one.
+// discreet reports whether x is an equality that applies no computation to a column, so that no
+// error can reveal a row.
 func discreet(x expr.Expr) bool {
 	bare := func(x expr.Expr) bool {
 		_, column := optimize.StripRelabel(x).(*expr.Column)

@@ -14,18 +14,19 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A definition watches while the query of a new view is bound, and writes it so that it means the
-// same whatever is renamed or added later: see catalog.View.
+// A definition collects information while the query of a new view is bound. It produces a stored
+// form of the query that keeps its meaning when objects are later renamed or added. See
+// catalog.View.
 type definition struct {
 	view    catalog.View
 	read    [][]scopeCol // the columns of view.Sources
-	swaps   map[any]any  // what is stored in the place of nodes
+	swaps   map[any]any  // the replacements for syntax nodes in the stored form
 	stars   map[ast.Expr][]ast.Expr
 	aliases viewdef.Names
 	pinned  map[string]bool
-	fields  map[string]bool       // taken of rows, which may be those of sources
-	whole   map[*expr.Column]bool // named as parts of whole rows, which are what their tables are
-	// literals are those that the session reads, by where they stand.
+	fields  map[string]bool       // field names selected from rows, which may be rows of the sources
+	whole   map[*expr.Column]bool // columns referenced only as part of a whole row, which follows its table's definition
+	// literals holds the replacements for session-dependent literals, by byte offset.
 	literals map[int]ast.Expr
 }
 
@@ -38,7 +39,7 @@ func (b *binder) beginDefinition() *definition {
 	return d
 }
 
-// define binds a view's query, and returns what is stored of it, and its rows.
+// define binds a view's query. It returns the stored form and the logical plan.
 func (b *binder) define(q *ast.Select) (*catalog.View, logical.Rel, error) {
 	d, s := b.beginDefinition(), &scope{parent: &scope{}}
 	r, err := b.query(s, q, nil)
@@ -70,9 +71,9 @@ func (d *definition) swap(node any) any {
 	case *ast.Cast:
 		if _, literal := n.X.(*ast.Literal); literal {
 			switch x := d.swap(n.X).(type) {
-			case *ast.Param: // which is a cast when it is shown
+			case *ast.Param: // a parameter is rendered with its own cast
 				return x
-			case *ast.Func: // which cannot stand behind a type
+			case *ast.Func: // a call cannot be written in the prefix form of a cast
 				return &ast.Cast{X: x, Type: n.Type}
 			}
 		}
@@ -103,7 +104,8 @@ func (d *definition) columnsUsed(refs []colRef) {
 	}
 }
 
-// readLiterals reads now what another session would read otherwise: times, and names of relations.
+// readLiterals evaluates the literals that another session could interpret differently: dates,
+// times and relation names.
 func (b *binder) readLiterals(r logical.Rel) (err error) {
 	rels := []logical.Rel{r}
 	for _, s := range b.opt.Subqueries {
@@ -143,7 +145,7 @@ func (b *binder) readLiteral(c *expr.Cast) error {
 	return nil
 }
 
-// defineItem notes an item of FROM.
+// defineItem records a FROM item in the view definition.
 func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error {
 	d, it := b.defining, items[0]
 	switch t := t.(type) {
@@ -190,7 +192,7 @@ func (d *definition) pin(names []string) {
 	}
 }
 
-// label gives an item an alias that no other has, and its columns names that differ.
+// label gives an item a unique alias, and gives its columns distinct names.
 func (d *definition) label(it *scopeItem, listed bool) ast.Alias {
 	a, names := ast.Alias{Name: d.aliases.Fresh(it.name)}, viewdef.Names{}
 	for i := range it.cols {
@@ -206,7 +208,7 @@ func (d *definition) label(it *scopeItem, listed bool) ast.Alias {
 	return a
 }
 
-// labelOf returns the alias that an item has got.
+// labelOf returns the alias that assignAlias has given to an item.
 func labelOf(it *scopeItem) string {
 	if len(it.cols) == 0 {
 		return it.name
@@ -214,7 +216,8 @@ func labelOf(it *scopeItem) string {
 	return it.cols[0].stored.Parts[0]
 }
 
-// using notes a join by equal names. Merged columns that are not just one side's get an alias.
+// using records a join with USING or NATURAL. If a merged column is not simply a column of one
+// side, the USING clause gets an alias.
 func (d *definition) using(t *ast.Join, names []string, merged []scopeCol) {
 	n := *t
 	if n.Natural, n.Using, d.swaps[t] = false, names, &n; len(names) == 0 {
@@ -225,7 +228,7 @@ func (d *definition) using(t *ast.Join, names []string, merged []scopeCol) {
 	}
 }
 
-// defineColumn notes what a name has turned out to be: x.
+// defineColumn records in the view definition that the name e resolved to x.
 func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 	d, parts := b.defining, slices.Concat([]string{"", ""}, e.Parts)
 	schema, table, name := parts[len(parts)-3], parts[len(parts)-2], parts[len(parts)-1]
@@ -254,7 +257,8 @@ func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 	}
 }
 
-// defineSelect notes the targets of a query, without stars and each with its name, and what it locks.
+// defineSelect records a query's select list, with stars expanded and all columns named, and the
+// tables in its locking clauses.
 func (b *binder) defineSelect(s *scope, q *ast.Select, targets []target) {
 	d, n := b.defining, *q
 	n.Targets, n.Locking, d.swaps[q] = nil, nil, &n
@@ -278,7 +282,7 @@ func (b *binder) defineSelect(s *scope, q *ast.Select, targets []target) {
 	}
 }
 
-// star notes the targets that a star stands for. d may be nil.
+// star records the targets that a star expands to. d may be nil.
 func (d *definition) star(e ast.Expr, targets []target) {
 	if d == nil {
 		return
@@ -309,7 +313,7 @@ func (d *definition) expandRow(e *ast.RowCtor) {
 	d.swaps[e] = row
 }
 
-// typed notes which of the users' types a name means. d may be nil.
+// typed records the user-defined type that a name resolved to. d may be nil.
 func (d *definition) typed(n *ast.TypeName, t *catalog.Type, array bool) {
 	if d == nil {
 		return
@@ -321,7 +325,7 @@ func (d *definition) typed(n *ast.TypeName, t *catalog.Type, array bool) {
 	d.swaps[n], d.view.Types[viewdef.Qualified(t.Schema, t.Name)] = stored, t.ID
 }
 
-// keyed notes that GROUP BY relies on the primary key of a table. d may be nil.
+// keyed records that GROUP BY relies on the primary key of a table. d may be nil.
 func (d *definition) keyed(id catalog.ID) {
 	for i := 0; d != nil && i < len(d.view.Sources); i++ {
 		if s := &d.view.Sources[i]; s.ID == id {

@@ -52,7 +52,7 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) er
 	return nil
 }
 
-// Refreshable refuses a REFRESH that PostgreSQL refuses.
+// Refreshable returns an error for a REFRESH MATERIALIZED VIEW that PostgreSQL would reject.
 func Refreshable(c *catalog.Collection, q *ast.Refresh) error {
 	identifies := func(x catalog.Index) bool {
 		return x.Enforced() && x.Where == nil && !slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return p.Expr != nil })
@@ -74,17 +74,17 @@ func Refreshable(c *catalog.Collection, q *ast.Refresh) error {
 	return nil
 }
 
-// RefreshStep is a statement of those that a REFRESH consists of.
+// RefreshStep is one of the statements that make up a REFRESH MATERIALIZED VIEW.
 type RefreshStep uint8
 
 const (
-	Empty      RefreshStep = iota // the rows go
-	Fill                          // those of the query come
-	Populate                      // the view may be read
-	Depopulate                    // it may not
+	Empty      RefreshStep = iota // deletes all rows
+	Fill                          // inserts the rows of the query
+	Populate                      // marks the view as readable
+	Depopulate                    // marks the view as not readable
 )
 
-// Refresh plans a step for a materialized view.
+// Refresh plans one step of refreshing a materialized view.
 func Refresh(ctx *Context, id catalog.ID, step RefreshStep) (*physical.Prepared, error) {
 	b, p := newBinder(ctx, ""), &physical.Prepared{Command: "REFRESH MATERIALIZED VIEW"}
 	c := b.Snapshot.Collection(id)

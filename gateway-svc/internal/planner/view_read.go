@@ -12,14 +12,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// How many views one statement may read, those within views included, and how much text they
-// may have: views that name another one twice double it.
+// These constants limit the number of views that one statement may expand, including nested views,
+// and the total length of their text. Without a limit, both double with each view that refers to
+// another view twice.
 const (
 	maxViews    = 4096
 	maxViewText = 4 << 20
 )
 
-// inView calls bind with the query of a view.
+// inView calls bind with the query of a view, in the context of that view.
 func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) error {
 	if b.views, b.viewText = b.views+1, b.viewText+len(c.View.Query); b.views > maxViews || b.viewText > maxViewText {
 		return dberr.New(dberr.StatementTooComplex, "the statement reads too many views, or their definitions are too long")
@@ -35,7 +36,7 @@ func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) err
 	for _, s := range c.View.Sources {
 		b.depend(b.Snapshot.Collection(s.ID))
 	}
-	// The text has the schemas of all but what is built in.
+	// The text qualifies every name that is not built in, so it needs no search path.
 	around, outer, inner := b.text, b.Context, *b.Context
 	inner.SearchPath, inner.Implied = nil, 0
 	b.Context, b.text, b.near, b.runes = &inner, text, 0, 0
@@ -44,7 +45,7 @@ func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) err
 	err = bind(q)
 	b.as, b.inViews = as, b.inViews-1
 	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
-	return placeless(err) // no place in the client's text
+	return placeless(err) // the position does not refer to the client's text
 }
 
 func placeless(err error) error {
@@ -65,8 +66,8 @@ func (b *binder) viewQuery(c *catalog.Collection) (r logical.Rel, err error) {
 	return r, err
 }
 
-// unprojected returns r and its columns; the scan itself, if r only picks columns of one: then rows
-// are locked as late as a table's.
+// unprojected returns r and its columns. If r only selects columns of a scan, it returns the scan
+// itself, so that rows are locked as late as for a table.
 func unprojected(r logical.Rel) (logical.Rel, []logical.Column) {
 	cols := logical.AppendColumns(nil, r)
 	p, ok := r.(*logical.Project)
@@ -111,7 +112,7 @@ func (b *binder) readView(u *logical.RelationUse) (logical.Rel, []logical.Column
 		cols[i].Table, cols[i].Attr = c.ID, uint32(i+1)
 	}
 	if isBarrier(c) {
-		r = &logical.Limit{Input: r, Offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // no condition passes it
+		r = &logical.Limit{Input: r, Offset: &expr.Const{Value: value.NewInt(value.Int8, 0), Typ: int8Type}} // OFFSET 0 keeps conditions from being pushed into the view
 	}
 	return r, cols, nil
 }

@@ -15,20 +15,21 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// through is the way from a view that a statement writes to, to the table below it.
+// through describes a write through a view: the chain of views from the one that the statement
+// names down to the base table.
 type through struct {
 	verb  verb
-	views []*catalog.Collection // from the top down
-	// face is the table with the name and the columns of the view. Those that are none of the
-	// table have ID 0.
+	views []*catalog.Collection // outermost first
+	// face is the base table with the name and the columns of the outermost view. Columns that are
+	// not base table columns have ID 0.
 	face *catalog.Collection
-	// checked tells of each view whether new rows have to meet its condition.
+	// checked reports for each view whether new rows must satisfy its condition.
 	checked []bool
-	// uses are those of the views, and then that of the table.
+	// uses holds the references to the views, followed by the reference to the base table.
 	uses []*logical.RelationUse
 }
 
-// verb is a kind of write in the words of errors.
+// verb names a kind of write as error messages do.
 type verb string
 
 const (
@@ -39,7 +40,8 @@ const (
 
 const noColumnsToWrite = "Views that have no updatable columns are not automatically updatable."
 
-// fixedBy returns why the view that is being defined cannot be written through; empty if it can.
+// fixedBy returns the reason why the view that is being defined is not automatically updatable, or
+// "" if it is.
 func (b *binder) fixedBy(s *scope, q *ast.Select) string {
 	why := "that do not select from a single table or view"
 	switch sources := b.defining.view.Sources; {
@@ -70,8 +72,8 @@ func (b *binder) fixedBy(s *scope, q *ast.Select) string {
 	return "Views " + why + " are not automatically updatable."
 }
 
-// writtenTo finds the table that a statement writes to. For a view it is a descriptor of the
-// statement's own, by which b.through knows the way.
+// writtenTo resolves the target of a write. For a view, it returns a private copy of the base
+// table's descriptor, under which b.through records the chain of views.
 func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
 	c, err := b.relation(n)
 	if err != nil {
@@ -108,7 +110,8 @@ func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
 	return table, b.changeable(c)
 }
 
-// reach makes the face, and returns the table with the defaults that the views give.
+// reach sets t.face, and returns a copy of the base table c with the column defaults of the views
+// applied.
 func (t *through) reach(c *catalog.Collection) *catalog.Collection {
 	table, face := *c, *c
 	table.Columns = slices.Clone(c.Columns)
@@ -131,7 +134,8 @@ func (t *through) reach(c *catalog.Collection) *catalog.Collection {
 	return &table
 }
 
-// base returns which column of the table one of a view is; else 0, and where it is computed.
+// base returns the base table column that corresponds to a column of the given view. For a computed
+// column it returns 0, the view that computes it, and its name there.
 func (t *through) base(view int, column uint32) (id uint32, in *catalog.Collection, as string) {
 	for _, v := range t.views[view:] {
 		below := v.View.Base[column-1]
@@ -143,7 +147,7 @@ func (t *through) base(view int, column uint32) (id uint32, in *catalog.Collecti
 	return column, nil, ""
 }
 
-// face returns a written table as the statement knows it.
+// face returns the target table of a write with the name and columns that the statement uses.
 func (b *binder) face(c *catalog.Collection) *catalog.Collection {
 	if t := b.through[c]; t != nil {
 		return t.face
@@ -151,8 +155,8 @@ func (b *binder) face(c *catalog.Collection) *catalog.Collection {
 	return c
 }
 
-// assignable refuses values for columns of the face that are none of the table, or the same one.
-// t may be nil.
+// assignable returns an error if one of the columns of t.face is not a base table column, or if two
+// are the same base table column. t may be nil.
 func (t *through) assignable(table *catalog.Collection, cols []*catalog.Column) error {
 	for i := 0; t != nil && i < len(cols); i++ {
 		id, in, as := t.base(0, t.views[0].ColumnNamed(cols[i].Name).ID)
@@ -167,7 +171,8 @@ func (t *through) assignable(table *catalog.Collection, cols []*catalog.Column) 
 	return nil
 }
 
-// assignThrough binds SET. Its DEFAULT is the view's own, or NULL.
+// assignThrough binds the SET clause of a write through a view. DEFAULT means the view's own
+// default, or NULL.
 func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
 	t := b.through[c]
 	face := *t.face
@@ -183,8 +188,8 @@ func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []ast.Assig
 	return set, cmp.Or(err, t.assignable(c, cols))
 }
 
-// returned returns a statement's RETURNING: an empty one where rows come back to be checked only.
-// t may be nil.
+// returned returns a statement's RETURNING list. If there is none but rows must be returned for
+// WITH CHECK OPTION, it returns an empty, non-nil list. t may be nil.
 func (t *through) returned(list []ast.Target) []ast.Target {
 	if list == nil && t != nil && slices.Contains(t.checked, true) {
 		return []ast.Target{}
@@ -192,8 +197,9 @@ func (t *through) returned(list []ast.Target) []ast.Target {
 	return list
 }
 
-// seenThrough turns it, a row of a written table, into what the statement's view shows of that.
-// It returns the conditions of the views from the bottom up, nil for one that has none.
+// seenThrough changes it, the scope item for a row of the target table, so that it has the columns
+// of the view that the statement names. It returns the WHERE conditions of the views, innermost
+// first, with nil for a view that has none.
 func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr.Expr, err error) {
 	t := b.through[c]
 	if t == nil {
@@ -265,8 +271,8 @@ func (t *through) demandVisible(policy expr.Expr, conds []expr.Expr) expr.Expr {
 	return check
 }
 
-// checkThrough is seenThrough for the rows that the plan's root has written and yields as cols.
-// It puts the views' CHECK OPTION on top.
+// checkThrough is like exposeViewColumns for the rows that the plan's root has written and returns
+// with the layout cols. It adds the checks for the views' WITH CHECK OPTION on top of the root.
 func (b *binder) checkThrough(lo *optimize.Lowerer, p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols optimize.Layout) error {
 	conds, err := b.seenThrough(c, it)
 	for i, cond := range conds {
@@ -279,9 +285,9 @@ func (b *binder) checkThrough(lo *optimize.Lowerer, p *physical.Prepared, c *cat
 			return err
 		}
 		p.Root = &physical.CheckOption{Input: p.Root, Maker: m, View: t.views[at].Name, Cond: *x}
-		p.Shape.Writes = physical.Many // the write must not stand before
+		p.Shape.Writes = physical.Many // the write must not commit before the check
 		if logical.HasSubquery(cond) {
-			p.Shape = partsShape // whose reads do not see what the statement writes
+			p.Shape = partsShape // so that the subquery does not see the statement's own writes
 		}
 	}
 	return err
