@@ -20,9 +20,9 @@ import (
 	"nodedb.internal/services/base/atomicfile"
 )
 
-// lifetime is the validity period of a certificate that the frontend generates. No CA signs that
+// certificateLifetime is the validity period of a certificate that the frontend generates. No CA signs that
 // certificate, so clients may have pinned it, and the frontend does not rotate it.
-const lifetime = 10 * 365 * 24 * time.Hour
+const certificateLifetime = 10 * 365 * 24 * time.Hour
 
 // certificate returns the TLS certificate for client connections. If none is configured, it uses a
 // self-signed certificate in dir, which it generates at the first start.
@@ -69,7 +69,7 @@ func makeCertificate(now time.Time) ([]byte, error) {
 		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: "NodeDB"},
 		NotBefore:             now.Add(-time.Hour),
-		NotAfter:              now.Add(lifetime),
+		NotAfter:              now.Add(certificateLifetime),
 		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,

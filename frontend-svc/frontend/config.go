@@ -48,7 +48,7 @@ func (c *Config) Validate() error {
 	if c.PG.Addr == listener.Off { // backups and other CLI commands need this listener
 		return fmt.Errorf("pg-addr %q: want host:port", c.PG.Addr)
 	}
-	for _, d := range c.doors() {
+	for _, d := range c.listenerSpecs() {
 		if err := d.cfg.Validate(d.Protocol); err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func (c *Config) Validate() error {
 // Configure registers the settings of the service.
 func (f *Frontend) Configure(set *config.Set) {
 	c := &f.cfg
-	for _, d := range c.doors() {
+	for _, d := range c.listenerSpecs() {
 		d.cfg.Configure(d.Protocol, set)
 	}
 	c.PG.ConfigureMessageTimeout(pgwire.Protocol, set)

@@ -22,16 +22,16 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// door describes the listener for one client protocol: its settings and its constructor.
-type door struct {
+// listenerSpec describes the listener for one client protocol: its settings and its constructor.
+type listenerSpec struct {
 	listener.Protocol
 	cfg   *listener.Config
 	build func(*process.Env, listener.Options) (*listener.Door, error)
 }
 
-// doors returns all listeners, in the order in which their sockets are opened.
-func (c *Config) doors() []door {
-	return []door{
+// listenerSpecs returns all listeners, in the order in which their sockets are opened.
+func (c *Config) listenerSpecs() []listenerSpec {
+	return []listenerSpec{
 		{pgwire.Protocol, &c.PG, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
 			return pgwire.New(c.PG, o)
 		}},
@@ -56,7 +56,7 @@ func (c *Config) doors() []door {
 // from starting. Therefore only the process that uses the default port of the PostgreSQL protocol
 // takes the default ports of the other protocols. A cluster node also leaves the port after that
 // one free, because the next node may use it.
-func (c *Config) addrs(d door, clustered bool) []string {
+func (c *Config) addrs(d listenerSpec, clustered bool) []string {
 	if d.cfg.Addr != listener.Auto {
 		return []string{d.cfg.Addr}
 	}
@@ -71,7 +71,7 @@ func (c *Config) addrs(d door, clustered bool) []string {
 // Addr returns the address of the listener for the named protocol: "pgwire", "native", "http",
 // "resp" or "ilp". It returns nil before the Boot phase has completed, and for a disabled listener.
 func (f *Frontend) Addr(name string) net.Addr {
-	if d := f.door(name); d != nil {
+	if d := f.listenerNamed(name); d != nil {
 		return d.Addr()
 	}
 	return nil
@@ -80,28 +80,28 @@ func (f *Frontend) Addr(name string) net.Addr {
 // PGAddr returns the address of the PostgreSQL listener.
 func (f *Frontend) PGAddr() net.Addr { return f.Addr(pgwire.Protocol.Name) }
 
-func (f *Frontend) door(name string) *listener.Door {
+func (f *Frontend) listenerNamed(name string) *listener.Door {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.opened[name]
 }
 
-// buildDoors registers the listeners with the process lifecycle, so that they respond to clients
+// buildListeners registers the listeners with the process lifecycle, so that they respond to clients
 // from the first phase of startup to the last phase of shutdown.
-func (f *Frontend) buildDoors(env *process.Env) {
-	doors := slices.DeleteFunc(f.cfg.doors(), func(d door) bool { return d.cfg.Addr == listener.Off })
-	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.open(env, doors) })
+func (f *Frontend) buildListeners(env *process.Env) {
+	doors := slices.DeleteFunc(f.cfg.listenerSpecs(), func(d listenerSpec) bool { return d.cfg.Addr == listener.Off })
+	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.openListeners(env, doors) })
 	for _, d := range doors {
 		ifOpen := func(do func(*listener.Door, context.Context)) func(context.Context) error {
 			return func(ctx context.Context) error {
-				if open := f.door(d.Name); open != nil {
+				if open := f.listenerNamed(d.Name); open != nil {
 					do(open, ctx)
 				}
 				return nil
 			}
 		}
 		env.Go(lifecycle.Boot, d.Name+" socket", func(ctx context.Context) error {
-			return f.door(d.Name).Serve(ctx, lifecycle.Hard(ctx))
+			return f.listenerNamed(d.Name).Serve(ctx, lifecycle.Hard(ctx))
 		}, process.StopIn(lifecycle.Closed))
 		if env.Clustered() {
 			// Clients move to another frontend while this process transfers its leaderships.
@@ -109,7 +109,7 @@ func (f *Frontend) buildDoors(env *process.Env) {
 		}
 		env.Drain(lifecycle.DrainingListeners, d.Name, ifOpen((*listener.Door).Drain))
 		env.Trouble(func() error {
-			if open := f.door(d.Name); open != nil {
+			if open := f.listenerNamed(d.Name); open != nil {
 				return open.Full()
 			}
 			return nil
@@ -117,8 +117,8 @@ func (f *Frontend) buildDoors(env *process.Env) {
 	}
 }
 
-// open creates the listeners and opens their sockets.
-func (f *Frontend) open(env *process.Env, doors []door) error {
+// openListeners creates the listeners and opens their sockets.
+func (f *Frontend) openListeners(env *process.Env, doors []listenerSpec) error {
 	cert, err := f.cfg.certificate(filepath.Join(env.DataDir(), "frontend"), time.Now())
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func TestPortsThatNobodyAskedFor(t *testing.T) {
 		{"an explicit address has no fallback", "127.0.0.1:0", ":6433", 6433, true, ":6433"},
 	} {
 		cfg := Config{PG: listener.Config{Addr: c.pg}}
-		d := door{Protocol: listener.Protocol{Port: c.port}, cfg: &listener.Config{Addr: c.addr}}
+		d := listenerSpec{Protocol: listener.Protocol{Port: c.port}, cfg: &listener.Config{Addr: c.addr}}
 		if got := strings.Join(cfg.addrs(d, c.clustered), " "); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}

@@ -53,7 +53,7 @@ func (f *Frontend) Build(env *process.Env) error {
 	})
 	sessions := session.NewRegistry(env.Node(), f.catalog)
 	sessions.JudgeBy(env.Registries())
-	for _, d := range f.cfg.doors() {
+	for _, d := range f.cfg.listenerSpecs() {
 		d.cfg.Session.Registry = sessions
 	}
 	env.Serve(sessions)
@@ -65,6 +65,6 @@ func (f *Frontend) Build(env *process.Env) error {
 	if env.Clustered() {
 		env.Go(lifecycle.GatewayEnable, "listening sessions", sessions.Watch)
 	}
-	f.buildDoors(env)
+	f.buildListeners(env)
 	return nil
 }

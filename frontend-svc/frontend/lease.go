@@ -14,19 +14,19 @@ func gatewayOf(env *process.Env) rpcclient.Gateway {
 	if env.Lease() == nil {
 		return env.Directory().Gateway()
 	}
-	return leased{env.Directory().Gateway(), env.Lease()}
+	return leasedGateway{env.Directory().Gateway(), env.Lease()}
 }
 
-// leased is a gateway that rejects requests while the privilege lease is expired. During that time
+// leasedGateway is a gateway that rejects requests while the privilege lease is expired. During that time
 // the frontend may have missed a catalog change that terminates its sessions.
-type leased struct {
+type leasedGateway struct {
 	rpcclient.Gateway
 	lease *security.Lease
 }
 
 // Execute runs a statement if the lease is valid. Requests that renew or release a session's
 // advisory locks always pass.
-func (l leased) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+func (l leasedGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
 	if err := l.lease.Check(); err != nil && req.Tend == 0 {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (l leased) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink
 
 // Keyspace executes Redis commands or fetches Pub/Sub messages if the lease is valid. A request
 // that closes a feed always passes.
-func (l leased) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+func (l leasedGateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
 	if feed, ok := req.Op.(*plan.Feed); !ok || feed.Verb != plan.FeedClose {
 		if err := l.lease.Check(); err != nil {
 			return nil, err
