@@ -110,7 +110,7 @@ func (g *Gateway) Await(ctx context.Context, prefix string) bool {
 	}
 }
 
-func (g *Gateway) note(format string, args ...any) {
+func (g *Gateway) logCall(format string, args ...any) {
 	if g.Quiet {
 		return
 	}
@@ -134,7 +134,7 @@ func (g *Gateway) session(id rpcclient.SessionID) *state {
 
 // Describe returns the parameter types and result columns of a statement.
 func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
-	g.note("describe %q", req.SQL)
+	g.logCall("describe %q", req.SQL)
 	sql := strings.TrimSpace(req.SQL)
 	d := &rpcclient.Description{}
 	word, rest, _ := strings.Cut(sql, " ")
@@ -218,7 +218,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 		if req.Session.Failed {
 			how += " failed"
 		}
-		g.note("execute%s %q", how, req.SQL)
+		g.logCall("execute%s %q", how, req.SQL)
 	}
 	st := g.session(req.Session.ID)
 	g.mu.Lock()
@@ -296,7 +296,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 
 // End commits or rolls back the implicit transaction block.
 func (g *Gateway) End(ctx context.Context, s *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
-	g.note("end commit=%v", commit)
+	g.logCall("end commit=%v", commit)
 	st := g.session(s.ID)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -313,7 +313,7 @@ func (g *Gateway) End(ctx context.Context, s *rpcclient.Session, commit bool) (*
 
 // Close removes a session.
 func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
-	g.note("close")
+	g.logCall("close")
 	g.mu.Lock()
 	delete(g.sessions, id)
 	g.mu.Unlock()
@@ -322,7 +322,7 @@ func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
 
 // Cancel cancels the running statements of a session.
 func (g *Gateway) Cancel(ctx context.Context, id rpcclient.SessionID) error {
-	g.note("cancel")
+	g.logCall("cancel")
 	st := g.session(id)
 	g.mu.Lock()
 	defer g.mu.Unlock()

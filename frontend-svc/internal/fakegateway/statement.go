@@ -125,12 +125,12 @@ func (g *Gateway) sleep(ctx context.Context, st *state) error {
 	g.mu.Lock()
 	st.cancel[&cancel] = struct{}{}
 	g.mu.Unlock()
-	g.note("asleep")
+	g.logCall("asleep")
 	<-ctx.Done()
 	g.mu.Lock()
 	delete(st.cancel, &cancel)
 	g.mu.Unlock()
-	g.note("awake")
+	g.logCall("awake")
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, errCanceled):
 		return errCanceled
@@ -177,7 +177,7 @@ func (g *Gateway) values(req *rpcclient.GatewayRequest, rest string, sink rpccli
 	b := value.NewBatch(types, 1)
 	b.AppendRow(row)
 	res.Tag = "SELECT 1"
-	return g.hand(sink, b)
+	return g.sendBatch(sink, b)
 }
 
 func at(s []uint32, i int) uint32 {
@@ -205,9 +205,9 @@ func (g *Gateway) rows(n int, sink rpcclient.Sink, res *rpcclient.Result) error 
 		for ; i < n && b.N < size; i++ {
 			b.AppendRow([]value.Value{value.NewInt(cols[0].Type.Kind, int64(i)), value.NewText("row " + strconv.Itoa(i))})
 		}
-		if err := g.hand(sink, b); err != nil {
+		if err := g.sendBatch(sink, b); err != nil {
 			if errors.Is(err, rpcclient.ErrEnough) {
-				g.note("enough")
+				g.logCall("enough")
 				break
 			}
 			return err
@@ -217,7 +217,7 @@ func (g *Gateway) rows(n int, sink rpcclient.Sink, res *rpcclient.Result) error 
 	return nil
 }
 
-func (g *Gateway) hand(sink rpcclient.Sink, b *value.Batch) error {
+func (g *Gateway) sendBatch(sink rpcclient.Sink, b *value.Batch) error {
 	n := b.N
 	err := sink.Batch(b)
 	if err == nil {
