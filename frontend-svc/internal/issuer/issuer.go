@@ -140,23 +140,23 @@ func (i *Issuer) key(t *jwt.Token) (any, error) {
 		i.refresh()
 		i.mu.Unlock()
 	}
-	key, unknown := i.find(t)
+	key, unknown := i.findKey(t)
 	if unknown == nil {
 		return key, nil
 	}
 	i.mu.Lock() // the provider may have added the key since the last load
 	defer i.mu.Unlock()
 	failed := i.refresh()
-	key, err := i.find(t)
+	key, err := i.findKey(t)
 	if err != nil {
 		return nil, cmp.Or(failed, err)
 	}
 	return key, nil
 }
 
-func (i *Issuer) find(t *jwt.Token) (any, error) {
+func (i *Issuer) findKey(t *jwt.Token) (any, error) {
 	keys := i.keys.Load()
-	if keys == nil || time.Since(keys.read) > i.cfg.Refresh+grace {
+	if keys == nil || time.Since(keys.read) > i.cfg.Refresh+staleKeyGrace {
 		return nil, errNoKeys
 	}
 	return keys.Keyfunc.Keyfunc(t)
@@ -164,7 +164,7 @@ func (i *Issuer) find(t *jwt.Token) (any, error) {
 
 // refresh reloads the keys, unless the last attempt was very recent. The caller holds i.mu.
 func (i *Issuer) refresh() error {
-	if time.Since(i.tried) < min(pause, i.cfg.Refresh) {
+	if time.Since(i.tried) < min(minReloadInterval, i.cfg.Refresh) {
 		return nil
 	}
 	keys, err := readKeys(i.cfg.Keys)

@@ -121,7 +121,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	}
 	want("at first", first, true)
 	p.keys.Store(new(second.jwks()))
-	p.pass(pause)
+	p.pass(minReloadInterval)
 	want("a new key", second, true)
 	want("the old one", first, false)
 
@@ -132,7 +132,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	p.keys.Store(new(strings.Repeat(" ", maxKeys) + first.jwks()))
 	p.pass(p.cfg.Refresh)
 	want("while the JWKS is too long", first, true)
-	p.pass(grace)
+	p.pass(staleKeyGrace)
 	want("after the grace period", first, false)
 }
 

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	maxKeys   = 256 << 10 // bytes
-	fetchTime = 5 * time.Second
-	// pause is the minimum time between two loads, so that tokens with unknown key IDs cannot flood
+	maxKeys      = 256 << 10 // bytes
+	fetchTimeout = 5 * time.Second
+	// minReloadInterval is the minimum time between two loads, so that tokens with unknown key IDs cannot flood
 	// the provider with requests.
-	pause = 10 * time.Second
-	// grace is how long cached keys stay valid past their refresh time if they cannot be reloaded.
-	grace = time.Hour
+	minReloadInterval = 10 * time.Second
+	// staleKeyGrace is how long cached keys stay valid past their refresh time if they cannot be reloaded.
+	staleKeyGrace = time.Hour
 )
 
 // keySet contains the keys from one load, and the time of that load.
@@ -48,12 +48,12 @@ func checkSource(source string) error {
 	return errors.New("jwt-keys: want a file, an https URL, or an http URL with a loopback address")
 }
 
-func open(source string) (io.ReadCloser, error) {
+func openSource(source string) (io.ReadCloser, error) {
 	if !isURL(source) {
 		return os.Open(source)
 	}
 	client := http.Client{
-		Timeout:       fetchTime,
+		Timeout:       fetchTimeout,
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -71,7 +71,7 @@ func open(source string) (io.ReadCloser, error) {
 // readKeys loads a JWKS. It skips keys that are not for signatures or that it cannot parse (RFC
 // 7517, section 5).
 func readKeys(source string) (*keySet, error) {
-	r, err := open(source)
+	r, err := openSource(source)
 	if err != nil {
 		return nil, err
 	}
