@@ -32,9 +32,9 @@ func (cl *Claim) Challenges() bool { return cl.Methods&cl.login.Method != 0 }
 // libpq leaves it empty.
 func (cl *Claim) Challenge() (*Challenge, error) {
 	if !cl.Challenges() {
-		return nil, cl.otherMethod(cl.login.Method)
+		return nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
-	c, v := cl.c, cl.rights.Verifier(&cl.login.Account)
+	c, v := cl.c, cl.privileges.Verifier(&cl.login.Account)
 	stored := scram.StoredCredentials{
 		KeyFactors: scram.KeyFactors{Salt: string(v.Salt), Iters: v.Iterations}, StoredKey: v.StoredKey, ServerKey: v.ServerKey,
 	}
@@ -64,8 +64,8 @@ func (ch *Challenge) First(message string) (string, error) {
 func (ch *Challenge) Final(ctx context.Context, message string) (*security.Login, string, error) {
 	answer, err := ch.conversation.Step(message)
 	cl := ch.claim
-	right := err == nil && ch.conversation.Valid() && !cl.c.Door.Logins.passwords.empty(cl.login.SCRAM, ch.stored)
-	login, err := cl.conclude(ctx, right)
+	right := err == nil && ch.conversation.Valid() && !cl.c.Door.Logins.passwords.isEmptyPassword(cl.login.SCRAM, ch.stored)
+	login, err := cl.finishPasswordLogin(ctx, right)
 	if err != nil {
 		return nil, "", err
 	}

@@ -75,7 +75,7 @@ func (c *Config) Validate(p Protocol) error {
 		return fmt.Errorf("%[1]s-max-connections must be above %[1]s-reserved-connections, which must not be negative", p.Prefix)
 	case c.StartTimeout <= 0 || c.WriteTimeout < 0 || c.MessageTimeout < 0 || c.CheckInterval <= 0 || c.DrainTimeout < 0:
 		return fmt.Errorf("%s timeouts must be positive", p.Prefix)
-	case c.MaxMessage < 64<<10 || c.MaxMessage > maxClaim:
+	case c.MaxMessage < 64<<10 || c.MaxMessage > maxDeclaredLength:
 		return fmt.Errorf("%s-max-message must be between 64KiB and 1GiB", p.Prefix)
 	case c.LargeMemory < c.MaxMessage:
 		return fmt.Errorf("%[1]s-message-memory must be at least %[1]s-max-message", p.Prefix)

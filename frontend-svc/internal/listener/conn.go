@@ -34,10 +34,10 @@ type Conn struct {
 	r      *reader  // nil before the first message
 	ctx    context.Context
 	cancel context.CancelFunc
-	// patience is the time limit for a write, or 0 if Write does not set deadlines. writeDeadline is
+	// writeTimeout is the time limit for a write, or 0 if Write does not set deadlines. writeDeadline is
 	// the deadline that is currently set on the socket.
-	patience time.Duration
-	expires  time.Time
+	writeTimeout  time.Duration
+	writeDeadline time.Time
 
 	// reserved is how much memory for long messages the connection holds. It counts against the
 	// share of the role payer.
@@ -51,11 +51,11 @@ type Conn struct {
 	inputEnded bool // see InputEnded
 
 	// These fields describe the handshake. Listener.mu guards them.
-	from       netip.Prefix // the client's network
-	arrival    uint64       // sequence number among all connections
-	spoke      bool         // the client has sent its first request
-	turned     bool         // evicted in favor of a newer connection
-	registered bool
+	from        netip.Prefix // the client's network
+	arrival     uint64       // sequence number among all connections
+	sentRequest bool         // the client has sent its first request
+	evicted     bool         // evicted in favor of a newer connection
+	registered  bool
 
 	// counted is the role whose CONNECTION LIMIT the connection counts against, until Logout. It is
 	// atomic because an HTTP connection may end while its request is still running.
@@ -95,12 +95,12 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // Write writes b, and fails if the client does not accept it within WriteTimeout.
 func (c *Conn) Write(b []byte) (int, error) {
-	if c.patience > 0 {
+	if c.writeTimeout > 0 {
 		// Setting the deadline costs more than reading the clock, so it is renewed only after a
 		// quarter of the timeout has passed.
-		if now := time.Now(); c.expires.Sub(now) < c.patience*3/4 {
-			c.expires = now.Add(c.patience)
-			c.SetWriteDeadline(c.expires)
+		if now := time.Now(); c.writeDeadline.Sub(now) < c.writeTimeout*3/4 {
+			c.writeDeadline = now.Add(c.writeTimeout)
+			c.SetWriteDeadline(c.writeDeadline)
 		}
 	}
 	n, err := c.Conn.Write(b)
@@ -112,7 +112,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 // messages.
 func (c *Conn) Started() {
 	c.SetDeadline(time.Time{})
-	c.patience = c.Door.Config.WriteTimeout
+	c.writeTimeout = c.Door.Config.WriteTimeout
 	c.reader().max = int(c.Door.Config.MaxMessage)
 	c.r.progress = c.extendMessageDeadline
 	if c.login != nil {
@@ -126,19 +126,19 @@ func (c *Conn) Started() {
 func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 	defer c.cancel()
 	if err := c.Guard(start); err != nil {
-		if c.Door.turnedAway(c) {
+		if c.Door.wasEvicted(c) {
 			err = ErrTooMany // the eviction is what made the read fail
 		}
 		if err != ErrQuiet {
 			c.Door.Logger.Info("a client was refused", "remote", c.Remote, "err", err)
 			c.Door.Metrics.Refuse(err)
-			c.farewell(err, tell)
+			c.sendFinalError(err, tell)
 		}
 		return
 	}
 	if err := c.Guard(loop); err != nil && err != ErrQuiet {
 		c.Door.Metrics.Failure(err)
-		c.farewell(err, tell)
+		c.sendFinalError(err, tell)
 	}
 }
 
@@ -154,8 +154,8 @@ func (c *Conn) Guard(f func() error) (err error) {
 	return f()
 }
 
-// farewell sends the error that terminates the connection.
-func (c *Conn) farewell(err error, tell func(error) error) {
+// sendFinalError sends the error that terminates the connection.
+func (c *Conn) sendFinalError(err error, tell func(error) error) {
 	if e, ok := dberr.As(err); !ok {
 		c.Door.Logger.Debug("a connection ended", "remote", c.Remote, "err", err)
 		return
@@ -163,12 +163,12 @@ func (c *Conn) farewell(err error, tell func(error) error) {
 		c.Door.Logger.Error("a connection ended", "remote", c.Remote, "err", err)
 	}
 	c.Conn.SetWriteDeadline(time.Now().Add(time.Second))
-	c.patience = 0
-	if c.Door.draining() && underWay(c.raw) {
-		c.seeOut(err, tell)
+	c.writeTimeout = 0
+	if c.Door.draining() && hasPendingBytes(c.raw) {
+		c.sendFinalErrorInPipeline(err, tell)
 		return
 	}
-	if tell(err) != nil || !c.unread(err) {
+	if tell(err) != nil || !c.mayHaveUnreadInput(err) {
 		return
 	}
 	// Closing a socket with unread input resets the connection, and the client may then never read
@@ -201,10 +201,10 @@ func (c *Conn) discardInput() {
 	}
 }
 
-// seeOut is sendFinalError for a client in the middle of a pipeline, whose pending replies a
+// sendFinalErrorInPipeline is sendFinalError for a client in the middle of a pipeline, whose pending replies a
 // connection reset would destroy. It discards the client's input while it writes, because the
 // client may not read until it has written everything.
-func (c *Conn) seeOut(err error, tell func(error) error) {
+func (c *Conn) sendFinalErrorInPipeline(err error, tell func(error) error) {
 	c.raw.SetReadDeadline(time.Now().Add(2 * time.Second))
 	gone := make(chan struct{})
 	go func() {
@@ -217,8 +217,8 @@ func (c *Conn) seeOut(err error, tell func(error) error) {
 	}
 }
 
-// unread reports whether the client may have sent data that was not read.
-func (c *Conn) unread(err error) bool {
+// mayHaveUnreadInput reports whether the client may have sent data that was not read.
+func (c *Conn) mayHaveUnreadInput(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.ProtocolViolation, dberr.ProgramLimitExceeded, dberr.OutOfMemory, dberr.Internal, dberr.TooManyConnections:
 		return true
@@ -233,5 +233,5 @@ func (c *Conn) end() {
 		c.r.release()
 	}
 	c.Logout()
-	c.Door.forget(c)
+	c.Door.removeConn(c)
 }

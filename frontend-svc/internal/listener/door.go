@@ -75,8 +75,8 @@ type Door struct {
 	serve   func(*Conn)
 	tls     *tls.Config
 	binding []byte
-	// beside, if not nil, runs in its own goroutine for as long as Serve does.
-	beside func(context.Context)
+	// background, if not nil, runs in its own goroutine for as long as Serve does.
+	background func(context.Context)
 
 	ln      net.Listener
 	enabled atomic.Bool
@@ -96,7 +96,7 @@ type Door struct {
 	mu      sync.Mutex
 	conns   map[*Conn]struct{} // all open connections
 	active  int                // connections that are authenticated and registered
-	turned  int                // evicted connections that have not closed yet
+	evicted int                // evicted connections that have not closed yet
 	arrived uint64             // connections accepted so far
 }
 
@@ -115,7 +115,7 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 	if cfg.Session.Registry == nil {
 		d.Config.Session.Registry = session.NewRegistry("", new(catalog.Follower))
 	}
-	d.queues(o.Metrics)
+	d.registerQueueMetrics(o.Metrics)
 	if d.Logger == nil {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -131,7 +131,7 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 			MinVersion:   tls.VersionTLS12,
 			NextProtos:   []string{p.ALPN},
 		}
-		if d.tls.ClientCAs = d.Logins.authorities; d.tls.ClientCAs != nil {
+		if d.tls.ClientCAs = d.Logins.clientCAs; d.tls.ClientCAs != nil {
 			d.tls.ClientAuth = tls.VerifyClientCertIfGiven
 		}
 		leaf, err := x509.ParseCertificate(o.Certificate.Certificate[0])
@@ -178,15 +178,15 @@ func (d *Door) Serve(ctx, hard context.Context) error {
 	serving, served := context.WithCancel(context.Background())
 	defer served()
 	others.Go(func() { d.watchClients(serving) })
-	if d.beside != nil {
-		others.Go(func() { d.beside(serving) })
+	if d.background != nil {
+		others.Go(func() { d.background(serving) })
 	}
 	stop := context.AfterFunc(ctx, func() { d.ln.Close() })
 	defer stop()
 	err := d.accept(ctx)
 	d.Drain(hard)
 	d.cut()
-	d.each(func(c *Conn) {
+	d.eachConn(func(c *Conn) {
 		c.Cut()
 		c.raw.Close()
 	})
@@ -222,7 +222,7 @@ func (d *Door) admitSocket(nc net.Conn) {
 	d.Metrics.opened.Inc()
 	c := d.NewConn(nc)
 	nc.SetDeadline(time.Now().Add(d.Config.StartTimeout))
-	if !d.seat(c) {
+	if !d.reserveStartupSlot(c) {
 		// Close the socket without starting a goroutine or sending an error, which could block.
 		d.Metrics.Refuse(ErrTooMany)
 		nc.Close()
@@ -236,7 +236,7 @@ func (d *Door) admitSocket(nc net.Conn) {
 	}()
 }
 
-func (d *Door) each(f func(*Conn)) {
+func (d *Door) eachConn(f func(*Conn)) {
 	d.mu.Lock()
 	all := make([]*Conn, 0, len(d.conns))
 	for c := range d.conns {
@@ -259,7 +259,7 @@ func (d *Door) watchClients(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		d.each(func(c *Conn) {
+		d.eachConn(func(c *Conn) {
 			if c.busySinceLastCheck() && hungUp(c.raw) {
 				d.Logger.Debug("a client disconnected while its statement was running", "remote", c.Remote)
 				d.Metrics.vanished.Inc()

@@ -22,7 +22,7 @@ func (d *Door) Leave(ctx context.Context) {
 	if d.Sessions() == 0 {
 		d.allLeft()
 	}
-	d.each((*Conn).wake)
+	d.eachConn((*Conn).wake)
 	select {
 	case <-d.left:
 	case <-ctx.Done():
@@ -39,12 +39,12 @@ func (d *Door) Drain(ctx context.Context) {
 		return
 	}
 	d.cut()
-	d.each((*Conn).Cut)
+	d.eachConn((*Conn).Cut)
 	select {
 	case <-d.left:
 	case <-time.After(d.Config.DrainTimeout / 3):
 		// The remaining connections are blocked in a write, which closing the socket interrupts.
-		d.each(func(c *Conn) { c.raw.Close() })
+		d.eachConn(func(c *Conn) { c.raw.Close() })
 		<-d.left
 	}
 }

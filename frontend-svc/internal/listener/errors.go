@@ -24,18 +24,18 @@ var ErrQuiet = errors.New("the connection has ended")
 // ErrInterrupted is returned by Receive after a call to Interrupt.
 var ErrInterrupted = errors.New("the wait for the client was interrupted")
 
-// ending contains the codes that close the connection, whatever their origin. Their severity is
+// fatalCodes contains the codes that close the connection, whatever their origin. Their severity is
 // FATAL.
-var ending = map[dberr.Code]bool{
+var fatalCodes = map[dberr.Code]bool{
 	dberr.IdleInTransactionTimeout: true,
 	dberr.IdleSessionTimeout:       true,
 	dberr.AdminShutdown:            true,
 }
 
-// said replaces the codes that are meaningful only between services. They reach the frontend when a
+// clientCodes replaces the codes that are meaningful only between services. They reach the frontend when a
 // request could not be routed or completed before its deadline. All other codes are reported as
 // dberr's catalog defines them.
-var said = map[dberr.Code]dberr.Code{
+var clientCodes = map[dberr.Code]dberr.Code{
 	dberr.NotLeader:  dberr.SerializationFailure,
 	dberr.ShardMoved: dberr.SerializationFailure,
 	dberr.Spreads:    dberr.SerializationFailure,
@@ -58,12 +58,12 @@ type Told struct {
 func Tell(err error) Told {
 	e := *dberr.From(err)
 	e.Hint = cmp.Or(e.Hint, e.Code.Info().Advice)
-	if code, ok := said[e.Code]; ok {
+	if code, ok := clientCodes[e.Code]; ok {
 		e.Code = code
 	}
 	info := e.Code.Info()
 	e.Message = cmp.Or(e.Message, info.Name)
-	return Told{Error: &e, Info: *info, Fatal: ending[e.Code]}
+	return Told{Error: &e, Info: *info, Fatal: fatalCodes[e.Code]}
 }
 
 // Retry returns what the client may retry: "request", the whole "transaction", or "no" if retrying

@@ -22,7 +22,7 @@ func TestEveryCode(t *testing.T) {
 		if got.Name == "" || got.Message == "" || got.Hint != code.Info().Advice || got.Retry() == "" {
 			t.Errorf("%v: got %+v, %+v", code, got.Info, *got.Error)
 		}
-		if _, inner := said[got.Code]; inner {
+		if _, inner := clientCodes[got.Code]; inner {
 			t.Errorf("%v is shown to clients", got.Code)
 		}
 		if unknown := code.Info().Safety == dberr.Unknown; unknown != (got.Retry() == "unknown") {

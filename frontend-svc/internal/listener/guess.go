@@ -19,7 +19,7 @@ const (
 	guessSlots   = 1 << 13
 )
 
-// guesses computes how long the response to a login attempt is delayed, to slow down password
+// loginThrottle computes how long the response to a login attempt is delayed, to slow down password
 // guessing. It counts failures per address, per user, and per pair of both, in fixed-size hash
 // tables. Addresses or users whose hashes collide share a count. Pairs never do, because guesses
 // under many user names would otherwise lock everybody out.
@@ -27,7 +27,7 @@ const (
 // A pair that has logged in successfully before is delayed only by its own failures. Any other pair
 // is also delayed by the failures of its address and of its user, and its attempts are queued one
 // after another, so that parallel guessing gains nothing.
-type guesses struct {
+type loginThrottle struct {
 	seed maphash.Seed
 
 	mu               sync.Mutex
@@ -59,17 +59,17 @@ func (f *failures) add(now time.Duration) {
 	*f = failures(min(max(time.Duration(*f), now)+forgetEvery, now+maxFailures*forgetEvery))
 }
 
-func (g *guesses) init() { g.seed, g.since = maphash.MakeSeed(), time.Now() }
+func (g *loginThrottle) init() { g.seed, g.since = maphash.MakeSeed(), time.Now() }
 
-func (g *guesses) hashes(from netip.Prefix, name string) (address, user, pair uint64) {
+func (g *loginThrottle) hashes(from netip.Prefix, name string) (address, user, pair uint64) {
 	address, user = maphash.Comparable(g.seed, from), maphash.String(g.seed, name)
 	return address, user, maphash.Comparable(g.seed, [2]uint64{address, user})
 }
 
-// note records a login attempt and returns the delay for its response. The delay does not depend on
+// recordAttempt records a login attempt and returns the delay for its response. The delay does not depend on
 // whether the credentials are right. If ok is false, too many attempts are queued, and the client
 // must not learn the result of this one.
-func (g *guesses) note(from netip.Prefix, name string, right bool, at time.Time) (delay time.Duration, ok bool) {
+func (g *loginThrottle) recordAttempt(from netip.Prefix, name string, right bool, at time.Time) (delay time.Duration, ok bool) {
 	a, u, p := g.hashes(from, name)
 	now := at.Sub(g.since)
 	g.mu.Lock()

@@ -8,12 +8,12 @@ import (
 )
 
 func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
-	g := new(guesses)
+	g := new(loginThrottle)
 	var now time.Time
 	home, cafe, thief := netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32"), netip.MustParsePrefix("192.0.2.3/32")
 	want := func(what string, from netip.Prefix, name string, right bool, delay time.Duration) {
 		t.Helper()
-		if got, ok := g.note(from, name, right, now); got != delay || !ok {
+		if got, ok := g.recordAttempt(from, name, right, now); got != delay || !ok {
 			t.Fatalf("%s: got %v, %v, want %v", what, got, ok, delay)
 		}
 	}
@@ -37,11 +37,11 @@ func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
 
 	answered := 0
 	for range 1000 {
-		if _, ok := g.note(thief, "ada", false, now); ok {
+		if _, ok := g.recordAttempt(thief, "ada", false, now); ok {
 			answered++
 		}
 	}
-	if _, ok := g.note(thief, "ada", true, now); ok || answered > 10 {
+	if _, ok := g.recordAttempt(thief, "ada", true, now); ok || answered > 10 {
 		t.Errorf("%d parallel guesses got a response; the correct password got one: %v", answered, ok)
 	}
 	want("at home meanwhile", home, "ada", true, 0)
@@ -55,17 +55,17 @@ func TestGuessingIsSlowedAndTheUserIsNot(t *testing.T) {
 }
 
 func TestGuessesUnderManyNamesLockNobodyOut(t *testing.T) {
-	g := new(guesses)
+	g := new(loginThrottle)
 	g.init()
 	home, cafe, thief := netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32"), netip.MustParsePrefix("192.0.2.3/32")
-	g.note(home, "ada", true, g.since)
+	g.recordAttempt(home, "ada", true, g.since)
 	for name := range 50 * guessSlots {
-		g.note(thief, strconv.Itoa(name), false, g.since)
+		g.recordAttempt(thief, strconv.Itoa(name), false, g.since)
 	}
-	if delay, ok := g.note(home, "ada", true, g.since); delay != 0 || !ok {
+	if delay, ok := g.recordAttempt(home, "ada", true, g.since); delay != 0 || !ok {
 		t.Errorf("at home: got %v, %v", delay, ok)
 	}
-	if delay, ok := g.note(cafe, "ada", true, g.since); delay > maxDelay || !ok {
+	if delay, ok := g.recordAttempt(cafe, "ada", true, g.since); delay > maxDelay || !ok {
 		t.Errorf("at a new place: got %v, %v", delay, ok)
 	}
 }

@@ -28,8 +28,8 @@ func hungUp(nc net.Conn) bool {
 	return gone || err != nil
 }
 
-// underWay reports whether the socket has unread or unsent bytes.
-func underWay(nc net.Conn) (some bool) {
+// hasPendingBytes reports whether the socket has unread or unsent bytes.
+func hasPendingBytes(nc net.Conn) (some bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
 		return false

@@ -33,19 +33,19 @@ func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
 // NewHTTPOrPlain is NewHTTP for a port that also accepts a protocol of text lines. If the first
 // line of a connection is not an HTTP request, plain serves the connection from its first byte.
 func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain func(*Conn)) (*Door, error) {
-	in := &handover{plain: plain, conns: make(chan net.Conn), closed: make(chan struct{})}
+	in := &httpHandover{plain: plain, conns: make(chan net.Conn), closed: make(chan struct{})}
 	d, err := New(p, cfg, o, in.serve)
 	if err != nil {
 		return nil, err
 	}
-	in.door = d
+	in.listener = d
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.TLS = ConnOf(r.Context()).TLS
 			h.ServeHTTP(w, r)
 		}),
 		ConnContext: func(_ context.Context, nc net.Conn) context.Context {
-			c := nc.(*lent).Conn
+			c := nc.(*httpConn).Conn
 			return context.WithValue(c.ctx, connKey{}, c)
 		},
 		ConnState: func(nc net.Conn, state http.ConnState) {
@@ -60,7 +60,7 @@ func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain fun
 
 		DisableGeneralOptionsHandler: true, // it would wait indefinitely for a body
 	}
-	d.beside = func(ctx context.Context) {
+	d.background = func(ctx context.Context) {
 		context.AfterFunc(d.leaving, func() { server.SetKeepAlivesEnabled(false) })
 		context.AfterFunc(ctx, func() { server.Close() })
 		server.Serve(in)
@@ -68,15 +68,15 @@ func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain fun
 	return d, nil
 }
 
-// handover is the net.Listener through which net/http receives the connections of a Listener.
-type handover struct {
-	door   *Door
-	plain  func(*Conn) // nil if the port accepts only HTTP
-	conns  chan net.Conn
-	closed chan struct{}
+// httpHandover is the net.Listener through which net/http receives the connections of a Listener.
+type httpHandover struct {
+	listener *Door
+	plain    func(*Conn) // nil if the port accepts only HTTP
+	conns    chan net.Conn
+	closed   chan struct{}
 }
 
-func (h *handover) serve(c *Conn) {
+func (h *httpHandover) serve(c *Conn) {
 	if c.Sniff() != nil {
 		return
 	}
@@ -91,9 +91,9 @@ func (h *handover) serve(c *Conn) {
 		}
 	}
 	c.SetWriteDeadline(time.Time{})
-	c.patience = c.Door.Config.WriteTimeout
+	c.writeTimeout = c.Door.Config.WriteTimeout
 	back := make(chan struct{})
-	h.conns <- &lent{Conn: c, giveBack: sync.OnceFunc(func() { close(back) })}
+	h.conns <- &httpConn{Conn: c, release: sync.OnceFunc(func() { close(back) })}
 	<-back
 }
 
@@ -118,7 +118,7 @@ func (c *Conn) peekLine() ([]byte, error) {
 }
 
 // Accept returns the next connection that has sent data.
-func (h *handover) Accept() (net.Conn, error) {
+func (h *httpHandover) Accept() (net.Conn, error) {
 	select {
 	case c := <-h.conns:
 		return c, nil
@@ -128,23 +128,23 @@ func (h *handover) Accept() (net.Conn, error) {
 }
 
 // Close makes Accept fail. net/http calls it only once.
-func (h *handover) Close() error {
+func (h *httpHandover) Close() error {
 	close(h.closed)
 	return nil
 }
 
 // Addr returns the listener's address.
-func (h *handover) Addr() net.Addr { return h.door.Addr() }
+func (h *httpHandover) Addr() net.Addr { return h.listener.Addr() }
 
-// lent is a connection that net/http is serving. It prevents net/http from overriding the deadlines
+// httpConn is a connection that net/http is serving. It prevents net/http from overriding the deadlines
 // that the listener has set.
-type lent struct {
+type httpConn struct {
 	*Conn
-	giveBack func()
+	release func()
 }
 
 // SetReadDeadline sets the read deadline, unless the listener has stopped all reading.
-func (l *lent) SetReadDeadline(t time.Time) error {
+func (l *httpConn) SetReadDeadline(t time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped == nil {
@@ -154,14 +154,14 @@ func (l *lent) SetReadDeadline(t time.Time) error {
 }
 
 // SetDeadline sets only the read deadline.
-func (l *lent) SetDeadline(t time.Time) error { return l.SetReadDeadline(t) }
+func (l *httpConn) SetDeadline(t time.Time) error { return l.SetReadDeadline(t) }
 
 // SetWriteDeadline does nothing, because WriteTimeout applies to every write.
-func (l *lent) SetWriteDeadline(time.Time) error { return nil }
+func (l *httpConn) SetWriteDeadline(time.Time) error { return nil }
 
 // CloseWrite half-closes the socket, so that a client can read an error response even if its
 // request was not read completely.
-func (l *lent) CloseWrite() error {
+func (l *httpConn) CloseWrite() error {
 	if t, ok := l.raw.(interface{ CloseWrite() error }); ok {
 		return t.CloseWrite()
 	}
@@ -169,7 +169,7 @@ func (l *lent) CloseWrite() error {
 }
 
 // Close closes the connection and lets the listener's goroutine for it finish.
-func (l *lent) Close() error {
-	defer l.giveBack()
+func (l *httpConn) Close() error {
+	defer l.release()
 	return l.Conn.Close()
 }

@@ -24,9 +24,9 @@ type Claim struct {
 	// Methods contains the authentication methods that the login rules allow for this client.
 	Methods catalog.Methods
 
-	c      *Conn
-	rights *security.Rights
-	login  security.Login
+	c          *Conn
+	privileges *security.Rights
+	login      security.Login
 }
 
 // Claim begins a login attempt for the given user name.
@@ -41,9 +41,9 @@ func (c *Conn) Claim(user string) (*Claim, error) {
 		return nil, err
 	case cl.login.Method == catalog.ByKey: // the role's rule is checked after the key is verified
 		cl.Methods = catalog.ByKey
-		err = cl.rights.DeniedAddress(cl.login.Addr)
+		err = cl.privileges.DeniedAddress(cl.login.Addr)
 	default:
-		cl.Methods, err = cl.rights.Methods(user, cl.login.Origin)
+		cl.Methods, err = cl.privileges.Methods(user, cl.login.Origin)
 	}
 	return cl, err
 }
@@ -58,7 +58,7 @@ func (c *Conn) claim(user string) (*Claim, error) {
 		return nil, err
 	}
 	r := l.registries.For(snap)
-	return &Claim{c: c, rights: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
+	return &Claim{c: c, privileges: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
 		Addr: c.addr, TLS: c.TLS != nil, Database: c.Door.Config.Database, Rescue: l.rescue && c.addr.IsLoopback(),
 	}}}, nil
 }
@@ -74,7 +74,7 @@ func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login,
 	if user == "" && issuer.IsToken(secret) {
 		cl, err := c.claim("")
 		if err == nil {
-			err = cl.rights.DeniedAddress(c.addr)
+			err = cl.privileges.DeniedAddress(c.addr)
 		}
 		if err != nil {
 			return nil, err
@@ -108,7 +108,7 @@ func (c *Conn) Trust(user string) (*security.Login, error) {
 		return nil, dberr.New(dberr.InvalidAuthorization, "%.63q names an API key, not a role", user)
 	}
 	if !cl.Challenges() {
-		return nil, cl.otherMethod(catalog.ByPassword)
+		return nil, cl.errMethodNotAllowed(catalog.ByPassword)
 	}
 	return cl.admit()
 }
@@ -142,11 +142,11 @@ func (c *Conn) Resume(ctx context.Context, user string, proves func(*security.Ac
 		return nil, err
 	}
 	if !cl.Challenges() {
-		return nil, cl.otherMethod(cl.login.Method)
+		return nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
 	a := &cl.login.Account
-	right := a.Role != nil && proves(a) && (c.proven == a.SCRAM || !c.Door.Logins.passwords.empty(a.SCRAM, cl.rights.Verifier(a)))
-	login, err := cl.conclude(ctx, right)
+	right := a.Role != nil && proves(a) && (c.proven == a.SCRAM || !c.Door.Logins.passwords.isEmptyPassword(a.SCRAM, cl.privileges.Verifier(a)))
+	login, err := cl.finishPasswordLogin(ctx, right)
 	if errors.Is(err, dberr.InvalidPassword) {
 		return nil, invalid
 	}
@@ -172,70 +172,70 @@ func (cl *Claim) Certified() bool {
 // available.
 func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
 	if cl.Methods&catalog.ByCertificate == 0 {
-		return nil, cl.otherMethod(cl.login.Method)
+		return nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
 	cl.login.Method = catalog.ByCertificate
 	switch name := cl.c.CommonName(); {
 	case name == "":
 		return nil, dberr.New(dberr.InvalidAuthorization, "connection requires a valid client certificate")
 	case name != cl.login.Name:
-		return nil, cl.fail(ctx, fmt.Sprintf("the certificate was issued to %.63q", name))
+		return nil, cl.rejectLogin(ctx, fmt.Sprintf("the certificate was issued to %.63q", name))
 	}
 	return cl.admit()
 }
 
-// otherMethod returns the error for an authentication method that the login rules do not allow.
-func (cl *Claim) otherMethod(m catalog.Methods) error {
-	return cl.rights.Allows(cl.login.Name, cl.login.Origin, m)
+// errMethodNotAllowed returns the error for an authentication method that the login rules do not allow.
+func (cl *Claim) errMethodNotAllowed(m catalog.Methods) error {
+	return cl.privileges.Allows(cl.login.Name, cl.login.Origin, m)
 }
 
 func (cl *Claim) byJWT(ctx context.Context, token string) (*security.Login, error) {
 	cl.login.Method = catalog.ByJWT
 	switch user, err := cl.c.Door.Logins.issuer.User(token); {
 	case err != nil:
-		return nil, cl.fail(ctx, fmt.Sprintf("%.200s", err))
+		return nil, cl.rejectLogin(ctx, fmt.Sprintf("%.200s", err))
 	case cl.login.Name != "" && cl.login.Name != user:
-		return nil, cl.fail(ctx, fmt.Sprintf("the token was issued to %.63q", user))
+		return nil, cl.rejectLogin(ctx, fmt.Sprintf("the token was issued to %.63q", user))
 	default:
-		cl.login.Account = security.Account{Name: user, Method: catalog.ByJWT, Role: cl.rights.Role(user)}
+		cl.login.Account = security.Account{Name: user, Method: catalog.ByJWT, Role: cl.privileges.Role(user)}
 	}
 	return cl.admit()
 }
 
 func (cl *Claim) byPassword(ctx context.Context, password string) (_ *security.Login, key []byte, err error) {
 	if !cl.Challenges() {
-		return nil, nil, cl.otherMethod(cl.login.Method)
+		return nil, nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
-	if key, err = cl.c.Door.Logins.passwords.check(ctx, cl.rights, &cl.login.Account, password); err != nil {
+	if key, err = cl.c.Door.Logins.passwords.check(ctx, cl.privileges, &cl.login.Account, password); err != nil {
 		return nil, nil, err
 	}
-	login, err := cl.conclude(ctx, key != nil)
+	login, err := cl.finishPasswordLogin(ctx, key != nil)
 	return login, key, err
 }
 
-func (cl *Claim) tooOld() bool {
+func (cl *Claim) passwordExpired() bool {
 	l := &cl.login
 	return l.Method == catalog.ByPassword && l.Expired(clock.Now()) && !l.Rescues(l.Role)
 }
 
-// conclude completes a login by password or API key. right says whether the client's proof was
+// finishPasswordLogin completes a login by password or API key. right says whether the client's proof was
 // correct.
-func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, error) {
+func (cl *Claim) finishPasswordLogin(ctx context.Context, right bool) (*security.Login, error) {
 	l := &cl.login
 	switch {
 	case l.Role == nil:
-		return nil, cl.fail(ctx, "there is no such user")
+		return nil, cl.rejectLogin(ctx, "there is no such user")
 	case l.SCRAM == "":
-		return nil, cl.fail(ctx, "the user has no password")
+		return nil, cl.rejectLogin(ctx, "the user has no password")
 	case !right:
-		return nil, cl.fail(ctx, "the password is wrong")
-	case cl.tooOld():
-		return nil, cl.fail(ctx, "the password has expired")
+		return nil, cl.rejectLogin(ctx, "the password is wrong")
+	case cl.passwordExpired():
+		return nil, cl.rejectLogin(ctx, "the password has expired")
 	}
 	// A correct password is delayed like a wrong one. Otherwise an attacker could take any delay to
 	// mean a wrong guess, and would not have to wait for the response.
 	if l.Method == catalog.ByPassword && cl.c.proven != l.SCRAM {
-		if err := cl.wait(ctx, true); err != nil {
+		if err := cl.delayResponse(ctx, true); err != nil {
 			return nil, err
 		}
 		cl.c.proven = l.SCRAM
@@ -243,14 +243,14 @@ func (cl *Claim) conclude(ctx context.Context, right bool) (*security.Login, err
 	return cl.admit()
 }
 
-// fail logs why authentication failed, waits for the throttling delay, and returns the error for
+// rejectLogin logs why authentication failed, waits for the throttling delay, and returns the error for
 // the client.
-func (cl *Claim) fail(ctx context.Context, why string) error {
+func (cl *Claim) rejectLogin(ctx context.Context, why string) error {
 	l, c := &cl.login, cl.c
 	method, user := security.NamesOfMethods(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
 	c.Door.Logins.failures.WithLabelValues(method).Inc()
 	c.Door.Logger.Warn("a login has failed", "user", user, "remote", c.Remote, "method", method, "why", why)
-	if err := cl.wait(ctx, false); err != nil {
+	if err := cl.delayResponse(ctx, false); err != nil {
 		return err
 	}
 	switch l.Method {
@@ -262,11 +262,11 @@ func (cl *Claim) fail(ctx context.Context, why string) error {
 	return dberr.New(dberr.InvalidPassword, "password authentication failed for user %.63q", l.Name)
 }
 
-// wait delays the response for as long as earlier failures require. Its errors do not reveal
+// delayResponse delays the response for as long as earlier failures require. Its errors do not reveal
 // whether the credentials were right.
-func (cl *Claim) wait(ctx context.Context, right bool) error {
+func (cl *Claim) delayResponse(ctx context.Context, right bool) error {
 	c, l := cl.c, cl.c.Door.Logins
-	delay, ok := l.guesses.note(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
+	delay, ok := l.throttle.recordAttempt(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
 	if delay == 0 {
 		return nil
 	}

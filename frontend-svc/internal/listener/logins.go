@@ -42,26 +42,26 @@ func (c *LoginConfig) Configure(set *config.Set) {
 // Logins is the authentication state that all listeners of a frontend share. It is safe for
 // concurrent use.
 type Logins struct {
-	catalog     func() *catalog.Snapshot
-	registries  *security.Registries
-	rescue      bool
-	authorities *x509.CertPool // nil if client certificates are not accepted
-	issuer      *issuer.Issuer
-	passwords   passwords
-	guesses     guesses
+	catalog    func() *catalog.Snapshot
+	registries *security.Registries
+	rescue     bool
+	clientCAs  *x509.CertPool // nil if client certificates are not accepted
+	issuer     *issuer.Issuer
+	passwords  passwordCache
+	throttle   loginThrottle
 
 	failures      *prometheus.CounterVec
 	slowed, ended prometheus.Counter
 
-	mu sync.Mutex
-	in map[catalog.ID]int // number of logged-in connections per role
+	mu          sync.Mutex
+	connections map[catalog.ID]int // number of logged-in connections per role
 }
 
 // NewLogins returns the authentication state for a frontend. It uses only Catalog, Logger and
 // Metrics from o.
 func NewLogins(cfg LoginConfig, rs *security.Registries, o Options) (_ *Logins, err error) {
 	l := &Logins{
-		catalog: o.Catalog, registries: rs, rescue: cfg.Rescue, in: map[catalog.ID]int{},
+		catalog: o.Catalog, registries: rs, rescue: cfg.Rescue, connections: map[catalog.ID]int{},
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "nodedb_login_failures_total", Help: "Logins that failed because of an invalid password, API key, certificate or JWT.",
 		}, []string{"method"}),
@@ -73,7 +73,7 @@ func NewLogins(cfg LoginConfig, rs *security.Registries, o Options) (_ *Logins, 
 		}),
 	}
 	l.passwords.init()
-	l.guesses.init()
+	l.throttle.init()
 	for _, name := range security.MethodNames {
 		l.failures.WithLabelValues(name)
 	}
@@ -83,14 +83,14 @@ func NewLogins(cfg LoginConfig, rs *security.Registries, o Options) (_ *Logins, 
 	if cfg.Rescue {
 		o.Logger.Warn("--login-rescue is on: restart without it after you have fixed the login rules")
 	}
-	if l.authorities, err = readAuthorities(cfg.ClientCA); err != nil {
+	if l.clientCAs, err = readClientCAs(cfg.ClientCA); err != nil {
 		return nil, err
 	}
 	l.issuer, err = issuer.New(cfg.JWT, o.Logger)
 	return l, err
 }
 
-func readAuthorities(file string) (*x509.CertPool, error) {
+func readClientCAs(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
@@ -105,29 +105,29 @@ func readAuthorities(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// count counts one more connection for a role. It fails if that would exceed the role's CONNECTION
+// addConnection counts one more connection for a role. It fails if that would exceed the role's CONNECTION
 // LIMIT.
-func (l *Logins) count(role *security.Role) error {
+func (l *Logins) addConnection(role *security.Role) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if limit := role.ConnectionLimit; limit != nil && *limit >= 0 && !role.Superuser && l.in[role.ID] >= int(*limit) {
+	if limit := role.ConnectionLimit; limit != nil && *limit >= 0 && !role.Superuser && l.connections[role.ID] >= int(*limit) {
 		return dberr.New(dberr.TooManyConnections, "too many connections for role \"%s\"", role.Name)
 	}
-	l.in[role.ID]++
+	l.connections[role.ID]++
 	return nil
 }
 
-func (l *Logins) uncount(role *security.Role) {
+func (l *Logins) removeConnection(role *security.Role) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.in[role.ID]--; l.in[role.ID] == 0 {
-		delete(l.in, role.ID)
+	if l.connections[role.ID]--; l.connections[role.ID] == 0 {
+		delete(l.connections, role.ID)
 	}
 }
 
-// standing returns the function for session.Client.Standing, which checks whether a login still has
+// accessCheck returns the function for session.Client.Standing, which checks whether a login still has
 // access.
-func (l *Logins) standing(login *security.Login, log *slog.Logger) func() *dberr.Error {
+func (l *Logins) accessCheck(login *security.Login, log *slog.Logger) func() *dberr.Error {
 	var good atomic.Pointer[security.Rights] // the privileges at the last successful check
 	var told atomic.Bool
 	expires := login.Method == catalog.ByKey && login.Until != nil

@@ -55,8 +55,8 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// queues registers the metrics for the listener's bounded resources.
-func (d *Door) queues(r prometheus.Registerer) {
+// registerQueueMetrics registers the metrics for the listener's bounded resources.
+func (d *Door) registerQueueMetrics(r prometheus.Registerer) {
 	count := func(f func() int) func() int64 {
 		return func() int64 {
 			d.mu.Lock()

@@ -11,8 +11,8 @@ const (
 	readBuffer = 8 << 10
 	// growStep is how much memory a long message gets before its body has arrived.
 	growStep = 64 << 10
-	// maxClaim is the largest body length that a valid message header can declare.
-	maxClaim = 1 << 30
+	// maxDeclaredLength is the largest body length that a valid message header can declare.
+	maxDeclaredLength = 1 << 30
 	// ProgressStep is how many bytes of a message have to arrive to renew its deadline, so that
 	// a client cannot hold memory by sending one byte now and then.
 	ProgressStep = 32 << 10
@@ -45,7 +45,7 @@ func (r *reader) ready() bool {
 		return false
 	}
 	n := binary.BigEndian.Uint32(r.buf[r.r+1:])
-	return n < maxClaim && r.w-r.r >= 1+int(n)
+	return n < maxDeclaredLength && r.w-r.r >= 1+int(n)
 }
 
 // next returns the type and body of the next message.
@@ -64,7 +64,7 @@ func (r *reader) next() (byte, []byte, error) {
 	}
 	typ := r.buf[r.r]
 	n := binary.BigEndian.Uint32(r.buf[r.r+1:])
-	if n < 4 || n > maxClaim+4 {
+	if n < 4 || n > maxDeclaredLength+4 {
 		return 0, nil, dberr.New(dberr.ProtocolViolation, "invalid message length %d", int32(n))
 	}
 	body := int(n) - 4

@@ -76,11 +76,11 @@ func (c *Conn) Buffered() bool { return c.reader().ready() }
 func (c *Conn) Next() (byte, []byte, error) {
 	c.messages.Add(1)
 	typ, body, err := c.reader().next()
-	return typ, body, quiet(err)
+	return typ, body, quietSocketError(err)
 }
 
-// quiet converts socket errors to ErrQuiet.
-func quiet(err error) error {
+// quietSocketError converts socket errors to ErrQuiet.
+func quietSocketError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -93,17 +93,17 @@ func quiet(err error) error {
 // Receive is Next for a connection that has Started. It also enforces timeouts and reacts when the
 // listener drains. After ErrInterrupted it can be called again without losing input.
 func (c *Conn) Receive(w Wait) (byte, []byte, error) {
-	defer c.resume()
+	defer c.endWait()
 	c.awaiting = w
 	for {
-		if err := c.wait(w); err != nil {
+		if err := c.beginWait(w); err != nil {
 			return 0, nil, err
 		}
 		typ, body, err := c.r.next()
 		switch {
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			c.messageDue = time.Time{}
-			return typ, body, quiet(err)
+			return typ, body, quietSocketError(err)
 		case !w.Until.IsZero() && !time.Now().Before(w.Until):
 			return 0, nil, w.Late
 		case !c.messageDue.IsZero() && !time.Now().Before(c.messageDue):
@@ -115,9 +115,9 @@ func (c *Conn) Receive(w Wait) (byte, []byte, error) {
 // ReceiveBytes is Receive for a protocol that does its own framing. It reads at least one byte into
 // b. Before Started, the caller must set w.Until to bound the wait.
 func (c *Conn) ReceiveBytes(b []byte, w Wait) (int, error) {
-	defer c.resume()
+	defer c.endWait()
 	for {
-		if err := c.wait(w); err != nil {
+		if err := c.beginWait(w); err != nil {
 			return 0, err
 		}
 		switch n, err := c.Read(b); {
@@ -139,9 +139,9 @@ func (c *Conn) InputEnded() bool { return c.inputEnded }
 // HungUp reports whether the client has closed its side, if the operating system can detect that.
 func (c *Conn) HungUp() bool { return hungUp(c.raw) }
 
-// wait marks the connection as waiting for its client and sets the read deadline. It returns an
+// beginWait marks the connection as waiting for its client and sets the read deadline. It returns an
 // error instead if the connection is stopped, interrupted, or idle on a draining listener.
-func (c *Conn) wait(w Wait) error {
+func (c *Conn) beginWait(w Wait) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -167,7 +167,7 @@ func (c *Conn) readUntil(t time.Time) {
 	}
 }
 
-func (c *Conn) resume() {
+func (c *Conn) endWait() {
 	c.messages.Add(1)
 	c.busy.Store(true)
 	c.mu.Lock()

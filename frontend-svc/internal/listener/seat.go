@@ -9,21 +9,21 @@ import (
 )
 
 // starting returns the number of unauthenticated connections. The caller holds d.mu.
-func (d *Door) starting() int { return len(d.conns) - d.active - d.turned }
+func (d *Door) starting() int { return len(d.conns) - d.active - d.evicted }
 
-// seat gives a new connection a startup slot, and evicts another connection if all slots are taken.
+// reserveStartupSlot gives a new connection a startup slot, and evicts another connection if all slots are taken.
 // It returns false if too many evicted connections have not closed yet.
-func (d *Door) seat(c *Conn) bool {
+func (d *Door) reserveStartupSlot(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.starting() >= d.Config.MaxConnections {
 		d.crowded.Add(1)
-		if d.turned >= d.Config.MaxConnections {
+		if d.evicted >= d.Config.MaxConnections {
 			return false
 		}
-		out := d.leastLikely()
-		out.turned = true
-		d.turned++
+		out := d.evictionCandidate()
+		out.evicted = true
+		d.evicted++
 		out.stop(ErrTooMany)
 	}
 	d.arrived++
@@ -33,23 +33,23 @@ func (d *Door) seat(c *Conn) bool {
 	return true
 }
 
-// leastLikely returns the unauthenticated connection to evict first. At least one must exist. The
+// evictionCandidate returns the unauthenticated connection to evict first. At least one must exist. The
 // caller holds d.mu.
-func (d *Door) leastLikely() (out *Conn) {
+func (d *Door) evictionCandidate() (out *Conn) {
 	from := map[netip.Prefix]int{}
 	for c := range d.conns {
-		if !c.registered && !c.turned {
+		if !c.registered && !c.evicted {
 			from[c.from]++
 		}
 	}
 	for c := range d.conns {
 		switch {
-		case c.registered || c.turned:
+		case c.registered || c.evicted:
 		case out == nil, from[c.from] > from[out.from]:
 			out = c
 		case from[c.from] < from[out.from]:
-		case c.spoke != out.spoke:
-			if out.spoke {
+		case c.sentRequest != out.sentRequest:
+			if out.sentRequest {
 				out = c
 			}
 		case c.arrival < out.arrival:
@@ -59,11 +59,11 @@ func (d *Door) leastLikely() (out *Conn) {
 	return out
 }
 
-// turnedAway reports whether c was evicted in favor of a newer connection.
-func (d *Door) turnedAway(c *Conn) bool {
+// wasEvicted reports whether c was evicted in favor of a newer connection.
+func (d *Door) wasEvicted(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return c.turned
+	return c.evicted
 }
 
 // network returns the prefix that identifies a client's host: the whole address for IPv4, and the
@@ -92,7 +92,7 @@ func (c *Conn) Admit() error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c.spoke = true
+	c.sentRequest = true
 	if d.active >= d.Config.MaxConnections {
 		d.full.Add(1)
 		return ErrTooMany
@@ -105,25 +105,25 @@ func (c *Conn) Admit() error {
 // until then, or until Logout.
 func (c *Conn) Register(login *security.Login) error {
 	if had := c.counted.Load(); had == nil || had.ID != login.Role.ID { // logging in again as the same role counts once
-		if err := c.Door.Logins.count(login.Role); err != nil {
+		if err := c.Door.Logins.addConnection(login.Role); err != nil {
 			return err
 		}
 		c.Logout()
 		c.counted.Store(login.Role)
 	}
 	c.login = login
-	return c.place(login.Role)
+	return c.reserveSessionSlot(login.Role)
 }
 
 // Logout stops counting the connection against its role's CONNECTION LIMIT. Protocols that
 // authenticate every request call it after each one.
 func (c *Conn) Logout() {
 	if role := c.counted.Swap(nil); role != nil {
-		c.Door.Logins.uncount(role)
+		c.Door.Logins.removeConnection(role)
 	}
 }
 
-func (c *Conn) place(user *security.Role) error {
+func (c *Conn) reserveSessionSlot(user *security.Role) error {
 	if c.registered {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (c *Conn) place(user *security.Role) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case c.turned:
+	case c.evicted:
 		return ErrTooMany
 	case d.draining(), c.ctx.Err() != nil: // the drain would not wait for it, or its slot would leak
 		return ErrStopping
@@ -164,14 +164,14 @@ func (d *Door) Sessions() int {
 	return d.active
 }
 
-func (d *Door) forget(c *Conn) {
+func (d *Door) removeConn(c *Conn) {
 	d.mu.Lock()
 	delete(d.conns, c)
 	if c.registered {
 		d.active--
 	}
-	if c.turned {
-		d.turned--
+	if c.evicted {
+		d.evicted--
 	}
 	if d.active == 0 && d.draining() {
 		d.allLeft()

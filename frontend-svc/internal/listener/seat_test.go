@@ -24,10 +24,10 @@ func TestLeastLikely(t *testing.T) {
 		s := &Door{conns: map[*Conn]struct{}{}}
 		for i, k := range c.clients {
 			s.conns[&Conn{
-				arrival: uint64(i), from: network(&net.TCPAddr{IP: net.ParseIP(k.addr)}), spoke: k.spoke, registered: k.registered,
+				arrival: uint64(i), from: network(&net.TCPAddr{IP: net.ParseIP(k.addr)}), sentRequest: k.spoke, registered: k.registered,
 			}] = struct{}{}
 		}
-		if got := s.leastLikely().arrival; got != c.want {
+		if got := s.evictionCandidate().arrival; got != c.want {
 			t.Errorf("%s: got client %d, want %d", c.name, got, c.want)
 		}
 	}

@@ -7,16 +7,16 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// sendAway closes a connection whose first byte belongs to another protocol. The client has
+// rejectWrongProtocol closes a connection whose first byte belongs to another protocol. The client has
 // connected to the wrong port, and both sides would otherwise wait for each other. The error uses
 // PostgreSQL's format, which a native client also reads as a complete frame.
-func (c *Conn) sendAway(first byte) {
+func (c *Conn) rejectWrongProtocol(first byte) {
 	err := dberr.New(dberr.ProtocolViolation, "this port is for %s", c.Door.Protocol.Clients)
 	c.Door.Metrics.Refuse(err)
 	if first == 0 {
 		c.declineEncryption()
 	}
-	c.farewell(err, func(error) error {
+	c.sendFinalError(err, func(error) error {
 		fields := "SFATAL\x00VFATAL\x00C" + err.Code.SQLState() + "\x00M" + err.Message +
 			"\x00HPostgreSQL clients connect to --pg-addr, port 6432 by default.\x00\x00"
 		_, failed := c.Write(append(binary.BigEndian.AppendUint32([]byte{'E'}, uint32(4+len(fields))), fields...))

@@ -25,7 +25,7 @@ func (c *Conn) Sniff() error {
 	case first[0] == recordTLS:
 		return c.Encrypt()
 	case first[0] < c.Door.Protocol.Lowest:
-		c.sendAway(first[0])
+		c.rejectWrongProtocol(first[0])
 		return ErrQuiet
 	}
 	return nil
