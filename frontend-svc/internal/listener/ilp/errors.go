@@ -112,7 +112,7 @@ func (r *request) sendError(err error) {
 	if cut := r.conn.Lost(); cut != listener.ErrQuiet && r.login != nil {
 		err, body.Rejections = cut, nil
 	}
-	told, status, door := listener.Tell(err), statusOf(err), r.server.door
+	told, status, door := listener.Tell(err), statusOf(err), r.server.listener
 	if r.login == nil {
 		door.Metrics.Refuse(err)
 	} else {

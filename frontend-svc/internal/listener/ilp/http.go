@@ -155,7 +155,7 @@ func (r *request) describeUser() error {
 
 // checkReady returns an error unless the server accepts writes.
 func (r *request) checkReady() error {
-	if state := r.server.door.Status().State; state != "ready" {
+	if state := r.server.listener.Status().State; state != "ready" {
 		return dberr.New(dberr.CannotConnectNow, "the server is not ready: its state is %q", state)
 	}
 	return nil

@@ -60,9 +60,9 @@ func (c *Config) Configure(set *config.Set) {
 }
 
 type server struct {
-	door    *listener.Door
-	cfg     Config
-	started time.Time
+	listener *listener.Door
+	cfg      Config
+	started  time.Time
 
 	received, stored         prometheus.Counter
 	invalid, refused, failed prometheus.Counter
@@ -85,8 +85,8 @@ func New(cfg Config, o listener.Options) (_ *listener.Door, err error) {
 	if o.Metrics != nil {
 		o.Metrics.MustRegister(s.received, s.stored, rejected)
 	}
-	s.door, err = listener.NewHTTPOrPlain(Protocol, cfg.Config, o, s, s.servePlain)
-	return s.door, err
+	s.listener, err = listener.NewHTTPOrPlain(Protocol, cfg.Config, o, s, s.servePlain)
+	return s.listener, err
 }
 
 // storeChunk stores a chunk, and adds its lines to the report and to the metrics.
@@ -106,13 +106,13 @@ var errNoMemory = dberr.New(dberr.OutOfMemory, "the memory for lines that are be
 
 // reservation is the part of the listener's memory that one request or connection holds.
 type reservation struct {
-	door  *listener.Door
-	role  catalog.ID
-	bytes int
+	listener *listener.Door
+	role     catalog.ID
+	bytes    int
 }
 
 func (r *reservation) resize(bytes int) error {
-	if !r.door.ReserveFor(r.role, bytes-r.bytes) {
+	if !r.listener.ReserveFor(r.role, bytes-r.bytes) {
 		return errNoMemory
 	}
 	r.bytes = bytes
@@ -120,7 +120,7 @@ func (r *reservation) resize(bytes int) error {
 }
 
 func (r *reservation) release() {
-	r.door.ReserveFor(r.role, -r.bytes)
+	r.listener.ReserveFor(r.role, -r.bytes)
 	r.bytes = 0
 }
 

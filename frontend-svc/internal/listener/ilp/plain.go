@@ -67,7 +67,7 @@ func (c *plainConn) logIn() error {
 	if err := c.Register(login); err != nil {
 		return err
 	}
-	c.session, c.memory = c.NewSession(), reservation{door: c.Door, role: login.Role.ID}
+	c.session, c.memory = c.NewSession(), reservation{listener: c.Door, role: login.Role.ID}
 	c.Started()
 	return nil
 }

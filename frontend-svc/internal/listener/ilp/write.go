@@ -43,7 +43,7 @@ func (r *request) write(schemaParam string) error {
 	if err != nil {
 		return err
 	}
-	memory := reservation{door: r.server.door, role: r.login.Role.ID}
+	memory := reservation{listener: r.server.listener, role: r.login.Role.ID}
 	defer memory.release()
 	ingest := func(ctx context.Context, collection string, points *series.Points) (session.Ingested, error) {
 		return r.session.Ingest(ctx, schema, collection, points)
