@@ -32,7 +32,7 @@ func (c *conn) operate(ctx context.Context) error {
 	}
 	o, err := c.s.Operate(ctx, &op)
 	if err == nil {
-		c.yield(o)
+		c.addOutcome(o)
 	}
 	return err
 }
@@ -51,12 +51,12 @@ func (c *conn) batch(ctx context.Context) (err error) {
 		return err
 	}
 	for _, o := range all {
-		c.yield(o)
+		c.addOutcome(o)
 	}
 	return nil
 }
 
-func (c *conn) yield(o session.Outcome) {
+func (c *conn) addOutcome(o session.Outcome) {
 	told := protocol.Outcome{Found: o.Found, Next: o.Next, Documents: make([]protocol.Document, len(o.Documents))}
 	for i, d := range o.Documents {
 		told.Documents[i] = protocol.Document{Key: d.Key, ETag: d.ETag, JSON: d.JSON}

@@ -8,23 +8,23 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// refuse makes err the response to the request, and marks an open transaction as failed.
-func (c *conn) refuse(err error) {
+// failRequest makes err the response to the request, and marks an open transaction as failed.
+func (c *conn) failRequest(err error) {
 	c.s.Fail()
 	c.Door.Metrics.Failure(err)
 	if dberr.CodeOf(err) == dberr.Internal {
 		c.Door.Logger.Error("internal error", "remote", c.Remote, "err", err)
 	}
-	c.done = protocol.Reply{Error: c.tell("ERROR", err)}
+	c.done = protocol.Reply{Error: c.clientError("ERROR", err)}
 }
 
-// farewell sends the error that terminates the connection. The client treats it as the response to
+// sendFinalError sends the error that terminates the connection. The client treats it as the response to
 // its oldest unanswered request.
-func (c *conn) farewell(err error) error {
+func (c *conn) sendFinalError(err error) error {
 	if dberr.CodeOf(err) == dberr.AdminShutdown && !c.running {
 		err = dberr.New(dberr.Draining, "%s", dberr.From(err).Message) // no part of a request was executed
 	}
-	e := c.tell("FATAL", err)
+	e := c.clientError("FATAL", err)
 	if c.running {
 		e.Retry = protocol.RetryUnknown
 	}
@@ -32,9 +32,9 @@ func (c *conn) farewell(err error) error {
 	return c.out.flush()
 }
 
-// tell converts err for the client. It adjusts the retry advice, because what is safe for one
+// clientError converts err for the client. It adjusts the retry advice, because what is safe for one
 // statement may not be safe for the whole request.
-func (c *conn) tell(severity string, err error) *protocol.Error {
+func (c *conn) clientError(severity string, err error) *protocol.Error {
 	t := listener.Tell(err)
 	switch {
 	case t.Safety == dberr.Unknown:
@@ -45,9 +45,9 @@ func (c *conn) tell(severity string, err error) *protocol.Error {
 	}
 	return &protocol.Error{
 		Severity: severity, Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(),
-		Message: valid(t.Message), Detail: valid(t.Detail), Hint: valid(t.Hint), Context: valid(t.Context), Position: t.Position,
+		Message: validUTF8(t.Message), Detail: validUTF8(t.Detail), Hint: validUTF8(t.Hint), Context: validUTF8(t.Context), Position: t.Position,
 		Schema: t.Schema, Table: t.Table, Column: t.Column, Type: t.Type, Constraint: t.Constraint,
 	}
 }
 
-func valid(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
+func validUTF8(s string) string { return strings.ToValidUTF8(s, "\ufffd") }

@@ -45,7 +45,7 @@ type conn struct {
 func serve(lc *listener.Conn) {
 	c := &conn{Conn: lc}
 	c.out.c = c
-	c.Run(c.start, c.loop, c.farewell)
+	c.Run(c.start, c.loop, c.sendFinalError)
 	if c.s != nil {
 		c.CloseSession(c.s)
 	}
@@ -71,12 +71,12 @@ func (c *conn) loop() error {
 			if listener.Tell(err).Fatal {
 				return err
 			}
-			c.refuse(c.s.Cause(err))
+			c.failRequest(c.s.Cause(err))
 		}
 		if err := c.s.Sync(c.Context(), &c.out); err != nil {
 			return err
 		}
-		c.answer()
+		c.finishRequest()
 	}
 }
 
@@ -137,8 +137,8 @@ func (c *conn) decode(body []byte) (err error) {
 	return dberr.New(dberr.ProtocolViolation, "invalid request: %v", err)
 }
 
-// answer sends the Done frame and resets the per-request state.
-func (c *conn) answer() {
+// finishRequest sends the Done frame and resets the per-request state.
+func (c *conn) finishRequest() {
 	if c.s != nil {
 		switch c.s.Status() {
 		case rpcclient.Open:

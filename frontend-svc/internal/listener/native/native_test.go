@@ -52,8 +52,8 @@ func (g tame) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink r
 	return g.Gateway.Execute(ctx, req, sink)
 }
 
-// newDoor returns a listener without a socket. Its user is the one from the example in RFC 7677.
-func newDoor(t testing.TB) *listener.Door {
+// newListener returns a listener without a socket. Its user is the one from the example in RFC 7677.
+func newListener(t testing.TB) *listener.Door {
 	users := catalog.Edit(nil).PutUser(&catalog.User{ID: 10, Name: "user", SCRAM: "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$" +
 		"WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="}).Snapshot(1)
 	cfg, gw := listener.DefaultConfig(), fakegateway.New()
@@ -103,7 +103,7 @@ func exchange(t *testing.T, d *listener.Door, in []byte) string {
 
 // Each case is one connection. A "session" case starts logged in, and a "stranger" case does not.
 func TestConversations(t *testing.T) {
-	d := newDoor(t)
+	d := newListener(t)
 	datadriven.RunTest(t, "testdata/conversations", func(t *testing.T, c *datadriven.TestData) string {
 		var in []byte
 		for line := range strings.Lines(c.Input) {
@@ -132,7 +132,7 @@ func FuzzRequests(f *testing.F) {
 	f.Add(frame(protocol.Batch, `{"batch":[{"op":48,"collection":"c","key":["k"]}]}`))
 	req := protocol.Request{Name: "s", SQL: "VALUES ($1, $2)", Params: []any{int64(1), []byte("2")}}
 	f.Add(req.Append(req.Append(frame(protocol.Begin, ""), protocol.Prepare), protocol.Execute))
-	d := newDoor(f)
+	d := newListener(f)
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if bytes.Contains(bytes.ToUpper(in), []byte("PANIC")) {
 			t.Skip()

@@ -40,11 +40,11 @@ func (o *output) send(op protocol.Op, r protocol.Reply) error {
 	o.reply = r
 	o.buf = o.reply.Append(o.buf, op)
 	o.reply = protocol.Reply{}
-	return o.seal(at)
+	return o.sealFrame(at)
 }
 
-// seal completes the last frame, which begins at offset at, and flushes the buffer if it is full.
-func (o *output) seal(at int) error {
+// sealFrame completes the last frame, which begins at offset at, and flushes the buffer if it is full.
+func (o *output) sealFrame(at int) error {
 	if body := at + protocol.HeaderSize; o.json && o.err == nil {
 		var text bytes.Buffer
 		_, o.err = msgp.UnmarshalAsJSON(&text, o.buf[body:])
@@ -95,7 +95,7 @@ func (o *output) Rows(b *value.Batch, from, to int) error {
 		for c := range b.Cols {
 			o.buf = o.appendValue(o.buf, b.Cols[c].At(i))
 		}
-		if err := o.seal(at); err != nil {
+		if err := o.sealFrame(at); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (o *output) Rows(b *value.Batch, from, to int) error {
 func (o *output) Notice(n *rpcclient.Notice) error {
 	return o.send(protocol.Notice, protocol.Reply{Error: &protocol.Error{
 		Severity: n.Severity, SQLState: n.SQLState, Position: n.Position,
-		Message: valid(n.Message), Detail: valid(n.Detail), Hint: valid(n.Hint),
+		Message: validUTF8(n.Message), Detail: validUTF8(n.Detail), Hint: validUTF8(n.Hint),
 	}})
 }
 

@@ -41,12 +41,12 @@ func (c *conn) start() error {
 		return err
 	}
 	c.s = c.NewSessionWith(session.Client{Wake: c.Interrupt})
-	if err := c.set(hello.Settings); err != nil {
+	if err := c.applySettings(hello.Settings); err != nil {
 		return err
 	}
 	c.Started()
 	c.done.PID = int(c.PID)
-	c.answer()
+	c.finishRequest()
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (c *conn) expect(want protocol.Op) error {
 			return dberr.New(dberr.InvalidAuthorization, "log in first: opcode %#02x is expected, not %#02x", want, op)
 		}
 		c.status()
-		c.answer()
+		c.finishRequest()
 	}
 	return listener.ErrQuiet
 }
@@ -89,7 +89,7 @@ func (c *conn) authenticate() (login *security.Login, err error) {
 	if c.done.SCRAM, err = exchange.First(c.req.SCRAM); err != nil {
 		return nil, err
 	}
-	c.answer()
+	c.finishRequest()
 	if err := c.expect(protocol.Proof); err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (c *conn) authenticate() (login *security.Login, err error) {
 	return login, err
 }
 
-func (c *conn) set(settings []protocol.Setting) error {
+func (c *conn) applySettings(settings []protocol.Setting) error {
 	ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
 	defer cancel()
 	for _, s := range settings {
