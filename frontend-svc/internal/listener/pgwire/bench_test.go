@@ -58,8 +58,8 @@ func detached(t testing.TB, nc net.Conn, gw rpcclient.Gateway) *conn {
 	return c
 }
 
-// still is a gateway that returns a fixed result at almost no cost.
-type still struct {
+// fixedGateway is a gateway that returns a fixed result at almost no cost.
+type fixedGateway struct {
 	rpcclient.Gateway
 	cols  []rpcclient.Column
 	batch *value.Batch
@@ -67,11 +67,11 @@ type still struct {
 	res   rpcclient.Result
 }
 
-func (g *still) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
+func (g *fixedGateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) (*rpcclient.Description, error) {
 	return &g.desc, nil
 }
 
-func (g *still) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+func (g *fixedGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
 	if err := sink.Columns(g.cols); err != nil {
 		return nil, err
 	}
@@ -81,10 +81,10 @@ func (g *still) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink
 	return &g.res, nil
 }
 
-func (g *still) Close(ctx context.Context, id rpcclient.SessionID) error { return nil }
+func (g *fixedGateway) Close(ctx context.Context, id rpcclient.SessionID) error { return nil }
 
-func newStill(rows int) *still {
-	g := &still{cols: []rpcclient.Column{
+func newFixedGateway(rows int) *fixedGateway {
+	g := &fixedGateway{cols: []rpcclient.Column{
 		{Name: "id", Type: value.Of(value.Int8)}, {Name: "name", Type: value.Of(value.Text)},
 		{Name: "n", Type: value.Of(value.Int4)}, {Name: "ok", Type: value.Of(value.Bool)},
 	}}
@@ -130,7 +130,7 @@ func BenchmarkPointSelect(b *testing.B) {
 	}{{"text", 0}, {"binary", 1}} {
 		b.Run(f.name, func(b *testing.B) {
 			param := []byte("12345678")
-			benchmarkLoop(b, newStill(1), prepare, encode(
+			benchmarkLoop(b, newFixedGateway(1), prepare, encode(
 				&pgproto3.Bind{
 					PreparedStatement: "s", Parameters: [][]byte{param},
 					ParameterFormatCodes: []int16{f.code}, ResultFormatCodes: []int16{f.code},
@@ -141,7 +141,7 @@ func BenchmarkPointSelect(b *testing.B) {
 }
 
 func BenchmarkSimpleSelect(b *testing.B) {
-	benchmarkLoop(b, newStill(1), nil, encode(&pgproto3.Query{String: "SELECT * FROM t WHERE id = 5"}))
+	benchmarkLoop(b, newFixedGateway(1), nil, encode(&pgproto3.Query{String: "SELECT * FROM t WHERE id = 5"}))
 }
 
 // Each operation encodes 1,000 rows of four columns.
@@ -151,7 +151,7 @@ func BenchmarkRows(b *testing.B) {
 		code int16
 	}{{"text", 0}, {"binary", 1}} {
 		b.Run(f.name, func(b *testing.B) {
-			g := newStill(1000)
+			g := newFixedGateway(1000)
 			var r rows
 			r.reset(g.cols, []int16{f.code}, nil, charset.UTF8)
 			var buf []byte
@@ -170,7 +170,7 @@ func BenchmarkRows(b *testing.B) {
 // clients run on the same machine as the server.
 func BenchmarkPointSelectTCP(b *testing.B) {
 	r := start(b, nil, nil)
-	r.Gateway = newStill(1)
+	r.Gateway = newFixedGateway(1)
 	each := encode(&pgproto3.Bind{PreparedStatement: "s", Parameters: [][]byte{[]byte("12345678")}},
 		&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}, &pgproto3.Sync{})
 	const clients = 8

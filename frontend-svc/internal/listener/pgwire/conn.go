@@ -27,8 +27,8 @@ type conn struct {
 	pending execute
 	// skip is set after an error, and discards all messages up to the next Sync.
 	skip bool
-	// due is set if the client is waiting for data that is in the write buffer.
-	due bool
+	// flushDue is set if the client is waiting for data that is in the write buffer.
+	flushDue bool
 	// ready is set from ReadyForQuery until the client's next message.
 	ready bool
 
@@ -55,10 +55,10 @@ func (c *conn) serve() {
 	})
 	if c.s != nil {
 		c.CloseSession(c.s)
-		c.srv.forget(c)
+		c.srv.unregisterCancelKey(c)
 	}
 	c.w.buf = c.w.buf[:0]
-	c.w.rest()
+	c.w.releaseBuffer()
 }
 
 // receive returns the next message. Before it blocks, it flushes any output that the client is
@@ -68,17 +68,17 @@ func (c *conn) receive() (byte, []byte, error) {
 		c.ready = false
 		return c.Next()
 	}
-	if c.due {
+	if c.flushDue {
 		if err := c.w.flush(); err != nil {
 			return 0, nil, listener.ErrQuiet
 		}
-		c.due = false
+		c.flushDue = false
 	}
-	c.w.rest()
-	for wait := c.wait(); ; {
+	c.w.releaseBuffer()
+	for wait := c.waitOptions(); ; {
 		typ, body, err := c.Receive(wait)
 		if err == listener.ErrInterrupted {
-			if err = c.interrupted(); err == nil {
+			if err = c.handleInterrupt(); err == nil {
 				continue
 			}
 		}
@@ -87,9 +87,9 @@ func (c *conn) receive() (byte, []byte, error) {
 	}
 }
 
-// wait returns the options for waiting for the next message. The idle timeouts apply only after
+// waitOptions returns the options for waiting for the next message. The idle timeouts apply only after
 // ReadyForQuery, because a client in a COPY or a pipeline is not idle.
-func (c *conn) wait() listener.Wait {
+func (c *conn) waitOptions() listener.Wait {
 	w := listener.Wait{Idle: c.s.Status() == rpcclient.Idle && !c.pending.set && !c.inCopy, Streaming: !c.ready}
 	if c.ready {
 		if timeout, late := c.s.IdleTimeout(); timeout > 0 {
@@ -99,12 +99,12 @@ func (c *conn) wait() listener.Wait {
 	return w
 }
 
-// interrupted handles an interrupted wait, which means that notifications have arrived or a COPY
+// handleInterrupt handles an interrupted wait, which means that notifications have arrived or a COPY
 // was canceled. If it returns nil, the caller resumes waiting.
-func (c *conn) interrupted() error {
+func (c *conn) handleInterrupt() error {
 	if c.ready {
-		c.notifications()
-		defer c.w.rest()
+		c.sendNotifications()
+		defer c.w.releaseBuffer()
 		return c.flush()
 	}
 	c.mu.Lock()

@@ -89,7 +89,7 @@ func (c *conn) parse(body []byte) error {
 	if err := c.s.Parse(c.ctx, name, sql, m.ParameterOIDs); err != nil {
 		return err
 	}
-	c.short('1')
+	c.sendEmpty('1')
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (c *conn) bind(body []byte) error {
 	if _, err := c.s.Bind(portal, st, desc, params, results); err != nil {
 		return err
 	}
-	c.short('2')
+	c.sendEmpty('2')
 	return nil
 }
 
@@ -219,7 +219,7 @@ func (c *conn) describe(body []byte) error {
 
 func (c *conn) describeColumns(cols []rpcclient.Column, formats []int16) {
 	if cols == nil {
-		c.short('n')
+		c.sendEmpty('n')
 		return
 	}
 	c.w.describe(cols, formats)
@@ -250,14 +250,14 @@ func (c *conn) runPending(typ byte, body []byte) (used bool, err error) {
 	c.pending = execute{}
 	p, err := c.s.Portal(e.portal)
 	if err != nil {
-		return false, c.extended(err)
+		return false, c.finishExtended(err)
 	}
 	c.out.begin(p.Columns(), p.Formats, false)
 	c.out.next, c.out.nextBody = typ, body
 	err = c.s.Execute(c.ctx, p, e.limit, typ != 'S' || c.s.ImplicitOpen(), &c.out)
 	used = c.out.next == 0
 	c.out.next, c.out.nextBody = 0, nil
-	return used, c.extended(err)
+	return used, c.finishExtended(err)
 }
 
 // close handles a Close message for a statement or a portal.
@@ -279,13 +279,13 @@ func (c *conn) close(body []byte) error {
 	default:
 		return dberr.New(dberr.ProtocolViolation, "invalid CLOSE message subtype %d", what)
 	}
-	c.short('3')
+	c.sendEmpty('3')
 	return nil
 }
 
-// short sends a message without a body.
-func (c *conn) short(typ byte) {
-	c.w.room()
+// sendEmpty sends a message without a body.
+func (c *conn) sendEmpty(typ byte) {
+	c.w.ensureBuffer()
 	c.w.buf = append(c.w.buf, typ, 0, 0, 0, 4)
 }
 

@@ -42,15 +42,15 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	case 'Q':
 		return c.query(body)
 	case 'P':
-		return c.extended(c.parse(body))
+		return c.finishExtended(c.parse(body))
 	case 'B':
-		return c.extended(c.bind(body))
+		return c.finishExtended(c.bind(body))
 	case 'D':
-		return c.extended(c.describe(body))
+		return c.finishExtended(c.describe(body))
 	case 'E':
-		return c.extended(c.execute(body))
+		return c.finishExtended(c.execute(body))
 	case 'C':
-		return c.extended(c.close(body))
+		return c.finishExtended(c.close(body))
 	case 'H':
 		return c.w.flush()
 	case 'S':
@@ -58,7 +58,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	case 'X':
 		return listener.ErrQuiet
 	case 'F':
-		err := c.extended(dberr.New(dberr.FeatureNotSupported, "fast-path function calls are not supported").
+		err := c.finishExtended(dberr.New(dberr.FeatureNotSupported, "fast-path function calls are not supported").
 			WithHint("Call the function in a SELECT."))
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func (c *conn) query(body []byte) error {
 		return c.s.Script(c.ctx, sql, &c.out)
 	}()
 	if err != nil {
-		if err := c.refuse(err); err != nil {
+		if err := c.reportError(err); err != nil {
 			return err
 		}
 		c.s.Fail()
@@ -101,7 +101,7 @@ func (c *conn) sync() error {
 	c.skip = false
 	c.out.begin(nil, nil, false)
 	if err := c.s.Sync(c.ctx, &c.out); err != nil {
-		if err := c.refuse(err); err != nil {
+		if err := c.reportError(err); err != nil {
 			return err
 		}
 	}
@@ -110,50 +110,50 @@ func (c *conn) sync() error {
 }
 
 func (c *conn) flush() error {
-	c.due = false
+	c.flushDue = false
 	if err := c.w.flush(); err != nil {
 		return c.Lost()
 	}
 	return nil
 }
 
-// extended handles the outcome of an extended-protocol message. It sends an error to the client,
+// finishExtended handles the outcome of an extended-protocol message. It sends an error to the client,
 // and makes the loop discard all messages up to the next Sync.
-func (c *conn) extended(err error) error {
+func (c *conn) finishExtended(err error) error {
 	if err == nil {
 		return nil
 	}
 	c.s.Fail()
 	c.skip = true
-	return c.refuse(err)
+	return c.reportError(err)
 }
 
-// refuse sends err to the client and returns nil. If err is fatal or the connection is broken, it
+// reportError sends err to the client and returns nil. If err is fatal or the connection is broken, it
 // instead returns the error that terminates the connection.
-func (c *conn) refuse(err error) error {
+func (c *conn) reportError(err error) error {
 	if c.w.err != nil || c.ctx.Err() != nil {
 		return c.Lost()
 	}
 	if err == listener.ErrQuiet || listener.Tell(err).Fatal {
 		return err
 	}
-	c.fail(c.s.Cause(err))
+	c.sendStatementError(c.s.Cause(err))
 	return nil
 }
 
-// fail sends err as the error of the current statement.
-func (c *conn) fail(err error) {
+// sendStatementError sends err as the error of the current statement.
+func (c *conn) sendStatementError(err error) {
 	c.srv.Metrics.Failure(err)
 	if dberr.CodeOf(err) == dberr.Internal {
 		c.srv.Logger.Error("internal error", "remote", c.Remote, "err", err)
 	}
 	c.w.sendError(severity(err), err)
 	c.out.done()
-	c.due = true
+	c.flushDue = true
 }
 
-// report sends a ParameterStatus message for each reported setting that has changed.
-func (c *conn) report() {
+// sendParameterStatus sends a ParameterStatus message for each reported setting that has changed.
+func (c *conn) sendParameterStatus() {
 	for _, p := range c.s.Reports() {
 		at := c.w.begin('S')
 		c.w.cstring(p.Name)
@@ -165,8 +165,8 @@ func (c *conn) report() {
 // readyForQuery sends pending notifications and setting changes, and then ReadyForQuery with the
 // transaction status.
 func (c *conn) readyForQuery() {
-	c.notifications()
-	c.report()
+	c.sendNotifications()
+	c.sendParameterStatus()
 	at := c.w.begin('Z')
 	c.w.buf = append(c.w.buf, byte(c.s.Status()))
 	c.w.end(at)

@@ -71,13 +71,13 @@ func (o *output) Rows(b *value.Batch, from, to int) error {
 		return dberr.New(dberr.Internal, "received rows with %d columns, but %d columns were described", len(b.Cols), len(o.rows.binary))
 	}
 	w := &o.c.w
-	w.room()
+	w.ensureBuffer()
 	for i := from; i < to; i++ {
 		var err error
 		if w.buf, err = o.rows.append(w.buf, b, i); err != nil {
 			return err
 		}
-		if err := w.relieve(); err != nil {
+		if err := w.flushIfFull(); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func (o *output) CopyOutData(p []byte) error {
 		o.c.w.buf = append(o.c.w.buf, p[at+4:end]...)
 		o.c.w.end(m)
 		at = end
-		if err := o.c.w.relieve(); err != nil {
+		if err := o.c.w.flushIfFull(); err != nil {
 			return err
 		}
 	}
@@ -134,7 +134,7 @@ func (o *output) Notice(n *rpcclient.Notice) error {
 // Complete sends CommandComplete, after CopyDone if the statement was a COPY TO STDOUT.
 func (o *output) Complete(tag string) error {
 	if o.copying {
-		o.c.short('c')
+		o.c.sendEmpty('c')
 	}
 	at := o.c.w.begin('C')
 	o.c.w.cstring(tag)
@@ -146,13 +146,13 @@ func (o *output) Complete(tag string) error {
 
 // Empty sends EmptyQueryResponse.
 func (o *output) Empty() error {
-	o.c.short('I')
+	o.c.sendEmpty('I')
 	return nil
 }
 
 // Suspended sends PortalSuspended.
 func (o *output) Suspended() error {
-	o.c.short('s')
+	o.c.sendEmpty('s')
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (o *output) CopyIn(in *rpcclient.CopyIn) (session.CopySource, error) {
 		}
 	}
 	o.c.w.send(m)
-	o.c.due = true
+	o.c.flushDue = true
 	o.source = newCopySource(o.c)
 	return o.source, nil
 }

@@ -41,9 +41,9 @@ func newServer(cfg listener.Config, o listener.Options) (s *server, err error) {
 	return s, err
 }
 
-// activate generates the connection's cancel key and registers it for cancel requests. The key has
+// registerCancelKey generates the connection's cancel key and registers it for cancel requests. The key has
 // 4 bytes, or 32 if long is set, for protocol 3.2.
-func (s *server) activate(c *conn, long bool) {
+func (s *server) registerCancelKey(c *conn, long bool) {
 	c.key = make([]byte, 4)
 	if long {
 		c.key = make([]byte, 32)
@@ -54,7 +54,7 @@ func (s *server) activate(c *conn, long bool) {
 	s.mu.Unlock()
 }
 
-func (s *server) forget(c *conn) {
+func (s *server) unregisterCancelKey(c *conn) {
 	s.mu.Lock()
 	delete(s.byPID, c.PID)
 	s.mu.Unlock()

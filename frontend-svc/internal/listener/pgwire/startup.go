@@ -37,9 +37,9 @@ type startMessage struct {
 	unknown []string // unrecognized protocol options
 }
 
-// greet handles encryption requests and returns the startup message that follows them. After a
+// readStartup handles encryption requests and returns the startup message that follows them. After a
 // cancel request it returns listener.ErrQuiet, which closes the connection.
-func (c *conn) greet() (*startMessage, error) {
+func (c *conn) readStartup() (*startMessage, error) {
 	if err := c.Sniff(); err != nil {
 		return nil, err
 	}
@@ -67,12 +67,12 @@ func (c *conn) greet() (*startMessage, error) {
 		case code == codeSSL && !ssl:
 			ssl = true
 			if c.srv.Certificate == nil {
-				if err := c.answer('N'); err != nil {
+				if err := c.answerEncryptionRequest('N'); err != nil {
 					return nil, err
 				}
 				continue
 			}
-			if err := c.answer('S'); err != nil {
+			if err := c.answerEncryptionRequest('S'); err != nil {
 				return nil, err
 			}
 			if err := c.Encrypt(); err != nil {
@@ -80,7 +80,7 @@ func (c *conn) greet() (*startMessage, error) {
 			}
 		case code == codeGSS && !gss:
 			gss = true
-			if err := c.answer('N'); err != nil {
+			if err := c.answerEncryptionRequest('N'); err != nil {
 				return nil, err
 			}
 		case code>>16 != 3:
@@ -92,8 +92,8 @@ func (c *conn) greet() (*startMessage, error) {
 	}
 }
 
-// answer sends the single byte that answers an encryption request.
-func (c *conn) answer(b byte) error {
+// answerEncryptionRequest sends the single byte that answers an encryption request.
+func (c *conn) answerEncryptionRequest(b byte) error {
 	if _, err := c.Write([]byte{b}); err != nil {
 		return listener.ErrQuiet
 	}
@@ -133,7 +133,7 @@ func parseStart(version uint32, b []byte) (*startMessage, error) {
 
 // start performs the handshake, authenticates the client and creates its session.
 func (c *conn) start() error {
-	m, err := c.greet()
+	m, err := c.readStartup()
 	if err != nil {
 		return err
 	}
@@ -169,14 +169,14 @@ func (c *conn) start() error {
 	c.s = c.NewSessionWith(session.Client{Wake: c.Interrupt, Interrupt: c.interruptCopy})
 	c.id = c.s.ID()
 	c.w.charset = c.s.Charset
-	c.srv.activate(c, m.version >= version32)
+	c.srv.registerCancelKey(c, m.version >= version32)
 	c.out.c = c
-	if err := c.settingsOf(m.params); err != nil {
+	if err := c.applyStartupSettings(m.params); err != nil {
 		return err
 	}
 	c.Started()
 	c.w.send(&pgproto3.AuthenticationOk{})
-	c.report()
+	c.sendParameterStatus()
 	c.w.send(&pgproto3.BackendKeyData{ProcessID: uint32(c.PID), SecretKey: c.key})
 	c.readyForQuery()
 	return c.w.flush()
@@ -191,8 +191,8 @@ func isOff(v string) bool {
 	return false
 }
 
-// settingsOf applies the settings in a startup message.
-func (c *conn) settingsOf(params map[string]string) error {
+// applyStartupSettings applies the settings in a startup message.
+func (c *conn) applyStartupSettings(params map[string]string) error {
 	set := map[string]string{}
 	options, err := parseOptions(params["options"])
 	if err != nil {

@@ -27,8 +27,8 @@ type writer struct {
 	charset func() *charset.Charset
 }
 
-// room takes a buffer from the pool when the connection has none.
-func (w *writer) room() {
+// ensureBuffer takes a buffer from the pool when the connection has none.
+func (w *writer) ensureBuffer() {
 	if w.buf == nil {
 		w.pooled = writeBuffers.Get().(*[]byte)
 		w.buf = (*w.pooled)[:0]
@@ -37,7 +37,7 @@ func (w *writer) room() {
 
 // send appends a message.
 func (w *writer) send(m pgproto3.BackendMessage) {
-	w.room()
+	w.ensureBuffer()
 	b, err := m.Encode(w.buf)
 	if err != nil {
 		if w.err == nil {
@@ -50,7 +50,7 @@ func (w *writer) send(m pgproto3.BackendMessage) {
 
 // begin appends a message's type and a placeholder for its length, which end fills in.
 func (w *writer) begin(typ byte) int {
-	w.room()
+	w.ensureBuffer()
 	w.buf = append(w.buf, typ, 0, 0, 0, 0)
 	return len(w.buf) - 4
 }
@@ -59,8 +59,8 @@ func (w *writer) end(at int) {
 	binary.BigEndian.PutUint32(w.buf[at:], uint32(len(w.buf)-at))
 }
 
-// relieve flushes the buffer if it holds at least writeAt bytes.
-func (w *writer) relieve() error {
+// flushIfFull flushes the buffer if it holds at least writeAt bytes.
+func (w *writer) flushIfFull() error {
 	if len(w.buf) < writeAt {
 		return w.err
 	}
@@ -76,8 +76,8 @@ func (w *writer) flush() error {
 	return w.err
 }
 
-// rest returns an empty buffer to the pool, so that an idle connection holds none.
-func (w *writer) rest() {
+// releaseBuffer returns an empty buffer to the pool, so that an idle connection holds none.
+func (w *writer) releaseBuffer() {
 	if w.buf == nil || len(w.buf) > 0 {
 		return
 	}
