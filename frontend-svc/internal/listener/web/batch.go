@@ -71,7 +71,7 @@ func (c *call) batch() error {
 	if err := c.read(&b); err != nil {
 		return err
 	}
-	return c.persist(func() error {
+	return c.runWithRetry(func() error {
 		defer c.out.raw("}")
 		return c.runBatch(&b, c.out.raw("{"))
 	})
@@ -91,7 +91,7 @@ func (c *call) runBatch(b *batch, out *buffer) error {
 		}
 		out.raw(`"results":[`)
 		for i, o := range all {
-			c.s.door.Metrics.Completed(counted[ops[i].Verb])
+			c.s.listener.Metrics.Completed(counted[ops[i].Verb])
 			out.comma().raw(`{"found":`).raw(strconv.FormatBool(o.Found))
 			if ops[i].Verb == rpcclient.List {
 				out.comma().documents(&o)

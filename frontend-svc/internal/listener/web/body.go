@@ -17,8 +17,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// strangersBody is the maximum body length for an unauthenticated request.
-const strangersBody = 8 << 10
+// maxAnonymousBody is the maximum body length for an unauthenticated request.
+const maxAnonymousBody = 8 << 10
 
 func (c *call) readUntil(t time.Time) { http.NewResponseController(c.w).SetReadDeadline(t) }
 
@@ -41,7 +41,7 @@ func (c *call) contentType() string {
 func (c *call) readBody() ([]byte, error) {
 	limit := int(c.s.cfg.MaxMessage)
 	if c.user == nil {
-		limit = strangersBody
+		limit = maxAnonymousBody
 	}
 	coding := c.r.Header.Get("Content-Encoding")
 	switch {

@@ -12,16 +12,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// small is how many bytes a buffer may hold without reserving memory from the listener.
-const small = 32 << 10
+// smallBuffer is how many bytes a buffer may hold without reserving memory from the listener.
+const smallBuffer = 32 << 10
 
 // buffer holds a request body, a WebSocket message or a response. A large buffer counts against the
 // listener's memory for long messages.
 type buffer struct {
-	b    []byte
-	door *listener.Door
-	role catalog.ID // the role whose share of that memory it uses
-	held int        // bytes reserved
+	b        []byte
+	listener *listener.Door
+	role     catalog.ID // the role whose share of that memory it uses
+	held     int        // bytes reserved
 }
 
 var buffers = sync.Pool{New: func() any { return &buffer{b: make([]byte, 0, 1024)} }}
@@ -29,7 +29,7 @@ var buffers = sync.Pool{New: func() any { return &buffer{b: make([]byte, 0, 1024
 // newBuffer returns a buffer that counts against the share of the call's user, if it has one.
 func (c *call) newBuffer() *buffer {
 	b := buffers.Get().(*buffer)
-	if b.door = c.s.door; c.user != nil {
+	if b.listener = c.s.listener; c.user != nil {
 		b.role = c.user.ID
 	}
 	return b
@@ -37,9 +37,9 @@ func (c *call) newBuffer() *buffer {
 
 func (b *buffer) free() {
 	if b.held > 0 {
-		b.door.ReserveFor(b.role, -b.held)
+		b.listener.ReserveFor(b.role, -b.held)
 	}
-	if cap(b.b) <= small {
+	if cap(b.b) <= smallBuffer {
 		*b = buffer{b: b.b[:0]}
 		buffers.Put(b)
 	}
@@ -49,11 +49,11 @@ var errNoMemory = dberr.New(dberr.Busy, "too many large requests and responses a
 
 // account reserves memory from the listener for the buffer's growth since the last call.
 func (b *buffer) account() error {
-	if len(b.b) <= small+b.held {
+	if len(b.b) <= smallBuffer+b.held {
 		return nil
 	}
 	more := len(b.b) - b.held
-	if !b.door.ReserveFor(b.role, more) {
+	if !b.listener.ReserveFor(b.role, more) {
 		return errNoMemory
 	}
 	b.held += more

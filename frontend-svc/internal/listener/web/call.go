@@ -119,7 +119,7 @@ func (c *call) send(contentType []string) {
 	}
 	c.out.raw("\n")
 	c.header["Content-Type"] = contentType
-	if len(c.out.b) >= compressFrom && takesGzip(c.r) {
+	if len(c.out.b) >= compressFrom && acceptsGzip(c.r) {
 		z, done := c.compress()
 		defer done()
 		c.w.WriteHeader(c.status)

@@ -36,7 +36,7 @@ func document(verb rpcclient.Verb) func(*call) error {
 			}
 			op.Document = string(body)
 		}
-		return c.persist(func() error { return c.operate(op, nil) })
+		return c.runWithRetry(func() error { return c.operate(op, nil) })
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *call) operate(op *rpcclient.Operation, known []string) error {
 	if err != nil {
 		return err
 	}
-	c.s.door.Metrics.Completed(counted[op.Verb])
+	c.s.listener.Metrics.Completed(counted[op.Verb])
 	switch {
 	case !o.Found:
 		return dberr.New(dberr.NoDataFound, "\"%s\" has no document with this key", op.Collection)

@@ -47,9 +47,9 @@ func checkOrigin(r *http.Request) error {
 	return nil
 }
 
-// literally rejects the paths that mux would clean and redirect, because a redirected DELETE would
+// rejectUncleanPaths rejects the paths that mux would clean and redirect, because a redirected DELETE would
 // apply to a different key.
-func (s *server) literally(mux *http.ServeMux) http.HandlerFunc {
+func (s *server) rejectUncleanPaths(mux *http.ServeMux) http.HandlerFunc {
 	refuse := s.handler(func(*call) error {
 		return dberr.New(dberr.ProtocolViolation, "the path contains an empty segment or a dot segment").
 			WithHint("Escape the key, or use /v1/batch.")

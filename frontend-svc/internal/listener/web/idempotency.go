@@ -45,14 +45,14 @@ const (
 		"(SELECT key FROM " + answers + " WHERE key > $1 ORDER BY key LIMIT 512) UNION ALL " +
 		"(SELECT key FROM " + answers + " ORDER BY key LIMIT 8)))"
 
-	maxKept = 1 << 20 // maximum bytes of a stored response
+	maxStoredResponse = 1 << 20 // maximum bytes of a stored response
 )
 
-// answerHeaders lists the headers that belong to a successful response.
-var answerHeaders = []string{"Etag", "Location"}
+// responseHeaders lists the headers that belong to a successful response.
+var responseHeaders = []string{"Etag", "Location"}
 
-// kept is a row of the table of stored responses.
-type kept struct {
+// storedResponse is a row of the table of stored responses.
+type storedResponse struct {
 	Request string            `json:"request"`
 	Status  int               `json:"status"`
 	Header  map[string]string `json:"header"`
@@ -61,11 +61,11 @@ type kept struct {
 
 func (c *call) idempotencyKey() string { return c.r.Header.Get("Idempotency-Key") }
 
-// persist is runIdempotent with retries. It is for document operations, which can be repeated as a
+// runWithRetry is runIdempotent with retries. It is for document operations, which can be repeated as a
 // whole after a deadlock, a leader change or a schema change.
-func (c *call) persist(f func() error) error {
+func (c *call) runWithRetry(f func() error) error {
 	for wait := 5 * time.Millisecond; ; wait *= 4 {
-		err := c.once(f)
+		err := c.runIdempotent(f)
 		if err == nil || wait > time.Second {
 			return err
 		}
@@ -81,9 +81,9 @@ func (c *call) persist(f func() error) error {
 	}
 }
 
-// once calls f to produce the response, unless a response is already stored for the request's
+// runIdempotent calls f to produce the response, unless a response is already stored for the request's
 // Idempotency-Key.
-func (c *call) once(f func() error) error {
+func (c *call) runIdempotent(f func() error) error {
 	if c.idempotencyKey() == "" {
 		return f()
 	}
@@ -96,7 +96,7 @@ func (c *call) once(f func() error) error {
 	// row cannot test guesses of a password in the body.
 	request := digest(body, c.idempotencyKey(), c.r.Method, c.r.URL.RequestURI(), c.r.Header["If-Match"], c.r.Header["If-None-Match"])
 	own := c.session().AsFrontend
-	if err := own(func() error { return c.tendAnswers(key) }); err != nil {
+	if err := own(func() error { return c.maintainResponseTable(key) }); err != nil {
 		return err
 	}
 	row := &rpcclient.Operation{Schema: answersSchema, Collection: answersTable, Key: []string{key}}
@@ -107,12 +107,12 @@ func (c *call) once(f func() error) error {
 			return err
 		}
 		if claim.tag != "INSERT 0 1" {
-			return own(func() error { return c.replay(row, request) })
+			return own(func() error { return c.replayResponse(row, request) })
 		}
 		if err := f(); err != nil {
 			return err
 		}
-		return own(func() error { return c.keep(row, request) })
+		return own(func() error { return c.storeResponse(row, request) })
 	})
 }
 
@@ -123,15 +123,15 @@ func digest(body []byte, texts ...any) string {
 	return hex.EncodeToString(h.Sum(nil)[:20])
 }
 
-// tendAnswers creates the table of stored responses if it does not exist, and periodically deletes
+// maintainResponseTable creates the table of stored responses if it does not exist, and periodically deletes
 // expired rows.
-func (c *call) tendAnswers(key string) error {
+func (c *call) maintainResponseTable(key string) error {
 	var todo []string
-	snap := c.s.door.Catalog()
+	snap := c.s.listener.Catalog()
 	if table := snap.Lookup(answersSchema, answersTable); table == nil {
 		todo = []string{createSchema, createTable}
 	} else if owner := snap.User(table.Owner); owner != nil && !owner.Superuser {
-		if !untouched(snap, table) {
+		if !safeToTakeOver(snap, table) {
 			return dberr.New(dberr.ObjectNotInPrerequisiteState, "role \"%s\" has modified %s, which stores the responses for idempotency keys", owner.Name, answers).
 				WithHint("Have a superuser run DROP SCHEMA %s CASCADE.", answersSchema)
 		}
@@ -143,18 +143,18 @@ func (c *call) tendAnswers(key string) error {
 			return err
 		}
 	}
-	if c.s.keyed.Add(1)%sweepEvery == 1 {
+	if c.s.idempotentRequests.Add(1)%sweepEvery == 1 {
 		if err := c.session().Query(c.ctx, sweepKeys, fmt.Sprintf("[%q]", key), session.Discard{}); err != nil {
-			c.s.door.Logger.Warn("cannot delete expired idempotency keys", "request", c.id, "err", err)
+			c.s.listener.Logger.Warn("cannot delete expired idempotency keys", "request", c.id, "err", err)
 		}
 	}
 	return nil
 }
 
-// untouched reports whether a superuser can safely take ownership of the table. The table must have
+// safeToTakeOver reports whether a superuser can safely take ownership of the table. The table must have
 // no query or expression that would then run with superuser privileges, and no grant that would
 // expose the responses to other roles.
-func untouched(snap *catalog.Snapshot, t *catalog.Collection) bool {
+func safeToTakeOver(snap *catalog.Snapshot, t *catalog.Collection) bool {
 	granted := func(column uint32) bool {
 		o := t.Object()
 		o.Column = column
@@ -166,15 +166,15 @@ func untouched(snap *catalog.Snapshot, t *catalog.Collection) bool {
 		})
 }
 
-func (c *call) keep(row *rpcclient.Operation, request string) error {
-	if len(c.out.b) > maxKept {
-		return dberr.New(dberr.ProgramLimitExceeded, "the response to a request with an Idempotency-Key exceeds the limit of %d bytes", maxKept)
+func (c *call) storeResponse(row *rpcclient.Operation, request string) error {
+	if len(c.out.b) > maxStoredResponse {
+		return dberr.New(dberr.ProgramLimitExceeded, "the response to a request with an Idempotency-Key exceeds the limit of %d bytes", maxStoredResponse)
 	}
 	if bytes.Contains(c.out.b, []byte(`"tag":"CREATE API KEY"`)) {
 		return dberr.New(dberr.FeatureNotSupported, "CREATE API KEY cannot be used with an Idempotency-Key, because the API key would be stored with the response")
 	}
-	k := kept{Request: request, Status: c.status, Header: map[string]string{}, Body: string(c.out.b)}
-	for _, name := range answerHeaders {
+	k := storedResponse{Request: request, Status: c.status, Header: map[string]string{}, Body: string(c.out.b)}
+	for _, name := range responseHeaders {
 		k.Header[name] = c.header.Get(name)
 	}
 	doc, err := json.Marshal(k)
@@ -186,7 +186,7 @@ func (c *call) keep(row *rpcclient.Operation, request string) error {
 	return err
 }
 
-func (c *call) replay(row *rpcclient.Operation, request string) error {
+func (c *call) replayResponse(row *rpcclient.Operation, request string) error {
 	row.Verb = rpcclient.Get
 	o, err := c.sess.Operate(c.ctx, row)
 	if err != nil {
@@ -195,7 +195,7 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 	if !o.Found {
 		return dberr.New(dberr.SerializationFailure, "the Idempotency-Key was used or expired concurrently")
 	}
-	var k kept
+	var k storedResponse
 	switch err := json.Unmarshal([]byte(o.Documents[0].JSON), &k); {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", answers, err)
@@ -204,7 +204,7 @@ func (c *call) replay(row *rpcclient.Operation, request string) error {
 	case k.Status/100 != 2: // the row was modified through SQL
 		return dberr.New(dberr.StatementCompletionUnknown, "the stored response for this Idempotency-Key is lost")
 	}
-	for _, name := range answerHeaders {
+	for _, name := range responseHeaders {
 		if v := k.Header[name]; v != "" {
 			c.header.Set(name, v)
 		}

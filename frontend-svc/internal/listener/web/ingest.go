@@ -54,7 +54,7 @@ func (c *call) ingest() error {
 	if err != nil {
 		return err
 	}
-	c.s.door.Metrics.Completed("INSERT")
+	c.s.listener.Metrics.Completed("INSERT")
 	out := ingested{Stored: report.Stored, Rejected: report.Rejected(), Rejections: []rejection{}}
 	for _, r := range report.Rejections {
 		out.Rejections = append(out.Rejections, rejection{r.Line, r.Code.String(), r.Code.SQLState(), r.Reason})

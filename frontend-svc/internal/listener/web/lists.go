@@ -33,7 +33,7 @@ func (c *call) listDocuments() (err error) {
 	if err != nil {
 		return err
 	}
-	c.s.door.Metrics.Completed(counted[op.Verb])
+	c.s.listener.Metrics.Completed(counted[op.Verb])
 	return c.out.raw("{").documents(&o).raw("}").account()
 }
 
@@ -101,8 +101,8 @@ func (c *call) listCollections() error {
 	var last collection
 	last.Schema, last.Name, _ = strings.Cut(string(text), "\x00")
 	all := []collection{}
-	snap := c.s.door.Catalog().Committed()
-	rights := c.s.door.Logins.Rights(snap)
+	snap := c.s.listener.Catalog().Committed()
+	rights := c.s.listener.Logins.Rights(snap)
 	role := rights.Known(c.user.Name, c.user.ID)
 	for _, coll := range snap.Collections() {
 		about := collectionOf(coll)

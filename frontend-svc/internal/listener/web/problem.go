@@ -48,11 +48,11 @@ type atIndex struct {
 // Unwrap returns the wrapped error.
 func (e *atIndex) Unwrap() error { return e.error }
 
-// partly is the error of a request that has already committed some of its statements.
-type partly struct{ error }
+// partlyCommitted is the error of a request that has already committed some of its statements.
+type partlyCommitted struct{ error }
 
 // Unwrap returns the wrapped error.
-func (e partly) Unwrap() error { return e.error }
+func (e partlyCommitted) Unwrap() error { return e.error }
 
 func malformed(format string, args ...any) error {
 	return dberr.New(dberr.ProtocolViolation, format, args...)
@@ -60,19 +60,19 @@ func malformed(format string, args ...any) error {
 
 func refusal(status int, message string) error { return &withStatus{malformed("%s", message), status} }
 
-// brief truncates a message, which may quote a value of any length.
-func brief(text string) string {
-	if len(text) <= small {
+// truncateMessage truncates a message, which may quote a value of any length.
+func truncateMessage(text string) string {
+	if len(text) <= smallBuffer {
 		return text
 	}
-	return strings.ToValidUTF8(text[:small], "") + "..."
+	return strings.ToValidUTF8(text[:smallBuffer], "") + "..."
 }
 
 func problemOf(err error, requestID string) *problem {
 	t := listener.Tell(err)
 	p := &problem{
-		Type: "urn:nodedb:error:" + t.Name, Title: strings.ReplaceAll(t.Name, "_", " "), Status: t.HTTP, Detail: brief(t.Message),
-		Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(), Position: t.Position, Details: brief(t.Detail), Advice: t.Hint,
+		Type: "urn:nodedb:error:" + t.Name, Title: strings.ReplaceAll(t.Name, "_", " "), Status: t.HTTP, Detail: truncateMessage(t.Message),
+		Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(), Position: t.Position, Details: truncateMessage(t.Detail), Advice: t.Hint,
 		Schema: t.Schema, Table: t.Table, Column: t.Column, Constraint: t.Constraint, RequestID: requestID,
 	}
 	if e, ok := errors.AsType[*withStatus](err); ok {
@@ -83,7 +83,7 @@ func problemOf(err error, requestID string) *problem {
 	if e, ok := errors.AsType[*atIndex](err); ok {
 		p.Index = &e.index
 	}
-	if errors.As(err, new(partly)) && t.Safety != dberr.Unknown {
+	if errors.As(err, new(partlyCommitted)) && t.Safety != dberr.Unknown {
 		p.Retry = "no"
 	}
 	return p
@@ -92,29 +92,29 @@ func problemOf(err error, requestID string) *problem {
 // problem counts and logs an error, and converts it for the client.
 func (c *call) problem(err error) *problem {
 	if code := dberr.CodeOf(err); code == dberr.QueryCanceled || code == dberr.Internal {
-		if cause := cmp.Or(c.cut(), err); errors.As(err, new(partly)) {
-			err = partly{cause}
+		if cause := cmp.Or(c.terminationCause(), err); errors.As(err, new(partlyCommitted)) {
+			err = partlyCommitted{cause}
 		} else {
 			err = cause
 		}
 	}
 	if c.user == nil {
-		c.s.door.Metrics.Refuse(err)
+		c.s.listener.Metrics.Refuse(err)
 	} else {
-		c.s.door.Metrics.Failure(err)
+		c.s.listener.Metrics.Failure(err)
 	}
 	p := problemOf(err, c.id)
 	switch {
 	case p.Status == http.StatusInternalServerError && c.ctx.Err() == nil:
-		c.s.door.Logger.Error("a request failed", "request", c.id, "remote", c.conn.Remote, "err", err)
+		c.s.listener.Logger.Error("a request failed", "request", c.id, "remote", c.conn.Remote, "err", err)
 	case p.Status == http.StatusUnauthorized && err != error(errNoLogin):
-		c.s.door.Logger.Info("a client was refused", "request", c.id, "remote", c.conn.Remote, "err", err)
+		c.s.listener.Logger.Info("a client was refused", "request", c.id, "remote", c.conn.Remote, "err", err)
 	}
 	return p
 }
 
-// cut returns the reason if the server has terminated the connection, and nil otherwise.
-func (c *call) cut() error {
+// terminationCause returns the reason if the server has terminated the connection, and nil otherwise.
+func (c *call) terminationCause() error {
 	if err := c.conn.Lost(); err != listener.ErrQuiet {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *call) cut() error {
 // fail sends an error instead of the response.
 func (c *call) fail(err error) {
 	p := c.problem(err)
-	for _, name := range answerHeaders {
+	for _, name := range responseHeaders {
 		c.header.Del(name)
 	}
 	switch p.Status {

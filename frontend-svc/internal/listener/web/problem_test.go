@@ -16,7 +16,7 @@ func TestEveryCodeIsAProblem(t *testing.T) {
 		if p.Status < 400 || p.Status == http.StatusRequestTimeout || p.SQLState != code.SQLState() || p.Detail == "" {
 			t.Errorf("%v: got %+v", code, p)
 		}
-		if p := problemOf(partly{dberr.New(code, "")}, "id"); p.Retry != "no" && p.Retry != "unknown" {
+		if p := problemOf(partlyCommitted{dberr.New(code, "")}, "id"); p.Retry != "no" && p.Retry != "unknown" {
 			t.Errorf("%v: a partly committed request is marked as retryable: %s", code, p.Retry)
 		}
 	}

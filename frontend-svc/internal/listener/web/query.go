@@ -83,7 +83,7 @@ func (q *query) run(ctx context.Context, r *results) error {
 	}
 	err := q.each(ctx, r)
 	if err != nil && r.committed {
-		return partly{err}
+		return partlyCommitted{err}
 	}
 	return err
 }
@@ -102,10 +102,10 @@ func (q *query) each(ctx context.Context, r *results) error {
 
 // collect runs a query and appends the fields of its response to out.
 func (c *call) collect(q *query, out *buffer) error {
-	return c.gather(q.shape, out, func(r *results) error { return q.run(c.ctx, r) })
+	return c.collectResults(q.shape, out, func(r *results) error { return q.run(c.ctx, r) })
 }
 
-func (c *call) gather(how shape, out *buffer, run func(*results) error) error {
+func (c *call) collectResults(how shape, out *buffer, run func(*results) error) error {
 	r := &results{shape: how, s: c.session(), out: out.raw(`"results":[`)}
 	err := run(r)
 	out.raw("]")
@@ -121,9 +121,9 @@ func (c *call) readQuery() (*query, error) {
 	return q, q.prepare(c.ctx, c.session())
 }
 
-// leftOpen returns an error for a request that succeeded but left its transaction open. Otherwise
+// checkNoOpenTransaction returns an error for a request that succeeded but left its transaction open. Otherwise
 // it returns err.
-func (c *call) leftOpen(err error) error {
+func (c *call) checkNoOpenTransaction(err error) error {
 	if err != nil || c.sess.Status() == rpcclient.Idle {
 		return err
 	}
@@ -137,7 +137,7 @@ func (c *call) query() error {
 		return err
 	}
 	q.Transaction = q.Transaction || c.idempotencyKey() != ""
-	return c.leftOpen(c.once(func() error {
+	return c.checkNoOpenTransaction(c.runIdempotent(func() error {
 		defer c.out.raw("}")
 		return c.collect(q, c.out.raw("{"))
 	}))
@@ -155,7 +155,7 @@ func (c *call) stream() error {
 	}
 	lines := &lines{c: c, w: c.w}
 	r := &results{shape: q.shape, s: c.session(), out: c.out, flush: lines.flush}
-	if err = c.leftOpen(q.run(c.ctx, r)); err != nil && !c.sent {
+	if err = c.checkNoOpenTransaction(q.run(c.ctx, r)); err != nil && !c.sent {
 		return err
 	}
 	if err != nil {
@@ -184,7 +184,7 @@ func (l *lines) flush() error {
 	if !c.sent {
 		c.sent = true
 		c.header.Set("Content-Type", "application/x-ndjson")
-		if takesGzip(c.r) {
+		if acceptsGzip(c.r) {
 			l.w, l.done = c.compress()
 		}
 	}

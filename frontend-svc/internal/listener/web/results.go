@@ -61,7 +61,7 @@ func (b *buffer) columns(cols []rpcclient.Column) *buffer {
 	return b.raw("]")
 }
 
-func (b *buffer) typeName(t value.Type) *buffer { return b.string(b.door.TypeName(t)) }
+func (b *buffer) typeName(t value.Type) *buffer { return b.string(b.listener.TypeName(t)) }
 
 // Rows appends rows until it reaches MaxRows or the response is too large.
 func (r *results) Rows(b *value.Batch, from, to int) error {
@@ -80,7 +80,7 @@ func (r *results) Rows(b *value.Batch, from, to int) error {
 		} else if r.overflows() {
 			return rpcclient.ErrEnough
 		}
-		if r.flush != nil && (len(r.out.b) >= small || i == to-1) {
+		if r.flush != nil && (len(r.out.b) >= smallBuffer || i == to-1) {
 			if err := r.flush(); err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func (r *results) Rows(b *value.Batch, from, to int) error {
 }
 
 func (r *results) overflows() bool {
-	r.full = r.full || len(r.out.b) > int(r.out.door.Config.MaxMessage) || r.out.account() != nil
+	r.full = r.full || len(r.out.b) > int(r.out.listener.Config.MaxMessage) || r.out.account() != nil
 	return r.full
 }
 
@@ -98,7 +98,7 @@ func (r *results) row(b *value.Batch, i int) (err error) {
 	line, env := append(r.out.b, '['), r.s.Env()
 	most := math.MaxInt
 	if r.flush == nil { // a longer response would be rejected, so stop building it
-		most = int(r.out.door.Config.MaxMessage)
+		most = int(r.out.listener.Config.MaxMessage)
 	}
 	for j := 0; j < len(b.Cols) && len(line) <= most; j++ {
 		if j > 0 {
@@ -138,7 +138,7 @@ func (r *results) Complete(tag string) error {
 	default:
 		r.out.comma().raw("{")
 	}
-	r.out.door.Metrics.Completed(tag)
+	r.out.listener.Metrics.Completed(tag)
 	r.committed = r.committed || tag == "COMMIT" || r.s.Status() == rpcclient.Idle
 	switch command := strings.TrimRight(tag, " 0123456789"); {
 	case r.truncated: // the total number of rows is unknown
@@ -149,7 +149,7 @@ func (r *results) Complete(tag string) error {
 		r.out.raw(`"tag":`).string(tag).raw("}")
 	}
 	r.described, r.rows, r.truncated = false, 0, false
-	if r.flush != nil && len(r.out.raw("\n").b) >= small {
+	if r.flush != nil && len(r.out.raw("\n").b) >= smallBuffer {
 		return r.flush()
 	}
 	return nil

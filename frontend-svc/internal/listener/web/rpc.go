@@ -54,8 +54,8 @@ func (r *request) parse() bool {
 // procedure implements a JSON-RPC method. It appends the fields of its result to out.
 type procedure func(s *socket, r *request, out *buffer) error
 
-// taking returns a procedure that decodes the request's parameters and calls f.
-func taking[P any](f func(*socket, *P, *buffer) error) procedure {
+// withParams returns a procedure that decodes the request's parameters and calls f.
+func withParams[P any](f func(*socket, *P, *buffer) error) procedure {
 	return func(s *socket, r *request, out *buffer) error {
 		params := new(P)
 		if r.Params != nil {
@@ -69,17 +69,17 @@ func taking[P any](f func(*socket, *P, *buffer) error) procedure {
 }
 
 var procedures = map[string]procedure{
-	"query":      taking((*socket).runQuery),
-	"batch":      taking((*socket).runBatch),
-	"prepare":    taking((*socket).prepare),
-	"execute":    taking((*socket).execute),
-	"deallocate": taking((*socket).deallocate),
-	"begin":      taking((*socket).begin),
-	"commit":     taking((*socket).commit),
-	"rollback":   taking(func(s *socket, _ *struct{}, _ *buffer) error { return s.run("ROLLBACK") }),
-	"listen":     taking(func(s *socket, p *channel, _ *buffer) error { return s.run("LISTEN " + p.quoted()) }),
-	"unlisten":   taking(func(s *socket, p *channel, _ *buffer) error { return s.run("UNLISTEN " + p.quoted()) }),
-	"notify":     taking((*socket).post),
+	"query":      withParams((*socket).runQuery),
+	"batch":      withParams((*socket).runBatch),
+	"prepare":    withParams((*socket).prepare),
+	"execute":    withParams((*socket).execute),
+	"deallocate": withParams((*socket).deallocate),
+	"begin":      withParams((*socket).begin),
+	"commit":     withParams((*socket).commit),
+	"rollback":   withParams(func(s *socket, _ *struct{}, _ *buffer) error { return s.run("ROLLBACK") }),
+	"listen":     withParams(func(s *socket, p *channel, _ *buffer) error { return s.run("LISTEN " + p.quoted()) }),
+	"unlisten":   withParams(func(s *socket, p *channel, _ *buffer) error { return s.run("UNLISTEN " + p.quoted()) }),
+	"notify":     withParams((*socket).notifyChannel),
 	"ping":       nothing,
 	"cancel":     nothing, // receive has already canceled the statement
 }
@@ -88,8 +88,8 @@ func nothing(*socket, *request, *buffer) error { return nil }
 
 var transactionStates = map[rpcclient.TxnStatus]string{rpcclient.Idle: "idle", rpcclient.Open: "open", rpcclient.Failed: "failed"}
 
-// answer executes a request and sends the response. It returns an error only if the socket fails.
-func (s *socket) answer(r *request) error {
+// handleRequest executes a request and sends the response. It returns an error only if the socket fails.
+func (s *socket) handleRequest(r *request) error {
 	defer r.text.free()
 	out := s.newBuffer()
 	defer out.free()
@@ -169,7 +169,7 @@ func (s *socket) execute(e *execution, out *buffer) error {
 	if err := e.check(); err != nil {
 		return err
 	}
-	return s.gather(e.shape, out, func(r *results) error { return s.sess.QueryPrepared(s.ctx, e.Name, string(e.Params), r) })
+	return s.collectResults(e.shape, out, func(r *results) error { return s.sess.QueryPrepared(s.ctx, e.Name, string(e.Params), r) })
 }
 
 func (s *socket) deallocate(p *named, _ *buffer) error {
@@ -218,7 +218,7 @@ type notification struct {
 	Payload string `json:"payload"`
 }
 
-func (s *socket) post(n *notification, _ *buffer) error {
+func (s *socket) notifyChannel(n *notification, _ *buffer) error {
 	params := new(buffer).json([]string{n.Channel, n.Payload})
 	return s.sess.Query(s.ctx, "SELECT pg_notify($1, $2)", string(params.b), session.Discard{})
 }

@@ -67,12 +67,12 @@ type Deps struct {
 }
 
 type server struct {
-	door     *listener.Door
-	cfg      Config
-	deps     Deps
-	hosts    []string
-	overview recent
-	keyed    atomic.Uint64 // counts requests with an idempotency key
+	listener           *listener.Door
+	cfg                Config
+	deps               Deps
+	hosts              []string
+	overview           overviewCache
+	idempotentRequests atomic.Uint64 // counts requests with an idempotency key
 }
 
 // access specifies who may use a route.
@@ -122,8 +122,8 @@ func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Door, err error
 		mux.Handle(r.path, s.handler(r.serve))
 	}
 	mux.Handle("/", s.handler((*call).console))
-	s.door, err = listener.NewHTTP(Protocol, cfg.Config, o, s.literally(mux))
-	return s.door, err
+	s.listener, err = listener.NewHTTP(Protocol, cfg.Config, o, s.rejectUncleanPaths(mux))
+	return s.listener, err
 }
 
 func (r route) serve(c *call) error {

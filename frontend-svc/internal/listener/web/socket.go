@@ -73,7 +73,7 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 		r := &request{text: s.newBuffer()}
 		err = s.fill(r.text, message)
 		if err == nil && r.parse() && r.Method == "cancel" {
-			r.err = s.s.door.Gateway.Cancel(s.ctx, id)
+			r.err = s.s.listener.Gateway.Cancel(s.ctx, id)
 		}
 		if err == nil {
 			select {
@@ -98,26 +98,26 @@ func (s *socket) fill(b *buffer, message io.Reader) error {
 // serve answers requests in order, and returns the reason why it stopped.
 func (s *socket) serve() error {
 	for s.ctx.Err() == nil {
-		if err := s.notify(); err != nil {
+		if err := s.sendPendingNotifications(); err != nil {
 			return err
 		}
-		r, err := s.await()
+		r, err := s.awaitRequest()
 		if r != nil {
-			err = s.answer(r)
+			err = s.handleRequest(r)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return cmp.Or(s.cut(), context.Cause(s.ctx))
+	return cmp.Or(s.terminationCause(), context.Cause(s.ctx))
 }
 
-// await waits for the next request. It returns no request if a notification, a timeout or a
+// awaitRequest waits for the next request. It returns no request if a notification, a timeout or a
 // shutdown comes first.
-func (s *socket) await() (*request, error) {
+func (s *socket) awaitRequest() (*request, error) {
 	var draining <-chan struct{}
 	if s.sess.Status() == rpcclient.Idle {
-		draining = s.s.door.Draining()
+		draining = s.s.listener.Draining()
 	}
 	var late <-chan time.Time
 	patience, errLate := s.sess.IdleTimeout()
@@ -151,17 +151,17 @@ func (s *socket) wake() {
 	}
 }
 
-func (s *socket) notify() error {
+func (s *socket) sendPendingNotifications() error {
 	for _, n := range s.sess.Notifications() {
-		if err := s.tell("notification", map[string]any{"channel": n.Channel, "payload": n.Payload, "pid": n.PID}); err != nil {
+		if err := s.sendNotification("notification", map[string]any{"channel": n.Channel, "payload": n.Payload, "pid": n.PID}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// tell sends a JSON-RPC notification, which is a message that the client did not request.
-func (s *socket) tell(method string, params any) error {
+// sendNotification sends a JSON-RPC notification, which is a message that the client did not request.
+func (s *socket) sendNotification(method string, params any) error {
 	s.out.b = s.out.b[:0]
 	return s.write(s.out.raw(`{"jsonrpc":"2.0","method":`).string(method).raw(`,"params":`).json(params).raw("}"))
 }
@@ -188,7 +188,7 @@ func (s *socket) close(err error) {
 	case errors.Is(err, dberr.Internal):
 		status = websocket.StatusInternalError
 	}
-	if s.tell("closing", p) == nil {
+	if s.sendNotification("closing", p) == nil {
 		s.ws.Close(status, p.SQLState)
 	}
 }

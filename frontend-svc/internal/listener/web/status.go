@@ -23,7 +23,7 @@ type serverStatus struct {
 }
 
 func (c *call) getStatus() error {
-	status := c.s.door.Status()
+	status := c.s.listener.Status()
 	if status.State != "ready" {
 		c.status = http.StatusServiceUnavailable
 		c.header.Set("Retry-After", "1")
@@ -55,16 +55,16 @@ func (c *call) getCluster() error {
 	return err
 }
 
-// recent caches the last overview, so that the cluster is queried at most once per second however
+// overviewCache caches the last overview, so that the cluster is queried at most once per second however
 // many clients ask.
-type recent struct {
+type overviewCache struct {
 	mu       sync.Mutex // guards the fields below
 	at       time.Time
 	overview *rpcclient.Overview
 	err      error
 }
 
-func (r *recent) get(ctx context.Context, ask func(context.Context) (*rpcclient.Overview, error)) (*rpcclient.Overview, error) {
+func (r *overviewCache) get(ctx context.Context, ask func(context.Context) (*rpcclient.Overview, error)) (*rpcclient.Overview, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) >= time.Second {
