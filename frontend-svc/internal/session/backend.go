@@ -22,8 +22,8 @@ type backend struct {
 	ended    atomic.Pointer[dberr.Error]
 	inbox    inbox
 
-	mu    sync.Mutex
-	doing wire.Activity // guarded by mu
+	mu      sync.Mutex
+	current wire.Activity // guarded by mu
 }
 
 // shownQuery is how many bytes of a statement pg_stat_activity shows.
@@ -36,17 +36,17 @@ func (s *Session) register(c Client) {
 		r = NewRegistry("", new(catalog.Follower))
 	}
 	now := clock.Now().UnixMicro()
-	s.backend = &backend{registry: r, gw: s.gw, client: c, id: s.info.ID, doing: wire.Activity{
+	s.backend = &backend{registry: r, gw: s.gw, client: c, id: s.info.ID, current: wire.Activity{
 		User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr, Frontend: r.node, Door: c.Door,
 		Status: rpcclient.Idle, Start: now, Changed: now,
 	}}
-	r.enter(s.backend)
+	r.add(s.backend)
 	s.info.PID = s.backend.pid
 }
 
 func (s *Session) unregister() {
 	s.subscribe(nil)
-	s.backend.registry.leave(s.backend)
+	s.backend.registry.remove(s.backend)
 }
 
 // PID returns the process ID by which clients and operators identify the session.
@@ -63,23 +63,23 @@ func (s *Session) Ended() error {
 
 // Work marks the session as active until Rest, for a request that is not SQL. It fails if the
 // session has been terminated.
-func (s *Session) Work(what string) error { return s.work(what) }
+func (s *Session) Work(what string) error { return s.markActive(what) }
 
 // Rest marks the session as waiting for its client.
-func (s *Session) Rest() { s.rest() }
+func (s *Session) Rest() { s.markIdle() }
 
 // Activity returns the session's entry for pg_stat_activity. Any goroutine may call it.
 func (s *Session) Activity() wire.Activity { return s.backend.activity() }
 
 // Name sets application_name without contacting a gateway.
 func (s *Session) Name(application string) {
-	s.applySettings(map[string]string{"application_name": cut(application, 63)}, nil)
+	s.applySettings(map[string]string{"application_name": truncate(application, 63)}, nil)
 }
 
-// work marks the session as running sql, until markIdle. It fails if the session has been
+// markActive marks the session as running sql, until markIdle. It fails if the session has been
 // terminated or has lost access.
-func (s *Session) work(sql string) error {
-	s.backend.review()
+func (s *Session) markActive(sql string) error {
+	s.backend.checkAccess()
 	if err := s.Ended(); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (s *Session) work(sql string) error {
 	b, now := s.backend, clock.Now().UnixMicro()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	d := &b.doing
+	d := &b.current
 	d.Active, d.Query, d.QueryStart, d.Changed = true, sql, now, now
 	if s.status == rpcclient.Idle {
 		d.TxnStart = now
@@ -97,23 +97,23 @@ func (s *Session) work(sql string) error {
 	return nil
 }
 
-// rest marks the session as waiting for its client.
-func (s *Session) rest() {
+// markIdle marks the session as waiting for its client.
+func (s *Session) markIdle() {
 	b, now := s.backend, clock.Now().UnixMicro()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	d := &b.doing
+	d := &b.current
 	d.Active, d.Status, d.Changed = false, s.Status(), now
 	if s.status == rpcclient.Idle {
 		d.TxnStart = 0
 	}
 }
 
-// publish updates the state that other goroutines derive from the settings: the application name
+// publishSettings updates the state that other goroutines derive from the settings: the application name
 // and the LISTEN channels.
-func (s *Session) publish() {
+func (s *Session) publishSettings() {
 	s.backend.mu.Lock()
-	s.backend.doing.Application = s.settings.get("application_name")
+	s.backend.current.Application = s.settings.get("application_name")
 	s.backend.mu.Unlock()
 	// A LISTEN in an open transaction starts collecting notifications before the commit, because the
 	// transaction may notify its own session.
@@ -122,14 +122,14 @@ func (s *Session) publish() {
 
 func (b *backend) activity() wire.Activity {
 	b.mu.Lock()
-	a := b.doing
+	a := b.current
 	b.mu.Unlock()
-	a.PID, a.Query, a.Application = b.pid, cut(a.Query, shownQuery), cut(a.Application, 63)
+	a.PID, a.Query, a.Application = b.pid, truncate(a.Query, shownQuery), truncate(a.Application, 63)
 	return a
 }
 
-// cut returns the complete characters in the first n bytes of s.
-func cut(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
+// truncate returns the complete characters in the first n bytes of s.
+func truncate(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
 // end terminates the session from any goroutine. Only the first reason is kept.
 func (b *backend) end(why *dberr.Error) {
@@ -138,8 +138,8 @@ func (b *backend) end(why *dberr.Error) {
 	}
 }
 
-// review terminates the session if its login has lost access.
-func (b *backend) review() {
+// checkAccess terminates the session if its login has lost access.
+func (b *backend) checkAccess() {
 	if b.client.Standing == nil {
 		return
 	}

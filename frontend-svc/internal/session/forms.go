@@ -14,9 +14,9 @@ type Formatted interface {
 	InBinary(column int) bool
 }
 
-// giveRows passes rows of a portal to out. Some columns of a cursor arrive in both text and binary
+// sendRows passes rows of a portal to out. Some columns of a cursor arrive in both text and binary
 // form (see rpcclient.EitherFormat). For those, it selects the form that out wants.
-func giveRows(out Output, cols []rpcclient.Column, b *value.Batch, from, to int) error {
+func sendRows(out Output, cols []rpcclient.Column, b *value.Batch, from, to int) error {
 	both := func(i int) bool { return b.Cols[i].Type.Elem == value.Bytea && cols[i].Type.Elem != value.Bytea }
 	var chosen *value.Batch
 	for i := 0; i < len(cols) && len(cols) == len(b.Cols); i++ {

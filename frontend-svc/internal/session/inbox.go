@@ -26,15 +26,15 @@ func (s *Session) Notifications() []Notification {
 	if s.backend.inbox.bytes.Load() == 0 || s.status != rpcclient.Idle {
 		return nil
 	}
-	b, p := s.backend, &s.backend.registry.post
+	b, p := s.backend, &s.backend.registry.dispatcher
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(p.empty(b), func(n Notification) bool { return !p.listeners[n.Channel][b] })
+	return slices.DeleteFunc(p.drainInbox(b), func(n Notification) bool { return !p.listeners[n.Channel][b] })
 }
 
 // subscribe sets the channels whose notifications are collected for the session.
 func (s *Session) subscribe(channels []string) {
-	b, p := s.backend, &s.backend.registry.post
+	b, p := s.backend, &s.backend.registry.dispatcher
 	if slices.Equal(channels, b.inbox.channels) || b.client.Wake == nil {
 		return
 	}
@@ -52,12 +52,12 @@ func (s *Session) subscribe(channels []string) {
 		p.listeners[name][b] = true
 	}
 	if b.inbox.channels = channels; len(channels) == 0 {
-		p.empty(b)
+		p.drainInbox(b)
 	}
 }
 
-// refuseDeaf makes a LISTEN fail if the client's protocol cannot deliver unsolicited messages.
-func (s *Session) refuseDeaf(res *rpcclient.Result) {
+// rejectUnsupportedListen makes a LISTEN fail if the client's protocol cannot deliver unsolicited messages.
+func (s *Session) rejectUnsupportedListen(res *rpcclient.Result) {
 	if res.Tag == "LISTEN" && s.backend.client.Wake == nil {
 		delete(res.Settings, wire.Listening)
 		res.Err = dberr.New(dberr.FeatureNotSupported, "LISTEN is not supported over this protocol").

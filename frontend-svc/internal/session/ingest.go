@@ -39,10 +39,10 @@ func (s *Session) Ingest(ctx context.Context, schema, collection string, points 
 		return Ingested{}, err
 	}
 	label := "INGEST " + collection
-	if err := s.work(label); err != nil {
+	if err := s.markActive(label); err != nil {
 		return Ingested{}, err
 	}
-	defer s.rest()
+	defer s.markIdle()
 	var out rejections
 	op := rpcclient.Operation{Verb: rpcclient.Ingest, Schema: schema, Collection: collection, Points: points}
 	if err := s.ingestPortions(ctx, label, op, &out); err != nil {

@@ -2,9 +2,9 @@ package session
 
 import "nodedb.internal/services/rpc/rpcclient"
 
-// kept describes the session's prepared statements and portals for the gateway. As in PostgreSQL,
+// describeKept describes the session's prepared statements and portals for the gateway. As in PostgreSQL,
 // the unnamed statement is not shown.
-func (s *Session) kept() *rpcclient.Kept {
+func (s *Session) describeKept() *rpcclient.Kept {
 	k := &rpcclient.Kept{}
 	for name, st := range s.statements {
 		if name == "" {

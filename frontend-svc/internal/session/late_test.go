@@ -14,9 +14,9 @@ import (
 func TestOutcomesThatComeLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRegistry("", new(catalog.Follower))
-		take := func(l wire.Letter) { r.post.take(&wire.Post{Letters: []wire.Letter{l}}) }
+		take := func(l wire.Letter) { r.dispatcher.receive(&wire.Post{Letters: []wire.Letter{l}}) }
 		take(wire.Letter{Number: 2, Notifications: []Notification{{Channel: "a"}}})
-		time.Sleep(2 * senderSilence)
+		time.Sleep(2 * senderTimeout)
 		s := New(nil, Client{Wake: func() {}}, Limits{Registry: r})
 		s.subscribe([]string{"a"})
 		take(wire.Letter{Number: 3, Kind: wire.LetterCommitted, Of: 2})

@@ -13,10 +13,10 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// locking wraps the gateway of one session and tracks the session's advisory locks. It attaches
+// lockingGateway wraps the gateway of one session and tracks the session's advisory locks. It attaches
 // them to each statement, and renews them through any available gateway. If renewal fails, it
 // terminates the session before another session can acquire the locks.
-type locking struct {
+type lockingGateway struct {
 	rpcclient.Gateway
 	end func(why *dberr.Error)
 
@@ -33,19 +33,19 @@ type locking struct {
 
 // Execute runs a statement with the session's locks attached, and records the locks that it
 // acquired or released.
-func (l *locking) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
-	if !l.enter(req) {
+func (l *lockingGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+	if !l.beginStatement(req) {
 		return nil, rpcclient.ErrLocksLost
 	}
 	res, err := l.Gateway.Execute(ctx, req, sink)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.running--; res != nil && len(res.Locks) > 0 {
-		l.change(res.Locks)
+		l.applyChanges(res.Locks)
 	}
-	l.judge(false)
+	l.checkLocksHeld(false)
 	if err != nil && unanswered(err) && (rpcclient.TakesLocks(req.SQL) || req.Prepared != nil && rpcclient.TakesLocks(req.Prepared.SQL)) {
-		l.lose()
+		l.terminateSession()
 		return nil, rpcclient.ErrLocksLost
 	}
 	return res, err
@@ -57,9 +57,9 @@ func unanswered(err error) bool {
 	return code == dberr.SerializationFailure || code.Safety() == dberr.Unknown
 }
 
-// enter counts a statement as running and attaches the locks to req. It returns false if the locks
+// beginStatement counts a statement as running and attaches the locks to req. It returns false if the locks
 // have been lost.
-func (l *locking) enter(req *rpcclient.GatewayRequest) bool {
+func (l *lockingGateway) beginStatement(req *rpcclient.GatewayRequest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stop != nil && time.Until(l.trusted) < 0 { // renewal is overdue, for example because the process was paused
@@ -73,9 +73,9 @@ func (l *locking) enter(req *rpcclient.GatewayRequest) bool {
 	return true
 }
 
-// change applies the lock changes that a statement reported, and starts or stops the renewals. The
+// applyChanges applies the lock changes that a statement reported, and starts or stops the renewals. The
 // caller holds l.mu.
-func (l *locking) change(changed []lock.Claim) {
+func (l *lockingGateway) applyChanges(changed []lock.Claim) {
 	all := map[uint64]lock.Claim{}
 	for _, c := range slices.Concat(l.claims, changed) {
 		if all[c.ID] = c; c.Count == 0 {
@@ -84,24 +84,24 @@ func (l *locking) change(changed []lock.Claim) {
 	}
 	switch l.claims = slices.Collect(maps.Values(all)); {
 	case len(all) == 0:
-		l.rest()
+		l.stopRenewing()
 	case l.stop == nil && !l.over:
 		var ctx context.Context
 		ctx, l.stop = context.WithCancel(context.Background())
 		l.trusted = time.Now().Add(lock.Trust)
-		go l.keep(ctx)
+		go l.renewLoop(ctx)
 	}
 }
 
-// rest stops the renewals. The caller holds l.mu.
-func (l *locking) rest() {
+// stopRenewing stops the renewals. The caller holds l.mu.
+func (l *lockingGateway) stopRenewing() {
 	if l.stop != nil {
 		l.stop()
 	}
 	l.stop, l.gone = nil, nil
 }
 
-func (l *locking) keep(ctx context.Context) {
+func (l *lockingGateway) renewLoop(ctx context.Context) {
 	for tick := time.Tick(lock.RenewEvery); ; {
 		select {
 		case <-tick:
@@ -118,10 +118,10 @@ func (l *locking) keep(ctx context.Context) {
 const renewWithin = 3 * lock.RenewEvery / 2
 
 // renew renews the locks once. The caller holds l.mu, which is released during the request.
-func (l *locking) renew(ctx context.Context) {
+func (l *lockingGateway) renew(ctx context.Context) {
 	claims, sent := l.claims, time.Now()
 	l.mu.Unlock()
-	gone, err := l.tend(ctx, lock.Renew, claims)
+	gone, err := l.sendLockRequest(ctx, lock.Renew, claims)
 	l.mu.Lock()
 	late := time.Until(l.trusted) < 0
 	switch {
@@ -131,30 +131,30 @@ func (l *locking) renew(ctx context.Context) {
 		for _, c := range gone {
 			l.gone[c.ID] = true
 		}
-		l.judge(late)
+		l.checkLocksHeld(late)
 	case late:
-		l.lose()
+		l.terminateSession()
 	}
 }
 
-// judge terminates the session if the lock manager no longer has a lock that the session believes
+// checkLocksHeld terminates the session if the lock manager no longer has a lock that the session believes
 // it holds. Normally it waits until no statement is running, because a statement may have released
 // the lock. After a late renewal it does not wait. The caller holds l.mu.
-func (l *locking) judge(late bool) {
+func (l *lockingGateway) checkLocksHeld(late bool) {
 	if (late || l.running == 0) && len(l.gone) > 0 && slices.ContainsFunc(l.claims, func(c lock.Claim) bool { return l.gone[c.ID] }) {
-		l.lose()
+		l.terminateSession()
 	}
 }
 
-func (l *locking) lose() {
+func (l *lockingGateway) terminateSession() {
 	l.over = true
-	l.rest()
+	l.stopRenewing()
 	l.end(rpcclient.ErrLocksLost)
 }
 
-// tend sends a renewal or release. It uses a new session ID, so that any gateway can serve the
+// sendLockRequest sends a renewal or release. It uses a new session ID, so that any gateway can serve the
 // request.
-func (l *locking) tend(ctx context.Context, verb lock.Verb, claims []lock.Claim) ([]lock.Claim, error) {
+func (l *lockingGateway) sendLockRequest(ctx context.Context, verb lock.Verb, claims []lock.Claim) ([]lock.Claim, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewWithin)
 	defer cancel()
 	req := &rpcclient.GatewayRequest{Session: &rpcclient.Session{}, Tend: verb, Locks: claims}
@@ -168,13 +168,13 @@ func (l *locking) tend(ctx context.Context, verb lock.Verb, claims []lock.Claim)
 
 // release releases all locks when the session closes. A failure is harmless, because locks that are
 // not renewed expire.
-func (l *locking) release(ctx context.Context) {
+func (l *lockingGateway) release(ctx context.Context) {
 	l.mu.Lock()
 	claims := l.claims
 	l.claims, l.over = nil, true
-	l.rest()
+	l.stopRenewing()
 	l.mu.Unlock()
 	if len(claims) > 0 {
-		_, _ = l.tend(ctx, lock.Release, claims)
+		_, _ = l.sendLockRequest(ctx, lock.Release, claims)
 	}
 }

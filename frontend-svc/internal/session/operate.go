@@ -40,10 +40,10 @@ func (s *Session) Operate(ctx context.Context, op *rpcclient.Operation) (Outcome
 		return Outcome{}, err
 	}
 	label := strings.ToUpper(op.Verb.String()) + " " + op.Collection
-	if err := s.work(label); err != nil {
+	if err := s.markActive(label); err != nil {
 		return Outcome{}, err
 	}
-	defer s.rest()
+	defer s.markIdle()
 	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: label, Operation: op, Implicit: s.implicit}
 	var out documents
 	res, err := s.run(ctx, &s.req, &out)

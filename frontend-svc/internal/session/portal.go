@@ -25,15 +25,15 @@ type Portal struct {
 	// Formats contains the column formats that the client requested, as the listener passed them.
 	Formats []int16
 
-	stream *stream
-	ran    bool // the statement has run to completion
-	told   bool // the client has received its error, so it cannot run again
-	since  uint64
-	number uint64 // sequence number within the session
-	kept   bool   // a WITH HOLD cursor whose transaction has committed
-	binary bool   // a cursor whose rows are sent in binary
-	text   string // the SQL that the client sent
-	made   time.Time
+	stream          *stream
+	ran             bool // the statement has run to completion
+	failureReported bool // the client has received its error, so it cannot run again
+	since           uint64
+	number          uint64 // sequence number within the session
+	kept            bool   // a WITH HOLD cursor whose transaction has committed
+	binary          bool   // a cursor whose rows are sent in binary
+	text            string // the SQL that the client sent
+	made            time.Time
 }
 
 // Columns returns the portal's result columns, or nil if it returns no rows.
@@ -115,7 +115,7 @@ func (s *Session) stopStream(p *Portal) {
 		// No statement has completed since this one began, so its transaction status is the latest.
 		s.status, s.implicit = p.stream.res.TxnStatus, p.stream.res.ImplicitOpen
 	}
-	if !p.ran && !p.told && s.unseen == nil {
+	if !p.ran && !p.failureReported && s.unseen == nil {
 		s.unseen = p.stream.failure()
 	}
 	p.stream = nil
@@ -134,12 +134,12 @@ func (s *Session) closePortals(held bool) {
 // Execute runs or resumes a portal, and returns at most limit rows, or all rows if limit is 0. If
 // implicit is set, the statement runs in an implicit transaction block.
 func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit bool, out Output) error {
-	if err := s.work(p.text); err != nil {
+	if err := s.markActive(p.text); err != nil {
 		return err
 	}
-	defer s.rest()
+	defer s.markIdle()
 	switch {
-	case p.told, p.ran && p.columns() == nil:
+	case p.failureReported, p.ran && p.columns() == nil:
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "portal %q cannot be run", p.name)
 	case p.ran:
 		return out.Complete("SELECT 0")
@@ -147,7 +147,7 @@ func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit
 		return s.executePart(ctx, p, limit, out)
 	}
 	p.ran = true
-	if err := s.request(&s.req, p, implicit); err != nil {
+	if err := s.buildRequest(&s.req, p, implicit); err != nil {
 		return err
 	}
 	res, err := s.run(ctx, &s.req, out)
@@ -155,16 +155,16 @@ func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit
 		err = dberr.New(dberr.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
 	if err != nil {
-		p.told = true
+		p.failureReported = true
 		return err
 	}
 	return s.finish(ctx, res, out)
 }
 
-// request fills in req for the statement of p.
-func (s *Session) request(req *rpcclient.GatewayRequest, p *Portal, implicit bool) (err error) {
+// buildRequest fills in req for the statement of p.
+func (s *Session) buildRequest(req *rpcclient.GatewayRequest, p *Portal, implicit bool) (err error) {
 	st := p.statement
-	if implicit && s.status == rpcclient.Idle && runsAlone(st.prepared.SQL) {
+	if implicit && s.status == rpcclient.Idle && requiresAutocommit(st.prepared.SQL) {
 		implicit = false
 	}
 	*req = rpcclient.GatewayRequest{
@@ -173,7 +173,7 @@ func (s *Session) request(req *rpcclient.GatewayRequest, p *Portal, implicit boo
 	}
 	st.runs++
 	if st.executes != "" {
-		req.Prepared, err = s.execute(st.executes)
+		req.Prepared, err = s.preparedForExecute(st.executes)
 	}
 	return err
 }
@@ -186,10 +186,10 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 	}
 	if p.stream == nil {
 		req := new(rpcclient.GatewayRequest)
-		if err := s.request(req, p, true); err != nil {
+		if err := s.buildRequest(req, p, true); err != nil {
 			return err
 		}
-		s.start(ctx, p, s.limits.StreamBytes, false, req)
+		s.startPortal(ctx, p, s.limits.StreamBytes, false, req)
 		if s.status == rpcclient.Idle {
 			s.status, s.implicit = rpcclient.Open, true
 		}
@@ -207,7 +207,7 @@ func (s *Session) executePart(ctx context.Context, p *Portal, limit uint32, out 
 		n = -1
 	}
 	cols := p.stream.columns()
-	taken, end, err := p.stream.take(n, func(b *value.Batch, from, to int) error { return giveRows(out, cols, b, from, to) })
+	taken, end, err := p.stream.takeRows(n, func(b *value.Batch, from, to int) error { return sendRows(out, cols, b, from, to) })
 	if err == nil && !end && rpcclient.TakesLocks(p.text) {
 		p.stream.quiesce() // the next statement must include the locks that this one takes
 	}
@@ -237,14 +237,14 @@ func lastPart(tag string, rows int64) string {
 	return tag[:i] + strconv.FormatInt(rows, 10)
 }
 
-// start starts the statement of a portal in a new goroutine.
-func (s *Session) start(ctx context.Context, p *Portal, limit int, whole bool, req *rpcclient.GatewayRequest) {
+// startPortal starts the statement of a portal in a new goroutine.
+func (s *Session) startPortal(ctx context.Context, p *Portal, limit int, whole bool, req *rpcclient.GatewayRequest) {
 	p.since = s.results
 	s.streams++
 	p.stream = startStream(ctx, limit, s.limits.Counts, whole, func(ctx context.Context, sink rpcclient.Sink) (*rpcclient.Result, error) {
 		res, err := s.gw.Execute(ctx, req, sink)
 		if err == nil && res.NeedsKept {
-			req.Kept = s.kept() // safe, because the session is waiting for the statement to begin
+			req.Kept = s.describeKept() // safe, because the session is waiting for the statement to begin
 			res, err = s.gw.Execute(ctx, req, sink)
 		}
 		if err != nil {
@@ -270,7 +270,7 @@ func (s *Session) timedPortal(p *Portal) (late func() error) {
 		if timer.Stop() {
 			return nil
 		}
-		p.told = true
+		p.failureReported = true
 		return errStatementTimeout
 	}
 }
@@ -283,16 +283,16 @@ func (s *Session) endStream(ctx context.Context, p *Portal, out Output) (*rpccli
 	p.ran = true
 	res, err := p.stream.res, p.stream.err
 	if err != nil {
-		s.unreached(false)
+		s.noteRequestLost(false)
 		return nil, err
 	}
 	if s.results == p.since {
-		if err := s.settle(res, out); err != nil {
+		if err := s.applyResult(res, out); err != nil {
 			return nil, err
 		}
 	}
 	if res.Err != nil {
-		p.told = true
+		p.failureReported = true
 		s.Fail() // the gateway may have left the transaction intact, in case the client never fetched this far
 		return nil, res.Err
 	}
@@ -317,9 +317,9 @@ func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclie
 	if c.Hold {
 		limit = s.limits.HeldBytes
 	}
-	s.start(ctx, p, limit, c.Hold, q)
+	s.startPortal(ctx, p, limit, c.Hold, q)
 	late := s.timedPortal(p)
-	p.stream.begun()
+	p.stream.awaitRows()
 	if err := late(); err != nil {
 		s.stopStream(p)
 		return err
@@ -350,11 +350,11 @@ func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (in
 	if p == nil || f.Name == "" {
 		return 0, errNoCursor(f.Name)
 	}
-	if p.stream == nil || p.told {
+	if p.stream == nil || p.failureReported {
 		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "portal %q cannot be run", p.name)
 	}
 	rows := func(b *value.Batch, from, to int) error {
-		if err := giveRows(out, p.stream.columns(), b, from, to); err != rpcclient.ErrEnough {
+		if err := sendRows(out, p.stream.columns(), b, from, to); err != rpcclient.ErrEnough {
 			return err
 		}
 		return nil // the cursor still moves by the requested count
@@ -372,7 +372,7 @@ func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (in
 			return 0, err
 		}
 	}
-	n, end, err := p.stream.take(f.Count, rows)
+	n, end, err := p.stream.takeRows(f.Count, rows)
 	if lateErr := late(); err == nil && !end {
 		err = lateErr
 	}
@@ -391,11 +391,11 @@ func (s *Session) Cause(err error) error {
 		return err
 	}
 	for _, p := range s.portals {
-		if p.stream == nil || p.ran || p.told {
+		if p.stream == nil || p.ran || p.failureReported {
 			continue
 		}
 		if cause := p.stream.failure(); cause != nil {
-			p.told = true
+			p.failureReported = true
 			return cause
 		}
 	}

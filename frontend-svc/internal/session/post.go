@@ -17,56 +17,56 @@ const (
 )
 
 const (
-	// senderSilence is how long the frontend waits for a message from a gateway that owes it an
+	// senderTimeout is how long the frontend waits for a message from a gateway that owes it an
 	// outcome. A live gateway sends one every second.
-	senderSilence = 5 * time.Second
+	senderTimeout = 5 * time.Second
 	// senderMemory is how long the frontend remembers a gateway, so that it can recognize duplicate
 	// messages.
 	senderMemory = 24 * time.Hour
 )
 
-// post delivers notifications to listening sessions, in the order in which their transactions began
+// dispatcher delivers notifications to listening sessions, in the order in which their transactions began
 // to commit. A gateway announces the notifications before the commit and sends the outcome
 // afterwards. Announcements are queued until their outcome and all earlier outcomes are known. See
 // docs/internals/notifications.md.
-type post struct {
+type dispatcher struct {
 	mu        sync.Mutex // guards all fields and the sessions' inboxes
 	listeners map[string]map[*backend]bool
 	senders   map[uint64]*sender
-	held      []*parcel // queued announcements; the first has no outcome yet
+	held      []*announcement // queued announcements; the first has no outcome yet
 	heldBytes int
 	inboxes   int64 // total bytes in all inboxes
 }
 
 // sender is the frontend's state for one gateway that sends notifications.
 type sender struct {
-	last      uint64             // number of the last message received
-	undecided map[uint64]*parcel // includes those marked as in doubt, which may still commit
-	heard     time.Time
-	timer     *time.Timer
+	last        uint64                   // number of the last message received
+	undecided   map[uint64]*announcement // includes those marked as in doubt, which may still commit
+	lastContact time.Time
+	timer       *time.Timer
 }
 
-// parcel is a message that announces notifications. Its Kind is overwritten with the outcome when
+// announcement is a message that announces notifications. Its Kind is overwritten with the outcome when
 // that arrives.
-type parcel = wire.Letter
+type announcement = wire.Letter
 
-func missed(why string) *dberr.Error {
+func errMissed(why string) *dberr.Error {
 	return dberr.New(dberr.AdminShutdown, "terminating connection because notifications may have been missed").
 		WithDetail("%s", why).WithHint("Reconnect, run LISTEN again, and reread the data that may have changed.")
 }
 
 var (
-	errInDoubt = missed("It is unknown whether a transaction that sent notifications has committed.")
-	errCutOff  = missed("This frontend was unreachable for too long.")
-	errBehind  = missed("Too many notifications were queued for this session.")
+	errInDoubt     = errMissed("It is unknown whether a transaction that sent notifications has committed.")
+	errUnreachable = errMissed("This frontend was unreachable for too long.")
+	errInboxFull   = errMissed("Too many notifications were queued for this session.")
 )
 
-func (p *post) init() {
+func (p *dispatcher) init() {
 	p.listeners, p.senders = map[string]map[*backend]bool{}, map[uint64]*sender{}
 }
 
-// take processes the messages from a gateway.
-func (p *post) take(in *wire.Post) {
+// receive processes the messages from a gateway.
+func (p *dispatcher) receive(in *wire.Post) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	from := p.sender(in.Sender)
@@ -78,63 +78,65 @@ func (p *post) take(in *wire.Post) {
 		switch of := from.undecided[l.Of]; {
 		case l.Kind == wire.LetterAnnounced:
 			from.undecided[l.Number] = &l
-			p.hold(&l)
+			p.enqueue(&l)
 		case l.Kind == wire.LetterMissed:
-			p.missedAll()
-			from.giveUp()
+			p.terminateListeners()
+			from.markInDoubt()
 			clear(from.undecided)
 		case of != nil && of.Kind == wire.LetterAnnounced:
 			of.Kind = l.Kind
 		case of != nil: // a late outcome, for sessions that began to listen after it was marked as in doubt
-			p.hold(&parcel{Kind: l.Kind, Notifications: of.Notifications})
+			p.enqueue(&announcement{Kind: l.Kind, Notifications: of.Notifications})
 		case l.Kind != wire.LetterAborted:
-			p.missedAll()
+			p.terminateListeners()
 		}
 		delete(from.undecided, l.Of)
 	}
-	if from.heard = time.Now(); len(from.undecided) > 0 {
-		from.timer.Reset(senderSilence)
+	if from.lastContact = time.Now(); len(from.undecided) > 0 {
+		from.timer.Reset(senderTimeout)
 	} else {
 		from.timer.Stop()
 	}
-	p.release()
+	p.deliverDecided()
 }
 
-func (p *post) hold(l *parcel) { p.held, p.heldBytes = append(p.held, l), p.heldBytes+l.Size() }
+func (p *dispatcher) enqueue(l *announcement) {
+	p.held, p.heldBytes = append(p.held, l), p.heldBytes+l.Size()
+}
 
 // sender returns the state for a gateway, and creates it if necessary.
-func (p *post) sender(id uint64) *sender {
+func (p *dispatcher) sender(id uint64) *sender {
 	if s := p.senders[id]; s != nil {
 		return s
 	}
 	for id, s := range p.senders {
-		if time.Since(s.heard) > senderMemory {
+		if time.Since(s.lastContact) > senderMemory {
 			delete(p.senders, id)
 		}
 	}
-	s := &sender{undecided: map[uint64]*parcel{}}
-	s.timer = time.AfterFunc(senderSilence, func() {
+	s := &sender{undecided: map[uint64]*announcement{}}
+	s.timer = time.AfterFunc(senderTimeout, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if time.Since(s.heard) >= senderSilence {
-			s.giveUp()
-			p.release()
+		if time.Since(s.lastContact) >= senderTimeout {
+			s.markInDoubt()
+			p.deliverDecided()
 		}
 	})
 	p.senders[id] = s
 	return s
 }
 
-// giveUp stops waiting for the outcomes that the gateway owes, and marks them as in doubt.
-func (s *sender) giveUp() {
+// markInDoubt stops waiting for the outcomes that the gateway owes, and marks them as in doubt.
+func (s *sender) markInDoubt() {
 	for _, l := range s.undecided {
 		l.Kind = wire.LetterInDoubt
 	}
 }
 
-// release delivers the announcements at the head of the queue whose outcome is known. If the queue
+// deliverDecided delivers the announcements at the head of the queue whose outcome is known. If the queue
 // exceeds maxHeld, it treats the undecided announcement at the head as in doubt.
-func (p *post) release() {
+func (p *dispatcher) deliverDecided() {
 	for len(p.held) > 0 && (p.held[0].Kind != wire.LetterAnnounced || p.heldBytes > maxHeld) {
 		l := p.held[0]
 		p.held[0] = nil
@@ -157,7 +159,7 @@ func (p *post) release() {
 	}
 }
 
-func (p *post) deliver(b *backend, n Notification) {
+func (p *dispatcher) deliver(b *backend, n Notification) {
 	if b.ended.Load() != nil {
 		return
 	}
@@ -165,26 +167,26 @@ func (p *post) deliver(b *backend, n Notification) {
 	p.inboxes += int64(n.Size())
 	switch has := b.inbox.bytes.Add(int64(n.Size())); {
 	case has > maxInbox, has > smallInbox && p.inboxes > maxInboxes:
-		p.empty(b)
-		b.end(errBehind)
+		p.drainInbox(b)
+		b.end(errInboxFull)
 	case len(b.inbox.waiting) == 1:
 		b.client.Wake()
 	}
 }
 
-// empty removes and returns the contents of an inbox.
-func (p *post) empty(b *backend) []Notification {
+// drainInbox removes and returns the contents of an inbox.
+func (p *dispatcher) drainInbox(b *backend) []Notification {
 	all := b.inbox.waiting
 	b.inbox.waiting = nil
 	p.inboxes -= b.inbox.bytes.Swap(0)
 	return all
 }
 
-// missedAll terminates all listening sessions, because they may have missed notifications.
-func (p *post) missedAll() {
+// terminateListeners terminates all listening sessions, because they may have missed notifications.
+func (p *dispatcher) terminateListeners() {
 	for _, all := range p.listeners {
 		for b := range all {
-			b.end(errCutOff)
+			b.end(errUnreachable)
 		}
 	}
 }

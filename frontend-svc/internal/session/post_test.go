@@ -27,16 +27,16 @@ func TestWhatBecomesOfAnnouncements(t *testing.T) {
 		"one is in doubt":             {[]wire.Letter{x, outcome(2, wire.LetterInDoubt, 1)}, "", errInDoubt},
 		"the gateway dies":            {[]wire.Letter{x, y, outcome(3, wire.LetterCommitted, 2)}, "", errInDoubt},
 		"in doubt on another channel": {[]wire.Letter{announce(1, "b", "x"), y, outcome(3, wire.LetterCommitted, 2)}, "y", nil},
-		"messages were dropped":       {[]wire.Letter{outcome(9, wire.LetterMissed, 0)}, "", errCutOff},
+		"messages were dropped":       {[]wire.Letter{outcome(9, wire.LetterMissed, 0)}, "", errUnreachable},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := NewRegistry("", new(catalog.Follower))
 			s := New(nil, Client{Wake: func() {}}, Limits{Registry: r})
 			s.subscribe([]string{"a"})
 			for range 2 { // the gateway repeats its messages after a lost response
-				r.post.take(&wire.Post{Letters: c.letters})
+				r.dispatcher.receive(&wire.Post{Letters: c.letters})
 			}
-			time.Sleep(2 * senderSilence)
+			time.Sleep(2 * senderTimeout)
 			heard := ""
 			for _, n := range s.Notifications() {
 				heard += n.Payload

@@ -23,7 +23,7 @@ func (s *Session) Query(ctx context.Context, sql, params string, out Output) err
 
 // QueryPrepared is Query for a prepared statement.
 func (s *Session) QueryPrepared(ctx context.Context, name, params string, out Output) error {
-	p, err := s.execute(name)
+	p, err := s.preparedForExecute(name)
 	if err != nil {
 		return err
 	}

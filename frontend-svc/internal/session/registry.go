@@ -16,11 +16,11 @@ import (
 // Registry contains the sessions of a frontend, for all protocols. Gateways call it to list,
 // interrupt and notify them. It is safe for concurrent use.
 type Registry struct {
-	node    string
-	catalog *catalog.Follower
-	rights  *security.Registries
-	post    post
-	untidy  chan struct{} // signals that a temporary schema may have lost its session
+	node       string
+	catalog    *catalog.Follower
+	privileges *security.Registries
+	dispatcher dispatcher
+	cleanup    chan struct{} // signals that a temporary schema may have lost its session
 
 	mu    sync.Mutex // guards byPID and last
 	byPID map[int32]*backend
@@ -31,16 +31,16 @@ var _ rpcclient.Frontend = (*Registry)(nil)
 
 // NewRegistry returns the Registry for the frontend on the named node.
 func NewRegistry(node string, f *catalog.Follower) *Registry {
-	r := &Registry{node: node, catalog: f, rights: security.NewRegistries(), untidy: make(chan struct{}, 1), byPID: map[int32]*backend{}, last: 1000}
-	r.post.init()
+	r := &Registry{node: node, catalog: f, privileges: security.NewRegistries(), cleanup: make(chan struct{}, 1), byPID: map[int32]*backend{}, last: 1000}
+	r.dispatcher.init()
 	return r
 }
 
 // pids is the size of each frontend's PID range. A PID divided by pids is the number of its node.
 const pids = 1_000_000
 
-// enter registers b under a PID that is unique in the cluster.
-func (r *Registry) enter(b *backend) {
+// add registers b under a PID that is unique in the cluster.
+func (r *Registry) add(b *backend) {
 	var base int32
 	if n := r.catalog.Current().Node(r.node); n != nil {
 		base = int32(n.Number) * pids
@@ -54,14 +54,14 @@ func (r *Registry) enter(b *backend) {
 	r.byPID[b.pid] = b
 }
 
-func (r *Registry) leave(b *backend) {
+func (r *Registry) remove(b *backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byPID[b.pid] == b {
 		delete(r.byPID, b.pid)
 	}
 	if r.catalog.Current().TempSchema(b.id) != nil {
-		r.tidy()
+		r.requestCleanup()
 	}
 }
 
@@ -82,7 +82,7 @@ func (r *Registry) Review() {
 	all := slices.Collect(maps.Values(r.byPID))
 	r.mu.Unlock()
 	for _, b := range all {
-		b.review()
+		b.checkAccess()
 	}
 }
 
@@ -90,7 +90,7 @@ var errTerminated = dberr.New(dberr.AdminShutdown, "terminating connection due t
 
 // JudgeBy sets the security registries that authorize Interrupt. Call it before the Registry is
 // used.
-func (r *Registry) JudgeBy(rs *security.Registries) { r.rights = rs }
+func (r *Registry) JudgeBy(rs *security.Registries) { r.privileges = rs }
 
 // Interrupt cancels a session's running statement, or terminates the session. The requesting role
 // needs the privileges of the session's user or of pg_signal_backend.
@@ -101,7 +101,7 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 	if b == nil {
 		return false, nil
 	}
-	if err := r.allow(req, &b.client); err != nil {
+	if err := r.authorizeInterrupt(req, &b.client); err != nil {
 		return true, err
 	}
 	switch {
@@ -110,7 +110,7 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 		return true, nil
 	case req.Terminate: // the listener finds out at the next statement
 		b.end(errTerminated)
-		r.leave(b)
+		r.remove(b)
 		return true, b.gw.Close(ctx, b.id)
 	case b.client.Interrupt != nil:
 		b.client.Interrupt()
@@ -118,9 +118,9 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 	return true, b.gw.Cancel(ctx, b.id)
 }
 
-// allow returns an error if the requesting role may not interrupt the session of client c.
-func (r *Registry) allow(req *wire.Interruption, c *Client) error {
-	rights := r.rights.For(r.catalog.Current().Committed())
+// authorizeInterrupt returns an error if the requesting role may not interrupt the session of client c.
+func (r *Registry) authorizeInterrupt(req *wire.Interruption, c *Client) error {
+	rights := r.privileges.For(r.catalog.Current().Committed())
 	who, owner := rights.Role(req.User), rights.Known(c.User, catalog.ID(c.UserID))
 	verb, done, what := "cancel", "canceled", "query"
 	if req.Terminate {
@@ -137,15 +137,15 @@ func (r *Registry) allow(req *wire.Interruption, c *Client) error {
 
 // Post receives notification messages from a gateway.
 func (r *Registry) Post(_ context.Context, p *wire.Post) error {
-	r.post.take(p)
+	r.dispatcher.receive(p)
 	return nil
 }
 
 // Waiting returns the total bytes of notifications that are waiting for an outcome or for delivery.
 func (r *Registry) Waiting() int64 {
-	r.post.mu.Lock()
-	defer r.post.mu.Unlock()
-	return r.post.inboxes + int64(r.post.heldBytes)
+	r.dispatcher.mu.Lock()
+	defer r.dispatcher.mu.Unlock()
+	return r.dispatcher.inboxes + int64(r.dispatcher.heldBytes)
 }
 
 // Watch terminates the listening sessions when this frontend is removed from the catalog, and again
@@ -157,9 +157,9 @@ func (r *Registry) Watch(ctx context.Context) error {
 			return nil
 		}
 		if was, is := snap.Node(r.node), next.Node(r.node); was == nil || is == nil || was.Number != is.Number {
-			r.post.mu.Lock()
-			r.post.missedAll()
-			r.post.mu.Unlock()
+			r.dispatcher.mu.Lock()
+			r.dispatcher.terminateListeners()
+			r.dispatcher.mu.Unlock()
 		}
 		snap = next
 	}

@@ -23,7 +23,7 @@ type sink struct {
 	err error
 }
 
-func (k *sink) keep(err error) error {
+func (k *sink) recordError(err error) error {
 	if err != nil && k.err == nil && err != rpcclient.ErrEnough {
 		k.err = err
 	}
@@ -31,16 +31,18 @@ func (k *sink) keep(err error) error {
 }
 
 // Columns forwards the description of the rows.
-func (k *sink) Columns(cols []rpcclient.Column) error { return k.keep(k.out.Columns(cols)) }
+func (k *sink) Columns(cols []rpcclient.Column) error { return k.recordError(k.out.Columns(cols)) }
 
 // Batch forwards rows.
-func (k *sink) Batch(b *value.Batch) error { return k.keep(k.out.Rows(b, 0, b.Len())) }
+func (k *sink) Batch(b *value.Batch) error { return k.recordError(k.out.Rows(b, 0, b.Len())) }
 
 // CopyOut forwards the start of a COPY TO STDOUT.
-func (k *sink) CopyOut(columns int, binary bool) error { return k.keep(k.out.CopyOut(columns, binary)) }
+func (k *sink) CopyOut(columns int, binary bool) error {
+	return k.recordError(k.out.CopyOut(columns, binary))
+}
 
 // CopyOutData forwards COPY data.
-func (k *sink) CopyOutData(p []byte) error { return k.keep(k.out.CopyOutData(p)) }
+func (k *sink) CopyOutData(p []byte) error { return k.recordError(k.out.CopyOutData(p)) }
 
 // Script runs one or more statements. Several statements run in one implicit transaction block, and
 // the first error rolls it back and skips the rest.
@@ -49,10 +51,10 @@ func (s *Session) Script(ctx context.Context, sql string, out Output) error {
 }
 
 func (s *Session) script(ctx context.Context, sql string, types []uint32, arguments string, out Output) error {
-	if err := s.work(sql); err != nil {
+	if err := s.markActive(sql); err != nil {
 		return err
 	}
-	defer s.rest()
+	defer s.markIdle()
 	s.dropStatement("")
 	s.ClosePortal("")
 	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: sql, ParamTypes: types, Arguments: arguments, Implicit: s.implicit}
@@ -60,14 +62,14 @@ func (s *Session) script(ctx context.Context, sql string, types []uint32, argume
 	if err == nil && res.Statements == nil {
 		err = s.finish(ctx, res, out)
 	} else if err == nil {
-		err = s.statementsOf(ctx, sql, res.Statements, out)
+		err = s.runStatements(ctx, sql, res.Statements, out)
 	}
 	if err != nil {
 		s.Fail()
 	}
 	if s.implicit {
 		// End the implicit block if it is still open, as it is after an error.
-		if endErr := s.end(ctx, err == nil, out); err == nil {
+		if endErr := s.endImplicitBlock(ctx, err == nil, out); err == nil {
 			err = endErr
 		}
 	}
@@ -78,7 +80,7 @@ func (s *Session) script(ctx context.Context, sql string, types []uint32, argume
 	return err
 }
 
-func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclient.StatementSpan, out Output) error {
+func (s *Session) runStatements(ctx context.Context, sql string, spans []rpcclient.StatementSpan, out Output) error {
 	if len(spans) == 0 {
 		return out.Empty()
 	}
@@ -95,20 +97,20 @@ func (s *Session) statementsOf(ctx context.Context, sql string, spans []rpcclien
 		if err == nil && i == len(spans)-1 && s.implicit && res.CopyIn == nil && len(res.Session) == 0 {
 			// Commit first, so that a commit error is reported instead of the last statement's command
 			// tag.
-			err = s.end(ctx, true, out)
+			err = s.endImplicitBlock(ctx, true, out)
 		}
 		if err == nil {
 			err = s.finish(ctx, res, out)
 		}
 		if err != nil {
-			return shift(err, before)
+			return shiftErrorPosition(err, before)
 		}
 	}
 	return nil
 }
 
-// shift converts an error position within one statement to a position within the whole script.
-func shift(err error, chars int) error {
+// shiftErrorPosition converts an error position within one statement to a position within the whole script.
+func shiftErrorPosition(err error, chars int) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Position <= 0 || chars == 0 {
 		return err
@@ -131,7 +133,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		req.Session = s.info
 	}
 	if len(s.savepoints) > 0 && len(s.portals) > 0 {
-		s.goBack(req.SQL)
+		s.closePortalsForRollbackTo(req.SQL)
 	}
 	if s.streams > 0 && mayWrite(req.SQL) {
 		// Open portals must not see later writes, so wait until each has finished or is blocked.
@@ -149,28 +151,28 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 	if req.Implicit && s.status == rpcclient.Idle && beginsTransaction(req.SQL) {
 		req.Implicit = false
 	}
-	ctx, done := s.timed(ctx)
+	ctx, done := s.withStatementTimeout(ctx)
 	defer done()
 	s.sink = sink{out: out}
 	res, err := s.gw.Execute(ctx, req, &s.sink)
 	if err == nil && res.NeedsPrepared != "" {
-		if req.Prepared, err = s.execute(res.NeedsPrepared); err != nil {
+		if req.Prepared, err = s.preparedForExecute(res.NeedsPrepared); err != nil {
 			return nil, err
 		}
 		res, err = s.gw.Execute(ctx, req, &s.sink)
 	}
 	if err == nil && res.NeedsKept {
-		req.Kept = s.kept()
+		req.Kept = s.describeKept()
 		res, err = s.gw.Execute(ctx, req, &s.sink)
 	}
 	if err != nil && s.status != rpcclient.Idle && !s.implicit && endsTransaction(req.SQL) && !sqlword.Chains(req.SQL) {
-		return s.over(ctx, req.SQL, err)
+		return s.abandonBlock(ctx, req.SQL, err)
 	}
 	if err != nil {
 		if s.status == rpcclient.Idle && !s.atomic && beginsTransaction(req.SQL) && noGateway(err) {
 			s.backend.end(errNoGatewayForBegin)
 		}
-		s.unreached(req.Implicit)
+		s.noteRequestLost(req.Implicit)
 		return nil, s.timeoutError(ctx, cmp.Or(s.sink.err, err))
 	}
 	if res.Statements != nil {
@@ -184,13 +186,13 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		}
 	}
 	open := s.status != rpcclient.Idle
-	if err := s.settle(res, out); err != nil {
+	if err := s.applyResult(res, out); err != nil {
 		return nil, err
 	}
 	if open && s.status == rpcclient.Idle && res.Err != nil {
-		s.ended(false) // the COMMIT failed
+		s.noteTransactionEnd(false) // the COMMIT failed
 	}
-	s.follow(req.SQL, res.Tag)
+	s.trackTransaction(req.SQL, res.Tag)
 	if err := cmp.Or(s.sink.err, res.Err); err != nil {
 		return nil, s.timeoutError(ctx, err)
 	}
@@ -211,21 +213,21 @@ func noGateway(err error) bool {
 	return false
 }
 
-// over ends a transaction block whose COMMIT or ROLLBACK got no result from the gateway. The
+// abandonBlock ends a transaction block whose COMMIT or ROLLBACK got no result from the gateway. The
 // client's next statement runs outside the block. A COMMIT returns err, and a ROLLBACK always
 // succeeds.
-func (s *Session) over(ctx context.Context, sql string, err error) (*rpcclient.Result, error) {
+func (s *Session) abandonBlock(ctx context.Context, sql string, err error) (*rpcclient.Result, error) {
 	_ = s.gw.Close(ctx, s.info.ID) // an unreachable gateway ends the block by itself
-	s.lose()
+	s.resetLostBlock()
 	if sqlword.Commits(sql) {
 		return nil, s.timeoutError(ctx, err)
 	}
 	return &rpcclient.Result{Tag: "ROLLBACK"}, nil
 }
 
-// unreached records that a request got no result from the gateway. An open transaction is aborted.
+// noteRequestLost records that a request got no result from the gateway. An open transaction is aborted.
 // An implicit block may or may not have begun, so it is treated as open.
-func (s *Session) unreached(implicit bool) {
+func (s *Session) noteRequestLost(implicit bool) {
 	if implicit && s.status == rpcclient.Idle {
 		s.status, s.implicit = rpcclient.Open, true
 	}
@@ -244,7 +246,7 @@ func (s *Session) finish(ctx context.Context, res *rpcclient.Result, out Output)
 	if len(res.Session) > 0 {
 		req := s.req
 		for i := range res.Session {
-			t, err := s.act(ctx, &res.Session[i], &req, out)
+			t, err := s.applyAction(ctx, &res.Session[i], &req, out)
 			if err != nil {
 				return err
 			}
@@ -256,8 +258,8 @@ func (s *Session) finish(ctx context.Context, res *rpcclient.Result, out Output)
 	return out.Complete(tag)
 }
 
-// act performs one session action. If it returns a tag, that replaces the gateway's command tag.
-func (s *Session) act(ctx context.Context, a *rpcclient.SessionAction, req *rpcclient.GatewayRequest, out Output) (tag string, err error) {
+// applyAction performs one session action. If it returns a tag, that replaces the gateway's command tag.
+func (s *Session) applyAction(ctx context.Context, a *rpcclient.SessionAction, req *rpcclient.GatewayRequest, out Output) (tag string, err error) {
 	switch {
 	case a.Prepare != nil:
 		if s.statements[a.Prepare.Name] != nil {
@@ -265,10 +267,10 @@ func (s *Session) act(ctx context.Context, a *rpcclient.SessionAction, req *rpcc
 		}
 		st := &Statement{prepared: *a.Prepare, text: req.SQL}
 		st.prepared.FromSQL = true
-		if err := s.room(st); err != nil {
+		if err := s.checkStatementLimits(st); err != nil {
 			return "", err
 		}
-		s.keep(st)
+		s.storeStatement(st)
 	case a.Deallocate != "":
 		if s.statements[a.Deallocate] == nil {
 			return "", errNoStatement(a.Deallocate)
@@ -303,7 +305,7 @@ func (s *Session) copyIn(ctx context.Context, in *rpcclient.CopyIn, out Output) 
 	if err != nil {
 		return err
 	}
-	ctx, done := s.timed(ctx)
+	ctx, done := s.withStatementTimeout(ctx)
 	defer done()
 	var broken error
 	for {
@@ -326,13 +328,13 @@ func (s *Session) copyIn(ctx context.Context, in *rpcclient.CopyIn, out Output) 
 		}
 		res, err := s.gw.CopyData(ctx, req)
 		if err != nil {
-			s.unreached(false)
+			s.noteRequestLost(false)
 			return s.timeoutError(ctx, cmp.Or(broken, err))
 		}
 		if res == nil || !req.Done && req.Fail == "" && res.Err == nil {
 			continue
 		}
-		if err := s.settle(res, out); err != nil {
+		if err := s.applyResult(res, out); err != nil {
 			return err
 		}
 		if err := cmp.Or(broken, res.Err); err != nil {
@@ -387,8 +389,8 @@ func quote(s string, q byte) string {
 	return b.String()
 }
 
-// timed returns a context that expires after statement_timeout.
-func (s *Session) timed(ctx context.Context) (context.Context, context.CancelFunc) {
+// withStatementTimeout returns a context that expires after statement_timeout.
+func (s *Session) withStatementTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.settings.statementTimeout <= 0 {
 		return ctx, func() {}
 	}
@@ -436,10 +438,10 @@ func mayWrite(sql string) bool {
 	return true
 }
 
-// runsAlone reports whether a statement cannot run inside a transaction block, including the
+// requiresAutocommit reports whether a statement cannot run inside a transaction block, including the
 // implicit block of a pipeline. Such a statement runs in autocommit if it is the first of its
 // pipeline.
-func runsAlone(sql string) bool {
+func requiresAutocommit(sql string) bool {
 	switch sqlword.First(sql) {
 	case "vacuum", "discard":
 		return true

@@ -8,8 +8,8 @@ type savepoint struct {
 	opened uint64 // number of the last portal opened before it
 }
 
-// saved returns the index of the newest savepoint with the given name, or -1 if there is none.
-func (s *Session) saved(name string) int {
+// findSavepoint returns the index of the newest savepoint with the given name, or -1 if there is none.
+func (s *Session) findSavepoint(name string) int {
 	for i := len(s.savepoints) - 1; i >= 0; i-- {
 		if s.savepoints[i].name == name {
 			return i
@@ -18,14 +18,14 @@ func (s *Session) saved(name string) int {
 	return -1
 }
 
-// goBack closes the portals that were opened after the savepoint, if sql is a ROLLBACK TO. It is
+// closePortalsForRollbackTo closes the portals that were opened after the savepoint, if sql is a ROLLBACK TO. It is
 // called before the statement runs, because the portals may be reading writes that it undoes.
-func (s *Session) goBack(sql string) {
+func (s *Session) closePortalsForRollbackTo(sql string) {
 	name, ok := rollbackTo(sql)
 	if !ok {
 		return
 	}
-	if i := s.saved(name); i >= 0 {
+	if i := s.findSavepoint(name); i >= 0 {
 		for _, p := range s.portals {
 			if p.number > s.savepoints[i].opened {
 				s.dropPortal(p)
@@ -34,30 +34,30 @@ func (s *Session) goBack(sql string) {
 	}
 }
 
-// follow updates the savepoints and notes the end of the transaction, after sql has completed with
+// trackTransaction updates the savepoints and notes the end of the transaction, after sql has completed with
 // the given command tag.
-func (s *Session) follow(sql, tag string) {
+func (s *Session) trackTransaction(sql, tag string) {
 	switch tag {
 	case "SAVEPOINT":
 		s.savepoints = append(s.savepoints, savepoint{sqlword.Last(sql), s.opened})
 	case "RELEASE":
-		if i := s.saved(sqlword.Last(sql)); i >= 0 {
+		if i := s.findSavepoint(sqlword.Last(sql)); i >= 0 {
 			s.savepoints = s.savepoints[:i]
 		}
 	case "COMMIT":
-		s.ended(true)
+		s.noteTransactionEnd(true)
 	case "ROLLBACK":
 		if name, ok := rollbackTo(sql); !ok {
-			s.ended(false)
-		} else if i := s.saved(name); i >= 0 {
+			s.noteTransactionEnd(false)
+		} else if i := s.findSavepoint(name); i >= 0 {
 			s.savepoints = s.savepoints[:i+1]
 		}
 	}
 }
 
-// ended records the end of a transaction. The WITH HOLD cursors that it declared stay open only if
+// noteTransactionEnd records the end of a transaction. The WITH HOLD cursors that it declared stay open only if
 // it committed. Those of earlier transactions always stay open.
-func (s *Session) ended(committed bool) {
+func (s *Session) noteTransactionEnd(committed bool) {
 	s.savepoints = s.savepoints[:0]
 	for _, p := range s.portals {
 		switch {

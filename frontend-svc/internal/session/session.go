@@ -116,8 +116,8 @@ type Session struct {
 	gw      rpcclient.Gateway
 	limits  Limits
 	backend *backend
-	locks   locking // gw points to this field
-	own     bool    // see AsFrontend
+	locks   lockingGateway // gw points to this field
+	own     bool           // see AsFrontend
 	// info is the session state that is sent to gateways. It is replaced and never modified, because
 	// running statements refer to it.
 	info     *rpcclient.Session
@@ -164,13 +164,13 @@ func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 	s.register(c)
 	s.locks.Gateway, s.locks.end = s.gw, s.backend.end
 	s.gw = &s.locks
-	s.beginWith(c.Settings)
+	s.applyRoleSettings(c.Settings)
 	return s
 }
 
-// beginWith applies the role's default settings. It ignores client_encoding, which depends on the
+// applyRoleSettings applies the role's default settings. It ignores client_encoding, which depends on the
 // client and not on the role.
-func (s *Session) beginWith(settings []string) {
+func (s *Session) applyRoleSettings(settings []string) {
 	if len(settings) == 0 {
 		return
 	}
@@ -240,7 +240,7 @@ func (s *Session) Fail() {
 		info := *s.info
 		info.Failed = true
 		s.info = &info
-		s.rest()
+		s.markIdle()
 	}
 }
 
@@ -267,8 +267,8 @@ func (s *Session) Sync(ctx context.Context, out Output) error {
 	s.errored = false
 	var err error
 	if s.implicit {
-		defer s.rest()
-		err = s.end(ctx, commit, out)
+		defer s.markIdle()
+		err = s.endImplicitBlock(ctx, commit, out)
 	}
 	if s.status == rpcclient.Idle {
 		s.closePortals(false)
@@ -276,38 +276,38 @@ func (s *Session) Sync(ctx context.Context, out Output) error {
 	return err
 }
 
-// end commits or rolls back the implicit transaction block.
-func (s *Session) end(ctx context.Context, commit bool, out Output) error {
+// endImplicitBlock commits or rolls back the implicit transaction block.
+func (s *Session) endImplicitBlock(ctx context.Context, commit bool, out Output) error {
 	s.closePortals(false)
 	if !s.implicit {
 		return nil // the portal's statement ended before it opened the block
 	}
 	res, err := s.gw.End(ctx, s.info, commit)
 	if err != nil {
-		s.lose() // whatever the outcome, the client can no longer refer to the block
+		s.resetLostBlock() // whatever the outcome, the client can no longer refer to the block
 		return err
 	}
-	s.ended(commit && res.Err == nil)
+	s.noteTransactionEnd(commit && res.Err == nil)
 	failed := s.Cause(res.Err)
-	if err := s.settle(res, out); err != nil {
+	if err := s.applyResult(res, out); err != nil {
 		return err
 	}
 	return failed
 }
 
-// lose resets the session's state after its open transaction block has been lost.
-func (s *Session) lose() {
+// resetLostBlock resets the session's state after its open transaction block has been lost.
+func (s *Session) resetLostBlock() {
 	s.implicit, s.status, s.unseen = false, rpcclient.Idle, nil
 	s.clearFailed()
 	s.undoChanges()
 	s.noteBlock()
-	s.ended(false)
+	s.noteTransactionEnd(false)
 }
 
-// settle applies the transaction status and the settings in a result, and forwards its notices.
-func (s *Session) settle(res *rpcclient.Result, out Output) error {
+// applyResult applies the transaction status and the settings in a result, and forwards its notices.
+func (s *Session) applyResult(res *rpcclient.Result, out Output) error {
 	s.results++
-	s.refuseDeaf(res)
+	s.rejectUnsupportedListen(res)
 	s.status, s.implicit = res.TxnStatus, res.ImplicitOpen
 	if s.status == 0 {
 		s.status = rpcclient.Idle
@@ -407,5 +407,5 @@ func (s *Session) applySettings(set map[string]string, unset []string) {
 		s.settings.set(name, v)
 	}
 	s.info = &info
-	s.publish()
+	s.publishSettings()
 }

@@ -150,13 +150,13 @@ func TestLateError(t *testing.T) {
 	}
 }
 
-// elsewhere is a gateway that records which kind of transaction block the session reports to End.
-type elsewhere struct {
+// blockRecorder is a gateway that records which kind of transaction block the session reports to End.
+type blockRecorder struct {
 	*fakegateway.Gateway
 	block rpcclient.Block
 }
 
-func (g *elsewhere) End(ctx context.Context, s *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
+func (g *blockRecorder) End(ctx context.Context, s *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
 	g.block = s.Block
 	return g.Gateway.End(ctx, s, commit)
 }
@@ -169,7 +169,7 @@ func TestBlockOfAPortalInParts(t *testing.T) {
 		"FAILAFTER 3": dberr.DivisionByZero,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			gw := &elsewhere{Gateway: fakegateway.New()}
+			gw := &blockRecorder{Gateway: fakegateway.New()}
 			s, out := open(t, gw, nil)
 			if err := s.Execute(t.Context(), s.mustBind(t, "", sql), 2, true, out); err != nil {
 				t.Fatal(err)
@@ -292,10 +292,10 @@ func (panicky) Execute(context.Context, *rpcclient.GatewayRequest, rpcclient.Sin
 	panic("as asked")
 }
 
-// deaf is a gateway that is unreachable for statements marked LOST.
-type deaf struct{ *fakegateway.Gateway }
+// unreachableGateway is a gateway that is unreachable for statements marked LOST.
+type unreachableGateway struct{ *fakegateway.Gateway }
 
-func (g deaf) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
+func (g unreachableGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
 	if strings.HasPrefix(req.SQL, "LOST") || strings.HasSuffix(req.SQL, "/* LOST */") {
 		return nil, dberr.New(dberr.ConnectionFailure, "the gateway is gone")
 	}
@@ -304,7 +304,7 @@ func (g deaf) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink r
 
 // A request that does not reach the gateway aborts its transaction.
 func TestUnreachedGateway(t *testing.T) {
-	gw := deaf{fakegateway.New()}
+	gw := unreachableGateway{fakegateway.New()}
 	s, out := open(t, gw, nil)
 	ctx := context.Background()
 	if err := s.Script(ctx, "LOST", out); !errors.Is(err, dberr.ConnectionFailure) || s.Status() != rpcclient.Idle {
@@ -499,7 +499,7 @@ func TestRunsAlone(t *testing.T) {
 		"VACUUM t": true, "discard all": true, "CREATE INDEX CONCURRENTLY ON t (a)": true, "drop index concurrently i": true,
 		"CREATE INDEX ON t (a)": false, "SELECT 'concurrently'": false,
 	} {
-		if got := runsAlone(sql); got != want {
+		if got := requiresAutocommit(sql); got != want {
 			t.Errorf("%q: got %v, want %v", sql, got, want)
 		}
 	}

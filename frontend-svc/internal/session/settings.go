@@ -108,16 +108,16 @@ func (t *settings) set(name, v string) {
 	}
 	before := t.get(name)
 	t.current[name] = v
-	t.note(name, before)
+	t.noteChange(name, before)
 }
 
 func (t *settings) reset(name string) {
 	before := t.get(name)
 	delete(t.current, name)
-	t.note(name, before)
+	t.noteChange(name, before)
 }
 
-func (t *settings) note(name, before string) {
+func (t *settings) noteChange(name, before string) {
 	if t.get(name) == before {
 		return
 	}

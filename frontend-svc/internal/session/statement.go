@@ -33,13 +33,13 @@ func (s *Session) Parse(ctx context.Context, name, sql string, types []uint32) e
 		return errStatementExists(name)
 	}
 	st := &Statement{prepared: rpcclient.PreparedStatement{Name: name, SQL: sql, ParamTypes: types}, text: sql}
-	if err := s.room(st); err != nil {
+	if err := s.checkStatementLimits(st); err != nil {
 		return err
 	}
 	if err := s.describe(ctx, st); err != nil {
 		return err
 	}
-	s.keep(st)
+	s.storeStatement(st)
 	return nil
 }
 
@@ -81,7 +81,7 @@ func (s *Session) statement(ctx context.Context, name string) (*Statement, error
 }
 
 func (s *Session) describe(ctx context.Context, st *Statement) error {
-	ctx, done := s.timed(ctx)
+	ctx, done := s.withStatementTimeout(ctx)
 	defer done()
 	req := &rpcclient.DescribeRequest{Session: s.info, SQL: st.prepared.SQL, ParamTypes: st.prepared.ParamTypes}
 	desc, err := s.gw.Describe(ctx, req)
@@ -119,8 +119,8 @@ func (s *Session) prepared(name string) (*rpcclient.PreparedStatement, error) {
 	return &st.prepared, nil
 }
 
-// execute looks up the statement that EXECUTE names, and counts one execution of it.
-func (s *Session) execute(name string) (*rpcclient.PreparedStatement, error) {
+// preparedForExecute looks up the statement that EXECUTE names, and counts one execution of it.
+func (s *Session) preparedForExecute(name string) (*rpcclient.PreparedStatement, error) {
 	p, err := s.prepared(name)
 	if err == nil {
 		s.statements[name].runs++
@@ -128,7 +128,7 @@ func (s *Session) execute(name string) (*rpcclient.PreparedStatement, error) {
 	return p, err
 }
 
-func (s *Session) room(st *Statement) (err error) {
+func (s *Session) checkStatementLimits(st *Statement) (err error) {
 	defer func() {
 		if err != nil {
 			s.limits.Counts.StatementsRefused.Add(1)
@@ -145,7 +145,7 @@ func (s *Session) room(st *Statement) (err error) {
 	return nil
 }
 
-func (s *Session) keep(st *Statement) {
+func (s *Session) storeStatement(st *Statement) {
 	if s.statements[st.prepared.Name] == nil {
 		s.limits.Counts.Statements.Add(1)
 	}

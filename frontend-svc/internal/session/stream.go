@@ -101,13 +101,13 @@ func (t *stream) Batch(b *value.Batch) error {
 		return rpcclient.ErrEnough
 	}
 	t.queue = append(t.queue, c)
-	t.hold(c.Bytes())
+	t.addBytes(c.Bytes())
 	t.changed.Broadcast()
 	return nil
 }
 
-// hold accounts for n more bytes of queued rows. The caller holds t.mu.
-func (t *stream) hold(n int) {
+// addBytes accounts for n more bytes of queued rows. The caller holds t.mu.
+func (t *stream) addBytes(n int) {
 	t.bytes += n
 	t.held.RowBytes.Add(int64(n))
 }
@@ -128,9 +128,9 @@ func (t *stream) columns() []rpcclient.Column {
 	return t.cols
 }
 
-// begun waits until the statement has produced rows (all of them if whole is set) or has ended.
+// awaitRows waits until the statement has produced rows (all of them if whole is set) or has ended.
 // From then on, later writes do not change what its shards read.
-func (t *stream) begun() {
+func (t *stream) awaitRows() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for (len(t.queue) == 0 || t.whole) && !t.ended {
@@ -141,7 +141,7 @@ func (t *stream) begun() {
 // failsNext waits for more rows, and reports whether the statement failed instead of producing
 // them.
 func (t *stream) failsNext() bool {
-	t.begun()
+	t.awaitRows()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.ended && len(t.queue) == 0 && (t.err != nil || t.res.Err != nil)
@@ -156,9 +156,9 @@ func (t *stream) quiesce() {
 	}
 }
 
-// take passes up to n rows to the function rows, or all rows if n is negative, and returns their
+// takeRows passes up to n rows to the function rows, or all rows if n is negative, and returns their
 // number. end reports that the statement has ended and no rows remain.
-func (t *stream) take(n int64, rows func(b *value.Batch, from, to int) error) (taken int64, end bool, err error) {
+func (t *stream) takeRows(n int64, rows func(b *value.Batch, from, to int) error) (taken int64, end bool, err error) {
 	for n < 0 || taken < n {
 		t.mu.Lock()
 		for len(t.queue) == 0 && !t.ended {
@@ -184,7 +184,7 @@ func (t *stream) take(n int64, rows func(b *value.Batch, from, to int) error) (t
 			t.mu.Lock()
 			t.queue[0] = nil
 			t.queue = t.queue[1:]
-			t.hold(-b.Bytes())
+			t.addBytes(-b.Bytes())
 			t.changed.Broadcast()
 			t.mu.Unlock()
 		}
@@ -201,7 +201,7 @@ func (t *stream) stop() {
 		t.cancel(rpcclient.ErrEnough)
 	}
 	t.closed = true
-	t.hold(-t.bytes)
+	t.addBytes(-t.bytes)
 	t.queue = nil
 	t.changed.Broadcast()
 	t.mu.Unlock()

@@ -37,24 +37,24 @@ func (r *Registry) DropTemporaries(ctx context.Context, gw rpcclient.Gateway, lo
 				drops.Go(func() {
 					if err := dropSchema(ctx, gw, name); err != nil && ctx.Err() == nil {
 						log.Debug("cannot drop a temporary schema yet", "schema", name, "error", err)
-						time.AfterFunc(dropPause, r.tidy)
+						time.AfterFunc(dropPause, r.requestCleanup)
 					}
 				})
 			}
 			drops.Wait()
 		}
 		select {
-		case <-r.untidy:
+		case <-r.cleanup:
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// tidy makes DropTemporaries check again.
-func (r *Registry) tidy() {
+// requestCleanup makes DropTemporaries check again.
+func (r *Registry) requestCleanup() {
 	select {
-	case r.untidy <- struct{}{}:
+	case r.cleanup <- struct{}{}:
 	default:
 	}
 }
@@ -63,7 +63,7 @@ func (r *Registry) tidy() {
 // table names would otherwise resolve to different tables.
 func (r *Registry) followTemporaries(ctx context.Context) {
 	for snap := r.catalog.Current(); ; {
-		r.tidy()
+		r.requestCleanup()
 		next, err := r.catalog.Newer(ctx, snap.Version)
 		if err != nil {
 			return
