@@ -8,5 +8,5 @@ import "net"
 // detects it instead.
 func hungUp(net.Conn) bool { return false }
 
-// underWay cannot inspect the socket's queues on this platform.
-func underWay(net.Conn) bool { return false }
+// hasPendingBytes cannot inspect the socket's queues on this platform.
+func hasPendingBytes(net.Conn) bool { return false }
