@@ -26,25 +26,25 @@ import (
 type listenerSpec struct {
 	listener.Protocol
 	cfg   *listener.Config
-	build func(*process.Env, listener.Options) (*listener.Door, error)
+	build func(*process.Env, listener.Options) (*listener.Listener, error)
 }
 
 // listenerSpecs returns all listeners, in the order in which their sockets are opened.
 func (c *Config) listenerSpecs() []listenerSpec {
 	return []listenerSpec{
-		{pgwire.Protocol, &c.PG, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
+		{pgwire.Protocol, &c.PG, func(_ *process.Env, o listener.Options) (*listener.Listener, error) {
 			return pgwire.New(c.PG, o)
 		}},
-		{native.Protocol, &c.Native, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
+		{native.Protocol, &c.Native, func(_ *process.Env, o listener.Options) (*listener.Listener, error) {
 			return native.New(c.Native, o)
 		}},
-		{web.Protocol, &c.HTTP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
+		{web.Protocol, &c.HTTP.Config, func(env *process.Env, o listener.Options) (*listener.Listener, error) {
 			return web.New(c.HTTP, o, web.Deps{Overview: env.Overview, Console: console.Handler()})
 		}},
-		{resp.Protocol, &c.RESP.Config, func(env *process.Env, o listener.Options) (*listener.Door, error) {
+		{resp.Protocol, &c.RESP.Config, func(env *process.Env, o listener.Options) (*listener.Listener, error) {
 			return resp.New(c.RESP, o, env.Catalog())
 		}},
-		{ilp.Protocol, &c.ILP.Config, func(_ *process.Env, o listener.Options) (*listener.Door, error) {
+		{ilp.Protocol, &c.ILP.Config, func(_ *process.Env, o listener.Options) (*listener.Listener, error) {
 			return ilp.New(c.ILP, o)
 		}},
 	}
@@ -80,7 +80,7 @@ func (f *Frontend) Addr(name string) net.Addr {
 // PGAddr returns the address of the PostgreSQL listener.
 func (f *Frontend) PGAddr() net.Addr { return f.Addr(pgwire.Protocol.Name) }
 
-func (f *Frontend) listenerNamed(name string) *listener.Door {
+func (f *Frontend) listenerNamed(name string) *listener.Listener {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.opened[name]
@@ -92,7 +92,7 @@ func (f *Frontend) buildListeners(env *process.Env) {
 	doors := slices.DeleteFunc(f.cfg.listenerSpecs(), func(d listenerSpec) bool { return d.cfg.Addr == listener.Off })
 	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.openListeners(env, doors) })
 	for _, d := range doors {
-		ifOpen := func(do func(*listener.Door, context.Context)) func(context.Context) error {
+		ifOpen := func(do func(*listener.Listener, context.Context)) func(context.Context) error {
 			return func(ctx context.Context) error {
 				if open := f.listenerNamed(d.Name); open != nil {
 					do(open, ctx)
@@ -105,9 +105,9 @@ func (f *Frontend) buildListeners(env *process.Env) {
 		}, process.StopIn(lifecycle.Closed))
 		if env.Clustered() {
 			// Clients move to another frontend while this process transfers its leaderships.
-			env.Leave(d.Clients, ifOpen((*listener.Door).Leave))
+			env.Leave(d.Clients, ifOpen((*listener.Listener).Leave))
 		}
-		env.Drain(lifecycle.DrainingListeners, d.Name, ifOpen((*listener.Door).Drain))
+		env.Drain(lifecycle.DrainingListeners, d.Name, ifOpen((*listener.Listener).Drain))
 		env.Trouble(func() error {
 			if open := f.listenerNamed(d.Name); open != nil {
 				return open.Full()

@@ -24,7 +24,7 @@ type Frontend struct {
 	catalog *catalog.Follower
 
 	mu     sync.Mutex
-	opened map[string]*listener.Door // keyed by protocol name
+	opened map[string]*listener.Listener // keyed by protocol name
 }
 
 var (
@@ -36,7 +36,7 @@ var (
 func New() *Frontend { return With(DefaultConfig()) }
 
 // With returns a frontend with the given settings.
-func With(cfg Config) *Frontend { return &Frontend{cfg: cfg, opened: map[string]*listener.Door{}} }
+func With(cfg Config) *Frontend { return &Frontend{cfg: cfg, opened: map[string]*listener.Listener{}} }
 
 // Name returns "frontend-svc".
 func (f *Frontend) Name() string { return "frontend-svc" }

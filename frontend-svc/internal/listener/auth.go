@@ -42,10 +42,10 @@ func (cl *Claim) Challenge() (*Challenge, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch := &Challenge{Binds: c.TLS != nil && len(c.Door.binding) > 0, claim: cl, stored: v, conversation: server.NewConversation()}
+	ch := &Challenge{Binds: c.TLS != nil && len(c.Listener.binding) > 0, claim: cl, stored: v, conversation: server.NewConversation()}
 	if ch.Binds {
 		ch.conversation = server.NewConversationWithChannelBinding(scram.ChannelBinding{
-			Type: scram.ChannelBindingTLSServerEndpoint, Data: c.Door.binding,
+			Type: scram.ChannelBindingTLSServerEndpoint, Data: c.Listener.binding,
 		})
 	}
 	return ch, nil
@@ -64,7 +64,7 @@ func (ch *Challenge) First(message string) (string, error) {
 func (ch *Challenge) Final(ctx context.Context, message string) (*security.Login, string, error) {
 	answer, err := ch.conversation.Step(message)
 	cl := ch.claim
-	right := err == nil && ch.conversation.Valid() && !cl.c.Door.Logins.passwords.isEmptyPassword(cl.login.SCRAM, ch.stored)
+	right := err == nil && ch.conversation.Valid() && !cl.c.Listener.Logins.passwords.isEmptyPassword(cl.login.SCRAM, ch.stored)
 	login, err := cl.finishPasswordLogin(ctx, right)
 	if err != nil {
 		return nil, "", err

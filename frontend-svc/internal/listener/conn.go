@@ -20,7 +20,7 @@ import (
 // goroutines may call only Context, Cut and Interrupt.
 type Conn struct {
 	net.Conn // the socket, or TLS over it
-	Door     *Door
+	Listener *Listener
 	Remote   string
 	TLS      *tls.ConnectionState // nil without encryption
 	PID      int32                // PID of its most recent session
@@ -75,8 +75,8 @@ type Conn struct {
 
 // NewConn wraps nc in a Conn. The connection does not get a startup slot, unlike those that the
 // listener accepts from its own socket.
-func (d *Door) NewConn(nc net.Conn) *Conn {
-	c := &Conn{Conn: nc, Door: d, raw: nc, Remote: nc.RemoteAddr().String(), halted: make(chan struct{})}
+func (d *Listener) NewConn(nc net.Conn) *Conn {
+	c := &Conn{Conn: nc, Listener: d, raw: nc, Remote: nc.RemoteAddr().String(), halted: make(chan struct{})}
 	c.addr = security.Address(c.Remote)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
@@ -89,7 +89,7 @@ func (c *Conn) Context() context.Context { return c.ctx }
 // Read reads from the connection and counts the bytes in the metrics.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.Door.Metrics.in.Add(float64(max(n, 0)))
+	c.Listener.Metrics.in.Add(float64(max(n, 0)))
 	return n, err
 }
 
@@ -104,7 +104,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		}
 	}
 	n, err := c.Conn.Write(b)
-	c.Door.Metrics.out.Add(float64(max(n, 0)))
+	c.Listener.Metrics.out.Add(float64(max(n, 0)))
 	return n, err
 }
 
@@ -112,8 +112,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 // messages.
 func (c *Conn) Started() {
 	c.SetDeadline(time.Time{})
-	c.writeTimeout = c.Door.Config.WriteTimeout
-	c.reader().max = int(c.Door.Config.MaxMessage)
+	c.writeTimeout = c.Listener.Config.WriteTimeout
+	c.reader().max = int(c.Listener.Config.MaxMessage)
 	c.r.progress = c.extendMessageDeadline
 	if c.login != nil {
 		c.chargeTo(c.login.Role.ID)
@@ -126,18 +126,18 @@ func (c *Conn) Started() {
 func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 	defer c.cancel()
 	if err := c.Guard(start); err != nil {
-		if c.Door.wasEvicted(c) {
+		if c.Listener.wasEvicted(c) {
 			err = ErrTooMany // the eviction is what made the read fail
 		}
 		if err != ErrQuiet {
-			c.Door.Logger.Info("a client was refused", "remote", c.Remote, "err", err)
-			c.Door.Metrics.Refuse(err)
+			c.Listener.Logger.Info("a client was refused", "remote", c.Remote, "err", err)
+			c.Listener.Metrics.Refuse(err)
 			c.sendFinalError(err, tell)
 		}
 		return
 	}
 	if err := c.Guard(loop); err != nil && err != ErrQuiet {
-		c.Door.Metrics.Failure(err)
+		c.Listener.Metrics.Failure(err)
 		c.sendFinalError(err, tell)
 	}
 }
@@ -147,7 +147,7 @@ func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 func (c *Conn) Guard(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			panics.Log(c.Door.Logger, "a connection", panics.Capture(v), "remote", c.Remote)
+			panics.Log(c.Listener.Logger, "a connection", panics.Capture(v), "remote", c.Remote)
 			err = dberr.New(dberr.Internal, "terminating connection due to an internal error")
 		}
 	}()
@@ -157,14 +157,14 @@ func (c *Conn) Guard(f func() error) (err error) {
 // sendFinalError sends the error that terminates the connection.
 func (c *Conn) sendFinalError(err error, tell func(error) error) {
 	if e, ok := dberr.As(err); !ok {
-		c.Door.Logger.Debug("a connection ended", "remote", c.Remote, "err", err)
+		c.Listener.Logger.Debug("a connection ended", "remote", c.Remote, "err", err)
 		return
 	} else if e.Code == dberr.Internal {
-		c.Door.Logger.Error("a connection ended", "remote", c.Remote, "err", err)
+		c.Listener.Logger.Error("a connection ended", "remote", c.Remote, "err", err)
 	}
 	c.Conn.SetWriteDeadline(time.Now().Add(time.Second))
 	c.writeTimeout = 0
-	if c.Door.draining() && hasPendingBytes(c.raw) {
+	if c.Listener.draining() && hasPendingBytes(c.raw) {
 		c.sendFinalErrorInPipeline(err, tell)
 		return
 	}
@@ -185,7 +185,7 @@ func (c *Conn) sendFinalError(err error, tell func(error) error) {
 func (c *Conn) discardInput() {
 	left, pause, total := 1<<20, 200*time.Millisecond, 200*time.Millisecond
 	if c.registered {
-		left, pause, total = max(left, 2*int(c.Door.Config.MaxMessage)), 500*time.Millisecond, 5*time.Second
+		left, pause, total = max(left, 2*int(c.Listener.Config.MaxMessage)), 500*time.Millisecond, 5*time.Second
 	}
 	if c.r != nil {
 		c.r.release()
@@ -233,5 +233,5 @@ func (c *Conn) end() {
 		c.r.release()
 	}
 	c.Logout()
-	c.Door.removeConn(c)
+	c.Listener.removeConn(c)
 }

@@ -64,9 +64,9 @@ type Options struct {
 	Metrics prometheus.Registerer
 }
 
-// Door is a TCP port for one protocol, together with the connections that it has accepted. Its
+// Listener is a TCP port for one protocol, together with the connections that it has accepted. Its
 // exported fields do not change.
-type Door struct {
+type Listener struct {
 	Options
 	Protocol Protocol
 	Config   Config
@@ -102,11 +102,11 @@ type Door struct {
 
 // New returns a listener that has no socket yet. It calls serve for each connection, and closes the
 // connection when serve returns.
-func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
+func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Listener, error) {
 	if err := cfg.Validate(p); err != nil {
 		return nil, err
 	}
-	d := &Door{Options: o, Protocol: p, Config: cfg, Metrics: newMetrics(p, o.Metrics), serve: serve, conns: map[*Conn]struct{}{}}
+	d := &Listener{Options: o, Protocol: p, Config: cfg, Metrics: newMetrics(p, o.Metrics), serve: serve, conns: map[*Conn]struct{}{}}
 	d.leaving, d.leave = context.WithCancel(context.Background())
 	d.cutting, d.cut = context.WithCancel(context.Background())
 	d.left = make(chan struct{})
@@ -145,7 +145,7 @@ func New(p Protocol, cfg Config, o Options, serve func(*Conn)) (*Door, error) {
 
 // Listen opens the socket on the first of addrs that it can bind. Clients that connect get no
 // response until Serve runs.
-func (d *Door) Listen(addrs ...string) (err error) {
+func (d *Listener) Listen(addrs ...string) (err error) {
 	for _, addr := range addrs {
 		if d.ln, err = net.Listen("tcp", addr); err == nil {
 			return nil
@@ -155,9 +155,9 @@ func (d *Door) Listen(addrs ...string) (err error) {
 }
 
 // Addr returns the address of the socket.
-func (d *Door) Addr() net.Addr { return d.ln.Addr() }
+func (d *Listener) Addr() net.Addr { return d.ln.Addr() }
 
-func (d *Door) isEnabled() bool {
+func (d *Listener) isEnabled() bool {
 	if !d.enabled.Load() && (d.Ready == nil || d.Ready()) {
 		d.enabled.Store(true)
 	}
@@ -165,14 +165,14 @@ func (d *Door) isEnabled() bool {
 }
 
 // CloseSocket closes the socket of a listener whose Serve may never have run.
-func (d *Door) CloseSocket() {
+func (d *Listener) CloseSocket() {
 	d.leave()
 	d.ln.Close()
 }
 
 // Serve accepts clients until ctx ends, and then drains the listener. Connections that are still
 // open when hard ends are terminated. Serve returns when all connections are closed.
-func (d *Door) Serve(ctx, hard context.Context) error {
+func (d *Listener) Serve(ctx, hard context.Context) error {
 	var others sync.WaitGroup
 	defer others.Wait()
 	serving, served := context.WithCancel(context.Background())
@@ -194,7 +194,7 @@ func (d *Door) Serve(ctx, hard context.Context) error {
 	return err
 }
 
-func (d *Door) accept(ctx context.Context) error {
+func (d *Listener) accept(ctx context.Context) error {
 	for failures := 0; ; {
 		nc, err := d.ln.Accept()
 		switch {
@@ -217,7 +217,7 @@ func (d *Door) accept(ctx context.Context) error {
 }
 
 // admitSocket starts the goroutine for a newly accepted connection.
-func (d *Door) admitSocket(nc net.Conn) {
+func (d *Listener) admitSocket(nc net.Conn) {
 	nc = socket.Stream(nc)
 	d.Metrics.opened.Inc()
 	c := d.NewConn(nc)
@@ -236,7 +236,7 @@ func (d *Door) admitSocket(nc net.Conn) {
 	}()
 }
 
-func (d *Door) eachConn(f func(*Conn)) {
+func (d *Listener) eachConn(f func(*Conn)) {
 	d.mu.Lock()
 	all := make([]*Conn, 0, len(d.conns))
 	for c := range d.conns {
@@ -250,7 +250,7 @@ func (d *Door) eachConn(f func(*Conn)) {
 
 // watchClients cancels the statements of clients that have disconnected. Nothing reads from a
 // connection while its statement runs, so the disconnect would otherwise go unnoticed.
-func (d *Door) watchClients(ctx context.Context) {
+func (d *Listener) watchClients(ctx context.Context) {
 	tick := time.NewTicker(d.Config.CheckInterval)
 	defer tick.Stop()
 	for {

@@ -7,17 +7,17 @@ import (
 
 // Draining returns a channel that is closed when the listener begins to drain. From then on,
 // connections must close as soon as they are outside a transaction.
-func (d *Door) Draining() <-chan struct{} { return d.leaving.Done() }
+func (d *Listener) Draining() <-chan struct{} { return d.leaving.Done() }
 
 // Context returns the context for work that serves several clients at once. It is canceled when the
 // listener terminates its remaining connections.
-func (d *Door) Context() context.Context { return d.cutting }
+func (d *Listener) Context() context.Context { return d.cutting }
 
-func (d *Door) draining() bool { return d.leaving.Err() != nil }
+func (d *Listener) draining() bool { return d.leaving.Err() != nil }
 
 // Leave stops admitting clients, and closes each connection as soon as it is outside a transaction.
 // It returns when all registered connections have closed or ctx ends.
-func (d *Door) Leave(ctx context.Context) {
+func (d *Listener) Leave(ctx context.Context) {
 	d.leave()
 	if d.Sessions() == 0 {
 		d.allLeft()
@@ -31,7 +31,7 @@ func (d *Door) Leave(ctx context.Context) {
 
 // Drain calls Leave, and terminates the connections that remain when ctx ends or DrainTimeout has
 // passed. The socket stays open, so that new clients get a shutdown error.
-func (d *Door) Drain(ctx context.Context) {
+func (d *Listener) Drain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, d.Config.DrainTimeout)
 	defer cancel()
 	d.Leave(ctx)

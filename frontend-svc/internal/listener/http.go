@@ -26,13 +26,13 @@ func ConnOf(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
 // NewHTTP returns a listener for HTTP/1.1, with and without TLS. The handler h must call Admit and
 // Register on the ConnOf each request, and must limit the size of request bodies. If it hijacks a
 // connection, it must watch Draining and close the connection itself.
-func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Door, error) {
+func NewHTTP(p Protocol, cfg Config, o Options, h http.Handler) (*Listener, error) {
 	return NewHTTPOrPlain(p, cfg, o, h, nil)
 }
 
 // NewHTTPOrPlain is NewHTTP for a port that also accepts a protocol of text lines. If the first
 // line of a connection is not an HTTP request, plain serves the connection from its first byte.
-func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain func(*Conn)) (*Door, error) {
+func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain func(*Conn)) (*Listener, error) {
 	in := &httpHandover{plain: plain, conns: make(chan net.Conn), closed: make(chan struct{})}
 	d, err := New(p, cfg, o, in.serve)
 	if err != nil {
@@ -70,7 +70,7 @@ func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain fun
 
 // httpHandover is the net.Listener through which net/http receives the connections of a Listener.
 type httpHandover struct {
-	listener *Door
+	listener *Listener
 	plain    func(*Conn) // nil if the port accepts only HTTP
 	conns    chan net.Conn
 	closed   chan struct{}
@@ -91,7 +91,7 @@ func (h *httpHandover) serve(c *Conn) {
 		}
 	}
 	c.SetWriteDeadline(time.Time{})
-	c.writeTimeout = c.Door.Config.WriteTimeout
+	c.writeTimeout = c.Listener.Config.WriteTimeout
 	back := make(chan struct{})
 	h.conns <- &httpConn{Conn: c, release: sync.OnceFunc(func() { close(back) })}
 	<-back

@@ -49,17 +49,17 @@ func (c *Conn) Claim(user string) (*Claim, error) {
 }
 
 func (c *Conn) claim(user string) (*Claim, error) {
-	l := c.Door.Logins
+	l := c.Listener.Logins
 	snap := l.catalog()
 	if snap.Version == 0 {
 		return nil, ErrStarting
 	}
-	if err := c.Door.Lease.Check(); err != nil {
+	if err := c.Listener.Lease.Check(); err != nil {
 		return nil, err
 	}
 	r := l.registries.For(snap)
 	return &Claim{c: c, privileges: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
-		Addr: c.addr, TLS: c.TLS != nil, Database: c.Door.Config.Database, Rescue: l.rescue && c.addr.IsLoopback(),
+		Addr: c.addr, TLS: c.TLS != nil, Database: c.Listener.Config.Database, Rescue: l.rescue && c.addr.IsLoopback(),
 	}}}, nil
 }
 
@@ -145,7 +145,7 @@ func (c *Conn) Resume(ctx context.Context, user string, proves func(*security.Ac
 		return nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
 	a := &cl.login.Account
-	right := a.Role != nil && proves(a) && (c.proven == a.SCRAM || !c.Door.Logins.passwords.isEmptyPassword(a.SCRAM, cl.privileges.Verifier(a)))
+	right := a.Role != nil && proves(a) && (c.proven == a.SCRAM || !c.Listener.Logins.passwords.isEmptyPassword(a.SCRAM, cl.privileges.Verifier(a)))
 	login, err := cl.finishPasswordLogin(ctx, right)
 	if errors.Is(err, dberr.InvalidPassword) {
 		return nil, invalid
@@ -191,7 +191,7 @@ func (cl *Claim) errMethodNotAllowed(m catalog.Methods) error {
 
 func (cl *Claim) byJWT(ctx context.Context, token string) (*security.Login, error) {
 	cl.login.Method = catalog.ByJWT
-	switch user, err := cl.c.Door.Logins.issuer.User(token); {
+	switch user, err := cl.c.Listener.Logins.issuer.User(token); {
 	case err != nil:
 		return nil, cl.rejectLogin(ctx, fmt.Sprintf("%.200s", err))
 	case cl.login.Name != "" && cl.login.Name != user:
@@ -206,7 +206,7 @@ func (cl *Claim) byPassword(ctx context.Context, password string) (_ *security.L
 	if !cl.Challenges() {
 		return nil, nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
-	if key, err = cl.c.Door.Logins.passwords.check(ctx, cl.privileges, &cl.login.Account, password); err != nil {
+	if key, err = cl.c.Listener.Logins.passwords.check(ctx, cl.privileges, &cl.login.Account, password); err != nil {
 		return nil, nil, err
 	}
 	login, err := cl.finishPasswordLogin(ctx, key != nil)
@@ -248,8 +248,8 @@ func (cl *Claim) finishPasswordLogin(ctx context.Context, right bool) (*security
 func (cl *Claim) rejectLogin(ctx context.Context, why string) error {
 	l, c := &cl.login, cl.c
 	method, user := security.NamesOfMethods(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
-	c.Door.Logins.failures.WithLabelValues(method).Inc()
-	c.Door.Logger.Warn("a login has failed", "user", user, "remote", c.Remote, "method", method, "why", why)
+	c.Listener.Logins.failures.WithLabelValues(method).Inc()
+	c.Listener.Logger.Warn("a login has failed", "user", user, "remote", c.Remote, "method", method, "why", why)
 	if err := cl.delayResponse(ctx, false); err != nil {
 		return err
 	}
@@ -265,7 +265,7 @@ func (cl *Claim) rejectLogin(ctx context.Context, why string) error {
 // delayResponse delays the response for as long as earlier failures require. Its errors do not reveal
 // whether the credentials were right.
 func (cl *Claim) delayResponse(ctx context.Context, right bool) error {
-	c, l := cl.c, cl.c.Door.Logins
+	c, l := cl.c, cl.c.Listener.Logins
 	delay, ok := l.throttle.recordAttempt(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
 	if delay == 0 {
 		return nil
@@ -276,7 +276,7 @@ func (cl *Claim) delayResponse(ctx context.Context, right bool) error {
 	select {
 	case <-time.After(delay):
 		return nil
-	case <-c.Door.Draining():
+	case <-c.Listener.Draining():
 		return ErrStopping
 	case <-c.halted:
 		return c.Lost()
@@ -287,7 +287,7 @@ func (cl *Claim) delayResponse(ctx context.Context, right bool) error {
 
 // admit completes the login of an authenticated client, and checks it against the latest catalog.
 func (cl *Claim) admit() (*security.Login, error) {
-	l, logins := &cl.login, cl.c.Door.Logins
+	l, logins := &cl.login, cl.c.Listener.Logins
 	if l.Role == nil {
 		return nil, dberr.New(dberr.InvalidAuthorization, "role %.63q does not exist", l.Name)
 	}

@@ -37,7 +37,7 @@ func RoleShare(limit int) int { return limit - limit/5 }
 
 // Reserve accounts for n bytes of the memory for long messages, or releases -n. It returns false
 // if not enough is free. Memory that a client holds goes through ReserveFor or Conn.Reserve.
-func (d *Door) Reserve(n int) bool {
+func (d *Listener) Reserve(n int) bool {
 	if total := d.large.Add(int64(n)); n > 0 && total > int64(d.Config.LargeMemory) {
 		d.large.Add(int64(-n))
 		d.tooLarge.Add(1)
@@ -47,7 +47,7 @@ func (d *Door) Reserve(n int) bool {
 }
 
 // ReserveFor is Reserve within the share of one role.
-func (d *Door) ReserveFor(role catalog.ID, n int) bool {
+func (d *Listener) ReserveFor(role catalog.ID, n int) bool {
 	if n == 0 {
 		return true
 	}
@@ -66,7 +66,7 @@ func (d *Door) ReserveFor(role catalog.ID, n int) bool {
 }
 
 // RolesWithMemory returns the number of roles that hold memory for long messages.
-func (d *Door) RolesWithMemory() int {
+func (d *Listener) RolesWithMemory() int {
 	d.shares.mu.Lock()
 	defer d.shares.mu.Unlock()
 	return len(d.shares.held)
@@ -74,7 +74,7 @@ func (d *Door) RolesWithMemory() int {
 
 // Reserve is ReserveFor the role that was logged in when Started was last called.
 func (c *Conn) Reserve(n int) bool {
-	if !c.Door.ReserveFor(c.payer, n) {
+	if !c.Listener.ReserveFor(c.payer, n) {
 		return false
 	}
 	c.reserved += n
@@ -85,8 +85,8 @@ func (c *Conn) Reserve(n int) bool {
 // share is full.
 func (c *Conn) chargeTo(role catalog.ID) {
 	if c.reserved > 0 {
-		c.Door.shares.add(c.payer, -c.reserved, math.MaxInt)
-		c.Door.shares.add(role, c.reserved, math.MaxInt)
+		c.Listener.shares.add(c.payer, -c.reserved, math.MaxInt)
+		c.Listener.shares.add(role, c.reserved, math.MaxInt)
 	}
 	c.payer = role
 }

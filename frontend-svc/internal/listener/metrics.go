@@ -56,7 +56,7 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 }
 
 // registerQueueMetrics registers the metrics for the listener's bounded resources.
-func (d *Door) registerQueueMetrics(r prometheus.Registerer) {
+func (d *Listener) registerQueueMetrics(r prometheus.Registerer) {
 	count := func(f func() int) func() int64 {
 		return func() int64 {
 			d.mu.Lock()

@@ -42,12 +42,12 @@ func earlier(a, b time.Time) time.Time {
 
 // extendMessageDeadline sets the time by which a message that has begun has to make progress.
 func (c *Conn) extendMessageDeadline() {
-	timeout := c.Door.Config.MessageTimeout
+	timeout := c.Listener.Config.MessageTimeout
 	if c.awaiting.Streaming && timeout > 0 {
 		if len(c.r.buf) <= growStep {
 			return
 		}
-		timeout = c.Door.Config.WriteTimeout
+		timeout = c.Listener.Config.WriteTimeout
 	}
 	if timeout == 0 {
 		return
@@ -147,7 +147,7 @@ func (c *Conn) beginWait(w Wait) error {
 	switch {
 	case c.stopped != nil:
 		return c.stopped
-	case w.Idle && c.Door.draining():
+	case w.Idle && c.Listener.draining():
 		return ErrShutdown
 	case c.interrupted:
 		c.interrupted = false

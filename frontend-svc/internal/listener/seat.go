@@ -9,11 +9,11 @@ import (
 )
 
 // starting returns the number of unauthenticated connections. The caller holds d.mu.
-func (d *Door) starting() int { return len(d.conns) - d.active - d.evicted }
+func (d *Listener) starting() int { return len(d.conns) - d.active - d.evicted }
 
 // reserveStartupSlot gives a new connection a startup slot, and evicts another connection if all slots are taken.
 // It returns false if too many evicted connections have not closed yet.
-func (d *Door) reserveStartupSlot(c *Conn) bool {
+func (d *Listener) reserveStartupSlot(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.starting() >= d.Config.MaxConnections {
@@ -35,7 +35,7 @@ func (d *Door) reserveStartupSlot(c *Conn) bool {
 
 // evictionCandidate returns the unauthenticated connection to evict first. At least one must exist. The
 // caller holds d.mu.
-func (d *Door) evictionCandidate() (out *Conn) {
+func (d *Listener) evictionCandidate() (out *Conn) {
 	from := map[netip.Prefix]int{}
 	for c := range d.conns {
 		if !c.registered && !c.evicted {
@@ -60,7 +60,7 @@ func (d *Door) evictionCandidate() (out *Conn) {
 }
 
 // wasEvicted reports whether c was evicted in favor of a newer connection.
-func (d *Door) wasEvicted(c *Conn) bool {
+func (d *Listener) wasEvicted(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return c.evicted
@@ -81,7 +81,7 @@ func network(a net.Addr) netip.Prefix {
 // Admit is called when a client has sent its first request. It fails if the server is starting or
 // stopping, or has no free session slot.
 func (c *Conn) Admit() error {
-	d := c.Door
+	d := c.Listener
 	switch {
 	case d.draining():
 		return ErrStopping
@@ -105,7 +105,7 @@ func (c *Conn) Admit() error {
 // until then, or until Logout.
 func (c *Conn) Register(login *security.Login) error {
 	if had := c.counted.Load(); had == nil || had.ID != login.Role.ID { // logging in again as the same role counts once
-		if err := c.Door.Logins.addConnection(login.Role); err != nil {
+		if err := c.Listener.Logins.addConnection(login.Role); err != nil {
 			return err
 		}
 		c.Logout()
@@ -119,7 +119,7 @@ func (c *Conn) Register(login *security.Login) error {
 // authenticate every request call it after each one.
 func (c *Conn) Logout() {
 	if role := c.counted.Swap(nil); role != nil {
-		c.Door.Logins.removeConnection(role)
+		c.Listener.Logins.removeConnection(role)
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *Conn) reserveSessionSlot(user *security.Role) error {
 	if c.registered {
 		return nil
 	}
-	d := c.Door
+	d := c.Listener
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -148,7 +148,7 @@ func (c *Conn) reserveSessionSlot(user *security.Role) error {
 }
 
 // Full returns an error while the listener has no session slot for another non-superuser.
-func (d *Door) Full() error {
+func (d *Listener) Full() error {
 	n := d.Sessions()
 	if n < d.Config.MaxConnections-d.Config.Reserved {
 		return nil
@@ -158,13 +158,13 @@ func (d *Door) Full() error {
 }
 
 // Sessions returns the number of registered connections.
-func (d *Door) Sessions() int {
+func (d *Listener) Sessions() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.active
 }
 
-func (d *Door) removeConn(c *Conn) {
+func (d *Listener) removeConn(c *Conn) {
 	d.mu.Lock()
 	delete(d.conns, c)
 	if c.registered {

@@ -21,7 +21,7 @@ func TestLeastLikely(t *testing.T) {
 		{"from the address with the most connections", []client{{addr: "10.0.0.1"}, {addr: "10.0.0.2", spoke: true}, {addr: "10.0.0.2", spoke: true}}, 1},
 		{"a host has many addresses", []client{{addr: "2001:db8::1"}, {addr: "2001:db8:1::1"}, {addr: "2001:db8:1::2"}}, 1},
 	} {
-		s := &Door{conns: map[*Conn]struct{}{}}
+		s := &Listener{conns: map[*Conn]struct{}{}}
 		for i, k := range c.clients {
 			s.conns[&Conn{
 				arrival: uint64(i), from: network(&net.TCPAddr{IP: net.ParseIP(k.addr)}), sentRequest: k.spoke, registered: k.registered,

@@ -17,10 +17,10 @@ func (c *Conn) NewSession() *session.Session {
 // NewSessionWith is NewSession for a protocol that provides its own Wake, Interrupt or End
 // callbacks.
 func (c *Conn) NewSessionWith(client session.Client) *session.Session {
-	d, user := c.Door, c.login.Role
+	d, user := c.Listener, c.login.Role
 	client.User, client.Superuser, client.Database = user.Name, user.Superuser, d.Config.Database
 	client.UserID, client.Settings = uint32(user.ID), user.Settings
-	client.RemoteAddr, client.Door = c.Remote, cmp.Or(client.Door, d.Protocol.Name)
+	client.RemoteAddr, client.Protocol = c.Remote, cmp.Or(client.Protocol, d.Protocol.Name)
 	client.Standing = d.Logins.accessCheck(c.login, d.Logger)
 	if client.End == nil {
 		client.End = c.terminate
@@ -43,6 +43,6 @@ func (c *Conn) CloseSession(s *session.Session) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := c.Guard(func() error { return s.Close(ctx) }); err != nil {
-		c.Door.Logger.Debug("closing a session failed", "remote", c.Remote, "err", err)
+		c.Listener.Logger.Debug("closing a session failed", "remote", c.Remote, "err", err)
 	}
 }

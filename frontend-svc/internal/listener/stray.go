@@ -11,8 +11,8 @@ import (
 // connected to the wrong port, and both sides would otherwise wait for each other. The error uses
 // PostgreSQL's format, which a native client also reads as a complete frame.
 func (c *Conn) rejectWrongProtocol(first byte) {
-	err := dberr.New(dberr.ProtocolViolation, "this port is for %s", c.Door.Protocol.Clients)
-	c.Door.Metrics.Refuse(err)
+	err := dberr.New(dberr.ProtocolViolation, "this port is for %s", c.Listener.Protocol.Clients)
+	c.Listener.Metrics.Refuse(err)
 	if first == 0 {
 		c.declineEncryption()
 	}

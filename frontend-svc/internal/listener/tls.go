@@ -24,7 +24,7 @@ func (c *Conn) Sniff() error {
 	switch {
 	case first[0] == recordTLS:
 		return c.Encrypt()
-	case first[0] < c.Door.Protocol.Lowest:
+	case first[0] < c.Listener.Protocol.Lowest:
 		c.rejectWrongProtocol(first[0])
 		return ErrQuiet
 	}
@@ -34,12 +34,12 @@ func (c *Conn) Sniff() error {
 // Encrypt performs the TLS handshake. Any unread plaintext that the client has already sent becomes
 // input to the handshake and makes it fail.
 func (c *Conn) Encrypt() error {
-	if c.Door.tls == nil {
+	if c.Listener.tls == nil {
 		return ErrQuiet
 	}
-	t := tls.Server(c.Conn, c.Door.tls)
+	t := tls.Server(c.Conn, c.Listener.tls)
 	if err := t.Handshake(); err != nil {
-		c.Door.Logger.Debug("tls handshake failed", "remote", c.Remote, "err", err)
+		c.Listener.Logger.Debug("tls handshake failed", "remote", c.Remote, "err", err)
 		return ErrQuiet
 	}
 	state := t.ConnectionState()

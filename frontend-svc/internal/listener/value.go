@@ -6,7 +6,7 @@ import (
 )
 
 // TypeName returns the SQL name of a column's type, without modifiers.
-func (d *Door) TypeName(t value.Type) string {
+func (d *Listener) TypeName(t value.Type) string {
 	switch {
 	case t.Kind == value.Null || t.Kind == value.Unknown:
 		return "text"

@@ -37,7 +37,7 @@ func (s *Session) register(c Client) {
 	}
 	now := clock.Now().UnixMicro()
 	s.backend = &backend{registry: r, gw: s.gw, client: c, id: s.info.ID, current: wire.Activity{
-		User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr, Frontend: r.node, Door: c.Door,
+		User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr, Frontend: r.node, Door: c.Protocol,
 		Status: rpcclient.Idle, Start: now, Changed: now,
 	}}
 	r.add(s.backend)

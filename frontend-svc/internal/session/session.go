@@ -94,8 +94,8 @@ type Client struct {
 	Superuser  bool
 	// Settings contains the role's default settings as name=value, validated and in canonical form.
 	Settings []string
-	// Door is the name of the protocol that the client uses.
-	Door string
+	// Protocol is the name of the protocol that the client uses.
+	Protocol string
 
 	// The following callbacks may be nil. They are called from other goroutines, and must neither
 	// block nor use the Session.

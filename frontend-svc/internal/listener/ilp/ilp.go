@@ -60,7 +60,7 @@ func (c *Config) Configure(set *config.Set) {
 }
 
 type server struct {
-	listener *listener.Door
+	listener *listener.Listener
 	cfg      Config
 	started  time.Time
 
@@ -69,7 +69,7 @@ type server struct {
 }
 
 // New returns the listener, which has no socket yet.
-func New(cfg Config, o listener.Options) (_ *listener.Door, err error) {
+func New(cfg Config, o listener.Options) (_ *listener.Listener, err error) {
 	rejected := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "nodedb_ilp_lines_rejected_total",
 		Help: "Lines that were invalid, that the database refused, or whose write failed and may be repeated.",
@@ -106,7 +106,7 @@ var errNoMemory = dberr.New(dberr.OutOfMemory, "the memory for lines that are be
 
 // reservation is the part of the listener's memory that one request or connection holds.
 type reservation struct {
-	listener *listener.Door
+	listener *listener.Listener
 	role     catalog.ID
 	bytes    int
 }

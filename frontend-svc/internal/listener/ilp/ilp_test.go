@@ -74,7 +74,7 @@ func (g *gateway) takeStored() string {
 type fixture struct {
 	*gateway
 	t       *testing.T
-	door    *listener.Door
+	door    *listener.Listener
 	metrics *prometheus.Registry
 }
 

@@ -67,7 +67,7 @@ func (c *plainConn) logIn() error {
 	if err := c.Register(login); err != nil {
 		return err
 	}
-	c.session, c.memory = c.NewSession(), reservation{listener: c.Door, role: login.Role.ID}
+	c.session, c.memory = c.NewSession(), reservation{listener: c.Listener, role: login.Role.ID}
 	c.Started()
 	return nil
 }
@@ -126,12 +126,12 @@ func (c *plainConn) receiveLines() error {
 // storeChunk does not use the connection's context, because a client may close the connection as
 // soon as it has written its lines.
 func (c *plainConn) storeChunk(chunk *lineprotocol.Chunk) error {
-	err := c.server.storeChunk(c.Door.Context(), chunk, c.ingest, &c.unlogged)
+	err := c.server.storeChunk(c.Listener.Context(), chunk, c.ingest, &c.unlogged)
 	if time.Since(c.warnedAt) >= warnInterval {
 		c.logRejections()
 	}
 	if err != nil {
-		c.Door.Logger.Warn("closing a connection whose lines cannot be stored", "remote", c.Remote, "lost_lines", c.unlogged.Failed, "err", err)
+		c.Listener.Logger.Warn("closing a connection whose lines cannot be stored", "remote", c.Remote, "lost_lines", c.unlogged.Failed, "err", err)
 	}
 	return err
 }
@@ -156,9 +156,9 @@ func (c *plainConn) retry(attempt func() error) error {
 		}
 		if time.Since(c.retryNotedAt) >= warnInterval {
 			c.retryNotedAt = time.Now()
-			c.Door.Logger.Warn("reading is paused until lines can be stored again", "remote", c.Remote, "err", err)
+			c.Listener.Logger.Warn("reading is paused until lines can be stored again", "remote", c.Remote, "err", err)
 		}
-		if !backoff.Sleep(c.Door.Context(), backoff.Delay(failures, 10*time.Millisecond, time.Second)) {
+		if !backoff.Sleep(c.Listener.Context(), backoff.Delay(failures, 10*time.Millisecond, time.Second)) {
 			return listener.ErrShutdown
 		}
 	}
@@ -169,6 +169,6 @@ func (c *plainConn) logRejections() {
 		return
 	}
 	first := c.unlogged.Rejections[0]
-	c.Door.Logger.Warn("lines were rejected", "remote", c.Remote, "count", c.unlogged.Rejected(), "first_line", first.Line, "reason", first.Reason)
+	c.Listener.Logger.Warn("lines were rejected", "remote", c.Remote, "count", c.unlogged.Rejected(), "first_line", first.Line, "reason", first.Reason)
 	c.unlogged, c.warnedAt = lineprotocol.Report{Failed: c.unlogged.Failed}, time.Now()
 }

@@ -62,5 +62,5 @@ func (c *conn) addOutcome(o session.Outcome) {
 		told.Documents[i] = protocol.Document{Key: d.Key, ETag: d.ETag, JSON: d.JSON}
 	}
 	c.done.Outcomes = append(c.done.Outcomes, told)
-	c.Door.Metrics.Completed("")
+	c.Listener.Metrics.Completed("")
 }

@@ -11,9 +11,9 @@ import (
 // failRequest makes err the response to the request, and marks an open transaction as failed.
 func (c *conn) failRequest(err error) {
 	c.s.Fail()
-	c.Door.Metrics.Failure(err)
+	c.Listener.Metrics.Failure(err)
 	if dberr.CodeOf(err) == dberr.Internal {
-		c.Door.Logger.Error("internal error", "remote", c.Remote, "err", err)
+		c.Listener.Logger.Error("internal error", "remote", c.Remote, "err", err)
 	}
 	c.done = protocol.Reply{Error: c.clientError("ERROR", err)}
 }

@@ -34,6 +34,6 @@ func (c *conn) ingest(ctx context.Context) error {
 		out.Rejections = append(out.Rejections, protocol.Rejection{Line: int(r.Line), Code: r.Code.String(), SQLState: r.Code.SQLState(), Message: r.Reason})
 	}
 	c.done.Ingested = out
-	c.Door.Metrics.Completed("INSERT")
+	c.Listener.Metrics.Completed("INSERT")
 	return nil
 }

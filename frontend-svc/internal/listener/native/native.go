@@ -23,7 +23,7 @@ var Protocol = listener.Protocol{
 }
 
 // New returns a listener for native clients.
-func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
+func New(cfg listener.Config, o listener.Options) (*listener.Listener, error) {
 	return listener.New(Protocol, cfg, o, serve)
 }
 
@@ -89,10 +89,10 @@ func (c *conn) dispatchCancelable(op protocol.Op) error {
 
 // cancelStatement asks the session's gateway to cancel the statement that it is running.
 func (c *conn) cancelStatement(id rpcclient.SessionID) {
-	ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), c.Listener.Config.StartTimeout)
 	defer cancel()
-	if err := c.Door.Gateway.Cancel(ctx, id); err != nil && c.Context().Err() == nil {
-		c.Door.Logger.Warn("a cancel request failed", "pid", c.PID, "err", err)
+	if err := c.Listener.Gateway.Cancel(ctx, id); err != nil && c.Context().Err() == nil {
+		c.Listener.Logger.Warn("a cancel request failed", "pid", c.PID, "err", err)
 	}
 }
 

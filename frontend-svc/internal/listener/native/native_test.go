@@ -53,7 +53,7 @@ func (g tame) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink r
 }
 
 // newListener returns a listener without a socket. Its user is the one from the example in RFC 7677.
-func newListener(t testing.TB) *listener.Door {
+func newListener(t testing.TB) *listener.Listener {
 	users := catalog.Edit(nil).PutUser(&catalog.User{ID: 10, Name: "user", SCRAM: "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$" +
 		"WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="}).Snapshot(1)
 	cfg, gw := listener.DefaultConfig(), fakegateway.New()
@@ -80,7 +80,7 @@ var (
 )
 
 // exchange sends in and returns the responses, one frame per line.
-func exchange(t *testing.T, d *listener.Door, in []byte) string {
+func exchange(t *testing.T, d *listener.Listener, in []byte) string {
 	nc := &recorded{in: bytes.NewReader(in)}
 	serve(d.NewConn(nc))
 	if len(in) > 0 && in[0] < d.Protocol.Lowest { // a PostgreSQL client gets an error in its own protocol

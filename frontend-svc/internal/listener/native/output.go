@@ -74,7 +74,7 @@ func (o *output) flush() error {
 func (o *output) describe(cols []rpcclient.Column) []protocol.Column {
 	o.columns = o.columns[:0]
 	for _, c := range cols {
-		o.columns = append(o.columns, protocol.Column{Name: c.Name, Type: o.c.Door.TypeName(c.Type)})
+		o.columns = append(o.columns, protocol.Column{Name: c.Name, Type: o.c.Listener.TypeName(c.Type)})
 	}
 	return o.columns
 }
@@ -113,6 +113,6 @@ func (o *output) Notice(n *rpcclient.Notice) error {
 // Complete sends the command tag of a statement.
 func (o *output) Complete(tag string) error {
 	o.completed = true
-	o.c.Door.Metrics.Completed(tag)
+	o.c.Listener.Metrics.Completed(tag)
 	return o.send(protocol.Complete, protocol.Reply{Tag: tag})
 }

@@ -79,7 +79,7 @@ func (c *conn) prepare(ctx context.Context) error {
 	}
 	c.done.Columns = c.out.describe(desc.Columns)
 	for _, t := range desc.Params {
-		c.done.Params = append(c.done.Params, protocol.Column{Type: c.Door.TypeName(t)})
+		c.done.Params = append(c.done.Params, protocol.Column{Type: c.Listener.TypeName(t)})
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (c *conn) start() error {
 	if err != nil {
 		return err
 	}
-	if hello.Database != "" && hello.Database != c.Door.Config.Database {
+	if hello.Database != "" && hello.Database != c.Listener.Config.Database {
 		return dberr.New(dberr.InvalidCatalogName, "database %q does not exist", hello.Database)
 	}
 	if err := c.Register(login); err != nil {
@@ -70,11 +70,11 @@ func (c *conn) expect(want protocol.Op) error {
 	return listener.ErrQuiet
 }
 
-func (c *conn) status() { c.done.Server = new(protocol.Server(c.Door.Status())) }
+func (c *conn) status() { c.done.Server = new(protocol.Server(c.Listener.Status())) }
 
 func (c *conn) authenticate() (login *security.Login, err error) {
 	if c.req.SCRAM == "" {
-		ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
+		ctx, cancel := context.WithTimeout(c.Context(), c.Listener.Config.StartTimeout)
 		defer cancel()
 		return c.Login(ctx, c.req.User, c.req.Password)
 	}
@@ -98,7 +98,7 @@ func (c *conn) authenticate() (login *security.Login, err error) {
 }
 
 func (c *conn) applySettings(settings []protocol.Setting) error {
-	ctx, cancel := context.WithTimeout(c.Context(), c.Door.Config.StartTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), c.Listener.Config.StartTimeout)
 	defer cancel()
 	for _, s := range settings {
 		if err := checkText(s.Name, s.Value); err != nil {

@@ -17,7 +17,7 @@ var Protocol = listener.Protocol{Name: "pgwire", Prefix: "pg", Clients: "Postgre
 
 // server is the state that all connections of a listener share.
 type server struct {
-	*listener.Door
+	*listener.Listener
 	cancels prometheus.Counter
 
 	mu    sync.Mutex
@@ -25,9 +25,9 @@ type server struct {
 }
 
 // New returns a listener for PostgreSQL clients.
-func New(cfg listener.Config, o listener.Options) (*listener.Door, error) {
+func New(cfg listener.Config, o listener.Options) (*listener.Listener, error) {
 	s, err := newServer(cfg, o)
-	return s.Door, err
+	return s.Listener, err
 }
 
 func newServer(cfg listener.Config, o listener.Options) (s *server, err error) {
@@ -37,7 +37,7 @@ func newServer(cfg listener.Config, o listener.Options) (s *server, err error) {
 	if o.Metrics != nil {
 		o.Metrics.MustRegister(s.cancels)
 	}
-	s.Door, err = listener.New(Protocol, cfg, o, func(c *listener.Conn) { newConn(s, c).serve() })
+	s.Listener, err = listener.New(Protocol, cfg, o, func(c *listener.Conn) { newConn(s, c).serve() })
 	return s, err
 }
 

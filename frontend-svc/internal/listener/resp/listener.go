@@ -81,7 +81,7 @@ const batchTimeout = 30 * time.Second
 
 // redisListener is the Redis listener: the state that all its connections share.
 type redisListener struct {
-	*listener.Door
+	*listener.Listener
 	defaultUser string
 	follower    *catalog.Follower
 	opened      time.Time
@@ -104,12 +104,12 @@ type redisListener struct {
 
 // New returns a listener for Redis clients. f must be the follower that o.Catalog reads its
 // snapshots from.
-func New(cfg Config, o listener.Options, f *catalog.Follower) (*listener.Door, error) {
+func New(cfg Config, o listener.Options, f *catalog.Follower) (*listener.Listener, error) {
 	d, err := newListener(cfg, o, f)
 	if err != nil {
 		return nil, err
 	}
-	return d.Door, nil
+	return d.Listener, nil
 }
 
 func newListener(cfg Config, o listener.Options, f *catalog.Follower) (_ *redisListener, err error) {
@@ -125,7 +125,7 @@ func newListener(cfg Config, o listener.Options, f *catalog.Follower) (_ *redisL
 	for i := range d.creating {
 		d.creating[i] = make(chan struct{}, 1)
 	}
-	if d.Door, err = listener.New(Protocol, cfg.Config, o, d.serve); err != nil {
+	if d.Listener, err = listener.New(Protocol, cfg.Config, o, d.serve); err != nil {
 		return nil, err
 	}
 	if o.Metrics != nil {

@@ -19,7 +19,7 @@ const smallBuffer = 32 << 10
 // listener's memory for long messages.
 type buffer struct {
 	b        []byte
-	listener *listener.Door
+	listener *listener.Listener
 	role     catalog.ID // the role whose share of that memory it uses
 	held     int        // bytes reserved
 }

@@ -67,7 +67,7 @@ type Deps struct {
 }
 
 type server struct {
-	listener           *listener.Door
+	listener           *listener.Listener
 	cfg                Config
 	deps               Deps
 	hosts              []string
@@ -115,7 +115,7 @@ var routes = []route{
 }
 
 // New returns the HTTP listener, which has no socket yet.
-func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Door, err error) {
+func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Listener, err error) {
 	s := &server{cfg: cfg, deps: deps, hosts: strings.Fields(strings.ReplaceAll(strings.ToLower(cfg.Hosts), ",", " "))}
 	mux := http.NewServeMux()
 	for _, r := range routes {

@@ -45,7 +45,7 @@ func (c *call) upgrade() error {
 	ws.SetReadLimit(-1) // fill enforces the limit
 	s := &socket{call: c, ws: ws, requests: make(chan *request, readAhead), notified: make(chan struct{}, 1)}
 	c.ctx, s.stop = context.WithCancelCause(c.conn.Context())
-	c.sess = c.conn.NewSessionWith(session.Client{Door: "websocket", Wake: s.wake, End: s.terminate})
+	c.sess = c.conn.NewSessionWith(session.Client{Protocol: "websocket", Wake: s.wake, End: s.terminate})
 	id := c.sess.ID()
 	var reader sync.WaitGroup
 	reader.Go(func() {
