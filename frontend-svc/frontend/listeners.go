@@ -89,9 +89,9 @@ func (f *Frontend) listenerNamed(name string) *listener.Listener {
 // buildListeners registers the listeners with the process lifecycle, so that they respond to clients
 // from the first phase of startup to the last phase of shutdown.
 func (f *Frontend) buildListeners(env *process.Env) {
-	doors := slices.DeleteFunc(f.cfg.listenerSpecs(), func(d listenerSpec) bool { return d.cfg.Addr == listener.Off })
-	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.openListeners(env, doors) })
-	for _, d := range doors {
+	specs := slices.DeleteFunc(f.cfg.listenerSpecs(), func(d listenerSpec) bool { return d.cfg.Addr == listener.Off })
+	env.Hold(lifecycle.Boot, "doors", func(context.Context) error { return f.openListeners(env, specs) })
+	for _, d := range specs {
 		ifOpen := func(do func(*listener.Listener, context.Context)) func(context.Context) error {
 			return func(ctx context.Context) error {
 				if open := f.listenerNamed(d.Name); open != nil {
@@ -118,7 +118,7 @@ func (f *Frontend) buildListeners(env *process.Env) {
 }
 
 // openListeners creates the listeners and opens their sockets.
-func (f *Frontend) openListeners(env *process.Env, doors []listenerSpec) error {
+func (f *Frontend) openListeners(env *process.Env, specs []listenerSpec) error {
 	cert, err := f.cfg.certificate(filepath.Join(env.DataDir(), "frontend"), time.Now())
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (f *Frontend) openListeners(env *process.Env, doors []listenerSpec) error {
 	if o.Logins, err = listener.NewLogins(f.cfg.Login, env.Registries(), o); err != nil {
 		return err
 	}
-	for _, d := range doors {
+	for _, d := range specs {
 		o.Logger = env.Logger().With("listener", d.Name)
 		open, err := d.build(env, o)
 		if err != nil {

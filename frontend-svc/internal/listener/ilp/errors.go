@@ -112,16 +112,16 @@ func (r *request) sendError(err error) {
 	if cut := r.conn.Lost(); cut != listener.ErrQuiet && r.login != nil {
 		err, body.Rejections = cut, nil
 	}
-	told, status, door := listener.Tell(err), statusOf(err), r.server.listener
+	told, status, ln := listener.Tell(err), statusOf(err), r.server.listener
 	if r.login == nil {
-		door.Metrics.Refuse(err)
+		ln.Metrics.Refuse(err)
 	} else {
-		door.Metrics.Failure(err)
+		ln.Metrics.Failure(err)
 	}
 	switch status {
 	case http.StatusInternalServerError:
 		if r.Context().Err() == nil {
-			door.Logger.Error("a request failed", "remote", r.conn.Remote, "err", err)
+			ln.Logger.Error("a request failed", "remote", r.conn.Remote, "err", err)
 		}
 	case http.StatusUnauthorized:
 		r.w.Header().Set("WWW-Authenticate", `Basic realm="NodeDB", charset="UTF-8"`)

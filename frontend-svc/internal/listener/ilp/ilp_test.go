@@ -73,9 +73,9 @@ func (g *gateway) takeStored() string {
 
 type fixture struct {
 	*gateway
-	t       *testing.T
-	door    *listener.Listener
-	metrics *prometheus.Registry
+	t        *testing.T
+	listener *listener.Listener
+	metrics  *prometheus.Registry
 }
 
 // start serves a listener for the user of RFC 7677's example. At the end of the test it checks that
@@ -90,25 +90,25 @@ func start(t *testing.T, configure func(*Config)) *fixture {
 		configure(&cfg)
 	}
 	var err error
-	f.door, err = New(cfg, listener.Options{
+	f.listener, err = New(cfg, listener.Options{
 		Gateway: f.gateway, Catalog: func() *catalog.Snapshot { return users }, Metrics: f.metrics,
 		Status: func() listener.Status { return listener.Status{State: "ready"} },
 	})
 	if err == nil {
-		err = f.door.Listen("127.0.0.1:0")
+		err = f.listener.Listen("127.0.0.1:0")
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	served := make(chan error)
-	go func() { served <- f.door.Serve(t.Context(), context.Background()) }()
+	go func() { served <- f.listener.Serve(t.Context(), context.Background()) }()
 	t.Cleanup(func() {
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
 		received, stored, rejected := f.lines("received"), f.lines("stored"), f.lines("rejected")
-		if received != stored+rejected || f.door.RolesWithMemory() != 0 {
-			t.Errorf("received %d, stored %d, rejected %d; %d roles hold memory", received, stored, rejected, f.door.RolesWithMemory())
+		if received != stored+rejected || f.listener.RolesWithMemory() != 0 {
+			t.Errorf("received %d, stored %d, rejected %d; %d roles hold memory", received, stored, rejected, f.listener.RolesWithMemory())
 		}
 	})
 	return f
@@ -131,7 +131,7 @@ const token = "Token user:pencil"
 // request returns the response and its body. header has names and values in turn.
 func (f *fixture) request(method, path, body string, header ...string) (*http.Response, string) {
 	f.t.Helper()
-	req, _ := http.NewRequest(method, "http://"+f.door.Addr().String()+path, strings.NewReader(body))
+	req, _ := http.NewRequest(method, "http://"+f.listener.Addr().String()+path, strings.NewReader(body))
 	for pair := range slices.Chunk(header, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}
@@ -145,7 +145,7 @@ func (f *fixture) request(method, path, body string, header ...string) (*http.Re
 }
 
 func (f *fixture) dial(text string) *net.TCPConn {
-	nc, err := net.Dial("tcp", f.door.Addr().String())
+	nc, err := net.Dial("tcp", f.listener.Addr().String())
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -307,8 +307,8 @@ func TestDrainStoresThePlainLinesThatWereRead(t *testing.T) {
 	f.setFailures(map[string]dberr.Code{"m": dberr.DiskFull})
 	nc := f.dial("m v=1 1\nm v=1 2")
 	<-f.failed
-	go f.door.Drain(t.Context())
-	<-f.door.Draining()
+	go f.listener.Drain(t.Context())
+	<-f.listener.Draining()
 	f.setFailures(nil)
 	reply, _ := io.ReadAll(nc)
 	if stored := f.takeStored(); !strings.Contains(string(reply), "terminating connection") || stored != ".m@1" {
