@@ -14,9 +14,10 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
+const counterIndex catalog.ID = 4
+
 const (
-	counterIndex  catalog.ID = 4
-	lastNumberKey            = 1
+	lastNumberKey = 1
 
 	recordVersion = 1
 	recordLen     = 1 + 3*4
