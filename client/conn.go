@@ -15,7 +15,8 @@ import (
 // bufferSize is the memory that a connection keeps for each direction.
 const bufferSize = 32 << 10
 
-// These limit the wait for a canceled request to end: the time, and the replies that are discarded.
+// After it has canceled a request, the client waits at most cancelTimeout for the server to close
+// the connection, and discards at most cancelReadLimit bytes of replies meanwhile.
 const (
 	cancelTimeout   = 250 * time.Millisecond
 	cancelReadLimit = 1 << 20
@@ -138,9 +139,9 @@ func (c *Conn) fail(err error) error {
 	return connectionFailure(err, retry)
 }
 
-// cancelRequest asks the server to cancel the running request, and waits until the server closes
-// the connection. The server does that after it has ended the session, so the request cannot commit
-// once the caller has been told that it failed.
+// cancelRequest asks the server to cancel the running request, and waits up to cancelTimeout for
+// the server to close the connection. The server closes it after it has ended the session. Unless
+// the wait times out, the request therefore cannot commit after the caller has received the error.
 func (c *Conn) cancelRequest() {
 	c.finish()
 	c.nc.SetDeadline(time.Now().Add(cancelTimeout))

@@ -61,7 +61,7 @@ func (s sqlStmt) QueryContext(ctx context.Context, args []driver.NamedValue) (dr
 type sqlRows struct {
 	rows    *Rows
 	columns []Column
-	ahead   bool // rows is at the next result set
+	ahead   bool // rows has already advanced to the next result set
 }
 
 var _ driver.RowsNextResultSet = (*sqlRows)(nil)

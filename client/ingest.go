@@ -46,7 +46,7 @@ type Rejection struct {
 var ErrRejected = errors.New("nodedb: points were rejected")
 
 const (
-	// ingestBytes is the size from which Ingest starts another request.
+	// ingestBytes is the request size at which Ingest starts another request.
 	ingestBytes   = 1 << 20
 	maxRejections = 100
 )
@@ -102,7 +102,7 @@ type lineWriter struct {
 	now   time.Time
 	text  []byte
 	names []string
-	err   error // of the current point
+	err   error // the first error in the current point
 }
 
 var (
