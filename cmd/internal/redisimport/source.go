@@ -13,7 +13,7 @@ import (
 // clusterSlots is the number of hash slots of a Redis Cluster.
 const clusterSlots = 16384
 
-// unknownSlots is the number of slots of a source that refuses CLUSTER NODES.
+// unknownSlots is the value of PartialError.Slots if the source refuses CLUSTER NODES.
 const unknownSlots = -1
 
 // ErrStale means that the source is a replica whose data may be old or missing.
