@@ -31,14 +31,15 @@ var backupLayout = engine.Layout{
 	Types: []value.Type{value.Of(value.Bytea), value.Of(value.Bytea), value.Of(value.Int8)},
 }
 
-// keyMark comes before a key of a keyspace where a backup goes on behind it: the key may be empty.
+// keyMark is the prefix of a key in a resume position. Without it, the position after the empty key
+// would be empty, which means the start of the backup.
 const keyMark = "k"
 
 // keySender collects the rows of a backup in batches.
 type keySender struct {
 	send func(*value.Batch) error
 	out  value.Batch
-	sent int // bytes
+	sent int // bytes sent so far
 }
 
 // BackUp merges the keys of all shards in hash order. A response always ends with the last piece of a key.
@@ -72,7 +73,8 @@ func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
 	return s.flush()
 }
 
-// firstKey returns the shard whose next key comes first; nil if all are at their end.
+// firstKey returns the shard whose next key comes first in hash order, or nil if no shard has keys
+// left.
 func firstKey(ctx context.Context, c *catalog.Collection, shards []keyrow.Pieces) (first *keyrow.Pieces, _ error) {
 	var key string
 	var hash uint32
@@ -160,7 +162,7 @@ func (Engine) Restore(ctx context.Context, r *engine.Restore) error {
 	return g.Wait()
 }
 
-// restoreCodes are those of the error replies that are no fault of the backup.
+// restoreCodes maps the Redis error replies that do not indicate a corrupt backup to error codes.
 var restoreCodes = map[string]dberr.Code{
 	"OOM": dberr.DiskFull, "CLUSTERDOWN": dberr.NoLeader, "TRYAGAIN": dberr.Busy, resp.Unknown: dberr.StatementCompletionUnknown,
 }
@@ -171,7 +173,7 @@ func restorePieces(ctx context.Context, r *engine.Restore, commands []byte) erro
 	for alone := false; len(commands) > 0 && ctx.Err() == nil; {
 		turn := keyspace.Turn{Commands: commands}
 		if alone {
-			_, rest, _ := keyspace.NextCommand(commands, nil) // they were made here
+			_, rest, _ := keyspace.NextCommand(commands, nil) // Restore encoded the commands, so they are valid.
 			turn.Commands = commands[:len(commands)-len(rest)]
 		}
 		op := &plan.KeyspaceRun{Table: physical.TableOf(c), Batch: turn.Append(nil), Writes: true, Alone: alone}

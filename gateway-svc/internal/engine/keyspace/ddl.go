@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// eventsOption is Redis's notify-keyspace-events among the options of a keyspace.
+// eventsOption is the keyspace option that corresponds to Redis's notify-keyspace-events.
 const eventsOption = "events"
 
 // Define adds the fixed columns of a keyspace.
@@ -21,7 +21,7 @@ func (Engine) Define(b engine.Binder, c *catalog.Collection, q *ast.CreateTable)
 	return nil
 }
 
-// SetOption knows eventsOption.
+// SetOption accepts only eventsOption.
 func (Engine) SetOption(b engine.Binder, c *catalog.Collection, o *ast.Option) (known bool, err error) {
 	if o.Name != eventsOption {
 		return false, nil

@@ -36,11 +36,12 @@ func encodeKey(c *catalog.Collection, vals []value.Value) plan.Key {
 	return key
 }
 
-// read reads keys of a keyspace as rows: those that Access names, or all.
+// read is the plan node that returns the keys of a keyspace as rows. It reads the keys that Access
+// names, or else all keys.
 type read struct {
 	Coll   *catalog.Collection
 	Access physical.Access // ByKey or AllRows
-	// Lock is for keys that are named, whether they are there or not.
+	// Lock locks the keys that Access names, even those that do not exist.
 	Lock bool
 	// Columns are the columns returned, by ID.
 	Columns []uint32
@@ -64,14 +65,14 @@ func (n *read) Explain(*physical.Explainer) *physical.ExplainNode {
 	return x.Add("key", n.Access.Text())
 }
 
-// Open asks the shards.
+// Open sends the read requests to the shards.
 func (n *read) Open(ctx context.Context, x *physical.Execution) (exec.Operator, error) {
 	if n.Access.Kind != physical.ByKey {
 		return n.open(ctx, x, scanRequest(n.Coll, nil, !keyrow.Whole(n.Columns)))
 	}
 	var keys []plan.Key
 	err := n.Access.EachKey(x, func(row []value.Value) {
-		if key, err := keyrow.Key(n.Coll, row[0].Str()); err == nil { // else no key has that text
+		if key, err := keyrow.Key(n.Coll, row[0].Str()); err == nil { // Invalid text matches no key.
 			keys = append(keys, key)
 		}
 	})
@@ -98,7 +99,8 @@ func (n *read) open(ctx context.Context, x *physical.Execution, r *physical.Requ
 	return &keyRows{n: n, keys: keys}, err
 }
 
-// scanRequest returns the request for the keys behind one; nil is the beginning.
+// scanRequest returns the request for all keys that follow after. If after is nil, the scan starts
+// at the first key.
 func scanRequest(c *catalog.Collection, after []byte, bare bool) *physical.Request {
 	r := &physical.Request{Op: &plan.KeyspaceScan{Table: physical.TableOf(c), After: after, Bare: bare}, Many: true}
 	if !c.Spread {
@@ -107,8 +109,8 @@ func scanRequest(c *catalog.Collection, after []byte, bare bool) *physical.Reque
 	return r
 }
 
-// keyStream is the keys that shards return. It takes one shard after the other, since the pieces of
-// a key follow each other only there.
+// keyStream yields the keys that the shards return. It reads one shard at a time, because the
+// pieces of a key are consecutive only within the stream of one shard.
 type keyStream struct {
 	memory *exec.Budget
 	whole  bool
@@ -121,12 +123,13 @@ func readKeys(ctx context.Context, x *physical.Execution, r *physical.Request, w
 	return &keyStream{memory: x.Memory, whole: whole, now: &keyrow.Pieces{In: exec.Empty{}}, rest: streams}, err
 }
 
-// next is keyrow.Pieces.Key. Who keeps the dump accounts for it.
+// next returns the next key and its dump, like keyrow.Pieces.Key. It releases the dump from the
+// memory budget, so a caller that keeps the dump must charge for it again.
 func (s *keyStream) next(ctx context.Context) (key string, dump []byte, err error) {
 	for {
 		key, dump, err = s.now.Key(ctx, s.whole, s.memory)
 		if !errors.Is(err, io.EOF) || len(s.rest) == 0 {
-			_ = s.memory.Use(-len(dump), "") // to give back does not fail
+			_ = s.memory.Use(-len(dump), "") // Releasing memory cannot fail.
 			return key, dump, err
 		}
 		s.now, s.rest = &keyrow.Pieces{In: s.rest[0]}, s.rest[1:]
@@ -139,7 +142,7 @@ type keyRows struct {
 	row  []value.Value
 }
 
-// Next makes rows of the next keys.
+// Next fills b with the rows of the next keys.
 func (r *keyRows) Next(ctx context.Context, b *value.Batch) error {
 	b.Reset(r.n.Out)
 	for size := 0; b.N < exec.BatchRows && size < exec.BatchBytes; {

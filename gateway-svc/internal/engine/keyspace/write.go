@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// lend locks keys, and calls f with each that is there.
+// lend locks and fetches keys, and calls f for each key that exists.
 func lend(ctx context.Context, x *physical.Execution, c *catalog.Collection, keys []plan.Key, whole bool, f func(key string, dump []byte) error) error {
 	lent, err := readKeys(ctx, x, &physical.Request{Op: &plan.KeyspaceLend{Table: physical.TableOf(c), Keys: physical.SortKeys(keys)}}, whole)
 	for err == nil {
@@ -33,7 +33,7 @@ func lend(ctx context.Context, x *physical.Execution, c *catalog.Collection, key
 	return err
 }
 
-// store writes keys that were lent; the router cuts them into requests.
+// store writes keys that lend has locked. The router splits the rows into requests.
 func store(ctx context.Context, x *physical.Execution, c *catalog.Collection, rows []plan.Row) error {
 	for some := range slices.Chunk(rows, physical.MaxWriteRows) {
 		if _, err := x.Remote.Write(ctx, &physical.Request{Op: &plan.KeyspaceStore{Table: physical.TableOf(c), Rows: some}}, nil); err != nil {
@@ -70,8 +70,8 @@ type keyInserter struct {
 	out      *[]*value.Batch
 
 	pending []plan.Row // not yet written
-	bytes   int        // of pending
-	origins []origin   // of pending, for COPY
+	bytes   int        // the size of pending
+	origins []origin   // the COPY input lines of pending
 
 	// set and where are the compiled clauses of ON CONFLICT DO UPDATE; set is indexed by column
 	// position. done has the keys that such a statement has written.
@@ -80,7 +80,7 @@ type keyInserter struct {
 	done  map[string]bool
 }
 
-// origin has the input lines of the pending rows from begin on.
+// origin maps the pending rows from index begin onward to their input lines.
 type origin struct {
 	begin int
 	physical.Places
@@ -142,7 +142,7 @@ func (k *keyInserter) compile() error {
 	return err
 }
 
-// flush locks the pending keys, and writes those that are to be.
+// flush locks the pending keys, resolves conflicts with existing keys, and writes the results.
 func (k *keyInserter) flush(ctx context.Context) error {
 	if len(k.pending) == 0 {
 		return nil
@@ -168,7 +168,7 @@ func (k *keyInserter) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	written = slices.DeleteFunc(written, func(r plan.Row) bool { return &r.Tuple[0] != &there[string(r.Key)][0] }) // the last one counts
+	written = slices.DeleteFunc(written, func(r plan.Row) bool { return &r.Tuple[0] != &there[string(r.Key)][0] }) // Keep only the last write of each key.
 	k.pending, k.bytes, k.origins = nil, 0, nil
 	return cmp.Or(store(ctx, x, m.Coll, written), x.Memory.Use(-held, "INSERT"))
 }
@@ -176,8 +176,8 @@ func (k *keyInserter) flush(ctx context.Context) error {
 var errUpdatedTwice = dberr.New(dberr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
 	WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 
-// settle returns the dump that a pending row leaves in place of old, which is nil for a new key; nil if
-// it writes none.
+// settle returns the dump to store for pending row i, or nil if the row is skipped. old is the
+// current dump of the key, or nil if the key does not exist.
 func (k *keyInserter) settle(i int, old []byte) ([]byte, error) {
 	r := k.pending[i]
 	switch {
@@ -199,7 +199,8 @@ func (k *keyInserter) settle(i int, old []byte) ([]byte, error) {
 	return nil, e
 }
 
-// updated is settle for ON CONFLICT DO UPDATE.
+// updated returns the dump that ON CONFLICT DO UPDATE stores, or nil if its WHERE clause is not
+// true.
 func (k *keyInserter) updated(key string, old, excluded []byte) ([]byte, error) {
 	m := k.n.Maker
 	row, err := keyrow.Append(nil, m.IDs, key, old)
@@ -228,7 +229,8 @@ func (k *keyInserter) updated(key string, old, excluded []byte) ([]byte, error) 
 	return keyrow.Dump(row)
 }
 
-// wrote counts a row, and keeps what is needed of it later.
+// wrote counts a written row. It remembers the key to detect a second update, and the row for
+// RETURNING.
 func (k *keyInserter) wrote(r plan.Row) error {
 	x, m, key := k.x, k.n.Maker, string(r.Key)
 	x.AddAffected(1)
@@ -245,7 +247,7 @@ func (k *keyInserter) wrote(r plan.Row) error {
 	return returnKey(x, k.out, m, r, nil, m.Types)
 }
 
-// returnKey keeps the row of a key that is written, with more columns behind it, for RETURNING.
+// returnKey appends the row of a written key to out for RETURNING, followed by the columns in more.
 func returnKey(x *physical.Execution, out *[]*value.Batch, m *physical.RowMaker, r plan.Row, more []value.Value, types []value.Type) error {
 	row, err := keyrow.Append(nil, m.IDs, string(r.Key), r.Tuple)
 	if err != nil {
@@ -303,7 +305,7 @@ func (n *update) run(ctx context.Context, x *physical.Execution, in exec.Operato
 	var made value.Batch
 	err := exec.Drain(ctx, in, func(b *value.Batch) error {
 		err := n.Maker.Fill(x, &value.Batch{Cols: b.Cols[1:], N: b.N}, &made)
-		var kept []*value.Batch // which extra lies within
+		var kept []*value.Batch // owns the memory that changedKey.extra refers to
 		if err == nil && len(n.Extra) > 0 {
 			err = physical.KeepRows(x, &kept)(&value.Batch{Cols: b.Cols[len(b.Cols)-len(n.Extra):], N: b.N})
 		}
@@ -353,7 +355,7 @@ func (n *update) storeKeys(ctx context.Context, x *physical.Execution, keys []ch
 	}
 	var rows []plan.Row
 	for i, k := range keys {
-		if keys[i].Tuple = nil; k.Tuple == nil { // it has expired since it was locked
+		if keys[i].Tuple = nil; k.Tuple == nil { // The key has expired since it was locked.
 			continue
 		}
 		if rows = append(rows, k.Row); n.Returning {
