@@ -47,7 +47,7 @@ func (Engine) Define(_ engine.Binder, c *catalog.Collection, q *ast.CreateTable)
 	return nil
 }
 
-// SetOption knows ttl, the time after which entries expire.
+// SetOption accepts only ttl, the time after which entries expire.
 func (Engine) SetOption(b engine.Binder, c *catalog.Collection, o *ast.Option) (known bool, err error) {
 	if o.Name != "ttl" {
 		return false, nil

@@ -64,7 +64,7 @@ func (r *get) Open(ctx context.Context, x *physical.Execution) (exec.Operator, e
 	return (&exec.Batches{List: []*value.Batch{b}}), nil
 }
 
-// readEntry adds some columns of a key's entry to b, if there is one.
+// readEntry appends the given columns of a key's entry to b, if the entry exists.
 func readEntry(ctx context.Context, x *physical.Execution, c *catalog.Collection, k plan.Key, columns []uint32, b *value.Batch) error {
 	op, err := x.Remote.Read(ctx, &physical.Request{Op: &plan.KVGet{Table: physical.TableOf(c), Key: k}})
 	if err != nil {
@@ -82,8 +82,9 @@ func readEntry(ctx context.Context, x *physical.Execution, c *catalog.Collection
 	})
 }
 
-// list reads a key-value collection in the order of its keys: Columns, and their ETag if
-// Out has room for it. If there are parameters, they are the key behind which it begins.
+// list is the plan node that reads a key-value collection in key order. It returns Columns,
+// followed by the row's ETag if Out has one more element. If the execution has parameters, they are
+// the key after which the node starts.
 type list struct {
 	Coll    *catalog.Collection
 	Columns []uint32
@@ -98,7 +99,7 @@ func (n *list) Explain(*physical.Explainer) *physical.ExplainNode {
 	return (&physical.ExplainNode{Name: "key-value list"}).Add("on", n.Coll.Name)
 }
 
-// Open merges what the shards have.
+// Open scans all shards and merges their entries by key.
 func (n *list) Open(ctx context.Context, x *physical.Execution) (exec.Operator, error) {
 	op := &plan.KVScan{Table: physical.TableOf(n.Coll)}
 	if len(x.C.Params) > 0 {
