@@ -35,9 +35,9 @@ type Meter struct {
 	ctx    context.Context
 	budget Budget
 
-	used      int   // by the current pass
+	used      int   // bytes counted by the current pass
 	unchecked int   // the work since the last check, in bytes
-	charged   int   // to budget
+	charged   int   // bytes charged to budget
 	err       error // the first failure, which all later calls return
 }
 
