@@ -18,12 +18,12 @@ type readers struct {
 	now func() time.Time
 
 	mu    sync.Mutex
-	start time.Time // of the first second
+	start time.Time // when second 1 began
 	slots [int(Lease/time.Second) + 2]slot
 }
 
 type slot struct {
-	second int64 // since start, from 1
+	second int64 // seconds since readers.start, counted from 1
 	oldest uint64
 }
 
