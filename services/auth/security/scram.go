@@ -19,10 +19,9 @@ const ScramIterations = 4096
 
 const saltBytes = 16
 
-// ScramVerifier returns what is kept of a password for SCRAM-SHA-256 (RFC 5802,
-// RFC 7677), in PostgreSQL's form:
-// SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>. The salt is new
-// each time.
+// ScramVerifier returns the stored form of a password for SCRAM-SHA-256 (RFC 5802, RFC 7677), with
+// a new random salt. The format is the same as in PostgreSQL:
+// SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>.
 func ScramVerifier(password string) (string, error) {
 	salt := make([]byte, saltBytes)
 	if _, err := rand.Read(salt); err != nil {
