@@ -19,7 +19,7 @@ type binding struct {
 	compatible value.Type
 }
 
-// elementOf returns the element type of an array or of the catalogs' vectors.
+// elementOf returns the element type of an array, an int2vector or an oidvector.
 func elementOf(t value.Type) (value.Type, bool) {
 	switch t.Kind {
 	case value.Array:
@@ -32,9 +32,9 @@ func elementOf(t value.Type) (value.Type, bool) {
 	return value.Type{}, false
 }
 
-// unify finds what the polymorphic types of declared stand for, given the actual
-// argument types: anyelement and anyarray demand equal types, anycompatible and
-// its array a common one.
+// unify resolves the polymorphic types in declared from the actual argument types. Arguments
+// declared as anyelement or anyarray must all have the same element type. Arguments declared as
+// anycompatible or anycompatiblearray must be castable to a common type.
 func unify(declared, actual []value.Type) (binding, error) {
 	var b binding
 	var common []value.Type
@@ -116,7 +116,7 @@ func unify(declared, actual []value.Type) (binding, error) {
 	return b, nil
 }
 
-// actual replaces a polymorphic type by what it stands for.
+// actual returns the type that t resolves to in this call, or t itself if it is not polymorphic.
 func (b *binding) actual(t value.Type) (value.Type, error) {
 	if !isPolymorphic(t) {
 		return t, nil
@@ -131,7 +131,7 @@ func (b *binding) actual(t value.Type) (value.Type, error) {
 		return t, dberr.New(dberr.DatatypeMismatch, "could not determine polymorphic type because input has type unknown")
 	}
 	if t.Kind == value.AnyArray {
-		if b.elem.Kind == value.Array { // the array type of an array is itself
+		if b.elem.Kind == value.Array { // There are no arrays of arrays, only more dimensions.
 			return b.elem, nil
 		}
 		return b.elem.ArrayType(), nil
