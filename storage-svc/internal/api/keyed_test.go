@@ -119,8 +119,8 @@ func TestASettledStatementComesTooLate(t *testing.T) {
 	wantCode(t, err, dberr.TooOld)
 }
 
-// A retry resolves all evaluations of the earlier tries. Each shard reports whether it has executed
-// one of them.
+// A retry first resolves the outcome of all earlier attempts at the statement. Each shard reports
+// whether it has executed one of them.
 func TestATrySettlesTheOnesBefore(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()

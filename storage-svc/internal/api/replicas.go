@@ -124,8 +124,8 @@ func (a *API) checkCaughtUp(ctx context.Context, s *shard.Shard, node string) er
 	return nil
 }
 
-// Look queries a shard's replicas on the given nodes and returns the status reported by the leader.
-// It fails if none of them is the leader.
+// Look queries a shard's replicas on the given nodes, except this node, and returns the status
+// reported by the leader. It fails if none of the queried replicas is the leader.
 func (a *API) Look(ctx context.Context, id uint32, nodes []string) (*wire.ShardStatus, error) {
 	var mu sync.Mutex
 	var found *wire.ShardStatus
