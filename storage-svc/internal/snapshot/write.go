@@ -20,11 +20,11 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Header describes the contents of a stream.
+// Header describes the shard snapshot that follows it.
 type Header struct {
 	Shard       uint32
-	Index, Term uint64 // of the applied position
-	Size        int64  // of the whole stream
+	Index, Term uint64 // the last Raft log entry that the snapshot includes
+	Size        int64  // the size of the whole stream in bytes
 }
 
 // Append appends the encoded header.
@@ -38,7 +38,7 @@ func (h Header) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
 }
 
-// Writer writes what follows the header: blocks and trailer.
+// Writer writes the part of a snapshot stream that follows the header: the blocks and the trailer.
 type Writer struct {
 	w     io.Writer
 	block []byte // space for the length and checksum, followed by the payload
@@ -52,7 +52,7 @@ func NewWriter(w io.Writer) *Writer {
 	return &Writer{w: w, hash: xxhash.New(), block: make([]byte, blockHead, blockBytes+4<<10)}
 }
 
-// Add adds a key. Keys must ascend.
+// Add appends a key and its value. Keys must be added in ascending order.
 func (w *Writer) Add(key, val []byte) error {
 	w.block = append(binary.AppendUvarint(w.block, uint64(len(key))), key...)
 	w.block = append(binary.AppendUvarint(w.block, uint64(len(val))), val...)
