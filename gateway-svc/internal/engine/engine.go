@@ -8,9 +8,8 @@
 //
 // An engine embeds Defaults and overrides what differs from a table. Where the planner has to take a
 // different path altogether, it looks for an optional interface: Scanner, Locker, Deleter, KeyAccess,
-// Selector or BatchCopier.
-// What an engine can do at all, such as to have indexes, is a catalog.Trait, because other services need
-// to know that too.
+// Selector or BatchCopier. An engine's capabilities, such as support for indexes, are declared as a
+// catalog.Trait, because other services need to know them too.
 package engine
 
 import (
