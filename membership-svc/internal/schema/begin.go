@@ -209,7 +209,7 @@ func (b *changeBuilder) comment(x *catalog.Comment) error {
 	return nil
 }
 
-// commentOf finds the comment that x sets; nil if its object is gone.
+// commentOf returns a pointer to the comment that x sets, or nil if the object no longer exists.
 func commentOf(n *catalog.Collection, x *catalog.Comment) *string {
 	switch {
 	case x.Column != 0:
