@@ -84,7 +84,7 @@ type Service struct {
 
 	watchers, moving atomic.Int64 // counts of catalog watchers and of running placement steps
 
-	mu     sync.Mutex // guards what is opened and closed by lifecycle tasks
+	mu     sync.Mutex // guards the fields that lifecycle tasks open and close
 	wal    *raftlog.Log
 	fsm    *metagroup.FSM
 	raft   *raftgroup.Group
