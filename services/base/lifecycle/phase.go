@@ -39,7 +39,7 @@ type Drain uint8
 
 // The phases of shutdown, and what stops in each.
 const (
-	DrainingListeners    Drain = iota // client ports; what is in flight finishes
+	DrainingListeners    Drain = iota // client ports close, and running requests finish
 	DrainingControlPlane              // background loops, health, peers
 	DrainingDataPlane                 // shards, the metadata group
 	DrainingEventPlane                // change events, jobs
