@@ -100,7 +100,7 @@ func (s *sim) commitMarker(group int) uint64 {
 	}
 }
 
-// problems compares what is applied with what was acknowledged. Caller holds mu.
+// problems compares the applied commands with the acknowledged ones. Caller holds mu.
 func (l *ledger) problems(acked map[uint64]bool) (found []string) {
 	for id := range acked {
 		if l.applied[id] == 0 {

@@ -33,7 +33,7 @@ func (g *Group) Leadership() (leading bool, term uint64) {
 	return false, g.raft.CurrentTerm()
 }
 
-// Leader returns what is known about the leader.
+// Leader returns this replica's current view of the group's leadership.
 func (g *Group) Leader() Leadership {
 	leading, term := g.Leadership()
 	_, id := g.raft.LeaderWithID()
