@@ -182,7 +182,7 @@ func TestFailedWriteOrSyncPoisonsTheLog(t *testing.T) {
 				t.Errorf("Fatal was called again with %v", err)
 			default:
 			}
-			// What was acknowledged is there.
+			// All acknowledged entries survive reopening the log.
 			l, err = Open("/log", Options{FS: disk.FS(), SegmentSize: 1 << 20})
 			if err != nil {
 				t.Fatal(err)
