@@ -481,7 +481,7 @@ func TestHeartbeatsTravelTogether(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if n := p.wires.Calls(wire.RaftHeartbeat); n != 2 { // what fails is repeated once
+		if n := p.wires.Calls(wire.RaftHeartbeat); n != 2 { // a failed call is retried once
 			t.Errorf("%d heartbeats and one again took %d calls", groups, n)
 		}
 		p.close()
