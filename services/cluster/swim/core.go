@@ -267,7 +267,7 @@ func (c *Core) resume(now time.Duration) {
 	c.resumed = now
 }
 
-// tick does what is due.
+// tick runs the probes, relays and timeouts that are due at now.
 func (c *Core) tick(now time.Duration) {
 	c.tickProbe(now)
 	c.tickRelays(now)
@@ -300,7 +300,7 @@ func (c *Core) next() time.Duration {
 	return t
 }
 
-// find returns what is known of a member; nil if nothing is. It is valid until a
+// find returns the state of a member, or nil if the member is unknown. The pointer is valid until a
 // member is added.
 func (c *Core) find(name string) *member {
 	if i, ok := c.index[name]; ok {

@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// TestStories runs testdata/stories: what one member does when others speak, or
-// are silent.
+// TestStories runs the scripts in testdata/stories. Each checks how one member reacts to the messages
+// of other members, or to their absence.
 //
 //	new [epoch=N] [members=(a,b)] [off=(Buddy,...)]   a member named me
 //	until t=2.5s                                      time passes; ticks come when due
