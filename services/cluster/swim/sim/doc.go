@@ -2,9 +2,9 @@
 // seeded randomness, no goroutine. The same settings give the same trace, byte by
 // byte.
 //
-// A World has a network that loses, delays and cuts, and members that crash, start
-// again and pause. What reaches a paused member waits, and is read in order when it
-// wakes. There are two ways to pause:
+// A World simulates a network with packet loss, delays and partitions, and members that crash, restart
+// and pause. Messages to a paused member are queued, and it reads them in order when it resumes. There
+// are two ways to pause:
 //
 //   - Stopped: the process does not run, as under SIGSTOP or without a core to run
 //     on. When it wakes all its timers are due; they come before what waits to be

@@ -60,7 +60,7 @@ type Latency struct {
 	Trials   int
 	Mean     float64
 	Error    float64 // standard error of the mean
-	Expected float64 // what the mean should be; 0 if no formula says it
+	Expected float64 // the theoretical mean, or 0 if there is no formula for it
 }
 
 func latency(members int, samples []float64) Latency {

@@ -214,8 +214,8 @@ func (r *Report) Markdown(out io.Writer) error {
 	return w.err
 }
 
-// SVG draws the comparison of the last way to be slow, the harder one: what is left
-// of SWIM's false positives, messages and detection time.
+// SVG draws the comparison for the last and hardest kind of slow member. It shows false positives,
+// messages and detection time relative to plain SWIM.
 func (r *Report) SVG(out io.Writer) error {
 	w := &writer{w: out}
 	if len(r.Slow) == 0 {

@@ -23,7 +23,7 @@ type Config struct {
 	InStep bool
 	// Strangers start without knowing anybody: see World.Introduce.
 	Strangers bool
-	Trace     io.Writer // a line for each message and event; nil is none
+	Trace     io.Writer // if not nil, receives a line for each message and event
 }
 
 // Pause is how a member is paused.
@@ -148,7 +148,7 @@ func (w *World) Up(i int) bool { return w.nodes[i].up }
 // At has f run at a time.
 func (w *World) At(t time.Duration, f func()) { w.push(item{at: t, call: f}) }
 
-// Run goes on until a time.
+// Run advances the simulation to the given time.
 func (w *World) Run(until time.Duration) {
 	for len(w.heap) > 0 && w.heap[0].at <= until {
 		it := w.heap.pop()
