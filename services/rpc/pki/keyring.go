@@ -101,7 +101,7 @@ func validateCredentials(c *Credentials, now time.Time) (*validatedCredentials, 
 	return h, nil
 }
 
-// Credentials returns what is installed, nil if nothing is.
+// Credentials returns the installed credentials, or nil if none are installed.
 func (k *Keyring) Credentials() *Credentials {
 	if h := k.current.Load(); h != nil {
 		return h.Credentials
