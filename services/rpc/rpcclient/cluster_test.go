@@ -254,7 +254,7 @@ func TestSessionsAndGateways(t *testing.T) {
 			"COMMIT":           dberr.SuccessfulCompletion,
 			"/* x */ COMMIT":   dberr.SuccessfulCompletion,
 			"COMMIT -- chain":  dberr.SuccessfulCompletion,
-			"COMMIT AND CHAIN": dberr.StatementCompletionUnknown, // no other gateway can go on with its block
+			"COMMIT AND CHAIN": dberr.StatementCompletionUnknown, // no other gateway can continue the chained transaction
 			"SELECT for COPY1": dberr.SerializationFailure,
 		} {
 			if err := gw.Close(t.Context(), SessionID{1}); err != nil {

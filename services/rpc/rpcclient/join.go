@@ -25,8 +25,7 @@ import (
 
 // Joiner registers a process with its cluster and obtains its certificate.
 type Joiner struct {
-	// Addrs are control addresses of membership processes, host:port. They are
-	// asked one after the other.
+	// Addrs are the control addresses (host:port) of membership processes. They are tried in order.
 	Addrs []string
 	// Token is needed as long as the process has no certificate; see pki.Token.
 	Token string
@@ -42,8 +41,8 @@ type Joiner struct {
 	// Own stores the key and certificate on disk, and Keys receives them for use in connections.
 	Own  pki.Own
 	Keys *pki.Keyring
-	// CheckIn is how often KeepCertificate asks for the cluster's authorities; 0 is
-	// an hour.
+	// CheckIn is how often KeepCertificate fetches the cluster's CA certificates. The default is one
+	// hour.
 	CheckIn time.Duration
 	// Log receives messages about retries and renewals.
 	Log *slog.Logger

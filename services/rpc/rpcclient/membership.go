@@ -16,9 +16,9 @@ type Membership interface {
 	// when the change is complete, which for a multi-step change is when the last step is public.
 	// The caller must then wait for its own snapshot to reach that version.
 	Change(ctx context.Context, c *catalog.Change) (version uint64, err error)
-	// Timestamps returns the first of n fresh timestamps, each a multiple of
-	// 4096 and 4096 apart, above everything issued before. oldest is the lowest
-	// timestamp that the caller still reads at; 0 is none.
+	// Timestamps returns the first of n fresh timestamps. They are consecutive multiples of 4096, and
+	// greater than all timestamps issued before. oldest is the lowest timestamp at which the caller
+	// still reads, or 0 if there is none.
 	Timestamps(ctx context.Context, n int, oldest uint64) (first uint64, err error)
 }
 

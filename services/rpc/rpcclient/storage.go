@@ -14,9 +14,9 @@ import (
 
 // Storage executes operations at one storage process.
 type Storage interface {
-	// Execute carries out req. Rows go to sink batch by batch; the next one is
-	// not produced before sink returns, and sink's error ends the execution.
-	// sink may be nil where no rows are expected. Errors carry dberr codes.
+	// Execute executes req and passes the rows to sink in batches. It does not produce the next batch
+	// before sink has returned, and an error from sink ends the execution. sink may be nil if no rows
+	// are expected. Errors have dberr codes.
 	Execute(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error)
 }
 
