@@ -38,7 +38,7 @@ func (e *Endpoint) Post(node string, b []byte) bool {
 // overhead.
 const maxDatagram = 1150
 
-// post sends what is posted until the link ends.
+// post sends the queued datagrams until the link is closed.
 func (l *link) post() {
 	for {
 		select {

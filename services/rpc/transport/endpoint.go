@@ -28,7 +28,7 @@ type Peer struct {
 	Epoch      uint64 // the boot epoch that the peer reported
 }
 
-// Handler answers a request of a peer. The rules are mux.Handler's.
+// Handler handles a request from a peer. It must follow the rules of mux.Handler.
 type Handler func(ctx context.Context, p Peer, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
 
 // Credentials provides an Endpoint's TLS configurations and identifies peers. The functions are

@@ -28,8 +28,8 @@ type rawLink struct {
 	all  [streams]*quic.Stream
 }
 
-// rawDial connects to an endpoint with the certificate of a node and opens the
-// streams. What follows is the test's.
+// rawDial connects to an endpoint with the certificate of a node and opens the streams. The test then
+// writes the frames itself.
 func rawDial(t *testing.T, m *mesh, to *Endpoint, node string) *rawLink {
 	t.Helper()
 	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -139,7 +139,7 @@ func TestBreachesEndTheConnection(t *testing.T) {
 	}
 }
 
-// A fifth stream cannot be opened, nor one that goes one way.
+// A peer can open neither a fifth stream nor a unidirectional stream.
 func TestStreamsAreLimited(t *testing.T) {
 	m := newMesh(t)
 	l := rawDial(t, m, m.start("n1"), "n2")
