@@ -11,7 +11,7 @@ import (
 // requestContext is the context of a request that runs in this process. It creates its channel and
 // timer lazily, because fast handlers never need them.
 type requestContext struct {
-	deadline time.Time // zero is none
+	deadline time.Time // zero if there is no deadline
 	session  *Session  // nil before the request runs
 	request  *request
 
@@ -19,7 +19,7 @@ type requestContext struct {
 	err   error
 	done  chan struct{}
 	timer *time.Timer
-	after map[*func()]struct{} // what to call when it ends
+	after map[*func()]struct{} // functions to call when the context ends
 }
 
 var (

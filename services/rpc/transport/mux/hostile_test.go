@@ -24,8 +24,8 @@ type rawPeer struct {
 	small, bulk net.Conn
 }
 
-// against returns a session and its raw peer. What the session sends is read and
-// dropped unless keep is set.
+// against returns a session and its raw peer. Unless keep is set, everything that the session sends is
+// read and discarded.
 func against(t *testing.T, cfg Config, keep bool) (*Session, *rawPeer) {
 	t.Helper()
 	var st Streams
@@ -67,7 +67,7 @@ func against(t *testing.T, cfg Config, keep bool) (*Session, *rawPeer) {
 	return s, &rawPeer{t, mine[0], mine[1]}
 }
 
-// frame returns a frame; its length is the body's.
+// frame returns an encoded frame whose header has the length of body.
 func frame(typ wire.FrameType, flags uint8, m wire.Method, request uint64, body []byte) []byte {
 	h := wire.Header{Length: uint32(len(body)), Type: typ, Flags: flags, Method: m, Request: request}
 	return append(h.Append(nil), body...)
@@ -297,8 +297,8 @@ func TestAPeerThatNeverReads(t *testing.T) {
 	}
 }
 
-// Too many incomplete requests: the one too many is answered Busy when it is
-// complete, the session goes on.
+// An incomplete request that exceeds the limit fails with Busy once it is complete. The session stays
+// open.
 func TestTooManyIncompleteRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves 128 MiB")
@@ -396,8 +396,8 @@ func (s *scripted) Read(p []byte) (int, error) {
 func (*scripted) Write(p []byte) (int, error)     { return len(p), nil }
 func (*scripted) TryWrite(p []byte) (bool, error) { return len(p)%3 != 0, nil }
 
-// FuzzSession has a peer send anything over two streams, while calls are made. The
-// session must end when it is told to, and count nothing afterwards.
+// FuzzSession has a peer send arbitrary bytes over two streams during calls. The session must end when
+// it is closed, and its counters must then be zero.
 func FuzzSession(f *testing.F) {
 	const m = wire.StorageExecute
 	f.Add(frame(wire.Request, 0, m, 0, []byte("x")), frame(wire.Request, wire.FlagChunk, m, 1, []byte("y")))

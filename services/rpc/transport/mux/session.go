@@ -72,7 +72,7 @@ type Config struct {
 	Handler Handler
 	Gate    *Gate
 	Stats   *Stats
-	// Draining reports whether ordinary requests are refused; nil is never.
+	// Draining reports whether ordinary requests are refused. If it is nil, they never are.
 	Draining func() bool
 	// Grace is how long a cancelled call still waits for its response.
 	Grace time.Duration

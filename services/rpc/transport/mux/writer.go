@@ -184,7 +184,7 @@ func (w *writer) flush(small bool) {
 	w.kick <- struct{}{}
 }
 
-// swap takes what is pending. The caller must hold mu.
+// swap returns the pending bytes and empties the queue. The caller must hold mu.
 func (w *writer) swap() []byte {
 	batch := w.pending
 	w.pending = nil
