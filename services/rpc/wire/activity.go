@@ -12,7 +12,7 @@ type Activity struct {
 	Active bool
 	Status TxnStatus
 	Query  string
-	// Microseconds since 1970; 0 is never.
+	// These times are in microseconds since 1970. A time is 0 if the event has not happened.
 	Start, TxnStart, QueryStart, Changed int64
 }
 

@@ -1,9 +1,9 @@
 // Package wire defines the messages between processes and their encoding, which is a
 // header followed by a MessagePack array. Each file covers one category of messages.
 //
-// Messages are immutable once sent, since the loopback's direct mode hands over
-// the sender's pointers. Decoding checks every length, count and depth before it
-// allocates; what it returns is safe to use without further checks.
+// Messages are immutable once sent, because the direct mode of the loopback transport passes the
+// sender's pointers to the receiver. Decoding checks every length, count and depth before it
+// allocates, so a decoded message is safe to use without further checks.
 //
 // # Form
 //

@@ -12,23 +12,23 @@ type ExecuteRequest struct {
 	Epoch  uint64
 	Op     plan.Op
 	Params []value.Value
-	// TimeZone is the session's, for expressions that depend on it; empty is UTC.
+	// TimeZone is the session's time zone, for expressions that depend on it. Empty means UTC.
 	TimeZone string
 	// Now is the transaction's time in microseconds since 2000-01-01 UTC.
 	Now int64
 	Txn Txn
-	// ReadTS is the timestamp to read at; 0 reads the newest.
+	// ReadTS is the timestamp to read at. If it is 0, the request reads the newest versions.
 	ReadTS uint64
-	// TimeoutMS is what is left of the deadline; at most MaxTimeoutMS.
+	// TimeoutMS is the time that remains until the deadline. It is at most MaxTimeoutMS.
 	TimeoutMS int64
 	// Prepare, if set, makes the shard prepare the transaction right after evaluating the statement.
 	// Such a statement fails with WouldWait instead of waiting for a lock.
 	Prepare *plan.Prepare
-	// Idempotency names the evaluation; zero is none.
+	// Idempotency is the idempotency key of this evaluation of the statement, or zero if it has none.
 	Idempotency Idempotency
-	Request     uint64 // names the request for Cancel; 0 is none
+	Request     uint64 // identifies the request for Cancel, unless it is 0
 	Trace       [16]byte
-	// LockTimeoutMS limits the wait for each row lock; 0 waits to the deadline.
+	// LockTimeoutMS limits the wait for each row lock. If it is 0, only the deadline limits the wait.
 	LockTimeoutMS int64
 	// Together makes the request a small read over several shards, including Shard, as if they were
 	// one. Ordering, limits and aggregates apply to the combined result, and keys of other shards

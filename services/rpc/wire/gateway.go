@@ -14,7 +14,7 @@ type Session struct {
 	User       string // the role's name at login
 	UserID     uint32 // survives a rename; 0 means to look up User
 	Database   string
-	PID        int32 // what the client saw as its backend's process ID
+	PID        int32 // the backend process ID that was reported to the client
 	RemoteAddr string
 	// Settings that differ from the defaults, by lower-case name.
 	Settings map[string]string
@@ -47,8 +47,8 @@ type Drawn struct {
 // SettingChange is a setting that changed in a transaction block.
 type SettingChange struct {
 	Name string
-	// Before is its value after a rollback, After that after a commit; nil is the
-	// default.
+	// Before is the setting's value after a rollback, and After is its value after a commit. Nil
+	// stands for the default.
 	Before, After *string
 }
 
@@ -76,12 +76,12 @@ type GatewayRequest struct {
 	// Arguments is a JSON array that replaces Params. The gateway converts its elements to the
 	// statement's parameter types, which saves a Describe call.
 	Arguments string
-	// Formats are a Bind's formats of result columns: none, one for all, or one
-	// each; 0 is text, 1 binary. Columns of the reg* types come as names where they
-	// are to be text, and as numbers otherwise.
+	// Formats are the result format codes of a Bind message: none, one for all columns, or one per
+	// column. 0 is text and 1 is binary. Columns of the reg* types are returned as names in text
+	// format, and as numbers otherwise.
 	Formats []int16
-	// Implicit runs the statement in the session's implicit transaction block,
-	// beginning one if there is none (several statements before Sync, scripts).
+	// Implicit runs the statement in the session's implicit transaction block, and begins one if
+	// necessary. It is set for several statements before one Sync, and for multi-statement queries.
 	Implicit bool
 	// Prepared is the prepared statement that an EXECUTE refers to, and is nil for other statements.
 	// The frontend sets it when it repeats the request (see Result.NeedsPrepared).

@@ -45,11 +45,10 @@ const (
 
 // The flags of a frame.
 const (
-	// FlagMore marks a part of a stream. On a Cancel it says that a part was
-	// refused, and the request goes on; on a GoAway, that requests of the sender
-	// are still under way.
+	// FlagMore marks a part of a stream. On a Cancel frame it means that a part was refused but the
+	// request continues. On a GoAway frame it means that the sender still has requests in flight.
 	FlagMore uint8 = 1
-	// FlagChunk says that the body goes on in the next frame of the same request.
+	// FlagChunk means that the body continues in the next frame of the same request.
 	FlagChunk uint8 = 2
 	// FlagDeadline says that a request's body begins with the milliseconds that are
 	// left for it, as a little-endian u32.

@@ -53,7 +53,7 @@ const (
 
 var verbs = [...]string{Get: "get", Put: "put", Insert: "insert", Patch: "patch", Delete: "delete", List: "list", Ingest: "ingest"}
 
-// String returns the verb's name; none for what is no verb.
+// String returns the verb's name, or "" for an invalid verb.
 func (v Verb) String() string {
 	if int(v) >= len(verbs) {
 		return ""

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// MaxRaftTransfer is the longest body that travels in chunks: one entry of a
-	// group's log, and what is around it.
+	// MaxRaftTransfer is the maximum size of a body that is sent in chunks. It has room for one Raft
+	// log entry and the message that contains it.
 	MaxRaftTransfer = 32 << 20
 	// MaxRaftGroups is how many groups one message may speak of.
 	MaxRaftGroups = 4096
