@@ -191,7 +191,7 @@ type Expr struct {
 type Index struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"`
-	// Method is the access method, CREATE INDEX's USING; empty is the default one.
+	// Method is the access method from CREATE INDEX ... USING. It is empty for the default method.
 	Method  string            `json:"method,omitempty"`
 	Options map[string]string `json:"options,omitempty"` // the WITH options that the method supports
 	Parts   []IndexPart       `json:"parts"`

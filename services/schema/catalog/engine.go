@@ -17,8 +17,8 @@ const (
 	Viewed     Engine = "view"     // no rows of its own
 )
 
-// Trait is an ability of ordinary tables that other engines may lack. What only one other engine does is
-// not a trait: it belongs in that engine's code, behind an interface.
+// Trait is an ability of ordinary tables that other engines may lack. Behavior that is specific to one
+// other engine is not a trait. It belongs in that engine's code, behind an interface.
 type Trait uint16
 
 const (

@@ -19,7 +19,7 @@ var seed = maphash.MakeSeed()
 
 func partOf[K comparable](k K) int { return int(maphash.Comparable(seed, k) % parts) }
 
-// get returns what is under k; a nil table is empty.
+// get returns the value for k. A nil table is empty.
 func (t *table[K, V]) get(k K) (v V) {
 	if t != nil {
 		if p := t.parts[partOf(k)]; p != nil {
