@@ -100,7 +100,7 @@ const (
 	ForUpdate
 )
 
-// LockWait says what a read does about a row that somebody else has locked.
+// LockWait selects how a locking read treats a row that another transaction has locked.
 type LockWait uint8
 
 const (
@@ -122,7 +122,7 @@ type Source struct {
 	// OrderBy sorts the shard's rows; with Limit it keeps the first only (top-k).
 	// Keys are expressions over Columns. Results arrive in order.
 	OrderBy []expr.SortKey
-	Limit   int64 // rows at most that this shard returns; 0 is no limit
+	Limit   int64 // the most rows that this shard returns, or 0 for no limit
 	// Sorted lets a read with a Limit stop early. With OrderBy, it is the number of leading sort
 	// keys by which the rows are already ordered. With Aggregate, any value above 0 means that the
 	// rows of each group are adjacent, so the first Limit groups are returned complete.
