@@ -19,7 +19,7 @@ type mark struct {
 	last      uint32 // the last such stretch, used during collection
 }
 
-// at returns the mark of a hash; nil if it is not among the smallest.
+// at returns the sketch's entry for a hash, or nil if the hash is not among the smallest.
 func (s *sketch) at(hash uint32) *mark {
 	if len(*s) == sketchSize && hash > (*s)[sketchSize-1].hash {
 		return nil
