@@ -16,9 +16,9 @@ type Inner interface {
 	Open(ctx context.Context, outer *value.Batch, i int) (Operator, error)
 }
 
-// NestedLoop tries every row of the inner side for each row of Outer. On is the
-// condition over the columns of both sides, outer first; nil is true. With right
-// and full joins Inner must be a *Replay.
+// NestedLoop tries every row of the inner side for each row of Outer. On is the join condition over
+// the outer columns followed by the inner columns. A nil On matches all rows. For right and full
+// joins, Inner must be a *Replay.
 type NestedLoop struct {
 	Outer                 Operator
 	Inner                 Inner

@@ -70,5 +70,5 @@ func mergeSort(rows, scratch []int32, order func(i, j int32) int) {
 			merged, right = append(merged, right[0]), right[1:]
 		}
 	}
-	copy(rows[len(merged):], left) // What remains of right is already in place.
+	copy(rows[len(merged):], left) // The remaining rows of right are already in place.
 }
