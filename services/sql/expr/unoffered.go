@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// unoffered has the names of PostgreSQL 15's functions that are not here, one a
-// line: a call of one is told so, and not that there is no such function.
+// unoffered lists the functions of PostgreSQL 15 that NodeDB lacks, one per line. A call of one of
+// them is reported as unsupported instead of as an undefined function.
 //
 //go:embed unoffered.txt
 var unoffered string
