@@ -14,9 +14,9 @@ import (
 //	  fixed kinds: width(1) of 1, 2, 4 or 8, then rows * width, signed
 //	  others:      rows * end of the cell(4), then the cells
 //
-// A batch of no more than MaxBatchRows rows and MaxBatchColumns columns is
-// accepted; as every value takes at least a byte, what is decoded takes at most
-// eight times the memory of what came.
+// The decoder accepts a batch of at most MaxBatchRows rows and MaxBatchColumns columns. Every encoded
+// value takes at least one byte, so a decoded batch takes at most eight times the memory of its
+// encoding.
 const (
 	batchVersion = 1
 

@@ -106,5 +106,5 @@ func (v *Vec) appendRange(src *Vec, from, to int) {
 // AppendRange appends rows [from, to) of src, a column of the same type.
 func (v *Vec) AppendRange(src *Vec, from, to int) { v.appendRange(src, from, to) }
 
-// AppendVec adds all values of src, which has the type of v but for modifiers.
+// AppendVec appends all values of src, which must have the same type as v except for type modifiers.
 func (v *Vec) AppendVec(src *Vec) { v.appendRange(src, 0, src.n) }

@@ -86,7 +86,7 @@ func (n Node) IsContainer() bool {
 	return n.b != "" && (n.b[0] == tagArray || n.b[0] == tagObject)
 }
 
-// Value returns n as a JSONB that aliases n's; NULL if n is absent.
+// Value returns n as a JSONB value that shares n's memory, or NULL if n is absent.
 func (n Node) Value() Value {
 	if n.b == "" {
 		return Value{}

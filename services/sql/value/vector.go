@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// A Vector is its float32s, big endian, one after the other.
+// A Vector is stored as a sequence of big-endian float32 values.
 
 // MaxVectorDims is the longest vector, as in pgvector.
 const MaxVectorDims = 16000
