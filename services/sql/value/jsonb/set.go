@@ -29,8 +29,8 @@ type pathEditor struct {
 	op   jsonChange
 }
 
-// Set is jsonb_set: the value at path becomes repl; if there is none it is
-// added when create is set and the path up to its last step exists.
+// Set implements jsonb_set. It replaces the value at path with repl. A missing value is added if
+// create is set and all but the last step of the path exist.
 func Set(v value.Value, path []string, repl value.Value, create bool) (value.Value, error) {
 	n := value.JSONRoot(v)
 	if !n.IsContainer() {
