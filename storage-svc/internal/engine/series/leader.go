@@ -83,12 +83,13 @@ func (l *leader) collection(desc *catalog.Collection) (*collection, error) {
 	return c, nil
 }
 
-// Forget gives up the state of a collection.
+// Forget discards the in-memory state of a collection.
 func (l *leader) Forget(id catalog.ID) {
 	l.forgetUnless(func(other catalog.ID) bool { return other != id })
 }
 
-// forgetUnless gives up the state of the collections for which keep is false. It does not block.
+// forgetUnless discards the in-memory state of the collections for which keep is false. It does not
+// block.
 func (l *leader) forgetUnless(keep func(catalog.ID) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

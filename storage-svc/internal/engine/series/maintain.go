@@ -74,8 +74,8 @@ func (l *leader) maintain() {
 	}
 }
 
-// forgetDropped gives up the collections that the catalog lacks in two successive rounds. One
-// round is not enough, because a request may have used a newer catalog than the round.
+// forgetDropped discards the state of collections that were missing from the catalog in two successive
+// rounds. One round is not enough, because a request may have used a newer catalog than the round.
 func (l *leader) forgetDropped(listed map[catalog.ID]bool) {
 	l.forgetUnless(func(id catalog.ID) bool {
 		s := &l.collections[id].schedule
