@@ -71,7 +71,7 @@ func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
-	var issued uint64 // What the first shard knows to be issued holds for all.
+	var issued uint64 // A timestamp that the first shard knows to be issued is issued for all shards.
 	for _, s := range shards {
 		s.mu.Lock()
 		s.stamps.learn(issued)
