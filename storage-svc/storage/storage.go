@@ -70,7 +70,7 @@ type Service struct {
 	marker   host.Marker
 	leads    *host.Announcer // nil on a standalone server
 
-	mu    sync.Mutex // guards what is opened and closed by lifecycle tasks
+	mu    sync.Mutex // guards the fields that lifecycle tasks open and close
 	wal   *raftlog.Log
 	state *state.Store
 	host  *host.Host
