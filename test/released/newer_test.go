@@ -11,7 +11,7 @@ import (
 
 // A version refuses directories and backups by numbers in them that are higher than its own.
 func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
-	const older = "testdata/e725bfd" // the last one that would misread what this one writes
+	const older = "testdata/e725bfd"
 	numbers := func(file string) (n struct{ Version, Catalog int }) {
 		t.Helper()
 		_, object, _ := strings.Cut(read(t, file), "{")
@@ -21,7 +21,7 @@ func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
 		return n
 	}
 
-	dir := open(t, older+"/stopped.tgz")
+	dir := open(t, "testdata/0655f96/stopped.tgz") // the newest release that would misread the directory
 	before := numbers(dir + "/identity").Version
 	play(t, dir, "", nil)
 	if after := numbers(dir + "/identity").Version; after <= before {
