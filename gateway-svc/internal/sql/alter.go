@@ -76,7 +76,8 @@ func (p *parser) alter() ast.Stmt {
 	return p.unsupported(at, "ALTER "+p.objectWords())
 }
 
-// alterRelation reads ALTER TABLE and its kin behind those words.
+// alterRelation reads the rest of ALTER TABLE, VIEW, INDEX and similar statements, after the object
+// type.
 func (p *parser) alterRelation(at ast.At, t ast.ObjectType) ast.Stmt {
 	if p.k == kwAll && p.peek(1) == kwIn {
 		return p.unsupported(at, "ALTER "+string(t)+" ALL IN TABLESPACE")
@@ -163,7 +164,7 @@ func (p *parser) alterAction(t ast.ObjectType) ast.AlterAction {
 	return a
 }
 
-// alterOther steps over an action that NodeDB does not carry out.
+// alterOther skips an ALTER action that NodeDB does not execute, and records its text.
 func (p *parser) alterOther(a *ast.AlterAction) {
 	start := p.tok().start
 	switch {
@@ -224,7 +225,7 @@ func (p *parser) alterDrop(a *ast.AlterAction) {
 	a.Cascade = p.cascade()
 }
 
-// alterSet reads SET of the table itself.
+// alterSet reads a SET clause that applies to the whole table.
 func (p *parser) alterSet(a *ast.AlterAction) {
 	switch p.k {
 	case '(':
@@ -261,7 +262,7 @@ func (p *parser) alterColumn(a *ast.AlterAction) {
 	}
 	p.accept(kwColumn)
 	if p.k == tInt {
-		p.alterOther(a) // ALTER COLUMN n SET STATISTICS, of an index
+		p.alterOther(a) // ALTER INDEX ... ALTER COLUMN n SET STATISTICS
 		return
 	}
 	a.Name = p.colID()

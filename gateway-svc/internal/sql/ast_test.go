@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// dump prints a node with its fields that are not zero, and positions as @n.
+// dump prints a node with its non-zero fields. It prints positions as @n.
 func dump(b *strings.Builder, v reflect.Value, depth int) {
 	indent := func() { b.WriteString("\n" + strings.Repeat("  ", depth+1)) }
 	switch v.Kind() {
@@ -49,7 +49,7 @@ func dump(b *strings.Builder, v reflect.Value, depth int) {
 	}
 }
 
-// TestTrees shows the tree of a statement of every kind.
+// TestTrees compares the syntax tree of each kind of statement with a golden file.
 func TestTrees(t *testing.T) {
 	datadriven.Walk(t, "testdata/ast", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
@@ -66,7 +66,7 @@ func TestTrees(t *testing.T) {
 				dump(&b, reflect.ValueOf(s.Stmt), 0)
 				fmt.Fprintf(&b, "\nspan %d-%d\n", s.Start, s.End)
 			}
-			// A blank at a line's end would not survive editors.
+			// Remove trailing spaces, which editors would strip from the golden files.
 			lines := strings.Split(b.String(), "\n")
 			for i := range lines {
 				lines[i] = strings.TrimRight(lines[i], " ")

@@ -2,7 +2,7 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// audit reads AUDIT, whose next word is second.
+// audit reads AUDIT. second is the word that follows it.
 func (p *parser) audit(at ast.At, second string) ast.Stmt {
 	s := &ast.Audit{At: at}
 	p.next()
@@ -22,7 +22,8 @@ func (p *parser) audit(at ast.At, second string) ast.Stmt {
 	return s
 }
 
-// showAudit reads what follows SHOW; nil if that is not about the audit log or the quarantine.
+// showAudit reads the rest of SHOW AUDIT or SHOW QUARANTINE. It returns nil for other SHOW
+// statements.
 func (p *parser) showAudit(at ast.At) ast.Stmt {
 	switch {
 	case p.isWord(0, "quarantine") && p.peek(1) != '.':

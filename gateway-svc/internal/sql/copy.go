@@ -102,7 +102,7 @@ func (p *parser) copyOption() ast.Option {
 	return o
 }
 
-// oldCopyOptions reads the options of the syntax before 9.0.
+// oldCopyOptions reads COPY options in the syntax from before PostgreSQL 9.0.
 func (p *parser) oldCopyOptions(s *ast.Copy) {
 	for p.failed == nil {
 		at := p.here()

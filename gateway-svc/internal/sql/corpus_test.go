@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/testkit/corpus"
 )
 
-// Every statement that a real client was seen to send parses.
+// Every statement that was captured from a real client must parse.
 func TestClientStatements(t *testing.T) {
 	clients := map[string][]string{}
 	corpus.Read(t, "pg-clients.json", &clients)
@@ -21,7 +21,8 @@ func TestClientStatements(t *testing.T) {
 	}
 }
 
-// PostgreSQL's regression statements: most parse; the rest are errors there too.
+// Most statements of PostgreSQL's regression suite must parse. The suite also contains statements
+// that are errors in PostgreSQL.
 func TestRegressionStatements(t *testing.T) {
 	var statements []string
 	corpus.Read(t, "pg-regress.json", &statements)

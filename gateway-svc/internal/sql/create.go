@@ -117,8 +117,8 @@ func (p *parser) createReplaceable(at ast.At) ast.Stmt {
 	return nil
 }
 
-// objectWords are the words that name the kind of object that comes next, in
-// upper case.
+// objectWords returns, in upper case, the object type that starts at the current token. It consumes
+// nothing.
 func (p *parser) objectWords() string {
 	first := p.tok().str
 	two := func(second kind) bool { return p.peek(1) == second }
@@ -155,7 +155,7 @@ func (p *parser) objectWords() string {
 	return strings.ToUpper(first)
 }
 
-// createExtension reads CREATE of NodeDB's own objects.
+// createExtension reads the CREATE statements that are specific to NodeDB.
 func (p *parser) createExtension(at ast.At) ast.Stmt {
 	if s := p.createLogin(at); s != nil {
 		return s
@@ -229,7 +229,7 @@ func (p *parser) materializedView(at ast.At, persistence ast.Persistence) ast.St
 	return s
 }
 
-// tableAsTail reads CREATE TABLE AS from behind its column names.
+// tableAsTail reads the part of CREATE TABLE AS that follows the column names.
 func (p *parser) tableAsTail(s *ast.CreateTableAs) {
 	if p.accept(kwUsing) {
 		s.Using = p.colID()

@@ -144,7 +144,7 @@ func (p *parser) onConflict() *ast.OnConflict {
 	return c
 }
 
-// assigns reads a SET clause's list.
+// assigns reads the assignments of a SET clause.
 func (p *parser) assigns() []ast.Assign {
 	var list []ast.Assign
 	for {
@@ -169,7 +169,7 @@ func (p *parser) assigns() []ast.Assign {
 	}
 }
 
-// returning reads RETURNING, if it is there.
+// returning reads an optional RETURNING clause.
 func (p *parser) returning() []ast.Target {
 	if !p.accept(kwReturning) {
 		return nil
@@ -177,7 +177,7 @@ func (p *parser) returning() []ast.Target {
 	return p.targets()
 }
 
-// changed reads the table of UPDATE, DELETE and MERGE: SET is no alias there.
+// changed reads the target table of UPDATE, DELETE or MERGE. The word SET cannot be an alias there.
 func (p *parser) changed() ast.Table {
 	t := p.relation()
 	switch {
@@ -219,7 +219,7 @@ func (p *parser) delete(with *ast.With) ast.Stmt {
 	return s
 }
 
-// whereOrCurrent reads WHERE, with CURRENT OF perhaps.
+// whereOrCurrent reads an optional WHERE clause, including WHERE CURRENT OF.
 func (p *parser) whereOrCurrent() ast.Expr {
 	if !p.accept(kwWhere) {
 		return nil

@@ -58,7 +58,7 @@ func (p *parser) drop() ast.Stmt {
 	return s
 }
 
-// dropExtension reads DROP of NodeDB's own objects.
+// dropExtension reads the DROP statements that are specific to NodeDB.
 func (p *parser) dropExtension(at ast.At) ast.Stmt {
 	if s := p.dropLogin(at); s != nil {
 		return s
@@ -102,7 +102,7 @@ func (p *parser) comment() ast.Stmt {
 		n := p.name()
 		s.Name = ast.Name{At: n.At, Schema: n.Catalog, Name: n.Schema}
 		if s.Sub = n.Name; n.Schema == "" {
-			s.Name.Name = "" // COMMENT ON COLUMN x: the planner refuses it
+			s.Name.Name = "" // a column without a table, which the planner rejects
 		}
 		if p.k == '.' {
 			p.next()

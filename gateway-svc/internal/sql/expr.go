@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Precedences, from PostgreSQL's grammar; higher binds tighter.
+// Operator precedences, from PostgreSQL's grammar. A higher value binds more tightly.
 const (
 	precNone = iota
 	precOr
@@ -30,7 +30,8 @@ const (
 // expr reads an a_expr.
 func (p *parser) expr() ast.Expr { return p.exprAt(precNone, false) }
 
-// bExpr reads a b_expr: no AND, OR, NOT, IN, LIKE, BETWEEN and IS but DISTINCT.
+// bExpr reads a b_expr: an expression without AND, OR, NOT, IN, LIKE and BETWEEN, and without most
+// forms of IS.
 func (p *parser) bExpr() ast.Expr { return p.exprAt(precNone, true) }
 
 // exprs reads a list of expressions.
@@ -43,7 +44,8 @@ func (p *parser) exprs() []ast.Expr {
 	return list
 }
 
-// exprAt reads an expression whose operators bind at least as tight as min.
+// exprAt reads an expression whose operators have a precedence of at least min. If restricted is
+// set, it reads a b_expr.
 func (p *parser) exprAt(min int, restricted bool) ast.Expr {
 	if !p.enter() {
 		p.leave()
@@ -87,7 +89,7 @@ func (p *parser) prefix(restricted bool) ast.Expr {
 	return p.primary()
 }
 
-// negate is a minus before x: as in PostgreSQL it becomes part of a number.
+// negate applies a unary minus to x. As in PostgreSQL, the sign becomes part of a numeric literal.
 func (p *parser) negate(at ast.At, x ast.Expr) ast.Expr {
 	n, ok := x.(*ast.Literal)
 	if !ok || n.Kind != ast.IntLiteral && n.Kind != ast.NumericLiteral {
@@ -110,8 +112,8 @@ func (p *parser) negate(at ast.At, x ast.Expr) ast.Expr {
 	return n
 }
 
-// infixPrec returns how tight the current token binds as an infix operator, and
-// precNone if it is none.
+// infixPrec returns the precedence of the current token as an infix operator, or precNone if it is
+// not one.
 func (p *parser) infixPrec(restricted bool) int {
 	switch p.k {
 	case '+', '-':
@@ -171,8 +173,8 @@ func (p *parser) infixPrec(restricted bool) int {
 	return prec
 }
 
-// labelHere reports whether the current keyword is a bare column label rather
-// than an operator, because nothing follows that an operator could take.
+// labelHere reports whether the current keyword is a bare column label rather than an operator,
+// because no operand follows it.
 func (p *parser) labelHere() bool {
 	if p.label < 0 || p.depth != p.label+1 {
 		return false
@@ -187,7 +189,7 @@ func (p *parser) labelHere() bool {
 
 // infix reads the operators that follow left.
 func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
-	chained := precNone // the level of the operator just read, if it must not follow itself
+	chained := precNone // precedence of the previous operator, if it is not associative
 	for n := p.depth; ; {
 		prec := p.infixPrec(restricted)
 		if prec == precNone || prec < min {
@@ -244,7 +246,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 	}
 }
 
-// chainOr and chainAnd read a whole chain into one node.
+// chainOr and chainAnd read a whole chain of OR or AND operators into one node.
 func (p *parser) chainOr(at ast.At, left ast.Expr) ast.Expr {
 	args := make([]ast.Expr, 1, 2)
 	args[0] = left
@@ -322,8 +324,8 @@ func (p *parser) quantified(at ast.At, op ast.OpName, left ast.Expr) (ast.Expr, 
 	return q, true
 }
 
-// is reads IS ..., ISNULL and NOTNULL after x. The second result is the level
-// that must not follow.
+// is reads IS ..., ISNULL or NOTNULL after x. The second result is the precedence level that must
+// not follow directly, or precNone.
 func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 	switch p.k {
 	case kwIsnull:
@@ -427,9 +429,8 @@ func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 	return l, precLike
 }
 
-// parens reads ( ... ) of which it is not known yet whether a query or a list of
-// expressions is in it. Exactly one of the results is set; with single the list
-// has one element.
+// parens reads a parenthesized query or expression list, where the context allows both. Exactly one
+// of the results is set. If single is set, the list must have one element.
 func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 	p.expect('(')
 	if !p.enter() {
@@ -450,7 +451,7 @@ func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 		p.expect(')')
 		return nil, list
 	}
-	// Another parenthesis: whatever is in it may be an operand of ours.
+	// A second opening parenthesis may start a nested query or the first operand of an expression.
 	at := p.here()
 	sel, list := p.parens(false)
 	var left ast.Expr
@@ -476,7 +477,7 @@ func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 	return nil, list
 }
 
-// parenthesised makes the expression that (list) is.
+// parenthesised returns the expression for a parenthesized list: its only element, or a row.
 func (p *parser) parenthesised(at ast.At, list []ast.Expr) ast.Expr {
 	if len(list) == 1 {
 		return p.indirection(list[0])
@@ -484,7 +485,7 @@ func (p *parser) parenthesised(at ast.At, list []ast.Expr) ast.Expr {
 	return p.row(&ast.RowCtor{At: at, Fields: list})
 }
 
-// row reads OVERLAPS after a row.
+// row reads an optional OVERLAPS after a row constructor.
 func (p *parser) row(left *ast.RowCtor) ast.Expr {
 	if p.k != kwOverlaps {
 		return left
@@ -532,8 +533,8 @@ func (p *parser) explicitRow(at ast.At) *ast.RowCtor {
 	return r
 }
 
-// indirection reads .name, .* and subscripts after x, which was in parentheses,
-// a query or a parameter.
+// indirection reads field selections (.name and .*) and subscripts after x, which is a
+// parenthesized expression, a subquery or a parameter.
 func (p *parser) indirection(x ast.Expr) ast.Expr {
 	for n := p.depth; p.failed == nil; n++ {
 		if n > MaxDepth {

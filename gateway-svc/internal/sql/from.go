@@ -22,7 +22,7 @@ func (p *parser) tableRef() ast.TableExpr {
 	return p.joins(p.tablePrimary())
 }
 
-// joins reads the joins behind left.
+// joins reads the joins that follow left.
 func (p *parser) joins(left ast.TableExpr) ast.TableExpr {
 	for n := p.depth; p.failed == nil; n++ {
 		if n > MaxDepth {
@@ -57,7 +57,7 @@ func (p *parser) joinOperand() ast.TableExpr {
 	return right
 }
 
-// oneJoin reads exactly one join behind left, none if there is none.
+// oneJoin reads one join after left. If no join follows, it returns left.
 func (p *parser) oneJoin(left ast.TableExpr) ast.TableExpr {
 	j := &ast.Join{At: p.here(), Left: left, Kind: ast.InnerJoin}
 	switch p.k {
@@ -196,7 +196,8 @@ func (p *parser) parenTable() (*ast.Select, ast.TableExpr) {
 	return nil, j
 }
 
-// functionOrTable reads a table or a function with what may follow them.
+// functionOrTable reads a table or a function call in FROM, with its alias and other trailing
+// clauses.
 func (p *parser) functionOrTable(at ast.At) ast.TableExpr {
 	if p.k == kwRows && p.peek(1) == kwFrom && p.peek(2) == '(' {
 		return p.rowsFrom(at)
@@ -210,7 +211,7 @@ func (p *parser) functionOrTable(at ast.At) ast.TableExpr {
 		return f
 	}
 	if p.k.isTypeFunc() && !p.k.isColID() {
-		p.next() // a function's name, of which the rest is missing
+		p.next() // a function name without an argument list
 		p.unexpected()
 		return &ast.Table{}
 	}
@@ -245,8 +246,7 @@ func (p *parser) peekKind(n int) kind {
 	return p.peek(n)
 }
 
-// sqlFunctionName reports whether the current keyword is a function with a
-// syntax of its own.
+// sqlFunctionName reports whether the current keyword names a function with special syntax.
 func (p *parser) sqlFunctionName() bool {
 	switch p.k {
 	case kwCoalesce, kwExtract, kwGreatest, kwLeast, kwNormalize, kwNullif, kwOverlay, kwPosition, kwSubstring,
@@ -257,7 +257,7 @@ func (p *parser) sqlFunctionName() bool {
 	return false
 }
 
-// windowless reads a call in FROM, where FILTER and OVER are aliases.
+// windowless reads a function call in a context such as FROM, where it cannot have FILTER or OVER.
 func (p *parser) windowless() ast.Expr {
 	outer := p.bare
 	p.bare = p.depth
@@ -374,7 +374,7 @@ func (p *parser) table() ast.TableExpr {
 	return &t
 }
 
-// alias reads [AS] name [(columns)], if it is there.
+// alias reads an optional [AS] name [(columns)].
 func (p *parser) alias() ast.Alias {
 	a := ast.Alias{At: p.here()}
 	switch {
@@ -393,7 +393,7 @@ func (p *parser) alias() ast.Alias {
 	return a
 }
 
-// skipParens steps over ( ... ), whatever is in it.
+// skipParens skips a balanced pair of parentheses and its contents.
 func (p *parser) skipParens() {
 	p.expect('(')
 	for n := 1; n > 0 && p.failed == nil; {

@@ -1,7 +1,7 @@
 package sql
 
-// Keywords and their classes are those of PostgreSQL 15 (pg_get_keywords). Words of
-// NodeDB's own statements are not among them: they stay ordinary names.
+// The keywords and their classes are those of PostgreSQL 15 (pg_get_keywords). The words of
+// NodeDB-specific statements are not keywords, so they remain valid as names.
 const (
 	kwAbort kind = iota + firstKeyword
 	kwAbsolute
@@ -466,7 +466,7 @@ const (
 	endKeywords
 )
 
-// keywordClass says where a keyword may stand as a name.
+// keywordClass determines where a keyword may be used as a name.
 type keywordClass uint8
 
 const (
@@ -945,8 +945,8 @@ var keywords = [endKeywords - firstKeyword]keywordInfo{
 	kwZone - firstKeyword:             {"zone", unreserved, true},
 }
 
-// keywordIndex finds keywords by their first letter and length, which leaves a
-// handful to compare with.
+// keywordIndex groups the keywords by first letter and length, so that a lookup compares only a
+// few.
 var keywordIndex = func() (index [26][maxKeyword + 1][]kind) {
 	for i := range keywords {
 		w := keywords[i].word
@@ -959,7 +959,8 @@ var keywordIndex = func() (index [26][maxKeyword + 1][]kind) {
 // maxKeyword is the length of the longest keyword.
 const maxKeyword = 17
 
-// lookupKeyword returns the keyword that the lower-case word is, else tIdent.
+// lookupKeyword returns the token kind of a lower-case word, which is tIdent unless the word is a
+// keyword.
 func lookupKeyword(word string) kind {
 	if len(word) == 0 || len(word) > maxKeyword || word[0] < 'a' || word[0] > 'z' {
 		return tIdent

@@ -9,11 +9,11 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// maxName is the longest identifier in bytes; longer ones are cut off.
+// maxName is the maximum length of an identifier, in bytes. Longer identifiers are truncated.
 const maxName = 63
 
-// lexer cuts a text into tokens. What it cannot read becomes a tError token that
-// ends the text, so that an earlier syntax error is reported first.
+// lexer splits a text into tokens. Invalid input becomes a final tError token instead of an
+// immediate error, so that the parser can report an earlier syntax error first.
 type lexer struct {
 	text string
 	pos  int
@@ -63,8 +63,8 @@ func (l *lexer) at(i int) byte {
 	return 0
 }
 
-// statement appends the tokens of one statement to toks: up to its semicolon or
-// the end of the text, which is the last token. It ends early if meter fails.
+// statement appends the tokens of one statement to toks. The last token is the semicolon or the end
+// of the text. It stops early if meter returns an error.
 func (l *lexer) statement(toks []token, meter *planmem.Meter) ([]token, error) {
 	for {
 		toks = append(toks, token{})
@@ -76,8 +76,8 @@ func (l *lexer) statement(toks []token, meter *planmem.Meter) ([]token, error) {
 	}
 }
 
-// fail makes t the token of an error that begins at byte start and whose text
-// ends at end; the message gets PostgreSQL's "at or near".
+// fail turns t into an error token for the bytes [start, end). It appends PostgreSQL's "at or near"
+// suffix to the message.
 func (l *lexer) fail(t *token, start, end int, c dberr.Code, message string) {
 	l.failPlain(t, start, c, message+near(l.text, start, end))
 }
@@ -89,7 +89,7 @@ func (l *lexer) failPlain(t *token, start int, c dberr.Code, message string) *db
 	return l.err
 }
 
-// near is the end of a message about the text [start, end).
+// near returns the "at or near" suffix for an error about text[start:end].
 func near(text string, start, end int) string {
 	if start >= len(text) {
 		return " at end of input"
@@ -97,7 +97,7 @@ func near(text string, start, end int) string {
 	return ` at or near "` + text[start:end] + `"`
 }
 
-// charPos is the 1-based position in characters of byte offset off.
+// charPos converts a byte offset to a 1-based character position.
 func charPos(text string, off int) int {
 	return utf8.RuneCountInString(text[:min(off, len(text))]) + 1
 }
@@ -147,7 +147,7 @@ func (l *lexer) next(t *token) {
 		}
 	case class&cOp != 0:
 		l.operator(t)
-	default: // one of , ( ) [ ] ; or a character without a meaning
+	default: // one of , ( ) [ ] ; or a character that the grammar does not use
 		t.kind, l.pos = kind(b), start+1
 	}
 	if t.kind != tError {
@@ -155,7 +155,7 @@ func (l *lexer) next(t *token) {
 	}
 }
 
-// skip passes over white space and comments.
+// skip skips white space and comments. It returns false for an unterminated comment.
 func (l *lexer) skip(t *token) bool {
 	for l.pos < len(l.text) {
 		switch b := l.text[l.pos]; {
@@ -188,7 +188,7 @@ func (l *lexer) skip(t *token) bool {
 	return true
 }
 
-// line passes over the rest of the line.
+// line skips the rest of the line.
 func (l *lexer) line() {
 	if i := strings.IndexAny(l.text[l.pos:], "\r\n"); i >= 0 {
 		l.pos += i
@@ -197,7 +197,7 @@ func (l *lexer) line() {
 	l.pos = len(l.text)
 }
 
-// word reads a keyword or a name, or a string with a letter before it.
+// word reads a keyword, an identifier, or a string with a prefix letter such as E'...'.
 func (l *lexer) word(t *token, first byte) {
 	start := l.pos
 	if next := l.at(start + 1); next == '\'' {
@@ -209,7 +209,7 @@ func (l *lexer) word(t *token, first byte) {
 			l.bits(t, first|0x20)
 			return
 		case 'n', 'N':
-			// The word alone; the string is the next token.
+			// Return only the prefix. The string is the next token.
 			t.kind, t.str, l.pos = kwNchar, "nchar", start+1
 			return
 		}
@@ -245,7 +245,7 @@ func (l *lexer) word(t *token, first byte) {
 	}
 }
 
-// fold makes ASCII letters lower case, and nothing else.
+// fold converts ASCII letters to lower case and leaves other characters unchanged.
 func fold(s string) string {
 	var buf [maxName]byte
 	if len(s) > len(buf) {
@@ -271,7 +271,7 @@ func fold(s string) string {
 	return string(buf[:len(s)])
 }
 
-// truncateName cuts a name off at the last whole character of maxName bytes.
+// truncateName truncates a name to at most maxName bytes, at a character boundary.
 func truncateName(s string) string {
 	if len(s) <= maxName {
 		return s
@@ -283,7 +283,7 @@ func truncateName(s string) string {
 	return s[:n]
 }
 
-// wordEnd returns where the word around i ends.
+// wordEnd returns the end offset of the word that contains offset i.
 func (l *lexer) wordEnd(i int) int {
 	for i < len(l.text) && classes[l.text[i]]&cIdentPart != 0 {
 		i++
@@ -373,8 +373,8 @@ func (l *lexer) dollar(t *token) {
 	l.pos = i + n + len(tag)
 }
 
-// operator reads an operator by PostgreSQL's rules: it ends before a comment, and
-// ends in + or - only if it holds one of ~ ! @ # % ^ & | ` ?.
+// operator reads an operator by PostgreSQL's rules. An operator ends before a comment, and it can
+// end in + or - only if it contains one of ~ ! @ # % ^ & | ` ?.
 func (l *lexer) operator(t *token) {
 	start, i := l.pos, l.pos
 	free := false

@@ -7,8 +7,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// continues returns where a string goes on after a closing quote at end: white
-// space with a line break in it, then another quote. Comments may stand between.
+// continues reports whether the string that ends at offset end is continued, and returns the offset
+// of the next opening quote. The two parts must be separated by white space that contains a line
+// break, and may be separated by comments.
 func (l *lexer) continues(end int) (int, bool) {
 	newline := false
 	for i := end; i < len(l.text); i++ {
@@ -31,7 +32,8 @@ func (l *lexer) continues(end int) (int, bool) {
 	return 0, false
 }
 
-// quoted reads '...', or E'...' where open is beyond start.
+// quoted reads a string whose opening quote is at offset open. If open is greater than start, the
+// string has an E prefix and may contain escapes.
 func (l *lexer) quoted(t *token, start, open int) {
 	escapes := open > start
 	i := open + 1
@@ -108,7 +110,7 @@ func invalidUTF8(b []byte) string {
 	return `invalid byte sequence for encoding "UTF8"`
 }
 
-// escape reads the escape at i within E”.
+// escape reads the backslash escape at offset i of an E'...' string.
 func (l *lexer) escape(t *token, start int, buf []byte, i int) ([]byte, int, bool) {
 	if i+1 >= len(l.text) {
 		l.fail(t, start, len(l.text), dberr.SyntaxError, "unterminated quoted string")
@@ -220,7 +222,7 @@ func hexDigit(b byte) int {
 	return -1
 }
 
-// bits reads B'...' or X'...'; whether the digits fit is for the type to say.
+// bits reads B'...' or X'...'. The digits are validated later, by the type's input function.
 func (l *lexer) bits(t *token, letter byte) {
 	start, i := l.pos, l.pos+2
 	var buf []byte
@@ -248,7 +250,7 @@ func (l *lexer) bits(t *token, letter byte) {
 	}
 }
 
-// delimited reads the rest of "...", whose first character is at i.
+// delimited reads the rest of a double-quoted identifier whose first character is at offset i.
 func (l *lexer) delimited(t *token, start, i int) (string, bool) {
 	open := i
 	var buf []byte
@@ -303,7 +305,7 @@ func (l *lexer) unicodeName(t *token) {
 	}
 }
 
-// unescape applies U&'s escapes to s, after reading UESCAPE if it follows.
+// unescape reads an optional UESCAPE clause and then resolves the Unicode escapes in s.
 func (l *lexer) unescape(t *token, start int, s string, k kind) {
 	end := l.pos
 	escape := byte('\\')

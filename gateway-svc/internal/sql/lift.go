@@ -3,13 +3,13 @@ package sql
 import "strconv"
 
 const (
-	maxLiftText = 512 // bytes of a text whose constants are looked at
+	maxLiftText = 512 // maximum length in bytes of a text whose constants are lifted
 	maxLifted   = 16
 )
 
-// liftable are the reserved keywords of statements whose integers may as well be parameters of
-// their type. A clause where a constant says more than its value is not among them, such
-// as ORDER BY 1.
+// liftable marks the reserved keywords that may appear in a statement whose integers are replaced
+// with parameters. It excludes clauses in which a constant means more than its value, such as ORDER
+// BY 1.
 var liftable = func() (in [len(keywords)]bool) {
 	for _, k := range []kind{
 		kwSelect, kwFrom, kwWhere, kwAnd, kwInsert, kwInto, kwValues, kwOn, kwConflict, kwDo, kwNothing,
@@ -20,10 +20,10 @@ var liftable = func() (in [len(keywords)]bool) {
 	return in
 }()
 
-// Lift puts parameters in the places of a simple statement's integer constants, so that
-// texts which differ in those alone have one plan. It returns the new text and the
-// constants, whose types are int4, or int8 where they need it. It is false if there is
-// nothing to lift, or if it might change what the statement means.
+// Lift replaces the integer constants of a simple statement with parameters, so that statements
+// which differ only in those constants share one plan. It returns the new text and the constants.
+// Their type is int4, or int8 if they do not fit. It returns false if there is nothing to replace,
+// or if replacing could change the meaning of the statement.
 func Lift(text string) (string, []int64, bool) {
 	if len(text) > maxLiftText {
 		return "", nil, false
@@ -37,10 +37,11 @@ func Lift(text string) (string, []int64, bool) {
 	}
 	buf := make([]byte, 0, len(text)+8)
 	var ints []int64
-	done := 0 // bytes of text that buf stands for
-	// Terms of sums are lifted only where they are written: in a condition an index may have them.
+	done := 0 // the number of bytes of text that have been copied to buf
+	// A number after + or - is lifted only in a value that is written. In a condition, it may have
+	// to match an index expression.
 	written := insert || t.kind == kwUpdate
-	sign := -1 // where a minus stands that belongs to a number behind it
+	sign := -1 // offset of a minus sign that belongs to the following number
 	for before := t.kind; ; before = t.kind {
 		l.next(&t)
 		written = written && t.kind != kwWhere && t.kind != kwOn && t.kind != kwFrom
@@ -73,7 +74,7 @@ func Lift(text string) (string, []int64, bool) {
 		case t.kind == kwValues:
 			insert = false
 		case t.kind == '(' && (before == tIdent || before == kwCurrentTimestamp || before.isKeyword() && before.class() == unreserved && before != kwConflict) && !insert:
-			return "", nil, false // a function may ask for a constant
+			return "", nil, false // a function may require a constant argument
 		case t.kind == tIdent, t.kind == tString, t.kind == '=', t.kind == '<', t.kind == '>', t.kind == tLessEquals,
 			t.kind == tGreaterEquals, t.kind == tNotEquals, t.kind == ',', t.kind == '.', t.kind == '(', t.kind == ')',
 			t.kind == '+', t.kind == '*':
@@ -84,7 +85,7 @@ func Lift(text string) (string, []int64, bool) {
 	}
 }
 
-// ends tells whether nothing follows but space.
+// ends reports whether only white space and comments remain.
 func (l *lexer) ends() bool {
 	var t token
 	l.next(&t)

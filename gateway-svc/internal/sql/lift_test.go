@@ -8,7 +8,7 @@ import (
 
 func TestLift(t *testing.T) {
 	for _, c := range []struct {
-		text, want string // "" is not lifted
+		text, want string // an empty want means that nothing is lifted
 		ints       []int64
 	}{
 		{"SELECT v FROM rows WHERE id = 17", "SELECT v FROM rows WHERE id = $1", []int64{17}},

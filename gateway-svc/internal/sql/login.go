@@ -2,7 +2,7 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// acceptPair steps over a word of NodeDB's own and a keyword.
+// acceptPair consumes a NodeDB-specific word followed by a keyword, if both are present.
 func (p *parser) acceptPair(word string, k kind) bool {
 	if !p.isWord(0, word) || p.peek(1) != k {
 		return false
@@ -12,7 +12,8 @@ func (p *parser) acceptPair(word string, k kind) bool {
 	return true
 }
 
-// createLogin reads what follows CREATE if that is API KEY or LOGIN RULE; else it is nil.
+// createLogin reads the rest of CREATE API KEY or CREATE LOGIN RULE. It returns nil for other
+// statements.
 func (p *parser) createLogin(at ast.At) ast.Stmt {
 	if p.acceptPair("login", kwRule) {
 		return p.createLoginRule(at)
@@ -56,7 +57,7 @@ func (p *parser) createLoginRule(at ast.At) ast.Stmt {
 	return s
 }
 
-// dropLogin is createLogin for DROP.
+// dropLogin reads the rest of DROP API KEY or DROP LOGIN RULE. It returns nil for other statements.
 func (p *parser) dropLogin(at ast.At) ast.Stmt {
 	switch {
 	case p.acceptPair("login", kwRule):
@@ -67,7 +68,7 @@ func (p *parser) dropLogin(at ast.At) ast.Stmt {
 	return nil
 }
 
-// deny reads DENY or ALLOW, of which the second word is known to be right.
+// deny reads DENY or ALLOW. The caller has already checked the second word.
 func (p *parser) deny(at ast.At) ast.Stmt {
 	s := &ast.Deny{At: at, Allow: p.take() == "allow", What: upper(p.take())}
 	switch s.What {

@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// shapeTokens is how many tokens tell statements apart: long lists of rows are not read twice.
+// shapeTokens is the number of leading tokens that identify a statement. The limit avoids lexing
+// long lists of rows a second time.
 const shapeTokens = 4096
 
-// shape calls f with the tokens of a text, as far as it can be read. All constants are
-// tString, a number together with its sign.
+// shape calls f for each token of a text, up to the first lexical error. It reports every constant
+// as a tString token, and includes the sign in a number.
 func shape(text string, f func(t token)) {
 	l := lexer{text: text}
 	var before kind
@@ -27,7 +28,7 @@ func shape(text string, f func(t token)) {
 		case tInt, tNumeric, tBit, tHex:
 			t.kind = tString
 		case tIdent:
-			if before == kwPassword { // in the wrong quotes, or in none
+			if before == kwPassword { // a password in double quotes or without quotes
 				t.kind = tString
 			}
 		}
@@ -36,8 +37,9 @@ func shape(text string, f func(t token)) {
 	}
 }
 
-// Fingerprint is the same, in every process, for statements that differ in constants,
-// parameters, comments, blanks and the case of words alone. It is FNV-1a of their tokens.
+// Fingerprint returns the FNV-1a hash of a statement's tokens. It is the same, in every process,
+// for statements that differ only in constants, parameters, comments, white space and the case of
+// keywords and unquoted names.
 func Fingerprint(text string) int64 {
 	const prime = 1099511628211
 	h := uint64(14695981039346656037)
@@ -57,8 +59,8 @@ func Fingerprint(text string) int64 {
 	return int64(h)
 }
 
-// Normalize returns about limit bytes of a text at most, with parameters in the places of
-// its constants and without comments.
+// Normalize returns a text with its constants replaced by parameters and its comments removed. It
+// truncates the result to about limit bytes.
 func Normalize(text string, limit int) string {
 	last := 0
 	shape(text, func(t token) {
@@ -85,8 +87,8 @@ func Normalize(text string, limit int) string {
 	return strings.Trim(b.String(), "; ")
 }
 
-// Redact returns the beginning of a text for others to see: normalized, if it may have a password
-// or an API key.
+// Redact returns the first limit bytes of a text in a form that other users may see. It normalizes
+// a text that may contain a password or an API key.
 func Redact(text string, limit int) string {
 	if text = clip(text, limit); strings.Contains(strings.ToLower(text), "password") || strings.Contains(text, "ndb_") {
 		return Normalize(text, limit)
@@ -94,5 +96,5 @@ func Redact(text string, limit int) string {
 	return text
 }
 
-// clip returns the whole characters in the first n bytes of s.
+// clip truncates s to at most n bytes, at a character boundary.
 func clip(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }

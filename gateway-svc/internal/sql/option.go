@@ -29,7 +29,7 @@ func (p *parser) optionValue() ast.Expr {
 	return p.wordOrString()
 }
 
-// utilityOptions reads (name [value], ...), as EXPLAIN and VACUUM have them.
+// utilityOptions reads the option list of EXPLAIN or VACUUM: (name [value], ...).
 func (p *parser) utilityOptions() []ast.Option {
 	var list []ast.Option
 	p.expect('(')
@@ -53,7 +53,7 @@ func (p *parser) utilityOptions() []ast.Option {
 	return list
 }
 
-// relOptions reads (name [= value], ...), as WITH has them.
+// relOptions reads the option list of a WITH clause: (name [= value], ...).
 func (p *parser) relOptions() []ast.Option {
 	var list []ast.Option
 	p.expect('(')

@@ -15,8 +15,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// tail ends a text with a syntax error of ours, so that PostgreSQL, which parses
-// a whole text before it runs anything, never runs it.
+// tail appends a deliberate syntax error to a text. PostgreSQL parses a whole text before it runs
+// any of it, so it never runs the statement under test.
 const tail = "\n;\n%%%% ours"
 
 // TestAgainstPostgres compares acceptance, messages and positions with a real
@@ -59,21 +59,22 @@ func TestAgainstPostgres(t *testing.T) {
 				want.Code, want.Position, want.Message, text)
 		}
 	}
-	// What differs is where PostgreSQL looks one token further, in statements that
-	// NodeDB does not carry out, and syntax of later versions.
+	// The known differences are places where PostgreSQL looks one token further ahead, statements
+	// that NodeDB does not execute, and syntax from later PostgreSQL versions.
 	t.Logf("%d of %d texts differ", differ, len(texts))
 	if differ > len(texts)/100 {
 		t.Errorf("%d of %d texts differ", differ, len(texts))
 	}
 }
 
-// extended reports whether PostgreSQL 15 refuses what NodeDB takes: queries in FROM
-// need no alias (as from version 16 on), and { begins a document.
+// extended reports whether PostgreSQL 15's error is about syntax that NodeDB's parser accepts: a
+// subquery in FROM without an alias (allowed since version 16), or a document literal.
 func extended(want string) bool {
 	return strings.HasSuffix(want, "in FROM must have an alias") || strings.Contains(want, `near "{"`)
 }
 
-// unlooked reports whether a text is a statement that the parser only names.
+// unlooked reports whether a text contains a statement that the parser only recognizes by name and
+// then skips.
 func unlooked(text string) bool {
 	all, err := Parse(text)
 	if err != nil {
@@ -87,8 +88,8 @@ func unlooked(text string) bool {
 	return false
 }
 
-// mutations are the texts themselves, and each cut off or with a token doubled
-// or left out, at a place that depends on the text alone.
+// mutations returns the texts and three variants of each: truncated at a token, with that token
+// removed, and with it doubled. The choice of token is deterministic.
 func mutations(texts []string) []string {
 	var all []string
 	for i, text := range texts {

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// alterDefaults reads ALTER DEFAULT PRIVILEGES behind its first word.
+// alterDefaults reads the rest of ALTER DEFAULT PRIVILEGES, after ALTER.
 func (p *parser) alterDefaults(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwPrivileges)
@@ -52,15 +52,15 @@ func (p *parser) reassignOwned(at ast.At) ast.Stmt {
 	return s
 }
 
-// dropOwned reads DROP OWNED behind its first word.
+// dropOwned reads the rest of DROP OWNED, after DROP.
 func (p *parser) dropOwned(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwBy)
 	return &ast.DropOwned{At: at, Roles: p.roles(), Cascade: p.cascade()}
 }
 
-// argumentTypes reads the arguments that tell a function from others of its name: never nil. Their
-// names do not count, nor do those that are OUT.
+// argumentTypes reads the argument list that identifies an overloaded function, and returns the
+// types. It ignores argument names and OUT arguments. The result is never nil.
 func (p *parser) argumentTypes() []*ast.TypeName {
 	types := []*ast.TypeName{}
 	p.expect('(')
@@ -74,7 +74,7 @@ func (p *parser) argumentTypes() []*ast.TypeName {
 		}
 		mode()
 		t := p.typeName()
-		if p.k != ',' && p.k != ')' { // that was its name
+		if p.k != ',' && p.k != ')' { // the first word was the argument's name
 			mode()
 			t = p.typeName()
 		}

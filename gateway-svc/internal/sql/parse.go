@@ -10,30 +10,29 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// MaxDepth is how deep statements and expressions may nest, chains of binary
-// operators included (but those of AND and OR, which become one node).
+// MaxDepth is the maximum nesting depth of statements and expressions. A chain of binary operators
+// counts as nesting, except for a chain of AND or OR, which becomes a single node.
 const MaxDepth = 4000
 
-// parser reads one text. The first error sticks: from then on every token is the
-// end of the text, so that all rules run out by themselves; nobody looks at what
-// they return then.
+// parser parses one text. Only the first error is kept. After an error, every token is the end of
+// input, so all grammar rules return on their own, and their results are ignored.
 type parser struct {
 	lexer
-	toks  []token // of the current statement
+	toks  []token // the tokens of the current statement
 	i     int
-	k     kind // of toks[i]
+	k     kind // the kind of toks[i]
 	depth int
 	// label is the depth of the expression that a bare column label may follow.
 	label int
-	// bare is the depth of the call that takes neither FILTER nor OVER.
+	// bare is the depth of the function call that cannot have FILTER or OVER.
 	bare int
-	// similar is the depth of SUBSTRING's first argument, which SIMILAR ends.
+	// similar is the depth of the first argument of SUBSTRING, which the keyword SIMILAR terminates.
 	similar int
 	failed  *dberr.Error
 	meter   *planmem.Meter
 }
 
-// parsers keep their token slices.
+// parsers pools parsers, so that their token slices are reused.
 var parsers = sync.Pool{New: func() any { return &parser{toks: make([]token, 0, 256)} }}
 
 // maxKeptTokens bounds the memory that an idle parser holds.
@@ -63,8 +62,8 @@ func Parse(text string) ([]ast.Spanned, error) {
 	return all, nil
 }
 
-// ParseEach is Parse that hands each statement to visit instead of keeping it. It reports the
-// tokens to meter, which may be nil, and stops if the meter fails.
+// ParseEach is like Parse, but passes each statement to visit instead of collecting them. It
+// reports the tokens to meter, which may be nil, and stops if the meter fails.
 func ParseEach(text string, meter *planmem.Meter, visit func(ast.Spanned)) error {
 	if err := checkText(text); err != nil {
 		return err
@@ -92,10 +91,10 @@ func ParseEach(text string, meter *planmem.Meter, visit func(ast.Spanned)) error
 	}
 }
 
-// ParseOne parses a text that holds exactly one statement, or none (nil).
+// ParseOne parses a text that contains at most one statement. It returns nil if there is none.
 func ParseOne(text string) (ast.Stmt, error) { return ParseOneWithin(text, nil) }
 
-// ParseOneWithin is ParseOne as a new pass of meter.
+// ParseOneWithin is like ParseOne, and accounts for the work as a new pass of meter.
 func ParseOneWithin(text string, meter *planmem.Meter) (ast.Stmt, error) {
 	meter.StartPass(0)
 	var stmt ast.Stmt
@@ -127,7 +126,7 @@ func ParseExpr(text string) (ast.Expr, error) {
 	return x, nil
 }
 
-// checkText refuses what is no text in UTF-8.
+// checkText returns an error if text is not valid UTF-8 or contains a NUL byte.
 func checkText(text string) error {
 	if utf8.ValidString(text) && strings.IndexByte(text, 0) < 0 {
 		return nil
@@ -149,7 +148,7 @@ func (p *parser) load() {
 	}
 }
 
-// more lexes on behind a semicolon that does not end the statement.
+// more lexes the tokens after a semicolon that does not end the statement.
 func (p *parser) more() {
 	var err error
 	p.toks, err = p.lexer.statement(p.toks, p.meter)
@@ -163,7 +162,7 @@ func (p *parser) stopOn(err error) {
 	}
 }
 
-// next steps to the next token.
+// next advances to the next token.
 func (p *parser) next() {
 	if p.i+1 < len(p.toks) {
 		p.i++
@@ -173,13 +172,13 @@ func (p *parser) next() {
 	}
 }
 
-// tok is the current token.
+// tok returns the current token.
 func (p *parser) tok() *token { return &p.toks[p.i] }
 
-// here is where the current token begins.
+// here returns the offset at which the current token begins.
 func (p *parser) here() ast.At { return ast.At(p.toks[p.i].start) }
 
-// prevEnd is where the token before the current one ends.
+// prevEnd returns the offset at which the previous token ends.
 func (p *parser) prevEnd() int {
 	if p.i == 0 {
 		return 0
@@ -187,7 +186,7 @@ func (p *parser) prevEnd() int {
 	return int(p.toks[p.i-1].end)
 }
 
-// peek is the kind of the n-th token after the current one.
+// peek returns the kind of the nth token after the current one.
 func (p *parser) peek(n int) kind {
 	if p.i+n < len(p.toks) {
 		return p.toks[p.i+n].kind
@@ -195,7 +194,7 @@ func (p *parser) peek(n int) kind {
 	return tEOF
 }
 
-// accept steps over a token of that kind, if it is the current one.
+// accept consumes the current token if it is of kind k, and reports whether it did.
 func (p *parser) accept(k kind) bool {
 	if p.k != k {
 		return false
@@ -204,14 +203,14 @@ func (p *parser) accept(k kind) bool {
 	return true
 }
 
-// expect steps over a token that must be there.
+// expect consumes a token of kind k, or reports a syntax error.
 func (p *parser) expect(k kind) {
 	if !p.accept(k) {
 		p.unexpected()
 	}
 }
 
-// accept2 steps over two tokens, if both are there.
+// accept2 consumes the next two tokens if they are of kinds a and b.
 func (p *parser) accept2(a, b kind) bool {
 	if p.k != a || p.peek(1) != b {
 		return false
@@ -221,8 +220,8 @@ func (p *parser) accept2(a, b kind) bool {
 	return true
 }
 
-// isWord reports whether the n-th token after the current one is that plain
-// name: a word of NodeDB's own grammar, which is no keyword.
+// isWord reports whether the nth token after the current one is the given unquoted identifier. It
+// is for the words of NodeDB-specific statements, which are not keywords.
 func (p *parser) isWord(n int, word string) bool {
 	if p.i+n >= len(p.toks) {
 		return false
@@ -231,7 +230,7 @@ func (p *parser) isWord(n int, word string) bool {
 	return t.kind == tIdent && !t.quoted && t.str == word
 }
 
-// acceptWord steps over such a word.
+// acceptWord consumes the current token if it is the given unquoted identifier.
 func (p *parser) acceptWord(word string) bool {
 	if !p.isWord(0, word) {
 		return false
@@ -240,7 +239,8 @@ func (p *parser) acceptWord(word string) bool {
 	return true
 }
 
-// stop makes err the outcome and the current token the end.
+// stop records err as the result, unless there is an earlier error, and skips to the end of the
+// input.
 func (p *parser) stop(err *dberr.Error) {
 	if p.failed != nil {
 		return
@@ -252,10 +252,10 @@ func (p *parser) stop(err *dberr.Error) {
 	p.pos = len(p.text)
 }
 
-// unexpected reports the current token.
+// unexpected reports a syntax error at the current token.
 func (p *parser) unexpected() {
 	if p.failed != nil {
-		return // the first error counts, and a position takes time to find
+		return // only the first error is kept, and computing a position is expensive
 	}
 	t := p.tok()
 	if t.kind == tError {
@@ -266,12 +266,13 @@ func (p *parser) unexpected() {
 		At(charPos(p.text, int(t.start))))
 }
 
-// errorAt reports a message about the place at.
+// errorAt reports an error at the offset at.
 func (p *parser) errorAt(at ast.At, c dberr.Code, format string, args ...any) {
 	p.stop(dberr.New(c, format, args...).At(charPos(p.text, int(at))))
 }
 
-// enter counts a level of nesting; leave must follow.
+// enter increments the nesting depth, and returns false if parsing must stop. The caller must call
+// leave in either case.
 func (p *parser) enter() bool {
 	if p.depth++; p.depth > MaxDepth {
 		p.tooDeep()
@@ -288,7 +289,7 @@ func (p *parser) tooDeep() {
 
 func (p *parser) leave() { p.depth-- }
 
-// take returns the current token's text and steps on.
+// take consumes the current token and returns its text.
 func (p *parser) take() string {
 	s := p.toks[p.i].str
 	p.next()
@@ -348,7 +349,7 @@ func (p *parser) columnList() []string {
 	return list
 }
 
-// optColumnList reads (a, b, ...) if it is there.
+// optColumnList reads an optional (a, b, ...).
 func (p *parser) optColumnList() []string {
 	if p.k != '(' {
 		return nil
@@ -372,7 +373,7 @@ func (p *parser) name() ast.Name {
 	return n
 }
 
-// dotted returns the dotted name that begins at start, read to its end.
+// dotted consumes the rest of the dotted name that begins at offset start, and returns its text.
 func (p *parser) dotted(start int) string {
 	for p.accept('.') {
 		p.colLabel()
@@ -389,10 +390,11 @@ func (p *parser) names() []ast.Name {
 	return list
 }
 
-// anyName is as name; the grammar calls it any_name where no relation is meant.
+// anyName is the same as name. PostgreSQL's grammar uses any_name for objects other than relations.
 func (p *parser) anyName() ast.Name { return p.name() }
 
-// role reads a RoleSpec; PUBLIC and CURRENT_USER stay words.
+// role reads a RoleSpec. PUBLIC, CURRENT_USER and similar keywords are returned as lower-case
+// words.
 func (p *parser) role() string {
 	switch p.k {
 	case kwCurrentUser, kwSessionUser, kwCurrentRole:
@@ -430,8 +432,8 @@ func (p *parser) signedInt() int64 {
 	return sign * n
 }
 
-// number reads NumericOnly: a number with a sign, as a Literal or a Unary over
-// one.
+// numericOnly reads a NumericOnly: a signed number. It returns a Literal, or a Unary minus on a
+// Literal.
 func (p *parser) numericOnly() ast.Expr {
 	at := p.here()
 	if p.k == '+' {

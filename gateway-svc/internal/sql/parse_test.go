@@ -47,7 +47,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// Nesting beyond the limit is an error, never an exhausted stack.
+// Nesting beyond the limit must produce an error, never a stack overflow.
 func TestDepth(t *testing.T) {
 	const n = 10_000
 	for name, text := range map[string]string{
@@ -84,7 +84,7 @@ func TestDepth(t *testing.T) {
 			t.Errorf("%s: %v, want statement_too_complex", name, err)
 		}
 	}
-	// A long chain of AND is one node, and no nesting.
+	// A long chain of AND becomes one node and does not count as nesting.
 	if _, err := Parse("SELECT 1 WHERE a" + strings.Repeat(" AND a", 5*n)); err != nil {
 		t.Error(err)
 	}
@@ -109,7 +109,7 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// Words of NodeDB's statements stay names.
+// The words of NodeDB-specific statements remain valid as names.
 func TestExtensionWordsAreNames(t *testing.T) {
 	for _, text := range []string{
 		"SELECT match, depth, search, graph, collection, upsert, describe, live, topic FROM search match",

@@ -12,7 +12,7 @@ func (p *parser) policyName() (string, ast.Name) {
 	return name, p.name()
 }
 
-// createPolicy reads CREATE POLICY, from its second word on; and so do the next two.
+// createPolicy reads CREATE POLICY, starting at the word POLICY. So do alterPolicy and dropPolicy.
 func (p *parser) createPolicy(at ast.At) ast.Stmt {
 	p.next()
 	s := &ast.CreatePolicy{At: at}
@@ -74,7 +74,8 @@ func (p *parser) policyClauses(c *ast.PolicyClauses) {
 	}
 }
 
-// rowSecurity reads ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY; false if something else comes.
+// rowSecurity reads ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY. It returns false for any
+// other clause.
 func (p *parser) rowSecurity(a *ast.AlterAction) bool {
 	switch {
 	case p.accept2(kwEnable, kwRow):

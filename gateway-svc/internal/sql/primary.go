@@ -131,7 +131,8 @@ func (p *parser) keywordExpr(at ast.At) ast.Expr {
 	return p.nameExpr()
 }
 
-// sqlValue reads CURRENT_DATE and its kin; nil if it is none of them.
+// sqlValue reads a function without parentheses, such as CURRENT_DATE. It returns nil if the
+// current token is not one.
 func (p *parser) sqlValue(at ast.At) ast.Expr {
 	v := &ast.SQLValue{At: at, Precision: -1}
 	switch p.k {
@@ -177,7 +178,8 @@ func (p *parser) sqlValue(at ast.At) ast.Expr {
 	return v
 }
 
-// typedLiteral reads the string of `type 'string'`; constType has seen it.
+// typedLiteral reads the string of a typed literal, `type 'string'`, whose type has already been
+// read.
 func (p *parser) typedLiteral(at ast.At, t *ast.TypeName) ast.Expr {
 	lit := &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Text: p.str()}
 	if t.Name == "interval" && t.Schema == "pg_catalog" && len(t.Mods) == 0 {
@@ -239,7 +241,8 @@ func (p *parser) arrayElems(at ast.At) ast.Expr {
 	return a
 }
 
-// nameExpr reads what begins with a name: a column, a call, a typed literal.
+// nameExpr reads an expression that begins with a name: a column reference, a function call or a
+// typed literal.
 func (p *parser) nameExpr() ast.Expr {
 	first := p.k
 	t := *p.tok()
@@ -270,10 +273,10 @@ func (p *parser) nameExpr() ast.Expr {
 	return &ref.ColumnRef
 }
 
-// dottedExpr reads on behind the first name of a dotted or subscripted one.
+// dottedExpr reads the rest of a dotted or subscripted name, after its first part.
 func (p *parser) dottedExpr(at ast.At, first kind, name string) ast.Expr {
 	if !first.isColID() {
-		// PostgreSQL allows type_func_name keywords to be called only plainly.
+		// PostgreSQL allows type_func_name keywords only as unqualified function names.
 		p.unexpected()
 		return nil
 	}
@@ -310,7 +313,7 @@ func (p *parser) dottedExpr(at ast.At, first kind, name string) ast.Expr {
 	return &ref.ColumnRef
 }
 
-// call reads a call's arguments and clauses behind its name.
+// call reads the arguments and clauses of a function call, after its name.
 func (p *parser) call(at ast.At, schema, name string) ast.Expr {
 	f := &ast.Func{At: at, Schema: schema, Name: name}
 	p.expect('(')
@@ -354,7 +357,8 @@ func (p *parser) call(at ast.At, schema, name string) ast.Expr {
 	return p.callTail(f)
 }
 
-// modifiedLiteral is name(mods) 'string': a typed literal after all.
+// modifiedLiteral handles name(modifiers) 'string', which starts like a function call but is a
+// typed literal.
 func (p *parser) modifiedLiteral(f *ast.Func) ast.Expr {
 	for _, a := range f.Args {
 		if n, ok := a.(*ast.NamedArg); ok {
@@ -369,7 +373,7 @@ func (p *parser) modifiedLiteral(f *ast.Func) ast.Expr {
 	return p.typedLiteral(f.At, &ast.TypeName{At: f.At, Schema: f.Schema, Name: f.Name, Mods: f.Args})
 }
 
-// argument reads an argument, with its name perhaps.
+// argument reads a function argument, which may be named.
 func (p *parser) argument() ast.Expr {
 	if next := p.peek(1); (next == tEqualsGreater || next == tColonEquals) && p.k.isTypeFunc() {
 		n := &ast.NamedArg{At: p.here(), Name: p.take()}
@@ -422,7 +426,7 @@ func (p *parser) callTail(x ast.Expr) ast.Expr {
 	return f
 }
 
-// sqlCall makes a call of one of SQL's own functions.
+// sqlCall returns a call of a pg_catalog function that was written in special SQL syntax.
 func sqlCall(at ast.At, name string, syntax ast.FuncSyntax, args ...ast.Expr) *ast.Func {
 	return &ast.Func{At: at, Schema: "pg_catalog", Name: name, Syntax: syntax, Args: args}
 }

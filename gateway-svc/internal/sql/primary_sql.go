@@ -5,9 +5,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// sqlFunction reads a function with a syntax of its own, whose keyword is the
-// current token and followed by a parenthesis. Not ok: it is none, nothing was
-// read.
+// sqlFunction reads a function with special syntax, whose keyword is the current token and is
+// followed by a parenthesis. If the keyword is not such a function, it consumes nothing and returns
+// false.
 func (p *parser) sqlFunction(at ast.At) (ast.Expr, bool) {
 	k := p.k
 	switch k {
@@ -287,7 +287,7 @@ func (p *parser) document() ast.Expr {
 		if p.k == tString {
 			f.Name = p.take()
 		} else {
-			// Field names keep their case, unlike SQL's.
+			// Unlike SQL identifiers, field names keep their case.
 			f.Name = p.fieldName()
 		}
 		if seen[f.Name] {

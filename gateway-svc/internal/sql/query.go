@@ -5,8 +5,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// startsQuery reports whether the current token begins a query other than a
-// parenthesis.
+// startsQuery reports whether the current token is a keyword that begins a query.
 func (p *parser) startsQuery() bool {
 	switch p.k {
 	case kwSelect, kwWith, kwTable:
@@ -17,8 +16,8 @@ func (p *parser) startsQuery() bool {
 	return false
 }
 
-// queryGoesOn reports whether a query in parentheses is followed by what makes it
-// a part of a larger one.
+// queryGoesOn reports whether the current token continues a parenthesized query, with a set
+// operation or a clause such as ORDER BY.
 func (p *parser) queryGoesOn() bool {
 	switch p.k {
 	case kwUnion, kwIntersect, kwExcept, kwOrder, kwLimit, kwOffset, kwFetch, kwFor:
@@ -87,8 +86,8 @@ func (p *parser) queryTerm() *ast.Select {
 	return &ast.Select{}
 }
 
-// setOperation reads UNION, INTERSECT and EXCEPT behind left. INTERSECT binds
-// tighter (level 1).
+// setOperation reads the UNION, INTERSECT and EXCEPT operations that follow left and have a
+// precedence of at least min. INTERSECT has precedence 1, and the others have 0.
 func (p *parser) setOperation(left *ast.Select, min int) *ast.Select {
 	for n := p.depth; p.failed == nil; n++ {
 		level, op := 0, ast.NoSetOp
@@ -118,8 +117,8 @@ func (p *parser) setOperation(left *ast.Select, min int) *ast.Select {
 	return left
 }
 
-// queryTail reads ORDER BY, LIMIT, OFFSET, FETCH and locking behind q, and hangs
-// with before it. Of a query in parentheses set operations may follow, too.
+// queryTail reads the ORDER BY, LIMIT, OFFSET, FETCH and locking clauses that follow q, and
+// attaches the WITH clause that preceded it. If q was parenthesized, set operations may follow too.
 func (p *parser) queryTail(q *ast.Select, with *ast.With) *ast.Select {
 	switch p.k {
 	case kwUnion, kwIntersect, kwExcept:
@@ -264,7 +263,7 @@ func (p *parser) fetchCount() ast.Expr {
 	return p.primary()
 }
 
-// locking reads FOR UPDATE and its kin.
+// locking reads locking clauses, such as FOR UPDATE.
 func (p *parser) locking(q *ast.Select) {
 	if p.accept2(kwFor, kwRead) {
 		p.expect(kwOnly)
@@ -374,8 +373,8 @@ func (p *parser) cte() ast.CTE {
 	return c
 }
 
-// preparable reads a statement that may stand in a CTE or after PREPARE:
-// SELECT, INSERT, UPDATE, DELETE, MERGE and VALUES.
+// preparable reads a statement that is allowed in a CTE or in PREPARE: SELECT, VALUES, INSERT,
+// UPSERT, UPDATE, DELETE or MERGE.
 func (p *parser) preparable() ast.Stmt {
 	if !p.enter() {
 		p.leave()

@@ -2,7 +2,7 @@ package sql
 
 import "strings"
 
-// QuoteName returns a name as SQL: quoted where it has to be.
+// QuoteName returns a name as a SQL identifier, quoted if necessary.
 func QuoteName(name string) string {
 	plain := name != "" && (name[0] >= 'a' && name[0] <= 'z' || name[0] == '_')
 	for i := 0; i < len(name) && plain; i++ {
@@ -26,7 +26,8 @@ func QuoteString(s string) string {
 	return q
 }
 
-// QuoteFunctionName quotes a function's name: type_func keywords need no quotes.
+// QuoteFunctionName is like QuoteName for a function name. Keywords that may name a function need
+// no quotes unless the name is qualified.
 func QuoteFunctionName(name string, qualified bool) string {
 	if k := lookupKeyword(name); k != tIdent && k.class() == typeFunc && !qualified {
 		return name

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// createRole reads CREATE USER|ROLE|GROUP behind that word.
+// createRole reads the rest of CREATE USER, ROLE or GROUP, after that keyword.
 func (p *parser) createRole(at ast.At, kind string) ast.Stmt {
 	s := &ast.CreateRole{At: at, Kind: kind}
 	s.IfNotExists = p.ifNotExists()
@@ -15,7 +15,8 @@ func (p *parser) createRole(at ast.At, kind string) ast.Stmt {
 	return s
 }
 
-// roleName reads the name that a role has or is to get, not a word that stands for one.
+// roleName reads the actual name of a role. It rejects special specifiers such as PUBLIC and
+// CURRENT_USER.
 func (p *parser) roleName() string {
 	at, name := p.here(), p.role()
 	switch name {
@@ -114,7 +115,7 @@ func (p *parser) roleOptions(create bool) []ast.RoleOption {
 	return list
 }
 
-// alterRole reads ALTER USER|ROLE|GROUP behind that word.
+// alterRole reads the rest of ALTER USER, ROLE or GROUP, after that keyword.
 func (p *parser) alterRole(at ast.At, kind string) ast.Stmt {
 	s := &ast.AlterRole{At: at, Kind: kind}
 	if p.k != kwAll && p.peek(1) == kwRename {
@@ -168,7 +169,8 @@ func (p *parser) grant() ast.Stmt {
 	return g
 }
 
-// grantHead reads GRANT or REVOKE and the privileges, which may be roles; admin is ADMIN OPTION FOR.
+// grantHead reads GRANT or REVOKE and the list of privileges, which may turn out to be role names.
+// admin reports ADMIN OPTION FOR.
 func (p *parser) grantHead() (g *ast.Grant, admin bool) {
 	at := p.here()
 	revoke := p.k == kwRevoke
@@ -216,7 +218,7 @@ func (p *parser) grantHead() (g *ast.Grant, admin bool) {
 	return g, admin
 }
 
-// grantees reads to whom privileges go, and whether with their option.
+// grantees reads the list of grantees and an optional WITH GRANT OPTION.
 func (p *parser) grantees(g *ast.Grant) {
 	if g.Revoke {
 		p.expect(kwFrom)
@@ -244,7 +246,8 @@ func (p *parser) grantedBy() string {
 	return p.role()
 }
 
-// grantRole makes a grant of roles of what was read as privileges.
+// grantRole reads the rest of a GRANT or REVOKE of role membership. grantHead has read the role
+// names into g as if they were privileges.
 func (p *parser) grantRole(g *ast.Grant, admin bool) ast.Stmt {
 	r := &ast.GrantRole{At: g.At, Revoke: g.Revoke, AdminOption: admin}
 	if g.Privileges == nil || g.GrantOption {
@@ -351,7 +354,7 @@ func (p *parser) grantTarget(g *ast.Grant) {
 	}
 }
 
-// acceptCollection reads the word COLLECTION where a name follows it.
+// acceptCollection consumes the word COLLECTION if a name follows it.
 func (p *parser) acceptCollection() bool {
 	if p.isWord(0, "collection") && p.peek(1).isColID() {
 		p.next()

@@ -30,7 +30,7 @@ func (p *parser) installExtension(at ast.At) ast.Stmt {
 			} else {
 				s.Version = p.str()
 			}
-		case !p.accept(kwCascade): // none needs another
+		case !p.accept(kwCascade): // CASCADE is ignored, because no extension requires another
 			return s
 		}
 	}

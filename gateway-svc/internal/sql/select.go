@@ -60,7 +60,7 @@ func (p *parser) selectCore() *ast.Select {
 	return q
 }
 
-// endsTargets reports whether a SELECT without a list ends here.
+// endsTargets reports whether the select list is empty.
 func (p *parser) endsTargets() bool {
 	switch p.k {
 	case tEOF, ';', ')', kwFrom, kwInto, kwWhere, kwGroup, kwHaving, kwWindow, kwUnion, kwIntersect, kwExcept,
@@ -70,7 +70,7 @@ func (p *parser) endsTargets() bool {
 	return false
 }
 
-// asOf reads OF SYSTEM TIME behind AS.
+// asOf reads the rest of AS OF SYSTEM TIME, after AS.
 func (p *parser) asOf() ast.Expr {
 	p.expect(kwOf)
 	p.expect(kwSystem)
@@ -78,7 +78,7 @@ func (p *parser) asOf() ast.Expr {
 	return p.expr()
 }
 
-// targets reads a list of columns, of SELECT or RETURNING.
+// targets reads a select list or a RETURNING list.
 func (p *parser) targets() []ast.Target {
 	outer := p.label
 	defer func() { p.label = outer }()

@@ -20,7 +20,7 @@ func (p *parser) sequenceOptions() []ast.SequenceOption {
 	return list
 }
 
-// sequenceOption reads one option, if one is there.
+// sequenceOption reads one sequence option. It returns false if none follows.
 func (p *parser) sequenceOption() (o ast.SequenceOption, ok bool) {
 	o = ast.SequenceOption{At: p.here(), Name: p.tok().str}
 	switch p.k {
@@ -81,8 +81,8 @@ func (p *parser) identitySequence() []ast.SequenceOption {
 	return list
 }
 
-// identityOptions reads what ALTER COLUMN changes about an identity column:
-// SET GENERATED, SET option and RESTART, one behind the other.
+// identityOptions reads the ALTER COLUMN clauses for an identity column: any sequence of SET
+// GENERATED, SET option and RESTART.
 func (p *parser) identityOptions() []ast.SequenceOption {
 	var list []ast.SequenceOption
 	for p.failed == nil && (p.k == kwSet || p.k == kwRestart) {

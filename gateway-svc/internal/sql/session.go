@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// transaction reads BEGIN, COMMIT and their kin.
+// transaction reads a transaction control statement, such as BEGIN or COMMIT.
 func (p *parser) transaction() ast.Stmt {
 	s := &ast.Transaction{At: p.here()}
 	k := p.k
@@ -60,14 +60,14 @@ func (p *parser) transaction() ast.Stmt {
 	return s
 }
 
-// work reads WORK or TRANSACTION.
+// work reads an optional WORK or TRANSACTION.
 func (p *parser) work() {
 	if !p.accept(kwWork) {
 		p.accept(kwTransaction)
 	}
 }
 
-// txnModes reads transaction modes; at least one with need.
+// txnModes reads transaction modes. If need is set, at least one is required.
 func (p *parser) txnModes(need bool) ast.TxnModes {
 	var m ast.TxnModes
 	for n := 0; p.failed == nil; n++ {
@@ -299,7 +299,8 @@ func (p *parser) showable() string {
 	return p.varName()
 }
 
-// shown are the objects that SHOW lists, beside parameters.
+// shown maps the words after SHOW that list objects, instead of naming a parameter, to their
+// upper-case form.
 var shown = map[string]string{
 	"collections": "COLLECTIONS", "indexes": "INDEXES", "tables": "TABLES", "users": "USERS", "roles": "ROLES",
 	"grants": "GRANTS", "shards": "SHARDS", "nodes": "NODES", "schemas": "SCHEMAS", "columns": "COLUMNS",
@@ -489,7 +490,7 @@ func (p *parser) fetch() ast.Stmt {
 		}
 	}
 	if k := p.peek(1); p.k.isColID() && (k == tEOF || k == ';') {
-		s.Cursor = p.colID() // even if it is called next
+		s.Cursor = p.colID() // even if its name is a keyword such as NEXT
 		return s
 	}
 	switch p.k {

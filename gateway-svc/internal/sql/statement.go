@@ -105,8 +105,8 @@ func (p *parser) statement() ast.Stmt {
 	return nil
 }
 
-// extension reads a statement of NodeDB's own, which begins with a word that
-// PostgreSQL never begins one with; nil if it is none.
+// extension reads a NodeDB-specific statement, whose first word never begins a PostgreSQL
+// statement. It returns nil if there is none.
 func (p *parser) extension(at ast.At) ast.Stmt {
 	t := p.tok()
 	if t.quoted || !p.k.isLabel() {
@@ -183,7 +183,7 @@ func (p *parser) extension(at ast.At) ast.Stmt {
 	return nil
 }
 
-// unsupported steps over the rest of the statement.
+// unsupported skips the rest of the statement and returns it as an ast.Unsupported.
 func (p *parser) unsupported(at ast.At, name string) ast.Stmt {
 	for p.k != ';' && p.k != tEOF {
 		p.next()
@@ -191,8 +191,8 @@ func (p *parser) unsupported(at ast.At, name string) ast.Stmt {
 	return &ast.Unsupported{At: at, Name: name}
 }
 
-// unsupportedBody steps over the rest of a statement that may hold others
-// between BEGIN and END.
+// unsupportedBody is like unsupported for a statement that may contain other statements between
+// BEGIN and END.
 func (p *parser) unsupportedBody(at ast.At, name string) ast.Stmt {
 	open := 0
 	for p.failed == nil {

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// createTable reads CREATE TABLE or CREATE COLLECTION from that word on.
+// createTable reads CREATE TABLE or CREATE COLLECTION, starting at the second word.
 func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection bool) ast.Stmt {
 	p.next()
 	s := &ast.CreateTable{At: at, Persistence: persistence, Collection: collection}
@@ -80,7 +80,7 @@ func (p *parser) createTimeSeries(at ast.At) ast.Stmt {
 	return s
 }
 
-// engine reads a collection's engine behind TYPE.
+// engine reads the name of a collection's engine, after TYPE.
 func (p *parser) engine() string {
 	switch {
 	case p.accept(kwDocument):
@@ -273,8 +273,8 @@ func (p *parser) columnConstraints(d *ast.ColumnDef) {
 	}
 }
 
-// constraintAttribute reads DEFERRABLE and its kin, which belong to the
-// constraint before them.
+// constraintAttribute reads an attribute such as DEFERRABLE, which applies to the preceding
+// constraint.
 func (p *parser) constraintAttribute(d *ast.ColumnDef) bool {
 	var last ast.Constraint
 	c := &last

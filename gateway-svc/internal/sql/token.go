@@ -1,7 +1,7 @@
 package sql
 
-// kind is a token's: a character for the one-character tokens, or one of those
-// below, or a keyword.
+// kind is the kind of a token. It is the character itself for a single-character token, one of the
+// constants below, or a keyword.
 type kind uint16
 
 const (
@@ -25,13 +25,13 @@ const (
 	firstKeyword
 )
 
-// token is a lexed piece of the text [start, end).
+// token is one token, which covers the bytes [start, end) of the text.
 type token struct {
 	kind       kind
-	quoted     bool // of tIdent
+	quoted     bool // for tIdent: it was in double quotes
 	start, end int32
-	num        int32  // of tInt and tParam
-	str        string // name folded, string unescaped, digits, operator
+	num        int32  // the value of a tInt, or the number of a tParam
+	str        string // the case-folded name, unescaped string, digits or operator
 }
 
 func (k kind) isKeyword() bool { return k >= firstKeyword }
@@ -48,7 +48,7 @@ func (k kind) isTypeFunc() bool {
 	return k == tIdent || k.isKeyword() && (k.class() == unreserved || k.class() == typeFunc)
 }
 
-// isNonReserved is PostgreSQL's NonReservedWord.
+// isNonReserved reports whether the token is a NonReservedWord in PostgreSQL's grammar.
 func (k kind) isNonReserved() bool {
 	return k == tIdent || k.isKeyword() && k.class() != reserved
 }

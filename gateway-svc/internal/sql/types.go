@@ -74,8 +74,8 @@ func (p *parser) simpleType() *ast.TypeName {
 
 func builtin(name string) *ast.TypeName { return &ast.TypeName{Schema: "pg_catalog", Name: name} }
 
-// builtinType reads a type that the grammar knows, but INTERVAL; nil if there is
-// none.
+// builtinType reads a type that has its own syntax in the grammar, except INTERVAL. It returns nil
+// if there is none.
 func (p *parser) builtinType() *ast.TypeName {
 	at := p.here()
 	t := builtin("")
@@ -142,7 +142,7 @@ func (p *parser) builtinType() *ast.TypeName {
 	return t
 }
 
-// one is the length that char and bit have without being told.
+// one returns the literal 1, which is the default length of char and bit.
 func one(at ast.At) ast.Expr { return &ast.Literal{At: at, Kind: ast.IntLiteral, Int: 1, Text: "1"} }
 
 func (p *parser) floatPrecision(t *ast.TypeName) {
@@ -223,7 +223,7 @@ func (p *parser) intervalPrecision(t *ast.TypeName) {
 	t.Mods = p.precision()
 }
 
-// intervalFields reads YEAR, DAY TO SECOND(3), ... behind an interval.
+// intervalFields reads the optional fields of an interval type, such as YEAR or DAY TO SECOND(3).
 func (p *parser) intervalFields(t *ast.TypeName) {
 	units := [...]struct {
 		k    kind
@@ -263,9 +263,9 @@ func (p *parser) intervalFields(t *ast.TypeName) {
 	}
 }
 
-// constType reads the type of a typed literal that begins with a keyword, such as
-// `timestamp(3) with time zone '...'`. It looks ahead, and reads nothing unless a
-// string follows: the word may as well be a column.
+// constType reads the type of a typed literal that begins with a keyword, such as `timestamp(3)
+// with time zone '...'`. It looks ahead and consumes nothing unless a string follows, because the
+// keyword could also be a column name.
 func (p *parser) constType() *ast.TypeName {
 	n := 1
 	parens := func() {
@@ -322,7 +322,7 @@ func (p *parser) constType() *ast.TypeName {
 	}
 	t := p.builtinType()
 	if t != nil && t.Name == "bpchar" && len(t.Mods) == 1 && t.Mods[0].Pos() == int(t.At) {
-		// PostgreSQL: a literal of type char without a length keeps its own.
+		// As in PostgreSQL, a literal of type char without a length keeps its own length.
 		t.Mods = nil
 	}
 	if t != nil && t.Name == "bit" && len(t.Mods) == 1 && t.Mods[0].Pos() == int(t.At) {
@@ -340,5 +340,5 @@ func (p *parser) typeNames() []*ast.TypeName {
 	return list
 }
 
-// upper joins words as in a command tag.
+// upper joins words with spaces and converts them to upper case, as in a command tag.
 func upper(words ...string) string { return strings.ToUpper(strings.Join(words, " ")) }

@@ -2,7 +2,7 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// composite reads the fields of CREATE TYPE behind their parenthesis.
+// composite reads the fields of CREATE TYPE ... AS, after the opening parenthesis.
 func (p *parser) composite(at ast.At, name ast.Name) ast.Stmt {
 	s := &ast.CreateComposite{At: at, Name: name}
 	for more := p.k != ')'; more; more = p.accept(',') {
