@@ -1,19 +1,19 @@
 package ast
 
-// At is where a node begins: a byte offset into the text.
+// At is the position of a node, as a byte offset into the text.
 type At int32
 
-// Pos returns the byte offset of the node. Of operators it is the operator's,
-// of casts that of `::` or CAST, as PostgreSQL reports it; see Start.
+// Pos returns the byte offset of the node. As in PostgreSQL, that is the offset of the operator for
+// an operator expression, and the offset of `::` or CAST for a cast. See also Start.
 func (a At) Pos() int { return int(a) }
 
-// Stmt is a statement. The set is closed.
+// Stmt is a statement. Only this package can implement it.
 type Stmt interface {
 	Pos() int
 	stmt()
 }
 
-// Expr is an expression. The set is closed.
+// Expr is an expression. Only this package can implement it.
 type Expr interface {
 	Pos() int
 	expr()
@@ -25,8 +25,8 @@ type TableExpr interface {
 	tableExpr()
 }
 
-// Spanned is a statement and the bytes [Start, End) of the text that hold it,
-// without the semicolon, comments before it included in neither.
+// Spanned is a statement with the byte range [Start, End) of its text. The range excludes the
+// semicolon and any comments before or after the statement.
 type Spanned struct {
 	Stmt       Stmt
 	Start, End int
@@ -38,22 +38,22 @@ type Name struct {
 	Catalog, Schema, Name string // Catalog and Schema may be empty
 }
 
-// TypeName names a type. Names that the grammar knows (int, character varying,
-// ...) arrive as PostgreSQL's internal ones with schema pg_catalog: int4,
-// varchar, bpchar, timestamptz.
+// TypeName is the name of a type. Types that have their own syntax, such as int and character
+// varying, are represented by PostgreSQL's internal names in the schema pg_catalog, such as int4,
+// varchar, bpchar and timestamptz.
 type TypeName struct {
 	At
 	Schema, Name string
 	Mods         []Expr // typmods: varchar(10), numeric(10,2), interval(3)
-	// Interval is the mask of INTERVAL's fields in typmod form; 0: none given.
+	// Interval holds the fields of an INTERVAL type as a typmod mask, or 0 if none are given.
 	Interval IntervalFields
-	// ArrayDims counts [] or ARRAY; sizes are not kept, as in PostgreSQL.
+	// ArrayDims is the number of array dimensions. As in PostgreSQL, their sizes are ignored.
 	ArrayDims int
 	SetOf     bool
 	PctType   bool // name.column%TYPE; Name is the whole dotted name
 }
 
-// IntervalFields is a set of interval fields as PostgreSQL's typmod has them.
+// IntervalFields is a set of interval fields, with the bit values of PostgreSQL's typmod.
 type IntervalFields uint16
 
 const (
@@ -69,26 +69,26 @@ const (
 // or name = value.
 type Option struct {
 	At
-	Namespace, Name string // Namespace of toast.autovacuum_enabled; else empty
-	// Value is nil if there is none. A bare word is a string Literal with Word
-	// set; a sign is part of a number.
+	Namespace, Name string // Namespace is "toast" in toast.autovacuum_enabled, and usually empty
+	// Value is nil if the option has no value. An unquoted word is a string Literal with Word set. A
+	// number may have a sign.
 	Value Expr
 	List  []string // (a, b) of COPY's FORCE_* options
 	Star  bool     // *
 }
 
-// Alias is [AS] name [(columns)]. An empty Name is no alias.
+// Alias is [AS] name [(columns)]. Name is empty if there is no alias.
 type Alias struct {
 	At
 	Name    string
 	Columns []string
 }
 
-// Unsupported is a statement that is known, but that NodeDB does not carry out.
-// Only its beginning was looked at.
+// Unsupported is a statement that the parser recognizes but NodeDB does not execute. Only its first
+// words were parsed.
 type Unsupported struct {
 	At
-	Name string // as a command tag: "CREATE FUNCTION"
+	Name string // in the form of a command tag, such as "CREATE FUNCTION"
 }
 
 func (*Unsupported) stmt() {}
@@ -111,7 +111,7 @@ func constant(x Expr) string {
 	return ""
 }
 
-// String returns the fields as they follow INTERVAL, with a blank before them.
+// String returns the fields as they are written after INTERVAL, with a leading space.
 func (m IntervalFields) String() string {
 	units := [...]struct {
 		mask IntervalFields

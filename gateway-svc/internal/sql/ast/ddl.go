@@ -16,18 +16,19 @@ type CreateTable struct {
 	IfNotExists bool
 	Persistence Persistence
 	Collection  bool
-	// Type is the words after TYPE: "", "DOCUMENT", "DOCUMENT STRICT",
-	// "KEY_VALUE", "KEYSPACE", "TIMESERIES", in upper case. HasElements tells `()` from nothing.
+	// Type holds the words after TYPE, in upper case: "", "DOCUMENT", "DOCUMENT STRICT",
+	// "KEY_VALUE", "KEYSPACE" or "TIMESERIES". HasElements distinguishes an empty list, `()`, from
+	// no list.
 	Type        string
-	Spread      bool // of a keyspace
+	Spread      bool // TYPE KEYSPACE SPREAD
 	HasElements bool
 	Columns     []ColumnDef
 	Constraints []Constraint
 	Likes       []TableLike
 	Inherits    []Name
 	OfType      *TypeName
-	// PartitionBy is PARTITION BY: of a table with Strategy, of a collection the
-	// plain list of columns.
+	// PartitionBy is the PARTITION BY clause. For a table it has a Strategy, and for a collection it
+	// is just a list of columns.
 	PartitionBy *PartitionBy
 	PartitionOf *PartitionOf
 	With        []Option
@@ -47,7 +48,7 @@ type PartitionBy struct {
 type PartitionOf struct {
 	Parent  Name
 	Default bool
-	Bounds  []Expr // not told apart: NodeDB has no such partitions
+	Bounds  []Expr // all bounds in one list, because NodeDB does not support such partitions
 }
 
 // ColumnDef defines a column. Type is nil in PARTITION OF and OF lists.
@@ -71,15 +72,15 @@ const (
 	NullConstraint
 	DefaultConstraint   // Expr
 	CheckConstraint     // Expr
-	PrimaryKey          // Columns, of a table
-	UniqueConstraint    // Columns, of a table
+	PrimaryKey          // Columns, in a table constraint
+	UniqueConstraint    // Columns, in a table constraint
 	ForeignKey          // REFERENCES
 	GeneratedConstraint // Expr: GENERATED ALWAYS AS (Expr) STORED
 	IdentityConstraint  // GENERATED ALWAYS|BY DEFAULT AS IDENTITY
 	ExcludeConstraint
 )
 
-// Constraint is one of a column or of a table.
+// Constraint is a column constraint or a table constraint.
 type Constraint struct {
 	At
 	Kind    ConstraintKind
@@ -102,7 +103,7 @@ type Constraint struct {
 	Exclude           []ExcludePart
 }
 
-// References is a foreign key's other side.
+// References is the REFERENCES clause of a foreign key.
 type References struct {
 	At
 	Table     Name
@@ -119,8 +120,8 @@ type ExcludePart struct {
 	With OpName
 }
 
-// TableLike is LIKE table [INCLUDING ...]; Options are the words, in upper case,
-// with their INCLUDING or EXCLUDING.
+// TableLike is LIKE table [INCLUDING ...]. Each element of Options is one option in upper case,
+// such as "INCLUDING DEFAULTS".
 type TableLike struct {
 	At
 	Table   Name
@@ -133,7 +134,7 @@ type CreateTableAs struct {
 	Name         Name
 	IfNotExists  bool
 	Persistence  Persistence
-	Materialized bool // a view
+	Materialized bool // CREATE MATERIALIZED VIEW
 	Columns      []string
 	With         []Option
 	Using        string
@@ -162,8 +163,8 @@ type CreateIndex struct {
 	Unique       bool
 	Concurrently bool
 	IfNotExists  bool
-	Name         string // empty: the server chooses
-	// A qualified name is not allowed: the index lives in its table's schema.
+	Name         string // if empty, the server generates a name
+	// The index name cannot be qualified, because an index is always in its table's schema.
 	Table            Name
 	Only             bool
 	Using            string
@@ -175,7 +176,7 @@ type CreateIndex struct {
 	Where            Expr
 }
 
-// IndexPart is one key of an index, or of ON CONFLICT's target: Column or Expr.
+// IndexPart is one key of an index or of an ON CONFLICT target. Either Column or Expr is set.
 type IndexPart struct {
 	At
 	Column    string
@@ -184,11 +185,11 @@ type IndexPart struct {
 	OpClass   *Name
 	OpOptions []Option
 	Desc      bool
-	Asc       bool // written
+	Asc       bool // ASC was written explicitly
 	Nulls     NullsOrder
 }
 
-// CreateSequence and AlterSequence.
+// CreateSequence is CREATE SEQUENCE, and AlterSequence is ALTER SEQUENCE.
 type (
 	CreateSequence struct {
 		At
@@ -205,18 +206,17 @@ type (
 	}
 )
 
-// SequenceOption is one option of a sequence: name in lower case ("as",
-// "increment", "minvalue", "maxvalue", "start", "restart", "cache", "cycle",
-// "owned by", "sequence name", "logged", "unlogged"); No is NO before it. ALTER
-// COLUMN has "generated" besides.
+// SequenceOption is one option of a sequence. Name is in lower case: "as", "increment", "minvalue",
+// "maxvalue", "start", "restart", "cache", "cycle", "owned by", "sequence name", "logged" or
+// "unlogged". ALTER COLUMN also has "generated". No is set if the option is preceded by NO.
 type SequenceOption struct {
 	At
 	Name   string
 	No     bool
-	Always bool // generated
+	Always bool // for "generated": ALWAYS instead of BY DEFAULT
 	Value  Expr
 	Type   *TypeName
-	Owned  Name // owned by; Name.Name "none"
+	Owned  Name // for "owned by" and "sequence name"; OWNED BY NONE has the name "none"
 }
 
 // CreateExtension is CREATE EXTENSION.
@@ -233,7 +233,7 @@ func (*CreateExtension) stmt() {}
 // CreateSchema is CREATE SCHEMA; Elements are the statements within.
 type CreateSchema struct {
 	At
-	Name          string // may be empty: the role's
+	Name          string // if empty, the schema is named after the role
 	IfNotExists   bool
 	Authorization string
 	Elements      []Stmt
@@ -250,7 +250,7 @@ type CreateEnum struct {
 // "COLLECTION", "SEQUENCE", "SCHEMA", "TYPE", "MATERIALIZED VIEW", "COLUMN", ...
 type ObjectType string
 
-// Drop is DROP of objects whose names are plain.
+// Drop is DROP for the object types that are identified by a possibly qualified name alone.
 type Drop struct {
 	At
 	Type         ObjectType
@@ -260,8 +260,8 @@ type Drop struct {
 	Cascade      bool
 }
 
-// Rename is ALTER ... RENAME. With Column, of a column (or attribute); with
-// Constraint, of a constraint.
+// Rename is ALTER ... RENAME. If Column is set, it renames a column or attribute, and if Constraint
+// is set, it renames a constraint.
 type Rename struct {
 	At
 	Type       ObjectType
@@ -282,39 +282,40 @@ type AlterTable struct {
 	Actions  []AlterAction
 }
 
-// AlterKind is the kind of an AlterAction.
+// AlterKind is the kind of an AlterAction. The comment on each constant lists the fields of
+// AlterAction that it uses.
 type AlterKind uint8
 
 const (
-	AlterOther     AlterKind = iota // Text has the words: refused by the planner
+	AlterOther     AlterKind = iota // Text; the planner rejects it
 	AddColumn                       // Column, IfNotExists
 	DropColumn                      // Name, IfExists, Cascade
 	SetDefault                      // Name, Expr
 	DropDefault                     // Name
 	SetNotNull                      // Name
 	DropNotNull                     // Name
-	SetType                         // Name, Column (Type, Collation), Expr is USING's
+	SetType                         // Name, Column (Type, Collation), Expr (USING)
 	AddConstraint                   // Constraint
 	DropConstraint                  // Name, IfExists, Cascade
 	ValidateConstraint
-	OwnerTo            // Name
-	SetSchema          // Name
-	SetOptions         // Options; of a table
-	ResetOptions       // Options; of a table
-	AddIdentity        // Name, Constraint
-	SetIdentity        // Name, Seq
-	DropIdentity       // Name, IfExists
-	DropExpression     // Name, IfExists
-	SetStatistics      // Name, Expr
-	SetStorage         // Name, Text
-	EnableRowSecurity  //
-	DisableRowSecurity //
-	SetLogged          //
-	SetUnlogged        //
-	ReplicaIdentity    // Text; Name of USING INDEX
-	Tune               // Text: CLUSTER ON, SET WITHOUT, a column's compression and options
-	SetTablespace      // Name
-	AlterConstraint    // Name, Constraint
+	OwnerTo        // Name
+	SetSchema      // Name
+	SetOptions     // Options (table level)
+	ResetOptions   // Options (table level)
+	AddIdentity    // Name, Constraint
+	SetIdentity    // Name, Seq
+	DropIdentity   // Name, IfExists
+	DropExpression // Name, IfExists
+	SetStatistics  // Name, Expr
+	SetStorage     // Name, Text
+	EnableRowSecurity
+	DisableRowSecurity
+	SetLogged
+	SetUnlogged
+	ReplicaIdentity // Text, Name (USING INDEX)
+	Tune            // Text: CLUSTER ON, SET WITHOUT, a column's compression and options
+	SetTablespace   // Name
+	AlterConstraint // Name, Constraint
 	ForceRowSecurity
 	NoForceRowSecurity
 )
@@ -335,8 +336,8 @@ type AlterAction struct {
 	Text        string
 }
 
-// Comment is COMMENT ON. For COLUMN, Name is table's and Sub the column; for
-// CONSTRAINT, TRIGGER, RULE and POLICY ... ON table, Sub is its name.
+// Comment is COMMENT ON. For a COLUMN, and for a CONSTRAINT, TRIGGER, RULE or POLICY on a table,
+// Name is the table and Sub is the name of the object within it.
 type Comment struct {
 	At
 	Type   ObjectType

@@ -2,12 +2,12 @@ package ast
 
 import "slices"
 
-// ColumnTarget is a column of INSERT's list or of a SET clause, with what is
-// below it: name.field, name[1].
+// ColumnTarget is a target column of INSERT or of a SET clause, with an optional path into it, as
+// in name.field or name[1].
 type ColumnTarget struct {
 	At
 	Name string
-	// Path leads into the column; each element has Field or Index.
+	// Path selects a part of the column. Each element has either Field or Index set.
 	Path []PathStep
 }
 
@@ -37,15 +37,15 @@ type Insert struct {
 	Columns    []ColumnTarget
 	Overriding Overriding
 	Query      *Select
-	Documents  []Expr // *Document, or any expression that yields one ($1)
+	Documents  []Expr // *Document, or any expression that returns a document, such as $1
 	OnConflict *OnConflict
 	Returning  []Target
 }
 
-// OnConflict is ON CONFLICT. Without Columns and Constraint any conflict.
+// OnConflict is ON CONFLICT. If neither Columns nor Constraint is set, it applies to any conflict.
 type OnConflict struct {
 	At
-	TargetAt   At // where the parenthesis before Columns is
+	TargetAt   At // the position of the parenthesis before Columns
 	Columns    []IndexPart
 	IndexWhere Expr
 	Constraint string
@@ -54,8 +54,8 @@ type OnConflict struct {
 	Where      Expr
 }
 
-// Assign is one clause of SET. Several Columns are (a, b) = Value, with a
-// RowCtor or a Subquery on the right.
+// Assign is one assignment of a SET clause. In the form (a, b) = Value, Value is a RowCtor or a
+// Subquery.
 type Assign struct {
 	At
 	Columns []ColumnTarget
@@ -84,7 +84,7 @@ type Delete struct {
 	Returning []Target
 }
 
-// Writes reports whether a WITH, which may be nil, has statements other than queries.
+// Writes reports whether a WITH clause has data-modifying statements. w may be nil.
 func (w *With) Writes() bool {
 	return w != nil && slices.ContainsFunc(w.CTEs, func(c CTE) bool {
 		_, reads := c.Stmt.(*Select)
@@ -121,7 +121,7 @@ type MergeWhen struct {
 	Set        []Assign
 	Columns    []ColumnTarget
 	Overriding Overriding
-	Values     []Expr // nil: DEFAULT VALUES
+	Values     []Expr // nil for DEFAULT VALUES
 }
 
 // Truncate is TRUNCATE.
@@ -139,10 +139,10 @@ type Copy struct {
 	Columns []string
 	Query   Stmt
 	From    bool
-	// Program and File say where; neither is STDIN or STDOUT.
+	// Program or File names the source or destination. Neither is set for STDIN and STDOUT.
 	Program, File string
 	HasFile       bool
-	Options       []Option // old syntax arrives as the new one's options
+	Options       []Option // options in the old syntax are converted to the new one
 	Where         Expr
 }
 

@@ -7,7 +7,7 @@ type ColumnRef struct {
 	Star  bool
 }
 
-// LiteralKind tells the literals apart.
+// LiteralKind is the kind of a Literal.
 type LiteralKind uint8
 
 const (
@@ -24,7 +24,7 @@ const (
 type Literal struct {
 	At
 	Kind LiteralKind
-	Word bool // string: an unquoted word (in options and SET)
+	Word bool // the string was an unquoted word, in an option or SET
 	Int  int32
 	Text string
 }
@@ -116,7 +116,7 @@ type Between struct {
 	Symmetric, Not bool
 }
 
-// LikeKind tells the pattern operators apart.
+// LikeKind is the pattern-matching operator of a Like.
 type LikeKind uint8
 
 const (
@@ -130,7 +130,7 @@ type Like struct {
 	At
 	Kind       LikeKind
 	X, Pattern Expr
-	Escape     Expr // nil: none given
+	Escape     Expr // nil without ESCAPE
 	Not        bool
 }
 
@@ -154,7 +154,7 @@ type Quantified struct {
 	Query *Select
 }
 
-// SubqueryKind says what a Subquery yields.
+// SubqueryKind is the kind of a Subquery.
 type SubqueryKind uint8
 
 const (
@@ -200,8 +200,8 @@ type Cast struct {
 	Style CastStyle
 }
 
-// FuncSyntax says how a call was written where SQL has its own syntax. Names and
-// arguments are those of the plain call in each case.
+// FuncSyntax records the special SQL syntax in which a call was written. The function name and the
+// arguments are always those of the equivalent plain call.
 type FuncSyntax uint8
 
 const (
@@ -224,15 +224,15 @@ const (
 type Func struct {
 	At
 	Schema, Name string
-	Args         []Expr // *NamedArg among them
+	Args         []Expr // may include *NamedArg
 	Star         bool   // count(*)
 	Distinct     bool
 	Variadic     bool // the last argument is VARIADIC
-	WithinGroup  bool // OrderBy is WITHIN GROUP's
+	WithinGroup  bool // OrderBy comes from WITHIN GROUP
 	Syntax       FuncSyntax
 	OrderBy      []SortItem
 	Filter       Expr
-	Over         *Window // nil: not a window function
+	Over         *Window // nil without OVER
 }
 
 // NamedArg is name => X or name := X.
@@ -263,7 +263,7 @@ type When struct {
 	Cond, Then Expr
 }
 
-// Coalesce is COALESCE(...); MinMax GREATEST and LEAST; NullIf NULLIF.
+// Coalesce is COALESCE, MinMax is GREATEST or LEAST, and NullIf is NULLIF.
 type (
 	Coalesce struct {
 		At
@@ -289,7 +289,7 @@ type Grouping struct {
 // Field is (X).Name; FieldStar is (X).*.
 type (
 	Field struct {
-		At   // of the dot's name
+		At   // of the name after the dot
 		X    Expr
 		Name string
 	}
@@ -313,7 +313,7 @@ type SubscriptIndex struct {
 	Slice        bool
 }
 
-// SQLValueKind tells the functions without parentheses apart.
+// SQLValueKind identifies a function that is written without parentheses.
 type SQLValueKind uint8
 
 const (
@@ -330,7 +330,8 @@ const (
 	CurrentSchema
 )
 
-// SQLValue is CURRENT_DATE and its kin. Precision is -1 if none was given.
+// SQLValue is a function without parentheses, such as CURRENT_DATE. Precision is -1 if none was
+// given.
 type SQLValue struct {
 	At
 	Kind      SQLValueKind
@@ -346,8 +347,8 @@ type CurrentOf struct {
 	Cursor string
 }
 
-// Document is a document literal { name: value, ... }; DocArray is [ ... ] in
-// one. Values are any expressions.
+// Document is a document literal, { name: value, ... }. DocArray is a list, [ ... ], within a
+// document. Their values can be any expressions.
 type (
 	Document struct {
 		At

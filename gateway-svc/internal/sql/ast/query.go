@@ -24,7 +24,7 @@ type Select struct {
 	Targets    []Target
 	Into       *Into
 	From       []TableExpr // a list is a cross join
-	AsOf       Expr        // AS OF SYSTEM TIME; nil: none
+	AsOf       Expr        // AS OF SYSTEM TIME; may be nil
 	Where      Expr
 	GroupBy    []GroupItem
 	// GroupDistinct is GROUP BY DISTINCT.
@@ -39,14 +39,14 @@ type Select struct {
 	Left, Right *Select
 
 	OrderBy  []SortItem
-	Limit    Expr // nil: none, or LIMIT ALL
+	Limit    Expr // nil without LIMIT, and for LIMIT ALL
 	Offset   Expr
 	WithTies bool // FETCH FIRST ... WITH TIES
 	Locking  []Locking
 }
 
-// Target is one column of a SELECT list or RETURNING. A Star is X = ColumnRef
-// or FieldStar. Name is empty without AS.
+// Target is one entry of a select list or RETURNING list. For a star, X is a ColumnRef or a
+// FieldStar. Name is empty if there is no alias.
 type Target struct {
 	At
 	X    Expr
@@ -99,7 +99,7 @@ const (
 	NullsLast
 )
 
-// LockStrength is that of a locking clause.
+// LockStrength is the lock mode of a locking clause.
 type LockStrength uint8
 
 const (
@@ -118,7 +118,7 @@ const (
 	LockSkipLocked
 )
 
-// Locking is FOR UPDATE and its kin. Of is empty for all tables.
+// Locking is a locking clause, such as FOR UPDATE. If Of is empty, it applies to all tables.
 type Locking struct {
 	At
 	Strength LockStrength
@@ -166,11 +166,11 @@ type CTECycle struct {
 	At
 	Columns        []string
 	Mark, Path     string
-	Value, Default Expr // nil: true and false
+	Value, Default Expr // if nil, the values are true and false
 }
 
-// Window is a window definition: of WINDOW (Name set), or after OVER, where
-// only a Ref may be given (OVER w; Bare is then set).
+// Window is a window definition. In a WINDOW clause, Name is set. After OVER, it may be just a
+// reference (OVER w), in which case only Ref and Bare are set.
 type Window struct {
 	At
 	Name        string
@@ -181,7 +181,7 @@ type Window struct {
 	Frame       *Frame
 }
 
-// Bound is one end of a frame; Offset for the kinds that have one.
+// Bound is the start or end of a window frame. Offset is set for the kinds that have one.
 type Bound struct {
 	Kind   expr.BoundKind
 	Offset Expr

@@ -1,6 +1,6 @@
 package ast
 
-// Audit is AUDIT ALL, WRITES or NONE, of one table or of all; or AUDIT KEEP.
+// Audit is AUDIT ALL, WRITES or NONE, for one table or for all tables, or it is AUDIT KEEP.
 type Audit struct {
 	At
 	Level string // all, writes, none; empty for KEEP
@@ -47,7 +47,7 @@ type Deny struct {
 	What, Name string
 }
 
-// CreateLoginRule is CREATE LOGIN RULE. Without Methods it rejects.
+// CreateLoginRule is CREATE LOGIN RULE. A rule without Methods rejects the login.
 type CreateLoginRule struct {
 	At
 	Number                       int32
@@ -106,17 +106,18 @@ type CreatePolicy struct {
 	At
 	PolicyClauses
 	Restrictive bool
-	Command     string // "SELECT", "INSERT", "UPDATE" or "DELETE"; empty: ALL
+	Command     string // "SELECT", "INSERT", "UPDATE" or "DELETE"; empty for ALL
 }
 
-// AlterPolicy is ALTER POLICY: RENAME TO, or the clauses that it gives.
+// AlterPolicy is ALTER POLICY, with either RENAME TO or the clauses to change.
 type AlterPolicy struct {
 	At
 	PolicyClauses
 	RenameTo string
 }
 
-// PolicyClauses are those that CREATE and ALTER POLICY share; nil is left out.
+// PolicyClauses holds the clauses that CREATE POLICY and ALTER POLICY share. An omitted clause is
+// nil.
 type PolicyClauses struct {
 	Name         string
 	Table        Name

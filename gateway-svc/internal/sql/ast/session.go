@@ -4,7 +4,7 @@ package ast
 type TxnKind uint8
 
 const (
-	Begin TxnKind = iota // Start tells START TRANSACTION
+	Begin TxnKind = iota // Transaction.Start is set for START TRANSACTION
 	Commit
 	Rollback
 	Savepoint
@@ -26,7 +26,7 @@ const (
 	Serializable
 )
 
-// Tri is yes, no, or not said.
+// Tri is an option that is on, off or unspecified.
 type Tri uint8
 
 const (
@@ -43,8 +43,8 @@ type TxnModes struct {
 	AsOf       Expr // AS OF SYSTEM TIME
 }
 
-// Transaction is BEGIN, COMMIT and their kin. Name is the savepoint's, or the
-// transaction ID of the two-phase forms.
+// Transaction is a transaction control statement, such as BEGIN or COMMIT. Name is the name of the
+// savepoint, or the transaction ID for two-phase commit.
 type Transaction struct {
 	At
 	Kind  TxnKind
@@ -84,23 +84,23 @@ type SetTransaction struct {
 	Snapshot string // SET TRANSACTION SNAPSHOT
 }
 
-// SetConstraints is SET CONSTRAINTS; without Names, ALL.
+// SetConstraints is SET CONSTRAINTS. Names is empty for ALL.
 type SetConstraints struct {
 	At
 	Names    []Name
 	Deferred bool
 }
 
-// Show is SHOW name, names as in SetVar (TRANSACTION ISOLATION LEVEL is
-// "transaction_isolation"), or SHOW ALL.
+// Show is SHOW name or SHOW ALL. Names are the same as in SetVar, and TRANSACTION ISOLATION LEVEL
+// is "transaction_isolation".
 type Show struct {
 	At
 	Name string
 	All  bool
 }
 
-// ShowObjects is one of NodeDB's own SHOW statements: SHOW COLLECTIONS, INDEXES,
-// TABLES, USERS, ROLES, SHARDS, ... What is in upper case. On is SHOW INDEXES ON|FROM.
+// ShowObjects is a NodeDB-specific SHOW statement that lists objects, such as SHOW COLLECTIONS or
+// SHOW SHARDS. What is the object type in upper case. On is the table in SHOW INDEXES ON or FROM.
 type ShowObjects struct {
 	At
 	What string
@@ -108,7 +108,7 @@ type ShowObjects struct {
 	For  string // SHOW GRANTS FOR
 }
 
-// Backup is BACKUP or RESTORE, of CATALOG or of ROWS: see package services/schema/backup.
+// Backup is BACKUP or RESTORE, followed by CATALOG or ROWS. See package services/schema/backup.
 type Backup struct {
 	At
 	Restore, Rows bool
@@ -134,13 +134,13 @@ type Explain struct {
 	Stmt    Stmt
 }
 
-// Prepare is PREPARE; the statement's text begins at Stmt's span.
+// Prepare is PREPARE.
 type Prepare struct {
 	At
 	Name       string
 	Types      []*TypeName
 	Stmt       Stmt
-	Start, End int // of Stmt's text
+	Start, End int // the byte range of the text of Stmt
 }
 
 // Execute is EXECUTE.
@@ -166,7 +166,7 @@ type DeclareCursor struct {
 	Scroll      Tri
 	Hold        bool
 	Query       *Select
-	Start, End  int // of Query's text
+	Start, End  int // the byte range of the text of Query
 }
 
 // FetchDirection is FETCH's direction.
@@ -182,8 +182,8 @@ const (
 // FetchAll is the count of FETCH ALL.
 const FetchAll = int64(1<<63 - 1)
 
-// Fetch is FETCH or MOVE. FIRST is ABSOLUTE 1, LAST ABSOLUTE -1, NEXT FORWARD 1,
-// PRIOR BACKWARD 1.
+// Fetch is FETCH or MOVE. FIRST is represented as ABSOLUTE 1, LAST as ABSOLUTE -1, NEXT as FORWARD
+// 1, and PRIOR as BACKWARD 1.
 type Fetch struct {
 	At
 	Move      bool
@@ -199,7 +199,7 @@ type CloseCursor struct {
 	All  bool
 }
 
-// Vacuum is VACUUM; Analyze ANALYZE.
+// Vacuum is VACUUM, and Analyze is ANALYZE.
 type (
 	Vacuum struct {
 		At
@@ -213,7 +213,7 @@ type (
 	}
 )
 
-// VacuumTable is a table of VACUUM or ANALYZE, with columns perhaps.
+// VacuumTable is a table in VACUUM or ANALYZE, with an optional column list.
 type VacuumTable struct {
 	Name    Name
 	Columns []string
@@ -225,7 +225,7 @@ type Discard struct {
 	What string
 }
 
-// Listen, Unlisten (All is *) and Notify.
+// Listen, Unlisten and Notify are LISTEN, UNLISTEN and NOTIFY. All is set for UNLISTEN *.
 type (
 	Listen struct {
 		At
@@ -243,7 +243,7 @@ type (
 	}
 )
 
-// LockTable is LOCK; Mode as "ACCESS EXCLUSIVE".
+// LockTable is LOCK. Mode is in upper case, such as "ACCESS EXCLUSIVE".
 type LockTable struct {
 	At
 	Tables []Table
@@ -251,7 +251,7 @@ type LockTable struct {
 	NoWait bool
 }
 
-// CreateRole is CREATE USER|ROLE|GROUP; Kind in upper case.
+// CreateRole is CREATE USER, ROLE or GROUP. Kind is that keyword in upper case.
 type CreateRole struct {
 	At
 	Kind        string
@@ -265,13 +265,14 @@ type CreateRole struct {
 type AlterRole struct {
 	At
 	Kind     string
-	Name     string // "all" with All
+	Name     string // "all" if All is set
 	All      bool
 	Database string
 	Options  []RoleOption
 	Set      *SetVar
 	Reset    *Reset
-	// DropMembers: those of option "role" leave, as ALTER GROUP ... DROP USER says.
+	// DropMembers is set for ALTER GROUP ... DROP USER, which removes the members listed in the
+	// "role" option.
 	DropMembers bool
 }
 
@@ -281,7 +282,7 @@ type AlterRole struct {
 type RoleOption struct {
 	At
 	Name  string
-	Value Expr     // nil: none, or PASSWORD NULL with Null set
+	Value Expr     // nil if the option has no value, and for PASSWORD NULL
 	Null  bool     // PASSWORD NULL
 	Roles []string // in role, role, admin
 }
@@ -298,18 +299,18 @@ type DropRole struct {
 type Grant struct {
 	At
 	Revoke      bool
-	Privileges  []Privilege // nil: ALL
+	Privileges  []Privilege // nil for ALL
 	Type        ObjectType  // TABLE, SEQUENCE, SCHEMA, DATABASE, FUNCTION, ...
 	AllInSchema bool        // Names are schemas
 	Names       []Name
-	Arguments   [][]*TypeName // of each function; nil: not given
+	Arguments   [][]*TypeName // the argument types of each function; nil if not given
 	Grantees    []string
 	GrantOption bool // WITH GRANT OPTION, GRANT OPTION FOR
 	GrantedBy   string
 	Cascade     bool
 }
 
-// Privilege is one privilege, in lower case, with columns perhaps.
+// Privilege is one privilege, in lower case, with an optional column list.
 type Privilege struct {
 	Name    string
 	Columns []string
@@ -320,7 +321,7 @@ type GrantRole struct {
 	At
 	Revoke      bool
 	Roles       []string
-	Columns     bool // were named behind one of them
+	Columns     bool // a column list followed one of the roles, which is an error
 	Grantees    []string
 	AdminOption bool
 	GrantedBy   string

@@ -7,15 +7,17 @@ type CreateComposite struct {
 	Fields []ColumnDef
 }
 
-// CreateDomain is CREATE DOMAIN; Value has the type and the constraints, and no name.
+// CreateDomain is CREATE DOMAIN. Value is an unnamed column definition that holds the base type and
+// the constraints.
 type CreateDomain struct {
 	At
 	Name  Name
 	Value ColumnDef
 }
 
-// AlterType is ALTER TYPE or DOMAIN with a Label, or with Actions as a table has them: fields are
-// columns, and the value of a domain is one without a name. Other renaming is a Rename.
+// AlterType is ALTER TYPE or ALTER DOMAIN. It has either a Label or Actions. Actions are the same
+// as for a table: the fields of a composite type are columns, and the value of a domain is an
+// unnamed column. Renaming anything other than an enum label is a Rename.
 type AlterType struct {
 	At
 	Type    ObjectType
