@@ -135,7 +135,7 @@ func (f *formatter) expr(x ast.Expr) {
 		f.base2(x.X)
 		f.add(".*")
 	case *ast.Subscript:
-		if _, nested := x.X.(*ast.Subscript); nested { // its brackets would join these
+		if _, nested := x.X.(*ast.Subscript); nested { // without parentheses, the two subscripts would be parsed as one
 			f.add("(")
 			f.expr(x.X)
 			f.add(")")
@@ -164,7 +164,8 @@ func (f *formatter) expr(x ast.Expr) {
 	}
 }
 
-// base2 writes what a field is taken of: a column would swallow the field.
+// base2 writes the operand of a field selection. A column reference needs parentheses, because the
+// field would otherwise be parsed as part of its name.
 func (f *formatter) base2(x ast.Expr) {
 	if _, ok := x.(*ast.ColumnRef); ok {
 		f.add("(")
@@ -249,8 +250,7 @@ func (f *formatter) cast(x *ast.Cast) {
 		f.typeName(x.Type)
 		f.add(")")
 	default:
-		// A literal stands in parentheses too, as PostgreSQL shows it; strings
-		// need not.
+		// As in PostgreSQL's output, literals other than strings and NULL are parenthesized.
 		if l, ok := x.X.(*ast.Literal); ok && l.Kind != ast.StringLiteral && l.Kind != ast.NullLiteral {
 			f.add("(")
 			f.expr(l)
@@ -384,7 +384,7 @@ func (f *formatter) call(x *ast.Func) {
 	f.add(")")
 }
 
-// words writes arguments with words between them.
+// words writes arguments separated by the given keywords.
 func (f *formatter) words(args []ast.Expr, between ...string) {
 	for i, x := range args {
 		if i > 0 {

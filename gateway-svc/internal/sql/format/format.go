@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// Expr returns an expression as SQL that parses to the same tree. Operators
-// within operators stand in parentheses, as PostgreSQL shows stored expressions.
+// Expr returns an expression as SQL that parses to the same tree. Nested operators are
+// parenthesized, as in PostgreSQL's output of stored expressions.
 func Expr(x ast.Expr) string {
 	var f formatter
 	f.expr(x)
@@ -28,8 +28,8 @@ func FormatType(t *ast.TypeName) string {
 // formatter writes SQL.
 type formatter struct {
 	strings.Builder
-	swap  Swap // nil: nodes are written as they are
-	depth int  // of queries
+	swap  Swap // if nil, nodes are written unchanged
+	depth int  // the nesting depth of queries
 }
 
 func (f *formatter) add(parts ...string) {
@@ -38,7 +38,7 @@ func (f *formatter) add(parts ...string) {
 	}
 }
 
-// nameList writes a, b.
+// nameList writes a comma-separated list of names.
 func (f *formatter) nameList(names []string) {
 	for i, n := range names {
 		if i > 0 {
@@ -58,7 +58,7 @@ func (f *formatter) name(n ast.Name) {
 	f.add(sql.QuoteName(n.Name))
 }
 
-// exprs writes a, b.
+// exprs writes a comma-separated list of expressions.
 func (f *formatter) exprs(list []ast.Expr) {
 	for i, x := range list {
 		if i > 0 {
@@ -96,7 +96,7 @@ func (f *formatter) operand(x ast.Expr) {
 	f.add(")")
 }
 
-// base writes what subscripts and fields are taken of.
+// base writes the operand of a subscript or field selection.
 func (f *formatter) base(x ast.Expr) {
 	switch x.(type) {
 	case *ast.ColumnRef, *ast.Param:
@@ -124,7 +124,8 @@ func not(n bool) string {
 	return ""
 }
 
-// typeName writes a type; the grammar's own ones by their SQL names.
+// typeName writes a type name. Types that have their own syntax are written with their SQL standard
+// names.
 func (f *formatter) typeName(t *ast.TypeName) {
 	if t = swapped(f, t); t.SetOf {
 		f.add("SETOF ")
@@ -151,7 +152,7 @@ func (f *formatter) typeName(t *ast.TypeName) {
 			f.add(name)
 			f.add(t.Interval.String())
 		default:
-			if n, ok := sqlNames[name]; ok && (mods != nil || name != "bpchar" && name != "bit") { // alone they have length 1
+			if n, ok := sqlNames[name]; ok && (mods != nil || name != "bpchar" && name != "bit") { // without a length, the SQL names imply length 1
 				f.add(n)
 			} else {
 				f.add("pg_catalog.", sql.QuoteName(name))
@@ -166,7 +167,7 @@ func (f *formatter) typeName(t *ast.TypeName) {
 	f.add(suffix, strings.Repeat("[]", t.ArrayDims))
 }
 
-// sqlNames are SQL's names of types that the grammar has of its own.
+// sqlNames maps the internal names of types that have their own syntax to their SQL standard names.
 var sqlNames = map[string]string{
 	"int2": "smallint", "int4": "integer", "int8": "bigint", "float4": "real", "float8": "double precision",
 	"bool": "boolean", "numeric": "numeric", "varchar": "character varying", "bpchar": "character", "bit": "bit",
