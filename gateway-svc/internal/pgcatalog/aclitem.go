@@ -10,10 +10,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// aclLetters stand for privileges, in the order of their bits.
+// aclLetters holds the aclitem letter for each privilege, in the order of the privilege bits.
 const aclLetters = "arwdDxtXUCTcsA"
 
-// The last two are those on parameters, which nobody is granted here.
+// The last two privileges apply to configuration parameters. NodeDB never grants them.
 const (
 	setRight = catalog.ConnectRight << (iota + 1)
 	alterSystemRight
@@ -21,12 +21,12 @@ const (
 
 var parameterRights = map[string]catalog.Privileges{"SET": setRight, "ALTER SYSTEM": alterSystemRight}
 
-// privilegeNamed is catalog.PrivilegeNamed with those two.
+// privilegeNamed is like catalog.PrivilegeNamed, but also knows the privileges on parameters.
 func privilegeNamed(name string) catalog.Privileges {
 	return catalog.PrivilegeNamed(name) | parameterRights[name]
 }
 
-// privilegeName names a single one.
+// privilegeName returns the name of a single privilege.
 func privilegeName(p catalog.Privileges) string {
 	for name, right := range parameterRights {
 		if right == p {
@@ -36,7 +36,7 @@ func privilegeName(p catalog.Privileges) string {
 	return p.Names()[0]
 }
 
-// singly returns each of some privileges by itself.
+// singly splits a set of privileges into single privileges.
 func singly(all catalog.Privileges) (each []catalog.Privileges) {
 	for ; all != 0; all &= all - 1 {
 		each = append(each, all&-all)
@@ -44,8 +44,8 @@ func singly(all catalog.Privileges) (each []catalog.Privileges) {
 	return each
 }
 
-// aclItem writes a grant as grantee=privileges/grantor. Everybody has no name, and a star
-// follows what may be passed on.
+// aclItem formats a grant as grantee=privileges/grantor. The grantee is empty for PUBLIC, and an
+// asterisk follows each privilege that has the grant option.
 func (o *Objects) aclItem(g catalog.Grant) string {
 	var b strings.Builder
 	if g.Grantee != catalog.Everybody {
@@ -74,12 +74,12 @@ func (o *Objects) aclName(id catalog.ID) string {
 	return name
 }
 
-// inACLName tells the bytes that are read as part of a name without quotes.
+// inACLName reports whether c may appear in an unquoted role name in an aclitem.
 func inACLName(c byte) bool {
 	return c == '_' || c > 127 || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'
 }
 
-// acl returns grants as a column has them.
+// acl returns grants as the value of an ACL column.
 func (o *Objects) acl(grants []catalog.Grant) value.Value {
 	items := make([]value.Value, len(grants))
 	for i, g := range grants {
@@ -88,7 +88,7 @@ func (o *Objects) acl(grants []catalog.Grant) value.Value {
 	return value.NewArray(value.Of(value.Text), items)
 }
 
-// readACLItem reads what aclItem writes.
+// readACLItem parses the text that aclItem produces.
 func (o *Objects) readACLItem(s string) (g catalog.Grant, err error) {
 	bad := func(format string, args ...any) (catalog.Grant, error) {
 		return g, dberr.New(dberr.InvalidTextRepresentation, format, args...)
@@ -172,19 +172,20 @@ func (o *Objects) readACL(acl value.Value) ([]catalog.Grant, error) {
 	return grants, nil
 }
 
-// aclKinds are the letters by which acldefault knows the objects that have ACLs here.
+// aclKinds maps the object type letters of acldefault to the kinds of object that have ACLs in
+// NodeDB.
 var aclKinds = map[byte]catalog.ObjectKind{
 	'r': catalog.TableObject, 's': catalog.SequenceObject, 'n': catalog.SchemaObject,
 	'T': catalog.TypeObject, 'f': catalog.FunctionObject, 'd': catalog.DatabaseObject,
 }
 
-// otherACLKinds are, for the other letters, what the owner has at first, and what everybody.
+// otherACLKinds maps the remaining letters to the default privileges of the owner and of PUBLIC.
 var otherACLKinds = map[byte][2]catalog.Privileges{
 	'c': {}, 'l': {catalog.UsageRight, catalog.UsageRight}, 'L': {catalog.SelectRight | catalog.UpdateRight},
 	't': {catalog.CreateRight}, 'F': {catalog.UsageRight}, 'S': {catalog.UsageRight}, 'p': {setRight | alterSystemRight},
 }
 
-// DefaultACL returns what an ACL that is NULL stands for.
+// DefaultACL implements acldefault. It returns the grants that a NULL ACL stands for.
 func (o *Objects) DefaultACL(kind byte, owner uint32) (value.Value, error) {
 	first, ok := otherACLKinds[kind]
 	if k := aclKinds[kind]; k != "" {
@@ -197,7 +198,7 @@ func (o *Objects) DefaultACL(kind byte, owner uint32) (value.Value, error) {
 	return o.acl(slices.DeleteFunc(grants, func(g catalog.Grant) bool { return g.Privileges == 0 })), nil
 }
 
-// MakeACLItem returns the item for one privilege.
+// MakeACLItem returns the aclitem for one privilege.
 func (o *Objects) MakeACLItem(grantee, grantor uint32, privilege string, grantable bool) (value.Value, error) {
 	g := catalog.Grant{Grantee: catalog.ID(grantee), Grantor: catalog.ID(grantor), Privileges: privilegeNamed(strings.ToUpper(privilege))}
 	if g.Privileges == 0 {
@@ -209,7 +210,8 @@ func (o *Objects) MakeACLItem(grantee, grantor uint32, privilege string, grantab
 	return value.NewText(o.aclItem(g)), nil
 }
 
-// ACLContains tells whether one item of an ACL says all that another does.
+// ACLContains reports whether an item of acl has the grantee and grantor of item, and all of its
+// privileges and grant options.
 func (o *Objects) ACLContains(acl value.Value, item string) (value.Value, error) {
 	want, err := o.readACLItem(item)
 	if err != nil {

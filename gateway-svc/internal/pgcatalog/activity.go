@@ -12,16 +12,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Monitor is an expr.Session that knows what goes on in the cluster.
+// Monitor is an expr.Session that can list the sessions and statement statistics of the cluster.
 type Monitor interface {
 	Sessions(ctx context.Context) (wire.Activities, error)
 	Statements(ctx context.Context) (wire.Tallies, error)
 }
 
-// hiddenQuery stands for a statement of another user.
+// hiddenQuery replaces the text of a statement that the current role may not see.
 const hiddenQuery = "<insufficient privilege>"
 
-// monitored emits a row for each of what a Monitor lists.
+// monitored emits a row for each element that list returns from the session's Monitor.
 func monitored[L ~[]E, E any](m *maker, list func(Monitor, context.Context) (L, error), row func(E) cols) error {
 	if m.v.C == nil {
 		return nil
@@ -37,12 +37,12 @@ func monitored[L ~[]E, E any](m *maker, list func(Monitor, context.Context) (L, 
 	return err
 }
 
-// oversees tells whether the session may see what everybody does.
+// oversees reports whether the current role may see the activity of all roles.
 func (m *maker) oversees() bool { return m.objects().me().Inherits(catalog.ReadAllStats) }
 
 var idleStates = map[wire.TxnStatus]string{wire.Idle: "idle", wire.Open: "idle in transaction", wire.Failed: "idle in transaction (aborted)"}
 
-// activity is pg_stat_activity.
+// activity generates the rows of pg_stat_activity.
 func activity(m *maker) error {
 	return monitored(m, Monitor.Sessions, func(a wire.Activity) cols {
 		row := cols{
@@ -69,14 +69,15 @@ func activity(m *maker) error {
 	})
 }
 
-// sessionPlaces is nodedb_sessions: what pg_stat_activity has no columns for.
+// sessionPlaces generates the rows of nodedb_sessions, which has the session attributes that
+// pg_stat_activity lacks.
 func sessionPlaces(m *maker) error {
 	return monitored(m, Monitor.Sessions, func(a wire.Activity) cols {
 		return cols{"pid": int(a.PID), "frontend": a.Frontend, "protocol": a.Door}
 	})
 }
 
-// statementStatistics is pg_stat_statements.
+// statementStatistics generates the rows of pg_stat_statements.
 func statementStatistics(m *maker) error {
 	return monitored(m, Monitor.Statements, func(t wire.Tally) cols {
 		row := cols{
@@ -97,7 +98,8 @@ func statementStatistics(m *maker) error {
 	})
 }
 
-// Chosen returns the tallies that the arguments of pg_stat_statements_reset mean; nil is none.
+// Chosen returns a filter for the statement statistics that the arguments of
+// pg_stat_statements_reset select. It returns nil if they select nothing.
 func Chosen(snap *catalog.Snapshot, user, database uint32, query int64) *wire.TallyFilter {
 	f := &wire.TallyFilter{ID: query}
 	for _, u := range snap.Users() {

@@ -5,10 +5,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// collations are those of pg_collation that a definition may name. All of them compare bytes.
+// collations holds the OIDs of the collations that a definition may name. All of them compare
+// bytes.
 var collations = map[string]uint32{"C": 950, "POSIX": 951, "ucs_basic": 12340}
 
-// collationOf returns the OID of the collation that was named for a type, else of the type's own.
+// collationOf returns the OID of the named collation, or of the type's default collation if none is
+// named.
 func (s *Schema) collationOf(t value.Type, name string) uint32 {
 	own := s.physicalOf(t).collation
 	if oid, ok := collations[name]; ok && own != 0 {
@@ -17,7 +19,7 @@ func (s *Schema) collationOf(t value.Type, name string) uint32 {
 	return own
 }
 
-// collationsIn finds the nodes of catalog.Expr.Collations.
+// collationsIn maps the node numbers of catalog.Expr.Collations to the nodes of e.
 func collationsIn(e expr.Expr, numbered map[int]string) map[expr.Expr]string {
 	all, n := map[expr.Expr]string{}, 0
 	expr.Walk(e, func(x expr.Expr) bool {
@@ -30,7 +32,7 @@ func collationsIn(e expr.Expr, numbered map[int]string) map[expr.Expr]string {
 	return all
 }
 
-// collated renders e with its COLLATE; false if it has none.
+// collated renders e with its COLLATE clause. It writes nothing and returns false if e has none.
 func (d *deparser) collated(e, parent expr.Expr) bool {
 	name := d.collations[e]
 	if name == "" {
@@ -41,7 +43,7 @@ func (d *deparser) collated(e, parent expr.Expr) bool {
 	if parens {
 		d.b.WriteByte('(')
 	}
-	d.expr(e, &expr.Cast{X: e}) // which binds as closely
+	d.expr(e, &expr.Cast{X: e}) // COLLATE binds as tightly as a cast
 	d.b.WriteString(" COLLATE " + expr.QuoteIdent(name))
 	if parens {
 		d.b.WriteByte(')')

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Definition returns the text of an object as the function fn shows it, false if
+// Definition returns the text that the SQL function fn reports for an object. It returns false if
 // there is none.
 func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (string, bool) {
 	fn, of, _ := strings.Cut(fn, ":")
@@ -41,7 +41,7 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 			return "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + o.RegName(value.Regclass, oid) + " DO INSTEAD " + query, true
 		}
 	case "pg_get_viewdef":
-		// The views here are not made of SQL.
+		// System views are not defined in SQL.
 		if t := o.schema.byID[catalog.ID(oid)]; t != nil && t.kind == "v" {
 			return "", true
 		}
@@ -65,7 +65,7 @@ func (o *Objects) indexDefinition(oid uint32, column int, pretty bool) (string, 
 	return r.index.parts[column-1].text(o, r.table, pretty), true
 }
 
-// columnDefault is the default of a table's column.
+// columnDefault returns the text of the default of a table column.
 func (o *Objects) columnDefault(oid uint32, column int, pretty bool) (string, bool) {
 	r, ok := o.relation(oid)
 	if !ok || r.table == nil || r.index != nil {
@@ -96,7 +96,8 @@ func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
 	return s, true
 }
 
-// comment is that on an object of a catalog, or, where that is empty, of any.
+// comment returns the comment on an object of the system catalog named by of. If of is empty, it
+// searches all catalogs.
 func (o *Objects) comment(of string, oid uint32, column int) string {
 	if t := o.snap.Type(catalog.ID(oid)); t != nil && (of == "" || of == "pg_type") {
 		return t.Comment
@@ -131,7 +132,7 @@ func (o *Objects) comment(of string, oid uint32, column int) string {
 	return ""
 }
 
-// functionDefinition is the statement that would make a built-in function.
+// functionDefinition returns a CREATE FUNCTION statement for a built-in function.
 func functionDefinition(oid uint32) (string, bool) {
 	f := expr.Lookup(expr.FuncID(oid))
 	if f == nil || f.Kind != expr.KindFunction {

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// deparse renders a stored expression as PostgreSQL's ruleutils do, which clients
-// compare: with all parentheses, or with those that its rules for pretty text
-// leave. An expression of a form that is not known here is shown as it was
+// deparse renders a stored expression as PostgreSQL's ruleutils.c does, because clients compare the
+// text. The result is fully parenthesized or, if pretty is set, has only the parentheses that
+// PostgreSQL's pretty printing keeps. An expression with an unknown form is returned as it was
 // written.
 func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty bool) string {
 	e, rest, err := expr.Decode(x.Bound)
@@ -27,13 +27,13 @@ func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty 
 	return d.b.String()
 }
 
-// Deparse returns a stored expression as SQL, for the planner to bind it anew.
+// Deparse returns a stored expression as SQL, so that the planner can bind it again.
 func (o *Objects) Deparse(c *catalog.Collection, x *catalog.Expr) string {
 	return deparse(o, c, x, false)
 }
 
-// inParens is what stands in CHECK (...) and WHERE: all but pretty text has
-// parentheses of its own, unless it is a column or one call of a function.
+// inParens returns an expression as it appears in CHECK (...) and WHERE. Unless pretty is set, it
+// is parenthesized, except for a column, a function call or a CASE.
 func inParens(s string, pretty bool) string {
 	if pretty || len(s) > 0 && s[0] == '(' && closes(s) || isCall(s) || isName(s) || strings.HasPrefix(s, "\nCASE") {
 		return s
@@ -41,7 +41,7 @@ func inParens(s string, pretty bool) string {
 	return "(" + s + ")"
 }
 
-// isName reports an expression that is one identifier.
+// isName reports whether s is a single identifier.
 func isName(s string) bool {
 	if len(s) > 2 && s[0] == '"' && s[len(s)-1] == '"' {
 		return !strings.Contains(strings.ReplaceAll(s[1:len(s)-1], `""`, ""), `"`)
@@ -49,7 +49,7 @@ func isName(s string) bool {
 	return strings.Trim(s, wordChars) == ""
 }
 
-// closes reports whether the parenthesis that s begins with is closed by its end.
+// closes reports whether the parenthesis at the start of s is closed by the last character of s.
 func closes(s string) bool {
 	depth, quote := 0, byte(0)
 	for i := 0; i < len(s); i++ {
@@ -77,25 +77,25 @@ type deparser struct {
 	pretty     bool
 	unknown    bool
 	atTimeZone bool                 // the function timezone was written as AT TIME ZONE
-	collations map[expr.Expr]string // that are yet to be written
-	names      expr.Catalog         // of relations; nil: they are shown by number
+	collations map[expr.Expr]string // the COLLATE clauses that have not been written yet
+	names      expr.Catalog         // resolves relation names; if nil, OIDs are shown
 }
 
-// group is what decides about parentheses.
+// group classifies expressions for deciding where parentheses are needed.
 type group uint8
 
 const (
-	atom   group = iota // never needs them
+	atom   group = iota // never needs parentheses
 	arith               // + - * / %
 	op                  // other operators
-	test                // IS NULL and its kin
+	test                // IS NULL and similar tests
 	andOf               // AND
 	orOf                // OR
 	notOf               // NOT
-	castOf              // a cast: as what it casts
+	castOf              // a cast, which is treated like its operand
 )
 
-// seen returns e without what PostgreSQL does not show: that a modifier is dropped.
+// seen strips the casts that only remove a type modifier, which PostgreSQL does not show.
 func seen(e expr.Expr) expr.Expr {
 	for {
 		k, ok := e.(*expr.Cast)
@@ -268,8 +268,8 @@ func (d *deparser) node(e expr.Expr) {
 	}
 }
 
-// in renders IN as the comparison with an array. Literals beside a varchar are varchars to
-// PostgreSQL, whose array it casts.
+// in renders IN as a comparison with an array. If the operand is a varchar, PostgreSQL types the
+// literals as varchar and casts the array to text[].
 func (d *deparser) in(e *expr.In) {
 	d.expr(e.X, e)
 	if e.Negate {
@@ -333,8 +333,8 @@ func (d *deparser) call(e *expr.Call) {
 	d.plainCall(f, e)
 }
 
-// typeName names a type in a cast. character and bit alone mean a length of 1:
-// those without a length go by their names in the catalog.
+// typeName returns the name of a type in a cast. The SQL names character and bit imply a length of
+// 1, so these types use their catalog names if they have no length.
 func (d *deparser) typeName(t value.Type) string {
 	switch {
 	case t.Ref != 0 && d.names != nil:
@@ -365,10 +365,10 @@ func (d *deparser) cast(e *expr.Cast) {
 	d.b.WriteString("::" + d.typeName(e.To))
 }
 
-// literal quotes a string; backslashes stand for themselves.
+// literal quotes a string. Backslashes are not escaped.
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// constant shows the type of all but plain numbers and booleans.
+// constant renders a constant. It adds a cast except for plain numbers and booleans.
 func (d *deparser) constant(e *expr.Const) {
 	name := d.typeName(e.Typ)
 	if e.Value.IsNull() {
@@ -398,7 +398,7 @@ func (d *deparser) constant(e *expr.Const) {
 			d.b.WriteString(s)
 			return
 		case digits && len(s) < 10 || e.Typ.Kind != value.Numeric && strings.Trim(s, "0123456789.") == "" && !digits:
-			// It was an integer, or a number with a point, and cast.
+			// The constant was written as an integer or decimal literal and then cast.
 			if !d.pretty {
 				s = "(" + s + ")"
 			}

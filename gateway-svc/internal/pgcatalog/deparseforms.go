@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// form renders the expressions that have a syntax of their own.
+// form renders the expressions that have special syntax.
 func (d *deparser) form(e expr.Expr) {
 	switch e := e.(type) {
 	case *expr.Case:
@@ -32,7 +32,7 @@ func (d *deparser) form(e expr.Expr) {
 	}
 }
 
-// cases renders CASE, and NULLIF, which is bound to one.
+// cases renders CASE, and also NULLIF, which is bound as a CASE.
 func (d *deparser) cases(e *expr.Case) {
 	if eq := nullIf(e); eq != nil {
 		d.function("NULLIF", eq.Args, e)
@@ -54,7 +54,7 @@ func (d *deparser) cases(e *expr.Case) {
 	d.b.WriteString("\nEND")
 }
 
-// nullIf returns the comparison of a CASE that does what NULLIF does; nil for others.
+// nullIf returns the comparison in e if e is equivalent to a NULLIF, and nil otherwise.
 func nullIf(e *expr.Case) *expr.Call {
 	if len(e.Whens) != 1 || e.Else == nil {
 		return nil
@@ -102,7 +102,7 @@ func (d *deparser) subscript(e *expr.Subscript) {
 	}
 }
 
-// plainCall renders the call of a function by its name.
+// plainCall renders a function call in the ordinary syntax.
 func (d *deparser) plainCall(f *expr.Overload, e *expr.Call) {
 	if o, ok := d.names.(*Objects); ok {
 		d.b.WriteString(o.qualifier(f.Name))
@@ -162,8 +162,8 @@ func callsExtension(e expr.Expr) (calls bool) {
 	return calls
 }
 
-// behindDefault returns an expression as it may stand behind DEFAULT, where IS NULL, AT TIME ZONE
-// and their like need parentheses.
+// behindDefault returns an expression in a form that is valid after DEFAULT, where constructs such
+// as IS NULL and AT TIME ZONE need parentheses.
 func behindDefault(s string) string {
 	if _, err := sql.ParseOne("CREATE TABLE t (c int DEFAULT " + s + ")"); err != nil {
 		return "(" + s + ")"
@@ -171,8 +171,8 @@ func behindDefault(s string) string {
 	return s
 }
 
-// qualifier is the schema and the dot that the name of a function needs: one of an extension that
-// is not on the path.
+// qualifier returns the "schema." prefix for a function of an extension whose schema is not on the
+// search path, and "" for any other function.
 func (o *Objects) qualifier(function string) string {
 	if of := extension.Of(function); of != nil {
 		if e := catalog.Extensions.Get(o.snap, of.Name); e != nil && !slices.Contains(o.path(), e.Schema) {

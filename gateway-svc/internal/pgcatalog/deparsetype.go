@@ -10,7 +10,7 @@ func hasDefined(e expr.Expr) (has bool) {
 	return has
 }
 
-// env knows labels, if there is a catalog.
+// env returns an environment that can resolve enum labels, or nil if there is no catalog.
 func (d *deparser) env() *value.Env {
 	if o, ok := d.names.(*Objects); ok {
 		return &value.Env{ExtraFloatDigits: 1, Types: o.snap}
@@ -18,11 +18,12 @@ func (d *deparser) env() *value.Env {
 	return nil
 }
 
-// ofUserType renders what comes with users' types. It is false for all else.
+// ofUserType renders the expressions that are specific to user-defined types. It returns false for
+// all others.
 func (d *deparser) ofUserType(e expr.Expr) bool {
 	switch e := e.(type) {
 	case *expr.Column:
-		if d.table.ID != 0 { // else it is a domain
+		if d.table.ID != 0 { // an ID of 0 means a domain constraint
 			return false
 		}
 		d.b.WriteString("VALUE")
@@ -56,7 +57,8 @@ func (d *deparser) around(before string, e expr.Expr, after string) {
 	d.b.WriteString(after)
 }
 
-// spelledOut is a constant array of ANY as IN shows its list, which a dump has made of that.
+// spelledOut turns the constant array of an ANY into an ARRAY[...] list. A dump turns an IN list
+// into such an array, and this keeps the text the same after a restore.
 func spelledOut(e expr.Expr) expr.Expr {
 	k, ok := e.(*expr.Const)
 	if !ok || k.Value.IsNull() || len(value.ArrayDims(k.Value)) != 1 {

@@ -1,26 +1,26 @@
-// Package pgcatalog holds the tables of pg_catalog and information_schema, and
-// answers the functions that ask about schema objects.
+// Package pgcatalog implements the tables of pg_catalog and information_schema, and the functions
+// that report on schema objects.
 //
-// All tables and views of PostgreSQL 15 are there, with its columns, their order
-// and types (data/tables.txt); the few types that NodeDB does not have are text.
-// A table that nothing here fills is empty. Rows come from three places:
+// All tables and views of PostgreSQL 15 exist, with the same columns in the same order and of the
+// same types (data/tables.txt). The few types that NodeDB does not have are replaced by text. A
+// table without a row source in this package is empty. Rows come from three places:
 //
-//   - data/rows.txt has what is the same in every database: types, casts and the
-//     functions that they name, by PostgreSQL's OIDs; the kinds of indexes have such
-//     rows of their access methods and operator classes (services/schema/index);
-//   - what the program knows (functions, operators, the tables themselves) is
-//     computed once, when it is first asked for;
-//   - what the catalog's snapshot has is made anew by each query.
+//   - data/rows.txt holds the rows that are the same in every database: types, casts and the
+//     functions that they refer to, with PostgreSQL's OIDs. Each index kind supplies such rows for
+//     its access method and operator classes (services/schema/index).
+//   - Rows for built-in objects (functions, operators and the system tables themselves) are
+//     computed once, on first use.
+//   - Rows for the objects in the catalog snapshot are computed by each query.
 //
-// Objects and their OIDs: a collection is a table or a sequence, with its ID as OID; a
-// table's primary key an index and a constraint, both under PrimaryKeyID; indexes, checks,
-// foreign keys and the constraints of unique indexes have their own IDs. So have schemas and
-// extensions. A hidden key is not shown.
+// A collection appears as a table, view or sequence, and its ID is its OID. A table's primary key
+// appears as both an index and a constraint, with PrimaryKeyID as the OID of both. Indexes, CHECK
+// constraints, foreign keys, the constraints of unique indexes, schemas and extensions have their
+// own IDs. A hidden primary key is not shown.
 //
-// Rights are asked of the session (Warden). pg_catalog is open to all but for a few tables;
-// information_schema shows a role what it owns or has privileges on. An aclitem is its text.
+// Privileges come from the session (see Warden). Every role can read pg_catalog, except for a few
+// tables. information_schema shows a role only the objects that it owns or has privileges on. An
+// aclitem is represented as text.
 //
-// Tables are read by package physical like any others: filters, joins and limits
-// are the planner's. Schema is safe for concurrent use; an Objects belongs to one
-// statement.
+// Package physical reads these tables like any others, and the planner applies filters, joins and
+// limits. Schema is safe for concurrent use. An Objects belongs to one statement.
 package pgcatalog

@@ -8,12 +8,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// refLetters are pg_constraint's for what becomes of rows whose parent goes.
+// refLetters maps referential actions to their codes in pg_constraint.
 var refLetters = map[catalog.RefAction]string{
 	catalog.RefNoAction: "a", catalog.RefRestrict: "r", catalog.RefCascade: "c", catalog.RefSetNull: "n", catalog.RefSetDefault: "d",
 }
 
-// refWords are those of SQL.
+// refWords maps referential actions to their SQL keywords.
 var refWords = map[catalog.RefAction]string{
 	catalog.RefNoAction: "NO ACTION", catalog.RefRestrict: "RESTRICT", catalog.RefCascade: "CASCADE",
 	catalog.RefSetNull: "SET NULL", catalog.RefSetDefault: "SET DEFAULT",
@@ -27,7 +27,7 @@ func columnNames(c *catalog.Collection, ids []uint32) string {
 	return "(" + strings.Join(names, ", ") + ")"
 }
 
-// foreignDefinition is a foreign key as ALTER TABLE takes it.
+// foreignDefinition returns the definition of a foreign key in the syntax of ALTER TABLE.
 func (o *Objects) foreignDefinition(r catalog.Reference) string {
 	k, parent := r.Key, o.snap.Collection(r.Key.Parent)
 	if parent == nil {
@@ -54,12 +54,13 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 	return s
 }
 
-// ends returns the columns of a foreign key and of its parent, in the order of its definition.
+// ends returns the referencing and the referenced columns of a foreign key, in the order of its
+// definition.
 func ends(k *catalog.ForeignKey, parent *catalog.Collection) (from, to []uint32) {
 	return catalog.AsWritten(k, k.Columns), catalog.AsWritten(k, k.ParentColumns(parent))
 }
 
-// deferral ends the definition of a constraint.
+// deferral returns the DEFERRABLE clause at the end of a constraint definition, if any.
 func deferral(deferrable, deferred bool) string {
 	switch {
 	case deferred:
@@ -70,7 +71,7 @@ func deferral(deferrable, deferred bool) string {
 	return ""
 }
 
-// numbers are column IDs as arrays of the catalogs have them.
+// numbers converts column IDs to the elements of a catalog array.
 func numbers(ids []uint32) []int64 {
 	ns := make([]int64, len(ids))
 	for i, id := range ids {

@@ -8,7 +8,7 @@ import (
 // internalLanguage is the OID of the language of built-in functions.
 const internalLanguage = 12
 
-// functions are those that package expr has.
+// functions generates the rows of pg_proc for the functions of package expr.
 func functions(m *maker) error {
 	for _, f := range expr.Functions() {
 		args := make([]int64, len(f.Args))
@@ -81,14 +81,14 @@ func operators(m *maker) error {
 	return nil
 }
 
-// function is a row of pg_proc, as the functions about functions need it.
+// function holds the columns of a pg_proc row that function lookups need.
 type function struct {
 	oid  uint32
 	name string
 	args []int64
 }
 
-// functionTable has pg_proc by OID and by name.
+// functionTable indexes pg_proc by OID and by name.
 type functionTable struct {
 	byID   map[uint32]*function
 	byName map[string][]*function

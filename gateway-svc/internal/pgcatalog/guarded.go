@@ -10,10 +10,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Warden is an expr.Session that knows who may do what. Any other session is nobody.
+// Warden is an expr.Session that provides privileges. A session that does not implement it has no
+// privileges.
 type Warden interface {
 	Rights() *security.Rights
-	// Verifiers returns those of all passwords by role, to a superuser.
+	// Verifiers returns the password verifiers of all roles, by role ID. Only a superuser may call
+	// it.
 	Verifiers(ctx context.Context) (map[catalog.ID]string, error)
 }
 
@@ -26,7 +28,7 @@ func (o *Objects) rights() *security.Rights {
 	return noRights
 }
 
-// me returns the current user, nil if there is none.
+// me returns the current role, or nil if there is none.
 func (o *Objects) me() *security.Role {
 	if o.s == nil {
 		return nil
@@ -34,11 +36,12 @@ func (o *Objects) me() *security.Role {
 	return o.rights().Role(o.s.User())
 }
 
-// guarded is something on which roles have privileges.
+// guarded is an object on which roles can have privileges.
 type guarded struct {
 	catalog.Object
 	owner string
-	// fixed are the grants on an object of the system, which no statement changes; nil for others.
+	// fixed holds the grants on a system object, which no statement can change. It is nil for other
+	// objects.
 	fixed []catalog.Grant
 }
 
@@ -55,7 +58,7 @@ func guardedDatabase(snap *catalog.Snapshot) guarded {
 	return guarded{Object: catalog.Database, owner: snap.DatabaseOwner()}
 }
 
-// guardedSchema is of one that exists.
+// guardedSchema returns the privilege object for a schema, which must exist.
 func guardedSchema(snap *catalog.Snapshot, name string) guarded {
 	if s := snap.SchemaNamed(name); s != nil {
 		return guarded{Object: s.Object(), owner: s.Owner}
@@ -63,7 +66,8 @@ func guardedSchema(snap *catalog.Snapshot, name string) guarded {
 	return ofSystem(catalog.SchemaObject, catalog.ID(systemSchemaOID(name)), catalog.UsageRight)
 }
 
-// ofSystem returns an object of the first superuser's on which everybody has some privileges.
+// ofSystem returns a system object, which the first superuser owns and on which PUBLIC has the
+// given privileges.
 func ofSystem(kind catalog.ObjectKind, id catalog.ID, public catalog.Privileges) guarded {
 	all, _ := kind.Privileges()
 	g := guarded{Object: catalog.Object{Kind: kind, ID: id}, fixed: []catalog.Grant{{Grantee: firstSuperuser, Grantor: firstSuperuser, Privileges: all}}}
@@ -73,7 +77,7 @@ func ofSystem(kind catalog.ObjectKind, id catalog.ID, public catalog.Privileges)
 	return g
 }
 
-// restricted are the tables of pg_catalog that superusers alone read.
+// restricted lists the tables of pg_catalog that only superusers may read.
 var restricted = []string{
 	"pg_authid", "pg_config", "pg_file_settings", "pg_hba_file_rules", "pg_ident_file_mappings", "pg_largeobject",
 	"pg_replication_origin_status", "pg_shadow", "pg_statistic", "pg_statistic_ext_data", "pg_user_mapping",
@@ -86,7 +90,7 @@ func (t *table) guarded() guarded {
 	return ofSystem(catalog.TableObject, t.id, catalog.SelectRight)
 }
 
-// Refuses returns why a role may not read the table; nil if it may.
+// Refuses returns an error if role may not read the table.
 func (t *table) Refuses(role *security.Role) error {
 	switch {
 	case !t.restricted || role != nil && role.Superuser:
@@ -106,8 +110,8 @@ func (g guarded) column(id uint32) guarded {
 	return g
 }
 
-// held returns the privileges of a role on something, and those that it may pass on. Of a column
-// they include those on its table.
+// held returns the privileges of a role on an object, and those that it may grant. The privileges
+// on a column include those on its table.
 func (o *Objects) held(role *security.Role, g guarded) (has, grantable catalog.Privileges) {
 	switch rights := o.rights(); {
 	case role != nil && role.Superuser:
@@ -122,13 +126,13 @@ func (o *Objects) held(role *security.Role, g guarded) (has, grantable catalog.P
 	}
 }
 
-// may tells whether the current user has one of some privileges.
+// may reports whether the current role has at least one of the given privileges.
 func (o *Objects) may(g guarded, some catalog.Privileges) bool {
 	has, _ := o.held(o.me(), g)
 	return has&some != 0
 }
 
-// mayUse refuses a schema in which the current user may not look for names.
+// mayUse returns an error unless the current role may look up names in the schema.
 func (o *Objects) mayUse(schema string) error {
 	if !o.rights().MayUse(o.snap, o.me(), schema) {
 		return denied("schema", schema)
@@ -136,7 +140,7 @@ func (o *Objects) mayUse(schema string) error {
 	return nil
 }
 
-// grants returns those on something.
+// grants returns the grants on an object.
 func (o *Objects) grants(g guarded) []catalog.Grant {
 	if g.fixed != nil {
 		return g.fixed
@@ -144,7 +148,8 @@ func (o *Objects) grants(g guarded) []catalog.Grant {
 	return o.snap.Grants(g.Object, g.owner)
 }
 
-// aclOf is relacl and its kin: NULL while they are what acldefault says.
+// aclOf returns the value of an ACL column such as relacl. It is NULL as long as the grants are
+// those that acldefault returns.
 func (o *Objects) aclOf(g guarded) value.Value {
 	acl := catalog.ACLs.Get(o.snap, g.Key())
 	if acl == nil && !g.peculiar() || acl != nil && g.Column != 0 && len(acl.Grants) == 0 {
@@ -153,14 +158,15 @@ func (o *Objects) aclOf(g guarded) value.Value {
 	return o.acl(o.grants(g))
 }
 
-// peculiar tells an object that begins with other grants than the rest of its kind.
+// peculiar reports whether an object's initial grants differ from the default for its kind.
 func (g guarded) peculiar() bool {
 	_, usual := g.Kind.Privileges()
 	_, public := g.FirstPrivileges()
 	return g.fixed != nil || g.Column == 0 && public != usual
 }
 
-// withACLs completes the fixed rows of a table: ACLs name roles, and names change.
+// withACLs wraps out to fill in the ACL column of a table's fixed rows. ACLs cannot be precomputed,
+// because they contain role names, which can change.
 func (m *maker) withACLs(out func([]value.Value) error) func([]value.Value) error {
 	o, column := m.objects(), ""
 	var acl func(oid uint32) value.Value
@@ -191,7 +197,8 @@ func (m *maker) withACLs(out func([]value.Value) error) func([]value.Value) erro
 	}
 }
 
-// firstPrivileges is pg_init_privs: pg_dump leaves out of ACLs what a database begins with.
+// firstPrivileges generates the rows of pg_init_privs. pg_dump uses them to omit the grants that a
+// new database already has.
 func firstPrivileges(m *maker) error {
 	o, snap := m.objects(), m.v.Snapshot
 	var rows []cols
@@ -219,21 +226,21 @@ func firstPrivileges(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// owns tells whether the current user has the rights of something's owner.
+// owns reports whether the current role has the privileges of the given owner.
 func (m *maker) owns(owner string) bool {
 	o := m.objects()
 	return o.rights().Owns(o.me(), owner)
 }
 
-// anyRight is for what is shown to whoever has something to do with an object; anyButSelect for
-// what is not shown to those who only read.
+// anyRight is the privilege set for rows that are shown to a role with any privilege on the object.
+// anyButSelect is the set for rows that are hidden from a role that can only read it.
 const (
 	anyRight     = ^catalog.Privileges(0)
 	anyButSelect = anyRight &^ catalog.SelectRight
 )
 
-// sees tells whether information_schema shows something to the current user: if he owns it, or has
-// one of some privileges.
+// sees reports whether information_schema shows an object to the current role: the role must own it
+// or have one of the given privileges.
 func (m *maker) sees(g guarded, some catalog.Privileges) bool {
 	return g.fixed == nil && m.owns(g.owner) || m.objects().may(g, some)
 }
@@ -242,7 +249,7 @@ func (m *maker) seesColumn(c *catalog.Collection, id uint32) bool {
 	return m.sees(guardedRelation(c).column(id), catalog.ColumnRights)
 }
 
-// seesRelation is sees, for which a privilege on one column will do.
+// seesRelation is like canSee, but a privilege on one column is enough.
 func (m *maker) seesRelation(c *catalog.Collection, some catalog.Privileges) bool {
 	g := guardedRelation(c)
 	return m.sees(g, some) || slices.ContainsFunc(c.Columns, func(col catalog.Column) bool {

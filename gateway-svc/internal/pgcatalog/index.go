@@ -11,8 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// indexView is an index as PostgreSQL's catalogs show it: a secondary index, or
-// the one that a primary key is.
+// indexView is an index as PostgreSQL's catalogs show it: a secondary index or a primary key.
 type indexView struct {
 	id      catalog.ID
 	name    string
@@ -22,12 +21,12 @@ type indexView struct {
 	parts   []partView
 	primary bool
 	unique  bool
-	// nullsNotDistinct: a unique index takes NULLs for equal.
+	// nullsNotDistinct is set if a unique index treats NULLs as equal.
 	nullsNotDistinct bool
 	ready            bool
 	where            *catalog.Expr
 	comment          string
-	// constraint is the OID of the constraint that the index is for, 0 if there is none.
+	// constraint is the OID of the constraint that the index implements, or 0 if there is none.
 	constraint           catalog.ID
 	constraintComment    string
 	deferrable, deferred bool
@@ -35,18 +34,19 @@ type indexView struct {
 
 // partView is a key column of an index.
 type partView struct {
-	name   string // as a column of the index
-	column uint32 // 0: expr
+	name   string // the name of the index column
+	column uint32 // 0 for an expression
 	expr   *catalog.Expr
 	typ    value.Type
-	class  string // empty: the default one
-	// collation is its own, or else that of its column, which is inherited.
+	class  string // the operator class; empty for the default
+	// collation is the part's explicit collation, or else inherited, which is the collation of its
+	// column.
 	collation, inherited string
 	desc                 bool
 	nullsFirst           bool
 }
 
-// indexesOf are the indexes of a collection, its primary key first.
+// indexesOf returns the indexes of a collection, starting with its primary key.
 func indexesOf(c *catalog.Collection) []indexView {
 	var all []indexView
 	if !c.HiddenKey {
@@ -67,7 +67,7 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 		ready: ix.State == catalog.Public, where: ix.Where, comment: ix.Comment,
 		unique: ix.Unique, nullsNotDistinct: ix.NullsNotDistinct, deferrable: ix.Deferrable, deferred: ix.Deferred,
 	}
-	if x.ready { // before, nothing is sure of the rows
+	if x.ready { // until then, existing rows may violate the constraint
 		x.constraint, x.constraintComment = ix.ConstraintID(), ix.ConstraintComment
 	}
 	if k, err := index.Of(ix.Method); err == nil && ix.Method == "" {
@@ -89,8 +89,8 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 	return x
 }
 
-// nameOf is the name of the column that an index has for an expression: a function's, or
-// expr.
+// nameOf returns the name of the index column for an expression: the function name for a call, and
+// otherwise "expr".
 func nameOf(c *catalog.Collection, x *catalog.Expr) string {
 	s := deparse(nil, c, x, true)
 	if !isCall(s) {
@@ -148,7 +148,7 @@ func indexes(m *maker) error {
 	return nil
 }
 
-// columns are the numbers of the columns of a constraint's index.
+// columns returns the column numbers of a constraint's index.
 func (x *indexView) columns() []int64 {
 	ns := make([]int64, len(x.parts))
 	for i := range x.parts {
@@ -157,7 +157,8 @@ func (x *indexView) columns() []int64 {
 	return ns
 }
 
-// constraintDefinition is the constraint that the index is for, as ALTER TABLE takes it.
+// constraintDefinition returns the definition of the index's constraint in the syntax of ALTER
+// TABLE.
 func (x *indexView) constraintDefinition() string {
 	names := make([]string, len(x.parts))
 	for i := range x.parts {
@@ -173,7 +174,7 @@ func (x *indexView) constraintDefinition() string {
 	return kind + " (" + strings.Join(names, ", ") + ")" + deferral(x.deferrable, x.deferred)
 }
 
-// text is the part as CREATE INDEX has it, without its order.
+// text returns the part as it appears in CREATE INDEX, without its sort order.
 func (p *partView) text(names expr.Catalog, c *catalog.Collection, pretty bool) string {
 	if p.expr == nil {
 		return expr.QuoteIdent(columnName(c, int64(p.column)))
@@ -185,11 +186,10 @@ func (p *partView) text(names expr.Catalog, c *catalog.Collection, pretty bool) 
 	return "(" + s + ")"
 }
 
-// wordChars are those of a name that needs no quotes, and of COALESCE and its like.
+// wordChars are the characters of unquoted names and of keywords such as COALESCE.
 const wordChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789"
 
-// isCall reports an expression that is one call of a function: CREATE INDEX needs
-// no parentheses around it.
+// isCall reports whether s is a single function call, which needs no parentheses in CREATE INDEX.
 func isCall(s string) bool {
 	open := strings.IndexByte(s, '(')
 	if open <= 0 || s[len(s)-1] != ')' || !isQualifiedName(s[:open]) {
@@ -203,8 +203,8 @@ func isQualifiedName(s string) bool {
 	return isName(s[dot+1:]) && (dot < 0 || isName(s[:dot]))
 }
 
-// definition is the statement that would make the index. The table's schema is
-// left out where it goes without saying.
+// definition returns the CREATE INDEX statement for the index. If bare is set, the table name is
+// not qualified with its schema.
 func (x *indexView) definition(names expr.Catalog, bare, pretty bool) string {
 	var b strings.Builder
 	b.WriteString("CREATE ")
@@ -230,7 +230,7 @@ func (x *indexView) definition(names expr.Catalog, bare, pretty bool) string {
 		if p.desc {
 			b.WriteString(" DESC")
 		}
-		if p.nullsFirst != p.desc { // NULLs come first in a descending one
+		if p.nullsFirst != p.desc { // NULLS FIRST is the default for DESC
 			if p.nullsFirst {
 				b.WriteString(" NULLS FIRST")
 			} else {

@@ -20,7 +20,7 @@ func infoEnabledRoles(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// infoMemberships is applicable_roles, or administrable_role_authorizations.
+// infoMemberships generates the rows of applicable_roles or administrable_role_authorizations.
 func infoMemberships(m *maker) error {
 	o, snap := m.objects(), m.v.Snapshot
 	owner := &catalog.Membership{Member: snap.OwnerID(snap.DatabaseOwner()), Role: catalog.DatabaseOwner}
@@ -33,9 +33,9 @@ func infoMemberships(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// granted returns a row for each of some privileges in grants that were made by or to a role of the
-// current user's, with the columns that say what they are on. The views that are not called role_...
-// also have those to everybody.
+// granted returns one row for each privilege of some in the grants whose grantor or grantee is a
+// role that the current role inherits. Each row also has the columns in on, which identify the
+// object. Views whose names do not start with role_ also include grants to PUBLIC.
 func (m *maker) granted(grants []catalog.Grant, owner string, some catalog.Privileges, on cols) (rows []cols) {
 	o := m.objects()
 	me, ownerID := o.me(), m.v.Snapshot.OwnerID(owner)
@@ -60,12 +60,12 @@ func (m *maker) granted(grants []catalog.Grant, owner string, some catalog.Privi
 	return rows
 }
 
-// named returns the three columns that name an object.
+// named returns the catalog, schema and name columns that identify an object.
 func (m *maker) named(prefix, schema, name string) cols {
 	return cols{prefix + "_catalog": m.database(), prefix + "_schema": schema, prefix + "_name": name}
 }
 
-// eachGuardedTable yields the rows of each table and view that the query may want.
+// eachGuardedTable emits the result of rows for each table and view that the query may select.
 func (m *maker) eachGuardedTable(rows func(oid uint32, r relationName) []cols) (err error) {
 	add := func(id catalog.ID, r relationName) {
 		if err == nil && m.mayBe("table_name", r.name) && m.mayBe("table_schema", r.schema) {
@@ -93,7 +93,8 @@ func infoTablePrivileges(m *maker) error {
 	})
 }
 
-// infoColumnPrivileges has what is granted on a table for each of its columns.
+// infoColumnPrivileges generates the column privileges. A privilege on a table is listed for each
+// of its columns.
 func infoColumnPrivileges(m *maker) error {
 	o := m.objects()
 	return m.eachGuardedTable(func(oid uint32, r relationName) (rows []cols) {
@@ -111,7 +112,8 @@ func infoColumnPrivileges(m *maker) error {
 	})
 }
 
-// infoUsagePrivileges are those on collations, which are everybody's, on domains and on sequences.
+// infoUsagePrivileges generates the USAGE privileges on collations, which are granted to PUBLIC,
+// and on domains and sequences.
 func infoUsagePrivileges(m *maker) error {
 	var rows []cols
 	add := func(kind, schema, name, owner string, grants []catalog.Grant) {
@@ -129,14 +131,14 @@ func infoUsagePrivileges(m *maker) error {
 		}
 	}
 	for _, c := range m.sequences("") {
-		if catalog.ACLs.Get(snap, c.Object().Key()) != nil { // PostgreSQL leaves the others out, too
+		if catalog.ACLs.Get(snap, c.Object().Key()) != nil { // PostgreSQL also omits sequences with a NULL ACL
 			add("SEQUENCE", c.Schema, c.Name, c.Owner, snap.Grants(c.Object(), c.Owner))
 		}
 	}
 	return m.emitEach(rows...)
 }
 
-// infoTypePrivileges are those on composite types and on the types of rows.
+// infoTypePrivileges generates the privileges on composite types and table row types.
 func infoTypePrivileges(m *maker) error {
 	all := catalog.Types.All(m.v.Snapshot)
 	for _, c := range m.collections("") {

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// yesNo is SQL's way to say it.
+// yesNo returns a Boolean value as information_schema shows it.
 func yesNo(b bool) string {
 	if b {
 		return "YES"
@@ -30,7 +30,7 @@ func infoSchemata(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// systemSeen are the tables of this package that the current user may read.
+// systemSeen returns the system tables that the current role may read.
 func (m *maker) systemSeen() []*table {
 	me := m.objects().me()
 	return slices.DeleteFunc(slices.Clone(m.t.of.list), func(t *table) bool { return t.Refuses(me) != nil })
@@ -73,7 +73,8 @@ func infoTables(m *maker) error {
 	return nil
 }
 
-// infoViews are the views of the two schemas, and those of users.
+// infoViews generates the rows of information_schema.views, for system views and user-defined
+// views.
 func infoViews(m *maker) error {
 	for _, t := range m.systemSeen() {
 		if t.kind != "v" || !m.mayBe("table_schema", t.schema) {
@@ -135,7 +136,7 @@ func infoColumns(m *maker) error {
 	return nil
 }
 
-// column is a row of information_schema.columns.
+// column returns a row of information_schema.columns.
 func (m *maker) column(schema, table string, number int, name string, t value.Type, notNull bool) cols {
 	r := cols{
 		"table_catalog": m.database(), "table_schema": schema, "table_name": table, "column_name": name,
@@ -147,7 +148,7 @@ func (m *maker) column(schema, table string, number int, name string, t value.Ty
 	return r
 }
 
-// describeType fills the columns about a data type.
+// describeType fills in the columns of r that describe a data type.
 func describeType(r cols, t value.Type) {
 	r["data_type"] = value.FormatType(t.Bare())
 	r["udt_name"] = t.Kind.String()
@@ -204,16 +205,16 @@ func decimal(n int) string { return value.TextOf(value.NewInt(value.Int8, int64(
 type constraint struct {
 	table   *catalog.Collection
 	name    string
-	kind    string // as in table_constraints
+	kind    string // constraint_type in table_constraints
 	columns []int64
 	check   string
-	index   *indexView // that keeps it; nil for a check
+	index   *indexView // the index that implements it, or nil
 	foreign *catalog.ForeignKey
-	parent  *catalog.Collection // of foreign
+	parent  *catalog.Collection // the table that foreign references
 }
 
-// over is the table whose columns the constraint is about, as constraint_column_usage has
-// it: of a foreign key those that it refers to.
+// over returns the table and columns that constraint_column_usage lists for the constraint. For a
+// foreign key, they are the referenced ones.
 func (k *constraint) over() (*catalog.Collection, []int64) {
 	if k.foreign != nil {
 		return k.parent, numbers(k.foreign.ParentColumns(k.parent))
@@ -221,8 +222,8 @@ func (k *constraint) over() (*catalog.Collection, []int64) {
 	return k.table, k.columns
 }
 
-// eachConstraint calls f with the constraints of all collections, NOT NULL
-// included where nulls is true, as information_schema has it.
+// eachConstraint calls f for the constraints of all tables. If nulls is set, it includes NOT NULL
+// constraints, which information_schema shows as CHECK constraints.
 func eachConstraint(m *maker, nulls bool, f func(k *constraint) error) error {
 	for _, c := range m.collections("") {
 		if !m.mayBe("table_name", c.Name) || !m.mayBe("table_schema", c.Schema) {

@@ -7,8 +7,9 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// lockRows are the advisory locks of the cluster, and the locks on tables that a LOCK TABLE has to
-// do with. What a session has both for itself and for its transaction is one row.
+// lockRows generates the rows of pg_locks: the advisory locks of the cluster, and the locks on
+// tables that are involved in a LOCK TABLE. A lock that a session holds at both session and
+// transaction level is one row.
 func lockRows(m *maker) error {
 	if m.v.C == nil {
 		return nil

@@ -9,8 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// maker makes the rows of a table: set fills columns, emit hands the row over
-// and begins the next.
+// maker generates the rows of one table for one read. A row source calls emit for each row.
 type maker struct {
 	t     *table
 	v     *physical.VirtualCtx
@@ -19,11 +18,13 @@ type maker struct {
 	names *Objects
 }
 
-// cols are columns by name. Values: nil, string, bool, int, int64, uint32, catalog.ID,
-// float64, []int64, []string, or a value.Value; they take the column's type.
+// cols holds the column values of a row, by column name. A value is nil, a string, bool, int,
+// int64, uint32, catalog.ID, float64, []int64, []string or value.Value, and is converted to the
+// column's type.
 type cols map[string]any
 
-// emit yields a row of these columns; the others are NULL, or zero.
+// emit outputs a row with the given columns. The other columns are NULL, or zero if they are NOT
+// NULL.
 func (m *maker) emit(c cols) error {
 	copy(m.row, m.t.blank)
 	for name, v := range c {
@@ -88,7 +89,7 @@ func number(n int64, t value.Type) value.Value {
 	return value.NewInt(t.Kind, n)
 }
 
-// wanted returns what the query wants a column to equal, if it is known.
+// wanted returns the value that the query requires a column to equal, if there is one.
 func (m *maker) wanted(column string) (value.Value, bool) {
 	i, ok := m.t.index[column]
 	if !ok {
@@ -98,13 +99,13 @@ func (m *maker) wanted(column string) (value.Value, bool) {
 	return v, ok
 }
 
-// mayBe reports whether a column may have that text.
+// mayBe reports whether a row with the given text in a column can satisfy the query.
 func (m *maker) mayBe(column, text string) bool {
 	v, ok := m.wanted(column)
 	return !ok || v.Kind() != value.Name && v.Kind() != value.Text || v.Str() == text
 }
 
-// objects names relations as the session finds them.
+// objects returns the Objects that resolves names for the session.
 func (m *maker) objects() *Objects {
 	if m.names == nil {
 		o := &Objects{schema: New(), snap: m.v.Snapshot}
@@ -120,12 +121,12 @@ func (m *maker) objects() *Objects {
 	return m.names
 }
 
-// collections are the tables among relations.
+// collections is like relations, but omits sequences.
 func (m *maker) collections(column string) []*catalog.Collection {
 	return ofEngine(m.relations(column), false)
 }
 
-// sequences are the others.
+// sequences is like relations, but returns only sequences.
 func (m *maker) sequences(column string) []*catalog.Collection {
 	return ofEngine(m.relations(column), true)
 }
@@ -134,8 +135,8 @@ func ofEngine(all []*catalog.Collection, sequence bool) []*catalog.Collection {
 	return slices.DeleteFunc(slices.Clone(all), func(c *catalog.Collection) bool { return c.IsSequence() != sequence })
 }
 
-// relations are the tables and sequences in use whose OID the query may want: in the
-// column, which is "" if there is none.
+// relations returns the relations in use that the query may select. column is the table's column
+// that holds the relation's OID, or "" if there is none.
 func (m *maker) relations(column string) []*catalog.Collection {
 	if column != "" {
 		if v, ok := m.wanted(column); ok && v.Kind() == value.OID {
@@ -149,8 +150,8 @@ func (m *maker) relations(column string) []*catalog.Collection {
 	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.hidden(c.Schema) })
 }
 
-// relationsWithIndexes is relations for a column that may also hold the OID of an index. For such an
-// OID it returns the index's table.
+// relationsWithIndexes is like relations for a column that may also hold the OID of an index. For
+// such an OID it returns the index's table.
 func (m *maker) relationsWithIndexes(column string) []*catalog.Collection {
 	if v, ok := m.wanted(column); ok && v.Kind() == value.OID {
 		if r, _ := m.objects().relation(uint32(v.Int())); r.index != nil {
@@ -160,7 +161,7 @@ func (m *maker) relationsWithIndexes(column string) []*catalog.Collection {
 	return m.relations(column)
 }
 
-// database is the name of the session's database.
+// database returns the name of the session's database.
 func (m *maker) database() string {
 	if m.v.C != nil && m.v.C.Session != nil {
 		return m.v.C.Session.Database()

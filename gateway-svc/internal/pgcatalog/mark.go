@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// checksOf are a table's checks in pg_constraint: its own, and its Mark, which has its OID.
+// checksOf returns the CHECK constraints that pg_constraint shows for a table: its own, and its
+// dump marker (see catalog.Collection.Mark), which has the table's OID.
 func checksOf(c *catalog.Collection) []catalog.Check {
 	if c.Mark() == "" {
 		return c.Checks

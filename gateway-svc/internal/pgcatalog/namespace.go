@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// namespaceOID is the OID of a schema, 0 if there is none.
+// namespaceOID returns the OID of a schema, or 0 if it does not exist.
 func namespaceOID(snap *catalog.Snapshot, schema string) uint32 {
 	switch schema {
 	case pgCatalog:
@@ -19,7 +19,7 @@ func namespaceOID(snap *catalog.Snapshot, schema string) uint32 {
 	return 0
 }
 
-// schemas are the schemas of the user's, by name.
+// schemas returns the names of the schemas other than the system schemas.
 func schemas(snap *catalog.Snapshot) (all []string) {
 	for _, s := range snap.Schemas() {
 		all = append(all, s.Name)
@@ -34,7 +34,7 @@ func systemNamespaces(m *maker) error {
 	return m.emit(cols{"oid": infoOID, "nspname": information, "nspowner": firstSuperuser})
 }
 
-// tempSchema is the name of a session's temporary schema; empty: it has none.
+// tempSchema returns the name of a session's temporary schema, or "" if it has none.
 func tempSchema(s any) string {
 	if t, ok := s.(interface{ TempSchema() string }); ok {
 		return t.TempSchema()
@@ -42,13 +42,14 @@ func tempSchema(s any) string {
 	return ""
 }
 
-// hidden tells a schema that information_schema does not show: another session's temporary one.
+// hidden reports whether a schema is hidden from this table. information_schema hides the temporary
+// schemas of other sessions.
 func (m *maker) hidden(schema string) bool {
 	return m.t.schema == information && catalog.IsTemp(schema) && (m.v.C == nil || schema != tempSchema(m.v.C.Session))
 }
 
-// markTemporary has rows of pg_class say whether their schema is a temporary one, until the
-// function is called that it returns.
+// markTemporary sets relpersistence in the emitted rows of pg_class whose schema is temporary. This
+// stays in effect until the returned function is called.
 func (m *maker) markTemporary() func() {
 	temp, out := map[int64]bool{}, m.out
 	for _, s := range m.v.Snapshot.Schemas() {
@@ -63,8 +64,8 @@ func (m *maker) markTemporary() func() {
 	return func() { m.out = out }
 }
 
-// inSchema is the dependency of a relation on its schema. From there pg_dump finds the order in
-// which materialized views are filled.
+// inSchema emits the dependency of a relation on its schema. pg_dump starts from these rows when it
+// determines the order in which to refresh materialized views.
 func (m *maker) inSchema(c *catalog.Collection) error {
 	return m.emit(cols{
 		"classid": classOID, "objid": c.ID, "deptype": "n",

@@ -10,30 +10,30 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Objects answers the functions about schema objects over one snapshot, for one
+// Objects implements the SQL functions that report on schema objects, for one snapshot and one
 // session.
 type Objects struct {
 	schema *Schema
 	snap   *catalog.Snapshot
 	s      expr.Session
-	// found is what has no place in the snapshot's own maps; made when it is first
-	// needed.
+	// found indexes the objects that the snapshot has no maps for. It is built on first use.
 	found *found
-	roles map[catalog.ID]string // their names, likewise
+	roles map[catalog.ID]string // role names by ID, also built on first use
 	// parents caches the answers of hasChildren.
 	parents map[catalog.ID]bool
 }
 
-// found has the indexes and checks of a snapshot; among the indexes are composite types.
+// found holds the indexes and constraints of a snapshot. The indexes map also contains composite
+// types, which are relations too.
 type found struct {
 	indexes    map[uint32]relationName
-	indexNames map[[2]string]uint32  // by schema and name
-	keys       map[uint32]*indexView // by the OID of their constraint
+	indexNames map[[2]string]uint32  // keyed by schema and name
+	keys       map[uint32]*indexView // keyed by the OID of the index's constraint
 	checks     map[uint32]checkView
 	foreigns   map[uint32]catalog.Reference
 }
 
-// checkView is a check and the table that it is of.
+// checkView is a CHECK constraint together with its table.
 type checkView struct {
 	table *catalog.Collection
 	*catalog.Check
@@ -79,16 +79,16 @@ func (o *Objects) lists() *found {
 
 var _ expr.Catalog = (*Objects)(nil)
 
-// NewObjects returns the answers for a session.
+// NewObjects returns the Objects for a snapshot and a session.
 func NewObjects(snap *catalog.Snapshot, s expr.Session) expr.Catalog {
 	return &Objects{schema: New(), snap: snap, s: s}
 }
 
-// relationName is a relation's name and what it is.
+// relationName holds the name of a relation and the object that it denotes.
 type relationName struct {
 	schema, name string
 	table        *catalog.Collection
-	index        *indexView // nil: the table itself
+	index        *indexView // nil if the relation is the table itself
 }
 
 func (o *Objects) relation(oid uint32) (relationName, bool) {
@@ -102,7 +102,7 @@ func (o *Objects) relation(oid uint32) (relationName, bool) {
 	return r, ok
 }
 
-// path are the schemas that are searched, in order.
+// path returns the effective search path, including pg_catalog.
 func (o *Objects) path() []string {
 	var path []string
 	if o.s != nil {
@@ -131,7 +131,7 @@ func (o *Objects) find(schema, name string) (uint32, bool) {
 	return oid, ok
 }
 
-// shown reports whether a relation is the one that its bare name finds.
+// shown reports whether a relation's unqualified name resolves to that relation.
 func (o *Objects) shown(oid uint32, r relationName) bool {
 	for _, s := range o.path() {
 		if found, ok := o.find(s, r.name); ok {
@@ -141,8 +141,8 @@ func (o *Objects) shown(oid uint32, r relationName) bool {
 	return false
 }
 
-// Visible reports whether an object is found by its bare name, and whether there
-// is one.
+// Visible reports whether an object's unqualified name resolves to it, and whether the object
+// exists.
 func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 	switch k {
 	case value.Regclass:
@@ -161,7 +161,8 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 	return true, o.RegName(k, oid) != ""
 }
 
-// RegName names an object; with its schema where the bare name does not find it.
+// RegName returns the name of an object, qualified with its schema if the unqualified name does not
+// resolve to it.
 func (o *Objects) RegName(k value.Kind, oid uint32) string {
 	switch k {
 	case value.Regclass:
@@ -335,7 +336,7 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 			}
 		}
 	}
-	// numeric(10,2), timestamp(3) with time zone
+	// Remove type modifiers, as in numeric(10,2) and timestamp(3) with time zone.
 	if open := strings.IndexByte(bare, '('); open >= 0 {
 		end := strings.IndexByte(bare, ')')
 		if end < open {
@@ -352,7 +353,7 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 		if len(parts) > 1 && parts[len(parts)-2] != pgCatalog || len(parts) > 2 {
 			return 0, undefined
 		}
-		// Quoted, it is the name in pg_type.
+		// A quoted or qualified name is looked up as a name in pg_type.
 		last := parts[len(parts)-1]
 		if last == "char" {
 			t, ok = value.Of(value.Char), true
@@ -424,8 +425,7 @@ func (o *Objects) operator(name string) (uint32, error) {
 	return 0, dberr.New(dberr.AmbiguousFunction, "more than one operator named %s", name)
 }
 
-// splitName reads a name with its qualifiers, folded to lower case where it is
-// not quoted.
+// splitName splits a qualified name into its parts, and folds unquoted parts to lower case.
 func splitName(s string) ([]string, error) {
 	bad := func() ([]string, error) { return nil, dberr.New(dberr.InvalidName, "invalid name syntax") }
 	var parts []string

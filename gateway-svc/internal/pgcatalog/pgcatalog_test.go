@@ -132,7 +132,7 @@ func TestValuesHaveTheTypesOfTheirColumns(t *testing.T) {
 	}
 }
 
-// What a query wants columns to equal may only leave rows out that differ.
+// The equality conditions in VirtualCtx.Equal must never remove a row that satisfies them.
 func TestEqualLosesNoRow(t *testing.T) {
 	for _, tab := range New().list {
 		all := rowsOf(t, tab, nil)
@@ -306,7 +306,7 @@ func TestDefinitions(t *testing.T) {
 	}
 }
 
-// An index that is still being built does not hold for the rows yet.
+// A constraint whose index is still being built is not shown, because existing rows may violate it.
 func TestConstraintsAreShownOnceTheyHold(t *testing.T) {
 	for _, c := range []struct {
 		table, column, where, is string
@@ -344,7 +344,8 @@ func TestDefaultsShowTheirType(t *testing.T) {
 	}
 }
 
-// column returns a column's values as text, of the rows where another one has a text.
+// column returns the values of the column of, as text, from the rows in which the column where has
+// the text is.
 func column(t *testing.T, name, of, where, is string) (texts []string) {
 	t.Helper()
 	tab := New().named(name)

@@ -9,16 +9,17 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// policyOID is pg_policy's.
+// policyOID is the OID of pg_policy.
 const policyOID = 3256
 
-// policyCommands are polcmd and pg_policies.cmd.
+// policyCommands maps a policy's command to its values in pg_policy.polcmd and pg_policies.cmd.
 var policyCommands = map[catalog.Privileges][2]string{
 	0: {"*", "ALL"}, catalog.SelectRight: {"r", "SELECT"}, catalog.InsertRight: {"a", "INSERT"},
 	catalog.UpdateRight: {"w", "UPDATE"}, catalog.DeleteRight: {"d", "DELETE"},
 }
 
-// eachPolicy emits a row for each policy of some tables. conditions are the columns of USING and WITH CHECK.
+// eachPolicy emits a row for each policy of the given tables. conditions names the columns for
+// USING and WITH CHECK.
 func (m *maker) eachPolicy(tables []*catalog.Collection, conditions [2]string, as func(string) any, row func(*catalog.Collection, *catalog.Policy) cols) error {
 	for _, c := range tables {
 		for i := range c.Policies {
@@ -76,7 +77,8 @@ func policyViews(m *maker) error {
 	})
 }
 
-// policyDependencies are the rows of pg_depend by which pg_dump puts a table's policies behind what they use.
+// policyDependencies emits the rows of pg_depend that make pg_dump write a table's policies after
+// the objects that they use.
 func (m *maker) policyDependencies(c *catalog.Collection) error {
 	var rows []cols
 	for i := range c.Policies {
@@ -98,7 +100,7 @@ func (m *maker) policyDependencies(c *catalog.Collection) error {
 	return m.emitEach(rows...)
 }
 
-// policyComment returns that on the policy with an OID, if there is one.
+// policyComment returns the comment on the policy with the given OID, or "" if there is none.
 func (o *Objects) policyComment(oid uint32) string {
 	for _, p := range o.snap.Policies(func(p *catalog.Policy) bool { return p.ID == catalog.ID(oid) }) {
 		return p.Comment

@@ -14,7 +14,7 @@ import (
 
 var _ fn.Privileges = (*Objects)(nil)
 
-// HasPrivilege answers has_table_privilege and its kin.
+// HasPrivilege implements has_table_privilege and the related functions.
 func (o *Objects) HasPrivilege(q fn.Question) (none value.Value, _ error) {
 	role, err := o.askedOf(q)
 	if err != nil {
@@ -31,7 +31,7 @@ func (o *Objects) HasPrivilege(q fn.Question) (none value.Value, _ error) {
 	for word := range strings.SplitSeq(q.Privileges, ",") {
 		name, option := strings.CutSuffix(strings.ToUpper(strings.TrimSpace(word)), " WITH GRANT OPTION")
 		switch p := privilegeNamed(name) & known; {
-		case p == 0 && (name != "RULE" || q.What != "table"): // which tables once had
+		case p == 0 && (name != "RULE" || q.What != "table"): // RULE is an obsolete table privilege that is still accepted
 			return none, noPrivilege(word)
 		case option:
 			wantGrantable |= p
@@ -56,10 +56,10 @@ func noRole(name string) error {
 	return dberr.New(dberr.UndefinedObject, "role \"%s\" does not exist", name)
 }
 
-// byName tells an argument that names its object from one that has its number.
+// byName reports whether an argument identifies its object by name rather than by number.
 func byName(v value.Value) bool { return v.Kind() == value.Text || v.Kind() == value.Name }
 
-// askedOf returns the role that a question is about.
+// askedOf returns the role whose privileges q asks about.
 func (o *Objects) askedOf(q fn.Question) (*security.Role, error) {
 	switch {
 	case q.User.IsNull():
@@ -70,7 +70,7 @@ func (o *Objects) askedOf(q fn.Question) (*security.Role, error) {
 	return o.roleMeant(q.User)
 }
 
-// roleMeant finds a role. An OID that is nobody's has what everybody has.
+// roleMeant resolves a role argument. An unknown OID has only the privileges of PUBLIC.
 func (o *Objects) roleMeant(v value.Value) (*security.Role, error) {
 	if byName(v) {
 		if role := o.rights().Role(v.Str()); role != nil {
@@ -84,7 +84,7 @@ func (o *Objects) roleMeant(v value.Value) (*security.Role, error) {
 	return &security.Role{User: catalog.User{ID: catalog.ID(v.Int())}}, nil
 }
 
-// hasRole is pg_has_role.
+// hasRole implements pg_has_role.
 func (o *Objects) hasRole(role *security.Role, q fn.Question) (none value.Value, _ error) {
 	other, err := o.roleMeant(q.Object)
 	if err != nil || role == nil {
@@ -108,8 +108,9 @@ func (o *Objects) hasRole(role *security.Role, q fn.Question) (none value.Value,
 	return value.NewBool(has), nil
 }
 
-// askedAbout returns the privileges that a question may name, and the things on one of which the role
-// has to have them: none, if a number names nothing.
+// askedAbout returns the privileges that are valid for q, and the objects to check. The role must
+// have the privilege on at least one of them. There are no objects if an OID or column number does
+// not exist.
 func (o *Objects) askedAbout(q fn.Question) (known catalog.Privileges, parts []guarded, err error) {
 	known, _ = catalog.ObjectKind(q.What).Privileges()
 	var g guarded
@@ -149,7 +150,7 @@ func (o *Objects) askedAbout(q fn.Question) (known catalog.Privileges, parts []g
 	return known, parts, err
 }
 
-// fixedKinds are the objects that no statement makes.
+// fixedKinds describes the kinds of object that no statement can create.
 var fixedKinds = map[string]struct {
 	table, noun   string
 	known, public catalog.Privileges
@@ -160,13 +161,14 @@ var fixedKinds = map[string]struct {
 	"foreign_data_wrapper": {"pg_foreign_data_wrapper", "foreign-data wrapper", catalog.UsageRight, 0},
 }
 
-// has tells whether an argument means one of the fixed rows, which begin with an OID and a name.
+// has reports whether an argument identifies one of the table's fixed rows, whose first two columns
+// must be an OID and a name.
 func (t *table) has(object value.Value) bool {
 	t.once.Do(t.fix)
 	return slices.ContainsFunc(t.rows, func(r []value.Value) bool { return means(object, r[1].Str(), r[0].Int()) })
 }
 
-// means tells whether an argument is that name or that number.
+// means reports whether an argument equals the given name or number.
 func means(v value.Value, name string, number int64) bool {
 	if byName(v) {
 		return v.Str() == name
@@ -193,7 +195,7 @@ func (o *Objects) schemaAsked(v value.Value) (_ guarded, found bool, err error) 
 	return guarded{}, false, err
 }
 
-// typeAsked takes an array for its elements.
+// typeAsked resolves a type argument. An array type resolves to its element type.
 func (o *Objects) typeAsked(v value.Value) (_ guarded, found bool, _ error) {
 	oid, err := o.oidOf(value.Regtype, v)
 	id, _ := catalog.ElemOID(catalog.ID(oid))
@@ -204,7 +206,8 @@ func (o *Objects) typeAsked(v value.Value) (_ guarded, found bool, _ error) {
 	return ofSystem(catalog.TypeObject, id, catalog.UsageRight), found, err
 }
 
-// relationAsked returns a relation, its column, or both it and all its columns.
+// relationAsked returns the objects to check for a relation: the relation, one column, or, for
+// has_any_column_privilege, the relation and all of its columns.
 func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
 	oid, err := o.oidOf(value.Regclass, q.Object)
 	r, found := o.relation(oid)
@@ -229,7 +232,8 @@ func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
 	return parts, nil
 }
 
-// guardedParts returns a relation of any kind, and the names of its columns by number.
+// guardedParts returns the privilege object for a relation of any kind, and the names of its
+// columns by number.
 func (o *Objects) guardedParts(oid uint32, r relationName) (guarded, map[uint32]string) {
 	columns := map[uint32]string{}
 	switch {

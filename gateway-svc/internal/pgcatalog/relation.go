@@ -11,10 +11,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// ownerOID is the OID of a role; who is not there any more is the first superuser.
+// ownerOID returns the OID of an owner. If the role no longer exists, it returns that of the first
+// superuser.
 func ownerOID(snap *catalog.Snapshot, name string) uint32 { return uint32(snap.OwnerID(name)) }
 
-// relation are the columns of pg_class that all relations share.
+// relation returns the columns of pg_class that all kinds of relation share.
 func relation(oid catalog.ID, name, kind string, schema, owner uint32) cols {
 	return cols{
 		"oid": oid, "relname": name, "relnamespace": schema, "relowner": owner, "relkind": kind,
@@ -68,7 +69,7 @@ func classes(m *maker) error {
 				r["reltuples"] = int(m.v.Sizes.Rows(c.ID))
 			}
 			r["relhasindex"] = !c.HiddenKey || len(c.Indexes) > 0
-			r["relhastriggers"] = len(c.ForeignKeys) > 0 || m.objects().hasChildren(c.ID) // as PostgreSQL keeps them
+			r["relhastriggers"] = len(c.ForeignKeys) > 0 || m.objects().hasChildren(c.ID) // PostgreSQL implements foreign keys with triggers
 			if c.View != nil {
 				viewClass(r, c)
 			}
@@ -90,7 +91,7 @@ func classes(m *maker) error {
 	return nil
 }
 
-// systemAttributes are the columns of the tables of this package.
+// systemAttributes generates the rows of pg_attribute for the system tables.
 func systemAttributes(m *maker) error {
 	for _, t := range m.t.of.list {
 		if err := m.columns(t.id, t.columns); err != nil {
@@ -111,7 +112,7 @@ func (m *maker) columns(rel catalog.ID, columns []physical.VirtualColumn) error 
 	return nil
 }
 
-// attribute are the columns of pg_attribute that follow from a column's type.
+// attribute returns the columns of pg_attribute that follow from a column's name and type.
 func (m *maker) attribute(rel catalog.ID, number int, name string, t value.Type) cols {
 	p := m.t.of.physicalOf(t)
 	dims := 0
@@ -125,7 +126,8 @@ func (m *maker) attribute(rel catalog.ID, number int, name string, t value.Type)
 	}
 }
 
-// dropped keeps the place of a column that is gone, or not there yet: pg_dump takes no gaps.
+// dropped emits a placeholder for a column that has been dropped or is not public yet, because
+// pg_dump does not accept gaps in the column numbers.
 func (m *maker) dropped(rel catalog.ID, number int) error {
 	a := m.attribute(rel, number, "........pg.dropped."+strconv.Itoa(number)+"........", value.Of(value.Int4))
 	a["atttypid"], a["attstattarget"], a["attisdropped"] = 0, 0, true
@@ -177,8 +179,7 @@ func attributes(m *maker) error {
 	return nil
 }
 
-// defaultOID is the OID of a column's default in pg_attrdef, where it is the only
-// kind of object.
+// defaultOID returns the OID of a column's default. It has to be unique only within pg_attrdef.
 func defaultOID(c *catalog.Collection, column uint32) uint32 {
 	return 1<<31 | (uint32(c.ID)<<11|column)&(1<<31-1)
 }
@@ -200,8 +201,8 @@ func defaults(m *maker) error {
 	return nil
 }
 
-// defaultOf is a column's default as it is shown, nil if there is none. What a serial
-// column draws from is its default; what an identity column does is not.
+// defaultOf returns a column's default as the catalogs show it, or nil if there is none. The
+// nextval call of a serial column counts as a default, but that of an identity column does not.
 func defaultOf(col *catalog.Column) *catalog.Expr {
 	switch {
 	case col.Generated != nil:
@@ -222,7 +223,7 @@ func (m *maker) defaultText(c *catalog.Collection, col *catalog.Column, pretty b
 	return defaultText(c, col, m.objects(), pretty)
 }
 
-// defaultText is the text of a column's default.
+// defaultText returns the text of a column's default.
 func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog, pretty bool) string {
 	if col.Generated != nil {
 		return deparse(names, c, col.Generated, pretty)
@@ -233,12 +234,12 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	}
 	x, _, err := expr.Decode(e.Bound)
 	for k, ok := x.(*expr.Cast); ok && !k.Explicit && e.Collations == nil; k, ok = x.(*expr.Cast) {
-		x = k.X // to the column's type, which is not shown
+		x = k.X // PostgreSQL does not show the implicit cast to the column's type
 	}
 	if err == nil && (groupOf(x) == arith || groupOf(x) == op || isPlainCall(x, e.SQL)) {
 		s := deparse(names, c, &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}, pretty)
 		for _, cast := range []bool{x.Type().Kind != col.Type.Kind, col.Type.Mod != 0} {
-			if cast && pretty && groupOf(x) != atom { // hidden casts leave their parentheses
+			if cast && pretty && groupOf(x) != atom { // PostgreSQL keeps the parentheses of hidden casts
 				s = "(" + s + ")"
 			}
 		}
@@ -247,8 +248,8 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	return literalText(behindDefault(e.SQL), col.Type)
 }
 
-// named renders a default that names relations, types or functions of extensions: they may have
-// other names by now than in the statement that made it.
+// named renders a default that refers to relations, user-defined types or functions of extensions.
+// The stored SQL text cannot be used, because those objects may have been renamed.
 func named(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
 	e, rest, err := expr.Decode(x.Bound)
 	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) && !callsExtension(e) {
@@ -256,16 +257,15 @@ func named(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bo
 	}
 	var parent expr.Expr
 	if k, ok := e.(*expr.Cast); ok && !k.Explicit {
-		e, parent = k.X, k // to the column's type, which is not shown
+		e, parent = k.X, k // PostgreSQL does not show the implicit cast to the column's type
 	}
 	d := deparser{table: c, pretty: pretty, names: names}
 	d.expr(e, parent)
 	return d.b.String(), !d.unknown
 }
 
-// literalText is the text of a default as it was written. A string literal and a
-// negative number show the type that they are read as, as PostgreSQL's do: clients tell
-// them apart by that.
+// literalText returns the text of a default as it was written. As in PostgreSQL, it adds a cast to
+// a string literal or a negative number, which clients rely on to recognize them.
 func literalText(s string, t value.Type) string {
 	if strings.HasPrefix(s, "B'") && strings.Count(s, "'") == 2 && s[len(s)-1] == '\'' {
 		return s[1:] + `::"bit"`
@@ -296,7 +296,7 @@ func literalText(s string, t value.Type) string {
 	return s + "::" + new(deparser).typeName(t.Bare())
 }
 
-// descriptions are the comments.
+// descriptions generates the rows of pg_description.
 func descriptions(m *maker) error {
 	put := func(class int, oid catalog.ID, sub uint32, text string) error {
 		if text == "" {
@@ -405,7 +405,7 @@ func constraints(m *maker) error {
 	return nil
 }
 
-// columnsOf are the columns that a stored expression names, in order.
+// columnsOf returns the columns that a stored expression refers to, in order of first appearance.
 func columnsOf(x *catalog.Expr) []int64 {
 	e, _, err := expr.Decode(x.Bound)
 	if err != nil {

@@ -6,14 +6,15 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// remark is the comment on something that lies in no schema.
+// remark is the comment on an object that does not belong to a schema.
 type remark struct {
-	of   string // the table that has it
+	of   string // the system catalog that contains the object
 	oid  uint32
 	text string
 }
 
-// remarks returns those on schemas and extensions, or, if shared, those on roles and the database.
+// remarks returns the comments on schemas and extensions or, if shared is set, the comments on
+// roles and the database.
 func remarks(snap *catalog.Snapshot, shared bool) (all []remark) {
 	if shared {
 		text, _ := snap.Setting(catalog.DatabaseComment)
@@ -32,7 +33,8 @@ func remarks(snap *catalog.Snapshot, shared bool) (all []remark) {
 	return slices.DeleteFunc(all, func(r remark) bool { return r.text == "" })
 }
 
-// remarkRows are those of pg_shdescription, or some of pg_description.
+// remarkRows generates the rows of pg_shdescription, or the rows of pg_description for schemas and
+// extensions.
 func remarkRows(m *maker) error {
 	for _, r := range remarks(m.v.Snapshot, m.t.name == "pg_shdescription") {
 		if err := m.emit(cols{"objoid": r.oid, "classoid": m.t.of.named(r.of).id, "description": r.text}); err != nil {
@@ -42,7 +44,8 @@ func remarkRows(m *maker) error {
 	return nil
 }
 
-// remark finds one, of any table where of is empty.
+// remark finds the comment on one object of the system catalog named by of. If of is empty, it
+// searches all catalogs.
 func (o *Objects) remark(shared bool, of string, oid uint32) (string, bool) {
 	for _, r := range remarks(o.snap, shared) {
 		if r.oid == oid && (of == "" || of == r.of) {

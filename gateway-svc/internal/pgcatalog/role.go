@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// RoleName names a role; empty if there is none.
+// RoleName returns the name of a role, or "" if it does not exist.
 func (o *Objects) RoleName(oid uint32) string {
 	if o.roles == nil {
 		o.roles = map[catalog.ID]string{}
@@ -21,13 +21,14 @@ func (o *Objects) RoleName(oid uint32) string {
 	return o.roles[catalog.ID(oid)]
 }
 
-// ownerName names an owner; who is not there any more is the first superuser.
+// ownerName returns the name of an owner. If the role no longer exists, it returns that of the
+// first superuser.
 func (m *maker) ownerName(owner string) string {
 	return m.objects().RoleName(uint32(m.v.Snapshot.OwnerID(owner)))
 }
 
-// passwords returns what a table says of each role's: the verifier if only superusers read it, and
-// else stars, whether there is one or not.
+// passwords returns a function that gives a role's password column. A table that only superusers
+// can read shows the verifier. Other tables show asterisks, whether or not the role has a password.
 func (m *maker) passwords() (func(*catalog.User) any, error) {
 	w, ok := m.objects().s.(Warden)
 	if !ok || !m.t.restricted {
@@ -49,7 +50,8 @@ func validUntil(u *catalog.User) any {
 	return value.NewInt(value.Timestamptz, *u.ValidUntil)
 }
 
-// roleSettings are a role's, with their names spelt as in pg_settings; nil if it has none.
+// roleSettings returns a role's settings, with their names spelled as in pg_settings, or nil if it
+// has none.
 func roleSettings(u *catalog.User) any {
 	if len(u.Settings) == 0 {
 		return nil
@@ -64,7 +66,7 @@ func roleSettings(u *catalog.User) any {
 	return all
 }
 
-// roles is pg_roles, or pg_authid.
+// roles generates the rows of pg_roles or pg_authid.
 func roles(m *maker) error {
 	password, err := m.passwords()
 	if err != nil {
@@ -91,7 +93,7 @@ func roles(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// users is pg_user, or pg_shadow: the roles that may log in.
+// users generates the rows of pg_user or pg_shadow: the roles that may log in.
 func users(m *maker) error {
 	password, err := m.passwords()
 	if err != nil {
@@ -109,7 +111,7 @@ func users(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// groups are the others.
+// groups generates the rows of pg_group: the roles that may not log in.
 func groups(m *maker) error {
 	members := map[catalog.ID][]int64{}
 	for _, x := range m.v.Snapshot.Memberships() {
@@ -132,7 +134,8 @@ func memberships(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// settingsOfRoles is pg_db_role_setting. With one database, each holds in all.
+// settingsOfRoles generates the rows of pg_db_role_setting. There is only one database, so every
+// setting is shown as applying to all databases.
 func settingsOfRoles(m *maker) error {
 	var rows []cols
 	for _, u := range m.v.Snapshot.Users() {
@@ -143,12 +146,13 @@ func settingsOfRoles(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// defaultACLKinds are defaclobjtype.
+// defaultACLKinds maps object kinds to their values in pg_default_acl.defaclobjtype.
 var defaultACLKinds = map[catalog.ObjectKind]string{
 	catalog.TableObject: "r", catalog.SequenceObject: "S", catalog.FunctionObject: "f", catalog.TypeObject: "T", catalog.SchemaObject: "n",
 }
 
-// defaultACLOID is that of one of a snapshot's, by its place: they have no IDs.
+// defaultACLOID returns the OID of the ith default ACL of a snapshot. Default ACLs have no IDs of
+// their own.
 func defaultACLOID(i int) catalog.ID { return catalog.ID(1<<31 | uint32(i)) }
 
 func defaultACLs(m *maker) error {
@@ -162,14 +166,14 @@ func defaultACLs(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// classesOfKinds are the tables that have the objects of each kind.
+// classesOfKinds maps each kind of object to the system catalog that contains it.
 var classesOfKinds = map[catalog.ObjectKind]string{
 	catalog.TableObject: "pg_class", catalog.SequenceObject: "pg_class", catalog.SchemaObject: "pg_namespace",
 	catalog.TypeObject: "pg_type", catalog.FunctionObject: "pg_proc", catalog.DatabaseObject: "pg_database",
 }
 
-// roleDependencies is pg_shdepend: what keeps a role from being dropped. Those that a database begins
-// with are never dropped, and have no rows.
+// roleDependencies generates the rows of pg_shdepend: the dependencies that prevent a role from
+// being dropped. The initial roles of a database can never be dropped, and have no rows.
 func roleDependencies(m *maker) error {
 	snap := m.v.Snapshot
 	var rows []cols
@@ -211,7 +215,7 @@ func roleDependencies(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// namedBy returns the roles in some grants, but for the owner.
+// namedBy returns the grantees and grantors in grants, except for the owner.
 func namedBy(grants []catalog.Grant, owner catalog.ID) (roles []catalog.ID) {
 	for _, g := range grants {
 		roles = append(roles, g.Grantee, g.Grantor)

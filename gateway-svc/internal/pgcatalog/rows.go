@@ -30,8 +30,8 @@ func readRows() map[string]*rowLines {
 	return all
 }
 
-// addRows reads a text in the form of data/rows.txt. Where a table goes on that
-// another text began, its columns are the same.
+// addRows parses a text in the format of data/rows.txt. If it continues a table that an earlier
+// text began, it must have the same columns.
 func addRows(all map[string]*rowLines, text string) {
 	var t *rowLines
 	for line := range strings.Lines(text) {
@@ -48,7 +48,8 @@ func addRows(all map[string]*rowLines, text string) {
 	}
 }
 
-// always are columns that are the same in all rows of data/rows.txt.
+// always holds, for each table, the column values that are the same in all of its rows in
+// data/rows.txt.
 var always = map[string]cols{
 	"pg_type":       {"typnamespace": pgCatalogOID, "typowner": firstSuperuser, "typisdefined": true, "typtypmod": -1},
 	"pg_collation":  {"collnamespace": pgCatalogOID, "collowner": firstSuperuser},
@@ -60,7 +61,7 @@ var always = map[string]cols{
 		"procost": 1.0, "prokind": "f", "proparallel": "s"},
 }
 
-// lines yields the rows of data/rows.txt, and those of the kinds of indexes.
+// lines emits the table's rows from data/rows.txt and from the index kinds.
 func (m *maker) lines() error {
 	for _, line := range m.t.lines {
 		c := cols{}
@@ -85,7 +86,7 @@ func (m *maker) lines() error {
 		}
 		if m.t.name == "pg_proc" {
 			if expr.Lookup(expr.FuncID(c["oid"].(value.Value).Int())) != nil {
-				continue // functions has it
+				continue // the row source functions generates this row
 			}
 			c["prosrc"] = c["proname"].(value.Value).As(value.Text)
 		}

@@ -20,15 +20,15 @@ const (
 	heapOID      = 2
 	classOID     = 1259 // pg_class
 	attrdefOID   = 2604
-	// constraintOID is pg_constraint's.
+	// constraintOID is the OID of pg_constraint.
 	constraintOID = 2606
 	defaultSpace  = 1663
 
-	// firstSuperuser owns what nobody made.
+	// firstSuperuser owns all built-in objects.
 	firstSuperuser = 10
 )
 
-// The schemas of the tables here.
+// The names of the system schemas.
 const (
 	pgCatalog   = "pg_catalog"
 	information = "information_schema"
@@ -40,7 +40,7 @@ const (
 //go:embed data/tables.txt
 var definitions string
 
-// Schema is the tables of both schemas.
+// Schema holds the tables of pg_catalog and information_schema.
 type Schema struct {
 	tables map[[2]string]*table
 	list   []*table // in the order of the definitions
@@ -50,7 +50,7 @@ type Schema struct {
 	methods   func() map[string]uint32 // OIDs of access methods by name
 	opclasses func() map[opclass]uint32
 	functions func() *functionTable
-	castFuncs func() map[[2]uint32]bool // by the OIDs of two types
+	castFuncs func() map[[2]uint32]bool // keyed by the OIDs of the source and target types
 }
 
 var _ physical.VirtualSchema = (*Schema)(nil)
@@ -60,13 +60,13 @@ var (
 	theSchema  *Schema
 )
 
-// New returns the tables. They are the same in every call.
+// New returns the system tables. Every call returns the same Schema.
 func New() *Schema {
 	schemaOnce.Do(func() { theSchema = readSchema() })
 	return theSchema
 }
 
-// VirtualTable finds a table, nil if there is none.
+// VirtualTable finds a system table. It returns nil if there is none.
 func (s *Schema) VirtualTable(schema, name string) physical.VirtualTable {
 	if t := s.tables[[2]string{schema, name}]; t != nil {
 		return t
@@ -74,7 +74,7 @@ func (s *Schema) VirtualTable(schema, name string) physical.VirtualTable {
 	return nil
 }
 
-// HasSchema reports whether the schema is one of the two.
+// HasSchema reports whether schema is pg_catalog or information_schema.
 func (s *Schema) HasSchema(schema string) bool {
 	return schema == pgCatalog || schema == information
 }
@@ -87,7 +87,7 @@ func readSchema() *Schema {
 	for line := range strings.Lines(definitions) {
 		t, err := readTable(strings.Fields(line))
 		if err != nil {
-			panic("pgcatalog: " + err.Error()) // the file is part of the program
+			panic("pgcatalog: " + err.Error()) // the file is embedded, so this is a bug
 		}
 		t.of = s
 		s.tables[[2]string{t.schema, t.name}] = t
@@ -110,7 +110,7 @@ func readSchema() *Schema {
 	return s
 }
 
-// named finds a table by its name in this package: with its schema, if it is not
+// named returns a system table, which must exist. The name is qualified unless the table is in
 // pg_catalog.
 func (s *Schema) named(name string) *table {
 	schema, rest, found := strings.Cut(name, ".")
@@ -147,8 +147,8 @@ func readTable(fields []string) (*table, error) {
 	return t, nil
 }
 
-// columnType reads a type of the definitions: format_type's name with _ for
-// blanks. Types that NodeDB does not have are text.
+// columnType parses a type name in data/tables.txt: the name that format_type gives, with
+// underscores for spaces. Types that NodeDB does not have become text.
 func columnType(name string) value.Type {
 	base, array := strings.CutSuffix(name, "[]")
 	if base == "char" {
@@ -176,7 +176,8 @@ func columnType(name string) value.Type {
 	return t
 }
 
-// zero is what a column holds unless it is set: NULL where that is allowed.
+// zero returns the value of a column that a row does not set: NULL if that is allowed, and
+// otherwise the type's zero value.
 func zero(c physical.VirtualColumn) value.Value {
 	if !c.NotNull {
 		return value.Value{}

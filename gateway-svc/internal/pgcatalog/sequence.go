@@ -13,17 +13,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// nextval is PostgreSQL's OID of the function.
+// nextval is PostgreSQL's OID for the function nextval.
 const nextval expr.FuncID = 1574
 
-// drawn is the default of a column that draws from a sequence, as if it had been
-// written.
+// drawn returns the nextval call that is shown as the default of a serial column.
 func drawn(id catalog.ID) *catalog.Expr {
 	seq := &expr.Const{Value: value.NewInt(value.Regclass, int64(id)), Typ: value.Of(value.Regclass)}
 	return &catalog.Expr{Bound: expr.Append(nil, &expr.Call{Func: nextval, Args: []expr.Expr{seq}, Typ: value.Of(value.Int8)})}
 }
 
-// relationsOf are the OIDs of the relations that an expression names, each once.
+// relationsOf returns the distinct OIDs of the relations that an expression refers to.
 func relationsOf(e expr.Expr) (oids []uint32) {
 	expr.Relations(e, func(oid uint32) {
 		if !slices.Contains(oids, oid) {
@@ -33,7 +32,8 @@ func relationsOf(e expr.Expr) (oids []uint32) {
 	return oids
 }
 
-// sequenceClass is a sequence's row of pg_class: a relation of one row on one page.
+// sequenceClass emits the pg_class row of a sequence, which appears as a relation with one row on
+// one page.
 func (m *maker) sequenceClass(c *catalog.Collection, schema, owner uint32) error {
 	if !m.mayBe("relname", c.Name) {
 		return nil
@@ -44,8 +44,8 @@ func (m *maker) sequenceClass(c *catalog.Collection, schema, owner uint32) error
 	return m.emit(r)
 }
 
-// ownership is the dependency of a sequence on the column that it goes with: internal if
-// it is what makes that an identity column.
+// ownership emits the dependency of a sequence on the column that owns it. The dependency is
+// internal for an identity column and automatic otherwise.
 func (m *maker) ownership(c *catalog.Collection) error {
 	if c.OwnedBy == nil {
 		return nil
@@ -60,7 +60,7 @@ func (m *maker) ownership(c *catalog.Collection) error {
 	})
 }
 
-// identifies reports whether a sequence is an identity column's.
+// identifies reports whether a sequence belongs to an identity column.
 func identifies(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	if c.OwnedBy == nil {
 		return false
@@ -87,7 +87,7 @@ func sequences(m *maker) error {
 	return nil
 }
 
-// sequenceViews is pg_sequences, which also has the value that was drawn last.
+// sequenceViews generates the rows of pg_sequences, which include the last allocated value.
 func sequenceViews(m *maker) error {
 	for _, c := range m.sequences("") {
 		if !m.mayBe("sequencename", c.Name) || !m.mayBe("schemaname", c.Schema) {
@@ -115,7 +115,8 @@ func sequenceViews(m *maker) error {
 	return nil
 }
 
-// infoSequences leaves out those of identity columns, as the standard has it.
+// infoSequences generates the rows of information_schema.sequences. As the standard requires, it
+// omits the sequences of identity columns.
 func infoSequences(m *maker) error {
 	for _, c := range m.sequences("") {
 		if !m.mayBe("sequence_name", c.Name) || !m.mayBe("sequence_schema", c.Schema) || identifies(m.v.Snapshot, c) || !m.seesRelation(c, anyRight) {
@@ -138,7 +139,7 @@ func infoSequences(m *maker) error {
 
 func digits(n int64) string { return strconv.FormatInt(n, 10) }
 
-// identity fills what information_schema.columns says of an identity column.
+// identity fills in the columns of information_schema.columns that describe an identity column.
 func (m *maker) identity(r cols, col *catalog.Column) {
 	r["is_identity"], r["identity_generation"] = "YES", "BY DEFAULT"
 	if col.Identity == catalog.Always {
@@ -153,7 +154,8 @@ func (m *maker) identity(r cols, col *catalog.Column) {
 	r["identity_maximum"], r["identity_minimum"], r["identity_cycle"] = digits(o.Max), digits(o.Min), yesNo(o.Cycle)
 }
 
-// sequenceStatistics name the sequences; nothing is counted.
+// sequenceStatistics generates a statistics row for each sequence. NodeDB does not collect the
+// counters.
 func sequenceStatistics(m *maker) error {
 	for _, c := range m.sequences("relid") {
 		if !m.mayBe("relname", c.Name) {
@@ -169,7 +171,8 @@ func sequenceStatistics(m *maker) error {
 
 var _ fn.SequenceCatalog = (*Objects)(nil)
 
-// SerialSequence names the sequence that belongs to a column.
+// SerialSequence returns the qualified name of the sequence that a column owns, or "" if there is
+// none.
 func (o *Objects) SerialSequence(table uint32, column string) (string, error) {
 	r, ok := o.relation(table)
 	c := r.table
@@ -191,7 +194,7 @@ func (o *Objects) SerialSequence(table uint32, column string) (string, error) {
 	return "", nil
 }
 
-// SequenceOptions are those of a sequence.
+// SequenceOptions returns the options of a sequence.
 func (o *Objects) SequenceOptions(oid uint32) (*sequence.Options, error) {
 	switch r, ok := o.relation(oid); {
 	case !ok:

@@ -9,14 +9,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// timeSeries returns the time-series collections that the query may want.
+// timeSeries returns the time-series collections that the query may select.
 func (m *maker) timeSeries() []*catalog.Collection {
 	return slices.DeleteFunc(m.ofKind("relid", "table"), func(c *catalog.Collection) bool {
 		return c.Series == nil || !m.mayBe("collection_name", c.Name)
 	})
 }
 
-// seriesCollections makes the rows of nodedb_series.
+// seriesCollections generates the rows of nodedb_series.
 func seriesCollections(m *maker) error {
 	for _, c := range m.timeSeries() {
 		err := m.emit(cols{
@@ -30,7 +30,7 @@ func seriesCollections(m *maker) error {
 	return nil
 }
 
-// retentionPolicies makes the rows of nodedb_retention_policies.
+// retentionPolicies generates the rows of nodedb_retention_policies.
 func retentionPolicies(m *maker) error {
 	for _, c := range m.timeSeries() {
 		if c.Retention == nil {
@@ -47,7 +47,7 @@ func retentionPolicies(m *maker) error {
 	return nil
 }
 
-// seriesColumns makes the rows of nodedb_series_columns.
+// seriesColumns generates the rows of nodedb_series_columns.
 func seriesColumns(m *maker) error {
 	for _, c := range m.timeSeries() {
 		for i := range c.Columns {

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// utf8 is pg_database.encoding of UTF-8.
+// utf8 is the value of pg_database.encoding for UTF-8.
 const utf8 = 6
 
 func databases(m *maker) error {
@@ -21,7 +21,7 @@ func databases(m *maker) error {
 	})
 }
 
-// settingRows is pg_settings: all parameters with the session's values.
+// settingRows generates the rows of pg_settings: all parameters, with the session's values.
 func settingRows(m *maker) error {
 	for _, p := range settings.All() {
 		if !m.mayBe("name", p.Name) {
@@ -51,7 +51,7 @@ func settingRows(m *maker) error {
 	return nil
 }
 
-// instant makes a timestamptz of microseconds since 1970.
+// instant converts microseconds since 1970 to a timestamptz.
 func instant(micros int64) value.Value {
 	const y2000 = 946684800 * 1e6
 	return value.NewInt(value.Timestamptz, micros-y2000)
@@ -61,7 +61,7 @@ func databaseStatistics(m *maker) error {
 	return m.emit(cols{"datid": databaseOID, "datname": m.database()})
 }
 
-// tableStatistics name the tables; nothing is counted.
+// tableStatistics generates a statistics row for each table. NodeDB does not collect the counters.
 func tableStatistics(m *maker) error {
 	for _, c := range m.ofKind("relid", "table", "materialized view") {
 		if !m.mayBe("relname", c.Name) {
@@ -149,8 +149,8 @@ func indexViews(m *maker) error {
 	return nil
 }
 
-// dependencies are those that clients ask for: the index of a constraint
-// belongs to it, a default to its column, a sequence to the one that owns it.
+// dependencies generates the rows of pg_depend that clients use. For example, an index depends on
+// its constraint, a default on its column, and a sequence on the column that owns it.
 func dependencies(m *maker) error {
 	for _, c := range m.v.Snapshot.Collections() {
 		if err := m.inSchema(c); err != nil {
@@ -204,7 +204,7 @@ func dependencies(m *maker) error {
 			}
 			e, _, err := expr.Decode(def.Bound)
 			if err != nil {
-				continue // it is shown as it was written
+				continue // the default is shown as it was written
 			}
 			for _, oid := range relationsOf(e) {
 				err := m.emit(cols{

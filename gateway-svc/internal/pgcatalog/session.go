@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value/calendar"
 )
 
-// preparedStatements are the session's. Every execution has the plan that is the
-// same for all parameters.
+// preparedStatements generates the rows of pg_prepared_statements. Every execution is counted as
+// using a generic plan.
 func preparedStatements(m *maker) error {
 	for _, s := range m.v.Kept.Statements {
 		types := make([]int64, len(s.Params))
@@ -30,7 +30,8 @@ func preparedStatements(m *maker) error {
 	return nil
 }
 
-// cursors are the session's, and the portals of the protocol. None goes backwards.
+// cursors generates the rows of pg_cursors: the session's cursors and protocol-level portals. None
+// of them is scrollable.
 func cursors(m *maker) error {
 	for _, c := range m.v.Kept.Cursors {
 		err := m.emit(cols{
@@ -44,12 +45,14 @@ func cursors(m *maker) error {
 	return nil
 }
 
-// zones are the names of time zones, a line each: Go cannot list those it has.
+// zones lists the names of the time zones, one per line, because Go cannot enumerate the zones that
+// it knows.
 //
 //go:embed data/zones.txt
 var zones string
 
-// zoneAbbreviations are those that times may have.
+// zoneAbbreviations generates the rows of pg_timezone_abbrevs: the abbreviations that are accepted
+// in times.
 func zoneAbbreviations(m *maker) error {
 	for _, abbrev := range slices.Sorted(maps.Keys(calendar.Abbreviations)) {
 		err := m.emit(cols{
@@ -63,7 +66,7 @@ func zoneAbbreviations(m *maker) error {
 	return nil
 }
 
-// zoneNames are the time zones as they are when the statement runs.
+// zoneNames generates the rows of pg_timezone_names, with the offsets at the time of the statement.
 func zoneNames(m *maker) error {
 	for name := range strings.FieldsSeq(zones) {
 		if !m.mayBe("name", name) {
@@ -71,7 +74,7 @@ func zoneNames(m *maker) error {
 		}
 		loc, err := time.LoadLocation(name)
 		if err != nil {
-			continue // the host's are older
+			continue // the host's time zone database is older
 		}
 		now := m.v.C.StmtTime.In(loc)
 		abbrev, east := now.Zone()

@@ -8,8 +8,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Measured returns what shards have to measure for pg_relation_size or one of its kin, and
-// whether the object exists. Rows lie in the order of their primary key, whose index takes no room.
+// Measured returns what the shards must measure for pg_relation_size or a related function, and
+// whether the object exists. Rows are stored in primary key order, so the primary key index takes
+// no space.
 func Measured(snap *catalog.Snapshot, s expr.Session, function string, object value.Value) ([]plan.Size, bool, error) {
 	o := &Objects{schema: New(), snap: snap, s: s}
 	whole, space := function == "pg_database_size", function == "pg_tablespace_size"

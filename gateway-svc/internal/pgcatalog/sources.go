@@ -1,6 +1,6 @@
 package pgcatalog
 
-// fixedSources are the rows that the program knows, by table.
+// fixedSources returns the sources of the rows for built-in objects, by table name.
 func fixedSources() map[string]source {
 	return map[string]source{
 		"pg_aggregate":                  aggregates,
@@ -16,7 +16,8 @@ func fixedSources() map[string]source {
 	}
 }
 
-// liveSources are the rows of the snapshot and of the session, by table.
+// liveSources returns the sources of the rows that depend on the snapshot or the session, by table
+// name.
 func liveSources() map[string]source {
 	return map[string]source{
 		"nodedb_retention_policies": retentionPolicies,

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// source makes rows of a table.
+// source generates rows of a table.
 type source func(m *maker) error
 
 // table is one table or view.
@@ -19,38 +19,38 @@ type table struct {
 	id           catalog.ID
 	schema, name string
 	kind         string // pg_class.relkind
-	restricted   bool   // to superusers
+	restricted   bool   // only superusers may read it
 	columns      []physical.VirtualColumn
-	index        map[string]int // of columns by name
-	blank        []value.Value  // a row that nothing was set in
+	index        map[string]int // column positions by name
+	blank        []value.Value  // a row in which no column is set
 
-	lines       []string // of data/rows.txt
+	lines       []string // the table's lines in data/rows.txt
 	lineColumns []string
-	fixed       source // rows that never change; nil: none
-	live        source // rows of the snapshot; nil: none
+	fixed       source // generates rows that never change; may be nil
+	live        source // generates the rows for the snapshot; may be nil
 
 	once sync.Once
-	rows [][]value.Value // those of lines and of fixed
+	rows [][]value.Value // the rows from lines and from fixed
 	err  error
 
 	mu sync.Mutex
-	// found are the places of fixed rows by a column's value, for the columns that
-	// were looked for.
+	// found holds indexes on the fixed rows, which are built on demand. For each indexed column, it
+	// maps values to row positions.
 	found map[int]map[value.Value][]int32 // guarded by mu
 }
 
 var _ physical.VirtualTable = (*table)(nil)
 
-// ID is the table's OID.
+// ID returns the table's OID.
 func (t *table) ID() catalog.ID { return t.id }
 
-// ShowsKept tells of the tables of the session's own objects.
+// ShowsKept reports whether the table lists the session's prepared statements or cursors.
 func (t *table) ShowsKept() bool { return t.name == "pg_prepared_statements" || t.name == "pg_cursors" }
 
-// Columns are PostgreSQL's.
+// Columns returns the table's columns, which are the same as in PostgreSQL.
 func (t *table) Columns() []physical.VirtualColumn { return t.columns }
 
-// Rows yields the rows.
+// Rows calls row for each fixed row and then for each row of the snapshot.
 func (t *table) Rows(ctx context.Context, v *physical.VirtualCtx, row func([]value.Value) error) error {
 	t.once.Do(t.fix)
 	if t.err != nil {
@@ -80,7 +80,7 @@ func (t *table) fix() {
 	}
 }
 
-// fixedRows yields those of the fixed rows that may be wanted.
+// fixedRows calls row for the fixed rows that may satisfy the equality conditions in equal.
 func (t *table) fixedRows(equal map[int]value.Value, row func([]value.Value) error) error {
 	for col, v := range equal {
 		if !indexed(v.Kind()) || v.Kind() != t.columns[col].Type.Kind {
@@ -101,7 +101,8 @@ func (t *table) fixedRows(equal map[int]value.Value, row func([]value.Value) err
 	return nil
 }
 
-// indexed reports kinds whose equal values are the same Value.
+// indexed reports whether equal values of kind k are identical as Go values, so that they can be
+// map keys.
 func indexed(k value.Kind) bool {
 	switch k {
 	case value.OID, value.Name, value.Text, value.Int2, value.Int4, value.Regproc:

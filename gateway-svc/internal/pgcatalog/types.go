@@ -2,7 +2,7 @@ package pgcatalog
 
 import "nodedb.internal/services/sql/value"
 
-// stored is how PostgreSQL lays out a type.
+// stored describes how PostgreSQL stores values of a type.
 type stored struct {
 	byValue        bool
 	align, storage string
@@ -27,7 +27,7 @@ func (s *Schema) readLayouts() map[uint32]stored {
 func letter(v value.Value) string { return string([]byte{byte(v.Int())}) }
 
 func (s *Schema) physicalOf(t value.Type) stored {
-	t.Ref = 0 // as anyenum and record
+	t.Ref = 0 // treat user-defined types as anyenum and record
 	if p, ok := s.layouts()[t.OID()]; ok {
 		return p
 	}
@@ -44,8 +44,8 @@ func (s *Schema) readMethods() map[string]uint32 {
 	return all
 }
 
-// opclass is what an operator class is found by: its name, or the type that it is
-// the default of.
+// opclass is the key by which an operator class is found: its name, or the type for which it is the
+// default.
 type opclass struct {
 	method, typ uint32
 	name        string
@@ -65,7 +65,7 @@ func (s *Schema) readOpclasses() map[opclass]uint32 {
 	return all
 }
 
-// opclassOf is the operator class of a part of an index.
+// opclassOf returns the OID of the operator class of an index part.
 func (s *Schema) opclassOf(method string, p *partView) uint32 {
 	if p.class != "" {
 		return s.opclasses()[opclass{method: s.methods()[method], name: p.class}]
@@ -81,7 +81,8 @@ func (s *Schema) opclassOf(method string, p *partView) uint32 {
 	return s.opclasses()[opclass{method: s.methods()[method], typ: t.OID()}]
 }
 
-// vectorTypes are the types that PostgreSQL has not: vector, and arrays of it.
+// vectorTypes generates the rows of pg_type for the types that PostgreSQL does not have: vector and
+// its array type.
 func vectorTypes(m *maker) error {
 	base := cols{
 		"oid": value.Of(value.Vector).OID(), "typname": "vector", "typarray": value.ArrayOf(value.Vector).OID(),
@@ -96,8 +97,8 @@ func vectorTypes(m *maker) error {
 	return m.emit(base)
 }
 
-// castCalls reports whether a cast calls a function, and does not only take the
-// value for another type's or go through its text.
+// castCalls reports whether PostgreSQL implements a cast with a function, as opposed to a
+// binary-compatible cast or a conversion through text.
 func (s *Schema) castCalls(from, to value.Type) bool {
 	return s.castFuncs()[[2]uint32{from.OID(), to.OID()}]
 }

@@ -12,7 +12,7 @@ import (
 
 const typeClassOID = 1247 // pg_type
 
-// typeSources are the rows that users' types add, by table.
+// typeSources returns the sources of the rows for user-defined types, by table name.
 func typeSources() map[string]source {
 	return map[string]source{
 		"pg_type":        pgTypes,
@@ -32,7 +32,7 @@ func typeSources() map[string]source {
 	}
 }
 
-// withTypes adds typeSources behind others.
+// withTypes adds typeSources to all. In each table, they run after the existing source.
 func withTypes(all map[string]source) map[string]source {
 	for name, then := range typeSources() {
 		first := all[name]
@@ -48,7 +48,8 @@ func withTypes(all map[string]source) map[string]source {
 	return all
 }
 
-// eachType yields the rows of the types of a form, or of all.
+// eachType returns a source that emits the result of rows for each type of the given form, or for
+// every type if form is empty.
 func eachType(form catalog.Form, rows func(*maker, *catalog.Type) []cols) source {
 	return func(m *maker) error {
 		for _, t := range catalog.Types.All(m.v.Snapshot) {
@@ -74,7 +75,8 @@ func (m *maker) emitEach(rows ...cols) error {
 
 func arrayName(t *catalog.Type) string { return value.TruncateName("_" + t.Name) }
 
-// pgTypes are users' types, row types, and the arrays of both.
+// pgTypes generates the rows of pg_type for user-defined types, table row types and their array
+// types.
 func pgTypes(m *maker) error {
 	var all []*catalog.Type
 	if v, ok := m.wanted("oid"); ok && v.Kind() == value.OID {
@@ -96,7 +98,7 @@ func pgTypes(m *maker) error {
 	return nil
 }
 
-// typeFunctions are typinput, typoutput, typreceive and typsend by typcategory.
+// typeFunctions holds the OIDs of typinput, typoutput, typreceive and typsend for each typcategory.
 var typeFunctions = map[byte][4]uint32{'E': {3506, 3507, 3532, 3533}, 'C': {2290, 2291, 2402, 2403}, 'A': {750, 751, 2400, 2401}}
 
 const domainIn, domainRecv, arraySubscripts = 2597, 2598, 6179
@@ -135,7 +137,7 @@ func (m *maker) typeRows(t *catalog.Type) (self, array cols) {
 	return self, array
 }
 
-// declared is attribute for a column that may be of a domain, or have a collation.
+// declared is like attribute for a column that may have a domain type or a collation.
 func (m *maker) declared(rel catalog.ID, col *catalog.Column) cols {
 	a := m.attribute(rel, int(col.ID), col.Name, col.Type)
 	a["attcollation"] = m.t.of.collationOf(col.Type, col.Collation)
@@ -199,7 +201,8 @@ func typeDescriptions(_ *maker, t *catalog.Type) (rows []cols) {
 	return rows
 }
 
-// typeDependencies tell pg_dump in which order types and what uses them are made.
+// typeDependencies generates the rows of pg_depend by which pg_dump orders types and the objects
+// that use them.
 func typeDependencies(m *maker) error {
 	var rows []cols
 	add := func(class int, oid any, sub uint32, on catalog.ID, kind string) {
@@ -226,7 +229,7 @@ func typeDependencies(m *maker) error {
 			add(constraintOID, u.Check.ID, 0, u.Of, "n")
 		case u.Index != nil:
 			add(classOID, u.Index.ID, 0, u.Of, "n")
-		case u.Column == nil: // the view's rule has it, or the policy
+		case u.Column == nil: // the view's rule or the policy records the dependency
 		case u.Type != nil && u.Whole():
 			add(typeClassOID, u.Type.ID, 0, u.Of, "n")
 		case u.Default:
@@ -238,8 +241,8 @@ func typeDependencies(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// userType returns the name that the session has for a user's type or for its arrays, and whether
-// that needs no schema; empty if there is no such type.
+// userType returns the name of a user-defined type or its array type as the session sees it, and
+// whether the name needs no schema. The name is empty if there is no such type.
 func (o *Objects) userType(oid uint32) (name string, visible bool) {
 	id, array := catalog.ElemOID(catalog.ID(oid))
 	t := o.snap.Type(id)
@@ -257,7 +260,7 @@ func (o *Objects) userType(oid uint32) (name string, visible bool) {
 	return name, visible
 }
 
-// userTypeNamed returns the OID of a user's type or of its arrays, 0 if there is none.
+// userTypeNamed returns the OID of a user-defined type or its array type, or 0 if there is none.
 func (o *Objects) userTypeNamed(parts []string, array bool) uint32 {
 	path, name := o.path(), parts[len(parts)-1]
 	if len(parts) > 1 {

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// describeDeclared is describeType for a column that may have a user's type.
+// describeDeclared is like describeType for a column that may have a user-defined type.
 func (m *maker) describeDeclared(r cols, col *catalog.Column) {
 	id, array := catalog.ElemOID(col.TypeOID())
 	t := m.v.Snapshot.Type(id)
@@ -20,7 +20,8 @@ func (m *maker) describeDeclared(r cols, col *catalog.Column) {
 	}
 }
 
-// describeColumn completes a row of information_schema.columns, which looks through one domain.
+// describeColumn completes a row of information_schema.columns. For a column of a domain type, it
+// describes the domain's immediate base type.
 func (m *maker) describeColumn(r cols, col *catalog.Column) {
 	if t := m.v.Snapshot.Type(col.Domain); t != nil {
 		r["domain_catalog"], r["domain_schema"], r["domain_name"] = m.database(), t.Schema, t.Name

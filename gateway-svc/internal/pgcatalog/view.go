@@ -12,15 +12,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// rewriteOID is pg_rewrite's. The one rule of a view has the view's OID there.
+// rewriteOID is the OID of pg_rewrite. In that table, a view's only rule has the OID of the view.
 const rewriteOID = 2618
 
-// ofKind are the relations of these kinds, as catalog.Collection.Kind calls them.
+// ofKind is like relations, but returns only the given kinds, as catalog.Collection.Kind names
+// them.
 func (m *maker) ofKind(column string, kinds ...string) []*catalog.Collection {
 	return slices.DeleteFunc(m.relations(column), func(c *catalog.Collection) bool { return !slices.Contains(kinds, c.Kind()) })
 }
 
-// viewClass turns the row of a table in pg_class into a view's.
+// viewClass turns the pg_class row of a table into that of a view.
 func viewClass(r cols, c *catalog.Collection) {
 	r["relkind"], r["relhasrules"], r["relispopulated"] = "m", true, !c.View.Unpopulated
 	if c.IsView() {
@@ -47,8 +48,8 @@ func visibleTo(session expr.Catalog) viewdef.Visible {
 	}
 }
 
-// Writable reports whether a column of a relation can be written. 0 stands for any, and -1 for
-// whether rows can be deleted.
+// Writable reports whether a column of a relation can be written. Column 0 means any column, and -1
+// asks whether rows can be deleted.
 func (o *Objects) Writable(oid uint32, column int) bool {
 	switch c := o.snap.Collection(catalog.ID(oid)); {
 	case c == nil:
@@ -63,7 +64,8 @@ func (o *Objects) Writable(oid uint32, column int) bool {
 	}
 }
 
-// eachView emits a row for each view of a kind whose name the query may want in a column.
+// eachView emits a row for each view of the given kind that the query may select. column is the
+// column that holds the view's name.
 func (m *maker) eachView(kind, column string, row func(c *catalog.Collection, definition string) cols) error {
 	for _, c := range m.ofKind("", kind) {
 		if !m.mayBe(column, c.Name) || m.t.schema == information && !m.seesRelation(c, anyRight) {
@@ -110,7 +112,8 @@ func infoUserViews(m *maker) error {
 	})
 }
 
-// used returns what a view uses, each once: columns, and with column 0 relations that it has none of.
+// used returns the distinct columns that a view uses. A relation is listed with column 0 if none of
+// its columns is used, or if columns is false.
 func used(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
 	for _, s := range v.Sources {
 		if len(s.Columns) == 0 || !columns {
@@ -127,7 +130,7 @@ func used(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
 	return slices.Compact(all)
 }
 
-// infoViewUsage is view_column_usage, or view_table_usage.
+// infoViewUsage generates the rows of view_column_usage or view_table_usage.
 func infoViewUsage(m *maker) error {
 	_, columns := m.t.index["column_name"]
 	for _, c := range m.ofKind("", "view") {
@@ -161,7 +164,7 @@ func rules(m *maker) error {
 	return nil
 }
 
-// ruleDependencies are the rows of pg_depend by which pg_dump puts views in order.
+// ruleDependencies emits the rows of pg_depend by which pg_dump orders views.
 func (m *maker) ruleDependencies(c *catalog.Collection) (err error) {
 	if c.View == nil {
 		return nil
