@@ -43,8 +43,9 @@ func withOf(stmt ast.Stmt) *ast.With {
 	return nil
 }
 
-// planParts plans a statement whose WITH writes. As in PostgreSQL, writes whose rows nobody reads
-// come last, and the last of them first. A physical.RangeDelete is the exception.
+// planParts plans a statement with data-modifying WITH queries. As in PostgreSQL, writes whose
+// results are never read run after the main statement, in reverse order. A physical.RangeDelete is
+// the exception.
 func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	q, query := stmt.(*ast.Select)
 	if query && q.AsOf != nil {
