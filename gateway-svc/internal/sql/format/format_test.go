@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/testkit/corpus"
 )
 
-// strip clears every At in a tree, so that trees of different texts compare.
+// strip clears every position in a tree, so that trees from different texts can be compared.
 func strip(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -37,7 +37,7 @@ func strip(v reflect.Value) {
 	}
 }
 
-// What the formatter writes parses to the same tree.
+// The formatter's output must parse to the same tree.
 func TestFormatRoundTrip(t *testing.T) {
 	texts := append([]string{}, formatTexts...)
 	if testing.Short() {
@@ -59,7 +59,7 @@ func TestFormatRoundTrip(t *testing.T) {
 			continue
 		}
 		if strings.Contains(strings.ToLower(text), "xml") || strings.Contains(text, "IS DOCUMENT") {
-			continue // not evaluated, so not kept whole
+			continue // the parser does not keep all parts of XML expressions
 		}
 		var f formatter
 		switch s := all[0].Stmt.(type) {

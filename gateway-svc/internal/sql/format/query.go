@@ -67,7 +67,7 @@ func (f *formatter) clauses(q *ast.Select) {
 	}
 }
 
-// branch writes one side of a set operation, in parentheses where it has to be.
+// branch writes one input of a set operation, in parentheses if necessary.
 func (f *formatter) branch(q *ast.Select) {
 	if q.Op != ast.NoSetOp || q.With != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil || q.Locking != nil {
 		f.add("(")

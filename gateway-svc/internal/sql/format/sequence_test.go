@@ -6,7 +6,8 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// Nobody shows statements about sequences; written, they prove that all of them is read.
+// The product never formats sequence statements. The tests do, to prove that the parser keeps every
+// part of them.
 func (f *formatter) createSequence(s *ast.CreateSequence) {
 	f.add("CREATE ", [...]string{"", "TEMPORARY ", "UNLOGGED "}[s.Persistence], "SEQUENCE ")
 	if s.IfNotExists {
@@ -25,7 +26,7 @@ func (f *formatter) alterSequence(s *ast.AlterSequence) {
 	f.sequenceOptions(s.Options)
 }
 
-// sequenceOptions writes each option with a blank before it.
+// sequenceOptions writes each option, preceded by a space.
 func (f *formatter) sequenceOptions(list []ast.SequenceOption) {
 	for _, o := range list {
 		f.add(" ")

@@ -2,11 +2,12 @@ package format
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// Swap returns what is written in the place of an Expr, TableExpr, *Select or *TypeName: the node
-// itself, or another one of its sort.
+// Swap returns the node to write instead of an Expr, TableExpr, *Select or *TypeName. The result is
+// the node itself or another node of the same category.
 type Swap func(node any) any
 
-// Query returns a query as SQL, the outermost one with a line for each column and clause.
+// Query returns a query as SQL. If swap is not nil, it is applied to each node, and the outermost
+// query gets one line for each column and clause.
 func Query(q *ast.Select, swap Swap) string {
 	f := formatter{swap: swap}
 	f.query(q)
@@ -20,7 +21,8 @@ func swapped[T any](f *formatter, node T) T {
 	return f.swap(node).(T)
 }
 
-// line returns what goes before a part that may begin a line, so far indented.
+// line returns the separator before a part that may begin a new line: a line break with the given
+// indentation, or a space.
 func (f *formatter) line(indent int) string {
 	if f.swap == nil || f.depth > 1 {
 		return " "
