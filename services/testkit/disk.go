@@ -11,10 +11,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Kind is what an operation on a Disk does.
+// Kind identifies the type of an operation on a Disk.
 type Kind string
 
-// The kinds of operations that change something, and reads.
+// The kinds of operation. All except Read modify the disk.
 const (
 	Create  Kind = "create"
 	Write   Kind = "write"
@@ -26,12 +26,12 @@ const (
 	Read    Kind = "read"
 )
 
-// Op is one operation, before it happens.
+// Op describes an operation that is about to run.
 type Op struct {
 	Kind Kind
 	Path string
-	// Site names the functions that called, the nearest first, for syncs only:
-	// "pkg.inner<pkg.outer".
+	// Site names the calling functions, innermost first, as in "pkg.inner<pkg.outer". It is set only
+	// for syncs.
 	Site string
 }
 
@@ -46,11 +46,11 @@ type Disk struct {
 	fault func(op Op) error      // guarded by mu
 	skip  func(op Op) bool       // guarded by mu
 	usage func() vfs.DiskUsage   // guarded by mu
-	n     int                    // guarded by mu: operations that change something
-	open  map[*diskFile]struct{} // guarded by mu: to follow renames
+	n     int                    // guarded by mu; counts modifying operations
+	open  map[*diskFile]struct{} // guarded by mu; lets Rename update open files
 }
 
-// NewDisk returns an empty disk. The seed decides what crashes keep.
+// NewDisk returns an empty disk. The seed determines which unsynced data survives a crash.
 func NewDisk(seed uint64) *Disk { return newDisk(vfs.NewCrashableMem(), seed) }
 
 func newDisk(mem *vfs.MemFS, seed uint64) *Disk {
@@ -62,12 +62,11 @@ func newDisk(mem *vfs.MemFS, seed uint64) *Disk {
 // FS returns the filesystem for the software under test.
 func (d *Disk) FS() vfs.FS { return d.fs }
 
-// Mem returns the filesystem below, for tests that damage it.
+// Mem returns the underlying filesystem, for tests that corrupt files.
 func (d *Disk) Mem() *vfs.MemFS { return d.mem }
 
-// Crash returns the disk as a machine would find it that lost power now: all
-// that was synced, and of the rest each block and each directory entry with a
-// chance of percent.
+// Crash returns a copy of the disk as it would be after a power loss now. All synced data survives.
+// Each unsynced block and directory entry survives with a probability of percent.
 func (d *Disk) Crash(percent int) *Disk {
 	d.mu.Lock()
 	seed := d.rng.Uint64()
@@ -76,29 +75,29 @@ func (d *Disk) Crash(percent int) *Disk {
 	return newDisk(d.mem.CrashClone(cfg), seed)
 }
 
-// OnOp calls f before each operation that changes something, with its number
-// from 1 on. f may call Crash.
+// OnOp registers f to be called before each modifying operation, with the operation's number,
+// starting at 1. f may call Crash.
 func (d *Disk) OnOp(f func(n int, op Op)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.hook = f
 }
 
-// Fault makes operations fail for which f returns an error; they do nothing.
+// Fault makes every operation fail for which f returns an error. A failed operation has no effect.
 func (d *Disk) Fault(f func(op Op) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fault = f
 }
 
-// SkipSync makes syncs do nothing, and succeed, for which f is true.
+// SkipSync turns every sync for which f returns true into a successful no-op.
 func (d *Disk) SkipSync(f func(op Op) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.skip = f
 }
 
-// SetUsage makes f answer for the free space.
+// SetUsage makes the disk report the usage and free space that f returns.
 func (d *Disk) SetUsage(f func() vfs.DiskUsage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -124,7 +123,8 @@ func FailAt(kind Kind, part string, n int, forever bool, err error) func(Op) err
 	}
 }
 
-// before accounts for an operation. done is true if it must not happen.
+// before counts an operation and runs the hooks for it. done is true if the operation must be
+// skipped.
 func (d *Disk) before(op Op) (done bool, err error) {
 	sync := op.Kind == Sync || op.Kind == SyncDir
 	if sync {

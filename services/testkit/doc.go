@@ -1,8 +1,8 @@
-// Package testkit has what tests of several packages share. Only tests import it.
+// Package testkit contains helpers that the tests of several packages share. Only tests import it.
 //
-// Disk is a filesystem in memory that forgets, at a crash, what was not synced,
-// tears writes at block boundaries, and fails on demand. A crash is a clone: the
-// software under test runs on, unaware, and the clone shows what a machine that
-// lost power at that moment would find. Removing a sync (SkipSync) and seeing a
-// test fail shows that the test can see it.
+// Disk is an in-memory filesystem that loses unsynced data in a crash, tears writes at block
+// boundaries, and fails on demand. A crash is simulated by cloning the disk: the software under
+// test keeps running, and the clone holds what a machine would find after losing power at that
+// moment. To check that a test detects a missing sync, disable the sync with SkipSync and confirm
+// that the test fails.
 package testkit
