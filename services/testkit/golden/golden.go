@@ -1,4 +1,4 @@
-// Package golden lets the tests of values compare with answers that PostgreSQL gave.
+// Package golden compares the results of value tests with results recorded from PostgreSQL.
 package golden
 
 import (
@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Run reads rows of a file in testdata: answers of PostgreSQL 15, one case a
-// line, tab-separated, the answer last: a value's text, <NULL>, or
-// "ERROR sqlstate message". run computes ours.
+// Run checks every case in a testdata file of PostgreSQL 15 results. Each line is one case with
+// tab-separated fields. The last field is the expected result: the text of a value, <NULL>, or
+// "ERROR sqlstate message". The function run computes NodeDB's result from the other fields.
 func Run(t *testing.T, file string, run func(c []string) (string, error)) {
 	t.Helper()
 	data, err := os.ReadFile("testdata/" + file)
@@ -43,7 +43,7 @@ func Run(t *testing.T, file string, run func(c []string) (string, error)) {
 	t.Logf("%d cases, %d differ", n, bad)
 }
 
-// Describe shows an error as the golden files do.
+// Describe formats an error the way the golden files do.
 func Describe(err error) string {
 	e := dberr.From(err)
 	s := "ERROR " + e.Code.SQLState() + " " + e.Message
