@@ -1,6 +1,6 @@
-// Package length says how long the tests run that could go on for ever. There are three
-// lengths: a sample, which `make test` takes; that of CI, under NODEDB_TEST_LONG; and that of
-// `make soak`, under NODEDB_TEST_SOAK.
+// Package length sets the duration of open-ended tests. There are three lengths: a short sample for
+// `make test`, a longer run for CI (NODEDB_TEST_LONG), and the longest run for `make soak`
+// (NODEDB_TEST_SOAK).
 package length
 
 import (
@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// Soak tells whether tests run as long as they can.
+// Soak reports whether tests run at their greatest length.
 func Soak() bool { return os.Getenv("NODEDB_TEST_SOAK") != "" }
 
-// Sample tells whether tests run as briefly as they can and still show something.
+// Sample reports whether tests run at the shortest length that is still useful.
 func Sample() bool { return !Soak() && os.Getenv("NODEDB_TEST_LONG") == "" }
 
 // Long skips a slow test in the sample that `make test` takes. The test still runs in CI, in a
@@ -25,7 +25,7 @@ func Long(t testing.TB) {
 	}
 }
 
-// Of chooses by the length that is asked for.
+// Of returns the argument that corresponds to the selected length.
 func Of[T any](sample, long, soak T) T {
 	switch {
 	case Soak():
@@ -36,7 +36,8 @@ func Of[T any](sample, long, soak T) T {
 	return long
 }
 
-// Setting returns the number in a variable of the environment, if that is set.
+// Setting returns the number in the named environment variable, or otherwise if the variable is not
+// set.
 func Setting(t testing.TB, name string, otherwise int) int {
 	t.Helper()
 	s := os.Getenv(name)
