@@ -1,9 +1,10 @@
-// Package memnet connects processes of a test by calls in memory that can be
-// delayed, lost and cut, each direction on its own. Only tests import it.
+// Package memnet connects the simulated processes of a test with in-memory calls. Messages can be
+// delayed, dropped or blocked by a partition, independently in each direction. Only tests import
+// it.
 //
-// What a network loses stays without an answer until its caller gives up, as on
-// a real one. A call that is lost on its way back was carried out. It runs in
-// virtual time too (testing/synctest).
+// As on a real network, a call whose message is lost gets no response until the caller times out.
+// If only the response is lost, the call has been executed. The package also works in virtual time
+// (testing/synctest).
 package memnet
 
 import (
@@ -20,10 +21,10 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Handler serves calls of a process.
+// Handler serves the calls that one process receives.
 type Handler func(ctx context.Context, peer string, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
 
-// Leg is one message: a request, an answer, or a part of a streamed answer.
+// Leg is one message: a request, a response, or one part of a streamed response.
 type Leg struct {
 	From, To string
 	Method   wire.Method
@@ -31,7 +32,7 @@ type Leg struct {
 	Size     int
 }
 
-// Net is a network. It is safe for concurrent use.
+// Net is a simulated network. It is safe for concurrent use.
 type Net struct {
 	mu       sync.Mutex
 	rng      *rand.Rand            // guarded by mu
@@ -41,11 +42,12 @@ type Net struct {
 	min, max time.Duration         // guarded by mu
 	hook     func(Leg) (lost bool) // guarded by mu
 	refuse   bool                  // guarded by mu
-	life     map[string]int        // guarded by mu: how often a process came and went
+	life     map[string]int        // guarded by mu; counts each process's starts and stops
 	calls    map[wire.Method]int   // guarded by mu
 }
 
-// New returns a network without faults. The seed decides what is lost, and when.
+// New returns a network without faults. The seed determines message loss and delays once faults are
+// enabled.
 func New(seed uint64) *Net {
 	return &Net{
 		rng: rand.New(rand.NewPCG(seed, 3)), handlers: map[string]Handler{}, cut: map[[2]string]bool{}, life: map[string]int{},
@@ -53,7 +55,7 @@ func New(seed uint64) *Net {
 	}
 }
 
-// Serve connects a process; nil takes it away, as a crash does.
+// Serve attaches a process to the network. A nil handler detaches it, which simulates a crash.
 func (n *Net) Serve(node string, h Handler) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -65,14 +67,14 @@ func (n *Net) Serve(node string, h Handler) {
 	n.handlers[node] = h
 }
 
-// Cut loses what from sends to to.
+// Cut drops all messages in one direction between two processes.
 func (n *Net) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut[[2]string{from, to}] = true
 }
 
-// Isolate cuts a process off from the others, in both directions.
+// Isolate partitions a process from the others, in both directions.
 func (n *Net) Isolate(node string, others ...string) {
 	for _, o := range others {
 		if o != node {
@@ -82,28 +84,29 @@ func (n *Net) Isolate(node string, others ...string) {
 	}
 }
 
-// Heal undoes all cuts.
+// Heal removes all partitions.
 func (n *Net) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
 }
 
-// Reaches tells whether messages of from reach to.
+// Reaches reports whether messages can currently be delivered from one process to the other.
 func (n *Net) Reaches(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.handlers[from] != nil && n.handlers[to] != nil && !n.cut[[2]string{from, to}]
 }
 
-// The beats between processes, as package transport has them.
+// The heartbeat interval and timeout, matching those of package transport.
 const (
 	beatEvery = 100 * time.Millisecond
 	silence   = 500 * time.Millisecond
 )
 
-// Beats tells a process which others fall silent, since when, and which are heard again
-// (a zero time), until ctx ends.
+// Beats simulates heartbeats for node until ctx is done. When another process becomes unresponsive,
+// Beats calls tell with the time of its last heartbeat. When that process recovers, Beats calls
+// tell with the zero time.
 func (n *Net) Beats(ctx context.Context, node string, tell func(other string, since time.Time)) {
 	heard, silent := map[string]time.Time{}, map[string]bool{}
 	for tick := time.NewTicker(beatEvery); ; {
@@ -135,29 +138,29 @@ func (n *Net) Beats(ctx context.Context, node string, tell func(other string, si
 	}
 }
 
-// Faults makes each message take between min and max, and lose it with a chance
-// of loss.
+// Faults delays each message by between min and max, and drops it with probability loss.
 func (n *Net) Faults(loss float64, min, max time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.loss, n.min, n.max = loss, min, max
 }
 
-// Refuse makes what is lost fail at once instead of staying without an answer.
+// Refuse sets whether a call whose message is lost fails immediately instead of timing out.
 func (n *Net) Refuse(at bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.refuse = at
 }
 
-// Hook calls f for every message; f may wait, and tells whether it is lost.
+// Hook registers f to be called for every message. f may block, and it reports whether to drop the
+// message.
 func (n *Net) Hook(f func(Leg) (lost bool)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hook = f
 }
 
-// Calls returns how many calls of a method arrived.
+// Calls returns the number of calls of a method that were delivered.
 func (n *Net) Calls(m wire.Method) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -167,7 +170,7 @@ func (n *Net) Calls(m wire.Method) int {
 // From returns the network as one process sees it.
 func (n *Net) From(node string) *Node { return &Node{n, node} }
 
-// Node finds the others' connections.
+// Node is one process's view of the network. It provides connections to the other processes.
 type Node struct {
 	net  *Net
 	name string
@@ -183,7 +186,7 @@ type conn struct {
 
 var _ rpcclient.Conn = (*conn)(nil)
 
-// pass carries one message and tells whether it arrived.
+// pass transmits one message and reports whether it arrived.
 func (n *Net) pass(ctx context.Context, l Leg) bool {
 	n.mu.Lock()
 	hook := n.hook
@@ -259,7 +262,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 		select {
 		case p := <-parts:
 			var err error
-			if part != nil { // else nobody wants them
+			if part != nil { // otherwise the caller ignores parts
 				err = part(p)
 			}
 			credits <- err
@@ -274,7 +277,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 	}
 }
 
-// same tells whether neither process came or went since.
+// same reports whether neither process has started or stopped since life was computed.
 func (n *Net) same(from, to string, life int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
