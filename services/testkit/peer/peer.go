@@ -1,6 +1,7 @@
-// Package peer finds the programs that tests compare with: psql, PostgreSQL,
-// pgbench, Redis. A test whose peer is missing skips with one line that says so; under
-// NODEDB_TEST_REQUIRE=all it fails. It also gives servers of tests their ports.
+// Package peer finds and starts the external programs that tests compare NodeDB with: psql,
+// PostgreSQL, pgbench and Redis. If a program is missing, the test is skipped with a one-line
+// message, or fails when NODEDB_TEST_REQUIRE=all. The package also allocates ports for test
+// servers.
 package peer
 
 import (
@@ -11,8 +12,8 @@ import (
 	"testing"
 )
 
-// Find returns the path of a program: from PATH, or from Debian's directories of
-// PostgreSQL, newest first.
+// Find returns the path of a program. It searches PATH and then Debian's PostgreSQL directories,
+// newest version first.
 func Find(t testing.TB, program string) string {
 	t.Helper()
 	if path, err := exec.LookPath(program); err == nil {
@@ -29,7 +30,7 @@ func Find(t testing.TB, program string) string {
 	return found[len(found)-1]
 }
 
-// Missing skips the test, or fails it where peers are required.
+// Missing skips the test because a program is missing, or fails it if NODEDB_TEST_REQUIRE=all.
 func Missing(t testing.TB, what string) {
 	t.Helper()
 	if os.Getenv("NODEDB_TEST_REQUIRE") == "all" {

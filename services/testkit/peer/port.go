@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Ports for servers of tests lie below those that systems give to clients, and in blocks.
-// Who listens on a block's first port has all of it, for as long as he runs: so no two
-// processes with tests choose the same port, also while its server is down or not up yet.
+// Test servers use ports below the ephemeral range, allocated in blocks. A test process reserves a
+// block by listening on its first port until the process exits. Two test processes therefore never
+// choose the same port, even while the server that uses it is stopped or has not started yet.
 const (
 	firstPort  = 20_000
 	portBlocks = 120
@@ -19,11 +19,11 @@ const (
 var ports struct {
 	mu   sync.Mutex
 	next int            // guarded by mu: the block to try next
-	free []int          // guarded by mu: those of this process's blocks that no test has
-	held []net.Listener // guarded by mu: the blocks' first ports, until the process ends
+	free []int          // guarded by mu; reserved ports that no test is using
+	held []net.Listener // guarded by mu; the first port of each reserved block
 }
 
-// Port returns a port of loopback, for TCP and UDP, that is the test's until it ends.
+// Port returns a loopback port, for both TCP and UDP, that is reserved for the test until it ends.
 func Port(t testing.TB) int {
 	t.Helper()
 	ports.mu.Lock()
@@ -35,7 +35,7 @@ func Port(t testing.TB) int {
 		port := ports.free[0]
 		ports.free = ports.free[1:]
 		if !unused(port) {
-			continue // a program that knows nothing of blocks has it
+			continue // an unrelated program is using the port
 		}
 		t.Cleanup(func() {
 			ports.mu.Lock()
@@ -46,7 +46,8 @@ func Port(t testing.TB) int {
 	}
 }
 
-// takeBlock adds the ports of a block that nobody has. Caller holds ports.mu.
+// takeBlock reserves a free block and adds its ports to the free list. The caller must hold
+// ports.mu.
 func takeBlock() bool {
 	for ; ports.next < portBlocks; ports.next++ {
 		first := firstPort + ports.next*blockPorts

@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// A block whose first port another process has is left alone, and no port is given twice.
+// Port skips a block that another process has reserved, and never returns a port twice.
 func TestPorts(t *testing.T) {
 	first := Port(t)
 	ports.mu.Lock()
 	other := firstPort + ports.next*blockPorts
 	ports.mu.Unlock()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", other))
-	if err == nil { // else another process has it already
+	if err == nil { // otherwise another process has already reserved it
 		defer l.Close()
 	}
 	seen := map[int]bool{first: true}

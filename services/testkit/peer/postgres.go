@@ -23,7 +23,7 @@ type Postgres struct {
 	User, Database string
 }
 
-// DSN is a connection string.
+// DSN returns the server's connection string.
 func (p *Postgres) DSN() string {
 	return fmt.Sprintf("postgres://%s@%s/%s?sslmode=disable", p.User, p.Addr, p.Database)
 }
@@ -90,8 +90,8 @@ func StartPostgres(t testing.TB, settings ...string) *Postgres {
 	return &Postgres{Addr: "127.0.0.1:" + port, User: "nodedb", Database: "nodedb"}
 }
 
-// start starts a server, and waits until it says the words by which it accepts connections. It
-// gets a signal when the test ends.
+// start starts a server and waits until it logs a line containing words, which means that it
+// accepts connections. The server receives the signal end when the test ends.
 func start(t testing.TB, server *exec.Cmd, words string, end os.Signal) {
 	t.Helper()
 	log, err := server.StderrPipe()
@@ -104,7 +104,7 @@ func start(t testing.TB, server *exec.Cmd, words string, end os.Signal) {
 	}
 	ready := make(chan bool, 1)
 	read := make(chan struct{})
-	var said strings.Builder // until it is ready
+	var said strings.Builder // the output until the server is ready
 	go func() {
 		defer close(read)
 		lines := bufio.NewScanner(log)
