@@ -1,11 +1,9 @@
-// Package pgscript drives PostgreSQL's protocol message by message, for tests
-// that are scripts.
+// Package pgscript drives the PostgreSQL wire protocol message by message, for scripted tests.
 //
-// Messages are written one a line: Query "sql", Parse name "sql" oid..., Bind
-// portal statement value... [in=1] [out=1], Describe S|P name, Execute portal
-// limit, Close S|P name, Sync, Flush, CopyData "data", CopyDone, CopyFail "why",
-// Terminate, Function, Raw hex. A value is NULL, a word, or a string quoted as in
-// Go. Answers are printed one a line, too.
+// A script has one message per line: Query "sql", Parse name "sql" oid..., Bind portal statement
+// value... [in=1] [out=1], Describe S|P name, Execute portal limit, Close S|P name, Sync, Flush,
+// CopyData "data", CopyDone, CopyFail "why", Terminate, Function, Raw hex. A value is NULL, a word,
+// or a Go-quoted string. Responses are also printed one per line.
 package pgscript
 
 import (
@@ -20,12 +18,12 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// New returns a Conn over nc, on which nothing was sent yet.
+// New returns a Conn that wraps nc. Nothing must have been sent on nc yet.
 func New(nc net.Conn) *Conn { return &Conn{NC: nc, F: pgproto3.NewFrontend(nc, nc)} }
 
-// Start sends a startup message and proves who the client is, with SCRAM or as
-// the server trusts it. What the server says from AuthenticationOk on is still to
-// be read, unless it trusts the client: then up to there.
+// Start sends a startup message and authenticates with SCRAM or trust. After SCRAM, the caller
+// still has to read AuthenticationOk and the messages that follow it. With trust authentication,
+// Start has already consumed AuthenticationOk.
 func (s *Conn) Start(t testing.TB, params map[string]string, password string) {
 	t.Helper()
 	s.F.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: params})
@@ -39,7 +37,7 @@ type Conn struct {
 	F  *pgproto3.Frontend
 }
 
-// Flush sends what was queued in F.
+// Flush sends the messages that are queued in F.
 func (s *Conn) Flush(t testing.TB) {
 	t.Helper()
 	if err := s.F.Flush(); err != nil {
@@ -47,8 +45,8 @@ func (s *Conn) Flush(t testing.TB) {
 	}
 }
 
-// Exchange goes through SCRAM as far as the server does. It returns what else
-// the server said up to there, and its challenge.
+// Exchange performs the SCRAM exchange until it completes or the server ends it. It returns the
+// other messages that the server sent in the meantime, and the server's challenge.
 func (s *Conn) Exchange(t testing.TB, pass string) (said, challenge string) {
 	t.Helper()
 	client, err := scram.SHA256.NewClientUnprepped("", pass, "")
@@ -88,9 +86,9 @@ func (s *Conn) Exchange(t testing.TB, pass string) (said, challenge string) {
 	}
 }
 
-// Send sends the messages of input and returns the answers: up to the first of
-// type until if that is not empty, else up to want ReadyForQuery, -1 is as many
-// as Query, Sync and Function were sent.
+// Send sends the messages in input and returns the responses. If until is not empty, it reads up to
+// the first message of that type. Otherwise it reads want ReadyForQuery messages, where -1 means
+// one for each Query, Sync and Function message sent.
 func (s *Conn) Send(t testing.TB, input, until string, want int) string {
 	ready := 0
 	for _, line := range strings.Split(strings.TrimSpace(input), "\n") {
@@ -122,8 +120,8 @@ func (s *Conn) Send(t testing.TB, input, until string, want int) string {
 	return s.Read(t, ready, until)
 }
 
-// Read returns messages, printed, up to the ready-th ReadyForQuery, or the first of type
-// until.
+// Read returns the formatted messages up to the ready-th ReadyForQuery, or up to the first message
+// of type until.
 func (s *Conn) Read(t testing.TB, ready int, until string) string {
 	var b strings.Builder
 	for until != "" || ready > 0 {
@@ -148,7 +146,7 @@ func (s *Conn) Read(t testing.TB, ready int, until string) string {
 	return b.String()
 }
 
-// words cuts a line at blanks; a word may be quoted as in Go.
+// words splits a line at spaces. A word may be a Go-quoted string.
 func words(t testing.TB, line string) []string {
 	var all []string
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
@@ -233,7 +231,7 @@ func codes(list string) []int16 {
 	return all
 }
 
-// Show prints a message of the server.
+// Show formats a message from the server as one line.
 func Show(m pgproto3.BackendMessage) string {
 	switch m := m.(type) {
 	case *pgproto3.ReadyForQuery:
