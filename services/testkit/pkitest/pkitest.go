@@ -1,4 +1,4 @@
-// Package pkitest gives tests authorities, and keys that they have signed.
+// Package pkitest creates certificate authorities (CAs) and signed keys for tests.
 package pkitest
 
 import (
@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/rpc/pki"
 )
 
-// Authority returns an authority that signs for processes of one test.
+// Authority returns a new CA for the processes of one test.
 func Authority(t testing.TB) *pki.Authority {
 	t.Helper()
 	ca, err := pki.NewAuthority("test", time.Now())
@@ -19,7 +19,7 @@ func Authority(t testing.TB) *pki.Authority {
 	return ca
 }
 
-// Keys returns those of a storage process that the authority has signed.
+// Keys returns the keyring of a storage process, with a certificate signed by ca.
 func Keys(t testing.TB, ca *pki.Authority, node string) *pki.Keyring {
 	t.Helper()
 	key, err := pki.NewKey()
