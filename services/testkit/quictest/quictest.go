@@ -1,5 +1,4 @@
-// Package quictest gives tests of other packages the credentials of processes that
-// speak over QUIC.
+// Package quictest creates QUIC credentials for the tests of other packages.
 package quictest
 
 import (
@@ -12,7 +11,7 @@ import (
 	"nodedb.internal/services/testkit/pkitest"
 )
 
-// Credentials returns those of a storage process that the authority has signed.
+// Credentials returns the credentials of a storage process, with a certificate signed by ca.
 func Credentials(t testing.TB, ca *pki.Authority, node string) transport.Credentials {
 	t.Helper()
 	keys := pkitest.Keys(t, ca, node)
