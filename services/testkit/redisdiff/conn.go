@@ -13,17 +13,17 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// patience ends the wait for a server that has hung.
+// patience is the timeout for a server that hangs.
 const patience = time.Minute
 
-// Conn is a client that returns replies as they came. It is not safe for concurrent use.
+// Conn is a Redis client that returns raw replies. It is not safe for concurrent use.
 type Conn struct {
 	net.Conn
 	v3     bool
 	unread []byte
 }
 
-// Dial connects, and sends commands that must succeed: AUTH, SELECT.
+// Dial connects to addr and sends initial commands that must succeed, such as AUTH and SELECT.
 func Dial(addr string, first ...[]string) (*Conn, error) {
 	socket, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -39,7 +39,8 @@ func Dial(addr string, first ...[]string) (*Conn, error) {
 	return c, nil
 }
 
-// Do sends commands in one pipeline, and returns a reply for each. It is a Target.
+// Do sends commands in one pipeline and returns their concatenated replies. It can be used as a
+// Target.
 func (c *Conn) Do(v3 bool, commands [][]string) (replies []byte, err error) {
 	if v3 != c.v3 {
 		c.v3 = v3
@@ -56,7 +57,7 @@ func (c *Conn) Do(v3 bool, commands [][]string) (replies []byte, err error) {
 	}
 	c.SetWriteDeadline(time.Now().Add(patience))
 	written := make(chan error, 1)
-	go func() { // a server may stop reading until its replies are taken
+	go func() { // a server may stop reading until the client reads its replies
 		_, err := c.Write(w.Buf)
 		written <- err
 	}()
@@ -70,7 +71,7 @@ func (c *Conn) Do(v3 bool, commands [][]string) (replies []byte, err error) {
 	return replies, <-written
 }
 
-// Next returns the next reply, or message.
+// Next returns the next reply or pushed message.
 func (c *Conn) Next() ([]byte, error) {
 	c.SetReadDeadline(time.Now().Add(patience))
 	for {
@@ -89,8 +90,8 @@ func (c *Conn) Next() ([]byte, error) {
 	}
 }
 
-// Events subscribes c to keyspace events, and returns what Config.Events wants. The commands whose events
-// are awaited are those of writer.
+// Events subscribes c to keyspace events and returns a function for Config.Events. That function
+// waits for the events of all commands sent through writer so far.
 func (c *Conn) Events(writer Target) (func() ([]string, error), error) {
 	const end = "__key-end"
 	_, err := c.Do(false, [][]string{{"PSUBSCRIBE", "__key*"}})
@@ -115,7 +116,7 @@ func (c *Conn) Events(writer Target) (func() ([]string, error), error) {
 	}, err
 }
 
-// reply is one with those that are in it.
+// reply is a parsed reply, including its nested replies.
 type reply struct {
 	kind      byte
 	raw, text string
@@ -139,7 +140,7 @@ func parse(b []byte) (r reply, rest []byte, err error) {
 	return r, rest, nil
 }
 
-// ask returns a reply for each command.
+// ask sends the commands and returns one parsed reply for each.
 func (t Target) ask(v3 bool, commands ...[]string) ([]reply, error) {
 	b, err := t(v3, commands)
 	replies := make([]reply, len(commands))
@@ -152,7 +153,7 @@ func (t Target) ask(v3 bool, commands ...[]string) ([]reply, error) {
 	return replies, err
 }
 
-// brief shows an argument or a reply.
+// brief formats an argument or a reply for a report, truncating it if it is long.
 func brief(s string) string {
 	const most = 400
 	switch {

@@ -1,34 +1,37 @@
 // Package redisdiff sends the same random commands to a redis-server and to a target, and compares
-// replies, keyspace events and contents. A difference is reported with a short history that shows it.
+// their replies, keyspace events and contents. It reports each difference with a short command
+// history that reproduces it.
 //
-// Replies must be equal byte for byte, but where Redis leaves order, chance or time open: see judge.go.
-// NODEDB_TEST_SEED chooses other commands, NODEDB_TEST_ROUNDS more or fewer.
+// Replies must be equal byte for byte, except where Redis's reply is unordered, random or
+// time-dependent; see compare.go. NODEDB_TEST_SEED selects different commands, and
+// NODEDB_TEST_ROUNDS sets the number of rounds.
 //
 // # Templates
 //
-// Commands are drawn from the files in templates, one for each group; common.txt is part of every group.
-// A line is a comment (#), a rule, or a template:
+// Commands are generated from the files in the templates directory, one file per group. common.txt
+// is part of every group. Each line is a comment (#), a rule, or a template:
 //
-//	<name> = a | b c     a rule, for all files
-//	5: GET <string>      a template that is drawn five times as often as one without a number
-//	grow: RPUSH ...      one that makes an object large; drawn in some phases only
+//	<name> = a | b c       a rule, visible in all files
+//	5: GET <string>        a template that is chosen five times as often as one without a weight
+//	grow: RPUSH ...        a template that makes an object large; used only in some phases
 //
-// In both:
+// Rules and templates use this syntax:
 //
-//	word "a\x00" `lua`   an argument; quoted as in Go if it has spaces or any of <>[](){}|;#
-//	<name>               what the rule yields. Parts that touch are one argument: "("<score>
-//	<=name>              the same, but drawn once for the whole line
-//	<1..9> <bytes 99>    an integer; up to so many bytes, and half of that at least
-//	<ttl> <serial>       seconds of a day or more, 1000 apart from all others; a number that grows
-//	[a b] (a | b c)      perhaps; one of them
-//	{a b} {a b}*200      one to four times; 100 to 200 times
-//	#{a}                 the same, after the number of its arguments
-//	A ; B   A ;*200      commands that stay together; 200 of them
+//	word "a\x00" `lua`     an argument; Go-quoted if it contains spaces or any of <>[](){}|;#
+//	<name>                 the rule's expansion; adjacent parts form one argument: "("<score>
+//	<=name>                the same, but expanded only once for the whole line
+//	<1..9> <bytes 99>      an integer; random bytes, between half and all of the given length
+//	<ttl> <serial>         at least a day in seconds, 1000 or more from any other; an increasing number
+//	[a b] (a | b c)        optional; alternatives
+//	{a b} {a b}*200        repeated 1 to 4 times; repeated 100 to 200 times
+//	#{a}                   the same, preceded by the number of resulting arguments
+//	A ; B    A ;*200       commands that are sent together; 200 such commands
 //
-// Before the name of a command, ~ says that its reply has no order, % that its numbers are rounded, and ?
-// that only the kind of its reply counts, and not its events.
+// A prefix on the command name relaxes the comparison: ~ means that the reply is unordered, % that
+// its numbers are approximate, and ? that only the reply's type is compared and its events are
+// ignored.
 //
-// A line of one command is sometimes spoilt: an argument is dropped, doubled or added. Where that could
-// leave its reply open, any second command prevents it. Commands must neither block for long nor let a
-// key expire in the near future.
+// A line with a single command is sometimes mutated by dropping, repeating or adding arguments. If
+// a mutation could make the reply nondeterministic, add any second command to the line to prevent
+// it. Commands must not block for long or make a key expire in the near future.
 package redisdiff

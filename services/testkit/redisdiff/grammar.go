@@ -16,14 +16,14 @@ var files embed.FS
 
 const common = "common"
 
-// phrase appends arguments.
+// phrase is a compiled part of a template. It appends its expansion to args.
 type phrase func(d *drawing, args []string) []string
 
-// drawing is the state of a run's random choices.
+// drawing holds the random state from which a run generates commands.
 type drawing struct {
 	*rand.Rand
 	rules        map[string]phrase
-	bound        map[string][]string // by <=name>, in this line
+	bound        map[string][]string // expansions of <=name> in the current line
 	ttls, serial int
 }
 
@@ -42,7 +42,7 @@ type grammar struct {
 var load = sync.OnceValue(func() *grammar {
 	g := &grammar{rules: map[string]phrase{
 		"ttl": func(d *drawing, args []string) []string {
-			d.ttls++ // 7919 and 100003 are prime, so that none comes twice
+			d.ttls++ // 7919 and 100003 are prime, so no value repeats
 			return append(args, strconv.Itoa((100+d.ttls*7919%100003)*1000))
 		},
 		"serial": func(d *drawing, args []string) []string {
@@ -62,7 +62,7 @@ var load = sync.OnceValue(func() *grammar {
 	return g
 })
 
-// Groups returns the names of the groups of templates.
+// Groups returns the names of the template groups.
 func Groups() (names []string) {
 	for _, t := range load().templates {
 		if t.group != common {
@@ -72,7 +72,7 @@ func Groups() (names []string) {
 	return slices.Compact(names)
 }
 
-// Commands returns the names of the commands that templates have, in lower case.
+// Commands returns the lower-case names of the commands that occur in the templates.
 func Commands() map[string]bool {
 	names, d := map[string]bool{}, newDrawing(1)
 	for _, t := range load().templates {
@@ -85,7 +85,7 @@ func Commands() map[string]bool {
 	return names
 }
 
-// Samples returns n commands of each template, none of them spoilt.
+// Samples expands each template n times, without mutations, and returns the commands.
 func Samples(n int) (commands [][]string) {
 	d := newDrawing(1)
 	for _, t := range load().templates {
@@ -149,7 +149,8 @@ func (g *grammar) add(group string, p *parser) {
 	g.templates = append(g.templates, t)
 }
 
-// parser reads a line. It panics at a mistake, since templates are part of the program.
+// parser parses one template line. It panics on a syntax error, because the templates are part of
+// the program.
 type parser struct{ rest, place string }
 
 func (p *parser) fail(why string) { panic(fmt.Sprintf("%s: %s, at %q", p.place, why, p.rest)) }
@@ -202,7 +203,7 @@ func (p *parser) sequence() phrase {
 	}
 }
 
-// at tells whether the line ends, or one of some characters comes next.
+// at reports whether the parser is at the end of the line or at one of chars.
 func (p *parser) at(chars string) bool { return p.rest == "" || strings.Contains(chars, p.rest[:1]) }
 
 func (p *parser) part() phrase {
@@ -265,7 +266,7 @@ func (p *parser) reference(name string) phrase {
 		return func(d *drawing, args []string) []string {
 			b := make([]byte, to-d.IntN(to/2+1))
 			for i := range b {
-				b[i] = byte(1 + d.IntN(255)) // SORT ALPHA would stop at a zero
+				b[i] = byte(1 + d.IntN(255)) // SORT ALPHA would stop at a zero byte
 			}
 			return append(args, string(b))
 		}

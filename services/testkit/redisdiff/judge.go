@@ -7,13 +7,15 @@ import (
 	"strings"
 )
 
-// leeway is by how many milliseconds the two sides may differ about when a command came.
+// leeway is the tolerated difference, in milliseconds, between the times at which the two servers
+// receive a command.
 const leeway = 200_000
 
-// farFuture, in milliseconds, is later than any <ttl> leads: times from then on were given as they are.
+// farFuture is a Unix time in milliseconds beyond any expiry that a <ttl> can produce. Later times
+// were given as absolute values, so they must match exactly.
 const farFuture = 4e12
 
-// agree tells whether two replies to a command say the same.
+// agree reports whether two replies to a command are equivalent.
 func agree(c command, want, got reply) bool {
 	switch {
 	case want.raw == got.raw:
@@ -35,7 +37,7 @@ func agree(c command, want, got reply) bool {
 	case "hgetall":
 		return sameGroups(want.items, got.items, 2)
 	case "get":
-		// Redis's PFCOUNT notes its result in bytes 8 to 15 of a HyperLogLog.
+		// Redis's PFCOUNT caches its result in bytes 8 to 15 of a HyperLogLog.
 		w, g := want.text, got.text
 		return len(w) >= 16 && len(g) >= 16 && w[:4] == "HYLL" && w[:8] == g[:8] && w[16:] == g[16:]
 	case "ttl":
@@ -66,7 +68,8 @@ func near(a, b string, by float64) bool {
 	return errX == nil && errY == nil && math.Abs(x-y) <= by
 }
 
-// alike compares the shapes of replies, and leaves to same what differs within them.
+// alike reports whether two replies have the same structure. It calls same to compare leaf values
+// that differ.
 func alike(want, got reply, same func(w, g reply) bool) bool {
 	switch {
 	case want.raw == got.raw:
@@ -79,7 +82,7 @@ func alike(want, got reply, same func(w, g reply) bool) bool {
 	return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return alike(w, g, same) })
 }
 
-// groups joins each n replies, and sorts them.
+// groups concatenates each run of n replies and returns the results in sorted order.
 func groups(items []reply, n int) (all []string) {
 	for group := range slices.Chunk(items, n) {
 		joined := ""
@@ -94,7 +97,8 @@ func groups(items []reply, n int) (all []string) {
 
 func sameGroups(want, got []reply, n int) bool { return slices.Equal(groups(want, n), groups(got, n)) }
 
-// samePending compares entries that await their XACK, which have a time at a place.
+// samePending compares two pending stream entries. The item at index at is a time, which may differ
+// by leeway.
 func samePending(want, got reply, at int) bool {
 	if len(want.items) <= at || len(want.items) != len(got.items) {
 		return false
@@ -107,7 +111,7 @@ func samePending(want, got reply, at int) bool {
 	return true
 }
 
-// sameInfo compares the values of a field of XINFO.
+// sameInfo compares two values of an XINFO field.
 func sameInfo(field string, want, got reply) bool {
 	switch {
 	case want.raw == got.raw:
@@ -131,7 +135,8 @@ func sameInfo(field string, want, got reply) bool {
 	return len(want.items) > 0
 }
 
-// inquiry judges replies by further commands, so that its command is the last of a pipeline.
+// inquiry validates a nondeterministic reply by sending follow-up commands. A command that needs
+// one must therefore be the last in its pipeline.
 type inquiry func(p *pair, c command, want, got reply) bool
 
 var inquiries = map[string]inquiry{
@@ -166,7 +171,8 @@ func texts(replies []reply) (all []string) {
 
 func sameShape(want, got reply) bool { return alike(want, got, func(_, _ reply) bool { return true }) }
 
-// popped has the target lose the members that Redis has chosen, in place of its own.
+// popped validates SPOP. To keep both sides equal, it restores the members that the target popped
+// and removes those that Redis popped.
 func (p *pair) popped(c command, want, got reply) bool {
 	if !sameShape(want, got) {
 		return false
@@ -181,7 +187,7 @@ func (p *pair) popped(c command, want, got reply) bool {
 		p.one(p.target, append([]string{"SREM", c.args[1]}, texts(theirs)...)...).text == n
 }
 
-// chosen tells whether Redis might have chosen what the target has.
+// chosen reports whether the target's random selection is one that Redis could have returned.
 func (p *pair) chosen(c command, want, got reply) bool {
 	all, width := []string{"KEYS", "*"}, 1
 	switch with := len(c.args) == 4; {
@@ -205,7 +211,7 @@ func (p *pair) chosen(c command, want, got reply) bool {
 	return sameShape(want, got)
 }
 
-// scanned follows both cursors to their ends.
+// scanned follows the cursor to the end on both sides and compares the results.
 func (p *pair) scanned(c command, want, got reply) bool {
 	cursor, width := 2, 2
 	switch c.name() {

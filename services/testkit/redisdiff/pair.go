@@ -25,39 +25,39 @@ func (c command) String() string {
 	return strings.Join(shown, " ")
 }
 
-// step is commands that stay together. Only the last may need an inquiry.
+// step is a group of commands that are sent together. Only the last command may need an inquiry.
 type step struct {
 	commands []command
-	from     *template // nil: of several, or of none
+	from     *template // nil if it comes from several templates or none
 }
 
-// inquires tells that further commands may have to follow it, so that it ends its pipeline.
+// inquires reports whether the step may need follow-up commands and so must end its pipeline.
 func (s step) inquires() bool {
 	return s.watches() || inquiries[s.commands[len(s.commands)-1].name()] != nil
 }
 
 func (s step) watches() bool { return s.commands[0].name() == "watch" }
 
-// vague tells that its events may differ.
+// vague reports whether the step's events may differ between the two sides.
 func (s step) vague() bool {
 	return slices.ContainsFunc(s.commands, func(c command) bool { return c.mark == '?' })
 }
 
-// difference is what the two sides disagree about.
+// difference describes a mismatch between Redis and the target.
 type difference struct {
-	step      int    // in the history: where it showed
+	step      int    // index in the history at which it appeared
 	about     string // a command's name, or "events"
 	command   command
 	want, got string
 }
 
-// pair is the two sides.
+// pair holds the two sides of a comparison: Redis and the target.
 type pair struct {
 	redis, target             Target
 	redisEvents, targetEvents func() ([]string, error)
 	v3                        bool
-	passed, needless          int   // EXECs after WATCH that Redis has carried out, and those of them that the target has not
-	err                       error // the first of either side, which ends the run
+	passed, needless          int   // EXECs after WATCH that Redis executed, and how many of those the target aborted
+	err                       error // the first error of either side, which ends the run
 }
 
 func (p *pair) ask(side Target, commands ...[]string) []reply {
@@ -73,7 +73,7 @@ func (p *pair) ask(side Target, commands ...[]string) []reply {
 
 func (p *pair) one(side Target, args ...string) reply { return p.ask(side, args)[0] }
 
-// events returns those of both sides since it was last called.
+// events returns the keyspace events of both sides since the last call.
 func (p *pair) events() (want, got []string) {
 	if p.targetEvents != nil && p.err == nil {
 		if want, p.err = p.redisEvents(); p.err == nil {
@@ -91,7 +91,8 @@ func (p *pair) flush() {
 	p.events()
 }
 
-// play sends the steps of a history from one on, in pipelines of at most so many.
+// play sends the steps of history starting at index from, in pipelines of at most most steps. It
+// returns the first difference.
 func (p *pair) play(history []step, from, most int) *difference {
 	for from < len(history) && p.err == nil {
 		to := from + 1
@@ -132,8 +133,8 @@ func (p *pair) pipeline(steps []step) *difference {
 	return nil
 }
 
-// retry does what clients do when the EXEC at the end of some commands has failed: they must expect that,
-// also where nothing has changed. Run sees to it that this is rare.
+// retry repeats a transaction on the target if its EXEC was aborted there but succeeded on Redis.
+// Clients must expect such an abort even if no watched key changed. Run checks that it is rare.
 func (p *pair) retry(commands [][]string, want, got []reply) {
 	last := len(commands) - 1
 	if want[last].kind != '*' {
@@ -169,7 +170,7 @@ func (p *pair) judge(commands []command, want, got []reply) *difference {
 	return nil
 }
 
-// contents returns steps that read all that Redis has.
+// contents returns steps that read every key that Redis holds.
 func (p *pair) contents() []step {
 	read := func(args ...string) step { return step{commands: []command{{args: args}}} }
 	steps, keys := []step{read("KEYS", "*")}, texts(p.one(p.redis, "KEYS", "*").items)
@@ -188,8 +189,8 @@ func (p *pair) contents() []step {
 	return steps
 }
 
-// shorten leaves out of a history whatever the difference shows without, as far as it comes in some
-// seconds. It returns nil if that does not show again.
+// shorten minimizes a history by removing steps that are not needed to reproduce the difference. It
+// stops after ten seconds, and returns a nil history if the difference cannot be reproduced.
 func (p *pair) shorten(history []step, d *difference) ([]step, *difference) {
 	try := func(steps []step, most int) bool {
 		p.flush()
@@ -201,7 +202,7 @@ func (p *pair) shorten(history []step, d *difference) ([]step, *difference) {
 		return true
 	}
 	most := longestPipeline
-	if d.about == "events" { // which are known by pipeline only
+	if d.about == "events" { // events are collected per pipeline, not per step
 		most = 1
 	}
 	if !try(history[:d.step+1], most) {

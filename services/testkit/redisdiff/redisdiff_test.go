@@ -13,14 +13,15 @@ func second(t *testing.T) (target Target, events func() ([]string, error)) {
 	return p.redis, p.redisEvents
 }
 
-// No template asks for more than Redis promises: two of them agree.
+// Two Redis servers must agree, which shows that no template depends on behavior that Redis does
+// not guarantee.
 func TestRedisAgreesWithItself(t *testing.T) {
 	t.Parallel()
 	target, events := second(t)
 	Run(t, Config{Target: target, Events: events, Rounds: 10, Transactions: true})
 }
 
-// reports takes the failures of a run.
+// reports collects the failures of a run.
 type reports struct {
 	testing.TB
 	all []string

@@ -11,27 +11,29 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// Target carries out commands in their order, and returns their replies, one after the other.
+// Target executes commands in order and returns their concatenated replies.
 type Target func(v3 bool, commands [][]string) ([]byte, error)
 
-// EventClasses is the notify-keyspace-events under which events are compared.
+// EventClasses is the notify-keyspace-events setting under which events are compared.
 const EventClasses = "KEAn"
 
-// Config says what a run does.
+// Config configures a run.
 type Config struct {
 	Target Target
-	// Groups are those whose templates are drawn; none: all.
+	// Groups lists the template groups to use. If it is empty, all groups are used.
 	Groups []string
-	// Rounds each begin with FLUSHDB, and have three phases of some hundred commands: one with small objects, one
-	// in which they grow, and one more. Every other round is in RESP3.
+	// Rounds is the number of rounds. Each round begins with FLUSHDB and has three phases of a few
+	// hundred commands: one with small objects, one in which objects grow, and a final one. Every
+	// second round uses RESP3.
 	Rounds int
-	// Transactions has commands sent within MULTI and EXEC too, and after WATCH.
+	// Transactions also sends commands between MULTI and EXEC, and after WATCH.
 	Transactions bool
-	// Unqueued names commands, in lower case, that are not sent within MULTI.
+	// Unqueued lists commands, in lower case, that are never sent inside MULTI.
 	Unqueued []string
-	// Events, unless nil, returns the keyspace events of db0 since it was last called: channel, space, message.
+	// Events, if not nil, returns the keyspace events of db0 since the last call, each formatted as
+	// "channel message".
 	Events func() ([]string, error)
-	// Pause, unless nil, is called after each phase, before contents are compared.
+	// Pause, if not nil, is called after each phase, before the contents are compared.
 	Pause func(round, phase int)
 }
 
@@ -41,8 +43,8 @@ const (
 	mostReports     = 12
 )
 
-// Run starts a redis-server, and fails the test for each difference. After one it goes on with the next
-// round, without the template that has shown it.
+// Run starts a redis-server and reports a test error for each difference from the target. After a
+// difference it continues with the next round, without the template that caused it.
 func Run(t testing.TB, cfg Config) {
 	t.Helper()
 	r := &run{Config: cfg, drawing: newDrawing(seed.Of(t, 1)), pair: connect(t, cfg)}
@@ -70,7 +72,7 @@ func Run(t testing.TB, cfg Config) {
 }
 
 func connect(t testing.TB, cfg Config) *pair {
-	addr := peer.Redis(t, "--hz", "500", "--notify-keyspace-events", EventClasses) // timeouts are seen at that rate
+	addr := peer.Redis(t, "--hz", "500", "--notify-keyspace-events", EventClasses) // Redis checks timeouts at this frequency
 	dial := func() *Conn {
 		c, err := Dial(addr)
 		if err != nil {
@@ -90,7 +92,7 @@ type run struct {
 	Config
 	*drawing
 	*pair
-	templates []*template // each as often as its weight says
+	templates []*template // each is repeated according to its weight
 }
 
 func (r *run) round(n int) (history []step, d *difference) {
@@ -151,14 +153,16 @@ func (r *run) draw(grow bool) step {
 			c.args = r.spoil(c.args)
 		}
 		if slices.ContainsFunc(s.commands, func(c command) bool { return strings.HasPrefix(c.name(), "sort") }) {
-			// After a number out of range Redis's SORT refuses all numbers, until another command has read one.
+			// After an out-of-range number, Redis's SORT rejects all numbers until another command has
+			// parsed one.
 			s.commands = slices.Insert(s.commands, 0, command{args: []string{"ZADD", "none", "XX", "1", "a"}})
 		}
 		return s
 	}
 }
 
-// spoil sometimes makes a mistake in a command, or writes it in lower case.
+// spoil occasionally mutates a command, by changing its argument list or by converting it to lower
+// case.
 func (d *drawing) spoil(args []string) []string {
 	switch at := 1 + d.IntN(len(args)); d.IntN(50) {
 	case 0:
@@ -179,7 +183,7 @@ func (d *drawing) spoil(args []string) []string {
 	return args
 }
 
-// report shows a difference, and has its template drawn no more.
+// report formats a difference and excludes its template from the rest of the run.
 func (r *run) report(history []step, d *difference) string {
 	var b strings.Builder
 	short, d := r.shorten(history, d)
