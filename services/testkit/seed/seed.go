@@ -1,5 +1,5 @@
-// Package seed gives randomised tests their seeds. A test that fails says which it had,
-// and the command that repeats it.
+// Package seed provides seeds for randomized tests. A failing test logs its seed and the command
+// that reproduces the failure.
 package seed
 
 import (
@@ -17,8 +17,8 @@ import (
 
 const variable = "NODEDB_TEST_SEED"
 
-// Of returns the test's seed: NODEDB_TEST_SEED where it is set, else otherwise, and where
-// that is 0 another one each time.
+// Of returns the test's seed: NODEDB_TEST_SEED if it is set, and otherwise the given default. A
+// seed of 0 is replaced by a random one.
 func Of(t testing.TB, otherwise uint64) uint64 {
 	t.Helper()
 	seed, set := Given(t)
@@ -36,8 +36,8 @@ func Of(t testing.TB, otherwise uint64) uint64 {
 	return seed
 }
 
-// Each yields the seeds of a test's trials, or only the one of NODEDB_TEST_SEED. It ends with
-// the first that fails, and says how to repeat that.
+// Each yields the seeds of a test's trials, or only NODEDB_TEST_SEED if that is set. It stops at
+// the first failing seed and logs how to reproduce the failure.
 func Each(t testing.TB, seeds ...uint64) iter.Seq[uint64] {
 	t.Helper()
 	if seed, set := Given(t); set {
@@ -67,7 +67,7 @@ func First(n int) []uint64 {
 	return seeds
 }
 
-// Given returns the seed that NODEDB_TEST_SEED asks for, if it does.
+// Given returns the value of NODEDB_TEST_SEED and whether it is set.
 func Given(t testing.TB) (seed uint64, set bool) {
 	t.Helper()
 	s := os.Getenv(variable)
@@ -81,8 +81,8 @@ func Given(t testing.TB) (seed uint64, set bool) {
 	return seed, true
 }
 
-// Repeat says how to run the test again with a seed, under the settings that it has now.
-// Further settings, as NAME=value, come before them.
+// Repeat returns a message with the command that reruns the test with the given seed and the
+// current NODEDB_TEST_ variables. Extra settings, written as NAME=value, override the current ones.
 func Repeat(t testing.TB, seed uint64, settings ...string) string {
 	settings = append(settings, fmt.Sprintf("%s=%d", variable, seed))
 	for _, s := range os.Environ() {
@@ -96,7 +96,7 @@ func Repeat(t testing.TB, seed uint64, settings ...string) string {
 		strings.Join(settings, " "), strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^"), tested())
 }
 
-// tested is the path of the package whose tests run.
+// tested returns the import path of the package under test.
 func tested() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

@@ -22,7 +22,7 @@ func TestRepeat(t *testing.T) {
 	})
 }
 
-// failing is a test that fails when it is told to.
+// failing is a testing.TB whose failure state the test controls.
 type failing struct {
 	testing.TB
 	failed bool
