@@ -11,22 +11,22 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// conn is a session of one server. One statement at a time.
+// conn is a session on one server. It runs one statement at a time.
 type conn struct {
 	c   *pgx.Conn
 	pid uint32
-	// What runs: done gets its answer.
+	// done receives the result of the running statement.
 	done chan answer
 	busy bool
 	step int
 }
 
-// answer is what a statement brought: rows or an SQLSTATE.
+// answer is the result of a statement: rows or an SQLSTATE.
 type answer struct {
 	tag  string
 	rows []string // sorted unless the statement orders them
-	code string   // of the error
-	text string   // of the error, not compared
+	code string   // the error's SQLSTATE
+	text string   // the error's message, which is not compared
 }
 
 func (a answer) String() string {
@@ -51,7 +51,7 @@ func dial(ctx context.Context, dsn string) (*conn, error) {
 	return &conn{c: c, pid: c.PgConn().PID(), done: make(chan answer, 1)}, nil
 }
 
-// run carries out a statement.
+// run executes a statement.
 func (c *conn) run(ctx context.Context, sql string) answer {
 	results, err := c.c.PgConn().Exec(ctx, sql).ReadAll()
 	var a answer
@@ -82,7 +82,7 @@ func (c *conn) run(ctx context.Context, sql string) answer {
 	return a
 }
 
-// start sends a statement.
+// start executes a statement in the background.
 func (c *conn) start(ctx context.Context, sql string, step int) {
 	c.busy, c.step = true, step
 	go func() { c.done <- c.run(ctx, sql) }()

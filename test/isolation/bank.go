@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// bank moves money between accounts of all shards at both levels; nobody sees
-// another sum.
+// bank transfers money between accounts on all shards, at READ COMMITTED and REPEATABLE READ. Every
+// reader must see the same total.
 type bank struct{}
 
 const (

@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 )
 
-// causality writes a number to one row and, once that is committed, to a row of
-// another shard, in another session. Nobody sees the second without the first.
+// causality writes a number to one row. Once that has committed, another session writes it to a row
+// on another shard. No reader may see the second write without the first.
 type causality struct {
 	next atomic.Int64
-	mu   sync.Mutex // of the writer's two sessions
-	a, b int        // the rows
+	mu   sync.Mutex // serializes the choice of rows
+	a, b int        // the IDs of the two rows
 }
 
 func (*causality) name() string { return "causality" }
@@ -26,7 +26,7 @@ func (*causality) setup() []string {
 	}
 }
 
-// choose finds rows of two shards.
+// choose finds two rows on different shards.
 func (w *causality) choose(ctx context.Context, c *client) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -71,7 +71,7 @@ func (w *causality) clients() []func(context.Context, *client) error {
 		func(ctx context.Context, c *client) error {
 			select {
 			case n := <-turn:
-				// Numbers only grow: a late one must not follow a later one of the first row.
+				// The value only increases, so a delayed write cannot overwrite a newer one.
 				_, _, err := c.do(ctx, "UPDATE causality SET v = $1 WHERE id = $2 AND v < $1", n, w.b)
 				return err
 			case <-ctx.Done():

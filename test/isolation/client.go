@@ -13,25 +13,25 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// client is a session of a history. It connects anew when its connection breaks.
+// client is one session of a history test. It reconnects when its connection breaks.
 type client struct {
 	dsn   string
 	c     *pgconn.PgConn
 	plant *plant
 	rng   *rand.Rand
-	// figures count errors; may be nil.
+	// figures counts errors. It may be nil.
 	figures *figures
-	// stalled is told of a statement that has taken half of givesUpAfter; may be nil.
+	// stalled is called for a statement that has run for half of givesUpAfter. It may be nil.
 	stalled func(sql string, args []any)
 }
 
-// givesUpAfter is how long a client waits for a statement before it gives up its connection.
+// givesUpAfter is how long a client waits for a statement before it closes the connection.
 const givesUpAfter = 30 * time.Second
 
-// rows are a result, as text.
+// rows is a query result in text format.
 type rows [][]string
 
-// errNoRow is what num panics with: the work ends, and has failed.
+// errNoRow is the value that num panics with. It ends the workload with a failure.
 var errNoRow = errors.New("a read lacks a row that is there")
 
 // num returns a field as a number.
@@ -43,14 +43,14 @@ func (r rows) num(row, col int) int64 {
 	return n
 }
 
-// What became of a transaction whose client got an error.
+// The possible outcomes of a transaction whose client received an error.
 var (
 	errAborted = errors.New("aborted")
 	errUnknown = errors.New("outcome unknown")
 )
 
-// do carries out a statement. The error is errAborted (nothing of it, nor of its
-// transaction, is there), errUnknown, or one that should not be.
+// do executes a statement. It returns errAborted if neither the statement nor its transaction took
+// effect, and errUnknown if the outcome is unknown. Any other error is unexpected.
 func (c *client) do(ctx context.Context, sql string, args ...any) (rows, int64, error) {
 	if c.plant != nil {
 		return c.plant.do(ctx, c, sql, args)
@@ -60,7 +60,7 @@ func (c *client) do(ctx context.Context, sql string, args ...any) (rows, int64, 
 
 func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64, error) {
 	if c.c == nil || c.c.IsClosed() {
-		// A transaction of a broken connection does not go on in the next.
+		// A transaction cannot continue on a new connection.
 		if sql == "COMMIT" {
 			return nil, 0, errAborted
 		}
@@ -80,7 +80,8 @@ func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64,
 	for i := range args {
 		params[i] = []byte(fmt.Sprint(args[i]))
 	}
-	// Not ctx: what was begun at the end of the run is finished.
+	// Ignore the cancellation of ctx, so that a statement started near the end of the test can
+	// finish.
 	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), givesUpAfter)
 	defer cancel()
 	if c.stalled != nil {
@@ -115,7 +116,7 @@ func classify(err error) error {
 	return fmt.Errorf("%s: %s", pg.Code, pg.Message)
 }
 
-// tx runs f in a transaction. An error before COMMIT aborts it, whatever it is.
+// tx runs f in a transaction. Any error before COMMIT aborts the transaction.
 func (c *client) tx(ctx context.Context, level string, f func() error) error {
 	if _, _, err := c.do(ctx, "BEGIN ISOLATION LEVEL "+level); err != nil {
 		return aborted(err)
@@ -130,7 +131,8 @@ func (c *client) tx(ctx context.Context, level string, f func() error) error {
 	return err
 }
 
-// aborted is err for a transaction that has not come to its COMMIT.
+// aborted converts the error of a transaction that has not reached COMMIT, whose outcome cannot be
+// unknown.
 func aborted(err error) error {
 	if errors.Is(err, errUnknown) {
 		return errAborted
@@ -144,12 +146,11 @@ func (c *client) close() {
 	}
 }
 
-// plant makes a server look wrong, to show that checkers find it: one read in
-// some returns what the same read returned first, or one write in some is carried
-// out twice, or not at all.
+// plant injects errors to show that the checkers detect them. An occasional read returns the result
+// of the first identical read, or an occasional write is executed twice or skipped.
 type plant struct {
 	stale, double, lose bool
-	// weak has the workload ask for less isolation than it needs.
+	// weak makes the workload use weaker isolation than it needs.
 	weak bool
 
 	mu   sync.Mutex

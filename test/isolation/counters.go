@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 )
 
-// counters are incremented, each acknowledged time exactly once: by one statement
-// at READ COMMITTED, or, at REPEATABLE READ, by a read and a write that depends on
-// it, whose lost updates are refused.
+// counters checks that each acknowledged increment is applied exactly once. At READ COMMITTED an
+// increment is a single statement. At REPEATABLE READ it is a read followed by a dependent write,
+// and the server must reject lost updates.
 type counters struct {
 	readFirst      bool
 	acked, unknown [counterKeys]atomic.Int64

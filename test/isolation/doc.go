@@ -1,18 +1,17 @@
-// Package isolation checks what concurrent sessions see of each other.
+// Package isolation tests what concurrent sessions can see of each other.
 //
-// Permutations: scripts in testdata give the statements of two or three sessions.
-// They are carried out in many orders, on PostgreSQL and on NodeDB: each statement
-// must answer the same rows or the same SQLSTATE, and wait for the same one. See
-// script.go for how scripts are written. By default a seeded sample of the orders
-// runs; NODEDB_TEST_PERMUTATIONS sets how many of each script (0: all), and
-// NODEDB_TEST_SEED the seed. NODEDB_TEST_CLUSTER=processes has them carried out on a
-// cluster; CI does so on one process.
+// Permutation tests: each script in testdata lists the statements of two or three sessions. The
+// statements run in many interleavings on PostgreSQL and on NodeDB. Each statement must return the
+// same rows or SQLSTATE, and block until the same statement. script.go describes the script format.
+// By default a seeded sample of the interleavings runs. NODEDB_TEST_PERMUTATIONS sets the number
+// per script (0 for all), and NODEDB_TEST_SEED sets the seed. NODEDB_TEST_CLUSTER=processes runs
+// them on a cluster; CI runs them on a single process.
 //
-// A statement locks rows of several shards at once, not in PostgreSQL's order: a
-// session that others wait for takes them with one statement.
+// A statement locks rows on several shards in parallel, not in PostgreSQL's order. A session that
+// others wait for must therefore lock its rows with a single statement.
 //
-// Histories: clients work on a database for some time, and checkers judge what
-// they were answered: once on a server that runs, once on one that is killed and
-// started again under them. NODEDB_TEST_SECONDS sets for how long. Each checker is
-// shown to find a planted error. Those of Redis's clients are package keyspaces.
+// History tests: clients run workloads for some time, and checkers then verify the responses. This
+// is done once on a stable server and once on a server that is repeatedly killed and restarted.
+// NODEDB_TEST_SECONDS sets the duration. Each checker is shown to detect an injected error. The
+// histories for Redis clients are in package keyspaces.
 package isolation

@@ -7,11 +7,12 @@ import (
 	"sync/atomic"
 )
 
-// families are parents, which come and go, and children by three foreign keys: heirs go along,
-// wards hold their parent, and namesakes follow its unique name.
+// families inserts and deletes parent rows that three child tables reference. Rows in heirs are
+// deleted with their parent, rows in wards prevent its deletion, and rows in namesakes follow
+// updates of its unique name.
 type families struct{ next atomic.Int64 }
 
-const sharedParents = 6 // the others are their client's alone
+const sharedParents = 6 // every other parent belongs to a single client
 
 func (*families) name() string { return "families" }
 func (*families) flaw() plant  { return plant{lose: true} }
@@ -25,7 +26,7 @@ func (*families) setup() []string {
 	}
 }
 
-// unrelated tells whether an error is that a parent is not there, or is needed.
+// unrelated reports whether err is a foreign_key_violation (23503).
 func unrelated(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "23503") }
 
 func (w *families) clients() (fs []func(context.Context, *client) error) {

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// fault is something that happens to a process of a cluster, and its end.
+// fault is a way to disrupt one process of a cluster, and to end the disruption.
 type fault struct {
 	name   string
 	strike func(c *cluster.Cluster, p *cluster.Process)
@@ -32,7 +32,7 @@ var faults = []fault{
 		func(c *cluster.Cluster, _ *cluster.Process) { c.Heal() }},
 }
 
-// target finds a process that faults happen to.
+// target selects the process that a fault is applied to.
 type target struct {
 	name string
 	find func(c *cluster.Cluster) *cluster.Process
@@ -45,9 +45,8 @@ var targets = []target{
 	{"gateway", func(c *cluster.Cluster) *cluster.Process { return c.Of(cluster.Gateway)[0] }},
 }
 
-// Whatever happens to one process of a cluster that is no frontend, and while shards are
-// split, clients keep their connections, and see nothing that may not be; all that was
-// acknowledged is there.
+// Clients keep their connections, see no anomalies and lose no acknowledged writes when any one
+// process other than a frontend fails, including during shard splits.
 func TestHistoriesUnderFaults(t *testing.T) {
 	h := underFaults(t, cluster.Config{Members: 3, Gateways: 2, Shards: 8}, targets)
 	if h.figures.broken > 0 {
@@ -55,8 +54,8 @@ func TestHistoriesUnderFaults(t *testing.T) {
 	}
 }
 
-// The same of nodes with all services, which also read what others lead. A node that is
-// lost takes the connections of its clients with it.
+// The same holds for nodes that run all services and that also serve reads for shards led by other
+// nodes, except that a failed node drops its clients' connections.
 func TestHistoriesUnderFaultsOfNodes(t *testing.T) {
 	length.Long(t)
 	underFaults(t, cluster.Config{Nodes: 3, Shards: 8}, targets[:2])
@@ -68,7 +67,7 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 		t.Skip("processes encode their messages in any case")
 	}
 	rounds := length.Setting(t, "NODEDB_TEST_FAULTS", length.Of(1, 1, 10))
-	// A soak's faults outlast the leases of sessions and transactions.
+	// In a soak test, faults last longer than session and transaction leases.
 	d := time.Duration(length.Setting(t, "NODEDB_TEST_FAULT_SECONDS", length.Of(2, 2, 12))) * time.Second
 	c := cluster.Start(t, cfg)
 	h := &history{dsn: c.DSN(), works: workloads()}
@@ -92,7 +91,7 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 		for i, target := range targets {
 			c.Split()
 			some := faults
-			if length.Sample() { // one each; the gateway's is a pause, after which it has its old blocks
+			if length.Sample() { // one fault per target; the gateway is paused, so it resumes with stale transactions
 				some = faults[(i+1)%len(faults):][:1]
 			}
 			for _, f := range some {
@@ -127,7 +126,7 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 	return h
 }
 
-// progress waits until work goes on after there were n pieces of it.
+// progress waits until the clients have completed more operations after the first n.
 func (h *history) progress(t *testing.T, n int64) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); h.done.Load() < n+int64(len(h.works)); {

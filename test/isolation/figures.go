@@ -12,18 +12,18 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// figures count what happened to the clients of a history. The zero figures are
-// ready for use; nil figures count nothing.
+// figures collects statistics about the clients of a history test. The zero value is ready to use,
+// and a nil pointer counts no errors.
 type figures struct {
 	mu     sync.Mutex
-	pieces int            // that ended well
+	pieces int            // successful operations
 	broken int            // connections that broke
-	codes  map[string]int // of errors, by SQLSTATE
-	last   time.Time      // when a piece ended well
-	gap    time.Duration  // the longest without one, since measure
+	codes  map[string]int // error counts by SQLSTATE
+	last   time.Time      // time of the last successful operation
+	gap    time.Duration  // longest time without a success in the current measurement
 }
 
-// ended notes a piece of work that ended well.
+// ended records a successful operation.
 func (f *figures) ended() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -31,29 +31,29 @@ func (f *figures) ended() {
 	f.pass()
 }
 
-// pass takes the time since the last piece into account. Caller holds mu.
+// pass updates gap with the time since the last successful operation. The caller must hold mu.
 func (f *figures) pass() {
 	now := time.Now()
 	f.gap = max(f.gap, now.Sub(f.last))
 	f.last = now
 }
 
-// measure begins to look for the longest gap.
+// measure starts a new measurement of the longest gap.
 func (f *figures) measure() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.gap, f.last = 0, time.Now()
 }
 
-// measured returns how many pieces ended well so far, and the longest time without
-// one since measure.
+// measured returns the number of successful operations so far, and the longest time without one
+// since measure was called.
 func (f *figures) measured() (pieces int, gap time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.pieces, max(f.gap, time.Since(f.last))
 }
 
-// failed notes the error of a statement, and whether its connection broke with it.
+// failed records a statement's error and whether it broke the connection.
 func (f *figures) failed(err error, broken bool) {
 	if f == nil {
 		return
@@ -74,7 +74,7 @@ func (f *figures) failed(err error, broken bool) {
 	f.codes[code]++
 }
 
-// String returns all of it in one line.
+// String formats the statistics as one line.
 func (f *figures) String() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

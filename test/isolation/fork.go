@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 )
 
-// fork has pairs of rows, written by two sessions at the same time. Readers with a
-// snapshot agree on who was first (no long fork).
+// fork has two sessions concurrently write one row each of a pair. Snapshot readers must agree on
+// which write came first (no long fork anomaly).
 type fork struct {
 	group [2]atomic.Int64
 	mu    sync.Mutex
-	seen  map[int64][2]bool // by pair: somebody saw only the one, only the other
+	seen  map[int64][2]bool // for each pair, whether a reader saw only the first row or only the second
 }
 
 func (*fork) name() string    { return "fork" }
@@ -24,8 +24,8 @@ func (f *fork) clients() (fs []func(context.Context, *client) error) {
 	for side := range 2 {
 		fs = append(fs, func(ctx context.Context, c *client) error {
 			g := f.group[side].Load()
-			// Wait for the other, so that both write the next together, and for readers,
-			// who should see the one without the other.
+			// Wait for the other writer, so that both write the next pair together. Also pause at
+			// random, so that readers can see one row without the other.
 			if g > f.group[1-side].Load() || c.rng.IntN(4) > 0 {
 				_, _, err := c.do(ctx, "SELECT 1")
 				return err

@@ -18,12 +18,12 @@ func workloads() []workload {
 	}
 }
 
-// duration is how long the clients of a history work.
+// duration returns how long the clients of a history test run.
 func duration(t *testing.T) time.Duration {
 	return time.Duration(length.Setting(t, "NODEDB_TEST_SECONDS", length.Of(6, 6, 300))) * time.Second
 }
 
-// Clients of a running server see what docs/guides/transactions.md promises.
+// Clients of a running server get the guarantees in docs/guides/transactions.md.
 func TestHistories(t *testing.T) {
 	db := cluster.Open(t, embedded.Config{Shards: 4})
 	h := &history{dsn: db.DSN(), works: workloads()}
@@ -39,8 +39,7 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d pieces of work", h.done.Load())
 }
 
-// Every checker finds a flaw: a read that is stale, or a write that happens
-// twice.
+// Every checker detects an injected error, such as a stale read or a duplicated write.
 func TestCheckersFindFlaws(t *testing.T) {
 	length.Long(t)
 	db := cluster.Open(t, embedded.Config{Shards: 4})
@@ -51,7 +50,7 @@ func TestCheckersFindFlaws(t *testing.T) {
 			if err := h.setup(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			// Mostly the first round does; chance may need more.
+			// The first round usually detects the error, but an unlucky run needs more.
 			for round := range 15 {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				h.run(ctx, uint64(1000*round))
@@ -66,8 +65,8 @@ func TestCheckersFindFlaws(t *testing.T) {
 	}
 }
 
-// A server that is killed and started again keeps what it acknowledged, and its
-// clients see nothing that may not be.
+// A server that is killed and restarted keeps all acknowledged writes, and its clients see no
+// anomalies.
 func TestHistoriesUnderKills(t *testing.T) {
 	kills := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(3, 3, 200))
 	between := duration(t) / time.Duration(kills+1)
@@ -99,7 +98,7 @@ func TestHistoriesUnderKills(t *testing.T) {
 	t.Logf("%d pieces of work", h.done.Load())
 }
 
-// work lets the clients work for a time.
+// work lets the clients run for d.
 func work(t *testing.T, d time.Duration) {
 	t.Helper()
 	select {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// indexes are read beside the rows that they find.
+// indexes checks that reads through an index agree with reads of the table.
 type indexes struct{}
 
 const (
@@ -32,7 +32,7 @@ func (indexes) clients() (fs []func(context.Context, *client) error) {
 			switch i {
 			case 0:
 				_, _, err = c.do(ctx, "UPDATE indexes SET v = $1 WHERE id = $2", v, id)
-			case 1: // by the index itself
+			case 1: // find the rows through the index that is being updated
 				_, _, err = c.do(ctx, "UPDATE indexes SET v = $1, w = w + 1 WHERE v = $2", v, c.rng.IntN(indexedValues))
 			default:
 				err = c.tx(ctx, "READ COMMITTED", func() error {

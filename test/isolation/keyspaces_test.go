@@ -23,8 +23,9 @@ var keyspaceTargets = []target{
 	{"frontend", func(c *cluster.Cluster) *cluster.Process { return c.Of(cluster.Frontend)[0] }},
 }
 
-// Whatever happens to one process, and while their shard is split and moved, Redis's clients see nothing that
-// may not be. Memory and logs are so small that keys come from disk, and replicas from copies.
+// Redis clients see no anomalies when any one process fails, or while their shard is split and
+// moved. Memory and logs are so small that keys are read from disk and replicas catch up from Raft
+// snapshots.
 func TestHistoriesUnderFaultsOfKeyspaces(t *testing.T) {
 	length.Long(t)
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
@@ -32,7 +33,7 @@ func TestHistoriesUnderFaultsOfKeyspaces(t *testing.T) {
 	}
 	c := cluster.Start(t, cluster.Config{
 		Storage: 4, Gateways: 2, Frontends: 2, Shards: 2, Args: map[string][]string{cluster.Storage: keyspaces.Tight},
-		// Keys would expire early if a leader went by these.
+		// Keys would expire early if a leader trusted these clocks.
 		Clocks: map[string]time.Duration{"storage-2": 3 * time.Second, "storage-4": 3 * time.Second},
 	})
 	h := keyspaceHistory(t, c)
@@ -60,7 +61,7 @@ func TestHistoriesUnderFaultsOfKeyspaces(t *testing.T) {
 				p := target.find(c)
 				f.strike(c, p)
 				work(t, d)
-				if i == 0 { // the next leader serves, while the last one may think that it does
+				if i == 0 { // the new leader serves while the old one may still believe that it leads
 					progress("the loss of " + p.Name)
 				}
 				f.heal(c, p)
@@ -93,7 +94,7 @@ func keyspaceHistory(t *testing.T, c *cluster.Cluster) *keyspaces.History {
 	return h
 }
 
-// moveHome moves the replica that leads vshard 0 to the process that has none.
+// moveHome moves the leader replica of vshard 0 to the storage process that has no replica of it.
 func moveHome(c *cluster.Cluster) {
 	home := c.Home()
 	for _, p := range c.Of(cluster.Storage) {

@@ -13,19 +13,17 @@ import (
 	"sync/atomic"
 )
 
-// lists are appended to and read in transactions of several keys at REPEATABLE
-// READ. Since an element is appended once, a read tells who came before whom, and
-// the transactions' dependencies can be judged (Kingsbury, Alvaro: Elle, 2020):
-// with snapshots there is no cycle with at most one anti-dependency, and time, as
-// clients see it, is a dependency too.
+// lists appends to and reads several lists in REPEATABLE READ transactions. Each element is
+// appended only once, so a read reveals the order of the writers, and the dependency graph can be
+// checked (Kingsbury and Alvaro, "Elle", 2020). Snapshot isolation allows no cycle with fewer than
+// two anti-dependencies. The real-time order that clients observe also counts as a dependency.
 type lists struct {
 	next atomic.Int64
 	mu   sync.Mutex
 	txs  []*listTx
 }
 
-// listTx is a transaction: what it appended, and what it read of keys before it
-// appended to them.
+// listTx records what a transaction appended, and what it read from keys before appending to them.
 type listTx struct {
 	begin, end int64
 	unknown    bool
@@ -107,9 +105,9 @@ func (w *lists) check(ctx context.Context, c *client) error {
 	return judgeLists(w.txs, final)
 }
 
-// judgeLists judges a history of transactions and the lists in the end.
+// judgeLists checks a history of transactions against the final lists.
 func judgeLists(all []*listTx, final map[int][]int64) error {
-	place := map[int64]int{} // element -> its place in its list
+	place := map[int64]int{} // element -> its index in its list
 	for k, l := range final {
 		for i, e := range l {
 			if _, twice := place[e]; twice {
@@ -143,7 +141,7 @@ func judgeLists(all []*listTx, final map[int][]int64) error {
 		txs = append(txs, tx)
 	}
 	n := len(txs)
-	g := make([][]int, n) // dependencies: writes and reads of what was written
+	g := make([][]int, n) // write-write and write-read dependencies
 	type edge struct{ from, to int }
 	var anti []edge
 	for i, tx := range txs {
@@ -170,8 +168,9 @@ func judgeLists(all []*listTx, final map[int][]int64) error {
 			}
 		}
 	}
-	// Time: who began after another's end. Points in between keep the edges few: n+i
-	// stands for the i-th end, follows it and the point before it.
+	// Add real-time edges to each transaction from those that ended before it began. Auxiliary nodes
+	// keep the number of edges linear: node n+i represents the i-th end, and follows both that
+	// transaction and the previous auxiliary node.
 	ends := make([]int, n)
 	for i := range ends {
 		ends[i] = i
@@ -190,7 +189,7 @@ func judgeLists(all []*listTx, final map[int][]int64) error {
 			g[n+before-1] = append(g[n+before-1], i)
 		}
 	}
-	mark := make([]int, len(g)) // the search that was there last
+	mark := make([]int, len(g)) // the last search that visited each node
 	reaches := func(search, from, to int) bool {
 		stack := []int{from}
 		mark[from] = search

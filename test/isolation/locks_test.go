@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// locker is a session of a test.
+// locker is a session in a lock test.
 type locker struct {
 	*conn
 	t *testing.T
@@ -32,7 +32,8 @@ func newLocker(t *testing.T, dsn string) locker {
 	return locker{c, t}
 }
 
-// start sends a statement; the function that it returns awaits its rows, or its SQLSTATE.
+// start sends a statement and returns a function that waits for the result and checks its rows or
+// SQLSTATE.
 func (l locker) start(sql string) func(want string) {
 	go func() {
 		ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
@@ -52,7 +53,7 @@ func (l locker) do(sql, want string) {
 	l.start(sql)(want)
 }
 
-// sees waits until pg_locks shows that another session waits.
+// sees waits until pg_locks shows that the other session is blocked.
 func (l locker) sees(other locker) {
 	l.t.Helper()
 	sql := fmt.Sprintf("SELECT 1 FROM pg_locks WHERE NOT granted AND pid = %d", other.pid)
@@ -95,7 +96,8 @@ func TestLockModes(t *testing.T) {
 	}
 }
 
-// Waits end by a cancellation, with the holder's session, and where only a queue closes a cycle.
+// A lock wait ends when it is canceled, when the holder's session ends, and when a wait cycle
+// exists only because of queue order.
 func TestWaitsForLocksEnd(t *testing.T) {
 	dsn := cluster.Open(t, embedded.Config{Shards: 2}).DSN()
 	a, b, c := newLocker(t, dsn), newLocker(t, dsn), newLocker(t, dsn)
@@ -119,8 +121,8 @@ func TestWaitsForLocksEnd(t *testing.T) {
 	b.do("SELECT count(pg_try_advisory_lock(i)) FROM generate_series(1, 10000) i", "53200")
 }
 
-// A session keeps its locks through a split and the death of leaders and gateways. One that is cut
-// off is ended before another one gets them.
+// A session keeps its locks through a split and through crashes of leaders and gateways. A
+// partitioned session is terminated before another session acquires its locks.
 func TestLocksUnderFaults(t *testing.T) {
 	length.Long(t)
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
@@ -132,7 +134,7 @@ func TestLocksUnderFaults(t *testing.T) {
 	a.do("SELECT pg_advisory_lock(1)", "")
 	b.do("SELECT pg_advisory_lock(2)", "")
 
-	// Blocks spread over the gateways, and each is waited for.
+	// Transaction blocks are spread over the gateways, and LOCK must wait for each of them.
 	a.do("CREATE TABLE t ()", "")
 	for range 4 {
 		reader := newLocker(t, c.DSN())
@@ -180,10 +182,10 @@ func TestLocksUnderFaults(t *testing.T) {
 		t.Error("two sessions believe that they have the lock")
 	}
 	b.do("SELECT objid FROM pg_locks", "2 3")
-	b.do("BEGIN; LOCK t", "") // the dead gateway is not waited for any more
+	b.do("BEGIN; LOCK t", "") // LOCK no longer waits for the dead gateway
 }
 
-// What a SERIALIZABLE transaction has read may also change by way of the schema, or by a large write.
+// A schema change or a large write can also invalidate the reads of a SERIALIZABLE transaction.
 func TestReadsChangeOtherwise(t *testing.T) {
 	dsn := cluster.Open(t, embedded.Config{Shards: 2}).DSN()
 	a, b := newLocker(t, dsn), newLocker(t, dsn)

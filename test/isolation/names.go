@@ -9,16 +9,16 @@ import (
 	"sync/atomic"
 )
 
-// names are unique, while rows with them come, go, and give them to each other. Whose a
-// name is lies in another shard than the row.
+// names checks a unique column while rows are inserted, deleted and renamed. A name's unique-key
+// entry is stored on a different shard than its row.
 type names struct {
-	next atomic.Int64 // id
+	next atomic.Int64 // the last row ID
 
 	mu   sync.Mutex
-	kept []int64 // rows that nobody touches again
+	kept []int64 // rows that are never modified again
 }
 
-const sharedNames = 8 // the others are the rows' IDs
+const sharedNames = 8 // every other name equals its row's ID
 
 func (*names) name() string { return "names" }
 func (*names) flaw() plant  { return plant{lose: true} }
@@ -27,7 +27,7 @@ func (*names) setup() []string {
 	return []string{"CREATE TABLE names (id bigint PRIMARY KEY, name bigint UNIQUE, v int DEFAULT 0)"}
 }
 
-// taken tells whether an error is that a name is taken, which may well be.
+// taken reports whether err is a unique_violation (23505), which is often expected.
 func taken(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "23505") }
 
 func (w *names) clients() (fs []func(context.Context, *client) error) {
@@ -40,7 +40,7 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 				if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); taken(err) {
 					_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $1)", id)
 				}
-			case 1: // a name that was given up within the transaction is free in it
+			case 1: // a transaction can reuse a name that it has deleted
 				err = c.tx(ctx, "READ COMMITTED", func() error {
 					_, n, err := c.do(ctx, "DELETE FROM names WHERE name = $1", name)
 					if err != nil || n == 0 {
@@ -96,7 +96,7 @@ func (w *names) check(ctx context.Context, c *client) error {
 			return fmt.Errorf("row %d was acknowledged and is gone", id)
 		}
 	}
-	// A name that no row has is free, and no other.
+	// A name must be available exactly if no row has it.
 	for name := range sharedNames {
 		got, _, err := c.do(ctx, "SELECT id FROM names WHERE name + 0 = $1", name)
 		if err != nil {

@@ -2,9 +2,9 @@ package isolation
 
 import "math/rand/v2"
 
-// orders returns orders of n[0] steps of session 0, n[1] of session 1, ..., each
-// as a list of sessions: all of them if there are at most most (or most is 0),
-// else a sample without repetition.
+// orders returns interleavings of n[0] steps of session 0, n[1] steps of session 1, and so on. Each
+// is a list of session numbers. It returns all interleavings if most is 0 or their number does not
+// exceed it, and otherwise a sample without repetition.
 func orders(rng *rand.Rand, n []int, most int) [][]int {
 	total := 1
 	steps := 0

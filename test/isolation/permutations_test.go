@@ -21,8 +21,8 @@ import (
 
 var serial atomic.Int64
 
-// Statements of two and three sessions, in many orders, answer as PostgreSQL's:
-// the same rows, the same waits, the same errors.
+// In many interleavings of two or three sessions, NodeDB returns the same rows and errors as
+// PostgreSQL, and blocks in the same places.
 func TestPermutations(t *testing.T) {
 	pg := newPool(t, peer.StartPostgres(t, "fsync=off", "deadlock_timeout=10ms", "max_connections=200", "autovacuum=off").DSN())
 	nodedb := newPool(t, cluster.Open(t, embedded.Config{Shards: 4}).DSN())
@@ -33,7 +33,7 @@ func TestPermutations(t *testing.T) {
 	most := length.Setting(t, "NODEDB_TEST_PERMUTATIONS", length.Of(2, 8, 200))
 	var played, parted atomic.Int64
 	var all sync.WaitGroup
-	turns := make(chan struct{}, 4) // scripts mostly wait, so more run than there may be cores
+	turns := make(chan struct{}, 4) // scripts mostly wait, so the limit may exceed the number of cores
 	defer func() {
 		all.Wait()
 		t.Logf("%d orders were played; %d parted: another victim of a deadlock, another order of waiters", played.Load(), parted.Load())
@@ -59,8 +59,8 @@ func TestPermutations(t *testing.T) {
 	}
 }
 
-// The comparison finds what differs: an answer, a wait that does not happen, one
-// that should not, another state in the end.
+// The comparison detects a different result, a missing or unexpected wait, and a different final
+// state.
 func TestDifferencesAreFound(t *testing.T) {
 	pg := peer.StartPostgres(t, "fsync=off", "deadlock_timeout=10ms").DSN()
 	nodedb := cluster.Open(t, embedded.Config{Shards: 4}).DSN()
@@ -115,7 +115,7 @@ func TestDifferencesAreFound(t *testing.T) {
 	}
 }
 
-// waitsFor tells who waits, asking PostgreSQL over c.
+// waitsFor returns a function that asks PostgreSQL, over c, whether a session is blocked.
 func waitsFor(c *conn) waiting {
 	return func(ctx context.Context, of *conn) (bool, error) {
 		a := c.run(ctx, fmt.Sprintf("SELECT cardinality(pg_blocking_pids(%d)) > 0", of.pid))
@@ -129,7 +129,7 @@ func waitsFor(c *conn) waiting {
 // permute runs one script.
 func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *rand.Rand, most int, played, parted *atomic.Int64) {
 	ctx := t.Context()
-	want, got := pg.take(t, len(sc.sessions)+1), nodedb.take(t, len(sc.sessions)+1) // the last one sets up and looks
+	want, got := pg.take(t, len(sc.sessions)+1), nodedb.take(t, len(sc.sessions)+1) // the last session runs the setup and the checks
 	wantSetup, gotSetup := want[len(want)-1], got[len(got)-1]
 	want, got = want[:len(want)-1], got[:len(got)-1]
 	id := serial.Add(1)
@@ -190,7 +190,7 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 	}
 }
 
-// list returns the orders to play: the script's own, or some of all.
+// list returns the interleavings to run: those that the script lists, or else a sample.
 func (s *script) list(rng *rand.Rand, n []int, most int) [][]int {
 	if len(s.orders) == 0 {
 		return orders(rng, n, most)
@@ -210,8 +210,8 @@ func (s *script) list(rng *rand.Rand, n []int, most int) [][]int {
 	return out
 }
 
-// choose returns four ascending keys of a table, all in one shard or each in
-// another, or just keys.
+// choose returns four ascending keys of a table that are all on one shard, each on a different
+// shard, or anywhere.
 func choose(ctx context.Context, c *conn, table, placement string) ([]int, error) {
 	if placement == "anywhere" {
 		return []int{1, 2, 3, 4}, nil

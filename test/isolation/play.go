@@ -8,32 +8,32 @@ import (
 )
 
 const (
-	// patience is how long a statement may take that does not wait for another.
+	// patience is the timeout for a statement that is not blocked by another.
 	patience = 10 * time.Second
-	// glance is how long one that should wait is watched. If it is over it is
-	// found out; if it only takes that long the test misses a difference, but never
-	// sees a false one.
+	// glance is how long the test watches a statement that should be blocked. If the statement
+	// finishes in that time, the test reports it. If it is merely slow, the test misses a
+	// difference, but it never reports a false one.
 	glance = 15 * time.Millisecond
 )
 
-// move is one step that was sent, and which steps ended before the next was sent:
-// itself, if it did not wait, and others that waited until then.
+// move is one step that was sent, together with the steps that finished before the next was sent.
+// Those include the step itself unless it blocked, and any steps that it unblocked.
 type move struct {
 	session, step int
 	sql           string
 	ended         []ended
 }
 
-// ended is the answer to a step, by the session that it is of.
+// ended is the result of a step and the session that ran it.
 type ended struct {
 	session int
 	answer  answer
 }
 
-// story is what happened.
+// story is the transcript of one interleaving.
 type story []move
 
-// tell prints a story up to a move.
+// tell formats the transcript up to and including move last.
 func (s story) tell(names []session, last int) string {
 	var b strings.Builder
 	for i := range s {
@@ -49,11 +49,11 @@ func (s story) tell(names []session, last int) string {
 	return b.String()
 }
 
-// waiting tells which sessions wait for locks.
+// waiting reports whether a session is waiting for a lock.
 type waiting func(ctx context.Context, c *conn) (bool, error)
 
-// play carries out the steps in an order on the server that shows who waits. A
-// session that waits loses its turn: its steps come once it is free.
+// play runs the steps in the given order on PostgreSQL, which can report the blocked sessions. The
+// steps of a blocked session are postponed until it is unblocked.
 func play(ctx context.Context, conns []*conn, sc *script, order []int, waits waiting) (story, error) {
 	var st story
 	next := make([]int, len(conns))
@@ -66,7 +66,7 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 				break
 			}
 		}
-		if at < 0 { // all wait: a deadlock that is about to be found
+		if at < 0 { // all sessions are blocked, so a deadlock is about to be detected
 			got, err := settle(ctx, conns, -1, true, waits)
 			if err != nil {
 				return st, err
@@ -94,8 +94,8 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 		m.ended = got
 		st = append(st, m)
 	}
-	// Who waits now waits for sessions that have ended their part: a script's error,
-	// unless a deadlock is found.
+	// A session that is still blocked is waiting for sessions that have no steps left. That is an
+	// error in the script, unless a deadlock is detected.
 	for anyBusy(conns) {
 		got, err := settle(ctx, conns, -1, true, waits)
 		if err != nil {
@@ -111,7 +111,7 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 
 func anyBusy(conns []*conn) bool { return busy(conns) > 0 }
 
-// busy counts the sessions that have not ended their step.
+// busy counts the sessions whose step is still running.
 func busy(conns []*conn) (n int) {
 	for _, c := range conns {
 		if c.busy {
@@ -121,9 +121,9 @@ func busy(conns []*conn) (n int) {
 	return n
 }
 
-// settle waits until every session has ended its step or waits for a lock;
-// session until (if it is one) must end. With some, one at least must end within
-// a second.
+// settle waits until every session has finished its step or is waiting for a lock. If until is a
+// session number, that session must finish. If some is set, it waits up to a second for at least
+// one session to finish.
 func settle(ctx context.Context, conns []*conn, until int, some bool, waits waiting) ([]ended, error) {
 	var got []ended
 	begun := time.Now()
@@ -164,8 +164,8 @@ func settle(ctx context.Context, conns []*conn, until int, some bool, waits wait
 		} else {
 			calm = 0
 		}
-		// Twice: a lock may be handed on between two looks. A deadlock takes its
-		// timeout to be found.
+		// Check several times, because a lock may be handed over between two checks. A deadlock is
+		// detected only after deadlock_timeout.
 		if calm >= 3 && (!some || len(got) > 0 || time.Since(begun) > time.Second) {
 			return got, nil
 		}
@@ -178,10 +178,9 @@ func settle(ctx context.Context, conns []*conn, until int, some bool, waits wait
 	}
 }
 
-// replay carries out the steps of a story on the other server, and returns the
-// first difference; "" if there is none. stopped tells that the stories may part
-// here for a reason that is permitted: another victim of a deadlock, another order
-// of those that wait.
+// replay runs the steps of a transcript on NodeDB and returns the first difference, or "" if there
+// is none. stopped reports that the comparison ended early because the servers may legitimately
+// diverge: they may choose different deadlock victims or wake waiters in a different order.
 func replay(ctx context.Context, conns []*conn, sc *script, want story) (difference string, stopped bool) {
 	var got story
 	for n, m := range want {
@@ -200,8 +199,8 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 			return fmt.Sprintf(format, args...) + "\n  postgres:\n" + want.tell(sc.sessions, n) + "  nodedb:\n" + got.tell(sc.sessions, n)
 		}
 		if deadlock {
-			// Ours gives way the youngest, PostgreSQL the one that finds it first. From
-			// here on the stories may differ.
+			// NodeDB aborts the youngest transaction, whereas PostgreSQL aborts the one that detects
+			// the deadlock first. The transcripts may differ from here on.
 			var e ended
 			for e.answer.code != "40P01" {
 				var ok bool
@@ -210,9 +209,9 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 				}
 				g.ended = append(g.ended, e)
 				if p, ok := expect[e.session]; e.answer.code != "40P01" && ok && p.same(e.answer) {
-					delete(expect, e.session) // released by the one that gave way
+					delete(expect, e.session) // unblocked by the victim's abort
 				} else if e.answer.code != "40P01" {
-					queued = true // the victim is another one
+					queued = true // NodeDB chose a different victim
 				}
 			}
 			if p, ok := expect[e.session]; queued || !ok || p.code != "40P01" {
@@ -221,8 +220,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 			delete(expect, e.session)
 		}
 		if queued {
-			// Of several that wait PostgreSQL wakes all, and chance says who is next; ours
-			// go in order.
+			// PostgreSQL wakes all waiters and any of them may go next. NodeDB serves them in order.
 			return "", true
 		}
 		limit := time.After(patience)
@@ -254,7 +252,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 	return "", false
 }
 
-// anyOf waits until a session has ended its step.
+// anyOf waits until some session finishes its step.
 func anyOf(conns []*conn, limit time.Duration) (ended, bool) {
 	return anyOfUntil(conns, time.After(limit))
 }
@@ -282,7 +280,7 @@ func anyOfUntil(conns []*conn, limit <-chan time.Time) (ended, bool) {
 	return e, true
 }
 
-// quit ends what still runs, and every transaction.
+// quit cancels all running statements and rolls back every transaction.
 func quit(ctx context.Context, conns []*conn) error {
 	for _, c := range conns {
 		for c.busy {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// pool lends the sessions of a server to tests: beginning one costs more than a script does.
+// pool reuses a server's sessions across tests, because opening a session costs more than running a
+// script.
 type pool struct {
 	dsn string
 
@@ -14,7 +15,7 @@ type pool struct {
 	idle []*conn
 }
 
-// newPool returns a pool that ends with the test.
+// newPool returns a pool that is closed when the test ends.
 func newPool(t *testing.T, dsn string) *pool {
 	p := &pool{dsn: dsn}
 	t.Cleanup(func() {
@@ -25,7 +26,7 @@ func newPool(t *testing.T, dsn string) *pool {
 	return p
 }
 
-// take returns n sessions that are as new, until the test ends.
+// take returns n clean sessions, which the test may use until it ends.
 func (p *pool) take(t *testing.T, n int) []*conn {
 	t.Helper()
 	out := make([]*conn, n)
@@ -51,7 +52,8 @@ func (p *pool) one(ctx context.Context) (*conn, error) {
 	return c, nil
 }
 
-// giveBack keeps a session for the next test, unless this one failed and may have left it anyhow.
+// giveBack resets a session and keeps it for the next test. If the test failed, the session's state
+// is unknown, so it is closed.
 func (p *pool) giveBack(t *testing.T, c *conn) {
 	ctx := context.Background()
 	if !t.Failed() {

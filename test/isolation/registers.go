@@ -15,8 +15,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// registers are rows that autocommit statements read, write, and compare and set:
-// each is linearizable.
+// registers reads, writes and compare-and-sets rows with autocommit statements. Each row must be
+// linearizable.
 type registers struct {
 	next atomic.Int64
 	mu   sync.Mutex
@@ -31,13 +31,13 @@ type registerOp struct {
 
 type registerOut struct {
 	known bool
-	value int64 // read
-	set   bool  // compare and set: it was equal
+	value int64 // the result of a read
+	set   bool  // whether a compare-and-set succeeded
 }
 
 const registerKeys = 12
 
-// registerModel is of one register.
+// registerModel is the sequential specification of one register.
 var registerModel = porcupine.Model{
 	Init: func() any { return int64(0) },
 	Step: func(state, input, output any) (bool, any) {
@@ -96,7 +96,7 @@ func (r *registers) clients() (fs []func(context.Context, *client) error) {
 			end := tick()
 			switch {
 			case errors.Is(err, errUnknown) && in.kind != 'r':
-				out.known, end = false, math.MaxInt64 // it may happen any time, or never
+				out.known, end = false, math.MaxInt64 // the write may take effect at any time, or never
 			case err != nil:
 				return err
 			case in.kind == 'r':
@@ -112,8 +112,8 @@ func (r *registers) clients() (fs []func(context.Context, *client) error) {
 	return fs
 }
 
-// judging is about how long the search for an order may take, for all registers together.
-// It may take exponentially long, above all where many outcomes are unknown.
+// judging is the approximate time limit of the linearizability search, for all registers together.
+// The search can take exponential time, especially if many outcomes are unknown.
 const judging = 30 * time.Second
 
 func (r *registers) check(context.Context, *client) error {
@@ -139,8 +139,8 @@ func (r *registers) check(context.Context, *client) error {
 	return nil
 }
 
-// judge tells whether a register's history is linearizable, or as much of its beginning as
-// can be judged in time: the first n operations.
+// judge reports whether a register's history is linearizable. If the whole history cannot be
+// checked in time, it checks a prefix. n is the number of operations checked.
 func judge(ops []porcupine.Operation, limit time.Duration) (n int, linearizable bool) {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	for n = len(ops); n > 0; n /= 2 {
@@ -155,8 +155,8 @@ func judge(ops []porcupine.Operation, limit time.Duration) (n int, linearizable 
 	return 0, true
 }
 
-// beginning returns the first n operations as they are known when the next one begins: what
-// has not ended by then may happen any time, or never.
+// beginning returns the first n operations as they are known when the next one begins. A write that
+// has not finished by then may take effect at any time, or never.
 func beginning(ops []porcupine.Operation, n int) []porcupine.Operation {
 	if n == len(ops) {
 		return ops

@@ -7,8 +7,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// A beginning of a history is judged as such: what had not ended by then may have happened
-// or not, and what was wrong by then is found.
+// In a prefix of a history, unfinished operations may or may not have taken effect, and errors
+// within the prefix are still detected.
 func TestBeginningsAreJudged(t *testing.T) {
 	op := func(call, end int64, in registerOp, value int64) porcupine.Operation {
 		return porcupine.Operation{Call: call, Return: end, Input: in, Output: registerOut{known: true, value: value}}

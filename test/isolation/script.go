@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// script is a story of some sessions. In a file it is written as
+// script describes the statements of several sessions. Its file format is:
 //
 //	=== name of the script
 //	# why
@@ -26,26 +26,25 @@ import (
 //	! UPDATE :t SET v = 1 WHERE id = :k1
 //	COMMIT
 //
-// setup is carried out once, fill before each order, check after it. A step
-// behind "!" ends by itself although it waits: by a timeout. ":t" is the name of
-// the table in this run; ":k1" to ":k4" are ascending keys of the first table,
-// all in one shard ("together") or each in another ("apart"), and each script runs
-// with both, unless it says "keys: together", "keys: apart" or, for a table whose
-// key is not its column id, "keys: anywhere". "with" lines are
-// alternatives: every combination is a script of its own.
+// The setup section runs once, fill runs before each interleaving, and check runs after it. A step
+// prefixed with "!" blocks but finishes on its own through a timeout. ":t" is the table's name in
+// this run. ":k1" to ":k4" are ascending keys of the first table, either all on one shard
+// ("together") or each on a different shard ("apart"). A script runs with both placements unless it
+// specifies "keys: together", "keys: apart" or, for a table whose key is not the column id, "keys:
+// anywhere". A "with" line lists alternatives, and every combination becomes a separate script.
 type script struct {
 	name     string
 	tables   []string
-	keys     []string // placements
-	sample   int      // orders to try; 0: as many as the test's setting says
+	keys     []string // key placements
+	sample   int      // interleavings to try; 0 uses the test's setting
 	setup    []string
 	fill     []string
 	check    []string
 	sessions []session
-	orders   [][]string // if given, the only ones
+	orders   [][]string // if set, the only interleavings to run
 }
 
-// session is one client's part.
+// session holds the steps of one client.
 type session struct {
 	name  string
 	steps []step
@@ -54,7 +53,7 @@ type session struct {
 // step is a statement.
 type step struct {
 	sql  string
-	ends bool // by itself
+	ends bool // the step finishes on its own, through a timeout
 }
 
 // replace returns s with every ":name" replaced.

@@ -16,17 +16,17 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// server is the program, running on a directory.
+// server is a nodedb process running on a data directory.
 type server struct {
 	addr string
 	cmd  *exec.Cmd
 	done chan struct{}
 }
 
-// freeAddr returns an address that is the test's.
+// freeAddr returns an address that is reserved for the test.
 func freeAddr(t testing.TB) string { return fmt.Sprintf("127.0.0.1:%d", peer.Port(t)) }
 
-// serve starts the program on dir and waits until it is ready.
+// serve starts nodedb on dir and waits until it is ready.
 func serve(t testing.TB, dir, addr string) *server {
 	t.Helper()
 	path, err := cluster.Binary()
@@ -42,7 +42,7 @@ func serve(t testing.TB, dir, addr string) *server {
 		t.Fatal(err)
 	}
 	ready := make(chan struct{})
-	var out strings.Builder // read after done
+	var out strings.Builder // read only after done is closed
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -75,7 +75,7 @@ func (s *server) dsn() string {
 	return fmt.Sprintf("postgres://nodedb:sesame@%s/nodedb?sslmode=disable&connect_timeout=10", s.addr)
 }
 
-// kill ends the program as a crash would.
+// kill simulates a crash with SIGKILL.
 func (s *server) kill() {
 	s.cmd.Process.Signal(syscall.SIGKILL)
 	<-s.done

@@ -8,20 +8,21 @@ import (
 	"sync"
 )
 
-// sessions live on whatever becomes of what they had open: blocks, failed ones, cursors and
-// scripts come in any order, and statements of their own between them. Each row is inserted
-// once, and is there exactly if that was acknowledged and not undone.
+// sessions checks that a session stays usable whatever happens to its open work. It runs
+// transaction blocks, failed blocks, cursors and prepared statements in random order, with
+// autocommit statements in between. Each row is inserted once, and must exist exactly if its insert
+// was acknowledged and not rolled back.
 type sessions struct {
 	mu    sync.Mutex
 	next  int64
-	acked map[int64]bool // rows whose outcome is known: whether they are there
+	acked map[int64]bool // for each row with a known outcome, whether it must exist
 }
 
 func (*sessions) name() string    { return "sessions" }
 func (*sessions) flaw() plant     { return plant{lose: true} }
 func (*sessions) setup() []string { return []string{"CREATE TABLE sessions (id bigint PRIMARY KEY)"} }
 
-// insert inserts a row of its own.
+// insert inserts a row with a new ID.
 func (w *sessions) insert(ctx context.Context, c *client, sql string) (int64, error) {
 	w.mu.Lock()
 	w.next++
@@ -31,7 +32,7 @@ func (w *sessions) insert(ctx context.Context, c *client, sql string) (int64, er
 	return id, err
 }
 
-// note keeps what became of rows.
+// note records the outcome of inserting the given rows.
 func (w *sessions) note(err error, ids ...int64) {
 	if errors.Is(err, errUnknown) {
 		return
@@ -46,7 +47,7 @@ func (w *sessions) note(err error, ids ...int64) {
 	}
 }
 
-// errUndone is why a block is rolled back that could be committed.
+// errUndone rolls back a transaction block that could have committed.
 var errUndone = fmt.Errorf("%w at will", errAborted)
 
 func (w *sessions) clients() (fs []func(context.Context, *client) error) {
@@ -83,19 +84,20 @@ func (w *sessions) clients() (fs []func(context.Context, *client) error) {
 		}
 	}
 	all := []func(context.Context, *client) error{
-		single, single, single, // most come after something else
+		single, single, single, // usually follows a different kind of operation
 		block(does(nil)),
 		block(does(errUndone)),
 		block(does(nil, "DECLARE c CURSOR FOR SELECT id FROM sessions", "FETCH 1 FROM c")),
 		block(does(errUndone, "DECLARE c CURSOR FOR SELECT id FROM sessions FOR UPDATE", "FETCH 1 FROM c")),
-		block(func(ctx context.Context, c *client) error { // it fails by itself
+		block(func(ctx context.Context, c *client) error { // a block that fails with an error
 			if _, _, err := c.do(ctx, "SELECT 1 / (id - id) FROM sessions LIMIT 1"); err == nil || errors.Is(err, errAborted) || errors.Is(err, errUnknown) {
 				return err
 			}
 			return errUndone
 		}),
-		func(ctx context.Context, c *client) error { // by a statement that the session has prepared
-			// What an earlier one has left there, whose DEALLOCATE met a fault, goes first.
+		func(ctx context.Context, c *client) error { // an insert through a prepared statement
+			// First drop any prepared statement left by an earlier operation, for example because a
+			// fault interrupted its DEALLOCATE.
 			for _, sql := range []string{"DEALLOCATE ALL", "PREPARE p AS INSERT INTO sessions VALUES ($1)"} {
 				if _, _, err := c.do(ctx, sql); err != nil {
 					return err

@@ -8,14 +8,15 @@ import (
 	"sync"
 )
 
-// skew has groups of rows. A transaction reads the sum of a group and adds one to it, by a row that
-// nobody else writes, or by a new one. If two that commit have read the same sum, each has overlooked
-// the other: write skew. What prevents it is SERIALIZABLE or, if locked, a lock at READ COMMITTED.
+// skew detects write skew. Each transaction reads the sum of a group of rows and adds one to it, by
+// updating a row that no other client writes or by inserting a new row. If two committed
+// transactions read the same sum, each missed the other's write. SERIALIZABLE must prevent this. If
+// locked is set, an explicit lock at READ COMMITTED must prevent it.
 type skew struct {
 	locked bool
 
 	mu   sync.Mutex
-	sums map[[2]int64]bool // groups, and what was read of them
+	sums map[[2]int64]bool // the (group, sum) pairs that were read
 }
 
 const (
@@ -66,7 +67,7 @@ func (s *skew) clients() (fs []func(context.Context, *client) error) {
 	return fs
 }
 
-// add adds one to a group, and returns the sum before.
+// add adds one to a group and returns the previous sum.
 func (s *skew) add(ctx context.Context, c *client, group, own int64) (sum rows, err error) {
 	do := func(text string, args ...any) (got rows) {
 		if err == nil {
@@ -81,7 +82,7 @@ func (s *skew) add(ctx context.Context, c *client, group, own int64) (sum rows, 
 	if s.locked {
 		level = "READ COMMITTED"
 	}
-	// By the index, by a scan, by keys.
+	// Read through the index, with a scan, or by primary key.
 	where := []string{"grp = $1", "grp + 0 = $1", "id IN (0, 1, 2) AND grp + 0 = $1"}[c.rng.Int64N(3-group)]
 	phantom := group > 0 && c.rng.IntN(2) == 0
 	if phantom && level == "SERIALIZABLE" && c.rng.IntN(2) == 0 {

@@ -12,28 +12,27 @@ import (
 	"time"
 )
 
-// workload is one kind of history: its tables, what its clients do, and the
-// judgement of what they saw.
+// workload is one kind of history test: its tables, its clients' operations, and the checker for
+// their results.
 type workload interface {
 	name() string
-	// setup makes and fills the tables.
+	// setup returns the statements that create and fill the tables.
 	setup() []string
-	// clients returns functions that each work in a session of their own, over and
-	// over until the time is up. They return nil also where a transaction was
-	// aborted.
+	// clients returns one function per session. Each is called repeatedly until the time is up. An
+	// aborted transaction does not count as a failure.
 	clients() []func(ctx context.Context, c *client) error
-	// check judges the history. c is a session of the quiet server.
+	// check verifies the history. c is a session on the now idle server.
 	check(ctx context.Context, c *client) error
-	// flaw is a flaw that the check must find.
+	// flaw returns an error to inject, which the checker must detect.
 	flaw() plant
 }
 
-// history runs workloads side by side. It returns what went wrong with each.
+// history runs workloads concurrently and collects the first failure of each.
 type history struct {
 	dsn     string
 	works   []workload
 	plant   bool
-	done    atomic.Int64 // pieces of work
+	done    atomic.Int64 // finished operations
 	figures figures
 	stalled func(sql string, args []any) // see client
 
@@ -52,7 +51,7 @@ func (h *history) fail(w workload, err error) {
 	}
 }
 
-// setup makes the tables.
+// setup creates the tables.
 func (h *history) setup(ctx context.Context) error {
 	c := &client{dsn: h.dsn}
 	defer c.close()
@@ -66,7 +65,7 @@ func (h *history) setup(ctx context.Context) error {
 	return nil
 }
 
-// run works until ctx ends.
+// run runs the clients until ctx is done.
 func (h *history) run(ctx context.Context, seed uint64) {
 	var wg sync.WaitGroup
 	for _, w := range h.works {
@@ -96,7 +95,7 @@ func (h *history) run(ctx context.Context, seed uint64) {
 	wg.Wait()
 }
 
-// piece does a piece of work.
+// piece runs one operation and converts an errNoRow panic into an error.
 func piece(ctx context.Context, c *client, f func(context.Context, *client) error) (err error) {
 	defer func() {
 		if v := recover(); v == errNoRow {
@@ -108,11 +107,11 @@ func piece(ctx context.Context, c *client, f func(context.Context, *client) erro
 	return f(ctx, c)
 }
 
-// turned returns a URL with the same hosts, beginning with another one: clients spread.
+// turned rotates the host list of a URL by n, to spread clients over the hosts.
 func turned(dsn string, n int) string {
 	u, err := url.Parse(dsn)
 	if err != nil {
-		return dsn // connecting says what is wrong
+		return dsn // the connection attempt will report the error
 	}
 	hosts := strings.Split(u.Host, ",")
 	n %= len(hosts)
@@ -120,7 +119,7 @@ func turned(dsn string, n int) string {
 	return u.String()
 }
 
-// check judges every workload.
+// check runs the checker of every workload and returns the failures.
 func (h *history) check(ctx context.Context) map[string]error {
 	c := &client{dsn: h.dsn}
 	defer c.close()
@@ -132,8 +131,8 @@ func (h *history) check(ctx context.Context) map[string]error {
 	return h.failed
 }
 
-// epoch is where the clock of histories begins.
+// epoch is the origin of the history clock.
 var epoch = time.Now()
 
-// tick is the time of an event in nanoseconds.
+// tick returns the time since epoch in nanoseconds.
 func tick() int64 { return int64(time.Since(epoch)) }

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// An index that was built after a snapshot was taken lacks versions which only
-// that snapshot sees: who reads at it does not use the index.
+// An index built after a snapshot was taken lacks the versions that only this snapshot can see, so
+// reads at that snapshot must not use the index.
 func TestYoungIndexes(t *testing.T) {
 	ctx := t.Context()
 	dsn := cluster.Open(t, embedded.Config{Shards: 4}).DSN()
@@ -52,7 +52,7 @@ func TestYoungIndexes(t *testing.T) {
 	run(c, "CREATE INDEX t_v ON t (v)")
 	run(c, "DELETE FROM t WHERE id = 100")
 
-	for range 3 { // the plan is kept from the second time on
+	for range 3 { // the plan is cached from the second execution on
 		if got := ids(c, "SELECT id FROM t WHERE v = 1005"); got != "[5]" {
 			t.Errorf("now: got %s", got)
 		}
