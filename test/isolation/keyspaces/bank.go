@@ -7,7 +7,8 @@ import (
 
 const accounts, tellers = 8, 2
 
-// bank is accounts in several shards, which begin at 0. Transfers keep their sum, and each counts itself.
+// bank transfers money between accounts on several shards, which all start at 0. A transfer
+// preserves the sum and increments a counter.
 type bank struct {
 	transfers [tellers]tally
 }
@@ -15,7 +16,7 @@ type bank struct {
 // tally counts writes by their outcome.
 type tally [done + 1]int64
 
-// judge tells whether n of the writes can have been done.
+// judge checks that n executed writes are consistent with the recorded outcomes.
 func (t tally) judge(n int64) error {
 	if n < t[done] || n > t[done]+t[unknown] {
 		return fmt.Errorf("%d transfers were done; %d were acknowledged, and %d are unknown", n, t[done], t[unknown])
@@ -56,7 +57,8 @@ func (b *bank) clients() []piece {
 	return pieces
 }
 
-// audit reads all accounts at once. That takes MULTI: a bare MGET asks each shard on its own.
+// audit reads all accounts atomically. That requires MULTI, because a plain MGET reads each shard
+// separately.
 func audit(c *client) error {
 	all := []string{"MGET"}
 	for i := range accounts {

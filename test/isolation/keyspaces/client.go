@@ -12,13 +12,13 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// What may become of a command that is not acknowledged.
+// The possible outcomes of a command that was not acknowledged.
 var (
 	errRefused = errors.New("not done")
 	errUnknown = errors.New("perhaps done")
 )
 
-// outcome is what a client knows of a write.
+// outcome is what a client knows about the result of a write.
 type outcome byte
 
 const (
@@ -37,15 +37,15 @@ func outcomeOf(err error) outcome {
 	return unknown
 }
 
-// reply is one with those that are in it.
+// reply is a parsed reply, including its nested replies.
 type reply struct {
 	null  bool
 	text  string
 	items []reply
-	err   error // also of one of the items
+	err   error // also set if a nested reply is an error
 }
 
-// number is the reply as one; 0 if it is null.
+// number returns the reply as an integer, or 0 if it is null.
 func (r reply) number() int64 {
 	n, _ := resp.ParseInt([]byte(r.text))
 	return n
@@ -58,13 +58,14 @@ func (r reply) numbers() (ns []int64) {
 	return ns
 }
 
-// client has one connection at a time, and goes to the next door when that breaks.
+// client uses one connection at a time, and moves to the next server address when the connection
+// breaks.
 type client struct {
 	h       *History
 	space   string
 	door    int
 	rng     *rand.Rand
-	insists bool // send tries again what was not done
+	insists bool // send retries commands that were rejected
 	conn    *redisdiff.Conn
 }
 
@@ -96,12 +97,12 @@ func command(args ...any) (words []string) {
 // do sends one command.
 func (c *client) do(args ...any) reply { return c.send(command(args...)) }
 
-// exec sends commands between MULTI and EXEC, and returns the reply to that.
+// exec sends commands between MULTI and EXEC, and returns the reply to EXEC.
 func (c *client) exec(commands ...[]string) reply {
 	return c.send(append(append([][]string{{"MULTI"}}, commands...), []string{"EXEC"})...)
 }
 
-// send returns the reply to the last of some commands.
+// send sends commands and returns the reply to the last one.
 func (c *client) send(commands ...[]string) reply {
 	for deadline := time.Now().Add(patience); ; time.Sleep(breath) {
 		r := c.pipeline(commands...)[len(commands)-1]
@@ -111,7 +112,7 @@ func (c *client) send(commands ...[]string) reply {
 	}
 }
 
-// pipeline sends commands at once, and returns a reply for each.
+// pipeline sends commands in one pipeline and returns a reply for each.
 func (c *client) pipeline(commands ...[]string) []reply {
 	var raw []byte
 	err := c.connect()
@@ -131,7 +132,7 @@ func (c *client) pipeline(commands ...[]string) []reply {
 	return replies
 }
 
-// broken gives up a connection, and returns what that means for its commands.
+// broken closes a failed connection and returns the error for its outstanding commands.
 func (c *client) broken(err error) error {
 	c.close()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -141,7 +142,7 @@ func (c *client) broken(err error) error {
 	return fmt.Errorf("%w: %v", errUnknown, err)
 }
 
-// parse takes the first of whole replies.
+// parse parses the first reply in b, which must contain only complete replies.
 func (c *client) parse(b []byte) (r reply, rest []byte) {
 	t, rest, err := resp.Next(b)
 	r = reply{null: t.Kind == '_', text: string(t.Text), err: err}
@@ -157,7 +158,7 @@ func (c *client) parse(b []byte) (r reply, rest []byte) {
 		switch word, _, _ := strings.Cut(r.text, " "); word {
 		case "UNKNOWN":
 			r.err = fmt.Errorf("%w: %s", errUnknown, r.text)
-		case "WRONGTYPE", "NOGROUP": // no fault explains them
+		case "WRONGTYPE", "NOGROUP": // no injected fault can cause these errors
 			r.err = errors.New(r.text)
 		default:
 			r.err = fmt.Errorf("%w: %s", errRefused, r.text)

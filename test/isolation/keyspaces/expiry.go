@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// expiry is keys that are set with a time to live, and looked at until long after that.
+// expiry sets keys with a TTL and keeps reading them until long after they expire.
 type expiry struct {
 	lives []*life
 	next  int
 }
 
-// life is what is known of a key whose SET was acknowledged.
+// life tracks a key whose SET was acknowledged.
 type life struct {
 	key     string
-	ends    time.Time // at the earliest: counted from before the SET was sent
-	expired bool      // it was seen to be
+	ends    time.Time // the earliest expiry, counted from before the SET was sent
+	expired bool      // a read found the key expired
 }
 
-// rounding is by how much a key may be early because clocks count whole milliseconds.
+// rounding is how early a key may expire because clocks count whole milliseconds.
 const rounding = 2 * time.Millisecond
 
-// see judges a look at the key, whose answer has come at a time.
+// see checks the result of a read of the key that returned at the given time.
 func (l *life) see(there bool, at time.Time) error {
 	switch early := l.ends.Sub(at); {
 	case there && l.expired:
@@ -49,7 +49,7 @@ func (e *expiry) piece(_ context.Context, c *client) error {
 		return e.check(c)
 	}
 	e.next++
-	ms := 1 + c.rng.IntN(40<<c.rng.IntN(8)) // some outlast a leader
+	ms := 1 + c.rng.IntN(40<<c.rng.IntN(8)) // some keys outlive a leader
 	l := &life{key: fmt.Sprint("expiring:", e.next), ends: time.Now().Add(time.Duration(ms) * time.Millisecond)}
 	if err := c.do("SET", l.key, "", "PX", ms).err; err != nil {
 		return err
