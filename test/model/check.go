@@ -6,29 +6,30 @@ import (
 	"slices"
 )
 
-// history is what happened: what the logs wrote, and what clients saw.
+// history records what the logs applied and what the clients observed.
 type history struct {
 	keys      map[string][]written
 	ids       map[int]uint64 // commit timestamp of each ID that was written
 	ops       []*op
-	floor     uint64 // the highest timestamp that was answered
+	floor     uint64 // the highest timestamp returned to a client
 	requests  int
 	byRequest map[int][]int // IDs of a statement's evaluations
-	decided   map[int]Time  // when an ID was committed, at the latest
-	acked     map[int]Time  // when its client was told
+	decided   map[int]Time  // the latest time by which each ID had committed
+	acked     map[int]Time  // when its client received the acknowledgement
 	servedAt  map[int]uint64
 	renewed   map[renewal]Time
 	recovered int
 	stats     Stats
 }
 
-// written is one version: the ID that it appended, at a timestamp.
+// written is one version: the ID that it appended, and its timestamp.
 type written struct {
 	id int
 	ts uint64
 }
 
-// renewal is a transaction, as the process that heard of it counts it.
+// renewal identifies a transaction together with the replica incarnation that received its lease
+// renewal.
 type renewal struct {
 	r   *replica
 	gen int
@@ -45,8 +46,8 @@ func (h *history) evaluates(request, id int) {
 	h.byRequest[request] = append(h.byRequest[request], id)
 }
 
-// wrote is called for each version in the order of the log: it extends its
-// predecessor by one ID, at a later timestamp, above the horizon.
+// wrote is called for each version in log order. It checks that the version extends its predecessor
+// by one ID, at a later timestamp, above the GC horizon.
 func (h *history) wrote(m *Model, shard int, s *state, key string, ts uint64, val []int) {
 	chain := h.keys[key]
 	if len(val) != len(chain)+1 {
@@ -78,16 +79,17 @@ func (h *history) wrote(m *Model, shard int, s *state, key string, ts uint64, va
 	h.stats.Versions++
 }
 
-// decide notes when an ID was committed: its record, or its entry, was applied
-// for the first time.
+// decide records when an ID committed, which is when its commit record or its entry was first
+// applied.
 func (h *history) decide(m *Model, id int) {
 	if _, ok := h.decided[id]; !ok {
 		h.decided[id] = m.now
 	}
 }
 
-// waits checks a transaction that begins to wait for a lock. Readers wait for what is
-// prepared, where no deadlock is looked for: the holder may be one of them.
+// waits checks that a transaction that starts waiting for a lock is not prepared on any shard.
+// Readers wait for prepared transactions without deadlock detection, and the lock holder may be
+// such a reader.
 func (m *Model) waits(id int) {
 	for _, g := range m.groups {
 		if l := g.lead(); l != nil && l.shard.prepared[id] != nil {
@@ -96,7 +98,7 @@ func (m *Model) waits(id int) {
 	}
 }
 
-// add notes what a client knows.
+// add records the result of a client operation.
 func (h *history) add(m *Model, o *op) {
 	h.ops = append(h.ops, o)
 	h.stats.Ops++
@@ -115,7 +117,7 @@ func (h *history) add(m *Model, o *op) {
 	}
 }
 
-// check judges all that clients saw.
+// check verifies all client observations.
 func (h *history) check(m *Model) {
 	for _, o := range h.ops {
 		if m.violated != nil {
@@ -141,7 +143,7 @@ func (h *history) check(m *Model) {
 	}
 }
 
-// at returns the timestamp of an ID at a key, 0 if it is not there.
+// at returns the timestamp at which an ID was appended to a key, or 0 if it was not.
 func (h *history) at(key string, id int) uint64 {
 	for _, w := range h.keys[key] {
 		if w.id == id {
@@ -151,8 +153,8 @@ func (h *history) at(key string, id int) uint64 {
 	return 0
 }
 
-// outcome checks that a transaction is there as its client was told, whole, and
-// later than what was answered before it began.
+// outcome checks that a transaction's writes match the outcome reported to its client, that they
+// are atomic, and that its timestamp is later than any returned before it began.
 func (h *history) outcome(m *Model, o *op) {
 	if o.id == 0 || len(o.keys) == 0 || o.state == checked {
 		if o.id != 0 && h.ids[o.id] != 0 {
@@ -192,10 +194,10 @@ func (h *history) outcome(m *Model, o *op) {
 	}
 }
 
-// read checks one view: it is a cut of the history at one timestamp, the read's
-// if it had one, with all that was answered before it began.
+// read checks that one read is a consistent cut of the history, at the read's timestamp if it had
+// one, and that it includes everything acknowledged before it began.
 func (h *history) read(m *Model, r *seen) error {
-	low, high := uint64(0), uint64(1<<63) // the cut lies in [low, high)
+	low, high := uint64(0), uint64(1<<63) // the cut is in [low, high)
 	for _, key := range slices.Sorted(maps.Keys(r.values)) {
 		val, chain := r.values[key], h.keys[key]
 		if r.own != 0 {
@@ -206,7 +208,7 @@ func (h *history) read(m *Model, r *seen) error {
 				if i > 0 && h.at(key, val[i-1]) == 0 {
 					return fmt.Errorf("%s was read as %v, and %d was never committed", key, val, val[i-1])
 				}
-				continue // over what its statement judged
+				continue // the transaction's own write hides the committed value
 			}
 		}
 		if len(val) > len(chain) {
@@ -251,10 +253,9 @@ func (h *history) read(m *Model, r *seen) error {
 	return nil
 }
 
-// newest checks a view of the newest state: it is one that clients could agree
-// on. It may lack who was undecided, even if he commits at an earlier timestamp
-// than others that it has, but nobody who was known to be committed before one
-// of these was.
+// newest checks a read of the newest state. The read may omit a transaction that was undecided,
+// even if that one commits at an earlier timestamp than others that the read includes. It must not
+// omit a transaction that was acknowledged before any included transaction was decided.
 func (h *history) newest(r *seen) error {
 	last, lastID := Time(-1), 0
 	for _, val := range r.values {
@@ -264,7 +265,7 @@ func (h *history) newest(r *seen) error {
 			}
 		}
 	}
-	for _, val := range r.values { // nobody is seen in part
+	for _, val := range r.values { // no transaction may be partially visible
 		for _, id := range val {
 			for key, other := range r.values {
 				if id != r.own && !slices.Contains(other, r.own) && h.at(key, id) != 0 && !slices.Contains(other, id) {

@@ -2,17 +2,17 @@ package model
 
 import "fmt"
 
-// op is one thing that a client did, and what it knows of it.
+// op is one client operation and what the client knows about its result.
 type op struct {
 	kind       string
 	start, end Time
-	floor      uint64 // the highest timestamp that anybody was answered before it began
-	id         int    // what it appends
-	request    int    // whose evaluations are counted
-	key        key    // of the client, if it has one
+	floor      uint64 // the highest timestamp returned to any client before it began
+	id         int    // the ID that it appends
+	request    int    // groups the evaluations of one statement
+	key        key    // the client's idempotency key, if any
 	keys       []string
 	reads      []seen
-	ts         uint64 // what it read at, or was committed at
+	ts         uint64 // the read or commit timestamp
 	snapshot   uint64
 	state      opState
 }
@@ -23,16 +23,16 @@ const (
 	unknown opState = iota
 	done
 	aborted
-	checked // a check failed: it is a read
+	checked // the condition failed, so the operation counts as a read
 )
 
-// seen is what a read saw.
+// seen is the result of a read.
 type seen struct {
 	start  Time
 	floor  uint64
-	ts     uint64 // 0: the newest
+	ts     uint64 // 0 for a read of the newest state
 	own    int
-	loose  bool // the keys were judged one after the other
+	loose  bool // the keys were evaluated one at a time
 	values map[string][]int
 }
 
@@ -64,10 +64,10 @@ func (m *Model) allKeys() []string {
 	return keys
 }
 
-// work is what a client does until the end of the busy time.
+// work runs one client's operations until the given time.
 func (m *Model) work(p *proc, until Time) {
 	h := &m.history
-	lengths := map[string]int{} // of values, as last seen
+	lengths := map[string]int{} // the last observed length of each value
 	for m.now < until {
 		p.sleep(m.between(0, m.mix.think) + 100*us)
 		h.requests++
@@ -87,7 +87,7 @@ func (m *Model) work(p *proc, until Time) {
 			})
 			_, err := p.awaitUntil(answer, deadline+50*ms)
 			if err != nil {
-				o = &op{kind: o.kind, start: o.start, id: o.id, keys: o.keys} // what it says later is not heard
+				o = &op{kind: o.kind, start: o.start, id: o.id, keys: o.keys} // ignore a response that arrives later
 			}
 		}
 		o.end = m.now
@@ -104,8 +104,8 @@ func (m *Model) work(p *proc, until Time) {
 	}
 }
 
-// keyed asks for a statement under a key until it is answered: each try at any
-// gateway, sometimes while the last one is under way.
+// keyed retries a statement with an idempotency key until it gets a response. Each attempt may use
+// any gateway, and may overlap with the previous attempt.
 func (m *Model) keyed(p *proc, o *op, f func(q *proc, g *gateway, o *op)) {
 	for {
 		gate := m.gates[m.rng.IntN(len(m.gates))]
@@ -129,7 +129,7 @@ func (m *Model) keyed(p *proc, o *op, f func(q *proc, g *gateway, o *op)) {
 	}
 }
 
-// budget is how long a client's statement may take.
+// budget returns a random timeout for a client's statement.
 func (m *Model) budget() Time {
 	if m.chance(250) {
 		return m.between(300*ms, 1000*ms)
@@ -152,7 +152,7 @@ const (
 	opKinds
 )
 
-// pick returns a kind of operation, by the weights of the seed.
+// pick returns a random kind of operation, using the seed's weights.
 func (m *Model) pick() int {
 	sum := 0
 	for _, w := range m.mix.ops {
@@ -167,7 +167,7 @@ func (m *Model) pick() int {
 	return 0
 }
 
-// choose makes an operation.
+// choose fills in a random operation and returns the function that executes it.
 func (m *Model) choose(o *op, lengths map[string]int) func(q *proc, g *gateway, o *op) {
 	switch m.pick() {
 	case append1:
@@ -185,7 +185,7 @@ func (m *Model) choose(o *op, lengths map[string]int) func(q *proc, g *gateway, 
 		return m.auto(expect)
 	case wideAppend:
 		o.kind, o.keys = "wide append", m.someKeys(2+m.rng.IntN(2))
-		if m.chance(200) { // rows, and a claim that may be refused
+		if m.chance(200) { // add a condition that may fail, like a unique-key entry
 			return m.auto(lengths[o.keys[len(o.keys)-1]])
 		}
 		return m.auto(-1)
@@ -214,7 +214,7 @@ func (m *Model) choose(o *op, lengths map[string]int) func(q *proc, g *gateway, 
 	}
 }
 
-// outcomeOf notes what an answer says.
+// outcomeOf records the outcome that a response reports.
 func (o *op) outcomeOf(rep *reply, err error) {
 	switch err {
 	case nil:
@@ -284,7 +284,7 @@ func (m *Model) asOf(q *proc, g *gateway, o *op) {
 	m.trace("%s at %d: %v %v", o.kind, ts, view, err)
 }
 
-// block is a transaction of a few statements.
+// block returns an operation that runs a transaction block of a few statements.
 func (m *Model) block(l level) func(q *proc, g *gateway, o *op) {
 	return func(q *proc, g *gateway, o *op) {
 		t := g.begin(l)
@@ -298,7 +298,7 @@ func (m *Model) block(l level) func(q *proc, g *gateway, o *op) {
 			t.snapshot, o.snapshot = ts, ts
 			m.reading[o] = ts
 		}
-		var home []string // of a block that stays in one shard
+		var home []string // set if the transaction stays on one shard
 		if x := m.mix.narrow; x > 0 && m.chance(x) {
 			home = m.keysOfShard()
 		}

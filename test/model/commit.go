@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// prepared is prepared: a promise to commit or to abort as the anchor says.
+// prepared is a prepared transaction. The shard has promised to commit or abort it as its primary
+// shard decides.
 type prepared struct {
 	id, anchor int
 	minCommit  uint64
@@ -13,7 +14,7 @@ type prepared struct {
 	tx         *txn
 	applied    bool
 	since      Time
-	known      bool // the outcome is known here
+	known      bool // this shard knows the outcome
 	commit     uint64
 	ending     uint64
 	asking     bool
@@ -27,7 +28,7 @@ func (s *shard) preparedInOrder() []*prepared {
 	return ps
 }
 
-// commit is openTxns.commit and tryCommit: everything in one entry.
+// commit commits a transaction in a single log entry. It mirrors openTxns.commit.
 func (s *shard) commit(p *proc, tx *txn, epoch uint64, others []int, k key, id int) (*reply, error) {
 	for {
 		fresh, err := s.fetch(p)
@@ -107,13 +108,13 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 	return r, cmd, true, false, nil
 }
 
-// commitOp is openTxns.commitOp and findCommit.
+// commitOp handles a Commit request. It mirrors openTxns.commitOp.
 func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int, k key) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err
 	}
 	if rec, dep := s.record(id); rec != nil {
-		// The record may be pending still: without its answer nobody knows.
+		// The record may not be applied yet. Until it is, the outcome is unknown.
 		return &reply{commit: rec.commit, aborted: rec.commit == 0}, p.waitFor(s.settled(dep), true)
 	}
 	tx := s.txns[id]
@@ -132,7 +133,7 @@ func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int
 	return r, err
 }
 
-// prepare is preparedTxns.prepare and tryPrepare.
+// prepare handles a Prepare request. It mirrors preparedTxns.prepare.
 func (s *shard) prepare(p *proc, epoch uint64, id, anchor, statements int) (*reply, error) {
 	for {
 		fresh, err := s.fetch(p)
@@ -207,7 +208,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	return &reply{minCommit: minCommit}, cmd, false, nil
 }
 
-// setRecord is records.set.
+// setRecord adds a transaction record to an entry. It mirrors records.set.
 func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	at := max(commit, s.maxRead, s.issued)
 	s.set(e, recordKey(id), 0, &record{commit: commit, at: at, participants: participants})
@@ -221,8 +222,8 @@ func (s *shard) setRecord(e *entry, id int, commit uint64, participants []int) {
 	})
 }
 
-// decide is records.decide and tryDecide of an abort. The first outcome wins. It fetches a
-// timestamp, so that its record is as young as it is.
+// decide records an abort, unless the transaction already has an outcome: the first outcome wins.
+// It fetches a timestamp so that the record's age is correct. It mirrors records.decide.
 func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	fresh, err := s.fetch(p)
 	if err != nil {
@@ -254,7 +255,8 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	return r, nil
 }
 
-// end is preparedTxns.applyOutcome.
+// end applies the outcome of a prepared transaction and releases its locks. It mirrors
+// preparedTxns.end.
 func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	if pr.ending != 0 {
 		return
@@ -288,7 +290,7 @@ func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	})
 }
 
-// resolve is preparedTxns.resolve and tryResolve for one outcome.
+// resolve handles a Resolve request with one outcome. It mirrors preparedTxns.resolve.
 func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
 	if err := s.check(epoch); err != nil {
 		return err
@@ -311,7 +313,8 @@ func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
 	return p.waitFor(cmd, true)
 }
 
-// inquire is records.inquire and tryInquire.
+// inquire returns a transaction's outcome, optionally waiting until it is decided. It mirrors
+// records.inquire.
 func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error) {
 	for {
 		if err := s.check(epoch); err != nil {
@@ -346,7 +349,7 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 	}
 }
 
-// learn is preparedTxns.fetchOutcome: it asks for the outcome of pr, and carries it out.
+// learn asks the primary shard for the outcome of pr and applies it. It mirrors preparedTxns.learn.
 func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err error) {
 	known, commit := pr.known, pr.commit
 	if !known {
@@ -373,14 +376,14 @@ func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err erro
 	return commit, nil
 }
 
-// pursue is preparedTxns.inquireAsync.
+// pursue looks up the outcome of pr in the background. It mirrors preparedTxns.pursue.
 func (s *shard) pursue(pr *prepared) {
 	if pr.asking || pr.ending != 0 || s.m.broken == NeverRecovered {
 		return
 	}
 	pr.asking = true
 	s.m.spawn(s.r.host, s.m.now+2000*ms, func(p *proc) {
-		_, _ = s.learn(p, pr, true) // asked again by the janitor
+		_, _ = s.learn(p, pr, true) // the janitor retries after an error
 		pr.asking = false
 	})
 }

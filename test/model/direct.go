@@ -1,19 +1,20 @@
 package model
 
-// moments are steps at which a change of the leader is most likely to go wrong.
+// A moment is a protocol step at which a leader change is most likely to expose a bug.
 const (
-	onProposal  = iota // an entry is in the leader's log, and nowhere else
-	onStored           // a follower has an entry, and its leader does not know it
+	onProposal  = iota // an entry is only in the leader's log
+	onStored           // a follower has an entry but has not acknowledged it yet
 	onPrepare          // a participant has prepared
-	onDecide           // the anchor decides
-	onDenial           // somebody is told that a statement will not be carried out
-	onStatement        // a transaction has an overlay and locks
-	onInstall          // a replica has got its state from another
-	onAnswer           // a client is told of a commit
+	onDecide           // the primary shard decides
+	onDenial           // a shard reports that a statement will never execute
+	onStatement        // a transaction has buffered writes and locks
+	onInstall          // a replica has installed a Raft snapshot
+	onAnswer           // a client receives a commit acknowledgement
 	momentKinds
 )
 
-// moment takes the lead of a group away, in some seeds, now or soon.
+// moment forces a leader change in g, now or soon, with the seed's probability for this kind of
+// moment.
 func (m *Model) moment(g *group, kind int) {
 	if m.calm || !m.chance(m.mix.moments[kind]) || m.now < g.moved+15*ms {
 		return
@@ -25,7 +26,7 @@ func (m *Model) moment(g *group, kind int) {
 	m.at(m.now+m.between(0, 3*ms), g.elect)
 }
 
-// storedAt has a follower lead, in some seeds, that has just got an entry.
+// storedAt, for some seeds, starts an election on a follower that has just stored an entry.
 func (m *Model) storedAt(r *replica) {
 	if m.calm || !m.chance(m.mix.moments[onStored]) || m.now < r.g.moved+15*ms {
 		return
@@ -34,7 +35,8 @@ func (m *Model) storedAt(r *replica) {
 	r.g.stand(r)
 }
 
-// denies cuts a follower off, in some seeds, that will need a state with a denial.
+// denies, for some seeds, disconnects a follower so that it later needs a Raft snapshot that
+// contains the rejection of a statement.
 func (m *Model) denies(g *group) {
 	r := g.reps[m.rng.IntN(len(g.reps))]
 	if m.calm || r.role == leader || r.deaf > m.now || !m.chance(m.mix.moments[onDenial]) {
@@ -43,7 +45,8 @@ func (m *Model) denies(g *group) {
 	r.deaf = m.now + m.between(5*ms, 15*ms)
 }
 
-// installedAt has a replica lead that has just got its state from another.
+// installedAt, for some seeds, moves leadership to a replica that has just installed a Raft
+// snapshot.
 func (m *Model) installedAt(r *replica) {
 	if m.calm || !m.chance(m.mix.moments[onInstall]) {
 		return
@@ -58,7 +61,7 @@ func (m *Model) installedAt(r *replica) {
 	})
 }
 
-// lead returns who leads a group in the latest term, as far as raft knows.
+// lead returns the running Raft leader with the highest term, or nil.
 func (g *group) lead() *replica {
 	var l *replica
 	for _, r := range g.reps {
@@ -69,7 +72,7 @@ func (g *group) lead() *replica {
 	return l
 }
 
-// elect has some replica stand for election that can win.
+// elect starts an election on a replica that is able to win it.
 func (g *group) elect() {
 	m := g.m
 	if m.calm {
@@ -88,7 +91,7 @@ func (g *group) elect() {
 	if r.role == leader && m.chance(700) {
 		r = can[m.rng.IntN(len(can))]
 	}
-	for _, x := range can { // of two the one whose log is longer, so that there is a leader
+	for _, x := range can { // with only two, prefer the longer log so that the election succeeds
 		if x != r && r.role != leader && len(can) == 2 && x.role != leader && (x.termAt(x.last()) > r.termAt(r.last()) || x.last() > r.last()) {
 			r = x
 		}
@@ -96,8 +99,8 @@ func (g *group) elect() {
 	g.stand(r)
 }
 
-// stand has a replica stand for election. The present leader may be cut off, so that
-// it believes in itself for a while.
+// stand starts an election on r. It may also disconnect the current leader, which then keeps acting
+// as leader for a while.
 func (g *group) stand(r *replica) {
 	m := g.m
 	hear := 0
@@ -113,11 +116,11 @@ func (g *group) stand(r *replica) {
 	m.trace("shard %d: replica %d stands for term %d", g.id, r.i, r.term+1)
 	r.campaign()
 	if x := g.reps[m.rng.IntN(len(g.reps))]; x != r && x.host.up && x.role == follower && m.chance(150) {
-		x.campaign() // at the same time
+		x.campaign() // a competing candidate
 	}
 }
 
-// transferShard has a leader hand over.
+// transferShard makes the leader of a random shard transfer its leadership.
 func (m *Model) transferShard() {
 	g := m.anyGroup()
 	if l := g.lead(); l != nil && l.host.paused <= m.now {
@@ -125,7 +128,7 @@ func (m *Model) transferShard() {
 	}
 }
 
-// lag cuts a replica off that does not lead, long enough to need a state afterwards.
+// lag disconnects a follower for long enough that it needs a Raft snapshot afterwards.
 func (m *Model) lag() {
 	g := m.anyGroup()
 	if r := g.reps[m.rng.IntN(len(g.reps))]; r.role != leader && len(g.reps) > 1 {

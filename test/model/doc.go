@@ -1,70 +1,73 @@
-// Package model is the transaction protocol of docs/internals/transactions.md, over the
-// replication of docs/internals/replication.md, in virtual time: the oracle, shards of three
-// replicas (of one, in some seeds), coordinators, recovery and clients,
-// single-threaded, from one seed. Messages are late, lost or delivered twice,
-// between replicas as well, processes crash and lose what they had not synced, or
-// pause, leaders change at any step, and a deposed leader learns of it late.
-// Followers that lag behind get a state instead of the log. A run ends with
-// everything healed; then nothing may be undecided, and what clients saw must fit
-// to one history.
+// Package model is a deterministic simulation of the transaction protocol
+// (docs/internals/transactions.md) on top of replication (docs/internals/replication.md). It models
+// the timestamp oracle, shards with three replicas (one, for some seeds), coordinators, recovery
+// and clients. A simulation is single-threaded, uses virtual time, and is fully determined by one
+// seed.
 //
-// Some seeds leave it to chance when a leader changes; others see to it that it
-// does where that hurts most: direct.go.
+// Messages, including those between replicas, can be delayed, lost or delivered twice. Processes
+// pause, or crash and lose unsynced data. Leaders can change at any step, and a deposed leader may
+// find out late. Lagging followers receive a Raft snapshot instead of log entries. At the end all
+// faults are healed. No transaction may then remain undecided, and all client observations must fit
+// a single history.
 //
-// The model restates the rules of the real code rather than importing it, with
-// its names as far as one type allows, so that both can be read side by side:
+// Some seeds change leaders at random times. Others force a change at the most dangerous moments;
+// see direct.go.
 //
-//	oracle.go    membership-svc/internal/oracle (fetch, lead, take, raise) and
-//	             services/base/tso.Client
-//	raft.go      hashicorp/raft: votes, entries, commit by quorum, what is on disk
-//	raftgroup.go services/cluster/raftgroup: Propose, Confirm, Leadership, Transfer,
-//	             Snapshot, the states that are sent and installed
-//	state.go     storage-svc/internal/shard: header.follows, fsm.apply, Collect
-//	shard.go     leadership, lead, begins, adopt, assign, open, set, stamp, settled,
-//	             propose, endRun, complete, eval.newest, lockTable
-//	orphan.go    answerOrphan, settleOrphans, settleInstalled
-//	write.go     statement.autocommit, evaluate, run, begin, keyed
-//	keyed.go     admit, remember, settle; gateway-svc/internal/txn: alone, spread, Settle
-//	commit.go    commit, prepare, decide, resolve, inquire, learn, pursue
-//	read.go      view, pin, captured, inFlightBelow, checkIssued
-//	early.go     writeOut, commitArea, removeArea, move, adopt; locate
-//	janitor.go   tidy, renew, forget, RaiseHorizon
-//	gateway.go   gateway-svc/internal/txn and router: hints, settle, prepare,
-//	             decide, abort, tell, release, renew
+// The model reimplements the rules of the real code instead of importing it. Its files correspond
+// to the real code as follows, so that the two can be read side by side:
 //
-// A statement appends its transaction's ID to the lists at some keys, so that
-// every value tells its whole past. A claim is a key whose list must have a certain
-// length, or the statement fails at all its shards. Checked are (check.go, state.go):
+//	oracle.go     membership-svc/internal/oracle and services/base/tso.Client
+//	raft.go       hashicorp/raft: votes, log entries, quorum commit, durable state
+//	raftgroup.go  services/cluster/raftgroup: Propose, Confirm, Leadership, Transfer,
+//	              Snapshot, and sending and installing Raft snapshots
+//	state.go      storage-svc/internal/shard: applying entries, garbage collection
+//	shard.go      leadership, timestamp assignment, proposals, the lock table
+//	orphan.go     entries that were in flight when their leader epoch ended
+//	write.go      write statements, in autocommit mode and in transactions
+//	keyed.go      idempotency keys, at the shard and in gateway-svc/internal/txn
+//	commit.go     commit, prepare, abort, and the resolution of intents
+//	read.go       reads at a timestamp and reads of the newest state
+//	early.go      spill areas of large transactions
+//	janitor.go    lease renewal, recovery, record cleanup, the GC horizon
+//	gateway.go    gateway-svc/internal/txn and router: leader hints, retries, and
+//	              the coordinator's side of the commit protocol
 //
-//   - every version extends its predecessor by one ID, at a later timestamp: no
-//     update is lost, none is applied twice, and none comes below the horizon;
-//   - what was acknowledged is there at all its keys at one timestamp, what was
-//     reported as aborted is not, and what is unknown is one or the other;
-//   - a view at T is the state of all commits at or below T, and has what was
-//     acknowledged before it began; so has a failed check;
-//   - a view of the newest has what was acknowledged before it began, and lacks
-//     nobody who was acknowledged before something that it has was decided;
-//   - a write that begins after an answer has a later timestamp;
-//   - REPEATABLE READ writes over nothing that came after its snapshot;
-//   - a statement in autocommit is carried out once, however often it is evaluated;
-//   - nobody waits for a lock while he is prepared somewhere;
-//   - recovery aborts nobody who was renewed in time;
-//   - replicas apply the same entry at each index, and have the same state in the
-//     end.
+// In the model's identifiers, the anchor is a transaction's primary shard, which holds the commit
+// record. A mark is a prepare record, an overlay is a write buffer, an area is a spill area, a lane
+// is an idempotency session, and the type run is a leader epoch.
 //
-// What differs from the real code: of a split of shards there is only the entry that
-// raises the epoch; test/isolation looks at the rest. Timestamps lie 1 to 3 apart
-// instead of 4096, so that shards run out of those between. Votes need no round
-// before them, and voters have no loyalty to their leader, so that there are more
-// elections. The oracle's own group is told, not modelled: who leads it is known,
-// and it agrees in an instant.
+// Each statement appends its transaction ID to the lists stored at some keys, so every value
+// records its complete history. A statement may also have a condition: the list at one key (its
+// claim) must have a given length, or the statement fails on all of its shards. The following
+// invariants are checked, in check.go and state.go:
 //
-// Not modelled: changes of a group's members, collections that keep no versions, locks other than exclusive
-// ones, deadlock detection (waits end by timeout), savepoints, schema floors,
-// and entries that are cut because they are large. A view of the newest may lack
-// an undecided transaction that then commits at an earlier timestamp than
-// something in the view: the protocol allows it, and so does the check.
+//   - Every version extends its predecessor by one ID, at a later timestamp. No update is lost,
+//     applied twice, or written below the GC horizon.
+//   - An acknowledged transaction is present at all of its keys with one timestamp, and an aborted
+//     one is absent. A transaction with an unknown outcome is one or the other.
+//   - A read at T sees exactly the commits at or below T, including every commit acknowledged
+//     before the read began. A failed condition also sees those acknowledged commits.
+//   - A read of the newest state includes every commit acknowledged before it began. If it includes
+//     a transaction, it also includes all that were acknowledged before that transaction was
+//     decided.
+//   - A write that begins after a response has a later timestamp than that response.
+//   - A REPEATABLE READ transaction never overwrites a version newer than its snapshot.
+//   - An autocommit statement takes effect at most once, however often it is evaluated.
+//   - No transaction waits for a lock while it is prepared on any shard.
+//   - Recovery never aborts a transaction that was renewed in time.
+//   - Replicas apply the same entry at each index and end in the same state.
 //
-// Each Rule is a bug that a model can be made with; a test shows for each that it
-// is noticed.
+// The model differs from the real code in a few ways. A shard split is only the entry that
+// increments the shard's epoch; test/isolation covers the rest. Oracle timestamps are 1 to 3 apart
+// instead of 4096, so that shards run out of the values in between. Raft has no pre-vote and no
+// leader stickiness, so that there are more elections. The metadata group does not run Raft: its
+// leader is known, and it reaches agreement instantly.
+//
+// The model omits Raft membership changes, unversioned collections, non-exclusive locks, deadlock
+// detection (lock waits time out), savepoints, minimum schema versions, and the splitting of large
+// entries. A read of the newest state may omit an undecided transaction that later commits at an
+// earlier timestamp than something the read saw. The protocol allows this, and so does the checker.
+//
+// Each Rule is a bug that can be injected into the model. A test shows that the checker detects
+// every one of them.
 package model

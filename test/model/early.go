@@ -5,38 +5,38 @@ import (
 	"slices"
 )
 
-// area is area: what a transaction has written out before it is decided, as its
-// leader knows it.
+// area is the leader's view of a spill area, which holds the writes that a transaction has spilled
+// before it is decided.
 type area struct {
 	number, id int
-	tx         *txn // owner of the locks, while it is undecided
+	tx         *txn // owns the locks while the transaction is undecided
 	commit     uint64
-	entry      uint64 // that commits it, 0 once that is applied
+	entry      uint64 // the entry that commits the area; 0 once it is applied
 	moving     bool
 }
 
-// stages of an area in the state.
+// The stages of a spill area in the replicated state.
 const (
 	areaOpen = iota
 	areaPrepared
 	areaCommitted
 )
 
-// areaState is what a replica has of an area.
+// areaState is the replicated state of a spill area.
 type areaState struct {
 	id, stage int
 	commit    uint64
 	writes    map[string][]int
 }
 
-// Writes of an entry that concern areas.
+// The entry writes that modify spill areas.
 type (
 	areaPut   struct{ areaKey }
 	areaStage struct {
 		id, stage int
 		commit    uint64
 	}
-	areaMove struct { // take it out of the area, put it among the versions, or both
+	areaMove struct { // removes a key from the area, stores it as a version, or both
 		areaKey
 		commit    uint64
 		take, put bool
@@ -48,7 +48,7 @@ type (
 	}
 )
 
-// applyArea applies one of them.
+// applyArea applies one write to a spill area.
 func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 	switch v := val.(type) {
 	case areaStage:
@@ -63,7 +63,7 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 			}
 		}
 	case areaPut:
-		if s.areas[number] == nil { // for InstalledWithoutAreas
+		if s.areas[number] == nil { // happens only with InstalledWithoutAreas
 			s.areas[number] = &areaState{writes: map[string][]int{}}
 		}
 		s.areas[number].writes[v.key] = v.val
@@ -84,12 +84,14 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 	}
 }
 
-// quiet is proposer.setQuiet for what concerns an area.
+// quiet adds a spill area write to the entry without making it a pending write. It mirrors
+// proposer.setQuiet.
 func (e *entry) quiet(number int, val any) {
 	e.writes = append(e.writes, write{key: areaKeyOf(number), val: val})
 }
 
-// own is eval.own: what tx has written at a key, in memory or in its area.
+// own returns the value that tx has written to a key, from its write buffer or its spill area. It
+// mirrors eval.own.
 func (s *shard) own(tx *txn, key string) ([]int, bool) {
 	if val, ok := tx.overlay[key]; ok || tx.area == nil {
 		return val, ok
@@ -98,7 +100,7 @@ func (s *shard) own(tx *txn, key string) ([]int, bool) {
 	return val, ok
 }
 
-// ownAll is reads.own: all that tx has written.
+// ownAll returns all writes of tx. It mirrors reads.own.
 func (s *shard) ownAll(tx *txn) map[string][]int {
 	if tx.area == nil {
 		return tx.overlay
@@ -118,8 +120,8 @@ func (s *state) writesOf(number int) map[string][]int {
 	return nil
 }
 
-// writeOut is spillAreas.writeOut: what is written out stays in memory until it is
-// applied, and so do its locks.
+// writeOut spills the write buffer of tx into e. The writes and their locks stay in memory until
+// the entry is applied. It mirrors earlyAreas.writeOut.
 func (s *shard) writeOut(e *entry, tx *txn) {
 	if tx.area == nil {
 		s.areas++
@@ -142,14 +144,14 @@ func (s *shard) writeOut(e *entry, tx *txn) {
 	}
 }
 
-// commitArea is spillAreas.commitArea.
+// commitArea marks the spill area of tx as committed. It mirrors earlyAreas.commitArea.
 func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	a := tx.area
 	if a == nil {
 		return
 	}
 	s.early = slices.DeleteFunc(s.early, func(b *area) bool { return a == b })
-	for _, key := range slices.Sorted(maps.Keys(tx.overlay)) { // what is not applied yet
+	for _, key := range slices.Sorted(maps.Keys(tx.overlay)) { // spilled writes that are not applied yet
 		w := write{key, commit, tx.overlay[key]}
 		s.pending[key] = pendingWrite{w, e.number}
 		e.keys = append(e.keys, key)
@@ -163,7 +165,7 @@ func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	})
 }
 
-// removeArea is spillAreas.removeArea with removeGarbage.
+// removeArea discards the spill area of tx. It mirrors earlyAreas.removeArea.
 func (s *shard) removeArea(e *entry, tx *txn) {
 	a := tx.area
 	if a == nil {
@@ -174,7 +176,7 @@ func (s *shard) removeArea(e *entry, tx *txn) {
 	s.wipe(e, a.number)
 }
 
-// wipe is spillAreas.addRemoval, in an entry of its own if e is nil.
+// wipe deletes a spill area, in a separate entry if e is nil. It mirrors earlyAreas.wipe.
 func (s *shard) wipe(e *entry, number int) {
 	if s.m.broken == EarlyLeftBehind || !s.ready && e == nil {
 		return
@@ -189,7 +191,8 @@ func (s *shard) wipe(e *entry, number int) {
 	}
 }
 
-// move is spillAreas.move: a key at a time becomes a version.
+// move turns the writes of a committed spill area into versions, one key at a time. It mirrors
+// earlyAreas.move.
 func (s *shard) move(a *area) {
 	if a.moving || a.entry != 0 {
 		return
@@ -237,7 +240,7 @@ func (s *shard) move(a *area) {
 	})
 }
 
-// adoptAreas is the part of load and adopt that is about areas.
+// adoptAreas rebuilds a new leader's view of the spill areas from the replicated state.
 func (s *shard) adoptAreas() {
 	s.areas = 0
 	for _, number := range sorted(maps.Keys(s.r.st.areas)) {
@@ -260,8 +263,8 @@ func (s *shard) adoptAreas() {
 	}
 }
 
-// locked tells whether a key's lock is held: in the lock table, or by who has
-// written it out.
+// locked reports whether a key is locked, either in the lock table or by another transaction that
+// has spilled a write to it.
 func (s *shard) locked(tx *txn, key string) bool {
 	if s.locks[key] != nil || s.m.broken == EarlyNotLocked {
 		return s.locks[key] != nil
@@ -275,7 +278,8 @@ func (s *shard) locked(tx *txn, key string) bool {
 	return false
 }
 
-// overAreas returns the latest version of committed areas at a key.
+// overAreas returns the newest version of key at or below ts, among v and the committed spill
+// areas.
 func (s *shard) overAreas(v version, key string, ts uint64) version {
 	for _, a := range s.committed {
 		if val, ok := s.r.st.writesOf(a.number)[key]; ok && a.commit <= ts && a.commit > v.ts {
@@ -285,7 +289,7 @@ func (s *shard) overAreas(v version, key string, ts uint64) version {
 	return v
 }
 
-// earlySeen is what a broken reader sees of areas that nobody has decided.
+// earlySeen implements the EarlySeen bug: it exposes the spilled writes of undecided transactions.
 func (s *shard) earlySeen(v version, key string) version {
 	for _, a := range s.early {
 		if val, ok := s.r.st.writesOf(a.number)[key]; ok {

@@ -19,8 +19,8 @@ const (
 	faultKinds
 )
 
-// faults plans what goes wrong until the end of the busy time. A seed has its own
-// mixture, so that some are nearly calm and some have one kind of fault only.
+// faults schedules random faults until the given time. Each seed has its own mixture, so some
+// simulations are nearly fault-free and some have only one kind of fault.
 func (m *Model) faults(until Time) {
 	kinds := [faultKinds]func(){
 		electShard: m.electShard, crashShard: m.crashShard, pause: m.pause, pauseGateway: m.pauseGateway,
@@ -90,7 +90,7 @@ func (m *Model) pause() {
 	}
 }
 
-// pauseGateway stops a gateway for longer than others wait for its renewals.
+// pauseGateway pauses a gateway for longer than shards wait for its lease renewals.
 func (m *Model) pauseGateway() {
 	h := m.gates[m.rng.IntN(len(m.gates))].host
 	d := m.between(100*ms, 500*ms)
@@ -98,7 +98,8 @@ func (m *Model) pauseGateway() {
 	h.paused = m.now + d
 }
 
-// isolate cuts a shard off from all others, for longer than records stay.
+// isolate partitions a shard from all other shards, possibly for longer than transaction records
+// are retained.
 func (m *Model) isolate() {
 	g := m.anyGroup()
 	d := max(m.mix.apart, m.between(50*ms, 1100*ms))
@@ -167,14 +168,14 @@ func (m *Model) crashOracle() {
 // oracleOutage leaves the oracle without a quorum.
 func (m *Model) oracleOutage() {
 	m.meta.outage = m.now + max(m.mix.apart, m.between(10*ms, 300*ms))
-	if m.chance(600) { // when it hurts most: nobody can begin to lead
+	if m.chance(600) { // the worst case: a new leader cannot fetch its first timestamp
 		for _, g := range m.groups {
 			g.elect()
 		}
 	}
 }
 
-// jumpClock sets the clock of an oracle: nothing may rest on it.
+// jumpClock changes the clock of an oracle, because correctness must not depend on it.
 func (m *Model) jumpClock() {
 	m.meta.reps[m.rng.IntN(len(m.meta.reps))].skew = m.between(-30*ms, 90*ms)
 }

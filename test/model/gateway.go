@@ -2,16 +2,16 @@ package model
 
 import "maps"
 
-// gateway is a Coordinator.
+// gateway models txn.Coordinator.
 type gateway struct {
 	m      *Model
 	host   *host
 	oracle *oracleClient
 	open   map[int]*gtxn
-	lanes  []key // that nobody uses
+	lanes  []key // idle idempotency sessions
 }
 
-// gtxn is Txn.
+// gtxn models txn.Txn.
 type gtxn struct {
 	g        *gateway
 	id       int
@@ -32,7 +32,7 @@ const (
 type participant struct {
 	shard      int
 	statements int
-	prepared   bool // by its statement
+	prepared   bool // its statement included the Prepare
 }
 
 func (g *gateway) begin(l level) *gtxn {
@@ -40,7 +40,7 @@ func (g *gateway) begin(l level) *gtxn {
 	return &gtxn{g: g, id: g.m.lastID, level: l, parts: map[int]*participant{}}
 }
 
-// renew is Coordinator.Run.
+// renew periodically renews the leases of open transactions. It mirrors Coordinator.Run.
 func (g *gateway) renew(p *proc) {
 	for {
 		p.sleep(renewEvery)
@@ -61,13 +61,13 @@ func (g *gateway) renew(p *proc) {
 	}
 }
 
-// hint is where a shard's leader was last, as a host believes.
+// hint is a host's cached guess of a shard's leader.
 type hint struct {
 	replica int
 	term    uint64
 }
 
-// try is router.Try: one attempt at whom the router takes for the leader.
+// try sends a request once, to the presumed leader. It mirrors router.Try.
 func (m *Model) try(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	g := m.groups[id]
 	i := p.host.hints[id].replica
@@ -88,9 +88,9 @@ func (m *Model) try(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch
 	return rep, err
 }
 
-// failed is Router.failed.
+// failed updates the leader hint after a failed request. It mirrors Router.failed.
 func (m *Model) failed(h *host, id, asked int, names hint, err error) {
-	if m.calm && err == errMoved { // a hand-over that nobody was told of
+	if m.calm && err == errMoved { // the shard map missed an epoch change
 		m.epochs[id] = max(m.epochs[id], m.groups[id].reps[asked].st.epoch)
 	}
 	old := h.hints[id]
@@ -109,7 +109,8 @@ func (m *Model) failed(h *host, id, asked int, names hint, err error) {
 	}
 }
 
-// send is router.Send: again while it is proven that nothing was done.
+// send retries a request for as long as the error proves that it had no effect. It mirrors
+// router.Send.
 func (m *Model) send(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	for {
 		rep, err := m.try(p, id, twice, f)
@@ -126,8 +127,8 @@ func (m *Model) send(p *proc, id int, twice bool, f func(q *proc, s *shard, epoc
 	}
 }
 
-// settle is Txn.settle: again, too, when the answer was lost. What was unknown
-// once stays so until somebody who knows answers.
+// settle is like send, but also retries when the response was lost. Once an outcome is unknown, it
+// stays unknown until a replica gives a definite response. It mirrors Txn.settle.
 func (m *Model) settle(p *proc, id int, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	unknown := false
 	for {
@@ -144,7 +145,8 @@ func (m *Model) settle(p *proc, id int, f func(q *proc, s *shard, epoch uint64) 
 	}
 }
 
-// askAnchor is Peers: one shard asks another.
+// askAnchor sends a request from one shard to another, retrying until the deadline. It mirrors
+// Peers.
 func (m *Model) askAnchor(p *proc, id int, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	for {
 		rep, err := m.send(p, id, true, f)
@@ -155,8 +157,8 @@ func (m *Model) askAnchor(p *proc, id int, f func(q *proc, s *shard, epoch uint6
 	}
 }
 
-// write is Stmt.Write over parts, which are carried out one after the other or
-// all at once.
+// write executes a write statement on each of its shards, sequentially or in parallel. It mirrors
+// Stmt.Write.
 func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string][]int, error) {
 	m := t.g.m
 	byShard := map[int][]string{}
@@ -192,7 +194,7 @@ func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string
 		if x.statements == 0 && !st.bundle {
 			rep, err = m.send(q, id, false, f)
 		} else {
-			rep, err = m.try(q, id, false, f) // another leader knows nothing of it
+			rep, err = m.try(q, id, false, f) // no retry: a new leader would not know the transaction
 		}
 		if rep != nil {
 			maps.Copy(found, rep.found)
@@ -222,7 +224,7 @@ func (t *gtxn) write(p *proc, keys []string, st stmt, parallel bool) (map[string
 	return found, failed
 }
 
-// all runs f for each ID at the same time.
+// all runs f concurrently for each ID and waits for all calls to return.
 func all(p *proc, h *host, ids []int, f func(q *proc, id int)) {
 	done := make([]*signal, len(ids))
 	for i, id := range ids {
@@ -238,7 +240,8 @@ func all(p *proc, h *host, ids []int, f func(q *proc, id int)) {
 	}
 }
 
-// read is Stmt.Read: at the snapshot, at ts, or, for one shard, the newest.
+// read reads keys at ts. For a single shard, a ts of 0 reads the newest state. It mirrors
+// Stmt.Read.
 func (t *gtxn) read(p *proc, keys []string, ts uint64) (map[string][]int, error) {
 	m := t.g.m
 	byShard := map[int][]string{}
@@ -265,7 +268,7 @@ func (t *gtxn) read(p *proc, keys []string, ts uint64) (map[string][]int, error)
 	return found, failed
 }
 
-// commit is Txn.Commit.
+// commit prepares the participants and then commits on the primary shard. It mirrors Txn.Commit.
 func (t *gtxn) commit(p *proc, k key) (*reply, error) {
 	defer delete(t.g.open, t.id)
 	var parts []*participant
@@ -284,7 +287,7 @@ func (t *gtxn) commit(p *proc, k key) (*reply, error) {
 	return t.decide(p, parts, k)
 }
 
-// others are the shards of parts but the anchor.
+// others returns the shards of parts, except the primary shard.
 func (t *gtxn) others(parts []*participant) (ids []int) {
 	for _, x := range parts {
 		if x.shard != t.anchor {
@@ -294,14 +297,14 @@ func (t *gtxn) others(parts []*participant) (ids []int) {
 	return ids
 }
 
-// prepare is Txn.prepare.
+// prepare prepares every participant except the primary shard. It mirrors Txn.prepare.
 func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
 	all(p, t.g.host, t.others(parts), func(q *proc, id int) {
 		x := t.parts[id]
 		if x.prepared {
 			return
 		}
-		q.deadline -= (q.deadline - q.m.now) / 4 // some time is left for what follows
+		q.deadline -= (q.deadline - q.m.now) / 4 // leave time for the remaining steps
 		_, err := t.g.m.settle(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
 			return s.prepare(r, epoch, t.id, t.anchor, x.statements)
 		})
@@ -312,7 +315,7 @@ func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
 	return failed
 }
 
-// decide is Txn.decide: the anchor commits what it has, and with that all the rest.
+// decide commits on the primary shard, which commits the whole transaction. It mirrors Txn.decide.
 func (t *gtxn) decide(p *proc, parts []*participant, k key) (*reply, error) {
 	m, others := t.g.m, t.others(parts)
 	if len(others) > 0 && !m.calm && m.chance(m.mix.absent) {
@@ -341,15 +344,15 @@ func (t *gtxn) decide(p *proc, parts []*participant, k key) (*reply, error) {
 	}
 	switch {
 	case rep == nil:
-		return nil, errUnknown // the record decides, whenever it comes
+		return nil, errUnknown // the record determines the outcome once it is written
 	case rep.aborted:
 		return nil, errAborted
 	}
 	return rep, nil
 }
 
-// abort is Txn.abort. It returns the outcome, nil if a Commit is under way and the anchor
-// does not answer.
+// abort asks the primary shard to abort, and returns the outcome. It returns nil if a Commit is in
+// flight and the primary shard does not respond. It mirrors Txn.abort.
 func (t *gtxn) abort(p *proc, parts []*participant, underWay bool) (outcome *reply) {
 	if !underWay {
 		outcome = &reply{aborted: true}
@@ -369,7 +372,8 @@ func (t *gtxn) abort(p *proc, parts []*participant, underWay bool) (outcome *rep
 	return outcome
 }
 
-// tell is Txn.tell with the resolver.
+// tell sends the outcome to the participants in the background. It mirrors Txn.tell and the
+// resolver.
 func (t *gtxn) tell(commit uint64, parts []*participant) {
 	m := t.g.m
 	for _, x := range parts {
@@ -387,7 +391,7 @@ func (t *gtxn) tell(commit uint64, parts []*participant) {
 	}
 }
 
-// release is Txn.release.
+// release asks the participants to drop the transaction and its locks. It mirrors Txn.release.
 func (t *gtxn) release(parts []*participant) {
 	m := t.g.m
 	for _, x := range parts {
@@ -400,10 +404,10 @@ func (t *gtxn) release(parts []*participant) {
 	}
 }
 
-// rollback is Txn.Rollback.
+// rollback mirrors Txn.Rollback.
 func (t *gtxn) rollback() { t.release(t.take()) }
 
-// take ends the transaction and returns all shards that it was sent to.
+// take closes the transaction and returns all shards that it was sent to.
 func (t *gtxn) take() (parts []*participant) {
 	delete(t.g.open, t.id)
 	for _, id := range sorted(maps.Keys(t.parts)) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// janitor is Shard.janitor. Besides, it raises the horizon as Shard.RaiseHorizon
-// and Collect do.
+// janitor runs the shard's periodic cleanup, like Shard.janitor. It also raises the GC horizon and
+// removes old versions, like Shard.RaiseHorizon and Shard.Collect.
 func (s *shard) janitor(p *proc) {
 	lastForget, lastHorizon := s.m.now, s.m.now
 	for {
@@ -24,7 +24,8 @@ func (s *shard) janitor(p *proc) {
 	}
 }
 
-// tidy is Shard.runCleanup.
+// tidy drops expired transactions, resumes the moving of spill areas, and recovers abandoned
+// prepared transactions. It mirrors Shard.tidy.
 func (s *shard) tidy() {
 	if !s.ready {
 		return
@@ -57,12 +58,12 @@ func (s *shard) tidy() {
 		}
 		s.m.history.recovered++
 		s.m.spawn(s.r.host, s.m.now+500*ms, func(p *proc) {
-			_, _ = s.decide(p, 0, id) // again at the next tick
+			_, _ = s.decide(p, 0, id) // the next tick retries after an error
 		})
 	}
 }
 
-// renew is openTxns.renew.
+// renew extends the leases of transactions. It mirrors openTxns.renew.
 func (s *shard) renew(epoch uint64, ids []int) error {
 	if err := s.check(epoch); err != nil {
 		return err
@@ -77,7 +78,8 @@ func (s *shard) renew(epoch uint64, ids []int) error {
 	return nil
 }
 
-// forget is records.removeExpired and forgetSessions: a record goes after its participants were told.
+// forget deletes old transaction records and idle idempotency sessions. A record is deleted only
+// after its participants have received the outcome. It mirrors records.forget.
 func (s *shard) forget(p *proc) {
 	if !s.ready {
 		return
@@ -124,11 +126,12 @@ func (s *shard) forget(p *proc) {
 	s.submit(e, &signal{})
 }
 
-// keepVersions is how long old versions stay.
+// keepVersions is how long old versions are retained.
 const keepVersions = 150 * ms
 
-// raiseHorizon is Shard.RaiseHorizon. Versions of prepared transactions come at
-// or above their minCommit.
+// raiseHorizon advances the GC horizon. The horizon stays below the minCommit of every prepared
+// transaction, because its versions will be written at or above minCommit. It mirrors
+// Shard.RaiseHorizon.
 func (s *shard) raiseHorizon() {
 	if !s.ready {
 		return
@@ -162,5 +165,5 @@ func (s *shard) raiseHorizon() {
 
 func sorted2(t lockTable) []string { return slices.Sorted(maps.Keys(t)) }
 
-// age is how far timestamps have gone after a time, at the least.
+// age returns the minimum amount by which timestamps advance in d.
 func (m *Model) age(d Time) uint64 { return uint64(d/(200*us)) * m.step }

@@ -2,8 +2,8 @@ package model
 
 import "errors"
 
-// key is wire.Idempotency: which evaluation of which try of which statement of a
-// lane. The zero key is none.
+// key models wire.Idempotency. It identifies one evaluation of one attempt of one statement in an
+// idempotency session. The zero value means no key.
 type key struct{ lane, seq int }
 
 const perTry, perStatement = 100, 10_000
@@ -14,13 +14,14 @@ func (k key) statement() key { return key{k.lane, k.first() + perStatement} }
 func (k key) try() key       { return key{k.lane, (k.seq/perTry + 1) * perTry} }
 func (k key) next() key      { return key{k.lane, k.seq + 1} }
 
-// newLane returns a lane that nobody has.
+// newLane returns an unused idempotency session.
 func (m *Model) newLane() key {
 	m.lastLane++
 	return key{lane: m.lastLane}
 }
 
-// take is lane.Lanes.Take.
+// take returns the key for the next statement of an idle idempotency session. It mirrors
+// lane.Lanes.Take.
 func (g *gateway) take() key {
 	if n := len(g.lanes); n > 0 {
 		k := g.lanes[n-1]
@@ -30,17 +31,17 @@ func (g *gateway) take() key {
 	return g.m.newLane().statement()
 }
 
-// lastOutcome is lastOutcome.
+// lastOutcome is the leader's cached outcome of the last statement in an idempotency session.
 type lastOutcome struct {
 	outcome
 	entry uint64
 	used  Time
 }
 
-// settledBefore is what admit looks at.
+// settledBefore reports whether k, or a later key of the same session, already has an outcome.
 func (s *shard) settledBefore(k key) bool { return k.seq != 0 && s.outcomes[k.lane].seq >= k.seq }
 
-// admit is outcomes.admit.
+// admit rejects a statement whose key already has an outcome. It mirrors outcomes.admit.
 func (s *shard) admit(k key) error {
 	switch s.m.broken {
 	case KeyNotChecked, KeyOutsideLatch:
@@ -52,7 +53,8 @@ func (s *shard) admit(k key) error {
 	return nil
 }
 
-// remember is outcomes.remember.
+// remember adds a statement's outcome to the entry that holds its writes. It mirrors
+// outcomes.remember.
 func (s *shard) remember(e *entry, k key, commit uint64, id int) {
 	if k.seq == 0 || s.m.broken == OutcomeNotRemembered {
 		return
@@ -65,7 +67,8 @@ func (s *shard) setOutcome(e *entry, lane int, o outcome) {
 	s.set(e, outcomeKey(lane), 0, &o)
 }
 
-// settle is outcomes.resolveOutcome and tryResolveOutcome.
+// settle reports whether an evaluation from first to last was executed. If none was, it records
+// that none of them may execute later. It mirrors outcomes.settle.
 func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err
@@ -92,7 +95,8 @@ func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, er
 	return &reply{aborted: true}, p.waitFor(cmd, true)
 }
 
-// settled is Coordinator.settled.
+// settled asks one shard to resolve the unknown outcome of a statement. It mirrors
+// Coordinator.settled.
 func (g *gateway) settled(p *proc, id int, k key, last int) (*reply, error) {
 	rep, err := g.m.settle(p, id, func(q *proc, s *shard, epoch uint64) (*reply, error) {
 		return s.settle(q, epoch, k.lane, k.first(), last)
@@ -103,8 +107,8 @@ func (g *gateway) settled(p *proc, id int, k key, last int) (*reply, error) {
 	return rep, nil
 }
 
-// settleAll is Coordinator.Settle: nil if no evaluation before k was carried out,
-// on whatever shard.
+// settleAll asks all shards for the outcome of the evaluations before k. It returns nil if none of
+// them was executed. It mirrors Coordinator.Settle.
 func (g *gateway) settleAll(p *proc, k key) (found *reply, err error) {
 	var ids []int
 	for id := range shardCount {
@@ -128,8 +132,8 @@ func (g *gateway) settleAll(p *proc, k key) (found *reply, err error) {
 	return nil, err
 }
 
-// auto is a write in autocommit: one shard's alone, or a transaction of its own. k
-// is the client's key, if it has one.
+// auto executes a write in autocommit mode, as one request if it touches a single shard and as an
+// implicit transaction otherwise. k is the client's idempotency key, if any.
 func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
 	m := g.m
 	t := g.begin(readCommitted)
@@ -147,7 +151,7 @@ func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*rep
 	}
 	m.history.evaluates(request, t.id)
 	st := stmt{expect: expect, claim: keys[len(keys)-1]}
-	if m.chance(500) { // Stmt.spread
+	if m.chance(500) { // send the Prepare with the statement, as Stmt.spread does
 		first := st
 		first.bundle = true
 		if _, err := t.write(p, keys, first, true); err == nil {
@@ -168,14 +172,14 @@ func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*rep
 		if !errors.Is(err, errCheck) {
 			err = errAborted
 		}
-		// Of its other keys the client hears nothing.
+		// The client learns nothing about the statement's other keys.
 		return &reply{found: map[string][]int{st.claim: found[st.claim]}}, t, err
 	}
 	rep, err := t.commit(p, k)
 	return rep, t, err
 }
 
-// alone is Stmt.alone.
+// alone executes an autocommit write on a single shard. It mirrors Stmt.alone.
 func (g *gateway) alone(p *proc, t *gtxn, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
 	m := g.m
 	if k.seq == 0 {
@@ -199,7 +203,7 @@ func (g *gateway) alone(p *proc, t *gtxn, keys []string, expect, request int, k 
 				return rep, t, err
 			}
 		}
-		if m.now >= p.deadline || !m.calm && m.chance(m.mix.hasty) { // it may pass just then
+		if m.now >= p.deadline || !m.calm && m.chance(m.mix.hasty) { // the deadline may pass at just this moment
 			return nil, t, errAborted
 		}
 		k = k.next()

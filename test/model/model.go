@@ -2,41 +2,41 @@ package model
 
 import "fmt"
 
-// Model is one run.
+// Model is one simulation.
 type Model struct {
 	*sim
 	broken Rule
-	// step is what lies between two timestamps of the oracle (tso.Step): little, so
-	// that shards run out of what lies between.
+	// step is the distance between two oracle timestamps (tso.Step). It is small, so that shards run
+	// out of the values in between.
 	step uint64
-	// tick is the time after which a clock shows the next timestamp.
+	// tick is the time it takes a clock to advance by one step.
 	tick     Time
 	net      wire
 	meta     *membership
 	groups   []*group
-	epochs   []uint64 // of the shard map
+	epochs   []uint64 // each shard's epoch in the shard map
 	gates    []*gateway
 	client   *host
 	keys     int
-	calm     bool // no more faults: everything must come to an end
+	calm     bool // faults have ended, so all work must finish
 	lastID   int
 	lastLane int
-	issued   uint64 // the highest timestamp that anybody got
-	// reading are the timestamps that reads under way need the versions of.
+	issued   uint64 // the highest timestamp issued so far
+	// reading holds the timestamps of reads in progress, whose versions must be retained.
 	reading map[*op]uint64
 	history history
 	left    int // clients that are not done
 	mix     mixture
 }
 
-// Result is what a run came to.
+// Result is the result of a simulation.
 type Result struct {
 	Err   error
 	Trace []string
 	Stats Stats
 }
 
-// Stats tells how much happened in a run.
+// Stats counts what happened in a simulation.
 type Stats struct {
 	Events, Ops, Commits, Aborts, Unknown, Recovered, Reads, Versions, Elections, Installs int
 }
@@ -46,7 +46,7 @@ const (
 	keysPerShard = 2
 )
 
-// Run makes a run of a seed, in which one rule is broken, or None.
+// Run simulates one seed with the given rule broken. Pass None to simulate the correct protocol.
 func Run(seed uint64, broken Rule, trace bool) Result {
 	m := &Model{sim: newSim(seed), broken: broken, client: &host{name: "client", up: true}, reading: map[*op]uint64{}}
 	m.keep = trace
@@ -109,7 +109,7 @@ func (m *Model) build() {
 	}
 }
 
-// start starts a replica's process, with what it has applied.
+// start starts a replica's process from its applied state.
 func (r *replica) start() {
 	r.oracle = &oracleClient{m: r.m, host: r.host}
 	r.shard = newShard(r.m, r)
@@ -125,10 +125,10 @@ func (g *gateway) start() {
 	g.m.spawn(g.host, 1<<60, g.renew)
 }
 
-// shardOf returns the shard of a key: every second key lies in the same.
+// shardOf returns the shard of a key. Keys alternate between the shards.
 func (m *Model) shardOf(key string) int { return idOf(key) % shardCount }
 
-// snapshots are the timestamps that somebody still reads at.
+// snapshots returns the timestamps of reads in progress.
 func (m *Model) snapshots() []uint64 {
 	var held []uint64
 	for _, ts := range m.reading {
@@ -151,7 +151,7 @@ func (m *Model) heal() {
 	}
 	for _, g := range m.groups {
 		for _, r := range g.reps {
-			r.fifo = max(r.fifo, r.host.paused+us) // no proposal overtakes one that the pause holds
+			r.fifo = max(r.fifo, r.host.paused+us) // no proposal may overtake one that the pause delayed
 			r.host.paused, r.deaf = 0, 0
 			r.restart()
 			m.epochs[g.id] = max(m.epochs[g.id], r.st.epoch)
@@ -159,7 +159,7 @@ func (m *Model) heal() {
 	}
 }
 
-// agreed tells whether all replicas have applied what their leader's log has.
+// agreed reports whether all replicas have applied their leader's whole log.
 func (m *Model) agreed() bool {
 	for _, g := range m.groups {
 		l := g.lead()
@@ -194,7 +194,8 @@ func (m *Model) settledState() {
 			m.violate("shard %d still has %d locks", g.id, len(s.locks))
 		}
 		for _, r := range g.reps {
-			// Of what is planted clients have to see something.
+			// An injected bug must be visible to clients, so a mere difference between replicas does
+			// not count as detecting it.
 			if m.broken == None && !r.st.equal(s.r.st) {
 				m.violate("replicas %d and %d of shard %d differ", r.i, s.r.i, g.id)
 			}

@@ -9,12 +9,12 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// seeds is how many runs are made.
+// seeds returns the number of seeds to simulate.
 func seeds(t testing.TB) uint64 {
 	return uint64(length.Setting(t, "NODEDB_TEST_MODEL_SEEDS", length.Of(400, 2000, 20_000)))
 }
 
-// The protocol keeps its promises under every seed.
+// The protocol's invariants hold for every seed.
 func TestSeeds(t *testing.T) {
 	var sum Stats
 	run := func(s uint64) {
@@ -52,7 +52,7 @@ func (s *Stats) add(o Stats) {
 	s.Installs += o.Installs
 }
 
-// A seed is the same run every time.
+// A seed produces the same simulation every time.
 func TestReplay(t *testing.T) {
 	for seed := range uint64(20) {
 		a, b := Run(seed, None, true), Run(seed, None, true)
@@ -67,8 +67,8 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// noticedAt is a seed that notices a broken rule, where the first one that does
-// comes late. A change of the model may move it: then the search finds another.
+// noticedAt gives a seed that detects each injected bug, for the bugs that only a late seed
+// detects. If a change to the model invalidates an entry, the test searches for another seed.
 var noticedAt = map[Rule]uint64{
 	AssignAboveIssued:         204,
 	LooksBeforeMaxRead:        199,
@@ -107,7 +107,7 @@ var noticedAt = map[Rule]uint64{
 	HorizonPassesMark:         213,
 }
 
-// Each rule is needed: where it is broken, some seed sees a promise broken.
+// Every rule is necessary: when it is broken, some seed detects an invariant violation.
 func TestPlantedBugs(t *testing.T) {
 	for _, rule := range Rules() {
 		t.Run(rule.String(), func(t *testing.T) {

@@ -2,7 +2,7 @@ package model
 
 import "errors"
 
-// Errors by what a caller may conclude from them, as the codes of dberr.
+// Errors, classified by what the caller may conclude from them. Each corresponds to a dberr code.
 var (
 	errDeadline  = errors.New("deadline passed")
 	errUnknown   = errors.New("nobody knows the outcome")              // dberr.StatementCompletionUnknown
@@ -20,19 +20,20 @@ var (
 	errInternal  = errors.New("a promise was broken")                  // dberr.Internal
 )
 
-// patience is router.Patience: nothing was done, and it goes away by itself.
+// patience reports whether err is transient and proves that the request had no effect. It mirrors
+// router.Patience.
 func patience(err error) bool { return errors.Is(err, errNotLeader) || errors.Is(err, errMoved) }
 
-// wire carries messages between hosts.
+// wire is the network between hosts.
 type wire struct {
-	cuts map[[2]*host]Time // no message passes until then
+	cuts map[[2]*host]Time // the time until which each link is partitioned
 }
 
 func (m *Model) cut(a, b *host, until Time) {
 	m.net.cuts[[2]*host{a, b}], m.net.cuts[[2]*host{b, a}] = until, until
 }
 
-// delay is how long a message takes, -1 if it is lost.
+// delay returns a message's random latency, or -1 if the message is lost.
 func (m *Model) delay(from, to *host) Time {
 	if m.net.cuts[[2]*host{from, to}] > m.now {
 		return -1
@@ -43,19 +44,18 @@ func (m *Model) delay(from, to *host) Time {
 	case n < m.mix.lost:
 		return -1
 	case n < m.mix.lost+m.mix.late:
-		return m.between(ms, 280*ms) // long after its sender has given up
+		return m.between(ms, 280*ms) // long after the sender has timed out
 	case n < m.mix.lost+m.mix.late+95:
 		return m.between(ms, 20*ms)
 	}
 	return m.between(100*us, 1200*us)
 }
 
-// requestLife is how long after it was sent a request is evaluated at all.
+// requestLife is the maximum age at which a request is still evaluated.
 const requestLife = 300 * ms
 
-// call runs f at another host and returns what it answers. An answer that does
-// not come in time leaves the outcome unknown. twice allows the network to
-// deliver the request a second time.
+// call runs f on another host and returns its response. If the response does not arrive in time,
+// the outcome is unknown. twice allows the network to deliver the request a second time.
 func (m *Model) call(p *proc, to *host, twice bool, f func(q *proc) (any, error)) (any, error) {
 	answer := &signal{}
 	life := min(p.deadline, m.now+requestLife)
@@ -87,7 +87,7 @@ func (m *Model) call(p *proc, to *host, twice bool, f func(q *proc) (any, error)
 	return val, err
 }
 
-// patience is how long a caller waits for an answer.
+// patience returns how long a caller waits for a response.
 func (m *Model) patience() Time {
 	if m.calm {
 		return 2000 * ms

@@ -1,22 +1,23 @@
 package model
 
-// membership is the metadata group: who leads it, and the bound that it agreed on.
+// membership models the metadata group: its leader and the persisted upper bound on timestamps.
 type membership struct {
 	m      *Model
 	reps   []*oracle
 	term   uint64
 	leader int
 	bound  uint64
-	outage Time // until then nobody answers
+	outage Time // no oracle responds until this time
 }
 
-// oracle is one member's, of oracle.Oracle. It issues while it believes to lead.
+// oracle models one member's oracle.Oracle. It issues timestamps while it believes that it is the
+// leader.
 type oracle struct {
 	g     *membership
 	host  *host
-	skew  Time // of its clock
+	skew  Time // clock skew
 	leads bool
-	heard uint64 // term that it believes in
+	heard uint64 // the term that it believes is current
 
 	term, next, bound uint64
 	raising           *signal
@@ -24,10 +25,10 @@ type oracle struct {
 
 const boundWindow = 60 * ms
 
-// clock is tso.FromTime of the member's clock.
+// clock returns the member's clock as a timestamp, like tso.FromTime.
 func (o *oracle) clock() uint64 { return o.g.m.inTime(o.g.m.now + o.skew) }
 
-// inTime is how far the clock takes timestamps in a time.
+// inTime converts a duration to the amount by which the clock advances timestamps.
 func (m *Model) inTime(d Time) uint64 { return uint64(max(0, d)/m.tick) * m.step }
 
 func (g *membership) elect(i int) {
@@ -56,7 +57,7 @@ func (g *membership) elect(i int) {
 	})
 }
 
-// fetch is oracle.Fetch for n timestamps: confirm (lead), then take.
+// fetch confirms leadership and then allocates n timestamps. It mirrors Oracle.Fetch.
 func (o *oracle) fetch(p *proc, n uint64) (uint64, error) {
 	m := o.g.m
 	for {
@@ -79,7 +80,7 @@ func (o *oracle) fetch(p *proc, n uint64) (uint64, error) {
 	}
 }
 
-// take is oracle.take.
+// take allocates a range of timestamps below the persisted bound, raising the bound if necessary.
 func (o *oracle) take(p *proc, term, size uint64) (first uint64, again bool, err error) {
 	m := o.g.m
 	for {
@@ -106,7 +107,7 @@ func (o *oracle) take(p *proc, term, size uint64) (first uint64, again bool, err
 	}
 }
 
-// raise is oracle.raise, over the group's log.
+// raise persists a higher bound through the metadata group's log.
 func (o *oracle) raise(from uint64) {
 	g, m := o.g, o.g.m
 	done := &signal{}
@@ -128,8 +129,8 @@ func (o *oracle) raise(from uint64) {
 	})
 }
 
-// oracleClient is a process's tso.Client: one fetch under way, shared by all who
-// asked before it was sent.
+// oracleClient models a process's tso.Client. It has one fetch in flight at a time, which serves
+// all callers that arrived before the fetch was sent.
 type oracleClient struct {
 	m       *Model
 	host    *host
@@ -138,7 +139,7 @@ type oracleClient struct {
 	stale   uint64 // for FetchBeforeRequest
 }
 
-// fetch is tso.Client.Fetch.
+// fetch returns a fresh timestamp. It mirrors tso.Client.Fetch.
 func (c *oracleClient) fetch(p *proc) (uint64, error) {
 	if c.m.broken == FetchBeforeRequest && c.stale != 0 && c.m.chance(300) {
 		return c.stale, nil
@@ -171,7 +172,7 @@ func (c *oracleClient) run(p *proc) {
 	c.busy = false
 }
 
-// ask goes to whoever may be the oracle.
+// ask requests n timestamps from the presumed oracle leader, with retries.
 func (c *oracleClient) ask(p *proc, n uint64) (uint64, error) {
 	g := c.m.meta
 	var err error

@@ -2,10 +2,11 @@ package model
 
 import "slices"
 
-// orphanFor is how long the fate of a write is waited for whose leader changed.
+// orphanFor is how long a shard waits to learn the outcome of a write after a leader change.
 const orphanFor = 100 * ms
 
-// answerOrphan is orphanSet.handleRaftResult.
+// answerOrphan handles Raft's result for an orphan, which is an entry that was in flight when its
+// leader epoch ended. It mirrors orphanage.answer.
 func (s *shard) answerOrphan(e *entry, applied bool, err error) {
 	if !slices.Contains(s.orphans, e) {
 		return
@@ -24,7 +25,7 @@ func (s *shard) answerOrphan(e *entry, applied bool, err error) {
 	}
 }
 
-// answer answers an orphan, once.
+// answer responds to the commands of an orphan, at most once.
 func (s *shard) answer(e *entry, err error) {
 	if i := slices.Index(s.orphans, e); i >= 0 {
 		s.orphans = slices.Delete(s.orphans, i, i+1)
@@ -32,7 +33,8 @@ func (s *shard) answer(e *entry, err error) {
 	}
 }
 
-// settleOrphans is orphanSet.resolveByEntry.
+// settleOrphans responds to the orphans whose outcome follows from an applied entry. It mirrors
+// orphanage.settle.
 func (s *shard) settleOrphans(d completion) {
 	if !d.ok {
 		return
@@ -49,7 +51,8 @@ func (s *shard) settleOrphans(d completion) {
 	}
 }
 
-// installed is leaderState.resetAfterSnapshot with resolveBySnapshot.
+// installed is called after a Raft snapshot is installed. It ends the leader epoch and responds to
+// the orphans that the snapshot covers. It mirrors lead.installed.
 func (s *shard) installed() {
 	s.epoch = s.r.st.epoch
 	s.ready = false

@@ -2,22 +2,22 @@ package model
 
 import "slices"
 
-// group is one shard's Raft group (Ongaro, Ousterhout: "In search of an
-// understandable consensus algorithm", 2014), of as many replicas as the seed says.
+// group is one shard's Raft group (Ongaro and Ousterhout, "In Search of an Understandable Consensus
+// Algorithm", 2014). The seed determines the number of replicas.
 type group struct {
 	m    *Model
 	id   int
 	reps []*replica
-	// applied is what was applied first at each index; its effects are in the
-	// history, and nobody may apply anything else there.
+	// applied holds the first entry applied at each index. Its effects are in the history, and no
+	// replica may apply a different entry at that index.
 	applied []*logEntry
-	moved   Time // when the lead was last taken away on purpose
+	moved   Time // time of the last forced leader change
 }
 
 type logEntry struct {
 	at    int // index, from 1
 	term  uint64
-	entry *entry // nil: of raft's own
+	entry *entry // nil for Raft's no-op entry
 }
 
 type role int
@@ -28,7 +28,7 @@ const (
 	leader
 )
 
-// Times of raft; real ones are ten times as long, or, of messages, as long.
+// Raft timing. Real timeouts are ten times as long, and real message latencies are the same.
 const (
 	beatEvery   = 10 * ms
 	lookEvery   = 20 * ms
@@ -36,8 +36,8 @@ const (
 	nobody      = -1
 )
 
-// replica is one member of a group: its disk, its process, what it has applied,
-// and what it knows as a leader.
+// replica is one member of a Raft group: its disk, its process, its applied state, and its leader
+// state.
 type replica struct {
 	m    *Model
 	g    *group
@@ -46,36 +46,36 @@ type replica struct {
 
 	// On disk.
 	term     uint64
-	vote     int // in term
-	base     int // the log begins behind it
+	vote     int // the vote cast in the current term
+	base     int // the log starts after this index
 	baseTerm uint64
 	log      []*logEntry
-	synced   int    // what lies behind may be lost in a crash
-	disk     *state // as of the last flush: what it lacks is read from the log again
+	synced   int    // entries after this index may be lost in a crash
+	disk     *state // the state at the last flush; later entries are replayed from the log
 
 	// Lost in a crash.
 	role    role
-	leader  int // as far as known
-	votes   int // of a candidate
+	leader  int // the known leader, if any
+	votes   int // votes received as a candidate
 	commit  int
-	peers   []peer // of a leader
-	noop    int    // of a leader: the entry that its term begins with
-	contact Time   // with a leader, or a candidate that got the vote
-	patient Time   // for how long after that
+	peers   []peer // leader only
+	noop    int    // leader only: index of the no-op entry that starts its term
+	contact Time   // last contact with a leader, or last vote granted
+	patient Time   // election timeout, counted from contact
 	storing bool
-	busy    Time // of the disk, until then
-	member       // what package raftgroup adds
+	busy    Time // the disk is busy until this time
+	member       // the state that package raftgroup adds
 
-	deaf   Time // until then it hears nothing of the others, nor they of it
+	deaf   Time // disconnected from the other replicas until this time
 	st     *state
 	shard  *shard
 	oracle *oracleClient
 }
 
-// peer is another replica, as its leader knows it.
+// peer is the leader's view of another replica.
 type peer struct {
 	next, match int
-	asked       Time // no other message until then, or the answer
+	asked       Time // send nothing more until this time or until a response arrives
 	heard       Time
 }
 
@@ -88,10 +88,10 @@ func (r *replica) termAt(at int) uint64 {
 	return r.log[at-r.base-1].term
 }
 
-// quorum tells whether n replicas are a majority.
+// quorum reports whether n replicas are a majority.
 func (g *group) quorum(n int) bool { return 2*n > len(g.reps) }
 
-// at plans what the process of a replica does, unless it crashes before.
+// at schedules f on the replica's process. f does not run if the process crashes first.
 func (r *replica) at(t Time, f func()) {
 	gen := r.host.gen
 	var run func()
@@ -107,7 +107,7 @@ func (r *replica) at(t Time, f func()) {
 	r.m.at(t, run)
 }
 
-// send carries a message to another replica, or loses it.
+// send delivers a message to another replica, or loses it.
 func (r *replica) send(to int, f func(x *replica)) {
 	m, x := r.m, r.g.reps[to]
 	if r.deaf > m.now || m.net.cuts[[2]*host{r.host, x.host}] > m.now {
@@ -128,7 +128,7 @@ func (r *replica) send(to int, f func(x *replica)) {
 	})
 }
 
-// onDisk calls f when what is written now is durable.
+// onDisk calls f once everything written so far is durable.
 func (r *replica) onDisk(f func()) {
 	m := r.m
 	d := m.between(40*us, 250*us)
@@ -139,7 +139,7 @@ func (r *replica) onDisk(f func()) {
 	r.at(r.busy, f)
 }
 
-// tick is raft's timers.
+// tick runs Raft's heartbeat and election timers.
 func (r *replica) tick() {
 	m := r.m
 	d := lookEvery
@@ -166,12 +166,12 @@ func (r *replica) tick() {
 	r.at(m.now+d, r.tick)
 }
 
-// heardOf notes a sign of life of who leads, or will.
+// heardOf resets the election timer after contact with a leader or candidate.
 func (r *replica) heardOf() {
 	r.contact, r.patient = r.m.now, r.m.between(60*ms, 140*ms)
 }
 
-// campaign stands for election.
+// campaign starts an election.
 func (r *replica) campaign() {
 	r.follow(r.term+1, nobody)
 	r.role, r.vote, r.votes = candidate, r.i, 1
@@ -193,7 +193,7 @@ func (r *replica) campaign() {
 	})
 }
 
-// asked is for a vote.
+// asked handles a RequestVote message.
 func (r *replica) asked(from int, term uint64, last int, lastTerm uint64) {
 	if term > r.term {
 		r.follow(term, nobody)
@@ -222,7 +222,7 @@ func (r *replica) voted(sent, term uint64, granted bool) {
 	}
 }
 
-// win begins to lead, with an entry of raft's own.
+// win makes the replica the leader and appends a no-op entry.
 func (r *replica) win() {
 	r.role, r.leader = leader, r.i
 	r.m.trace("shard %d: replica %d leads term %d, log %d, commit %d", r.g.id, r.i, r.term, r.last(), r.commit)
@@ -235,7 +235,7 @@ func (r *replica) win() {
 	r.won()
 }
 
-// follow gives up what was in an earlier term.
+// follow makes the replica a follower, and clears its vote if the term is new.
 func (r *replica) follow(term uint64, whom int) {
 	if term > r.term {
 		r.term, r.vote = term, nobody
@@ -255,7 +255,7 @@ func (r *replica) append(e *entry) *logEntry {
 	return le
 }
 
-// store makes a leader's log durable; only then are others told.
+// store makes the leader's log durable, and only then replicates it.
 func (r *replica) store() {
 	if r.storing {
 		return
@@ -277,7 +277,7 @@ func (r *replica) store() {
 	})
 }
 
-// stored notes that the log is durable up to n, if it still is the same.
+// stored records that the log is durable up to index n, unless that entry has since been replaced.
 func (r *replica) stored(n int, term uint64) {
 	if n > r.synced && n <= r.last() && r.termAt(n) == term {
 		r.synced = n
@@ -287,7 +287,8 @@ func (r *replica) stored(n int, term uint64) {
 	}
 }
 
-// replicate sends all others what they lack; a beat goes to those who lack nothing.
+// replicate sends each follower its missing entries. If beat is set, up-to-date followers get a
+// heartbeat.
 func (r *replica) replicate(beat bool) {
 	for i := range r.peers {
 		if i != r.i {
@@ -315,7 +316,7 @@ func (r *replica) sendEntries(i int, beat bool) {
 	r.send(i, func(x *replica) { x.entries(r.i, term, prev, prevTerm, es, commit) })
 }
 
-// entries takes entries from a leader.
+// entries handles an AppendEntries message.
 func (r *replica) entries(from int, term uint64, prev int, prevTerm uint64, es []*logEntry, commit int) {
 	if !r.heed(from, term) {
 		return
@@ -361,7 +362,8 @@ func (r *replica) entries(from int, term uint64, prev int, prevTerm uint64, es [
 	}
 }
 
-// heed accepts who leads the present term, or a later one.
+// heed accepts the sender as leader if its term is current or newer, and rejects the message
+// otherwise.
 func (r *replica) heed(from int, term uint64) bool {
 	if term < r.term {
 		mine := r.term
@@ -373,7 +375,7 @@ func (r *replica) heed(from int, term uint64) bool {
 	return true
 }
 
-// cut removes what no leader has from the end of the log.
+// cut truncates the log after index n, removing entries that conflict with the leader's.
 func (r *replica) cut(n int) {
 	if n < r.commit {
 		r.m.violate("shard %d: replica %d loses entry %d, of %d that are committed", r.g.id, r.i, n+1, r.commit)
@@ -383,7 +385,8 @@ func (r *replica) cut(n int) {
 	r.synced = min(r.synced, n)
 }
 
-// answered is what a follower says: it has all up to n, or asks for what is behind.
+// answered handles a follower's response. If ok is set, the follower has all entries up to n.
+// Otherwise it asks for the entries after n.
 func (r *replica) answered(i int, sent, term uint64, ok bool, n int) {
 	switch {
 	case term > r.term:
@@ -405,7 +408,7 @@ func (r *replica) answered(i int, sent, term uint64, ok bool, n int) {
 	r.sendEntries(i, false)
 }
 
-// advance commits what a quorum has on disk, once that includes an entry of the
+// advance commits the entries that are durable on a quorum, once they include an entry from the
 // leader's own term.
 func (r *replica) advance() {
 	has := make([]int, 0, len(r.peers))
@@ -439,8 +442,7 @@ func (r *replica) commitTo(n int) {
 	r.at(m.now+d, r.catchUp)
 }
 
-// crash ends the process for a time: what was not durable is lost, in whole or in
-// part.
+// crash stops the process for d. Some or all of its unsynced log is lost.
 func (r *replica) crash(d Time) {
 	if !r.host.up {
 		return

@@ -2,21 +2,21 @@ package model
 
 import "slices"
 
-// member is what package raftgroup knows beside raft. It dies with the process.
+// member is the state that package raftgroup keeps in addition to Raft's. It is lost in a crash.
 type member struct {
-	view    view // as its subscribers were told
-	told    Time // when they were told last
-	fifo    Time // of the last proposal
+	view    view // the leadership last reported to subscribers
+	told    Time // time of the last report
+	fifo    Time // time of the last proposal, which keeps proposals in order
 	waiting []proposal
-	giving  Time // no proposals until then: the lead is handed over
+	giving  Time // proposals are rejected until this time, during a leadership transfer
 	unasked []*signal
 	asking  bool
-	sure    Time // when a quorum last confirmed the lead, for ReadsByLease
+	sure    Time // when a quorum last confirmed leadership, for ReadsByLease
 	changed []*signal
 	fresh   int // entries since the last flush
 }
 
-// lease is raft's.
+// lease is Raft's leader lease.
 const lease = 150 * ms
 
 type view struct {
@@ -29,7 +29,7 @@ type proposal struct {
 	future *signal
 }
 
-// leadership is Group.Leadership.
+// leadership mirrors Group.Leadership.
 func (r *replica) leadership() (leads bool, term uint64) {
 	if r.view.leads && r.role == leader && r.term == r.view.term {
 		return true, r.term
@@ -37,16 +37,16 @@ func (r *replica) leadership() (leads bool, term uint64) {
 	return false, r.term
 }
 
-// won is the part of the watcher that proves a lead: it counts once an entry of its
-// own term is applied.
+// won is called after an election win. Normally it does nothing, because leadership is published
+// only once an entry of the new term is applied.
 func (r *replica) won() {
 	if r.m.broken == ServesUnproven {
 		r.publish(true, r.term)
 	}
 }
 
-// deposed is what follows the loss of the lead: raft does not know what becomes of
-// what it has in its log.
+// deposed handles the loss of leadership. Proposals that are already in the log have an unknown
+// outcome.
 func (r *replica) deposed() {
 	for _, w := range r.waiting {
 		w.future.fire(nil, errUnknown)
@@ -55,7 +55,8 @@ func (r *replica) deposed() {
 	r.publish(false, r.term)
 }
 
-// publish is watcher.publish: subscribers are told in order, and late.
+// publish notifies subscribers of a leadership change, in order and after a delay. It mirrors
+// watcher.publish.
 func (r *replica) publish(leads bool, term uint64) {
 	m := r.m
 	d := m.between(0, 300*us)
@@ -65,15 +66,16 @@ func (r *replica) publish(leads bool, term uint64) {
 	r.told = max(r.told, m.now+d)
 	r.at(r.told, func() {
 		if leads && (r.role != leader || r.term != term) {
-			return // the loss will be told
+			return // the loss of leadership will be published next
 		}
 		r.view = view{leads, term}
 		r.shard.leadership(leads, term)
 	})
 }
 
-// propose is Group.Propose. Raft takes proposals in order, stamps them with the term
-// of the moment, and says of those in its log only that they were applied.
+// propose mirrors Group.Propose. Raft accepts proposals in order and stamps each with its current
+// term. Once a proposal is in the log, the only definite result that Raft reports is that it was
+// applied.
 func (r *replica) propose(e *entry) *signal {
 	m, f := r.m, &signal{}
 	if leads, _ := r.leadership(); !leads {
@@ -99,7 +101,7 @@ func (r *replica) propose(e *entry) *signal {
 	return f
 }
 
-// catchUp applies what is committed.
+// catchUp applies the committed entries.
 func (r *replica) catchUp() {
 	n := min(r.commit, r.synced)
 	if n <= r.st.index {
@@ -138,7 +140,7 @@ func (r *replica) catchUp() {
 	}
 }
 
-// applies tells whether an entry is the first that is applied at its index.
+// applies reports whether le is the first entry that any replica applies at its index.
 func (g *group) applies(le *logEntry) bool {
 	if le.at > len(g.applied) {
 		g.applied = append(g.applied, le)
@@ -150,7 +152,7 @@ func (g *group) applies(le *logEntry) bool {
 	return false
 }
 
-// flush is Group.Snapshot: the state is made durable, and the log cut.
+// flush makes the state durable and truncates the log. It mirrors Group.Snapshot.
 func (r *replica) flush() {
 	r.fresh = 0
 	r.disk = r.st.clone()
@@ -161,8 +163,8 @@ func (r *replica) flush() {
 	}
 }
 
-// confirm is Group.Confirm: this replica led at some moment after the call, and all
-// that was committed at the call is applied.
+// confirm returns nil if this replica was the leader at some moment after the call, and has applied
+// everything that was committed at the time of the call. It mirrors Group.Confirm.
 func (r *replica) confirm(p *proc) error {
 	leads, term := r.leadership()
 	if !leads {
@@ -193,8 +195,8 @@ func (r *replica) confirm(p *proc) error {
 	return nil
 }
 
-// ask is a round of raftnet: the others say in which term they are. It is shared by
-// all who came before it began.
+// ask runs one leadership confirmation round, as raftnet does: the other replicas report their
+// terms. The round serves all callers that arrived before it began.
 func (r *replica) ask() {
 	r.asking = true
 	r.at(r.m.now+r.m.between(0, 100*us), func() {
@@ -236,8 +238,8 @@ func (r *replica) ask() {
 	})
 }
 
-// transfer is Group.Transfer: proposals are refused until another one leads, or it
-// comes to nothing.
+// transfer starts a leadership transfer. Proposals are rejected until another replica takes over or
+// the transfer times out. It mirrors Group.Transfer.
 func (r *replica) transfer(to int) {
 	m := r.m
 	if r.role != leader {
@@ -260,8 +262,8 @@ func (r *replica) transfer(to int) {
 	})
 }
 
-// sendState is what Stream gives a follower that the log does not reach any more:
-// the state of that moment.
+// sendState sends a Raft snapshot of the current state to a follower that needs entries which are
+// no longer in the log.
 func (r *replica) sendState(i int) {
 	m, term := r.m, r.term
 	r.peers[i].asked = m.now + 40*ms
@@ -289,12 +291,12 @@ func (r *replica) sendState(i int) {
 	})
 }
 
-// install takes over a state (fsm.Restore), and begins the log behind it.
+// install installs a Raft snapshot, as fsm.Restore does, and restarts the log after it.
 func (r *replica) install(from int, term uint64, st *state) {
 	if !r.heed(from, term) {
 		return
 	}
-	index := st.index // the state goes on while the answer is under way
+	index := st.index // st may advance before the response is delivered
 	r.onDisk(func() {
 		if r.term != term {
 			return

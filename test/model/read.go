@@ -2,8 +2,8 @@ package model
 
 import "slices"
 
-// read is reads.read with reads.view: the values of keys at ts, 0 for the newest,
-// over what transaction id has written here.
+// read returns the values of keys at ts, or the newest values if ts is 0. The writes of transaction
+// id on this shard take precedence. It mirrors reads.read.
 func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int) (map[string][]int, error) {
 	if ts != 0 && s.m.broken != ReadsTheFuture {
 		if err := s.checkIssued(p, ts); err != nil {
@@ -58,7 +58,7 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 				return view, nil
 			}
 			if s.m.broken == NewestMixes {
-				// The intents that turned out committed, over the view from before.
+				// Overlay the intents that turned out to be committed on the earlier view.
 				for _, pr := range asked {
 					for _, w := range pr.writes {
 						if _, mine := own[w.key]; pr.commit != 0 && w.val != nil && !mine && view[w.key] != nil {
@@ -69,12 +69,13 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 				return view, nil
 			}
 			ts = max(latest, s.maxRead)
-			confirmed = false // of a younger timestamp
+			confirmed = false // the newer timestamp needs a new confirmation
 		}
 	}
 }
 
-// pin is reads.pin.
+// pin tries to build a read's view. It also returns the prepared transactions to ask about, or an
+// entry to wait for. It mirrors reads.pin.
 func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]int) (view map[string][]int, asked []*prepared, wait *signal, err error) {
 	if err := s.check(epoch); err != nil {
 		return nil, nil, nil, err
@@ -133,7 +134,8 @@ func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]i
 	return view, asked, nil, nil
 }
 
-// inFlightBelow is proposer.inFlightBelow.
+// inFlightBelow returns a signal for the last unapplied entry that writes at or below ts, or nil.
+// It mirrors proposer.inFlightBelow.
 func (s *shard) inFlightBelow(ts uint64) *signal {
 	number := uint64(0)
 	for _, es := range [2][]*entry{s.flying, s.queue} {
@@ -146,7 +148,8 @@ func (s *shard) inFlightBelow(ts uint64) *signal {
 	return s.settled(number)
 }
 
-// captured is reads.captured.
+// captured examines the intents on keys. It returns the versions known to be committed, the
+// transactions whose outcome is needed, and the entry to wait for. It mirrors reads.captured.
 func (s *shard) captured(ts uint64, keys []string) (committed map[string]version, ask []*prepared, ending uint64) {
 	if ts == 0 && s.m.broken == NewestOverlooksIntents {
 		return nil, nil, 0
@@ -194,7 +197,8 @@ func (s *shard) captured(ts uint64, keys []string) (committed map[string]version
 	return committed, ask, ending
 }
 
-// ask is preparedTxns.fetchOutcomes.
+// ask looks up the outcomes of prepared transactions in parallel and returns the latest commit
+// timestamp. It mirrors preparedTxns.ask.
 func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err error) {
 	done := make([]*signal, len(ps))
 	for i, pr := range ps {
@@ -219,7 +223,8 @@ func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err erro
 	return latest, err
 }
 
-// checkIssued is reads.checkIssued.
+// checkIssued rejects a read timestamp that the oracle has not issued yet. It mirrors
+// reads.checkIssued.
 func (s *shard) checkIssued(p *proc, ts uint64) error {
 	if ts < s.issued+s.m.step {
 		return nil

@@ -1,58 +1,58 @@
 package model
 
-// Rule is one rule of the protocol. A model that is made with one breaks it; the
-// zero Rule breaks none.
+// Rule is one rule of the protocol, named after the bug that breaks it. A model created with a Rule
+// has that bug. The zero Rule injects no bug.
 type Rule int
 
 const (
 	None Rule = iota
 
 	// The oracle.
-	OracleAboveBound    // issues at or above the persisted bound
+	OracleAboveBound    // issues timestamps at or above the persisted bound
 	OracleStartsAtClock // a new leader starts at its clock, not above the bound
-	FetchUnconfirmed    // a deposed leader answers
+	FetchUnconfirmed    // a deposed leader issues timestamps
 
 	// A shard's timestamps.
-	FetchBeforeRequest    // a timestamp in stock, fetched before the request came
-	AssignBelowMaxRead    // not above maxRead
-	AssignAboveIssued     // above what the oracle issues next
-	WriteSeesMaxReadFirst // a write reads maxRead, and is in flight later
+	FetchBeforeRequest    // uses a timestamp that was fetched before the request arrived
+	AssignBelowMaxRead    // assigns a timestamp that is not above maxRead
+	AssignAboveIssued     // assigns a timestamp that the oracle has yet to issue
+	WriteSeesMaxReadFirst // a write reads maxRead, but becomes in flight only later
 	ReadLeavesNoTrace     // a read at T does not raise maxRead
-	LooksBeforeMaxRead    // a read looks at what is in flight, and raises maxRead later
-	InFlightIgnored       // a read at T does not wait for what is in flight
+	LooksBeforeMaxRead    // a read checks in-flight writes before it raises maxRead
+	InFlightIgnored       // a read at T does not wait for in-flight writes
 	LearnedNotRead        // a learned commit timestamp does not raise maxRead
 	LeaderWithoutFetch    // a new leader starts without a fresh timestamp
-	ReadsTheFuture        // a read above anything issued is served
+	ReadsTheFuture        // a read above every issued timestamp is served
 	CheckIsNoRead         // a failed check does not raise maxRead (tikv#11315)
 
-	// Leadership, runs and entries.
-	ReadUnconfirmed    // a deposed leader answers reads
-	CheckUnconfirmed   // a deposed leader answers failed checks
-	ApplyIgnoresTerm   // an entry of an earlier term's evaluation is applied
+	// Leadership, leader epochs and entries.
+	ReadUnconfirmed    // a deposed leader serves reads
+	CheckUnconfirmed   // a deposed leader reports failed checks
+	ApplyIgnoresTerm   // an entry evaluated in an earlier term is applied
 	ApplyIgnoresGaps   // an entry is applied without its predecessor
-	ApplyIgnoresEpoch  // an entry is applied after the hand-over
-	RunNotSettled      // a run begins while entries of the last are under way
-	FailedRunIsSafe    // one entry that was not proposed proves it for those before it
-	PendingKept        // the pending writes of a dropped run are evaluated over
-	AnswerBeforeApply  // an answer goes out before its entry is applied
-	CheckOverPending   // a check that failed over pending writes is answered before they are applied
-	OwnReadOverPending // a transaction reads what it wrote over pending writes before they are applied
-	LateLockKept       // a lock that is granted after the Release stays
+	ApplyIgnoresEpoch  // an entry is applied after the shard's epoch has changed
+	RunNotSettled      // a leader epoch starts while the previous one's entries are in flight
+	FailedRunIsSafe    // one rejected proposal is taken as proof that earlier ones failed
+	PendingKept        // the pending writes of an ended leader epoch stay visible
+	AnswerBeforeApply  // a response is sent before its entry is applied
+	CheckOverPending   // a check that failed on pending writes is reported before they are applied
+	OwnReadOverPending // a transaction reads own writes that depend on unapplied pending writes
+	LateLockKept       // a lock granted after the Release is never released
 
-	// Several replicas.
-	AckBeforeQuorum   // a leader commits what only it has
-	AckBeforeSync     // a follower acknowledges what it has not synced
-	OldLogElected     // a vote for who lacks what the voter has
-	VotesTwice        // a replica votes for two in one term
+	// Replication.
+	AckBeforeQuorum   // a leader commits entries that only it has
+	AckBeforeSync     // a follower acknowledges entries before syncing them
+	OldLogElected     // a replica votes for a candidate whose log is behind its own
+	VotesTwice        // a replica votes twice in one term
 	ServesUnproven    // a leader serves before an entry of its own term is applied
-	ReadsByLease      // a read takes a confirmation from before it came
+	ReadsByLease      // a read reuses a leadership confirmation from before it arrived
 	UnknownIsSafe     // a write whose leader was deposed counts as not proposed
-	OvertakenAccepted // a write that a later term has overtaken counts as carried out
-	InstallProvesLoss // a received state that does not tell of a write proves that it failed
-	LocksOutliveRun   // locks and overlays outlive the lead that they were taken under
-	MarksNotLoaded    // a new leader knows nothing of what is prepared
-	OutcomesNotLoaded // a new leader knows no outcomes
-	// A received state lacks a part.
+	OvertakenAccepted // a write superseded by a later term counts as executed
+	InstallProvesLoss // a Raft snapshot that does not mention a write is taken as proof that it failed
+	LocksOutliveRun   // locks and write buffers survive the end of their leader epoch
+	MarksNotLoaded    // a new leader does not load prepare records
+	OutcomesNotLoaded // a new leader does not load statement outcomes
+	// An installed Raft snapshot lacks one part of the state.
 	InstalledWithoutMarks
 	InstalledWithoutRecords
 	InstalledWithoutOutcomes
@@ -62,64 +62,64 @@ const (
 
 	// Prepare, Commit and Decide.
 	OverlayNotWhole         // statement numbers are not compared
-	SnapshotIgnored         // REPEATABLE READ writes over what came after the snapshot
+	SnapshotIgnored         // REPEATABLE READ overwrites versions newer than its snapshot
 	MinCommitBelowMaxRead   // minCommit is not above maxRead
-	PrepareSeesMaxReadFirst // a Prepare reads maxRead, and is visible later
+	PrepareSeesMaxReadFirst // a Prepare reads maxRead, but becomes visible only later
 	LastOutcomeWins         // a Decide replaces the record
-	AbortNotRecorded        // an abort leaves no record for those who ask, and for the late Commit
-	PresumedAbort           // who asks for an undecided transaction is told that it aborted
-	CommitUnconfirmed       // a deposed leader that lacks the overlay says that nothing was committed
-	CommitTwice             // two Commits at the same time carry the transaction out twice
-	UnknownForgotten        // the coordinator takes a refused retry for a refused Commit
-	ResolveBeforeDecide     // participants are told before the record is there
+	AbortNotRecorded        // an abort leaves no record for inquiries or for a late Commit
+	PresumedAbort           // an inquiry about an undecided transaction reports an abort
+	CommitUnconfirmed       // a deposed leader without the write buffer reports that nothing committed
+	CommitTwice             // two concurrent Commits execute the transaction twice
+	UnknownForgotten        // the coordinator treats a rejected retry as a rejected Commit
+	ResolveBeforeDecide     // participants receive the outcome before the record is written
 
-	// The anchor, which does not prepare.
-	CommitWithoutFetch        // it commits at a timestamp that it had before the Commit came
-	CommitWithoutPrepare      // it gets the Commit although a Prepare was not answered
-	LockingAnchorUnrecorded   // where it has only locked it writes no record
-	RecordWithoutParticipants // its record does not say who has to be told
-	AbortAnswerIgnored        // after a Commit without an answer, to ask for the abort is to have it
+	// The primary shard, which does not prepare.
+	CommitWithoutFetch        // it commits at a timestamp obtained before the Commit arrived
+	CommitWithoutPrepare      // it receives the Commit although a Prepare got no response
+	LockingAnchorUnrecorded   // it writes no record if it holds only locks
+	RecordWithoutParticipants // its record does not list the participants
+	AbortAnswerIgnored        // after an unanswered Commit, requesting an abort is assumed to succeed
 
-	// Statements that bring their Prepare.
-	BundleWaits   // one waits for a lock, while another shard may have prepared
-	BundleKeepsID // what was given up is tried again under the same ID
+	// Statements that are sent together with their Prepare.
+	BundleWaits   // such a statement waits for a lock while another shard may have prepared
+	BundleKeepsID // an abandoned attempt is retried with the same transaction ID
 
 	// Intents.
 	NewestOverlooksIntents  // a read of the newest overlooks intents (tikv#8589)
-	NewestMixes             // an intent that turns out committed is laid over the older view
-	DecidedIntentOverlooked // a decided intent that is no version yet is overlooked
-	InquireUnconfirmed      // a deposed anchor says that nothing is decided
-	IntentNotAsked          // a read at T >= minCommit does not ask the anchor
+	NewestMixes             // an intent that turns out to be committed is overlaid on the older view
+	DecidedIntentOverlooked // a decided intent that is not yet a version is overlooked
+	InquireUnconfirmed      // a deposed primary shard leader reports that nothing is decided
+	IntentNotAsked          // a read at T >= minCommit does not ask the primary shard
 	WriterPassesIntent      // an intent does not hold its row's lock
 
-	// What large transactions write out early.
-	EarlySeen              // a reader sees what nobody has decided
-	EarlyNotLocked         // what is written out holds no lock
-	EarlyLeftBehind        // what was written out by who cannot commit any more stays
-	PreparedAreaDropped    // a new leader takes what is prepared for garbage
-	CommittedAreaForgotten // a new leader knows nothing of what is committed and no version yet
-	CommittedAreaMissed    // a reader overlooks it
-	EvaluatedBelowArea     // a writer does
-	MoveTornApart          // it leaves its area in one entry, and becomes a version in the next
-	HorizonPassesArea      // the horizon passes it
+	// Spill areas of large transactions.
+	EarlySeen              // a reader sees undecided spilled writes
+	EarlyNotLocked         // spilled writes hold no locks
+	EarlyLeftBehind        // the spill area of a transaction that can no longer commit is not deleted
+	PreparedAreaDropped    // a new leader deletes a prepared spill area as garbage
+	CommittedAreaForgotten // a new leader forgets committed writes that are not yet versions
+	CommittedAreaMissed    // a reader overlooks a committed spill area
+	EvaluatedBelowArea     // a writer overlooks a committed spill area
+	MoveTornApart          // a write leaves its area in one entry and becomes a version in the next
+	HorizonPassesArea      // the GC horizon passes a committed spill area
 
-	// Recovery and memory.
-	RenewalIgnored    // recovery aborts what was renewed
-	NeverRecovered    // nobody goes after intents
-	ForgetsUntold     // a record is forgotten before its participants were told
+	// Recovery and garbage collection.
+	RenewalIgnored    // recovery aborts a transaction that was renewed
+	NeverRecovered    // abandoned intents are never resolved
+	ForgetsUntold     // a record is deleted before its participants have the outcome
 	HorizonPassesMark // the horizon passes a minCommit
 	ReadsBelowHorizon // a read below the horizon is served
 
-	// Keyed statements.
-	KeyNotChecked         // what was settled is evaluated
-	KeyOutsideLatch       // the key is looked at before the evaluation
-	CommitIgnoresKey      // a Commit with participants is carried out that was settled
+	// Statements with an idempotency key.
+	KeyNotChecked         // a statement whose key already has an outcome is evaluated
+	KeyOutsideLatch       // the key is checked before the evaluation, not atomically with it
+	CommitIgnoresKey      // a Commit with participants executes although its key has an outcome
 	OutcomeNotRemembered  // the outcome is not in the entry
-	OutcomesOfADroppedRun // what a leader remembers outlives its run
-	SettleUnconfirmed     // what a deposed leader says of an outcome counts
-	SettleNotRecorded     // what was not carried out is not refused afterwards
-	SettlesOneShard       // a try looks for the outcome of those before it at one shard only
-	ResentUnsettled       // a statement whose answer was lost is sent again
+	OutcomesOfADroppedRun // a leader's cached outcomes survive the end of its leader epoch
+	SettleUnconfirmed     // an outcome reported by a deposed leader is trusted
+	SettleNotRecorded     // a statement reported as not executed is not rejected afterwards
+	SettlesOneShard       // a retry looks for earlier attempts on only one shard
+	ResentUnsettled       // a statement whose response was lost is simply sent again
 
 	ruleCount
 )

@@ -7,17 +7,17 @@ import (
 	"slices"
 )
 
-// What of a leader waits, and for how long.
+// The timeouts and limits of a shard leader.
 const (
 	renewEvery   = 50 * ms
 	renewWithin  = 250 * ms
 	recoverAfter = 150 * ms
-	recordsFor   = 900 * ms // more than requestLife, as the protocol's 15 min are more than its 5
+	recordsFor   = 900 * ms // exceeds requestLife, as 15 min exceeds 5 min in the real protocol
 	maxInFlight  = 2
 )
 
-// shard is Shard: what a replica knows as its group's leader. It dies with the
-// process.
+// shard models shard.Shard: the in-memory state of a replica acting as leader. It is lost in a
+// crash.
 type shard struct {
 	m *Model
 	r *replica
@@ -33,22 +33,22 @@ type shard struct {
 
 	queue     []*entry
 	flying    []*entry
-	orphans   []*entry // in flight when their run ended
+	orphans   []*entry // entries that were in flight when their leader epoch ended
 	proposing bool
 	pending   map[string]pendingWrite
 
 	locks    lockTable
 	txns     map[int]*txn
 	prepared map[int]*prepared
-	// early are the areas of undecided transactions, committed those that are not
-	// versions yet; areas is the highest number in use.
+	// early holds the spill areas of undecided transactions, and committed holds those whose writes
+	// are not yet versions. areas is the highest area number in use.
 	early     []*area
 	committed []*area
 	areas     int
-	waiting   map[int]*signal // Inquire, by transaction
+	waiting   map[int]*signal // blocked Inquire requests, by transaction
 	renewed   map[int]Time
 	asked     map[int]Time
-	outcomes  map[int]lastOutcome // by lane
+	outcomes  map[int]lastOutcome // by idempotency session
 }
 
 func newShard(m *Model, r *replica) *shard {
@@ -69,7 +69,7 @@ func (s *shard) clear() {
 	}
 }
 
-// leadership is leaderState.onLeadershipChange.
+// leadership handles a leadership change. It mirrors lead.leadership.
 func (s *shard) leadership(leads bool, term uint64) {
 	if s.ready && (!leads || term != s.term) {
 		s.ready = false
@@ -81,7 +81,7 @@ func (s *shard) leadership(leads bool, term uint64) {
 	}
 }
 
-// relead is leaderState.beginRunAsync.
+// relead keeps trying to start a new leader epoch in the current term. It mirrors lead.relead.
 func (s *shard) relead() {
 	term := s.term
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
@@ -91,7 +91,8 @@ func (s *shard) relead() {
 	})
 }
 
-// lead is leaderState.beginRun.
+// lead starts a leader epoch, fetches a timestamp, loads the leader's state and starts serving. It
+// mirrors lead.lead.
 func (s *shard) lead(p *proc, term uint64) error {
 	if leads, now := s.r.leadership(); !leads || now != term {
 		return nil
@@ -120,7 +121,8 @@ func (s *shard) lead(p *proc, term uint64) error {
 	return nil
 }
 
-// begins is leaderState.proposeFirstEntry.
+// begins proposes the first entry of a new leader epoch and waits until it is applied. It mirrors
+// lead.begins.
 func (s *shard) begins(p *proc, term uint64) (run, error) {
 	if s.ready || s.term != term {
 		return run{}, nil
@@ -136,7 +138,7 @@ func (s *shard) begins(p *proc, term uint64) (run, error) {
 	switch s.m.broken {
 	case ServesUnproven:
 		return began, nil
-	case RunNotSettled: // it waits only until raft has refused it, or taken it
+	case RunNotSettled: // wait only until Raft has rejected or accepted the entry
 		if _, err := p.awaitUntil(f, s.m.now+ms); err == errDeadline {
 			return began, nil
 		}
@@ -148,7 +150,7 @@ func (s *shard) begins(p *proc, term uint64) (run, error) {
 	return began, err
 }
 
-// adopt is load and adopt, but for what concerns areas.
+// adopt rebuilds a new leader's state from the replicated state, except for the spill areas.
 func (s *shard) adopt() {
 	s.horizon = s.r.st.horizon
 	for _, id := range s.r.st.marksInOrder() {
@@ -175,7 +177,8 @@ func (s *shard) adopt() {
 	}
 }
 
-// fetch is Shard.fetch, and the way from there to the mutex.
+// fetch gets a timestamp like Shard.fetch, and then simulates the delay until the shard's mutex is
+// acquired.
 func (s *shard) fetch(p *proc) (uint64, error) {
 	ts, err := s.r.oracle.fetch(p)
 	if err == nil && !s.m.calm {
@@ -191,7 +194,8 @@ func (s *shard) fetch(p *proc) (uint64, error) {
 	return ts, err
 }
 
-// check is leaderState.check.
+// check verifies that the replica is a ready leader and that the shard has the given epoch. It
+// mirrors lead.check.
 func (s *shard) check(epoch uint64) error {
 	if !s.ready {
 		return errNotLeader
@@ -202,7 +206,8 @@ func (s *shard) check(epoch uint64) error {
 	return nil
 }
 
-// assign is timestamps.assign.
+// assign chooses a write timestamp above maxRead. It returns false if the caller must fetch again.
+// It mirrors timestamps.assign.
 func (s *shard) assign(fresh uint64) (uint64, bool) {
 	s.issued = max(s.issued, fresh)
 	if s.m.broken == AssignBelowMaxRead {
@@ -212,7 +217,8 @@ func (s *shard) assign(fresh uint64) (uint64, bool) {
 	return ts, ts < s.issued+s.m.step || s.m.broken == AssignAboveIssued
 }
 
-// open is proposer.open. Entries are small, so that a run has many.
+// open returns the entry that is being filled. Entries are kept small so that a leader epoch has
+// many. It mirrors proposer.open.
 func (s *shard) open() *entry {
 	if n := len(s.queue); n > 0 && len(s.queue[n-1].cmds) < 3 {
 		return s.queue[n-1]
@@ -223,7 +229,8 @@ func (s *shard) open() *entry {
 	return e
 }
 
-// set is proposer.set and proposer.setSystem.
+// set adds a write to e and makes it a pending write. It mirrors proposer.set and
+// proposer.setSystem.
 func (s *shard) set(e *entry, key string, ts uint64, val any) {
 	w := write{key, ts, val}
 	e.writes = append(e.writes, w)
@@ -231,7 +238,7 @@ func (s *shard) set(e *entry, key string, ts uint64, val any) {
 	s.pending[key] = pendingWrite{w, e.number}
 }
 
-// stamp is proposer.stamp.
+// stamp records that e writes at ts. It mirrors proposer.stamp.
 func (s *shard) stamp(e *entry, ts uint64) {
 	if e.minTS == 0 || ts < e.minTS {
 		e.minTS = ts
@@ -239,7 +246,7 @@ func (s *shard) stamp(e *entry, ts uint64) {
 	s.maxRead = max(s.maxRead, ts)
 }
 
-// submit is proposer.submit.
+// submit makes c fire when e is applied or fails. It mirrors proposer.submit.
 func (s *shard) submit(e *entry, c *signal) {
 	if s.m.broken == AnswerBeforeApply {
 		c.fire(nil, nil)
@@ -248,7 +255,7 @@ func (s *shard) submit(e *entry, c *signal) {
 	s.kick()
 }
 
-// kick starts the proposer, which is proposer.propose.
+// kick starts proposing the queued entries. It mirrors proposer.propose.
 func (s *shard) kick() {
 	if s.proposing {
 		return
@@ -267,7 +274,7 @@ func (s *shard) kick() {
 	})
 }
 
-// propose is what proposeNext does of an entry, and watch.
+// propose hands one entry to Raft and watches its result.
 func (s *shard) propose(e *entry) {
 	f := s.r.propose(e)
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
@@ -285,7 +292,8 @@ func (s *shard) propose(e *entry) {
 	})
 }
 
-// settled is proposer.whenApplied.
+// settled returns a signal that fires when the numbered entry is applied, or nil if it already is.
+// It mirrors proposer.settled.
 func (s *shard) settled(number uint64) *signal {
 	if number == 0 || s.m.broken == AnswerBeforeApply {
 		return nil
@@ -305,7 +313,8 @@ func (s *shard) settled(number uint64) *signal {
 	return nil
 }
 
-// waitFor is proposer.waitFor.
+// waitFor waits for c. For a write, a timeout means that the outcome is unknown. It mirrors
+// proposer.waitFor.
 func (p *proc) waitFor(c *signal, wrote bool) error {
 	if c == nil {
 		return nil
@@ -317,7 +326,8 @@ func (p *proc) waitFor(c *signal, wrote bool) error {
 	return err
 }
 
-// endRun is leaderState.endRun. err is what a proposal failed by.
+// endRun ends the leader epoch. err is the error of the proposal that failed, if any. It mirrors
+// lead.endRun.
 func (s *shard) endRun(err error) {
 	s.m.trace("shard %d: replica %d ends run %v: %v", s.r.g.id, s.r.i, s.run, err)
 	for _, e := range s.flying {
@@ -360,7 +370,7 @@ func (e *entry) fail(err error) {
 	e.cmds = nil
 }
 
-// complete is proposer.complete.
+// complete finishes the commands of applied entries. It mirrors proposer.complete.
 func (s *shard) complete(done []completion) {
 	s.epoch = s.r.st.epoch
 	for _, d := range done {
@@ -393,8 +403,8 @@ func (s *shard) complete(done []completion) {
 	}
 }
 
-// newest is eval.newest: pending writes, then the store; dep is the entry that
-// an answer rests on.
+// newest returns the newest version of key, from the pending writes or else from the store. dep is
+// the entry that must be applied before a response may rely on it. It mirrors eval.newest.
 func (s *shard) newest(key string) (v version, dep uint64) {
 	if w, ok := s.pending[key]; ok {
 		return version{w.ts, w.val.([]int)}, w.number
@@ -409,7 +419,7 @@ func (s *shard) newest(key string) (v version, dep uint64) {
 	return s.overAreas(v, key, 1<<63), dep
 }
 
-// system is eval.system.
+// system is like newest, for one of the shard's internal keys. It mirrors eval.system.
 func (s *shard) system(key string) (val any, dep uint64) {
 	if w, ok := s.pending[key]; ok {
 		return w.val, w.number
@@ -430,7 +440,7 @@ func outcomeKey(id int) string { return fmt.Sprintf("o%d", id) }
 
 func sorted(seq iter.Seq[int]) []int { return slices.Sorted(seq) }
 
-// lockTable is the rows' locks: all exclusive, handed on in order.
+// lockTable holds the row locks. All locks are exclusive and are granted in FIFO order.
 type lockTable map[string]*lock
 
 type lock struct {
@@ -479,7 +489,7 @@ func (t lockTable) fail() {
 	}
 }
 
-// await waits for a lock that somebody else has.
+// awaitLock waits for a lock that another transaction holds.
 func (s *shard) awaitLock(p *proc, tx *txn, key string) error {
 	l := s.locks[key]
 	w := &waiter{tx, &signal{}}

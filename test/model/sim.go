@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 )
 
-// Time is virtual, in microseconds. The model's second is the protocol's ten:
-// what takes it 1 s takes 100 ms here.
+// Time is virtual time in microseconds. The model runs ten times as fast as the protocol, so a real
+// timeout of 1 s is 100 ms here.
 type Time = int64
 
 const (
@@ -15,15 +15,15 @@ const (
 	ms Time = 1000 * us
 )
 
-// event is something that happens at a time; those of one time happen in the
-// order in which they were planned.
+// event is a scheduled action. Events with the same time run in the order in which they were
+// scheduled.
 type event struct {
 	at  Time
 	seq uint64
 	run func()
 }
 
-// sim is virtual time: a heap of events, and one source of chance.
+// sim is the discrete-event simulator: a heap of events and one source of randomness.
 type sim struct {
 	now    Time
 	seq    uint64
@@ -31,7 +31,7 @@ type sim struct {
 	rng    *rand.Rand
 	procs  map[*proc]struct{}
 	steps  int
-	// keep says whether trace lines are kept; most runs need none.
+	// keep enables the trace, which most simulations do not need.
 	keep     bool
 	lines    []string
 	violated error
@@ -41,7 +41,7 @@ func newSim(seed uint64) *sim {
 	return &sim{rng: rand.New(rand.NewPCG(seed, 0x6d6f64656c)), procs: map[*proc]struct{}{}}
 }
 
-// at plans an event.
+// at schedules an event.
 func (m *sim) at(t Time, run func()) {
 	m.seq++
 	m.events = append(m.events, event{max(t, m.now), m.seq, run})
@@ -58,8 +58,8 @@ func (m *sim) at(t Time, run func()) {
 
 func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
 
-// next takes the first event off the heap and carries it out; false if there is
-// none before until, or a rule was seen broken.
+// next runs the earliest event. It returns false if no event is due by until, or if an invariant
+// has been violated.
 func (m *sim) next(until Time) bool {
 	h := m.events
 	if m.violated != nil || len(h) == 0 || h[0].at > until {
@@ -89,7 +89,7 @@ func (m *sim) next(until Time) bool {
 	return true
 }
 
-// stop ends all processes, so that nothing of the run stays.
+// stop ends all threads, so that the simulation leaks nothing.
 func (m *sim) stop() {
 	for p := range m.procs {
 		p.stop()
@@ -97,7 +97,7 @@ func (m *sim) stop() {
 	m.procs, m.events = nil, nil
 }
 
-// chance is true in n of 1000 cases.
+// chance returns true with a probability of n per 1000.
 func (m *sim) chance(n int) bool { return m.rng.IntN(1000) < n }
 
 // between returns a time in [a, b].
@@ -109,7 +109,7 @@ func (m *sim) trace(format string, args ...any) {
 	}
 }
 
-// violate notes the first thing that must not be.
+// violate records the first invariant violation.
 func (m *sim) violate(format string, args ...any) {
 	if m.violated == nil {
 		m.violated = fmt.Errorf(format, args...)
@@ -117,27 +117,26 @@ func (m *sim) violate(format string, args ...any) {
 	}
 }
 
-// host is a process that can crash and pause. What runs in it dies with its
-// incarnation.
+// host is a process that can crash and pause. A crash kills all of its threads.
 type host struct {
 	name   string
 	up     bool
 	gen    int
-	paused Time // until then nothing runs
+	paused Time // nothing runs until this time
 	hints  map[int]hint
 }
 
-// proc is a thread of a host, as a coroutine: one runs at a time, and only to
-// its next wait.
+// proc is a thread of a host, implemented as a coroutine. Only one thread runs at a time, until its
+// next wait.
 type proc struct {
 	m        *sim
 	host     *host
 	gen      int
-	deadline Time // of the request that it serves
+	deadline Time // the deadline of the request that it serves
 	resume   func() (struct{}, bool)
 	stop     func()
 	yield    func(struct{}) bool
-	token    uint64 // of the wait; a wake-up for an earlier one is stale
+	token    uint64 // identifies the current wait, so that stale wake-ups are ignored
 	over     bool
 }
 
@@ -184,7 +183,7 @@ func (p *proc) step(token uint64) {
 	}
 }
 
-// block gives up control until the wait's wake-up.
+// block yields until the thread is woken.
 func (p *proc) block() {
 	if !p.yield(struct{}{}) {
 		panic(killed{})

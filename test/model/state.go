@@ -5,49 +5,49 @@ import (
 	"slices"
 )
 
-// run is state.Run.
+// run is a leader epoch. It mirrors state.Run.
 type run struct {
 	term uint64
 	id   uint64
 }
 
-// after is Run.After.
+// after reports whether r is a later leader epoch than o.
 func (r run) after(o run) bool { return r.term > o.term || r.term == o.term && r.id > o.id }
 
-// version is one value of a key: the IDs of all that were appended to it.
+// version is one value of a key: the list of all IDs appended so far.
 type version struct {
 	ts  uint64
 	val []int
 }
 
-// mark is a prepared transaction at a participant, intents included.
+// mark is the prepare record of a transaction on a participant, including its intents.
 type mark struct {
 	anchor    int
 	minCommit uint64
 	writes    []intent
-	served    uint64 // the highest timestamp that the shard had served a read at before
+	served    uint64 // the highest timestamp at which the shard had served a read before
 }
 
-// intent is an undecided write, or a lock alone.
+// intent is an undecided write, or only a lock.
 type intent struct {
 	key string
 	val []int // nil: a lock
 }
 
-// record is an anchor's: how a transaction ended.
+// record is the transaction record on the primary shard, which holds the outcome.
 type record struct {
 	commit       uint64 // 0: aborted
-	at           uint64 // its age
+	at           uint64 // the timestamp from which its age is measured
 	participants []int
 }
 
-// outcome is the last one of a lane's statements: of the evaluation seq, or nothing
-// up to it.
+// outcome is the last outcome in an idempotency session. Either evaluation seq was executed, or
+// aborted is set and no evaluation of the statement up to seq may execute.
 type outcome struct {
 	seq     int
 	aborted bool
 	commit  uint64
-	id      int // what the evaluation appended
+	id      int // the ID that the evaluation appended
 }
 
 // write is one key of an entry.
@@ -57,7 +57,8 @@ type write struct {
 	val any // []int, *mark, *record, *outcome, or nil: deleted
 }
 
-// entry is entry.go's: the writes of commands, from evaluation until applied.
+// entry is a log entry. It holds the writes of several commands from their evaluation until it is
+// applied.
 type entry struct {
 	run     run
 	number  uint64
@@ -65,17 +66,17 @@ type entry struct {
 	minTS   uint64
 	writes  []write
 	horizon uint64
-	bump    bool // raises the epoch: the shard is handed over
+	bump    bool // increments the shard's epoch, as a split does
 	keys    []string
 	cmds    []*signal
 	then    []func()
-	orphan  bool // its run ended while it was in flight
+	orphan  bool // its leader epoch ended while it was in flight
 }
 
-// state is what a replica has applied.
+// state is a replica's applied state.
 type state struct {
 	index    int
-	term     uint64 // of the entry at index
+	term     uint64 // the term of the entry at index
 	run      run
 	number   uint64
 	epoch    uint64
@@ -91,7 +92,8 @@ func newState() *state {
 	return &state{epoch: 1, versions: map[string][]version{}, marks: map[int]*mark{}, records: map[int]*record{}, outcomes: map[int]*outcome{}, areas: map[int]*areaState{}}
 }
 
-// clone copies a state. What lies in it is not changed any more, but for areas.
+// clone copies a state. Only the spill areas are copied deeply, because the other values are
+// immutable.
 func (s *state) clone() *state {
 	c := *s
 	c.versions = make(map[string][]version, len(s.versions))
@@ -108,8 +110,8 @@ func (s *state) clone() *state {
 	return &c
 }
 
-// equal tells whether replicas have the same state. Old versions are removed by each
-// in its own time.
+// equal reports whether two replicas have the same state. It ignores old versions, because each
+// replica removes them on its own schedule.
 func (s *state) equal(o *state) bool {
 	if s.run != o.run || s.number != o.number || s.epoch != o.epoch || s.horizon != o.horizon || len(s.areas) != len(o.areas) {
 		return false
@@ -122,14 +124,14 @@ func (s *state) equal(o *state) bool {
 	return maps.Equal(s.marks, o.marks) && maps.Equal(s.records, o.records) && maps.Equal(s.outcomes, o.outcomes)
 }
 
-// completion says that an entry was applied, or dropped.
+// completion reports whether an entry was applied or dropped.
 type completion struct {
 	run    run
 	number uint64
 	ok     bool
 }
 
-// follows is header.follows.
+// follows reports whether e is the valid next entry for s. It mirrors header.follows.
 func (e *entry) follows(m *Model, s *state, logTerm uint64) bool {
 	if e.run.term != logTerm && m.broken != ApplyIgnoresTerm {
 		return false
@@ -146,7 +148,8 @@ func (e *entry) follows(m *Model, s *state, logTerm uint64) bool {
 	return e.run.after(s.run) && e.number == 1
 }
 
-// apply is fsm.apply. What is applied first goes into the history.
+// apply applies an entry. If this replica is the first to apply it, its effects are added to the
+// history. It mirrors fsm.apply.
 func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 	e := le.entry
 	if !e.follows(m, s, le.term) {
@@ -154,7 +157,7 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 	}
 	s.run, s.number = e.run, e.number
 	if e.epoch != s.epoch {
-		return completion{e.run, e.number, true} // to what was handed over: nobody reads it
+		return completion{e.run, e.number, true} // the writes go to data that was split off and is never read
 	}
 	for _, w := range e.writes {
 		id := idOf(w.key)
@@ -196,7 +199,7 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 	return completion{e.run, e.number, true}
 }
 
-// system returns what lies at a key of the shard's own.
+// system returns the value of one of the shard's internal keys.
 func (s *state) system(key string) any {
 	id := idOf(key)
 	switch key[0] {
@@ -219,7 +222,7 @@ func (s *state) get(key string, ts uint64) version {
 	return best
 }
 
-// collect is Shard.Collect: it keeps, below the horizon, the newest version only.
+// collect removes all versions at or below the horizon except the newest. It mirrors Shard.Collect.
 func (s *state) collect(horizon uint64) {
 	for key, vs := range s.versions {
 		keep := vs[:0:0]
@@ -232,13 +235,13 @@ func (s *state) collect(horizon uint64) {
 	}
 }
 
-// pending is a write that is proposed and not applied.
+// pendingWrite is a write that is proposed but not yet applied.
 type pendingWrite struct {
 	write
 	number uint64
 }
 
-// idOf is the number in a key: "k3", "r12".
+// idOf returns the number in a key such as "k3" or "r12".
 func idOf(key string) int {
 	n := 0
 	for _, c := range key[1:] {

@@ -8,36 +8,37 @@ import (
 // stmt is a write statement for one shard: it appends an ID to keys.
 type stmt struct {
 	epoch    uint64
-	id       int // what it appends: the transaction's, or the evaluation's
+	id       int // the ID to append, of the transaction or of the evaluation
 	keys     []string
 	txn      int // 0: autocommit
-	number   int // of the statement at this shard
+	number   int // the statement's sequence number on this shard
 	anchor   int
 	snapshot uint64
-	expect   int // length that the value of claim must have; -1: any
+	expect   int // required length of the value at claim, or -1 for any
 	claim    string
 	key      key
 	holds    bool
-	bundle   bool // it does not wait, and prepares unless the shard is the anchor
+	bundle   bool // never wait for a lock, and also prepare unless on the primary shard
 }
 
-// refuses tells whether the statement fails over a value.
+// refuses reports whether a value fails the statement's condition.
 func (st *stmt) refuses(key string, val []int) bool {
 	return key == st.claim && st.expect >= 0 && len(val) != st.expect
 }
 
-// reply is what a shard answers.
+// reply is a shard's response.
 type reply struct {
 	commit    uint64
 	fresh     uint64
 	aborted   bool
 	pending   bool
 	minCommit uint64
-	id        int              // which evaluation was carried out
-	found     map[string][]int // what a statement judged
+	id        int              // the evaluation that was executed
+	found     map[string][]int // the values that the statement read
 }
 
-// txn is txn: an overlay, dying with the leader's run.
+// txn is an open transaction on a shard, with its write buffer. It is lost when the leader epoch
+// ends.
 type txn struct {
 	id, anchor int
 	snapshot   uint64
@@ -54,7 +55,8 @@ type txn struct {
 
 func appended(val []int, id int) []int { return append(slices.Clip(val), id) }
 
-// autocommit is statement.autocommit; errBlocked makes it go on as run.
+// autocommit executes a statement in one step. If a row is locked, it falls back to an implicit
+// transaction. It mirrors statement.autocommit.
 func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
 	if s.m.broken == KeyOutsideLatch && s.settledBefore(st.key) {
 		return nil, errSettled
@@ -83,7 +85,8 @@ func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
 	}
 }
 
-// evaluate is statement.evaluate.
+// evaluate makes one attempt to evaluate an autocommit statement and queue its writes. It mirrors
+// statement.evaluate.
 func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal, wrote, again, judged bool, err error) {
 	if err := s.check(st.epoch); err != nil {
 		return nil, nil, false, false, false, err
@@ -112,7 +115,7 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 		dep = max(dep, d)
 		r.found[key] = v.val
 		if st.refuses(key, v.val) {
-			// A failed check is a read: what comes later is above it.
+			// A failed check counts as a read, so later writes must get a higher timestamp.
 			if s.m.broken != CheckIsNoRead {
 				s.maxRead = max(s.maxRead, fresh)
 			}
@@ -132,7 +135,7 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 	return r, cmd, true, false, true, nil
 }
 
-// run1 is statement.run of an implicit transaction.
+// run1 executes a statement in an implicit transaction. It mirrors statement.run.
 func (s *shard) run1(p *proc, st *stmt) (*reply, error) {
 	if err := s.check(st.epoch); err != nil {
 		return nil, err
@@ -154,8 +157,8 @@ func (s *shard) run1(p *proc, st *stmt) (*reply, error) {
 	return r, s.stands(p, tx, err)
 }
 
-// stands says what the error of a statement rests on: a check that failed over
-// pending writes, or at a deposed leader, may not have failed.
+// stands verifies a statement's error before it is returned. A check that failed on pending writes,
+// or on a deposed leader, may not really have failed.
 func (s *shard) stands(p *proc, tx *txn, err error) error {
 	if err != errCheck {
 		return err
@@ -178,7 +181,7 @@ func (s *shard) newTxn(st *stmt, implicit bool) *txn {
 		renewed: s.m.now}
 }
 
-// statement is statement.run of the request's transaction.
+// statement executes a statement in the request's transaction. It mirrors statement.run.
 func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	if err := s.check(st.epoch); err != nil {
 		return nil, err
@@ -191,8 +194,8 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	r, err := s.evaluateIn(p, tx, st)
 	tx.busy--
 	if err != nil {
-		// A Release may have come while the statement waited for a lock, and the
-		// lock after it.
+		// A Release may have arrived while the statement was waiting for a lock, and the lock may
+		// have been granted afterwards.
 		if s.txns[tx.id] != tx && s.prepared[tx.id] == nil && s.m.broken != LateLockKept {
 			s.locks.release(tx)
 		}
@@ -207,13 +210,13 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	if st.bundle && st.anchor != s.r.g.id {
 		return s.prepare(p, st.epoch, st.txn, st.anchor, st.number)
 	}
-	if st.expect < 0 && !st.holds && !st.bundle { // statement.blind
+	if st.expect < 0 && !st.holds && !st.bundle { // a blind write, as in statement.blind
 		return r, nil
 	}
 	return r, p.waitFor(s.settled(tx.dep), false)
 }
 
-// begin is openTxns.begin.
+// begin finds or creates the statement's transaction. It mirrors openTxns.begin.
 func (s *shard) begin(st *stmt) (*txn, error) {
 	if tx := s.txns[st.txn]; tx != nil {
 		if st.number != tx.statements+1 {
@@ -241,7 +244,8 @@ func (s *shard) begin(st *stmt) (*txn, error) {
 	return tx, nil
 }
 
-// evaluateIn is statement.evalNamedRows: it waits for locks and judges what is newest then.
+// evaluateIn locks each key, waiting if necessary, and then evaluates the statement on the key's
+// newest value. It mirrors statement.keyed.
 func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 	r := &reply{found: map[string][]int{}}
 	was := maps.Clone(tx.overlay)
@@ -264,7 +268,7 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 				return fail(errBlocked)
 			}
 			s.m.waits(tx.id)
-			for _, pr := range s.preparedInOrder() { // chase
+			for _, pr := range s.preparedInOrder() { // look up the outcome of a prepared lock holder
 				if s.locks[key].holder == pr.tx {
 					s.pursue(pr)
 				}
@@ -300,7 +304,7 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 	return r, nil
 }
 
-// drop is openTxns.drop.
+// drop removes a transaction, its spill area and its locks. It mirrors openTxns.drop.
 func (s *shard) drop(tx *txn) {
 	if s.txns[tx.id] == tx {
 		delete(s.txns, tx.id)
@@ -309,7 +313,7 @@ func (s *shard) drop(tx *txn) {
 	s.locks.release(tx)
 }
 
-// release is openTxns.release.
+// release handles a Release request. It mirrors openTxns.release.
 func (s *shard) release(id int) {
 	if tx := s.txns[id]; tx != nil {
 		tx.lost = true
