@@ -10,17 +10,17 @@ import (
 
 const etcdName = "etcd, three members"
 
-// loadTime is how long one side of a round of a cluster's load is measured.
+// loadTime is how long each side is measured in one round of a load benchmark.
 var loadTime = flag.Duration("load", time.Second, "how long each side of a round of cluster/, nodes/ and redis loads")
 
-// beside is a cluster beside etcd, on one disk.
+// beside is a NodeDB cluster and an etcd cluster on the same disk.
 type beside struct {
 	fixture
 	etcd, sql, rpc *store
 }
 
 func init() {
-	// Three processes of all services each.
+	// Three processes that each run all services.
 	nodes := clusterOf(0, 0, 4)
 	nodes.Nodes = 3
 	for name, cfg := range map[string]cluster.Config{
@@ -65,12 +65,13 @@ func (b *beside) open(o *owner, cfg cluster.Config) error {
 	return b.etcd.fill()
 }
 
-// run compares the rates of n clients of both.
+// run compares the throughput of NodeDB and etcd with n clients.
 func (b *beside) run(op operation, n int, ours **store) func(string) (Run, error) {
 	return compareStores(op, n, ours, &b.etcd)
 }
 
-// compareStores compares the rates of n clients of two stores that a fixture will have opened.
+// compareStores compares the throughput of two stores with n clients. The stores are passed by
+// pointer because a fixture opens them later.
 func compareStores(op operation, n int, ours, reference **store) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		for _, s := range []*store{*ours, *reference} {
@@ -82,7 +83,7 @@ func compareStores(op operation, n int, ours, reference **store) func(string) (R
 	}
 }
 
-// alternate is a run whose rounds load side 0, which is ours, and then side 1.
+// alternate returns a run whose rounds load side 0, which is NodeDB, and then side 1.
 func alternate(side func(i int) (loadFigures, error)) Run {
 	var all [2][]loadFigures
 	return Run{

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Measures of the chart, in pixels.
+// Dimensions of the chart, in pixels.
 const (
 	chartWidth  = 760
 	chartLabels = 210 // the column of names
@@ -19,9 +19,9 @@ const (
 	chartTop    = 46
 )
 
-// writeChart draws the ratios of results, one JSON object a line as -json prints
-// them, as an SVG with a bar each: green where the bound is kept, red where it is
-// missed, grey without one. A tick marks the bound.
+// writeChart reads results in the format of -json and draws their ratios as an SVG bar chart. A bar
+// is green if its bound is met, red if it is missed, and grey if it has none. A tick marks the
+// bound.
 func writeChart(path string, in io.Reader) error {
 	var all []Result
 	for sc := bufio.NewScanner(in); sc.Scan(); {

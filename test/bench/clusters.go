@@ -19,7 +19,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// The statements of a store in a cluster.
+// The statements with which a cluster serves as a key-value store.
 const (
 	createStore = `CREATE COLLECTION kv TYPE KEY_VALUE (key text PRIMARY KEY, value bytea)`
 	putSQL      = `UPSERT INTO kv VALUES ($1, $2)`
@@ -31,7 +31,7 @@ const (
 	byteaOID = 17
 )
 
-// clusterOf is the configuration of a cluster that is measured.
+// clusterOf returns the configuration of a benchmark cluster.
 func clusterOf(gateways, frontends, shards int) cluster.Config {
 	return cluster.Config{
 		Members: 3, Storage: 3, Gateways: gateways, Frontends: frontends, Shards: shards, Direct: true,
@@ -39,11 +39,11 @@ func clusterOf(gateways, frontends, shards int) cluster.Config {
 	}
 }
 
-// connections allows for those of the largest load.
+// connections raises the connection limit enough for the largest load.
 var connections = []string{"--pg-max-connections", "1100"}
 
-// sqlStore is a cluster as a store over pgwire: prepared statements, without TLS as
-// etcd is. Each client has a connection to one of the frontends.
+// sqlStore accesses a cluster as a store over pgwire, with prepared statements. Like etcd, it runs
+// without TLS. Each client has its own connection to one of the frontends.
 func sqlStore(o *owner, c *cluster.Cluster) (*store, error) {
 	conn, err := pgconn.Connect(context.Background(), c.DSN())
 	if err != nil {
@@ -102,9 +102,8 @@ func sqlClient(o *owner, dsn string) (client, error) {
 	}, nil
 }
 
-// rpcStore is a cluster as a store over rpcclient, as frontends use it: each client
-// is a session, all share the one QUIC connection that a process has to another.
-// The collection is there already.
+// rpcStore accesses a cluster as a store over rpcclient, as frontends do. Each client is a session,
+// and all sessions share one QUIC connection to each process. The collection must already exist.
 func rpcStore(o *owner, c *cluster.Cluster) (*store, error) {
 	d, err := enter(o, c)
 	if err != nil {
@@ -136,8 +135,7 @@ func rpcStore(o *owner, c *cluster.Cluster) (*store, error) {
 	}}, nil
 }
 
-// enter makes this process a frontend of the cluster, but for its name in the
-// catalog.
+// enter makes this process act as a frontend of the cluster, without registering it in the catalog.
 func enter(o *owner, c *cluster.Cluster) (*rpcclient.Cluster, error) {
 	const node = "bench"
 	files, err := pki.LoadFiles(c.Certs())

@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// doors is one process, and the same keys through each of its doors.
+// doors is one process that serves the same keys over each of its protocols.
 type doors struct{ pg, native, http *store }
 
 func init() {
@@ -48,7 +48,7 @@ func (d *doors) open(o *owner) error {
 	return d.pg.fill()
 }
 
-// nativeClient runs a prepared statement, as that of pgwire does.
+// nativeClient returns a client that runs a prepared statement, as the pgwire client does.
 func nativeClient(cfg nodedb.Config) (client, error) {
 	c, err := nodedb.Connect(context.Background(), cfg)
 	return client{get: func(key string) (int, error) {
@@ -60,8 +60,9 @@ func nativeClient(cfg nodedb.Config) (client, error) {
 	}}, err
 }
 
-// httpClient gets documents over a connection that is kept alive. Like the others it does so in
-// its own goroutine: an http.Client has two more, which take the server's processors.
+// httpClient returns a client that gets documents over a keep-alive connection. Like the other
+// clients it uses only the calling goroutine, because the two extra goroutines of an http.Client
+// would take CPU time from the server.
 func httpClient(addr string) (client, error) {
 	nc, err := net.Dial("tcp", addr)
 	in, login := bufio.NewReader(nc), base64.StdEncoding.EncodeToString([]byte("nodedb:bench"))

@@ -13,14 +13,14 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcd is three members on loopback, without TLS, with their defaults: durable
-// when they answer.
+// etcd is a three-member etcd cluster on loopback, without TLS. With its default settings, writes
+// are durable when they are acknowledged.
 type etcd struct {
 	leader string // client URL
 	pids   []int
 }
 
-// startEtcd starts the members and waits until one leads.
+// startEtcd starts the members and waits for a leader.
 func startEtcd(o *owner) (*etcd, error) {
 	bin, err := exec.LookPath("etcd")
 	if err != nil {
@@ -80,8 +80,7 @@ func dialEtcd(urls ...string) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{Endpoints: urls, DialTimeout: 10 * time.Second, Logger: zap.NewNop()})
 }
 
-// client returns a client with a connection of its own to the leader, which saves
-// etcd the hop from another member.
+// client returns a client with its own connection to the leader, which saves etcd a forwarding hop.
 func (e *etcd) client(o *owner) (client, error) {
 	c, err := dialEtcd(e.leader)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// failing is a cluster whose storage processes end.
+// failing is the cluster whose storage processes the failover benchmarks kill or stop.
 var failing struct {
 	fixture
 	c   *cluster.Cluster
@@ -32,8 +32,8 @@ func init() {
 	)
 }
 
-// failoverRun measures how long writes wait when the storage process that leads most
-// shards ends: the longest wait of all, until every key was written behind its end.
+// failoverRun measures how long writes stall when the storage process that leads the most shards
+// ends. It reports the longest wait of any write, until every key has been written again.
 func failoverRun(end func(*cluster.Process), bound float64) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		return Run{Round: func() (ms, reference float64, err error) {
@@ -62,15 +62,15 @@ const (
 	writerPatience = 30 * time.Second
 )
 
-// writing are clients that write their keys in turn.
+// writing is a group of clients that each write their keys in a loop.
 type writing struct {
-	done  []chan struct{} // of each writer: closed when it has ended
-	ended chan struct{}   // for each writer: everything is to be written once more
-	puts  [][]span        // of each writer
+	done  []chan struct{} // per writer; closed when it has finished
+	ended chan struct{}   // one token per writer, which asks it for a final round
+	puts  [][]span        // per writer
 	errs  []error
 }
 
-// span is one write, from its first try to its success.
+// span is the duration of one write, from its first attempt to its success.
 type span struct{ from, to time.Time }
 
 // startWriters starts the writers and waits until each key was written once.
@@ -124,7 +124,7 @@ func (w *writing) round(c client, i int) error {
 	return nil
 }
 
-// finish has all keys written once more and returns the longest wait since then.
+// finish makes the writers write all keys once more, and returns the longest wait after since.
 func (w *writing) finish(since time.Time) (longest time.Duration, err error) {
 	for range writers {
 		w.ended <- struct{}{}

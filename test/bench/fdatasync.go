@@ -11,9 +11,8 @@ import (
 // roundTime is how long one side of a round is measured.
 const roundTime = 400 * time.Millisecond
 
-// rawSync measures the reference of everything that must be durable: writes of
-// 4 KiB to one file that is full of zeros, an fdatasync after each, one at a
-// time.
+// rawSync measures the reference for all durable writes: sequential 4 KiB writes to one
+// preallocated, zero-filled file, each followed by an fdatasync.
 type rawSync struct {
 	f   *os.File
 	off int64
@@ -42,7 +41,7 @@ func newRawSync(dir string) (*rawSync, error) {
 	return r, f.Sync()
 }
 
-// around returns the rate of syncs before and after f, and what f returns.
+// around returns the mean of the sync rates measured before and after f, and the error of f.
 func (r *rawSync) around(f func() error) (float64, error) {
 	before, err := r.rate()
 	if err != nil {

@@ -6,16 +6,17 @@ import (
 	"testing"
 )
 
-// fixture is what several benchmarks run against, such as a cluster. It starts
-// with the first of those that follow each other and ends behind the last.
+// fixture is an environment that several benchmarks share, such as a cluster. It starts before the
+// first of a run of consecutive benchmarks and stops after the last.
 type fixture struct {
 	start func(o *owner) error
-	// The owner of what runs; nil: it does not run.
+	// owner owns the running resources. It is nil while the fixture is stopped.
 	owner *owner
 	err   error // why it did not start
 }
 
-// begin starts the fixture in a directory of its own below parent, once.
+// begin starts the fixture in a new directory below parent, unless it has already started or
+// failed.
 func (f *fixture) begin(parent string) error {
 	if f.owner != nil || f.err != nil {
 		return f.err
@@ -40,9 +41,9 @@ func (f *fixture) end() {
 	}
 }
 
-// owner stands in for the test that owns a cluster of package cluster.
+// owner is a minimal testing.TB, so that benchmarks can use package cluster.
 type owner struct {
-	testing.TB // none: what is not below is not called
+	testing.TB // nil; only the methods below are called
 	dir        string
 	dirs       int
 	cleanups   []func()
@@ -57,7 +58,7 @@ func newOwner(parent string) (*owner, error) {
 	return &owner{dir: dir}, err
 }
 
-// do runs f and returns its error, or what it told Fatal.
+// do runs f and returns its error, or the message that it passed to Fatal.
 func (o *owner) do(f func() error) (err error) {
 	defer func() {
 		switch r := recover().(type) {
@@ -71,7 +72,7 @@ func (o *owner) do(f func() error) (err error) {
 	return f()
 }
 
-// end does what Cleanup was given, the last first.
+// end runs the cleanup functions in reverse order.
 func (o *owner) end() {
 	for i := len(o.cleanups) - 1; i >= 0; i-- {
 		o.cleanups[i]()

@@ -14,7 +14,7 @@ import (
 
 const customers = 100_000
 
-// shopSchema has three orders a customer, which lie far apart.
+// shopSchema has three orders per customer, stored far apart from each other.
 var shopSchema = []string{
 	`CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL, zip int NOT NULL)`,
 	`CREATE TABLE products (id int PRIMARY KEY, name text NOT NULL)`,
@@ -29,8 +29,9 @@ var shopSchema = []string{
 	`INSERT INTO small SELECT g, g % 100 FROM generate_series(1, 3000) g`,
 }
 
-// byKeys are statements that are fast only if the planner uses keys. $1 is another number
-// from 1 to customers each time. Those with it are prepared, the others sent as text each time.
+// byKeys are statements that are fast only if the planner uses keys. $1 is a different number from
+// 1 to customers in each execution. Statements with a parameter are prepared, and the others are
+// sent as text each time.
 var byKeys = map[string]string{
 	"point":    `SELECT name FROM customers WHERE id = $1`,
 	"by-index": `SELECT id, total FROM orders WHERE customer = $1`,
@@ -92,7 +93,7 @@ func (s *shop) open(o *owner) error {
 	if s.reference, err = stock(o, p.reference); err != nil {
 		return err
 	}
-	for range 10 { // until what was loaded is compacted
+	for range 10 { // wait until the loaded data is compacted
 		if share, _, err := idleCPU(p.ours.pid); err != nil || share < 0.05 {
 			return err
 		}
@@ -119,8 +120,8 @@ func stock(o *owner, s *server) (*pgx.Conn, error) {
 	return c, err
 }
 
-// run compares the mean times of a statement. Both sides get the same numbers in turns of
-// some milliseconds, and must give the same answers.
+// run compares the mean latency of a statement. The two servers alternate every few milliseconds,
+// get the same parameters, and must return the same results.
 func (s *shop) run(sql string) func(string) (Run, error) {
 	next := 0
 	round := func() (float64, float64, error) {
@@ -148,8 +149,9 @@ func (s *shop) run(sql string) func(string) (Run, error) {
 	return func(string) (Run, error) { return Run{Round: round}, nil }
 }
 
-// timeAnswers runs a statement n times, and adds the time to took. An answer is its rows, sorted
-// unless the statement ends with their order and limit, and its tag.
+// timeAnswers runs a statement n times and adds the elapsed time to took. Each result consists of
+// the rows and the command tag. The rows are sorted unless the statement has its own order and
+// limit.
 func timeAnswers(c *pgx.Conn, sql string, from, n int, took *time.Duration) (all [][]string, err error) {
 	ctx := context.Background()
 	prepared, err := c.Prepare(ctx, sql, sql)

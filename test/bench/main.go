@@ -1,14 +1,13 @@
-// Command bench measures NodeDB against a reference that runs beside it.
+// Command bench compares NodeDB's performance with a reference system on the same machine.
 //
 //	go run ./test/bench [-run REGEXP] [-rounds N] [-load TIME] [-dir DIR] [-json] [-list]
 //	go run ./test/bench -chart FILE < RESULTS
 //
-// Each benchmark prints one line: its name, what NodeDB reached, what the
-// reference reached, the ratio of the two, the spread of the ratio over the
-// rounds, and the bound that the ratio should keep. Rounds of both sides are
-// interleaved, and the median counts: on a shared machine absolute figures say
-// little, ratios of the same minute do. It exits with 1 if a benchmark failed to
-// run, never because of a figure.
+// Each benchmark prints one line: its name, NodeDB's result, the reference's result, their ratio,
+// the spread of the ratio over the rounds, and the target bound for the ratio. The rounds of the
+// two sides are interleaved and the median is reported, because on a shared machine absolute
+// numbers are unreliable but ratios measured in the same minute are meaningful. The command exits
+// with status 1 if a benchmark fails to run, but never because of a missed bound.
 package main
 
 import (
@@ -26,30 +25,29 @@ import (
 // Benchmark compares one thing with its reference.
 type Benchmark struct {
 	Name string
-	// Unit of both figures, such as "op/s".
+	// Unit is the unit of both results, such as "op/s".
 	Unit string
-	// What the reference is, in a few words.
+	// Reference describes the reference in a few words.
 	Reference string
-	// AtLeast and AtMost bound the ratio of NodeDB's figure to the reference's; 0
-	// is no bound.
+	// AtLeast and AtMost bound the ratio of NodeDB's result to the reference's. 0 means no bound.
 	AtLeast, AtMost float64
-	// With is what the benchmark shares with others, nil if it shares nothing.
+	// With is the fixture that the benchmark shares with others, or nil.
 	With *fixture
 	// Start prepares a run in an empty directory on a real disk.
 	Start func(dir string) (Run, error)
 }
 
-// Run is a benchmark that was prepared.
+// Run is a benchmark that is ready to be measured.
 type Run struct {
 	// Round measures both sides once, for about half a second each.
 	Round func() (ours, reference float64, err error)
-	// CPU is what the rounds have used; nil if nobody wants to know.
+	// CPU returns the processor time that the rounds have used. It is nil if the benchmark does not
+	// report that.
 	CPU  func() CPU
 	Stop func()
 }
 
-// CPU is the median processor time for an operation, in µs: of those who ask, and
-// of those who answer.
+// CPU is the median processor time per operation, in µs, of the clients and of the servers.
 type CPU struct {
 	Client          float64 `json:"client,omitempty"`
 	Server          float64 `json:"server,omitempty"`
@@ -61,7 +59,7 @@ var benchmarks []Benchmark
 
 func register(b ...Benchmark) { benchmarks = append(benchmarks, b...) }
 
-// skipped is the error of a benchmark that lacks its peer here.
+// skipped is the error of a benchmark whose reference program is not available.
 type skipped string
 
 func (s skipped) Error() string { return string(s) }
@@ -82,7 +80,7 @@ type Result struct {
 	Error   string `json:"error,omitempty"`
 }
 
-// Held reports whether the ratio keeps its bound.
+// Held reports whether the ratio is within its bounds.
 func (r *Result) Held() bool {
 	return (r.AtLeast == 0 || r.Ratio >= r.AtLeast) && (r.AtMost == 0 || r.Ratio <= r.AtMost)
 }

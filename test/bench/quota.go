@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// quotas hold processes to shares of a core by control groups of the kernel
-// (cgroups(7)): those of version 2, or the controller cpu of version 1.
+// quotas limits processes to a share of a core with cgroups(7), using either version 2 or the cpu
+// controller of version 1.
 type quotas struct {
 	parent string
 	v2     bool
 	groups []string
 }
 
-// newQuotas finds out how. What was made is removed with the owner: the processes
-// must have ended by then.
+// newQuotas detects the cgroup version. The owner's cleanup removes the groups, so their processes
+// must have exited by then.
 func newQuotas(o *owner) (*quotas, error) {
 	const root = "/sys/fs/cgroup"
 	q := &quotas{parent: root + "/cpu"}
@@ -34,7 +34,7 @@ func newQuotas(o *owner) (*quotas, error) {
 	return q, nil
 }
 
-// hold gives a process at most that share of a core, in turns of 10 ms.
+// hold limits a process to a share of a core, enforced in periods of 10 ms.
 func (q *quotas) hold(pid int, share float64) error {
 	const period = 10_000 // µs
 	group := filepath.Join(q.parent, fmt.Sprintf("nodedb-bench-%d", pid))

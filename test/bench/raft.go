@@ -45,7 +45,7 @@ func init() {
 	)
 }
 
-// logRun measures StoreLog of 200 bytes by one writer a group.
+// logRun measures StoreLog with 200-byte entries and one writer per group.
 func logRun(groups int) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		raw, err := newRawSync(dir)
@@ -68,7 +68,7 @@ func logRun(groups int) func(string) (Run, error) {
 	}
 }
 
-// logRound has one writer a group store entries, and returns how many a second.
+// logRound runs one writer per group and returns the entries stored per second.
 func logRound(l *raftlog.Log, next []uint64) float64 {
 	var wg sync.WaitGroup
 	var n atomic.Int64
@@ -127,10 +127,10 @@ func validation(dir string) (Run, error) {
 	}}, nil
 }
 
-// load is what a benchmark of raft groups does.
+// load describes the workload of a Raft benchmark.
 type load struct {
 	nodes, groups int
-	proposers     int // of all groups together, as many in each
+	proposers     int // in total, divided evenly among the groups
 	coalesce      bool
 	slow          time.Duration // added to each sync
 }
@@ -179,13 +179,13 @@ func (s *sink) Persisted(context.Context) (uint64, uint64, error) { return s.las
 // Restore implements raftgroup.FSM.
 func (s *sink) Restore(io.Reader) error { return nil }
 
-// replicas are some nodes in this process, each with its log on the disk.
+// replicas is a set of nodes in this process, each with its own log on disk.
 type replicas struct {
 	logs    []*raftlog.Log
-	nets    []*raftnet.Network // if there are several nodes, and
-	wires   *memnet.Net        // what connects them: calls in memory
+	nets    []*raftnet.Network // set only if there are several nodes
+	wires   *memnet.Net        // the in-memory network that connects them
 	groups  []*raftgroup.Group // all of them
-	leaders []*raftgroup.Group // one a group
+	leaders []*raftgroup.Group // one per group
 }
 
 func startReplicas(dir string, l load) (*replicas, error) {
@@ -230,7 +230,7 @@ func startReplicas(dir string, l load) (*replicas, error) {
 	return c, nil
 }
 
-// startGroup returns where the leaders of a group will be told.
+// startGroup starts a group and returns a channel that receives its leaders.
 func (c *replicas) startGroup(id uint64, names []string) (<-chan *raftgroup.Group, error) {
 	led := make(chan *raftgroup.Group, 16)
 	for n := range names {
@@ -298,8 +298,8 @@ func (c *replicas) drive(l load) (ops float64, syncs float64, took time.Duration
 	return float64(n.Load()), float64(c.logs[0].Stats().Syncs - before), took
 }
 
-// propose starts a group's proposers, who propose one command after the other until the
-// round that began then is over. n counts those that succeeded.
+// propose starts a group's proposers. Each proposes one command after another until the round ends.
+// n counts the successful proposals.
 func (l load) propose(wg *sync.WaitGroup, n *atomic.Int64, began time.Time, propose func(done chan bool) bool) {
 	for range l.proposers / l.groups {
 		wg.Go(func() {
@@ -314,10 +314,10 @@ func (l load) propose(wg *sync.WaitGroup, n *atomic.Int64, began time.Time, prop
 
 const commandSize = 200
 
-// commands are those of all entries: nobody changes them.
+// commands is the read-only payload that all entries share.
 var commands [1024 * commandSize]byte
 
-// coalescer puts commands that wait into one entry, as a shard does.
+// coalescer batches waiting commands into one entry, as a shard does.
 type coalescer struct {
 	enter   func(data []byte) (wait func() error) // proposes an entry
 	mu      sync.Mutex
@@ -327,8 +327,8 @@ type coalescer struct {
 
 func newCoalescer(enter func([]byte) func() error) *coalescer { return &coalescer{enter: enter} }
 
-// propose waits for a command's outcome, which comes by the proposer's own channel: what
-// the benchmark itself costs is on both sides of the ratio.
+// propose waits for a command's outcome on the proposer's own reusable channel. That keeps the
+// benchmark's overhead low, which matters because it affects both sides of the ratio.
 func (c *coalescer) propose(done chan bool) bool {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)
@@ -361,7 +361,7 @@ func (c *coalescer) send() {
 	}()
 }
 
-// measure runs one round of a load and picks its figures.
+// measure runs one round of a load and returns the results to compare.
 type measure func(c *replicas, raw *rawSync, l load) (ours, reference float64, err error)
 
 func perSecond(c *replicas, raw *rawSync, l load) (ours, reference float64, err error) {
@@ -393,7 +393,7 @@ func raftRun(l load, m measure) func(string) (Run, error) {
 	}
 }
 
-// idle measures what 64 groups without work cost, on all nodes together.
+// idle measures the CPU usage of 64 idle groups, summed over all nodes.
 func idle(nodes int) func(dir string) (Run, error) {
 	return func(dir string) (Run, error) {
 		c, err := startReplicas(dir, load{nodes: nodes, groups: 64})
@@ -412,8 +412,7 @@ func idle(nodes int) func(dir string) (Run, error) {
 	}
 }
 
-// read has 128 readers confirm the leader for a round, and returns how many reads
-// there were a second.
+// read has 128 readers confirm leadership for one round, and returns the reads per second.
 func (c *replicas) read(confirm func() error) (float64, error) {
 	const readers = 128
 	var wg sync.WaitGroup
@@ -457,7 +456,7 @@ func cpuTime() (time.Duration, error) {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), err
 }
 
-// ready measures the time from nothing to a group that leads.
+// ready measures the time from an empty directory until all groups have a leader.
 func ready(dir string) (Run, error) {
 	n := 0
 	return Run{Round: func() (float64, float64, error) {

@@ -14,8 +14,7 @@ import (
 	raftwal "github.com/hashicorp/raft-wal"
 )
 
-// walGroups are groups of one member as hashicorp's library has them: raft as it
-// is, each group with a raft-wal of its own.
+// walGroups are single-member groups on unmodified hashicorp/raft, each with its own raft-wal.
 type walGroups struct {
 	rafts []*raft.Raft
 	logs  []*raftwal.WAL
@@ -79,8 +78,8 @@ func (w *walGroups) stop() {
 	}
 }
 
-// drive proposes commands of 200 bytes for a round and returns how many a second
-// were applied. Commands that wait share an entry, as on the other side.
+// drive proposes 200-byte commands for one round and returns the commands applied per second.
+// Waiting commands share an entry, as they do on NodeDB's side.
 func (w *walGroups) drive(l load) float64 {
 	var wg sync.WaitGroup
 	var n atomic.Int64
@@ -92,7 +91,7 @@ func (w *walGroups) drive(l load) float64 {
 	return float64(n.Load()) / time.Since(began).Seconds()
 }
 
-// besideRaftWAL measures a load beside the same one on raft-wal.
+// besideRaftWAL compares a load with the same load on raft-wal.
 func besideRaftWAL(l load) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		w, err := startWALGroups(dir, l.groups)

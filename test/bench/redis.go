@@ -24,7 +24,7 @@ const (
 
 var redisKeys = flag.Int("redis-keys", 100_000, "keys of redis/ and redis-replicas/")
 
-// keyServer is who answers Redis's clients: NodeDB, or Redis.
+// keyServer is a server for Redis clients: either NodeDB or Redis.
 type keyServer struct {
 	addr, password string
 	pids           []int
@@ -36,10 +36,10 @@ type redisPair struct {
 	sides [2]*keyServer // ours, and the reference
 }
 
-// redisLoad is a command as redis-benchmark takes it.
+// redisLoad is a command for redis-benchmark to send.
 type redisLoad struct {
 	command []string
-	// before prepares for n of them, if that is needed.
+	// before, if set, prepares the server for n executions of the command.
 	before func(s *keyServer, n int) error
 	// The bounds without a pipeline and with one.
 	single, piped float64
@@ -50,7 +50,8 @@ func init() {
 	value := strings.Repeat("x", redisValue)
 	empty := func(s *keyServer, _ int) error { return s.do("DEL", "list") }
 	filled := func(s *keyServer, n int) error {
-		// redis-benchmark ends the pipelines that it has begun.
+		// redis-benchmark finishes every pipeline that it starts, so it may send more than n
+		// commands.
 		return cmp.Or(empty(s, n), s.push("list", value, n+16*redisClients))
 	}
 	p := &redisPair{}
@@ -97,8 +98,8 @@ func (p *redisPair) fill() error {
 	return cmp.Or(p.sides[0].fill(*redisKeys, redisValue), p.sides[1].fill(*redisKeys, redisValue))
 }
 
-// run compares the rates that redis-benchmark reaches. It goes by a number of requests, so
-// each run says how many the next one needs to take its time.
+// run compares the rates that redis-benchmark reaches. redis-benchmark takes a number of requests
+// and not a duration, so each measured rate determines the number for the next run.
 func (p *redisPair) run(l redisLoad, pipeline int) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		least := 2 * redisClients * pipeline
@@ -117,7 +118,7 @@ func (p *redisPair) run(l redisLoad, pipeline int) func(string) (Run, error) {
 	}
 }
 
-// startRedis starts a Redis that has synced a write when it answers.
+// startRedis starts a Redis that syncs each write before it replies.
 func startRedis(o *owner, args ...string) (*keyServer, error) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		return nil, skipped("redis-server is missing (Debian: redis-server)")
@@ -133,7 +134,7 @@ func startRedis(o *owner, args ...string) (*keyServer, error) {
 	return s, err
 }
 
-// benchmark has redis-benchmark send n requests.
+// benchmark sends n requests with redis-benchmark.
 func (s *keyServer) benchmark(l redisLoad, pipeline, n int) (f loadFigures, err error) {
 	if l.before != nil {
 		if err := l.before(s, n); err != nil {
@@ -184,7 +185,7 @@ func send(c *redisdiff.Conn, commands ...[]string) (string, error) {
 	return string(t.Text), err
 }
 
-// ask sends one command over a connection of its own.
+// ask sends one command over a new connection.
 func (s *keyServer) ask(args ...string) (string, error) {
 	c, err := s.dial()
 	if err != nil {
@@ -194,13 +195,14 @@ func (s *keyServer) ask(args ...string) (string, error) {
 	return send(c, args)
 }
 
-// do is ask for a command whose reply says nothing.
+// do is like ask, but discards the reply.
 func (s *keyServer) do(args ...string) error {
 	_, err := s.ask(args...)
 	return err
 }
 
-// bulk sends a command for every 1,000 of n items: first, and what item adds for each.
+// bulk sends n items in commands of 1,000 items each. A command starts with first, and item appends
+// the arguments for each item.
 func (s *keyServer) bulk(n int, first []string, item func(args []string, i int) []string) error {
 	c, err := s.dial()
 	if err != nil {
@@ -221,7 +223,8 @@ func (s *keyServer) bulk(n int, first []string, item func(args []string, i int) 
 // redisKey names the i-th key as redis-benchmark does.
 func redisKey(i int) string { return fmt.Sprintf("key:%012d", i) }
 
-// valueOf is the value that fill gives the i-th key. It is as hard to compress as digits are.
+// valueOf returns the value that fill gives the i-th key. It compresses about as well as random hex
+// digits.
 func valueOf(i, size int) string {
 	b := make([]byte, 0, size+16)
 	for x := uint64(i); len(b) < size; {

@@ -36,7 +36,7 @@ type large struct {
 func init() {
 	l := &large{}
 	l.start = l.open
-	// The numbers keep the order: memory is measured before the first restart.
+	// The numbers in the names fix the order, so that memory is measured before the first restart.
 	for i, b := range []struct {
 		name, unit, reference string
 		atMost                float64
@@ -81,9 +81,9 @@ func (l *large) launch() error {
 	return err
 }
 
-// signal ends the process, and waits for that.
+// signal ends the process with a signal and waits until it has exited.
 func (l *large) signal(s syscall.Signal) error {
-	if s != syscall.SIGTERM { // which stop sends
+	if s != syscall.SIGTERM { // stop sends SIGTERM itself
 		if err := syscall.Kill(l.process.pid, s); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (l *large) resident() (mb, empty float64, err error) {
 	return mb, l.empty, err
 }
 
-// expect sends a command, whose reply is known.
+// expect sends a command and checks its reply.
 func (l *large) expect(want string, args ...string) error {
 	got, err := l.ask(args...)
 	if err == nil && got != want {
@@ -130,8 +130,8 @@ func (l *large) get() error {
 
 func (l *large) count() error { return l.expect(strconv.Itoa(*largeKeys), "DBSIZE") }
 
-// afterEnd measures the time from the start of the process until f is answered. The one before
-// has ended by a signal, just when it had written a twentieth of the keys again.
+// afterEnd measures the time from a restart until f returns. The previous process is ended by
+// signal s just after it has rewritten a twentieth of the keys.
 func (l *large) afterEnd(s syscall.Signal, f func() error) func() (float64, float64, error) {
 	return func() (float64, float64, error) {
 		if err := cmp.Or(l.fill(*largeKeys/20, largeValue), l.signal(s)); err != nil {
@@ -153,17 +153,19 @@ func (l *large) loadList() error {
 func (l *large) readList() error { return l.expect(listElement, "LRANGE", "list", "0", "-1") }
 func (l *large) newList() error  { return cmp.Or(l.deleteList(), l.pushList()) }
 
-// coldList leaves a list on disk. DBSIZE waits for the walk over the keys, which is not what is measured.
+// coldList creates a list that is only on disk. DBSIZE waits for the startup scan of the keys, so
+// that the scan is not measured.
 func (l *large) coldList() error {
 	return cmp.Or(l.newList(), l.signal(syscall.SIGTERM), l.launch(), l.do("DBSIZE"))
 }
 
-// popList takes half of the list, 1,000 elements at a time.
+// popList pops half of the list, 1,000 elements at a time.
 func (l *large) popList() error {
 	return l.bulk(*largeList/2, []string{"RPOP", "list", "1000"}, func(args []string, _ int) []string { return args })
 }
 
-// longestWait measures the longest GET of a client, one after the other, while another one does f.
+// longestWait measures the highest latency of one client's sequential GETs while another client
+// runs f.
 func (l *large) longestWait(before, f func() error) func() (float64, float64, error) {
 	return func() (float64, float64, error) {
 		if err := before(); err != nil {
@@ -175,7 +177,7 @@ func (l *large) longestWait(before, f func() error) func() (float64, float64, er
 		}
 		defer c.Close()
 		get := []string{"GET", redisKey(0)}
-		_, err = send(c, get) // now it is in memory
+		_, err = send(c, get) // load the key into memory
 		var over atomic.Bool
 		done := make(chan error, 1)
 		go func() {

@@ -26,7 +26,7 @@ func init() {
 	}
 }
 
-// openReplicas starts three nodes, and a Redis with two replicas. Clients connect to who leads.
+// openReplicas starts three nodes, and a Redis with two replicas. Clients connect to the leader.
 func (p *redisPair) openReplicas(o *owner) error {
 	primary, err := startRedis(o, "--repl-diskless-sync-delay", "0")
 	if err != nil {
@@ -51,8 +51,8 @@ func (p *redisPair) openReplicas(o *owner) error {
 	return p.fill()
 }
 
-// runReplicas compares the rates of commands. Redis is sent WAIT 1 behind each pipeline of writes: then
-// two of three have them, as with NodeDB.
+// runReplicas compares command rates. Redis receives WAIT 1 after each pipeline of writes, so that
+// two of three servers have the writes, as with NodeDB.
 func (p *redisPair) runReplicas(op operation, pipeline int) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		var stores [2]*store
@@ -69,14 +69,15 @@ func (p *redisPair) runReplicas(op operation, pipeline int) func(string) (Run, e
 			}
 		}
 		return alternate(func(i int) (loadFigures, error) {
-			f, err := stores[i].load(puts, redisClients, *loadTime) // each put is a turn
+			f, err := stores[i].load(puts, redisClients, *loadTime) // each put sends a whole pipeline
 			n := float64(pipeline)
 			return loadFigures{rate: f.rate * n, client: f.client / n, server: f.server / n}, err
 		}), nil
 	}
 }
 
-// pipeliner is a client that sends n commands at a time, and takes little of the servers' processors.
+// pipeliner is a client that sends n commands at a time, and uses little CPU time so that it does
+// not slow the servers.
 type pipeliner struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -95,7 +96,7 @@ func (l *pipeliner) add(args ...string) {
 	}
 }
 
-// turn sends a pipeline for random keys, and takes its replies.
+// turn sends one pipeline of commands for random keys and reads the replies.
 func (l *pipeliner) turn() error {
 	l.out.Buf = l.out.Buf[:0]
 	for range l.n {

@@ -7,14 +7,14 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// held are two clusters whose frontends and gateways have a quarter of a core each:
-// one of each kind, and two.
+// held is two clusters whose frontends and gateways are limited to a quarter of a core each. One
+// cluster has one of each, and the other has two.
 var held struct {
 	fixture
 	one, two *store
 }
 
-// resting is a cluster of 64 shards that nobody uses.
+// resting is an idle cluster with 64 shards.
 var resting struct {
 	fixture
 	c *cluster.Cluster

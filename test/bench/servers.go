@@ -17,10 +17,10 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// server is a database under load: NodeDB, or the PostgreSQL beside it.
+// server is a database under load: NodeDB or the reference PostgreSQL.
 type server struct {
 	name string
-	args []string // of psql and pgbench: where it is
+	args []string // connection arguments for psql and pgbench
 	db   string
 	env  []string
 	pid  int
@@ -109,7 +109,7 @@ func startNodeDB(dir string, more ...string) (*server, error) {
 	}()
 	s := &server{
 		name: "nodedb", args: []string{"-h", "127.0.0.1", "-p", port, "-U", "nodedb"}, db: "nodedb",
-		// pgbench takes TLS where it is offered, which PostgreSQL does not do by default.
+		// pgbench uses TLS if the server offers it, and PostgreSQL does not by default.
 		env: []string{"PGPASSWORD=bench", "PGSSLMODE=disable"}, pid: cmd.Process.Pid,
 		stop: func() {
 			cmd.Process.Signal(syscall.SIGTERM)
@@ -127,7 +127,7 @@ func startNodeDB(dir string, more ...string) (*server, error) {
 	return nil, fmt.Errorf("nodedb did not become ready")
 }
 
-// startPostgres makes a cluster with PostgreSQL's defaults, which are durable.
+// startPostgres creates and starts a PostgreSQL with default settings, which are durable.
 func startPostgres(dir string) (*server, error) {
 	initdb, err := pgProgram("initdb")
 	if err != nil {
@@ -179,8 +179,8 @@ func startPostgres(dir string) (*server, error) {
 	}
 }
 
-// unprivileged is how PostgreSQL, which refuses to run as root, is started by
-// root: as the user postgres, who is given dir.
+// unprivileged returns the attributes with which root starts PostgreSQL, which refuses to run as
+// root. It runs as the user postgres, which becomes the owner of dir.
 func unprivileged(dir string) (*syscall.SysProcAttr, error) {
 	if os.Getuid() != 0 {
 		return nil, nil
@@ -200,7 +200,7 @@ func unprivileged(dir string) (*syscall.SysProcAttr, error) {
 	if err := os.Chown(dir, uid, gid); err != nil {
 		return nil, err
 	}
-	// The directories above must let it pass.
+	// That user must be able to traverse the parent directories.
 	for d := filepath.Dir(dir); strings.Contains(filepath.Base(d), "nodedb-bench-"); d = filepath.Dir(d) {
 		if err := os.Chmod(d, 0o755); err != nil {
 			return nil, err
@@ -242,8 +242,8 @@ func (s *server) runPgbench(args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// pgbench runs a script for seconds and returns transactions a second and the
-// mean latency in ms. Without a script it runs its own, TPC-B.
+// pgbench runs a script for the given number of seconds, and returns the transactions per second
+// and the mean latency in ms. Without a script it runs the built-in TPC-B.
 func (s *server) pgbench(script string, clients int, mode string, seconds int) (tps, ms float64, err error) {
 	args := []string{"-n", "-M", mode, "-c", strconv.Itoa(clients), "-j", "1", "-T", strconv.Itoa(seconds)}
 	if script != "" {

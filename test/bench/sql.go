@@ -13,15 +13,14 @@ import (
 
 const pgName = "PostgreSQL 15"
 
-// The scripts of pgbench. Keys are drawn from a range that PostgreSQL's planner
-// and ours answer by the primary key.
+// The pgbench scripts. Both planners look up their rows by primary key.
 var scripts = map[string]string{
 	"insert": "\\set id random(1, 2000000000)\nINSERT INTO ins (id, v, s) VALUES (:id, :id, 'hello world') ON CONFLICT DO NOTHING;\n",
 	"update": "\\set id random(1, 20000)\nUPDATE rows SET v = v + 1 WHERE id = :id;\n",
 	"select": "\\set id random(1, 20000)\nSELECT v FROM rows WHERE id = :id;\n",
 	"hot":    "UPDATE rows SET v = v + 1 WHERE id = 1;\n",
-	// A transaction of two updates in one shard, and one in two shards: the key's
-	// partition column decides.
+	// Transactions with two updates, on one shard and on two shards. The key's partition column
+	// determines the shard.
 	"tx-one-shard": "\\set id random(1, 500)\nBEGIN;\nUPDATE parts SET v = v + 1 WHERE p = 1 AND id = :id;\nUPDATE parts SET v = v + 1 WHERE p = 1 AND id = :id + 500;\nCOMMIT;\n",
 	"tx-two-shard": "\\set id random(1, 500)\nBEGIN;\nUPDATE parts SET v = v + 1 WHERE p = 1 AND id = :id;\nUPDATE parts SET v = v + 1 WHERE p = 2 AND id = :id;\nCOMMIT;\n",
 }
@@ -61,7 +60,7 @@ func script(dir, name string) (string, error) {
 	return path, os.WriteFile(path, []byte(scripts[name]), 0o644)
 }
 
-// sqlRun measures statements a second by pgbench.
+// sqlRun measures statements per second with pgbench.
 func sqlRun(name string, clients int, mode string) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		p, err := startPair(dir)
@@ -142,7 +141,7 @@ func readyRun(dir string) (Run, error) {
 	}}, nil
 }
 
-// idleRun measures a NodeDB that nobody uses.
+// idleRun measures an idle NodeDB.
 func idleRun(measure func(pid int) (ours, reference float64, err error)) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		s, err := startNodeDB(dir)
@@ -165,9 +164,9 @@ func idleCPU(pid int) (float64, float64, error) {
 	return max((after-before).Seconds()/span.Seconds(), 1e-4), 0.01, err
 }
 
-// cpuOf returns the processor time of a process, by its clock (clock_getcpuclockid(3)).
+// cpuOf returns the processor time of a process, from its CPU clock (clock_getcpuclockid(3)).
 func cpuOf(pid int) (time.Duration, error) {
-	const sched = 2 // what was run, in nanoseconds
+	const sched = 2 // CPUCLOCK_SCHED: run time in nanoseconds
 	var t unix.Timespec
 	if err := unix.ClockGettime(int32(^pid<<3|sched), &t); err != nil {
 		return 0, fmt.Errorf("processor time of process %d: %w", pid, err)
@@ -175,7 +174,7 @@ func cpuOf(pid int) (time.Duration, error) {
 	return time.Duration(t.Nano()), nil
 }
 
-// cpuOfAll is cpuOf of several processes together.
+// cpuOfAll returns the total processor time of several processes.
 func cpuOfAll(pids []int) (sum time.Duration, err error) {
 	for _, pid := range pids {
 		cpu, err := cpuOf(pid)

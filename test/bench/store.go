@@ -14,8 +14,7 @@ const (
 	valueSize = 256
 )
 
-// client is one client of a store, with a connection or session of its own. Its
-// calls are made one at a time.
+// client is one client of a store, with its own connection or session. It makes one call at a time.
 type client struct {
 	put func(key string, value []byte) error
 	get func(key string) (size int, err error) // the length of the value
@@ -24,12 +23,12 @@ type client struct {
 // store is a key-value store under load.
 type store struct {
 	connect func() (client, error)
-	clients []client // that were connected so far
-	pids    []int    // of its processes
+	clients []client // the clients connected so far
+	pids    []int    // the IDs of its processes
 }
 
-// connected returns n clients. Those that there were before are kept: they stay
-// connected and do nothing.
+// connected returns n clients, connecting more if necessary. Any additional existing clients stay
+// connected and idle.
 func (s *store) connected(n int) ([]client, error) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards s.clients and failed
@@ -97,14 +96,14 @@ const (
 	gets operation = "get"
 )
 
-// loadFigures are what a load came to.
+// loadFigures holds the results of a load.
 type loadFigures struct {
-	rate   float64 // operations a second
-	client float64 // processor time of this process for each, in µs
-	server float64 // processor time of the store's processes for each, in µs
+	rate   float64 // operations per second
+	client float64 // processor time of this process per operation, in µs
+	server float64 // processor time of the store's processes per operation, in µs
 }
 
-// load has n clients put or get random keys for a while.
+// load has n clients put or get random keys for the given duration.
 func (s *store) load(op operation, n int, lasts time.Duration) (loadFigures, error) {
 	clients, err := s.connected(n)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 
 const (
 	listName = "memberlist, same settings"
-	// herdSize is how many members there are of each kind, each a process.
+	// herdSize is the number of members of each implementation. Each member is a process.
 	herdSize = 16
 	// herdPatience is how long members may take to agree.
 	herdPatience = 2 * time.Minute
@@ -28,12 +28,12 @@ const (
 	idleTime = 15 * time.Second
 )
 
-// quietEnv has members' connections beat no more, so that all packets are the
-// failure detector's.
+// quietEnv disables the heartbeats of the members' connections, so that all packets come from the
+// failure detector.
 const quietEnv = "NODEDB_BENCH_QUIET"
 
-// herds are members of both kinds side by side: those of idle do nothing else, and
-// those of fated are killed, or starved.
+// herds holds clusters of both implementations, which run concurrently. The members of idle are
+// left alone, and those of fated are killed or starved.
 var herds struct {
 	idle, fated struct {
 		fixture
@@ -44,7 +44,7 @@ var herds struct {
 func init() {
 	herds.idle.start = func(o *owner) (err error) {
 		herds.idle.both, err = startHerds(o, quietEnv+"=1")
-		time.Sleep(herdSize * swim.DefaultConfig().Interval) // each probes each once, and connects for that
+		time.Sleep(herdSize * swim.DefaultConfig().Interval) // let each member probe, and so connect to, every other
 		return err
 	}
 	herds.fated.start = func(o *owner) (err error) {
@@ -67,17 +67,17 @@ func init() {
 	add("idle-wire", "B/s", func(f herdFigures) float64 { return f.wire }, &herds.idle.fixture, idle)
 	add("killed-first-knows", "s", func(f herdFigures) float64 { return f.first }, &herds.fated.fixture, fates)
 	add("killed-all-know", "s", func(f herdFigures) float64 { return f.all }, &herds.fated.fixture, fates)
-	// One more than there were: none has no ratio.
+	// Add one to the counts, because a count of zero would give no ratio.
 	add("starved-well-dead", "+1", func(f herdFigures) float64 { return f.well + 1 }, &herds.fated.fixture, starved)
 	add("starved-slow-dead", "+1", func(f herdFigures) float64 { return f.slow + 1 }, &herds.fated.fixture, starved)
 }
 
-// herdFigures are one kind's of a round: what a member sends in a second, how long it
-// took the first and all to notice a death, and how often members took one for dead
-// that was well, or just slow.
+// herdFigures holds one implementation's results for a round: the traffic per member and second,
+// the time until the first and the last member detected a death, and how often a healthy or a slow
+// member was wrongly declared dead.
 type herdFigures struct{ messages, payload, wire, first, all, well, slow float64 }
 
-// shared has benchmarks that look at the same thing share its rounds.
+// shared lets several benchmarks report different results from the same rounds.
 func shared(round func() ([2]herdFigures, error)) func(n int) ([2]herdFigures, error) {
 	var done [][2]herdFigures
 	return func(n int) ([2]herdFigures, error) {
@@ -92,7 +92,7 @@ func shared(round func() ([2]herdFigures, error)) func(n int) ([2]herdFigures, e
 	}
 }
 
-// atOnce has f look at both kinds at the same time.
+// atOnce runs f on both implementations concurrently.
 func atOnce(both [2]*herd, f func(*herd) (herdFigures, error)) (figures [2]herdFigures, err error) {
 	var wg sync.WaitGroup
 	var errs [2]error
@@ -120,7 +120,7 @@ func idleRound() ([2]herdFigures, error) {
 	})
 }
 
-// killRound kills one member, and starts it again once all know.
+// killRound kills one member and restarts it once all others have detected its death.
 func killRound() ([2]herdFigures, error) {
 	return atOnce(herds.fated.both, func(h *herd) (f herdFigures, err error) {
 		victim := h.members[h.killed%herdSize]
@@ -147,14 +147,14 @@ func killRound() ([2]herdFigures, error) {
 	})
 }
 
-// How members are starved: a quarter of them runs for a moment now and then.
+// To starve members, a quarter of them are suspended and only run briefly at intervals.
 const (
 	starveTime = 40 * time.Second
 	starveStop = 3 * time.Second
 	starveRun  = 100 * time.Millisecond
 )
 
-// starveRound counts how often members that live are taken for dead.
+// starveRound counts how often live members are declared dead.
 func starveRound() ([2]herdFigures, error) {
 	return atOnce(herds.fated.both, func(h *herd) (f herdFigures, err error) {
 		slow := h.members[:herdSize/4]
@@ -189,16 +189,16 @@ func starveRound() ([2]herdFigures, error) {
 
 var alive = liveness.Alive.String()
 
-// herd is members of one kind.
+// herd is a cluster of members of one implementation.
 type herd struct {
 	kind    string
 	env     []string
 	members []*herdMember
 	killed  int
 
-	mu      sync.Mutex                   // guards what follows
-	is      map[string]map[string]string // what each member thinks of others
-	deaths  map[string]int               // how often each was taken for dead
+	mu      sync.Mutex                   // guards the fields below
+	is      map[string]map[string]string // each member's view of the others
+	deaths  map[string]int               // how often each member was declared dead
 	changed chan struct{}                // closed, and replaced, at each change
 }
 
@@ -206,7 +206,7 @@ type herd struct {
 type herdMember struct {
 	h         *herd
 	name, dir string
-	at        string // its address, which it keeps
+	at        string // its address, which stays the same across restarts
 	cmd       *exec.Cmd
 	in        io.WriteCloser
 	sent      chan traffic
@@ -266,7 +266,7 @@ func (m *herdMember) start() error {
 	return nil
 }
 
-// listen takes what the member says until it ends.
+// listen processes the member's output until it exits.
 func (m *herdMember) listen(lines *bufio.Scanner) {
 	for lines.Scan() {
 		var who, state string
@@ -301,14 +301,14 @@ func (h *herd) note(by, who, state string) {
 	h.changed = make(chan struct{})
 }
 
-// forget begins to count deaths anew.
+// forget resets the death counts.
 func (h *herd) forget() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.deaths)
 }
 
-// count returns how many opinions fit.
+// count returns the number of (observer, member, state) triples that satisfy fits.
 func (h *herd) count(fits func(by, who, state string) bool) (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -322,8 +322,7 @@ func (h *herd) count(fits func(by, who, state string) bool) (n int) {
 	return n
 }
 
-// meet tells all members where the others are, and waits until each knows that all
-// others live.
+// meet sends every member the others' addresses, and waits until each sees all others as alive.
 func (h *herd) meet() error {
 	var where []string
 	for _, m := range h.members {
@@ -338,7 +337,7 @@ func (h *herd) meet() error {
 	})
 }
 
-// await waits until the members' opinions fit.
+// await waits until fits returns true, and checks it whenever a member's view changes.
 func (h *herd) await(what string, fits func() bool) error {
 	timer := time.NewTimer(herdPatience)
 	defer timer.Stop()
@@ -357,7 +356,7 @@ func (h *herd) await(what string, fits func() bool) error {
 	}
 }
 
-// traffic is what all members have sent so far.
+// traffic returns the total traffic that all members have sent so far.
 func (h *herd) traffic() (all traffic) {
 	for _, m := range h.members {
 		fmt.Fprintln(m.in)

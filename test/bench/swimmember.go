@@ -26,30 +26,30 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// The two kinds of members.
+// The two failure detector implementations.
 const (
 	kindSwim       = "swim"
 	kindMemberlist = "memberlist"
 )
 
-// member is one that runs in this process.
+// member is a cluster member that runs in this process.
 type member interface {
 	addr() string
-	// join tells where the others are, by name.
+	// join gives the member the addresses of the others, by name.
 	join(others map[string]string) error
 	traffic() traffic
 }
 
-// traffic is what a member has sent: datagrams and streams, what they carry, and what
-// goes over the wire for it, headers of IP and UDP included and those of TCP not.
+// traffic counts what a member has sent: the number of datagrams and streams, their payload bytes,
+// and the bytes on the wire. The wire bytes include IP and UDP headers but not TCP headers.
 type traffic struct{ messages, payload, wire uint64 }
 
-// udpHeaders are those of IP and UDP, of each datagram.
+// udpHeaders is the size of the IP and UDP headers of a datagram.
 const udpHeaders = 20 + 8
 
-// serveMember is the process of one member. Its name is that of dir, which has its
-// certificate. It prints its address, then what it thinks of others ("is NAME STATE"),
-// and its traffic when it is asked; its standard input tells it where the others are.
+// serveMember is the main function of a member process. The member is named after dir, which holds
+// its certificate. It prints its address, then each change in its view of the others ("is NAME
+// STATE"), and its traffic on request. It reads the others' addresses from standard input.
 func serveMember(kind, dir, addr string) error {
 	name := filepath.Base(dir)
 	if addr == "" {
@@ -82,10 +82,10 @@ func serveMember(kind, dir, addr string) error {
 			return err
 		}
 	}
-	return nil // it ends with its parent
+	return nil // exit when the parent closes standard input
 }
 
-// swimMember is a member of ours.
+// swimMember is a member that runs NodeDB's failure detector.
 type swimMember struct {
 	endpoint *transport.Endpoint
 	detector *detector.Detector
@@ -106,7 +106,7 @@ func startSwim(name, dir, addr string, tell func(who, state string)) (member, er
 	cfg.Addr, cfg.Epoch = addr, epoch
 	cfg.Datagram = func(from transport.Peer, b []byte) { m.detector.Datagram(from, b) }
 	if os.Getenv(quietEnv) != "" {
-		// Beats are the connections' own, and not the detector's.
+		// Heartbeats belong to the transport, not to the failure detector.
 		cfg.BeatInterval, cfg.Suspect, cfg.GiveUp = time.Hour, time.Hour, time.Hour
 	}
 	if m.endpoint, err = transport.Listen(cfg); err != nil {
@@ -168,7 +168,7 @@ func (m *swimMember) traffic() traffic {
 	}
 }
 
-// listMember is a member of memberlist.
+// listMember is a member that runs hashicorp/memberlist.
 type listMember struct {
 	*memberlist.Memberlist
 	network *countingNetwork
@@ -188,7 +188,7 @@ func startMemberlist(name, _, addr string, tell func(who, state string)) (member
 	cfg.GossipInterval, cfg.GossipNodes, cfg.GossipToTheDeadTime = ours.GossipInterval, ours.GossipFanout, ours.DeadGossip
 	cfg.RetransmitMult, cfg.AwarenessMaxMultiplier, cfg.PushPullInterval = ours.RetransmitMult, ours.MaxHealth, ours.SyncInterval
 	cfg.SuspicionMult, cfg.SuspicionMaxTimeoutMult = ours.SuspicionMult, ours.SuspicionMaxMult
-	cfg.SecretKey = make([]byte, 16) // ours is encrypted too
+	cfg.SecretKey = make([]byte, 16) // NodeDB's traffic is encrypted too
 	cfg.Events = listEvents{name, tell}
 	m := &listMember{network: &countingNetwork{}}
 	for range 10 { // a port that is free for TCP may be taken for UDP
@@ -221,7 +221,7 @@ func (m *listMember) join(others map[string]string) error {
 
 func (m *listMember) traffic() traffic { return m.network.sent() }
 
-// listEvents passes on what a member thinks of others.
+// listEvents forwards the changes in a member's view of the others.
 type listEvents struct {
 	self string
 	tell func(who, state string)
@@ -235,8 +235,8 @@ func (e listEvents) NotifyJoin(n *memberlist.Node) {
 func (e listEvents) NotifyLeave(n *memberlist.Node) { e.tell(n.Name, liveness.Dead.String()) }
 func (e listEvents) NotifyUpdate(*memberlist.Node)  {}
 
-// countingNetwork counts what memberlist sends, on streams both ways, since nobody
-// sees those that are accepted.
+// countingNetwork counts the traffic that memberlist sends. It counts streams in both directions at
+// the dialing side, because accepted streams are not instrumented.
 type countingNetwork struct {
 	*memberlist.NetTransport
 	datagrams, datagramBytes, streams, streamBytes atomic.Uint64

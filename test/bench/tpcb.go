@@ -19,8 +19,8 @@ func init() {
 	}
 }
 
-// tpcbRun measures pgbench's own transaction: five statements over several shards. Each one
-// updates one of scale rows that all want.
+// tpcbRun measures pgbench's built-in transaction, which has five statements and spans several
+// shards. Every transaction updates one of scale contended rows.
 func tpcbRun(scale, clients int) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		p, err := startPair(dir)
@@ -28,9 +28,9 @@ func tpcbRun(scale, clients int) func(string) (Run, error) {
 			return Run{}, err
 		}
 		for _, s := range []*server{p.ours, p.reference} {
-			// The keys come before the rows, which are not copied then.
+			// Create the primary keys before loading the rows, so that the rows need not be copied.
 			_, err := s.runPgbench("-i", "-q", "-I", "dtpgv", "-s", strconv.Itoa(scale))
-			if err == nil { // until what follows a load in the background is done
+			if err == nil { // warm up until the background work after the load is done
 				_, _, err = s.pgbench("", clients, "simple", 1+scale/2)
 			}
 			if err != nil {

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// The transport beside what it could have been, each with its server in a process
-// of its own: the same frames and writer over TCP and TLS, QUIC without the yield
-// before a flush, and gRPC. Figures of CPU and packets count both processes.
+// These benchmarks compare the transport with its alternatives: the same frames and writer over TCP
+// and TLS, QUIC without the yield before a flush, and gRPC. Each server runs in its own process.
+// CPU time and packet counts include both processes.
 func init() {
 	const small, large = 200, 16 << 10
 	ops := func(f figures) float64 { return f.ops }
@@ -39,12 +39,11 @@ func init() {
 	)
 }
 
-// figures are what one round of one kind of transport came to, per operation where
-// it makes sense.
+// figures holds the results of one round for one transport, per operation where that makes sense.
 type figures struct{ ops, cpu, p50, packets, allocs float64 }
 
-// transportRun measures the endpoint, and a reference of that kind; without one the
-// reference is 1.
+// transportRun measures NodeDB's transport and a reference of the given kind. If kind is empty, the
+// reference value is 1.
 func transportRun(kind string, callers, answer int, of func(figures) float64) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		ours, err := startRemote(dir, "quic")
@@ -76,7 +75,7 @@ func transportRun(kind string, callers, answer int, of func(figures) float64) fu
 	}
 }
 
-// round has callers call for a while.
+// round runs the given number of concurrent callers for one round.
 func (r *remote) round(callers, answer int) (figures, error) {
 	before, err := r.usage()
 	if err != nil {

@@ -28,14 +28,14 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// serveEnv has this program be the server of a transport benchmark: its value is
-// the kind and the directory with certificates.
+// serveEnv makes this program run as the server of a transport benchmark. Its value is the kind of
+// transport and the certificate directory.
 const serveEnv = "NODEDB_BENCH_SERVE"
 
 // remote is a server in a process of its own, and the connection to it.
 type remote struct {
 	call   func(ctx context.Context, body []byte) ([]byte, error)
-	theirs func(ctx context.Context) ([]byte, error) // their usage
+	theirs func(ctx context.Context) ([]byte, error) // fetches the server's usage
 	ours   func() usage
 	stop   func()
 }
@@ -47,7 +47,7 @@ type usage struct {
 	allocs  uint64
 }
 
-// ownUsage measures this process; packets are those of e, if it has one.
+// ownUsage measures this process. It counts the packets of e, if e is not nil.
 func ownUsage(e *transport.Endpoint) usage {
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {
@@ -111,14 +111,14 @@ func (r *remote) usage() (usage, error) {
 	return u, nil
 }
 
-// transportRequest asks for an answer of that length.
+// transportRequest builds a request for a response of the given length.
 func transportRequest(answer int) []byte {
 	return binary.LittleEndian.AppendUint32(make([]byte, 0, 200), uint32(answer))[:200]
 }
 
 var answers = make([]byte, 1<<20)
 
-// answerTo is what all servers answer.
+// answerTo returns the response to a request. All servers use it.
 func answerTo(body []byte) ([]byte, error) {
 	if len(body) < 4 {
 		return nil, errors.New("a request too short")
@@ -202,7 +202,7 @@ func keyring(dir string) (*pki.Keyring, error) {
 	return keys, keys.Install(c)
 }
 
-// serveTransport is the other process.
+// serveTransport is the main function of the server process.
 func serveTransport(spec string) error {
 	kind, dir, _ := strings.Cut(spec, " ")
 	if kind == kindSwim || kind == kindMemberlist {
@@ -229,7 +229,7 @@ func openEndpoint(kind, node string, keys *pki.Keyring, server string) (*transpo
 	return transport.Listen(cfg)
 }
 
-// endpointConfig is of an endpoint on loopback.
+// endpointConfig returns the configuration of an endpoint on loopback.
 func endpointConfig(node string, keys *pki.Keyring, resolve func(string) string) transport.Config {
 	return transport.Config{
 		Addr: "127.0.0.1:0", Node: node, Role: "storage", Epoch: 1, Resolve: resolve,
@@ -247,7 +247,8 @@ func endpointConfig(node string, keys *pki.Keyring, resolve func(string) string)
 // usageMethod asks a server for its usage.
 const usageMethod = wire.GatewayDescribe
 
-// handler answers over frames; e, if there is one, counts packets.
+// handler returns the request handler for framed transports. If e is not nil, its packets are
+// included in the usage.
 func handler(e *transport.Endpoint) mux.Handler {
 	return func(_ context.Context, m wire.Method, body []byte, _ func([]byte) error) ([]byte, error) {
 		if m == usageMethod {
@@ -351,8 +352,7 @@ func connect(kind, addr string, keys *pki.Keyring) (*remote, error) {
 	return nil, fmt.Errorf("unknown kind %q", kind)
 }
 
-// overTCP has a session of frames over one TCP connection: what is measured needs
-// no other stream.
+// overTCP runs a mux session over one TCP connection. The benchmarks need only one stream.
 func overTCP(c net.Conn) *mux.Session {
 	idle := &idleStream{make(chan struct{})}
 	return mux.New(mux.Streams{Small: tcpStream{c}, Bulk: idle, Snapshot: idle}, mux.Config{
@@ -361,7 +361,7 @@ func overTCP(c net.Conn) *mux.Session {
 	})
 }
 
-// tcpStream writes to a socket, which takes what fits its buffer.
+// tcpStream adapts a socket to a stream. TryWrite simply writes, relying on the socket's buffer.
 type tcpStream struct{ net.Conn }
 
 func (s tcpStream) TryWrite(p []byte) (bool, error) {
@@ -376,7 +376,7 @@ func (s *idleStream) Read([]byte) (int, error)        { <-s.closed; return 0, io
 func (s *idleStream) Write([]byte) (int, error)       { return 0, io.ErrClosedPipe }
 func (s *idleStream) TryWrite(p []byte) (bool, error) { return false, io.ErrClosedPipe }
 
-// rawCodec has gRPC carry bytes as they are.
+// rawCodec makes gRPC pass bytes through unchanged.
 type rawCodec struct{}
 
 func (rawCodec) Marshal(v any) ([]byte, error) { return *v.(*[]byte), nil }
