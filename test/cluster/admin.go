@@ -13,14 +13,14 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// ask calls f with the control interface of one membership process after the
-// other, until one of them answers.
+// ask calls f with the control interface of each membership process in turn, and retries until f
+// succeeds.
 func (c *Cluster) ask(f func(ctx context.Context, m *rpcclient.Control) error) {
 	c.t.Helper()
 	c.askOne(c.Of(Membership), f)
 }
 
-// askOne is ask for some of them.
+// askOne is like ask, but uses only the given processes.
 func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient.Control) error) {
 	c.t.Helper()
 	admin, err := pki.LoadAdmin(c.certs)
@@ -48,11 +48,11 @@ func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient
 		if time.Now().After(deadline) {
 			c.t.Fatalf("no membership process answers: %v", err)
 		}
-		time.Sleep(20 * time.Millisecond) // no event tells, and each try is a handshake
+		time.Sleep(20 * time.Millisecond) // there is no event to wait for, and each attempt costs a handshake
 	}
 }
 
-// AwaitShards waits until all shards are as f wants them.
+// AwaitShards waits until f returns true for every shard.
 func (c *Cluster) AwaitShards(f func(rpcclient.ShardStatus) bool) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -66,8 +66,9 @@ func (c *Cluster) AwaitShards(f func(rpcclient.ShardStatus) bool) {
 	})
 }
 
-// AwaitEven waits until the storage processes named, and no others, have replicas and
-// leads, within one of each other, and who is to lead does.
+// AwaitEven waits until the cluster is balanced. Only the named storage processes hold replicas,
+// their replica counts and leader counts differ by at most one, and every shard is led by its
+// preferred leader.
 func (c *Cluster) AwaitEven(names ...string) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -101,8 +102,8 @@ func (c *Cluster) AwaitEven(names ...string) {
 	})
 }
 
-// Split begins to split the shard with the most vshards, unless a split before is not
-// finished.
+// Split starts splitting the shard with the most vshards, unless an earlier split is still in
+// progress.
 func (c *Cluster) Split() {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -118,7 +119,8 @@ func (c *Cluster) Split() {
 	})
 }
 
-// Home returns the shard of vshard 0, where keyspaces are, once it has a leader and is neither split nor moved.
+// Home returns the shard that holds vshard 0, where keyspaces are stored. It waits until that shard
+// has a leader and is not being split or moved.
 func (c *Cluster) Home() (home rpcclient.ShardStatus) {
 	c.t.Helper()
 	c.AwaitShards(func(s rpcclient.ShardStatus) bool {
@@ -131,7 +133,7 @@ func (c *Cluster) Home() (home rpcclient.ShardStatus) {
 	return home
 }
 
-// SplitShard begins to split a shard in the middle, as soon as it can be.
+// SplitShard starts splitting a shard in the middle, retrying until that is possible.
 func (c *Cluster) SplitShard(shard uint32) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -143,7 +145,7 @@ func (c *Cluster) SplitShard(shard uint32) {
 	})
 }
 
-// MoveReplica begins to move a replica of a shard, as soon as it can be.
+// MoveReplica starts moving a replica of a shard, retrying until that is possible.
 func (c *Cluster) MoveReplica(shard uint32, from, to string) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -157,7 +159,7 @@ func (c *Cluster) MoveReplica(shard uint32, from, to string) {
 	})
 }
 
-// ShardLeader returns the storage process that leads most shards.
+// ShardLeader returns the storage process that leads the most shards.
 func (c *Cluster) ShardLeader() *Process {
 	c.t.Helper()
 	var most string
@@ -171,7 +173,7 @@ func (c *Cluster) ShardLeader() *Process {
 			}
 		}
 		if err == nil && most == "" {
-			err = context.DeadlineExceeded // nobody leads yet
+			err = context.DeadlineExceeded // no shard has a leader yet
 		}
 		return err
 	})
@@ -191,7 +193,7 @@ func (c *Cluster) ShardFollower() *Process {
 	return nil
 }
 
-// MemberLeader returns the membership process that leads.
+// MemberLeader returns the leader of the metadata group.
 func (c *Cluster) MemberLeader() *Process {
 	c.t.Helper()
 	var leader string

@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// A cluster's backup is restored into clusters of other sizes, though both commands are
-// killed on the way.
+// A cluster's backup can be restored into clusters of other sizes, even if the backup and restore
+// commands are killed midway and run again.
 func TestBackupsFitOtherClusters(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -23,7 +23,7 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 	const sums = `SELECT count(*)::text || ' ' || sum(length(s)) || ' ' || (SELECT count(*) FROM big WHERE v = 7) FROM big`
 	dir := filepath.Join(t.TempDir(), "backups")
 	want, ok := "", false
-	// command runs nodedb twice: the first time it is killed once it has begun.
+	// command runs nodedb twice, and kills the first run once it has made progress.
 	command := func(t *testing.T, c *Cluster, begun func() bool, args ...string) {
 		args = append(args, dir, "--url", c.DSN())
 		first, err := Launch(c.bin, nil, func(string) {}, args...)
@@ -39,7 +39,7 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 		}
 		first.Kill()
 		if args[0] == "restore" && first.ExitCode() == 0 {
-			return // it was faster: there are tables now
+			return // the restore finished before the kill, so the tables exist
 		}
 		if out, err := c.Nodedb(args...); err != nil {
 			t.Fatalf("%v\n%s", err, out)
@@ -72,7 +72,7 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 			if got := insist(t, c, sums); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
-			insist(t, c, `INSERT INTO big (id) VALUES (-1) ON CONFLICT (id) DO NOTHING`) // its no is free
+			insist(t, c, `INSERT INTO big (id) VALUES (-1) ON CONFLICT (id) DO NOTHING`) // the sequence must return an unused value
 			var taken *pgconn.PgError
 			if _, err := pool.Exec(t.Context(), `INSERT INTO big (id, no) SELECT -2, max(no) FROM big`); !errors.As(err, &taken) || taken.Code != "23505" {
 				t.Errorf("a number that is there is taken again: %v", err)
@@ -81,8 +81,8 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 	}
 }
 
-// insist runs a statement that may be repeated until it succeeds: on a busy machine
-// processes take each other for dead. It returns the first value of its rows.
+// insist retries an idempotent statement until it succeeds, because on a busy machine processes may
+// wrongly declare each other dead. It returns the value in the last row.
 func insist(t *testing.T, c *Cluster, sql string) (value string) {
 	t.Helper()
 	pool := c.Pool(1)

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Binary returns the path of the program, as it is now. It lies in bin/test of the
-// repository, for all processes with tests: only the first has to link it.
+// Binary builds the current nodedb program and returns its path. All test processes share the copy
+// in the repository's bin/test directory, so only the first has to link it.
 var Binary = sync.OnceValues(func() (path string, err error) {
 	work, err := exec.Command("go", "env", "GOWORK").Output()
 	if err != nil {
@@ -22,7 +22,7 @@ var Binary = sync.OnceValues(func() (path string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	lock, err := os.Create(filepath.Join(dir, "lock")) // against others that link it now
+	lock, err := os.Create(filepath.Join(dir, "lock")) // excludes concurrent builds by other test processes
 	if err != nil {
 		return "", err
 	}

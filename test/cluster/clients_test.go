@@ -27,7 +27,7 @@ func (p *Process) connect(ctx context.Context) *pgx.Conn {
 	return conn
 }
 
-// A frontend that dies takes the locks of its clients with it.
+// The locks of a frontend's clients are released when the frontend dies.
 func TestDeadFrontendKeepsNoLocks(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
@@ -50,8 +50,8 @@ func TestDeadFrontendKeepsNoLocks(t *testing.T) {
 	}
 }
 
-// A node that stops ends its clients' connections between statements; while they last,
-// statements work.
+// A node that is shutting down closes client connections between statements. Until then, statements
+// succeed.
 func TestStoppingNodeFailsNoStatement(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -94,8 +94,8 @@ func TestStoppingNodeFailsNoStatement(t *testing.T) {
 	ended.Wait()
 }
 
-// Sessions outlive the gateway that they have something at, and what they had there is over:
-// when it is heard again no statement runs in it.
+// A session survives the loss of the gateway that holds its state. That state is discarded: when
+// the gateway returns, no statement runs in the old transaction.
 func TestSessionsOutliveTheirGateway(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
@@ -137,7 +137,7 @@ func outlive(t *testing.T, strike, heal func(gateway *Process)) {
 	}
 	var clients []*client
 	for name, sqls := range left {
-		for range 4 { // of which some have it at the gateway that is lost
+		for range 4 { // so that some sessions use the gateway that fails
 			k := &client{frontend.connect(ctx), name, 1000 * (1 + len(clients))}
 			for _, sql := range sqls {
 				if strings.Contains(sql, "%d") {
@@ -160,7 +160,7 @@ func outlive(t *testing.T, strike, heal func(gateway *Process)) {
 		}
 	}
 	heal(gateway)
-	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // in which it is chosen again
+	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // long enough for the gateway to be chosen again
 		for _, k := range clients {
 			k.next++
 			if _, err := k.Exec(ctx, "INSERT INTO t VALUES ($1)", k.next); err != nil {

@@ -14,10 +14,9 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// Clocks that are minutes apart change nothing but what clients are told of the time:
-// no update is lost, nobody reads an older state than another client has seen, and
-// timestamps go on when the oracle moves to a member whose clock is behind, and when
-// leads of shards move.
+// Clocks that are minutes apart affect only the time reported to clients. No update is lost, no
+// client reads an older state than another has seen, and timestamps keep increasing when the oracle
+// moves to a member with a slow clock or when shard leaders change.
 func TestClocksApart(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -40,9 +39,9 @@ func TestClocksApart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kept := 0 // increments of the rows together
-	// work increments rows from many clients, by statements and by transactions that
-	// read first, and reads the sum after each round.
+	kept := 0 // total increments of all rows
+	// work increments rows from many clients, with single statements and with read-modify-write
+	// transactions, and then checks the sum.
 	work := func() {
 		t.Helper()
 		var mu sync.Mutex
@@ -61,7 +60,7 @@ func TestClocksApart(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		for range 4 { // by both gateways
+		for range 4 { // to reach both gateways
 			var sum int
 			if err := pool.QueryRow(ctx, `SELECT sum(n) FROM t`).Scan(&sum); err != nil || sum != kept {
 				t.Fatalf("the sum is %d, want %d: %v", sum, kept, err)
@@ -80,7 +79,7 @@ func TestClocksApart(t *testing.T) {
 		t.Fatalf("the gateways' clocks are off by %v: the test does not test", times)
 	}
 	work()
-	for range length.Of(1, 3, 3) { // each member may lead, and each process the shards
+	for range length.Of(1, 3, 3) { // so that leadership can reach every member and storage process
 		m, s := c.MemberLeader(), c.ShardLeader()
 		m.Kill()
 		work()
@@ -92,7 +91,7 @@ func TestClocksApart(t *testing.T) {
 	}
 }
 
-// increment moves a row on, and begins again where it is told to.
+// increment increments a row, and retries after a serialization failure or deadlock.
 func increment(ctx context.Context, begin func(context.Context, pgx.TxOptions) (pgx.Tx, error), id int, read bool) error {
 	for {
 		err := func() error {

@@ -15,32 +15,33 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// Password is the first user's.
+// Password is the password of the initial user.
 const Password = "sesame"
 
-// Config says how large a cluster is. The zero Config is one membership process,
-// three of storage, one gateway and one frontend.
+// Config describes a cluster. The zero Config has one membership process, three storage processes,
+// one gateway and one frontend.
 type Config struct {
 	Members, Storage, Gateways, Frontends int
-	// Nodes are processes of all services; with them there are no others.
+	// Nodes is the number of processes that run all services. If it is set, the cluster has no other
+	// processes.
 	Nodes int
-	// Shards is how many there are; 0 is 4.
+	// Shards is the number of shards. The default is 4.
 	Shards int
-	// Args are further arguments by role.
+	// Args holds extra command-line arguments by role.
 	Args map[string][]string
 	// Env is added to the environment of all processes.
 	Env []string
-	// Clocks says by process how far its clock is ahead.
+	// Clocks holds the offset of each process's clock, by process name.
 	Clocks map[string]time.Duration
-	// Disk is the size in bytes of a disk of its own for each storage process, which
-	// FillDisk fills; 0 is none. It takes root, and memory as it fills: tests are
-	// skipped where it cannot be had.
+	// Disk, if not 0, gives each storage process its own disk of this many bytes, which FillDisk can
+	// fill. The disk is a tmpfs, so it needs root and uses memory as it fills. The test is skipped
+	// if it cannot be mounted.
 	Disk int64
-	// Data is a directory with what the processes of another Start had there, all of them
-	// stopped: certificates, and a data directory for each. The cluster goes on there.
+	// Data is the directory of a stopped cluster from an earlier Start, with its certificates and
+	// one data directory per process. If it is set, that cluster is restarted.
 	Data string
-	// Direct has no proxies between processes, so that nothing of them is measured:
-	// they cannot be cut off.
+	// Direct omits the proxies between processes, so that they do not affect measurements. Such a
+	// cluster cannot be partitioned.
 	Direct bool
 }
 
@@ -67,10 +68,10 @@ const (
 	Storage    = "storage"
 	Gateway    = "gateway"
 	Frontend   = "frontend"
-	Node       = "node" // all of them
+	Node       = "node" // all roles in one process
 )
 
-// Cluster is a cluster that runs.
+// Cluster is a running cluster.
 type Cluster struct {
 	t     testing.TB
 	cfg   Config
@@ -83,7 +84,7 @@ type Cluster struct {
 	cuts      map[[2]string]bool // from, to
 }
 
-// Start starts a cluster and waits until it serves. It ends with the test.
+// Start starts a cluster and waits until it is ready. The cluster stops when the test ends.
 func Start(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	bin, err := Binary()
@@ -109,7 +110,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// lay decides who is where.
+// lay creates the configured processes, without starting them.
 func (c *Cluster) lay() {
 	add := func(role string, n int) {
 		for i := range n {
@@ -155,14 +156,14 @@ func (c *Cluster) Add(role string) *Process {
 	return p
 }
 
-// All returns all processes, those of membership first.
+// All returns all processes, with the membership processes first.
 func (c *Cluster) All() []*Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return append([]*Process(nil), c.processes...)
 }
 
-// Of returns the processes of a role, nodes among them.
+// Of returns the processes that have a role, including nodes that have all roles.
 func (c *Cluster) Of(role string) (ps []*Process) {
 	for _, p := range c.All() {
 		if p.Role == role || p.Role == Node {
@@ -192,7 +193,7 @@ func (c *Cluster) DSN() string {
 	return fmt.Sprintf("postgres://nodedb:%s@%s/nodedb?sslmode=disable&connect_timeout=10", Password, strings.Join(hosts, ","))
 }
 
-// Pool returns n connections to the frontends.
+// Pool returns a pool of up to n connections to the frontends.
 func (c *Cluster) Pool(n int) *pgxpool.Pool {
 	c.t.Helper()
 	cfg, err := pgxpool.ParseConfig(c.DSN())
@@ -207,7 +208,7 @@ func (c *Cluster) Pool(n int) *pgxpool.Pool {
 	return p
 }
 
-// CutOneWay drops what from sends to to.
+// CutOneWay drops all datagrams in one direction between two processes.
 func (c *Cluster) CutOneWay(from, to *Process) {
 	c.t.Helper()
 	if c.cfg.Direct {
@@ -218,13 +219,13 @@ func (c *Cluster) CutOneWay(from, to *Process) {
 	c.cuts[[2]string{from.Name, to.Name}] = true
 }
 
-// Cut drops what goes between a and b.
+// Cut partitions a from b, in both directions.
 func (c *Cluster) Cut(a, b *Process) {
 	c.CutOneWay(a, b)
 	c.CutOneWay(b, a)
 }
 
-// Isolate drops what goes between a process and all others.
+// Isolate partitions a process from all others.
 func (c *Cluster) Isolate(p *Process) {
 	for _, q := range c.All() {
 		if q != p {
@@ -233,7 +234,7 @@ func (c *Cluster) Isolate(p *Process) {
 	}
 }
 
-// Heal ends all cuts.
+// Heal removes all partitions.
 func (c *Cluster) Heal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -246,7 +247,8 @@ func (c *Cluster) cut(from, to string) bool {
 	return c.cuts[[2]string{from, to}]
 }
 
-// sender returns who sends from a UDP port, empty if it is none of the cluster.
+// sender returns the name of the process that uses a UDP port, or "" if no process of the cluster
+// does.
 func (c *Cluster) sender(port int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -258,7 +260,7 @@ func (c *Cluster) sender(port int) string {
 	return ""
 }
 
-// args are a process's command line.
+// args returns a process's command line.
 func (c *Cluster) args(p *Process) []string {
 	if p.line != nil {
 		return p.line
@@ -291,11 +293,10 @@ func (c *Cluster) args(p *Process) []string {
 	return append(args, c.cfg.Args[p.Role]...)
 }
 
-// Certs is the directory of the cluster's certificates, its authority's key among
-// them.
+// Certs returns the directory of the cluster's certificates, which includes the CA's key.
 func (c *Cluster) Certs() string { return c.certs }
 
-// AdminArgs are what `nodedb cluster` commands need to reach the cluster.
+// AdminArgs returns the arguments that `nodedb cluster` commands need to reach the cluster.
 func (c *Cluster) AdminArgs() []string {
 	return []string{
 		"--addr", c.Of(Membership)[0].Control(), "--ca", filepath.Join(c.certs, "ca.crt"),
@@ -324,5 +325,5 @@ func (c *Cluster) close() {
 	}
 }
 
-// patience is how long a process may take to be ready, on a busy machine.
+// patience is how long a process may take to become ready on a busy machine.
 const patience = 90 * time.Second

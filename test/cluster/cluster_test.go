@@ -8,8 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A cluster of separate processes serves what was written, whoever is started
-// again.
+// A cluster of separate processes keeps serving its data when any process is restarted.
 func TestClusterServes(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Config{Members: 3, Gateways: 2})
@@ -38,8 +37,7 @@ func TestClusterServes(t *testing.T) {
 	}
 }
 
-// What a schema change has made is there for whoever asks next, by any gateway and any
-// frontend, and so is a new user.
+// A schema change or a new user is immediately visible through every gateway and frontend.
 func TestChangesAreSeenEverywhere(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// Grafana's dashboard asks for metrics that there are, queues that there are, and
-// its panels have places of their own.
+// The Grafana dashboard queries only metrics and queues that exist, and its panels do not overlap.
 func TestDashboard(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "deploy", "grafana", "nodedb.json"))
 	if err != nil {

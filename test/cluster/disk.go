@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// mountDisk gives a process a disk of its own.
+// mountDisk mounts a tmpfs of the given size as the process's data directory.
 func (p *Process) mountDisk(size int64) {
 	t := p.c.t
 	if os.Getuid() != 0 {
@@ -25,7 +25,7 @@ func (p *Process) mountDisk(size int64) {
 	p.disk = true
 }
 
-// unmountDisk takes it away, once the process has ended.
+// unmountDisk unmounts the disk. The process must have exited.
 func (p *Process) unmountDisk() {
 	if p.disk {
 		if err := syscall.Unmount(p.Dir, 0); err != nil {
@@ -36,7 +36,7 @@ func (p *Process) unmountDisk() {
 
 func (p *Process) filler() string { return filepath.Join(p.Dir, "filler") }
 
-// FillDisk takes all room of the process's disk.
+// FillDisk uses up all free space on the process's disk.
 func (p *Process) FillDisk() {
 	p.c.t.Helper()
 	f, err := os.Create(p.filler())
@@ -53,7 +53,7 @@ func (p *Process) FillDisk() {
 	}
 }
 
-// FreeDisk gives back what FillDisk took.
+// FreeDisk frees the space that FillDisk used.
 func (p *Process) FreeDisk() {
 	p.c.t.Helper()
 	if err := os.Remove(p.filler()); err != nil {

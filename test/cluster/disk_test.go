@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// While the disk of a storage process is full, reads work everywhere, and writes are
-// carried out, or refused with 53100 where that process leads; what is acknowledged
-// is there, and writes work again by themselves when there is room.
+// While the disk of a storage process is full, reads work everywhere. Writes succeed, or fail with
+// disk_full (53100) on the shards that this process leads. No acknowledged write is lost, and
+// writes resume automatically when space is freed.
 func TestFullDisk(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -28,7 +28,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	next, kept := 0, 0
-	// insert writes rows that reach all shards; it returns how many were refused.
+	// insert writes rows to all shards and returns how many writes were rejected.
 	insert := func() (refused int) {
 		t.Helper()
 		for range 64 {

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// awaitFindings waits until the cluster explains itself by these findings: severity,
-// subject and a part of the words each.
+// awaitFindings waits until Explain returns exactly these findings. Each is written as
+// "severity|subject|part of the text".
 func (c *Cluster) awaitFindings(want ...string) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -32,8 +32,7 @@ func (c *Cluster) awaitFindings(want ...string) {
 	})
 }
 
-// Explain has nothing to say about a healthy cluster, and says of a broken one what
-// is wrong with it.
+// Explain reports nothing for a healthy cluster, and describes the problems of a broken one.
 func TestClusterExplainsItself(t *testing.T) {
 	length.Long(t)
 	t.Parallel()

@@ -15,8 +15,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// The directory of a process that was alone becomes a cluster's first node, by the
-// commands that the page shows: others join it, and in the end nobody needs it.
+// The commands in the manual turn a standalone server's directory into the first node of a cluster.
+// Other processes join it, and in the end the cluster works without it.
 func TestADirectoryBecomesACluster(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
@@ -69,7 +69,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 	for _, name := range []string{"membership-2", "membership-3"} {
 		m := join(Membership, name)
 		add := strings.Split(strings.ReplaceAll(strings.Join(commands["cluster"], " "), "membership-2", name), " ")
-		// It has to be registered first, of which there is no event here.
+		// Retry until the process has registered, because there is no event to wait for.
 		c.ask(func(context.Context, *rpcclient.Control) error {
 			out, err := c.Nodedb(add...)
 			if err != nil {
@@ -96,7 +96,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 	want(t, frontend, 1002)
 }
 
-// ask has a process carry out a statement, and returns the number that it answers.
+// ask executes a statement on a process. For a SELECT it returns the resulting number.
 func ask(t *testing.T, p *Process, sql string) (n int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -117,7 +117,7 @@ func ask(t *testing.T, p *Process, sql string) (n int) {
 	return n
 }
 
-// want fails unless the table has n rows, as a process sees it.
+// want fails the test unless the process sees n rows in table t.
 func want(t *testing.T, p *Process, n int) {
 	t.Helper()
 	if got := ask(t, p, "SELECT count(*) FROM t"); got != n {
@@ -125,8 +125,8 @@ func want(t *testing.T, p *Process, n int) {
 	}
 }
 
-// Three processes of all services, started by the commands that the page shows, are a
-// cluster that does without any one of them.
+// Three nodes with all services, started with the commands in the manual, form a cluster that
+// survives the loss of any one of them.
 func TestThreeNodesAreACluster(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -177,11 +177,11 @@ func TestThreeNodesAreACluster(t *testing.T) {
 	want(t, first, 1001)
 
 	second.Stop()
-	second.line = append([]string{"start", "--cluster", "--advertise", "127.0.0.1"}, second.line[3:]...) // whom to join it knows
+	second.line = append([]string{"start", "--cluster", "--advertise", "127.0.0.1"}, second.line[3:]...) // it no longer needs --join
 	second.Start()
 	want(t, second, 1001)
 
-	// What belongs to another cluster joins none.
+	// A data directory that belongs to another cluster cannot join.
 	other := c.process(Membership, "other")
 	other.sql = peer.Port(t)
 	other.line = []string{"start", "--data", other.Dir, "--metrics", "", "--listen", other.SQL()}

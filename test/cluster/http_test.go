@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Tokens, idempotency keys, notifications, API keys and denials are those of the cluster, not of a frontend.
+// Tokens, idempotency keys, notifications, API keys and denials are shared by all frontends of a
+// cluster.
 func TestHTTPAtTwoFrontends(t *testing.T) {
 	c := Start(t, Config{Frontends: 2})
 	var at []string

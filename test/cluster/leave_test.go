@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// awaitNode waits until the list of processes says of one what is wanted; "" is not
-// on it.
+// awaitNode waits until the node list shows a process in the wanted state. "" means that it is not
+// listed.
 func (c *Cluster) awaitNode(name string, want string) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
@@ -35,9 +35,9 @@ func (c *Cluster) awaitNode(name string, want string) {
 	})
 }
 
-// A process that is told to stop is draining before it stops; a gateway that has
-// stopped has left, and is forgotten; who comes back, or was only silent, is on the
-// list again. A storage process that stops has not left.
+// A process drains before it shuts down. A gateway that has shut down is marked as left and later
+// removed from the list. It is listed again if it restarts, or if it was only unresponsive. A
+// storage process that shuts down is not marked as left.
 func TestGoneGatewaysLeaveTheList(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// awaitSeen waits until the failure detectors of processes of membership have what is
-// wanted of another process, and returns what the last of them has.
+// awaitSeen waits until the failure detector of each membership process in at has a view of p that
+// satisfies want. It returns the last of these views.
 func (c *Cluster) awaitSeen(at []*Process, p *Process, want func(rpcclient.Seen) bool) (seen rpcclient.Seen) {
 	c.t.Helper()
 	for _, m := range at {
@@ -29,8 +29,8 @@ func (c *Cluster) awaitSeen(at []*Process, p *Process, want func(rpcclient.Seen)
 	return seen
 }
 
-// Every process is a member of the cluster, whatever it does there: others notice
-// that it is gone, that it is back, that it drains and that it has left.
+// Every process is a cluster member, whatever its role. The others notice when it dies, returns,
+// drains and leaves.
 func TestEveryProcessIsAMember(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -38,7 +38,7 @@ func TestEveryProcessIsAMember(t *testing.T) {
 	}
 	c := Start(t, Config{
 		Members: 3, Args: map[string][]string{Gateway: {"--lame-duck", "2s"}},
-		Env: []string{"NODEDB_SWIM_INTERVAL=250ms", "NODEDB_SWIM_TIMEOUT=125ms"}, // a quarter of the time
+		Env: []string{"NODEDB_SWIM_INTERVAL=250ms", "NODEDB_SWIM_TIMEOUT=125ms"}, // a quarter of the defaults
 	})
 	at := c.Of(Membership)[:2]
 	is := func(l rpcclient.Liveness, epoch uint64) func(rpcclient.Seen) bool {

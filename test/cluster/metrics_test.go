@@ -74,7 +74,7 @@ func exports(t *testing.T, addr string) string {
 	return string(body)
 }
 
-// scrape adds what a process exports.
+// scrape adds the queue metrics that a process exports.
 func (m metrics) scrape(t *testing.T, addr string) {
 	t.Helper()
 	for _, line := range sample.FindAllStringSubmatch(exports(t, addr), -1) {
@@ -86,7 +86,7 @@ func (m metrics) scrape(t *testing.T, addr string) {
 	}
 }
 
-// compare reports what is exported and not documented, and the other way round.
+// compare reports metrics that are exported but not documented, and vice versa.
 func compare(t *testing.T, documented, exported metrics, clustered bool) {
 	t.Helper()
 	for name := range exported {
@@ -101,7 +101,7 @@ func compare(t *testing.T, documented, exported metrics, clustered bool) {
 	}
 }
 
-// use runs statements, so that what counts by kinds has counted each once.
+// use runs statements so that labeled counters have a sample to export.
 func use(t *testing.T, dsn string) {
 	t.Helper()
 	c, err := pgx.Connect(t.Context(), dsn)
@@ -130,8 +130,8 @@ func TestQueuesAreDocumented(t *testing.T) {
 	compare(t, documentedMetrics(t), exported, false)
 }
 
-// What clients leave behind, half read, is counted while it is there and not
-// afterwards.
+// The queue metrics count a client's open statements and half-read results, and return to zero when
+// it disconnects.
 func TestQueuesEmpty(t *testing.T) {
 	db, err := embedded.Start(embedded.Config{Dir: t.TempDir(), Metrics: "127.0.0.1:0"})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// A block's changes of the schema go with its gateway, also where that led the metadata group, and
-// are at every gateway once they are committed.
+// The uncommitted DDL of a transaction block is rolled back when its gateway dies, even if that
+// node led the metadata group. Committed DDL is visible on every gateway.
 func TestMigrationLosesItsNode(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
@@ -19,7 +19,7 @@ func TestMigrationLosesItsNode(t *testing.T) {
 	c, ctx := Start(t, Config{Nodes: 3}), t.Context()
 	run := func(conn *pgx.Conn, sql string) {
 		t.Helper()
-		for try := 1; ; try++ { // leads may move under it
+		for try := 1; ; try++ { // leadership may move during the statement
 			_, err := conn.Exec(ctx, sql)
 			if err == nil {
 				return
@@ -27,7 +27,7 @@ func TestMigrationLosesItsNode(t *testing.T) {
 			if e, ok := err.(interface{ SQLState() string }); !ok || e.SQLState() != "40001" || try == 5 {
 				t.Fatalf("%s: %v", sql, err)
 			}
-			_, _ = conn.Exec(ctx, "ROLLBACK") // the next try tells
+			_, _ = conn.Exec(ctx, "ROLLBACK") // the next attempt reports any error
 		}
 	}
 	const migration = `BEGIN; UPDATE t SET v = id; CREATE UNIQUE INDEX ON t (v); ALTER TABLE t ALTER v TYPE bigint USING v * 2;

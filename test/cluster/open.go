@@ -10,21 +10,21 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// Database is a database for the statements of a test.
+// Database is a database that a test runs statements on.
 type Database struct {
 	dsn      string
 	embedded *embedded.DB // nil: a cluster
 }
 
-// What NODEDB_TEST_CLUSTER says that databases of tests are made of. Without it, those of
-// Open are in the test's own process, and clusters are of processes.
+// The values of NODEDB_TEST_CLUSTER, which selects how test databases are run. If it is not set,
+// Open uses an embedded database and Start uses processes.
 const (
 	processes  = "processes"
 	containers = "containers"
 	nodes      = "nodes" // processes with all services
 )
 
-// mode returns what NODEDB_TEST_CLUSTER says.
+// mode returns the value of NODEDB_TEST_CLUSTER.
 func mode(t testing.TB) string {
 	t.Helper()
 	m := os.Getenv("NODEDB_TEST_CLUSTER")
@@ -34,8 +34,9 @@ func mode(t testing.TB) string {
 	return m
 }
 
-// Open starts a database that ends with the test: in this process, configured by
-// cfg, or, where NODEDB_TEST_CLUSTER says so, a cluster with three replicas of everything.
+// Open starts a database that stops when the test ends. By default it is embedded in this process
+// and configured by cfg. If NODEDB_TEST_CLUSTER is set, it is a cluster with three replicas of all
+// data.
 func Open(t testing.TB, cfg embedded.Config) *Database {
 	t.Helper()
 	if mode(t) != "" {
@@ -70,7 +71,7 @@ func (d *Database) DSN() string { return d.dsn }
 func (d *Database) url() *url.URL {
 	u, err := url.Parse(d.dsn)
 	if err != nil {
-		panic(err) // we made it
+		panic(err) // this package built the URL
 	}
 	return u
 }
@@ -78,14 +79,14 @@ func (d *Database) url() *url.URL {
 // SQLAddr is the address for PostgreSQL clients.
 func (d *Database) SQLAddr() string { return d.url().Host }
 
-// User is the name of the first user.
+// User returns the name of the initial user.
 func (d *Database) User() string { return embedded.User }
 
-// Password is the first user's.
+// Password returns the password of the initial user.
 func (d *Database) Password() string {
 	p, _ := d.url().User.Password()
 	return p
 }
 
-// Embedded is the database in this process, nil if it is a cluster.
+// Embedded returns the embedded database, or nil if the database is a cluster.
 func (d *Database) Embedded() *embedded.DB { return d.embedded }

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// continued is where a command goes on in the next line.
+// continued matches a shell line continuation.
 var continued = regexp.MustCompile(` \\\n +`)
 
 var (
@@ -58,7 +58,7 @@ func readManualPage(t *testing.T, name string) string {
 	return continued.ReplaceAllString(string(page), " ")
 }
 
-// grpcurl returns the program: the one that .ci/peers has built, or that of the path.
+// grpcurl returns the path of grpcurl: the one that .ci/peers has built, or else the one in PATH.
 func grpcurl(t *testing.T) string {
 	t.Helper()
 	if path, err := exec.LookPath(filepath.Join("..", "..", "bin", "grpcurl")); err == nil {
@@ -67,10 +67,10 @@ func grpcurl(t *testing.T) string {
 	return peer.Find(t, "grpcurl")
 }
 
-// tokenID is the ID of a join token on the page.
+// tokenID is the ID of the example join token in the manual.
 const tokenID = "4f1c09d2"
 
-// firstToken returns the ID of a join token that there is.
+// firstToken returns the ID of an existing join token.
 func firstToken(t *testing.T, c *Cluster) string {
 	t.Helper()
 	out, err := c.Nodedb(append([]string{"cluster", "token", "list", "--json"}, c.AdminArgs()...)...)
@@ -84,7 +84,7 @@ func firstToken(t *testing.T, c *Cluster) string {
 	return tokens[0].ID
 }
 
-// Every command that the page shows does what it says.
+// Every cluster command in the manual works as described.
 func TestDocumentedCommandsOperateACluster(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -94,7 +94,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 	c := Start(t, Config{Members: 1, Storage: 2, Gateways: 2, Args: map[string][]string{Membership: {"--replication", "1"}}})
 	c.Named("gateway-2").Kill()
 	programs["nodedb"] = c.bin
-	for range 2 { // they wait to be added
+	for range 2 { // these processes wait to be added as members
 		p := c.process(Membership, "membership-"+string(rune('1'+len(c.Of(Membership)))))
 		c.mu.Lock()
 		c.processes = append(c.processes, p)
@@ -164,7 +164,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 			here = strings.ReplaceAll(here, tokenID, firstToken(t, c))
 		}
 		name, args, _ := strings.Cut(here, " ")
-		// Joining takes its time: what is not so yet is asked for again.
+		// Joining takes time, so retry until the output matches.
 		var out []byte
 		var err error
 		for deadline := time.Now().Add(patience); ; {
@@ -172,7 +172,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 			if err == nil && strings.Contains(string(out), want) || time.Now().After(deadline) {
 				break
 			}
-			time.Sleep(100 * time.Millisecond) // another process's doings have no event here
+			time.Sleep(100 * time.Millisecond) // there is no event to wait for
 		}
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("%s\n%v\n%s\nwant %q", here, err, out, want)

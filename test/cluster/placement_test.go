@@ -17,8 +17,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// Shards that were made while there was one storage process gain replicas when
-// more join, and then survive the loss of the first.
+// Shards that were created with a single storage process gain replicas when more processes join,
+// and then survive the loss of the first.
 func TestShardsGainReplicasWhenStorageJoins(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -51,21 +51,21 @@ func TestShardsGainReplicasWhenStorageJoins(t *testing.T) {
 	}
 }
 
-// load is clients that write on their own, each at its pace, until it is ended.
+// load is a group of clients that write in the background, at a fixed rate, until it is stopped.
 type load struct {
 	pool   *pgxpool.Pool
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	writes int
 	failed []error
-	again  int // transactions that have to begin again
-	// longest is that of a write.
+	again  int // transactions that would have to be retried
+	// longest is the highest latency of a write.
 	longest time.Duration
 }
 
-// startLoad has clients insert rows, read them and change others by autocommit, and move
-// amounts between accounts in transactions, 20 times a second each.
+// startLoad starts clients that insert, read and update rows in autocommit mode 20 times per second
+// each, and that transfer amounts between accounts in transactions.
 func startLoad(c *Cluster, clients int) *load {
 	c.t.Helper()
 	l := &load{pool: c.Pool(clients)}
@@ -95,7 +95,7 @@ func (l *load) client(ctx context.Context, id int) {
 		case <-ctx.Done():
 			return
 		}
-		// Statements go on when the load is ended, so that what became of each is known.
+		// Statements are not canceled when the load stops, so that every outcome is known.
 		began := time.Now()
 		_, err := l.pool.Exec(context.Background(), `INSERT INTO written VALUES ($1, $2)`, id, n)
 		took := time.Since(began)
@@ -121,8 +121,8 @@ func (l *load) client(ctx context.Context, id int) {
 	}
 }
 
-// others reads the row n of a client, which has to be found if it was acknowledged, and
-// writes to an account.
+// others reads a client's row n, which must exist if it was acknowledged, and then updates an
+// account.
 func (l *load) others(id, n int, acknowledged bool) error {
 	var found bool
 	if err := l.pool.QueryRow(context.Background(), `SELECT EXISTS (SELECT FROM written WHERE client = $1 AND n = $2)`, id, n).Scan(&found); err != nil {
@@ -137,8 +137,8 @@ func (l *load) others(id, n int, acknowledged bool) error {
 	return nil
 }
 
-// transfer moves 1 from an account to another, and reports whether it has to be
-// begun again.
+// transfer moves 1 from one account to another, and reports whether the transaction would have to
+// be retried.
 func (l *load) transfer(id, n int) (again bool) {
 	err := pgx.BeginFunc(context.Background(), l.pool, func(tx pgx.Tx) error {
 		for _, x := range []struct{ id, by int }{{(id*7 + n) % 50, -1}, {(id*11 + n + 1) % 50, 1}} {
@@ -161,7 +161,7 @@ func (l *load) transfer(id, n int) (again bool) {
 	return false
 }
 
-// end ends the load, and checks that nothing failed and nothing is missing.
+// end stops the load and checks that nothing failed and nothing was lost.
 func (l *load) end(t *testing.T) {
 	t.Helper()
 	l.stop()
@@ -183,9 +183,9 @@ func (l *load) end(t *testing.T) {
 	t.Logf("%d writes, %d failed, the longest took %v; %d transactions began again", l.writes, len(l.failed), l.longest.Round(time.Millisecond), l.again)
 }
 
-// Two more storage processes get their share, and give it back before they leave,
-// while clients write: no statement fails, and nothing is lost. It goes on when
-// membership changes its leader.
+// Two new storage processes receive their share of replicas and are then decommissioned, while
+// clients write. No statement fails and nothing is lost. Decommissioning continues across a leader
+// change in the metadata group.
 func TestStorageGrowsAndShrinksUnderLoad(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -222,8 +222,8 @@ func TestStorageGrowsAndShrinksUnderLoad(t *testing.T) {
 	l.end(t)
 }
 
-// A storage process that is dead for long is replaced, where there is another one,
-// and comes back without replicas.
+// A storage process that stays dead is replaced if another one is available. It can rejoin later,
+// initially without replicas.
 func TestDeadStorageIsReplaced(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {

@@ -17,19 +17,19 @@ type Process struct {
 
 	c                                *Cluster
 	control, transport, metrics, sql int      // ports
-	resp                             int      // the port for Redis's clients
-	proxy                            *proxy   // nil: there are none
-	disk                             bool     // Dir is a disk of its own
-	line                             []string // its command line, where its role does not say it
+	resp                             int      // the port for Redis clients
+	proxy                            *proxy   // nil if Config.Direct is set
+	disk                             bool     // Dir is a mounted tmpfs
+	line                             []string // overrides the default command line for its role
 
 	mu    sync.Mutex // guards the fields below
 	run   *Run
-	lines []string // of all runs, the last maxLines
+	lines []string // the last maxLines output lines, across restarts
 }
 
 const maxLines = 2000
 
-// must runs a command to its end.
+// must runs a nodedb command and fails the test if the command fails.
 func (c *Cluster) must(args ...string) string {
 	c.t.Helper()
 	out, err := exec.Command(c.bin, args...).CombinedOutput()
@@ -48,8 +48,8 @@ func (c *Cluster) Nodedb(args ...string) (string, error) {
 // Control is the address of the control interface.
 func (p *Process) Control() string { return fmt.Sprintf("127.0.0.1:%d", p.control) }
 
-// Transport is the address for calls of other processes: that of the proxy, if
-// there is one.
+// Transport returns the address at which other processes call this one. That is the proxy's address
+// if there is a proxy.
 func (p *Process) Transport() string {
 	if p.proxy != nil {
 		return p.proxy.Addr()
@@ -57,16 +57,16 @@ func (p *Process) Transport() string {
 	return fmt.Sprintf("127.0.0.1:%d", p.transport)
 }
 
-// PID is the number by which the system knows the process that runs now, in no container.
+// PID returns the ID of the currently running process. It is not meaningful for a container.
 func (p *Process) PID() int { return p.current().cmd.Process.Pid }
 
 // SQL is the address for PostgreSQL clients.
 func (p *Process) SQL() string { return fmt.Sprintf("127.0.0.1:%d", p.sql) }
 
-// Redis is the address for Redis's clients.
+// Redis returns the address for Redis clients.
 func (p *Process) Redis() string { return fmt.Sprintf("127.0.0.1:%d", p.resp) }
 
-// Metrics is the address of its health, metrics and pprof.
+// Metrics returns the address of the health, metrics and pprof endpoints.
 func (p *Process) Metrics() string { return fmt.Sprintf("127.0.0.1:%d", p.metrics) }
 
 func (p *Process) launch() {
@@ -111,7 +111,7 @@ func (p *Process) current() *Run {
 	return p.run
 }
 
-// AwaitReady waits until the process says that it is ready.
+// AwaitReady waits until the process reports that it is ready.
 func (p *Process) AwaitReady() {
 	p.c.t.Helper()
 	if err := p.current().AwaitReady(); err != nil {
@@ -119,10 +119,10 @@ func (p *Process) AwaitReady() {
 	}
 }
 
-// Kill ends the process as a crash would.
+// Kill simulates a crash with SIGKILL.
 func (p *Process) Kill() { p.current().Kill() }
 
-// Stop asks the process to end, and waits until it has.
+// Stop shuts the process down gracefully and waits until it has exited.
 func (p *Process) Stop() {
 	p.c.t.Helper()
 	if err := p.current().Stop(); err != nil {
@@ -130,10 +130,10 @@ func (p *Process) Stop() {
 	}
 }
 
-// Pause stops the process where it is; Resume lets it go on.
+// Pause suspends the process with SIGSTOP until Resume is called.
 func (p *Process) Pause() { p.signal(syscall.SIGSTOP) }
 
-// Resume ends a Pause.
+// Resume continues a paused process.
 func (p *Process) Resume() { p.signal(syscall.SIGCONT) }
 
 func (p *Process) signal(s syscall.Signal) {
@@ -143,15 +143,14 @@ func (p *Process) signal(s syscall.Signal) {
 	}
 }
 
-// Start starts the process again, on the data that it has, and waits until it is
-// ready.
+// Start restarts the process with its existing data and waits until it is ready.
 func (p *Process) Start() {
 	p.c.t.Helper()
 	p.launch()
 	p.AwaitReady()
 }
 
-// Wipe removes the data of a process that does not run.
+// Wipe deletes the data directory of a stopped process.
 func (p *Process) Wipe() {
 	p.c.t.Helper()
 	if err := os.RemoveAll(p.Dir); err != nil {
@@ -162,7 +161,7 @@ func (p *Process) Wipe() {
 // Done is closed when the process has ended.
 func (p *Process) Done() <-chan struct{} { return p.current().done }
 
-// end ends the process at the end of a test.
+// end kills the process at the end of a test.
 func (p *Process) end() {
 	if r := p.current(); r != nil {
 		r.Kill()

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// proxy stands in front of a process's transport. Each sender has a socket of its
-// own behind it, so that answers find their way back.
+// proxy forwards datagrams to a process's transport. It uses a separate socket for each sender, so
+// that it can route the responses back.
 type proxy struct {
 	c      *Cluster
 	p      *Process
@@ -32,7 +32,7 @@ func newProxy(c *Cluster, p *Process) *proxy {
 	return x
 }
 
-// Addr is where others send to.
+// Addr returns the address to which other processes send.
 func (x *proxy) Addr() string { return x.front.LocalAddr().String() }
 
 func (x *proxy) forward() {
@@ -52,7 +52,7 @@ func (x *proxy) forward() {
 	}
 }
 
-// socket returns the sender's socket behind the proxy, nil where there is none.
+// socket returns the forwarding socket for a sender, or nil if it cannot be opened.
 func (x *proxy) socket(from *net.UDPAddr, sender string) *net.UDPConn {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -72,7 +72,7 @@ func (x *proxy) socket(from *net.UDPAddr, sender string) *net.UDPConn {
 				if x.isClosed() {
 					return
 				}
-				continue // nobody listens there just now
+				continue // the process is not listening at the moment
 			}
 			if !x.c.cut(x.p.Name, sender) {
 				x.front.WriteToUDP(buf[:n], from)
@@ -88,7 +88,7 @@ func (x *proxy) isClosed() bool {
 	return x.closed
 }
 
-// Close ends the proxy.
+// Close stops the proxy.
 func (x *proxy) Close() {
 	x.mu.Lock()
 	x.closed = true

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// Who is ready can write: a frontend that starts while shards have no quorum is not.
+// A ready frontend can write. One that starts while shards have no quorum is not ready.
 func TestReadyMeansThatRowsCanBeWritten(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
@@ -44,7 +44,8 @@ func TestReadyMeansThatRowsCanBeWritten(t *testing.T) {
 		_, err = conn.Exec(ctx, "INSERT INTO t VALUES (1)")
 		return err
 	}
-	// The port is open soon, and says for longer than a start takes that it is not ready.
+	// The port opens quickly, and must keep reporting "not ready" for longer than a normal start
+	// takes.
 	var refused *pgconn.PgError
 	var since time.Time
 	for since.IsZero() || time.Since(since) < 3*time.Second {
@@ -57,7 +58,7 @@ func TestReadyMeansThatRowsCanBeWritten(t *testing.T) {
 		case err == nil || refused != nil || ctx.Err() != nil:
 			t.Fatalf("without a quorum: %v, want 57P03", err)
 		}
-		time.Sleep(50 * time.Millisecond) // a port that opens has no event here
+		time.Sleep(50 * time.Millisecond) // there is no event for the opening of a port
 	}
 	c.Named("storage-2").launch()
 	f.AwaitReady()

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// relay passes TCP connections on while it has a target.
+// relay forwards TCP connections while it has a target.
 type relay struct {
 	net.Listener
 	mu     sync.Mutex
@@ -57,7 +57,7 @@ func (r *relay) pass(in net.Conn) {
 	go io.Copy(out, in)
 }
 
-// lead ends all connections, and has later ones go to a target; "": nowhere.
+// lead closes all connections and forwards later ones to target. If target is "", they are closed.
 func (r *relay) lead(target string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,7 +67,7 @@ func (r *relay) lead(target string) {
 	r.target, r.conns = target, nil
 }
 
-// watched is a session that keeps its warnings.
+// watched is a session that records its warnings.
 type watched struct {
 	*pgconn.PgConn
 	warnings []string
@@ -88,7 +88,7 @@ func (p *Process) watched(t *testing.T, user, password string) *watched {
 	return w
 }
 
-// says returns the warnings and the error of a script, as one text.
+// says runs a script and returns its warnings and error as one string.
 func (w *watched) says(t *testing.T, sql string) string {
 	w.warnings = nil
 	if _, err := w.Exec(t.Context(), sql).ReadAll(); err != nil {
@@ -97,7 +97,8 @@ func (w *watched) says(t *testing.T, sql string) string {
 	return strings.Join(w.warnings, "\n")
 }
 
-// awaits repeats a script until it says something; "": nothing.
+// awaits repeats a script until its warnings or error contain want. If want is "", it waits until
+// there are none.
 func (w *watched) awaits(t *testing.T, sql, want string) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
@@ -116,8 +117,8 @@ func TestRevokingReachesWhoIsCutOff(t *testing.T) {
 	if testing.Short() || mode(t) == containers {
 		t.Skip("starts a cluster of processes")
 	}
-	// The catalog comes by TCP. So that it can be cut, the member advertises an address that leads nowhere:
-	// each process has no other way to it than its --join.
+	// The catalog is distributed over TCP. To make that path breakable, the member advertises a
+	// dead-end address, so each process can reach it only through its --join address.
 	c := Start(t, Config{Members: 1, Storage: 1, Shards: 1, Args: map[string][]string{Membership: {"--replication", "1"}}})
 	member, near, front := c.Of(Membership)[0], c.Of(Gateway)[0], c.Of(Frontend)[0]
 	newRelay(t, fmt.Sprintf("127.0.0.2:%d", member.control), "")

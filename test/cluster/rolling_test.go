@@ -14,22 +14,22 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// The clients of a rolling restart, half of which read.
+// The clients of a rolling restart. Half of them only read.
 const (
 	rollers    = 16
-	rollerRows = 8 // of each, which nobody else writes
+	rollerRows = 8 // rows per client, which no other client writes
 )
 
-// roller is one client. What it knows of its rows is exact: every write of it has
-// an outcome that it was told.
+// roller is one client. It knows the exact values of its rows, because each of its writes has a
+// definite outcome.
 type roller struct {
 	id   int
 	conn *pgx.Conn
-	// values are its rows' as acknowledged.
+	// values holds the acknowledged values of its rows.
 	values   [rollerRows]int
 	inserted int
 	turn     int
-	steps    []timed // of the load that runs
+	steps    []timed // timings of the current load phase
 }
 
 // timed is when a client's step began and how long it took.
@@ -38,8 +38,7 @@ type timed struct {
 	took  time.Duration
 }
 
-// step is one statement in autocommit, or one block. Clients of even numbers only
-// read.
+// step runs one autocommit statement or one transaction block. Even-numbered clients only read.
 func (r *roller) step(ctx context.Context) error {
 	r.turn++
 	slot := r.turn / len(rollerSteps) % rollerRows
@@ -75,7 +74,7 @@ func (r *roller) read(ctx context.Context, q interface {
 	return nil
 }
 
-// sum reads all rows of the client, which are in many shards.
+// sum reads all rows of the client, which span many shards.
 func (r *roller) sum(ctx context.Context, _ int) error {
 	var n, want int
 	if err := r.conn.QueryRow(ctx, `SELECT sum(n) FROM t WHERE id BETWEEN $1 AND $2`, r.row(0), r.row(rollerRows-1)).Scan(&n); err != nil {
@@ -90,7 +89,7 @@ func (r *roller) sum(ctx context.Context, _ int) error {
 	return nil
 }
 
-// write moves one row on.
+// write increments one row.
 func (r *roller) write(ctx context.Context, slot int) error {
 	var n int
 	if err := r.conn.QueryRow(ctx, `UPDATE t SET n = n + 1 WHERE id = $1 RETURNING n`, r.row(slot)).Scan(&n); err != nil {
@@ -113,7 +112,7 @@ func (r *roller) insert(ctx context.Context, _ int) error {
 
 const moveTwo = `UPDATE t SET n = n + 1 WHERE id IN ($1, $2)`
 
-// writeTwo moves two rows on, which are in different shards mostly.
+// writeTwo increments two rows, which are usually on different shards.
 func (r *roller) writeTwo(ctx context.Context, slot int) error {
 	if _, err := r.conn.Exec(ctx, moveTwo, r.row(slot), r.row(slot+1)); err != nil {
 		return fmt.Errorf("write of two rows: %w", err)
@@ -122,14 +121,14 @@ func (r *roller) writeTwo(ctx context.Context, slot int) error {
 	return nil
 }
 
-// moved notes that two rows were moved on.
+// moved records that two rows were incremented.
 func (r *roller) moved(slot int) {
 	r.values[slot]++
 	r.values[(slot+1)%rollerRows]++
 }
 
-// block reads, and moves two rows on. Nobody else wants its rows: it has no reason to
-// be begun again.
+// block reads a row and increments two rows in a transaction. No other client uses these rows, so
+// it should never need a retry.
 func (r *roller) block(ctx context.Context, slot int) error {
 	err := pgx.BeginFunc(ctx, r.conn, func(tx pgx.Tx) error {
 		if err := r.read(ctx, tx, slot); err != nil {
@@ -145,8 +144,8 @@ func (r *roller) block(ctx context.Context, slot int) error {
 	return nil
 }
 
-// run carries out a step each interval until stop is closed, not at the same moment as
-// other clients. A step that comes late is made up for.
+// run executes one step per interval until stop is closed. Clients are staggered, and a client that
+// falls behind catches up.
 func (r *roller) run(ctx context.Context, stop <-chan struct{}, interval time.Duration) error {
 	next := time.Now().Add(interval * time.Duration(r.id) / rollers)
 	for {
@@ -162,7 +161,7 @@ func (r *roller) run(ctx context.Context, stop <-chan struct{}, interval time.Du
 	}
 }
 
-// drive runs all clients until during returns, and returns what they did.
+// drive runs all clients until during returns, and returns the timings of their steps.
 func drive(ctx context.Context, t *testing.T, all []*roller, interval time.Duration, during func()) (steps []timed) {
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -183,8 +182,7 @@ func drive(ctx context.Context, t *testing.T, all []*roller, interval time.Durat
 	return steps
 }
 
-// figures are how many steps there were, and the times that half, 99 % and 99.9 % of
-// them kept to.
+// figures formats the number of steps and their p50, p99, p99.9 and maximum latency.
 func figures(steps []timed) string {
 	if len(steps) == 0 {
 		return "no steps"
@@ -202,8 +200,8 @@ type restart struct {
 	begin, stopped, ready time.Time
 }
 
-// restartAll restarts all processes but the frontends, one after the other, as often
-// as rounds says, evenly over span.
+// restartAll restarts every process except the frontends, one at a time, for the given number of
+// rounds. The restarts are spread evenly over span.
 func restartAll(ctx context.Context, c *Cluster, rounds int, span time.Duration) (done []restart) {
 	ps := slices.Concat(c.Of(Storage), c.Of(Gateway), c.Of(Membership))
 	begin, n := time.Now(), rounds*len(ps)
@@ -219,9 +217,8 @@ func restartAll(ctx context.Context, c *Cluster, rounds int, span time.Duration)
 	return done
 }
 
-// Processes that are stopped in order and started again, one after the other, fail no
-// statement and no short transaction, and no client loses its connection.
-// The test logs how long steps take meanwhile, and judges no times.
+// A graceful rolling restart fails no statement and no short transaction, and no client loses its
+// connection. The test logs latencies but does not check them.
 func TestRollingRestartFailsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
@@ -272,7 +269,7 @@ func TestRollingRestartFailsNothing(t *testing.T) {
 	}
 }
 
-// verify compares what is there with what was acknowledged.
+// verify compares the stored rows with the acknowledged writes.
 func (r *roller) verify(ctx context.Context) error {
 	for slot := range rollerRows {
 		if err := r.read(ctx, r.conn, slot); err != nil {
@@ -286,7 +283,7 @@ func (r *roller) verify(ctx context.Context) error {
 	return nil
 }
 
-// work lets the clients work for a time.
+// work lets the clients run for d.
 func work(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):

@@ -14,27 +14,26 @@ import (
 	"time"
 )
 
-// Run is one life of the program.
+// Run is one execution of the nodedb program.
 type Run struct {
 	cmd       *exec.Cmd
-	container string        // its name, empty if it is a process of the machine's own
-	ready     chan struct{} // closed when it says that it is ready
+	container string        // the container's name; empty for a plain process
+	ready     chan struct{} // closed when the program reports that it is ready
 	done      chan struct{} // closed when it has ended
-	err       error         // of its end; set before done is closed
+	err       error         // the exit error; set before done is closed
 }
 
-// Launch starts the program bin, which Binary has built, with args. env is added to
-// the environment; note gets each line that the program prints, all of them before
-// Done is closed.
+// Launch starts the program bin, as built by Binary, with args. env is added to the environment.
+// note is called for each line of output, and all calls happen before Done is closed.
 func Launch(bin string, env []string, note func(line string), args ...string) (*Run, error) {
 	cmd := exec.Command(bin, args...)
 	cmd.Env = append(os.Environ(), env...)
 	return launch(&Run{cmd: cmd}, note)
 }
 
-// launchContainer is Launch in a container of that name, which shares the machine's
-// network, the directory dir and what the environment says to NodeDB. Its image is that
-// of .ci/image.
+// launchContainer is like Launch, but runs the program in a named container from the image that
+// .ci/image builds. The container shares the host's network, the directory dir, and the NODEDB_
+// environment variables.
 func launchContainer(name, dir string, env []string, note func(line string), args ...string) (*Run, error) {
 	docker := []string{
 		"run", "--rm", "--name", name, "--network", "host",
@@ -65,7 +64,7 @@ func launch(r *Run, note func(line string)) (*Run, error) {
 				once.Do(func() { close(r.ready) })
 			}
 		}
-		io.Copy(io.Discard, out) // a line too long
+		io.Copy(io.Discard, out) // drain the rest if a line was too long
 	}()
 	go func() {
 		r.err = r.cmd.Wait()
@@ -76,16 +75,17 @@ func launch(r *Run, note func(line string)) (*Run, error) {
 	return r, nil
 }
 
-// Ready is closed when the program says that it is ready.
+// Ready returns a channel that is closed when the program reports that it is ready.
 func (r *Run) Ready() <-chan struct{} { return r.ready }
 
-// Done is closed when the program has ended; ExitCode is good then.
+// Done returns a channel that is closed when the program has exited. ExitCode is valid from then
+// on.
 func (r *Run) Done() <-chan struct{} { return r.done }
 
-// ExitCode is the program's, -1 if a signal ended it.
+// ExitCode returns the program's exit code, or -1 if a signal terminated it.
 func (r *Run) ExitCode() int { return r.cmd.ProcessState.ExitCode() }
 
-// AwaitReady waits until the program says that it is ready.
+// AwaitReady waits until the program reports that it is ready.
 func (r *Run) AwaitReady() error {
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
@@ -107,19 +107,19 @@ func (r *Run) signal(s syscall.Signal) error {
 	return exec.Command("docker", "kill", "--signal", strconv.Itoa(int(s)), r.container).Run()
 }
 
-// Kill ends the program as a crash would.
+// Kill simulates a crash with SIGKILL.
 func (r *Run) Kill() {
 	for {
 		r.signal(syscall.SIGKILL)
 		select {
 		case <-r.done:
 			return
-		case <-time.After(time.Second): // a container that was just being made
+		case <-time.After(time.Second): // retry, in case the container was still being created
 		}
 	}
 }
 
-// Stop asks the program to end, and waits until it has. One that does not is
+// Stop sends SIGTERM and waits until the program has exited. If it does not exit in time, it is
 // killed.
 func (r *Run) Stop() error {
 	r.signal(syscall.SIGTERM)

@@ -27,7 +27,7 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// health asks a process how it is, with the given TLS.
+// health runs a gRPC health check against a process with the given TLS configuration.
 func health(t *testing.T, addr string, c *tls.Config) error {
 	t.Helper()
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(credentials.NewTLS(c)))
@@ -44,7 +44,8 @@ func health(t *testing.T, addr string, c *tls.Config) error {
 	return err
 }
 
-// tool is the TLS of a tool that knows no identities: names, and an authority.
+// tool returns the TLS configuration of a generic client, which verifies only the host name and the
+// CA, and not NodeDB's process identities.
 func tool(t *testing.T, certs string, pair ...tls.Certificate) *tls.Config {
 	t.Helper()
 	ca, err := os.ReadFile(filepath.Join(certs, pki.AuthorityCertFile))
@@ -54,7 +55,7 @@ func tool(t *testing.T, certs string, pair ...tls.Certificate) *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	c := &tls.Config{RootCAs: roots, ServerName: "localhost"}
-	if len(pair) > 0 { // shown whether or not the server says that it knows the authority
+	if len(pair) > 0 { // present the certificate even if the server does not list its CA
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair[0], nil }
 	}
 	return c
@@ -69,7 +70,7 @@ func admin(t *testing.T, certs string) tls.Certificate {
 	return pair
 }
 
-// issue makes a certificate of the cluster's authority.
+// issue returns a certificate signed by the cluster's CA.
 func issue(t *testing.T, certs string, role pki.Role, node string) tls.Certificate {
 	t.Helper()
 	f, err := pki.LoadFiles(certs)
@@ -88,8 +89,8 @@ func issue(t *testing.T, certs string, role pki.Role, node string) tls.Certifica
 	return tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}
 }
 
-// Processes let in whom the cluster's authority has certified, and nobody else;
-// clients of the database are no processes, and processes no users.
+// Processes accept only certificates from the cluster's CA. Client-facing credentials do not
+// authenticate a process, and cluster certificates do not authenticate a user.
 func TestWhoIsLetIn(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Config{Storage: 1})
@@ -127,7 +128,7 @@ func TestWhoIsLetIn(t *testing.T) {
 
 	secretsAreWithheld(t, c)
 
-	// A cluster's certificate is no password.
+	// A cluster certificate does not replace a password.
 	connect := func(password string) error {
 		cfg, err := pgx.ParseConfig(fmt.Sprintf("postgres://nodedb:%s@%s/nodedb?sslmode=require", password, front.SQL()))
 		if err != nil {
@@ -151,8 +152,8 @@ func TestWhoIsLetIn(t *testing.T) {
 	}
 }
 
-// secretsAreWithheld asks a member for the catalog as each kind of process. A backup has the
-// secrets although it goes through a gateway.
+// secretsAreWithheld requests the catalog from a member as each kind of process, and checks which
+// of them receive secrets. A backup must contain the secrets although it goes through a gateway.
 func secretsAreWithheld(t *testing.T, c *Cluster) {
 	for _, x := range []struct {
 		role         pki.Role
@@ -190,7 +191,7 @@ func secretsAreWithheld(t *testing.T, c *Cluster) {
 	}
 }
 
-// Who lost its data directory is another process.
+// A process that has lost its data directory cannot reuse its old name.
 func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Config{Storage: 1})
@@ -210,8 +211,8 @@ func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 	p.Start()
 }
 
-// A member that lost its data directory has lost its votes with it: nobody talks
-// to it under its old name.
+// A member that has lost its data directory has also lost its Raft votes, so the others reject it
+// under its old name.
 func TestWipedMemberHasNoVote(t *testing.T) {
 	length.Long(t)
 	t.Parallel()

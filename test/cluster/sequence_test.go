@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// Gateways draw from one sequence: no value comes twice, whoever leads its shard
-// meanwhile, and what setval says holds at all of them once it has returned.
+// Several gateways allocate from one sequence. No value is returned twice, even when the shard's
+// leader changes, and setval takes effect on all gateways before it returns.
 func TestSequencesOfSeveralGateways(t *testing.T) {
 	length.Long(t)
 	t.Parallel()

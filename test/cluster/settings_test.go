@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// A transaction that is lost with its gateway takes along what it has set. What it has
-// drawn of sequences stays the session's.
+// The settings changed by a transaction are reverted when it is lost with its gateway. The session
+// keeps its currval and lastval.
 func TestSettingsOfATransactionThatIsLost(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// splitShard splits a shard, and waits until the new ones are led.
+// splitShard splits a shard and waits until both new shards have a leader.
 func (c *Cluster) splitShard(id int, during func()) (lower, upper uint32) {
 	c.t.Helper()
 	out, err := c.Nodedb(append([]string{"cluster", "split-shard", fmt.Sprint(id)}, c.AdminArgs()...)...)
@@ -43,9 +43,8 @@ func (c *Cluster) splitShard(id int, during func()) (lower, upper uint32) {
 	return lower, upper
 }
 
-// A cluster of one shard gets more of them while clients write, and spreads them: no
-// statement fails, and nothing is lost; also where the shard loses its leader on the
-// way, and membership its own.
+// A cluster with one shard splits it and rebalances while clients write. No statement fails and
+// nothing is lost, even if the shard and the metadata group change leaders during a split.
 func TestShardsSplitUnderLoad(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -68,7 +67,7 @@ func TestShardsSplitUnderLoad(t *testing.T) {
 		reader.Wait()
 	}
 	defer stop()
-	reader.Go(func() { // a small read, of each node's shards together
+	reader.Go(func() { // a small read, which is batched across each node's shards
 		for ; !done.Load(); time.Sleep(5 * time.Millisecond) {
 			var n int
 			if err := l.pool.QueryRow(t.Context(), `SELECT count(*) FROM old WHERE v = 7`).Scan(&n); err != nil || n != 200 {
@@ -82,7 +81,7 @@ func TestShardsSplitUnderLoad(t *testing.T) {
 	if err == nil || !strings.Contains(out, "there is no shard 1") {
 		t.Errorf("a shard that is gone is split: %v\n%s", err, out)
 	}
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error { // once all replicas have finished the first one
+	c.ask(func(ctx context.Context, m *rpcclient.Control) error { // retried until all replicas have finished the first split
 		_, _, err := m.SplitShard(ctx, upper, 700)
 		return err
 	})

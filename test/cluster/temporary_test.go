@@ -12,7 +12,8 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// Temporary tables are their session's: whatever becomes of gateways, and however it ends.
+// Temporary tables are private to their session. They survive gateway failures and are dropped
+// however the session ends.
 func TestTemporaryTables(t *testing.T) {
 	length.Long(t)
 	t.Parallel()
@@ -22,7 +23,7 @@ func TestTemporaryTables(t *testing.T) {
 	c := Start(t, Config{Frontends: 2, Shards: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	// says returns the last value of a script, or its SQLSTATE.
+	// says returns the last value that a script produces, or its SQLSTATE.
 	says := func(conn *pgx.Conn, sql string) (last string) {
 		t.Helper()
 		results, err := conn.PgConn().Exec(ctx, sql).ReadAll()
@@ -59,7 +60,7 @@ func TestTemporaryTables(t *testing.T) {
 	c.Of(Gateway)[0].Kill()
 	c.Of(Gateway)[0].Start()
 	c.Of(Gateway)[0].AwaitReady()
-	for range 3 { // until there are plans
+	for range 3 { // until the plans are cached
 		expect(stays, "SELECT v FROM t", "stays")
 		expect(closes, "SELECT v FROM t", "closes")
 	}

@@ -15,9 +15,9 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// Unique indexes are built, one after the other, while rows move between two keys each, a shard is
-// split, and the leaders of a shard and of membership are killed. In each of them the keys that
-// rows have are taken, and those that they have left are free.
+// Unique indexes are built while each row alternates between two keys. One is built during a shard
+// split, and one while the leaders of a shard and of the metadata group are killed. In each index,
+// the rows' current keys must be taken and their former keys must be free.
 func TestUniqueIndexesBesideSplitsAndKills(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
@@ -34,7 +34,7 @@ func TestUniqueIndexesBesideSplitsAndKills(t *testing.T) {
 		}
 		return ""
 	}
-	// ends repeats a statement until it ends in one of some ways.
+	// ends retries a statement after transient errors, and checks that it ends with one of codes.
 	ends := func(sql string, codes ...string) {
 		t.Helper()
 		got := try("%s", sql)
@@ -81,7 +81,7 @@ func TestUniqueIndexesBesideSplitsAndKills(t *testing.T) {
 		})
 		fault()
 		ends("COMMENT ON TABLE "+table+" IS 'behind the job'", "")
-		ends(create, "") // if it was given up
+		ends(create, "") // in case the build was canceled
 		over.Store(true)
 		all.Wait()
 		for id := 1; id <= rows; id += every / 2 {

@@ -15,14 +15,14 @@ import (
 
 var lockWaits = regexp.MustCompile(`(?m)^nodedb_queue_length\{queue="storage_lock_waits"\} (\d+)`)
 
-// More statements wait for rows than a connection carries requests at a time: who has the rows
-// gets through, and then they do.
+// More statements wait for row locks than a connection can carry concurrent requests. The lock
+// holder must still make progress, and then the waiters do.
 func TestWhoWaitsKeepsNobodyOut(t *testing.T) {
 	length.Long(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	const shards, waiters = 64, 24 // each waits at every shard
+	const shards, waiters = 64, 24 // each waiter blocks on every shard
 	addr := fmt.Sprintf("127.0.0.1:%d", peer.Port(t))
 	c := Start(t, Config{Storage: 1, Shards: shards, Args: map[string][]string{Storage: {"--metrics", addr}}})
 	pool := c.Pool(waiters + 1)
@@ -51,7 +51,7 @@ func TestWhoWaitsKeepsNobodyOut(t *testing.T) {
 			}
 		})
 	}
-	for n := 0; n < shards*waiters; time.Sleep(10 * time.Millisecond) { // no event tells
+	for n := 0; n < shards*waiters; time.Sleep(10 * time.Millisecond) { // there is no event to wait for
 		found := lockWaits.FindStringSubmatch(exports(t, addr))
 		if found == nil {
 			t.Fatal("there is no number of lock waits")
