@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// users returns the sessions of a superuser and of two others.
+// users returns sessions for a superuser and two ordinary users.
 func users(t *testing.T) (admin, ada, bob *client) {
 	db := cluster.Open(t, embedded.Config{})
 	admin = connect(t, db.DSN())

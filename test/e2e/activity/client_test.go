@@ -13,12 +13,12 @@ import (
 
 const patience = time.Minute
 
-// client is a session, with the notifications that it has got and that were not looked at.
+// client is a session together with its received but unchecked notifications.
 type client struct {
 	*pgconn.PgConn
 	t     *testing.T
 	heard []string
-	from  uint32 // who sent the last one
+	from  uint32 // PID of the last notification's sender
 }
 
 func connect(t *testing.T, dsn string) *client {
@@ -73,7 +73,7 @@ func (c *client) do(sql string) {
 	c.want(sql, "")
 }
 
-// await asks until the answer is the wanted one.
+// await repeats a query until it returns want.
 func (c *client) await(sql, want string) {
 	c.t.Helper()
 	for begin := time.Now(); c.ask(sql) != want; {
@@ -83,14 +83,14 @@ func (c *client) await(sql, want string) {
 	}
 }
 
-// wait waits for what the server sends unasked.
+// wait waits for an asynchronous message from the server.
 func (c *client) wait() error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	return c.WaitForNotification(ctx)
 }
 
-// hears waits for these notifications, and wants no others to have come.
+// hears waits for the given notifications and checks that no others arrived.
 func (c *client) hears(want string) {
 	c.t.Helper()
 	for len(c.heard) < len(strings.Fields(want)) {
@@ -104,7 +104,7 @@ func (c *client) hears(want string) {
 	c.heard = nil
 }
 
-// ends waits until the server ends the session with these words.
+// ends waits until the server terminates the session with a message that contains words.
 func (c *client) ends(words string) {
 	c.t.Helper()
 	if err := c.wait(); code(err) != "57P01" || !strings.Contains(err.Error(), words) {
@@ -112,5 +112,5 @@ func (c *client) ends(words string) {
 	}
 }
 
-// about fills the session's PID into a statement.
+// about substitutes the session's PID into a statement.
 func (c *client) about(sql string) string { return strings.ReplaceAll(sql, "PID", fmt.Sprint(c.PID())) }

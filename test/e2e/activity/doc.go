@@ -1,3 +1,3 @@
-// Package activity tests what sessions have of each other, and operators of them:
-// notifications, pg_stat_activity, pg_stat_statements, the log of slow statements, sizes.
+// Package activity tests how sessions communicate and how operators observe them: notifications,
+// pg_stat_activity, pg_stat_statements, the slow statement log, and object sizes.
 package activity

@@ -77,8 +77,8 @@ func TestListeningFollowsItsTransaction(t *testing.T) {
 	c.ends("may have been missed")
 }
 
-// count has the senders count up one row at once: the listener hears them in the order of
-// their commits.
+// count makes the senders increment one row concurrently, and checks that the listener receives
+// their notifications in commit order.
 func count(listener *client, senders ...*client) {
 	const each = 15
 	listener.do("CREATE TABLE counter (k int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); LISTEN n")
@@ -112,7 +112,7 @@ func TestAcrossFrontendsAndGateways(t *testing.T) {
 	sender.await("SELECT calls FROM pg_stat_statements WHERE query LIKE 'UPDATE counter%'", "60")
 	sender.want("SELECT pg_table_size('counter') > 0", "t")
 
-	// What is sent while a frontend is cut off waits for it.
+	// Notifications sent while a frontend is partitioned are delivered when it reconnects.
 	for _, g := range c.Of(cluster.Gateway) {
 		c.Cut(g, frontends[0])
 	}
