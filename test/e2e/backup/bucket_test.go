@@ -30,7 +30,8 @@ func start(t *testing.T) (dsn string, conn *pgx.Conn) {
 	return db.DSN(), conn
 }
 
-// Backups go to a bucket, and come back from it; what is wrong with it is said.
+// Backups can be written to and restored from a bucket, and problems with the bucket are reported
+// clearly.
 func TestBackupsInABucket(t *testing.T) {
 	bin, err := cluster.Binary()
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package backup holds tests of backups in buckets, with the real program and a server
-// of S3's protocol that others have written.
+// Package backup tests backups to S3 buckets, using the real nodedb program and a third-party S3
+// server.
 package backup
