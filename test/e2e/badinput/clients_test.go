@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// eventually asks until the answer is yes. What it waits for is the server's
-// noticing that a client is gone, which no event tells the test.
+// eventually polls until yes returns true. The tests wait for the server to notice that a client is
+// gone, and there is no event for that.
 func eventually(t *testing.T, what string, yes func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !yes(); {
@@ -25,7 +25,7 @@ func eventually(t *testing.T, what string, yes func() bool) {
 	}
 }
 
-// Clients that vanish leave nothing behind: no rows, no locks.
+// Clients that disappear leave no rows and no locks behind.
 func TestVanishedClients(t *testing.T) {
 	s := start(t)
 	c := s.connect()
@@ -50,7 +50,7 @@ func TestVanishedClients(t *testing.T) {
 				rows = append(rows, fmt.Sprintf("%d\tx\n", 10_000+i)...)
 			}
 			conn.Write(message('d', string(rows)))
-			conn.Write(claim('d', 1<<20, "99999\thalf a mess")) // and the rest never comes
+			conn.Write(claim('d', 1<<20, "99999\thalf a mess")) // the rest of the message is never sent
 			if reset {
 				conn.(*net.TCPConn).SetLinger(0)
 			}
@@ -131,8 +131,8 @@ func TestVanishedClients(t *testing.T) {
 	})
 }
 
-// Clients that do not read hold their own answers up and nobody else; what waits
-// for them takes little memory.
+// Clients that do not read delay only their own responses, and the buffered responses use little
+// memory.
 func TestSlowClients(t *testing.T) {
 	s := start(t)
 	c := s.connect()
@@ -150,9 +150,9 @@ func TestSlowClients(t *testing.T) {
 	const clients = 40
 	for i := range clients {
 		conn := s.raw()
-		if i%2 == 0 { // one long answer
+		if i%2 == 0 { // one long response
 			conn.Write(message('Q', "SELECT a.id, b.s FROM t a, (SELECT * FROM t LIMIT 10) b\x00"))
-		} else { // many, asked for in advance
+		} else { // many pipelined queries
 			go conn.Write(bytes.Repeat(message('Q', "SELECT * FROM t\x00"), 2000))
 		}
 		var b [1]byte
@@ -171,8 +171,8 @@ func TestSlowClients(t *testing.T) {
 	}
 }
 
-// Thousands of connections at once: those beyond the limit get 53300, those that
-// say nothing stop nobody for long, and afterwards all is as before.
+// With thousands of concurrent connections, those beyond the limit get too_many_connections
+// (53300), idle sockets do not block other clients for long, and the server recovers afterwards.
 func TestThousandsOfConnections(t *testing.T) {
 	s := start(t)
 	var served, refused, other atomic.Int64
@@ -200,8 +200,8 @@ func TestThousandsOfConnections(t *testing.T) {
 		t.Errorf("%d served, %d had another error", served.Load(), other.Load())
 	}
 
-	// Sessions that stay: superusers still get in behind the limit, or 53300 says
-	// why not.
+	// Keep sessions open until the limit is reached, including the slots reserved for superusers.
+	// The next attempt must fail with 53300.
 	var kept []*pgx.Conn
 	for range 600 {
 		c, err := s.tryConnect()
@@ -229,7 +229,7 @@ func TestThousandsOfConnections(t *testing.T) {
 		return true
 	})
 
-	// Sockets that never say anything.
+	// Sockets that never send anything.
 	var silent []net.Conn
 	for range 2000 {
 		c, err := net.Dial("tcp", s.addr())

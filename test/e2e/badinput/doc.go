@@ -1,5 +1,5 @@
-// Package badinput throws at a whole server what no good client sends: damaged
-// and oversized messages, statements without measure, clients that are slow or
-// vanish. The server answers with a typed error or closes the connection; its
-// memory stays bounded, it lives, and other clients go on.
+// Package badinput sends bad input to a complete server: malformed and oversized messages, enormous
+// statements, and clients that are slow or disappear. The server must return a typed error or close
+// the connection. Its memory must stay bounded, it must keep running, and other clients must be
+// unaffected.
 package badinput

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// Bytes that are no protocol at all.
+// The server survives random bytes.
 func TestRandomBytes(t *testing.T) {
 	s := start(t)
 	rng := rand.New(rand.NewPCG(seed.Of(t, 1), 2))
@@ -21,7 +21,7 @@ func TestRandomBytes(t *testing.T) {
 		for j := range b {
 			b[j] = byte(rng.Uint32())
 		}
-		if i%3 == 0 { // a length that fits, so that the message is read
+		if i%3 == 0 { // a valid length, so that the message is read
 			binary.BigEndian.PutUint32(append(b, 0, 0, 0, 0), uint32(len(b)))
 		}
 		c, err := net.Dial("tcp", s.addr())
@@ -33,7 +33,7 @@ func TestRandomBytes(t *testing.T) {
 		io.Copy(io.Discard, c)
 		c.Close()
 	}
-	// The same behind a login.
+	// Repeat the test after a login.
 	for range 60 {
 		c := s.raw()
 		b := make([]byte, 1+rng.IntN(3000))
@@ -52,7 +52,7 @@ func TestRandomBytes(t *testing.T) {
 
 const startup = "\x00\x03\x00\x00user\x00nodedb\x00database\x00nodedb\x00\x00"
 
-// Damaged first messages: closed, whatever they are.
+// The server closes the connection after any malformed startup message.
 func TestDamagedStart(t *testing.T) {
 	s := start(t)
 	for name, b := range map[string][]byte{
@@ -94,15 +94,15 @@ func TestDamagedStart(t *testing.T) {
 	s.alive()
 }
 
-// Damaged messages of a session: a protocol violation with or without an end of
-// the connection, or an error of the statement.
+// A malformed message in a session causes a protocol violation, which may close the connection, or
+// an ordinary statement error.
 func TestDamagedMessages(t *testing.T) {
 	s := start(t)
 	sync := string(message('S', ""))
 	parse := func(text string) string { return string(message('P', "\x00"+text+"\x00\x00\x00")) }
 	for name, c := range map[string]struct {
 		send string
-		want string // SQLSTATEs, one of which must come; empty: an end is enough
+		want string // acceptable SQLSTATEs; if empty, no error is required
 	}{
 		"1 GB query":                 {string(claim('Q', 1<<30, "SELECT 1")), "08P01 54000"},
 		"4 GB query":                 {string(claim('Q', 0xffffffff, "SELECT 1")), "08P01 54000"},
@@ -154,7 +154,7 @@ func TestDamagedMessages(t *testing.T) {
 			conn := s.raw()
 			go func() {
 				conn.Write([]byte(c.send))
-				// Where the message was swallowed, this gets an answer.
+				// If the server ignored the message, closing our side ends the wait.
 				conn.(*net.TCPConn).CloseWrite()
 			}()
 			got, closed, err := answer(conn)
@@ -173,8 +173,8 @@ func TestDamagedMessages(t *testing.T) {
 	s.alive()
 }
 
-// Statements and portals that are made and never closed: a session has an end of
-// them, or they are small.
+// Prepared statements and portals that are never closed must either hit a per-session limit or use
+// little memory.
 func TestManyPreparedStatements(t *testing.T) {
 	s := start(t)
 	conn := s.raw()

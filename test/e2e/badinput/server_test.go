@@ -22,11 +22,12 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// patience bounds what must end; it decides no outcome of a server that works.
+// patience is the timeout for anything that must finish. It never affects the result for a working
+// server.
 const patience = 90 * time.Second
 
-// memoryLimit is what the whole server may take, whatever is sent: the cache, the
-// memory for long messages, and what a few statements may keep.
+// memoryLimit is the most memory that the server may use, whatever it receives. It covers the
+// cache, the memory for long messages, and the working memory of a few statements.
 const memoryLimit = 1 << 30
 
 // serve is set in the process that a test starts as its server.
@@ -43,7 +44,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// run is a server until standard input ends.
+// run runs a server until standard input is closed.
 func run() error {
 	db, err := embedded.Start(embedded.Config{Dir: os.Getenv(serve), StartTimeout: time.Minute})
 	if err != nil {
@@ -99,7 +100,7 @@ func start(t *testing.T) *server {
 	return s
 }
 
-// tail shows what the server writes: a panic, for example.
+// tail logs the server's error output, such as a panic.
 type tail struct {
 	mu sync.Mutex
 	t  *testing.T
@@ -116,7 +117,7 @@ func (w *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// peak is the most memory that the server has had, in bytes.
+// peak returns the server's peak memory usage in bytes.
 func (s *server) peak() uint64 {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
 	if err != nil {
@@ -165,7 +166,7 @@ func (s *server) tryConnect() (*pgx.Conn, error) {
 	return pgx.ConnectConfig(ctx, cfg)
 }
 
-// raw opens a session and hands out its socket: messages are the test's.
+// raw opens a session and returns its socket, so that the test can send arbitrary messages.
 func (s *server) raw() net.Conn {
 	s.t.Helper()
 	pc := s.connect().PgConn()
@@ -181,7 +182,7 @@ func (s *server) raw() net.Conn {
 	return h.Conn
 }
 
-// dial opens a socket, not yet a session.
+// dial opens a socket without starting a session.
 func (s *server) dial() net.Conn {
 	s.t.Helper()
 	c, err := net.Dial("tcp", s.addr())
@@ -193,7 +194,7 @@ func (s *server) dial() net.Conn {
 	return c
 }
 
-// alive shows that somebody else can work: a row is written and read.
+// alive checks that another client can still write and read a row.
 func (s *server) alive() {
 	s.t.Helper()
 	c, err := s.tryConnect()
@@ -217,7 +218,7 @@ func (s *server) alive() {
 	}
 }
 
-// message makes one of the protocol; kind 0 is one without a type.
+// message builds a protocol message. Kind 0 builds one without a type byte.
 func message(kind byte, body string) []byte {
 	var b []byte
 	if kind != 0 {
@@ -227,8 +228,7 @@ func message(kind byte, body string) []byte {
 	return append(b, body...)
 }
 
-// claim makes the head of a message that says it is n bytes long, with what
-// really follows.
+// claim builds a message whose header declares n bytes, whatever the actual length of body.
 func claim(kind byte, n uint32, body string) []byte {
 	var b []byte
 	if kind != 0 {
@@ -246,8 +246,8 @@ func state(err error) string {
 	return ""
 }
 
-// answer reads until the server closes or says that it is ready, and returns the
-// SQLSTATE of its first error, and whether it closed.
+// answer reads until the server closes the connection or sends ReadyForQuery. It returns the
+// SQLSTATE of the first error and whether the connection was closed.
 func answer(c net.Conn) (sqlstate string, closed bool, err error) {
 	r := bufio.NewReader(c)
 	for {

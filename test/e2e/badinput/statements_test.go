@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// list joins n texts made by f.
+// list joins n strings that f generates.
 func list(n int, sep string, f func(i int) string) string {
 	var b strings.Builder
 	for i := range n {
@@ -25,13 +25,14 @@ func list(n int, sep string, f func(i int) string) string {
 
 func repeat(s string, n int) string { return strings.Repeat(s, n) }
 
-// deep nests x in n pairs.
+// deep nests x in n pairs of open and end.
 func deep(open string, n int, x, end string) string {
 	return repeat(open, n) + x + repeat(end, n)
 }
 
-// Statements without measure. ok means that the statement may succeed; otherwise
-// it must fail. Any SQLSTATE but XX000 will do where want is empty.
+// immense lists statements that are enormous or need enormous resources. If ok is set the statement
+// may succeed, and otherwise it must fail. If want is empty, any SQLSTATE except XX000 is
+// acceptable.
 var immense = []struct {
 	name, text string
 	ok         bool
@@ -179,8 +180,8 @@ func TestStatementsWithoutMeasure(t *testing.T) {
 		defer cancel()
 		r := c.PgConn().Exec(ctx, text)
 		for r.NextResult() {
-			// Rows are taken one by one: what the server holds is measured, not
-			// what the client does.
+			// Read the rows one at a time, because the test measures the server's memory and not the
+			// client's.
 			for rr := r.ResultReader(); rr.NextRow(); {
 			}
 		}
@@ -202,7 +203,7 @@ func TestStatementsWithoutMeasure(t *testing.T) {
 			if c.IsClosed() {
 				c = s.connect()
 			}
-			limit := "0" // who need not be stopped may take longer on a busy machine
+			limit := "0" // no timeout unless one is needed, because a busy machine may be slow
 			if q.want == "" && !q.ok || strings.Contains(q.want, "57014") {
 				limit = length.Of("1s", "5s", "5s")
 			}
