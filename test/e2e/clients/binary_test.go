@@ -2,7 +2,8 @@ package clients
 
 import "testing"
 
-// Names of objects are for text; binary is their OID, as drivers expect.
+// Object identifier types are sent as names in text format, and as OIDs in binary format, as
+// drivers expect.
 func TestObjectsInBinary(t *testing.T) {
 	c := connect(t, start(t))
 	const sql = "SELECT 'pg_class'::regclass, 'int4'::regtype, typinput, 'pg_am'::regclass FROM pg_type WHERE oid = 23"

@@ -15,13 +15,14 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// clientsInOrder: a later client uses what an earlier one made.
+// clientsInOrder lists the clients in the order in which they must run, because later ones use
+// objects that earlier ones create.
 var clientsInOrder = []string{
 	"psql", "pgbench_init", "pgbench_run", "pgbench_prep", "psycopg3", "jdbc", "pgx", "sequelize", "typeorm",
 }
 
-// instead is what is run where a statement that others build on does not work:
-// as much of it as there is.
+// instead lists replacements for unsupported statements that later statements depend on. They do as
+// much of the work as NodeDB supports.
 var instead = map[string][]string{
 	"psql 0": {
 		"DROP TABLE IF EXISTS users, orders",
@@ -64,8 +65,8 @@ func TestCaptured(t *testing.T) {
 	}
 }
 
-// recoverFrom goes on after a failure: in a transaction again if there was one,
-// with what others build on.
+// recoverFrom continues after a failed statement. It starts a new transaction if one was open, and
+// runs the replacement statements.
 func recoverFrom(t *testing.T, c *pgconn.PgConn, replacement []string) {
 	t.Helper()
 	if c.TxStatus() == 'E' {
@@ -78,13 +79,13 @@ func recoverFrom(t *testing.T, c *pgconn.PgConn, replacement []string) {
 	}
 }
 
-// The OIDs of users and orders where the statements were captured.
+// The OIDs of users and orders on the server where the statements were captured.
 const (
 	capturedUsers  = "16385"
 	capturedOrders = "16398"
 )
 
-// withOIDs replaces the tables' OIDs by theirs here.
+// withOIDs replaces the captured table OIDs with the OIDs in this database.
 func withOIDs(t *testing.T, db *cluster.Database, sql string) string {
 	for old, name := range map[string]string{capturedUsers: "users", capturedOrders: "orders"} {
 		if !strings.Contains(sql, old) {
@@ -99,7 +100,7 @@ func withOIDs(t *testing.T, db *cluster.Database, sql string) string {
 	return sql
 }
 
-// captured reads the statements, or skips the test where they are not.
+// captured reads the statements, or skips the test if the file is missing.
 func captured(t *testing.T) map[string][]string {
 	folder := os.Getenv("NODEDB_TEST_DATA")
 	if folder == "" {

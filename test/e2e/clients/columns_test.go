@@ -9,8 +9,9 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// columnsSQL lists the columns of all tables of both schemas, with domains as the
-// types that they are of. pg_stat_statements, an extension of PostgreSQL, counts among them.
+// columnsSQL lists the columns of all tables in pg_catalog and information_schema, with domains
+// replaced by their base types. It includes pg_stat_statements, which is an extension in
+// PostgreSQL.
 const columnsSQL = `SELECT replace(n.nspname, 'public', 'pg_catalog') || '.' || c.relname, c.relkind::text, string_agg(a.attname || ' ' ||
 	CASE WHEN t.typtype = 'd' THEN format_type(t.typbasetype, t.typtypmod) ELSE format_type(a.atttypid, a.atttypmod) END ||
 	CASE WHEN a.attnotnull THEN ' not null' ELSE '' END, ', ' ORDER BY a.attnum)
@@ -19,7 +20,7 @@ JOIN pg_type t ON t.oid = a.atttypid
 WHERE (n.nspname IN ('pg_catalog', 'information_schema') OR c.relname = 'pg_stat_statements') AND c.relkind IN ('r', 'v') AND a.attnum > 0
 GROUP BY 1, 2 ORDER BY 1`
 
-// typesUnknown are types that NodeDB has not, and what it has instead.
+// typesUnknown maps the types that NodeDB lacks to the types that it uses instead.
 var typesUnknown = strings.NewReplacer(
 	" aclitem[]", " text[]", " anyarray", " text", " pg_lsn", " text", " pg_ndistinct", " text", " pg_dependencies", " text",
 	" pg_mcv_list", " text", " pg_statistic[]", " text[]",

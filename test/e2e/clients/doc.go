@@ -1,12 +1,9 @@
-// Package clients holds NodeDB to what PostgreSQL's clients ask it: psql's
-// backslash commands, and the statements by which drivers and object mappers
-// learn about tables.
+// Package clients tests NodeDB with the queries that PostgreSQL clients send: psql's backslash
+// commands, and the introspection queries of drivers and ORMs.
 //
-// testdata/queries has scripts in the style of each client, whose answers are
-// PostgreSQL's; testdata/psql has psql's own output. Statements that were
-// captured from real clients are too many to keep here: if the folder of
-// NODEDB_TEST_DATA, or ../shared/data beside the repository, has
-// pg-clients.json (statements by client, in order), all of them are run.
-// testdata/gaps.txt lists those that do not work yet, and what they lack; it can
-// only shrink.
+// testdata/queries has scripts in the style of each client, with PostgreSQL's results.
+// testdata/psql has psql's own output. The statements captured from real clients are too many to
+// keep here. They are run if pg-clients.json (statements by client, in order) exists in the folder
+// that NODEDB_TEST_DATA names, or in ../shared/data next to the repository. testdata/gaps.txt lists
+// those that do not work yet and the features that they need. That list may only shrink.
 package clients

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// TestPsql compares what psql prints for its backslash commands: it asks for the
-// columns of the version that it is of, so the files hold for psql 15.
+// TestPsql checks the output of psql's backslash commands. psql's queries depend on its version,
+// and the expected output is for psql 15.
 func TestPsql(t *testing.T) {
 	psql := peer.Find(t, "psql")
 	if out, err := exec.Command(psql, "--version").Output(); err != nil || !strings.Contains(string(out), " 15.") {
@@ -26,7 +26,7 @@ func TestPsql(t *testing.T) {
 	}
 	datadriven.RunTest(t, "testdata/psql", func(t *testing.T, d *datadriven.TestData) string {
 		out, _ := exec.CommandContext(t.Context(), psql, "-X", "-d", db.DSN(), "-c", d.Input).CombinedOutput()
-		// Lines that are padded at their end are a trap for editors.
+		// Trim trailing spaces, which editors would remove from the expected output.
 		lines := strings.Split(strings.TrimRight(string(out), "\n"), "\n")
 		for i := range lines {
 			lines[i] = strings.TrimRight(lines[i], " ")

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// schema is what the scripts look at.
+// schema creates the objects that the scripts inspect.
 var schema = []string{
 	`CREATE TABLE author (id bigint PRIMARY KEY, name text NOT NULL, email varchar(100), tags text[], meta jsonb,
 	 rating numeric(5,2) DEFAULT 0, joined timestamptz DEFAULT now(), CONSTRAINT author_id_check CHECK (id > 0))`,
@@ -24,7 +24,8 @@ var schema = []string{
 // TestQueries runs the scripts on NodeDB.
 func TestQueries(t *testing.T) { queries(t, connect(t, start(t))) }
 
-// TestQueriesOnPostgres checks the scripts themselves: that PostgreSQL answers so.
+// TestQueriesOnPostgres validates the scripts by checking that PostgreSQL returns their expected
+// results.
 func TestQueriesOnPostgres(t *testing.T) {
 	c, err := pgconn.Connect(t.Context(), peer.StartPostgres(t, "fsync=off").DSN())
 	if err != nil {
@@ -44,7 +45,7 @@ func queries(t *testing.T, c *pgconn.PgConn) {
 	script(t, c, "testdata/expressions")
 }
 
-// script runs one file: queries whose rows it has, and statements that are to
+// script runs one file, which contains queries with their expected rows and statements that must
 // succeed.
 func script(t *testing.T, c *pgconn.PgConn, path string) {
 	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

@@ -2,8 +2,8 @@ package clients
 
 import "testing"
 
-// What pools send when a connection comes back to them ends well, so that they keep
-// it: asyncpg's, npgsql's and others'.
+// The reset statements of connection pools such as asyncpg's and npgsql's succeed, so that the
+// pools keep their connections.
 func TestPoolsReset(t *testing.T) {
 	c := connect(t, start(t))
 	for _, sql := range []string{

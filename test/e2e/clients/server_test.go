@@ -29,7 +29,7 @@ func connect(t *testing.T, db *cluster.Database) *pgconn.PgConn {
 	return c
 }
 
-// The kinds of statements that are not simply sent.
+// The kinds of statements that need special handling.
 var (
 	hasParams = regexp.MustCompile(`\$\d`)
 	copiesIn  = regexp.MustCompile(`(?is)^\s*copy\b.*\bfrom\s+stdin`)

@@ -22,7 +22,7 @@ func connectPgx(t *testing.T, dsn, setup string) *pgx.Conn {
 	return c
 }
 
-// pgx learns types from the catalogs, and then sends and reads them in binary.
+// pgx loads user-defined types from the catalogs, and then sends and reads them in binary.
 func TestTypesOfUsersInBinary(t *testing.T) {
 	ctx := t.Context()
 	c := connectPgx(t, start(t).DSN(), `CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE DOMAIN positive AS int CHECK (VALUE > 0);
@@ -60,7 +60,8 @@ func TestTypesOfUsersInBinary(t *testing.T) {
 	}
 }
 
-// Whichever comes first, a constraint of a domain and a value that breaks it do not both get in.
+// A new domain constraint and a concurrent value that violates it cannot both commit, whichever
+// comes first.
 func TestADomainChangesBesideWriters(t *testing.T) {
 	const (
 		alter  = `ALTER DOMAIN d ADD CHECK (VALUE > 0)`
