@@ -25,8 +25,8 @@ import (
 // patience is how long containers may take, on a busy machine.
 const patience = 3 * time.Minute
 
-// project runs compose on the repository's compose.yaml, in a project of the
-// test's own.
+// project runs compose on the repository's compose.yaml, under a project name that belongs to the
+// test.
 type project struct {
 	t        *testing.T
 	root     string
@@ -34,7 +34,7 @@ type project struct {
 	password string
 }
 
-// readme returns the lines of the README's section on clusters that begin with a
+// readme returns the arguments of each command in the README's cluster section that begins with
 // word.
 func (p *project) readme(word string) (lines []string) {
 	p.t.Helper()
@@ -62,8 +62,8 @@ func (p *project) compose(args ...string) string {
 	return p.run(append(append(tool, "-p", p.name), args...)...)
 }
 
-// run returns what a command prints on its standard output. The other has warnings, which
-// differ from version to version of docker and compose.
+// run returns a command's standard output. It ignores standard error, whose warnings vary between
+// versions of docker and compose.
 func (p *project) run(args ...string) string {
 	p.t.Helper()
 	cmd := exec.Command(args[0], args[1:]...)
@@ -77,7 +77,7 @@ func (p *project) run(args ...string) string {
 	return string(out)
 }
 
-// containers are those of a service that run.
+// containers returns the running containers of a service.
 func (p *project) containers(service string) []string {
 	p.t.Helper()
 	return strings.Fields(p.run("docker", "ps", "-q",
@@ -90,7 +90,7 @@ func (p *project) healthy(service string, n int) {
 	for deadline := time.Now().Add(patience); ; {
 		good := 0
 		for _, id := range p.containers(service) {
-			if exec.Command("docker", "exec", id, "/nodedb-health").Run() == nil { // as docker's own probe, but now
+			if exec.Command("docker", "exec", id, "/nodedb-health").Run() == nil { // Docker's health check, without waiting for its interval
 				good++
 			}
 		}
@@ -100,7 +100,7 @@ func (p *project) healthy(service string, n int) {
 		if time.Now().After(deadline) {
 			p.t.Fatalf("%d of %d containers of %s are healthy\n%s", good, n, service, p.compose("logs", "--tail", "20", service))
 		}
-		time.Sleep(500 * time.Millisecond) // Docker offers no event for it that compose 1.29 shares
+		time.Sleep(500 * time.Millisecond) // compose 1.29 exposes no event to wait for
 	}
 }
 
@@ -144,7 +144,7 @@ func newProject(t *testing.T) *project {
 func TestCompose(t *testing.T) {
 	p := newProject(t)
 	root := p.root
-	// The README's commands, as they are there.
+	// Run the README's commands exactly as written.
 	commands := p.readme("docker compose")
 	if len(commands) != 3 {
 		t.Fatalf("the README has %d commands of docker compose, want to start, to ask for the password, to scale", len(commands))
@@ -187,7 +187,7 @@ func TestCompose(t *testing.T) {
 		t.Errorf("nodedb in a container: %s", out)
 	}
 
-	// One container of each kind dies, and the same connection goes on.
+	// One container of each kind is killed, and the same connection keeps working.
 	for _, service := range []string{"storage-svc", "gateway-svc", "membership-1"} {
 		id := p.containers(service)[0]
 		p.run("docker", "kill", "-s", "KILL", id)
@@ -199,7 +199,7 @@ func TestCompose(t *testing.T) {
 	}
 	p.all(3)
 
-	// More storage finds data of its own, and keeps it.
+	// Each additional storage container gets its own data directory and keeps it.
 	p.run("sh", "-c", "echo "+scale[0])
 	p.compose(strings.Fields(commands[2])...)
 	p.all(5)
@@ -208,10 +208,10 @@ func TestCompose(t *testing.T) {
 	p.compose("up", "-d")
 	p.all(5)
 
-	// A storage process that stops hands over what it leads.
+	// A storage process transfers its leaderships when it stops.
 	p.handedOver()
 
-	// The frontend's death is one new connection.
+	// After the frontend dies, a client only has to reconnect.
 	id := p.containers("frontend-svc")[0]
 	p.run("docker", "kill", "-s", "KILL", id)
 	p.run("docker", "start", id)
@@ -221,14 +221,14 @@ func TestCompose(t *testing.T) {
 	check("with another frontend")
 	p.doors()
 
-	// Everything starts anew, at other addresses.
+	// All containers restart at different addresses.
 	began := p.move()
 	conn = p.connect()
 	insert()
 	t.Logf("all containers have moved: a write succeeds %v after the first was started", time.Since(began).Round(10*time.Millisecond))
 	check("at other addresses")
 
-	// Everything stops, and is there again.
+	// The data survives taking the whole project down and up.
 	p.compose("down")
 	p.compose("up", "-d")
 	p.all(5)
@@ -236,7 +236,7 @@ func TestCompose(t *testing.T) {
 	check("after down and up")
 	insert()
 
-	// One storage process less: that of the last container, once it is empty.
+	// Scale down by decommissioning the last storage container and then removing it.
 	p.compose("exec", "-T", "membership-1", "nodedb", "cluster", "decommission", p.storage(5))
 	p.run("sh", "-c", "echo NODEDB_STORAGE=4 >>.env")
 	p.compose("up", "-d")
@@ -254,7 +254,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// certificates are the files that compose has made.
+// certificates returns the certificate files that compose has created.
 func (p *project) certificates() (files []string) {
 	p.t.Helper()
 	all, err := filepath.Glob(filepath.Join(p.root, "deploy", "certs", "*"))
@@ -264,8 +264,8 @@ func (p *project) certificates() (files []string) {
 	return slices.DeleteFunc(all, func(f string) bool { return filepath.Base(f) == ".gitignore" })
 }
 
-// owned checks that the certificates belong to whoever has the repository, and stay out of
-// it.
+// owned checks that the certificates belong to the owner of the repository and that git ignores
+// them.
 func (p *project) owned() {
 	p.t.Helper()
 	owner := func(path string) uint32 {
@@ -285,7 +285,7 @@ func (p *project) owned() {
 	}
 }
 
-// dealt checks what the containers see of the certificates.
+// dealt checks which certificate files each container can see.
 func (p *project) dealt() {
 	p.t.Helper()
 	for service, want := range map[string]string{
@@ -315,7 +315,7 @@ func (p *project) storage(number int) string {
 	return ""
 }
 
-// handedOver stops the storage process that leads most shards, and waits until others
+// handedOver stops the storage process that leads the most shards, and waits until other processes
 // lead them.
 func (p *project) handedOver() {
 	p.t.Helper()
@@ -357,7 +357,7 @@ func (p *project) handedOver() {
 		if time.Since(began) > patience {
 			p.t.Fatalf("%s was stopped, and leads %d shards still", name, leads()[name])
 		}
-		time.Sleep(10 * time.Millisecond) // the control interface tells no changes
+		time.Sleep(10 * time.Millisecond) // the control interface does not report changes
 	}
 	p.t.Logf("%s led %d shards, and none %v after it was told to stop", name, most, time.Since(began).Round(time.Millisecond))
 	<-stopped
@@ -365,8 +365,8 @@ func (p *project) handedOver() {
 	p.healthy("storage-svc", 5)
 }
 
-// move restarts all containers in such a way that each gets another address. It returns
-// when the first was started.
+// move restarts all containers so that each gets a different address. It returns the time at which
+// the first was started.
 func (p *project) move() time.Time {
 	p.t.Helper()
 	address := func(id string) string {
@@ -377,8 +377,8 @@ func (p *project) move() time.Time {
 	for _, id := range ids {
 		before[id] = address(id)
 	}
-	// Docker gives the lowest address that is free, or the next one. The container that
-	// had the lowest is the last, so that each gets another one.
+	// Docker assigns the lowest free address, or the next one in sequence. Start the container that
+	// had the lowest address last, so that every address changes.
 	slices.SortFunc(ids, func(a, b string) int {
 		return netip.MustParseAddr(before[a]).Compare(netip.MustParseAddr(before[b]))
 	})
@@ -429,8 +429,8 @@ func must(t *testing.T, conn *pgx.Conn, sql string, args ...any) {
 	}
 }
 
-// dial connects to the control interface as grpcurl does on the host: by name, with
-// the authority and the admin's certificate that lie in deploy/certs.
+// dial connects to the control interface as grpcurl does on the host: by host name, with the CA and
+// the admin certificate in deploy/certs.
 func dial(t *testing.T, root string) *rpcclient.Control {
 	t.Helper()
 	dir := filepath.Join(root, "deploy", "certs")

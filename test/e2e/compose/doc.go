@@ -1,4 +1,4 @@
-// Package compose runs the cluster of compose.yaml as a user would, with the image
-// that .ci/image has built. NODEDB_TEST_COMPOSE=1 asks for it: it needs Docker,
-// minutes, and the ports of compose.yaml.
+// Package compose runs the cluster in compose.yaml as a user would, with the image that .ci/image
+// has built. The tests run only with NODEDB_TEST_COMPOSE=1, because they need Docker, several
+// minutes, and the ports in compose.yaml.
 package compose

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/client"
 )
 
-// doors uses the ports that compose.yaml publishes beside PostgreSQL's.
+// doors tests the ports that compose.yaml publishes in addition to the PostgreSQL port.
 func (p *project) doors() {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)

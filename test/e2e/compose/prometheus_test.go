@@ -21,8 +21,8 @@ func TestPrometheusTakesTheConfiguration(t *testing.T) {
 	}
 }
 
-// scraped has a Prometheus on the network of the containers find n processes with
-// deploy/prometheus.yml, and read them all.
+// scraped runs Prometheus with deploy/prometheus.yml on the containers' network, and checks that it
+// discovers and scrapes n processes.
 func (p *project) scraped(n int) {
 	p.t.Helper()
 	const image = "nodedbtest-prometheus"
@@ -42,7 +42,7 @@ func (p *project) scraped(n int) {
 			p.t.Errorf("Prometheus has metrics of %v processes of %d, %v\n%s", up, n, err, p.run("docker", "logs", "--tail", "20", id))
 			return
 		}
-		time.Sleep(time.Second) // it scrapes when it does
+		time.Sleep(time.Second) // wait for the next scrape
 	}
 }
 
@@ -65,12 +65,12 @@ func query(url string) (any, error) {
 	return n, err
 }
 
-// prometheus makes an image of the program that is installed here, and its libraries.
+// prometheus builds an image from the locally installed Prometheus and its libraries.
 func (p *project) prometheus(image string) {
 	p.t.Helper()
 	program := peer.Find(p.t, "prometheus")
 	files := []string{program}
-	libraries, _ := exec.Command("ldd", program).Output() // a static one has none
+	libraries, _ := exec.Command("ldd", program).Output() // a static binary has none
 	for _, m := range regexp.MustCompile(`(/\S+) \(0x`).FindAllStringSubmatch(string(libraries), -1) {
 		files = append(files, m[1])
 	}
