@@ -17,8 +17,8 @@ import (
 
 const patience = time.Minute
 
-// browser is a page of Chromium. It speaks the DevTools protocol over two pipes: JSON, with a
-// zero byte behind each message.
+// browser is one Chromium page. It speaks the DevTools protocol over two pipes, as JSON messages
+// that each end with a zero byte.
 type browser struct {
 	t        *testing.T
 	to, from *os.File
@@ -36,7 +36,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// open starts a browser that reaches nothing but 127.0.0.1, and has it load a page.
+// open starts a browser that can reach only 127.0.0.1, and loads a page.
 func open(t *testing.T, url string) *browser {
 	home := t.TempDir()
 	cmd := exec.Command(peer.Find(t, "chromium"), "--headless", "--remote-debugging-pipe", "--user-data-dir="+home,
@@ -69,7 +69,7 @@ func open(t *testing.T, url string) *browser {
 	return b
 }
 
-// result has the fields of all results that are looked at.
+// result has the fields of all DevTools results that the tests use.
 type result struct {
 	TargetID, SessionID string
 	Data                []byte
@@ -77,7 +77,7 @@ type result struct {
 	ExceptionDetails    json.RawMessage
 }
 
-// call calls a method. An exception of the page fails the test, as does what its CSP refuses.
+// call calls a DevTools method. An exception in the page or a CSP violation fails the test.
 func (b *browser) call(method string, params object) result {
 	b.t.Helper()
 	b.calls++
@@ -115,7 +115,8 @@ func (b *browser) eval(format string, args ...any) any {
 	return b.call("Runtime.evaluate", object{"expression": fmt.Sprintf(format, args...), "awaitPromise": true, "returnByValue": true}).Result.Value
 }
 
-// with waits for an element that has some text, and runs JavaScript in which it is e.
+// with waits for an element that contains text, and then runs JavaScript with the element bound to
+// e.
 func (b *browser) with(selector, text, then string) {
 	b.t.Helper()
 	page := b.eval(`(async () => {
@@ -163,7 +164,8 @@ func (b *browser) press(key string) {
 	}
 }
 
-// look wants the page to fit both widths, and to have made no element of markup in data.
+// look checks that the page fits both widths and that markup in the data was not rendered as
+// elements.
 func (b *browser) look(name string) {
 	b.t.Helper()
 	dir := os.Getenv("NODEDB_TEST_SCREENSHOTS")

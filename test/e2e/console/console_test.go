@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// markup is in names, keys, values, statements and errors.
+// markup is placed in names, keys, values, statements and errors, to test escaping.
 const markup = "<u>x</u>"
 
 const shop = `
@@ -67,7 +67,7 @@ func (v visit) logIn() {
 	v.press("Enter")
 }
 
-// troubled is a cluster that one process cannot be.
+// troubled is a mock overview of an unhealthy cluster, which a single process cannot produce.
 const troubled = `{status: {leader: 'member-1'},
 	findings: [{severity: 'warning', subject: 'node storage-3', problem: 'it is dead', advice: 'Start <u>x</u> again.'}],
 	nodes: [
@@ -139,7 +139,7 @@ func (v visit) collections() {
 	v.use("a", "carts")
 	v.see("td", "apples")
 	v.use("a", "orders")
-	v.see("footer", "Page 1, 50 documents") // until then the buttons are those of carts
+	v.see("footer", "Page 1, 50 documents") // until then the buttons belong to carts
 	v.use("button", "Next")
 	v.see("footer", "Page 2")
 	v.press("Enter")
@@ -223,7 +223,7 @@ func (v visit) activity() {
 	v.see(".empty", "Nothing is running")
 }
 
-// anotherUser finds nothing of the one before.
+// anotherUser checks that a second user sees none of the first user's state.
 func (v visit) anotherUser() {
 	v.use("[aria-label='Log out']", "")
 	v.write("[name=user]", markup)

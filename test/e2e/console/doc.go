@@ -1,3 +1,3 @@
-// Package console drives the console in Chromium, without a window. With NODEDB_TEST_SCREENSHOTS
-// it keeps pictures of all pages in that directory: wide and narrow, light and dark.
+// Package console tests the web console in headless Chromium. If NODEDB_TEST_SCREENSHOTS names a
+// directory, it saves screenshots of all pages there, wide and narrow, in light and dark mode.
 package console
