@@ -30,7 +30,7 @@ func dialect(t *testing.T) (blocks [][]string) {
 	return blocks
 }
 
-// outcome is an answer or an error, in a form to compare.
+// outcome runs a statement and returns its result or error in a comparable form.
 func (c *conn) outcome(t *testing.T, text string, params ...any) string {
 	a, err := c.query(bounded(t), text, params...)
 	if err != nil {
@@ -44,7 +44,7 @@ func (c *conn) outcome(t *testing.T, text string, params ...any) string {
 		rows = append(rows, fmt.Sprintf("%q", row))
 	}
 	if strings.HasPrefix(strings.TrimSpace(text), "EXPLAIN") {
-		rows = nil // they have times, and depend on when statistics were made
+		rows = nil // plans contain timings and depend on when statistics were collected
 	}
 	if !strings.Contains(text, "ORDER BY") {
 		slices.Sort(rows)
@@ -52,11 +52,11 @@ func (c *conn) outcome(t *testing.T, text string, params ...any) string {
 	return fmt.Sprint(a.Columns, rows, a.Tag)
 }
 
-// ofSession are statements that leave something in their session.
+// ofSession matches statements that create or use session state.
 var ofSession = regexp.MustCompile(`(?m)^(BEGIN|SET|PREPARE|DECLARE|LISTEN|CREATE TEMP)|currval|lastval|advisory`)
 
-// Each door has a database of its own, and all get the same statements. Where a request is a
-// session, the blocks of the page that need a longer one go through the door's neighbour.
+// Each protocol has its own database, and all receive the same statements. HTTP has one session per
+// request, so the examples that need session state go through WebSocket instead.
 func TestSameAnswers(t *testing.T) {
 	t.Parallel()
 	var own, lasting []*conn

@@ -117,7 +117,7 @@ func documents(t *testing.T, addr string) {
 	}
 }
 
-// The first try meets a conflict, the second loses its session.
+// The first attempt hits a conflict, and the second loses its session.
 func conflicts(t *testing.T, addr string) {
 	p, ctx := open(t, urlOf(addr), "CREATE TABLE counter (id int PRIMARY KEY, n int)", "INSERT INTO counter VALUES (1, 0)"), bounded(t)
 	tries := 0
@@ -174,9 +174,9 @@ func lostAnswers(t *testing.T, addr string) {
 	})
 	unknown(err, 2)
 	network.drop.Store(true)
-	_, err = p.Get(ctx, "lost", "1", new(any)) // a read is sent again
+	_, err = p.Get(ctx, "lost", "1", new(any)) // a read is retried
 	check(t, err)
-	// So is a write that the server says it has not begun.
+	// A write is also retried if the server reports that it did not start.
 	direct := open(t, urlOf(addr))
 	one(t, p, "SELECT pg_terminate_backend($1, 60000)", one(t, direct, "SELECT pg_backend_pid()"))
 	_, err = direct.Query(ctx, "INSERT INTO lost DEFAULT VALUES")
@@ -202,7 +202,7 @@ func contexts(t *testing.T, addr string) {
 		}
 		return nil
 	}))
-	for range 3 { // more than there are places
+	for range 3 { // more than the pool has connections
 		if _, err := p.Query(soon(), "SELECT pg_sleep(3600)"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
 		}
@@ -298,11 +298,11 @@ func databaseSQL(t *testing.T, addr string) {
 	}
 }
 
-// Two databases stand in for two frontends: each write is at one of them, once.
+// Two databases stand in for two frontends. Each write must be stored exactly once, in one of them.
 func TestPoolOutlivesAFrontend(t *testing.T) {
 	t.Parallel()
 	with := setup{Options: process.Options{DataDir: t.TempDir()}, flags: []string{"--native-drain-timeout=2m"}}
-	g := newGate() // keeps the port from going to another test
+	g := newGate() // keeps the port open so that another test cannot take it
 	stopping := with
 	stopping.build = func(env *process.Env) { env.Drain(lifecycle.DrainingControlPlane, "gate", g.hold(t)) }
 	a, b, ctx := start(t, stopping), start(t, setup{}), bounded(t)

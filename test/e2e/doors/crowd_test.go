@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// aside runs a statement that is to fail, beside the test.
+// aside runs a statement in the background and expects it to fail.
 func aside(t *testing.T, c *conn, text string) {
 	ended := make(chan error)
 	go func() {
@@ -50,7 +50,7 @@ func TestVanishedClient(t *testing.T) {
 		network.cut()
 	}
 	for _, d := range sqlDoors {
-		other.must(t, "INSERT INTO t VALUES ($1)", d.name) // the key is free again
+		other.must(t, "INSERT INTO t VALUES ($1)", d.name) // the key is unlocked again
 	}
 	other.close()
 	for _, d := range doors {
@@ -83,7 +83,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// Half of them are silent, and half stop within their first message.
+// Half of the connections send nothing, and half stop in the middle of their first message.
 func TestThousandConnections(t *testing.T) {
 	forEach(t, func(t *testing.T, d door) {
 		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=600"}})
@@ -102,7 +102,7 @@ func TestThousandConnections(t *testing.T) {
 	})
 }
 
-// overview returns what cluster explain says, among other things.
+// overview returns the cluster overview, which includes the findings of cluster explain.
 func (s *server) overview(t *testing.T) string {
 	req, err := http.NewRequestWithContext(bounded(t), "GET", "http://"+s.addr("http")+"/v1/cluster", nil)
 	check(t, err)

@@ -1,3 +1,4 @@
-// Package doors lists the protocols of clients, each with a client for tests. It tests what holds
-// for all of them, and the Go client of the native one.
+// Package doors lists the client protocols, each with a test client. A door is one protocol's
+// listener. The package tests the behavior that all protocols share, and the Go client of the
+// native protocol.
 package doors

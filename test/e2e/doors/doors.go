@@ -20,25 +20,25 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// patience is for what takes a moment, on a machine that is busy.
+// patience is the timeout for quick operations on a busy machine.
 const patience = 2 * time.Minute
 
-// door is a protocol, and a client of it.
+// door is a protocol and a client for it.
 type door struct {
 	name         string
-	port, prefix string // the frontend's name for its listener, and that of its settings
-	// keeps: a connection has one session, from statement to statement.
+	port, prefix string // the name of the frontend's listener, and the prefix of its flags
+	// keeps is true if a connection keeps one session across statements.
 	keeps bool
 	says  *tongue
 	logIn func(ctx context.Context, addr, user, password string) (*conn, error)
 }
 
-// tongue has what a test may ask at any door.
+// tongue holds the standard test requests in one protocol's language.
 type tongue struct {
-	who   string // the user of the session
-	read  string // goes to a gateway
-	long  string // has an answer of 12 MB
-	sleep string // runs until somebody ends it
+	who   string // returns the session's user
+	read  string // needs a gateway
+	long  string // returns a 12 MB response
+	sleep string // runs until it is canceled
 }
 
 var (
@@ -47,9 +47,9 @@ var (
 )
 
 const (
-	// Prepare is for a superuser: it lets all users Read and Sleep.
+	// Prepare is a script for a superuser that allows all users to call Read and Sleep.
 	Prepare = "CREATE COLLECTION IF NOT EXISTS db0 TYPE KEYSPACE; GRANT ALL ON db0 TO PUBLIC"
-	// Sleepers counts the clients that Sleep.
+	// Sleepers is a query that counts the clients that are in Sleep.
 	Sleepers = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query IN ('SELECT pg_sleep(3600)', 'blpop', 'WRITE')"
 )
 
@@ -64,10 +64,10 @@ var doors = []door{
 
 var sqlDoors = slices.DeleteFunc(slices.Clone(doors), func(d door) bool { return d.says != inSQL })
 
-// Names returns those of all doors.
+// Names returns the names of all protocols.
 func Names() []string { return namesOf(doors) }
 
-// WithSQL returns the names of the doors that take statements.
+// WithSQL returns the names of the protocols that accept SQL.
 func WithSQL() []string { return namesOf(sqlDoors) }
 
 func namesOf(some []door) (names []string) {
@@ -77,13 +77,13 @@ func namesOf(some []door) (names []string) {
 	return names
 }
 
-// Client has logged in at a door.
+// Client is a logged-in client of one protocol.
 type Client struct {
 	c  *conn
 	at door
 }
 
-// Dial logs in at the door of that name. addr tells where a listener of the frontend is.
+// Dial logs in with the named protocol. addr returns the address of a frontend listener.
 func Dial(ctx context.Context, name string, addr func(port string) string, user, password string) (Client, error) {
 	d := doors[slices.Index(Names(), name)]
 	c, err := d.logIn(ctx, addr(d.port), user, password)
@@ -105,38 +105,39 @@ func (c Client) Who(ctx context.Context) (string, error) {
 	return fmt.Sprint(rows[0][0]), nil
 }
 
-// Read asks for something that takes a gateway.
+// Read sends a request that needs a gateway.
 func (c Client) Read(ctx context.Context) error {
 	_, err := c.Query(ctx, c.at.says.read)
 	return err
 }
 
-// Sleep returns once it is ended.
+// Sleep blocks until the request is canceled or the session is terminated.
 func (c Client) Sleep(ctx context.Context) error {
 	_, err := c.Query(ctx, c.at.says.sleep)
-	// A blocking command is tried again and again, and a gateway may know before the door that its user has to go.
+	// A blocking command is retried internally, and a gateway may learn before the listener that its
+	// user is denied.
 	for tick := time.Tick(5 * time.Millisecond); c.at.says == inRESP && state(err) == "28000"; <-tick {
 		_, err = c.Query(ctx, c.at.says.sleep)
 	}
 	return err
 }
 
-// Keeps tells whether the client has one session, from request to request.
+// Keeps reports whether the client keeps one session across requests.
 func (c Client) Keeps() bool { return c.at.keeps }
 
-// Close hangs up.
+// Close closes the connection.
 func (c Client) Close() { c.c.close() }
 
-// State returns the SQLSTATE of a door's refusal; it is empty for other errors.
+// State returns the SQLSTATE of an error that a listener reported, or "" for any other error.
 func State(err error) string { return state(err) }
 
-// conn is a client that has logged in. query returns the answer of the last statement.
+// conn is a logged-in client. query returns the result of the last statement.
 type conn struct {
 	query func(ctx context.Context, text string, params ...any) (answer, error)
 	close func()
 }
 
-// answer has values as text, or nil.
+// answer is a result. Its values are strings, or nil for NULL.
 type answer struct {
 	Columns []struct{ Name string }
 	Rows    [][]any
@@ -145,7 +146,7 @@ type answer struct {
 
 func (a *answer) column(name string) { a.Columns = append(a.Columns, struct{ Name string }{name}) }
 
-// refusal is an error that a door has told in its own tongue.
+// refusal is an error that a listener reported, in a form that is the same for all protocols.
 type refusal struct {
 	SQLState string
 	Message  string `json:"detail"`
@@ -156,7 +157,7 @@ func (r refusal) Error() string {
 	return fmt.Sprintf("%s at %d: %s", r.SQLState, r.Position, r.Message)
 }
 
-// told makes a refusal of the errors of libraries.
+// told converts a client library's error to a refusal.
 func told(err error) error {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return refusal{e.Code, e.Message, int(e.Position)}
@@ -233,7 +234,7 @@ func dialNative(ctx context.Context, addr, user, password string) (*conn, error)
 	}}, nil
 }
 
-// results is the answer to a query of HTTP and WebSocket.
+// results is the response to an HTTP or WebSocket query.
 type results struct{ Results []answer }
 
 func (r results) last() answer {
@@ -311,7 +312,7 @@ func dialWebSocket(ctx context.Context, addr, user, password string) (*conn, err
 			Result results
 			Error  *struct{ Data refusal }
 		}
-		for err == nil && reply.ID == 0 { // notifications have none
+		for err == nil && reply.ID == 0 { // notifications have no ID
 			err = wsjson.Read(ctx, c, &reply)
 		}
 		if reply.Error != nil {

@@ -10,13 +10,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// unseen takes rows that nobody looks at.
+// unseen is a sink that discards rows.
 type unseen struct{ rpcclient.Sink }
 
 func (unseen) Columns([]rpcclient.Column) error { return nil }
 func (unseen) Batch(*value.Batch) error         { return nil }
 
-// Whatever a frontend guesses from its words, a statement is judged by its plan.
+// The gateway determines a statement's effect from its plan, whatever the frontend guessed from its
+// text.
 func TestEffectsOfStatements(t *testing.T) {
 	t.Parallel()
 	var gw rpcclient.Gateway
@@ -51,11 +52,11 @@ func TestEffectsOfStatements(t *testing.T) {
 		}
 	}
 
-	// Nothing stays of a block's changes of the schema, unless it commits.
+	// Schema changes in a transaction block have no effect unless it commits.
 	s := rpcclient.Session{ID: rpcclient.SessionID{1}, User: embedded.User}
 	effect := wire.AnyEffect
 	for _, text := range []string{"BEGIN", "ALTER TABLE t ADD n int", "DROP TABLE d", "ALTER SEQUENCE s RESTART", "COMMIT", "ROLLBACK"} {
-		if text == "COMMIT" { // whose record would not tell of the sequence
+		if text == "COMMIT" { // its commit record would not cover the sequence change
 			effect = wire.KeyedEffect
 		}
 		res, err := gw.Execute(bounded(t), &rpcclient.GatewayRequest{Session: new(s), SQL: text, Expected: effect}, unseen{})

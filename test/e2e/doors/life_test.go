@@ -20,7 +20,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// gate keeps a phase from passing.
+// gate blocks a lifecycle phase until it is opened.
 type gate struct{ reached, open chan struct{} }
 
 func newGate() gate { return gate{make(chan struct{}), make(chan struct{})} }
@@ -36,8 +36,9 @@ func (g gate) hold(t *testing.T) func(context.Context) error {
 	}
 }
 
-// refuses checks that every door says "not now", and that Status says why. Of several tries
-// the fastest counts: the others may have waited for a processor.
+// refuses checks that every listener promptly rejects connections with cannot_connect_now (57P03),
+// and that Status reports the reason. The fastest of several attempts counts, because the others
+// may have waited for a processor.
 func (s *server) refuses(t *testing.T, want string, phase fmt.Stringer) *protocol.Server {
 	t.Helper()
 	for _, d := range doors {
@@ -108,7 +109,7 @@ func TestFailedStart(t *testing.T) {
 	}
 }
 
-// deposed has shards say that they do not lead, a number of times.
+// deposed makes shards return NotLeader a given number of times.
 type deposed struct {
 	rpcclient.Conn
 	times *atomic.Int64
@@ -143,10 +144,11 @@ func TestNotLeaderIsNeverShown(t *testing.T) {
 	}
 }
 
-// What is stored after a stop is what was acknowledged, no more and no less: of clients that
-// write as fast as they can, of an open transaction, and of a statement that waits for it.
+// After a graceful shutdown, exactly the acknowledged writes are stored. The test covers clients
+// that write as fast as they can, an open transaction, and a statement that waits for that
+// transaction.
 func TestDrainLosesNoAnswer(t *testing.T) {
-	// Only wait and write are in the tongue of the door.
+	// Only wait and write use the language of the protocol under test.
 	stories := map[*tongue]struct{ create, hold, wait, waiting, write, count string }{
 		inSQL: {
 			"CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)", "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0",
@@ -208,7 +210,7 @@ func TestDrainLosesNoAnswer(t *testing.T) {
 	})
 }
 
-// running tells whether some session runs a statement that begins so.
+// running reports whether some session is running a statement that starts with prefix.
 func (c *conn) running(t *testing.T, prefix string) bool {
 	return c.must(t, "SELECT FROM pg_stat_activity WHERE state = 'active' AND starts_with(query, $1)", prefix) != "[]"
 }

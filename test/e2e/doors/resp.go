@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// dialRESP returns a client whose texts are commands: words without quotes, and the parameters behind them.
-// A reply is one value.
+// dialRESP returns a client whose texts are Redis commands: unquoted words, followed by the
+// parameters. A reply is one value.
 func dialRESP(ctx context.Context, addr, user, password string) (*conn, error) {
 	c, err := redisdiff.Dial(addr)
 	if err != nil {
@@ -54,7 +54,7 @@ func readRESP(reply []byte, user string) (answer, error) {
 	return answer{Rows: [][]any{{text}}}, err
 }
 
-// refusalOfRESP says in the words of the other doors what an error reply means.
+// refusalOfRESP translates a Redis error reply into the equivalent error of the other protocols.
 func refusalOfRESP(text, user string) error {
 	word, message, _ := strings.Cut(text, " ")
 	switch {

@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// What only the door for Redis's clients has. Its commands are test/e2e/redis's.
+// This file tests the features that only the Redis listener has. Redis commands are tested in
+// test/e2e/redis.
 
 func (s *server) redis(t *testing.T) *redisdiff.Conn {
 	t.Helper()
@@ -25,7 +26,7 @@ func (s *server) redis(t *testing.T) *redisdiff.Conn {
 	return c
 }
 
-// reply returns that to a command in one line, or the error.
+// reply sends a command and returns its reply on one line, or the error.
 func reply(c *redisdiff.Conn, args ...string) string {
 	b, err := c.Do(false, [][]string{args})
 	if err != nil {
@@ -71,7 +72,7 @@ func TestRESPSessions(t *testing.T) {
 	s.awaitQueue(t, "resp_blocked_clients", 0)
 }
 
-// A stop waits for an open MULTI, but neither for who has subscribed nor for who is blocked.
+// A graceful shutdown waits for an open MULTI, but not for subscribers or blocked clients.
 func TestRESPDrain(t *testing.T) {
 	t.Parallel()
 	with := setup{Options: process.Options{DataDir: t.TempDir()}, flags: []string{"--resp-drain-timeout=2m"}}

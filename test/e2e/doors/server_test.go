@@ -25,7 +25,7 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// await asks until something holds that no event tells of.
+// await polls for a condition that has no event to wait for.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for ctx, tick := bounded(t), time.Tick(5*time.Millisecond); !holds(); <-tick {
@@ -35,13 +35,14 @@ func await(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// server is a database with all its doors.
+// server is a database with all of its listeners.
 type server struct {
 	*process.Process
 	services *embedded.Services
 }
 
-// setup is what a test wants of its server. It is a service beside the four.
+// setup configures a test's server. It runs as an additional service next to the four standard
+// ones.
 type setup struct {
 	process.Options
 	flags []string
@@ -57,7 +58,7 @@ func (s setup) Build(env *process.Env) error {
 	return nil
 }
 
-// launch begins a server's start.
+// launch starts a server without waiting for it to be ready.
 func launch(t *testing.T, with setup) *server {
 	t.Helper()
 	s := &server{services: embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 2})}
@@ -101,7 +102,7 @@ func connect(t *testing.T, d door, addr string) *conn {
 	return c
 }
 
-// must returns the rows of a statement that has to go well.
+// must returns the rows of a statement that must succeed.
 func (c *conn) must(t *testing.T, text string, params ...any) string {
 	t.Helper()
 	a, err := c.query(bounded(t), text, params...)
@@ -126,14 +127,14 @@ func (s *server) awaitQueue(t *testing.T, queue string, length int) {
 	})
 }
 
-// relay is a client's bad network.
+// relay is a TCP proxy that simulates a client's unreliable network.
 type relay struct {
 	addr string
-	// With stall an answer stays where it is, and stalled tells so; with drop the next answer
-	// ends its connection.
+	// stall holds back the next response, and stalled then receives a signal. drop closes the
+	// connection instead of forwarding the next response.
 	stall, drop atomic.Bool
 	stalled     chan struct{}
-	cut         context.CancelFunc // ends all connections
+	cut         context.CancelFunc // closes all connections
 }
 
 func newRelay(t *testing.T, to string) *relay {
