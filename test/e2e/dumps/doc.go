@@ -1,3 +1,3 @@
-// Package dumps takes databases from NodeDB to PostgreSQL 15 and back, with its pg_dump,
-// pg_restore and psql, and compares checksums of what arrives.
+// Package dumps copies databases from NodeDB to PostgreSQL 15 and back, using pg_dump, pg_restore
+// and psql, and compares checksums of the results.
 package dumps

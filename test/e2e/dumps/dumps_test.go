@@ -49,7 +49,8 @@ func file(t *testing.T, name string) string {
 	return string(b)
 }
 
-// The formats of dumps. A plain one is restored statement by statement, the other in one transaction.
+// The dump formats. A plain dump is restored statement by statement, and a custom dump in one
+// transaction.
 const (
 	plain  = "plain"
 	custom = "custom"
@@ -82,7 +83,7 @@ func same(t *testing.T, got, want string) {
 	t.Errorf("got\n%s\nwant\n%s", only(got, want), only(want, got))
 }
 
-// A script that cannot run to its end does not begin.
+// A script that contains an unsupported routine is rejected before any of it runs.
 func TestRoutinesAreRefusedAtOnce(t *testing.T) {
 	dsn := nodedb(t)
 	for name, routine := range map[string]string{
@@ -110,7 +111,7 @@ func TestDumps(t *testing.T) {
 	theirs, ours := server.DSN(), nodedb(t)
 	psql(t, theirs, file(t, "shop.sql"))
 	psql(t, ours, file(t, "shop.sql"))
-	// What is there, and then how it behaves.
+	// Check the contents first, and then the behavior.
 	look := file(t, "checksums.sql") + file(t, "use.sql")
 	want := ""
 	t.Run("as it should be", func(t *testing.T) {
@@ -132,7 +133,8 @@ func TestDumps(t *testing.T) {
 	}
 }
 
-// collections are tables in PostgreSQL, and what they were when they come back.
+// collections checks that collections become tables in PostgreSQL, and become collections again
+// when they are restored into NodeDB.
 func collections(t *testing.T, postgres string) {
 	from, to := nodedb(t), nodedb(t)
 	psql(t, from, `

@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// Policies mean the same after a dump. The role that they bind is one that every server has.
+// Policies keep their meaning after a dump. They apply to a predefined role, which every server
+// has.
 func TestPolicies(t *testing.T) {
 	const look = `
 		SELECT tablename, policyname, permissive, roles, cmd, qual IS NULL, with_check IS NULL FROM pg_policies ORDER BY 1, 2;

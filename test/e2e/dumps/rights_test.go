@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// lookAtRights is what psql shows of them.
+// lookAtRights lists roles and privileges with psql.
 const lookAtRights = `
 \du+
 \drds
@@ -25,7 +25,8 @@ const lookAtRights = `
 SELECT proacl FROM pg_proc WHERE proname = 'pg_sleep';
 `
 
-// carryRoles is carry for roles. The first superuser is on both sides, and keeps his password.
+// carryRoles copies roles between servers. The initial superuser exists on both and keeps its
+// password.
 func carryRoles(t *testing.T, from, to string) {
 	t.Helper()
 	dump, warnings := run(t, "", "pg_dumpall", from, "--globals-only", "--database", "nodedb")
@@ -39,7 +40,7 @@ func carryRoles(t *testing.T, from, to string) {
 	psql(t, to, script.String())
 }
 
-// Rights go from PostgreSQL through two NodeDBs to another PostgreSQL.
+// Privileges survive a copy from PostgreSQL through two NodeDBs to another PostgreSQL.
 func TestRights(t *testing.T) {
 	theirs, ours := peer.StartPostgres(t, "fsync=off").DSN(), nodedb(t)
 	psql(t, theirs, file(t, "rights.sql"))

@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// Types go out to PostgreSQL and come back; psql says the same of them everywhere. Their names sort
-// against the order in which they need each other.
+// Types survive a copy to PostgreSQL and back, and psql describes them identically everywhere.
+// Their names sort in the opposite order of their dependencies.
 func TestTypes(t *testing.T) {
 	const look = `
 		\dT public.*
