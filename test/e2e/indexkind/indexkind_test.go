@@ -1,5 +1,5 @@
-// Package indexkind adds a kind of index to a whole database, by the one line that a
-// kind takes: from CREATE INDEX to the rows that it finds.
+// Package indexkind adds a new kind of index to a complete database, with the single line of
+// registration that this requires, and tests it from CREATE INDEX to lookups.
 package indexkind
 
 import (
@@ -58,7 +58,7 @@ func TestAnotherKindOfIndex(t *testing.T) {
 	refused(`CREATE INDEX ON words USING reverse (n)`, "42704")
 	refused(`CREATE INDEX ON words USING reverse (word) WITH (nope = 1)`, "22023")
 	refused(`CREATE INDEX ON words USING nope (word)`, "0A000")
-	// Half of the rows are there before the index, and half come later.
+	// Half of the rows exist before the index is created, and half are inserted later.
 	exec(`CREATE INDEX mirror ON words USING reverse (word mirror_ops, lower(word)) WITH (mark = 'm')`)
 	exec(`INSERT INTO words SELECT i, 'word ' || i % 50, i FROM generate_series(501, 1000) i`)
 	exec(`UPDATE words SET word = 'other' WHERE id = 7`)

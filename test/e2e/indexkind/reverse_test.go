@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// reverse keeps texts with their last byte first, behind a mark that its option
-// gives. It finds a text by all of it: neither ranges nor an order have a meaning.
+// reverse is an index kind that stores each text reversed, after a prefix from its mark option. It
+// supports only equality on all columns, not ranges or ordering.
 type reverse struct{}
 
 var _ kind.Kind = reverse{}
