@@ -56,8 +56,8 @@ func flip(t testing.TB, path string, offset int64) {
 	}
 }
 
-// After a clean stop one flipped byte anywhere in the log, padding included,
-// keeps the server from starting: exit code 3, and the file and an offset named.
+// After a clean shutdown, one flipped byte anywhere in the log, including its padding, prevents the
+// server from starting. It exits with code 3 and names the file and an offset.
 func TestDamagedLogIsRefused(t *testing.T) {
 	dir, addr := t.TempDir(), freeAddr(t)
 	s := serve(t, dir, addr, "--log-segment", "1MiB")
@@ -117,8 +117,8 @@ func TestDamagedLogIsRefused(t *testing.T) {
 	s.stop()
 }
 
-// A full disk refuses writes with 53100; reads and deletes work; when there is
-// room again, writes work again by themselves.
+// On a full disk, writes fail with disk_full (53100), while reads and deletes work. Writes resume
+// automatically when space is freed.
 func TestFullDisk(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting a small disk needs root: skipped")
@@ -164,7 +164,8 @@ func TestFullDisk(t *testing.T) {
 		t.Fatalf("%d rows, want 20", n)
 	}
 	mustExec(t, p, `DELETE FROM t WHERE id = 1`)
-	// The catalog outgrows its file. A change is made or refused, and the process lives.
+	// The catalog outgrows its file. The change either succeeds or is rejected, and the process
+	// keeps running.
 	note := strings.Repeat("n", 200_000)
 	fill(t, filler)
 	_, noted := p.Exec(ctx, `COMMENT ON TABLE t IS '`+note+`'`)
@@ -195,7 +196,7 @@ func TestFullDisk(t *testing.T) {
 	s = nil
 }
 
-// fill lets a file take all the room that its disk has.
+// fill grows a file until its disk is full.
 func fill(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)

@@ -1,3 +1,3 @@
-// Package fault kills, damages and starves the real binary, under clients that
-// know what was acknowledged to them.
+// Package fault kills the real nodedb binary, corrupts its files and fills its disk, while clients
+// track which writes were acknowledged.
 package fault

@@ -9,8 +9,9 @@ import (
 	"nodedb.internal/test/isolation/keyspaces"
 )
 
-// Killed again and again under Redis's clients, which write objects of all kinds, the database has
-// everything that was acknowledged: by turns with keys that all fit into memory, and with few that do.
+// The server is killed repeatedly while Redis clients write objects of all types, and must keep
+// every acknowledged write. Restarts alternate between a memory limit that fits all keys and one
+// that fits only a few.
 func TestKillUnderKeyspaces(t *testing.T) {
 	random := seed.Of(t, 0)
 	dir, addr, door := t.TempDir(), freeAddr(t), freeAddr(t)

@@ -23,7 +23,7 @@ const (
 	opening  = 1000
 )
 
-// ledger is what clients know: acknowledged and begun work.
+// ledger records the work that clients have begun, and the work that was acknowledged.
 type ledger struct {
 	mu      sync.Mutex
 	acked   map[int64]int64 // writer -> last acknowledged sequence number
@@ -32,9 +32,9 @@ type ledger struct {
 	tables  map[string]string
 }
 
-// Killed again and again under sixteen clients that insert, COPY, transfer and
-// change the schema, the database has everything that was acknowledged, nothing
-// half, indexes that agree with their tables, and sequences that go on.
+// The server is killed repeatedly while sixteen clients insert, COPY, transfer and change the
+// schema. Afterwards it must have every acknowledged write, no partial writes, indexes that agree
+// with their tables, and sequences that do not repeat values.
 func TestKill(t *testing.T) {
 	rounds := length.Setting(t, "NODEDB_TEST_KILLS", length.Of(2, 5, 200))
 	random := seed.Of(t, 0)
@@ -59,13 +59,13 @@ func TestKill(t *testing.T) {
 	s.stop()
 }
 
-// work runs the clients until the server is killed under them.
+// work runs the clients and kills the server while they are active.
 func work(t *testing.T, s *server, l *ledger, round int, seed uint64) {
 	p := s.pool(16)
 	defer p.Close()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	var done atomic.Int64 // acknowledged pieces of work
+	var done atomic.Int64 // acknowledged operations
 	enough := make(chan struct{})
 	var once sync.Once
 	clients := uint64(0)
@@ -120,7 +120,7 @@ func work(t *testing.T, s *server, l *ledger, round int, seed uint64) {
 		_, err := p.Exec(ctx, `DROP INDEX IF EXISTS journal_note`)
 		return err
 	})
-	ended := make(chan struct{}) // all clients, each with an error that it has told
+	ended := make(chan struct{}) // closed when all clients have stopped, each after reporting any error
 	go func() {
 		wg.Wait()
 		close(ended)
@@ -134,8 +134,7 @@ func work(t *testing.T, s *server, l *ledger, round int, seed uint64) {
 	<-ended
 }
 
-// expected tells errors that a client has to live with: conflicts, and those of
-// a connection that broke.
+// expected reports whether a client must tolerate an error: a conflict or a broken connection.
 func expected(err error) bool {
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) {
@@ -145,7 +144,7 @@ func expected(err error) bool {
 		}
 		return false
 	}
-	return true // the connection's
+	return true // a connection error
 }
 
 func transfer(ctx context.Context, p *pgxpool.Pool, rng *rand.Rand) error {
@@ -161,8 +160,8 @@ func transfer(ctx context.Context, p *pgxpool.Pool, rng *rand.Rand) error {
 
 const mails = 40
 
-// move gives one of few unique keys to a new row, to another row, or to nobody. That it is
-// taken is fine; a serial that is taken is not.
+// move assigns one of a few unique keys to a new row or to another row, or deletes it. A duplicate
+// key is expected, but a duplicate serial value is a failure.
 func move(ctx context.Context, p *pgxpool.Pool, rng *rand.Rand) (err error) {
 	mail, other := fmt.Sprint("m", rng.IntN(mails)), fmt.Sprint("m", rng.IntN(mails))
 	switch rng.IntN(4) {
@@ -201,7 +200,7 @@ func (l *ledger) insert(ctx context.Context, p *pgxpool.Pool, w int64) error {
 
 const batchRows = 200
 
-// load copies a batch of rows, all or none.
+// load atomically copies a batch of rows.
 func (l *ledger) load(ctx context.Context, p *pgxpool.Pool, batch string) error {
 	l.mu.Lock()
 	l.batches[batch] = false
@@ -223,7 +222,7 @@ func (l *ledger) load(ctx context.Context, p *pgxpool.Pool, batch string) error 
 	return err
 }
 
-// ddl makes a table, puts a row into it, and drops every other one.
+// ddl creates a table, inserts a row, and drops the table half of the time.
 func (l *ledger) ddl(ctx context.Context, p *pgxpool.Pool, name string, rng *rand.Rand) error {
 	say := func(state string) {
 		l.mu.Lock()
@@ -258,8 +257,7 @@ func check(t *testing.T, s *server, l *ledger, round int) {
 		t.Errorf("round %d: the sum of the accounts is %d, want %d", round, sum, accounts*opening)
 	}
 	for w, acked := range l.acked {
-		// Sequence numbers whose outcome is unknown may be there or not; what was
-		// acknowledged must.
+		// A row with an unknown outcome may or may not exist, but an acknowledged row must.
 		n := one[int64](t, p, `SELECT count(*) FROM journal WHERE writer = $1 AND seq = $2`, w, acked)
 		if n != 1 {
 			t.Errorf("round %d: writer %d: acknowledged row %d is lost", round, w, acked)

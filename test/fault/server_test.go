@@ -12,15 +12,15 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// server is the program, running on a directory.
+// server is a nodedb process running on a data directory.
 type server struct {
 	*cluster.Run
 	t    testing.TB
 	addr string
-	out  strings.Builder // what it printed; complete when it has ended
+	out  strings.Builder // its output; complete once it has exited
 }
 
-// freeAddr returns an address that is the test's.
+// freeAddr returns an address that is reserved for the test.
 func freeAddr(t testing.TB) string { return fmt.Sprintf("127.0.0.1:%d", peer.Port(t)) }
 
 // launch starts the program on dir.
@@ -50,7 +50,7 @@ func serve(t testing.TB, dir, addr string, args ...string) *server {
 	return s
 }
 
-// stop asks the program to end, and waits.
+// stop shuts the server down gracefully and waits until it has exited.
 func (s *server) stop() {
 	s.t.Helper()
 	if err := s.Stop(); err != nil {
