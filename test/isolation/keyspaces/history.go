@@ -1,9 +1,10 @@
-// Package keyspaces has Redis's clients work on a database, and judges what they were answered: keys are
-// linearizable, queues neither lose nor double, nothing expires early or comes back, transfers keep their sum,
-// objects have what was acknowledged, and subscribers miss nothing unless they are cut off.
+// Package keyspaces runs Redis clients against a database and checks their histories. Keys must be
+// linearizable, queues must not lose or duplicate jobs, keys must not expire early or reappear,
+// transfers must preserve their sum, objects must contain every acknowledged write, and subscribers
+// must not miss messages unless they are disconnected.
 //
-// A command whose reply is -UNKNOWN, or whose connection breaks, may have been done at any later time. One with any
-// other error must not have been. The faults are the caller's.
+// A command that returns -UNKNOWN, or whose connection breaks, may take effect at any later time. A
+// command that returns any other error must not take effect. The caller injects the faults.
 package keyspaces
 
 import (
@@ -25,20 +26,22 @@ const (
 	spread = "wide"
 )
 
-// Create is the statement that makes the keyspace which no door makes.
+// Create is the statement that creates the spread keyspace, which the Redis listener does not
+// create automatically.
 const Create = "CREATE COLLECTION " + spread + " TYPE KEYSPACE SPREAD"
 
-// Tight are arguments for storage with which a history makes keys leave memory, and logs be cut.
+// Tight holds storage arguments with limits so small that a history evicts keys from memory and
+// truncates logs.
 var Tight = []string{"--kv-memory", "512KiB", "--log-per-shard", "128KiB"}
 
-// A piece is what a client does over and over.
+// A piece is an operation that a client repeats.
 type piece func(ctx context.Context, c *client) error
 
-// workload is what some clients do, and the judgement of what they saw.
+// workload is the operations of a group of clients, and the checker for their results.
 type workload interface {
 	setup(c *client) error
 	clients() []piece
-	// check has a client of the quiet database.
+	// check verifies the history. c is a client of the now idle database.
 	check(c *client) error
 }
 
@@ -46,21 +49,22 @@ type workload interface {
 type work struct {
 	name, space string
 	workload
-	pieces atomic.Int64 // that have ended well
+	pieces atomic.Int64 // successful operations
 }
 
-// History is all workloads side by side.
+// History runs all workloads concurrently.
 type History struct {
 	addrs    []string
 	password string
 	works    []*work
 
 	mu     sync.Mutex     // guards the fields below
-	errors map[string]int // how often clients were told what
+	errors map[string]int // how often clients received each error
 	wrong  []error
 }
 
-// New returns a history of the doors at addrs, whose database has got Create.
+// New returns a history for the Redis listeners at addrs. Create must already have been run on the
+// database.
 func New(password string, addrs ...string) (*History, error) {
 	h := &History{addrs: addrs, password: password, errors: map[string]int{}, works: []*work{
 		{name: "registers", space: plain, workload: &registers{}},
@@ -81,9 +85,10 @@ func (h *History) client(w *work, seed uint64) *client {
 	return &client{h: h, space: w.space, door: int(seed % uint64(len(h.addrs))), rng: rand.New(rand.NewPCG(seed, 7))}
 }
 
-// each calls f for every workload, with a client that tries again what was not done.
+// each calls f for every workload, with a client that retries rejected commands.
 func (h *History) each(f func(workload, *client) error) error {
-	// Messages come first: subscribers give up after a minute of silence, and other checks may take longer.
+	// Check messages first, because subscribers time out after a minute without a message and the
+	// other checks may take longer.
 	var first, others []*work
 	for _, w := range h.works {
 		if _, is := w.workload.(*messages); is {
@@ -104,7 +109,7 @@ func (h *History) each(f func(workload, *client) error) error {
 	return errors.Join(all...)
 }
 
-// Start has the clients work until stop is called, which waits for them.
+// Start runs the clients until stop is called. stop waits for them to finish.
 func (h *History) Start(seed uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -139,11 +144,12 @@ func (h *History) work(ctx context.Context, w *work, c *client, f piece) {
 }
 
 const (
-	breath   = 10 * time.Millisecond // between tries that no event can wake
+	breath   = 10 * time.Millisecond // the polling interval where there is no event to wait for
 	patience = time.Minute
 )
 
-// Progress waits until every workload has done n more pieces of work, or one has seen what may not be.
+// Progress waits until every workload has completed n more operations, or one has detected an
+// anomaly.
 func (h *History) Progress(n int64) error {
 	var before []int64
 	for _, w := range h.works {
@@ -170,7 +176,7 @@ func (h *History) seen() error {
 	return errors.Join(h.wrong...)
 }
 
-// Check judges the history, when the clients have stopped and the database is whole.
+// Check verifies the history. Call it after the clients have stopped and all faults are healed.
 func (h *History) Check() error { return errors.Join(h.seen(), h.each(workload.check)) }
 
 func (h *History) note(told string) {
@@ -179,7 +185,7 @@ func (h *History) note(told string) {
 	h.errors[told[:min(len(told), 90)]]++
 }
 
-// String says how much was done, and which errors there were.
+// String reports the number of operations and the errors that occurred.
 func (h *History) String() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// inTurn judges accesses of which each began when the one before had ended, or been given up.
+// inTurn checks a sequential history, in which each access began after the previous one finished or
+// timed out.
 func inTurn(as ...access) error {
 	var ops []porcupine.Operation
 	for i, a := range as {
@@ -22,7 +23,7 @@ func inTurn(as ...access) error {
 	return linearizable(ops)
 }
 
-// Each judge accepts what may be, and finds what was planted.
+// Each checker accepts valid histories and detects injected anomalies.
 func TestJudgesFindFlaws(t *testing.T) {
 	type ns = []int64
 	set, get := access{kind: 's', new: 7}, func(n int64) access { return access{kind: 'g', got: n} }

@@ -10,26 +10,26 @@ import (
 	"time"
 )
 
-// messages are numbers that one client publishes, one after the other, and others hear.
+// messages has one client publish increasing numbers while others subscribe to them.
 type messages struct {
-	published []outcome    // of message 1, 2, ...
-	begun     atomic.Int64 // the number of the last one that was sent
-	last      atomic.Int64 // of the one that ends subscriptions; 0 until that is known
+	published []outcome    // outcomes of messages 1, 2, ...
+	begun     atomic.Int64 // the number of the last message sent
+	last      atomic.Int64 // the message that ends the subscriptions; 0 until it is known
 
 	mu   sync.Mutex
 	subs []*subscription // guarded by mu
 }
 
-// subscription is the life of one connection.
+// subscription records what one subscriber connection received.
 type subscription struct {
-	after   int64 // messages with higher numbers were sent when it had been confirmed
+	after   int64 // later messages were sent after the subscription was confirmed
 	heard   []int64
-	relayed bool // messages come by other shards, and under faults may be late, or lost, before the cut-off
-	deaf    bool // it stayed open, and heard nothing more
+	relayed bool // other shards relay the messages, so faults may delay or lose some before the disconnect
+	deaf    bool // the connection stayed open but stopped receiving
 	ended   chan struct{}
 }
 
-// judge tells whether messages were heard once and in order, with none missing before the last.
+// judge checks that messages were received once and in order, with no gaps before the last one.
 func (s *subscription) judge(published []outcome) error {
 	if s.deaf {
 		return fmt.Errorf("a subscriber hears nothing after %d messages, and is not cut off", len(s.heard))
@@ -62,7 +62,7 @@ func (m *messages) clients() []piece {
 
 func (m *messages) publish(c *client) error {
 	var err error
-	if publish := command("PUBLISH", c.space, m.begun.Add(1)); c.space == spread { // from any shard
+	if publish := command("PUBLISH", c.space, m.begun.Add(1)); c.space == spread { // publish from a random shard
 		err = c.exec(command("INCR", fmt.Sprint("published:", c.rng.IntN(8))), publish).err
 	} else {
 		err = c.send(publish).err
@@ -71,7 +71,8 @@ func (m *messages) publish(c *client) error {
 	return err
 }
 
-// subscribe listens until it is cut off. When the work ends its connection goes on, for check.
+// subscribe receives messages until it is disconnected. When the workload stops, the connection
+// stays open for check.
 func (m *messages) subscribe(ctx context.Context, c *client) error {
 	if err := c.do("SUBSCRIBE", c.space).err; err != nil {
 		c.close()

@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// objects are one of each kind, to which numbers are added and from which they are removed, so that they grow
-// large and small again. The strings are also what fills memory and logs.
+// objects adds numbers to, and removes them from, one object of each type, so that the objects
+// repeatedly grow and shrink. The strings also serve to fill memory and logs.
 type objects struct {
 	members [len(kinds)]members
-	first   int // the lowest number that is yet to be removed
+	first   int // the lowest number that has not been removed yet
 	next    int
 	falling bool
 }
 
-// kind is the commands for one kind of object. N stands for a number, V for a long value.
+// kind holds the commands for one type of object. N stands for a number and V for a long value.
 type kind struct{ add, remove, read string }
 
 var kinds = [...]kind{
@@ -30,7 +30,7 @@ var kinds = [...]kind{
 
 var longValue = strings.Repeat("v", 2<<10)
 
-// members says which numbers an object has (done) or may have (unknown).
+// members records which numbers an object contains (done) or may contain (unknown).
 type members map[int]outcome
 
 func (m members) add(n int, o outcome) {
@@ -40,7 +40,7 @@ func (m members) add(n int, o outcome) {
 }
 
 func (m members) remove(n int, o outcome) {
-	if o == done && m[n] == done { // an unknown add may yet come
+	if o == done && m[n] == done { // an add with an unknown outcome may still take effect
 		delete(m, n)
 	} else if o != refused && m[n] != refused {
 		m[n] = unknown

@@ -11,35 +11,36 @@ import (
 
 const (
 	consumers = 2
-	burst     = 160 // more elements than a small object has
+	burst     = 160 // more elements than a small object can hold
 )
 
-// queue is jobs, numbered from 1, that one client adds and others take.
+// queue has one client add jobs, numbered from 1, while other clients consume them.
 type queue struct {
 	way way
 	ledger
 }
 
-// way is how a queue is kept.
+// way is one implementation of a queue with Redis commands.
 type way interface {
 	setup(c *client) error
 	add(job int64) []string
-	// take takes a few jobs, or waits a moment for some.
+	// take consumes a few jobs, or waits briefly for some.
 	take(c *client, l *ledger, consumer int) error
-	// rest returns the jobs that nobody has finished.
+	// rest returns the unfinished jobs.
 	rest(c *client) ([]int64, error)
 }
 
-// ledger is what the clients of a queue know.
+// ledger records what the clients of a queue know.
 type ledger struct {
-	mu      sync.Mutex // guards all
-	added   []outcome  // of job 1, 2, ...
+	mu      sync.Mutex // guards all fields
+	added   []outcome  // outcomes of adding jobs 1, 2, ...
 	taken   [consumers][]int64
 	perhaps []int64 // jobs that may have been taken
-	unnamed int     // as many more may have been
+	unnamed int     // this many unidentified jobs may also have been taken
 }
 
-// took notes what became of the try to finish a job; 0 if it is not known which.
+// took records the outcome of an attempt to finish a job. job is 0 if it is not known which job
+// that was.
 func (l *ledger) took(consumer int, job int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,7 +54,8 @@ func (l *ledger) took(consumer int, job int64, err error) {
 	}
 }
 
-// judge tells whether each job that was acknowledged was taken once and in its turn, or is among the rest.
+// judge checks that each acknowledged job was either consumed once and in order, or is still in
+// rest.
 func (l *ledger) judge(rest []int64) error {
 	found := map[int64]bool{}
 	for _, job := range slices.Concat(append(l.taken[:], rest)...) {
@@ -92,7 +94,8 @@ func (q *queue) clients() []piece {
 	return pieces
 }
 
-// produce adds single jobs, which the consumers have to wait for, and now and then a backlog.
+// produce usually adds a single job, so that consumers have to wait, and occasionally adds a
+// backlog.
 func (q *queue) produce(_ context.Context, c *client) (err error) {
 	q.mu.Lock()
 	first, n := len(q.added)+1, 1
@@ -137,7 +140,7 @@ func elements(c *client, lists ...string) (jobs []int64, err error) {
 	return jobs, err
 }
 
-// popped is a list from which jobs are popped.
+// popped is a queue that uses BRPOP on a list.
 type popped struct{}
 
 func (popped) setup(*client) error             { return nil }
@@ -154,7 +157,8 @@ func (popped) take(c *client, l *ledger, consumer int) error {
 	return r.err
 }
 
-// moved is a list from which jobs go to another one until they are finished: none can be lost with an answer.
+// moved is a queue that moves each job to a second list until it is finished, so a lost reply
+// cannot lose a job.
 type moved struct{}
 
 func (moved) setup(*client) error             { return nil }
@@ -174,9 +178,9 @@ func (moved) take(c *client, l *ledger, consumer int) error {
 	return r.err
 }
 
-// streamed is a stream with a group.
+// streamed is a queue that uses a stream and a consumer group.
 type streamed struct {
-	finished [consumers][]string // entries that are yet to be deleted
+	finished [consumers][]string // entries that have not been deleted yet
 }
 
 func (*streamed) setup(c *client) error {
@@ -185,11 +189,11 @@ func (*streamed) setup(c *client) error {
 
 func (*streamed) add(job int64) []string { return command("XADD", "stream", "*", "job", job) }
 
-// entries returns the IDs and the jobs of a reply to XREADGROUP.
+// entries returns the IDs and jobs in a reply to XREADGROUP.
 func entries(r reply) (ids []string, jobs []int64) {
 	for _, stream := range r.items {
 		for _, e := range stream.items[1].items {
-			job := int64(0) // of a pending entry that was deleted
+			job := int64(0) // stays 0 for a pending entry that was deleted
 			if fields := e.items[1].items; len(fields) > 0 {
 				job = fields[1].number()
 			}
@@ -215,7 +219,7 @@ func (s *streamed) take(c *client, l *ledger, consumer int) error {
 			*finished = append(*finished, id)
 		}
 	}
-	if len(*finished) < 100 { // they stay for a while, so that they could be delivered again
+	if len(*finished) < 100 { // keep them for a while, so that a redelivery would be detected
 		return nil
 	}
 	old := (*finished)[:50]

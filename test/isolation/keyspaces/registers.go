@@ -14,7 +14,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// registers are keys that are read, set, counted up, taken, and compared and set: each is linearizable.
+// registers reads, sets, increments, deletes and compare-and-sets keys. Each key must be
+// linearizable.
 type registers struct {
 	next atomic.Int64 // counts operations
 
@@ -22,12 +23,12 @@ type registers struct {
 	ops map[string][]porcupine.Operation // by key; guarded by mu
 }
 
-// access is an operation with what came of it. The value 0 is that there is no key.
+// access is an operation and its result. The value 0 means that the key does not exist.
 type access struct {
 	kind     byte // 'g'et, 's'et, 'i'ncr, get and 'd'elete, 'c'ompare and set
 	old, new int64
 	unknown  bool
-	got      int64 // of compare and set: 1 if it was equal
+	got      int64 // the result; for compare-and-set, 1 if it succeeded
 }
 
 var registerModel = porcupine.Model{
@@ -67,7 +68,8 @@ func (r *registers) clients() []piece { return []piece{r.piece, r.piece, r.piece
 
 func (r *registers) piece(_ context.Context, c *client) error {
 	n := r.next.Add(1)
-	// Keys change now and then: the search for an order takes memory by the square of a history.
+	// Switch to new keys periodically, because the linearizability search needs memory quadratic in
+	// the length of a key's history.
 	key, value := fmt.Sprintf("register:%d:%d", n/10_000, c.rng.IntN(4)), n*1000
 	switch c.rng.IntN(8) {
 	case 0:
@@ -97,10 +99,11 @@ func (r *registers) do(c *client, key string, a access, args ...any) reply {
 	return got
 }
 
-// watched compares and sets by WATCH. An EXEC that fails says nothing: it may without need.
+// watched does a compare-and-set with WATCH. An aborted EXEC is not recorded, because it may abort
+// spuriously.
 func (r *registers) watched(c *client, key string, value int64) error {
 	if err := c.do("WATCH", key).err; err != nil {
-		c.close() // or its next EXEC would fail
+		c.close() // otherwise the connection's next EXEC would fail
 		return err
 	}
 	old := r.get(c, key)
@@ -141,7 +144,8 @@ func (r *registers) check(c *client) error {
 	return nil
 }
 
-// linearizable judges a history, or as much of its beginning as it can in time: the search may take exponentially long.
+// linearizable checks a history, or as long a prefix as it can check in time, because the search
+// can take exponential time.
 func linearizable(ops []porcupine.Operation) error {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	for n, limit := len(ops), patience/2; ; n, limit = n/2, limit/2 {
