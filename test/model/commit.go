@@ -256,7 +256,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 }
 
 // end applies the outcome of a prepared transaction and releases its locks. It mirrors
-// preparedTxns.end.
+// preparedTxns.applyOutcome.
 func (s *shard) end(e *entry, pr *prepared, commit uint64) {
 	if pr.ending != 0 {
 		return
@@ -349,7 +349,7 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 	}
 }
 
-// learn asks the primary shard for the outcome of pr and applies it. It mirrors preparedTxns.learn.
+// learn asks the primary shard for the outcome of pr and applies it. It mirrors preparedTxns.fetchOutcome.
 func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err error) {
 	known, commit := pr.known, pr.commit
 	if !known {
@@ -376,7 +376,7 @@ func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err erro
 	return commit, nil
 }
 
-// pursue looks up the outcome of pr in the background. It mirrors preparedTxns.pursue.
+// pursue looks up the outcome of pr in the background. It mirrors preparedTxns.inquireAsync.
 func (s *shard) pursue(pr *prepared) {
 	if pr.asking || pr.ending != 0 || s.m.broken == NeverRecovered {
 		return

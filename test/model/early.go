@@ -121,7 +121,7 @@ func (s *state) writesOf(number int) map[string][]int {
 }
 
 // writeOut spills the write buffer of tx into e. The writes and their locks stay in memory until
-// the entry is applied. It mirrors earlyAreas.writeOut.
+// the entry is applied. It mirrors spillAreas.writeOut.
 func (s *shard) writeOut(e *entry, tx *txn) {
 	if tx.area == nil {
 		s.areas++
@@ -144,7 +144,7 @@ func (s *shard) writeOut(e *entry, tx *txn) {
 	}
 }
 
-// commitArea marks the spill area of tx as committed. It mirrors earlyAreas.commitArea.
+// commitArea marks the spill area of tx as committed. It mirrors spillAreas.commitArea.
 func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	a := tx.area
 	if a == nil {
@@ -165,7 +165,7 @@ func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 	})
 }
 
-// removeArea discards the spill area of tx. It mirrors earlyAreas.removeArea.
+// removeArea discards the spill area of tx. It mirrors spillAreas.removeArea.
 func (s *shard) removeArea(e *entry, tx *txn) {
 	a := tx.area
 	if a == nil {
@@ -176,7 +176,7 @@ func (s *shard) removeArea(e *entry, tx *txn) {
 	s.wipe(e, a.number)
 }
 
-// wipe deletes a spill area, in a separate entry if e is nil. It mirrors earlyAreas.wipe.
+// wipe deletes a spill area, in a separate entry if e is nil. It mirrors spillAreas.addRemoval.
 func (s *shard) wipe(e *entry, number int) {
 	if s.m.broken == EarlyLeftBehind || !s.ready && e == nil {
 		return
@@ -192,7 +192,7 @@ func (s *shard) wipe(e *entry, number int) {
 }
 
 // move turns the writes of a committed spill area into versions, one key at a time. It mirrors
-// earlyAreas.move.
+// spillAreas.move.
 func (s *shard) move(a *area) {
 	if a.moving || a.entry != 0 {
 		return

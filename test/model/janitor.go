@@ -25,7 +25,7 @@ func (s *shard) janitor(p *proc) {
 }
 
 // tidy drops expired transactions, resumes the moving of spill areas, and recovers abandoned
-// prepared transactions. It mirrors Shard.tidy.
+// prepared transactions. It mirrors Shard.runCleanup.
 func (s *shard) tidy() {
 	if !s.ready {
 		return
@@ -79,7 +79,7 @@ func (s *shard) renew(epoch uint64, ids []int) error {
 }
 
 // forget deletes old transaction records and idle idempotency sessions. A record is deleted only
-// after its participants have received the outcome. It mirrors records.forget.
+// after its participants have received the outcome. It mirrors records.removeExpired.
 func (s *shard) forget(p *proc) {
 	if !s.ready {
 		return

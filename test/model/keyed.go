@@ -68,7 +68,7 @@ func (s *shard) setOutcome(e *entry, lane int, o outcome) {
 }
 
 // settle reports whether an evaluation from first to last was executed. If none was, it records
-// that none of them may execute later. It mirrors outcomes.settle.
+// that none of them may execute later. It mirrors outcomes.resolveOutcome.
 func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err

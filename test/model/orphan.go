@@ -6,7 +6,7 @@ import "slices"
 const orphanFor = 100 * ms
 
 // answerOrphan handles Raft's result for an orphan, which is an entry that was in flight when its
-// leader epoch ended. It mirrors orphanage.answer.
+// leader epoch ended. It mirrors orphanSet.handleRaftResult.
 func (s *shard) answerOrphan(e *entry, applied bool, err error) {
 	if !slices.Contains(s.orphans, e) {
 		return
@@ -34,7 +34,7 @@ func (s *shard) answer(e *entry, err error) {
 }
 
 // settleOrphans responds to the orphans whose outcome follows from an applied entry. It mirrors
-// orphanage.settle.
+// orphanSet.resolveByEntry.
 func (s *shard) settleOrphans(d completion) {
 	if !d.ok {
 		return
@@ -52,7 +52,7 @@ func (s *shard) settleOrphans(d completion) {
 }
 
 // installed is called after a Raft snapshot is installed. It ends the leader epoch and responds to
-// the orphans that the snapshot covers. It mirrors lead.installed.
+// the orphans that the snapshot covers. It mirrors leaderState.resetAfterSnapshot.
 func (s *shard) installed() {
 	s.epoch = s.r.st.epoch
 	s.ready = false

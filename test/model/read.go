@@ -198,7 +198,7 @@ func (s *shard) captured(ts uint64, keys []string) (committed map[string]version
 }
 
 // ask looks up the outcomes of prepared transactions in parallel and returns the latest commit
-// timestamp. It mirrors preparedTxns.ask.
+// timestamp. It mirrors preparedTxns.fetchOutcomes.
 func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err error) {
 	done := make([]*signal, len(ps))
 	for i, pr := range ps {

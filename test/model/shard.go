@@ -69,7 +69,7 @@ func (s *shard) clear() {
 	}
 }
 
-// leadership handles a leadership change. It mirrors lead.leadership.
+// leadership handles a leadership change. It mirrors leaderState.onLeadershipChange.
 func (s *shard) leadership(leads bool, term uint64) {
 	if s.ready && (!leads || term != s.term) {
 		s.ready = false
@@ -81,7 +81,7 @@ func (s *shard) leadership(leads bool, term uint64) {
 	}
 }
 
-// relead keeps trying to start a new leader epoch in the current term. It mirrors lead.relead.
+// relead keeps trying to start a new leader epoch in the current term. It mirrors leaderState.beginRunAsync.
 func (s *shard) relead() {
 	term := s.term
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
@@ -92,7 +92,7 @@ func (s *shard) relead() {
 }
 
 // lead starts a leader epoch, fetches a timestamp, loads the leader's state and starts serving. It
-// mirrors lead.lead.
+// mirrors leaderState.beginRun.
 func (s *shard) lead(p *proc, term uint64) error {
 	if leads, now := s.r.leadership(); !leads || now != term {
 		return nil
@@ -122,7 +122,7 @@ func (s *shard) lead(p *proc, term uint64) error {
 }
 
 // begins proposes the first entry of a new leader epoch and waits until it is applied. It mirrors
-// lead.begins.
+// leaderState.proposeFirstEntry.
 func (s *shard) begins(p *proc, term uint64) (run, error) {
 	if s.ready || s.term != term {
 		return run{}, nil
@@ -195,7 +195,7 @@ func (s *shard) fetch(p *proc) (uint64, error) {
 }
 
 // check verifies that the replica is a ready leader and that the shard has the given epoch. It
-// mirrors lead.check.
+// mirrors leaderState.check.
 func (s *shard) check(epoch uint64) error {
 	if !s.ready {
 		return errNotLeader
@@ -293,7 +293,7 @@ func (s *shard) propose(e *entry) {
 }
 
 // settled returns a signal that fires when the numbered entry is applied, or nil if it already is.
-// It mirrors proposer.settled.
+// It mirrors proposer.whenApplied.
 func (s *shard) settled(number uint64) *signal {
 	if number == 0 || s.m.broken == AnswerBeforeApply {
 		return nil
@@ -327,7 +327,7 @@ func (p *proc) waitFor(c *signal, wrote bool) error {
 }
 
 // endRun ends the leader epoch. err is the error of the proposal that failed, if any. It mirrors
-// lead.endRun.
+// leaderState.endRun.
 func (s *shard) endRun(err error) {
 	s.m.trace("shard %d: replica %d ends run %v: %v", s.r.g.id, s.r.i, s.run, err)
 	for _, e := range s.flying {

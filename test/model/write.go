@@ -245,7 +245,7 @@ func (s *shard) begin(st *stmt) (*txn, error) {
 }
 
 // evaluateIn locks each key, waiting if necessary, and then evaluates the statement on the key's
-// newest value. It mirrors statement.keyed.
+// newest value. It mirrors statement.evalNamedRows.
 func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 	r := &reply{found: map[string][]int{}}
 	was := maps.Clone(tx.overlay)
