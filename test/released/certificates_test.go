@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/storage-svc/storage"
 )
 
-// A node of a cluster whose own certificates are gone says so, whether it can make
-// others by itself or has to ask for them, and keeps its name.
+// A cluster node whose certificates are missing reports that and keeps its name, whether it could
+// issue new certificates itself or would have to request them.
 func TestMissingCertificatesAreNoticed(t *testing.T) {
 	certs := filepath.Join(t.TempDir(), "certs")
 	first, second := t.TempDir(), t.TempDir()
@@ -73,7 +73,7 @@ func TestMissingCertificatesAreNoticed(t *testing.T) {
 	lost(first, func() (*process.Process, error) { return node(first, "", all()) })
 }
 
-// damage returns the files of a data directory in which a check finds any.
+// damage returns the files of a data directory that a check reports as corrupt.
 func damage(t *testing.T, dir string) (files []string) {
 	t.Helper()
 	note := func(file string, _ int64, _ string) { files = append(files, file) }

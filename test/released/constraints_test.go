@@ -9,10 +9,11 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// step is a statement, and a part of its answer.
+// step is a statement and a substring of its expected output.
 type step struct{ statement, want string }
 
-// Tables that a released version has made and filled take what it did not know, and keep it.
+// Tables created and filled by a released version accept constraints that this version did not
+// support, and enforce them after a restart.
 func TestReleasedTablesTakeConstraints(t *testing.T) {
 	changes := []step{
 		{`ALTER TABLE person ADD COLUMN number serial`, "ALTER TABLE"},
@@ -44,7 +45,7 @@ func TestReleasedTablesTakeConstraints(t *testing.T) {
 	})
 }
 
-// play runs a database on dir for as long as the steps take.
+// play starts a database on dir, runs the steps and stops it.
 func play(t *testing.T, dir, login string, steps []step) {
 	t.Helper()
 	db, err := embedded.Start(embedded.Config{Dir: dir, StartTimeout: time.Minute})

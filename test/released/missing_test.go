@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// Whatever of a data directory is missing, a start either has all that was there, or
-// says that data is damaged. The directories are one that this version has opened, and
+// Whichever part of a data directory is missing, the server either starts with all of its data or
+// reports corruption. The test uses one directory that the current version has already opened and
 // one that it has not.
 func TestMissingFilesAreNoticed(t *testing.T) {
 	const version = "testdata/a58c164"
@@ -40,7 +40,7 @@ func TestMissingFilesAreNoticed(t *testing.T) {
 					}
 				}
 				switch {
-				case name == "identity" && errors.Is(err, process.ErrForeign): // the program knows better
+				case name == "identity" && errors.Is(err, process.ErrForeign): // the nodedb command gives a more specific error
 				case err != nil && process.ExitCode(err) != process.ExitCorrupted:
 					t.Errorf("got exit code %d: %v", process.ExitCode(err), err)
 				case err != nil && !strings.Contains(err.Error(), spoiled):

@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// A version refuses directories and backups by numbers in them that are higher than its own.
+// A version rejects directories and backups whose format numbers are higher than its own, so the
+// current version must write higher numbers.
 func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
 	const older = "testdata/e725bfd"
 	numbers := func(file string) (n struct{ Version, Catalog int }) {

@@ -185,11 +185,11 @@ func describe(t *testing.T, out *strings.Builder, conn *pgconn.PgConn, table str
 }
 
 var (
-	place = regexp.MustCompile(`^psql:[^ ]*: `) // of an error in its file
-	ruler = regexp.MustCompile(`^[-+]+$`)       // below the names of columns
+	place = regexp.MustCompile(`^psql:[^ ]*: `) // the location of an error in its file
+	ruler = regexp.MustCompile(`^[-+]+$`)       // the line below the column names
 )
 
-// plain returns what psql or run has printed without what aligns it.
+// plain removes the alignment from psql's output.
 func plain(s string) string {
 	var out []string
 	for line := range strings.Lines(s) {

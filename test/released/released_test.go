@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// Whatever a released version has left behind opens, twice, with the same answers.
+// Every data directory of a released version opens twice and returns the expected results both
+// times.
 func TestReleasedDataIsReadable(t *testing.T) {
 	each(t, func(name string) bool { return name != backups && name != processes }, func(t *testing.T, dir, questions, want string) {
 		if found := damage(t, dir); len(found) > 0 {
@@ -31,7 +32,7 @@ func TestReleasedDataIsReadable(t *testing.T) {
 	})
 }
 
-// A backup of a released version is restored, with all that was in it.
+// Every backup of a released version can be restored completely.
 func TestReleasedBackupsAreRestored(t *testing.T) {
 	each(t, func(name string) bool { return name == backups }, func(t *testing.T, dir, questions, want string) {
 		bin, err := cluster.Binary()
@@ -62,14 +63,14 @@ func TestReleasedClustersStart(t *testing.T) {
 	})
 }
 
-// The archives that are no data directories of one process.
+// The archives that are not the data directory of a single process.
 const (
 	backups   = "backups"
 	processes = "cluster"
 )
 
-// each runs a test for each archive of that kind, with the directory in it, what is to be
-// asked of it, and what to be answered.
+// each runs a subtest for each archive whose name satisfies kind. It passes the unpacked directory,
+// the queries and their expected output.
 func each(t *testing.T, kind func(name string) bool, f func(t *testing.T, dir, questions, want string)) {
 	archives, err := filepath.Glob("testdata/*/*.tgz")
 	if err != nil {
@@ -100,8 +101,8 @@ func read(t *testing.T, path string) string {
 	return string(b)
 }
 
-// answers runs a database on dir for as long as it takes to ask it. The error is that
-// of a start that fails.
+// answers starts a database on dir, runs the queries and stops it. It returns an error if the
+// database fails to start.
 func answers(t *testing.T, dir, questions string) (string, error) {
 	t.Helper()
 	db, err := embedded.Start(embedded.Config{Dir: dir, StartTimeout: time.Minute})

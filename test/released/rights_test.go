@@ -13,7 +13,8 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// Users of a version without rights keep theirs until these are revoked, which no later start undoes.
+// Users from a version without privileges keep full access until it is revoked, and a later restart
+// does not undo the revocation.
 func TestOldUsersKeepTheirRightsUntilRevoked(t *testing.T) {
 	dir := open(t, "testdata/fafca88/stopped.tgz")
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// open returns a data directory that is made of an archive, and goes with the test.
+// open unpacks an archive into a directory that is removed when the test ends.
 func open(t testing.TB, archive string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -39,7 +39,7 @@ func unpack(archive, dir string) error {
 		if err != nil {
 			return err
 		}
-		_, name, _ := strings.Cut(h.Name, "/") // below the directory that was packed
+		_, name, _ := strings.Cut(h.Name, "/") // strip the archive's top-level directory
 		path := filepath.Join(dir, name)
 		if h.Typeflag == tar.TypeDir {
 			if err := os.MkdirAll(path, 0o700); err != nil {
