@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// knowEngines are the files, and the folders, that may tell engines by their names.
+// knowEngines lists the files and folders that may refer to a specific engine by name.
 var knowEngines = []string{
 	"services/schema/catalog/engine.go",
 	"services/schema/plan/kv.go",
@@ -98,8 +98,8 @@ func TestEveryEngineIsRegisteredInTheGateway(t *testing.T) {
 	}
 }
 
-// TestOnlyItsOwnCodeKnowsAnEngine looks for names of engines, and for comparisons of engines. What
-// has to be decided by the engine of a collection is asked of its traits, or of its engine.
+// TestOnlyItsOwnCodeKnowsAnEngine finds code that names or compares engines. Behavior that depends
+// on a collection's engine must come from the engine's traits or interfaces.
 func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	tree, found := os.DirFS(root(t)), false
 	err := fs.WalkDir(tree, ".", func(file string, d fs.DirEntry, err error) error {
@@ -141,8 +141,9 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	}
 }
 
-// tellsEngines reports whether a node of package in names a special engine, or compares an engine. The
-// other names are needed to make tables, views and sequences, and "" is the name of none.
+// tellsEngines reports whether an AST node, in the package called in, names a special engine or
+// compares an engine. The other engine names are needed to create tables, views and sequences, and
+// "" means no engine.
 func tellsEngines(in string, n ast.Node) bool {
 	engine := func(x ast.Expr) bool {
 		field, ok := x.(*ast.SelectorExpr)
@@ -167,7 +168,8 @@ func tellsEngines(in string, n ast.Node) bool {
 	return slices.Contains([]string{"KeyValue", "Keyspace", "TimeSeries"}, ofCatalog(in, n))
 }
 
-// ofCatalog returns the name in package catalog that a node of package in stands for, if any.
+// ofCatalog returns the name in package catalog that an AST node refers to, if any. in is the name
+// of the node's package.
 func ofCatalog(in string, n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.Ident:

@@ -13,7 +13,7 @@ import (
 
 const prefix = "nodedb.internal/"
 
-// pkg is a package of the workspace, as go list tells it.
+// pkg is a package of the workspace, as go list reports it.
 type pkg struct {
 	ImportPath   string
 	Dir          string
@@ -60,7 +60,7 @@ func root(t *testing.T) string {
 	return filepath.Dir(strings.TrimSpace(string(out)))
 }
 
-// module returns the first element behind the prefix: services, storage-svc, ...
+// module returns the first path element after the prefix, such as services or storage-svc.
 func module(importPath string) string {
 	rest, ok := strings.CutPrefix(importPath, prefix)
 	if !ok {
@@ -70,7 +70,7 @@ func module(importPath string) string {
 	return m
 }
 
-// mayImport tells which modules a module may import, itself aside.
+// mayImport lists the other modules that each module may import.
 var mayImport = map[string][]string{
 	"proto":          {},
 	"client":         {},
@@ -84,11 +84,11 @@ var mayImport = map[string][]string{
 	"test":           {"proto", "services", "membership-svc", "storage-svc", "gateway-svc", "client", "frontend-svc", "embedded", "cmd"},
 }
 
-// reserved are libraries that only some packages may import: one package owns
-// each, so that it can be replaced there. Tests may import what they like.
+// reserved lists libraries that only certain packages may import. One package owns each library, so
+// that it can be replaced in one place. Tests may import any of them.
 var reserved = []struct {
 	library string
-	users   []string // patterns of path.Match, behind the prefix
+	users   []string // path.Match patterns, relative to the prefix
 }{
 	{"github.com/quic-go/quic-go", []string{"services/rpc/transport"}},
 	{"github.com/hashicorp/raft", []string{"services/cluster/raftgroup", "services/cluster/raftnet", "services/cluster/raftlog", "membership-svc/internal/metagroup", "storage-svc/internal/shard", "test/bench"}},
@@ -170,7 +170,7 @@ func TestServicesImportOnlyLowerLayers(t *testing.T) {
 
 func TestEveryPackageSaysWhatItIs(t *testing.T) {
 	for _, p := range packages(t) {
-		if len(p.GoFiles) == 0 || strings.HasPrefix(p.ImportPath, prefix+"proto/gen/") { // tests only, generated
+		if len(p.GoFiles) == 0 || strings.HasPrefix(p.ImportPath, prefix+"proto/gen/") { // test-only or generated packages
 			continue
 		}
 		want := "Package " + p.Name + " "

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/schema/index"
 )
 
-// TestOnlyItsFolderKnowsAnIndexKind looks for the names of access methods in strings
-// and imports. What has to be decided by the kind of an index is asked of package index.
+// TestOnlyItsFolderKnowsAnIndexKind finds the names of access methods in strings and imports.
+// Behavior that depends on the kind of an index must come from package index.
 func TestOnlyItsFolderKnowsAnIndexKind(t *testing.T) {
 	const folder = prefix + "services/schema/index"
 	var names []string
@@ -21,7 +21,7 @@ func TestOnlyItsFolderKnowsAnIndexKind(t *testing.T) {
 		names = append(names, k.Names()[0])
 	}
 	named := regexp.MustCompile(`\b(` + strings.Join(names, "|") + `)\b`)
-	// It speaks of operators, which have an order without any index.
+	// This hint is about the ordering of operators, which does not involve an index.
 	const hint = "members of btree operator families"
 	found := false
 	for _, p := range packages(t) {

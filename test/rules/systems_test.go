@@ -11,8 +11,8 @@ import (
 	loader "golang.org/x/tools/go/packages"
 )
 
-// TestOtherSystemsCompile checks the types of all that users run for the systems of their
-// laptops, which costs less than to compile it.
+// TestOtherSystemsCompile type-checks all user-facing code for other operating systems, which is
+// cheaper than compiling it.
 func TestOtherSystemsCompile(t *testing.T) {
 	for _, system := range []string{"darwin", "freebsd"} {
 		ps, err := loader.Load(&loader.Config{
@@ -34,7 +34,7 @@ func TestOtherSystemsCompile(t *testing.T) {
 	}
 }
 
-// parseOurs leaves out the bodies of functions that do not lie under dir.
+// parseOurs returns a parser that omits the function bodies of files outside dir.
 func parseOurs(dir string) func(*token.FileSet, string, []byte) (*ast.File, error) {
 	return func(files *token.FileSet, name string, text []byte) (*ast.File, error) {
 		f, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
