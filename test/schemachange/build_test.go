@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// claimsFit checks that of the keys up to n no two rows of t have one, that those which a row
-// has are taken, and that the others are free.
+// claimsFit checks the unique keys from 0 to n in table t. No two rows may share a key, a key that
+// a row has must be taken, and every other key must be free.
 func (s session) claimsFit(n int) {
 	s.t.Helper()
 	for k := range n + 1 {
@@ -30,7 +30,8 @@ func (s session) claimsFit(n int) {
 	}
 }
 
-// Row 1 has key 7 when the build reads it. Others write before the build claims that.
+// Row 1 has key 7 when the index build scans it. Another session writes before the build creates
+// the unique-key entry.
 func TestWritersBetweenScanAndClaim(t *testing.T) {
 	d := startDatabase(t)
 	const second = "INSERT INTO t VALUES (2, 7)"
@@ -51,7 +52,8 @@ func TestWritersBetweenScanAndClaim(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := d.session(t), d.session(t)
-			// In one shard, so that no other portion is read meanwhile, and rows go in order.
+			// Use one shard, so that no other part of the table is scanned meanwhile and rows are
+			// deleted in order.
 			a.must("CREATE COLLECTION t (id int, k int, p int DEFAULT 0, PRIMARY KEY (p, id)) PARTITION BY (p)", "INSERT INTO t VALUES (1, 7)")
 			defer a.must("DROP TABLE t")
 			var came atomic.Bool
@@ -72,7 +74,8 @@ func TestWritersBetweenScanAndClaim(t *testing.T) {
 	}
 }
 
-// The old row of two with a key goes after both were read: they are no duplicates any more.
+// If the older of two rows with the same key is deleted after both were scanned, they no longer
+// count as duplicates.
 func TestADuplicateThatGoesInTime(t *testing.T) {
 	d := startDatabase(t)
 	a, b := d.session(t), d.session(t)
@@ -90,7 +93,8 @@ func TestADuplicateThatGoesInTime(t *testing.T) {
 	a.claimsFit(8)
 }
 
-// Keys that an open block has given up are passed over, and asked for when all others are done.
+// The build skips keys that an open transaction has deleted and locked, and retries them after all
+// other keys.
 func TestKeysThatABlockHasLocked(t *testing.T) {
 	d := startDatabase(t)
 	a, b := d.session(t), d.session(t)
@@ -111,7 +115,8 @@ func TestKeysThatABlockHasLocked(t *testing.T) {
 	}
 }
 
-// What a leader has sent that slept since comes when the index is public and the row is gone.
+// A delayed backfill request from a paused leader arrives after the index is public and the row has
+// been deleted.
 func TestClaimsThatComeLate(t *testing.T) {
 	d := startDatabase(t)
 	a, b := d.session(t), d.session(t)
@@ -121,7 +126,7 @@ func TestClaimsThatComeLate(t *testing.T) {
 	d.on(func(_ context.Context, op plan.Op, resend func() error) {
 		if op.Kind() == plan.KindBackfillKeys {
 			late.Store(&resend)
-		} else if op.Kind() == plan.KindFloor && late.Load() != nil { // which would refuse it
+		} else if op.Kind() == plan.KindFloor && late.Load() != nil { // the new minimum schema version would reject the request
 			once.Do(func() {
 				b.must("DELETE FROM t")
 				if err := (*late.Load())(); err != nil {
@@ -134,7 +139,8 @@ func TestClaimsThatComeLate(t *testing.T) {
 	a.claimsFit(8)
 }
 
-// Writers move keys between rows and never make a duplicate: nobody fails, nor does the build.
+// Writers move keys between rows without ever creating a duplicate. Neither they nor the index
+// build may fail.
 func TestUniqueIndexesBesideWriters(t *testing.T) {
 	d := startDatabase(t)
 	a := d.session(t)
@@ -160,7 +166,7 @@ func TestUniqueIndexesBesideWriters(t *testing.T) {
 	}
 }
 
-// A table that was emptied, or copied, has claims of its own.
+// A table that was truncated or copied gets its own unique-key entries.
 func TestKeysAreFreeAfterTruncate(t *testing.T) {
 	a := startDatabase(t).session(t)
 	a.must("CREATE TABLE t (id int, k int UNIQUE)")
@@ -170,13 +176,14 @@ func TestKeysAreFreeAfterTruncate(t *testing.T) {
 	}
 }
 
-// A block that knows nothing of a foreign key makes an orphan, from either side, and commits when
-// the key is about to become a floor, or when the change is over. One of the two fails.
+// A transaction that started before a foreign key was added creates an orphan, from either side. It
+// commits either just before the minimum schema version is raised or after the change has finished.
+// The transaction or the ALTER TABLE must fail.
 func TestForeignKeysBesideOlderBlocks(t *testing.T) {
 	for _, write := range []string{"DELETE FROM p", "INSERT INTO c VALUES (2)"} {
 		for _, early := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, early: %v", write, early), func(t *testing.T) {
-				t.Parallel() // a floor waits for the block
+				t.Parallel() // raising the minimum schema version waits for the transaction
 				d := startDatabase(t)
 				a, b := d.session(t), d.session(t)
 				a.must("CREATE TABLE p (id int PRIMARY KEY)", "CREATE TABLE c (p int)", "INSERT INTO p VALUES (1)", "INSERT INTO c VALUES (1)")

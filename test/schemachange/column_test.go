@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Old rows count in the order of their keys, over all shards and more than are read at once. Who
-// inserts meanwhile waits, and goes on behind them.
+// A new serial column numbers the existing rows in key order, across all shards and several
+// batches. A concurrent INSERT waits and gets the next value.
 func TestOldRowsCountInOrder(t *testing.T) {
 	d := startDatabase(t)
 	a, b := d.session(t), d.session(t)
@@ -31,7 +31,8 @@ func TestOldRowsCountInOrder(t *testing.T) {
 	}
 }
 
-// A table gets new versions when its parents are replaced. Its own job goes on with those.
+// A table gets a new schema version when a table that it references is rewritten. Its own running
+// job must continue with that version.
 func TestParentsAreRewrittenBesideTheJobOfAChild(t *testing.T) {
 	d := startDatabase(t)
 	a, b := d.session(t), d.session(t)
@@ -54,8 +55,9 @@ func TestParentsAreRewrittenBesideTheJobOfAChild(t *testing.T) {
 	}
 }
 
-// Others do not see that a block has restarted a sequence. From its commit on the sequence is
-// behind the block's rows, even if the gateway did not get to set it.
+// Other sessions do not see that an uncommitted transaction has restarted a sequence. After the
+// commit, the sequence is beyond that transaction's rows, even if the gateway fails before it sets
+// the final value.
 func TestRestartIdentityIsTheBlocksOwn(t *testing.T) {
 	d := startDatabase(t)
 	a, b := d.session(t), d.session(t)

@@ -17,20 +17,20 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// crashPoint is the first request of a kind to a shard, or its answer.
+// crashPoint is the first request of a kind to a shard, or the response to it.
 type crashPoint struct {
 	name     string
 	kind     plan.Kind
 	answered bool
 }
 
-// mortal is a database whose shards are not reached or heard any more from a point on: nobody
-// cleans up before it is started again.
+// mortal is a database whose shards become unreachable at a crash point, so that nothing is cleaned
+// up before it restarts.
 type mortal struct {
 	database
 	catalog *catalog.Follower
 	point   atomic.Pointer[crashPoint]
-	mute    atomic.Bool // the gateway's renewals are lost
+	mute    atomic.Bool // drops the gateway's lease renewals
 	alive   context.Context
 	die     func()
 	stop    func()
@@ -77,7 +77,7 @@ func startMortal(t *testing.T, dir string) *mortal {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.stop = sync.OnceFunc(func() { _ = p.Stop(context.Background()) }) // it may name what hung
+	d.stop = sync.OnceFunc(func() { _ = p.Stop(context.Background()) }) // the error may list services that hung
 	t.Cleanup(d.stop)
 	if err := p.Ready(t.Context()); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ const (
 		ALTER TABLE t ALTER id TYPE bigint; CREATE TABLE new (t bigint REFERENCES t); INSERT INTO new SELECT id FROM t`
 )
 
-// swept awaits that nothing is left of drafts.
+// swept waits until all uncommitted DDL has been cleaned up.
 func (d *mortal) swept(t *testing.T) {
 	t.Helper()
 	for c := d.catalog.Current(); len(c.AllCollections()) > len(c.Collections()) || len(catalog.Holds.All(c)) > 0; {
@@ -104,7 +104,8 @@ func (d *mortal) swept(t *testing.T) {
 	}
 }
 
-// check fails unless all of the migration is there or none of it, and awaits that the rest is removed.
+// check verifies that the migration was applied completely or not at all, and waits until its
+// leftovers are removed.
 func (d *mortal) check(t *testing.T, committed bool) {
 	t.Helper()
 	s := d.session(t)
@@ -131,7 +132,7 @@ func (d *mortal) check(t *testing.T, committed bool) {
 }
 
 func TestMigrationAcrossACrash(t *testing.T) {
-	var all sync.WaitGroup // each mostly waits for the anchor to give its transaction up
+	var all sync.WaitGroup // each subtest mostly waits for the primary shard to abort its transaction
 	defer all.Wait()
 	for _, p := range []crashPoint{
 		{"at the first floor", plan.KindFloor, true},

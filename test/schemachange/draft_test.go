@@ -42,7 +42,7 @@ func TestWhoWaitsForATypePlansAnew(t *testing.T) {
 	var asked atomic.Int32
 	committed := make(chan struct{})
 	d.on(func(_ context.Context, op plan.Op, _ func() error) {
-		// b asks about the draft when it plans, and again when it waits.
+		// b inquires about the uncommitted DDL when it plans, and again when it waits.
 		if q, ok := op.(*plan.Inquire); ok && !q.Wait && asked.Add(1) == 2 {
 			a.must("COMMIT")
 			close(committed)

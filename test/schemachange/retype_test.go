@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Writers of both ends of a foreign key wait for the copies, and none of their rows is lost.
+// Writers on both sides of a foreign key wait while the tables are copied, and none of their rows
+// is lost.
 func TestKeysGrowBesideWriters(t *testing.T) {
 	d := startDatabase(t)
 	s := d.session(t)
@@ -25,7 +26,7 @@ func TestKeysGrowBesideWriters(t *testing.T) {
 				if block {
 					w.must("BEGIN", parent, child, "COMMIT")
 				} else {
-					w.must(parent, "BEGIN", "LOCK p IN ROW SHARE MODE", child, "COMMIT") // the other order is a deadlock
+					w.must(parent, "BEGIN", "LOCK p IN ROW SHARE MODE", child, "COMMIT") // the other lock order would deadlock
 				}
 				select {
 				case wrote <- struct{}{}:

@@ -1,5 +1,5 @@
-// Package schemachange_test runs membership and storage in one process and changes
-// schemas over rows in real shards.
+// Package schemachange_test runs the membership and storage services in one process and tests
+// schema changes on rows in real shards.
 package schemachange_test
 
 import (
@@ -31,7 +31,7 @@ type cluster struct {
 	g prometheus.Gatherer
 }
 
-// probe is a service that hands out the process's environment.
+// probe is a service that exposes the process's environment to the test.
 type probe struct{ to chan *process.Env }
 
 func (p probe) Name() string { return "probe" }
@@ -96,7 +96,7 @@ func (c *cluster) execute(sh *catalog.Shard, op plan.Op, sink func(*value.Batch)
 	return err
 }
 
-// insert adds rows whose key is (id) or hidden.
+// insert adds n rows. The table's key must be its first column or a hidden key.
 func (c *cluster) insert(t *catalog.Collection, n int, val func(i int) []value.Value) {
 	c.t.Helper()
 	s := c.snapshot(0)
@@ -120,7 +120,7 @@ func (c *cluster) insert(t *catalog.Collection, n int, val func(i int) []value.V
 	}
 }
 
-// count counts what op, given a shard, returns in all shards.
+// count returns the number of rows that op returns on all shards together.
 func (c *cluster) count(op func() plan.Op) (n int) {
 	c.t.Helper()
 	for _, sh := range c.snapshot(0).Shards() {
@@ -163,7 +163,7 @@ func alter(t *catalog.Collection, a ...catalog.Action) *catalog.Change {
 	return &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: t.ID, Version: t.Version, Actions: a}}
 }
 
-// Schema changes over real shards: what the jobs ask for is what shards do.
+// Real shards execute the steps that schema change jobs request.
 func TestSchemaChangesOverRealShards(t *testing.T) {
 	c := startCluster(t, t.TempDir())
 	defer c.stop()
@@ -174,7 +174,7 @@ func TestSchemaChangesOverRealShards(t *testing.T) {
 		t.Fatalf("got %d rows, want %d", got, n)
 	}
 
-	// CREATE INDEX over rows that are there.
+	// CREATE INDEX on existing rows.
 	s := c.must(&catalog.Change{CreateIndex: &catalog.CreateIndex{
 		Collection: tab.ID, Version: tab.Version,
 		Index: catalog.Index{Parts: []catalog.IndexPart{{Column: 2, Type: value.Of(value.Int4)}}},
@@ -191,7 +191,7 @@ func TestSchemaChangesOverRealShards(t *testing.T) {
 	if want := (n - 3 + 6) / 7; found != want {
 		t.Errorf("by index: got %d rows, want %d", found, want)
 	}
-	// Who slept through it cannot write.
+	// A writer that still uses the old schema version is rejected.
 	sh := c.snapshot(0).Shards()[0]
 	stale := &plan.BatchInsert{Write: plan.Write{Table: plan.Table{ID: old.ID, Version: old.Version}, Rows: []plan.Row{{
 		VShard: 1, Key: tab.AppendKey(nil, []value.Value{value.NewInt(value.Int8, 1<<40|1)}), Tuple: value.AppendTuple(nil, []uint32{1, 2}, pair(1)),
@@ -220,7 +220,7 @@ func TestSchemaChangesOverRealShards(t *testing.T) {
 		t.Errorf("the check was not taken back: %+v", tab.Checks)
 	}
 
-	// ADD PRIMARY KEY copies.
+	// ADD PRIMARY KEY copies the table.
 	tab = c.must(alter(tab, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{1}}})).Lookup("public", "t")
 	if tab.HiddenKey || tab.ID == old.ID {
 		t.Fatalf("got %+v", tab)
@@ -249,7 +249,7 @@ func TestSchemaChangesOverRealShards(t *testing.T) {
 		t.Errorf("by the copy's index: got %d rows, want %d", found, want)
 	}
 
-	// DROP COLUMN takes the index along; DROP TABLE all.
+	// DROP COLUMN also drops the column's index, and DROP TABLE drops everything.
 	tab = c.must(alter(tab, catalog.Action{DropColumn: 2})).Lookup("public", "t")
 	if len(tab.Indexes) != 0 || len(tab.Checks) != 0 || len(tab.Columns) != 2 {
 		t.Errorf("got %+v", tab)
@@ -284,8 +284,8 @@ func TestAddPrimaryKeyOverDuplicates(t *testing.T) {
 	}
 }
 
-// work is what shards have done since the start: their own entries, and the bytes
-// of the log.
+// work returns the number of entries that shards have proposed and the bytes written to the log
+// since startup.
 func (c *cluster) work() (entries, bytes float64) {
 	c.t.Helper()
 	families, err := c.g.Gather()
@@ -303,7 +303,7 @@ func (c *cluster) work() (entries, bytes float64) {
 	return entries, bytes
 }
 
-// fill adds n rows (i, i%7) to a table with a primary key, many at once.
+// fill adds n rows (i, i%7) in batches to a table with a primary key.
 func (c *cluster) fill(t *catalog.Collection, n int) {
 	c.t.Helper()
 	s := c.snapshot(0)
@@ -335,14 +335,14 @@ func (c *cluster) fill(t *catalog.Collection, n int) {
 	}
 }
 
-// Old rows are checked in pieces, in the order of their keys: all of them are seen.
+// Existing rows are validated in batches, in key order, and no row is skipped.
 func TestEveryOldRowIsChecked(t *testing.T) {
 	c := startCluster(t, t.TempDir())
 	defer c.stop()
 	ch := hidden("t")
 	ch.CreateCollection.Collection.PrimaryKey = []uint32{2, 1}
 	tab := c.must(ch).Lookup("public", "t")
-	const n = 40_000 // several pieces for each shard
+	const n = 40_000 // several batches per shard
 	c.fill(tab, n)
 	not := func(a int64) *catalog.Change {
 		ne, err := expr.ResolveOperator("<>", value.Of(value.Int4), value.Of(value.Int4))
@@ -362,8 +362,8 @@ func TestEveryOldRowIsChecked(t *testing.T) {
 	c.must(not(n))
 }
 
-// TRUNCATE and the removal of the old rows are a floor and a range for each shard,
-// however many rows and index entries there are.
+// TRUNCATE writes two entries per shard, however many rows and index entries there are: one raises
+// the minimum schema version and one deletes the key range.
 func TestTruncateIsNotWorkPerRow(t *testing.T) {
 	c := startCluster(t, t.TempDir())
 	defer c.stop()

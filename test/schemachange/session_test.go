@@ -16,13 +16,13 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// database is all services in one process, with a say in when shards get their requests.
+// database runs all services in one process and lets a test intercept requests to shards.
 type database struct {
 	dsn    string
 	before atomic.Pointer[hook]
 }
 
-// hook is called before a shard gets an operation; resend sends a copy of it.
+// hook is called before a shard receives an operation. resend sends a copy of the operation.
 type hook func(ctx context.Context, op plan.Op, resend func() error)
 
 func (d *database) on(h hook) { d.before.Store(&h) }
@@ -85,7 +85,7 @@ func (d *database) session(t *testing.T) session {
 	return session{t, c}
 }
 
-// try returns a statement's SQLSTATE and detail; nothing if it succeeds.
+// try returns the SQLSTATE and detail of a statement's error, or "" if it succeeds.
 func (s session) try(sql string) string {
 	_, err := s.Exec(s.t.Context(), sql)
 	if e := (*pgconn.PgError)(nil); errors.As(err, &e) {

@@ -18,9 +18,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// slow is transactions whose gateways take their time between Prepare and Decide. They
-// insert pairs of rows in two shards, by whatever descriptor is the newest when they
-// begin.
+// slow runs transactions that pause between Prepare and Decide. Each inserts two rows on two
+// shards, using the descriptor that is current when it begins.
 type slow struct {
 	*cluster
 	table     string
@@ -37,7 +36,7 @@ func (c *cluster) ask(vshard uint16, op plan.Op, txn wire.Txn) (*wire.ExecuteRep
 	return c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, TimeoutMS: 30_000, By: wire.Authority{Job: true}}, nil)
 }
 
-// run carries out one transaction.
+// run executes one transaction.
 func (w *slow) run(rng *mathrand.Rand) error {
 	snap := w.snapshot(0)
 	t := snap.Lookup("public", w.table)
@@ -96,7 +95,7 @@ func (w *slow) run(rng *mathrand.Rand) error {
 	return nil
 }
 
-// keys returns the first column of what op finds in all shards at a timestamp, in order.
+// keys runs op on all shards at a timestamp and returns the sorted values of the first column.
 func (c *cluster) keys(ts uint64, op plan.Op) (keys []int64) {
 	c.t.Helper()
 	for _, sh := range c.snapshot(0).Shards() {
@@ -114,8 +113,8 @@ func (c *cluster) keys(ts uint64, op plan.Op) (keys []int64) {
 	return keys
 }
 
-// An index has every row, also those of transactions that were prepared before its
-// steps and committed after them.
+// A new index contains every row, including those of transactions that prepared before a build step
+// and committed after it.
 func TestIndexesBesideSlowTransactions(t *testing.T) {
 	c := startCluster(t, t.TempDir())
 	defer c.stop()
@@ -166,8 +165,8 @@ func TestIndexesBesideSlowTransactions(t *testing.T) {
 	}
 }
 
-// A column that was made NOT NULL has no NULL, also none that was prepared before and
-// committed after its rows were looked at.
+// SET NOT NULL detects a NULL that was prepared before the change and committed after validation
+// began.
 func TestConstraintsBesideSlowTransactions(t *testing.T) {
 	c := startCluster(t, t.TempDir())
 	defer c.stop()

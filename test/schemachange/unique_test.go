@@ -17,8 +17,8 @@ import (
 	clusters "nodedb.internal/test/cluster"
 )
 
-// Whatever is written to a table beside changes of its schema, also by statements that fail
-// or are canceled, no two rows have one unique key, and the keys that no row has are free.
+// Writes run concurrently with schema changes, and some fail or are canceled. Afterwards no two
+// rows share a unique key, and every unused key is free.
 func TestUniqueKeysBesideSchemaChanges(t *testing.T) {
 	dsn := clusters.Open(t, embedded.Config{Shards: 4}).DSN()
 	open := func() *pgx.Conn {

@@ -16,9 +16,9 @@ import (
 	clusters "nodedb.internal/test/cluster"
 )
 
-// Blocks that write to several tables go on while the tables' schemas change: the change
-// waits for them, as in PostgreSQL. Few have to begin anew, since a statement was planned
-// just before the change and came just after it; they hear which table it was.
+// Transactions that write to several tables continue during schema changes, because the change
+// waits for them, as in PostgreSQL. Only a few must retry, when a statement was planned just before
+// the change and arrived just after it. Their error names the table.
 func TestBlocksOutliveSchemaChanges(t *testing.T) {
 	dsn := clusters.Open(t, embedded.Config{Shards: 4}).DSN()
 	open := func() *pgx.Conn {
@@ -52,7 +52,7 @@ func TestBlocksOutliveSchemaChanges(t *testing.T) {
 		all.Go(func() {
 			for n := 0; !over.Load(); n++ {
 				err := pgx.BeginFunc(t.Context(), c, func(tx pgx.Tx) error {
-					for i := range 2 + n%2 { // each has rows of its own: no locks, no deadlocks
+					for i := range 2 + n%2 { // each writer has its own rows, so there are no lock waits or deadlocks
 						sql := fmt.Sprintf("UPDATE t%d SET v = v + 1 WHERE id = $1", (w+n+i)%tables)
 						if _, err := tx.Exec(t.Context(), sql, w+writers*(n%(rows/writers))); err != nil {
 							return err
