@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// Mode says how statements are sent.
+// Mode selects the protocol with which statements are sent.
 type Mode int
 
 const (
@@ -25,10 +25,10 @@ const (
 
 func (m Mode) String() string { return [...]string{"simple", "text", "binary"}[m] }
 
-// step is how many rows mode Text takes from a portal at a time.
+// step is the number of rows that mode Text fetches from a portal at a time.
 const step = 10
 
-// statementTimeout is when a server that does not answer is given up.
+// statementTimeout is how long to wait for a server's response.
 const statementTimeout = 20 * time.Second
 
 // Client is a connection to one of the two servers.
@@ -41,7 +41,7 @@ type Client struct {
 	settings map[string]string
 }
 
-// Dial connects; settings are parameters of the startup message.
+// Dial connects to a server. settings are sent as parameters of the startup message.
 func Dial(ctx context.Context, dsn string, settings map[string]string) (*Client, error) {
 	c := &Client{dsn: dsn, types: pgtype.NewMap(), settings: settings}
 	return c, c.connect(ctx)
@@ -70,7 +70,7 @@ func (c *Client) connect(ctx context.Context) error {
 	return nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Client) Close() {
 	if c.conn != nil {
 		c.f.Send(&pgproto3.Terminate{})
@@ -79,8 +79,7 @@ func (c *Client) Close() {
 	}
 }
 
-// Run executes one statement and returns the answer. A connection that breaks is
-// made anew.
+// Run executes one statement and returns the answer. If the connection breaks, it reconnects.
 func (c *Client) Run(ctx context.Context, s *Statement, m Mode) *Outcome {
 	o := &Outcome{}
 	c.conn.SetDeadline(time.Now().Add(statementTimeout))
@@ -143,7 +142,8 @@ func (c *Client) sendExtended(s *Statement, m Mode) error {
 	return nil
 }
 
-// steps says that the rows of s are taken in steps: Sync would close the portal.
+// steps reports whether the rows of s are fetched in steps. Sync must then be delayed, because it
+// would close the portal.
 func steps(s *Statement, m Mode) bool {
 	return m == Text && rows.MatchString(s.SQL)
 }
@@ -169,7 +169,7 @@ func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 	t, _ := c.types.TypeForOID(oid)
 	v, err := t.Codec.DecodeValue(c.types, oid, pgtype.TextFormatCode, []byte(p.Text))
 	if err != nil {
-		return 0, []byte(p.Text), nil // the server says what is wrong with it
+		return 0, []byte(p.Text), nil // let the server report the invalid value
 	}
 	b, err := c.types.Encode(oid, pgtype.BinaryFormatCode, v, nil)
 	if err != nil {
@@ -182,7 +182,7 @@ func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
 	synced := m == Simple || !steps(s, m) && s.CopyIn == nil
 	var r Result
-	open := false // r has something
+	open := false // r holds a partial result
 	sync := func() error {
 		if synced {
 			return nil
@@ -219,7 +219,7 @@ func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
 			c.f.Send(&pgproto3.Flush{})
 			err = c.f.Flush()
 		case *pgproto3.CopyInResponse:
-			// In the extended protocol the answer to CopyDone waits for Sync.
+			// In the extended protocol, the response to CopyDone is sent only after Sync.
 			err = c.copyIn(s.CopyIn, !synced)
 			synced = true
 		case *pgproto3.CopyOutResponse:

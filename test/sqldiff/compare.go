@@ -10,10 +10,10 @@ import (
 // Difference is what Compare found.
 type Difference struct {
 	Kinds []string // what differs: rows, order, fields, tag, sqlstate, position, notices, ...
-	Words bool     // the words of a message differ; no failure
+	Words bool     // only the wording of a message differs, which is not a failure
 }
 
-// Equal says that nothing that counts differs.
+// Equal reports whether there is no significant difference.
 func (d Difference) Equal() bool { return len(d.Kinds) == 0 }
 
 func (d Difference) String() string { return strings.Join(d.Kinds, ", ") }
@@ -24,7 +24,7 @@ func (d *Difference) add(kind string) {
 	}
 }
 
-// Compare holds NodeDB's answer to s against PostgreSQL's.
+// Compare compares NodeDB's answer to s with PostgreSQL's.
 func Compare(s *Statement, want, got *Outcome) Difference {
 	var d Difference
 	if got.Lost != nil || want.Lost != nil {
@@ -39,7 +39,7 @@ func Compare(s *Statement, want, got *Outcome) Difference {
 		d.add("params")
 	}
 	if want.Err != nil && got.Err != nil {
-		// How many rows come before an error is the server's own affair.
+		// The number of rows sent before an error is unspecified.
 		want, got = withoutRows(want), withoutRows(got)
 	}
 	if len(want.Results) != len(got.Results) {
@@ -120,7 +120,7 @@ func compareResult(d *Difference, s *Statement, want, got *Result) {
 		if w.Name != g.Name {
 			d.add("names")
 		}
-		// The rows of a table have no type of their own in NodeDB: they are records.
+		// In NodeDB a table has no row type, so its rows have type record.
 		if w.Type != g.Type && !(w.Type == userTypes && g.Type == recordType && w.Size == -1) {
 			d.add("types")
 		}
@@ -186,8 +186,8 @@ func sorted(rows [][][]byte) [][][]byte {
 	return out
 }
 
-// ordered says that the statement itself, not one inside parentheses, has an
-// ORDER BY, and so its rows an order. So have those that an INSERT of VALUES returns.
+// ordered reports whether the rows of a statement have a defined order. That is the case if it has
+// a top-level ORDER BY, or is an INSERT of VALUES.
 func ordered(sql string) bool {
 	depth, upper := 0, strings.ToUpper(sql)
 	var quote byte

@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// Excuse is a kind of statement that NodeDB refuses for now with 0A000.
+// Excuse describes a kind of statement that NodeDB currently rejects with feature_not_supported
+// (0A000).
 type Excuse struct {
 	Line    int
-	Pattern *regexp.Regexp // of the statement, its white space as single spaces
+	Pattern *regexp.Regexp // matches the statement, with white space collapsed to single spaces
 	Reason  string
 	Used    int
 }
@@ -18,8 +19,7 @@ type Excuse struct {
 // unsupported is the SQLSTATE that can be excused.
 const unsupported = "0A000"
 
-// ReadExcuses reads a file of lines "pattern => reason". Lines with # in front
-// are comments.
+// ReadExcuses reads a file of "pattern => reason" lines. Lines that begin with # are comments.
 func ReadExcuses(path string) ([]*Excuse, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -45,7 +45,7 @@ func ReadExcuses(path string) ([]*Excuse, error) {
 
 var space = regexp.MustCompile(`\s+`)
 
-// excused says whether NodeDB's answer to s may stand, and counts the excuse.
+// excused reports whether an excuse covers NodeDB's answer to s, and counts that excuse as used.
 func excused(excuses []*Excuse, s *Statement, got *Outcome) bool {
 	if got.Err == nil || got.Err.Code != unsupported {
 		return false

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Node is a part of a random query. Drop lists smaller variants of the query,
-// for minimising: Alt are replacements that have the node's type.
+// Node is a part of a random query. Alt lists simpler replacements of the same type, which Minimise
+// tries.
 type Node struct {
 	Text  string // with %s for each of Parts
 	Parts []*Node
@@ -25,21 +25,21 @@ func (n *Node) String() string {
 	return fmt.Sprintf(n.Text, args...)
 }
 
-// Generator makes random queries over the tables of GeneratedTables. Everything
-// it makes has an order or is compared as a set, and no result depends on
-// rounding of floats or on the order of rows.
+// Generator generates random queries over the tables of GeneratedTables. Every query is either
+// ordered or compared as a set, and no result depends on floating-point rounding or on the order in
+// which rows are read.
 type Generator struct {
 	r     *rand.Rand
 	froms []string // aliases in scope, with their tables
 	alias int
 }
 
-// NewGenerator returns a generator of one seed.
+// NewGenerator returns a generator for the given seed.
 func NewGenerator(seed uint64) *Generator {
 	return &Generator{r: rand.New(rand.NewPCG(seed, 1))}
 }
 
-// columns of the two tables, by type; both have all of them.
+// columns lists the columns of the generated tables by type. Both tables have all of them.
 var columns = map[string][]string{
 	"int":  {"id", "a", "b"},
 	"text": {"s", "t"},
@@ -50,10 +50,10 @@ var columns = map[string][]string{
 	"json": {"j"},
 }
 
-// types that expressions have.
+// types lists the types of generated expressions.
 var types = []string{"int", "int", "int", "text", "text", "num", "bool", "date", "ts"}
 
-// GeneratedTables are the statements that make and fill the tables.
+// GeneratedTables returns the statements that create and fill the tables.
 func GeneratedTables() []*Statement {
 	var out []*Statement
 	add := func(sql string) { out = append(out, &Statement{File: "generated", SQL: sql}) }
@@ -76,7 +76,7 @@ func node(text string, parts ...*Node) *Node { return &Node{Text: text, Parts: p
 
 func (g *Generator) pick(list ...string) string { return list[g.r.IntN(len(list))] }
 
-// constant is a literal of a type.
+// constant returns a literal of the given type.
 func (g *Generator) constant(typ string) *Node {
 	if g.r.IntN(12) == 0 {
 		return leaf("NULL::" + map[string]string{"int": "int", "text": "text", "num": "numeric", "bool": "bool", "date": "date", "ts": "timestamp"}[typ])
@@ -97,7 +97,7 @@ func (g *Generator) constant(typ string) *Node {
 	}
 }
 
-// column is a column of a type of one of the tables in scope.
+// column returns a column of the given type from one of the tables in scope.
 func (g *Generator) column(typ string) *Node {
 	if len(g.froms) == 0 {
 		return g.constant(typ)
@@ -107,7 +107,7 @@ func (g *Generator) column(typ string) *Node {
 	return leaf(f + "." + list[g.r.IntN(len(list))])
 }
 
-// expr is an expression of a type.
+// expr returns an expression of the given type.
 func (g *Generator) expr(typ string, depth int) *Node {
 	if depth <= 0 || g.r.IntN(4) == 0 {
 		if g.r.IntN(3) == 0 {
@@ -176,7 +176,7 @@ func (g *Generator) expr(typ string, depth int) *Node {
 	}
 }
 
-// condition is an expression of type bool.
+// condition returns a Boolean expression.
 func (g *Generator) condition(depth int) *Node {
 	typ := types[g.r.IntN(len(types))]
 	if depth <= 0 {
@@ -212,7 +212,7 @@ func (g *Generator) condition(depth int) *Node {
 	}
 }
 
-// subquery is a condition with a subquery, correlated or not.
+// subquery returns a condition with a subquery, which may be correlated.
 func (g *Generator) subquery(depth int) *Node {
 	g.alias++
 	name := fmt.Sprintf("q%d", g.alias)
@@ -237,7 +237,7 @@ func (g *Generator) subquery(depth int) *Node {
 	}
 }
 
-// from is a FROM clause; it puts its aliases into scope.
+// from returns a FROM clause and puts its aliases into scope.
 func (g *Generator) from() *Node {
 	g.froms = nil
 	item := func() *Node {
@@ -274,7 +274,7 @@ func (g *Generator) from() *Node {
 	return n
 }
 
-// Query is a random SELECT.
+// Query returns a random SELECT.
 func (g *Generator) Query() *Node {
 	switch g.r.IntN(10) {
 	case 0:
@@ -293,8 +293,8 @@ func (g *Generator) Query() *Node {
 	return g.plain(2 + g.r.IntN(2))
 }
 
-// output is an expression whose equal values look the same: 1 and 1.0 do not, and
-// which of them DISTINCT keeps is open.
+// output returns an expression whose equal values print identically. 1 and 1.0 do not, and it is
+// unspecified which of them DISTINCT keeps.
 func (g *Generator) output(typ string, depth int) *Node {
 	if typ == "num" {
 		return node("%s::numeric(30,6)", g.expr(typ, depth))
@@ -328,7 +328,7 @@ func (g *Generator) plain(depth int) *Node {
 	}
 	text += " FROM %s WHERE %s"
 	q.Parts = append(q.Parts, f, g.where(depth))
-	// All columns are in the order: what ties is the same row.
+	// ORDER BY lists all output columns, so rows that tie are identical.
 	if g.r.IntN(2) == 0 {
 		text += " ORDER BY " + strings.Join(order, ", ")
 		if g.r.IntN(2) == 0 {

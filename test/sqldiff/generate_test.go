@@ -10,9 +10,9 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// TestGenerated runs random queries on both servers. NODEDB_TEST_SEED chooses
-// the first seed, NODEDB_TEST_COUNT how many queries of each subject there are; each
-// has a seed of its own, which a failure names.
+// TestGenerated runs random queries on both servers. NODEDB_TEST_SEED sets the first seed, and
+// NODEDB_TEST_COUNT the number of queries per subject. Each query has its own seed, which is
+// reported on failure.
 func TestGenerated(t *testing.T) {
 	postgres, nodedb := servers(t)
 	p, err := Connect(t.Context(), postgres, nodedb)
@@ -46,7 +46,7 @@ func TestGenerated(t *testing.T) {
 // A subject is a kind of random query.
 type subject struct {
 	name  string
-	count int // in CI
+	count int // the number of queries in CI
 	query func(*Generator) *Node
 }
 
@@ -58,7 +58,7 @@ func (sub subject) seeds(t *testing.T) (first, count uint64) {
 	return first, uint64(length.Setting(t, "NODEDB_TEST_COUNT", length.Of(max(sub.count/3, 100), sub.count, sub.count*100)))
 }
 
-// maxDifferences ends the hunt in a subject.
+// maxDifferences is the number of differences after which a subject stops.
 const maxDifferences = 10
 
 func (sub subject) hunt(t *testing.T, p *Pair) {
@@ -100,33 +100,35 @@ func (sub subject) hunt(t *testing.T, p *Pair) {
 	}
 }
 
-// generatedDifference compares what counts for a random query: where both refuse
-// it, the reason may be another, since the order of evaluation is not fixed.
+// generatedDifference compares the answers to a random query. If both servers reject it, the errors
+// may differ, because the order of evaluation is unspecified.
 func generatedDifference(s *Statement, want, got *Outcome) Difference {
 	d := Compare(s, want, got)
-	// PostgreSQL tells the typmods of what folding constants has left.
+	// PostgreSQL reports the typmod of whatever expression remains after constant folding.
 	d.Kinds = slices.DeleteFunc(d.Kinds, func(k string) bool { return k == "typmods" })
 	if want.Err != nil && got.Err != nil {
 		return Difference{}
 	}
-	// Nor is it fixed whether a NULL argument spares the others, and their errors.
+	// It is also unspecified whether a NULL argument skips the evaluation of the other arguments,
+	// and so their errors.
 	if s.File == "library" && (isNull(got) && badData(want) || isNull(want) && badData(got)) {
 		return Difference{}
 	}
 	return d
 }
 
-// isNull reports an answer of one NULL.
+// isNull reports whether the answer is a single NULL.
 func isNull(o *Outcome) bool {
 	return len(o.Results) == 1 && len(o.Results[0].Rows) == 1 && o.Results[0].Rows[0][0] == nil
 }
 
-// badData reports an error that comes of the values of arguments, not of a function that is missing.
+// badData reports whether the error is caused by argument values, as opposed to a missing function.
 func badData(o *Outcome) bool {
 	return o.Err != nil && (strings.HasPrefix(o.Err.Code, "22") || o.Err.Code == unsupported && o.Err.Position == 0)
 }
 
-// listed are the statements of docs/reference/compatibility.md that are generated all the same.
+// listed matches the known differences in docs/reference/compatibility.md that the generators can
+// still produce.
 var listed = regexp.MustCompile("(?s)" + strings.Join([]string{
 	`(jsonb_set|jsonb_insert|#-).*NULL\}`, `"json".*-1\}`, `"right".*-2147483648`, `trim_array.*NULL`,
 	`regexp_.*::text|~.*::text`, `\d{8}.*'9+V`, `\d{7}.*::"float4"`, `'-?0+'::"float.*Infinity`, `\(- 'NaN'::"float`,

@@ -8,25 +8,27 @@ import (
 	"strings"
 )
 
-// Joins makes random statements about the tables of JoinTables. None of them can fail, and
-// no result depends on the plan: whatever has a LIMIT is ordered by all that it shows.
+// Joins generates random statements over the tables of JoinTables. No statement can fail, and no
+// result depends on the plan, because every query with a LIMIT is ordered by all of its output
+// columns.
 type Joins struct {
 	keys [joinTables][][]string // the columns of each table's indexes, which statements prefer
 	// primaryKeys has the columns of each table's primary key, or "" if it has none.
 	primaryKeys [joinTables]string
-	views       []source // that statements use in place of tables now and then; see CreateViews
+	views       []source // views that occasionally replace tables; see CreateViews
 }
 
-// joinQuery is a statement in the making.
+// joinQuery is a statement that is being generated.
 type joinQuery struct {
 	*Generator
 	*Joins
-	left   int  // tables that it may still name
+	left   int  // the number of tables that it may still reference
 	params bool // $1 and $2 may stand for integers
-	loose  bool // it has its one join without an equality
+	loose  bool // it already has its one permitted non-equi-join
 }
 
-// source is something in FROM. It has the columns of a table, mostly those of this one.
+// source is an item in FROM. It has the columns of a table, usually those of the table with this
+// number.
 type source struct {
 	alias string
 	table int
@@ -37,7 +39,7 @@ func (s source) name() string        { return cmp.Or(s.view, fmt.Sprint("j", s.t
 func (s source) String() string      { return s.name() + " " + s.alias }
 func (s source) col(c string) string { return s.alias + "." + c }
 
-// Statement is a query over up to 8 tables, or now and then an UPDATE or a DELETE.
+// Statement returns a query over up to 8 tables, or occasionally an UPDATE or a DELETE.
 func (j *Joins) Statement(g *Generator, params bool) *Node {
 	q := &joinQuery{Generator: g, Joins: j, left: 2 + min(g.r.IntN(7), g.r.IntN(10)), params: params}
 	if q.oneIn(12) {
@@ -101,7 +103,7 @@ func (q *joinQuery) named(table int) source {
 
 func (q *joinQuery) among(in []source) source { return in[q.r.IntN(len(in))] }
 
-// key is some columns: mostly the first of an index.
+// key returns some columns of s, usually a prefix of an index.
 func (q *joinQuery) key(s source) []string {
 	keys := q.keys[s.table]
 	if len(keys) == 0 || q.oneIn(5) {
@@ -120,7 +122,7 @@ func (q *joinQuery) qualified(s source, cols []string) (out []string) {
 
 func (q *joinQuery) number(in []source) string { return q.among(in).col(q.pick("id", "a", "b", "c")) }
 
-// partner is a column that can be compared with c.
+// partner returns a column or expression that can be compared with c.
 func (q *joinQuery) partner(c string, in []source) string {
 	if c == "s" {
 		return q.among(in).col("s")
@@ -131,7 +133,7 @@ func (q *joinQuery) partner(c string, in []source) string {
 	return q.number(in)
 }
 
-// literal is a value that can be compared with c.
+// literal returns a value that can be compared with c.
 func (q *joinQuery) literal(c string) string {
 	switch {
 	case q.oneIn(30):
@@ -151,7 +153,7 @@ func (q *joinQuery) aggregate(in []source) string {
 		"coalesce(max(?), 2)", "count(DISTINCT ?)"), "?", q.number(in))
 }
 
-// order orders by cols, mostly in one direction.
+// order returns an ORDER BY clause for cols, usually with a single direction.
 func (q *joinQuery) order(cols []string) string {
 	var keys []string
 	d := q.direction()
@@ -168,13 +170,13 @@ func (q *joinQuery) top(cols []string) string {
 	return q.order(cols) + q.pick("", " LIMIT 1", " LIMIT 2", " LIMIT 3", " LIMIT 7", " LIMIT 2 OFFSET 1")
 }
 
-// total is columns that leave no ties among the rows of a table.
+// total returns columns that define a total order on the rows of a table.
 func (q *joinQuery) total(s source) []string {
 	cols := q.key(s)
 	return append(q.qualified(s, cols[q.r.IntN(len(cols)):]), s.col("id"))
 }
 
-// joined is a FROM clause of about n tables.
+// joined returns a FROM clause with about n tables.
 func (q *joinQuery) joined(n int) (*Node, []source) {
 	until := q.left - n
 	from, first := q.item()
@@ -216,7 +218,7 @@ func both(a *Node, op string, b *Node) *Node {
 	return n
 }
 
-// item is a table, or a subquery that looks like one.
+// item returns a table, or a subquery with the same columns.
 func (q *joinQuery) item() (*Node, source) {
 	t := q.table()
 	if !q.oneIn(5) {
@@ -234,12 +236,12 @@ func (q *joinQuery) lateral(outer []source) (*Node, source) {
 	return q.derived("LATERAL ", t, q.correlation(t, outer))
 }
 
-// derived is a subquery in FROM over the rows of t that meet a condition.
+// derived returns a subquery in FROM over the rows of t that meet a condition.
 func (q *joinQuery) derived(lateral string, t source, where *Node) (*Node, source) {
 	list, tail := "*", ""
 	switch q.r.IntN(9) {
 	case 0:
-		list = "id, a, coalesce(b, 0) AS b, 1 AS c, s" // not NULL until an outer join makes them so
+		list = "id, a, coalesce(b, 0) AS b, 1 AS c, s" // b and c are NULL only through an outer join
 	case 1:
 		list, tail = "min(id) AS id, a, max(b) AS b, count(*) AS c, min(s) AS s", " GROUP BY a"
 	case 2:
@@ -255,7 +257,7 @@ func (q *joinQuery) derived(lateral string, t source, where *Node) (*Node, sourc
 	return n, s
 }
 
-// link equates columns of s with those of others.
+// link returns a join condition between columns of s and columns of others.
 func (q *joinQuery) link(s source, others []source) *Node {
 	cols := q.key(s)
 	sides := []string{s.col(cols[0]), q.partner(cols[0], others)}
@@ -272,7 +274,7 @@ func (q *joinQuery) link(s source, others []source) *Node {
 	return n
 }
 
-// correlation is the WHERE clause of a subquery over t.
+// correlation returns the WHERE clause of a correlated subquery over t.
 func (q *joinQuery) correlation(t source, outer []source) *Node {
 	n := q.link(t, outer)
 	if q.oneIn(2) {
@@ -292,7 +294,7 @@ func (q *joinQuery) conditions(in []source, n int) *Node {
 	return c
 }
 
-// predicate is a condition; if deep it may have a subquery.
+// predicate returns a condition. If deep is set, it may contain a subquery.
 func (q *joinQuery) predicate(in []source, deep bool) *Node {
 	if deep && !q.oneIn(3) {
 		return q.sublink(in)
@@ -325,7 +327,7 @@ func (q *joinQuery) comparison(s source, c string, in []source) *Node {
 	return node("%s "+rest, leaf(s.col(c)))
 }
 
-// sublink is a condition with a subquery.
+// sublink returns a condition with a subquery.
 func (q *joinQuery) sublink(outer []source) *Node {
 	if q.oneIn(5) {
 		return node(q.number(outer)+q.pick(" = ", " >= ", " < ")+"%s", q.scalar(outer))
@@ -355,7 +357,7 @@ func (q *joinQuery) sublink(outer []source) *Node {
 		from, where)
 }
 
-// scalar is a subquery that yields an integer, or no row.
+// scalar returns a subquery that yields one integer or no row.
 func (q *joinQuery) scalar(outer []source) *Node {
 	t := q.table()
 	in, from := []source{t}, " FROM "+t.String()+" WHERE %s"

@@ -9,12 +9,12 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// perTables is how many seeds in a row share their tables.
+// perTables is the number of consecutive seeds that share the same tables.
 const perTables = 100
 
-// TestJoins runs random joins and subqueries over random tables, with lookup joins by cost,
-// forbidden, given up midway, and forced. Statements with parameters run with several values,
-// which cached plans must serve. Seeds are chosen as for TestGenerated.
+// TestJoins runs random joins and subqueries over random tables. Lookup joins are in turn chosen by
+// cost, disabled, abandoned midway, and forced. A statement with parameters runs with several
+// values, to exercise cached plans. Seeds are chosen as for TestGenerated.
 func TestJoins(t *testing.T) {
 	postgres, nodedb := servers(t)
 	p, err := Connect(t.Context(), postgres, nodedb)
@@ -56,7 +56,7 @@ func TestJoins(t *testing.T) {
 type joinHunt struct {
 	t      *testing.T
 	p      *Pair
-	tables []string // what made them; nil once a failure has shown it
+	tables []string // the statements that created the tables; nil once a failure has logged them
 	// written is a table whose rows are compared after each statement, or empty.
 	written string
 
@@ -76,7 +76,7 @@ func (h *joinHunt) mustBoth(statements []string) {
 	}
 }
 
-// run runs a statement, and takes back what it writes.
+// run runs a statement and rolls back its writes.
 func (h *joinHunt) run(c *Client, s *Statement, m Mode) *Outcome {
 	if !strings.HasPrefix(s.SQL, "SELECT") {
 		h.must(c, "BEGIN")
@@ -99,7 +99,7 @@ func (h *joinHunt) compare(i uint64, q *Node, m Mode, params []Param) bool {
 	s := &Statement{File: "joins", Line: int(i), SQL: q.String(), Params: params}
 	want := h.run(h.p.Want, s, m)
 	h.compared++
-	if want.Err != nil && (h.written == "" || !rejectsRow(want)) { // as a FULL JOIN whose equality it has folded away
+	if want.Err != nil && (h.written == "" || !rejectsRow(want)) { // for example a FULL JOIN whose equality PostgreSQL has folded away
 		h.refused++
 		return true
 	}

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// joinTables is how many tables JoinTables makes: j0, j1, and so on. Each has the integers
-// id, which is unique, a, b and c, and the text s.
+// joinTables is the number of tables that JoinTables creates: j0, j1, and so on. Each has the
+// integer columns id (which is unique), a, b and c, and the text column s.
 const joinTables = 6
 
-// JoinTables makes and fills small tables with random types, keys and indexes, in place of
-// those that were there. It returns the statements, and the Joins that ask about them.
+// JoinTables returns statements that replace and fill small tables with random types, keys and
+// indexes. It also returns the Joins that generates queries over them.
 func (g *Generator) JoinTables() ([]string, *Joins) {
 	var out []string
 	j := &Joins{}
@@ -53,7 +53,8 @@ func (g *Generator) JoinTables() ([]string, *Joins) {
 
 func (g *Generator) oneIn(n int) bool { return g.r.IntN(n) == 0 }
 
-// joinRows are rows in which a value comes about twice, so that long joins neither die out nor swell.
+// joinRows returns rows in which each value occurs about twice, so that the results of long joins
+// are neither empty nor huge.
 func (g *Generator) joinRows(n int, defs, required []string) string {
 	var rows []string
 	for id := range n {
@@ -66,7 +67,7 @@ func (g *Generator) joinRows(n int, defs, required []string) string {
 			case c == "s":
 				row = append(row, fmt.Sprintf("'k%d'", v))
 			case strings.Contains(def, "int8") && g.oneIn(15):
-				row = append(row, strconv.Itoa(v+1<<32)) // cut to an int4 it would find rows
+				row = append(row, strconv.Itoa(v+1<<32)) // would wrongly match rows if truncated to int4
 			default:
 				row = append(row, strconv.Itoa(v))
 			}

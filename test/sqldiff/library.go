@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Library is the functions, operators and casts that PostgreSQL has for the types of literals.
+// Library holds PostgreSQL's functions, operators and casts for the types in literals.
 type Library struct {
 	all      []signature
 	byResult map[string][]signature
@@ -20,9 +20,10 @@ type signature struct {
 	args   []string
 }
 
-// signatures lists what depends on its arguments and the settings alone, but for what
-// PostgreSQL makes operators, casts, aggregates and indexes of. Arrays are of integers.
-// Names of zones are left to Dates.
+// signatures queries the functions, operators and casts whose result depends only on their
+// arguments and the settings. It excludes the functions that implement operators, casts, aggregates
+// and indexes. Polymorphic arrays become integer arrays. Functions that take time zone names are
+// left to Dates.
 const signatures = `
 WITH calls (text, types) AS (
 	SELECT quote_ident(proname) || '(' || substr(repeat(', %s', pronargs), 3) || ')', prorettype || proargtypes::oid[]
@@ -49,13 +50,13 @@ SELECT text, (
 FROM calls ORDER BY 1, 2`
 
 var (
-	// inexact are the functions whose last digits are the C library's affair.
+	// inexact matches the functions whose last digits depend on the C library.
 	inexact = regexp.MustCompile(`^(a?(sin|cos|tan|cot)2?[dh]?|d?(exp|log|log1|log10|pow|cbrt)|ln|power)\(|\^|\|\|/`)
-	// growing are those whose numbers say how large the result is.
+	// growing matches the functions whose numeric arguments determine the size of the result.
 	growing = regexp.MustCompile(`^(repeat|[lr]pad|factorial|array_fill|make_interval)\(`)
 )
 
-// ReadLibrary asks PostgreSQL what it has.
+// ReadLibrary reads the signatures from PostgreSQL's catalog.
 func ReadLibrary(ctx context.Context, postgres *Client) (*Library, error) {
 	o := postgres.Run(ctx, &Statement{SQL: signatures}, Simple)
 	if o.Err != nil || o.Lost != nil {
@@ -77,14 +78,14 @@ func ReadLibrary(ctx context.Context, postgres *Client) (*Library, error) {
 	return l, nil
 }
 
-// Call is a SELECT of calls within calls, of anything in l.
+// Call returns a SELECT of nested calls to anything in l.
 func (l *Library) Call(g *Generator) *Node {
 	return node("SELECT %s", l.call(g, l.all, g.r.IntN(3)))
 }
 
 func (l *Library) call(g *Generator, among []signature, depth int) *Node {
 	s := among[g.r.IntN(len(among))]
-	if s.result == "bool" { // comparisons are nearly half of all
+	if s.result == "bool" { // choose again, because nearly half of all signatures are comparisons
 		s = among[g.r.IntN(len(among))]
 	}
 	n := node(s.text)

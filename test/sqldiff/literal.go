@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// literals make the text of a random value, by the name that its type has in pg_type.
+// literals maps a type's name in pg_type to a function that generates the text of a random value.
 var literals = map[string]func(*Generator) string{
 	"bool":        oneOf("t", "f"),
 	"int2":        integer("32767", "-32768"),
@@ -35,7 +35,7 @@ func oneOf(list ...string) func(*Generator) string {
 	return func(g *Generator) string { return g.pick(list...) }
 }
 
-// integer makes small numbers, and now and then one of edges.
+// integer returns a generator of small numbers and, occasionally, one of the edge values.
 func integer(edges ...string) func(*Generator) string {
 	return func(g *Generator) string {
 		if g.r.IntN(12) == 0 {
@@ -47,7 +47,7 @@ func integer(edges ...string) func(*Generator) string {
 
 func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// literal is a constant of one of the types of literals.
+// literal returns a constant of one of the types in literals.
 func (g *Generator) literal(typ string) *Node {
 	if g.r.IntN(40) == 0 {
 		return leaf(`NULL::"` + typ + `"`)
@@ -55,7 +55,7 @@ func (g *Generator) literal(typ string) *Node {
 	return leaf(quoted(literals[typ](g)) + `::"` + typ + `"`)
 }
 
-// some joins one to most picks of list.
+// some concatenates between one and most random elements of list.
 func (g *Generator) some(most int, list ...string) string {
 	var b strings.Builder
 	for range 1 + g.r.IntN(most) {

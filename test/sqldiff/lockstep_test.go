@@ -72,9 +72,9 @@ func readCorpus(t *testing.T) []string {
 	return corpus
 }
 
-// corpusRun makes up for the gaps in the corpus, which has only about half of the suite's
-// statements and no file boundaries. Many a RESET, COMMIT and DROP TABLE is missing, and without
-// help most later statements would fail on both servers and show nothing.
+// corpusRun compensates for the gaps in the corpus, which has only about half of the suite's
+// statements and no file boundaries. Many RESET, COMMIT and DROP TABLE statements are missing, so
+// most later statements would otherwise fail on both servers and test nothing.
 type corpusRun struct {
 	Lockstep
 	t            *testing.T

@@ -1,7 +1,7 @@
 package sqldiff
 
-// Minimise returns the smallest query that it finds for which fails is still
-// true: parts are replaced by what they are made of, or by constants.
+// Minimise returns the smallest query it can find for which fails still returns true. It replaces
+// parts of the query with their subexpressions or with constants.
 func Minimise(n *Node, fails func(sql string) bool, tries int) *Node {
 	for changed := true; changed && tries > 0; {
 		changed = false
@@ -24,8 +24,8 @@ func Minimise(n *Node, fails func(sql string) bool, tries int) *Node {
 	return n
 }
 
-// smaller lists replacements of a part. Not all keep the type: then both servers
-// refuse the query, and it does not fail.
+// smaller lists the replacements for a part. Some change its type. Both servers then reject the
+// query, so it does not count as failing.
 func smaller(n *Node) []*Node {
 	if len(n.Parts) == 0 {
 		return n.Alt

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Outcome is all that a server said to one statement.
+// Outcome is a server's complete response to one statement.
 type Outcome struct {
 	Params   []uint32 // parameter types, extended protocol
 	Results  []Result
@@ -30,7 +30,7 @@ type Field struct {
 	Typmod int32
 	Size   int16
 	Format int16
-	Table  bool // the column is a table's
+	Table  bool // the column comes directly from a table
 	Attr   uint16
 }
 
@@ -41,7 +41,7 @@ type Message struct {
 	Schema, Table, Column, Constraint  string
 }
 
-// userTypes is the first OID of types that are not built in; theirs differ.
+// userTypes is the first OID of user-defined types. Their OIDs differ between the servers.
 const userTypes = 16384
 
 func (m *Message) String() string {

@@ -14,7 +14,7 @@ type Pair struct {
 	Want, Got *Client
 }
 
-// settings make the two servers speak of the same things.
+// settings are the session parameters that make the two servers' output comparable.
 var settings = map[string]string{
 	"timezone": "UTC", "datestyle": "ISO, MDY", "client_encoding": "UTF8", "application_name": "sqldiff",
 }
@@ -89,7 +89,7 @@ func (r Report) String() string {
 		r.Compared, r.Equal, r.Excused, r.Different, r.Words)
 }
 
-// describe prints a difference for a person.
+// describe formats a difference for a failure message.
 func describe(s *Statement, m Mode, d Difference, want, got *Outcome) string {
 	indent := func(o *Outcome) string {
 		return "    " + strings.ReplaceAll(strings.TrimRight(o.String(), "\n"), "\n", "\n    ")

@@ -2,10 +2,10 @@ package sqldiff
 
 import "strings"
 
-// The functions here take text in a language of its own, which random words do not speak.
-// They stay clear of the differences that docs/reference/compatibility.md lists.
+// This file generates calls to functions whose arguments have their own syntax, which random
+// strings would not match. It avoids the known differences in docs/reference/compatibility.md.
 
-// joined is a string constant of parts, each of which minimising may leave out.
+// joined returns a string constant made of parts, each of which Minimise may remove.
 func joined(parts ...string) *Node {
 	n := node("'" + strings.Repeat("%s", len(parts)) + "'")
 	for _, p := range parts {
@@ -14,7 +14,7 @@ func joined(parts ...string) *Node {
 	return n
 }
 
-// several is a string constant of one to most parts.
+// several returns a string constant with between one and most parts.
 func (g *Generator) several(most int, part func() string) *Node {
 	parts := make([]string, 1+g.r.IntN(most))
 	for i := range parts {
@@ -23,7 +23,7 @@ func (g *Generator) several(most int, part func() string) *Node {
 	return joined(parts...)
 }
 
-// rarely is one of list, or more often nothing.
+// rarely returns an element of list one time in four, and otherwise "".
 func (g *Generator) rarely(list ...string) string {
 	if g.r.IntN(4) > 0 {
 		return ""
@@ -31,7 +31,8 @@ func (g *Generator) rarely(list ...string) string {
 	return g.pick(list...)
 }
 
-// The fields of pictures; a picture has at most one of each entry. Intervals have the first only.
+// The fields of to_char templates. A template uses at most one field from each entry. Intervals use
+// only spanFields.
 var (
 	spanFields = []string{
 		"HH HH12 HH24", "MI", "SS", "MS", "US FF1 FF3 FF6", "SSSS", "AM pm A.M.", "MONTH Month MON mon MM RM rm", "DD", "W",
@@ -50,7 +51,8 @@ func (g *Generator) timePicture(fields []string) *Node {
 	})
 }
 
-// numberPicture is a picture for a number; with tail something may follow its digits.
+// numberPicture returns a to_char template for a number. If tail is set, a suffix may follow the
+// digits.
 func (g *Generator) numberPicture(fill, tail bool) *Node {
 	if g.r.IntN(12) == 0 {
 		return joined(g.pick("RN", "FMrn", "9.99EEEE", "9EEEE", "99V99", "9V9"))
@@ -68,7 +70,7 @@ func (g *Generator) numberPicture(fill, tail bool) *Node {
 	return joined(parts...)
 }
 
-// Formatting is a SELECT that writes a value by a picture, and may read it again.
+// Formatting returns a SELECT that formats a value with a template and may parse it again.
 func (g *Generator) Formatting() *Node {
 	fields := [][]string{dateFields, dateFields, isoFields}[g.r.IntN(3)]
 	finite := leaf("(" + g.finite() + ")")
@@ -97,7 +99,7 @@ func (g *Generator) Formatting() *Node {
 var units = strings.Fields(`microseconds milliseconds second minute hour day week month quarter year decade century
 	millennium epoch dow isodow doy isoyear julian timezone timezone_hour timezone_minute`)
 
-// Dates is a SELECT of units, zones, and dates as people write them.
+// Dates returns a SELECT that exercises date and time units, time zones and input formats.
 func (g *Generator) Dates() *Node {
 	unit := leaf(quoted(g.pick(units...)))
 	zone := leaf(quoted(g.pick("UTC", "Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Lord_Howe", "PST", "UTC+3")))
@@ -120,14 +122,14 @@ func (g *Generator) Dates() *Node {
 		g.pick(" ", " ", "T")+g.pick(g.clock(), "040506"), g.rarely(" AM", " pm"), g.rarely("Z", " -8", " +0530", " PST", " Europe/Berlin")))
 }
 
-// atom matches one character.
+// atom returns a regular expression that matches one character.
 func (g *Generator) atom() string {
 	return g.pick("a", "a", "b", "c", "ä", ".", "[ab]", "[^a]", "[[:alpha:]]", `\d`, `\w`, `\s`, `\W`, "-")
 }
 
 func (g *Generator) quantifier() string { return g.pick("", "", "", "*", "+", "?", "{2}", "{1,2}") }
 
-// branching is a greedy part of a regular expression, with branches and constraints.
+// branching returns a greedy part of a regular expression, with alternatives and constraints.
 func (g *Generator) branching(depth int) string {
 	switch n := g.r.IntN(9); {
 	case n == 0:
@@ -138,13 +140,14 @@ func (g *Generator) branching(depth int) string {
 	return g.atom() + g.quantifier()
 }
 
-// capturing is a part of a regular expression that may be a group, and need not be greedy.
+// capturing returns a part of a regular expression that may be a capture group and may be
+// non-greedy.
 func (g *Generator) capturing() string {
 	s := g.atom() + g.pick(g.quantifier(), g.quantifier(), g.pick("*?", "+?", "??", "{1,3}?"))
 	return g.pick(s, "("+s+")")
 }
 
-// Matching is a SELECT of a regular expression, SIMILAR TO or LIKE.
+// Matching returns a SELECT that uses a regular expression, SIMILAR TO or LIKE.
 func (g *Generator) Matching() *Node {
 	pattern := g.several(3, g.capturing)
 	if g.r.IntN(2) == 0 {

@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// Statement is one line of a script: what is sent to both servers.
+// Statement is one statement of a script, which is sent to both servers.
 //
-// A script is SQL. A statement ends with the semicolon that ends a line. Lines
-// that begin with "--!" say how the next statement is run:
+// A script is SQL. A statement ends with a semicolon at the end of a line. Lines that begin with
+// "--!" control how the next statement is run:
 //
-//	--! ties                  rows that the ORDER BY leaves equal may come in any order
+//	--! ties                  rows that tie in the ORDER BY may come in any order
 //	--! bind int4=5 text='a b' =7 date=NULL
-//	                          parameters, type=value; extended protocol only
+//	                          parameters, as type=value; extended protocol only
 //	--! multi                 the following lines up to "--! end" are one message
 //	--! simple                simple protocol only
-//	--! cleanup               only that it has no error is compared: what it drops
-//	                          exists on one side alone
+//	--! cleanup               compare only the error status, because the dropped
+//	                          object exists on only one server
 //
-// COPY ... FROM STDIN takes the following lines, up to "\.".
+// COPY ... FROM STDIN reads the following lines, up to "\.".
 type Statement struct {
 	File   string
 	Line   int
@@ -31,14 +31,14 @@ type Statement struct {
 	Only   bool // simple protocol only
 }
 
-// Param is a parameter of a statement: its text form.
+// Param is a statement parameter in text form.
 type Param struct {
-	Type string // as pgtype names it; empty: not given
+	Type string // the name in pgtype; empty if unspecified
 	Text string
 	Null bool
 }
 
-// Runs says whether s can be run in mode m.
+// Runs reports whether s can be run in mode m.
 func (s *Statement) Runs(m Mode) bool {
 	if m == Simple {
 		return s.Params == nil
@@ -55,7 +55,7 @@ func ReadScript(path string) ([]*Statement, error) {
 	return ParseScript(path, string(b))
 }
 
-// ParseScript reads the statements of text; path is for messages.
+// ParseScript parses the statements in text. path is used only in messages.
 func ParseScript(path, text string) ([]*Statement, error) {
 	var out []*Statement
 	var sql strings.Builder
@@ -121,7 +121,7 @@ func ParseScript(path, text string) ([]*Statement, error) {
 	return out, nil
 }
 
-// parseParams reads type=value words; a value is NULL, a word, or quoted with ”.
+// parseParams parses type=value words. A value is NULL, a word, or a single-quoted string.
 func parseParams(s string) ([]Param, error) {
 	out := []Param{}
 	for s = strings.TrimSpace(s); s != ""; s = strings.TrimSpace(s) {

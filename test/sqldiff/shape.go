@@ -1,6 +1,6 @@
 package sqldiff
 
-// Windows is a SELECT of a window function over a random frame.
+// Windows returns a SELECT of a window function over a random frame.
 func (g *Generator) Windows() *Node {
 	g.froms = []string{"x"}
 	typ := g.pick("int", "int", "num", "date", "ts")
@@ -23,7 +23,7 @@ func (g *Generator) Windows() *Node {
 	if g.r.IntN(6) == 0 {
 		call = leaf(g.pick("rank()", "dense_rank()", "percent_rank()", "cume_dist()", "count(*)"))
 	}
-	// What tells peers apart needs an order without ties.
+	// ROWS frames and the functions below distinguish peer rows, so they need an order without ties.
 	if mode == "ROWS" {
 		order += ", x.id"
 		if g.r.IntN(2) == 0 {
@@ -35,7 +35,7 @@ func (g *Generator) Windows() *Node {
 		") FROM "+g.pick("g1", "g2")+" x WHERE %s", call, g.expr(typ, 1), g.where(1))
 }
 
-// OuterAggregates is a grouped SELECT whose aggregates stand in subqueries.
+// OuterAggregates returns a grouped SELECT whose aggregates appear inside subqueries.
 func (g *Generator) OuterAggregates() *Node {
 	g.froms = []string{"x"}
 	aggregate := func() *Node {
@@ -56,7 +56,7 @@ func (g *Generator) OuterAggregates() *Node {
 	return node("SELECT %s FROM g1 x WHERE %s"+g.pick("", " GROUP BY x.a", " GROUP BY x.s, x.f")+"%s", subquery(), g.where(1), having)
 }
 
-// Rows is a SELECT that compares, sorts or prints rows as values.
+// Rows returns a SELECT that compares, sorts or prints row values.
 func (g *Generator) Rows() *Node {
 	g.froms = []string{"x"}
 	first, second := g.pick("int", "text", "date", "bool"), g.pick("int", "text")

@@ -2,7 +2,8 @@ package sqldiff
 
 import "encoding/binary"
 
-// levelTypes gives all users' types within binary values one OID: each server numbers them its way.
+// levelTypes replaces the OIDs of user-defined types inside binary values with a single OID,
+// because each server assigns its own.
 func levelTypes(r *Result) {
 	for i, f := range r.Fields {
 		if f.Format == 1 && (f.Type == userTypes || f.Type == recordType) {
@@ -13,13 +14,14 @@ func levelTypes(r *Result) {
 	}
 }
 
-// levelValue does so in an array of a user's type, or in a row. Labels look like neither.
+// levelValue replaces those OIDs in one array or row value. An enum label looks like neither, so it
+// is left unchanged.
 func levelValue(b []byte) {
 	be := binary.BigEndian
 	if len(b) < 12 || b[0] != 0 {
 		return
 	}
-	array := be.Uint32(b[4:]) <= 1 // flags, where a row has its first OID
+	array := be.Uint32(b[4:]) <= 1 // an array has its flags where a row has its first OID
 	level := func(oid []byte) bool {
 		be.PutUint32(oid, min(be.Uint32(oid), userTypes))
 		return be.Uint32(oid) == userTypes
