@@ -1,9 +1,9 @@
-// Package isolation runs the same interleavings of several sessions on
-// PostgreSQL and on NodeDB: rows, errors and who waits must be the same.
+// Package isolation runs the same interleavings of several sessions on PostgreSQL and on NodeDB.
+// The rows, the errors and the blocked statements must be the same.
 //
-// PostgreSQL goes first. Its run says which statements wait and which statement
-// of another session lets them go on; NodeDB then gets the statements in the same
-// order. Interleavings are drawn from seeds, so that a failure can be repeated.
+// PostgreSQL runs first, which shows which statements block and which statement of another session
+// unblocks them. NodeDB then receives the statements in the same order. Interleavings are generated
+// from seeds, so that a failure can be reproduced.
 package isolation
 
 import (
@@ -29,11 +29,12 @@ import (
 
 var seeds = flag.Int("seeds", 12, "interleavings for each level")
 
-// patience is how long NodeDB has for what PostgreSQL does at once.
+// patience is the timeout for a statement that PostgreSQL completes immediately.
 const patience = 20 * time.Second
 
-// draw makes up what a session does. It deletes or it inserts: a row that is
-// deleted and inserted again is another one to PostgreSQL, and the same to NodeDB.
+// draw generates a session's statements. A script either deletes or inserts, because PostgreSQL
+// treats a row that is deleted and inserted again as a different row, whereas NodeDB treats it as
+// the same row.
 func draw(r *rand.Rand, level string, deletes bool) []string {
 	key, n := func() int { return 1 + r.IntN(4) }, func() int { return 1 + r.IntN(9) }
 	statement := func() string {
@@ -94,13 +95,13 @@ func draw(r *rand.Rand, level string, deletes bool) []string {
 type server struct {
 	admin    *pgx.Conn
 	sessions []*session
-	metrics  string // NodeDB's address of metrics
+	metrics  string // the address of NodeDB's metrics
 }
 
 type session struct {
 	c    *pgx.Conn
 	pid  uint32
-	done chan string // result of the statement under way
+	done chan string // receives the result of the running statement
 	busy bool
 }
 
@@ -170,8 +171,8 @@ func addSeparators(row [][]byte) [][]byte {
 	return append(out, []byte("; "))
 }
 
-// event is a statement that was sent, and what had ended when all others waited:
-// results by session.
+// event is a statement that was sent. ended holds, by session, the results of the statements that
+// finished before every session was idle or blocked.
 type event struct {
 	session int
 	sql     string
@@ -179,7 +180,7 @@ type event struct {
 	waits   bool // the statement waits for a lock
 }
 
-// record plays scripts on PostgreSQL in an order that r draws.
+// record runs the scripts on PostgreSQL in a random interleaving.
 func (s *server) record(t *testing.T, r *rand.Rand, scripts [][]string) []event {
 	t.Helper()
 	var events []event
@@ -192,7 +193,7 @@ func (s *server) record(t *testing.T, r *rand.Rand, scripts [][]string) []event 
 			}
 		}
 		if len(ready) == 0 {
-			// All wait for each other, or all are done.
+			// Either all sessions are deadlocked or all are done.
 			if !slices.ContainsFunc(s.sessions, func(x *session) bool { return x.busy }) {
 				return events
 			}
@@ -210,8 +211,8 @@ func (s *server) record(t *testing.T, r *rand.Rand, scripts [][]string) []event 
 	}
 }
 
-// settle waits until every statement has ended or waits for a lock; with some
-// until at least one has ended.
+// settle waits until every statement has finished or is waiting for a lock. If some is set, it also
+// waits until at least one has finished.
 func (s *server) settle(t *testing.T, ended map[int]string, some bool) {
 	t.Helper()
 	for {
@@ -230,7 +231,7 @@ func (s *server) settle(t *testing.T, ended map[int]string, some bool) {
 			}
 			select {
 			case ended[i] = <-x.done:
-				x.busy, news = false, true // it may have let others go on
+				x.busy, news = false, true // it may have unblocked other sessions
 			default:
 				still = still || !slices.Contains(waiting, int32(x.pid))
 			}
@@ -241,7 +242,7 @@ func (s *server) settle(t *testing.T, ended map[int]string, some bool) {
 	}
 }
 
-// play plays events on NodeDB and returns what is different.
+// play replays events on NodeDB and returns the differences.
 func (s *server) play(t *testing.T, events []event) (differences []string) {
 	t.Helper()
 	say := func(format string, args ...any) { differences = append(differences, fmt.Sprintf(format, args...)) }
@@ -259,7 +260,7 @@ func (s *server) play(t *testing.T, events []event) (differences []string) {
 		s.sessions[e.session].start(t.Context(), e.sql)
 		for deadline := time.Now().Add(patience); e.waits && s.waits(t) == before; {
 			if len(s.sessions[e.session].done) > 0 || time.Now().After(deadline) {
-				break // it does not wait: said below
+				break // it did not block, which is reported below
 			}
 		}
 		for i := range s.sessions {
@@ -281,7 +282,7 @@ func (s *server) play(t *testing.T, events []event) (differences []string) {
 	return differences
 }
 
-// waits counts the waits for locks so far.
+// waits returns the number of lock waits so far.
 func (s *server) waits(t *testing.T) string {
 	t.Helper()
 	resp, err := http.Get("http://" + s.metrics + "/metrics")
@@ -302,7 +303,7 @@ func (s *server) waits(t *testing.T) string {
 	return ""
 }
 
-// quiet ends what is under way and every open transaction.
+// quiet cancels running statements and rolls back every open transaction.
 func (s *server) quiet(t *testing.T) {
 	t.Helper()
 	for _, x := range s.sessions {
@@ -320,7 +321,7 @@ func (s *server) rows(t *testing.T) string {
 	return show(s.admin.PgConn().Exec(t.Context(), "SELECT id, v FROM t").ReadAll())
 }
 
-// deadlocked reports whether a run met a deadlock: who gives way is not the same.
+// deadlocked reports whether a run had a deadlock. The two servers may choose different victims.
 func deadlocked(events []event) bool {
 	for _, e := range events {
 		for _, r := range e.ended {
@@ -332,8 +333,8 @@ func deadlocked(events []event) bool {
 	return false
 }
 
-// overtaken reports whether somebody who waited later went on first, which
-// PostgreSQL does not rule out.
+// overtaken reports whether a later waiter was unblocked before an earlier one, which PostgreSQL
+// allows.
 func overtaken(events []event) bool {
 	var waiting []int
 	for _, e := range events {
@@ -350,10 +351,10 @@ func overtaken(events []event) bool {
 	return false
 }
 
-// excused reports differences that are known: NodeDB locks the rows of a scan on
-// all shards at the same time, which may end in a deadlock, or in a 40001 before
-// it waits; waits are served in order; and after a 40001 there is no way back to a
-// savepoint.
+// excused reports whether the differences are known ones. NodeDB locks the rows of a scan on all
+// shards in parallel, which may cause a deadlock, or a serialization_failure (40001) before the
+// scan blocks. NodeDB serves lock waiters in order. After a serialization failure, NodeDB cannot
+// roll back to a savepoint.
 func excused(events []event, differences []string) bool {
 	first := differences[0]
 	switch {
@@ -362,7 +363,7 @@ func excused(events []event, differences []string) bool {
 	case overtaken(events):
 		return true
 	case strings.Contains(first, "waits, PostgreSQL answers"):
-		// A scan that waits for one row holds others already.
+		// A scan that waits for one row already holds locks on others.
 		return slices.ContainsFunc(events, func(e event) bool { return e.waits && strings.Contains(e.sql, " WHERE v ") })
 	}
 	failed := false
