@@ -1,3 +1,3 @@
-// Package keyspaces tests that SQL and a client for Redis share keyspaces: what one writes the other
-// reads, they heed each other's locks, and backups and dumps keep every key.
+// Package keyspaces tests that SQL and Redis clients share keyspaces. Each reads the other's writes
+// and respects the other's locks, and backups and dumps preserve every key.
 package keyspaces

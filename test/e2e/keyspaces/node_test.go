@@ -18,7 +18,7 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// patience ends the wait for what has hung.
+// patience is the timeout for an operation that hangs.
 const patience = 2 * time.Minute
 
 func bounded(t *testing.T) context.Context {
@@ -27,7 +27,7 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// node is a database with both doors.
+// node is a database with both the PostgreSQL and the Redis listener.
 type node struct{ *embedded.DB }
 
 func start(t *testing.T) node {
@@ -56,7 +56,8 @@ func (n node) sql(t *testing.T) session {
 	return session{t, conn}
 }
 
-// ask returns the rows of the last statement, its tag if it describes none, or the SQLSTATE of an error.
+// ask returns the rows of the last statement, its command tag if it is not a query, or the SQLSTATE
+// of an error.
 func (s session) ask(text string) (answer string, failed *pgconn.PgError) {
 	results, err := s.conn.Exec(bounded(s.t), text).ReadAll()
 	if errors.As(err, &failed) {
@@ -97,7 +98,7 @@ func (s session) want(text, want string) {
 	}
 }
 
-// client is a connection of a client for Redis.
+// client is a Redis connection.
 type client struct {
 	t    *testing.T
 	conn *redis.Conn
@@ -115,7 +116,7 @@ func (n node) redis(t *testing.T, keyspace string) client {
 	return c
 }
 
-// ask returns the reply to a command whose arguments are parted by blanks.
+// ask returns the reply to a command whose arguments are separated by spaces.
 func (c client) ask(command string) string {
 	var args []any
 	for a := range strings.SplitSeq(command, " ") {
@@ -144,10 +145,11 @@ func (c client) want(command, want string) {
 	}
 }
 
-// null is what ask returns for a reply that is none.
+// null is what ask returns for a null reply.
 const null = "redis: nil"
 
-// later runs f meanwhile, and returns what waits for its result. f ends by the deadline of its session or client.
+// later runs f in the background and returns a function that waits for its result. f is bounded by
+// the timeout of its session or client.
 func later(f func() string) func() string {
 	result := make(chan string, 1)
 	go func() { result <- f() }()
@@ -156,7 +158,7 @@ func later(f func() string) func() string {
 
 var lockWaits = regexp.MustCompile(`(?m)^\w*lock_waits_total.*`)
 
-// behindALock is later, and returns once f waits for a lock.
+// behindALock is like later, but returns only once f is waiting for a lock.
 func (n node) behindALock(t *testing.T, f func() string) func() string {
 	t.Helper()
 	waits := func() string {
@@ -184,7 +186,7 @@ func (n node) behindALock(t *testing.T, f func() string) func() string {
 	return result
 }
 
-// fill gives a keyspace keys of all kinds, with whatever is hard to keep.
+// fill adds keys of all types to a keyspace, including edge cases that are hard to preserve.
 func fill(c client) {
 	c.t.Helper()
 	c.do(
@@ -196,7 +198,7 @@ func fill(c client) {
 	)
 }
 
-// alike compares what commands find out about the keys of fill.
+// alike checks that two clients see the same data for the keys that fill adds.
 func alike(got, want client) {
 	got.t.Helper()
 	for _, command := range []string{

@@ -165,7 +165,7 @@ func locks(t *testing.T, n node, s session, c client) {
 		t.Errorf("INCR behind a transaction: got %s, want 11", got)
 	}
 
-	// A statement that has waited judges the key as it is then.
+	// A statement that has waited for a lock re-evaluates its condition on the key's current value.
 	s.do(`BEGIN`, `UPDATE k SET value = '12' WHERE key = 'n'`)
 	deleted := n.behindALock(t, func() string { tag, _ := other.ask(`DELETE FROM k WHERE value = '11'`); return tag })
 	s.do(`COMMIT`)
@@ -174,7 +174,7 @@ func locks(t *testing.T, n node, s session, c client) {
 	}
 }
 
-// No change is lost between statements and commands.
+// No update is lost when SQL statements and Redis commands contend for a key.
 func contention(t *testing.T, n node, s session, c client) {
 	const rounds, plus = 25, `(encode(k.value, 'escape')::int + 1)::text::bytea`
 	c.do("SET n 0")
