@@ -6,8 +6,9 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// A transaction with the children of very many parents locks all keys of their table instead of
-// each parent. That keeps the same from happening, and lets other writes pass.
+// A transaction that inserts children of very many parents takes one lock on all keys of the parent
+// table, instead of one lock per parent. That lock still blocks deletes and key changes, and allows
+// other writes.
 func TestManyParents(t *testing.T) {
 	db := start(t, embedded.Config{Shards: 1})
 	a, b := connect(t, db), connect(t, db)
@@ -24,7 +25,7 @@ func TestManyParents(t *testing.T) {
 	wants(t, a, "23503", "ROLLBACK TO s; INSERT INTO c VALUES (0)")
 	wants(t, a, "INSERT 0 1", "ROLLBACK TO s; INSERT INTO c VALUES (33001)")
 
-	wants(t, b, "SELECT 1", "SELECT FROM p WHERE id = 33001 FOR UPDATE") // it has no lock of its own
+	wants(t, b, "SELECT 1", "SELECT FROM p WHERE id = 33001 FOR UPDATE") // the row itself is not locked
 	wants(t, b, "55P03", "DELETE FROM p WHERE id = 33001")
 	wants(t, b, "55P03", "UPDATE p SET id = -1 WHERE id = 33001")
 	wants(t, b, "55P03", "UPDATE p SET code = 1 WHERE id = 33001")
@@ -36,7 +37,8 @@ func TestManyParents(t *testing.T) {
 	wants(t, b, "DELETE 1", "RESET lock_timeout; DELETE FROM p WHERE id = 34000")
 }
 
-// Keys move up together, in whatever order their rows are met, and children follow them once.
+// One UPDATE can shift all keys upwards, in whatever order it visits the rows, and each child row
+// is cascaded exactly once.
 func TestKeysMoveUp(t *testing.T) {
 	c := connect(t, start(t, embedded.Config{Shards: 4}))
 	wants(t, c, "CREATE TABLE", "CREATE TABLE p (id int PRIMARY KEY, n int UNIQUE)")

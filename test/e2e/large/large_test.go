@@ -54,7 +54,8 @@ func connect(t *testing.T, db *embedded.DB) *pgx.Conn {
 	return c
 }
 
-// wants carries out a statement: want is its tag, or the SQLSTATE it fails with.
+// wants executes a statement and checks that its command tag, or the SQLSTATE of its error, equals
+// want.
 func wants(t *testing.T, c *pgx.Conn, want, sql string, args ...any) {
 	t.Helper()
 	tag, err := c.Exec(t.Context(), sql, args...)
@@ -71,7 +72,7 @@ func wants(t *testing.T, c *pgx.Conn, want, sql string, args ...any) {
 	}
 }
 
-// Long lists find rows by key, and other rows by looking each up in the list.
+// Long lists work both for key lookups and as filters on other columns.
 func TestLongLists(t *testing.T) {
 	const rows, list = 5_000, 100_000
 	ids := make([]int32, list)
@@ -95,7 +96,7 @@ func TestLongLists(t *testing.T) {
 	})
 }
 
-// Keys of many bytes go in several messages to one shard, within one statement.
+// One statement sends long keys to a shard in several messages.
 func TestLongKeys(t *testing.T) {
 	keys := make([]string, 3000)
 	for i := range keys {
@@ -115,8 +116,8 @@ func TestLongKeys(t *testing.T) {
 	})
 }
 
-// A statement may be larger than a message between services; what cannot be cut
-// is refused by its size.
+// A statement may be larger than a message between services. A value that cannot be split across
+// messages is rejected as too large.
 func TestLargeStatements(t *testing.T) {
 	length.Long(t)
 	const rows, size = 6000, 2000
@@ -132,7 +133,7 @@ func TestLargeStatements(t *testing.T) {
 		wants(t, c, "23505", insert)
 		wants(t, c, "SELECT 6000", "SELECT b FROM t WHERE v = 1")
 		wants(t, c, "DELETE 5999", "DELETE FROM t WHERE id < 5999")
-		wants(t, c, "23505", insert) // its last row is there
+		wants(t, c, "23505", insert) // its last row already exists
 		wants(t, c, "SELECT 1", "SELECT b FROM t")
 		wants(t, c, "UPDATE 1", "UPDATE t SET b = $1", make([]byte, 3<<20))
 		wants(t, c, "INSERT 0 1", "INSERT INTO t VALUES (1, 1, $1)", make([]byte, 3<<20))

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// What queries keep together is bounded: one that finds too little gets 53200, and
-// finds enough when the others have ended, however they do.
+// Queries share a memory limit. A query that cannot get enough fails with out_of_memory (53200),
+// and succeeds once the other queries have ended, however they end.
 func TestQueriesShareMemory(t *testing.T) {
 	db := start(t, embedded.Config{QueryMemory: 12 << 20})
 	ctx := t.Context()
@@ -40,7 +40,7 @@ func TestQueriesShareMemory(t *testing.T) {
 	exec(a, "DECLARE c CURSOR FOR "+sorted, "")
 	exec(a, "FETCH 1 FROM c", "")
 	exec(b, sorted, "53200")
-	// A cursor that fails behind its client's back: the client is told why.
+	// If a cursor fails in the background, the client's next FETCH reports the cause.
 	exec(b, "BEGIN", "")
 	exec(b, "DECLARE d CURSOR FOR "+sorted, "")
 	exec(b, "FETCH 1 FROM d", "53200")
