@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// name says what a request asks for.
+// name returns the name of a request's operation.
 func name(req *wire.ExecuteRequest) string {
 	s := strings.TrimPrefix(fmt.Sprintf("%T", req.Op), "*plan.")
 	if req.Prepare != nil {
@@ -20,19 +20,20 @@ func name(req *wire.ExecuteRequest) string {
 	return s
 }
 
-// logs returns how long the log of each shard is, when nothing is under way.
+// logs returns the applied log index of each shard. The database must be idle.
 func (k *keyed) logs() map[uint32]uint64 {
 	c := k.snap.Lookup("public", "plain")
 	all := map[uint32]uint64{}
-	for _, d := range k.snap.Shards() { // a read waits for what was answered
+	for _, d := range k.snap.Shards() { // a read waits for all acknowledged writes
 		all[d.ID] = k.ask(&d, &plan.PointGet{Source: plan.Source{Table: plan.Table{ID: c.ID, Version: c.Version}}}).Applied
 	}
 	return all
 }
 
-// rounds runs a statement whose requests have to come in these rounds: none goes on until all
-// of its round are there, and nobody is told of an outcome before the client is. It returns the
-// log entries in sequence: of each round those of the shard that wrote most.
+// rounds runs a statement and checks that its requests arrive in the given rounds. Each request is
+// held until its whole round has arrived, and participants receive the outcome only after the
+// client does. It returns the number of sequential log entries, which is the sum over all rounds of
+// the most entries that any one shard wrote.
 func (k *keyed) rounds(sql string, want ...string) (entries uint64) {
 	k.t.Helper()
 	type request struct {
@@ -47,7 +48,7 @@ func (k *keyed) rounds(sql string, want ...string) (entries uint64) {
 			return send()
 		case plan.KindResolve:
 			k.await(over)
-			eager := *req // so that its entry is not counted for the next statement
+			eager := *req // resolve now, so that the entry is not counted for the next statement
 			eager.Op = &plan.Resolve{Outcomes: req.Op.(*plan.Resolve).Outcomes}
 			defer func() { told <- struct{}{} }()
 			return (*k.conn.Load()).Call(k.ctx, wire.StorageReserved, eager.Append(nil), nil)
@@ -103,7 +104,8 @@ func (k *keyed) rounds(sql string, want ...string) (entries uint64) {
 	return entries
 }
 
-// What keys cost, counted in rounds of requests and in log entries that follow each other.
+// TestCosts measures the cost of unique and foreign keys, in rounds of requests and in sequential
+// log entries.
 func TestCosts(t *testing.T) {
 	k := startKeyed(t)
 	author := k.id("users", 1)
@@ -133,7 +135,7 @@ func TestCosts(t *testing.T) {
 		{"rows of two shards", two, 2, spread, 2},
 		{"a block over two shards", block, 2, []string{"PointInsert", "PointInsert", "Prepare", "Commit"}, 2},
 	} {
-		// Shards write entries of their own now and then: the cheapest try counts.
+		// Shards occasionally write background entries, so the cheapest attempt counts.
 		got := k.rounds(c.sql(c.shard), c.rounds...)
 		for try := 0; got > c.entries && try < 10; try++ {
 			got = k.rounds(c.sql(c.shard), c.rounds...)
@@ -144,8 +146,8 @@ func TestCosts(t *testing.T) {
 	}
 }
 
-// A parent's children are looked for in one round, however many shards there are, and deleted in
-// another. A shard without any takes no part in the commit.
+// Deleting a parent finds its children in one round, however many shards there are, and deletes
+// them in another. A shard without children does not participate in the commit.
 func TestCostOfAParent(t *testing.T) {
 	k := startKeyed(t)
 	parent := k.id("users", 1)
@@ -161,7 +163,7 @@ func TestCostOfAParent(t *testing.T) {
 		"PointDelete", everywhere, strings.ReplaceAll(everywhere, "Scan", "BulkDelete"), everywhere)
 }
 
-// A sequence writes one entry for 32 values, or for more where they are used fast.
+// A sequence writes one log entry per 32 values, or per more values if they are consumed quickly.
 func TestCostOfASequence(t *testing.T) {
 	k := startKeyed(t)
 	k.want("", "CREATE SEQUENCE s")
@@ -186,7 +188,8 @@ func TestCostOfASequence(t *testing.T) {
 	for id, n := range k.logs() {
 		grown = append(grown, n-before[id])
 	}
-	// What all shards have written is not the sequence's; one may be an entry ahead with it.
+	// Entries that every shard wrote do not belong to the sequence. One shard may be one such entry
+	// ahead.
 	if entries := int(slices.Max(grown) - slices.Min(grown)); writes == 0 || writes > values/32+ahead || entries > writes+1 {
 		t.Errorf("%d values took %d requests that write, and %d entries", values, writes, entries)
 	}

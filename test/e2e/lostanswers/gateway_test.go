@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// rows is what a frontend gets to see.
+// rows is a sink that collects the rows that a frontend would receive.
 type rows struct{ got []string }
 
 func (r *rows) Columns([]rpcclient.Column) error { return nil }
@@ -29,7 +29,7 @@ func (r *rows) Batch(b *value.Batch) error {
 	return nil
 }
 
-// frontend asks the gateway itself.
+// frontend is a fake frontend that calls the gateway directly.
 type frontend struct {
 	t     *testing.T
 	g     rpcclient.Gateway
@@ -66,8 +66,8 @@ func (f *frontend) must(sql, tag string) []string {
 	return rows
 }
 
-// A frontend that asks again under the key of a statement gets its answer, if it
-// was carried out, and has it carried out otherwise.
+// A retry with a statement's idempotency key returns the original result if the statement was
+// executed, and executes it otherwise.
 func TestAFrontendAsksAgain(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
@@ -79,7 +79,7 @@ func TestAFrontendAsksAgain(t *testing.T) {
 	for _, c := range []struct {
 		sql, tag string
 		rows     bool
-		lost     bool // the rows cannot be told again
+		lost     bool // the returned rows cannot be replayed
 	}{
 		{"UPDATE c SET v = v + 1 WHERE id = 1", "UPDATE 1", false, false},
 		{"UPDATE c SET v = v + 1 WHERE id = 1 RETURNING id, v + 1", "UPDATE 1", true, false},
@@ -127,7 +127,7 @@ func TestAFrontendAsksAgain(t *testing.T) {
 	if got := f.must("SELECT count(*) FROM heap", "SELECT 1"); got[0] != "2" {
 		t.Errorf("%s rows without a key, want 2", got[0])
 	}
-	// A first try that comes after the second one is refused.
+	// A first attempt that arrives after the second is rejected.
 	k := f.lanes.Take()
 	if tag, _ := f.ask(k.Try(), "UPDATE c SET v = 1000 WHERE id = 2"); tag != "UPDATE 1" {
 		t.Fatal(tag)
@@ -142,7 +142,7 @@ func TestAFrontendAsksAgain(t *testing.T) {
 	}
 }
 
-// A COMMIT whose gateway died is known to have happened, or not.
+// A retried COMMIT reports whether the transaction committed before its gateway died.
 func TestACommitIsAskedForAgain(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
@@ -160,7 +160,7 @@ func TestACommitIsAskedForAgain(t *testing.T) {
 					t.Fatal(tag)
 				}
 				sum = f.must("SELECT sum(v) FROM c", "SELECT 1")[0]
-			} else if err := f.g.Close(context.Background(), f.s.ID); err != nil { // as with a gateway that is gone
+			} else if err := f.g.Close(context.Background(), f.s.ID); err != nil { // as if the gateway had died
 				t.Fatal(err)
 			} else {
 				sum = f.must("SELECT sum(v) FROM c", "SELECT 1")[0]

@@ -19,15 +19,16 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// keyed is a database with tables that have keys, and knows in which shards these lie.
+// keyed is a database whose tables have unique and foreign keys. It can choose key values on a
+// given shard.
 type keyed struct {
 	*net
 	t    *testing.T
-	ctx  context.Context // ends what would wait for ever
+	ctx  context.Context // bounds waits that would otherwise never end
 	cfg  *pgx.ConnConfig
 	c    *pgx.Conn
 	snap *catalog.Snapshot
-	last int64 // of the numbers given out
+	last int64 // the last number handed out
 }
 
 func startKeyed(t *testing.T) *keyed {
@@ -48,7 +49,7 @@ func startKeyed(t *testing.T) *keyed {
 	return k
 }
 
-// want runs a statement that must end with an SQLSTATE, or without one.
+// want runs a statement that must fail with the given SQLSTATE, or succeed if state is empty.
 func (k *keyed) want(state, format string, args ...any) {
 	k.t.Helper()
 	sql := fmt.Sprintf(format, args...)
@@ -57,12 +58,12 @@ func (k *keyed) want(state, format string, args ...any) {
 	}
 }
 
-// id returns a new primary key of a table that lies in a shard.
+// id returns a new primary key of a table that maps to the given shard.
 func (k *keyed) id(table string, shard uint32) int64 {
 	return k.number(shard, func(v value.Value) uint16 { return k.snap.Lookup("public", table).VShardOf([]value.Value{v}) })
 }
 
-// mail returns a new unique key of users that is claimed in a shard.
+// mail returns a new value for users.mail whose unique-key entry is on the given shard.
 func (k *keyed) mail(shard uint32) int64 {
 	keys := k.snap.Lookup("public", "users").Indexes[0].Keys
 	return k.number(shard, func(v value.Value) uint16 { return catalog.VShard(keys, value.AppendKey(nil, v, false, false)) })
@@ -74,7 +75,7 @@ func (k *keyed) number(shard uint32, vshard func(value.Value) uint16) int64 {
 	return k.last
 }
 
-// insert inserts a user by another session.
+// insert inserts a user from another session, in the background.
 func (k *keyed) insert(id, mail int64) <-chan error {
 	c, done := connect(k.t, k.cfg), make(chan error, 1)
 	go func() {
@@ -99,8 +100,8 @@ func (k *keyed) wantUsers(want ...int64) {
 	}
 }
 
-// Two sessions insert the same row. One is first at its primary key, the other at its unique
-// key: if they waited there it would be for each other.
+// Two sessions insert the same row. One locks the primary key first and the other locks the unique
+// key first, so they would deadlock if they waited.
 func TestCrossedInsertsAreNoDeadlock(t *testing.T) {
 	k := startKeyed(t)
 	var first atomic.Pointer[plan.TxnID]
@@ -128,8 +129,8 @@ func TestCrossedInsertsAreNoDeadlock(t *testing.T) {
 	k.wantUsers(id)
 }
 
-// Nothing more comes of a gateway whose claim is prepared: the key becomes free, and the Commit
-// that arrives after all does not take it back.
+// A gateway dies after it has prepared a unique-key entry. The key becomes free, and a Commit that
+// arrives late does not reclaim it.
 func TestKeysOfADeadGatewayBecomeFree(t *testing.T) {
 	k := startKeyed(t)
 	var dead atomic.Pointer[plan.TxnID]
@@ -159,7 +160,8 @@ func TestKeysOfADeadGatewayBecomeFree(t *testing.T) {
 	k.wantUsers(other)
 }
 
-// A row is refused while its claim is prepared: that is over before the client hears of it.
+// If a row is rejected while its unique-key entry is prepared, the entry is aborted before the
+// client receives the error.
 func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
 	k := startKeyed(t)
 	id, other, mail := k.id("users", 1), k.id("users", 3), k.mail(2)
@@ -184,7 +186,7 @@ func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
 	k.wantUsers(id, other)
 }
 
-// ask asks a shard itself.
+// ask sends an operation directly to a shard.
 func (k *keyed) ask(d *catalog.Shard, op plan.Op) *wire.ExecuteReply {
 	k.t.Helper()
 	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op, By: wire.Authority{User: k.cfg.User}}
@@ -195,8 +197,8 @@ func (k *keyed) ask(d *catalog.Shard, op plan.Op) *wire.ExecuteReply {
 	return reply
 }
 
-// Whichever message of an insert is lost, or comes when all is over, there is one row, and it
-// has its key.
+// Whichever message of an insert is lost, or arrives after the insert has finished, the result is
+// one row with its unique-key entry.
 func TestAnInsertSurvivesEachLostMessage(t *testing.T) {
 	k := startKeyed(t)
 	var ids []int64
@@ -225,7 +227,7 @@ func TestAnInsertSurvivesEachLostMessage(t *testing.T) {
 	k.wantUsers(ids...)
 }
 
-// Keys are judged in whatever shard they lie.
+// Unique and foreign keys are enforced whichever shard they are on.
 func TestKeysHoldWhereverTheyLie(t *testing.T) {
 	k := startKeyed(t)
 	for _, at := range []uint32{1, 2} {

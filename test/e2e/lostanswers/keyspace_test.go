@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// keyspace creates one.
+// keyspace creates a keyspace.
 func (f *frontend) keyspace(name, options string) plan.Table {
 	f.t.Helper()
 	f.must("CREATE COLLECTION "+name+" TYPE KEYSPACE "+options, "CREATE COLLECTION")
@@ -25,7 +25,7 @@ func (f *frontend) keyspace(name, options string) plan.Table {
 	return plan.Table{ID: id}
 }
 
-// turn sends commands in a batch of their own.
+// turn sends commands as a separate batch.
 func (f *frontend) turn(t plan.Table, k wire.Idempotency, alone bool, commands []byte) (keyspace.Outcome, error) {
 	op := &plan.KeyspaceRun{Table: t, Batch: keyspace.Turn{Commands: commands}.Append(nil), Writes: true, Alone: alone}
 	answer, err := f.g.Keyspace(f.t.Context(), &rpcclient.KeyspaceRequest{Op: op, User: f.s.User, Idempotency: k})
@@ -36,7 +36,8 @@ func (f *frontend) turn(t plan.Table, k wire.Idempotency, alone bool, commands [
 	return o, err
 }
 
-// pipeline carries out commands of words as a door does, and returns the words of their replies.
+// pipeline executes commands as the Redis listener does, and returns their replies as
+// space-separated words.
 func (f *frontend) pipeline(t plan.Table, lines ...string) string {
 	var rest, replies []byte
 	for _, line := range lines {
@@ -56,7 +57,7 @@ func (f *frontend) pipeline(t plan.Table, lines ...string) string {
 	return strings.Join(strings.Fields(string(replies)), " ")
 }
 
-// Each command counts once and has its own reply, in one shard and over several.
+// Each command executes once and gets its own reply, on one shard and across several.
 func TestCommandsCountOnce(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
@@ -84,7 +85,7 @@ func TestCommandsCountOnce(t *testing.T) {
 		t.Error("some of what can be lost never was")
 	}
 
-	// A frontend has lost its gateway, and asks another one.
+	// A frontend has lost its gateway and retries on another one.
 	pop := keyspace.AppendCommand(nil, "LPOP", "jobs")
 	for i, want := range []string{"$1\r\n1\r\n", dberr.StatementCompletionUnknown.String()} {
 		f.pipeline(tables[i], "RPUSH jobs 1 2 3")
@@ -100,7 +101,7 @@ func TestCommandsCountOnce(t *testing.T) {
 			t.Errorf("asked again: got %q, want %q; %s jobs are left", o.Replies, want, left)
 		}
 	}
-	// The first try comes after the second.
+	// The first attempt arrives after the second.
 	k := f.lanes.Take()
 	if o, err := f.turn(tables[0], k.Try(), false, pop); err != nil || string(o.Replies) != "$1\r\n2\r\n" {
 		t.Errorf("the second try: %q, %v", o.Replies, err)

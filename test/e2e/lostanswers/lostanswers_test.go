@@ -13,12 +13,12 @@ import (
 
 const counters = 12
 
-// tally is what clients know of the counters.
+// tally holds the counter values that the clients expect.
 type tally struct {
 	mu   sync.Mutex
 	want [counters]int64
-	rows int // that were inserted
-	no   int // transactions that were refused
+	rows int // inserted rows
+	no   int // rejected transactions
 }
 
 func (y *tally) add(ids ...int) {
@@ -37,8 +37,8 @@ func code(err error) string {
 	return ""
 }
 
-// Statements in autocommit succeed, once each; transactions do so, or are refused
-// as a whole.
+// Autocommit statements succeed exactly once. Transactions either succeed exactly once or are
+// rejected as a whole.
 func TestNothingIsLostOrDoubled(t *testing.T) {
 	n, cfg := start(t)
 	setup := connect(t, cfg)
@@ -100,7 +100,7 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 	}
 }
 
-// work does one thing that a client does.
+// work performs one random client operation.
 func work(t *testing.T, c *pgx.Conn, y *tally, rng *rand.Rand, who, i int) error {
 	ctx := t.Context()
 	a, b := rng.IntN(counters), rng.IntN(counters)
@@ -138,7 +138,7 @@ func work(t *testing.T, c *pgx.Conn, y *tally, rng *rand.Rand, who, i int) error
 		if err := c.QueryRow(ctx, "SELECT count(*) FROM c").Scan(&n); err != nil || n != counters {
 			return fmt.Errorf("count: %d, %w", n, err)
 		}
-	case kind == 4 && a != b: // over two shards, mostly; in the order of its keys or not
+	case kind == 4 && a != b: // usually on two shards, with the keys in either order
 		tag, err := c.Exec(ctx, "UPDATE c SET v = v + 1 WHERE id IN ($1, $2)", a, b)
 		if code(err) == "40P01" {
 			return nil

@@ -20,21 +20,21 @@ import (
 	"nodedb.internal/services/testkit/seed"
 )
 
-// net is what lies between the services of a process.
+// net intercepts the calls between the services of a process.
 type net struct {
 	conn     atomic.Pointer[rpcclient.Conn] // without faults
 	lossy    atomic.Bool
 	late     sync.WaitGroup
 	steering atomic.Pointer[steering]
 
-	requests, answers, tardy atomic.Int64 // that were lost, or late
+	requests, answers, tardy atomic.Int64 // counts of lost requests, lost responses and delayed requests
 
 	seed uint64
 	mu   sync.Mutex
 	rng  *rand.Rand // guarded by mu
 }
 
-// steering decides what becomes of a request to storage; send delivers it.
+// steering decides what happens to a request to storage. send delivers the request.
 type (
 	steering func(req *wire.ExecuteRequest, send sender) ([]byte, error)
 	sender   func() ([]byte, error)
@@ -66,7 +66,7 @@ func (n *net) delay() time.Duration {
 
 func lost() error { return dberr.New(dberr.ConnectionFailure, "the connection broke") }
 
-// Call loses what goes to storage.
+// Call randomly loses or delays requests to storage and their responses.
 func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	n := c.n
 	if !m.Executes() {
@@ -79,7 +79,8 @@ func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]
 	if s := n.steering.Load(); s != nil {
 		return (*s)(req, func() ([]byte, error) { return c.next.Call(context.WithoutCancel(ctx), m, body, part) })
 	}
-	// Without a Release others would wait for seconds, until the shard gives up.
+	// Never lose a Release, because other transactions would wait for seconds until the shard's
+	// timeout.
 	if !n.lossy.Load() || req.Op.Kind() == plan.KindRelease {
 		return c.next.Call(ctx, m, body, part)
 	}
@@ -87,7 +88,7 @@ func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]
 	case n.chance(4):
 		n.requests.Add(1)
 		return nil, lost()
-	case n.chance(4) && req.Op.Kind() != plan.KindKeyspaceLend: // behind its Release it would lock for seconds
+	case n.chance(4) && req.Op.Kind() != plan.KindKeyspaceLend: // if it arrived after its Release, it would hold locks for seconds
 		n.tardy.Add(1)
 		wait := n.delay()
 		n.late.Go(func() {

@@ -11,7 +11,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// A statement that notifies commits at its end, when it has announced, and not with its write.
+// A statement that notifies commits at its end, after it has announced its notifications, and not
+// together with its write.
 func TestNoCommitBeforeTheAnnouncement(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
@@ -28,7 +29,8 @@ func TestNoCommitBeforeTheAnnouncement(t *testing.T) {
 	f.must("DELETE FROM c WHERE id = 1 RETURNING pg_notify('a', v)", "DELETE 1")
 }
 
-// No shard records the commit of a block that only notifies: another gateway would call it undone.
+// No shard records the commit of a transaction that only notifies, so a retry on another gateway
+// would wrongly report it as aborted.
 func TestACommitThatOnlyNotifiesHasNoKey(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)
@@ -45,7 +47,8 @@ func TestACommitThatOnlyNotifiesHasNoKey(t *testing.T) {
 	}
 }
 
-// Who waits for a key has announced nothing yet, or all notifications would wait with him.
+// A transaction that waits for a deferred key check must not have announced its notifications yet,
+// because all other notifications would wait for it.
 func TestDeferredChecksHoldUpNoNotifications(t *testing.T) {
 	n, cfg := start(t)
 	f, listener, writer := newFrontend(t, n, 1), connect(t, cfg), connect(t, cfg)

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Run twice, each of these would fail or find nothing.
+// Each of these operations would fail or find nothing if its retry executed it again.
 func TestAnOperationIsAskedForAgain(t *testing.T) {
 	n, _ := start(t)
 	f := newFrontend(t, n, 1)

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// A small read of four shards is one request, and sees what its transaction has written at
-// some of them. If its answer is lost, or it is not small, each shard is asked.
+// A small read of four shards is a single request, and sees its transaction's writes on any of
+// them. If its response is lost, or the result is not small, each shard is asked separately.
 func TestSmallReads(t *testing.T) {
 	n, cfg := start(t)
 	c := connect(t, cfg)

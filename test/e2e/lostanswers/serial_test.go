@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// A row that a transaction has inserted does not vouch for the one that it saw under that key.
+// A transaction's own insert must not hide that the row which it read under the same key has been
+// deleted.
 func TestSerializableReadOfAKeyThatComesBack(t *testing.T) {
 	n, _ := start(t)
 	a, b := newFrontend(t, n, 1), newFrontend(t, n, 2)
@@ -21,8 +22,8 @@ func TestSerializableReadOfAKeyThatComesBack(t *testing.T) {
 	a.must("COMMIT", "serialization_failure")
 }
 
-// Between its check and its record a transaction has its place in the order already. A read of
-// the newest rows would pass it by, and see those who come behind it.
+// Between its validation and its commit record, a serializable transaction already has a place in
+// the serial order. A read without a timestamp would miss it and still see later transactions.
 func TestSerializableQueriesHaveATimestamp(t *testing.T) {
 	n, cfg := start(t)
 	c := connect(t, cfg)
@@ -35,7 +36,7 @@ func TestSerializableQueriesHaveATimestamp(t *testing.T) {
 		}
 		return send()
 	})
-	for id := range 16 { // some are in one shard
+	for id := range 16 { // some of these pairs are on one shard
 		if _, err := c.Exec(t.Context(), fmt.Sprintf("SELECT * FROM c WHERE id IN (%d, 99)", id)); err != nil {
 			t.Fatal(err)
 		}
