@@ -1,11 +1,11 @@
-// Package orms runs small applications against NodeDB, one for each of GORM, SQLAlchemy with
-// Alembic, Django, ActiveRecord and JDBC. Each migrates forth, writes and reads through its
-// relations, breaks constraints, repeats a transaction that lost to another, looks at the
-// schema, and migrates back. Their settings are the defaults.
+// Package orms runs small applications against NodeDB, one each for GORM, SQLAlchemy with Alembic,
+// Django, ActiveRecord and JDBC. Each one applies migrations, writes and reads through its
+// relations, violates constraints, retries a transaction after a conflict, inspects the schema, and
+// reverts its migrations. All use default settings.
 //
-// A program prints what it sees, and output.txt in its folder of testdata is what it prints
-// with PostgreSQL 15. NODEDB_TEST_ORMS=postgres runs the programs there, and
-// NODEDB_TEST_ORMS=rewrite writes the files from that. Both need -run or NODEDB_TEST_LONG.
+// Each program prints what it sees, and output.txt in its testdata folder holds its output with
+// PostgreSQL 15. NODEDB_TEST_ORMS=postgres runs the programs against PostgreSQL, and
+// NODEDB_TEST_ORMS=rewrite regenerates the files from that. Both need -run or NODEDB_TEST_LONG.
 //
-// But for GORM the libraries are Debian's, which .ci/peers installs.
+// Except for GORM, the libraries are Debian packages, which .ci/peers installs.
 package orms

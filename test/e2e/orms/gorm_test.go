@@ -50,7 +50,7 @@ type laterTag struct {
 
 func (laterTag) TableName() string { return "tags" }
 
-// shop is the application of GORM.
+// shop is the GORM application.
 type shop struct {
 	t   *testing.T
 	db  *gorm.DB
@@ -134,7 +134,7 @@ func (s *shop) transactions() {
 	for try := 1; ; try++ {
 		err := s.db.Transaction(func(tx *gorm.DB) error {
 			s.must(tx.First(&a, 1).Error)
-			if try == 1 { // another connection comes between
+			if try == 1 { // another connection causes a conflict
 				s.must(s.db.Model(&Author{}).Where("id = 1").Update("credit", gorm.Expr("credit + ?", 5)).Error)
 			}
 			return tx.Model(&a).Update("credit", a.Credit-1).Error
@@ -154,7 +154,7 @@ func (s *shop) transactions() {
 	s.say("committed:", a.Credit, tags)
 }
 
-// migrate says which statements GORM finds necessary, for the same models and for changed ones.
+// migrate prints the statements that GORM's migrator runs, for unchanged and for changed models.
 func (s *shop) migrate() {
 	s.must(s.db.Callback().Raw().Register("say", func(db *gorm.DB) { s.say("migrate:", db.Statement.SQL.String()) }))
 	s.must(s.db.AutoMigrate(&Author{}, &Book{}, &Tag{}))

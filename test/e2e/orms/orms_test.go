@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// Where Debian has them: other interpreters on PATH do not see its packages.
+// Debian's paths. Other interpreters in PATH do not see Debian's packages.
 const (
 	python   = "/usr/bin/python3"
 	packages = "/usr/lib/python3/dist-packages/"
@@ -49,7 +49,7 @@ func TestJDBC(t *testing.T) {
 	run(t, "jdbc", "/usr/bin/java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", driver, "Main.java")
 }
 
-// need ends the test unless each pattern matches a file.
+// need skips or fails the test, as peer.Missing does, unless each pattern matches a file.
 func need(t *testing.T, patterns ...string) {
 	t.Helper()
 	for _, p := range patterns {
@@ -71,7 +71,8 @@ func start(t *testing.T) string {
 	return ""
 }
 
-// run runs a program in a copy of its folder, with libpq's variables for a database of its own.
+// run runs a program in a copy of its folder, with libpq's environment variables set for a new
+// database.
 func run(t *testing.T, folder, program string, args ...string) {
 	t.Parallel()
 	db, err := url.Parse(start(t))
@@ -98,7 +99,7 @@ func run(t *testing.T, folder, program string, args ...string) {
 	compare(t, folder, string(out))
 }
 
-// compare holds what a program has printed to what it prints with PostgreSQL.
+// compare checks a program's output against its output with PostgreSQL.
 func compare(t *testing.T, folder, out string) {
 	t.Helper()
 	path := filepath.Join("testdata", folder, "output.txt")
@@ -116,7 +117,7 @@ func compare(t *testing.T, folder, out string) {
 	}
 }
 
-// without returns the lines of a that b has not, or all of them if only their order differs.
+// without returns the lines of a that are not in b, or all lines if only their order differs.
 func without(a, b string) string {
 	lines := strings.Split(a, "\n")
 	for line := range strings.SplitSeq(b, "\n") {
