@@ -1,4 +1,4 @@
-// Package pgbench runs PostgreSQL's pgbench, as it comes, against NodeDB: its
-// three scripts, in all protocols, with several clients. No transaction may fail,
-// and afterwards the books must balance.
+// Package pgbench runs PostgreSQL's unmodified pgbench against NodeDB, with its three built-in
+// scripts, in all protocol modes, with several clients. No transaction may fail, and afterwards the
+// balances must add up.
 package pgbench

@@ -27,11 +27,12 @@ const clients = 10
 func TestPgbench(t *testing.T) {
 	program := peer.Find(t, "pgbench")
 	db := cluster.Open(t, embedded.Config{Shards: 4})
-	transactions := length.Of(20, 100, 100) // of each client
+	transactions := length.Of(20, 100, 100) // per client
 	if db.Embedded() == nil && !length.Soak() {
-		transactions = 20 // all want the same row, and take turns over the network
+		transactions = 20 // all clients contend for one row, which is slow over the network
 	}
-	// Runs that a change of leaders has ended succeed all the same where accept says so.
+	// In a cluster, a run that fails because of a leader change is tolerated if its output contains
+	// accept.
 	bench := func(accept string, args ...string) string {
 		host, port, err := net.SplitHostPort(db.SQLAddr())
 		if err != nil {
@@ -63,14 +64,14 @@ func TestPgbench(t *testing.T) {
 	if n := total("SELECT count(*) FROM pgbench_accounts"); n != 100000 {
 		t.Fatalf("%d accounts, want 100000", n)
 	}
-	least, most := int64(0), int64(0) // rows of history
-	// TPC-B comes first: the scripts after it leave branches and tellers alone.
+	least, most := int64(0), int64(0) // bounds on the rows in pgbench_history
+	// TPC-B runs first, because the later scripts do not update branches and tellers.
 	for _, script := range []string{"tpcb-like", "simple-update", "select-only"} {
 		for _, protocol := range []string{"simple", "extended", "prepared"} {
 			t.Run(script+"/"+protocol, func(t *testing.T) {
 				args := []string{"-b", script, "-M", protocol, "-c", strconv.Itoa(clients), "-j", "2", "-n", "-t", strconv.Itoa(transactions)}
 				if db.Embedded() == nil {
-					args = append(args, "--max-tries=100") // a shard may get another leader: 40001
+					args = append(args, "--max-tries=100") // retry serialization failures (40001) caused by leader changes
 				}
 				all := int64(clients * transactions)
 				n := processed(t, bench(unknown, args...), all, db.Embedded() == nil)
@@ -103,15 +104,15 @@ var (
 	failedLine    = regexp.MustCompile(`number of failed transactions: (\d+)`)
 )
 
-// What pgbench prints of a 40001, and of a 40003: its transaction is to be repeated, or its
-// outcome is not known.
+// The advice that pgbench prints for a serialization failure (40001) and for an unknown outcome
+// (40003).
 var (
 	again   = dberr.SerializationFailure.Info().Advice
 	unknown = dberr.StatementCompletionUnknown.Info().Advice
 )
 
-// processed checks what pgbench says of a run of so many transactions, and returns how many
-// it made: in a cluster clients may have given up.
+// processed checks pgbench's report for a run of all transactions, and returns how many it
+// completed. In a cluster, clients may have stopped early.
 func processed(t *testing.T, out string, all int64, cluster bool) int64 {
 	t.Helper()
 	m := processedLine.FindStringSubmatch(out)
