@@ -29,7 +29,7 @@ func start(t *testing.T) *embedded.DB {
 	return db
 }
 
-// TestNodeDB plays the scripts against NodeDB: it answers as PostgreSQL does.
+// TestNodeDB runs the scripts against NodeDB, which must respond as PostgreSQL does.
 func TestNodeDB(t *testing.T) {
 	db := cluster.Open(t, embedded.Config{})
 	run(t, db.SQLAddr(), db.Password())
@@ -46,8 +46,8 @@ func code(err error) string {
 	return ""
 }
 
-// A statement ends when its client asks for that, when its time is up, and when
-// the database stops; the session goes on where it can.
+// A statement ends when it is canceled, when it times out, and when the database shuts down. The
+// session stays usable in the first two cases.
 func TestStatementsThatAreStopped(t *testing.T) {
 	db := start(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -63,7 +63,7 @@ func TestStatementsThatAreStopped(t *testing.T) {
 		_, err := c.Exec(ctx, endless)
 		done <- err
 	}()
-	// A request that comes before the statement stops nothing: ask again.
+	// A cancel request that arrives before the statement has no effect, so repeat it.
 	for stopped := false; !stopped; {
 		if err := c.PgConn().CancelRequest(ctx); err != nil {
 			t.Fatal(err)
@@ -77,7 +77,7 @@ func TestStatementsThatAreStopped(t *testing.T) {
 	if code(err) != "57014" {
 		t.Errorf("canceled: got %v", err)
 	}
-	// The last request may be late, and meet the next statement.
+	// The last cancel request may arrive late and cancel the next statement.
 	for {
 		if _, err = c.Exec(ctx, "SET statement_timeout TO '20ms'"); code(err) != "57014" {
 			break

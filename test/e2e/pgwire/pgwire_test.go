@@ -1,5 +1,5 @@
-// Package pgwire holds what NodeDB says on the wire against what PostgreSQL
-// says: scripts of messages whose expected answers are PostgreSQL 15's.
+// Package pgwire compares NodeDB's wire protocol messages with PostgreSQL's, using message scripts
+// whose expected responses come from PostgreSQL 15.
 package pgwire
 
 import (
@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/pgscript"
 )
 
-// TestPostgres checks the scripts themselves: that PostgreSQL answers so.
+// TestPostgres validates the scripts by checking that PostgreSQL returns their expected responses.
 func TestPostgres(t *testing.T) {
 	run(t, peer.StartPostgres(t, "fsync=off").Addr, "")
 }
