@@ -1,4 +1,4 @@
-// Package planning looks at statistics, cached plans and EXPLAIN as a client does.
+// Package planning tests statistics, cached plans and EXPLAIN from a client's point of view.
 package planning
 
 import (
@@ -89,7 +89,8 @@ func whatWas(s session) {
 	s.ask(`ROLLBACK`)
 }
 
-// A plan by the partial index must not serve values that it lacks, however they come.
+// A cached plan that uses the partial index must not be reused for values outside that index,
+// however the values are passed.
 func otherValues(s session) {
 	const count = `SELECT count(*) FROM orders WHERE amount = `
 	s.ask(`PREPARE counted AS `+count+`$1 AND true`, pgx.QueryExecModeDescribeExec)
@@ -110,7 +111,8 @@ func estimates(s session) {
 	s.shows(`EXPLAIN ANALYZE SELECT count(*) FROM orders`, `partial aggregates: count\(\*\)\nExecution`)
 }
 
-// Statements do not wait for shards on a slow machine, so the figures may come with a later one.
+// On a slow machine, planning does not wait for the shards' statistics, so they may appear only in
+// a later plan.
 func justFilled(s session) {
 	s.ask(`CREATE TABLE fresh (id int PRIMARY KEY)`)
 	s.ask(`EXPLAIN SELECT * FROM fresh`)
