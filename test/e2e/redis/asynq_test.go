@@ -11,7 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// complaints fails a test for what asynq would only log.
+// complaints is a logger that fails the test on errors that asynq would only log.
 type complaints struct{ *testing.T }
 
 func (complaints) Debug(...any) {}
@@ -77,7 +77,7 @@ func TestAsynq(t *testing.T) {
 	}
 }
 
-// handle has as its result how often the task has failed.
+// handle runs a task. The task's result is the number of times that it has failed.
 func handle(ctx context.Context, task *asynq.Task) error {
 	retries, _ := asynq.GetRetryCount(ctx)
 	switch {

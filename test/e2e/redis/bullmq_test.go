@@ -15,8 +15,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// bull uses a queue in the way of BullMQ 5, which would take Node.js: by scripts whose options are
-// MessagePack and that make the names of most keys themselves, a marker that wakes workers, and a
+// bull imitates BullMQ 5, because the real library would need Node.js. It uses scripts that take
+// MessagePack options and compute most key names themselves, a marker key that wakes workers, and a
 // stream of events.
 type bull struct {
 	*goredis.Client
@@ -25,7 +25,7 @@ type bull struct {
 
 const bullPrefix = "bull:mail:"
 
-// pack makes MessagePack of names and values. JavaScript's numbers are floats.
+// pack encodes names and values as a MessagePack map. Large numbers are floats, as in JavaScript.
 func pack(pairs ...any) []byte {
 	b := binary.BigEndian.AppendUint16([]byte{0xde}, uint16(len(pairs)/2))
 	for _, v := range pairs {
@@ -43,13 +43,13 @@ func pack(pairs ...any) []byte {
 	return b
 }
 
-// run sends EVALSHA, and EVAL if that is refused.
+// run sends EVALSHA, and falls back to EVAL if the script is not cached.
 func (b bull) run(ctx context.Context, s *goredis.Script, data string, options ...any) *goredis.Cmd {
 	options = append(options, "prefix", bullPrefix, "now", time.Now().UnixMilli(), "parent", nil)
 	return s.Run(ctx, b, []string{bullPrefix + "wait", bullPrefix + "marker", bullPrefix + "events"}, pack(options...), data)
 }
 
-// work finishes so many jobs.
+// work processes the given number of jobs.
 func (b bull) work(ctx context.Context, jobs int) error {
 	for jobs > 0 {
 		got, err := b.run(ctx, b.take, "", "token", "mine", "lockDuration", 60_000).Slice()
@@ -71,7 +71,7 @@ func (b bull) work(ctx context.Context, jobs int) error {
 	return nil
 }
 
-// listen returns the IDs of so many jobs, as they are completed.
+// listen waits for the given number of jobs to complete and returns their IDs in order.
 func (b bull) listen(ctx context.Context, jobs int) (completed []string, err error) {
 	for last := "0-0"; len(completed) < jobs; {
 		got, err := b.XRead(ctx, &goredis.XReadArgs{Streams: []string{bullPrefix + "events", last}}).Result()
@@ -97,7 +97,7 @@ func TestBullMQ(t *testing.T) {
 		return goredis.NewScript(string(text))
 	}
 	options := start(t).options(0)
-	options.Protocol, options.ClientName = 2, "bull:bWFpbA==" // as ioredis; workers are found by their names
+	options.Protocol, options.ClientName = 2, "bull:bWFpbA==" // as ioredis does; workers are found by name
 	ctx, b := bounded(t), bull{goredis.NewClient(options), script("add.lua"), script("take.lua"), script("finish.lua")}
 	defer b.Close()
 	context.AfterFunc(ctx, func() { b.Close() })
@@ -110,7 +110,8 @@ func TestBullMQ(t *testing.T) {
 		t.Errorf("CLIENT LIST lacks the worker:\n%s", list)
 	}
 
-	// Jobs that are there before the worker go by their priorities, after those that have none.
+	// Jobs that exist before the worker starts run in priority order, after those without a
+	// priority.
 	for i, priority := range []int{2000, 1, 0} {
 		expect(t, b.run(ctx, b.add, `{"to":"ann"}`, "priority", priority), fmt.Sprint(i+1))
 	}
@@ -118,7 +119,7 @@ func TestBullMQ(t *testing.T) {
 	if err := b.work(ctx, 3); err != nil {
 		t.Fatal(err)
 	}
-	// Those that come later wake it.
+	// Jobs that are added later wake the worker.
 	var completed []string
 	together(t, 3, func(i int) (err error) {
 		switch i {

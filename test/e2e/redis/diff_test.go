@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// rounds are few: package command is compared at length, and here it is what lies around it.
+// rounds returns a small number, because package command compares the commands at length. These
+// tests cover the layers around it.
 func rounds() int {
 	if onCluster {
 		return length.Of(2, 2, 200)
@@ -39,7 +40,7 @@ func TestRandomCommandsOverShards(t *testing.T) {
 	})
 }
 
-// Little stays in memory, and nothing over a restart: what is compared was read back from disk.
+// With a tiny memory limit and restarts, the compared data has been read back from disk.
 func TestRandomCommandsFromDisk(t *testing.T) {
 	if onCluster || onRedis {
 		t.Skip("it restarts a node of this process")
@@ -51,7 +52,7 @@ func TestRandomCommandsFromDisk(t *testing.T) {
 		Target: func(v3 bool, commands [][]string) ([]byte, error) { return c.Do(v3, commands) },
 		Rounds: rounds(), Transactions: true,
 		Pause: func(round, phase int) {
-			if phase == 1+round%2 { // objects are large, and are changed afterwards or have been
+			if phase == 1+round%2 { // restart while objects are large, before or after their last changes
 				c.Close()
 				s.stop(t)
 				s.launch(t)

@@ -1,6 +1,7 @@
-// Package redis has Redis's clients use a whole database: random commands that are compared with
-// redis-server (services/testkit/redisdiff), its own tools, client libraries, and queues of jobs.
+// Package redis tests a complete database with Redis clients: random commands that are compared
+// with redis-server (services/testkit/redisdiff), Redis's own tools, client libraries, and job
+// queues.
 //
-// Programs lie in testdata, and judge for themselves. NODEDB_TEST_REDIS=redis has the tests of clients use a
-// redis-server, which shows that they ask for nothing else than that does.
+// The programs in testdata check their own results. NODEDB_TEST_REDIS=redis runs the client tests
+// against redis-server, which shows that they expect only Redis's behavior.
 package redis

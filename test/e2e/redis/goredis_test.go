@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// options have a client repeat nothing, which would hide a fault.
+// options returns client options without retries, which could hide a fault.
 func (s *server) options(db int) *goredis.Options {
 	return &goredis.Options{
 		Addr: s.addr, Username: user, Password: password, DB: db, PoolSize: 8,
@@ -27,7 +27,7 @@ func (s *server) client(t *testing.T, db int) *goredis.Client {
 	return c
 }
 
-// expect compares the result of a command with how it should print.
+// expect checks that the result of a command prints as want.
 func expect[T any](t *testing.T, c interface{ Result() (T, error) }, want string) {
 	t.Helper()
 	got, err := c.Result()
@@ -45,7 +45,7 @@ func must[T any](t *testing.T, c interface{ Result() (T, error) }) T {
 	return got
 }
 
-// poll asks until something holds that no event tells of.
+// poll polls for a condition that has no event to wait for.
 func poll(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for ctx, tick := bounded(t), time.Tick(10*time.Millisecond); !holds(); <-tick {
@@ -55,7 +55,7 @@ func poll(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// together runs f so many times at once.
+// together runs n calls of f concurrently.
 func together(t *testing.T, n int, f func(i int) error) {
 	t.Helper()
 	var g errgroup.Group
@@ -106,7 +106,7 @@ func hasTypes(ctx context.Context, t *testing.T, c *goredis.Client) {
 	}
 }
 
-// More goroutines than connections: each reads what it has written, and no increment is lost.
+// With more goroutines than connections, each reads its own writes and no increment is lost.
 func countsTogether(ctx context.Context, t *testing.T, c *goredis.Client) {
 	together(t, 32, func(i int) error {
 		for n := range 10 {
@@ -142,7 +142,7 @@ func watches(ctx context.Context, t *testing.T, c *goredis.Client) {
 	expect(t, c.Get(ctx, "n"), "40")
 }
 
-// Workers that wait get each job once.
+// Blocked workers receive each job exactly once.
 func handsOver(ctx context.Context, t *testing.T, c *goredis.Client) {
 	const workers, each = 4, 10
 	together(t, workers+1, func(i int) (err error) {
@@ -204,7 +204,7 @@ func publishes(ctx context.Context, t *testing.T, c *goredis.Client) {
 	receive(ctx, t, sub, "Pong<there>")
 }
 
-// A key expires though nobody asks for it.
+// A key expires even if no client accesses it.
 func tellsOfKeys(ctx context.Context, t *testing.T, c *goredis.Client) {
 	expect(t, c.ConfigSet(ctx, "notify-keyspace-events", "KA"), "OK")
 	const channel = "__keyspace@0__:session"

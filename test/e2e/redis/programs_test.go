@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// Where Debian has them: other interpreters on PATH do not see its packages.
+// Debian's paths. Other interpreters in PATH do not see Debian's packages.
 const (
 	python   = "/usr/bin/python3"
 	packages = "/usr/lib/python3/dist-packages/"
@@ -44,14 +44,14 @@ func TestRailsCache(t *testing.T) {
 	runProgram(t, "rails", ruby, "main.rb")
 }
 
-// onlyOnce keeps what is slow out of the further passes of CI.
+// onlyOnce skips a slow test in the additional passes of CI.
 func onlyOnce(t *testing.T) {
 	if onCluster || os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
 		t.Skip("it runs where neither NODEDB_TEST_CLUSTER nor NODEDB_TEST_TRANSPORT is set")
 	}
 }
 
-// need ends the test unless each pattern matches a file.
+// need skips or fails the test, as peer.Missing does, unless each pattern matches a file.
 func need(t *testing.T, patterns ...string) {
 	t.Helper()
 	for _, p := range patterns {
@@ -64,13 +64,13 @@ func need(t *testing.T, patterns ...string) {
 // url names db1, so that clients have to select it.
 func (s *server) url() string { return fmt.Sprintf("redis://%s:%s@%s/1", user, password, s.addr) }
 
-// runProgram runs a program in a copy of its folder, with REDIS_URL for a database of its own.
+// runProgram runs a program in a copy of its folder, with REDIS_URL set for a new database.
 func runProgram(t *testing.T, folder, program string, args ...string) {
 	t.Parallel()
 	s := start(t)
 	c := exec.CommandContext(bounded(t), program, args...)
 	c.Dir, c.WaitDelay = t.TempDir(), time.Second
-	// Its workers end with it.
+	// Use a process group, so that its workers are killed with it.
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
 	if err := os.CopyFS(c.Dir, os.DirFS(filepath.Join("testdata", folder))); err != nil {

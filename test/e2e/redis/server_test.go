@@ -34,19 +34,19 @@ var (
 	onCluster = os.Getenv("NODEDB_TEST_CLUSTER") != ""
 )
 
-// server is a database with the door for Redis's clients.
+// server is a database with a Redis listener.
 type server struct {
 	addr, dsn string
 	metrics   []string // addresses
 
-	// Of one in this process:
+	// These fields are set only for an in-process database.
 	dir     string
 	flags   []string
 	process *process.Process
 }
 
-// start starts a database with four shards that ends with the test: in this process, or as
-// NODEDB_TEST_CLUSTER says. Flags are those of storage.
+// start starts a database with four shards that stops when the test ends. It runs in this process
+// unless NODEDB_TEST_CLUSTER is set. flags are storage flags.
 func start(t *testing.T, flags ...string) *server {
 	t.Helper()
 	if onRedis {
@@ -56,7 +56,8 @@ func start(t *testing.T, flags ...string) *server {
 	door := []string{"--resp-addr", s.addr}
 	if onCluster {
 		c := cluster.Start(t, cluster.Config{Gateways: 2, Args: map[string][]string{cluster.Frontend: door, cluster.Storage: flags}})
-		// A lead that moves to where it belongs fails an EXEC, and cuts off subscribers.
+		// Wait for the preferred leaders, because a leadership transfer fails an EXEC and disconnects
+		// subscribers.
 		c.AwaitShards(func(s rpcclient.ShardStatus) bool { return s.Leader == s.Replicas[0] })
 		s.dsn = c.DSN()
 		for _, p := range c.All() {
@@ -111,7 +112,7 @@ func (s *server) dial(t *testing.T, keyspace string) *redisdiff.Conn {
 	return c
 }
 
-// sql carries out statements that have to go well.
+// sql executes statements that must succeed.
 func (s *server) sql(t *testing.T, statements string) []*pgconn.Result {
 	t.Helper()
 	if onRedis {
@@ -132,7 +133,7 @@ func (s *server) sql(t *testing.T, statements string) []*pgconn.Result {
 
 var lockWaits = regexp.MustCompile(`(?m)^nodedb_shard_lock_waits_total.*`)
 
-// behindALock calls begin, and returns once something more has waited for a lock.
+// behindALock calls begin and returns once the number of lock waits has increased.
 func (s *server) behindALock(t *testing.T, begin func()) {
 	t.Helper()
 	client := http.Client{Timeout: patience}

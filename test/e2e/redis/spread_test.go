@@ -25,8 +25,8 @@ import (
 
 const createWide = "CREATE COLLECTION wide TYPE KEYSPACE SPREAD"
 
-// gist sends commands of words in one pipeline, and returns what their replies say, without their nesting.
-// A script is what follows a line break.
+// gist sends commands, written as space-separated words, in one pipeline and returns their
+// flattened replies. Any text after a line break is the command's script.
 func gist(c *redisdiff.Conn, lines ...string) (words []string) {
 	var commands [][]string
 	for _, line := range lines {
@@ -60,7 +60,7 @@ func wantGist(t *testing.T, c *redisdiff.Conn, want string, lines ...string) {
 	}
 }
 
-// numbered returns so many names that they lie in all shards.
+// numbered returns n strings with # replaced by a number, to spread keys over all shards.
 func numbered(format string, n int) (names []string) {
 	for i := range n {
 		names = append(names, strings.ReplaceAll(format, "#", strconv.Itoa(i)))
@@ -91,14 +91,15 @@ func TestSpread(t *testing.T) {
 
 const accounts = 8
 
-// transfer moves something between two accounts, or between two queues, and returns the last word of the replies.
+// transfer moves an amount between two accounts, or an element between two queues, and returns the
+// last word of the replies.
 func transfer(c *redisdiff.Conn, rng *rand.Rand) string {
 	a, b := rng.IntN(accounts), rng.IntN(accounts)
 	const move = "redis.call('DECRBY', %s, 3) return redis.call('INCRBY', %s, 3)"
 	words := gist(c, [][]string{
 		{"MULTI", fmt.Sprintf("DECRBY account%d 2", a), fmt.Sprintf("INCRBY account%d 2", b), "EXEC"},
 		{fmt.Sprintf("EVAL 2 account%d account%d\n"+move, a, b, "KEYS[1]", "KEYS[2]")},
-		{fmt.Sprintf("EVAL 0 account%d account%d\n"+move, a, b, "ARGV[1]", "ARGV[2]")}, // these deadlock
+		{fmt.Sprintf("EVAL 0 account%d account%d\n"+move, a, b, "ARGV[1]", "ARGV[2]")}, // undeclared keys can deadlock
 		{fmt.Sprintf("LMOVE queue%d queue%d LEFT RIGHT", a, b)},
 	}[rng.IntN(4)]...)
 	return words[len(words)-1]
@@ -108,7 +109,7 @@ func openAccounts(c *redisdiff.Conn) {
 	gist(c, append(numbered("SET account# 0", accounts), numbered("RPUSH queue# a b c", accounts)...)...)
 }
 
-// audit looks at all accounts and queues at once.
+// audit reads all accounts and queues atomically and checks their sum.
 func audit(c *redisdiff.Conn) error {
 	words := gist(c, slices.Concat([]string{"MULTI"}, numbered("GET account#", accounts), numbered("LLEN queue#", accounts), []string{"EXEC"})...)
 	if last := words[len(words)-1]; last[0] == '-' && strings.Contains(last, " ") {
@@ -162,7 +163,7 @@ func spreadWatch(t *testing.T, s *server, c *redisdiff.Conn) {
 			wantGist(t, c, "OK QUEUED QUEUED nil", exec...)
 		}
 		wantGist(t, c, "OK", watch)
-		gist(other, "MULTI", "MGET "+strings.Join(keys, " "), "EXEC") // which locks them, and changes none
+		gist(other, "MULTI", "MGET "+strings.Join(keys, " "), "EXEC") // this locks the keys without changing them
 		wantGist(t, c, fmt.Sprintf("OK QUEUED QUEUED %d %[1]d", i+1), exec...)
 	}
 }
@@ -183,7 +184,7 @@ func spreadSweeps(t *testing.T, _ *server, c *redisdiff.Conn) {
 			t.Errorf("%s has %d keys, want %d", name, len(got), len(want))
 		}
 	}
-	// One shard's share would be a wrong answer.
+	// These commands must fail, because one shard's part would be a wrong result.
 	for _, lines := range [][]string{{"MULTI", "DEL key1", "DBSIZE", "EXEC"}, {"EVAL 1 key1\nredis.call('DEL', KEYS[1]) return #redis.call('KEYS', '*')"}} {
 		if got := strings.Join(gist(c, lines...), " "); !strings.Contains(got, "not supported") {
 			t.Errorf("%q: %s", lines, got)
@@ -224,7 +225,8 @@ func spreadTooMuch(t *testing.T, _ *server, c *redisdiff.Conn) {
 	wantGist(t, c, "0", "DBSIZE")
 }
 
-// A command waits for the transaction that has its key, and those behind it see what it has done.
+// A command waits for the transaction that has locked its key, and later commands in the pipeline
+// see its effect.
 func spreadLocked(t *testing.T, s *server, c *redisdiff.Conn) {
 	ctx := bounded(t)
 	session, err := pgconn.Connect(ctx, s.dsn)
@@ -247,7 +249,8 @@ func spreadLocked(t *testing.T, s *server, c *redisdiff.Conn) {
 	}
 }
 
-// Shards are split and lose their leader, and gateways stop and die, under clients that count and transfer.
+// Clients increment counters and make transfers while shards split and lose their leader, and
+// gateways stop and crash.
 func TestSpreadWhileTheClusterChanges(t *testing.T) {
 	if length.Sample() || onRedis {
 		t.Skip("starts a cluster: set NODEDB_TEST_LONG")
@@ -263,7 +266,7 @@ func TestSpreadWhileTheClusterChanges(t *testing.T) {
 	defer wg.Wait()
 	defer over.Store(true)
 	progress := make(chan struct{})
-	working, stop := context.WithCancel(t.Context()) // until a client has failed
+	working, stop := context.WithCancel(t.Context()) // canceled when a client fails
 	defer stop()
 	for who, name := range []string{"", "wide", "wide"} {
 		conn, rng := s.dial(t, name), rand.New(rand.NewPCG(seed.Of(t, 1), uint64(who)))
@@ -311,7 +314,7 @@ func TestSpreadWhileTheClusterChanges(t *testing.T) {
 	}
 }
 
-// counts are what a client knows of its counters: each is between least and most.
+// counts holds a client's bounds on its counters: each is between least and most.
 type counts struct {
 	least, most  [6]int
 	mayBeUnknown func() bool

@@ -64,7 +64,7 @@ func TestRedisCLI(t *testing.T) {
 	}
 }
 
-// It ends at the first reply that is an error.
+// redis-benchmark exits at the first error reply.
 func TestRedisBenchmark(t *testing.T) {
 	t.Parallel()
 	s := start(t)
