@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// own returns a server that no other test has.
+// own returns a server that is not shared with other tests.
 func own(t *testing.T, dir string) *server {
 	t.Helper()
 	s := &server{services: embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 2}), dir: dir}
@@ -25,7 +25,8 @@ func own(t *testing.T, dir string) *server {
 	return s
 }
 
-// logs wants the audit log to end with these entries: "user/session_user outcome: actions".
+// logs checks that the audit log ends with these entries, written as "user/session_user outcome:
+// actions".
 func (c session) logs(t *testing.T, want ...string) {
 	t.Helper()
 	rows, err := c.Query(bounded(t), fmt.Sprint("SHOW AUDIT LOG LIMIT ", len(want)))

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// Plans are kept, and rights are not kept with them.
+// Plans are cached, but privileges are checked on every execution.
 func TestPlansObeyRevoke(t *testing.T) {
 	s := shared(t)
 	admin := s.admin(t)
@@ -89,7 +89,8 @@ func TestWhoMayInterrupt(t *testing.T) {
 	}
 }
 
-// What an owner has put into a materialized view gets nothing of who refreshes it.
+// A materialized view's query runs with its owner's privileges, not with those of the role that
+// refreshes it.
 func TestRefreshIsTheOwners(t *testing.T) {
 	admin := shared(t).admin(t)
 	admin.must(t, `CREATE ROLE fresher; CREATE SCHEMA fresher AUTHORIZATION fresher; CREATE SEQUENCE public.not_his; SET ROLE fresher;

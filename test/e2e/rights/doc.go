@@ -1,4 +1,6 @@
-// Package rights tests who may do what, from outside: at every door, and at storage.
+// Package rights tests authentication and privileges end to end, on every protocol and at the
+// storage service.
 //
-// Its matrix has a row for each kind of statement and of operation, and fails where one is missing.
+// Its privilege matrix has a row for each kind of statement and operation, and a test fails if a
+// row is missing.
 package rights

@@ -29,7 +29,8 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// private starts a server for a test whose rules, denials or wrong passwords would hinder others.
+// private starts a separate server for a test whose login rules, denials or wrong passwords would
+// disturb other tests.
 func private(t *testing.T, dir string, flags ...string) *server {
 	t.Helper()
 	s := &server{dir: dir, services: embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 1})}
@@ -56,7 +57,8 @@ func private(t *testing.T, dir string, flags ...string) *server {
 	return s
 }
 
-// logsIn tries all doors. want is the session's user, or an SQLSTATE and the beginning of a message.
+// logsIn tries to log in on every protocol. want is the session's user, or an SQLSTATE and the
+// beginning of a message.
 func (s *server) logsIn(t *testing.T, user, secret, want string) {
 	t.Helper()
 	for _, door := range doors.Names() {
@@ -82,7 +84,7 @@ func (s *server) whoAt(t *testing.T, door, user, secret string) string {
 // answerOfHTTP has the fields that these tests look at.
 type answerOfHTTP struct{ User, Token, SQLState, Detail string }
 
-// ask sends a GET, or a POST if there is a body. header is names and values in turn.
+// ask sends a GET, or a POST if there is a body. header holds alternating names and values.
 func (s *server) ask(t *testing.T, over *tls.Config, path, body string, header ...string) (a answerOfHTTP) {
 	t.Helper()
 	method, scheme := "GET", "http://"
@@ -124,7 +126,8 @@ func (c session) newKey(t *testing.T, text string) string {
 	return strings.Fields(c.must(t, text))[1]
 }
 
-// endsSessions has a user run a statement at each door, and wait at another connection, while end is done.
+// endsSessions checks that end terminates a user's sessions. On each protocol the user has one
+// running statement and, where possible, one idle connection.
 func (s *server) endsSessions(t *testing.T, admin session, user, secret string, end func()) {
 	t.Helper()
 	admin.must(t, doors.Prepare)
@@ -170,7 +173,7 @@ func (s *server) logged(t *testing.T) string {
 	return string(b)
 }
 
-// metric returns the value of one that has to be there.
+// metric returns the value of a metric that must exist.
 func (s *server) metric(t *testing.T, name string) string {
 	t.Helper()
 	resp, err := http.Get("http://" + s.MetricsAddr() + "/metrics")
@@ -253,7 +256,7 @@ func TestAKeyExpiresUnderItsSession(t *testing.T) {
 	admin.must(t, "CREATE USER short_lived; "+doors.Prepare)
 	at := []string{"native", "resp"}
 lives:
-	for life := 1; ; life *= 4 { // longer on a machine that is too busy to log in in time
+	for life := 1; ; life *= 4 { // retry with a longer lifetime if the machine is too busy to log in in time
 		key := admin.newKey(t, fmt.Sprintf("CREATE API KEY brief%d ROLE short_lived EXPIRES '%ds'", life, life))
 		user, ended := fmt.Sprint("key.brief", life), make(chan error, len(at))
 		for _, door := range at {
@@ -349,7 +352,7 @@ func TestCredentials(t *testing.T) {
 	}
 
 	admin.must(t, "CREATE USER one PASSWORD 'sesame' CONNECTION LIMIT 1")
-	for range 3 { // a connection of HTTP does not count between its requests
+	for range 3 { // an HTTP connection does not count between its requests
 		s.at(t, "http", "one")
 	}
 	s.at(t, "websocket", "one")
@@ -372,7 +375,8 @@ func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
 	s.logsIn(t, "bare", "", `28P01 password authentication failed for user "bare"`)
 	failed := len(doors.Names())
 	for _, door := range doors.Names() {
-		// The first few cost nothing, and on a busy machine some are forgotten meanwhile.
+		// The first few failures are not delayed, and on a busy machine some of them expire in the
+		// meantime.
 		for before := s.metric(t, "nodedb_login_slowed_total"); s.metric(t, "nodedb_login_slowed_total") == before; failed++ {
 			if got := s.whoAt(t, door, "nobody", "a guess"); got != `28P01 password authentication failed for user "nobody"` || failed > 30 {
 				t.Fatalf("guess %d, at %s, was not slowed: %s", failed, door, got)
@@ -390,7 +394,7 @@ func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
 	}
 }
 
-// Salt and iterations are no secret, so a guess of a password is enough to make the token for it.
+// The salt and iteration count are public, so a guessed password is enough to compute its token.
 func TestATokenIsNoWayAroundRulesAndSlowing(t *testing.T) {
 	t.Parallel()
 	s := private(t, t.TempDir())

@@ -38,7 +38,8 @@ func newAuthority(t *testing.T) *authority {
 	return a
 }
 
-// certify signs a certificate for the authority's own key; the first is the authority's.
+// certify issues a certificate that reuses the CA's own key. The first one issued is the CA
+// certificate.
 func (a *authority) certify(t *testing.T, name string) tls.Certificate {
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true}
 	parent := a.cert
@@ -62,7 +63,7 @@ func (a *authority) jwt(user string) string {
 	return token
 }
 
-// flags have a frontend trust the authority.
+// flags returns the flags that make a frontend trust the CA.
 func (a *authority) flags(t *testing.T) []string {
 	file := func(content []byte) string {
 		name := filepath.Join(t.TempDir(), "file")
@@ -79,7 +80,7 @@ func (a *authority) flags(t *testing.T) []string {
 	}
 }
 
-// overTLS tells at how many of the four ports a user gets in with a JWT, or with certificates.
+// overTLS returns on how many of the four ports a user can log in with a JWT or with certificates.
 func (s *server) overTLS(t *testing.T, user, token string, certs ...tls.Certificate) (in int) {
 	over := &tls.Config{InsecureSkipVerify: true, Certificates: certs}
 	cfg, _ := pgconn.ParseConfig(embedded.DSN(s.addr("pgwire"), token))
@@ -185,7 +186,7 @@ func TestLoginRules(t *testing.T) {
 		admin.must(t, "DROP LOGIN RULE 5")
 	}
 
-	// The superuser locks himself out of a server without TLS.
+	// The superuser is locked out of a server without TLS.
 	admin.must(t, "CREATE LOGIN RULE 25 FOR nodedb WITHOUT TLS REJECT")
 	s.logsIn(t, embedded.User, password, "28000")
 	s.Stop(t.Context())

@@ -14,19 +14,20 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// who is the least that somebody must be to get in.
+// who is the minimum privilege level that an operation requires.
 type who int
 
 const (
 	anybody   who = iota
 	granted       // has all privileges on the objects
-	unlimited     // as well, and no policy that holds him back
+	unlimited     // also is not restricted by a policy
 	owner
 	superuser
-	nobody // it is not supported
+	nobody // the operation is not supported
 )
 
-// The columns of the matrix. Rows with the word "secret" are for those above granted.
+// The columns of the privilege matrix. Only levels above granted may see table rows that contain
+// the word "secret".
 var columns = []struct {
 	user string
 	is   who
@@ -61,7 +62,8 @@ const matrixObjects = `
 
 var matrixOnce sync.Once
 
-// matrix returns the server with the users and objects of the matrix, which tests leave as they are.
+// matrix returns the server with the users and objects of the matrix. Tests must leave them
+// unchanged.
 func matrix(t *testing.T) *server {
 	s := shared(t)
 	matrixOnce.Do(func() {
@@ -80,8 +82,8 @@ func matrix(t *testing.T) *server {
 	return s
 }
 
-// statements are the rows of the matrix, by the names of their kinds in package sql. Each runs in a
-// block that is rolled back, unless it begins with "!".
+// statements are the rows of the matrix, keyed by the statement's type name in package ast. Each
+// runs in a transaction that is rolled back, unless it begins with "!".
 var statements = map[string]map[string]who{
 	"Select": {
 		"SELECT 1": anybody, "TABLE m.t": granted, "SELECT count(*) FROM m.t": granted, "SELECT t FROM m.t FOR UPDATE": granted,
@@ -129,7 +131,7 @@ var statements = map[string]map[string]who{
 		"SHOW API KEYS": superuser, "SHOW DENIED": superuser, "SHOW LOGIN RULES": superuser,
 	},
 	"Describe":    {"DESCRIBE m.t": granted},
-	"Analyze":     {"ANALYZE m.t": anybody}, // which passes over the tables of others
+	"Analyze":     {"ANALYZE m.t": anybody}, // it skips other roles' tables
 	"Vacuum":      {"!VACUUM m.t": anybody},
 	"Checkpoint":  {"CHECKPOINT": superuser},
 	"Backup":      {"!BACKUP CATALOG": superuser, "!BACKUP ROWS": superuser, "!RESTORE CATALOG": superuser, "!RESTORE ROWS": superuser},
@@ -185,7 +187,7 @@ var statements = map[string]map[string]who{
 	"AlterRole":  {"ALTER ROLE m_group LOGIN": superuser},
 	"DropRole":   {"DROP ROLE m_group": superuser},
 	"GrantRole":  {"GRANT m_group TO m_stranger": superuser},
-	"Grant":      {"GRANT SELECT ON m.t TO m_group": granted}, // who lacks the option is warned, and grants nothing
+	"Grant":      {"GRANT SELECT ON m.t TO m_group": granted}, // without the grant option it only warns and grants nothing
 }
 
 // declared returns what a pattern finds in the source files of a package.
@@ -206,7 +208,7 @@ func declared(t *testing.T, dir, pattern string) (names []string) {
 	return names
 }
 
-// withoutSQL are the doors that take no statements, with their matrices.
+// withoutSQL lists the protocols that do not accept SQL, with the tests of their matrices.
 var withoutSQL = map[string]func(*testing.T){"resp": TestMatrixOfKeyspaces, "ilp": TestMatrixOfLines}
 
 func TestMatrixIsComplete(t *testing.T) {
@@ -234,7 +236,7 @@ func TestMatrixIsComplete(t *testing.T) {
 	}
 }
 
-// judge compares what somebody was told with what he may.
+// judge checks a user's result against that user's privilege level.
 func judge(t *testing.T, what string, is, must who, state, told string) {
 	t.Helper()
 	want := ""
@@ -274,12 +276,12 @@ func TestStatements(t *testing.T) {
 	}
 }
 
-// lacks tells what a protocol has no messages for.
+// lacks reports whether a protocol has no messages for a statement.
 func lacks(door, text string) bool {
 	return door != "pgwire" && strings.Contains(text, "STDOUT") || door == "http" && strings.HasPrefix(text, "LISTEN")
 }
 
-// try runs a row of statements.
+// try runs one row of the statement matrix.
 func (c session) try(t *testing.T, text string) (state, told string) {
 	text, alone := strings.CutPrefix(text, "!")
 	if !alone {
@@ -290,7 +292,7 @@ func (c session) try(t *testing.T, text string) (state, told string) {
 	switch state = doors.State(err); {
 	case state == "" && err != nil:
 		t.Fatalf("%s: %v", text, err)
-	case state == "25001" && strings.Contains(err.Error(), "left a transaction open"): // HTTP has run all of it
+	case state == "25001" && strings.Contains(err.Error(), "left a transaction open"): // over HTTP this means that the whole script ran
 		state = ""
 	}
 	return state, fmt.Sprint(rows, err)

@@ -2,7 +2,8 @@ package rights
 
 import "testing"
 
-// What takes a privilege on the database, which PostgreSQL's side of the differential tests calls otherwise.
+// These operations need a privilege on the database. They are not in the differential tests,
+// because the database has a different name on the PostgreSQL side.
 func TestCreatingInTheDatabase(t *testing.T) {
 	s := shared(t)
 	admin := s.admin(t)
@@ -16,7 +17,8 @@ func TestCreatingInTheDatabase(t *testing.T) {
 	ann.must(t, `CREATE SCHEMA db_old CREATE TABLE t (a int) CREATE INDEX i ON t (a); ALTER SCHEMA db_old RENAME TO db_a`)
 	bob.fails(t, "42501", `DROP INDEX IF EXISTS db_a.none`)
 
-	// An extension is its creator's, and goes from the tables of others.
+	// An extension belongs to its creator, and dropping it also removes its uses from other roles'
+	// tables.
 	ann.must(t, `CREATE EXTENSION "uuid-ossp" SCHEMA db_a; GRANT USAGE ON SCHEMA db_a TO db_bob`)
 	bob.must(t, `CREATE SCHEMA db_b; CREATE TABLE db_b.t (id uuid DEFAULT db_a.uuid_generate_v4(), a int);
 		CREATE VIEW db_b.v AS SELECT db_a.uuid_nil()`)
@@ -27,7 +29,7 @@ func TestCreatingInTheDatabase(t *testing.T) {
 		t.Errorf("the default or the view is still there: %s", got)
 	}
 
-	// What ON COMMIT asks for is done whichever role the session has by then.
+	// An ON COMMIT action runs whichever role the session has by then.
 	admin.must(t, `BEGIN; CREATE TEMP TABLE db_gone (a int) ON COMMIT DROP; SET ROLE db_ann; COMMIT`)
 	admin.fails(t, "42P01", `SELECT * FROM db_gone`)
 	admin.must(t, `RESET ROLE`)

@@ -12,8 +12,9 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// tenants makes a schema whose table t shows a user of the same name the rows of tenant 1, by a
-// policy with that condition. It returns a session of the superuser and one of that user.
+// tenants creates a schema and a user with the given name. A policy with the given condition shows
+// the user only tenant 1's rows of table t. It returns a session for the superuser and one for that
+// user.
 func tenants(t *testing.T, name, condition string) (admin, user session) {
 	t.Helper()
 	s := shared(t)
@@ -35,7 +36,7 @@ func (c session) sees(t *testing.T, want, text string, params ...any) {
 	}
 }
 
-// Who evaluates these: shards, the gateway, or both.
+// These conditions are evaluated by shards, by the gateway, or by both.
 var conditions = map[string]string{
 	"setting":    "tenant = current_setting('app.tenant')::int",
 	"computed":   "tenant + 0 = 1",
@@ -43,7 +44,7 @@ var conditions = map[string]string{
 	"correlated": "id < 9 AND EXISTS (SELECT FROM members m WHERE m.tenant = t.tenant AND who = current_user)",
 }
 
-// Each of these statements fails for the superuser, at a row that the user must not learn of.
+// Each of these statements fails for the superuser, on a row that must stay hidden from the user.
 func TestNothingIsComputedOfHiddenRows(t *testing.T) {
 	for name, condition := range conditions {
 		admin, user := tenants(t, "leak_"+name, condition)
@@ -79,7 +80,7 @@ func TestNothingIsComputedOfHiddenRows(t *testing.T) {
 		if doors.State(err) != "42501" {
 			t.Errorf("%s: a conflict with a hidden row: got %v, want 42501", name, err)
 		}
-		// Nor are hidden rows locked.
+		// Hidden rows are not locked either.
 		user.must(t, "BEGIN; SELECT FROM t FOR UPDATE; UPDATE t SET n = 1")
 		admin.sees(t, "[[2] [3]]", "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED")
 		user.must(t, "ROLLBACK")
@@ -95,7 +96,8 @@ func TestUpsertUnderEveryPolicy(t *testing.T) {
 	}
 }
 
-// The row that a conflict has waited for is judged as it is then: hidden, gone, or with another key.
+// After ON CONFLICT has waited for a row, it re-evaluates that row, which may now be hidden,
+// deleted, or have a different key.
 func TestConflictsThatWereWaitedFor(t *testing.T) {
 	admin, user := tenants(t, "conflicts", conditions["correlated"])
 	watcher := shared(t).admin(t)
@@ -111,7 +113,7 @@ func TestConflictsThatWereWaitedFor(t *testing.T) {
 	} {
 		admin.must(t, "DELETE FROM t; INSERT INTO t VALUES (1, 1, '1', 1)")
 		admin.must(t, "BEGIN; SELECT FROM t FOR UPDATE")
-		if strings.HasPrefix(c.meanwhile, "INSERT") { // else nothing holds the user up
+		if strings.HasPrefix(c.meanwhile, "INSERT") { // otherwise nothing would block the user
 			admin.must(t, c.meanwhile)
 			c.meanwhile = "SELECT"
 		}
@@ -124,7 +126,7 @@ func TestConflictsThatWereWaitedFor(t *testing.T) {
 				done <- fmt.Sprint(rows)
 			}
 		}()
-		for seen := 0; seen < 10 && len(done) == 0; { // which tells no wait from work
+		for seen := 0; seen < 10 && len(done) == 0; { // pg_stat_activity does not distinguish waiting from running
 			if watcher.must(t, "SELECT 1 FROM pg_stat_activity WHERE state = 'active' AND usename = 'conflicts'") != "[]" {
 				seen++
 			}
@@ -205,7 +207,7 @@ func TestKeptPlansFollowPoliciesRolesAndSettings(t *testing.T) {
 	other := shared(t).at(t, "native", "kept")
 	sees := func(c session, want string) {
 		t.Helper()
-		for range 3 { // the plan is kept by then
+		for range 3 { // until the plan is cached
 			c.sees(t, want, "SELECT id FROM t WHERE id > $1 ORDER BY id", "0")
 			c.sees(t, want, "SELECT id FROM t WHERE id > 0 ORDER BY id")
 		}
@@ -228,7 +230,8 @@ func TestKeptPlansFollowPoliciesRolesAndSettings(t *testing.T) {
 		admin.must(t, step[0])
 		sees(user, step[1])
 	}
-	// Who reads while a transaction enables them must not keep a plan without policies.
+	// A session that reads while another transaction enables row security must not cache a plan
+	// without policies.
 	admin.must(t, "BEGIN; ALTER TABLE t ENABLE ROW LEVEL SECURITY")
 	user.must(t, "SET statement_timeout = 50")
 	user.fails(t, "57014", "SELECT id FROM t WHERE id > $1 ORDER BY id", "0")
@@ -237,8 +240,8 @@ func TestKeptPlansFollowPoliciesRolesAndSettings(t *testing.T) {
 	sees(user, "[[3]]")
 }
 
-// A row that was given to another tenant while a statement waited for it is judged again, by the
-// policy first.
+// A row that moved to another tenant while a statement waited for it is re-evaluated, starting with
+// the policy.
 func TestRowsThatWereWaitedFor(t *testing.T) {
 	for _, name := range []string{"setting", "correlated"} {
 		admin, user := tenants(t, "wait_"+name, conditions[name])
@@ -255,7 +258,7 @@ func TestRowsThatWereWaitedFor(t *testing.T) {
 				rows, err := user.Query(bounded(t), text)
 				done <- fmt.Sprint(rows, err)
 			}()
-			for seen := 0; seen < 3 && len(done) == 0; { // which tells no wait from work
+			for seen := 0; seen < 3 && len(done) == 0; { // pg_stat_activity does not distinguish waiting from running
 				if watcher.must(t, "SELECT 1 FROM pg_stat_activity WHERE state = 'active' AND usename = 'wait_"+name+"'") != "[]" {
 					seen++
 				}
@@ -285,7 +288,7 @@ func TestOperationsOnEveryEngine(t *testing.T) {
 	} {
 		admin.must(t, fmt.Sprintf(`CREATE %s; GRANT ALL ON %s TO engines; ALTER TABLE %[2]s ENABLE ROW LEVEL SECURITY;
 			CREATE POLICY p ON %[2]s USING (who = current_user)`, definition, name))
-		if strings.HasSuffix(name, "_joined") { // which the gateway evaluates
+		if strings.HasSuffix(name, "_joined") { // the gateway evaluates this policy
 			admin.must(t, fmt.Sprintf(`ALTER POLICY p ON %s USING (EXISTS (SELECT FROM members m WHERE m.who::text = %[1]s.who))`, name))
 		}
 		admin.must(t, "INSERT INTO "+name+" (id, who) VALUES ('a', 'engines'), ('b', 'other')")
@@ -294,7 +297,7 @@ func TestOperationsOnEveryEngine(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Each operation says of a hidden row what it says of none.
+		// Each operation returns the same error for a hidden row as for a missing row.
 		for what, do := range map[string]func(key string) error{
 			"get":            func(key string) error { _, err := user.Get(ctx, name, key, &unknown); return err },
 			"patch":          func(key string) error { return user.Patch(ctx, name, key, mine) },

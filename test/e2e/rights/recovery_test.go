@@ -30,7 +30,7 @@ func TestRecoveryCheck(t *testing.T) {
 	}
 	finds()
 
-	// The process's catalog gains a grant and loses one.
+	// Corrupt the process's copy of the catalog by adding one grant and removing another.
 	sound := s.env.Catalog().Current()
 	forged := catalog.ACLs.Put(&catalog.ACL{Object: sound.Lookup("public", "t").Object(), Grants: []catalog.Grant{{Privileges: catalog.SelectRight}}})
 	lost := catalog.ACLs.Drop(sound.Lookup("public", "open").Object().Key())
@@ -40,11 +40,11 @@ func TestRecoveryCheck(t *testing.T) {
 	rs.Permissions.ClearAndInstallFrom(drifted)
 	ada.must(t, "TABLE t")
 	finds("record "+forged.Place()+" the leader does not have it repaired", "record "+lost.Place()+" it was missing repaired", "registry permissions")
-	admin.must(t, "CREATE TABLE later (a int)") // it is still followed
+	admin.must(t, "CREATE TABLE later (a int)") // catalog updates still arrive
 
 	// Registries lose their entries.
 	bare := catalog.Edit(nil).PutUser(sound.User("nodedb")).Snapshot(1)
-	finds() // and they are current
+	finds() // this also brings the registries up to date
 	for _, install := range []func(*catalog.Snapshot){
 		rs.Permissions.ClearAndInstallFrom, rs.Policies.ClearAndInstallFrom, rs.Keys.ClearAndInstallFrom, rs.Denied.ClearAndInstallFrom,
 		rs.Credentials.ClearAndInstallFrom,

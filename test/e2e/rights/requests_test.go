@@ -17,14 +17,14 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// request is a row of the matrix for what is asked without SQL.
+// request is a row of the matrix for operations without SQL.
 type request struct {
 	verb          wire.Verb
 	key, document string
 	must          who
 }
 
-// They leave the collections as they were.
+// requests leave the collections unchanged when they are run in order.
 var requests = []request{
 	{wire.Get, "1", "", granted},
 	{wire.Get, "2", "", granted},
@@ -44,10 +44,10 @@ func verbs() (all []wire.Verb) {
 	return all
 }
 
-// asker sends a request on a collection of schema m, and returns SQLSTATE and answer.
+// asker sends a request for a collection in schema m, and returns the SQLSTATE and the response.
 type asker func(r request, collection string) (state, told string)
 
-// askers are the ways to send one.
+// askers returns one asker for each way of sending a request.
 func (s *server) askers(t *testing.T, user string) map[string]asker {
 	native, err := client.Connect(bounded(t), client.Config{Addrs: []string{s.addr("native")}, User: user, Password: password, ConnectTimeout: patience})
 	if err != nil {
@@ -120,7 +120,8 @@ func loggedIn(user string) http.Header {
 	return r.Header
 }
 
-// http returns the body of an answer, and the SQLSTATE of a refusal. A key that is not found is none.
+// http returns the SQLSTATE of an error and the body of the response. A missing key does not count
+// as an error.
 func (s *server) http(t *testing.T, header http.Header, method, path, body string) (state, told string) {
 	req, _ := http.NewRequestWithContext(bounded(t), method, "http://"+s.addr("http")+"/v1/"+path, strings.NewReader(body))
 	req.Header = header
@@ -149,7 +150,7 @@ func TestRequestsWithoutSQL(t *testing.T) {
 				for _, r := range requests {
 					r.document = strings.Replace(r.document, "KEY", key, 1)
 					if r.verb == wire.List && collection == "kv" && column.is < owner {
-						r.must = nobody // whom policies bind
+						r.must = nobody // listing is unsupported for roles that policies apply to
 					}
 					state, told := ask(r, collection)
 					judge(t, fmt.Sprintf("%s by %s: %s %s %s", column.user, way, r.verb, collection, r.key), column.is, r.must, state, told)
@@ -168,8 +169,8 @@ func TestRequestsWithoutSQL(t *testing.T) {
 	}
 }
 
-// The answers for idempotency keys are kept for users who can neither read nor forge them, nor take
-// the name of their schema.
+// Users can neither read nor forge the stored responses for idempotency keys, and cannot take the
+// name of the schema that holds them.
 func TestKeptAnswers(t *testing.T) {
 	s := shared(t)
 	s.admin(t).must(t, "CREATE USER keeper PASSWORD '"+password+"'; GRANT CREATE ON DATABASE nodedb TO keeper; CREATE TABLE keepers (n int); GRANT INSERT ON keepers TO keeper")
@@ -193,7 +194,8 @@ func TestKeptAnswers(t *testing.T) {
 	}
 }
 
-// In data of a version without rights the table is of the user who came first.
+// In data from a version without privileges, the table of stored responses belongs to the first
+// user who needed it.
 func TestOnlyPlainAnswersAreTakenOver(t *testing.T) {
 	t.Parallel()
 	s := private(t, t.TempDir())

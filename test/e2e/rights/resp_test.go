@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/testkit/redisdiff"
 )
 
-// keyClient is a user at the door for Redis's clients.
+// keyClient is a user's connection to the Redis listener.
 type keyClient struct {
 	*redisdiff.Conn
 	t *testing.T
@@ -27,7 +27,7 @@ func (s *server) redis(t *testing.T, first ...[]string) keyClient {
 
 func as(user string) []string { return []string{"AUTH", user, password} }
 
-// ask returns the replies to commands, which semicolons part, in one line.
+// ask sends semicolon-separated commands and returns their replies on one line.
 func (c keyClient) ask(commands string) string {
 	var all [][]string
 	for one := range strings.SplitSeq(commands, ";") {
@@ -47,7 +47,7 @@ func (c keyClient) want(commands, part string) {
 	}
 }
 
-// Each user lacks one privilege, and is refused exactly the commands that need it.
+// Each user lacks one privilege, and exactly the commands that need it are rejected.
 func TestMatrixOfKeyspaces(t *testing.T) {
 	s := shared(t)
 	admin := s.admin(t)
@@ -94,7 +94,8 @@ func TestWhoHearsMessages(t *testing.T) {
 			t.Errorf("got %q, %v, want %s", got, err, want)
 		}
 	}
-	// Nor is he cut off for a pattern that takes too long over a channel of which he may not know.
+	// A subscriber is not disconnected because its pattern is slow to match a channel that it may
+	// not see.
 	hearer.want("PSUBSCRIBE a*["+strings.Repeat("z", 900)+"]", "psubscribe")
 	root.ask("SELECT heard.closed;PUBLISH " + strings.Repeat("a", 100) + " secret")
 	root.ask("SELECT heard.closed;PUBLISH c secret;SELECT heard.open;PUBLISH c first")

@@ -27,7 +27,7 @@ func TestSessionsBeginWithTheSettingsOfTheirRole(t *testing.T) {
 	}
 }
 
-// It does not fall back to the mightier user that it was, either.
+// The session also does not fall back to the more privileged user that it was before.
 func TestASessionThatLostItsRoleIsNobody(t *testing.T) {
 	s := shared(t)
 	admin := s.admin(t)
@@ -56,7 +56,7 @@ func TestGrantsAtOnceLoseNothing(t *testing.T) {
 	for i := range n {
 		c := s.admin(t)
 		c.must(t, fmt.Sprintf(`CREATE ROLE once_%d`, i))
-		wg.Go(func() { // every other one in a block
+		wg.Go(func() { // every second GRANT runs in a transaction block
 			if _, err := c.Query(bounded(t), strings.Repeat("SELECT 1; ", i%2)+fmt.Sprintf(`GRANT SELECT (a) ON once.t TO once_%d`, i)); err != nil {
 				t.Error(err)
 			}

@@ -2,7 +2,8 @@ package rights
 
 import "testing"
 
-// What one change means for the next, each on a server where nothing else happens in between.
+// TestSequels tests how one change affects the next, on a server where nothing else happens in
+// between.
 func TestSequels(t *testing.T) {
 	t.Parallel()
 	s := own(t, t.TempDir())

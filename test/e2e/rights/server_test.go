@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	password = "sesame" // of every user
-	// patience is for what takes a moment, on a machine that is busy.
+	password = "sesame" // the password of every user
+	// patience is the timeout for quick operations on a busy machine.
 	patience = 2 * time.Minute
 )
 
@@ -25,7 +25,8 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// server is a database with all its doors. It is a service beside the four, to get at env.
+// server is a database with all of its listeners. It also runs as an additional service, to obtain
+// env.
 type server struct {
 	*process.Process
 	services *embedded.Services
@@ -46,7 +47,7 @@ var one struct {
 	err error
 }
 
-// shared returns the server of all tests. Each keeps to roles and schemas of its own.
+// shared returns the server that all tests share. Each test must use its own roles and schemas.
 func shared(t *testing.T) *server {
 	t.Helper()
 	one.Do(func() {
@@ -75,10 +76,10 @@ func TestMain(m *testing.M) {
 // addr returns where the frontend listens: "pgwire", "native", "http", "resp" or "ilp".
 func (s *server) addr(port string) string { return s.services.Frontend.Addr(port).String() }
 
-// session is a user at a door.
+// session is a user's connection on one protocol.
 type session struct{ doors.Client }
 
-// at logs a user in at one of doors.Names.
+// at logs a user in with one of the protocols in doors.Names.
 func (s *server) at(t *testing.T, door, user string) session {
 	t.Helper()
 	c, err := doors.Dial(bounded(t), door, s.addr, user, password)
@@ -89,10 +90,10 @@ func (s *server) at(t *testing.T, door, user string) session {
 	return session{c}
 }
 
-// admin logs the first superuser in.
+// admin logs in as the initial superuser.
 func (s *server) admin(t *testing.T) session { return s.at(t, "pgwire", embedded.User) }
 
-// must returns the rows of a script that has to go well.
+// must returns the rows of a script that must succeed.
 func (c session) must(t *testing.T, text string, params ...any) string {
 	t.Helper()
 	rows, err := c.Query(bounded(t), text, params...)
@@ -102,7 +103,7 @@ func (c session) must(t *testing.T, text string, params ...any) string {
 	return fmt.Sprint(rows)
 }
 
-// fails runs a script that has to end with that SQLSTATE, and returns its error.
+// fails runs a script that must fail with the given SQLSTATE, and returns its error.
 func (c session) fails(t *testing.T, state, text string, params ...any) error {
 	t.Helper()
 	_, err := c.Query(bounded(t), text, params...)

@@ -18,8 +18,8 @@ import (
 	"nodedb.internal/services/sql/series"
 )
 
-// operation is a row of the matrix for what storage is asked: by a statement that has a privilege,
-// by gateways in their own name, or by membership alone.
+// operation is a row of the matrix for storage operations. An operation is allowed for a statement
+// that has a privilege, for gateways on their own behalf, or only for the membership service.
 type operation struct {
 	op        plan.Op
 	privilege catalog.Privileges
@@ -65,8 +65,8 @@ func operations(t plan.Table) (all []operation) {
 	return all
 }
 
-// admits tells whether storage lets a request in. It is for a shard that is not there, so that
-// nothing comes of it.
+// admits reports whether storage authorizes a request. The request names a shard that does not
+// exist, so it has no effect.
 func (s *server) admits(ctx context.Context, t *testing.T, op plan.Op, by wire.Authority) bool {
 	req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: op, By: by}
 	_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
@@ -82,7 +82,7 @@ func (s *server) table(schema, name string) plan.Table {
 	return plan.Table{ID: c.ID, Version: c.Version}
 }
 
-// chosen returns needs with the policies that apply now if a user runs their statement.
+// chosen returns a copy of needs with the policies that currently apply to the user's statement.
 func (s *server) chosen(user string, needs ...plan.Need) []plan.Need {
 	snap := s.env.Catalog().Current()
 	rights, needs := security.NewRegistries().For(snap), slices.Clone(needs)
@@ -92,7 +92,7 @@ func (s *server) chosen(user string, needs ...plan.Need) []plan.Need {
 	return needs
 }
 
-// The test is a gateway that has checked nothing.
+// The test acts as a gateway that has not checked any privileges.
 func TestOperations(t *testing.T) {
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
 		t.Skip("the operations are too empty to be encoded, and only their context says who sends them")
@@ -150,7 +150,7 @@ func TestStorageGoesByTheNewerCatalog(t *testing.T) {
 	if reads(old, 1) {
 		t.Error("a gateway that has not heard of REVOKE gets in")
 	}
-	// The gateway has heard of the grant first.
+	// The gateway receives the grant before storage does.
 	ahead, admitted := s.env.Catalog().Current().Version+1, make(chan bool)
 	go func() { admitted <- reads(ahead, 1) }()
 	if admin.must(t, "GRANT SELECT ON lagged TO lagging"); !<-admitted {
@@ -158,7 +158,8 @@ func TestStorageGoesByTheNewerCatalog(t *testing.T) {
 	}
 }
 
-// The test is a gateway that has not heard of a change which leaves the role its privileges.
+// The test acts as a gateway that has missed a change which affects the role's policies but not its
+// privileges.
 func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 	s, ctx := shared(t), bounded(t)
 	admin := s.admin(t)
@@ -184,7 +185,7 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 		{"c_user", "", "GRANT c_temps TO c_user", dberr.SchemaChanged},
 		{"c_user", "", "REVOKE c_staff FROM c_user", dberr.SchemaChanged},
 		{"c_heir", "", "REASSIGN OWNED BY c_heir TO c_other", dberr.SchemaChanged},
-		{"c_user", "", "REVOKE c_other FROM c_user", dberr.SchemaChanged}, // who owns the table by now
+		{"c_user", "", "REVOKE c_other FROM c_user", dberr.SchemaChanged}, // c_other owns the table by now
 		{"c_user", "", "ALTER ROLE c_user SUPERUSER", dberr.SchemaChanged},
 		{"c_user", "", "ALTER ROLE c_user NOSUPERUSER", dberr.SchemaChanged},
 		{"nodedb", "c_viewer", "ALTER ROLE c_viewer NOBYPASSRLS", dberr.SchemaChanged},
@@ -205,7 +206,7 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 		t.Errorf("the check takes %v allocations", n)
 	}
 
-	// The gateway has heard of the change first.
+	// The gateway receives the change before storage does.
 	by.Needs[0].Policies, by.Catalog = 0, by.Catalog+1
 	got := make(chan dberr.Code)
 	go func() { got <- answer(by) }()
@@ -214,7 +215,8 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 	}
 }
 
-// A batch says what its commands may do, and storage believes that no further than the needs go.
+// A batch declares the privileges of its commands, and storage accepts only those that the
+// request's required privileges cover.
 func TestABatchHasNoMoreRightsThanItsNeeds(t *testing.T) {
 	s := matrix(t)
 	table := s.table("m", "plain")

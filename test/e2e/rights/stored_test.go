@@ -9,7 +9,8 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// Who may only refer to a table must not have his defaults run by who deletes from it.
+// A role that may only reference a table must not get its column defaults evaluated with the
+// privileges of the role that deletes from that table.
 func TestActionsRunAsTheChildsOwner(t *testing.T) {
 	admin := shared(t).admin(t)
 	admin.must(t, `CREATE ROLE act_child; CREATE ROLE act_user; CREATE SCHEMA act; SET search_path = act;
@@ -33,7 +34,7 @@ func TestActionsRunAsTheChildsOwner(t *testing.T) {
 	admin.must(t, `SET ROLE act_user; UPDATE parent SET id = 44 WHERE id = 4; DELETE FROM parent WHERE id = 5`)
 }
 
-// Shards know no session, and yet a check may ask who that is.
+// A CHECK constraint can read session state, although shards have no sessions.
 func TestChecksSeeTheSession(t *testing.T) {
 	admin := shared(t).admin(t)
 	admin.must(t, `CREATE SCHEMA chk; SET search_path = chk; SET app.tenant = 1;
@@ -46,7 +47,7 @@ func TestChecksSeeTheSession(t *testing.T) {
 	admin.fails(t, "23514", `INSERT INTO t VALUES (1, 2) ON CONFLICT (id) DO UPDATE SET tenant = 3`)
 }
 
-// A definition is no way around EXECUTE.
+// A schema definition cannot bypass the EXECUTE privilege.
 func TestDefinitionsNeedTheirFunctions(t *testing.T) {
 	admin := shared(t).admin(t)
 	admin.must(t, `CREATE ROLE def_ann; CREATE SCHEMA def AUTHORIZATION def_ann; SET search_path = def;
@@ -64,7 +65,7 @@ func TestDefinitionsNeedTheirFunctions(t *testing.T) {
 	} {
 		admin.fails(t, "42501", text)
 	}
-	admin.must(t, `ALTER TABLE t ALTER a SET DEFAULT pg_total_relation_size('t')::text`) // is evaluated by who inserts
+	admin.must(t, `ALTER TABLE t ALTER a SET DEFAULT pg_total_relation_size('t')::text`) // it is evaluated with the inserting role's privileges
 	admin.must(t, `RESET ROLE; GRANT EXECUTE ON FUNCTION initcap(text), pg_total_relation_size(regclass) TO PUBLIC`)
 }
 
@@ -79,7 +80,7 @@ func TestTemporarySequencesAreTheirSessions(t *testing.T) {
 	one.sees(t, one.must(t, `SELECT 2`), `SELECT nextval(oid)`+of)
 }
 
-// A COMMIT that fails ends SET LOCAL ROLE, and its error is still that role's.
+// A failing COMMIT ends SET LOCAL ROLE, but its error must still hide what that role may not read.
 func TestDeferredErrorsHideWhatTheBlocksRoleMayNotRead(t *testing.T) {
 	s := shared(t)
 	s.admin(t).must(t, `CREATE ROLE late_ann; CREATE SCHEMA late; GRANT USAGE ON SCHEMA late TO late_ann;
