@@ -10,8 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// A statement that waits for a lock ends with its timeout, or when the client
-// cancels it, and leaves nothing.
+// A statement that waits for a lock ends when it times out or is canceled, and has no effect.
 func TestWaitsEnd(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -52,7 +51,8 @@ func TestWaitsEnd(t *testing.T) {
 		if _, err := tx.Exec(t.Context(), "UPDATE t SET v = 3 WHERE id = 8"); err != nil {
 			return err
 		}
-		// Until it has ended: a cancellation may come before it waits.
+		// Keep canceling until the statement ends, because a cancellation may arrive before it
+		// blocks.
 		stop := make(chan struct{})
 		defer close(stop)
 		go func() {
@@ -81,8 +81,8 @@ func TestWaitsEnd(t *testing.T) {
 	}
 }
 
-// A cursor that waits for a row ahead of what was fetched keeps nobody from ending it, and
-// what the transaction has written stays.
+// A cursor that is blocked on a row ahead of the fetched ones can still be closed, and its
+// transaction keeps its writes.
 func TestCursorsThatWaitAreClosed(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -112,7 +112,7 @@ func TestCursorsThatWaitAreClosed(t *testing.T) {
 		t.Errorf("%d transactions are committed, want 2", n)
 	}
 	exec(t, a, "COMMIT")
-	exec(t, b, "UPDATE t SET v = v + 1") // nobody has a lock
+	exec(t, b, "UPDATE t SET v = v + 1") // no locks are left
 }
 
 // executeOne asks for the first row of a query, as drivers with a fetch size do.

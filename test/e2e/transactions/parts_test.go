@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// The statements of a pipeline are committed, or its client hears of an error: also of one
-// that came about in rows which it did not ask for.
+// Either the statements of a pipeline commit or the client receives an error, even if the error
+// occurs in rows that the client did not fetch.
 func TestPipelinesWithPartsAreCommittedOrFail(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -20,8 +20,8 @@ func TestPipelinesWithPartsAreCommittedOrFail(t *testing.T) {
 	}
 }
 
-// What one statement of a pipeline has written stays for the next, also where a client asks
-// for a row of each.
+// The statements of a pipeline form one transaction, even if the client fetches only one row of
+// each.
 func TestPipelinesOfPartsAreOneBlock(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)

@@ -7,8 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Savepoints take back what came after them, and let a transaction go on after
-// an error.
+// Rolling back to a savepoint undoes later work and lets a transaction continue after an error.
 func TestSavepoints(t *testing.T) {
 	db := start(t)
 	c, other := connect(t, db), connect(t, db)
@@ -42,7 +41,7 @@ func TestSavepoints(t *testing.T) {
 	sum("SELECT sum(v) FROM t", 3*41)
 	do("ROLLBACK TO b", "")
 	sum("SELECT sum(v) FROM t", 20*2+19+14)
-	do("INSERT INTO t SELECT g FROM generate_series(90, 110) g", "23505") // on some shards only
+	do("INSERT INTO t SELECT g FROM generate_series(90, 110) g", "23505") // fails on only some shards
 	do("SELECT 1", "25P02")
 	do("ROLLBACK TO b", "")
 	sum("SELECT count(*) FROM t", 41)
@@ -59,7 +58,7 @@ func TestSavepoints(t *testing.T) {
 		t.Errorf("after ROLLBACK: got %d, want 0", n)
 	}
 
-	// Nested transactions as drivers make them; one is given up.
+	// Nested transactions as drivers implement them. Every second one is rolled back.
 	err = pgx.BeginFunc(ctx, c, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "UPDATE t SET v = 1 WHERE id = 1"); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Changes of the schema stand in transactions, also behind writes of their tables.
+// Schema changes work inside transactions, even after writes to the same tables.
 func TestSchemaChangesInBlocks(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
@@ -41,7 +41,7 @@ func TestSchemaChangesInBlocks(t *testing.T) {
 			t.Errorf("%s, and then ALTER TABLE: got %q, want 22012", before, code(err))
 		}
 	}
-	// Neither the row nor the column has stayed.
+	// Both the row and the column were rolled back.
 	script := "INSERT INTO a VALUES (3); ALTER TABLE a ADD COLUMN v int DEFAULT 7; INSERT INTO a VALUES (4, 8)"
 	if _, err := c.PgConn().Exec(t.Context(), script).ReadAll(); err != nil {
 		t.Error(err)
@@ -51,7 +51,7 @@ func TestSchemaChangesInBlocks(t *testing.T) {
 	}
 }
 
-// A statement that was prepared before a change of its table is planned anew.
+// A statement that was prepared before its table changed is planned again.
 func TestPreparedStatementsFollowTheSchema(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -93,8 +93,8 @@ func TestPreparedStatementsFollowTheSchema(t *testing.T) {
 	}
 }
 
-// Who names a table that is being copied waits for the copy, and finds the table
-// as it was or as it is.
+// A statement on a table that is being copied waits for the copy, and sees either the old or the
+// new table.
 func TestOthersWaitForAddPrimaryKey(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -130,8 +130,8 @@ func TestOthersWaitForAddPrimaryKey(t *testing.T) {
 	}
 }
 
-// A statement that begins anew, since its table was altered, does so in a transaction that
-// knows what SET CONSTRAINTS said.
+// A statement that restarts because its table was altered keeps the transaction's SET CONSTRAINTS
+// mode.
 func TestSetConstraintsBesideAlter(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -144,7 +144,7 @@ func TestSetConstraintsBesideAlter(t *testing.T) {
 		_, err := a.Exec(t.Context(), "INSERT INTO c SELECT 1, 1 WHERE pg_sleep(2) IS NOT NULL")
 		child <- err
 	}()
-	time.Sleep(200 * time.Millisecond) // it is planned, and has not written
+	time.Sleep(200 * time.Millisecond) // by now it is planned but has not written
 	exec(t, b, "ALTER TABLE c ADD COLUMN v int")
 	if err := <-child; err != nil {
 		t.Fatal(err)

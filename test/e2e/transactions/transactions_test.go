@@ -1,5 +1,5 @@
-// Package transactions checks, with real clients of a real process, what
-// docs/guides/transactions.md promises to users.
+// Package transactions checks the guarantees in docs/guides/transactions.md, with real clients and
+// a real server.
 package transactions
 
 import (
@@ -60,14 +60,13 @@ func code(err error) string {
 	return ""
 }
 
-// interrupted tells whether a transaction of a cluster failed since a shard got another
-// leader, which may happen any time: rolled back, or with an outcome that nobody knows.
+// interrupted reports whether a transaction on a cluster failed because of a leader change, which
+// can happen at any time. The transaction was either aborted or has an unknown outcome.
 func interrupted(db *cluster.Database, err error) (aborted, unknown bool) {
 	return db.Embedded() == nil && code(err) == "40001", db.Embedded() == nil && code(err) == "40003"
 }
 
-// Money moves between accounts of different shards; nobody ever sees more or
-// less of it.
+// Money moves between accounts on different shards, and every reader sees the same total.
 func TestBank(t *testing.T) {
 	db := start(t)
 	setup := connect(t, db)
@@ -109,7 +108,7 @@ func TestBank(t *testing.T) {
 					for range 50 {
 						err := transfer(ctx, c, level, 1+rng.IntN(accounts), 1+rng.IntN(accounts), int64(1+rng.IntN(5)))
 						if aborted, unknown := interrupted(db, err); aborted || unknown {
-							continue // the sums hold whatever became of it
+							continue // the total is the same whatever the outcome
 						}
 						mu.Lock()
 						outcomes[code(err)]++
@@ -186,7 +185,7 @@ func TestNoLostUpdate(t *testing.T) {
 				}
 				switch aborted, unknown := interrupted(db, err); {
 				case aborted:
-					n-- // again
+					n-- // retry
 				case unknown:
 					maybe.Add(1)
 				case err != nil:
@@ -203,7 +202,7 @@ func TestNoLostUpdate(t *testing.T) {
 	}
 }
 
-// What levels let each other see.
+// TestIsolation checks what a transaction sees of others at each isolation level.
 func TestIsolation(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -270,7 +269,7 @@ func TestIsolation(t *testing.T) {
 	}
 }
 
-// A statement sees nothing of what it writes itself.
+// A statement does not see its own writes.
 func TestStatementDoesNotSeeItself(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
@@ -318,7 +317,7 @@ func TestStatementIsAtomic(t *testing.T) {
 	}
 }
 
-// A cursor goes on while its transaction writes.
+// A cursor keeps working while its transaction writes.
 func TestCursorBesideWrites(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
@@ -360,7 +359,7 @@ func TestCursorBesideWrites(t *testing.T) {
 	}
 }
 
-// Deadlocks end: one gives way, the other goes on.
+// A deadlock aborts one transaction, and the other continues.
 func TestDeadlock(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -414,8 +413,8 @@ func TestLockTimeoutAndNoWait(t *testing.T) {
 	}
 }
 
-// What RETURNING computes is part of the statement: where it fails nothing was
-// written, in one shard as in several.
+// RETURNING expressions are part of the statement. If one fails, nothing is written, whether on one
+// shard or on several.
 func TestReturningThatFails(t *testing.T) {
 	c := connect(t, start(t))
 	exec(t, c, "CREATE TABLE r (id int PRIMARY KEY, v int)")

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// In a transaction block TRUNCATE deletes rows, and is undone with it.
+// In a transaction block, TRUNCATE deletes rows and is undone by a rollback.
 func TestTruncateInBlocks(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
@@ -40,8 +40,8 @@ func TestTruncateInBlocks(t *testing.T) {
 	}
 }
 
-// Outside of blocks TRUNCATE gives the name to a new, empty table: who has a
-// snapshot from before gets an error, and never an empty table.
+// Outside a transaction block, TRUNCATE replaces the table with a new, empty one. A transaction
+// with an older snapshot gets an error and never sees an empty table.
 func TestTruncateBesideSnapshots(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -78,7 +78,7 @@ func TestTruncateBesideSnapshots(t *testing.T) {
 	if n := number(t, a, "SELECT count(*) FROM (SELECT value FROM kv WHERE key = 'k') x"); n != 0 {
 		t.Error("a key is left")
 	}
-	// Who has written to the table commits before it, or not at all.
+	// A transaction that has written to the table commits before the TRUNCATE or not at all.
 	exec(t, b, "BEGIN")
 	exec(t, b, "INSERT INTO t VALUES (1)")
 	exec(t, b, "INSERT INTO other VALUES (2)")
@@ -95,8 +95,8 @@ func TestTruncateBesideSnapshots(t *testing.T) {
 	}
 }
 
-// A row that was acknowledged before TRUNCATE began is gone, one that was begun
-// after it ended stays.
+// A row that was acknowledged before TRUNCATE began is gone, and a row inserted after it ended
+// remains.
 func TestTruncateBesideWriters(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -150,8 +150,8 @@ func TestTruncateBesideWriters(t *testing.T) {
 	<-answered
 }
 
-// Two tables are emptied one after the other: meanwhile nobody refers to rows of the one that
-// is yet to be.
+// TRUNCATE empties two tables one after the other. In between, no new row may reference the table
+// that has yet to be emptied.
 func TestTruncateBesideChildren(t *testing.T) {
 	db := start(t)
 	a := connect(t, db)
@@ -185,7 +185,8 @@ func TestTruncateBesideChildren(t *testing.T) {
 	writers.Wait()
 }
 
-// Who inserts while TRUNCATE ... RESTART IDENTITY runs meets no row with the number that he gets.
+// An INSERT that runs concurrently with TRUNCATE ... RESTART IDENTITY never gets a value that an
+// existing row has.
 func TestRestartIdentityBesideWriters(t *testing.T) {
 	db := start(t)
 	a := connect(t, db)

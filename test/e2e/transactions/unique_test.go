@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A row that its client was given of an INSERT is there, though it asked for no more: its
-// unique keys are claimed behind the rows.
+// An INSERT commits even if its client fetches only the first returned row, although its unique-key
+// entries are written after the rows.
 func TestRowsOfUniqueTablesStayWithALimit(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
@@ -22,8 +22,8 @@ func TestRowsOfUniqueTablesStayWithALimit(t *testing.T) {
 	}
 }
 
-// A block that has written to a table, and a change that closes the table, do not wait for
-// each other without end.
+// A transaction that has written to a table, and a schema change that blocks access to that table,
+// do not wait for each other forever.
 func TestBlocksBesideChangesThatCloseTheirTable(t *testing.T) {
 	db := start(t)
 	for _, change := range []string{"ALTER TABLE t ADD PRIMARY KEY (id)", "TRUNCATE t"} {
@@ -39,7 +39,7 @@ func TestBlocksBesideChangesThatCloseTheirTable(t *testing.T) {
 				_, err := b.Exec(t.Context(), change)
 				made <- err
 			}()
-			time.Sleep(200 * time.Millisecond) // the table is closed by then
+			time.Sleep(200 * time.Millisecond) // by then the change blocks access to the table
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			if _, err := a.Exec(ctx, "UPDATE t SET v = 4 WHERE id = 1"); code(err) != "40001" {
@@ -57,7 +57,8 @@ func TestBlocksBesideChangesThatCloseTheirTable(t *testing.T) {
 	}
 }
 
-// An INSERT of a row that is there, and does nothing about it, leaves the row its keys.
+// An INSERT that conflicts with an existing row and does nothing leaves that row's unique-key
+// entries intact.
 func TestRowsThatAreInsertedAgainKeepTheirKeys(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
@@ -71,7 +72,7 @@ func TestRowsThatAreInsertedAgainKeepTheirKeys(t *testing.T) {
 	}
 }
 
-// Deferred keys are waited for no longer than any other lock.
+// lock_timeout also applies to the checks of deferred keys.
 func TestLockTimeoutHoldsForDeferredKeys(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/storage-svc/storage"
 )
 
-// probe is a service that hands out the process's Directory.
+// probe is a service that exposes the process's Directory to the test.
 type probe struct{ to chan rpcclient.Directory }
 
 func (p probe) Name() string { return "probe" }
@@ -22,7 +22,7 @@ func (p probe) Build(env *process.Env) error {
 	return nil
 }
 
-// rows is a Sink; err is what it says to rows.
+// rows is a Sink that returns err for every batch.
 type rows struct{ err error }
 
 func (rows) Columns([]rpcclient.Column) error { return nil }
@@ -30,8 +30,8 @@ func (rows) CopyOut(int, bool) error          { return nil }
 func (rows) CopyOutData([]byte) error         { return nil }
 func (r rows) Batch(*value.Batch) error       { return r.err }
 
-// A write that was committed by its one request is no failure because its client
-// is not there for the rows; one that was not is, and leaves nothing.
+// A write that committed in its single request succeeds even if its client has gone and cannot
+// receive the rows. Any other write fails and has no effect.
 func TestClientsThatVanish(t *testing.T) {
 	pr := probe{make(chan rpcclient.Directory, 1)}
 	p, err := process.Start(process.Options{Name: "test", DataDir: t.TempDir()},

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Who has a snapshot from before a refresh keeps the old rows, and cannot add others to the new ones.
+// A transaction with a snapshot from before a refresh keeps seeing the old rows, and cannot refresh
+// the view on top of the new ones.
 func TestRefreshBesideSnapshots(t *testing.T) {
 	db := start(t)
 	a, b := connect(t, db), connect(t, db)
