@@ -1,3 +1,3 @@
-// Package web tests HTTP and WebSocket against a whole database. testdata has requests with their
-// answers, which -rewrite drafts.
+// Package web tests HTTP and WebSocket against a complete database. testdata has requests with
+// their expected responses, which -rewrite regenerates.
 package web

@@ -25,7 +25,7 @@ func TestTokensAndKeysOutliveTheProcess(t *testing.T) {
 	s.sql("GRANT SELECT, INSERT ON c TO ada")
 	bearer := "Authorization: Bearer " + s.want(200, "POST login", ada).field("token")
 	first := s.want(201, "POST collections/c", "{}", bearer, "Idempotency-Key: k")
-	s.want(201, "POST collections/c", "{}", "Idempotency-Key: k") // another user's key is another
+	s.want(201, "POST collections/c", "{}", "Idempotency-Key: k") // idempotency keys are per user
 	s.sql("INSERT INTO nodedb_http.answers VALUES ('0', '', now() - interval '25 hours')")
 	s.stop()
 
@@ -71,7 +71,7 @@ var kinds = map[string]string{
 	"keyed":  "CREATE COLLECTION keyed TYPE KEY_VALUE (id text PRIMARY KEY, n int)",
 }
 
-// increment reads and writes until nobody came in between.
+// increment increments a document with If-Match, and retries after a conflict.
 func (s *server) increment(path string) {
 	for {
 		a := s.want(200, "GET "+path, "")
@@ -144,7 +144,7 @@ func TestLimits(t *testing.T) {
 	s := start(t, t.TempDir(), "--http-max-message=64KiB", "--http-message-memory=128KiB")
 	s.sql("CREATE COLLECTION c")
 	long := queryOf("SELECT '" + strings.Repeat("x", 40<<10) + "'")
-	for range 5 { // memory is given back
+	for range 5 { // each request must release its memory
 		if a := s.want(200, "POST query", zipped(long), "Content-Encoding: gzip"); !a.Uncompressed {
 			t.Error("a long answer is not compressed")
 		}
@@ -200,7 +200,7 @@ func TestSlowClientsHinderNobody(t *testing.T) {
 	s.wantRows("SELECT 1", "[[1]]")
 
 	s = start(t, t.TempDir(), "--http-start-timeout=100ms")
-	s.await("408", func() bool { // under load the time may be over before the header is read
+	s.await("408", func() bool { // under load the timeout may expire before the header is read
 		text, _ := io.ReadAll(s.stall())
 		return strings.HasPrefix(string(text), "HTTP/1.1 408")
 	})

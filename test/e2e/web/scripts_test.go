@@ -9,8 +9,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs testdata. Each line of "sql" is a statement; of "http" a request, `METHOD path
-// body | header | ...`, where ETAG is the last one that came; of "ws" `method params`.
+// TestScripts runs the scripts in testdata. Each line of an "sql" command is a statement. Each line
+// of "http" is a request, `METHOD path body | header | ...`, in which ETAG stands for the last ETag
+// received. Each line of "ws" is `method params`.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := start(t, t.TempDir(), "--http-hosts=db.test", "--http-max-message=64KiB")

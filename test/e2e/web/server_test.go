@@ -48,7 +48,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// request makes one of "METHOD path". Headers are "Name: value"; one without a value is left out.
+// request builds a request from "METHOD path". Headers are written as "Name: value", and one
+// without a value is removed.
 func (s *server) request(ctx context.Context, line, body string, headers ...string) *http.Request {
 	method, path, _ := strings.Cut(line, " ")
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+s.addr+"/v1/"+path, strings.NewReader(body))
@@ -89,7 +90,7 @@ func (s *server) want(status int, line, body string, headers ...string) answer {
 	return a
 }
 
-// field returns one of the answer's JSON, without quotes.
+// field returns a field of the JSON response, without quotes.
 func (a answer) field(name string) string {
 	var fields map[string]json.RawMessage
 	json.Unmarshal([]byte(a.text), &fields)
@@ -118,7 +119,7 @@ func (s *server) wantRows(sql, want string) {
 	}
 }
 
-// await asks until something is so.
+// await polls until a condition is true.
 func (s *server) await(what string, is func() bool) {
 	s.t.Helper()
 	for begin, tick := time.Now(), time.Tick(5*time.Millisecond); !is(); <-tick {

@@ -56,7 +56,7 @@ func (s *socket) call(line string) string {
 	return s.next()
 }
 
-// expect sends a request, unless it is empty, and looks for a part of the next message.
+// expect sends a request, unless line is empty, and checks that the next message contains part.
 func (s *socket) expect(line, part string) {
 	s.t.Helper()
 	if line != "" {
