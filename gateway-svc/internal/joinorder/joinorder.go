@@ -45,12 +45,12 @@ type Joined struct {
 // come next.
 type Step func(to Joined, i int) (next Joined, ok bool)
 
-// steps is the approximate maximum number of steps that a search tries.
-const steps = 30_000
+// maxSteps is the approximate maximum number of steps that a search tries.
+const maxSteps = 30_000
 
-// better is the cost ratio that an order must beat to replace one that is closer to the order in
+// minImprovement is the cost ratio that an order must beat to replace one that is closer to the order in
 // the query.
-const better = 0.99
+const minImprovement = 0.99
 
 type state struct {
 	Joined
@@ -59,7 +59,7 @@ type state struct {
 
 // Best returns the cheapest order of n relations that it finds, or nil if there is no valid order.
 func Best(n int, step Step) ([]int, Joined) {
-	width := max(1, 2*steps/(n*n))
+	width := max(1, 2*maxSteps/(n*n))
 	levels := [][]state{{{}}}
 	at := map[Set]int{}
 	for range n {
@@ -76,7 +76,7 @@ func Best(n int, step Step) ([]int, Joined) {
 				}
 				if k, seen := at[j.Set]; !seen {
 					at[j.Set], next = len(next), append(next, state{j, i, before})
-				} else if j.Cost < better*next[k].Cost {
+				} else if j.Cost < minImprovement*next[k].Cost {
 					next[k] = state{j, i, before}
 				}
 			}

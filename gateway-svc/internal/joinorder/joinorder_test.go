@@ -53,7 +53,7 @@ func TestAsGoodAsAllOrders(t *testing.T) {
 		for _, i := range order {
 			again, _ = step(again, i)
 		}
-		if want := cheapest(n, step, Joined{}); again != got || got.Cost*math.Pow(better, float64(n)) > want {
+		if want := cheapest(n, step, Joined{}); again != got || got.Cost*math.Pow(minImprovement, float64(n)) > want {
 			t.Fatalf("order %v costs %v and is said to cost %v; the cheapest %v", order, again.Cost, got.Cost, want)
 		}
 	}
@@ -62,7 +62,7 @@ func TestAsGoodAsAllOrders(t *testing.T) {
 func TestWorkIsBounded(t *testing.T) {
 	for _, n := range []int{11, 20, Max} {
 		tried := 0
-		if order, _ := Best(n, graph(rand.New(rand.NewPCG(1, 2)), n, &tried)); len(order) != n || tried > steps {
+		if order, _ := Best(n, graph(rand.New(rand.NewPCG(1, 2)), n, &tried)); len(order) != n || tried > maxSteps {
 			t.Errorf("%d relations: an order of %d after %d steps", n, len(order), tried)
 		}
 	}

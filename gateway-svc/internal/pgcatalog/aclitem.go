@@ -36,8 +36,8 @@ func privilegeName(p catalog.Privileges) string {
 	return p.Names()[0]
 }
 
-// singly splits a set of privileges into single privileges.
-func singly(all catalog.Privileges) (each []catalog.Privileges) {
+// splitPrivileges splits a set of privileges into single privileges.
+func splitPrivileges(all catalog.Privileges) (each []catalog.Privileges) {
 	for ; all != 0; all &= all - 1 {
 		each = append(each, all&-all)
 	}
@@ -227,7 +227,7 @@ func (o *Objects) ACLContains(acl value.Value, item string) (value.Value, error)
 func (o *Objects) ExplodeACL(acl value.Value) (rows [][]value.Value, _ error) {
 	grants, err := o.readACL(acl)
 	for _, g := range grants {
-		for _, p := range singly(g.Privileges) {
+		for _, p := range splitPrivileges(g.Privileges) {
 			rows = append(rows, []value.Value{
 				value.NewInt(value.OID, int64(g.Grantor)), value.NewInt(value.OID, int64(g.Grantee)),
 				value.NewText(privilegeName(p)), value.NewBool(g.Grantable&p != 0),

@@ -21,8 +21,8 @@ type Monitor interface {
 // hiddenQuery replaces the text of a statement that the current role may not see.
 const hiddenQuery = "<insufficient privilege>"
 
-// monitored emits a row for each element that list returns from the session's Monitor.
-func monitored[L ~[]E, E any](m *maker, list func(Monitor, context.Context) (L, error), row func(E) cols) error {
+// emitFromMonitor emits a row for each element that list returns from the session's Monitor.
+func emitFromMonitor[L ~[]E, E any](m *rowGenerator, list func(Monitor, context.Context) (L, error), row func(E) cols) error {
 	if m.v.C == nil {
 		return nil
 	}
@@ -37,19 +37,21 @@ func monitored[L ~[]E, E any](m *maker, list func(Monitor, context.Context) (L, 
 	return err
 }
 
-// oversees reports whether the current role may see the activity of all roles.
-func (m *maker) oversees() bool { return m.objects().me().Inherits(catalog.ReadAllStats) }
+// seesAllActivity reports whether the current role may see the activity of all roles.
+func (m *rowGenerator) seesAllActivity() bool {
+	return m.objects().currentRole().Inherits(catalog.ReadAllStats)
+}
 
 var idleStates = map[wire.TxnStatus]string{wire.Idle: "idle", wire.Open: "idle in transaction", wire.Failed: "idle in transaction (aborted)"}
 
 // activity generates the rows of pg_stat_activity.
-func activity(m *maker) error {
-	return monitored(m, Monitor.Sessions, func(a wire.Activity) cols {
+func activity(m *rowGenerator) error {
+	return emitFromMonitor(m, Monitor.Sessions, func(a wire.Activity) cols {
 		row := cols{
 			"datid": databaseOID, "datname": a.Database, "pid": int(a.PID), "usesysid": ownerOID(m.v.Snapshot, a.User),
 			"usename": a.User, "application_name": a.Application, "query": hiddenQuery,
 		}
-		if u := m.v.Snapshot.User(a.User); !m.oversees() && (u == nil || !m.objects().me().Inherits(u.ID)) {
+		if u := m.v.Snapshot.User(a.User); !m.seesAllActivity() && (u == nil || !m.objects().currentRole().Inherits(u.ID)) {
 			return row
 		}
 		maps.Copy(row, cols{"backend_type": "client backend", "state": "active", "query": sql.Redact(a.Query, 2*len(a.Query))})
@@ -69,17 +71,17 @@ func activity(m *maker) error {
 	})
 }
 
-// sessionPlaces generates the rows of nodedb_sessions, which has the session attributes that
+// sessionLocations generates the rows of nodedb_sessions, which has the session attributes that
 // pg_stat_activity lacks.
-func sessionPlaces(m *maker) error {
-	return monitored(m, Monitor.Sessions, func(a wire.Activity) cols {
+func sessionLocations(m *rowGenerator) error {
+	return emitFromMonitor(m, Monitor.Sessions, func(a wire.Activity) cols {
 		return cols{"pid": int(a.PID), "frontend": a.Frontend, "protocol": a.Door}
 	})
 }
 
 // statementStatistics generates the rows of pg_stat_statements.
-func statementStatistics(m *maker) error {
-	return monitored(m, Monitor.Statements, func(t wire.Tally) cols {
+func statementStatistics(m *rowGenerator) error {
+	return emitFromMonitor(m, Monitor.Statements, func(t wire.Tally) cols {
 		row := cols{
 			"userid": ownerOID(m.v.Snapshot, t.User), "dbid": databaseOID, "toplevel": true, "query": hiddenQuery,
 			"calls": t.Calls, "rows": t.Rows, "total_exec_time": t.Total, "min_exec_time": t.Min, "max_exec_time": t.Max,
@@ -91,7 +93,7 @@ func statementStatistics(m *maker) error {
 				row[c.Name] = 0
 			}
 		}
-		if m.oversees() || t.User == m.v.C.Session.User() {
+		if m.seesAllActivity() || t.User == m.v.C.Session.User() {
 			row["queryid"], row["query"] = t.ID, t.Query
 		}
 		return row

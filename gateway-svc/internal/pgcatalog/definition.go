@@ -18,10 +18,10 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 	case "pg_get_constraintdef":
 		return o.constraintDefinition(oid, pretty)
 	case "shobj_description":
-		return o.remark(true, of, oid)
+		return o.findObjectComment(true, of, oid)
 	case "obj_description", "col_description":
 		if fn == "obj_description" && of != "pg_class" {
-			if s, ok := o.remark(false, of, oid); ok {
+			if s, ok := o.findObjectComment(false, of, oid); ok {
 				return s, true
 			}
 		}
@@ -56,7 +56,7 @@ func (o *Objects) indexDefinition(oid uint32, column int, pretty bool) (string, 
 		return "", false
 	}
 	if column == 0 {
-		bare := pretty && o.shown(uint32(r.table.ID), relationName{schema: r.table.Schema, name: r.table.Name})
+		bare := pretty && o.isVisible(uint32(r.table.ID), relationName{schema: r.table.Schema, name: r.table.Name})
 		return r.index.definition(o, bare, pretty), true
 	}
 	if column < 0 || column > len(r.index.parts) {
@@ -79,13 +79,13 @@ func (o *Objects) columnDefault(oid uint32, column int, pretty bool) (string, bo
 }
 
 func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
-	if x := o.lists().keys[oid]; x != nil {
+	if x := o.objectIndex().keys[oid]; x != nil {
 		return x.constraintDefinition(), true
 	}
-	if r, ok := o.lists().foreigns[oid]; ok {
+	if r, ok := o.objectIndex().foreigns[oid]; ok {
 		return o.foreignDefinition(r), true
 	}
-	k, ok := o.lists().checks[oid]
+	k, ok := o.objectIndex().checks[oid]
 	if !ok {
 		return "", false
 	}
@@ -107,13 +107,13 @@ func (o *Objects) comment(of string, oid uint32, column int) string {
 	}
 	r, ok := o.relation(oid)
 	if of == "pg_constraint" || of == "" && !ok {
-		if x := o.lists().keys[oid]; x != nil {
+		if x := o.objectIndex().keys[oid]; x != nil {
 			return x.constraintComment
 		}
-		if r, ok := o.lists().foreigns[oid]; ok {
+		if r, ok := o.objectIndex().foreigns[oid]; ok {
 			return r.Key.Comment
 		}
-		if k, ok := o.lists().checks[oid]; ok {
+		if k, ok := o.objectIndex().checks[oid]; ok {
 			return k.Comment
 		}
 		return ""

@@ -35,7 +35,7 @@ func (o *Objects) Deparse(c *catalog.Collection, x *catalog.Expr) string {
 // inParens returns an expression as it appears in CHECK (...) and WHERE. Unless pretty is set, it
 // is parenthesized, except for a column, a function call or a CASE.
 func inParens(s string, pretty bool) string {
-	if pretty || len(s) > 0 && s[0] == '(' && closes(s) || isCall(s) || isName(s) || strings.HasPrefix(s, "\nCASE") {
+	if pretty || len(s) > 0 && s[0] == '(' && isWrappedInParens(s) || isCall(s) || isName(s) || strings.HasPrefix(s, "\nCASE") {
 		return s
 	}
 	return "(" + s + ")"
@@ -49,8 +49,8 @@ func isName(s string) bool {
 	return strings.Trim(s, wordChars) == ""
 }
 
-// closes reports whether the parenthesis at the start of s is closed by the last character of s.
-func closes(s string) bool {
+// isWrappedInParens reports whether the parenthesis at the start of s is closed by the last character of s.
+func isWrappedInParens(s string) bool {
 	depth, quote := 0, byte(0)
 	for i := 0; i < len(s); i++ {
 		switch {
@@ -95,8 +95,8 @@ const (
 	castOf              // a cast, which is treated like its operand
 )
 
-// seen strips the casts that only remove a type modifier, which PostgreSQL does not show.
-func seen(e expr.Expr) expr.Expr {
+// stripHiddenCasts strips the casts that only remove a type modifier, which PostgreSQL does not show.
+func stripHiddenCasts(e expr.Expr) expr.Expr {
 	for {
 		k, ok := e.(*expr.Cast)
 		if !ok || k.To != k.X.Type().Bare() {
@@ -107,7 +107,7 @@ func seen(e expr.Expr) expr.Expr {
 }
 
 func groupOf(e expr.Expr) group {
-	switch e := seen(e).(type) {
+	switch e := stripHiddenCasts(e).(type) {
 	case *expr.Call:
 		o := operatorOf(e)
 		switch {
@@ -144,13 +144,13 @@ func operatorOf(e *expr.Call) *expr.Operator {
 	return expr.OperatorOf(e.Func)
 }
 
-// bare reports whether child needs no parentheses under parent in pretty text.
-func bare(child, parent expr.Expr, right bool) bool {
-	child = seen(child)
+// needsNoParens reports whether child needs no parentheses under parent in pretty text.
+func needsNoParens(child, parent expr.Expr, right bool) bool {
+	child = stripHiddenCasts(child)
 	g := groupOf(child)
 	if g == castOf {
 		k := child.(*expr.Cast)
-		return parent == nil || New().castCalls(k.X.Type(), k.To) || bare(k.X, child, false)
+		return parent == nil || New().castCalls(k.X.Type(), k.To) || needsNoParens(k.X, child, false)
 	}
 	if g == atom || parent == nil {
 		return true
@@ -192,14 +192,14 @@ func bare(child, parent expr.Expr, right bool) bool {
 func (d *deparser) expr(e, parent expr.Expr) { d.operand(e, parent, false) }
 
 func (d *deparser) operand(e, parent expr.Expr, right bool) {
-	if d.collated(e, parent) || d.collated(seen(e), parent) {
+	if d.collated(e, parent) || d.collated(stripHiddenCasts(e), parent) {
 		return
 	}
-	e = seen(e)
+	e = stripHiddenCasts(e)
 	g := groupOf(e)
 	parens := g != atom && g != castOf
 	if d.pretty {
-		parens = !bare(e, parent, right)
+		parens = !needsNoParens(e, parent, right)
 	}
 	if parens {
 		d.b.WriteByte('(')

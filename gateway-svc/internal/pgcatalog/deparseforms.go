@@ -62,7 +62,7 @@ func nullIf(e *expr.Case) *expr.Call {
 	eq, _ := e.Whens[0].Cond.(*expr.Call)
 	then, _ := e.Whens[0].Then.(*expr.Const)
 	if eq == nil || then == nil || !then.Value.IsNull() || operatorOf(eq) == nil || operatorOf(eq).Name != "=" ||
-		!slices.Equal(expr.Append(nil, seen(eq.Args[0])), expr.Append(nil, seen(e.Else))) {
+		!slices.Equal(expr.Append(nil, stripHiddenCasts(eq.Args[0])), expr.Append(nil, stripHiddenCasts(e.Else))) {
 		return nil
 	}
 	return eq
@@ -78,7 +78,7 @@ func (d *deparser) quantified(e *expr.Quantified) {
 		word = " ALL ("
 	}
 	d.expr(e.X, e)
-	d.around(" "+o.Name+word, spelledOut(e.Array), ")")
+	d.around(" "+o.Name+word, arrayAsList(e.Array), ")")
 }
 
 func (d *deparser) subscript(e *expr.Subscript) {
@@ -162,9 +162,9 @@ func callsExtension(e expr.Expr) (calls bool) {
 	return calls
 }
 
-// behindDefault returns an expression in a form that is valid after DEFAULT, where constructs such
+// afterDefault returns an expression in a form that is valid after DEFAULT, where constructs such
 // as IS NULL and AT TIME ZONE need parentheses.
-func behindDefault(s string) string {
+func afterDefault(s string) string {
 	if _, err := sql.ParseOne("CREATE TABLE t (c int DEFAULT " + s + ")"); err != nil {
 		return "(" + s + ")"
 	}

@@ -57,9 +57,9 @@ func (d *deparser) around(before string, e expr.Expr, after string) {
 	d.b.WriteString(after)
 }
 
-// spelledOut turns the constant array of an ANY into an ARRAY[...] list. A dump turns an IN list
+// arrayAsList turns the constant array of an ANY into an ARRAY[...] list. A dump turns an IN list
 // into such an array, and this keeps the text the same after a restore.
-func spelledOut(e expr.Expr) expr.Expr {
+func arrayAsList(e expr.Expr) expr.Expr {
 	k, ok := e.(*expr.Const)
 	if !ok || k.Value.IsNull() || len(value.ArrayDims(k.Value)) != 1 {
 		return e

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/expr/extension"
 )
 
-func extensions(m *maker) error {
+func extensions(m *rowGenerator) error {
 	for _, known := range extension.All {
 		e := catalog.Extensions.Get(m.v.Snapshot, known.Name)
 		if e == nil {
@@ -22,7 +22,7 @@ func extensions(m *maker) error {
 	return nil
 }
 
-func availableExtensions(m *maker) error {
+func availableExtensions(m *rowGenerator) error {
 	for _, e := range extension.All {
 		r := cols{"name": e.Name, "default_version": e.Version, "comment": e.Comment}
 		if catalog.Extensions.Get(m.v.Snapshot, e.Name) != nil {

@@ -33,7 +33,7 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 	if parent == nil {
 		return ""
 	}
-	from, to := ends(k, parent)
+	from, to := foreignKeyColumns(k, parent)
 	s := "FOREIGN KEY " + columnNames(r.Child, from) + " REFERENCES " + o.RegName(value.Regclass, uint32(parent.ID)) + columnNames(parent, to)
 	if k.MatchFull {
 		s += " MATCH FULL"
@@ -54,9 +54,9 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 	return s
 }
 
-// ends returns the referencing and the referenced columns of a foreign key, in the order of its
+// foreignKeyColumns returns the referencing and the referenced columns of a foreign key, in the order of its
 // definition.
-func ends(k *catalog.ForeignKey, parent *catalog.Collection) (from, to []uint32) {
+func foreignKeyColumns(k *catalog.ForeignKey, parent *catalog.Collection) (from, to []uint32) {
 	return catalog.AsWritten(k, k.Columns), catalog.AsWritten(k, k.ParentColumns(parent))
 }
 

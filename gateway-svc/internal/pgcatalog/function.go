@@ -9,7 +9,7 @@ import (
 const internalLanguage = 12
 
 // functions generates the rows of pg_proc for the functions of package expr.
-func functions(m *maker) error {
+func functions(m *rowGenerator) error {
 	for _, f := range expr.Functions() {
 		args := make([]int64, len(f.Args))
 		for i, t := range f.Args {
@@ -42,7 +42,7 @@ func functions(m *maker) error {
 	return nil
 }
 
-func aggregates(m *maker) error {
+func aggregates(m *rowGenerator) error {
 	for _, f := range expr.Functions() {
 		if f.Kind != expr.KindAggregate {
 			continue
@@ -61,7 +61,7 @@ func aggregates(m *maker) error {
 	return nil
 }
 
-func operators(m *maker) error {
+func operators(m *rowGenerator) error {
 	for _, o := range expr.Operators() {
 		joinable := o.Name == "=" && o.Commutator != 0
 		c := cols{
@@ -98,7 +98,7 @@ func allFunctions() *functionTable { return New().functions() }
 
 func (s *Schema) readFunctions() *functionTable {
 	t := s.named("pg_proc")
-	t.once.Do(t.fix)
+	t.once.Do(t.computeFixedRows)
 	all := &functionTable{byID: map[uint32]*function{}, byName: map[string][]*function{}}
 	for _, r := range t.rows {
 		f := &function{

@@ -28,16 +28,16 @@ func (o *Objects) rights() *security.Rights {
 	return noRights
 }
 
-// me returns the current role, or nil if there is none.
-func (o *Objects) me() *security.Role {
+// currentRole returns the current role, or nil if there is none.
+func (o *Objects) currentRole() *security.Role {
 	if o.s == nil {
 		return nil
 	}
 	return o.rights().Role(o.s.User())
 }
 
-// guarded is an object on which roles can have privileges.
-type guarded struct {
+// securable is an object on which roles can have privileges.
+type securable struct {
 	catalog.Object
 	owner string
 	// fixed holds the grants on a system object, which no statement can change. It is nil for other
@@ -45,32 +45,32 @@ type guarded struct {
 	fixed []catalog.Grant
 }
 
-func guardedRelation(c *catalog.Collection) guarded {
-	return guarded{Object: c.Object(), owner: c.Owner}
+func relationSecurable(c *catalog.Collection) securable {
+	return securable{Object: c.Object(), owner: c.Owner}
 }
-func guardedType(t *catalog.Type) guarded { return guarded{Object: t.Object(), owner: t.Owner} }
+func typeSecurable(t *catalog.Type) securable { return securable{Object: t.Object(), owner: t.Owner} }
 
-func guardedFunction(oid uint32) guarded {
-	return guarded{Object: catalog.Object{Kind: catalog.FunctionObject, ID: catalog.ID(oid)}}
-}
-
-func guardedDatabase(snap *catalog.Snapshot) guarded {
-	return guarded{Object: catalog.Database, owner: snap.DatabaseOwner()}
+func functionSecurable(oid uint32) securable {
+	return securable{Object: catalog.Object{Kind: catalog.FunctionObject, ID: catalog.ID(oid)}}
 }
 
-// guardedSchema returns the privilege object for a schema, which must exist.
-func guardedSchema(snap *catalog.Snapshot, name string) guarded {
+func databaseSecurable(snap *catalog.Snapshot) securable {
+	return securable{Object: catalog.Database, owner: snap.DatabaseOwner()}
+}
+
+// schemaSecurable returns the privilege object for a schema, which must exist.
+func schemaSecurable(snap *catalog.Snapshot, name string) securable {
 	if s := snap.SchemaNamed(name); s != nil {
-		return guarded{Object: s.Object(), owner: s.Owner}
+		return securable{Object: s.Object(), owner: s.Owner}
 	}
-	return ofSystem(catalog.SchemaObject, catalog.ID(systemSchemaOID(name)), catalog.UsageRight)
+	return systemSecurable(catalog.SchemaObject, catalog.ID(systemSchemaOID(name)), catalog.UsageRight)
 }
 
-// ofSystem returns a system object, which the first superuser owns and on which PUBLIC has the
+// systemSecurable returns a system object, which the first superuser owns and on which PUBLIC has the
 // given privileges.
-func ofSystem(kind catalog.ObjectKind, id catalog.ID, public catalog.Privileges) guarded {
+func systemSecurable(kind catalog.ObjectKind, id catalog.ID, public catalog.Privileges) securable {
 	all, _ := kind.Privileges()
-	g := guarded{Object: catalog.Object{Kind: kind, ID: id}, fixed: []catalog.Grant{{Grantee: firstSuperuser, Grantor: firstSuperuser, Privileges: all}}}
+	g := securable{Object: catalog.Object{Kind: kind, ID: id}, fixed: []catalog.Grant{{Grantee: firstSuperuser, Grantor: firstSuperuser, Privileges: all}}}
 	if public != 0 {
 		g.fixed = append(g.fixed, catalog.Grant{Grantee: catalog.Everybody, Grantor: firstSuperuser, Privileges: public})
 	}
@@ -83,11 +83,11 @@ var restricted = []string{
 	"pg_replication_origin_status", "pg_shadow", "pg_statistic", "pg_statistic_ext_data", "pg_user_mapping",
 }
 
-func (t *table) guarded() guarded {
+func (t *table) securable() securable {
 	if t.restricted {
-		return ofSystem(catalog.TableObject, t.id, 0)
+		return systemSecurable(catalog.TableObject, t.id, 0)
 	}
-	return ofSystem(catalog.TableObject, t.id, catalog.SelectRight)
+	return systemSecurable(catalog.TableObject, t.id, catalog.SelectRight)
 }
 
 // Refuses returns an error if role may not read the table.
@@ -105,43 +105,43 @@ func denied(kind, name string) error {
 	return dberr.New(dberr.InsufficientPrivilege, "permission denied for %s %s", kind, name)
 }
 
-func (g guarded) column(id uint32) guarded {
+func (g securable) column(id uint32) securable {
 	g.Column = id
 	return g
 }
 
-// held returns the privileges of a role on an object, and those that it may grant. The privileges
+// heldPrivileges returns the privileges of a role on an object, and those that it may grant. The privileges
 // on a column include those on its table.
-func (o *Objects) held(role *security.Role, g guarded) (has, grantable catalog.Privileges) {
+func (o *Objects) heldPrivileges(role *security.Role, g securable) (has, grantable catalog.Privileges) {
 	switch rights := o.rights(); {
 	case role != nil && role.Superuser:
 		return ^catalog.Privileges(0), ^catalog.Privileges(0)
 	case g.fixed != nil:
 		return role.Granted(g.fixed)
 	case g.Column != 0:
-		has, grantable = o.held(role, g.column(0))
+		has, grantable = o.heldPrivileges(role, g.column(0))
 		fallthrough
 	default:
 		return has | rights.Privileges(role, g.Object, g.owner), grantable | rights.Grantable(role, g.Object, g.owner)
 	}
 }
 
-// may reports whether the current role has at least one of the given privileges.
-func (o *Objects) may(g guarded, some catalog.Privileges) bool {
-	has, _ := o.held(o.me(), g)
+// hasAnyPrivilege reports whether the current role has at least one of the given privileges.
+func (o *Objects) hasAnyPrivilege(g securable, some catalog.Privileges) bool {
+	has, _ := o.heldPrivileges(o.currentRole(), g)
 	return has&some != 0
 }
 
-// mayUse returns an error unless the current role may look up names in the schema.
-func (o *Objects) mayUse(schema string) error {
-	if !o.rights().MayUse(o.snap, o.me(), schema) {
+// checkSchemaUsage returns an error unless the current role may look up names in the schema.
+func (o *Objects) checkSchemaUsage(schema string) error {
+	if !o.rights().MayUse(o.snap, o.currentRole(), schema) {
 		return denied("schema", schema)
 	}
 	return nil
 }
 
 // grants returns the grants on an object.
-func (o *Objects) grants(g guarded) []catalog.Grant {
+func (o *Objects) grants(g securable) []catalog.Grant {
 	if g.fixed != nil {
 		return g.fixed
 	}
@@ -150,16 +150,16 @@ func (o *Objects) grants(g guarded) []catalog.Grant {
 
 // aclOf returns the value of an ACL column such as relacl. It is NULL as long as the grants are
 // those that acldefault returns.
-func (o *Objects) aclOf(g guarded) value.Value {
+func (o *Objects) aclOf(g securable) value.Value {
 	acl := catalog.ACLs.Get(o.snap, g.Key())
-	if acl == nil && !g.peculiar() || acl != nil && g.Column != 0 && len(acl.Grants) == 0 {
+	if acl == nil && !g.hasSpecialInitialGrants() || acl != nil && g.Column != 0 && len(acl.Grants) == 0 {
 		return value.Value{}
 	}
 	return o.acl(o.grants(g))
 }
 
-// peculiar reports whether an object's initial grants differ from the default for its kind.
-func (g guarded) peculiar() bool {
+// hasSpecialInitialGrants reports whether an object's initial grants differ from the default for its kind.
+func (g securable) hasSpecialInitialGrants() bool {
 	_, usual := g.Kind.Privileges()
 	_, public := g.FirstPrivileges()
 	return g.fixed != nil || g.Column == 0 && public != usual
@@ -167,22 +167,22 @@ func (g guarded) peculiar() bool {
 
 // withACLs wraps out to fill in the ACL column of a table's fixed rows. ACLs cannot be precomputed,
 // because they contain role names, which can change.
-func (m *maker) withACLs(out func([]value.Value) error) func([]value.Value) error {
+func (m *rowGenerator) withACLs(out func([]value.Value) error) func([]value.Value) error {
 	o, column := m.objects(), ""
 	var acl func(oid uint32) value.Value
 	switch m.t.name {
 	case "pg_namespace":
 		column, acl = "nspacl", func(oid uint32) value.Value {
-			return o.aclOf(ofSystem(catalog.SchemaObject, catalog.ID(oid), catalog.UsageRight))
+			return o.aclOf(systemSecurable(catalog.SchemaObject, catalog.ID(oid), catalog.UsageRight))
 		}
 	case "pg_proc":
-		column, acl = "proacl", func(oid uint32) value.Value { return o.aclOf(guardedFunction(oid)) }
+		column, acl = "proacl", func(oid uint32) value.Value { return o.aclOf(functionSecurable(oid)) }
 	case "pg_class":
 		made := map[bool]value.Value{}
 		column, acl = "relacl", func(oid uint32) value.Value {
 			t := m.t.of.byID[catalog.ID(oid)]
 			if made[t.restricted].IsNull() {
-				made[t.restricted] = o.aclOf(t.guarded())
+				made[t.restricted] = o.aclOf(t.securable())
 			}
 			return made[t.restricted]
 		}
@@ -197,13 +197,13 @@ func (m *maker) withACLs(out func([]value.Value) error) func([]value.Value) erro
 	}
 }
 
-// firstPrivileges generates the rows of pg_init_privs. pg_dump uses them to omit the grants that a
+// initialPrivileges generates the rows of pg_init_privs. pg_dump uses them to omit the grants that a
 // new database already has.
-func firstPrivileges(m *maker) error {
+func initialPrivileges(m *rowGenerator) error {
 	o, snap := m.objects(), m.v.Snapshot
 	var rows []cols
-	add := func(class string, g guarded) {
-		if !g.peculiar() {
+	add := func(class string, g securable) {
+		if !g.hasSpecialInitialGrants() {
 			return
 		}
 		grants := g.fixed
@@ -213,23 +213,23 @@ func firstPrivileges(m *maker) error {
 		rows = append(rows, cols{"objoid": g.ID, "classoid": m.t.of.named(class).id, "privtype": "i", "initprivs": o.acl(grants)})
 	}
 	for _, name := range append(schemas(snap), pgCatalog) {
-		add("pg_namespace", guardedSchema(snap, name))
+		add("pg_namespace", schemaSecurable(snap, name))
 	}
 	for _, t := range m.t.of.list {
 		if t.schema == pgCatalog {
-			add("pg_class", t.guarded())
+			add("pg_class", t.securable())
 		}
 	}
 	for oid := range allFunctions().byID {
-		add("pg_proc", guardedFunction(oid))
+		add("pg_proc", functionSecurable(oid))
 	}
 	return m.emitEach(rows...)
 }
 
 // owns reports whether the current role has the privileges of the given owner.
-func (m *maker) owns(owner string) bool {
+func (m *rowGenerator) owns(owner string) bool {
 	o := m.objects()
-	return o.rights().Owns(o.me(), owner)
+	return o.rights().Owns(o.currentRole(), owner)
 }
 
 // anyRight is the privilege set for rows that are shown to a role with any privilege on the object.
@@ -239,20 +239,20 @@ const (
 	anyButSelect = anyRight &^ catalog.SelectRight
 )
 
-// sees reports whether information_schema shows an object to the current role: the role must own it
+// canSee reports whether information_schema shows an object to the current role: the role must own it
 // or have one of the given privileges.
-func (m *maker) sees(g guarded, some catalog.Privileges) bool {
-	return g.fixed == nil && m.owns(g.owner) || m.objects().may(g, some)
+func (m *rowGenerator) canSee(g securable, some catalog.Privileges) bool {
+	return g.fixed == nil && m.owns(g.owner) || m.objects().hasAnyPrivilege(g, some)
 }
 
-func (m *maker) seesColumn(c *catalog.Collection, id uint32) bool {
-	return m.sees(guardedRelation(c).column(id), catalog.ColumnRights)
+func (m *rowGenerator) canSeeColumn(c *catalog.Collection, id uint32) bool {
+	return m.canSee(relationSecurable(c).column(id), catalog.ColumnRights)
 }
 
-// seesRelation is like canSee, but a privilege on one column is enough.
-func (m *maker) seesRelation(c *catalog.Collection, some catalog.Privileges) bool {
-	g := guardedRelation(c)
-	return m.sees(g, some) || slices.ContainsFunc(c.Columns, func(col catalog.Column) bool {
-		return m.objects().may(g.column(col.ID), some&catalog.ColumnRights)
+// canSeeRelation is like canSee, but a privilege on one column is enough.
+func (m *rowGenerator) canSeeRelation(c *catalog.Collection, some catalog.Privileges) bool {
+	g := relationSecurable(c)
+	return m.canSee(g, some) || slices.ContainsFunc(c.Columns, func(col catalog.Column) bool {
+		return m.objects().hasAnyPrivilege(g.column(col.ID), some&catalog.ColumnRights)
 	})
 }

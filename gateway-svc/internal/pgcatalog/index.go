@@ -105,9 +105,9 @@ const (
 	optionNullsFirst = 2
 )
 
-func indexes(m *maker) error {
+func indexes(m *rowGenerator) error {
 	column := "indrelid"
-	if _, ok := m.wanted("indexrelid"); ok {
+	if _, ok := m.requiredValue("indexrelid"); ok {
 		column = "indexrelid"
 	}
 	for _, c := range ofEngine(m.relationsWithIndexes(column), false) {
@@ -195,7 +195,7 @@ func isCall(s string) bool {
 	if open <= 0 || s[len(s)-1] != ')' || !isQualifiedName(s[:open]) {
 		return false
 	}
-	return closes(s[open:])
+	return isWrappedInParens(s[open:])
 }
 
 func isQualifiedName(s string) bool {

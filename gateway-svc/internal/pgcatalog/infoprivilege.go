@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-func infoEnabledRoles(m *maker) error {
+func infoEnabledRoles(m *rowGenerator) error {
 	var rows []cols
-	me := m.objects().me()
+	me := m.objects().currentRole()
 	for _, u := range m.v.Snapshot.Roles() {
 		if me.Inherits(u.ID) {
 			rows = append(rows, cols{"role_name": u.Name})
@@ -21,24 +21,24 @@ func infoEnabledRoles(m *maker) error {
 }
 
 // infoMemberships generates the rows of applicable_roles or administrable_role_authorizations.
-func infoMemberships(m *maker) error {
+func infoMemberships(m *rowGenerator) error {
 	o, snap := m.objects(), m.v.Snapshot
 	owner := &catalog.Membership{Member: snap.OwnerID(snap.DatabaseOwner()), Role: catalog.DatabaseOwner}
 	var rows []cols
 	for _, x := range append(snap.Memberships(), owner) {
-		if o.me().Inherits(x.Member) && (x.Admin || m.t.name == "applicable_roles") {
+		if o.currentRole().Inherits(x.Member) && (x.Admin || m.t.name == "applicable_roles") {
 			rows = append(rows, cols{"grantee": o.RoleName(uint32(x.Member)), "role_name": o.RoleName(uint32(x.Role)), "is_grantable": yesNo(x.Admin)})
 		}
 	}
 	return m.emitEach(rows...)
 }
 
-// granted returns one row for each privilege of some in the grants whose grantor or grantee is a
+// privilegeRows returns one row for each privilege of some in the grants whose grantor or grantee is a
 // role that the current role inherits. Each row also has the columns in on, which identify the
 // object. Views whose names do not start with role_ also include grants to PUBLIC.
-func (m *maker) granted(grants []catalog.Grant, owner string, some catalog.Privileges, on cols) (rows []cols) {
+func (m *rowGenerator) privilegeRows(grants []catalog.Grant, owner string, some catalog.Privileges, on cols) (rows []cols) {
 	o := m.objects()
-	me, ownerID := o.me(), m.v.Snapshot.OwnerID(owner)
+	me, ownerID := o.currentRole(), m.v.Snapshot.OwnerID(owner)
 	for _, g := range grants {
 		grantee, shown := o.RoleName(uint32(g.Grantee)), me.Inherits(g.Grantee)
 		owns := o.rights().Role(grantee).Inherits(ownerID)
@@ -48,7 +48,7 @@ func (m *maker) granted(grants []catalog.Grant, owner string, some catalog.Privi
 		if !shown && !me.Inherits(g.Grantor) {
 			continue
 		}
-		for _, p := range singly(g.Privileges & some) {
+		for _, p := range splitPrivileges(g.Privileges & some) {
 			r := cols{
 				"grantor": o.RoleName(uint32(g.Grantor)), "grantee": grantee,
 				"privilege_type": privilegeName(p), "is_grantable": yesNo(owns || g.Grantable&p != 0),
@@ -60,15 +60,15 @@ func (m *maker) granted(grants []catalog.Grant, owner string, some catalog.Privi
 	return rows
 }
 
-// named returns the catalog, schema and name columns that identify an object.
-func (m *maker) named(prefix, schema, name string) cols {
+// nameColumns returns the catalog, schema and name columns that identify an object.
+func (m *rowGenerator) nameColumns(prefix, schema, name string) cols {
 	return cols{prefix + "_catalog": m.database(), prefix + "_schema": schema, prefix + "_name": name}
 }
 
-// eachGuardedTable emits the result of rows for each table and view that the query may select.
-func (m *maker) eachGuardedTable(rows func(oid uint32, r relationName) []cols) (err error) {
+// eachSecurableTable emits the result of rows for each table and view that the query may select.
+func (m *rowGenerator) eachSecurableTable(rows func(oid uint32, r relationName) []cols) (err error) {
 	add := func(id catalog.ID, r relationName) {
-		if err == nil && m.mayBe("table_name", r.name) && m.mayBe("table_schema", r.schema) {
+		if err == nil && m.mayMatch("table_name", r.name) && m.mayMatch("table_schema", r.schema) {
 			err = m.emitEach(rows(uint32(id), r)...)
 		}
 	}
@@ -81,11 +81,11 @@ func (m *maker) eachGuardedTable(rows func(oid uint32, r relationName) []cols) (
 	return err
 }
 
-func infoTablePrivileges(m *maker) error {
+func infoTablePrivileges(m *rowGenerator) error {
 	o := m.objects()
-	return m.eachGuardedTable(func(oid uint32, r relationName) []cols {
-		g, _ := o.guardedParts(oid, r)
-		rows := m.granted(o.grants(g), g.owner, anyRight, m.named("table", r.schema, r.name))
+	return m.eachSecurableTable(func(oid uint32, r relationName) []cols {
+		g, _ := o.securableWithColumns(oid, r)
+		rows := m.privilegeRows(o.grants(g), g.owner, anyRight, m.nameColumns("table", r.schema, r.name))
 		for _, row := range rows {
 			row["with_hierarchy"] = yesNo(row["privilege_type"] == "SELECT")
 		}
@@ -95,15 +95,15 @@ func infoTablePrivileges(m *maker) error {
 
 // infoColumnPrivileges generates the column privileges. A privilege on a table is listed for each
 // of its columns.
-func infoColumnPrivileges(m *maker) error {
+func infoColumnPrivileges(m *rowGenerator) error {
 	o := m.objects()
-	return m.eachGuardedTable(func(oid uint32, r relationName) (rows []cols) {
-		g, columns := o.guardedParts(oid, r)
+	return m.eachSecurableTable(func(oid uint32, r relationName) (rows []cols) {
+		g, columns := o.securableWithColumns(oid, r)
 		for _, id := range slices.Sorted(maps.Keys(columns)) {
-			on := m.named("table", r.schema, r.name)
+			on := m.nameColumns("table", r.schema, r.name)
 			on["column_name"] = columns[id]
-			whole := m.granted(o.grants(g), g.owner, catalog.ColumnRights, on)
-			own := slices.DeleteFunc(m.granted(o.grants(g.column(id)), g.owner, catalog.ColumnRights, on), func(row cols) bool {
+			whole := m.privilegeRows(o.grants(g), g.owner, catalog.ColumnRights, on)
+			own := slices.DeleteFunc(m.privilegeRows(o.grants(g.column(id)), g.owner, catalog.ColumnRights, on), func(row cols) bool {
 				return slices.ContainsFunc(whole, func(other cols) bool { return maps.Equal(row, other) })
 			})
 			rows = append(append(rows, whole...), own...)
@@ -114,12 +114,12 @@ func infoColumnPrivileges(m *maker) error {
 
 // infoUsagePrivileges generates the USAGE privileges on collations, which are granted to PUBLIC,
 // and on domains and sequences.
-func infoUsagePrivileges(m *maker) error {
+func infoUsagePrivileges(m *rowGenerator) error {
 	var rows []cols
 	add := func(kind, schema, name, owner string, grants []catalog.Grant) {
-		on := m.named("object", schema, name)
+		on := m.nameColumns("object", schema, name)
 		on["object_type"] = kind
-		rows = append(rows, m.granted(grants, owner, catalog.UsageRight, on)...)
+		rows = append(rows, m.privilegeRows(grants, owner, catalog.UsageRight, on)...)
 	}
 	for _, name := range collationNames {
 		add("COLLATION", pgCatalog, name, "", []catalog.Grant{{Grantor: firstSuperuser, Privileges: catalog.UsageRight}})
@@ -139,7 +139,7 @@ func infoUsagePrivileges(m *maker) error {
 }
 
 // infoTypePrivileges generates the privileges on composite types and table row types.
-func infoTypePrivileges(m *maker) error {
+func infoTypePrivileges(m *rowGenerator) error {
 	all := catalog.Types.All(m.v.Snapshot)
 	for _, c := range m.collections("") {
 		all = append(all, c.RowType())
@@ -147,21 +147,21 @@ func infoTypePrivileges(m *maker) error {
 	var rows []cols
 	for _, t := range all {
 		if t != nil && t.Form == catalog.Composite {
-			on := m.named("udt", t.Schema, t.Name)
+			on := m.nameColumns("udt", t.Schema, t.Name)
 			on["privilege_type"] = "TYPE USAGE"
-			rows = append(rows, m.granted(m.v.Snapshot.Grants(t.Object(), t.Owner), t.Owner, anyRight, on)...)
+			rows = append(rows, m.privilegeRows(m.v.Snapshot.Grants(t.Object(), t.Owner), t.Owner, anyRight, on)...)
 		}
 	}
 	return m.emitEach(rows...)
 }
 
-func infoRoutinePrivileges(m *maker) error {
+func infoRoutinePrivileges(m *rowGenerator) error {
 	var rows []cols
 	for _, f := range expr.Functions() {
-		if m.mayBe("routine_name", f.Name) && m.mayBe("routine_schema", pgCatalog) {
-			on := m.named("routine", pgCatalog, f.Name)
-			maps.Copy(on, m.named("specific", pgCatalog, specificName(f)))
-			rows = append(rows, m.granted(m.objects().grants(guardedFunction(uint32(f.ID))), "", anyRight, on)...)
+		if m.mayMatch("routine_name", f.Name) && m.mayMatch("routine_schema", pgCatalog) {
+			on := m.nameColumns("routine", pgCatalog, f.Name)
+			maps.Copy(on, m.nameColumns("specific", pgCatalog, specificName(f)))
+			rows = append(rows, m.privilegeRows(m.objects().grants(functionSecurable(uint32(f.ID))), "", anyRight, on)...)
 		}
 	}
 	return m.emitEach(rows...)

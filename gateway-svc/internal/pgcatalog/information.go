@@ -18,27 +18,27 @@ func yesNo(b bool) string {
 	return "NO"
 }
 
-func infoCatalogName(m *maker) error { return m.emit(cols{"catalog_name": m.database()}) }
+func infoCatalogName(m *rowGenerator) error { return m.emit(cols{"catalog_name": m.database()}) }
 
-func infoSchemata(m *maker) error {
+func infoSchemata(m *rowGenerator) error {
 	var rows []cols
 	for _, s := range append([]string{information, pgCatalog}, schemas(m.v.Snapshot)...) {
-		if g := guardedSchema(m.v.Snapshot, s); m.sees(g, anyRight) {
+		if g := schemaSecurable(m.v.Snapshot, s); m.canSee(g, anyRight) {
 			rows = append(rows, cols{"catalog_name": m.database(), "schema_name": s, "schema_owner": m.ownerName(g.owner)})
 		}
 	}
 	return m.emitEach(rows...)
 }
 
-// systemSeen returns the system tables that the current role may read.
-func (m *maker) systemSeen() []*table {
-	me := m.objects().me()
+// readableSystemTables returns the system tables that the current role may read.
+func (m *rowGenerator) readableSystemTables() []*table {
+	me := m.objects().currentRole()
 	return slices.DeleteFunc(slices.Clone(m.t.of.list), func(t *table) bool { return t.Refuses(me) != nil })
 }
 
-func infoTables(m *maker) error {
+func infoTables(m *rowGenerator) error {
 	add := func(schema, name, typ string, writable bool) error {
-		if !m.mayBe("table_name", name) || !m.mayBe("table_schema", schema) {
+		if !m.mayMatch("table_name", name) || !m.mayMatch("table_schema", schema) {
 			return nil
 		}
 		if catalog.IsTemp(schema) {
@@ -49,7 +49,7 @@ func infoTables(m *maker) error {
 			"is_insertable_into": yesNo(writable), "is_typed": "NO",
 		})
 	}
-	for _, t := range m.systemSeen() {
+	for _, t := range m.readableSystemTables() {
 		typ := "BASE TABLE"
 		if t.kind == "v" {
 			typ = "VIEW"
@@ -59,7 +59,7 @@ func infoTables(m *maker) error {
 		}
 	}
 	for _, c := range append(m.ofKind("", "view"), m.ofKind("", "table")...) {
-		if !m.mayBe("table_name", c.Name) || !m.seesRelation(c, anyRight) {
+		if !m.mayMatch("table_name", c.Name) || !m.canSeeRelation(c, anyRight) {
 			continue
 		}
 		typ, writable := "BASE TABLE", true
@@ -75,9 +75,9 @@ func infoTables(m *maker) error {
 
 // infoViews generates the rows of information_schema.views, for system views and user-defined
 // views.
-func infoViews(m *maker) error {
-	for _, t := range m.systemSeen() {
-		if t.kind != "v" || !m.mayBe("table_schema", t.schema) {
+func infoViews(m *rowGenerator) error {
+	for _, t := range m.readableSystemTables() {
+		if t.kind != "v" || !m.mayMatch("table_schema", t.schema) {
 			continue
 		}
 		err := m.emit(cols{
@@ -92,9 +92,9 @@ func infoViews(m *maker) error {
 	return infoUserViews(m)
 }
 
-func infoColumns(m *maker) error {
-	for _, t := range m.systemSeen() {
-		if !m.mayBe("table_name", t.name) || !m.mayBe("table_schema", t.schema) {
+func infoColumns(m *rowGenerator) error {
+	for _, t := range m.readableSystemTables() {
+		if !m.mayMatch("table_name", t.name) || !m.mayMatch("table_schema", t.schema) {
 			continue
 		}
 		for i, c := range t.columns {
@@ -106,12 +106,12 @@ func infoColumns(m *maker) error {
 		}
 	}
 	for _, c := range m.ofKind("", "table", "view") {
-		if !m.mayBe("table_name", c.Name) || !m.mayBe("table_schema", c.Schema) {
+		if !m.mayMatch("table_name", c.Name) || !m.mayMatch("table_schema", c.Schema) {
 			continue
 		}
 		for i := range c.Columns {
 			col := &c.Columns[i]
-			if col.State != catalog.Public || !m.seesColumn(c, col.ID) {
+			if col.State != catalog.Public || !m.canSeeColumn(c, col.ID) {
 				continue
 			}
 			r := m.column(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
@@ -126,7 +126,7 @@ func infoColumns(m *maker) error {
 			case defaultOf(col) != nil:
 				r["column_default"] = m.defaultText(c, col, false)
 			case col.Identity != catalog.NoIdentity:
-				m.identity(r, col)
+				m.describeIdentity(r, col)
 			}
 			if err := m.emit(r); err != nil {
 				return err
@@ -137,7 +137,7 @@ func infoColumns(m *maker) error {
 }
 
 // column returns a row of information_schema.columns.
-func (m *maker) column(schema, table string, number int, name string, t value.Type, notNull bool) cols {
+func (m *rowGenerator) column(schema, table string, number int, name string, t value.Type, notNull bool) cols {
 	r := cols{
 		"table_catalog": m.database(), "table_schema": schema, "table_name": table, "column_name": name,
 		"ordinal_position": number, "is_nullable": yesNo(!notNull), "is_self_referencing": "NO", "is_identity": "NO",
@@ -213,9 +213,9 @@ type constraint struct {
 	parent  *catalog.Collection // the table that foreign references
 }
 
-// over returns the table and columns that constraint_column_usage lists for the constraint. For a
+// usedColumns returns the table and columns that constraint_column_usage lists for the constraint. For a
 // foreign key, they are the referenced ones.
-func (k *constraint) over() (*catalog.Collection, []int64) {
+func (k *constraint) usedColumns() (*catalog.Collection, []int64) {
 	if k.foreign != nil {
 		return k.parent, numbers(k.foreign.ParentColumns(k.parent))
 	}
@@ -224,9 +224,9 @@ func (k *constraint) over() (*catalog.Collection, []int64) {
 
 // eachConstraint calls f for the constraints of all tables. If nulls is set, it includes NOT NULL
 // constraints, which information_schema shows as CHECK constraints.
-func eachConstraint(m *maker, nulls bool, f func(k *constraint) error) error {
+func eachConstraint(m *rowGenerator, nulls bool, f func(k *constraint) error) error {
 	for _, c := range m.collections("") {
-		if !m.mayBe("table_name", c.Name) || !m.mayBe("table_schema", c.Schema) {
+		if !m.mayMatch("table_name", c.Name) || !m.mayMatch("table_schema", c.Schema) {
 			continue
 		}
 		var all []constraint
@@ -269,9 +269,9 @@ func eachConstraint(m *maker, nulls bool, f func(k *constraint) error) error {
 	return nil
 }
 
-func infoConstraints(m *maker) error {
+func infoConstraints(m *rowGenerator) error {
 	return eachConstraint(m, true, func(k *constraint) error {
-		if !m.seesRelation(k.table, anyButSelect) {
+		if !m.canSeeRelation(k.table, anyButSelect) {
 			return nil
 		}
 		r := cols{
@@ -290,7 +290,7 @@ func infoConstraints(m *maker) error {
 	})
 }
 
-func infoChecks(m *maker) error {
+func infoChecks(m *rowGenerator) error {
 	return eachConstraint(m, true, func(k *constraint) error {
 		if k.kind != "CHECK" || !m.owns(k.table.Owner) {
 			return nil
@@ -302,13 +302,13 @@ func infoChecks(m *maker) error {
 	})
 }
 
-func infoKeyColumns(m *maker) error {
+func infoKeyColumns(m *rowGenerator) error {
 	return eachConstraint(m, false, func(k *constraint) error {
 		if k.index == nil && k.foreign == nil {
 			return nil
 		}
 		for i, id := range k.columns {
-			if !m.seesColumn(k.table, uint32(id)) {
+			if !m.canSeeColumn(k.table, uint32(id)) {
 				continue
 			}
 			r := cols{
@@ -334,9 +334,9 @@ func columnName(c *catalog.Collection, id int64) string {
 	return ""
 }
 
-func infoConstraintColumns(m *maker) error {
+func infoConstraintColumns(m *rowGenerator) error {
 	return eachConstraint(m, false, func(k *constraint) error {
-		table, columns := k.over()
+		table, columns := k.usedColumns()
 		if !m.owns(table.Owner) {
 			return nil
 		}
@@ -354,9 +354,9 @@ func infoConstraintColumns(m *maker) error {
 	})
 }
 
-func infoConstraintTables(m *maker) error {
+func infoConstraintTables(m *rowGenerator) error {
 	return eachConstraint(m, false, func(k *constraint) error {
-		table, _ := k.over()
+		table, _ := k.usedColumns()
 		if k.index == nil && k.foreign == nil || !m.owns(table.Owner) {
 			return nil
 		}
@@ -367,9 +367,9 @@ func infoConstraintTables(m *maker) error {
 	})
 }
 
-func infoReferences(m *maker) error {
+func infoReferences(m *rowGenerator) error {
 	return eachConstraint(m, false, func(k *constraint) error {
-		if k.foreign == nil || !m.seesRelation(k.table, anyButSelect) {
+		if k.foreign == nil || !m.canSeeRelation(k.table, anyButSelect) {
 			return nil
 		}
 		match := "NONE"
@@ -389,7 +389,7 @@ func infoReferences(m *maker) error {
 	})
 }
 
-func infoCharacterSets(m *maker) error {
+func infoCharacterSets(m *rowGenerator) error {
 	return m.emit(cols{
 		"character_set_name": "UTF8", "character_repertoire": "UCS", "form_of_use": "UTF8",
 		"default_collate_catalog": m.database(), "default_collate_schema": pgCatalog, "default_collate_name": "C",
@@ -398,7 +398,7 @@ func infoCharacterSets(m *maker) error {
 
 var collationNames = []string{"default", "C", "POSIX", "ucs_basic"}
 
-func infoCollations(m *maker) error {
+func infoCollations(m *rowGenerator) error {
 	for _, name := range collationNames {
 		err := m.emit(cols{
 			"collation_catalog": m.database(), "collation_schema": pgCatalog, "collation_name": name, "pad_attribute": "NO PAD",
@@ -412,12 +412,12 @@ func infoCollations(m *maker) error {
 
 func specificName(f *expr.Overload) string { return f.Name + "_" + decimal(int(f.ID)) }
 
-func infoRoutines(m *maker) error {
+func infoRoutines(m *rowGenerator) error {
 	for _, f := range expr.Functions() {
-		if f.Kind == expr.KindAggregate || !m.mayBe("routine_name", f.Name) || !m.mayBe("routine_schema", pgCatalog) {
+		if f.Kind == expr.KindAggregate || !m.mayMatch("routine_name", f.Name) || !m.mayMatch("routine_schema", pgCatalog) {
 			continue
 		}
-		if !m.objects().may(guardedFunction(uint32(f.ID)), anyRight) {
+		if !m.objects().hasAnyPrivilege(functionSecurable(uint32(f.ID)), anyRight) {
 			continue
 		}
 		r := cols{
@@ -440,7 +440,7 @@ func infoRoutines(m *maker) error {
 	return nil
 }
 
-func sizing(m *maker) error {
+func sizing(m *rowGenerator) error {
 	for _, x := range []struct {
 		id   int
 		name string

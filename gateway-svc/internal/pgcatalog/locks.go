@@ -10,7 +10,7 @@ import (
 // lockRows generates the rows of pg_locks: the advisory locks of the cluster, and the locks on
 // tables that are involved in a LOCK TABLE. A lock that a session holds at both session and
 // transaction level is one row.
-func lockRows(m *maker) error {
+func lockRows(m *rowGenerator) error {
 	if m.v.C == nil {
 		return nil
 	}

@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// maker generates the rows of one table for one read. A row source calls emit for each row.
-type maker struct {
+// rowGenerator generates the rows of one table for one read. A row source calls emit for each row.
+type rowGenerator struct {
 	t     *table
 	v     *physical.VirtualCtx
 	out   func([]value.Value) error
@@ -25,7 +25,7 @@ type cols map[string]any
 
 // emit outputs a row with the given columns. The other columns are NULL, or zero if they are NOT
 // NULL.
-func (m *maker) emit(c cols) error {
+func (m *rowGenerator) emit(c cols) error {
 	copy(m.row, m.t.blank)
 	for name, v := range c {
 		i, ok := m.t.index[name]
@@ -89,8 +89,8 @@ func number(n int64, t value.Type) value.Value {
 	return value.NewInt(t.Kind, n)
 }
 
-// wanted returns the value that the query requires a column to equal, if there is one.
-func (m *maker) wanted(column string) (value.Value, bool) {
+// requiredValue returns the value that the query requires a column to equal, if there is one.
+func (m *rowGenerator) requiredValue(column string) (value.Value, bool) {
 	i, ok := m.t.index[column]
 	if !ok {
 		return value.Value{}, false
@@ -99,14 +99,14 @@ func (m *maker) wanted(column string) (value.Value, bool) {
 	return v, ok
 }
 
-// mayBe reports whether a row with the given text in a column can satisfy the query.
-func (m *maker) mayBe(column, text string) bool {
-	v, ok := m.wanted(column)
+// mayMatch reports whether a row with the given text in a column can satisfy the query.
+func (m *rowGenerator) mayMatch(column, text string) bool {
+	v, ok := m.requiredValue(column)
 	return !ok || v.Kind() != value.Name && v.Kind() != value.Text || v.Str() == text
 }
 
 // objects returns the Objects that resolves names for the session.
-func (m *maker) objects() *Objects {
+func (m *rowGenerator) objects() *Objects {
 	if m.names == nil {
 		o := &Objects{schema: New(), snap: m.v.Snapshot}
 		if m.v.C != nil {
@@ -122,12 +122,12 @@ func (m *maker) objects() *Objects {
 }
 
 // collections is like relations, but omits sequences.
-func (m *maker) collections(column string) []*catalog.Collection {
+func (m *rowGenerator) collections(column string) []*catalog.Collection {
 	return ofEngine(m.relations(column), false)
 }
 
 // sequences is like relations, but returns only sequences.
-func (m *maker) sequences(column string) []*catalog.Collection {
+func (m *rowGenerator) sequences(column string) []*catalog.Collection {
 	return ofEngine(m.relations(column), true)
 }
 
@@ -137,9 +137,9 @@ func ofEngine(all []*catalog.Collection, sequence bool) []*catalog.Collection {
 
 // relations returns the relations in use that the query may select. column is the table's column
 // that holds the relation's OID, or "" if there is none.
-func (m *maker) relations(column string) []*catalog.Collection {
+func (m *rowGenerator) relations(column string) []*catalog.Collection {
 	if column != "" {
-		if v, ok := m.wanted(column); ok && v.Kind() == value.OID {
+		if v, ok := m.requiredValue(column); ok && v.Kind() == value.OID {
 			c := m.v.Snapshot.Collection(catalog.ID(v.Int()))
 			if c == nil || c.Life != catalog.InUse {
 				return nil
@@ -147,13 +147,13 @@ func (m *maker) relations(column string) []*catalog.Collection {
 			return []*catalog.Collection{c}
 		}
 	}
-	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.hidden(c.Schema) })
+	return slices.DeleteFunc(m.v.Snapshot.Collections(), func(c *catalog.Collection) bool { return m.isHiddenSchema(c.Schema) })
 }
 
 // relationsWithIndexes is like relations for a column that may also hold the OID of an index. For
 // such an OID it returns the index's table.
-func (m *maker) relationsWithIndexes(column string) []*catalog.Collection {
-	if v, ok := m.wanted(column); ok && v.Kind() == value.OID {
+func (m *rowGenerator) relationsWithIndexes(column string) []*catalog.Collection {
+	if v, ok := m.requiredValue(column); ok && v.Kind() == value.OID {
 		if r, _ := m.objects().relation(uint32(v.Int())); r.index != nil {
 			return []*catalog.Collection{r.table}
 		}
@@ -162,7 +162,7 @@ func (m *maker) relationsWithIndexes(column string) []*catalog.Collection {
 }
 
 // database returns the name of the session's database.
-func (m *maker) database() string {
+func (m *rowGenerator) database() string {
 	if m.v.C != nil && m.v.C.Session != nil {
 		return m.v.C.Session.Database()
 	}

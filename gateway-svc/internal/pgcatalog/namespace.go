@@ -27,7 +27,7 @@ func schemas(snap *catalog.Snapshot) (all []string) {
 	return all
 }
 
-func systemNamespaces(m *maker) error {
+func systemNamespaces(m *rowGenerator) error {
 	if err := m.emit(cols{"oid": pgCatalogOID, "nspname": pgCatalog, "nspowner": firstSuperuser}); err != nil {
 		return err
 	}
@@ -42,15 +42,15 @@ func tempSchema(s any) string {
 	return ""
 }
 
-// hidden reports whether a schema is hidden from this table. information_schema hides the temporary
+// isHiddenSchema reports whether a schema is hidden from this table. information_schema hides the temporary
 // schemas of other sessions.
-func (m *maker) hidden(schema string) bool {
+func (m *rowGenerator) isHiddenSchema(schema string) bool {
 	return m.t.schema == information && catalog.IsTemp(schema) && (m.v.C == nil || schema != tempSchema(m.v.C.Session))
 }
 
 // markTemporary sets relpersistence in the emitted rows of pg_class whose schema is temporary. This
 // stays in effect until the returned function is called.
-func (m *maker) markTemporary() func() {
+func (m *rowGenerator) markTemporary() func() {
 	temp, out := map[int64]bool{}, m.out
 	for _, s := range m.v.Snapshot.Schemas() {
 		temp[int64(s.ID)] = catalog.IsTemp(s.Name)
@@ -64,18 +64,18 @@ func (m *maker) markTemporary() func() {
 	return func() { m.out = out }
 }
 
-// inSchema emits the dependency of a relation on its schema. pg_dump starts from these rows when it
+// emitSchemaDependency emits the dependency of a relation on its schema. pg_dump starts from these rows when it
 // determines the order in which to refresh materialized views.
-func (m *maker) inSchema(c *catalog.Collection) error {
+func (m *rowGenerator) emitSchemaDependency(c *catalog.Collection) error {
 	return m.emit(cols{
 		"classid": classOID, "objid": c.ID, "deptype": "n",
 		"refclassid": m.t.of.named("pg_namespace").id, "refobjid": namespaceOID(m.v.Snapshot, c.Schema),
 	})
 }
 
-func namespaces(m *maker) error {
+func namespaces(m *rowGenerator) error {
 	for _, s := range m.v.Snapshot.Schemas() {
-		acl := m.objects().aclOf(guardedSchema(m.v.Snapshot, s.Name))
+		acl := m.objects().aclOf(schemaSecurable(m.v.Snapshot, s.Name))
 		if err := m.emit(cols{"oid": s.ID, "nspname": s.Name, "nspowner": ownerOID(m.v.Snapshot, s.Owner), "nspacl": acl}); err != nil {
 			return err
 		}

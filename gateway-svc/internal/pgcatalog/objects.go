@@ -17,15 +17,15 @@ type Objects struct {
 	snap   *catalog.Snapshot
 	s      expr.Session
 	// found indexes the objects that the snapshot has no maps for. It is built on first use.
-	found *found
+	found *objectIndex
 	roles map[catalog.ID]string // role names by ID, also built on first use
 	// parents caches the answers of hasChildren.
 	parents map[catalog.ID]bool
 }
 
-// found holds the indexes and constraints of a snapshot. The indexes map also contains composite
+// objectIndex holds the indexes and constraints of a snapshot. The indexes map also contains composite
 // types, which are relations too.
-type found struct {
+type objectIndex struct {
 	indexes    map[uint32]relationName
 	indexNames map[[2]string]uint32  // keyed by schema and name
 	keys       map[uint32]*indexView // keyed by the OID of the index's constraint
@@ -39,11 +39,11 @@ type checkView struct {
 	*catalog.Check
 }
 
-func (o *Objects) lists() *found {
+func (o *Objects) objectIndex() *objectIndex {
 	if o.found != nil {
 		return o.found
 	}
-	f := &found{
+	f := &objectIndex{
 		indexes: map[uint32]relationName{}, indexNames: map[[2]string]uint32{},
 		keys: map[uint32]*indexView{}, checks: map[uint32]checkView{}, foreigns: map[uint32]catalog.Reference{},
 	}
@@ -98,7 +98,7 @@ func (o *Objects) relation(oid uint32) (relationName, bool) {
 	if t := o.schema.byID[catalog.ID(oid)]; t != nil {
 		return relationName{schema: t.schema, name: t.name}, true
 	}
-	r, ok := o.lists().indexes[oid]
+	r, ok := o.objectIndex().indexes[oid]
 	return r, ok
 }
 
@@ -127,12 +127,12 @@ func (o *Objects) find(schema, name string) (uint32, bool) {
 	if o.schema.HasSchema(schema) {
 		return 0, false
 	}
-	oid, ok := o.lists().indexNames[[2]string{schema, name}]
+	oid, ok := o.objectIndex().indexNames[[2]string{schema, name}]
 	return oid, ok
 }
 
-// shown reports whether a relation's unqualified name resolves to that relation.
-func (o *Objects) shown(oid uint32, r relationName) bool {
+// isVisible reports whether a relation's unqualified name resolves to that relation.
+func (o *Objects) isVisible(oid uint32, r relationName) bool {
 	for _, s := range o.path() {
 		if found, ok := o.find(s, r.name); ok {
 			return found == oid
@@ -147,7 +147,7 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 	switch k {
 	case value.Regclass:
 		r, ok := o.relation(oid)
-		return ok && o.shown(oid, r), ok
+		return ok && o.isVisible(oid, r), ok
 	case value.Regtype:
 		if name, visible := o.userType(oid); name != "" {
 			return visible, true
@@ -170,7 +170,7 @@ func (o *Objects) RegName(k value.Kind, oid uint32) string {
 		if !ok {
 			return ""
 		}
-		if o.shown(oid, r) {
+		if o.isVisible(oid, r) {
 			return expr.QuoteIdent(r.name)
 		}
 		return expr.QuoteIdent(r.schema) + "." + expr.QuoteIdent(r.name)
@@ -295,7 +295,7 @@ func (o *Objects) class(parts []string) (uint32, error) {
 		if temp := tempSchema(o.s); parts[0] == "pg_temp" && temp != "" {
 			parts[0] = temp
 		}
-		if err := o.mayUse(parts[0]); err != nil {
+		if err := o.checkSchemaUsage(parts[0]); err != nil {
 			return 0, err
 		}
 		if oid, ok := o.find(parts[0], parts[1]); ok {
@@ -326,7 +326,7 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 	}
 	if parts, err := splitName(bare); err == nil {
 		if len(parts) > 1 {
-			if err := o.mayUse(parts[len(parts)-2]); err != nil {
+			if err := o.checkSchemaUsage(parts[len(parts)-2]); err != nil {
 				return 0, err
 			}
 		}

@@ -74,7 +74,7 @@ func sample() *catalog.Snapshot {
 		Columns: []catalog.Column{
 			{ID: 1, Name: "a", Type: value.Of(value.Int4), NotNull: true, Sequence: 16421, State: catalog.Public},
 			{ID: 2, Name: "b", Type: value.Of(value.Int8), NotNull: true, Sequence: 16422, Identity: catalog.Always, State: catalog.Public},
-			{ID: 3, Name: "c", Type: value.Of(value.Int8), Default: drawn(16423), State: catalog.Public},
+			{ID: 3, Name: "c", Type: value.Of(value.Int8), Default: serialDefault(16423), State: catalog.Public},
 		},
 		NextColumn: 4, PrimaryKey: []uint32{catalog.RowID},
 	}

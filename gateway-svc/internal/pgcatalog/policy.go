@@ -20,7 +20,7 @@ var policyCommands = map[catalog.Privileges][2]string{
 
 // eachPolicy emits a row for each policy of the given tables. conditions names the columns for
 // USING and WITH CHECK.
-func (m *maker) eachPolicy(tables []*catalog.Collection, conditions [2]string, as func(string) any, row func(*catalog.Collection, *catalog.Policy) cols) error {
+func (m *rowGenerator) eachPolicy(tables []*catalog.Collection, conditions [2]string, as func(string) any, row func(*catalog.Collection, *catalog.Policy) cols) error {
 	for _, c := range tables {
 		for i := range c.Policies {
 			p := &c.Policies[i]
@@ -57,7 +57,7 @@ func policyRoles(snap *catalog.Snapshot, p *catalog.Policy) (oids []int64, names
 	return oids, names
 }
 
-func policies(m *maker) error {
+func policies(m *rowGenerator) error {
 	tree := func(text string) any { return expr.NodeTree(text, text) }
 	return m.eachPolicy(m.relations("polrelid"), [2]string{"polqual", "polwithcheck"}, tree, func(c *catalog.Collection, p *catalog.Policy) cols {
 		roles, _ := policyRoles(m.v.Snapshot, p)
@@ -65,7 +65,7 @@ func policies(m *maker) error {
 	})
 }
 
-func policyViews(m *maker) error {
+func policyViews(m *rowGenerator) error {
 	plain := func(text string) any { return text }
 	return m.eachPolicy(m.relations(""), [2]string{"qual", "with_check"}, plain, func(c *catalog.Collection, p *catalog.Policy) cols {
 		_, roles := policyRoles(m.v.Snapshot, p)
@@ -79,7 +79,7 @@ func policyViews(m *maker) error {
 
 // policyDependencies emits the rows of pg_depend that make pg_dump write a table's policies after
 // the objects that they use.
-func (m *maker) policyDependencies(c *catalog.Collection) error {
+func (m *rowGenerator) policyDependencies(c *catalog.Collection) error {
 	var rows []cols
 	for i := range c.Policies {
 		on := func(class int, id catalog.ID, column uint32, kind string) {
@@ -87,7 +87,7 @@ func (m *maker) policyDependencies(c *catalog.Collection) error {
 		}
 		on(classOID, c.ID, 0, "a")
 		for _, v := range c.Policies[i].Conditions() {
-			for _, u := range used(v, true) {
+			for _, u := range usedByView(v, true) {
 				if u.Collection != c.ID || u.Column != 0 {
 					on(classOID, u.Collection, u.Column, "n")
 				}

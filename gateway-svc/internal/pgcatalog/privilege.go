@@ -16,14 +16,14 @@ var _ fn.Privileges = (*Objects)(nil)
 
 // HasPrivilege implements has_table_privilege and the related functions.
 func (o *Objects) HasPrivilege(q fn.Question) (none value.Value, _ error) {
-	role, err := o.askedOf(q)
+	role, err := o.subjectRole(q)
 	if err != nil {
 		return none, err
 	}
 	if q.What == "role" {
 		return o.hasRole(role, q)
 	}
-	known, parts, err := o.askedAbout(q)
+	known, parts, err := o.objectsToCheck(q)
 	if err != nil {
 		return none, err
 	}
@@ -42,8 +42,8 @@ func (o *Objects) HasPrivilege(q fn.Question) (none value.Value, _ error) {
 	if parts == nil {
 		return none, nil
 	}
-	return value.NewBool(slices.ContainsFunc(parts, func(g guarded) bool {
-		has, grantable := o.held(role, g)
+	return value.NewBool(slices.ContainsFunc(parts, func(g securable) bool {
+		has, grantable := o.heldPrivileges(role, g)
 		return has&want|grantable&wantGrantable != 0
 	})), nil
 }
@@ -59,19 +59,19 @@ func noRole(name string) error {
 // byName reports whether an argument identifies its object by name rather than by number.
 func byName(v value.Value) bool { return v.Kind() == value.Text || v.Kind() == value.Name }
 
-// askedOf returns the role whose privileges q asks about.
-func (o *Objects) askedOf(q fn.Question) (*security.Role, error) {
+// subjectRole returns the role whose privileges q asks about.
+func (o *Objects) subjectRole(q fn.Question) (*security.Role, error) {
 	switch {
 	case q.User.IsNull():
-		return o.me(), nil
+		return o.currentRole(), nil
 	case byName(q.User) && q.User.Str() == catalog.EverybodyName && q.What != "role":
 		return new(security.Role), nil
 	}
-	return o.roleMeant(q.User)
+	return o.resolveRole(q.User)
 }
 
-// roleMeant resolves a role argument. An unknown OID has only the privileges of PUBLIC.
-func (o *Objects) roleMeant(v value.Value) (*security.Role, error) {
+// resolveRole resolves a role argument. An unknown OID has only the privileges of PUBLIC.
+func (o *Objects) resolveRole(v value.Value) (*security.Role, error) {
 	if byName(v) {
 		if role := o.rights().Role(v.Str()); role != nil {
 			return role, nil
@@ -86,7 +86,7 @@ func (o *Objects) roleMeant(v value.Value) (*security.Role, error) {
 
 // hasRole implements pg_has_role.
 func (o *Objects) hasRole(role *security.Role, q fn.Question) (none value.Value, _ error) {
-	other, err := o.roleMeant(q.Object)
+	other, err := o.resolveRole(q.Object)
 	if err != nil || role == nil {
 		return none, err
 	}
@@ -108,44 +108,44 @@ func (o *Objects) hasRole(role *security.Role, q fn.Question) (none value.Value,
 	return value.NewBool(has), nil
 }
 
-// askedAbout returns the privileges that are valid for q, and the objects to check. The role must
+// objectsToCheck returns the privileges that are valid for q, and the objects to check. The role must
 // have the privilege on at least one of them. There are no objects if an OID or column number does
 // not exist.
-func (o *Objects) askedAbout(q fn.Question) (known catalog.Privileges, parts []guarded, err error) {
+func (o *Objects) objectsToCheck(q fn.Question) (known catalog.Privileges, parts []securable, err error) {
 	known, _ = catalog.ObjectKind(q.What).Privileges()
-	var g guarded
+	var g securable
 	var found bool
 	switch q.What {
 	case "column", "any_column":
 		known = catalog.ColumnRights
 		fallthrough
 	case "table", "sequence":
-		parts, err = o.relationAsked(q)
+		parts, err = o.resolveRelationArg(q)
 		return known, parts, err
 	case "schema":
-		g, found, err = o.schemaAsked(q.Object)
+		g, found, err = o.resolveSchemaArg(q.Object)
 	case "type":
-		g, found, err = o.typeAsked(q.Object)
+		g, found, err = o.resolveTypeArg(q.Object)
 	case "function":
 		var oid uint32
 		oid, err = o.oidOf(value.Regprocedure, q.Object)
-		g, found = guardedFunction(oid), allFunctions().byID[oid] != nil
+		g, found = functionSecurable(oid), allFunctions().byID[oid] != nil
 	case "database":
-		g = guardedDatabase(o.snap)
-		if found = means(q.Object, o.s.Database(), databaseOID); !found && byName(q.Object) {
+		g = databaseSecurable(o.snap)
+		if found = matchesArg(q.Object, o.s.Database(), databaseOID); !found && byName(q.Object) {
 			err = dberr.New(dberr.InvalidCatalogName, "database \"%s\" does not exist", q.Object.Str())
 		}
 	case "parameter":
-		known, g, found = setRight|alterSystemRight, ofSystem("", 0, 0), true
+		known, g, found = setRight|alterSystemRight, systemSecurable("", 0, 0), true
 	default:
 		kind := fixedKinds[q.What]
-		known, g = kind.known, ofSystem("", 0, kind.public)
+		known, g = kind.known, systemSecurable("", 0, kind.public)
 		if found = o.schema.named(kind.table).has(q.Object); !found && byName(q.Object) {
 			err = dberr.New(dberr.UndefinedObject, "%s \"%s\" does not exist", kind.noun, q.Object.Str())
 		}
 	}
 	if found {
-		parts = []guarded{g}
+		parts = []securable{g}
 	}
 	return known, parts, err
 }
@@ -164,12 +164,12 @@ var fixedKinds = map[string]struct {
 // has reports whether an argument identifies one of the table's fixed rows, whose first two columns
 // must be an OID and a name.
 func (t *table) has(object value.Value) bool {
-	t.once.Do(t.fix)
-	return slices.ContainsFunc(t.rows, func(r []value.Value) bool { return means(object, r[1].Str(), r[0].Int()) })
+	t.once.Do(t.computeFixedRows)
+	return slices.ContainsFunc(t.rows, func(r []value.Value) bool { return matchesArg(object, r[1].Str(), r[0].Int()) })
 }
 
-// means reports whether an argument equals the given name or number.
-func means(v value.Value, name string, number int64) bool {
+// matchesArg reports whether an argument equals the given name or number.
+func matchesArg(v value.Value, name string, number int64) bool {
 	if byName(v) {
 		return v.Str() == name
 	}
@@ -183,32 +183,32 @@ func (o *Objects) oidOf(k value.Kind, v value.Value) (uint32, error) {
 	return uint32(v.Int()), nil
 }
 
-func (o *Objects) schemaAsked(v value.Value) (_ guarded, found bool, err error) {
+func (o *Objects) resolveSchemaArg(v value.Value) (_ securable, found bool, err error) {
 	for _, name := range append(schemas(o.snap), pgCatalog, information) {
-		if means(v, name, int64(namespaceOID(o.snap, name))) {
-			return guardedSchema(o.snap, name), true, nil
+		if matchesArg(v, name, int64(namespaceOID(o.snap, name))) {
+			return schemaSecurable(o.snap, name), true, nil
 		}
 	}
 	if byName(v) {
 		err = dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", v.Str())
 	}
-	return guarded{}, false, err
+	return securable{}, false, err
 }
 
-// typeAsked resolves a type argument. An array type resolves to its element type.
-func (o *Objects) typeAsked(v value.Value) (_ guarded, found bool, _ error) {
+// resolveTypeArg resolves a type argument. An array type resolves to its element type.
+func (o *Objects) resolveTypeArg(v value.Value) (_ securable, found bool, _ error) {
 	oid, err := o.oidOf(value.Regtype, v)
 	id, _ := catalog.ElemOID(catalog.ID(oid))
 	if t := o.snap.Type(id); t != nil {
-		return guardedType(t), true, err
+		return typeSecurable(t), true, err
 	}
 	_, found = value.ByOID(oid)
-	return ofSystem(catalog.TypeObject, id, catalog.UsageRight), found, err
+	return systemSecurable(catalog.TypeObject, id, catalog.UsageRight), found, err
 }
 
-// relationAsked returns the objects to check for a relation: the relation, one column, or, for
+// resolveRelationArg returns the objects to check for a relation: the relation, one column, or, for
 // has_any_column_privilege, the relation and all of its columns.
-func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
+func (o *Objects) resolveRelationArg(q fn.Question) (parts []securable, _ error) {
 	oid, err := o.oidOf(value.Regclass, q.Object)
 	r, found := o.relation(oid)
 	switch {
@@ -217,12 +217,12 @@ func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
 	case q.What == "sequence" && (r.table == nil || !r.table.IsSequence()):
 		return nil, notSequence(r)
 	}
-	g, columns := o.guardedParts(oid, r)
+	g, columns := o.securableWithColumns(oid, r)
 	if q.What != "column" {
 		parts = append(parts, g)
 	}
 	for id, name := range columns {
-		if q.What == "any_column" || q.What == "column" && means(q.Column, name, int64(id)) {
+		if q.What == "any_column" || q.What == "column" && matchesArg(q.Column, name, int64(id)) {
 			parts = append(parts, g.column(id))
 		}
 	}
@@ -232,9 +232,9 @@ func (o *Objects) relationAsked(q fn.Question) (parts []guarded, _ error) {
 	return parts, nil
 }
 
-// guardedParts returns the privilege object for a relation of any kind, and the names of its
+// securableWithColumns returns the privilege object for a relation of any kind, and the names of its
 // columns by number.
-func (o *Objects) guardedParts(oid uint32, r relationName) (guarded, map[uint32]string) {
+func (o *Objects) securableWithColumns(oid uint32, r relationName) (securable, map[uint32]string) {
 	columns := map[uint32]string{}
 	switch {
 	case r.table == nil:
@@ -242,12 +242,12 @@ func (o *Objects) guardedParts(oid uint32, r relationName) (guarded, map[uint32]
 		for i, c := range t.columns {
 			columns[uint32(i+1)] = c.Name
 		}
-		return t.guarded(), columns
+		return t.securable(), columns
 	case r.index != nil:
 		for i, p := range r.index.parts {
 			columns[uint32(i+1)] = p.name
 		}
-		return guarded{Object: catalog.Object{Kind: catalog.TableObject, ID: r.index.id}, owner: r.table.Owner}, columns
+		return securable{Object: catalog.Object{Kind: catalog.TableObject, ID: r.index.id}, owner: r.table.Owner}, columns
 	case r.table.IsSequence():
 		for i, c := range physical.SequenceColumns {
 			columns[uint32(i+1)] = c.Name
@@ -258,5 +258,5 @@ func (o *Objects) guardedParts(oid uint32, r relationName) (guarded, map[uint32]
 			columns[c.ID] = c.Name
 		}
 	}
-	return guardedRelation(r.table), columns
+	return relationSecurable(r.table), columns
 }

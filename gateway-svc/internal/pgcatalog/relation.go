@@ -23,7 +23,7 @@ func relation(oid catalog.ID, name, kind string, schema, owner uint32) cols {
 	}
 }
 
-func systemClasses(m *maker) error {
+func systemClasses(m *rowGenerator) error {
 	for _, t := range m.t.of.list {
 		c := relation(t.id, t.name, t.kind, systemSchemaOID(t.schema), firstSuperuser)
 		c["relnatts"] = len(t.columns)
@@ -47,7 +47,7 @@ func systemSchemaOID(schema string) uint32 {
 	return pgCatalogOID
 }
 
-func classes(m *maker) error {
+func classes(m *rowGenerator) error {
 	defer m.markTemporary()()
 	snap := m.v.Snapshot
 	for _, c := range m.relationsWithIndexes("oid") {
@@ -58,11 +58,11 @@ func classes(m *maker) error {
 			}
 			continue
 		}
-		if m.mayBe("relname", c.Name) {
+		if m.mayMatch("relname", c.Name) {
 			r := relation(c.ID, c.Name, "r", schema, owner)
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
-			r["reltype"], r["relacl"] = c.RowTypeID(), m.objects().aclOf(guardedRelation(c))
+			r["reltype"], r["relacl"] = c.RowTypeID(), m.objects().aclOf(relationSecurable(c))
 			r["relrowsecurity"], r["relforcerowsecurity"] = c.RowSecurity, c.ForceRowSecurity
 			r["relchecks"] = len(checksOf(c))
 			if m.v.Sizes != nil {
@@ -78,7 +78,7 @@ func classes(m *maker) error {
 			}
 		}
 		for _, x := range indexesOf(c) {
-			if !m.mayBe("relname", x.name) {
+			if !m.mayMatch("relname", x.name) {
 				continue
 			}
 			r := relation(x.id, x.name, "i", schema, owner)
@@ -92,7 +92,7 @@ func classes(m *maker) error {
 }
 
 // systemAttributes generates the rows of pg_attribute for the system tables.
-func systemAttributes(m *maker) error {
+func systemAttributes(m *rowGenerator) error {
 	for _, t := range m.t.of.list {
 		if err := m.columns(t.id, t.columns); err != nil {
 			return err
@@ -101,7 +101,7 @@ func systemAttributes(m *maker) error {
 	return nil
 }
 
-func (m *maker) columns(rel catalog.ID, columns []physical.VirtualColumn) error {
+func (m *rowGenerator) columns(rel catalog.ID, columns []physical.VirtualColumn) error {
 	for i, c := range columns {
 		a := m.attribute(rel, i+1, c.Name, c.Type)
 		a["attnotnull"] = c.NotNull
@@ -113,7 +113,7 @@ func (m *maker) columns(rel catalog.ID, columns []physical.VirtualColumn) error 
 }
 
 // attribute returns the columns of pg_attribute that follow from a column's name and type.
-func (m *maker) attribute(rel catalog.ID, number int, name string, t value.Type) cols {
+func (m *rowGenerator) attribute(rel catalog.ID, number int, name string, t value.Type) cols {
 	p := m.t.of.physicalOf(t)
 	dims := 0
 	if t.Kind == value.Array {
@@ -126,15 +126,15 @@ func (m *maker) attribute(rel catalog.ID, number int, name string, t value.Type)
 	}
 }
 
-// dropped emits a placeholder for a column that has been dropped or is not public yet, because
+// emitDroppedColumn emits a placeholder for a column that has been dropped or is not public yet, because
 // pg_dump does not accept gaps in the column numbers.
-func (m *maker) dropped(rel catalog.ID, number int) error {
+func (m *rowGenerator) emitDroppedColumn(rel catalog.ID, number int) error {
 	a := m.attribute(rel, number, "........pg.dropped."+strconv.Itoa(number)+"........", value.Of(value.Int4))
 	a["atttypid"], a["attstattarget"], a["attisdropped"] = 0, 0, true
 	return m.emit(a)
 }
 
-func attributes(m *maker) error {
+func attributes(m *rowGenerator) error {
 	for _, c := range m.relationsWithIndexes("attrelid") {
 		if c.IsSequence() {
 			if err := m.columns(c.ID, physical.SequenceColumns); err != nil {
@@ -145,16 +145,16 @@ func attributes(m *maker) error {
 		for id := uint32(1); id < c.NextColumn; id++ {
 			col := c.Column(id)
 			if col == nil || col.State != catalog.Public {
-				if err := m.dropped(c.ID, int(id)); err != nil {
+				if err := m.emitDroppedColumn(c.ID, int(id)); err != nil {
 					return err
 				}
 				continue
 			}
-			a := m.declared(c.ID, col)
+			a := m.declaredAttribute(c.ID, col)
 			a["attnotnull"] = col.NotNull || c.IsKey(col.ID)
 			a["atthasdef"] = defaultOf(col) != nil
 			a["atthasmissing"] = col.Missing != nil
-			a["attacl"] = m.objects().aclOf(guardedRelation(c).column(id))
+			a["attacl"] = m.objects().aclOf(relationSecurable(c).column(id))
 			if col.Generated != nil {
 				a["attgenerated"] = "s"
 			}
@@ -184,7 +184,7 @@ func defaultOID(c *catalog.Collection, column uint32) uint32 {
 	return 1<<31 | (uint32(c.ID)<<11|column)&(1<<31-1)
 }
 
-func defaults(m *maker) error {
+func defaults(m *rowGenerator) error {
 	for _, c := range m.collections("adrelid") {
 		for i := range c.Columns {
 			col := &c.Columns[i]
@@ -208,18 +208,18 @@ func defaultOf(col *catalog.Column) *catalog.Expr {
 	case col.Generated != nil:
 		return col.Generated
 	case col.Default == nil && col.Sequence != 0 && col.Identity == catalog.NoIdentity:
-		return drawn(col.Sequence)
+		return serialDefault(col.Sequence)
 	case col.Domain == 0 && col.Default != nil && strings.EqualFold(col.Default.SQL, "NULL"):
 		return nil
 	}
 	return col.Default
 }
 
-func (m *maker) nodeTree(c *catalog.Collection, col *catalog.Column) value.Value {
+func (m *rowGenerator) nodeTree(c *catalog.Collection, col *catalog.Column) value.Value {
 	return expr.NodeTree(m.defaultText(c, col, false), m.defaultText(c, col, true))
 }
 
-func (m *maker) defaultText(c *catalog.Collection, col *catalog.Column, pretty bool) string {
+func (m *rowGenerator) defaultText(c *catalog.Collection, col *catalog.Column, pretty bool) string {
 	return defaultText(c, col, m.objects(), pretty)
 }
 
@@ -229,7 +229,7 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 		return deparse(names, c, col.Generated, pretty)
 	}
 	e := defaultOf(col)
-	if s, ok := named(c, e, names, pretty); ok {
+	if s, ok := deparseWithCurrentNames(c, e, names, pretty); ok {
 		return s
 	}
 	x, _, err := expr.Decode(e.Bound)
@@ -245,12 +245,12 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 		}
 		return s
 	}
-	return literalText(behindDefault(e.SQL), col.Type)
+	return literalText(afterDefault(e.SQL), col.Type)
 }
 
-// named renders a default that refers to relations, user-defined types or functions of extensions.
+// deparseWithCurrentNames renders a default that refers to relations, user-defined types or functions of extensions.
 // The stored SQL text cannot be used, because those objects may have been renamed.
-func named(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
+func deparseWithCurrentNames(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
 	e, rest, err := expr.Decode(x.Bound)
 	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) && !callsExtension(e) {
 		return "", false
@@ -297,7 +297,7 @@ func literalText(s string, t value.Type) string {
 }
 
 // descriptions generates the rows of pg_description.
-func descriptions(m *maker) error {
+func descriptions(m *rowGenerator) error {
 	put := func(class int, oid catalog.ID, sub uint32, text string) error {
 		if text == "" {
 			return nil
@@ -345,10 +345,10 @@ func descriptions(m *maker) error {
 			}
 		}
 	}
-	return remarkRows(m)
+	return objectCommentRows(m)
 }
 
-func constraints(m *maker) error {
+func constraints(m *rowGenerator) error {
 	snap := m.v.Snapshot
 	for _, c := range m.collections("conrelid") {
 		base := func(oid catalog.ID, name, typ string, key []int64) cols {
@@ -378,7 +378,7 @@ func constraints(m *maker) error {
 			if parent == nil {
 				continue
 			}
-			from, to := ends(k, parent)
+			from, to := foreignKeyColumns(k, parent)
 			r := base(k.ID, k.Name, "f", numbers(from))
 			r["convalidated"], r["condeferrable"], r["condeferred"] = !k.NotValid, k.Deferrable, k.Deferred
 			r["confrelid"], r["conindid"], r["confkey"], r["connoinherit"] = parent.ID, cmp.Or(k.Index, parent.PrimaryKeyID), numbers(to), true

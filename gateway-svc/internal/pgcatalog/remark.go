@@ -6,37 +6,37 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// remark is the comment on an object that does not belong to a schema.
-type remark struct {
+// objectComment is the comment on an object that does not belong to a schema.
+type objectComment struct {
 	of   string // the system catalog that contains the object
 	oid  uint32
 	text string
 }
 
-// remarks returns the comments on schemas and extensions or, if shared is set, the comments on
+// objectComments returns the comments on schemas and extensions or, if shared is set, the comments on
 // roles and the database.
-func remarks(snap *catalog.Snapshot, shared bool) (all []remark) {
+func objectComments(snap *catalog.Snapshot, shared bool) (all []objectComment) {
 	if shared {
 		text, _ := snap.Setting(catalog.DatabaseComment)
-		all = append(all, remark{"pg_database", databaseOID, text})
+		all = append(all, objectComment{"pg_database", databaseOID, text})
 		for _, u := range snap.Users() {
-			all = append(all, remark{"pg_authid", uint32(u.ID), u.Comment})
+			all = append(all, objectComment{"pg_authid", uint32(u.ID), u.Comment})
 		}
 	} else {
 		for _, s := range snap.Schemas() {
-			all = append(all, remark{"pg_namespace", uint32(s.ID), s.Comment})
+			all = append(all, objectComment{"pg_namespace", uint32(s.ID), s.Comment})
 		}
 		for _, e := range catalog.Extensions.All(snap) {
-			all = append(all, remark{"pg_extension", uint32(e.ID), e.Comment})
+			all = append(all, objectComment{"pg_extension", uint32(e.ID), e.Comment})
 		}
 	}
-	return slices.DeleteFunc(all, func(r remark) bool { return r.text == "" })
+	return slices.DeleteFunc(all, func(r objectComment) bool { return r.text == "" })
 }
 
-// remarkRows generates the rows of pg_shdescription, or the rows of pg_description for schemas and
+// objectCommentRows generates the rows of pg_shdescription, or the rows of pg_description for schemas and
 // extensions.
-func remarkRows(m *maker) error {
-	for _, r := range remarks(m.v.Snapshot, m.t.name == "pg_shdescription") {
+func objectCommentRows(m *rowGenerator) error {
+	for _, r := range objectComments(m.v.Snapshot, m.t.name == "pg_shdescription") {
 		if err := m.emit(cols{"objoid": r.oid, "classoid": m.t.of.named(r.of).id, "description": r.text}); err != nil {
 			return err
 		}
@@ -44,10 +44,10 @@ func remarkRows(m *maker) error {
 	return nil
 }
 
-// remark finds the comment on one object of the system catalog named by of. If of is empty, it
+// findObjectComment finds the comment on one object of the system catalog named by of. If of is empty, it
 // searches all catalogs.
-func (o *Objects) remark(shared bool, of string, oid uint32) (string, bool) {
-	for _, r := range remarks(o.snap, shared) {
+func (o *Objects) findObjectComment(shared bool, of string, oid uint32) (string, bool) {
+	for _, r := range objectComments(o.snap, shared) {
 		if r.oid == oid && (of == "" || of == r.of) {
 			return r.text, true
 		}

@@ -23,13 +23,13 @@ func (o *Objects) RoleName(oid uint32) string {
 
 // ownerName returns the name of an owner. If the role no longer exists, it returns that of the
 // first superuser.
-func (m *maker) ownerName(owner string) string {
+func (m *rowGenerator) ownerName(owner string) string {
 	return m.objects().RoleName(uint32(m.v.Snapshot.OwnerID(owner)))
 }
 
 // passwords returns a function that gives a role's password column. A table that only superusers
 // can read shows the verifier. Other tables show asterisks, whether or not the role has a password.
-func (m *maker) passwords() (func(*catalog.User) any, error) {
+func (m *rowGenerator) passwords() (func(*catalog.User) any, error) {
 	w, ok := m.objects().s.(Warden)
 	if !ok || !m.t.restricted {
 		return func(*catalog.User) any { return "********" }, nil
@@ -67,14 +67,14 @@ func roleSettings(u *catalog.User) any {
 }
 
 // roles generates the rows of pg_roles or pg_authid.
-func roles(m *maker) error {
+func roles(m *rowGenerator) error {
 	password, err := m.passwords()
 	if err != nil {
 		return err
 	}
 	var rows []cols
 	for _, u := range m.v.Snapshot.Roles() {
-		if !m.mayBe("rolname", u.Name) {
+		if !m.mayMatch("rolname", u.Name) {
 			continue
 		}
 		r := cols{
@@ -94,7 +94,7 @@ func roles(m *maker) error {
 }
 
 // users generates the rows of pg_user or pg_shadow: the roles that may log in.
-func users(m *maker) error {
+func users(m *rowGenerator) error {
 	password, err := m.passwords()
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func users(m *maker) error {
 }
 
 // groups generates the rows of pg_group: the roles that may not log in.
-func groups(m *maker) error {
+func groups(m *rowGenerator) error {
 	members := map[catalog.ID][]int64{}
 	for _, x := range m.v.Snapshot.Memberships() {
 		members[x.Role] = append(members[x.Role], int64(x.Member))
@@ -126,7 +126,7 @@ func groups(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-func memberships(m *maker) error {
+func memberships(m *rowGenerator) error {
 	var rows []cols
 	for _, x := range m.v.Snapshot.Memberships() {
 		rows = append(rows, cols{"roleid": x.Role, "member": x.Member, "grantor": x.Grantor, "admin_option": x.Admin})
@@ -136,7 +136,7 @@ func memberships(m *maker) error {
 
 // settingsOfRoles generates the rows of pg_db_role_setting. There is only one database, so every
 // setting is shown as applying to all databases.
-func settingsOfRoles(m *maker) error {
+func settingsOfRoles(m *rowGenerator) error {
 	var rows []cols
 	for _, u := range m.v.Snapshot.Users() {
 		if len(u.Settings) > 0 {
@@ -155,7 +155,7 @@ var defaultACLKinds = map[catalog.ObjectKind]string{
 // their own.
 func defaultACLOID(i int) catalog.ID { return catalog.ID(1<<31 | uint32(i)) }
 
-func defaultACLs(m *maker) error {
+func defaultACLs(m *rowGenerator) error {
 	var rows []cols
 	for i, d := range catalog.DefaultACLs.All(m.v.Snapshot) {
 		rows = append(rows, cols{
@@ -174,7 +174,7 @@ var classesOfKinds = map[catalog.ObjectKind]string{
 
 // roleDependencies generates the rows of pg_shdepend: the dependencies that prevent a role from
 // being dropped. The initial roles of a database can never be dropped, and have no rows.
-func roleDependencies(m *maker) error {
+func roleDependencies(m *rowGenerator) error {
 	snap := m.v.Snapshot
 	var rows []cols
 	add := func(class string, oid catalog.ID, column uint32, kind string, roles ...catalog.ID) {
@@ -197,12 +197,12 @@ func roleDependencies(m *maker) error {
 		}
 		add(class, oid, 0, "o", owner)
 		for _, part := range t.Parts() {
-			add(class, oid, part.Column, "a", namedBy(snap.Grants(part, t.Owner), owner)...)
+			add(class, oid, part.Column, "a", rolesInGrants(snap.Grants(part, t.Owner), owner)...)
 		}
 	}
 	for i, d := range catalog.DefaultACLs.All(snap) {
 		add("pg_default_acl", defaultACLOID(i), 0, "o", d.Role)
-		add("pg_default_acl", defaultACLOID(i), 0, "a", namedBy(d.Grants, d.Role)...)
+		add("pg_default_acl", defaultACLOID(i), 0, "a", rolesInGrants(d.Grants, d.Role)...)
 	}
 	for _, e := range catalog.Extensions.All(snap) {
 		add("pg_extension", e.ID, 0, "o", snap.OwnerID(e.Owner))
@@ -215,8 +215,8 @@ func roleDependencies(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-// namedBy returns the grantees and grantors in grants, except for the owner.
-func namedBy(grants []catalog.Grant, owner catalog.ID) (roles []catalog.ID) {
+// rolesInGrants returns the grantees and grantors in grants, except for the owner.
+func rolesInGrants(grants []catalog.Grant, owner catalog.ID) (roles []catalog.ID) {
 	for _, g := range grants {
 		roles = append(roles, g.Grantee, g.Grantor)
 	}

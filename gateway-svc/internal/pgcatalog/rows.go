@@ -48,9 +48,9 @@ func addRows(all map[string]*rowLines, text string) {
 	}
 }
 
-// always holds, for each table, the column values that are the same in all of its rows in
+// commonColumns holds, for each table, the column values that are the same in all of its rows in
 // data/rows.txt.
-var always = map[string]cols{
+var commonColumns = map[string]cols{
 	"pg_type":       {"typnamespace": pgCatalogOID, "typowner": firstSuperuser, "typisdefined": true, "typtypmod": -1},
 	"pg_collation":  {"collnamespace": pgCatalogOID, "collowner": firstSuperuser},
 	"pg_language":   {"lanowner": firstSuperuser},
@@ -61,11 +61,11 @@ var always = map[string]cols{
 		"procost": 1.0, "prokind": "f", "proparallel": "s"},
 }
 
-// lines emits the table's rows from data/rows.txt and from the index kinds.
-func (m *maker) lines() error {
+// emitStaticRows emits the table's rows from data/rows.txt and from the index kinds.
+func (m *rowGenerator) emitStaticRows() error {
 	for _, line := range m.t.lines {
 		c := cols{}
-		for name, v := range always[m.t.name] {
+		for name, v := range commonColumns[m.t.name] {
 			c[name] = v
 		}
 		texts := strings.Split(line, "\t")

@@ -46,8 +46,8 @@ type Schema struct {
 	list   []*table // in the order of the definitions
 	byID   map[catalog.ID]*table
 
-	layouts   func() map[uint32]stored // by type OID
-	methods   func() map[string]uint32 // OIDs of access methods by name
+	layouts   func() map[uint32]typeLayout // by type OID
+	methods   func() map[string]uint32     // OIDs of access methods by name
 	opclasses func() map[opclass]uint32
 	functions func() *functionTable
 	castFuncs func() map[[2]uint32]bool // keyed by the OIDs of the source and target types

@@ -16,8 +16,8 @@ import (
 // nextval is PostgreSQL's OID for the function nextval.
 const nextval expr.FuncID = 1574
 
-// drawn returns the nextval call that is shown as the default of a serial column.
-func drawn(id catalog.ID) *catalog.Expr {
+// serialDefault returns the nextval call that is shown as the default of a serial column.
+func serialDefault(id catalog.ID) *catalog.Expr {
 	seq := &expr.Const{Value: value.NewInt(value.Regclass, int64(id)), Typ: value.Of(value.Regclass)}
 	return &catalog.Expr{Bound: expr.Append(nil, &expr.Call{Func: nextval, Args: []expr.Expr{seq}, Typ: value.Of(value.Int8)})}
 }
@@ -34,24 +34,24 @@ func relationsOf(e expr.Expr) (oids []uint32) {
 
 // sequenceClass emits the pg_class row of a sequence, which appears as a relation with one row on
 // one page.
-func (m *maker) sequenceClass(c *catalog.Collection, schema, owner uint32) error {
-	if !m.mayBe("relname", c.Name) {
+func (m *rowGenerator) sequenceClass(c *catalog.Collection, schema, owner uint32) error {
+	if !m.mayMatch("relname", c.Name) {
 		return nil
 	}
 	r := relation(c.ID, c.Name, "S", schema, owner)
 	r["relnatts"], r["reltuples"], r["relpages"] = len(physical.SequenceColumns), 1, 1
-	r["relacl"] = m.objects().aclOf(guardedRelation(c))
+	r["relacl"] = m.objects().aclOf(relationSecurable(c))
 	return m.emit(r)
 }
 
-// ownership emits the dependency of a sequence on the column that owns it. The dependency is
+// emitOwnership emits the dependency of a sequence on the column that owns it. The dependency is
 // internal for an identity column and automatic otherwise.
-func (m *maker) ownership(c *catalog.Collection) error {
+func (m *rowGenerator) emitOwnership(c *catalog.Collection) error {
 	if c.OwnedBy == nil {
 		return nil
 	}
 	kind := "a"
-	if identifies(m.v.Snapshot, c) {
+	if isIdentitySequence(m.v.Snapshot, c) {
 		kind = "i"
 	}
 	return m.emit(cols{
@@ -60,8 +60,8 @@ func (m *maker) ownership(c *catalog.Collection) error {
 	})
 }
 
-// identifies reports whether a sequence belongs to an identity column.
-func identifies(snap *catalog.Snapshot, c *catalog.Collection) bool {
+// isIdentitySequence reports whether a sequence belongs to an identity column.
+func isIdentitySequence(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	if c.OwnedBy == nil {
 		return false
 	}
@@ -73,7 +73,7 @@ func identifies(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	return col != nil && col.Identity != catalog.NoIdentity && col.Sequence == c.ID
 }
 
-func sequences(m *maker) error {
+func sequences(m *rowGenerator) error {
 	for _, c := range m.sequences("seqrelid") {
 		o := c.Sequence
 		err := m.emit(cols{
@@ -88,9 +88,9 @@ func sequences(m *maker) error {
 }
 
 // sequenceViews generates the rows of pg_sequences, which include the last allocated value.
-func sequenceViews(m *maker) error {
+func sequenceViews(m *rowGenerator) error {
 	for _, c := range m.sequences("") {
-		if !m.mayBe("sequencename", c.Name) || !m.mayBe("schemaname", c.Schema) {
+		if !m.mayMatch("sequencename", c.Name) || !m.mayMatch("schemaname", c.Schema) {
 			continue
 		}
 		o := c.Sequence
@@ -117,9 +117,9 @@ func sequenceViews(m *maker) error {
 
 // infoSequences generates the rows of information_schema.sequences. As the standard requires, it
 // omits the sequences of identity columns.
-func infoSequences(m *maker) error {
+func infoSequences(m *rowGenerator) error {
 	for _, c := range m.sequences("") {
-		if !m.mayBe("sequence_name", c.Name) || !m.mayBe("sequence_schema", c.Schema) || identifies(m.v.Snapshot, c) || !m.seesRelation(c, anyRight) {
+		if !m.mayMatch("sequence_name", c.Name) || !m.mayMatch("sequence_schema", c.Schema) || isIdentitySequence(m.v.Snapshot, c) || !m.canSeeRelation(c, anyRight) {
 			continue
 		}
 		o, t := c.Sequence, cols{}
@@ -139,8 +139,8 @@ func infoSequences(m *maker) error {
 
 func digits(n int64) string { return strconv.FormatInt(n, 10) }
 
-// identity fills in the columns of information_schema.columns that describe an identity column.
-func (m *maker) identity(r cols, col *catalog.Column) {
+// describeIdentity fills in the columns of information_schema.columns that describe an identity column.
+func (m *rowGenerator) describeIdentity(r cols, col *catalog.Column) {
 	r["is_identity"], r["identity_generation"] = "YES", "BY DEFAULT"
 	if col.Identity == catalog.Always {
 		r["identity_generation"] = "ALWAYS"
@@ -156,9 +156,9 @@ func (m *maker) identity(r cols, col *catalog.Column) {
 
 // sequenceStatistics generates a statistics row for each sequence. NodeDB does not collect the
 // counters.
-func sequenceStatistics(m *maker) error {
+func sequenceStatistics(m *rowGenerator) error {
 	for _, c := range m.sequences("relid") {
-		if !m.mayBe("relname", c.Name) {
+		if !m.mayMatch("relname", c.Name) {
 			continue
 		}
 		err := m.emit(cols{"relid": c.ID, "schemaname": c.Schema, "relname": c.Name, "blks_read": 0, "blks_hit": 0})
@@ -201,7 +201,7 @@ func (o *Objects) SequenceOptions(oid uint32) (*sequence.Options, error) {
 		return nil, dberr.New(dberr.UndefinedTable, "sequence with OID %d does not exist", oid)
 	case r.table == nil || !r.table.IsSequence():
 		return nil, notSequence(r)
-	case !o.may(guardedRelation(r.table), anyRight):
+	case !o.hasAnyPrivilege(relationSecurable(r.table), anyRight):
 		return nil, denied("sequence", r.name)
 	default:
 		return r.table.Sequence, nil

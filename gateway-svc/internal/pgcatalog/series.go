@@ -10,14 +10,14 @@ import (
 )
 
 // timeSeries returns the time-series collections that the query may select.
-func (m *maker) timeSeries() []*catalog.Collection {
+func (m *rowGenerator) timeSeries() []*catalog.Collection {
 	return slices.DeleteFunc(m.ofKind("relid", "table"), func(c *catalog.Collection) bool {
-		return c.Series == nil || !m.mayBe("collection_name", c.Name)
+		return c.Series == nil || !m.mayMatch("collection_name", c.Name)
 	})
 }
 
 // seriesCollections generates the rows of nodedb_series.
-func seriesCollections(m *maker) error {
+func seriesCollections(m *rowGenerator) error {
 	for _, c := range m.timeSeries() {
 		err := m.emit(cols{
 			"relid": uint32(c.ID), "schema_name": c.Schema, "collection_name": c.Name,
@@ -31,7 +31,7 @@ func seriesCollections(m *maker) error {
 }
 
 // retentionPolicies generates the rows of nodedb_retention_policies.
-func retentionPolicies(m *maker) error {
+func retentionPolicies(m *rowGenerator) error {
 	for _, c := range m.timeSeries() {
 		if c.Retention == nil {
 			continue
@@ -48,7 +48,7 @@ func retentionPolicies(m *maker) error {
 }
 
 // seriesColumns generates the rows of nodedb_series_columns.
-func seriesColumns(m *maker) error {
+func seriesColumns(m *rowGenerator) error {
 	for _, c := range m.timeSeries() {
 		for i := range c.Columns {
 			col := &c.Columns[i]

@@ -12,8 +12,8 @@ import (
 // utf8 is the value of pg_database.encoding for UTF-8.
 const utf8 = 6
 
-func databases(m *maker) error {
-	g := guardedDatabase(m.v.Snapshot)
+func databases(m *rowGenerator) error {
+	g := databaseSecurable(m.v.Snapshot)
 	return m.emit(cols{
 		"datdba": ownerOID(m.v.Snapshot, g.owner), "datacl": m.objects().aclOf(g),
 		"oid": databaseOID, "datname": m.database(), "encoding": utf8, "datlocprovider": "c",
@@ -22,9 +22,9 @@ func databases(m *maker) error {
 }
 
 // settingRows generates the rows of pg_settings: all parameters, with the session's values.
-func settingRows(m *maker) error {
+func settingRows(m *rowGenerator) error {
 	for _, p := range settings.All() {
-		if !m.mayBe("name", p.Name) {
+		if !m.mayMatch("name", p.Name) {
 			continue
 		}
 		v := p.Default
@@ -57,14 +57,14 @@ func instant(micros int64) value.Value {
 	return value.NewInt(value.Timestamptz, micros-y2000)
 }
 
-func databaseStatistics(m *maker) error {
+func databaseStatistics(m *rowGenerator) error {
 	return m.emit(cols{"datid": databaseOID, "datname": m.database()})
 }
 
 // tableStatistics generates a statistics row for each table. NodeDB does not collect the counters.
-func tableStatistics(m *maker) error {
+func tableStatistics(m *rowGenerator) error {
 	for _, c := range m.ofKind("relid", "table", "materialized view") {
-		if !m.mayBe("relname", c.Name) {
+		if !m.mayMatch("relname", c.Name) {
 			continue
 		}
 		if err := m.emit(cols{"relid": c.ID, "schemaname": c.Schema, "relname": c.Name}); err != nil {
@@ -74,7 +74,7 @@ func tableStatistics(m *maker) error {
 	return nil
 }
 
-func indexStatistics(m *maker) error {
+func indexStatistics(m *rowGenerator) error {
 	for _, c := range m.collections("relid") {
 		for _, x := range indexesOf(c) {
 			err := m.emit(cols{
@@ -88,7 +88,7 @@ func indexStatistics(m *maker) error {
 	return nil
 }
 
-func systemTables(m *maker) error {
+func systemTables(m *rowGenerator) error {
 	for _, t := range m.t.of.list {
 		if t.kind != "r" {
 			continue
@@ -104,7 +104,7 @@ func systemTables(m *maker) error {
 	return nil
 }
 
-func systemViews(m *maker) error {
+func systemViews(m *rowGenerator) error {
 	for _, t := range m.t.of.list {
 		if t.kind != "v" {
 			continue
@@ -116,9 +116,9 @@ func systemViews(m *maker) error {
 	return nil
 }
 
-func tables(m *maker) error {
+func tables(m *rowGenerator) error {
 	for _, c := range m.ofKind("", "table") {
-		if !m.mayBe("tablename", c.Name) {
+		if !m.mayMatch("tablename", c.Name) {
 			continue
 		}
 		err := m.emit(cols{
@@ -132,9 +132,9 @@ func tables(m *maker) error {
 	return nil
 }
 
-func indexViews(m *maker) error {
+func indexViews(m *rowGenerator) error {
 	for _, c := range m.collections("") {
-		if !m.mayBe("tablename", c.Name) {
+		if !m.mayMatch("tablename", c.Name) {
 			continue
 		}
 		for _, x := range indexesOf(c) {
@@ -151,9 +151,9 @@ func indexViews(m *maker) error {
 
 // dependencies generates the rows of pg_depend that clients use. For example, an index depends on
 // its constraint, a default on its column, and a sequence on the column that owns it.
-func dependencies(m *maker) error {
+func dependencies(m *rowGenerator) error {
 	for _, c := range m.v.Snapshot.Collections() {
-		if err := m.inSchema(c); err != nil {
+		if err := m.emitSchemaDependency(c); err != nil {
 			return err
 		}
 		if err := m.ruleDependencies(c); err != nil {
@@ -163,7 +163,7 @@ func dependencies(m *maker) error {
 			return err
 		}
 		if c.IsSequence() {
-			if err := m.ownership(c); err != nil {
+			if err := m.emitOwnership(c); err != nil {
 				return err
 			}
 			continue

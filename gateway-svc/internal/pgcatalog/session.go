@@ -13,7 +13,7 @@ import (
 
 // preparedStatements generates the rows of pg_prepared_statements. Every execution is counted as
 // using a generic plan.
-func preparedStatements(m *maker) error {
+func preparedStatements(m *rowGenerator) error {
 	for _, s := range m.v.Kept.Statements {
 		types := make([]int64, len(s.Params))
 		for i, oid := range s.Params {
@@ -32,7 +32,7 @@ func preparedStatements(m *maker) error {
 
 // cursors generates the rows of pg_cursors: the session's cursors and protocol-level portals. None
 // of them is scrollable.
-func cursors(m *maker) error {
+func cursors(m *rowGenerator) error {
 	for _, c := range m.v.Kept.Cursors {
 		err := m.emit(cols{
 			"name": c.Name, "statement": c.Text, "is_holdable": c.Hold, "is_binary": c.Binary, "is_scrollable": false,
@@ -53,7 +53,7 @@ var zones string
 
 // zoneAbbreviations generates the rows of pg_timezone_abbrevs: the abbreviations that are accepted
 // in times.
-func zoneAbbreviations(m *maker) error {
+func zoneAbbreviations(m *rowGenerator) error {
 	for _, abbrev := range slices.Sorted(maps.Keys(calendar.Abbreviations)) {
 		err := m.emit(cols{
 			"abbrev": strings.ToUpper(abbrev), "is_dst": calendar.Summer[abbrev],
@@ -67,9 +67,9 @@ func zoneAbbreviations(m *maker) error {
 }
 
 // zoneNames generates the rows of pg_timezone_names, with the offsets at the time of the statement.
-func zoneNames(m *maker) error {
+func zoneNames(m *rowGenerator) error {
 	for name := range strings.FieldsSeq(zones) {
-		if !m.mayBe("name", name) {
+		if !m.mayMatch("name", name) {
 			continue
 		}
 		loc, err := time.LoadLocation(name)

@@ -14,13 +14,13 @@ import (
 func Measured(snap *catalog.Snapshot, s expr.Session, function string, object value.Value) ([]plan.Size, bool, error) {
 	o := &Objects{schema: New(), snap: snap, s: s}
 	whole, space := function == "pg_database_size", function == "pg_tablespace_size"
-	database, global := whole && means(object, s.Database(), databaseOID), space && means(object, "pg_global", defaultSpace+1)
-	switch oversees := o.me().Inherits(catalog.ReadAllStats); {
-	case database && !oversees && !o.may(guardedDatabase(snap), catalog.ConnectRight):
+	database, global := whole && matchesArg(object, s.Database(), databaseOID), space && matchesArg(object, "pg_global", defaultSpace+1)
+	switch oversees := o.currentRole().Inherits(catalog.ReadAllStats); {
+	case database && !oversees && !o.hasAnyPrivilege(databaseSecurable(snap), catalog.ConnectRight):
 		return nil, false, denied("database", s.Database())
 	case global && !oversees:
 		return nil, false, denied("tablespace", "pg_global")
-	case database, space && means(object, "pg_default", defaultSpace):
+	case database, space && matchesArg(object, "pg_default", defaultSpace):
 		return []plan.Size{{}}, true, nil
 	case global:
 		return nil, true, nil

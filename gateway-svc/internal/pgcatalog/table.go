@@ -11,7 +11,7 @@ import (
 )
 
 // source generates rows of a table.
-type source func(m *maker) error
+type source func(m *rowGenerator) error
 
 // table is one table or view.
 type table struct {
@@ -34,9 +34,9 @@ type table struct {
 	err  error
 
 	mu sync.Mutex
-	// found holds indexes on the fixed rows, which are built on demand. For each indexed column, it
+	// indexes holds indexes on the fixed rows, which are built on demand. For each indexed column, it
 	// maps values to row positions.
-	found map[int]map[value.Value][]int32 // guarded by mu
+	indexes map[int]map[value.Value][]int32 // guarded by mu
 }
 
 var _ physical.VirtualTable = (*table)(nil)
@@ -52,13 +52,13 @@ func (t *table) Columns() []physical.VirtualColumn { return t.columns }
 
 // Rows calls row for each fixed row and then for each row of the snapshot.
 func (t *table) Rows(ctx context.Context, v *physical.VirtualCtx, row func([]value.Value) error) error {
-	t.once.Do(t.fix)
+	t.once.Do(t.computeFixedRows)
 	if t.err != nil {
 		return t.err
 	}
-	m := &maker{t: t, v: v, out: row, row: slices.Clone(t.blank)}
+	m := &rowGenerator{t: t, v: v, out: row, row: slices.Clone(t.blank)}
 	if t.restricted {
-		if err := t.Refuses(m.objects().me()); err != nil {
+		if err := t.Refuses(m.objects().currentRole()); err != nil {
 			return err
 		}
 	}
@@ -68,14 +68,14 @@ func (t *table) Rows(ctx context.Context, v *physical.VirtualCtx, row func([]val
 	return t.live(m)
 }
 
-// fix computes the rows that never change.
-func (t *table) fix() {
-	m := &maker{t: t, row: slices.Clone(t.blank), v: &physical.VirtualCtx{}}
+// computeFixedRows computes the rows that never change.
+func (t *table) computeFixedRows() {
+	m := &rowGenerator{t: t, row: slices.Clone(t.blank), v: &physical.VirtualCtx{}}
 	m.out = func(row []value.Value) error {
 		t.rows = append(t.rows, slices.Clone(row))
 		return nil
 	}
-	if t.err = m.lines(); t.err == nil && t.fixed != nil {
+	if t.err = m.emitStaticRows(); t.err == nil && t.fixed != nil {
 		t.err = t.fixed(m)
 	}
 }
@@ -86,7 +86,7 @@ func (t *table) fixedRows(equal map[int]value.Value, row func([]value.Value) err
 		if !indexed(v.Kind()) || v.Kind() != t.columns[col].Type.Kind {
 			continue
 		}
-		for _, i := range t.places(col)[v] {
+		for _, i := range t.indexOn(col)[v] {
 			if err := row(t.rows[i]); err != nil {
 				return err
 			}
@@ -111,19 +111,19 @@ func indexed(k value.Kind) bool {
 	return false
 }
 
-func (t *table) places(col int) map[value.Value][]int32 {
+func (t *table) indexOn(col int) map[value.Value][]int32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if m := t.found[col]; m != nil {
+	if m := t.indexes[col]; m != nil {
 		return m
 	}
 	m := map[value.Value][]int32{}
 	for i, r := range t.rows {
 		m[r[col]] = append(m[r[col]], int32(i))
 	}
-	if t.found == nil {
-		t.found = map[int]map[value.Value][]int32{}
+	if t.indexes == nil {
+		t.indexes = map[int]map[value.Value][]int32{}
 	}
-	t.found[col] = m
+	t.indexes[col] = m
 	return m
 }

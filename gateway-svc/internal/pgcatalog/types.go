@@ -2,20 +2,20 @@ package pgcatalog
 
 import "nodedb.internal/services/sql/value"
 
-// stored describes how PostgreSQL stores values of a type.
-type stored struct {
+// typeLayout describes how PostgreSQL stores values of a type.
+type typeLayout struct {
 	byValue        bool
 	align, storage string
 	collation      uint32
 	output, send   uint32
 }
 
-func (s *Schema) readLayouts() map[uint32]stored {
+func (s *Schema) readLayouts() map[uint32]typeLayout {
 	t := s.named("pg_type")
-	t.once.Do(t.fix)
-	all := map[uint32]stored{}
+	t.once.Do(t.computeFixedRows)
+	all := map[uint32]typeLayout{}
 	for _, r := range t.rows {
-		all[uint32(r[t.index["oid"]].Int())] = stored{
+		all[uint32(r[t.index["oid"]].Int())] = typeLayout{
 			byValue: r[t.index["typbyval"]].Bool(), collation: uint32(r[t.index["typcollation"]].Int()),
 			align: letter(r[t.index["typalign"]]), storage: letter(r[t.index["typstorage"]]),
 			output: uint32(r[t.index["typoutput"]].Int()), send: uint32(r[t.index["typsend"]].Int()),
@@ -26,17 +26,17 @@ func (s *Schema) readLayouts() map[uint32]stored {
 
 func letter(v value.Value) string { return string([]byte{byte(v.Int())}) }
 
-func (s *Schema) physicalOf(t value.Type) stored {
+func (s *Schema) physicalOf(t value.Type) typeLayout {
 	t.Ref = 0 // treat user-defined types as anyenum and record
 	if p, ok := s.layouts()[t.OID()]; ok {
 		return p
 	}
-	return stored{align: "i", storage: "x"}
+	return typeLayout{align: "i", storage: "x"}
 }
 
 func (s *Schema) readMethods() map[string]uint32 {
 	t := s.named("pg_am")
-	t.once.Do(t.fix)
+	t.once.Do(t.computeFixedRows)
 	all := map[string]uint32{}
 	for _, r := range t.rows {
 		all[r[t.index["amname"]].Str()] = uint32(r[t.index["oid"]].Int())
@@ -53,7 +53,7 @@ type opclass struct {
 
 func (s *Schema) readOpclasses() map[opclass]uint32 {
 	t := s.named("pg_opclass")
-	t.once.Do(t.fix)
+	t.once.Do(t.computeFixedRows)
 	all := map[opclass]uint32{}
 	for _, r := range t.rows {
 		method, id := uint32(r[t.index["opcmethod"]].Int()), uint32(r[t.index["oid"]].Int())
@@ -83,7 +83,7 @@ func (s *Schema) opclassOf(method string, p *partView) uint32 {
 
 // vectorTypes generates the rows of pg_type for the types that PostgreSQL does not have: vector and
 // its array type.
-func vectorTypes(m *maker) error {
+func vectorTypes(m *rowGenerator) error {
 	base := cols{
 		"oid": value.Of(value.Vector).OID(), "typname": "vector", "typarray": value.ArrayOf(value.Vector).OID(),
 		"typcategory": "U", "typtype": "b", "typlen": -1, "typdelim": ",", "typisdefined": true, "typtypmod": -1,
@@ -105,7 +105,7 @@ func (s *Schema) castCalls(from, to value.Type) bool {
 
 func (s *Schema) readCastFuncs() map[[2]uint32]bool {
 	t := s.named("pg_cast")
-	t.once.Do(t.fix)
+	t.once.Do(t.computeFixedRows)
 	all := map[[2]uint32]bool{}
 	for _, r := range t.rows {
 		if r[t.index["castfunc"]].Int() != 0 {

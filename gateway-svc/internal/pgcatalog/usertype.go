@@ -36,7 +36,7 @@ func typeSources() map[string]source {
 func withTypes(all map[string]source) map[string]source {
 	for name, then := range typeSources() {
 		first := all[name]
-		all[name] = func(m *maker) error {
+		all[name] = func(m *rowGenerator) error {
 			if first != nil {
 				if err := first(m); err != nil {
 					return err
@@ -50,10 +50,10 @@ func withTypes(all map[string]source) map[string]source {
 
 // eachType returns a source that emits the result of rows for each type of the given form, or for
 // every type if form is empty.
-func eachType(form catalog.Form, rows func(*maker, *catalog.Type) []cols) source {
-	return func(m *maker) error {
+func eachType(form catalog.Form, rows func(*rowGenerator, *catalog.Type) []cols) source {
+	return func(m *rowGenerator) error {
 		for _, t := range catalog.Types.All(m.v.Snapshot) {
-			if form != "" && t.Form != form || m.t.schema == information && !m.sees(guardedType(t), anyRight) {
+			if form != "" && t.Form != form || m.t.schema == information && !m.canSee(typeSecurable(t), anyRight) {
 				continue
 			}
 			if err := m.emitEach(rows(m, t)...); err != nil {
@@ -64,7 +64,7 @@ func eachType(form catalog.Form, rows func(*maker, *catalog.Type) []cols) source
 	}
 }
 
-func (m *maker) emitEach(rows ...cols) error {
+func (m *rowGenerator) emitEach(rows ...cols) error {
 	for _, r := range rows {
 		if err := m.emit(r); err != nil {
 			return err
@@ -77,9 +77,9 @@ func arrayName(t *catalog.Type) string { return value.TruncateName("_" + t.Name)
 
 // pgTypes generates the rows of pg_type for user-defined types, table row types and their array
 // types.
-func pgTypes(m *maker) error {
+func pgTypes(m *rowGenerator) error {
 	var all []*catalog.Type
-	if v, ok := m.wanted("oid"); ok && v.Kind() == value.OID {
+	if v, ok := m.requiredValue("oid"); ok && v.Kind() == value.OID {
 		id, _ := catalog.ElemOID(catalog.ID(v.Int()))
 		all = append(all, m.v.Snapshot.Type(id))
 	} else {
@@ -89,7 +89,7 @@ func pgTypes(m *maker) error {
 		}
 	}
 	for _, t := range all {
-		if t != nil && (m.mayBe("typname", t.Name) || m.mayBe("typname", arrayName(t))) {
+		if t != nil && (m.mayMatch("typname", t.Name) || m.mayMatch("typname", arrayName(t))) {
 			if err := m.emitEach(m.typeRows(t)); err != nil {
 				return err
 			}
@@ -103,7 +103,7 @@ var typeFunctions = map[byte][4]uint32{'E': {3506, 3507, 3532, 3533}, 'C': {2290
 
 const domainIn, domainRecv, arraySubscripts = 2597, 2598, 6179
 
-func (m *maker) typeRows(t *catalog.Type) (self, array cols) {
+func (m *rowGenerator) typeRows(t *catalog.Type) (self, array cols) {
 	row := func(oid catalog.ID, name, typtype string, of value.Type) cols {
 		p := m.t.of.physicalOf(of)
 		io, ok := typeFunctions[of.Category()]
@@ -120,11 +120,11 @@ func (m *maker) typeRows(t *catalog.Type) (self, array cols) {
 	col, _ := t.Column(false)
 	self, array = row(t.ID, t.Name, string(t.Form[:1]), col.Type), row(t.ID+1, arrayName(t), "b", col.Type.ArrayType())
 	self["typarray"], self["typrelid"] = t.ID+1, t.Relation()
-	self["typacl"] = m.objects().aclOf(guardedType(t))
+	self["typacl"] = m.objects().aclOf(typeSecurable(t))
 	array["typelem"], array["typsubscript"] = t.ID, arraySubscripts
 	if t.Form == catalog.Domain {
 		base := &t.Columns[0]
-		a := m.declared(0, base)
+		a := m.declaredAttribute(0, base)
 		maps.Copy(self, cols{
 			"typinput": domainIn, "typreceive": domainRecv, "typnotnull": base.NotNull, "typbasetype": a["atttypid"],
 			"typtypmod": a["atttypmod"], "typndims": a["attndims"], "typcollation": a["attcollation"],
@@ -137,8 +137,8 @@ func (m *maker) typeRows(t *catalog.Type) (self, array cols) {
 	return self, array
 }
 
-// declared is like attribute for a column that may have a domain type or a collation.
-func (m *maker) declared(rel catalog.ID, col *catalog.Column) cols {
+// declaredAttribute is like attribute for a column that may have a domain type or a collation.
+func (m *rowGenerator) declaredAttribute(rel catalog.ID, col *catalog.Column) cols {
 	a := m.attribute(rel, int(col.ID), col.Name, col.Type)
 	a["attcollation"] = m.t.of.collationOf(col.Type, col.Collation)
 	if id, array := catalog.ElemOID(col.Domain); id != 0 {
@@ -153,27 +153,27 @@ func (m *maker) declared(rel catalog.ID, col *catalog.Column) cols {
 	return a
 }
 
-func enumLabels(_ *maker, t *catalog.Type) (rows []cols) {
+func enumLabels(_ *rowGenerator, t *catalog.Type) (rows []cols) {
 	for _, l := range t.Labels {
 		rows = append(rows, cols{"oid": l.ID, "enumtypid": t.ID, "enumsortorder": float64(l.Order), "enumlabel": l.Text})
 	}
 	return rows
 }
 
-func compositeClass(m *maker, t *catalog.Type) []cols {
+func compositeClass(m *rowGenerator, t *catalog.Type) []cols {
 	r := relation(t.Relation(), t.Name, "c", namespaceOID(m.v.Snapshot, t.Schema), ownerOID(m.v.Snapshot, t.Owner))
 	r["reltype"], r["relnatts"], r["relfilenode"] = t.ID, len(t.Columns), 0
 	return []cols{r}
 }
 
-func compositeAttributes(m *maker, t *catalog.Type) (rows []cols) {
+func compositeAttributes(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	for i := range t.Columns {
-		rows = append(rows, m.declared(t.Relation(), &t.Columns[i]))
+		rows = append(rows, m.declaredAttribute(t.Relation(), &t.Columns[i]))
 	}
 	return rows
 }
 
-func domainConstraints(m *maker, t *catalog.Type) (rows []cols) {
+func domainConstraints(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	for _, k := range t.Checks {
 		text := func(pretty bool) string { return deparse(m.objects(), t.AsTable(), &k.Expr, pretty) }
 		rows = append(rows, cols{
@@ -185,7 +185,7 @@ func domainConstraints(m *maker, t *catalog.Type) (rows []cols) {
 	return rows
 }
 
-func typeDescriptions(_ *maker, t *catalog.Type) (rows []cols) {
+func typeDescriptions(_ *rowGenerator, t *catalog.Type) (rows []cols) {
 	add := func(class int, oid catalog.ID, sub uint32, text string) {
 		if text != "" {
 			rows = append(rows, cols{"objoid": oid, "classoid": class, "objsubid": sub, "description": text})
@@ -203,7 +203,7 @@ func typeDescriptions(_ *maker, t *catalog.Type) (rows []cols) {
 
 // typeDependencies generates the rows of pg_depend by which pg_dump orders types and the objects
 // that use them.
-func typeDependencies(m *maker) error {
+func typeDependencies(m *rowGenerator) error {
 	var rows []cols
 	add := func(class int, oid any, sub uint32, on catalog.ID, kind string) {
 		rows = append(rows, cols{"classid": class, "objid": oid, "objsubid": sub, "refclassid": typeClassOID, "refobjid": on, "deptype": kind})

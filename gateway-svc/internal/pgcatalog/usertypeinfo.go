@@ -6,7 +6,7 @@ import (
 )
 
 // describeDeclared is like describeType for a column that may have a user-defined type.
-func (m *maker) describeDeclared(r cols, col *catalog.Column) {
+func (m *rowGenerator) describeDeclared(r cols, col *catalog.Column) {
 	id, array := catalog.ElemOID(col.TypeOID())
 	t := m.v.Snapshot.Type(id)
 	if t == nil {
@@ -22,7 +22,7 @@ func (m *maker) describeDeclared(r cols, col *catalog.Column) {
 
 // describeColumn completes a row of information_schema.columns. For a column of a domain type, it
 // describes the domain's immediate base type.
-func (m *maker) describeColumn(r cols, col *catalog.Column) {
+func (m *rowGenerator) describeColumn(r cols, col *catalog.Column) {
 	if t := m.v.Snapshot.Type(col.Domain); t != nil {
 		r["domain_catalog"], r["domain_schema"], r["domain_name"] = m.database(), t.Schema, t.Name
 		if col = &t.Columns[0]; col.NotNull {
@@ -32,7 +32,7 @@ func (m *maker) describeColumn(r cols, col *catalog.Column) {
 	m.describeDeclared(r, col)
 }
 
-func infoDomain(m *maker, t *catalog.Type) []cols {
+func infoDomain(m *rowGenerator, t *catalog.Type) []cols {
 	r, base := cols{"domain_catalog": m.database(), "domain_schema": t.Schema, "domain_name": t.Name, "dtd_identifier": "1"}, &t.Columns[0]
 	m.describeDeclared(r, base)
 	if base.Type.Kind == value.Array && r["udt_schema"] == pgCatalog {
@@ -44,7 +44,7 @@ func infoDomain(m *maker, t *catalog.Type) []cols {
 	return []cols{r}
 }
 
-func infoDomainConstraints(m *maker, t *catalog.Type) (rows []cols) {
+func infoDomainConstraints(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	for _, k := range t.Checks {
 		rows = append(rows, cols{
 			"constraint_catalog": m.database(), "constraint_schema": t.Schema, "constraint_name": k.Name,
@@ -54,7 +54,7 @@ func infoDomainConstraints(m *maker, t *catalog.Type) (rows []cols) {
 	return rows
 }
 
-func infoDomainChecks(m *maker, t *catalog.Type) (rows []cols) {
+func infoDomainChecks(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	if !m.owns(t.Owner) {
 		return nil
 	}
@@ -67,7 +67,7 @@ func infoDomainChecks(m *maker, t *catalog.Type) (rows []cols) {
 	return rows
 }
 
-func infoDomainUsage(m *maker) error {
+func infoDomainUsage(m *rowGenerator) error {
 	var rows []cols
 	for _, c := range m.v.Snapshot.Collections() {
 		for _, col := range c.Columns {
@@ -82,14 +82,14 @@ func infoDomainUsage(m *maker) error {
 	return m.emitEach(rows...)
 }
 
-func infoComposite(m *maker, t *catalog.Type) []cols {
+func infoComposite(m *rowGenerator, t *catalog.Type) []cols {
 	return []cols{{
 		"user_defined_type_catalog": m.database(), "user_defined_type_schema": t.Schema, "user_defined_type_name": t.Name,
 		"user_defined_type_category": "STRUCTURED", "is_instantiable": "YES",
 	}}
 }
 
-func infoAttributes(m *maker, t *catalog.Type) (rows []cols) {
+func infoAttributes(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	for i := range t.Columns {
 		r := cols{
 			"attribute_name": t.Columns[i].Name, "ordinal_position": i + 1, "is_nullable": "YES", "dtd_identifier": decimal(i + 1),

@@ -17,7 +17,7 @@ const rewriteOID = 2618
 
 // ofKind is like relations, but returns only the given kinds, as catalog.Collection.Kind names
 // them.
-func (m *maker) ofKind(column string, kinds ...string) []*catalog.Collection {
+func (m *rowGenerator) ofKind(column string, kinds ...string) []*catalog.Collection {
 	return slices.DeleteFunc(m.relations(column), func(c *catalog.Collection) bool { return !slices.Contains(kinds, c.Kind()) })
 }
 
@@ -66,9 +66,9 @@ func (o *Objects) Writable(oid uint32, column int) bool {
 
 // eachView emits a row for each view of the given kind that the query may select. column is the
 // column that holds the view's name.
-func (m *maker) eachView(kind, column string, row func(c *catalog.Collection, definition string) cols) error {
+func (m *rowGenerator) eachView(kind, column string, row func(c *catalog.Collection, definition string) cols) error {
 	for _, c := range m.ofKind("", kind) {
-		if !m.mayBe(column, c.Name) || m.t.schema == information && !m.seesRelation(c, anyRight) {
+		if !m.mayMatch(column, c.Name) || m.t.schema == information && !m.canSeeRelation(c, anyRight) {
 			continue
 		}
 		text, _ := m.objects().Definition("pg_get_viewdef", uint32(c.ID), 0, false)
@@ -81,13 +81,13 @@ func (m *maker) eachView(kind, column string, row func(c *catalog.Collection, de
 	return nil
 }
 
-func views(m *maker) error {
+func views(m *rowGenerator) error {
 	return m.eachView("view", "viewname", func(c *catalog.Collection, text string) cols {
 		return cols{"schemaname": c.Schema, "viewowner": m.ownerName(c.Owner), "definition": text}
 	})
 }
 
-func materializedViews(m *maker) error {
+func materializedViews(m *rowGenerator) error {
 	return m.eachView("materialized view", "matviewname", func(c *catalog.Collection, text string) cols {
 		return cols{
 			"schemaname": c.Schema, "matviewowner": m.ownerName(c.Owner), "definition": text,
@@ -96,7 +96,7 @@ func materializedViews(m *maker) error {
 	})
 }
 
-func infoUserViews(m *maker) error {
+func infoUserViews(m *rowGenerator) error {
 	return m.eachView("view", "table_name", func(c *catalog.Collection, text string) cols {
 		writable := yesNo(viewdef.Updatable(m.v.Snapshot, c))
 		var definition any
@@ -112,9 +112,9 @@ func infoUserViews(m *maker) error {
 	})
 }
 
-// used returns the distinct columns that a view uses. A relation is listed with column 0 if none of
+// usedByView returns the distinct columns that a view uses. A relation is listed with column 0 if none of
 // its columns is used, or if columns is false.
-func used(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
+func usedByView(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
 	for _, s := range v.Sources {
 		if len(s.Columns) == 0 || !columns {
 			all = append(all, catalog.ColumnRef{Collection: s.ID})
@@ -131,10 +131,10 @@ func used(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
 }
 
 // infoViewUsage generates the rows of view_column_usage or view_table_usage.
-func infoViewUsage(m *maker) error {
+func infoViewUsage(m *rowGenerator) error {
 	_, columns := m.t.index["column_name"]
 	for _, c := range m.ofKind("", "view") {
-		for _, u := range used(c.View, columns) {
+		for _, u := range usedByView(c.View, columns) {
 			of := m.v.Snapshot.Collection(u.Collection)
 			if of == nil || of.Kind() != "table" && of.Kind() != "view" || columns && u.Column == 0 || !m.owns(of.Owner) {
 				continue
@@ -154,7 +154,7 @@ func infoViewUsage(m *maker) error {
 	return nil
 }
 
-func rules(m *maker) error {
+func rules(m *rowGenerator) error {
 	for _, c := range m.ofKind("ev_class", "view", "materialized view") {
 		err := m.emit(cols{"oid": c.ID, "rulename": "_RETURN", "ev_class": c.ID, "ev_type": "1", "ev_enabled": "O", "is_instead": true, "ev_qual": "<>"})
 		if err != nil {
@@ -165,7 +165,7 @@ func rules(m *maker) error {
 }
 
 // ruleDependencies emits the rows of pg_depend by which pg_dump orders views.
-func (m *maker) ruleDependencies(c *catalog.Collection) (err error) {
+func (m *rowGenerator) ruleDependencies(c *catalog.Collection) (err error) {
 	if c.View == nil {
 		return nil
 	}
@@ -179,7 +179,7 @@ func (m *maker) ruleDependencies(c *catalog.Collection) (err error) {
 		}
 	}
 	on(classOID, c.ID, 0, "i")
-	for _, u := range used(c.View, true) {
+	for _, u := range usedByView(c.View, true) {
 		on(classOID, u.Collection, u.Column, "n")
 	}
 	for _, s := range c.View.Sources {

@@ -83,11 +83,11 @@ type Bound struct {
 // KeyOf encodes a primary key and computes its vshard. If the partition key is the whole primary
 // key, one encoding serves for both.
 func KeyOf(c *catalog.Collection, vals []value.Value) plan.Key {
-	return keyIn(make([]byte, 0, keyRoom), c, vals)
+	return keyIn(make([]byte, 0, keyBufferSize), c, vals)
 }
 
-// keyRoom is a buffer size that is large enough for most keys.
-const keyRoom = 24
+// keyBufferSize is a buffer size that is large enough for most keys.
+const keyBufferSize = 24
 
 func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
 	key := c.AppendKey(room, vals)
@@ -100,9 +100,9 @@ func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
 // maxKeys is the maximum number of keys that the value lists of one access may produce.
 const maxKeys = 100_000
 
-// fit converts v to the type of a key column without changing its value. below and above report
+// convertToKeyType converts v to the type of a key column without changing its value. below and above report
 // that v is outside the range of that type.
-func fit(v value.Value, t value.Type) (out value.Value, below, above bool) {
+func convertToKeyType(v value.Value, t value.Type) (out value.Value, below, above bool) {
 	if v.Kind() == t.Kind {
 		return v, false, false
 	}
@@ -115,12 +115,12 @@ func fit(v value.Value, t value.Type) (out value.Value, below, above bool) {
 	return v.As(t.Kind), false, false
 }
 
-// fitted converts v to the column's type. It returns false if no value of the column can equal v.
-func (p *PartDef) fitted(v value.Value) (value.Value, bool) {
+// convert converts v to the column's type. It returns false if no value of the column can equal v.
+func (p *PartDef) convert(v value.Value) (value.Value, bool) {
 	if v.IsNull() {
 		return v, false
 	}
-	v, below, above := fit(v, p.Type)
+	v, below, above := convertToKeyType(v, p.Type)
 	return v, !below && !above
 }
 
@@ -128,7 +128,7 @@ func (p *PartDef) fitted(v value.Value) (value.Value, bool) {
 // values outside the range of the column's type.
 func (p *Part) values(x *Execution, dst []value.Value) ([]value.Value, error) {
 	add := func(v value.Value) {
-		if v, ok := p.fitted(v); ok {
+		if v, ok := p.convert(v); ok {
 			dst = append(dst, v)
 		}
 	}
@@ -170,13 +170,13 @@ func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		v, ok := a.Parts[0].fitted(v)
+		v, ok := a.Parts[0].convert(v)
 		if !ok {
 			return nil, nil
 		}
 		one := &struct { // allocated together
 			key  [1]plan.Key
-			room [keyRoom]byte
+			room [keyBufferSize]byte
 		}{}
 		one.key[0] = keyIn(one.room[:0], c, []value.Value{v})
 		return one.key[:], nil
@@ -188,16 +188,16 @@ func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 
 // EachKey calls f with the column values of each primary key that an access ByKey names. It reuses the slice.
 func (a *Access) EachKey(x *Execution, f func([]value.Value)) error {
-	ok, err := combine(x, a.Parts, f)
+	ok, err := eachCombination(x, a.Parts, f)
 	if err == nil && !ok {
 		err = tooManyKeys()
 	}
 	return err
 }
 
-// combine calls f with each combination of the values of parts. It returns false if there are too
+// eachCombination calls f with each combination of the values of parts. It returns false if there are too
 // many combinations.
-func combine(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err error) {
+func eachCombination(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err error) {
 	lists, row, n := make([][]value.Value, len(parts)), make([]value.Value, len(parts)), 1
 	for i := range parts {
 		if parts[i].Probe != nil {
@@ -218,7 +218,7 @@ func combine(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err er
 		ok = true
 		for i := 0; ok && i < len(parts); i++ {
 			if p := &parts[i]; p.Probe != nil {
-				row[i], ok = p.fitted(key[p.Probe.Key])
+				row[i], ok = p.convert(key[p.Probe.Key])
 			}
 		}
 		if ok {
@@ -256,7 +256,7 @@ func (a *Access) vshards(x *Execution, c *catalog.Collection) (shards []uint16, 
 		return nil, false, nil
 	}
 	var seen [catalog.VShards / 64]uint64
-	ok, err := combine(x, a.Partition, func(row []value.Value) {
+	ok, err := eachCombination(x, a.Partition, func(row []value.Value) {
 		v := catalog.VShard(c.ID, c.AppendKey(nil, row))
 		if seen[v>>6]&(1<<(v&63)) == 0 {
 			seen[v>>6] |= 1 << (v & 63)
@@ -305,13 +305,13 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 func (r *Range) each(x *Execution, f func(*kind.Range)) (ok bool, err error) {
 	out := kind.Range{Bounded: r.Bounded}
 	var noLower, noUpper bool
-	if out.Lower, noLower, err = r.Lower.within(x, r.Next.Type, false); err != nil {
+	if out.Lower, noLower, err = r.Lower.evalAs(x, r.Next.Type, false); err != nil {
 		return false, err
 	}
-	if out.Upper, noUpper, err = r.Upper.within(x, r.Next.Type, true); err != nil || noLower || noUpper {
+	if out.Upper, noUpper, err = r.Upper.evalAs(x, r.Next.Type, true); err != nil || noLower || noUpper {
 		return err == nil, err
 	}
-	return combine(x, r.Parts, func(row []value.Value) {
+	return eachCombination(x, r.Parts, func(row []value.Value) {
 		out.Equal = row
 		f(&out)
 	})
@@ -341,9 +341,9 @@ func (a *Access) index() catalog.ID {
 	return 0
 }
 
-// within evaluates the bound and converts it to type t. The result is unbounded if every value of t
+// evalAs evaluates the bound and converts it to type t. The result is unbounded if every value of t
 // satisfies the bound. none reports that no value does.
-func (b *Bound) within(x *Execution, t value.Type, upper bool) (out kind.Bound, none bool, err error) {
+func (b *Bound) evalAs(x *Execution, t value.Type, upper bool) (out kind.Bound, none bool, err error) {
 	if b == nil {
 		return out, false, nil
 	}
@@ -351,7 +351,7 @@ func (b *Bound) within(x *Execution, t value.Type, upper bool) (out kind.Bound, 
 	if err != nil || v.IsNull() {
 		return out, err == nil, err
 	}
-	v, open, none := fit(v, t)
+	v, open, none := convertToKeyType(v, t)
 	if upper {
 		open, none = none, open
 	}

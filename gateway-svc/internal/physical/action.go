@@ -36,7 +36,7 @@ func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*val
 	kr := &KeyReader{coll: n.Maker.Coll, encode: KeyOf, vals: make([]value.Value, len(n.KeyTypes)), seen: map[string]bool{}}
 	old := make([]value.Value, len(a.Key))
 	var row []value.Value
-	var w rewritten
+	var w rewrittenRows
 	err := read(func(b *value.Batch) (err error) {
 		changed := value.NewBatch(b.Types(), b.N)
 		for r := range b.N {
@@ -52,7 +52,7 @@ func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*val
 			}
 			changed.AppendRow(row)
 		}
-		return n.take(x, kr, changed, &w, nil)
+		return n.collectRows(x, kr, changed, &w, nil)
 	})
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func (x *Execution) Open(ctx context.Context, n Node) (exec.Operator, error) {
 		return nil, err
 	}
 	m := x.Measure(n, op)
-	m.(*measured).spent(begin)
+	m.(*measured).addTime(begin)
 	return m, nil
 }
 
@@ -100,7 +100,7 @@ type measured struct {
 func (m *measured) Next(ctx context.Context, b *value.Batch) error {
 	begin := time.Now()
 	err := m.op.Next(ctx, b)
-	m.spent(begin)
+	m.addTime(begin)
 	switch {
 	case err == nil:
 		m.a.rows += int64(b.N)
@@ -112,7 +112,7 @@ func (m *measured) Next(ctx context.Context, b *value.Batch) error {
 	return err
 }
 
-func (m *measured) spent(since time.Time) {
+func (m *measured) addTime(since time.Time) {
 	d := time.Since(since)
 	m.a.total += d
 	if !m.started {

@@ -13,23 +13,23 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// arbitrated inserts rows whose ON CONFLICT clause involves unique indexes.
+// arbiterInserter inserts rows whose ON CONFLICT clause involves unique indexes.
 //
 // It processes one row at a time, and first reserves the row's keys in the arbiter indexes. If all
 // keys are free, it inserts the row. If a key is taken, the row that owns the key is the
 // conflicting row. Rows also take this path if the gateway has to check their conflicts against row
 // policies.
-type arbitrated struct {
+type arbiterInserter struct {
 	*inserter
 	arbiters []*index.Index
 	row      index.Row
-	wrote    map[string]bool // the rows that the statement has written, as plan.Owner values
-	judge    *conflictJudge  // nil if shards evaluate the policies
+	wrote    map[string]bool        // the rows that the statement has written, as plan.Owner values
+	policies *conflictPolicyChecker // nil if shards evaluate the policies
 }
 
 func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 	m := w.n.Maker
-	a := &arbitrated{inserter: w, wrote: map[string]bool{}}
+	a := &arbiterInserter{inserter: w, wrote: map[string]bool{}}
 	for _, id := range w.n.Arbiters {
 		x, err := index.New(m.Coll, m.Coll.Index(id))
 		if err != nil {
@@ -39,7 +39,7 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 	}
 	if w.n.Replaced != nil {
 		var err error
-		if a.judge, err = newConflictJudge(w); err != nil {
+		if a.policies, err = newConflictPolicyChecker(w); err != nil {
 			return err
 		}
 	}
@@ -70,9 +70,9 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 
 // insert inserts a row or applies the statement's conflict action. If the conflicting row has been
 // deleted or has a different key by the time it is locked, insert tries again.
-func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value) error {
+func (a *arbiterInserter) insert(ctx context.Context, r *plan.Row, vals []value.Value) error {
 	for ctx.Err() == nil {
-		owner, by, err := a.add(ctx, r, vals)
+		owner, by, err := a.tryInsert(ctx, r, vals)
 		if err != nil || owner == nil {
 			return err
 		}
@@ -84,8 +84,8 @@ func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value
 				WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 		}
 		there := owner.Row()
-		if a.judge != nil {
-			switch judged, err := a.judged(ctx, plan.Key{VShard: there.VShard, Key: there.Key}, by, vals); {
+		if a.policies != nil {
+			switch judged, err := a.checkConflictPolicies(ctx, plan.Key{VShard: there.VShard, Key: there.Key}, by, vals); {
 			case err != nil:
 				return err
 			case !judged:
@@ -108,9 +108,9 @@ func (a *arbitrated) insert(ctx context.Context, r *plan.Row, vals []value.Value
 	return ctx.Err()
 }
 
-// add inserts a row if its keys are free. Otherwise, if the conflict action still has to be
+// tryInsert inserts a row if its keys are free. Otherwise, if the conflict action still has to be
 // applied, it returns the conflicting row and the ID of the index, where 0 means the primary key.
-func (a *arbitrated) add(ctx context.Context, r *plan.Row, vals []value.Value) (plan.Owner, catalog.ID, error) {
+func (a *arbiterInserter) tryInsert(ctx context.Context, r *plan.Row, vals []value.Value) (plan.Owner, catalog.ID, error) {
 	claimed, owner, by, err := a.claim(ctx, r, vals)
 	if err != nil {
 		return nil, 0, err
@@ -126,17 +126,17 @@ func (a *arbitrated) add(ctx context.Context, r *plan.Row, vals []value.Value) (
 		case n > 0:
 			a.wrote[string(plan.OwnerOf(r.VShard, r.Key))] = true
 			return nil, 0, nil
-		case a.judge != nil:
+		case a.policies != nil:
 			owner = plan.OwnerOf(r.VShard, r.Key)
 		}
 	}
 	return owner, by, a.release(ctx, claimed)
 }
 
-// judged locks the row that conflicts with the proposed row in the index by, and returns an error
+// checkConflictPolicies locks the row that conflicts with the proposed row in the index by, and returns an error
 // unless the row policies allow the update. It returns false if the two rows no longer conflict.
-func (a *arbitrated) judged(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
-	old, err := a.judge.lock(ctx, there)
+func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
+	old, err := a.policies.lock(ctx, there)
 	if err != nil || old == nil {
 		return false, err
 	}
@@ -154,12 +154,12 @@ func (a *arbitrated) judged(ctx context.Context, there plan.Key, by catalog.ID, 
 			return false, nil
 		}
 	}
-	return true, a.judge.allow(old, proposed)
+	return true, a.policies.checkUpdate(old, proposed)
 }
 
 // claim reserves a row's keys in the arbiter indexes. It stops at the first key that another row
 // owns, and returns that row and the index.
-func (a *arbitrated) claim(ctx context.Context, r *plan.Row, vals []value.Value) (claimed plan.OwnedKeys, owner plan.Owner, by catalog.ID, err error) {
+func (a *arbiterInserter) claim(ctx context.Context, r *plan.Row, vals []value.Value) (claimed plan.OwnedKeys, owner plan.Owner, by catalog.ID, err error) {
 	a.row.Set(vals, r.VShard, r.Key)
 	for _, x := range a.arbiters {
 		vshard, key, ok, err := x.Claim(a.x.C, &a.row)
@@ -186,7 +186,7 @@ func (a *arbitrated) claim(ctx context.Context, r *plan.Row, vals []value.Value)
 }
 
 // release frees keys that claim has reserved.
-func (a *arbitrated) release(ctx context.Context, keys plan.OwnedKeys) error {
+func (a *arbiterInserter) release(ctx context.Context, keys plan.OwnedKeys) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (a *arbitrated) release(ctx context.Context, keys plan.OwnedKeys) error {
 }
 
 // write sends one row to its shard, with c as the action to take if a row with its key exists.
-func (a *arbitrated) write(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
+func (a *arbiterInserter) write(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
 	op := &plan.PointInsert{Write: plan.Write{Table: TableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}, Conflict: c}}
 	var sink func(*value.Batch) error
 	if a.n.Returning {

@@ -32,7 +32,7 @@ func (n *CheckOption) Open(ctx context.Context, x *Execution) (exec.Operator, er
 	if err != nil {
 		return nil, err
 	}
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
 		keep := KeepRows(x, out)
 		return exec.Drain(ctx, in, func(b *value.Batch) error {
 			for row := range b.N {
@@ -42,7 +42,7 @@ func (n *CheckOption) Open(ctx context.Context, x *Execution) (exec.Operator, er
 				}
 				if !v.IsTrue() {
 					return dberr.New(dberr.WithCheckOptionViolation, "new row violates check option for view \"%s\"", n.View).
-						WithRow(n.Maker.shown(x, b, row)).On(n.Maker.Coll.Schema, n.Maker.Coll.Name)
+						WithRow(n.Maker.rowForError(x, b, row)).On(n.Maker.Coll.Schema, n.Maker.Coll.Name)
 				}
 			}
 			return keep(b)

@@ -20,7 +20,7 @@ func (n *ExplainNode) lines(out *[]string, depth int) {
 	if depth > 0 {
 		arrow = "-> "
 	}
-	*out = append(*out, pad+arrow+n.Name+n.figures())
+	*out = append(*out, pad+arrow+n.Name+n.statsText())
 	for _, p := range n.Props {
 		*out = append(*out, pad+strings.Repeat(" ", len(arrow)+2)+p.Name+": "+p.Value)
 	}
@@ -29,9 +29,9 @@ func (n *ExplainNode) lines(out *[]string, depth int) {
 	}
 }
 
-// figures returns the estimates and measurements at the end of a node's line, in PostgreSQL's
+// statsText returns the estimates and measurements at the end of a node's line, in PostgreSQL's
 // format. Costs and times are in milliseconds.
-func (n *ExplainNode) figures() (s string) {
+func (n *ExplainNode) statsText() (s string) {
 	if e := n.estimate; e != nil {
 		s = fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%d)", e.Start/1000, e.Cost/1000, e.Rows, e.Width)
 	}
@@ -52,8 +52,8 @@ func (n *ExplainNode) figures() (s string) {
 func jsonNode(n *ExplainNode) map[string]any {
 	m := map[string]any{"Node Type": n.Name}
 	if e := n.estimate; e != nil {
-		m["Startup Cost"], m["Total Cost"] = whole(e.Start/10)/100, whole(e.Cost/10)/100
-		m["Plan Rows"], m["Plan Width"] = whole(e.Rows), e.Width
+		m["Startup Cost"], m["Total Cost"] = roundForJSON(e.Start/10)/100, roundForJSON(e.Cost/10)/100
+		m["Plan Rows"], m["Plan Width"] = roundForJSON(e.Rows), e.Width
 	}
 	if a := n.actual; a != nil {
 		m["Actual Rows"], m["Actual Loops"] = a.meanRows(), a.loops
@@ -74,8 +74,8 @@ func jsonNode(n *ExplainNode) map[string]any {
 	return m
 }
 
-// whole rounds f to an integer, and replaces values that JSON cannot represent.
-func whole(f float64) float64 {
+// roundForJSON rounds f to an integer, and replaces values that JSON cannot represent.
+func roundForJSON(f float64) float64 {
 	if f < math.MaxFloat64 {
 		return math.Round(f)
 	}

@@ -121,17 +121,17 @@ func (e *Explainer) node(n Node) *ExplainNode {
 	x.Props = append(x.Props, a.notes...)
 	if x.estimate != nil && !judged && a.loops > 0 && yieldsEstimated(n) {
 		switch ratio := max(a.meanRows(), 1) / max(x.estimate.Rows, 1); {
-		case ratio >= farOff:
+		case ratio >= misestimateFactor:
 			x.Add("estimate", fmt.Sprintf("%.0f times too low", ratio))
-		case 1/ratio >= farOff && a.ended == a.loops:
+		case 1/ratio >= misestimateFactor && a.ended == a.loops:
 			x.Add("estimate", fmt.Sprintf("%.0f times too high", 1/ratio))
 		}
 	}
 	return x
 }
 
-// farOff is the error factor at which EXPLAIN ANALYZE points out a wrong estimate.
-const farOff = 10
+// misestimateFactor is the error factor at which EXPLAIN ANALYZE points out a wrong estimate.
+const misestimateFactor = 10
 
 // yieldsEstimated reports whether a node's output can be compared with its estimate. The estimate
 // of a read counts rows before shards group or limit them, and a write may return no rows.

@@ -116,20 +116,20 @@ func (j *LoopJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 		n.Inner = &lateral{node: j.Right, x: x}
 		return n, nil
 	}
-	n.Inner = &deferred{ctx: ctx, node: j.Right, x: x}
+	n.Inner = &cachedInner{ctx: ctx, node: j.Right, x: x}
 	return n, nil
 }
 
-// deferred is the inner side of a nested loop that does not depend on the outer row. It opens the
+// cachedInner is the inner side of a nested loop that does not depend on the outer row. It opens the
 // node for the first outer row and caches its rows.
-type deferred struct {
+type cachedInner struct {
 	ctx    context.Context
 	node   Node
 	x      *Execution
 	replay *exec.Replay
 }
 
-func (d *deferred) Open(ctx context.Context, b *value.Batch, i int) (exec.Operator, error) {
+func (d *cachedInner) Open(ctx context.Context, b *value.Batch, i int) (exec.Operator, error) {
 	if d.replay == nil {
 		op, err := d.x.Open(d.ctx, d.node)
 		if err != nil {
@@ -148,7 +148,7 @@ type lateral struct {
 }
 
 func (l *lateral) Open(ctx context.Context, b *value.Batch, i int) (exec.Operator, error) {
-	in := &inner{x: l.x, row: b.Row(nil, i)}
+	in := &lateralOperator{x: l.x, row: b.Row(nil, i)}
 	in.push()
 	defer in.pop()
 	ctx, in.cancel = context.WithCancel(ctx)
@@ -161,8 +161,8 @@ func (l *lateral) Open(ctx context.Context, b *value.Batch, i int) (exec.Operato
 	return in, nil
 }
 
-// inner runs an operator with an additional outer row.
-type inner struct {
+// lateralOperator runs an operator with an additional outer row.
+type lateralOperator struct {
 	x      *Execution
 	row    []value.Value
 	op     exec.Operator
@@ -170,10 +170,10 @@ type inner struct {
 	cancel context.CancelFunc
 }
 
-func (n *inner) push() { n.x.C.Outer = append(n.x.C.Outer, n.row) }
-func (n *inner) pop()  { n.x.C.Outer = n.x.C.Outer[:len(n.x.C.Outer)-1] }
+func (n *lateralOperator) push() { n.x.C.Outer = append(n.x.C.Outer, n.row) }
+func (n *lateralOperator) pop()  { n.x.C.Outer = n.x.C.Outer[:len(n.x.C.Outer)-1] }
 
-func (n *inner) Next(_ context.Context, b *value.Batch) error {
+func (n *lateralOperator) Next(_ context.Context, b *value.Batch) error {
 	n.push()
 	defer n.pop()
 	err := n.op.Next(n.ctx, b)

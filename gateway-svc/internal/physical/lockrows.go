@@ -132,7 +132,7 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 			row[n.To[k]] = v
 		}
 		if !same {
-			if ok, err = l.judge(row); err != nil {
+			if ok, err = l.recheck(row); err != nil {
 				return err
 			}
 		}
@@ -149,9 +149,9 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 	return nil
 }
 
-// judge recomputes the joined columns of a changed row, and reports whether the row still
+// recheck recomputes the joined columns of a changed row, and reports whether the row still
 // qualifies.
-func (l *rowLocker) judge(row []value.Value) (ok bool, err error) {
+func (l *rowLocker) recheck(row []value.Value) (ok bool, err error) {
 	n := l.n
 	now := value.NewBatch(n.Types(), 2)
 	now.AppendRow(row)

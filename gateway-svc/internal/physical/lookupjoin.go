@@ -96,7 +96,7 @@ func (l *lookups) Next(ctx context.Context, b *value.Batch) error {
 			b.Truncate(0)
 			return io.EOF
 		case float64(n) > l.worth && !l.tooLarge:
-			err = l.giveWay(ctx)
+			err = l.switchToHash(ctx)
 		default:
 			err = l.lookUp(ctx, n)
 		}
@@ -152,7 +152,7 @@ func (l *lookups) lookUp(ctx context.Context, n int) error {
 		keys = append(keys, all[len(all)-len(l.j.Keys):])
 	}
 	n, l.x.slots[l.j.Slot] = len(keys), keys
-	rows, err := l.begin(ctx, l.j.Probed, &exec.Batches{List: []*value.Batch{l.next(n)}})
+	rows, err := l.buildHashTable(ctx, l.j.Probed, &exec.Batches{List: []*value.Batch{l.next(n)}})
 	if dberr.CodeOf(err) == dberr.OutOfMemory && n > 1 {
 		l.size, l.limit = (n+3)/4, (n+3)/4
 		return nil
@@ -163,13 +163,13 @@ func (l *lookups) lookUp(ctx context.Context, n int) error {
 	return err
 }
 
-// giveWay starts a hash join of all remaining left rows with the whole right side.
-func (l *lookups) giveWay(ctx context.Context) error {
+// switchToHash starts a hash join of all remaining left rows with the whole right side.
+func (l *lookups) switchToHash(ctx context.Context) error {
 	rest := &exec.UnionAll{Inputs: []exec.Operator{&exec.Batches{List: []*value.Batch{l.next(l.waiting.N - l.at)}}}}
 	if l.left != nil {
 		rest.Inputs = append(rest.Inputs, l.left)
 	}
-	_, err := l.begin(ctx, l.j.Right, rest)
+	_, err := l.buildHashTable(ctx, l.j.Right, rest)
 	if l.tooLarge = dberr.CodeOf(err) == dberr.OutOfMemory; l.tooLarge {
 		l.x.Note(l.j, "switched to hash", "no: too large")
 		return nil
@@ -179,9 +179,9 @@ func (l *lookups) giveWay(ctx context.Context) error {
 	return err
 }
 
-// begin builds the hash table of a join from right, and returns the number of rows read. It
+// buildHashTable builds the hash table of a join from right, and returns the number of rows read. It
 // releases the streams of right and all memory other than the hash table.
-func (l *lookups) begin(ctx context.Context, right Node, left exec.Operator) (rows int, err error) {
+func (l *lookups) buildHashTable(ctx context.Context, right Node, left exec.Operator) (rows int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	before, kept := l.x.Memory.Used(), 0

@@ -91,7 +91,7 @@ func (n *Parts) Open(_ context.Context, x *Execution) (exec.Operator, error) {
 	if x.changed == nil {
 		x.changed = &changed{keys: map[catalog.ID]map[string]bool{}}
 	}
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
 		x.changed.merge = n.Main == nil
 		err := x.runParts(ctx, n.Before)
 		if x.changed.merge = false; err != nil || n.Main == nil {

@@ -39,10 +39,10 @@ func valueOf(c *expr.Ctx, x expr.Expr) (expr.Expr, error) {
 	return &expr.Const{Value: v.Clone(), Typ: x.Type()}, err
 }
 
-// conflictJudge applies row policies that shards cannot evaluate to ON CONFLICT DO UPDATE. It
+// conflictPolicyChecker applies row policies that shards cannot evaluate to ON CONFLICT DO UPDATE. It
 // computes the row that the shard would produce from the locked row, so that a rejected row is
 // never written. Otherwise a constraint violation could reveal hidden rows.
-type conflictJudge struct {
+type conflictPolicyChecker struct {
 	n      *Insert
 	x      *Execution
 	source plan.Source
@@ -55,9 +55,9 @@ type conflictJudge struct {
 	one   *value.Batch
 }
 
-func newConflictJudge(w *inserter) (*conflictJudge, error) {
+func newConflictPolicyChecker(w *inserter) (*conflictPolicyChecker, error) {
 	m := w.n.Maker
-	j := &conflictJudge{
+	j := &conflictPolicyChecker{
 		n: w.n, x: w.x, source: plan.SourceOf(m.Coll, m.IDs),
 		pair: value.NewBatch(slices.Concat(m.Types, m.Types), 1), one: value.NewBatch(m.Types, 1),
 	}
@@ -78,7 +78,7 @@ func newConflictJudge(w *inserter) (*conflictJudge, error) {
 }
 
 // lock locks a row and returns its latest version, or nil if it has been deleted.
-func (j *conflictJudge) lock(ctx context.Context, key plan.Key) (row []value.Value, err error) {
+func (j *conflictPolicyChecker) lock(ctx context.Context, key plan.Key) (row []value.Value, err error) {
 	rows, err := j.x.Remote.Read(ctx, &Request{Op: &plan.PointGet{Source: j.source, Keys: []plan.Key{key}}})
 	if err != nil {
 		return nil, err
@@ -92,10 +92,10 @@ func (j *conflictJudge) lock(ctx context.Context, key plan.Key) (row []value.Val
 	return row, err
 }
 
-// allow returns an error unless the policies allow both the existing row and the updated row. It
+// checkUpdate returns an error unless the policies allow both the existing row and the updated row. It
 // checks the existing row before it evaluates any expression on it.
-func (j *conflictJudge) allow(old, proposed []value.Value) error {
-	if err := j.demand(j.n.Replaced, old); err != nil {
+func (j *conflictPolicyChecker) checkUpdate(old, proposed []value.Value) error {
+	if err := j.checkRow(j.n.Replaced, old); err != nil {
 		return err
 	}
 	j.pair.Truncate(0)
@@ -113,10 +113,10 @@ func (j *conflictJudge) allow(old, proposed []value.Value) error {
 		}
 		changed[at] = v.Clone()
 	}
-	return j.demand(j.n.Replacing, changed)
+	return j.checkRow(j.n.Replacing, changed)
 }
 
-func (j *conflictJudge) demand(policy *exec.Compiled, row []value.Value) error {
+func (j *conflictPolicyChecker) checkRow(policy *exec.Compiled, row []value.Value) error {
 	j.one.Truncate(0)
 	j.one.AppendRow(row)
 	_, err := policy.Eval(j.x.C, j.one, 0)

@@ -199,7 +199,7 @@ func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch
 	if !p.Serves(x.C.Params) {
 		return 0, errGuard
 	}
-	if !p.brief() {
+	if !p.leavesNoStreams() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel() // closes the streams that were not read to the end
@@ -226,9 +226,9 @@ func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch
 	return rows, nil
 }
 
-// brief reports whether the plan cannot leave a stream open, because it only writes or only reads
+// leavesNoStreams reports whether the plan cannot leave a stream open, because it only writes or only reads
 // rows by key.
-func (p *Prepared) brief() bool {
+func (p *Prepared) leavesNoStreams() bool {
 	if p.Shape.Reads == None {
 		return true
 	}

@@ -37,7 +37,7 @@ func (n *Recursive) Open(ctx context.Context, x *Execution) (exec.Operator, erro
 	if err != nil {
 		return nil, err
 	}
-	r := &rounds{n: n, x: x, op: first}
+	r := &recursiveOperator{n: n, x: x, op: first}
 	if n.All {
 		return r, nil
 	}
@@ -45,8 +45,8 @@ func (n *Recursive) Open(ctx context.Context, x *Execution) (exec.Operator, erro
 	return r, nil
 }
 
-// rounds is the operator of a Recursive.
-type rounds struct {
+// recursiveOperator is the operator of a Recursive.
+type recursiveOperator struct {
 	n       *Recursive
 	x       *Execution
 	op      exec.Operator // the current iteration
@@ -57,11 +57,11 @@ type rounds struct {
 
 // next reads from whichever iteration is current, so that one Distinct operator can serve all
 // iterations.
-func (r *rounds) next(ctx context.Context, b *value.Batch) error {
+func (r *recursiveOperator) next(ctx context.Context, b *value.Batch) error {
 	return r.op.Next(ctx, b)
 }
 
-func (r *rounds) Next(ctx context.Context, b *value.Batch) error {
+func (r *recursiveOperator) Next(ctx context.Context, b *value.Batch) error {
 	for {
 		var err error
 		if r.fresh != nil {

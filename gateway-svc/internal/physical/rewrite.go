@@ -64,32 +64,32 @@ func (k *KeyReader) Take(b *value.Batch, i int) (plan.Key, bool) {
 
 // Open creates the operator.
 func (n *Rewrite) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := x.source(ctx, n.Input)
+	in, err := x.openWriteInput(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error { return n.run(ctx, x, in, out) }}, nil
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error { return n.run(ctx, x, in, out) }}, nil
 }
 
-// rewritten holds the rows that a Rewrite will write.
-type rewritten struct {
-	stay  []plan.Row // rows whose key is unchanged
-	fresh []plan.Row // rows whose key has changed
-	gone  []plan.Key // the old keys of the rows whose key has changed
+// rewrittenRows holds the rows that a Rewrite will write.
+type rewrittenRows struct {
+	sameKey []plan.Row // rows whose key is unchanged
+	newKey  []plan.Row // rows whose key has changed
+	oldKeys []plan.Key // the old keys of the rows whose key has changed
 }
 
 // run reads the whole input before it writes, so that it does not see its own writes.
 func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *[]*value.Batch) error {
 	kr := x.NewKeyReader(n.Maker.Coll, len(n.KeyTypes), KeyOf)
-	var w rewritten
-	err := exec.Drain(ctx, in, func(b *value.Batch) error { return n.take(x, kr, b, &w, out) })
+	var w rewrittenRows
+	err := exec.Drain(ctx, in, func(b *value.Batch) error { return n.collectRows(x, kr, b, &w, out) })
 	if err != nil {
 		return err
 	}
 	return n.write(ctx, x, &w)
 }
 
-func (n *Rewrite) take(x *Execution, kr *KeyReader, b *value.Batch, w *rewritten, out *[]*value.Batch) error {
+func (n *Rewrite) collectRows(x *Execution, kr *KeyReader, b *value.Batch, w *rewrittenRows, out *[]*value.Batch) error {
 	m := n.Maker
 	var sel []int32
 	var old []plan.Key
@@ -120,9 +120,9 @@ func (n *Rewrite) take(x *Execution, kr *KeyReader, b *value.Batch, w *rewritten
 	for i, r := range rows {
 		size += len(r.Key) + len(r.Tuple) + 64
 		if string(r.Key) == string(old[i].Key) {
-			w.stay = append(w.stay, r)
+			w.sameKey = append(w.sameKey, r)
 		} else {
-			w.fresh, w.gone = append(w.fresh, r), append(w.gone, old[i])
+			w.newKey, w.oldKeys = append(w.newKey, r), append(w.oldKeys, old[i])
 		}
 	}
 	if err := x.Memory.Use(size, "UPDATE"); err != nil {
@@ -137,14 +137,14 @@ func (n *Rewrite) take(x *Execution, kr *KeyReader, b *value.Batch, w *rewritten
 
 // write deletes the rows whose key changes, overwrites the rows whose key is unchanged, and then
 // inserts the deleted rows under their new keys. A new key that already exists is an error.
-func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
+func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewrittenRows) error {
 	c := n.Maker.Coll
-	if len(w.gone) > 0 {
-		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(c)}, Keys: SortKeys(slices.Clone(w.gone))}
+	if len(w.oldKeys) > 0 {
+		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(c)}, Keys: SortKeys(slices.Clone(w.oldKeys))}
 		if _, err := x.Remote.Write(ctx, &Request{Op: op}, nil); err != nil {
 			return err
 		}
-		x.Remote.Moved(c, w.gone, w.fresh)
+		x.Remote.Moved(c, w.oldKeys, w.newKey)
 	}
 	put := func(rows []plan.Row, overwrite bool) error {
 		for len(rows) > 0 {
@@ -159,19 +159,19 @@ func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewritten) error {
 		}
 		return nil
 	}
-	if err := put(w.stay, true); err != nil {
+	if err := put(w.sameKey, true); err != nil {
 		return err
 	}
-	return put(w.fresh, false)
+	return put(w.newKey, false)
 }
 
 // Open creates the operator.
 func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := x.source(ctx, n.Input)
+	in, err := x.openWriteInput(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
 		keys, err := n.ReadKeys(ctx, x, in, KeyOf, out)
 		if err != nil || len(keys) == 0 {
 			return err

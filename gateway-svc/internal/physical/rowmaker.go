@@ -118,7 +118,7 @@ func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 		for i := range m.Columns {
 			if m.Columns[i].NotNull && rows.Cols[i].IsNull(r) {
 				e := dberr.New(dberr.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", m.Columns[i].Column.Name, m.Coll.Name).
-					WithRow(m.shown(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
+					WithRow(m.rowForError(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
 				e.Column = m.Columns[i].Column.Name
 				return x.AtInputRow(r, e)
 			}
@@ -130,7 +130,7 @@ func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
 			}
 			if !v.IsNull() && !v.Bool() {
 				e := dberr.New(dberr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", m.Coll.Name, m.Checks[i].Name).
-					WithRow(m.shown(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
+					WithRow(m.rowForError(x, rows, r)).On(m.Coll.Schema, m.Coll.Name)
 				e.Constraint = m.Checks[i].Name
 				return x.AtInputRow(r, e)
 			}
@@ -147,8 +147,8 @@ func (x *Execution) AtInputRow(i int, err error) error {
 	return err
 }
 
-// shown returns row r for an error detail, as alternating column names and values.
-func (m *RowMaker) shown(x *Execution, rows *value.Batch, r int) (row []string) {
+// rowForError returns row r for an error detail, as alternating column names and values.
+func (m *RowMaker) rowForError(x *Execution, rows *value.Batch, r int) (row []string) {
 	for i := range m.Columns {
 		if m.Columns[i].Column.State != catalog.Public {
 			continue
@@ -179,7 +179,7 @@ func (m *RowMaker) Encode(x *Execution, rows *value.Batch, hidden []int64, dst [
 			key[0] = value.NewInt(value.Int8, hidden[r])
 		}
 		k := KeyOf(m.Coll, key)
-		row := plan.Row{VShard: k.VShard, Key: k.Key, Tuple: value.AppendTupleNulls(nil, m.IDs, vals, m.nulls(vals)...)}
+		row := plan.Row{VShard: k.VShard, Key: k.Key, Tuple: value.AppendTupleNulls(nil, m.IDs, vals, m.explicitNulls(vals)...)}
 		if err := wire.CheckRow(row.Key, row.Tuple); err != nil {
 			return nil, x.AtInputRow(r, err)
 		}
@@ -188,9 +188,9 @@ func (m *RowMaker) Encode(x *Execution, rows *value.Batch, hidden []int64, dst [
 	return dst, nil
 }
 
-// nulls returns the columns whose NULL must be stored explicitly. If such a column were omitted, it
+// explicitNulls returns the columns whose NULL must be stored explicitly. If such a column were omitted, it
 // would be read as the value for rows that predate the column (Column.Missing).
-func (m *RowMaker) nulls(vals []value.Value) []uint32 {
+func (m *RowMaker) explicitNulls(vals []value.Value) []uint32 {
 	var ids []uint32
 	for i := range m.Columns {
 		if vals[i].IsNull() && m.Columns[i].Column.Missing != nil {

@@ -30,11 +30,11 @@ func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.M
 	modes := map[catalog.ID]lock.Mode{}
 	var order []catalog.ID
 	for _, c := range p.Changes {
-		ids, mode := altered(snap, c)
+		ids, mode := alteredTables(snap, c)
 		for _, id := range ids {
 			modes[id], order = max(modes[id], mode), append(order, id)
 		}
-		for _, id := range referred(c) {
+		for _, id := range referencedTables(c) {
 			modes[id], order = max(modes[id], lock.ShareRowExclusive), slices.Insert(order, 0, id)
 		}
 	}
@@ -43,8 +43,8 @@ func (p *Prepared) EachAltered(snap *catalog.Snapshot, f func(catalog.ID, lock.M
 	}
 }
 
-// referred returns the tables referenced by the foreign keys that a change adds.
-func referred(c *catalog.Change) (ids []catalog.ID) {
+// referencedTables returns the tables referenced by the foreign keys that a change adds.
+func referencedTables(c *catalog.Change) (ids []catalog.ID) {
 	if x := c.CreateCollection; x != nil {
 		for _, k := range x.Collection.ForeignKeys {
 			if k.Parent != 0 {
@@ -58,12 +58,12 @@ func referred(c *catalog.Change) (ids []catalog.ID) {
 	return ids
 }
 
-// altered returns the tables that a catalog change affects, and the lock mode that it needs.
-func altered(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID, _ lock.Mode) {
+// alteredTables returns the tables that a catalog change affects, and the lock mode that it needs.
+func alteredTables(snap *catalog.Snapshot, c *catalog.Change) (ids []catalog.ID, _ lock.Mode) {
 	switch {
 	case c.CreateIndex != nil:
 		return []catalog.ID{c.CreateIndex.Collection}, lock.Share
-	case c.AlterCollection != nil && referred(c) != nil:
+	case c.AlterCollection != nil && referencedTables(c) != nil:
 		return []catalog.ID{c.AlterCollection.ID}, lock.ShareRowExclusive
 	case c.AlterCollection != nil:
 		ids = []catalog.ID{c.AlterCollection.ID}

@@ -90,10 +90,10 @@ func (n *Rewrite) Types() []value.Type    { return n.Out }
 func (n *DeleteKeys) Types() []value.Type { return n.Out }
 func (n *Truncate) Types() []value.Type   { return nil }
 
-// source opens the input of a write. If the transaction has already written, shards show a read all
+// openWriteInput opens the input of a write. If the transaction has already written, shards show a read all
 // of the transaction's writes, including those of the current statement. In that case x.Apart is
 // set, and the whole input is read before the first row is written.
-func (x *Execution) source(ctx context.Context, n Node) (exec.Operator, error) {
+func (x *Execution) openWriteInput(ctx context.Context, n Node) (exec.Operator, error) {
 	in, err := x.Open(ctx, n)
 	if err != nil || !x.Apart {
 		return in, err
@@ -116,24 +116,24 @@ func (x *Execution) source(ctx context.Context, n Node) (exec.Operator, error) {
 func (x *Execution) OpenWrite(ctx context.Context, input Node, run func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error) (op exec.Operator, err error) {
 	var in exec.Operator
 	if input != nil {
-		if in, err = x.source(ctx, input); err != nil {
+		if in, err = x.openWriteInput(ctx, input); err != nil {
 			return nil, err
 		}
 	}
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error { return run(ctx, in, out) }}, nil
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error { return run(ctx, in, out) }}, nil
 }
 
 // AddAffected adds to the number of rows that the statement reports as written.
 func (x *Execution) AddAffected(rows int64) { x.affected += rows }
 
-// written is the operator of a write. It calls run on the first Next, and then returns the batches
+// writeOperator is the operator of a write. It calls run on the first Next, and then returns the batches
 // that run has collected.
-type written struct {
+type writeOperator struct {
 	run  func(ctx context.Context, out *[]*value.Batch) error
 	rows *exec.Batches
 }
 
-func (w *written) Next(ctx context.Context, b *value.Batch) error {
+func (w *writeOperator) Next(ctx context.Context, b *value.Batch) error {
 	if w.rows == nil {
 		var list []*value.Batch
 		if err := w.run(ctx, &list); err != nil {
@@ -169,7 +169,7 @@ const (
 
 // Open creates the operator.
 func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	in, err := x.source(ctx, n.Input)
+	in, err := x.openWriteInput(ctx, n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
 		w := &inserter{n: n, x: x, conflict: conflict, out: out}
 		if len(n.Arbiters) > 0 || n.Replaced != nil {
 			return w.arbitrate(ctx, in)
@@ -198,18 +198,18 @@ func (n *Insert) BindConflict(x *Execution) (*plan.Conflict, error) {
 }
 
 type inserter struct {
-	n        *Insert
-	x        *Execution
-	conflict *plan.Conflict
-	out      *[]*value.Batch
-	pending  []plan.Row
-	bytes    int
-	returned []*value.Batch // the RETURNING rows for pending
-	given    []given        // the input locations of pending, for COPY FROM
+	n         *Insert
+	x         *Execution
+	conflict  *plan.Conflict
+	out       *[]*value.Batch
+	pending   []plan.Row
+	bytes     int
+	returned  []*value.Batch   // the RETURNING rows for pending
+	locations []inputLocations // the input locations of pending, for COPY FROM
 }
 
-// given holds the input locations of the pending rows from index begin onward.
-type given struct {
+// inputLocations holds the input locations of the pending rows from index begin onward.
+type inputLocations struct {
 	begin int
 	Places
 }
@@ -230,7 +230,7 @@ func (w *inserter) run(ctx context.Context, in exec.Operator) error {
 		}
 		before := len(w.pending)
 		if w.x.Input != nil {
-			w.given = append(w.given, given{before, w.x.Input.Places()})
+			w.locations = append(w.locations, inputLocations{before, w.x.Input.Places()})
 		}
 		var err error
 		if w.pending, err = m.Encode(w.x, &rows, hidden, w.pending); err != nil {
@@ -281,7 +281,7 @@ func (w *inserter) flush(ctx context.Context) error {
 	}
 	k, err := w.x.Remote.Write(ctx, &Request{Op: op, Params: w.x.params}, sink)
 	if err != nil {
-		return w.place(err)
+		return w.locateDuplicate(err)
 	}
 	w.x.affected += k
 	if w.n.upserts(w.x) {
@@ -293,15 +293,15 @@ func (w *inserter) flush(ctx context.Context) error {
 		w.returned = w.n.Maker.inOrder(w.pending, w.returned)
 	}
 	*w.out = append(*w.out, w.returned...)
-	w.pending, w.bytes, w.returned, w.given = nil, 0, nil, nil
+	w.pending, w.bytes, w.returned, w.locations = nil, 0, nil, nil
 	return nil
 }
 
-// place adds the input location of the offending row to a duplicate key error. If two pending rows
+// locateDuplicate adds the input location of the offending row to a duplicate key error. If two pending rows
 // have that key, it uses the second.
-func (w *inserter) place(err error) error {
+func (w *inserter) locateDuplicate(err error) error {
 	e, ok := dberr.As(err)
-	if !ok || e.Code != dberr.UniqueViolation || w.given == nil || e.Context != "" {
+	if !ok || e.Code != dberr.UniqueViolation || w.locations == nil || e.Context != "" {
 		return err
 	}
 	m := w.n.Maker
@@ -317,8 +317,8 @@ func (w *inserter) place(err error) error {
 			break
 		}
 	}
-	for k := len(w.given) - 1; k >= 0 && found >= 0; k-- {
-		if g := w.given[k]; g.begin <= found {
+	for k := len(w.locations) - 1; k >= 0 && found >= 0; k-- {
+		if g := w.locations[k]; g.begin <= found {
 			return e.WithContext("%s", g.Line(found-g.begin))
 		}
 	}
@@ -376,9 +376,9 @@ func BindChecks(c *expr.Ctx, checks []plan.RowCheck) (bound []plan.RowCheck, err
 	return bound, err
 }
 
-// target evaluates the keys, or the spans and vshards, that a bulk write applies to. none reports
+// resolveTarget evaluates the keys, or the spans and vshards, that a bulk write applies to. none reports
 // that no row can match.
-func target(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, acc plan.Access, shards []uint16, none bool, err error) {
+func resolveTarget(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, acc plan.Access, shards []uint16, none bool, err error) {
 	if a.Kind == ByKey {
 		keys, err = a.Keys(x, c)
 		return keys, acc, nil, len(keys) == 0, err
@@ -397,8 +397,8 @@ func target(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, ac
 
 // Open creates the operator.
 func (n *BulkUpdate) Open(_ context.Context, x *Execution) (exec.Operator, error) {
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
-		keys, acc, shards, none, err := target(x, n.Coll, &n.Access)
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
+		keys, acc, shards, none, err := resolveTarget(x, n.Coll, &n.Access)
 		if err != nil || none {
 			return err
 		}
@@ -446,8 +446,8 @@ func bindUpdate(c *expr.Ctx, u *plan.Update) (err error) {
 
 // Open creates the operator.
 func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error) {
-	return &written{run: func(ctx context.Context, out *[]*value.Batch) error {
-		keys, acc, shards, none, err := target(x, n.Coll, &n.Access)
+	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
+		keys, acc, shards, none, err := resolveTarget(x, n.Coll, &n.Access)
 		if err != nil || none {
 			return err
 		}

@@ -24,7 +24,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 	}
 	a = &physical.Action{Source: plan.SourceOf(c, read)}
 	a.Source.Lock = plan.ForNoKeyUpdate
-	if a.Rewrite.Maker, err = b.maker(c, input); err != nil {
+	if a.Rewrite.Maker, err = b.newRowMaker(c, input); err != nil {
 		return nil, err
 	}
 	for _, id := range c.PrimaryKey {
@@ -38,7 +38,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 	for _, id := range columns {
 		x, err := b.actionValue(r, action, c.Column(id))
 		if err == nil {
-			x, err = b.guarded(c.Column(id), x)
+			x, err = b.withDomainChecks(c.Column(id), x)
 		}
 		if err != nil {
 			return nil, err
@@ -52,7 +52,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 		ok, dynamic := optimize.CanPushDown(x)
 		inPlace = inPlace && ok && !dynamic
 	}
-	if err := b.generatedSet(c, u.Source.Columns, values, &u.Set); err != nil {
+	if err := b.assignGeneratedColumns(c, u.Source.Columns, values, &u.Set); err != nil {
 		return nil, err
 	}
 	if inPlace && !slices.ContainsFunc(u.Set, func(s plan.Assign) bool { return c.IsKey(s.Column) }) {

@@ -19,16 +19,16 @@ type assignment struct {
 	offset int
 }
 
-// assignments binds a SET clause. An assignment to a field of a schemaless collection, or to a path
+// bindAssignments binds a SET clause. An assignment to a field of a schemaless collection, or to a path
 // within a column, becomes an assignment to the column that contains it.
-func (b *binder) assignments(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
-	if b.through[c] != nil {
+func (b *binder) bindAssignments(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
+	if b.viewChains[c] != nil {
 		return b.assignThrough(s, c, list, item)
 	}
 	var out []assignment
 	for i := range list {
 		a := &list[i]
-		values, offsets, err := b.assigned(s, c, a)
+		values, offsets, err := b.bindAssignedValues(s, c, a)
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func (b *binder) assignments(s *scope, c *catalog.Collection, list []ast.Assign,
 					return nil, err
 				}
 			}
-			if x, err = b.assign(col, x, offsets[j]); err != nil {
+			if x, err = b.coerceForAssignment(col, x, offsets[j]); err != nil {
 				return nil, err
 			}
 			out = append(out, assignment{col, x, t.Pos()})
@@ -78,16 +78,16 @@ func (b *binder) assignments(s *scope, c *catalog.Collection, list []ast.Assign,
 	}
 	for i := range out {
 		var err error
-		if out[i].x, err = b.guarded(out[i].col, out[i].x); err != nil {
+		if out[i].x, err = b.withDomainChecks(out[i].col, out[i].x); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// assigned binds the right-hand side of one assignment. It returns a value and a text offset for
+// bindAssignedValues binds the right-hand side of one assignment. It returns a value and a text offset for
 // each target column. A nil value means DEFAULT.
-func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]expr.Expr, []int, error) {
+func (b *binder) bindAssignedValues(s *scope, c *catalog.Collection, a *ast.Assign) ([]expr.Expr, []int, error) {
 	one := func(e ast.Expr, col *catalog.Column) (expr.Expr, error) {
 		if isDefault(e) {
 			return nil, nil
@@ -126,7 +126,7 @@ func (b *binder) assigned(s *scope, c *catalog.Collection, a *ast.Assign) ([]exp
 		}
 		return xs, offsets, nil
 	case *ast.Subquery:
-		r, correlated, _, err := b.nested(s, v.Query)
+		r, correlated, _, err := b.bindNestedQuery(s, v.Query)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -216,21 +216,21 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 	}
 	v := x
 	var err error
-	if undecided(x.Type()) {
+	if isUntyped(x.Type()) {
 		// An untyped literal is parsed as JSON, as it would be for the whole column.
 		if v, err = b.coerce(x, jsonbType, expr.Assignment, at); err != nil {
 			return nil, err
 		}
 	}
 	if v.Type().Kind != value.JSONB {
-		if v, err = b.function("to_jsonb", []expr.Expr{v}, at); err != nil {
+		if v, err = b.implicitCall("to_jsonb", []expr.Expr{v}, at); err != nil {
 			return nil, err
 		}
 	}
-	if base, err = orJSON(base, missing); err != nil {
+	if base, err = coalesceJSON(base, missing); err != nil {
 		return nil, err
 	}
-	if v, err = orJSON(v, "null"); err != nil {
+	if v, err = coalesceJSON(v, "null"); err != nil {
 		return nil, err
 	}
 	where := &expr.ArrayCtor{Elems: keys, Typ: value.ArrayOf(value.Text)}
@@ -242,8 +242,8 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 	return append(out, assignment{col, y, offset}), nil
 }
 
-// orJSON returns COALESCE(x, text), with text parsed as jsonb.
-func orJSON(x expr.Expr, text string) (expr.Expr, error) {
+// coalesceJSON returns COALESCE(x, text), with text parsed as jsonb.
+func coalesceJSON(x expr.Expr, text string) (expr.Expr, error) {
 	doc, err := value.ParseJSON(text)
 	return &expr.Coalesce{Args: []expr.Expr{x, &expr.Const{Value: doc, Typ: jsonbType}}, Typ: jsonbType}, err
 }
@@ -270,16 +270,16 @@ func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, pa
 	}
 	elem := *col
 	elem.Type = col.Type.ElemType()
-	x, err := b.assign(&elem, x, at)
+	x, err := b.coerceForAssignment(&elem, x, at)
 	if err != nil {
 		return nil, err
 	}
 	return &expr.Call{Func: expr.ArraySet, Args: []expr.Expr{base, subs, x}, Typ: col.Type, Pos: b.position(at)}, nil
 }
 
-// generatedSet appends to set an assignment for each generated column, computed from the new
+// assignGeneratedColumns appends to set an assignment for each generated column, computed from the new
 // values.
-func (b *binder) generatedSet(c *catalog.Collection, ids []uint32, values map[uint32]expr.Expr, set *[]plan.Assign) error {
+func (b *binder) assignGeneratedColumns(c *catalog.Collection, ids []uint32, values map[uint32]expr.Expr, set *[]plan.Assign) error {
 	for i := range c.Columns {
 		col := &c.Columns[i]
 		if col.Generated == nil || !writable(col) {
@@ -305,7 +305,7 @@ func (b *binder) generatedSet(c *catalog.Collection, ids []uint32, values map[ui
 			return x, nil
 		})
 		if err == nil {
-			e, err = b.guarded(col, e)
+			e, err = b.withDomainChecks(col, e)
 		}
 		if err != nil {
 			return err

@@ -63,24 +63,24 @@ func BenchmarkParseAndPlanJoin(b *testing.B) {
 	}
 }
 
-// nothing is a Remote that returns at once, so that benchmarks measure only the gateway.
-type nothing struct{}
+// nopRemote is a Remote that returns at once, so that benchmarks measure only the gateway.
+type nopRemote struct{}
 
-func (nothing) Read(context.Context, *physical.Request) (exec.Operator, error) {
+func (nopRemote) Read(context.Context, *physical.Request) (exec.Operator, error) {
 	return exec.Empty{}, nil
 }
 
-func (nothing) ReadEach(context.Context, *physical.Request) ([]exec.Operator, error) {
+func (nopRemote) ReadEach(context.Context, *physical.Request) ([]exec.Operator, error) {
 	return []exec.Operator{exec.Empty{}}, nil
 }
 
-func (nothing) Write(context.Context, *physical.Request, func(*value.Batch) error) (int64, error) {
+func (nopRemote) Write(context.Context, *physical.Request, func(*value.Batch) error) (int64, error) {
 	return 1, nil
 }
 
-func (nothing) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}
+func (nopRemote) Moved(*catalog.Collection, []plan.Key, []plan.Row) {}
 
-func (nothing) RowIDs(context.Context, []int64) error { return nil }
+func (nopRemote) RowIDs(context.Context, []int64) error { return nil }
 
 // BenchmarkCachedPointSelect measures running a cached plan, without the work of the shard.
 func BenchmarkCachedPointSelect(b *testing.B) { benchRun(b, pointSelect, value.NewInt(value.Int4, 1)) }
@@ -105,7 +105,7 @@ func benchRun(b *testing.B, q string, params ...value.Value) {
 	c := &expr.Ctx{Context: ctx, Params: params}
 	b.ReportAllocs()
 	for b.Loop() {
-		x := physical.Execution{C: c, Remote: nothing{}, Snapshot: s.mem.snapshot}
+		x := physical.Execution{C: c, Remote: nopRemote{}, Snapshot: s.mem.snapshot}
 		if _, err := p.Run(ctx, &x, func(*value.Batch) error { return nil }); err != nil {
 			b.Fatal(err)
 		}

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// common binds expressions and converts them to their common type.
-func (b *binder) common(s *scope, es []ast.Expr, what string, offset int) ([]expr.Expr, value.Type, error) {
+// bindToCommonType binds expressions and converts them to their common type.
+func (b *binder) bindToCommonType(s *scope, es []ast.Expr, what string, offset int) ([]expr.Expr, value.Type, error) {
 	xs := make([]expr.Expr, len(es))
 	for i, e := range es {
 		x, err := b.expr(s, e)
@@ -56,7 +56,7 @@ func (b *binder) unify(what string, xs []expr.Expr, offsets []int) (value.Type, 
 }
 
 func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
-	s, done := s.without("CASE")
+	s, done := s.withoutSetCalls("CASE")
 	defer done()
 	out := &expr.Case{}
 	var arg, volatile expr.Expr
@@ -65,7 +65,7 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		if arg, err = b.known(a, start(e.Arg)); err != nil {
+		if arg, err = b.defaultToText(a, start(e.Arg)); err != nil {
 			return nil, err
 		}
 		arg, volatile = shareOperand(arg)
@@ -86,7 +86,7 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 				cond, err = b.infix("=", arg, x, w.Pos())
 			}
 		} else {
-			cond, err = b.condition(s, w.Cond, "CASE/WHEN")
+			cond, err = b.bindCondition(s, w.Cond, "CASE/WHEN")
 		}
 		if err != nil {
 			return nil, err
@@ -231,7 +231,7 @@ func (b *binder) vectorCtor(s *scope, a *ast.ArrayCtor, elem value.Kind, t value
 		return nil, err
 	}
 	blank, null := &expr.Const{Value: value.NewText(" "), Typ: textType}, &expr.Const{Value: value.NewText("NULL"), Typ: textType}
-	if x, err = b.function("array_to_string", []expr.Expr{x, blank, null}, a.Pos()); err != nil {
+	if x, err = b.implicitCall("array_to_string", []expr.Expr{x, blank, null}, a.Pos()); err != nil {
 		return nil, err
 	}
 	return b.coerce(x, t, expr.Explicit, a.Pos())
@@ -251,7 +251,7 @@ func (b *binder) cast(s *scope, e *ast.Cast) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.guarded(&col, x)
+	return b.withDomainChecks(&col, x)
 }
 
 func (b *binder) castTo(s *scope, e *ast.Cast, t value.Type) (expr.Expr, error) {
@@ -426,7 +426,7 @@ func (b *binder) jsonSubscript(s *scope, e ast.Expr) (expr.Expr, error) {
 	}
 	t := x.Type()
 	for _, want := range []value.Type{textType, int4Type} {
-		if undecided(t) || expr.CanCast(t, want, expr.Implicit) {
+		if isUntyped(t) || expr.CanCast(t, want, expr.Implicit) {
 			return b.coerce(x, want, expr.Implicit, start(e))
 		}
 	}
@@ -458,7 +458,7 @@ func (b *binder) sqlValue(e *ast.SQLValue) (expr.Expr, error) {
 	case ast.CurrentSchema:
 		name = "current_schema"
 	}
-	x, err := b.function(name, nil, e.Pos())
+	x, err := b.implicitCall(name, nil, e.Pos())
 	if err != nil || to.Kind == value.Null {
 		return x, err
 	}

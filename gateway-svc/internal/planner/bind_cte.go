@@ -41,8 +41,8 @@ func (s *cteScope) find(name string) *withQuery {
 
 func (s *cteScope) has(c *withQuery) bool { return s != nil && (s.cte == c || s.next.has(c)) }
 
-// with binds the queries of a WITH clause and adds them to the scope s.
-func (b *binder) with(s *scope, w *ast.With) error {
+// bindWith binds the queries of a WITH clause and adds them to the scope s.
+func (b *binder) bindWith(s *scope, w *ast.With) error {
 	if w == nil {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (b *binder) with(s *scope, w *ast.With) error {
 		n := &withQuery{stmt: q, cols: c.Columns, ctes: s.ctes, around: s, offset: c.Pos()}
 		n.CTE = logical.CTE{Name: c.Name, Number: -1, Materialized: c.Materialize == ast.MaterializeAlways, NotMaterialized: c.Materialize == ast.MaterializeNever}
 		if !reads {
-			if err := b.mayWrite(w, c); err != nil {
+			if err := b.checkWriteInWith(w, c); err != nil {
 				return err
 			}
 			n.write = c.Stmt
@@ -106,10 +106,10 @@ func (b *binder) bindCTE(n *withQuery, recursive bool) error {
 	var err error
 	if n.write != nil {
 		err = b.writeCTE(n)
-	} else if recursive && mentions(n.stmt, n.Name) {
-		err = b.recursive(inner, n, n.stmt, n.offset)
+	} else if recursive && mentionsTable(n.stmt, n.Name) {
+		err = b.bindRecursive(inner, n, n.stmt, n.offset)
 	} else {
-		n.Rel, err = b.query(inner, n.stmt, nil)
+		n.Rel, err = b.bindQuery(inner, n.stmt, nil)
 	}
 	if err != nil {
 		return err
@@ -154,15 +154,15 @@ func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *sco
 			return nil, nil, b.errorf(t.Pos(), dberr.InvalidRecursion, "recursive reference to query \"%s\" must not appear more than once", c.Name)
 		}
 		c.working.Used, it.working = true, true
-		return &logical.WorkRead{Recursive: c.working, Out: out}, it, b.alias(it, &t.Alias, c.Name)
+		return &logical.WorkRead{Recursive: c.working, Out: out}, it, b.applyAlias(it, &t.Alias, c.Name)
 	}
-	return &logical.CTERead{CTE: &c.CTE, Out: out}, it, b.alias(it, &t.Alias, c.Name)
+	return &logical.CTERead{CTE: &c.CTE, Out: out}, it, b.applyAlias(it, &t.Alias, c.Name)
 }
 
-// recursive binds a recursive WITH query, which must have the form non-recursive-term UNION [ALL]
+// bindRecursive binds a recursive WITH query, which must have the form non-recursive-term UNION [ALL]
 // recursive-term.
-func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) error {
-	if q.Op != ast.Union || mentions(q.Left, n.Name) {
+func (b *binder) bindRecursive(s *scope, n *withQuery, q *ast.Select, offset int) error {
+	if q.Op != ast.Union || mentionsTable(q.Left, n.Name) {
 		return b.errorf(offset, dberr.InvalidRecursion, "recursive query \"%s\" does not have the form non-recursive-term UNION [ALL] recursive-term", n.Name)
 	}
 	switch {
@@ -175,10 +175,10 @@ func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) er
 	case len(q.Locking) > 0:
 		return b.unsupported(q.Locking[0].Pos(), "FOR UPDATE/SHARE in a recursive query is not implemented")
 	}
-	if err := b.with(s, q.With); err != nil {
+	if err := b.bindWith(s, q.With); err != nil {
 		return err
 	}
-	first, err := b.query(&scope{parent: s, ctes: s.ctes}, q.Left, nil)
+	first, err := b.bindQuery(&scope{parent: s, ctes: s.ctes}, q.Left, nil)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) er
 	self := *n
 	self.out, self.working, self.around = rec.Out, rec, nil
 	inner := &scope{parent: s, ctes: &cteScope{next: s.ctes, cte: &self}}
-	if rec.Step, err = b.query(inner, q.Right, logical.TypesOf(rec.Out)); err != nil {
+	if rec.Step, err = b.bindQuery(inner, q.Right, logical.TypesOf(rec.Out)); err != nil {
 		return err
 	}
 	if inner.correlated {
@@ -225,18 +225,18 @@ func (b *binder) recursive(s *scope, n *withQuery, q *ast.Select, offset int) er
 			}
 		}
 	}
-	rec.Step = b.converted(rec.Step, xs)
+	rec.Step = b.projectConverted(rec.Step, xs)
 	n.Rel = rec
 	return nil
 }
 
-// mentions reports whether the FROM clauses of q contain the unqualified table name.
-func mentions(q *ast.Select, name string) bool {
+// mentionsTable reports whether the FROM clauses of q contain the unqualified table name.
+func mentionsTable(q *ast.Select, name string) bool {
 	if q == nil {
 		return false
 	}
 	if q.Op != ast.NoSetOp {
-		return mentions(q.Left, name) || mentions(q.Right, name)
+		return mentionsTable(q.Left, name) || mentionsTable(q.Right, name)
 	}
 	var inTable func(t ast.TableExpr) bool
 	inTable = func(t ast.TableExpr) bool {
@@ -244,7 +244,7 @@ func mentions(q *ast.Select, name string) bool {
 		case *ast.Table:
 			return t.Name.Schema == "" && t.Name.Name == name
 		case *ast.SubqueryTable:
-			return mentions(t.Query, name)
+			return mentionsTable(t.Query, name)
 		case *ast.Join:
 			return inTable(t.Left) || inTable(t.Right)
 		}

@@ -15,30 +15,30 @@ import (
 // maxGuarded limits the total number of nested user-defined types and constraints in one type.
 const maxGuarded = 10_000
 
-// guarded wraps x, a value for col, in checks of the domain constraints that apply to the column's
+// withDomainChecks wraps x, a value for col, in checks of the domain constraints that apply to the column's
 // type or to its components. It returns x itself if no domain is involved.
-func (b *binder) guarded(col *catalog.Column, x expr.Expr) (expr.Expr, error) {
+func (b *binder) withDomainChecks(col *catalog.Column, x expr.Expr) (expr.Expr, error) {
 	if col.Domain == 0 && col.Type.Ref == 0 {
 		return x, nil
 	}
-	return b.guard(col, x, new(maxGuarded))
+	return b.addDomainChecks(col, x, new(maxGuarded))
 }
 
-func (b *binder) guard(col *catalog.Column, x expr.Expr, budget *int) (expr.Expr, error) {
+func (b *binder) addDomainChecks(col *catalog.Column, x expr.Expr, budget *int) (expr.Expr, error) {
 	id, array := catalog.ElemOID(col.TypeOID())
 	t := b.Snapshot.Type(id)
 	if t == nil {
 		return x, nil
 	}
-	rules, err := b.rules(t, budget)
+	rules, err := b.typeRules(t, budget)
 	if err != nil || len(rules) == 0 && t.Form != catalog.Domain {
 		return x, err
 	}
 	return (&expr.Guard{OID: uint32(col.TypeOID()), Schema: t.Schema, Name: t.Name, Elements: array, Rules: rules}).Over(x), nil
 }
 
-// rules returns the constraints on values of a type, in the order in which PostgreSQL checks them.
-func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err error) {
+// typeRules returns the constraints on values of a type, in the order in which PostgreSQL checks them.
+func (b *binder) typeRules(t *catalog.Type, budget *int) (rules []expr.Rule, err error) {
 	if *budget -= 1 + len(t.Checks); *budget < 0 {
 		return nil, b.errorf(-1, dberr.StatementTooComplex, "type is too complex: it contains more than %d nested types and constraints", maxGuarded)
 	}
@@ -49,17 +49,17 @@ func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err err
 		if t.Form == catalog.Composite {
 			part = &expr.Field{X: whole, Index: i, Typ: col.Type}
 		} else if base := b.Snapshot.Type(col.Domain); base != nil {
-			if rules, err = b.rules(base, budget); err != nil {
+			if rules, err = b.typeRules(base, budget); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		x, err := b.guard(col, part, budget)
+		x, err := b.addDomainChecks(col, part, budget)
 		if err != nil {
 			return nil, err
 		}
 		if x != part {
-			rules = append(rules, expr.Rule{Cond: &expr.Or{Args: []expr.Expr{absent(whole), passes(x)}}})
+			rules = append(rules, expr.Rule{Cond: &expr.Or{Args: []expr.Expr{isNullValue(whole), evalAsTrue(x)}}})
 		}
 	}
 	var checks []*catalog.Check
@@ -86,7 +86,7 @@ func (b *binder) rules(t *catalog.Type, budget *int) (rules []expr.Rule, err err
 func domainRule(t *catalog.Type, k *catalog.Check) (expr.Rule, error) {
 	v := expr.Guarded(t.Columns[0].Type)
 	if k == nil {
-		return expr.Rule{Cond: &expr.Not{X: absent(v)}}, nil
+		return expr.Rule{Cond: &expr.Not{X: isNullValue(v)}}, nil
 	}
 	x, err := decodeStored(&k.Expr)
 	if err == nil {
@@ -100,16 +100,16 @@ func domainRule(t *catalog.Type, k *catalog.Check) (expr.Rule, error) {
 	return expr.Rule{Name: k.Name, Cond: x}, err
 }
 
-// absent returns x IS NULL, except that the result is false for a row whose fields are all NULL.
-func absent(x expr.Expr) expr.Expr {
+// isNullValue returns x IS NULL, except that the result is false for a row whose fields are all NULL.
+func isNullValue(x expr.Expr) expr.Expr {
 	if x.Type().Kind == value.Record {
 		x = &expr.RowCtor{Fields: []expr.Expr{x}}
 	}
 	return &expr.IsNull{X: x}
 }
 
-// passes returns a condition that evaluates x and is always true, unless x raises an error.
-func passes(x expr.Expr) expr.Expr { return &expr.IsNull{X: &expr.IsNull{X: x}, Negate: true} }
+// evalAsTrue returns a condition that evaluates x and is always true, unless x raises an error.
+func evalAsTrue(x expr.Expr) expr.Expr { return &expr.IsNull{X: &expr.IsNull{X: x}, Negate: true} }
 
 // domainDefault returns the default of the column's domain, or nil if there is none.
 func (b *binder) domainDefault(col *catalog.Column) *catalog.Expr {
@@ -144,7 +144,7 @@ func (b *binder) declaredCall(s *scope, e *ast.Func, args []expr.Expr, types []v
 	if err != nil || s.clause == clauseFunctionFrom && strings.HasSuffix(e.Name, "set") {
 		return x, err // in FROM, expandComposites checks the rows of a set
 	}
-	return b.guarded(&catalog.Column{Type: x.Type()}, x)
+	return b.withDomainChecks(&catalog.Column{Type: x.Type()}, x)
 }
 
 // populatesRecord reports whether a function is json_populate_record or one of its variants. The

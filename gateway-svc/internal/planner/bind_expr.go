@@ -43,13 +43,13 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	case *ast.Binary:
 		return b.binary(s, e)
 	case *ast.And:
-		args, err := b.booleans(s, e.Args, "AND")
+		args, err := b.bindConditions(s, e.Args, "AND")
 		return &expr.And{Args: args}, err
 	case *ast.Or:
-		args, err := b.booleans(s, e.Args, "OR")
+		args, err := b.bindConditions(s, e.Args, "OR")
 		return &expr.Or{Args: args}, err
 	case *ast.Not:
-		x, err := b.condition(s, e.X, "NOT")
+		x, err := b.bindCondition(s, e.X, "NOT")
 		if err != nil {
 			return nil, err
 		}
@@ -61,7 +61,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 		}
 		if _, param := x.(*expr.Param); !param {
 			// A parameter may get its type from another use.
-			x = b.settle(x, textType)
+			x = b.inferParamType(x, textType)
 		}
 		return &expr.IsNull{X: x, Negate: e.Not}, nil
 	case *ast.IsBool:
@@ -73,7 +73,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	case *ast.Like:
 		return b.like(s, e)
 	case *ast.In:
-		return b.in(s, e)
+		return b.bindIn(s, e)
 	case *ast.Quantified:
 		return b.quantified(s, e)
 	case *ast.Subquery:
@@ -94,7 +94,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	case *ast.Cast:
 		return b.cast(s, e)
 	case *ast.Func:
-		return b.call(s, e)
+		return b.bindCall(s, e)
 	case *ast.NamedArg:
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "named notation is not allowed here")
 	case *ast.Collate:
@@ -102,9 +102,9 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	case *ast.Case:
 		return b.caseExpr(s, e)
 	case *ast.Coalesce:
-		s, done := s.without("COALESCE")
+		s, done := s.withoutSetCalls("COALESCE")
 		defer done()
-		args, t, err := b.common(s, e.Args, "COALESCE", e.Pos())
+		args, t, err := b.bindToCommonType(s, e.Args, "COALESCE", e.Pos())
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +114,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 		if e.Greatest {
 			what = "GREATEST"
 		}
-		args, t, err := b.common(s, e.Args, what, e.Pos())
+		args, t, err := b.bindToCommonType(s, e.Args, what, e.Pos())
 		if err != nil {
 			return nil, err
 		}
@@ -191,20 +191,20 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 		if len(e.Parts) > 1 {
 			schema = e.Parts[len(e.Parts)-2]
 		}
-		it, level, err := b.item(s, schema, name, e.Pos())
+		it, level, err := b.findItem(s, schema, name, e.Pos())
 		if err != nil {
 			return nil, err
 		}
 		if it == nil {
 			return nil, b.noItem(s, schema, name, e.Pos())
 		}
-		cross(s, level)
+		markCorrelated(s, level)
 		return b.wholeRow(it, e.Pos()), nil
 	}
 	if e.Star {
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "row expansion via \"*\" is not supported here")
 	}
-	x, err := b.resolve(s, e.Parts, e.Pos())
+	x, err := b.resolveColumnRef(s, e.Parts, e.Pos())
 	if err != nil || x != nil {
 		return x, err
 	}
@@ -227,30 +227,30 @@ func (b *binder) noColumnRef(e *ast.ColumnRef, what string) error {
 	return b.errorf(e.Pos(), dberr.UndefinedColumn, "column %s does not exist", what)
 }
 
-// resolve finds the column with the given name parts. It returns nil if there is none.
-func (b *binder) resolve(s *scope, parts []string, offset int) (expr.Expr, error) {
+// resolveColumnRef finds the column with the given name parts. It returns nil if there is none.
+func (b *binder) resolveColumnRef(s *scope, parts []string, offset int) (expr.Expr, error) {
 	switch len(parts) {
 	case 1:
-		x, err := b.column(s, parts[0], offset)
+		x, err := b.resolveColumn(s, parts[0], offset)
 		if x != nil || err != nil {
 			return x, err
 		}
 		// The bare name of a FROM item stands for its whole row.
-		it, level, err := b.item(s, "", parts[0], offset)
+		it, level, err := b.findItem(s, "", parts[0], offset)
 		if it == nil || err != nil {
 			return nil, err
 		}
-		cross(s, level)
+		markCorrelated(s, level)
 		return b.wholeRow(it, offset), nil
 	case 2:
-		return b.qualified(s, "", parts[0], parts[1], offset)
+		return b.resolveQualified(s, "", parts[0], parts[1], offset)
 	case 3:
-		return b.qualified(s, parts[0], parts[1], parts[2], offset)
+		return b.resolveQualified(s, parts[0], parts[1], parts[2], offset)
 	}
 	if parts[0] != b.Database {
 		return nil, b.errorf(offset, dberr.FeatureNotSupported, "cross-database references are not implemented: %s", strings.Join(parts, "."))
 	}
-	return b.qualified(s, parts[1], parts[2], parts[3], offset)
+	return b.resolveQualified(s, parts[1], parts[2], parts[3], offset)
 }
 
 func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
@@ -270,10 +270,10 @@ func (b *binder) wholeRow(it *scopeItem, offset int) expr.Expr {
 	}
 	// If an outer join finds no match, the whole row is NULL, not a row of NULLs.
 	var told expr.Expr
-	if k := b.neverNull(it); k != nil {
-		told = b.refer(k, it.name, offset)
+	if k := b.keyColumnOf(it); k != nil {
+		told = b.newColumnRef(k, it.name, offset)
 	} else {
-		told = b.presence(it.side).Ref()
+		told = b.presenceColumn(it.side).Ref()
 	}
 	missing := &expr.IsNull{X: told}
 	return &expr.Case{Whens: []expr.When{{Cond: missing, Then: &expr.Const{Typ: r.Type()}}}, Else: r, Typ: r.Type()}
@@ -290,8 +290,8 @@ func (b *binder) fieldName(it *scopeItem, c *scopeCol) string {
 	return c.name
 }
 
-// neverNull returns a primary key column of the item's table, or nil if the item has none.
-func (b *binder) neverNull(it *scopeItem) *scopeCol {
+// keyColumnOf returns a primary key column of the item's table, or nil if the item has none.
+func (b *binder) keyColumnOf(it *scopeItem) *scopeCol {
 	if it.table == "" || len(it.cols) == 0 {
 		return nil
 	}
@@ -307,10 +307,10 @@ func (b *binder) neverNull(it *scopeItem) *scopeCol {
 	return nil
 }
 
-func (b *binder) booleans(s *scope, es []ast.Expr, what string) ([]expr.Expr, error) {
+func (b *binder) bindConditions(s *scope, es []ast.Expr, what string) ([]expr.Expr, error) {
 	args := make([]expr.Expr, len(es))
 	for i, e := range es {
-		x, err := b.condition(s, e, what)
+		x, err := b.bindCondition(s, e, what)
 		if err != nil {
 			return nil, err
 		}
@@ -319,13 +319,13 @@ func (b *binder) booleans(s *scope, es []ast.Expr, what string) ([]expr.Expr, er
 	return args, nil
 }
 
-// condition binds a boolean expression.
-func (b *binder) condition(s *scope, e ast.Expr, what string) (expr.Expr, error) {
+// bindCondition binds a boolean expression.
+func (b *binder) bindCondition(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err
 	}
-	return b.boolean(b.docAs(x, boolType), what, start(e))
+	return b.coerceToBool(b.docAs(x, boolType), what, start(e))
 }
 
 // vectorElem returns the element kind of int2vector or oidvector. It returns false for other types.

@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// from binds a FROM clause and adds its items to s.
-func (b *binder) from(s *scope, list []ast.TableExpr) (logical.Rel, error) {
+// bindFrom binds a FROM clause and adds its items to s.
+func (b *binder) bindFrom(s *scope, list []ast.TableExpr) (logical.Rel, error) {
 	var out logical.Rel
 	for _, t := range list {
 		before := len(s.items)
@@ -22,7 +22,7 @@ func (b *binder) from(s *scope, list []ast.TableExpr) (logical.Rel, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := b.distinctNames(s.items[:before], items, t.Pos()); err != nil {
+		if err := b.checkDistinctNames(s.items[:before], items, t.Pos()); err != nil {
 			return nil, err
 		}
 		s.items = append(s.items[:before:before], items...)
@@ -38,14 +38,14 @@ func (b *binder) from(s *scope, list []ast.TableExpr) (logical.Rel, error) {
 	return out, nil
 }
 
-// distinctNames returns an error if two FROM items have the same name.
-func (b *binder) distinctNames(have, items []*scopeItem, offset int) error {
+// checkDistinctNames returns an error if two FROM items have the same name.
+func (b *binder) checkDistinctNames(have, items []*scopeItem, offset int) error {
 	for _, it := range items {
-		if !it.rels || it.name == "" {
+		if !it.byQualifiedName || it.name == "" {
 			continue
 		}
 		for _, h := range have {
-			if h.rels && h.name == it.name && (h.schema == it.schema || h.schema == "" || it.schema == "") {
+			if h.byQualifiedName && h.name == it.name && (h.schema == it.schema || h.schema == "" || it.schema == "") {
 				return b.errorf(-1, dberr.DuplicateAlias, "table name \"%s\" specified more than once", it.name)
 			}
 		}
@@ -70,23 +70,23 @@ func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (logica
 func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	switch t := t.(type) {
 	case *ast.Table:
-		r, it, err := b.table(s, t)
+		r, it, err := b.bindTable(s, t)
 		if err != nil {
 			return nil, nil, false, err
 		}
 		return r, []*scopeItem{it}, false, nil
 	case *ast.SubqueryTable:
-		return b.derived(s, t, left)
+		return b.bindDerivedTable(s, t, left)
 	case *ast.FuncTable:
 		return b.funcTable(s, t, left)
 	case *ast.Join:
-		return b.join(s, t, left)
+		return b.bindJoin(s, t, left)
 	}
 	return nil, nil, false, b.unsupported(t.Pos(), "this kind of FROM item is not supported")
 }
 
-// table binds a table name: a CTE, a collection or a virtual table.
-func (b *binder) table(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) {
+// bindTable binds a table name: a CTE, a collection or a virtual table.
+func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) {
 	if t.Sample != nil {
 		return nil, nil, b.unsupported(t.Sample.Pos(), "TABLESAMPLE is not supported")
 	}
@@ -95,14 +95,14 @@ func (b *binder) table(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) 
 			return b.useCTE(s, c, t)
 		}
 	}
-	c, v, schema, err := b.lookup(&t.Name)
+	c, v, schema, err := b.lookupRelation(&t.Name)
 	if err != nil {
 		return nil, nil, err
 	}
-	u := b.use(c)
-	b.need(u, catalog.SelectRight)
+	u := b.newRelationUse(c)
+	b.requirePrivilege(u, catalog.SelectRight)
 	if c != nil && c.IsSequence() {
-		b.depend(c)
+		b.addDependency(c)
 		c, v = nil, sequenceTable{c}
 	}
 	var r logical.Rel
@@ -119,24 +119,24 @@ func (b *binder) table(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) 
 			return nil, nil, err
 		}
 	case c != nil:
-		b.depend(c)
-		sr := b.scan(c)
+		b.addDependency(c)
+		sr := b.newScan(c)
 		r, cols, sr.Use = sr, sr.Out, u
 		if err := b.restrictRead(sr, catalog.SelectRight); err != nil {
 			return nil, nil, err
 		}
 	default:
-		return nil, nil, b.missing(&t.Name)
+		return nil, nil, b.noRelation(&t.Name)
 	}
 	it := itemOf(t.Name.Name, schema, cols)
 	it.table = t.Name.Name
-	it.readBy(u)
+	it.requireSelectOn(u)
 	if c != nil && c.Schemaless {
 		if i := indexCol(it, "doc"); i >= 0 {
 			it.doc = &it.cols[i]
 		}
 	}
-	if err := b.alias(it, &t.Alias, t.Name.Name); err != nil {
+	if err := b.applyAlias(it, &t.Alias, t.Name.Name); err != nil {
 		return nil, nil, err
 	}
 	if vr, ok := r.(*logical.VirtualScan); ok {
@@ -155,8 +155,8 @@ func indexCol(it *scopeItem, name string) int {
 	return -1
 }
 
-// scan returns a scan of all public columns of a collection.
-func (b *binder) scan(c *catalog.Collection) *logical.Scan {
+// newScan returns a scan of all public columns of a collection.
+func (b *binder) newScan(c *catalog.Collection) *logical.Scan {
 	r := &logical.Scan{Collection: c, RowKey: -1, Out: make([]logical.Column, 0, len(c.Columns))}
 	for i := range c.Columns {
 		col := &c.Columns[i]
@@ -184,8 +184,8 @@ func (b *binder) scanVirtual(v physical.VirtualTable, name string) *logical.Virt
 	return r
 }
 
-// alias applies [AS] name [(columns)] to an item.
-func (b *binder) alias(it *scopeItem, a *ast.Alias, table string) error {
+// applyAlias applies [AS] name [(columns)] to an item.
+func (b *binder) applyAlias(it *scopeItem, a *ast.Alias, table string) error {
 	if a.Name != "" {
 		it.name, it.schema = a.Name, ""
 	}
@@ -211,7 +211,7 @@ func lateralScope(s *scope, left []*scopeItem, lateral bool) *scope {
 	return &scope{parent: s.parent, ctes: s.ctes, items: left, clause: s.clause}
 }
 
-func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
+func (b *binder) bindDerivedTable(s *scope, t *ast.SubqueryTable, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	if t.Alias.Name == "" {
 		at := t.Pos()
 		if i := strings.IndexByte(b.text[at:], '('); i >= 0 {
@@ -226,7 +226,7 @@ func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (log
 	}
 	around := lateralScope(s, left, t.Lateral)
 	inner := &scope{parent: around, ctes: s.ctes, part: true}
-	r, err := b.query(inner, t.Query, nil)
+	r, err := b.bindQuery(inner, t.Query, nil)
 	if err != nil {
 		return nil, nil, false, err
 	}
@@ -237,7 +237,7 @@ func (b *binder) derived(s *scope, t *ast.SubqueryTable, left []*scopeItem) (log
 	for i := range it.cols {
 		it.cols[i].table, it.cols[i].attr = 0, 0
 	}
-	if err := b.alias(it, &t.Alias, t.Alias.Name); err != nil {
+	if err := b.applyAlias(it, &t.Alias, t.Alias.Name); err != nil {
 		return nil, nil, false, err
 	}
 	return r, []*scopeItem{it}, t.Lateral && inner.correlated, nil
@@ -306,7 +306,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		if len(t.Funcs) > 1 || t.Ordinality {
 			return nil, nil, false, b.unsupported(start(f.Func), "only set-returning functions are supported here")
 		}
-		if x, err = b.known(x, start(f.Func)); err != nil {
+		if x, err = b.defaultToText(x, start(f.Func)); err != nil {
 			return nil, nil, false, err
 		}
 		colName := fname
@@ -314,12 +314,12 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 			colName = t.Alias.Name
 		}
 		c := b.opt.NewColumn(colName, x.Type())
-		p, err := b.unpacked(&logical.Project{Input: logical.OneRow{}, Exprs: []expr.Expr{x}, Out: []logical.Column{c}}, nil)
+		p, err := b.expandComposites(&logical.Project{Input: logical.OneRow{}, Exprs: []expr.Expr{x}, Out: []logical.Column{c}}, nil)
 		if err != nil {
 			return nil, nil, false, err
 		}
 		it := itemOf(name, "", p.Columns())
-		if err := b.alias(it, &t.Alias, name); err != nil {
+		if err := b.applyAlias(it, &t.Alias, name); err != nil {
 			return nil, nil, false, err
 		}
 		if around.correlated {
@@ -337,12 +337,12 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 	for _, c := range r.Calls {
 		lateral = lateral || refersTo(c, left)
 	}
-	out, err := b.unpacked(r, declared)
+	out, err := b.expandComposites(r, declared)
 	if err != nil {
 		return nil, nil, false, err
 	}
 	it := itemOf(name, "", out.Columns())
-	if err := b.alias(it, &t.Alias, name); err != nil {
+	if err := b.applyAlias(it, &t.Alias, name); err != nil {
 		return nil, nil, false, err
 	}
 	it.scalar = len(r.Added) == 1 && len(declared) == 0 && r.Added[0].Type.Kind != value.Record

@@ -27,16 +27,16 @@ type setCalls struct {
 	out   []logical.Column
 }
 
-// call binds a function call: plain, aggregate or set-returning.
-func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
-	if err := b.callable(e); err != nil {
+// bindCall binds a function call: plain, aggregate or set-returning.
+func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
+	if err := b.checkCallable(e); err != nil {
 		return nil, err
 	}
 	if x, err := b.seriesCall(s, e); x != nil || err != nil {
 		return x, err
 	}
 	if e.Over != nil {
-		return b.window(s, e)
+		return b.bindWindowCall(s, e)
 	}
 	agg := expr.IsAggregate(e.Name)
 	inner := s
@@ -45,12 +45,12 @@ func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
 		c.inAgg, c.sets, c.windows = true, nil, nil
 		inner = &c
 	}
-	args, types, shape, err := b.arguments(inner, e)
+	args, types, shape, err := b.bindArguments(inner, e)
 	if err != nil {
 		return nil, err
 	}
 	if agg {
-		return b.aggregate(s, inner, e, args, types, shape)
+		return b.bindAggregate(s, inner, e, args, types, shape)
 	}
 	if e.Star {
 		if _, err := expr.ResolveFunc(e.Name, nil, shape); err != nil {
@@ -67,8 +67,8 @@ func (b *binder) call(s *scope, e *ast.Func) (expr.Expr, error) {
 	return b.plainCall(s, e, args, types, shape)
 }
 
-// arguments binds the arguments of a call.
-func (b *binder) arguments(s *scope, e *ast.Func) (args []expr.Expr, types []value.Type, shape expr.CallShape, err error) {
+// bindArguments binds the arguments of a call.
+func (b *binder) bindArguments(s *scope, e *ast.Func) (args []expr.Expr, types []value.Type, shape expr.CallShape, err error) {
 	args = make([]expr.Expr, len(e.Args))
 	types = make([]value.Type, len(e.Args))
 	shape.Variadic = e.Variadic
@@ -102,7 +102,7 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 		return nil, b.at(err, e.Pos())
 	}
 	if res.Func == nil { // a cast written in function call syntax
-		return b.build(&res, args, e.Pos())
+		return b.buildCall(&res, args, e.Pos())
 	}
 	b.callsOnce = b.callsOnce || res.Func.Once
 	if last := len(args) - 1; res.Spread && args[last].Type().Kind != value.Array {
@@ -123,7 +123,7 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 	if res.Func.AnyRecord() && s.clause != clauseFunctionFrom {
 		return nil, b.unsupported(-1, "function returning record called in context that cannot accept type record")
 	}
-	x, err := b.build(&res, args, e.Pos())
+	x, err := b.buildCall(&res, args, e.Pos())
 	if err != nil || !res.Func.RetSet || res.Func.AnyRecord() {
 		return x, err
 	}
@@ -271,15 +271,15 @@ func (b *binder) bindAggregateClauses(inner *scope, e *ast.Func) (c aggregateCla
 	if e.Filter != nil {
 		f := *inner
 		f.clause = clauseFilter
-		c.filter, err = b.condition(&f, e.Filter, "FILTER")
+		c.filter, err = b.bindCondition(&f, e.Filter, "FILTER")
 		inner.correlated = inner.correlated || f.correlated
 	}
 	return c, err
 }
 
-// aggregate adds an aggregate call, whose arguments were bound in inner, to the query that it belongs
+// bindAggregate adds an aggregate call, whose arguments were bound in inner, to the query that it belongs
 // to. That is s, unless the arguments and clauses name only columns of enclosing queries.
-func (b *binder) aggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
+func (b *binder) bindAggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
 	clauses, err := b.bindAggregateClauses(inner, e)
 	if err != nil {
 		return nil, err
@@ -302,7 +302,7 @@ func (b *binder) aggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types
 		return nil, err
 	}
 	s.correlated = s.correlated || inner.correlated
-	cross(s, at)
+	markCorrelated(s, at)
 	call, err := b.aggregateCall(e, args, types, shape, clauses)
 	if err != nil {
 		return nil, err
@@ -347,7 +347,7 @@ func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type
 		}
 		return call, b.errorf(e.Pos(), dberr.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", e.Name)
 	}
-	x, err := b.build(&res, args, e.Pos())
+	x, err := b.buildCall(&res, args, e.Pos())
 	if err != nil {
 		return call, err
 	}
@@ -380,7 +380,7 @@ func (b *binder) aggOrder(e *ast.Func, order, args []expr.Expr) ([]expr.SortKey,
 	var keys []expr.SortKey
 	for i, x := range order {
 		o := &e.OrderBy[i]
-		x, err := b.known(x, start(o.X))
+		x, err := b.defaultToText(x, start(o.X))
 		if err != nil {
 			return nil, err
 		}

@@ -44,7 +44,7 @@ func (b *binder) seriesCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	inner := s.inWindow(e.Name)
 	inner.inFill = true
 	defer func() { s.correlated = s.correlated || inner.correlated }()
-	args, types, shape, err := b.arguments(inner, e)
+	args, types, shape, err := b.bindArguments(inner, e)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (b *binder) checkGapfillGrouping(calls *gapfillCalls, by []expr.Expr, hasSe
 		return b.unsupported(e.Pos(), "time_bucket_gapfill is not supported with GROUPING SETS, ROLLUP or CUBE")
 	}
 	for _, x := range by {
-		if (&windowCalls{rels: []*logical.Window{&calls.window}}).in(x) != nil {
+		if (&windowCalls{rels: []*logical.Window{&calls.window}}).firstResultIn(x) != nil {
 			return b.unsupported(calls.first.Pos(), "locf and interpolate are not allowed in GROUP BY")
 		}
 	}
@@ -131,7 +131,7 @@ func (b *binder) checkGapfillGrouping(calls *gapfillCalls, by []expr.Expr, hasSe
 
 // planGapfill replaces the call of time_bucket_gapfill in a grouping by time_bucket, and completes the
 // window that fills the gaps.
-func (g *grouped) planGapfill(group *logical.Group) error {
+func (g *groupRewriter) planGapfill(group *logical.Group) error {
 	calls := g.s.gapfill
 	at := slices.IndexFunc(group.By, isGapfillCall)
 	call := group.By[at].(*expr.Call)
@@ -182,11 +182,11 @@ func (b *binder) bucketCall(args []expr.Expr, offset int) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.build(&res, args, offset)
+	return b.buildCall(&res, args, offset)
 }
 
 // isConstant reports whether x has the same value for all rows of the query.
-func (g *grouped) isConstant(x expr.Expr) bool {
+func (g *groupRewriter) isConstant(x expr.Expr) bool {
 	var used logical.ColumnSet
 	g.b.opt.AddUsedColumns(&used, x)
 	for i := range min(len(used), len(g.local)) {
@@ -198,7 +198,7 @@ func (g *grouped) isConstant(x expr.Expr) bool {
 }
 
 // inferBound returns the inclusive start or the exclusive finish that WHERE sets for ts, or nil.
-func (g *grouped) inferBound(ts expr.Expr, isStart bool) (expr.Expr, error) {
+func (g *groupRewriter) inferBound(ts expr.Expr, isStart bool) (expr.Expr, error) {
 	typ := ts.Type().Bare()
 	var bounds []expr.Expr
 	for _, cond := range g.s.gapfill.where {

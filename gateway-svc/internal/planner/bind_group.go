@@ -34,15 +34,15 @@ func (b *binder) groupBy(s *scope, items []ast.GroupItem, targets []target) ([]e
 			}
 			continue
 		}
-		if by, err = b.groupAlso(s, by, x, start(e)); err != nil {
+		if by, err = b.addGroupingExpr(s, by, x, start(e)); err != nil {
 			return nil, err
 		}
 	}
 	return by, nil
 }
 
-// groupAlso adds x to the grouping expressions unless it is already among them.
-func (b *binder) groupAlso(s *scope, by []expr.Expr, x expr.Expr, offset int) ([]expr.Expr, error) {
+// addGroupingExpr adds x to the grouping expressions unless it is already among them.
+func (b *binder) addGroupingExpr(s *scope, by []expr.Expr, x expr.Expr, offset int) ([]expr.Expr, error) {
 	var named logical.ColumnSet
 	b.opt.AddUsedColumns(&named, x)
 	for _, op := range s.group.ops {
@@ -82,7 +82,7 @@ func aggregateIn(g *grouping, x expr.Expr) *expr.Column {
 // an input column, the name of an output column, or an expression.
 func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, error) {
 	if l, ok := e.(*ast.Literal); ok {
-		return b.numbered(l, "GROUP BY", targets, len(targets))
+		return b.targetByPosition(l, "GROUP BY", targets, len(targets))
 	}
 	if c, ok := e.(*ast.ColumnRef); ok && len(c.Parts) == 1 && !c.Star {
 		x, err := b.inputColumn(s, c)
@@ -92,7 +92,7 @@ func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, e
 		if x != nil || err != nil {
 			return x, err
 		}
-		if i, err := b.named(c, "GROUP BY", targets, len(targets)); err != nil {
+		if i, err := b.targetByName(c, "GROUP BY", targets, len(targets)); err != nil {
 			return nil, err
 		} else if i >= 0 {
 			if b.defining != nil { // Store the position, because a table column added later would take over the name.
@@ -105,22 +105,22 @@ func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, e
 	if err != nil {
 		return nil, err
 	}
-	return b.known(x, start(e))
+	return b.defaultToText(x, start(e))
 }
 
 // inputColumn resolves a name among the columns of the query's own FROM clause.
 func (b *binder) inputColumn(s *scope, c *ast.ColumnRef) (expr.Expr, error) {
 	own := *s
 	own.parent = nil
-	x, err := b.column(&own, c.Parts[0], c.Pos())
+	x, err := b.resolveColumn(&own, c.Parts[0], c.Pos())
 	if _, isDoc := x.(*expr.Call); isDoc {
 		return nil, nil // output column names take precedence over document fields
 	}
 	return x, err
 }
 
-// numbered returns the select list entry at the position that an integer literal gives.
-func (b *binder) numbered(l *ast.Literal, what string, targets []target, visible int) (expr.Expr, error) {
+// targetByPosition returns the select list entry at the position that an integer literal gives.
+func (b *binder) targetByPosition(l *ast.Literal, what string, targets []target, visible int) (expr.Expr, error) {
 	if l.Kind != ast.IntLiteral {
 		return nil, b.errorf(l.Pos(), dberr.SyntaxError, "non-integer constant in %s", what)
 	}
@@ -129,12 +129,12 @@ func (b *binder) numbered(l *ast.Literal, what string, targets []target, visible
 	}
 	t := &targets[l.Int-1]
 	var err error
-	t.x, err = b.known(t.x, t.offset)
+	t.x, err = b.defaultToText(t.x, t.offset)
 	return t.x, err
 }
 
-// named returns the index of the select list entry with the given name, or -1 if there is none.
-func (b *binder) named(c *ast.ColumnRef, what string, targets []target, visible int) (int, error) {
+// targetByName returns the index of the select list entry with the given name, or -1 if there is none.
+func (b *binder) targetByName(c *ast.ColumnRef, what string, targets []target, visible int) (int, error) {
 	found := -1
 	for i := range targets[:visible] {
 		if targets[i].name != c.Parts[0] {
@@ -152,7 +152,7 @@ func (b *binder) named(c *ast.ColumnRef, what string, targets []target, visible 
 	}
 	t := &targets[found]
 	var err error
-	t.x, err = b.known(t.x, t.offset)
+	t.x, err = b.defaultToText(t.x, t.offset)
 	return found, err
 }
 
@@ -177,7 +177,7 @@ func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int)
 			if err != nil {
 				return nil, nil, err
 			}
-			if x, err = b.known(x, start(o.X)); err != nil {
+			if x, err = b.defaultToText(x, start(o.X)); err != nil {
 				return nil, nil, err
 			}
 			for j := range targets {
@@ -210,13 +210,13 @@ func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int)
 func (b *binder) orderTarget(s *scope, e ast.Expr, targets []target, visible int) (int, error) {
 	switch e := e.(type) {
 	case *ast.Literal:
-		if _, err := b.numbered(e, "ORDER BY", targets, visible); err != nil {
+		if _, err := b.targetByPosition(e, "ORDER BY", targets, visible); err != nil {
 			return 0, err
 		}
 		return int(e.Int) - 1, nil
 	case *ast.ColumnRef:
 		if len(e.Parts) == 1 && !e.Star {
-			return b.named(e, "ORDER BY", targets, visible)
+			return b.targetByName(e, "ORDER BY", targets, visible)
 		}
 	}
 	return -1, nil
@@ -268,7 +268,7 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 			if err != nil {
 				return nil, nil, err
 			}
-			if x, err = b.known(x, start(e)); err != nil {
+			if x, err = b.defaultToText(x, start(e)); err != nil {
 				return nil, nil, err
 			}
 			for j := range targets {
@@ -341,11 +341,11 @@ func (b *binder) orderOutput(s *scope, q *ast.Select, r logical.Rel) (logical.Re
 	if len(keys) > 0 {
 		r = &logical.Sort{Input: r, Keys: keys}
 	}
-	return b.limit(s, q, r)
+	return b.bindLimit(s, q, r)
 }
 
-// grouped rewrites the expressions above a GROUP BY in terms of its output columns.
-type grouped struct {
+// groupRewriter rewrites the expressions above a GROUP BY in terms of its output columns.
+type groupRewriter struct {
 	b     *binder
 	s     *scope
 	by    []expr.Expr
@@ -356,7 +356,7 @@ type grouped struct {
 }
 
 // apply adds the grouping on top of r, and rewrites the expressions above it in place.
-func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (logical.Rel, error) {
+func (g *groupRewriter) apply(r logical.Rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (logical.Rel, error) {
 	below, written := sets.split(g.by), len(g.by)
 	r = below.over(r)
 	g.local = logical.ColumnsOf(r)
@@ -371,7 +371,7 @@ func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, orde
 		}
 		c := g.b.opt.NewColumn(name, x.Type())
 		if col, ok := x.(*expr.Column); ok {
-			c.Table, c.Attr = g.b.origin(g.s, col.Index)
+			c.Table, c.Attr = g.b.columnOrigin(g.s, col.Index)
 		}
 		g.out = append(g.out, c)
 	}
@@ -420,10 +420,10 @@ func (g *grouped) apply(r logical.Rel, targets []target, having *expr.Expr, orde
 			g.s.items = append(g.s.items, &scopeItem{cols: []scopeCol{{id: g.out[i].ID, table: g.out[i].Table, attr: g.out[i].Attr}}})
 		}
 	}
-	return g.inSets(group, written)
+	return g.applyGroupingSets(group, written)
 }
 
-func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
+func (g *groupRewriter) rewrite(x expr.Expr) (expr.Expr, error) {
 	return expr.Transform(x, func(e expr.Expr) (expr.Expr, bool, error) {
 		for i := range g.by {
 			if logical.SameExpr(g.by[i], e) {
@@ -435,7 +435,7 @@ func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
 			if !g.local.Has(e.Index) || g.above.Has(e.Index) {
 				return e, true, nil
 			}
-			if c := g.dependent(e); c != nil {
+			if c := g.addDependentColumn(e); c != nil {
 				return c, true, nil
 			}
 			return nil, false, g.b.errorf(g.b.refOffset(e), dberr.GroupingError,
@@ -450,7 +450,7 @@ func (g *grouped) rewrite(x expr.Expr) (expr.Expr, error) {
 }
 
 // inSubquery rewrites the references from a correlated subquery to the columns of this query.
-func (g *grouped) inSubquery(e *expr.Subquery) error {
+func (g *groupRewriter) inSubquery(e *expr.Subquery) error {
 	sub := g.b.opt.Subqueries[e.ID]
 	if !sub.Correlated {
 		return nil
@@ -469,7 +469,7 @@ func (g *grouped) inSubquery(e *expr.Subquery) error {
 					return g.out[i].Ref(), true, nil
 				}
 			}
-			if d := g.dependent(c); d != nil {
+			if d := g.addDependentColumn(c); d != nil {
 				return d, true, nil
 			}
 			return nil, false, g.b.errorf(g.b.refOffset(c), dberr.GroupingError,
@@ -479,7 +479,7 @@ func (g *grouped) inSubquery(e *expr.Subquery) error {
 }
 
 // name returns the column's name qualified with its table, as PostgreSQL shows it in errors.
-func (g *grouped) name(e *expr.Column) string {
+func (g *groupRewriter) name(e *expr.Column) string {
 	if strings.Contains(e.Name, ".") {
 		return e.Name
 	}
@@ -493,9 +493,9 @@ func (g *grouped) name(e *expr.Column) string {
 	return e.Name
 }
 
-// dependent adds a column to the grouping if it is functionally dependent on it, that is, if the
+// addDependentColumn adds a column to the grouping if it is functionally dependent on it, that is, if the
 // query groups by the whole primary key of its table. It returns nil otherwise.
-func (g *grouped) dependent(e *expr.Column) expr.Expr {
+func (g *groupRewriter) addDependentColumn(e *expr.Column) expr.Expr {
 	for _, it := range g.s.items {
 		for i := range it.cols {
 			if it.cols[i].id != e.Index || it.cols[i].table == 0 {
@@ -510,7 +510,7 @@ func (g *grouped) dependent(e *expr.Column) expr.Expr {
 					return nil
 				}
 			}
-			g.b.defining.keyed(coll.ID)
+			g.b.defining.recordKeyDependency(coll.ID)
 			c := g.b.opt.NewColumn(e.Name, e.Typ)
 			c.Table, c.Attr = it.cols[i].table, it.cols[i].attr
 			g.by = append(g.by, e)
@@ -521,13 +521,13 @@ func (g *grouped) dependent(e *expr.Column) expr.Expr {
 	return nil
 }
 
-func (g *grouped) groupsBy(it *scopeItem, attr uint32) bool {
+func (g *groupRewriter) groupsBy(it *scopeItem, attr uint32) bool {
 	for i := range it.cols {
 		if it.cols[i].attr != attr || it.cols[i].table == 0 {
 			continue
 		}
 		for at, x := range g.by {
-			if c, ok := x.(*expr.Column); ok && c.Index == it.cols[i].id && always(g.sets, at) {
+			if c, ok := x.(*expr.Column); ok && c.Index == it.cols[i].id && inEverySet(g.sets, at) {
 				return true
 			}
 		}

@@ -133,7 +133,7 @@ func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
 	if err != nil {
 		return err
 	}
-	if e.by, err = e.b.groupAlso(e.s, e.by, by, start(x)); err == nil {
+	if e.by, err = e.b.addGroupingExpr(e.s, e.by, by, start(x)); err == nil {
 		at := indexExpr(e.by, by)
 		if at < 0 { // logical.SameExpr does not match the expression even with itself
 			at = len(e.by) - 1
@@ -179,9 +179,9 @@ func (b *binder) groupingCall(s *scope, e *ast.Grouping) (expr.Expr, error) {
 	return g.ops[i].out.Ref(), nil
 }
 
-// inSets makes r group by each of the query's grouping sets, and adds the results of GROUPING
+// applyGroupingSets makes r group by each of the query's grouping sets, and adds the results of GROUPING
 // calls. written is the number of leading grouping values that the GROUP BY clause lists.
-func (g *grouped) inSets(r *logical.Group, written int) (logical.Rel, error) {
+func (g *groupRewriter) applyGroupingSets(r *logical.Group, written int) (logical.Rel, error) {
 	zero, number := &expr.Const{Value: value.NewInt(value.Int4, 0), Typ: int4Type}, logical.Column{}
 	if r.Sets = g.sets; g.sets != nil {
 		number = g.b.opt.NewColumn("set", int4Type)
@@ -216,7 +216,7 @@ func (g *grouped) inSets(r *logical.Group, written int) (logical.Rel, error) {
 	return p, nil
 }
 
-// always reports whether every grouping set contains the grouping value at index at.
-func always(sets []exec.GroupingSet, at int) bool {
+// inEverySet reports whether every grouping set contains the grouping value at index at.
+func inEverySet(sets []exec.GroupingSet, at int) bool {
 	return !slices.ContainsFunc(sets, func(without exec.GroupingSet) bool { return slices.Contains(without, at) })
 }

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
+func (b *binder) bindJoin(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
 	l, litems, llat, err := b.tableExpr(s, t.Left, left)
 	if err != nil {
 		return nil, nil, false, err
@@ -26,34 +26,34 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []
 	if err != nil {
 		return nil, nil, false, err
 	}
-	if err := b.distinctNames(litems, ritems, t.Pos()); err != nil {
+	if err := b.checkDistinctNames(litems, ritems, t.Pos()); err != nil {
 		return nil, nil, false, err
 	}
 	kinds := [...]exec.JoinKind{ast.CrossJoin: exec.InnerJoin, ast.InnerJoin: exec.InnerJoin, ast.LeftJoin: exec.LeftJoin, ast.RightJoin: exec.RightJoin, ast.FullJoin: exec.FullJoin}
 	j := &logical.Join{JoinSpec: logical.JoinSpec{Kind: kinds[t.Kind]}, Left: l, Right: r, Lateral: rlat}
 	items := append(append([]*scopeItem(nil), litems...), ritems...)
 	if bad {
-		missable(litems, &outerSide{of: &j.Left})
+		markNullable(litems, &outerSide{of: &j.Left})
 	}
 	if t.Kind == ast.LeftJoin || t.Kind == ast.FullJoin {
-		missable(ritems, &outerSide{of: &j.Right})
+		markNullable(ritems, &outerSide{of: &j.Right})
 	}
 	using := t.Using
 	if t.Natural {
 		using = b.naturalColumns(litems, ritems)
 	}
 	if t.Natural || len(t.Using) > 0 {
-		merged, err := b.using(s, j, t, using, litems, ritems)
+		merged, err := b.bindUsing(s, j, t, using, litems, ritems)
 		if err != nil {
 			return nil, nil, false, err
 		}
 		if b.defining != nil {
-			b.defining.using(t, using, merged.cols[:len(using)])
+			b.defining.recordUsing(t, using, merged.cols[:len(using)])
 		}
 		items = append(hideColumns(items), merged)
 		if t.UsingAlias.Name != "" {
-			a := &scopeItem{name: t.UsingAlias.Name, rels: true, joined: true, cols: merged.cols[:len(using)]}
-			if err := b.distinctNames(items, []*scopeItem{a}, t.Pos()); err != nil {
+			a := &scopeItem{name: t.UsingAlias.Name, byQualifiedName: true, joined: true, cols: merged.cols[:len(using)]}
+			if err := b.checkDistinctNames(items, []*scopeItem{a}, t.Pos()); err != nil {
 				return nil, nil, false, err
 			}
 			items = append(items, a)
@@ -63,10 +63,10 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []
 		on := &scope{parent: s.parent, items: append(append([]*scopeItem(nil), left...), items...), clause: clauseOn, ctes: s.ctes}
 		for i := range left {
 			c := *left[i]
-			c.plain, c.rels = c.plain && false, false
+			c.byBareName, c.byQualifiedName = c.byBareName && false, false
 			on.items[i] = &c
 		}
-		x, err := b.condition(on, t.On, "JOIN/ON")
+		x, err := b.bindCondition(on, t.On, "JOIN/ON")
 		if err != nil {
 			return nil, nil, false, err
 		}
@@ -77,13 +77,13 @@ func (b *binder) join(s *scope, t *ast.Join, left []*scopeItem) (logical.Rel, []
 	}
 	b.opt.PushJoinConds(j)
 	if t.Alias.Name != "" {
-		all := &scopeItem{name: t.Alias.Name, rels: true, plain: true, joined: true}
+		all := &scopeItem{name: t.Alias.Name, byQualifiedName: true, byBareName: true, joined: true}
 		for _, it := range items {
-			if it.plain {
+			if it.byBareName {
 				all.cols = append(all.cols, it.cols...)
 			}
 		}
-		if err := b.alias(all, &t.Alias, t.Alias.Name); err != nil {
+		if err := b.applyAlias(all, &t.Alias, t.Alias.Name); err != nil {
 			return nil, nil, false, err
 		}
 		items = []*scopeItem{all}
@@ -101,9 +101,9 @@ type outerSide struct {
 	around  *outerSide // the nearest enclosing nullable side
 }
 
-// missable records that items are on the nullable side of an outer join. Items that are already on
+// markNullable records that items are on the nullable side of an outer join. Items that are already on
 // the nullable side of a nested join keep that side, which is linked to the new one.
-func missable(items []*scopeItem, side *outerSide) {
+func markNullable(items []*scopeItem, side *outerSide) {
 	for _, it := range items {
 		if it.side == nil {
 			it.side = side
@@ -119,9 +119,9 @@ func missable(items []*scopeItem, side *outerSide) {
 	}
 }
 
-// presence returns a column that is NULL exactly if the outer join found no match on this side. It
+// presenceColumn returns a column that is NULL exactly if the outer join found no match on this side. It
 // distinguishes a missing row from a row of NULLs.
-func (b *binder) presence(o *outerSide) *logical.Column {
+func (b *binder) presenceColumn(o *outerSide) *logical.Column {
 	if o.present != nil {
 		return o.present
 	}
@@ -157,7 +157,7 @@ func hideColumns(items []*scopeItem) []*scopeItem {
 	out := make([]*scopeItem, len(items))
 	for i, it := range items {
 		c := *it
-		c.plain = false
+		c.byBareName = false
 		out[i] = &c
 	}
 	return out
@@ -167,7 +167,7 @@ func hideColumns(items []*scopeItem) []*scopeItem {
 func (b *binder) naturalColumns(l, r []*scopeItem) []string {
 	var names []string
 	for _, it := range l {
-		if !it.plain {
+		if !it.byBareName {
 			continue
 		}
 		for i := range it.cols {
@@ -184,7 +184,7 @@ func findPlain(items []*scopeItem, name string) (*scopeCol, int) {
 	var found *scopeCol
 	n := 0
 	for _, it := range items {
-		if it.plain {
+		if it.byBareName {
 			if c, k := it.find(name); k > 0 {
 				found = c
 				n += k
@@ -194,10 +194,10 @@ func findPlain(items []*scopeItem, name string) (*scopeCol, int) {
 	return found, n
 }
 
-// using binds the USING clause of a join. It returns an item that has the merged columns, followed
+// bindUsing binds the USING clause of a join. It returns an item that has the merged columns, followed
 // by the remaining columns of both sides.
-func (b *binder) using(s *scope, j *logical.Join, t *ast.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
-	out := &scopeItem{plain: true}
+func (b *binder) bindUsing(s *scope, j *logical.Join, t *ast.Join, names []string, l, r []*scopeItem) (*scopeItem, error) {
+	out := &scopeItem{byBareName: true}
 	for i, n := range names {
 		if contains(names[:i], n) {
 			return nil, b.errorf(-1, dberr.DuplicateColumn, "column name \"%s\" appears more than once in USING clause", n)
@@ -249,7 +249,7 @@ func (b *binder) using(s *scope, j *logical.Join, t *ast.Join, names []string, l
 	}
 	for _, side := range [][]*scopeItem{l, r} {
 		for _, it := range side {
-			if !it.plain {
+			if !it.byBareName {
 				continue
 			}
 			for i := range it.cols {

@@ -24,14 +24,14 @@ func lockName(s ast.LockStrength) string {
 // lockTable records the table lock mode that the statement needs because it writes to the table or
 // locks its rows.
 func (b *binder) lockTable(c *catalog.Collection, m lock.Mode) {
-	if b.depend(c); b.modes == nil {
+	if b.addDependency(c); b.modes == nil {
 		b.modes = map[catalog.ID]lock.Mode{}
 	}
 	b.modes[c.ID] = max(b.modes[c.ID], m)
 }
 
-// locking applies the locking clauses of a query, such as FOR UPDATE, to its scans.
-func (b *binder) locking(s *scope, q *ast.Select, r logical.Rel) error {
+// bindLocking applies the locking clauses of a query, such as FOR UPDATE, to its scans.
+func (b *binder) bindLocking(s *scope, q *ast.Select, r logical.Rel) error {
 	what := lockName(q.Locking[0].Strength)
 	switch {
 	case q.Distinct || len(q.DistinctOn) > 0:
@@ -54,7 +54,7 @@ func (b *binder) locking(s *scope, q *ast.Select, r logical.Rel) error {
 			continue
 		}
 		for _, n := range l.Of {
-			it, level, err := b.item(s, n.Schema, n.Name, n.Pos())
+			it, level, err := b.findItem(s, n.Schema, n.Name, n.Pos())
 			if err != nil {
 				return err
 			}
@@ -70,16 +70,16 @@ func (b *binder) locking(s *scope, q *ast.Select, r logical.Rel) error {
 			}
 		}
 	}
-	return b.lockable(r)
+	return b.checkLockable(r)
 }
 
-// lockable returns an error if r locks rows of a materialized view.
-func (b *binder) lockable(r logical.Rel) error {
+// checkLockable returns an error if r locks rows of a materialized view.
+func (b *binder) checkLockable(r logical.Rel) error {
 	if s, ok := r.(*logical.Scan); ok && s.Lock != plan.NoLock && s.Collection.View != nil && b.defining == nil {
 		return b.errorf(-1, dberr.WrongObjectType, "cannot lock rows in materialized view \"%s\"", s.Collection.Name)
 	}
 	for _, in := range logical.Inputs(r) {
-		if err := b.lockable(in); err != nil {
+		if err := b.checkLockable(in); err != nil {
 			return err
 		}
 	}
@@ -103,7 +103,7 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 		b.lockedReads = true
 		b.lockTable(r.Collection, lock.RowShare)
 		for u := r.Use; u != nil && u != b.within; u = u.Within {
-			b.need(u, catalog.UpdateRight)
+			b.requirePrivilege(u, catalog.UpdateRight)
 		}
 		return b.restrictRead(r, catalog.UpdateRight)
 	case *logical.Filter:
@@ -133,14 +133,14 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 	return nil
 }
 
-// asOf binds the argument of AS OF SYSTEM TIME. It may be a time, an interval relative to now, or
+// bindAsOf binds the argument of AS OF SYSTEM TIME. It may be a time, an interval relative to now, or
 // text for either, which is parsed when the statement runs.
-func (b *binder) asOf(e ast.Expr) (*exec.Compiled, error) {
+func (b *binder) bindAsOf(e ast.Expr) (*exec.Compiled, error) {
 	x, err := b.expr(&scope{}, e)
 	if err != nil {
 		return nil, err
 	}
-	if x, err = b.known(x, start(e)); err != nil {
+	if x, err = b.defaultToText(x, start(e)); err != nil {
 		return nil, err
 	}
 	switch x.Type().Kind {

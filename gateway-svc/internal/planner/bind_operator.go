@@ -52,9 +52,9 @@ func (b *binder) binary(s *scope, e *ast.Binary) (expr.Expr, error) {
 // infix binds a binary operator whose operands are already bound.
 func (b *binder) infix(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
 	l, r = b.docOperands(op, l, r)
-	l, err := b.likeOther(l, r, offset)
+	l, err := b.coerceRowLike(l, r, offset)
 	if err == nil {
-		r, err = b.likeOther(r, l, offset)
+		r, err = b.coerceRowLike(r, l, offset)
 	}
 	if err != nil {
 		return nil, err
@@ -74,15 +74,15 @@ func (b *binder) operator(op string, l, r expr.Expr, offset int) (expr.Expr, err
 	if err != nil {
 		return nil, b.at(err, offset)
 	}
-	return b.build(&res, args, offset)
+	return b.buildCall(&res, args, offset)
 }
 
-// build creates the call for a resolved function or operator, and assigns types to untyped
+// buildCall creates the call for a resolved function or operator, and assigns types to untyped
 // parameters and literals.
-func (b *binder) build(res *expr.Resolution, args []expr.Expr, offset int) (expr.Expr, error) {
+func (b *binder) buildCall(res *expr.Resolution, args []expr.Expr, offset int) (expr.Expr, error) {
 	for i := range args {
 		if i < len(res.ArgTypes) {
-			args[i] = b.settle(args[i], res.ArgTypes[i])
+			args[i] = b.inferParamType(args[i], res.ArgTypes[i])
 			if c, ok := args[i].(*expr.Const); ok && c.Typ.Kind == value.Unknown {
 				// Report invalid input at the literal, not at the operator.
 				x, err := b.coerce(c, res.ArgTypes[i], expr.Implicit, b.literalOffset(c, offset))
@@ -103,9 +103,9 @@ func (b *binder) build(res *expr.Resolution, args []expr.Expr, offset int) (expr
 	return x, nil
 }
 
-// compare resolves l op r. It returns the comparison function and the operands, converted to its
+// resolveComparison resolves l op r. It returns the comparison function and the operands, converted to its
 // argument types.
-func (b *binder) compare(op string, l, r expr.Expr, offset int) (fn expr.FuncID, cl, cr expr.Expr, err error) {
+func (b *binder) resolveComparison(op string, l, r expr.Expr, offset int) (fn expr.FuncID, cl, cr expr.Expr, err error) {
 	x, err := b.infix(op, l, r, offset)
 	if err != nil {
 		return 0, nil, nil, err
@@ -123,7 +123,7 @@ func (b *binder) isBool(s *scope, e *ast.IsBool) (expr.Expr, error) {
 	if e.Not {
 		what = "IS NOT " + words[e.Test]
 	}
-	x, err := b.condition(s, e.X, what)
+	x, err := b.bindCondition(s, e.X, what)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (b *binder) isDistinct(s *scope, e *ast.IsDistinct) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	fn, l, r, err := b.compare("=", l, r, e.Pos())
+	fn, l, r, err := b.resolveComparison("=", l, r, e.Pos())
 	if err != nil {
 		return nil, err
 	}
@@ -233,12 +233,12 @@ func (b *binder) like(s *scope, e *ast.Like) (expr.Expr, error) {
 		if esc != nil {
 			args = append(args, esc)
 		}
-		if p, err = b.function("similar_to_escape", args, e.Pos()); err != nil {
+		if p, err = b.implicitCall("similar_to_escape", args, e.Pos()); err != nil {
 			return nil, err
 		}
 	}
 	if esc != nil && e.Kind != ast.SimilarOp {
-		if p, err = b.function("like_escape", []expr.Expr{p, esc}, e.Pos()); err != nil {
+		if p, err = b.implicitCall("like_escape", []expr.Expr{p, esc}, e.Pos()); err != nil {
 			return nil, err
 		}
 	}
@@ -248,9 +248,9 @@ func (b *binder) like(s *scope, e *ast.Like) (expr.Expr, error) {
 	return b.infix(op, x, p, e.Pos())
 }
 
-// function binds a call that the planner itself generates. The arguments are already bound.
-func (b *binder) function(name string, args []expr.Expr, offset int) (expr.Expr, error) {
-	defer b.needless(len(b.needs)) // the statement does not name the function, so EXECUTE is not required
+// implicitCall binds a call that the planner itself generates. The arguments are already bound.
+func (b *binder) implicitCall(name string, args []expr.Expr, offset int) (expr.Expr, error) {
+	defer b.discardNeedsAfter(len(b.needs)) // the statement does not name the function, so EXECUTE is not required
 	types := make([]value.Type, len(args))
 	for i, a := range args {
 		types[i] = a.Type()
@@ -259,7 +259,7 @@ func (b *binder) function(name string, args []expr.Expr, offset int) (expr.Expr,
 	if err != nil {
 		return nil, b.at(err, offset)
 	}
-	return b.build(&res, args, offset)
+	return b.buildCall(&res, args, offset)
 }
 
 func (b *binder) collate(s *scope, e *ast.Collate) (expr.Expr, error) {
@@ -267,7 +267,7 @@ func (b *binder) collate(s *scope, e *ast.Collate) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x, err = b.known(x, e.Pos()); err != nil {
+	if x, err = b.defaultToText(x, e.Pos()); err != nil {
 		return nil, err
 	}
 	switch e.Name.Name {

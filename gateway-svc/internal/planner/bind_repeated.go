@@ -36,14 +36,14 @@ func (s *scope) matchesSubqueries() bool {
 // bindClassified binds q, a subquery of s, in its scope inner. It also returns the subquery's class.
 func (b *binder) bindClassified(s, inner *scope, q *ast.Select) (r logical.Rel, class int, err error) {
 	if !s.matchesSubqueries() {
-		r, err = b.query(inner, q, nil)
+		r, err = b.bindQuery(inner, q, nil)
 		return r, 0, err
 	}
 	if b.repeated == nil {
 		b.repeated = &subqueryClasses{columns: map[*ast.ColumnRef]int{}, classes: map[subqueryKey]subqueryClass{}}
 	}
 	firstColumn := b.opt.NextColumnID()
-	if r, err = b.query(inner, q, nil); err != nil || b.opt.CallsVolatile(r) {
+	if r, err = b.bindQuery(inner, q, nil); err != nil || b.opt.CallsVolatile(r) {
 		return r, 0, err
 	}
 	key := subqueryKey{s.group, b.repeated.canonicalText(q, firstColumn)}

@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// query binds a SELECT, VALUES or set operation. s is a new scope whose parent is the enclosing
+// bindQuery binds a SELECT, VALUES or set operation. s is a new scope whose parent is the enclosing
 // query. want gives the types for untyped output columns, for example the target columns of an
 // INSERT. If it is nil, they become text.
-func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
+func (b *binder) bindQuery(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	if err := b.enter(q.Pos()); err != nil {
 		return nil, err
 	}
@@ -28,14 +28,14 @@ func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (logical.Rel,
 	if q.WithTies {
 		return nil, b.unsupported(q.Pos(), "WITH TIES is not supported")
 	}
-	if err := b.with(s, q.With); err != nil {
+	if err := b.bindWith(s, q.With); err != nil {
 		return nil, err
 	}
 	switch {
 	case q.Op != ast.NoSetOp:
 		return b.setOperation(s, q, want)
 	case q.Values != nil:
-		return b.values(s, q, want)
+		return b.bindValues(s, q, want)
 	}
 	return b.selectQuery(s, q, want)
 }
@@ -43,7 +43,7 @@ func (b *binder) query(s *scope, q *ast.Select, want []value.Type) (logical.Rel,
 // selectQuery binds a plain SELECT.
 func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	s.clause = clauseFrom
-	r, err := b.from(s, q.From)
+	r, err := b.bindFrom(s, q.From)
 	if err != nil {
 		return nil, err
 	}
@@ -56,13 +56,13 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	if len(q.GroupBy) > 0 || q.Having != nil {
 		s.group.grouped = true
 	}
-	targets, err := b.targets(s, q.Targets)
+	targets, err := b.bindTargets(s, q.Targets)
 	if err != nil {
 		return nil, err
 	}
 	for i := range targets {
 		t := &targets[i]
-		if undecided(t.x.Type()) && (!s.open || q.Distinct) {
+		if isUntyped(t.x.Type()) && (!s.open || q.Distinct) {
 			to := textType
 			if i < len(want) && want[i].Kind != value.Null {
 				to = want[i]
@@ -79,7 +79,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	s.sets, s.windows = nil, nil
 	if q.Where != nil {
 		s.clause = clauseWhere
-		cond, err := b.condition(s, q.Where, "WHERE")
+		cond, err := b.bindCondition(s, q.Where, "WHERE")
 		if err != nil {
 			return nil, err
 		}
@@ -91,7 +91,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	var having expr.Expr
 	if q.Having != nil {
 		s.clause = clauseHaving
-		if having, err = b.condition(s, q.Having, "HAVING"); err != nil {
+		if having, err = b.bindCondition(s, q.Having, "HAVING"); err != nil {
 			return nil, err
 		}
 	}
@@ -106,7 +106,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 		return nil, err
 	}
 	for _, x := range groupBy {
-		if c := windows.in(x); c != nil {
+		if c := windows.firstResultIn(x); c != nil {
 			return nil, b.errorf(b.refOffset(c), dberr.WindowingError, "window functions are not allowed in GROUP BY")
 		}
 	}
@@ -124,7 +124,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 		return nil, err
 	}
 	if s.group.grouped {
-		g := &grouped{b: b, s: s, by: groupBy, sets: groupingSets}
+		g := &groupRewriter{b: b, s: s, by: groupBy, sets: groupingSets}
 		if r, err = g.apply(r, targets, &having, order, distinctOn, sets); err != nil {
 			return nil, err
 		}
@@ -132,14 +132,14 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	if having != nil {
 		r = &logical.Filter{Input: r, Conds: logical.Conjuncts(nil, having)}
 	}
-	return b.finish(s, q, sets.over(windows.over(s.gapfill.over(r))), targets, visible, order, distinctOn)
+	return b.finishSelect(s, q, sets.over(windows.over(s.gapfill.over(r))), targets, visible, order, distinctOn)
 }
 
-// finish adds row locking, the projection, DISTINCT, ORDER BY and LIMIT on top of r.
-func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (logical.Rel, error) {
+// finishSelect adds row locking, the projection, DISTINCT, ORDER BY and LIMIT on top of r.
+func (b *binder) finishSelect(s *scope, q *ast.Select, r logical.Rel, targets []target, visible int, order []orderItem, distinctOn []expr.Expr) (logical.Rel, error) {
 	inOrder := false // set if locking has already sorted the rows
 	if len(q.Locking) > 0 {
-		if err := b.locking(s, q, r); err != nil {
+		if err := b.bindLocking(s, q, r); err != nil {
 			return nil, err
 		}
 		r, inOrder = b.lockJoined(s, q, r, targets, order)
@@ -148,7 +148,7 @@ func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target
 	for i := range targets {
 		c := b.opt.NewColumn(targets[i].name, targets[i].x.Type())
 		if col, ok := targets[i].x.(*expr.Column); ok {
-			c.Table, c.Attr = b.origin(s, col.Index)
+			c.Table, c.Attr = b.columnOrigin(s, col.Index)
 		}
 		if row, ok := targets[i].x.(*expr.RowCtor); ok {
 			b.noteRow(c.ID, row)
@@ -187,7 +187,7 @@ func (b *binder) finish(s *scope, q *ast.Select, r logical.Rel, targets []target
 	if postponed != nil {
 		postponed.Input, out = out, postponed
 	}
-	out, err := b.limit(s, q, out)
+	out, err := b.bindLimit(s, q, out)
 	if err != nil {
 		return nil, err
 	}
@@ -231,9 +231,9 @@ func (b *binder) postponeVolatile(p *logical.Project, keys []expr.SortKey, on []
 	return before, after
 }
 
-// origin returns the table column from which a column of the query's FROM clause comes, or zeros if
+// columnOrigin returns the table column from which a column of the query's FROM clause comes, or zeros if
 // there is none.
-func (b *binder) origin(s *scope, id int) (table catalog.ID, attr uint32) {
+func (b *binder) columnOrigin(s *scope, id int) (table catalog.ID, attr uint32) {
 	for _, it := range s.items {
 		for i := range it.cols {
 			if c := &it.cols[i]; c.id == id && c.merged == nil {
@@ -244,8 +244,8 @@ func (b *binder) origin(s *scope, id int) (table catalog.ID, attr uint32) {
 	return 0, 0
 }
 
-// limit binds LIMIT and OFFSET.
-func (b *binder) limit(s *scope, q *ast.Select, in logical.Rel) (logical.Rel, error) {
+// bindLimit binds LIMIT and OFFSET.
+func (b *binder) bindLimit(s *scope, q *ast.Select, in logical.Rel) (logical.Rel, error) {
 	if q.Limit == nil && q.Offset == nil {
 		return in, nil
 	}
@@ -266,7 +266,7 @@ func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Exp
 	if e == nil {
 		return nil, nil
 	}
-	x, err := b.fixed(s, e, c, what)
+	x, err := b.bindWithoutColumns(s, e, c, what)
 	if err != nil {
 		return nil, err
 	}
@@ -276,9 +276,9 @@ func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Exp
 	return b.coerce(x, int8Type, expr.Assignment, start(e))
 }
 
-// fixed binds an expression that must not refer to the columns of s. what names the clause in
+// bindWithoutColumns binds an expression that must not refer to the columns of s. what names the clause in
 // errors.
-func (b *binder) fixed(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
+func (b *binder) bindWithoutColumns(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	outer := &scope{parent: s.parent, ctes: s.ctes, clause: c}
 	x, err := b.expr(outer, e)
 	if err != nil && b.namesColumn(s, e) {
@@ -294,6 +294,6 @@ func (b *binder) namesColumn(s *scope, e ast.Expr) bool {
 	if !ok || c.Star {
 		return false
 	}
-	x, err := b.resolve(s, c.Parts, c.Pos())
+	x, err := b.resolveColumnRef(s, c.Parts, c.Pos())
 	return err == nil && x != nil
 }

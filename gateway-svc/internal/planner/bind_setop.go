@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// values binds a VALUES list, and converts each column to the common type of its values.
-func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
+// bindValues binds a VALUES list, and converts each column to the common type of its values.
+func (b *binder) bindValues(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
 	s.clause = clauseValues
 	n := len(q.Values[0])
 	rows := make([][]expr.Expr, len(q.Values))
@@ -53,7 +53,7 @@ func (b *binder) values(s *scope, q *ast.Select, want []value.Type) (logical.Rel
 func (b *binder) unifyColumn(what string, col []expr.Expr, offsets []int, j int, want []value.Type) (value.Type, error) {
 	open := true
 	for _, x := range col {
-		open = open && undecided(x.Type())
+		open = open && isUntyped(x.Type())
 	}
 	if !open {
 		return b.unify(what, col, offsets)
@@ -82,7 +82,7 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (logic
 	}
 	side := func(q *ast.Select) (logical.Rel, error) {
 		inner := &scope{parent: s.parent, ctes: s.ctes, open: true}
-		r, err := b.query(inner, q, nil)
+		r, err := b.bindQuery(inner, q, nil)
 		if inner.correlated {
 			s.correlated = true
 		}
@@ -118,26 +118,26 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (logic
 		}
 		out.Out = append(out.Out, b.opt.NewColumn(lc[i].Name, t))
 	}
-	out.Left, out.Right = b.converted(l, lx), b.converted(r, rx)
+	out.Left, out.Right = b.projectConverted(l, lx), b.projectConverted(r, rx)
 	return b.orderOutput(s, q, out)
 }
 
 // sideColumn converts a column of one input of a set operation to type t.
 func (b *binder) sideColumn(side logical.Rel, c logical.Column, t value.Type, offset int) (expr.Expr, error) {
-	if undecided(c.Type) {
-		err := b.decide(side, c.ID, t, offset)
+	if isUntyped(c.Type) {
+		err := b.setOutputType(side, c.ID, t, offset)
 		c.Type = t
 		return c.Ref(), err
 	}
 	return b.coerce(c.Ref(), t, expr.Implicit, offset)
 }
 
-// decide assigns type t to the output column id of r, which is a literal or parameter that the
+// setOutputType assigns type t to the output column id of r, which is a literal or parameter that the
 // select list left untyped.
-func (b *binder) decide(r logical.Rel, id int, t value.Type, offset int) error {
+func (b *binder) setOutputType(r logical.Rel, id int, t value.Type, offset int) error {
 	p, ok := r.(*logical.Project)
 	if !ok {
-		return b.decide(logical.Inputs(r)[0], id, t, offset)
+		return b.setOutputType(logical.Inputs(r)[0], id, t, offset)
 	}
 	for i := range p.Out {
 		if p.Out[i].ID != id {
@@ -145,7 +145,7 @@ func (b *binder) decide(r logical.Rel, id int, t value.Type, offset int) error {
 		}
 		var err error
 		if c, ok := p.Exprs[i].(*expr.Column); ok {
-			err = b.decide(p.Input, c.Index, t, offset)
+			err = b.setOutputType(p.Input, c.Index, t, offset)
 			p.Exprs[i] = &expr.Column{Index: c.Index, Typ: t, Name: c.Name}
 		} else {
 			p.Exprs[i], err = b.coerce(p.Exprs[i], t, expr.Implicit, offset)
@@ -156,12 +156,12 @@ func (b *binder) decide(r logical.Rel, id int, t value.Type, offset int) error {
 	return nil
 }
 
-// undecided reports whether t is the type of a literal or parameter whose type is not determined
+// isUntyped reports whether t is the type of a literal or parameter whose type is not determined
 // yet.
-func undecided(t value.Type) bool { return t.Kind == value.Unknown || t.Kind == value.Null }
+func isUntyped(t value.Type) bool { return t.Kind == value.Unknown || t.Kind == value.Null }
 
-// converted returns a projection of in to xs, or in itself if xs are simply its columns.
-func (b *binder) converted(in logical.Rel, xs []expr.Expr) logical.Rel {
+// projectConverted returns a projection of in to xs, or in itself if xs are simply its columns.
+func (b *binder) projectConverted(in logical.Rel, xs []expr.Expr) logical.Rel {
 	same := true
 	for i, x := range xs {
 		_, ok := x.(*expr.Column)

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// in binds X [NOT] IN (list) and X [NOT] IN (query).
-func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
+// bindIn binds X [NOT] IN (list) and X [NOT] IN (query).
+func (b *binder) bindIn(s *scope, e *ast.In) (expr.Expr, error) {
 	if e.Query != nil {
 		left, err := b.leftRow(s, e.X)
 		if err != nil {
@@ -50,7 +50,7 @@ func (b *binder) in(s *scope, e *ast.In) (expr.Expr, error) {
 			}
 		}
 		probe := &expr.Param{Index: -1, Typ: t}
-		fn, cx, cp, err := b.compare("=", x, probe, e.Pos())
+		fn, cx, cp, err := b.resolveComparison("=", x, probe, e.Pos())
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +99,7 @@ func (b *binder) rowFields(s *scope, e *ast.RowCtor) ([]expr.Expr, error) {
 			fields = append(fields, x)
 			continue
 		}
-		targets, err := b.targets(s, []ast.Target{{X: f}})
+		targets, err := b.bindTargets(s, []ast.Target{{X: f}})
 		if err != nil {
 			return nil, err
 		}
@@ -268,8 +268,8 @@ func (b *binder) compareVolatileFields(op string, ls, rs []expr.Expr, offset int
 	return withOperand(volatile, &expr.Or{Args: []expr.Expr{decides, &expr.And{Args: []expr.Expr{equal, rest}}}}), nil
 }
 
-// nested binds a query within an expression of s. It also returns the query's expr.Subquery.Class.
-func (b *binder) nested(s *scope, q *ast.Select) (r logical.Rel, correlated bool, class int, err error) {
+// bindNestedQuery binds a query within an expression of s. It also returns the query's expr.Subquery.Class.
+func (b *binder) bindNestedQuery(s *scope, q *ast.Select) (r logical.Rel, correlated bool, class int, err error) {
 	inner := &scope{parent: s, ctes: s.ctes}
 	r, class, err = b.bindClassified(s, inner, q)
 	return r, inner.correlated, class, err
@@ -374,7 +374,7 @@ func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 
 // anySubquery binds left op ANY|ALL (query); IN is = ANY.
 func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Select, offset int, all, negate bool) (expr.Expr, error) {
-	r, correlated, class, err := b.nested(s, q)
+	r, correlated, class, err := b.bindNestedQuery(s, q)
 	if err != nil {
 		return nil, err
 	}
@@ -396,7 +396,7 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 	changed := false
 	for i := range left {
 		c := cols[i].Ref()
-		fn, l, rr, err := b.compare(op, left[i], c, offset)
+		fn, l, rr, err := b.resolveComparison(op, left[i], c, offset)
 		if err != nil {
 			return nil, err
 		}
@@ -423,7 +423,7 @@ func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquer
 	if err != nil {
 		return nil, err
 	}
-	r, correlated, class, err := b.nested(s, q.Query)
+	r, correlated, class, err := b.bindNestedQuery(s, q.Query)
 	if err != nil {
 		return nil, err
 	}

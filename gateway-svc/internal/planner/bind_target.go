@@ -48,17 +48,17 @@ func (b *binder) rowOf(x expr.Expr) *expr.RowCtor {
 	return nil
 }
 
-// targets binds a SELECT list or RETURNING, with stars expanded.
-func (b *binder) targets(s *scope, list []ast.Target) ([]target, error) {
+// bindTargets binds a SELECT list or RETURNING, with stars expanded.
+func (b *binder) bindTargets(s *scope, list []ast.Target) ([]target, error) {
 	var out []target
 	for i := range list {
 		t := &list[i]
 		if c, ok := t.X.(*ast.ColumnRef); ok && c.Star {
-			more, err := b.star(s, c)
+			more, err := b.expandStar(s, c)
 			if err != nil {
 				return nil, err
 			}
-			b.defining.star(c, more)
+			b.defining.recordStar(c, more)
 			out = append(out, more...)
 			continue
 		}
@@ -67,7 +67,7 @@ func (b *binder) targets(s *scope, list []ast.Target) ([]target, error) {
 			if err != nil {
 				return nil, err
 			}
-			b.defining.star(f, more)
+			b.defining.recordStar(f, more)
 			out = append(out, more...)
 			continue
 		}
@@ -112,8 +112,8 @@ func (b *binder) fieldStar(s *scope, f *ast.FieldStar) ([]target, error) {
 	return out, nil
 }
 
-// star expands * and name.*.
-func (b *binder) star(s *scope, c *ast.ColumnRef) ([]target, error) {
+// expandStar expands * and name.*.
+func (b *binder) expandStar(s *scope, c *ast.ColumnRef) ([]target, error) {
 	var out []target
 	add := func(it *scopeItem) {
 		for i := range it.cols {
@@ -124,7 +124,7 @@ func (b *binder) star(s *scope, c *ast.ColumnRef) ([]target, error) {
 	}
 	if len(c.Parts) == 0 {
 		for _, it := range s.items {
-			if it.plain {
+			if it.byBareName {
 				add(it)
 			}
 		}
@@ -137,14 +137,14 @@ func (b *binder) star(s *scope, c *ast.ColumnRef) ([]target, error) {
 	if len(c.Parts) > 1 {
 		schema = c.Parts[len(c.Parts)-2]
 	}
-	it, level, err := b.item(s, schema, name, c.Pos())
+	it, level, err := b.findItem(s, schema, name, c.Pos())
 	if err != nil {
 		return nil, err
 	}
 	if it == nil {
 		return nil, b.noItem(s, schema, name, c.Pos())
 	}
-	cross(s, level)
+	markCorrelated(s, level)
 	add(it)
 	return out, nil
 }

@@ -28,9 +28,9 @@ func (b *binder) typeNamed(qualifier, name string) (*catalog.Type, error) {
 	if err := b.needSchema(qualifier, -1); err != nil {
 		return nil, err
 	}
-	for _, schema := range b.searched(qualifier) {
+	for _, schema := range b.searchedSchemas(qualifier) {
 		if c := b.lookupIn(schema, name); c != nil {
-			b.depend(c)
+			b.addDependency(c)
 		}
 		if t := b.Snapshot.TypeNamed(schema, name); t != nil {
 			return t, nil
@@ -61,7 +61,7 @@ func (b *binder) userType(n *ast.TypeName) (catalog.Column, error) {
 	case len(n.Mods) > 0:
 		return catalog.Column{}, b.errorf(n.Pos(), dberr.SyntaxError, "type modifier is not allowed for type \"%s\"", n.Name)
 	}
-	b.defining.typed(n, t, array)
+	b.defining.recordType(n, t, array)
 	col, ok := t.Column(array)
 	if !ok {
 		return col, b.unsupported(n.Pos(), "arrays of a domain over arrays are not supported")
@@ -74,9 +74,9 @@ func TypeNamed(c *Context, text string, n *ast.TypeName) (value.Type, error) {
 	return newBinder(c, text).typeName(n)
 }
 
-// toDefined converts a literal or a row to a user-defined type. It returns nil for conversions that
+// coerceToUserType converts a literal or a row to a user-defined type. It returns nil for conversions that
 // expr.Coerce handles.
-func (b *binder) toDefined(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
+func (b *binder) coerceToUserType(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
 	if k, ok := e.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
 		v, err := expr.ReadDefined(k.Value.Str(), to, b.Snapshot)
 		if err != nil || v.IsNull() {
@@ -103,9 +103,9 @@ func (b *binder) toDefined(e expr.Expr, to value.Type, cc expr.CastContext, offs
 	if err != nil {
 		return nil, err
 	}
-	x = composite(x, to, fields)
+	x = asComposite(x, to, fields)
 	if e != expr.Expr(row) {
-		x = &expr.Case{Whens: []expr.When{{Cond: &expr.Not{X: absent(e)}, Then: x}}, Typ: to}
+		x = &expr.Case{Whens: []expr.When{{Cond: &expr.Not{X: isNullValue(e)}, Then: x}}, Typ: to}
 	}
 	return x, nil
 }
@@ -121,8 +121,8 @@ func (b *binder) branchesTo(c *expr.Case, to value.Type, cc expr.CastContext, of
 	return out, err
 }
 
-// composite converts row, whose fields already have the right types, to the composite type t.
-func composite(row expr.Expr, t value.Type, fields []value.Field) expr.Expr {
+// asComposite converts row, whose fields already have the right types, to the composite type t.
+func asComposite(row expr.Expr, t value.Type, fields []value.Field) expr.Expr {
 	like := &expr.Const{Value: value.NewComposite(fields, make([]value.Value, len(fields))), Typ: t}
 	return &expr.Call{Func: expr.AsComposite, Args: []expr.Expr{row, like}, Typ: t}
 }
@@ -163,9 +163,9 @@ func (b *binder) rowAs(row *expr.RowCtor, to value.Type, fields []value.Field, c
 // later conversion to a composite type may choose another type.
 func (b *binder) rowField(open expr.Expr, offset int) (expr.Expr, error) {
 	if p, ok := open.(*expr.Param); ok && b.params[p.Index].Kind != value.Null {
-		open = b.settle(open, textType) // another field has already determined its type
+		open = b.inferParamType(open, textType) // another field has already determined its type
 	}
-	x, err := b.known(open, offset)
+	x, err := b.defaultToText(open, offset)
 	if err == nil && x != open {
 		if b.madeText == nil {
 			b.madeText, b.paramsReused = map[expr.Expr]expr.Expr{}, map[int]bool{}
@@ -175,17 +175,17 @@ func (b *binder) rowField(open expr.Expr, offset int) (expr.Expr, error) {
 	return x, err
 }
 
-// reused records that something depends on the current type of a parameter, which therefore cannot
+// markParamReused records that something depends on the current type of a parameter, which therefore cannot
 // change any more.
-func (b *binder) reused(param int) {
+func (b *binder) markParamReused(param int) {
 	if b.paramsReused != nil {
 		b.paramsReused[param] = true
 	}
 }
 
-// likeOther converts the fields of x to the field types of other, if x is a ROW() constructor and
+// coerceRowLike converts the fields of x to the field types of other, if x is a ROW() constructor and
 // other has a composite type.
-func (b *binder) likeOther(x, other expr.Expr, offset int) (expr.Expr, error) {
+func (b *binder) coerceRowLike(x, other expr.Expr, offset int) (expr.Expr, error) {
 	row, ok := x.(*expr.RowCtor)
 	if !ok || !isComposite(other.Type()) {
 		return x, nil
@@ -213,7 +213,7 @@ func (b *binder) fieldsOf(x expr.Expr) *expr.RowCtor {
 func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x expr.Expr, at, offset int) (expr.Expr, error) {
 	t := base.Type()
 	if len(path) == 0 {
-		return b.assign(&catalog.Column{Name: column, Type: t}, x, at)
+		return b.coerceForAssignment(&catalog.Column{Name: column, Type: t}, x, at)
 	}
 	if !isComposite(t) || path[0].Index != nil {
 		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", column, value.FormatType(t))
@@ -232,25 +232,25 @@ func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x
 		return nil, err
 	}
 	fields, _ := b.Snapshot.Fields(t.Ref)
-	return composite(&expr.RowCtor{Fields: row.Fields}, t, fields), nil
+	return asComposite(&expr.RowCtor{Fields: row.Fields}, t, fields), nil
 }
 
-// unpacked expands the results of functions in FROM. A composite result becomes one column per
+// expandComposites expands the results of functions in FROM. A composite result becomes one column per
 // field. A column from a column definition list, which declared holds by ID, stays one column, and
 // its values are checked against the domains in its type.
-func (b *binder) unpacked(r logical.Rel, declared map[int]*catalog.Column) (_ logical.Rel, err error) {
+func (b *binder) expandComposites(r logical.Rel, declared map[int]*catalog.Column) (_ logical.Rel, err error) {
 	p, changed := &logical.Project{Input: r}, false
 	for _, c := range r.Columns() {
 		plain := expr.Expr(c.Ref())
 		row := &expr.RowCtor{Names: []string{c.Name}, Fields: []expr.Expr{plain}}
 		if col := declared[c.ID]; col != nil {
-			if row.Fields[0], err = b.guarded(col, plain); err != nil {
+			if row.Fields[0], err = b.withDomainChecks(col, plain); err != nil {
 				return nil, err
 			}
 		} else if isComposite(c.Type) {
 			whole := plain
 			if populatesRecords(r) {
-				if whole, err = b.guarded(&catalog.Column{Type: c.Type}, plain); err != nil {
+				if whole, err = b.withDomainChecks(&catalog.Column{Type: c.Type}, plain); err != nil {
 					return nil, err
 				}
 			}

@@ -18,14 +18,14 @@ type windowCalls struct {
 	rels    []*logical.Window
 }
 
-// window binds the call of a window function, or of an aggregate over a window.
-func (b *binder) window(s *scope, e *ast.Func) (expr.Expr, error) {
+// bindWindowCall binds the call of a window function, or of an aggregate over a window.
+func (b *binder) bindWindowCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	if s.windows == nil {
 		return nil, b.windowNotAllowed(s, e)
 	}
 	inner := s.inWindow("window function calls")
 	defer func() { s.correlated = s.correlated || inner.correlated }()
-	args, types, shape, err := b.arguments(inner, e)
+	args, types, shape, err := b.bindArguments(inner, e)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (b *binder) window(s *scope, e *ast.Func) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if call.Frame, err = b.frame(inner, frame, w.Order, e.Over.Pos()); err != nil {
+	if call.Frame, err = b.bindFrame(inner, frame, w.Order, e.Over.Pos()); err != nil {
 		return nil, err
 	}
 	c := s.windows.add(b, w, call, e.Name)
@@ -93,7 +93,7 @@ func (b *binder) windowFunction(e *ast.Func, args []expr.Expr, types []value.Typ
 	case e.Filter != nil:
 		return expr.AggCall{}, b.unsupported(e.Pos(), "FILTER is not implemented for non-aggregate window functions")
 	}
-	x, err := b.build(&res, args, e.Pos())
+	x, err := b.buildCall(&res, args, e.Pos())
 	if err != nil {
 		return expr.AggCall{}, err
 	}
@@ -155,7 +155,7 @@ func (b *binder) windowKey(s *scope, o *ast.SortItem) (expr.SortKey, error) {
 	if err != nil {
 		return expr.SortKey{}, err
 	}
-	if x, err = b.known(x, start(o.X)); err != nil {
+	if x, err = b.defaultToText(x, start(o.X)); err != nil {
 		return expr.SortKey{}, err
 	}
 	return b.sortKey(o, x)
@@ -180,9 +180,9 @@ func (t *windowCalls) define(b *binder, s *scope) error {
 	return nil
 }
 
-// frame binds a window frame. The default frame extends from the first row of the partition to the
+// bindFrame binds a window frame. The default frame extends from the first row of the partition to the
 // last peer of the current row.
-func (b *binder) frame(s *scope, f *ast.Frame, order []expr.SortKey, window int) (expr.Frame, error) {
+func (b *binder) bindFrame(s *scope, f *ast.Frame, order []expr.SortKey, window int) (expr.Frame, error) {
 	if f == nil {
 		return expr.Frame{End: expr.Bound{Kind: expr.CurrentRow}}, nil
 	}
@@ -213,7 +213,7 @@ func (b *binder) frameBound(s *scope, f *ast.Frame, x *ast.Bound, order []expr.S
 		out.Offset, err = b.rowCount(s, x.Offset, clauseOther, what)
 		return out, err
 	}
-	if out.Offset, err = b.fixed(s, x.Offset, clauseOther, what); err == nil {
+	if out.Offset, err = b.bindWithoutColumns(s, x.Offset, clauseOther, what); err == nil {
 		err = b.rangeBound(&out, order[0], at)
 	}
 	return out, err
@@ -286,8 +286,8 @@ func sameFrame(a, b *expr.Frame) bool {
 	return a.Mode == b.Mode && a.Exclude == b.Exclude && same(&a.Start, &b.Start) && same(&a.End, &b.End)
 }
 
-// in returns the first window function result that x refers to, or nil if there is none.
-func (t *windowCalls) in(x expr.Expr) *expr.Column {
+// firstResultIn returns the first window function result that x refers to, or nil if there is none.
+func (t *windowCalls) firstResultIn(x expr.Expr) *expr.Column {
 	var found *expr.Column
 	expr.Columns(x, func(c *expr.Column) {
 		for _, w := range t.rels {

@@ -63,9 +63,9 @@ type binder struct {
 	lockedReads bool
 	parts       *parts // nil unless WITH has data-modifying statements
 
-	defining        *definition                      // set while a view definition is bound
-	through         map[*catalog.Collection]*through // see resolveWriteTarget
-	views, viewText int                              // the number of views expanded, and the total length of their text
+	defining        *definition                        // set while a view definition is bound
+	viewChains      map[*catalog.Collection]*viewChain // see resolveWriteTarget
+	views, viewText int                                // the number of views expanded, and the total length of their text
 	needs           []plan.Need
 	identities      []catalog.ID
 	given           []catalog.ColumnRef
@@ -176,13 +176,13 @@ func (b *binder) enter(offset int) error {
 
 func (b *binder) leave() { b.depth-- }
 
-// refer returns a new reference to a column.
-func (b *binder) refer(c *scopeCol, qualifier string, offset int) *expr.Column {
+// newColumnRef returns a new reference to a column.
+func (b *binder) newColumnRef(c *scopeCol, qualifier string, offset int) *expr.Column {
 	name := c.name
 	if qualifier != "" {
 		name = qualifier + "." + name
 	}
-	b.need(c.use, catalog.SelectRight, c.attr)
+	b.requirePrivilege(c.use, catalog.SelectRight, c.attr)
 	e := &expr.Column{Index: c.id, Typ: c.typ, Name: name}
 	b.refs = append(b.refs, colRef{e, offset})
 	return e
@@ -213,13 +213,13 @@ func (b *binder) param(n, offset int) (expr.Expr, error) {
 	if t.Kind == value.Null {
 		t = value.Of(value.Unknown)
 	} else {
-		b.reused(n - 1)
+		b.markParamReused(n - 1)
 	}
 	return &expr.Param{Index: n - 1, Typ: t}, nil
 }
 
-// settle assigns type t to an untyped parameter. It returns other expressions unchanged.
-func (b *binder) settle(e expr.Expr, t value.Type) expr.Expr {
+// inferParamType assigns type t to an untyped parameter. It returns other expressions unchanged.
+func (b *binder) inferParamType(e expr.Expr, t value.Type) expr.Expr {
 	p, ok := e.(*expr.Param)
 	if !ok || p.Typ.Kind != value.Unknown {
 		return e
@@ -231,7 +231,7 @@ func (b *binder) settle(e expr.Expr, t value.Type) expr.Expr {
 	}
 	if have := b.params[p.Index]; have.Kind != value.Null {
 		t = have
-		b.reused(p.Index)
+		b.markParamReused(p.Index)
 	} else {
 		b.params[p.Index] = t
 	}
@@ -240,12 +240,12 @@ func (b *binder) settle(e expr.Expr, t value.Type) expr.Expr {
 
 // coerce converts e to a type, if the cast context allows it.
 func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
-	e = b.settle(e, to)
+	e = b.inferParamType(e, to)
 	if e.Type() == to {
 		return e, nil
 	}
 	if to.Ref != 0 {
-		if x, err := b.toDefined(e, to, cc, offset); x != nil || err != nil {
+		if x, err := b.coerceToUserType(e, to, cc, offset); x != nil || err != nil {
 			return x, err
 		}
 	}
@@ -297,29 +297,29 @@ func (b *binder) readSessionLiteral(c *expr.Cast) (v value.Value, ok bool, err e
 	return v, true, err
 }
 
-// known converts an untyped literal or parameter to text, as PostgreSQL does for result columns.
-func (b *binder) known(e expr.Expr, offset int) (expr.Expr, error) {
-	if !undecided(e.Type()) {
+// defaultToText converts an untyped literal or parameter to text, as PostgreSQL does for result columns.
+func (b *binder) defaultToText(e expr.Expr, offset int) (expr.Expr, error) {
+	if !isUntyped(e.Type()) {
 		return e, nil
 	}
 	return b.coerce(e, value.Of(value.Text), expr.Implicit, offset)
 }
 
-// boolean converts a condition to boolean. what names the clause in errors.
-func (b *binder) boolean(e expr.Expr, what string, offset int) (expr.Expr, error) {
-	e = b.settle(e, value.Of(value.Bool))
+// coerceToBool converts a condition to boolean. what names the clause in errors.
+func (b *binder) coerceToBool(e expr.Expr, what string, offset int) (expr.Expr, error) {
+	e = b.inferParamType(e, value.Of(value.Bool))
 	t := e.Type()
 	if t.Kind == value.Bool {
 		return e, nil
 	}
-	if !undecided(t) {
+	if !isUntyped(t) {
 		return nil, b.errorf(offset, dberr.DatatypeMismatch, "argument of %s must be type boolean, not type %s", what, value.FormatType(t))
 	}
 	return b.coerce(e, value.Of(value.Bool), expr.Implicit, offset)
 }
 
-// depend records that the plan depends on a collection.
-func (b *binder) depend(c *catalog.Collection) {
+// addDependency records that the plan depends on a collection.
+func (b *binder) addDependency(c *catalog.Collection) {
 	for _, t := range b.tables {
 		if t.ID == c.ID {
 			return
@@ -328,14 +328,14 @@ func (b *binder) depend(c *catalog.Collection) {
 	b.tables = append(b.tables, plan.Table{ID: c.ID, Version: c.Version})
 }
 
-// lookup finds a relation by name: a collection or a virtual table.
-func (b *binder) lookup(n *ast.Name) (*catalog.Collection, physical.VirtualTable, string, error) {
+// lookupRelation finds a relation by name: a collection or a virtual table.
+func (b *binder) lookupRelation(n *ast.Name) (*catalog.Collection, physical.VirtualTable, string, error) {
 	if n.Catalog != "" && n.Catalog != b.Database {
 		return nil, nil, "", b.errorf(n.Pos(), dberr.FeatureNotSupported, "cross-database references are not implemented: \"%s.%s.%s\"", n.Catalog, n.Schema, n.Name)
 	}
 	if n.Schema != "" {
 		if b.Virtual != nil {
-			if v := b.Virtual.VirtualTable(b.homeOf(n), n.Name); v != nil {
+			if v := b.Virtual.VirtualTable(b.virtualSchemaOf(n), n.Name); v != nil {
 				return nil, v, n.Schema, nil
 			}
 		}
@@ -347,7 +347,7 @@ func (b *binder) lookup(n *ast.Name) (*catalog.Collection, physical.VirtualTable
 		if c == nil {
 			return nil, nil, "", b.Snapshot.Rewriting(schema, n.Name)
 		}
-		if b.othersTemp(schema) {
+		if b.isOtherSessionsTemp(schema) {
 			return nil, nil, "", b.unsupported(-1, "cannot access temporary tables of other sessions")
 		}
 		return c, nil, schema, nil
@@ -384,17 +384,17 @@ func (b *binder) lookupIn(schema, name string) *catalog.Collection {
 	return c
 }
 
-// missing returns the error for a relation that does not exist.
-func (b *binder) missing(n *ast.Name) error {
+// noRelation returns the error for a relation that does not exist.
+func (b *binder) noRelation(n *ast.Name) error {
 	if n.Schema != "" {
 		return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s.%s\" does not exist", n.Schema, n.Name)
 	}
 	return b.errorf(n.Pos(), dberr.UndefinedTable, "relation \"%s\" does not exist", n.Name)
 }
 
-// changeable returns an error if the rows of a collection cannot be written, permanently or at the
+// checkWritable returns an error if the rows of a collection cannot be written, permanently or at the
 // moment. Otherwise it records the table lock for the write.
-func (b *binder) changeable(c *catalog.Collection) error {
+func (b *binder) checkWritable(c *catalog.Collection) error {
 	if c.Kind() != "table" {
 		return b.errorf(-1, dberr.WrongObjectType, "cannot change %s \"%s\"", c.Kind(), c.Name)
 	}
@@ -405,24 +405,24 @@ func (b *binder) changeable(c *catalog.Collection) error {
 	return nil
 }
 
-// relation finds a table or a sequence.
-func (b *binder) relation(n *ast.Name) (*catalog.Collection, error) {
-	c, v, schema, err := b.lookup(n)
+// findRelation finds a table or a sequence.
+func (b *binder) findRelation(n *ast.Name) (*catalog.Collection, error) {
+	c, v, schema, err := b.lookupRelation(n)
 	switch {
 	case err != nil:
 		return nil, err
 	case v != nil:
 		return nil, b.errorf(-1, dberr.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", n.Name).On(schema, n.Name)
 	case c == nil:
-		return nil, b.missing(n)
+		return nil, b.noRelation(n)
 	}
-	b.depend(c)
+	b.addDependency(c)
 	return c, nil
 }
 
-// object finds a collection for a DDL statement. Its errors have no position, as in PostgreSQL.
-func (b *binder) object(n *ast.Name) (*catalog.Collection, error) {
-	c, err := b.relation(n)
+// findObject finds a collection for a DDL statement. Its errors have no position, as in PostgreSQL.
+func (b *binder) findObject(n *ast.Name) (*catalog.Collection, error) {
+	c, err := b.findRelation(n)
 	if e, ok := dberr.As(err); ok && e.Code == dberr.UndefinedTable {
 		if n.Schema != "" && !b.hasSchema(n.Schema) {
 			return nil, b.noSchema(n.Schema, -1)

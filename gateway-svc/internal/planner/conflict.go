@@ -13,13 +13,13 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// onConflict binds ON CONFLICT.
-func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error {
+// bindOnConflict binds ON CONFLICT.
+func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) error {
 	oc, c := ins.stmt.OnConflict, ins.coll
 	if ins.stmt.Upsert {
 		return b.errorf(oc.Pos(), dberr.SyntaxError, "UPSERT cannot have an ON CONFLICT clause")
 	}
-	if err := b.arbiters(n, ins.stmt, b.face(c)); err != nil {
+	if err := b.findArbiters(n, ins.stmt, b.visibleTarget(c)); err != nil {
 		return err
 	}
 	if len(oc.Columns) == 0 && oc.Constraint == "" && !oc.DoNothing {
@@ -60,12 +60,12 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 		}
 	}
 	for _, it := range []*scopeItem{ti, ei} {
-		if _, err := b.seenThrough(c, it); err != nil {
+		if _, err := b.exposeViewColumns(c, it); err != nil {
 			return err
 		}
 	}
 	cs := &scope{items: []*scopeItem{ti, ei}, clause: clauseUpdate, ctes: s.ctes}
-	set, err := b.assignments(cs, c, oc.Set, ti)
+	set, err := b.bindAssignments(cs, c, oc.Set, ti)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	}
 	if oc.Where != nil {
 		cs.clause = clauseWhere
-		w, err := b.condition(cs, oc.Where, "WHERE")
+		w, err := b.bindCondition(cs, oc.Where, "WHERE")
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	for _, a := range k.Set {
 		values[a.Column] = a.Value
 	}
-	if err := b.generatedSet(c, m.IDs, values, &k.Set); err != nil {
+	if err := b.assignGeneratedColumns(c, m.IDs, values, &k.Set); err != nil {
 		return err
 	}
 	k.Checks, err = b.rowChecks(c, m.IDs)
@@ -121,16 +121,16 @@ func (b *binder) onConflict(n *physical.Insert, ins *insertion, s *scope) error 
 	return err
 }
 
-// arbiters finds the arbiter constraints of ON CONFLICT: those on the listed columns, the one with
+// findArbiters finds the arbiter constraints of ON CONFLICT: those on the listed columns, the one with
 // the given name, or all of them if there is no conflict target.
-func (b *binder) arbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collection) error {
+func (b *binder) findArbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collection) error {
 	oc := q.OnConflict
 	if oc.Constraint != "" {
 		if n.KeyArbiter = !c.HiddenKey && oc.Constraint == c.PrimaryKeyName; n.KeyArbiter {
 			return nil
 		}
 		if ix := c.IndexNamed(oc.Constraint); ix != nil && ix.Constraint && ix.Enforced() {
-			return b.arbiter(n, ix)
+			return b.addArbiter(n, ix)
 		}
 		return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", oc.Constraint, c.Name)
 	}
@@ -163,7 +163,7 @@ func (b *binder) arbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collecti
 		if err != nil {
 			return err
 		}
-		if where, err = b.boolean(x, "WHERE", start(oc.IndexWhere)); err != nil {
+		if where, err = b.coerceToBool(x, "WHERE", start(oc.IndexWhere)); err != nil {
 			return err
 		}
 	}
@@ -180,12 +180,12 @@ func (b *binder) arbiters(n *physical.Insert, q *ast.Insert, c *catalog.Collecti
 		fits := all
 		if !all {
 			var err error
-			if fits, err = infers(ix, named, exprs, where); err != nil {
+			if fits, err = matchesConflictTarget(ix, named, exprs, where); err != nil {
 				return err
 			}
 		}
 		if fits {
-			if err := b.arbiter(n, ix); err != nil {
+			if err := b.addArbiter(n, ix); err != nil {
 				return err
 			}
 		}
@@ -208,7 +208,7 @@ func (b *binder) bindConflictTarget(s *scope, e ast.Expr) (expr.Expr, error) {
 	return expr.Fold(x)
 }
 
-func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
+func (b *binder) addArbiter(n *physical.Insert, ix *catalog.Index) error {
 	if ix.Deferrable {
 		return b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
 	}
@@ -216,9 +216,9 @@ func (b *binder) arbiter(n *physical.Insert, ix *catalog.Index) error {
 	return nil
 }
 
-// infers reports whether an index has exactly the columns and expressions of the conflict target
+// matchesConflictTarget reports whether an index has exactly the columns and expressions of the conflict target
 // and, if it is partial, whether the target's WHERE clause implies its predicate.
-func infers(ix *catalog.Index, named map[uint32]bool, exprs []expr.Expr, where expr.Expr) (bool, error) {
+func matchesConflictTarget(ix *catalog.Index, named map[uint32]bool, exprs []expr.Expr, where expr.Expr) (bool, error) {
 	columns, left := 0, slices.Clone(exprs)
 	for i := range ix.Parts {
 		p := &ix.Parts[i]

@@ -21,7 +21,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		if !ok {
 			return b.unsupported(-1, "COPY from this kind of statement is not supported")
 		}
-		if err := b.statement(p, s); err != nil {
+		if err := b.planStatement(p, s); err != nil {
 			return err
 		}
 		p.Command = "COPY"
@@ -30,7 +30,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if q.Where != nil {
 		return b.unsupported(start(q.Where), "WHERE is not supported in COPY FROM")
 	}
-	c, v, _, err := b.lookup(q.Table)
+	c, v, _, err := b.lookupRelation(q.Table)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		if v != nil {
 			return b.errorf(-1, dberr.WrongObjectType, "cannot copy to system catalog \"%s\"", q.Table.Name)
 		}
-		_, err := b.object(q.Table)
+		_, err := b.findObject(q.Table)
 		return err
 	}
 	if c != nil && c.View != nil {
@@ -58,11 +58,11 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if err != nil {
 		return err
 	}
-	if err := b.copyForced(c, q); err != nil {
+	if err := b.checkCopyOptionColumns(c, q); err != nil {
 		return err
 	}
 	b.needToWrite(c, catalog.InsertRight, cols)
-	b.give(c, cols...)
+	b.markGiven(c, cols...)
 	src := &physical.InputRows{}
 	input := map[uint32]int{}
 	for i, col := range cols {
@@ -70,7 +70,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		src.Out = append(src.Out, col.Type)
 		p.CopyIn = append(p.CopyIn, rpcclient.Column{Name: col.Name, Type: col.Type, TableOID: uint32(c.ID), Attr: int16(col.ID)})
 	}
-	m, err := b.maker(c, input)
+	m, err := b.newRowMaker(c, input)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (b *binder) copyOut(p *physical.Prepared, q *ast.Copy, c *catalog.Collectio
 		if err != nil {
 			return err
 		}
-		if err := b.copyForced(c, q); err != nil {
+		if err := b.checkCopyOptionColumns(c, q); err != nil {
 			return err
 		}
 		if e, ok := engines.Of(c).(engine.KeyAccess); ok {
@@ -117,8 +117,8 @@ func (b *binder) copyOut(p *physical.Prepared, q *ast.Copy, c *catalog.Collectio
 	return nil
 }
 
-// copyForced checks that the table has the columns listed in options such as FORCE_QUOTE.
-func (b *binder) copyForced(c *catalog.Collection, q *ast.Copy) error {
+// checkCopyOptionColumns checks that the table has the columns listed in options such as FORCE_QUOTE.
+func (b *binder) checkCopyOptionColumns(c *catalog.Collection, q *ast.Copy) error {
 	for i := range q.Options {
 		for _, n := range q.Options[i].List {
 			if c.ColumnNamed(n) == nil {

@@ -14,11 +14,11 @@ import (
 
 func lowerWords(s string) string { return strings.ToLower(s) }
 
-// altered finds the table of an ALTER statement. If the table does not exist and ifExists is set,
+// findAlterTarget finds the table of an ALTER statement. If the table does not exist and ifExists is set,
 // it adds a notice and returns nil.
-func (b *binder) altered(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
+func (b *binder) findAlterTarget(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
 	p.Changes = []*catalog.Change{}
-	c, err := b.ownObject(n)
+	c, err := b.findOwnedObject(n)
 	if err == nil || !ifExists || dberr.CodeOf(err) != dberr.UndefinedTable && dberr.CodeOf(err) != dberr.InvalidSchemaName {
 		return c, err
 	}
@@ -32,14 +32,14 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "TIMESERIES" && q.Type != "SEQUENCE" && !isView(q.Type) {
 		return b.unsupported(-1, "ALTER %s is not supported", q.Type)
 	}
-	c, err := b.altered(p, &q.Name, q.IfExists)
+	c, err := b.findAlterTarget(p, &q.Name, q.IfExists)
 	if c == nil || err != nil {
 		return err
 	}
 	if a := &q.Actions[0]; a.Kind == ast.SetSchema && len(q.Actions) == 1 {
 		return b.setSchema(p, c, a.Name)
 	}
-	if wrong := isA(c, q.Type); wrong != nil && (isView(q.Type) || q.Type == "TIMESERIES") {
+	if wrong := checkKind(c, q.Type); wrong != nil && (isView(q.Type) || q.Type == "TIMESERIES") {
 		return wrong
 	}
 	next := c.NextColumn
@@ -47,7 +47,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	now := *c                    // the table after the actions planned so far
 	var behind []*catalog.Change // changes that must follow, because they need the new columns
 	var added []*ast.ColumnDef
-	for _, clause := range inPasses(c, q.Actions) {
+	for _, clause := range sortByPass(c, q.Actions) {
 		if c.View != nil {
 			if a, done, err := b.alterView(&now, clause); err != nil {
 				return err
@@ -66,17 +66,17 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 		}
 	}
 	for _, d := range added { // Foreign keys come last, because they may reference any key that the statement adds.
-		more, err := b.columnKeys(&now, d, ast.ForeignKey)
+		more, err := b.planColumnKeys(&now, d, ast.ForeignKey)
 		if err != nil {
 			return err
 		}
 		behind = append(behind, more...)
 	}
-	actions, keys, err := b.retyped(p, c, &now, actions)
+	actions, keys, err := b.rebindForNewTypes(p, c, &now, actions)
 	if err != nil {
 		return err
 	}
-	b.alter(p, c, actions)
+	b.addAlterActions(p, c, actions)
 	p.Changes = slices.Concat(p.Changes, keys, behind)
 	return nil
 }
@@ -96,20 +96,20 @@ func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast
 	if actions, err = b.alterAction(p, c, a, next); err != nil {
 		return nil, nil, err
 	}
-	if foresee(c, actions); len(actions) == 0 || actions[0].AddColumn == nil {
+	if applyToCopy(c, actions); len(actions) == 0 || actions[0].AddColumn == nil {
 		return actions, nil, nil
 	}
-	keys, err := b.columnKeys(c, a.Column, ast.UniqueConstraint)
+	keys, err := b.planColumnKeys(c, a.Column, ast.UniqueConstraint)
 	if err != nil {
 		return nil, nil, err
 	}
-	conform, err := b.oldRowsConform(c, actions[0].AddColumn)
+	conform, err := b.validateNewColumn(c, actions[0].AddColumn)
 	return actions, append(conform, keys...), err
 }
 
-// alter appends actions to the statement's change of a table. A second change for the same table
+// addAlterActions appends actions to the statement's change of a table. A second change for the same table
 // would fail, because it would expect the version that the first one has replaced.
-func (b *binder) alter(p *physical.Prepared, c *catalog.Collection, actions []catalog.Action) {
+func (b *binder) addAlterActions(p *physical.Prepared, c *catalog.Collection, actions []catalog.Action) {
 	for i, change := range p.Changes {
 		if x := change.AlterCollection; len(actions) > 0 && x != nil && x.ID == c.ID {
 			actions, p.Changes = append(x.Actions, actions...), slices.Delete(p.Changes, i, i+1)
@@ -144,7 +144,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 		}
 		if ix := c.IndexNamed(a.Name); ix != nil && ix.Constraint {
 			if a.Cascade {
-				b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Index == ix.ID })
+				b.dropForeignKeys(p, func(r catalog.Reference) bool { return r.Key.Index == ix.ID })
 			}
 			return one(catalog.Action{DropIndex: ix.ID})
 		}
@@ -158,7 +158,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 	case ast.AlterConstraint:
 		return b.alterConstraint(c, a.Constraint)
 	case ast.OwnerTo:
-		owner, err := b.role(a.Name)
+		owner, err := b.resolveRole(a.Name)
 		return []catalog.Action{{SetOwner: owner}}, err
 	case ast.SetOptions:
 		for i := range a.Options {
@@ -236,7 +236,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 func (b *binder) dropPrimaryKey(p *physical.Prepared, c *catalog.Collection, cascade bool) []catalog.Action {
 	if cascade {
 		b.dropViewsOnce(p, map[catalog.ID]bool{}, b.Snapshot.GroupingByKey(c.ID))
-		b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && r.Key.Index == 0 })
+		b.dropForeignKeys(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && r.Key.Index == 0 })
 	}
 	c.HiddenKey, c.PrimaryKey = true, []uint32{catalog.RowID}
 	return []catalog.Action{{DropPrimaryKey: true}}
@@ -250,16 +250,16 @@ func (b *binder) dropColumn(p *physical.Prepared, c *catalog.Collection, col *ca
 	if cascade {
 		for i := range c.Columns {
 			if k := &c.Columns[i]; slices.Contains(columnsOf(k.Generated), col.ID) {
-				cascades(p, []string{"column " + k.Name + " of table " + expr.QuoteIdent(c.Name)})
+				noticeCascades(p, []string{"column " + k.Name + " of table " + expr.QuoteIdent(c.Name)})
 				out = append(out, b.dropColumn(p, c, k, true)...)
 			}
 		}
 		gone := map[catalog.ID]bool{c.ID: true}
-		b.ownedBy(gone, c.ID, col.ID)
+		b.addOwnedSequences(gone, c.ID, col.ID)
 		b.dropDefaults(p, gone)
 		b.dropViewsOf(p, c, col)
-		cascades(p, b.losePolicies(nil, func(p *catalog.Policy) bool { return p.Uses(c.ID, col.ID) }))
-		b.dropForeigns(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
+		noticeCascades(p, b.dropPolicies(nil, func(p *catalog.Policy) bool { return p.Uses(c.ID, col.ID) }))
+		b.dropForeignKeys(p, func(r catalog.Reference) bool { return r.Key.Parent == c.ID && slices.Contains(r.Key.To, col.ID) })
 	}
 	return append(out, catalog.Action{DropColumn: col.ID})
 }
@@ -282,14 +282,14 @@ func (b *binder) addConstraint(c *catalog.Collection, k *ast.Constraint) ([]cata
 		if k.Name != "" && c.HasConstraint(k.Name) {
 			return nil, b.constraintExists(c, k.Name)
 		}
-		check, err := b.check(c, pendingCheck{k.Name, k.Expr}, c.HasConstraint)
+		check, err := b.bindCheck(c, pendingCheck{k.Name, k.Expr}, c.HasConstraint)
 		if err != nil {
 			return nil, err
 		}
 		check.NotValid = k.NotValid
 		return []catalog.Action{{AddCheck: &check}}, nil
 	case ast.PrimaryKey:
-		if actions, again := b.keyAgain(c, k); again {
+		if actions, again := b.repeatedPrimaryKey(c, k); again {
 			return actions, nil
 		}
 		if !c.HiddenKey {

@@ -42,7 +42,7 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.A
 		switch k.Kind {
 		case ast.CheckConstraint:
 			var check catalog.Check
-			check, err = b.check(&more, pendingCheck{k.Name, k.Expr}, more.HasConstraint)
+			check, err = b.bindCheck(&more, pendingCheck{k.Name, k.Expr}, more.HasConstraint)
 			out, more.Checks = append(out, catalog.Action{AddCheck: &check}), append(more.Checks, check)
 		case ast.PrimaryKey:
 			var key []catalog.Action
@@ -51,7 +51,7 @@ func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.A
 			out = append(out, key...)
 		case ast.UniqueConstraint, ast.ForeignKey: // see planColumnKeys
 		default:
-			err = b.columnConstraint(&creation{coll: &more}, d, &col, &k)
+			err = b.columnConstraint(&tableBuilder{coll: &more}, d, &col, &k)
 		}
 		if err != nil {
 			return nil, err

@@ -19,9 +19,9 @@ func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 	}
 	switch q.Type {
 	case "TABLE", "COLLECTION", "COLUMN", "SEQUENCE", "VIEW", "MATERIALIZED VIEW":
-		c, err := b.object(&q.Name)
+		c, err := b.findObject(&q.Name)
 		if err == nil {
-			err = b.ownsCommented(c, q.Type)
+			err = b.checkMayComment(c, q.Type)
 		}
 		if err != nil {
 			return err
@@ -46,7 +46,7 @@ func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 		if c == nil {
 			return b.errorf(-1, dberr.UndefinedTable, "relation \"%s\" does not exist", q.Name.Name)
 		}
-		if err := b.judge().MustOwn(c.Owner, "index", q.Name.Name); err != nil {
+		if err := b.authorizer().MustOwn(c.Owner, "index", q.Name.Name); err != nil {
 			return err
 		}
 		k.Collection, k.Index = c.ID, c.PrimaryKeyID
@@ -54,9 +54,9 @@ func (b *binder) planComment(p *physical.Prepared, q *ast.Comment) error {
 			k.Index = ix.ID
 		}
 	case "CONSTRAINT":
-		c, err := b.object(&q.Name)
+		c, err := b.findObject(&q.Name)
 		if err == nil {
-			err = b.ownsCommented(c, q.Type)
+			err = b.checkMayComment(c, q.Type)
 		}
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func (b *binder) commentOnOther(p *physical.Prepared, kind ast.ObjectType, name,
 		e.Comment = text
 		r = catalog.Extensions.Put(&e)
 	case "ROLE":
-		return b.changeRights(p, catalog.RightsChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
+		return b.changePrivileges(p, catalog.RightsChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
 	case "DATABASE":
 		if name != b.Database { // happens when a dump of another database is restored
 			warning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)

@@ -55,7 +55,7 @@ func (b *binder) fieldExists(t *catalog.Type, name string) error {
 func (b *binder) alterField(p *physical.Prepared, t *catalog.Type, a *ast.AlterAction) error {
 	switch col := t.AsTable().ColumnNamed(a.Name); {
 	case t.Form != catalog.Composite:
-		return b.missing(&ast.Name{Name: t.Name})
+		return b.noRelation(&ast.Name{Name: t.Name})
 	case a.Kind == ast.AddColumn && col != nil:
 		return b.fieldExists(t, a.Name)
 	case a.Kind == ast.AddColumn:

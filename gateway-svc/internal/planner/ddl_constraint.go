@@ -15,7 +15,7 @@ type pendingCheck struct {
 	x    ast.Expr
 }
 
-func (b *binder) columnConstraint(c *creation, d *ast.ColumnDef, col *catalog.Column, k *ast.Constraint) error {
+func (b *binder) columnConstraint(c *tableBuilder, d *ast.ColumnDef, col *catalog.Column, k *ast.Constraint) error {
 	switch k.Kind {
 	case ast.NotNullConstraint, ast.IdentityConstraint:
 		for i := range d.Constraints {
@@ -24,7 +24,7 @@ func (b *binder) columnConstraint(c *creation, d *ast.ColumnDef, col *catalog.Co
 			}
 		}
 		if k.Kind == ast.IdentityConstraint {
-			return b.identity(c.coll.Name, col, k)
+			return b.defineIdentity(c.coll.Name, col, k)
 		}
 		col.NotNull = true
 	case ast.NullConstraint, ast.DefaultConstraint, ast.GeneratedConstraint:
@@ -41,10 +41,10 @@ func (b *binder) columnConstraint(c *creation, d *ast.ColumnDef, col *catalog.Co
 	return nil
 }
 
-func (b *binder) tableConstraint(c *creation, k *ast.Constraint) error {
+func (b *binder) tableConstraint(c *tableBuilder, k *ast.Constraint) error {
 	switch k.Kind {
 	case ast.CheckConstraint:
-		if is, err := b.marked(c, k); is {
+		if is, err := b.applyDumpMarker(c, k); is {
 			return err
 		}
 		c.checks = append(c.checks, pendingCheck{k.Name, k.Expr})
@@ -55,7 +55,7 @@ func (b *binder) tableConstraint(c *creation, k *ast.Constraint) error {
 		c.uniques = append(c.uniques, *k)
 		return nil
 	case ast.ForeignKey:
-		c.foreigns = append(c.foreigns, *k)
+		c.foreignKeys = append(c.foreignKeys, *k)
 		return nil
 	}
 	return b.refuseConstraint(k)
@@ -69,7 +69,7 @@ func (b *binder) refuseConstraint(k *ast.Constraint) error {
 	return b.unsupported(k.Pos(), "constraint is not supported")
 }
 
-func (b *binder) primaryKey(c *creation, k *ast.Constraint) error {
+func (b *binder) primaryKey(c *tableBuilder, k *ast.Constraint) error {
 	if len(c.coll.PrimaryKey) > 0 {
 		return b.errorf(k.Pos(), dberr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", c.coll.Name)
 	}
@@ -107,8 +107,8 @@ func (b *binder) keyColumns(coll *catalog.Collection, k *ast.Constraint) ([]uint
 	return ids, nil
 }
 
-// checks binds the CHECK constraints and names those that have no name.
-func (b *binder) checks(c *creation) error {
+// bindChecks binds the CHECK constraints and names those that have no name.
+func (b *binder) bindChecks(c *tableBuilder) error {
 	for _, k := range c.checks {
 		if k.name == "" {
 			continue
@@ -119,7 +119,7 @@ func (b *binder) checks(c *creation) error {
 		c.names[k.name] = true
 	}
 	for _, k := range c.checks {
-		check, err := b.check(c.coll, k, func(n string) bool { return c.names[n] })
+		check, err := b.bindCheck(c.coll, k, func(n string) bool { return c.names[n] })
 		if err != nil {
 			return err
 		}
@@ -129,13 +129,13 @@ func (b *binder) checks(c *creation) error {
 	return nil
 }
 
-func (b *binder) check(coll *catalog.Collection, k pendingCheck, taken func(string) bool) (catalog.Check, error) {
+func (b *binder) bindCheck(coll *catalog.Collection, k pendingCheck, taken func(string) bool) (catalog.Check, error) {
 	s := b.rowScope(coll, clauseCheck)
-	x, err := b.stand(s, k.x, "check constraint")
+	x, err := b.bindStorable(s, k.x, "check constraint")
 	if err != nil {
 		return catalog.Check{}, err
 	}
-	if x, err = b.boolean(x, "CHECK", start(k.x)); err != nil {
+	if x, err = b.coerceToBool(x, "CHECK", start(k.x)); err != nil {
 		return catalog.Check{}, err
 	}
 	if expr.IsVolatile(x) {
@@ -148,7 +148,7 @@ func (b *binder) check(coll *catalog.Collection, k pendingCheck, taken func(stri
 	if name == "" {
 		name = chooseName(coll.Name, onlyColumn(coll, x), "check", taken)
 	}
-	return catalog.Check{Name: name, Expr: *b.stored(x, k.x)}, nil
+	return catalog.Check{Name: name, Expr: *b.toStoredExpr(x, k.x)}, nil
 }
 
 // onlyColumn returns the name of the column that x refers to, or "" unless there is exactly one.
@@ -200,8 +200,8 @@ func chooseName(table, column, label string, taken func(string) bool) string {
 	return name
 }
 
-// choose returns name if it is free, and otherwise appends the lowest number that makes it free.
-func choose(name string, taken func(string) bool) string {
+// numberedName returns name if it is free, and otherwise appends the lowest number that makes it free.
+func numberedName(name string, taken func(string) bool) string {
 	if !taken(name) {
 		return name
 	}

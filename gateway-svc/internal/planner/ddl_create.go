@@ -26,19 +26,19 @@ func warning(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 	p.Notices[len(p.Notices)-1].Severity = "WARNING"
 }
 
-// creation holds the state of a CREATE TABLE or CREATE COLLECTION while it is bound.
-type creation struct {
-	stmt     *ast.CreateTable
-	coll     *catalog.Collection
-	keyName  string
-	keyAt    int // byte offset of the primary key clause, or -1
-	checks   []pendingCheck
-	uniques  []ast.Constraint
-	foreigns []ast.Constraint
-	names    map[string]bool // the constraint names in use
+// tableBuilder holds the state of a CREATE TABLE or CREATE COLLECTION while it is bound.
+type tableBuilder struct {
+	stmt        *ast.CreateTable
+	coll        *catalog.Collection
+	keyName     string
+	keyAt       int // byte offset of the primary key clause, or -1
+	checks      []pendingCheck
+	uniques     []ast.Constraint
+	foreignKeys []ast.Constraint
+	names       map[string]bool // the constraint names in use
 	// given holds the columns that come from a query or from a LIKE clause, by column ID.
 	given map[uint32]catalog.Column
-	likes []*likeness
+	likes []*likeClause
 }
 
 // planCreateTable plans CREATE TABLE and CREATE COLLECTION.
@@ -51,7 +51,7 @@ func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map
 	if q.Collection {
 		p.Command = "CREATE COLLECTION"
 	}
-	schema, err := b.newRelation(&q.Name, q.Persistence)
+	schema, err := b.schemaForNewRelation(&q.Name, q.Persistence)
 	if err != nil {
 		return err
 	}
@@ -66,34 +66,34 @@ func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map
 		p.Changes = []*catalog.Change{}
 		return nil
 	}
-	c := &creation{stmt: q, given: given, keyAt: -1, names: map[string]bool{}, coll: &catalog.Collection{
+	c := &tableBuilder{stmt: q, given: given, keyAt: -1, names: map[string]bool{}, coll: &catalog.Collection{
 		Schema: schema, Name: q.Name.Name, Owner: b.User, Engine: catalog.Document, Columns: []catalog.Column{}, OnCommit: onCommits[q.OnCommit],
 	}}
-	if err := b.likes(c); err != nil {
+	if err := b.expandLikeClauses(c); err != nil {
 		return err
 	}
-	if err := b.engine(c); err != nil {
+	if err := b.setEngine(c); err != nil {
 		return err
 	}
 	if !c.coll.Schemaless {
-		if err := b.columns(c); err != nil {
+		if err := b.addColumns(c); err != nil {
 			return err
 		}
 	}
-	c.merge()
-	if err := b.key(c); err != nil {
+	c.mergeDuplicateKeys()
+	if err := b.completePrimaryKey(c); err != nil {
 		return err
 	}
 	if err := b.storedColumns(c); err != nil {
 		return err
 	}
-	if err := b.uniques(c); err != nil {
+	if err := b.addUniqueConstraints(c); err != nil {
 		return err
 	}
-	if err := b.foreigns(c); err != nil {
+	if err := b.addForeignKeys(c); err != nil {
 		return err
 	}
-	if err := b.checks(c); err != nil {
+	if err := b.bindChecks(c); err != nil {
 		return err
 	}
 	if err := b.tableOptions(c); err != nil {
@@ -128,8 +128,8 @@ func (b *binder) refuseTable(q *ast.CreateTable, schema string) error {
 	return nil
 }
 
-// engine sets the collection's engine from the TYPE clause.
-func (b *binder) engine(c *creation) error {
+// setEngine sets the collection's engine from the TYPE clause.
+func (b *binder) setEngine(c *tableBuilder) error {
 	q := c.stmt
 	if !q.Collection {
 		return nil
@@ -137,7 +137,7 @@ func (b *binder) engine(c *creation) error {
 	switch q.Type {
 	case "", "DOCUMENT":
 		if !q.HasElements {
-			return b.schemaless(c)
+			return b.defineSchemaless(c)
 		}
 	case "DOCUMENT STRICT":
 		if !q.HasElements {
@@ -154,10 +154,10 @@ func (b *binder) engine(c *creation) error {
 	return nil
 }
 
-// schemaless gives a schemaless collection its primary key column, id, and the doc column for all
+// defineSchemaless gives a schemaless collection its primary key column, id, and the doc column for all
 // other fields.
-func (b *binder) schemaless(c *creation) error {
-	id, err := b.function("gen_random_uuid", nil, -1)
+func (b *binder) defineSchemaless(c *tableBuilder) error {
+	id, err := b.implicitCall("gen_random_uuid", nil, -1)
 	if err != nil {
 		return err
 	}
@@ -178,8 +178,8 @@ func (b *binder) schemaless(c *creation) error {
 	return nil
 }
 
-// columns adds the declared columns and constraints to the new table.
-func (b *binder) columns(c *creation) error {
+// addColumns adds the declared columns and constraints to the new table.
+func (b *binder) addColumns(c *tableBuilder) error {
 	q := c.stmt
 	if len(q.Columns) > maxColumns {
 		return b.errorf(-1, dberr.TooManyColumns, "tables can have at most %d columns", maxColumns)
@@ -250,7 +250,7 @@ func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 	if err != nil {
 		return col, err
 	}
-	if err := b.storable(d.Name, declared.Type, d.Pos(), d.Type.Pos()); err != nil {
+	if err := b.checkStorable(d.Name, declared.Type, d.Pos(), d.Type.Pos()); err != nil {
 		return col, err
 	}
 	if d.Collation != nil {
@@ -266,8 +266,8 @@ func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 	return col, checkColumnStorage(d, col.Type)
 }
 
-// storable returns an error if columns cannot have type t.
-func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) error {
+// checkStorable returns an error if columns cannot have type t.
+func (b *binder) checkStorable(column string, t value.Type, columnAt, typeAt int) error {
 	switch t.Kind {
 	case value.Unknown, value.Record, value.Void, value.AnyElement, value.AnyArray, value.Any, value.Trigger, value.Internal, value.CString:
 		if t.Ref == 0 {
@@ -279,9 +279,9 @@ func (b *binder) storable(column string, t value.Type, columnAt, typeAt int) err
 	return nil
 }
 
-// key completes the primary key and the partition key. A table without a primary key gets a hidden
+// completePrimaryKey completes the primary key and the partition key. A table without a primary key gets a hidden
 // one.
-func (b *binder) key(c *creation) error {
+func (b *binder) completePrimaryKey(c *tableBuilder) error {
 	coll := c.coll
 	if len(coll.PrimaryKey) == 0 {
 		if err := engines.Of(coll).CheckUse(coll, engine.NoPrimaryKey); err != nil {
@@ -317,7 +317,7 @@ func (b *binder) key(c *creation) error {
 
 // tableOptions processes the WITH (...) clause. PostgreSQL's storage parameters are accepted and
 // ignored.
-func (b *binder) tableOptions(c *creation) error {
+func (b *binder) tableOptions(c *tableBuilder) error {
 	for i := range c.stmt.With {
 		o := &c.stmt.With[i]
 		switch known, err := engines.Of(c.coll).SetOption(engineBinder{b}, c.coll, o); {

@@ -18,7 +18,7 @@ func (b *binder) createDomain(q *ast.CreateDomain) (*catalog.Type, error) {
 	if err != nil {
 		return nil, err
 	}
-	if base, err := b.typeName(q.Value.Type); err == nil && (base.Category() == 'P' || undecided(base)) {
+	if base, err := b.typeName(q.Value.Type); err == nil && (base.Category() == 'P' || isUntyped(base)) {
 		return nil, b.errorf(-1, dberr.DatatypeMismatch, "\"%s\" is not a valid base type for a domain", value.FormatType(base))
 	}
 	col, err := b.memberType(&q.Value, 1)
@@ -69,7 +69,7 @@ func (b *binder) addDomainCheck(t *catalog.Type, k *ast.Constraint) error {
 		return b.errorf(-1, dberr.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", k.Name, t.Name)
 	}
 	name := cmp.Or(k.Name, chooseName(t.Name, "", "check", c.HasConstraint))
-	check, err := b.check(c, pendingCheck{name: name, x: k.Expr}, c.HasConstraint)
+	check, err := b.bindCheck(c, pendingCheck{name: name, x: k.Expr}, c.HasConstraint)
 	check.NotValid = k.NotValid
 	t.Checks = append(t.Checks, check)
 	return err
@@ -125,7 +125,7 @@ func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalo
 		case c.Table.Life != catalog.InUse:
 			return catalog.ErrRewriting
 		}
-		changes, err := b.lookOver(t.ID, c.Table, c.Column, guard.Over(storedColumnOf(c.Column)))
+		changes, err := b.validateRows(t.ID, c.Table, c.Column, guard.Over(storedColumnOf(c.Column)))
 		if err != nil {
 			return err
 		}
@@ -138,10 +138,10 @@ func storedColumnOf(col *catalog.Column) expr.Expr {
 	return &expr.Column{Index: int(col.ID), Typ: col.Type}
 }
 
-// lookOver returns catalog changes that evaluate x, an expression on col, for every row, and fail
+// validateRows returns catalog changes that evaluate x, an expression on col, for every row, and fail
 // if x raises an error. They add a temporary CHECK constraint and drop it again, which also waits
 // for writers that still use older plans. domain is the domain that is being altered, or 0.
-func (b *binder) lookOver(domain catalog.ID, c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change, err error) {
+func (b *binder) validateRows(domain catalog.ID, c *catalog.Collection, col *catalog.Column, x expr.Expr) (changes []*catalog.Change, err error) {
 	if b.Env != nil { // shards cannot evaluate stable functions such as now()
 		env := b.Env()
 		if x, err = expr.FoldStable(&expr.Ctx{Env: env, TxnTime: env.Now, StmtTime: env.Now}, x); err != nil {
@@ -149,19 +149,19 @@ func (b *binder) lookOver(domain catalog.ID, c *catalog.Collection, col *catalog
 		}
 	}
 	name := chooseName(c.Name, col.Name, "domain", c.HasConstraint)
-	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(passes(x), "true"), Domain: domain}}, {DropCheck: name}} {
+	for _, a := range []catalog.Action{{AddCheck: &catalog.Check{Name: name, Expr: *storedExpr(evalAsTrue(x), "true"), Domain: domain}}, {DropCheck: name}} {
 		changes = append(changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{a}}})
 	}
 	return changes, nil
 }
 
-// oldRowsConform returns the changes that check the values of existing rows in a new column against
+// validateNewColumn returns the changes that check the values of existing rows in a new column against
 // the column's domain constraints.
-func (b *binder) oldRowsConform(c *catalog.Collection, col *catalog.Column) ([]*catalog.Change, error) {
+func (b *binder) validateNewColumn(c *catalog.Collection, col *catalog.Column) ([]*catalog.Change, error) {
 	plain := storedColumnOf(col)
-	x, err := b.guarded(col, plain)
+	x, err := b.withDomainChecks(col, plain)
 	if err != nil || x == plain {
 		return nil, err
 	}
-	return b.lookOver(0, c, col, x)
+	return b.validateRows(0, c, col, x)
 }

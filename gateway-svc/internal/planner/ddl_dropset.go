@@ -62,11 +62,11 @@ func (b *binder) dropAll(p *physical.Prepared, set *dropSet, cascade bool) error
 		return err
 	}
 	if !cascade {
-		if d := b.typeDropOf(set.types, gone); len(d.lost) > 0 {
-			return b.stillNeeded("", nil, d.why)
+		if d := b.typeDropOf(set.types, gone); len(d.dropped) > 0 {
+			return b.dependentsError("", nil, d.why)
 		}
 	}
-	if err := b.dropTypesBehind(p, set.types, gone); err != nil {
+	if err := b.dropTypesAfter(p, set.types, gone); err != nil {
 		return err
 	}
 	dropRecords(p, set.schemas)
@@ -88,7 +88,7 @@ func dropsRecord(p *physical.Prepared, e catalog.Entity) bool {
 	return slices.ContainsFunc(p.Changes, func(c *catalog.Change) bool { return c.Record != nil && *c.Record == e.Drop() })
 }
 
-// shownEntity returns the type and the name of an entity as messages show them.
-func (b *binder) shownEntity(e catalog.Entity) string {
-	return e.Type + " " + b.shownName(e.Schema, e.Name)
+// displayEntity returns the type and the name of an entity as messages show them.
+func (b *binder) displayEntity(e catalog.Entity) string {
+	return e.Type + " " + b.displayName(e.Schema, e.Name)
 }

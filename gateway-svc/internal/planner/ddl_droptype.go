@@ -23,13 +23,13 @@ func (b *binder) planDropTypes(p *physical.Prepared, q *ast.Drop) error {
 			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop type %s because table %[1]s requires it", name).
 				WithHint("You can drop table %s instead.", name)
 		}
-		t, err := b.usersType(n, q.Type)
+		t, err := b.findUserType(n, q.Type)
 		if err == nil {
-			err = b.judge().MayDrop(t.Owner, t.Schema, "type", b.shownName(t.Schema, t.Name))
+			err = b.authorizer().MayDrop(t.Owner, t.Schema, "type", b.displayName(t.Schema, t.Name))
 		}
 		switch code := dberr.CodeOf(err); {
 		case err == nil:
-			types, names = append(types, t), append(names, b.shownName(t.Schema, t.Name))
+			types, names = append(types, t), append(names, b.displayName(t.Schema, t.Name))
 		case q.IfExists && (code == dberr.UndefinedObject || code == dberr.InvalidSchemaName):
 			notice(p, dberr.SuccessfulCompletion, "%s, skipping", err)
 		default:
@@ -37,16 +37,16 @@ func (b *binder) planDropTypes(p *physical.Prepared, q *ast.Drop) error {
 		}
 	}
 	d := b.typeDropOf(types, nil)
-	if len(d.lost) > 0 && !q.Cascade {
-		return b.stillNeeded("type", names, d.why)
+	if len(d.dropped) > 0 && !q.Cascade {
+		return b.dependentsError("type", names, d.why)
 	}
-	cascades(p, d.lost)
+	noticeCascades(p, d.dropped)
 	return b.dropTypes(p, d)
 }
 
-// dropTypesBehind drops types and their dependents. It runs after the collections in gone have been
+// dropTypesAfter drops types and their dependents. It runs after the collections in gone have been
 // dropped.
-func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, gone []catalog.ID) error {
+func (b *binder) dropTypesAfter(p *physical.Prepared, types []*catalog.Type, gone []catalog.ID) error {
 	if len(types) == 0 {
 		return nil
 	}
@@ -54,17 +54,17 @@ func (b *binder) dropTypesBehind(p *physical.Prepared, types []*catalog.Type, go
 		gone = append(gone, v.ID)
 	}
 	d := b.typeDropOf(types, gone)
-	cascades(p, d.lost)
+	noticeCascades(p, d.dropped)
 	return b.dropTypes(p, d)
 }
 
 // typeDrop lists the objects that are dropped together with some types.
 type typeDrop struct {
-	types     []catalog.ID // each type precedes the types that it depends on
-	views     []catalog.ID
-	entities  []catalog.Entity // dependents that are not collections
-	parts     []usertype.Use   // the dependent parts of tables and types that are not dropped themselves
-	lost, why []string
+	types        []catalog.ID // each type precedes the types that it depends on
+	views        []catalog.ID
+	entities     []catalog.Entity // dependents that are not collections
+	parts        []usertype.Use   // the dependent parts of tables and types that are not dropped themselves
+	dropped, why []string
 }
 
 // typeDropOf finds the objects that must be dropped with types. It ignores the collections in gone,
@@ -103,7 +103,7 @@ func (b *binder) typeDropOf(types []*catalog.Type, gone []catalog.ID) *typeDrop 
 	}
 	for _, u := range found {
 		name := [2]string{u.Table.Schema + "." + u.Table.Name, u.String()}
-		if told[name] || goesAlong(u, columns) {
+		if told[name] || dependsOnColumns(u, columns) {
 			continue
 		}
 		told[name] = true
@@ -111,27 +111,27 @@ func (b *binder) typeDropOf(types []*catalog.Type, gone []catalog.ID) *typeDrop 
 		if u.Array {
 			on += "[]"
 		}
-		d.tell(u.String(), on)
+		d.addDependent(u.String(), on)
 		if !u.Whole() {
 			d.parts = append(d.parts, u)
 		} else if u.Type == nil {
 			d.views = append(d.views, u.Table.ID)
 		}
 	}
-	b.viewsOver(d, gone)
+	b.addDependentViews(d, gone)
 	return d
 }
 
-func (d *typeDrop) tell(what, on string) {
-	d.lost, d.why = append(d.lost, what), append(d.why, what+" depends on "+on)
+func (d *typeDrop) addDependent(what, on string) {
+	d.dropped, d.why = append(d.dropped, what), append(d.why, what+" depends on "+on)
 }
 
-// viewsOver adds to d the views and other entities that depend on its columns, views and types.
-func (b *binder) viewsOver(d *typeDrop, gone []catalog.ID) {
+// addDependentViews adds to d the views and other entities that depend on its columns, views and types.
+func (b *binder) addDependentViews(d *typeDrop, gone []catalog.ID) {
 	add := func(v *catalog.Collection, on string) {
 		if !slices.Contains(d.views, v.ID) && !slices.Contains(gone, v.ID) {
 			d.views = append(d.views, v.ID)
-			d.tell(v.Kind()+" "+expr.QuoteIdent(v.Name), on)
+			d.addDependent(v.Kind()+" "+expr.QuoteIdent(v.Name), on)
 		}
 	}
 	for _, u := range d.parts {
@@ -147,14 +147,14 @@ func (b *binder) viewsOver(d *typeDrop, gone []catalog.ID) {
 			add(e.Collection, on)
 		case !slices.Contains(gone, e.ID):
 			d.entities = append(d.entities, e.Entity)
-			d.tell(e.Type+" "+expr.QuoteIdent(e.Name), on)
+			d.addDependent(e.Type+" "+expr.QuoteIdent(e.Name), on)
 		}
 	}
 }
 
-// goesAlong reports whether a default, CHECK constraint or index involves one of the dropped
+// dependsOnColumns reports whether a default, CHECK constraint or index involves one of the dropped
 // columns.
-func goesAlong(u usertype.Use, columns map[*catalog.Column]bool) bool {
+func dependsOnColumns(u usertype.Use, columns map[*catalog.Column]bool) bool {
 	along := u.Default && columns[u.Column]
 	over := func(x *catalog.Expr) {
 		if x == nil {
@@ -202,7 +202,7 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 		switch {
 		case slices.Contains(d.views, u.Table.ID):
 		case u.Policy != nil:
-			b.losePolicies(nil, func(p *catalog.Policy) bool { return p.ID == u.Policy.ID })
+			b.dropPolicies(nil, func(p *catalog.Policy) bool { return p.ID == u.Policy.ID })
 		case u.Type != nil && u.Check != nil:
 			dropDomainCheck(rest[u.Type.ID], u.Check.Name)
 		case u.Type != nil:
@@ -218,7 +218,7 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 		default:
 			for i := range u.Table.Checks {
 				k := usertype.Use{Table: u.Table, Check: &u.Table.Checks[i]}
-				if goesAlong(k, map[*catalog.Column]bool{u.Column: true}) && !goesAlong(k, columns) {
+				if dependsOnColumns(k, map[*catalog.Column]bool{u.Column: true}) && !dependsOnColumns(k, columns) {
 					actions = append(actions, catalog.Action{DropCheck: k.Check.Name})
 				}
 			}
@@ -228,12 +228,12 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 			p.Changes = append(p.Changes, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: u.Table.ID, Actions: actions}})
 		}
 	}
-	cascades(p, b.losePolicies(nil, func(p *catalog.Policy) bool {
+	noticeCascades(p, b.dropPolicies(nil, func(p *catalog.Policy) bool {
 		return slices.ContainsFunc(d.views, func(id catalog.ID) bool { return p.Uses(id, 0) }) ||
 			slices.ContainsFunc(d.parts, func(u usertype.Use) bool { return columns[u.Column] && p.Uses(u.Table.ID, u.Column.ID) })
 	}))
 	keys := &physical.Prepared{} // foreign keys that reference the dropped columns are dropped first
-	b.dropForeigns(keys, func(r catalog.Reference) bool {
+	b.dropForeignKeys(keys, func(r catalog.Reference) bool {
 		return slices.ContainsFunc(r.Key.To, func(id uint32) bool { return columns[b.Snapshot.Collection(r.Key.Parent).Column(id)] })
 	})
 	for _, c := range keys.Changes {

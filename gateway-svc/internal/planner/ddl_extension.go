@@ -59,7 +59,7 @@ func (b *binder) dropExtensions(p *physical.Prepared, q *ast.Drop) error {
 		name := q.Names[i].Name
 		switch e := catalog.Extensions.Get(b.Snapshot, name); {
 		case e != nil:
-			if err := b.judge().MustOwn(e.Owner, "extension", name); err != nil {
+			if err := b.authorizer().MustOwn(e.Owner, "extension", name); err != nil {
 				return err
 			}
 			names = append(names, name)
@@ -84,7 +84,7 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 	}
 	var lost, why []string
 	calls := func(e *catalog.Expr, what string) bool {
-		f := calledOf(e, names)
+		f := extensionCallIn(e, names)
 		if f != nil {
 			lost, why = append(lost, what), append(why, what+" depends on function "+f.Name+"("+expr.FormatArgs(f)+")")
 		}
@@ -99,20 +99,20 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 		if slices.Contains(gone, c.ID) {
 			dropped[c.ID] = true
 		} else if f := viewdef.Calls(c.View, names); f != "" {
-			views, why = append(views, c), append(why, c.Kind()+" "+b.shownName(c.Schema, c.Name)+" depends on function "+f)
+			views, why = append(views, c), append(why, c.Kind()+" "+b.displayName(c.Schema, c.Name)+" depends on function "+f)
 		} else {
 			b.dropExpressions(p, c, calls)
 		}
 	}
-	for _, what := range b.losePolicies(dropped, func(p *catalog.Policy) bool {
+	for _, what := range b.dropPolicies(dropped, func(p *catalog.Policy) bool {
 		return viewdef.Calls(p.Using, names)+viewdef.Calls(p.Check, names) != ""
 	}) {
 		lost, why = append(lost, what), append(why, what+" depends on a function of the extension")
 	}
 	if len(why) > 0 && !cascade {
-		return b.stillNeeded("extension", names, why)
+		return b.dependentsError("extension", names, why)
 	}
-	cascades(p, lost)
+	noticeCascades(p, lost)
 	if ids := b.dropViews(p, dropped, views...); ids != nil {
 		p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
 	}
@@ -125,9 +125,9 @@ func (b *binder) removeExtensions(p *physical.Prepared, names []string, gone []c
 // dropExpressions drops the indexes, constraints, defaults and generated columns of a table for
 // whose expression goes returns true.
 func (b *binder) dropExpressions(p *physical.Prepared, c *catalog.Collection, goes func(e *catalog.Expr, what string) bool) {
-	table := "table " + b.shownName(c.Schema, c.Name)
+	table := "table " + b.displayName(c.Schema, c.Name)
 	for _, ix := range c.Indexes {
-		what := "index " + b.shownName(c.Schema, ix.Name)
+		what := "index " + b.displayName(c.Schema, ix.Name)
 		if goes(ix.Where, what) || slices.ContainsFunc(ix.Parts, func(k catalog.IndexPart) bool { return goes(k.Expr, what) }) {
 			p.Changes = append(p.Changes, &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: []catalog.ID{ix.ID}}})
 		}
@@ -151,9 +151,9 @@ func (b *binder) dropExpressions(p *physical.Prepared, c *catalog.Collection, go
 	}
 }
 
-// calledOf returns a function that the stored expression calls and that belongs to one of the
+// extensionCallIn returns a function that the stored expression calls and that belongs to one of the
 // extensions, or nil if there is none.
-func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
+func extensionCallIn(e *catalog.Expr, extensions []string) (found *expr.Overload) {
 	if e == nil {
 		return nil
 	}
@@ -173,19 +173,19 @@ func calledOf(e *catalog.Expr, extensions []string) (found *expr.Overload) {
 	return found
 }
 
-// homeOf returns the schema in which to look for a virtual table with the name n. A view that is
+// virtualSchemaOf returns the schema in which to look for a virtual table with the name n. A view that is
 // named after its extension is in pg_catalog, but can also be qualified with the extension's
 // schema.
-func (b *binder) homeOf(n *ast.Name) string {
+func (b *binder) virtualSchemaOf(n *ast.Name) string {
 	if e := catalog.Extensions.Get(b.Snapshot, n.Name); e != nil && e.Schema == n.Schema {
 		return "pg_catalog"
 	}
 	return n.Schema
 }
 
-// callable returns an error if a called function is not in the schema that the call names, or if
+// checkCallable returns an error if a called function is not in the schema that the call names, or if
 // its extension has not been created.
-func (b *binder) callable(e *ast.Func) error {
+func (b *binder) checkCallable(e *ast.Func) error {
 	system := e.Schema == "" || e.Schema == "pg_catalog" || e.Schema == "information_schema" && e.Name == "_pg_expandarray"
 	of := extension.Of(e.Name)
 	if e.Name == "gen_random_uuid" && !system { // pgcrypto also provides this function

@@ -38,7 +38,7 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 	parent := c
 	if c.ID != 0 || !b.willFind(&r.Table, c) {
 		var err error
-		if parent, err = b.object(&r.Table); err != nil {
+		if parent, err = b.findObject(&r.Table); err != nil {
 			return fk, err
 		}
 		if fk.Parent = parent.ID; parent.ID == c.ID {
@@ -51,14 +51,14 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 	if !parent.Engine.Has(catalog.Constraints) || parent.View != nil || parent.Schemaless {
 		return fk, b.errorf(-1, dberr.WrongObjectType, "referenced relation \"%s\" is not a table", parent.Name)
 	}
-	if err := b.lastsAsLong(c, parent); err != nil {
+	if err := b.checkKeyLifetimes(c, parent); err != nil {
 		return fk, err
 	}
 	columns, err := b.foreignColumns(c, k.Columns)
 	if err != nil {
 		return fk, err
 	}
-	if err := b.referredKey(&fk, c, parent, columns, r); err != nil {
+	if err := b.resolveReferencedKey(&fk, c, parent, columns, r); err != nil {
 		return fk, err
 	}
 	if fk.SetColumns, err = b.foreignColumns(c, r.SetColumn); err != nil {
@@ -69,12 +69,12 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 			return fk, b.errorf(-1, dberr.InvalidColumnReference, "column \"%s\" referenced in ON DELETE SET action must be part of foreign key", c.Column(id).Name)
 		}
 	}
-	return fk, b.settable(c, &fk)
+	return fk, b.checkRefActions(c, &fk)
 }
 
-// lastsAsLong returns an error for a foreign key between tables whose rows have different
+// checkKeyLifetimes returns an error for a foreign key between tables whose rows have different
 // lifetimes, such as a temporary and a permanent table.
-func (b *binder) lastsAsLong(c, parent *catalog.Collection) error {
+func (b *binder) checkKeyLifetimes(c, parent *catalog.Collection) error {
 	switch temp := catalog.IsTemp(c.Schema); {
 	case temp && !catalog.IsTemp(parent.Schema):
 		return b.errorf(-1, dberr.InvalidTableDefinition, "constraints on temporary tables may reference only temporary tables")
@@ -98,14 +98,14 @@ func (b *binder) foreignColumns(c *catalog.Collection, names []string) (ids []ui
 	return ids, nil
 }
 
-// referredKey finds the key of the parent table that columns reference, and stores the columns in
+// resolveReferencedKey finds the key of the parent table that columns reference, and stores the columns in
 // fk in the order of that key.
-func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *ast.References) error {
+func (b *binder) resolveReferencedKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *ast.References) error {
 	to, err := b.foreignColumns(parent, r.Columns)
 	switch {
 	case err != nil:
 	case len(to) > 0:
-		fk.To, err = b.uniqueOver(parent, to)
+		fk.To, err = b.findUniqueKey(parent, to)
 	case parent.HiddenKey:
 		err = b.errorf(-1, dberr.UndefinedObject, "there is no primary key for referenced table \"%s\"", parent.Name)
 	default:
@@ -131,9 +131,9 @@ func (b *binder) referredKey(fk *catalog.ForeignKey, c, parent *catalog.Collecti
 	return nil
 }
 
-// uniqueOver finds the unique key that consists of the given columns, and returns them in the order
+// findUniqueKey finds the unique key that consists of the given columns, and returns them in the order
 // of its index. It returns nil if the key is the primary key.
-func (b *binder) uniqueOver(c *catalog.Collection, columns []uint32) ([]uint32, error) {
+func (b *binder) findUniqueKey(c *catalog.Collection, columns []uint32) ([]uint32, error) {
 	sorted := slices.Compact(slices.Sorted(slices.Values(columns)))
 	if len(sorted) < len(columns) {
 		return nil, b.errorf(-1, dberr.InvalidForeignKey, "foreign key referenced-columns list must not contain duplicates")
@@ -178,8 +178,8 @@ func (b *binder) checkKeyTypes(constraint string, from, to *catalog.Column) erro
 		WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name, value.FormatType(from.Type), value.FormatType(to.Type))
 }
 
-// settable returns an error if a referential action would assign to a generated column.
-func (b *binder) settable(c *catalog.Collection, fk *catalog.ForeignKey) error {
+// checkRefActions returns an error if a referential action would assign to a generated column.
+func (b *binder) checkRefActions(c *catalog.Collection, fk *catalog.ForeignKey) error {
 	event := ""
 	switch {
 	case !slices.ContainsFunc(fk.Columns, func(id uint32) bool { return c.Column(id).Generated != nil }):
@@ -194,10 +194,10 @@ func (b *binder) settable(c *catalog.Collection, fk *catalog.ForeignKey) error {
 	return b.errorf(-1, dberr.SyntaxError, "invalid ON %s action for foreign key constraint containing generated column", event)
 }
 
-// foreigns adds the foreign keys of a new table.
-func (b *binder) foreigns(c *creation) error {
-	for i := range c.foreigns {
-		fk, err := b.foreignKey(c.coll, &c.foreigns[i], func(n string) bool { return c.names[n] })
+// addForeignKeys adds the foreign keys of a new table.
+func (b *binder) addForeignKeys(c *tableBuilder) error {
+	for i := range c.foreignKeys {
+		fk, err := b.foreignKey(c.coll, &c.foreignKeys[i], func(n string) bool { return c.names[n] })
 		if err != nil {
 			return err
 		}
@@ -208,9 +208,9 @@ func (b *binder) foreigns(c *creation) error {
 	return nil
 }
 
-// alterForeign returns the change that adds a foreign key to c, which reflects the earlier actions
+// alterAddForeignKey returns the change that adds a foreign key to c, which reflects the earlier actions
 // of the statement. It returns nil for other kinds of action.
-func (b *binder) alterForeign(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
+func (b *binder) alterAddForeignKey(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
 	if a.Kind != ast.AddConstraint || a.Constraint.Kind != ast.ForeignKey {
 		return nil, nil
 	}
@@ -237,9 +237,9 @@ func (b *binder) alterConstraint(c *catalog.Collection, k *ast.Constraint) ([]ca
 	return []catalog.Action{{SetDeferral: &catalog.SetDeferral{Name: k.Name, Deferrable: k.Deferrable, Deferred: k.InitiallyDeferred}}}, nil
 }
 
-// dropForeigns drops the foreign keys for which leads returns true: those that reference an object
+// dropForeignKeys drops the foreign keys for which leads returns true: those that reference an object
 // dropped with CASCADE.
-func (b *binder) dropForeigns(p *physical.Prepared, leads func(catalog.Reference) bool) {
+func (b *binder) dropForeignKeys(p *physical.Prepared, leads func(catalog.Reference) bool) {
 	var lost []string
 	for _, c := range b.Snapshot.Collections() {
 		var actions []catalog.Action
@@ -249,14 +249,14 @@ func (b *binder) dropForeigns(p *physical.Prepared, leads func(catalog.Reference
 				lost = append(lost, "constraint "+k.Name+" on table "+expr.QuoteIdent(c.Name))
 			}
 		}
-		b.alter(p, c, actions)
+		b.addAlterActions(p, c, actions)
 	}
-	cascades(p, lost)
+	noticeCascades(p, lost)
 }
 
-// truncated returns the tables that TRUNCATE empties. With CASCADE, it adds the tables that
+// tablesToTruncate returns the tables that TRUNCATE empties. With CASCADE, it adds the tables that
 // reference them. Without CASCADE, such a table is an error unless it is already listed.
-func (b *binder) truncated(p *physical.Prepared, colls []*catalog.Collection, cascade bool) ([]*catalog.Collection, error) {
+func (b *binder) tablesToTruncate(p *physical.Prepared, colls []*catalog.Collection, cascade bool) ([]*catalog.Collection, error) {
 	for i := 0; i < len(colls); i++ {
 		for _, r := range b.Snapshot.Referring(colls[i].ID) {
 			switch {
@@ -267,7 +267,7 @@ func (b *binder) truncated(p *physical.Prepared, colls []*catalog.Collection, ca
 					WithHint("Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.", r.Child.Name)
 			default:
 				notice(p, dberr.SuccessfulCompletion, "truncate cascades to table \"%s\"", r.Child.Name)
-				b.depend(r.Child)
+				b.addDependency(r.Child)
 				colls = append(colls, r.Child)
 			}
 		}

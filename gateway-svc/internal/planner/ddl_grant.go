@@ -19,11 +19,11 @@ var grantKinds = map[ast.ObjectType]catalog.ObjectKind{
 	"FUNCTION": catalog.FunctionObject, "ROUTINE": catalog.FunctionObject, "PROCEDURE": catalog.FunctionObject,
 }
 
-func (b *binder) grant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
+func (b *binder) bindGrant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 	if grantKinds[q.Type] == "" {
 		return nil, b.unsupported(-1, "%s ON %s is not supported", grantCommand(q.Revoke), q.Type)
 	}
-	switch grantor, err := b.role(q.GrantedBy); {
+	switch grantor, err := b.resolveRole(q.GrantedBy); {
 	case err != nil:
 		return nil, err
 	case grantor != b.User:
@@ -33,7 +33,7 @@ func (b *binder) grant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 	for i := range q.Names {
 		objects, err := b.grantedOn(q, i)
 		if err != nil {
-			return nil, withoutPlace(err)
+			return nil, withoutPosition(err)
 		}
 		x.Objects = append(x.Objects, objects...)
 	}
@@ -41,12 +41,12 @@ func (b *binder) grant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 	if q.Type == "TABLE" { // ON TABLE also accepts sequences
 		known |= catalog.UsageRight
 	}
-	return x, b.privileges(q, known, x)
+	return x, b.bindPrivileges(q, known, x)
 }
 
-// privileges stores the grantees and privileges of q in x. known holds the privileges that are
+// bindPrivileges stores the grantees and privileges of q in x. known holds the privileges that are
 // valid for the kind of object.
-func (b *binder) privileges(q *ast.Grant, known catalog.Privileges, x *catalog.GrantPrivileges) error {
+func (b *binder) bindPrivileges(q *ast.Grant, known catalog.Privileges, x *catalog.GrantPrivileges) error {
 	x.Granting = catalog.Granting{Revoke: q.Revoke, All: q.Privileges == nil, Grantees: b.roleNames(q.Grantees), Option: q.GrantOption, Cascade: q.Cascade}
 	x.Columns = map[string]catalog.Privileges{}
 	for _, pr := range q.Privileges {
@@ -86,7 +86,7 @@ func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) 
 	case q.AllInSchema:
 		return b.allInSchema(n.Name, q.Type)
 	case kind == catalog.DatabaseObject:
-		o, err = catalog.Database, b.thisDatabase(n.Name)
+		o, err = catalog.Database, b.checkDatabaseName(n.Name)
 	case kind == catalog.SchemaObject:
 		s, err := b.grantedSchema(n.Name)
 		if err != nil {
@@ -131,10 +131,10 @@ func (b *binder) allInSchema(name string, of ast.ObjectType) (all []catalog.Obje
 }
 
 func (b *binder) grantedRelation(n *ast.Name, kind catalog.ObjectKind) (none catalog.Object, _ error) {
-	if _, virtual, _, _ := b.lookup(n); virtual != nil {
+	if _, virtual, _, _ := b.lookupRelation(n); virtual != nil {
 		return none, b.unsupported(-1, "privileges on system catalog \"%s\" cannot be changed", n.Name)
 	}
-	c, err := b.object(n)
+	c, err := b.findObject(n)
 	if err != nil {
 		if table, _, _, _ := b.namedIndex(n); table != nil {
 			return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is an index", n.Name)
@@ -209,7 +209,7 @@ func (b *binder) alterDefaults(q *ast.AlterDefaults) (*catalog.AlterDefaults, er
 	}
 	var read catalog.GrantPrivileges
 	known, _ := x.Kind.Privileges()
-	err := b.privileges(q.Grant, known, &read)
+	err := b.bindPrivileges(q.Grant, known, &read)
 	x.Granting = read.Granting
 	return x, err
 }

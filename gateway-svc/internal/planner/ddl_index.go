@@ -15,11 +15,11 @@ import (
 // planCreateIndex plans CREATE INDEX.
 func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error {
 	p.Command = "CREATE INDEX"
-	c, err := b.object(&q.Table)
+	c, err := b.findObject(&q.Table)
 	if err != nil {
 		return err
 	}
-	if err := b.judge().MayIndex(c); err != nil {
+	if err := b.authorizer().MayIndex(c); err != nil {
 		return err
 	}
 	if len(q.Include) > 0 {
@@ -29,7 +29,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		return err
 	}
 	if !c.HasRows() {
-		return notFor(c, "cannot create index on relation \"%s\"")
+		return wrongKindError(c, "cannot create index on relation \"%s\"")
 	}
 	if err := c.CheckFeature(catalog.FeatureIndexes); err != nil {
 		return err
@@ -77,23 +77,23 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 
 // indexPredicate binds the condition of a partial index.
 func (b *binder) indexPredicate(c *catalog.Collection, e ast.Expr) (*catalog.Expr, error) {
-	x, err := b.stand(b.rowScope(c, clauseIndexPredicate), e, "index predicate")
+	x, err := b.bindStorable(b.rowScope(c, clauseIndexPredicate), e, "index predicate")
 	if err != nil {
 		return nil, err
 	}
-	if x, err = b.boolean(x, "WHERE", start(e)); err != nil {
+	if x, err = b.coerceToBool(x, "WHERE", start(e)); err != nil {
 		return nil, err
 	}
 	if expr.VolatilityOf(x) != expr.Immutable {
 		return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index predicate must be marked IMMUTABLE")
 	}
-	return b.stored(x, e), nil
+	return b.toStoredExpr(x, e), nil
 }
 
 // joinLabels builds the middle part of a generated index name. Duplicate labels get a number.
 func joinLabels(labels []string) string {
 	for i := range labels {
-		labels[i] = choose(labels[i], func(n string) bool { return slices.Contains(labels[:i], n) })
+		labels[i] = numberedName(labels[i], func(n string) bool { return slices.Contains(labels[:i], n) })
 	}
 	return strings.Join(labels, "_")
 }
@@ -120,7 +120,7 @@ func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.Ind
 		}
 		e = &ast.ColumnRef{At: p.At, Parts: []string{p.Column}}
 	}
-	x, err := b.stand(b.rowScope(c, clauseIndex), e, "index expression")
+	x, err := b.bindStorable(b.rowScope(c, clauseIndex), e, "index expression")
 	if err != nil {
 		return out, "", err
 	}
@@ -129,13 +129,13 @@ func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.Ind
 		// A document field is indexed as text, which is the form that comparisons use.
 		x, name = b.docAs(x, textType), p.Column
 	}
-	if x, err = b.known(x, start(e)); err != nil {
+	if x, err = b.defaultToText(x, start(e)); err != nil {
 		return out, "", err
 	}
 	if expr.VolatilityOf(x) != expr.Immutable {
 		return out, "", b.errorf(-1, dberr.InvalidObjectDefinition, "functions in index expression must be marked IMMUTABLE")
 	}
-	out.Expr, out.Type = b.stored(x, e), x.Type()
+	out.Expr, out.Type = b.toStoredExpr(x, e), x.Type()
 	if n, _ := figureName(e); p.Expr != nil && n != "" {
 		name = n
 	}
@@ -216,7 +216,7 @@ func (b *binder) dropTables(p *physical.Prepared, q *ast.Drop) error {
 	var ids []catalog.ID
 	for i := range q.Names {
 		n := &q.Names[i]
-		c, v, schema, err := b.lookup(n)
+		c, v, schema, err := b.lookupRelation(n)
 		if err != nil {
 			return err
 		}
@@ -233,11 +233,11 @@ func (b *binder) dropTables(p *physical.Prepared, q *ast.Drop) error {
 			notice(p, dberr.SuccessfulCompletion, "%s \"%s\" does not exist, skipping", lowerWords(string(q.Type)), n.Name)
 			continue
 		}
-		b.depend(c)
-		if wrong := isA(c, q.Type); wrong != nil {
+		b.addDependency(c)
+		if wrong := checkKind(c, q.Type); wrong != nil {
 			return wrong.WithHint("Use DROP %s to remove a %s.", strings.ToUpper(c.Kind()), c.Kind())
 		}
-		if err := b.judge().MayDrop(c.Owner, c.Schema, c.Kind(), c.Name); err != nil {
+		if err := b.authorizer().MayDrop(c.Owner, c.Schema, c.Kind(), c.Name); err != nil {
 			return err
 		}
 		ids = append(ids, c.ID)
@@ -254,11 +254,11 @@ func (b *binder) dropCollections(p *physical.Prepared, ids []catalog.ID, cascade
 		gone := map[catalog.ID]bool{}
 		for _, id := range ids {
 			gone[id] = true
-			b.ownedBy(gone, id, 0)
+			b.addOwnedSequences(gone, id, 0)
 		}
 		ids = append(ids, b.dropViews(p, gone)...)
 		b.dropDefaults(p, gone)
-		b.dropForeigns(p, func(r catalog.Reference) bool { return gone[r.Key.Parent] && !gone[r.Child.ID] })
+		b.dropForeignKeys(p, func(r catalog.Reference) bool { return gone[r.Key.Parent] && !gone[r.Child.ID] })
 	}
 	p.Changes = append(p.Changes, &catalog.Change{DropCollections: &catalog.DropCollections{IDs: ids}})
 	return nil
@@ -270,7 +270,7 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *ast.Drop) error {
 		n := &q.Names[i]
 		c, ix, pk, err := b.namedIndex(n)
 		if c != nil {
-			err = b.judge().MayDrop(c.Owner, c.Schema, "index", n.Name)
+			err = b.authorizer().MayDrop(c.Owner, c.Schema, "index", n.Name)
 		}
 		if err != nil {
 			return err
@@ -287,12 +287,12 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *ast.Drop) error {
 			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, c.Name).
 				WithHint("You can drop constraint %s on table %s instead.", n.Name, c.Name)
 		default:
-			b.depend(c)
+			b.addDependency(c)
 			ids = append(ids, ix.ID)
 		}
 	}
 	if q.Cascade {
-		b.dropForeigns(p, func(r catalog.Reference) bool { return slices.Contains(ids, r.Key.Index) })
+		b.dropForeignKeys(p, func(r catalog.Reference) bool { return slices.Contains(ids, r.Key.Index) })
 	}
 	if len(ids) > 0 {
 		p.Changes = append(p.Changes, &catalog.Change{DropIndexes: &catalog.DropIndexes{Indexes: ids}})
@@ -304,7 +304,7 @@ func (b *binder) namedIndex(n *ast.Name) (*catalog.Collection, *catalog.Index, b
 	if err := b.needSchema(b.schemaOf(n.Schema), -1); err != nil {
 		return nil, nil, false, err
 	}
-	for _, s := range b.searched(n.Schema) {
+	for _, s := range b.searchedSchemas(n.Schema) {
 		if c, ix, pk := b.findIndex(s, n.Name); c != nil {
 			return c, ix, pk, nil
 		}

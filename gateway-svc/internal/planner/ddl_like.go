@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// likeness is a LIKE clause of CREATE TABLE.
-type likeness struct {
+// likeClause is a LIKE clause of CREATE TABLE.
+type likeClause struct {
 	*ast.TableLike
 	of  *catalog.Collection
 	ids map[uint32]uint32 // maps column IDs of the source table to those of the new table
@@ -21,7 +21,7 @@ type likeness struct {
 
 // includes reports whether the clause copies the given property. The last INCLUDING or EXCLUDING
 // option that covers it decides.
-func (l *likeness) includes(what string) (yes bool) {
+func (l *likeClause) includes(what string) (yes bool) {
 	for _, o := range l.Options {
 		if how, of, _ := strings.Cut(o, " "); of == what || of == "ALL" {
 			yes = how == "INCLUDING"
@@ -30,7 +30,7 @@ func (l *likeness) includes(what string) (yes bool) {
 	return yes
 }
 
-func (l *likeness) comment(text string) string {
+func (l *likeClause) comment(text string) string {
 	if l.includes("COMMENTS") {
 		return text
 	}
@@ -38,7 +38,7 @@ func (l *likeness) comment(text string) string {
 }
 
 // expr rewrites a stored expression of the source table in terms of the new table's columns.
-func (l *likeness) expr(e *catalog.Expr) *catalog.Expr {
+func (l *likeClause) expr(e *catalog.Expr) *catalog.Expr {
 	if e == nil {
 		return nil
 	}
@@ -51,18 +51,18 @@ func (l *likeness) expr(e *catalog.Expr) *catalog.Expr {
 	return &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}
 }
 
-// likes expands each LIKE clause into the columns of its source table, at the position of the
+// expandLikeClauses expands each LIKE clause into the columns of its source table, at the position of the
 // clause in the column list.
-func (b *binder) likes(c *creation) error {
+func (b *binder) expandLikeClauses(c *tableBuilder) error {
 	q, own := *c.stmt, c.stmt.Columns
 	c.stmt, q.Columns = &q, nil
 	for i := range q.Likes {
-		l := &likeness{TableLike: &q.Likes[i], ids: map[uint32]uint32{}}
+		l := &likeClause{TableLike: &q.Likes[i], ids: map[uint32]uint32{}}
 		for ; len(own) > 0 && own[0].Pos() < l.Pos(); own = own[1:] {
 			q.Columns = append(q.Columns, own[0])
 		}
 		var err error
-		if l.of, err = b.model(&l.Table); err != nil {
+		if l.of, err = b.findLikeSource(&l.Table); err != nil {
 			return err
 		}
 		if l.of.IsSequence() {
@@ -70,7 +70,7 @@ func (b *binder) likes(c *creation) error {
 				WithDetail("This operation is not supported for sequences.")
 		}
 		if l.of.ID != 0 { // an ID of 0 means that the source is a composite type
-			if err := b.judge().Needs(catalog.SelectRight, l.of); err != nil {
+			if err := b.authorizer().Needs(catalog.SelectRight, l.of); err != nil {
 				return err
 			}
 		}
@@ -91,10 +91,10 @@ func (b *binder) likes(c *creation) error {
 	return nil
 }
 
-// model finds the source of a LIKE clause: a relation, or a composite type presented as a table of
+// findLikeSource finds the source of a LIKE clause: a relation, or a composite type presented as a table of
 // its fields.
-func (b *binder) model(n *ast.Name) (*catalog.Collection, error) {
-	c, err := b.relation(n)
+func (b *binder) findLikeSource(n *ast.Name) (*catalog.Collection, error) {
+	c, err := b.findRelation(n)
 	if dberr.CodeOf(err) == dberr.UndefinedTable {
 		if t, _ := b.typeNamed(n.Schema, n.Name); t != nil && t.Form == catalog.Composite {
 			return &catalog.Collection{Columns: t.Columns, HiddenKey: true}, nil
@@ -105,7 +105,7 @@ func (b *binder) model(n *ast.Name) (*catalog.Collection, error) {
 
 // copySeriesRoles gives the copied columns of a time-series collection the roles of their originals.
 // Without its tags, the copy would merge all series into one.
-func (l *likeness) copySeriesRoles(to *catalog.Collection) {
+func (l *likeClause) copySeriesRoles(to *catalog.Collection) {
 	if to.Series == nil {
 		return
 	}
@@ -114,7 +114,7 @@ func (l *likeness) copySeriesRoles(to *catalog.Collection) {
 	}
 }
 
-func (b *binder) likeColumn(l *likeness, old catalog.Column) catalog.Column {
+func (b *binder) likeColumn(l *likeClause, old catalog.Column) catalog.Column {
 	col := typedLike(&old)
 	col.NotNull, col.Comment = old.NotNull, l.comment(old.Comment)
 	switch {
@@ -136,7 +136,7 @@ func typedLike(old *catalog.Column) catalog.Column {
 }
 
 // likeConstraints copies the CHECK constraints, keys and indexes that a LIKE clause includes.
-func (b *binder) likeConstraints(c *creation, l *likeness) error {
+func (b *binder) likeConstraints(c *tableBuilder, l *likeClause) error {
 	for _, k := range l.of.Checks {
 		if l.includes("CONSTRAINTS") && k.State != catalog.WriteOnly {
 			c.names[k.Name] = true
@@ -164,7 +164,7 @@ func (b *binder) likeConstraints(c *creation, l *likeness) error {
 	return l.err
 }
 
-func (b *binder) likeIndex(c *creation, l *likeness, ix catalog.Index) {
+func (b *binder) likeIndex(c *tableBuilder, l *likeClause, ix catalog.Index) {
 	ix.ID, ix.Keys, ix.Since, ix.Referenced, ix.ConstraintComment = 0, 0, 0, false, ""
 	ix.Parts, ix.Where, ix.Comment = slices.Clone(ix.Parts), l.expr(ix.Where), l.comment(ix.Comment)
 	labels := make([]string, len(ix.Parts))

@@ -11,14 +11,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// marked checks whether the constraint k is a dump marker (see catalog.Collection.Mark). If so, it
+// applyDumpMarker checks whether the constraint k is a dump marker (see catalog.Collection.Mark). If so, it
 // turns the new table into the kind of collection that was dumped, and returns true.
-func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
+func (b *binder) applyDumpMarker(c *tableBuilder, k *ast.Constraint) (bool, error) {
 	coll := c.coll
 	if c.stmt.Collection || !coll.SetMark(k.Name) {
 		return false, nil
 	}
-	x, err := b.stand(b.rowScope(coll, clauseCheck), k.Expr, "check constraint")
+	x, err := b.bindStorable(b.rowScope(coll, clauseCheck), k.Expr, "check constraint")
 	if err != nil {
 		return true, err
 	}
@@ -37,9 +37,9 @@ func (b *binder) marked(c *creation, k *ast.Constraint) (bool, error) {
 	return true, b.primaryKey(c, key)
 }
 
-// keyAgain recognizes the ADD PRIMARY KEY that a dump contains for a collection which already got
+// repeatedPrimaryKey recognizes the ADD PRIMARY KEY that a dump contains for a collection which already got
 // that key from its dump marker. Such a clause can only change the name of the key.
-func (b *binder) keyAgain(c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, again bool) {
+func (b *binder) repeatedPrimaryKey(c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, again bool) {
 	if ids, _ := b.keyColumns(c, k); c.Mark() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
 		return nil, false
 	}

@@ -13,7 +13,7 @@ import (
 func (b *binder) planDropOwned(p *physical.Prepared, q *ast.DropOwned) error {
 	p.Command = "DROP OWNED"
 	roles := b.roleNames(q.Roles)
-	if err := b.changeRights(p, catalog.RightsChange{Disown: roles}); err != nil {
+	if err := b.changePrivileges(p, catalog.RightsChange{Disown: roles}); err != nil {
 		return err
 	}
 	disown := p.Changes[0] // applied last, because the current user may need the privileges that it revokes
@@ -21,16 +21,16 @@ func (b *binder) planDropOwned(p *physical.Prepared, q *ast.DropOwned) error {
 	set, foreign := b.ownedEntities(roles)
 	var lost, why []string
 	for _, e := range foreign {
-		lost, why = append(lost, b.shownEntity(e)), append(why, b.shownEntity(e)+" depends on schema "+e.Schema)
+		lost, why = append(lost, b.displayEntity(e)), append(why, b.displayEntity(e)+" depends on schema "+e.Schema)
 	}
 	if len(why) > 0 && !q.Cascade {
-		return b.stillNeeded("", nil, why)
+		return b.dependentsError("", nil, why)
 	}
-	cascades(p, lost)
+	noticeCascades(p, lost)
 	if err := b.dropAll(p, set, q.Cascade); err != nil {
 		return err
 	}
-	b.leavePolicies(roles, set.collections)
+	b.removeRolesFromPolicies(roles, set.collections)
 	p.Changes = append(p.Changes, disown)
 	if set.rewriting {
 		return catalog.ErrRewriting

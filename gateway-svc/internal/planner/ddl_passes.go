@@ -18,8 +18,8 @@ const (
 	identityOptionsPass // It follows ADD GENERATED, which is in defaultPass.
 )
 
-// inPasses returns the clauses of an ALTER TABLE on c, sorted by pass.
-func inPasses(c *catalog.Collection, clauses []ast.AlterAction) []*ast.AlterAction {
+// sortByPass returns the clauses of an ALTER TABLE on c, sorted by pass.
+func sortByPass(c *catalog.Collection, clauses []ast.AlterAction) []*ast.AlterAction {
 	all := make([]*ast.AlterAction, len(clauses))
 	for i := range clauses {
 		all[i] = &clauses[i]
@@ -52,9 +52,9 @@ func pass(c *catalog.Collection, a *ast.AlterAction) int {
 	return defaultPass
 }
 
-// foresee applies actions to c, the statement's private copy of a table, so that later clauses see
+// applyToCopy applies actions to c, the statement's private copy of a table, so that later clauses see
 // their effects.
-func foresee(c *catalog.Collection, actions []catalog.Action) {
+func applyToCopy(c *catalog.Collection, actions []catalog.Action) {
 	c.Columns, c.Indexes = slices.Clone(c.Columns), slices.Clone(c.Indexes)
 	c.Checks, c.ForeignKeys = slices.Clone(c.Checks), slices.Clone(c.ForeignKeys)
 	for _, a := range actions {

@@ -18,7 +18,7 @@ var policyCommands = map[string]catalog.Privileges{
 func (b *binder) planCreatePolicy(p *physical.Prepared, q *ast.CreatePolicy) error {
 	p.Command = "CREATE POLICY"
 	policy := &catalog.Policy{Name: q.Name, Command: policyCommands[q.Command], Restrictive: q.Restrictive, Roles: []catalog.ID{catalog.Everybody}}
-	if err := b.fitsCommand(policy, &q.PolicyClauses); err != nil {
+	if err := b.checkPolicyClauses(policy, &q.PolicyClauses); err != nil {
 		return err
 	}
 	c, err := b.policyTable(&q.Table)
@@ -35,7 +35,7 @@ func (b *binder) planAlterPolicy(p *physical.Prepared, q *ast.AlterPolicy) error
 	if err != nil {
 		return err
 	}
-	if err := b.fitsCommand(policy, &q.PolicyClauses); err != nil {
+	if err := b.checkPolicyClauses(policy, &q.PolicyClauses); err != nil {
 		return err
 	}
 	if q.RenameTo != "" {
@@ -49,13 +49,13 @@ func (b *binder) planAlterPolicy(p *physical.Prepared, q *ast.AlterPolicy) error
 // planDropPolicy plans DROP POLICY.
 func (b *binder) planDropPolicy(p *physical.Prepared, q *ast.DropPolicy) error {
 	p.Command = "DROP POLICY"
-	c, err := b.altered(p, &q.Table, q.IfExists)
+	c, err := b.findAlterTarget(p, &q.Table, q.IfExists)
 	if c == nil || err != nil {
 		return err
 	}
 	switch policy := c.PolicyNamed(q.Name); {
 	case policy != nil:
-		b.alter(p, c, []catalog.Action{{DropPolicy: policy.ID}})
+		b.addAlterActions(p, c, []catalog.Action{{DropPolicy: policy.ID}})
 	case q.IfExists:
 		notice(p, dberr.SuccessfulCompletion, "policy \"%s\" for relation \"%s\" does not exist, skipping", q.Name, c.Name)
 	default:
@@ -77,9 +77,9 @@ func (b *binder) commentOnPolicy(p *physical.Prepared, q *ast.Comment) error {
 // policyTable finds the table of a policy that is being created or changed. It checks ownership
 // first, so that conditions are bound only for the table's owner.
 func (b *binder) policyTable(n *ast.Name) (*catalog.Collection, error) {
-	c, err := b.ownObject(n)
+	c, err := b.findOwnedObject(n)
 	if err == nil && c.Kind() != "table" {
-		return nil, isA(c, "TABLE")
+		return nil, checkKind(c, "TABLE")
 	}
 	return c, err
 }
@@ -100,9 +100,9 @@ func (b *binder) noPolicy(c *catalog.Collection, name string) error {
 	return b.errorf(-1, dberr.UndefinedObject, "policy \"%s\" for table \"%s\" does not exist", name, c.Name)
 }
 
-// fitsCommand returns an error for a USING or WITH CHECK clause that does not apply to the policy's
+// checkPolicyClauses returns an error for a USING or WITH CHECK clause that does not apply to the policy's
 // command.
-func (b *binder) fitsCommand(policy *catalog.Policy, q *ast.PolicyClauses) error {
+func (b *binder) checkPolicyClauses(policy *catalog.Policy, q *ast.PolicyClauses) error {
 	switch {
 	case q.Check != nil && (policy.Command == catalog.SelectRight || policy.Command == catalog.DeleteRight):
 		return b.errorf(-1, dberr.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
@@ -123,8 +123,8 @@ func (b *binder) putPolicy(p *physical.Prepared, c *catalog.Collection, policy *
 	if q.Check != nil && err == nil {
 		policy.Check, err = b.defineCondition(c, q.Check)
 	}
-	b.alter(p, c, []catalog.Action{{PutPolicy: policy}})
-	return placeless(err)
+	b.addAlterActions(p, c, []catalog.Action{{PutPolicy: policy}})
+	return clearPosition(err)
 }
 
 func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalog.ID, _ error) {
@@ -135,7 +135,7 @@ func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalo
 			}
 			return []catalog.ID{catalog.Everybody}, nil
 		}
-		name, err := b.role(name)
+		name, err := b.resolveRole(name)
 		if err != nil {
 			return nil, err
 		}
@@ -152,11 +152,11 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 	own.beginDefinition() // no rows are read, so policies are not applied and views are not expanded
 	table := &ast.Table{Name: ast.Name{At: -1, Schema: c.Schema, Name: c.Name}}
 	s := &scope{parent: &scope{}, clause: clausePolicy}
-	rows, err := own.from(s, []ast.TableExpr{table})
+	rows, err := own.bindFrom(s, []ast.TableExpr{table})
 	if err != nil {
 		return nil, err
 	}
-	x, err := own.condition(s, cond, "POLICY") // bound as POLICY first, for the wording of errors
+	x, err := own.bindCondition(s, cond, "POLICY") // bound as POLICY first, for the wording of errors
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 		return nil, err
 	}
 	own = newBinder(b.Context, b.text)
-	v, _, err := own.define(&ast.Select{From: []ast.TableExpr{table}, Where: cond})
+	v, _, err := own.defineQuery(&ast.Select{From: []ast.TableExpr{table}, Where: cond})
 	if err != nil {
 		return nil, err
 	}
@@ -172,12 +172,12 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 		return nil, b.unsupported(-1, "policies of permanent tables must not use temporary tables or views")
 	}
 	for _, s := range v.Sources {
-		b.depend(b.Snapshot.Collection(s.ID))
+		b.addDependency(b.Snapshot.Collection(s.ID))
 	}
 	// Verify that the stored form can be bound again.
 	own = newBinder(b.Context, "")
 	err = own.inView(viewdef.OfPolicy(c, v), func(q *ast.Select) error {
-		_, _, err := own.define(q)
+		_, _, err := own.defineQuery(q)
 		return err
 	})
 	if code := dberr.CodeOf(err); err != nil && code != dberr.StatementTooComplex && code != dberr.SchemaChanged {
@@ -205,21 +205,21 @@ func (b *binder) changesPolicy(p catalog.TablePolicy) bool {
 	return slices.ContainsFunc(b.policyChanges, func(c policyChange) bool { return c.ID == p.ID })
 }
 
-// losePolicies makes the statement drop the policies for which goes returns true, and returns their
+// dropPolicies makes the statement drop the policies for which goes returns true, and returns their
 // descriptions for messages. It skips policies that the statement already changes and policies of
 // the tables in gone.
-func (b *binder) losePolicies(gone map[catalog.ID]bool, goes func(*catalog.Policy) bool) (lost []string) {
+func (b *binder) dropPolicies(gone map[catalog.ID]bool, goes func(*catalog.Policy) bool) (lost []string) {
 	for _, p := range b.Snapshot.Policies(goes) {
 		if !gone[p.Table.ID] && !b.changesPolicy(p) {
 			b.policyChanges = append(b.policyChanges, policyChange{p, catalog.Action{DropPolicy: p.ID}})
-			lost = append(lost, "policy "+p.Name+" on table "+b.shownName(p.Table.Schema, p.Table.Name))
+			lost = append(lost, "policy "+p.Name+" on table "+b.displayName(p.Table.Schema, p.Table.Name))
 		}
 	}
 	return lost
 }
 
-// leavePolicies removes roles from the policies of all tables that are not in gone.
-func (b *binder) leavePolicies(roles []string, gone []catalog.ID) {
+// removeRolesFromPolicies removes roles from the policies of all tables that are not in gone.
+func (b *binder) removeRolesFromPolicies(roles []string, gone []catalog.ID) {
 	named := func(id catalog.ID) bool {
 		u := b.Snapshot.RoleByID(id)
 		return u != nil && slices.Contains(roles, u.Name)

@@ -29,11 +29,11 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	if c, _, _, _ := b.namedIndex(&q.Name); c != nil && q.Type == "TABLE" && q.Column+q.Constraint == "" {
 		return b.renameIndex(p, q)
 	}
-	c, err := b.altered(p, &q.Name, q.IfExists)
+	c, err := b.findAlterTarget(p, &q.Name, q.IfExists)
 	if c == nil || err != nil {
 		return err
 	}
-	if wrong := isA(c, q.Type); wrong != nil && (isView(q.Type) && q.Column == "" || q.Type == "TIMESERIES") {
+	if wrong := checkKind(c, q.Type); wrong != nil && (isView(q.Type) && q.Column == "" || q.Type == "TIMESERIES") {
 		return wrong
 	}
 	switch {
@@ -50,12 +50,12 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 		if c.ColumnNamed(q.To) != nil {
 			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", q.To, c.Name)
 		}
-		b.alter(p, c, []catalog.Action{{RenameColumn: &catalog.Rename{ID: col.ID, To: q.To}}})
+		b.addAlterActions(p, c, []catalog.Action{{RenameColumn: &catalog.Rename{ID: col.ID, To: q.To}}})
 	default:
 		if b.relationExists(c.Schema, q.To) {
 			return b.errorf(-1, dberr.DuplicateTable, "relation \"%s\" already exists", q.To)
 		}
-		b.alter(p, c, []catalog.Action{{RenameTo: q.To}})
+		b.addAlterActions(p, c, []catalog.Action{{RenameTo: q.To}})
 	}
 	return nil
 }
@@ -73,14 +73,14 @@ func (b *binder) renameIndex(p *physical.Prepared, q *ast.Rename) error {
 		}
 		return b.errorf(-1, dberr.UndefinedTable, "relation \"%s\" does not exist", q.Name.Name)
 	}
-	if err := cmp.Or(b.judge().MustOwn(c.Owner, "index", q.Name.Name), b.judge().MayCreateIn(c.Schema)); err != nil {
+	if err := cmp.Or(b.authorizer().MustOwn(c.Owner, "index", q.Name.Name), b.authorizer().MayCreateIn(c.Schema)); err != nil {
 		return err
 	}
 	id := c.PrimaryKeyID
 	if !pk {
 		id = ix.ID
 	}
-	b.depend(c)
+	b.addDependency(c)
 	return b.renameIndexOf(p, c, id, pk || ix.Constraint, q.To)
 }
 
@@ -92,7 +92,7 @@ func (b *binder) renameIndexOf(p *physical.Prepared, c *catalog.Collection, id c
 	case constraint && c.HasConstraint(to):
 		return b.constraintExists(c, to)
 	}
-	b.alter(p, c, []catalog.Action{{RenameIndex: &catalog.Rename{ID: uint32(id), To: to}}})
+	b.addAlterActions(p, c, []catalog.Action{{RenameIndex: &catalog.Rename{ID: uint32(id), To: to}}})
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (b *binder) renameConstraint(p *physical.Prepared, c *catalog.Collection, q
 	case id != 0 && c.HasConstraint(q.To):
 		return b.constraintExists(c, q.To)
 	case id != 0:
-		b.alter(p, c, []catalog.Action{{RenameConstraint: &catalog.Rename{ID: uint32(id), To: q.To}}})
+		b.addAlterActions(p, c, []catalog.Action{{RenameConstraint: &catalog.Rename{ID: uint32(id), To: q.To}}})
 		return nil
 	}
 	return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", q.Constraint, c.Name)

@@ -19,7 +19,7 @@ func (b *binder) planCreateRetentionPolicy(p *physical.Prepared, q *ast.CreateRe
 	case err != nil:
 		return err
 	case c.Retention == nil:
-		b.alter(p, c, []catalog.Action{{SetRetention: &catalog.RetentionPolicy{Name: q.Name, DropAfter: seconds}}})
+		b.addAlterActions(p, c, []catalog.Action{{SetRetention: &catalog.RetentionPolicy{Name: q.Name, DropAfter: seconds}}})
 	case q.IfNotExists && c.Retention.Name == q.Name:
 		notice(p, dberr.DuplicateObject, "retention policy \"%s\" on \"%s\" already exists, skipping", q.Name, c.Name)
 	default:
@@ -50,7 +50,7 @@ func (b *binder) planAlterRetentionPolicy(p *physical.Prepared, q *ast.AlterRete
 			return err
 		}
 	}
-	b.alter(p, c, []catalog.Action{{SetRetention: &policy}})
+	b.addAlterActions(p, c, []catalog.Action{{SetRetention: &policy}})
 	return nil
 }
 
@@ -62,7 +62,7 @@ func (b *binder) planDropRetentionPolicy(p *physical.Prepared, q *ast.DropRetent
 	case c == nil || err != nil:
 		return err
 	case c.Retention != nil && c.Retention.Name == q.Name:
-		b.alter(p, c, []catalog.Action{{DropRetention: true}})
+		b.addAlterActions(p, c, []catalog.Action{{DropRetention: true}})
 	case q.IfExists:
 		notice(p, dberr.SuccessfulCompletion, "retention policy \"%s\" on \"%s\" does not exist, skipping", q.Name, c.Name)
 	default:
@@ -73,7 +73,7 @@ func (b *binder) planDropRetentionPolicy(p *physical.Prepared, q *ast.DropRetent
 
 // retentionTable finds the collection whose policy a statement changes. With ifExists it may return nil.
 func (b *binder) retentionTable(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
-	c, err := b.altered(p, n, ifExists)
+	c, err := b.findAlterTarget(p, n, ifExists)
 	if c == nil || err != nil {
 		return nil, err
 	}

@@ -22,10 +22,10 @@ type retyping struct {
 	actions  []catalog.Action
 }
 
-// retyped completes the actions that turn the table was into now. CHECK constraints and foreign
+// rebindForNewTypes completes the actions that turn the table was into now. CHECK constraints and foreign
 // keys on rewritten columns are dropped and added again. The foreign keys are added by the returned
 // changes, which must be applied after the actions.
-func (b *binder) retyped(p *physical.Prepared, was, now *catalog.Collection, actions []catalog.Action) ([]catalog.Action, []*catalog.Change, error) {
+func (b *binder) rebindForNewTypes(p *physical.Prepared, was, now *catalog.Collection, actions []catalog.Action) ([]catalog.Action, []*catalog.Change, error) {
 	r := &retyping{binder: b, was: was, now: now, types: map[uint32]*catalog.SetType{}, actions: actions}
 	var last *catalog.SetType
 	for _, a := range actions {
@@ -40,13 +40,13 @@ func (b *binder) retyped(p *physical.Prepared, was, now *catalog.Collection, act
 		if now.Index(ix.ID) == nil {
 			continue
 		}
-		if stays, err := r.index(&ix); err != nil {
+		if stays, err := r.rebindIndex(&ix); err != nil {
 			return nil, nil, err
 		} else if stays {
 			last.Indexes = append(last.Indexes, ix)
 		}
 	}
-	if err := r.checks(); err != nil {
+	if err := r.rebindChecks(); err != nil {
 		return nil, nil, err
 	}
 	behind, err := r.foreignKeys(p)
@@ -78,15 +78,15 @@ func indexColumns(ix *catalog.Index) []uint32 {
 	return columns
 }
 
-// concerns reports whether at least one of the columns is rewritten and none is dropped.
-func (r *retyping) concerns(columns []uint32) bool {
+// isAffected reports whether at least one of the columns is rewritten and none is dropped.
+func (r *retyping) isAffected(columns []uint32) bool {
 	return slices.ContainsFunc(columns, func(id uint32) bool { return r.types[id] != nil }) &&
 		!slices.ContainsFunc(columns, func(id uint32) bool { return r.now.Column(id) == nil })
 }
 
-// anew binds a stored expression again from its SQL text, if it refers to a rewritten column.
-func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
-	if !r.concerns(columnsOf(e)) {
+// rebind binds a stored expression again from its SQL text, if it refers to a rewritten column.
+func (r *retyping) rebind(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
+	if !r.isAffected(columnsOf(e)) {
 		return e, nil
 	}
 	text := e.SQL
@@ -114,9 +114,9 @@ func (r *retyping) anew(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, err
 	return bound, err
 }
 
-// index updates an index for the new column types. It returns false if the index is not affected.
-func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
-	if !r.concerns(indexColumns(ix)) {
+// rebindIndex updates an index for the new column types. It returns false if the index is not affected.
+func (r *retyping) rebindIndex(ix *catalog.Index) (_ bool, err error) {
+	if !r.isAffected(indexColumns(ix)) {
 		return false, nil
 	}
 	ix.Parts = slices.Clone(ix.Parts)
@@ -125,7 +125,7 @@ func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
 		if p.Expr == nil {
 			p.Type = r.now.Column(p.Column).Type
 		}
-		p.Expr, err = r.anew(p.Expr, func(e ast.Expr) (*catalog.Expr, error) {
+		p.Expr, err = r.rebind(p.Expr, func(e ast.Expr) (*catalog.Expr, error) {
 			part, _, err := r.indexPart(r.now, &ast.IndexPart{Expr: e})
 			p.Type = part.Type
 			return part.Expr, err
@@ -134,19 +134,19 @@ func (r *retyping) index(ix *catalog.Index) (_ bool, err error) {
 			return false, err
 		}
 	}
-	if ix.Where, err = r.anew(ix.Where, func(e ast.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
+	if ix.Where, err = r.rebind(ix.Where, func(e ast.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
 		return false, err
 	}
 	return true, index.Define(ix)
 }
 
-func (r *retyping) checks() error {
+func (r *retyping) rebindChecks() error {
 	for _, k := range r.was.Checks {
-		if !r.concerns(columnsOf(&k.Expr)) || slices.Contains(r.actions, catalog.Action{DropCheck: k.Name}) {
+		if !r.isAffected(columnsOf(&k.Expr)) || slices.Contains(r.actions, catalog.Action{DropCheck: k.Name}) {
 			continue
 		}
-		e, err := r.anew(&k.Expr, func(e ast.Expr) (*catalog.Expr, error) {
-			bound, err := r.check(r.now, pendingCheck{k.Name, e}, nil)
+		e, err := r.rebind(&k.Expr, func(e ast.Expr) (*catalog.Expr, error) {
+			bound, err := r.bindCheck(r.now, pendingCheck{k.Name, e}, nil)
 			return &bound.Expr, err
 		})
 		if err != nil {
@@ -175,27 +175,27 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 			case c.Life == catalog.Dropping, child == r.now && slices.Contains(r.actions, drop),
 				parent == r.now && parent.HiddenKey && k.Index == 0,             // it is dropped with the primary key, or prevents dropping that
 				parent == r.now && k.Index != 0 && parent.Index(k.Index) == nil, // the same for a unique index
-				!(child == r.now && r.concerns(k.Columns) || parent == r.now && r.concerns(k.ParentColumns(parent))):
+				!(child == r.now && r.isAffected(k.Columns) || parent == r.now && r.isAffected(k.ParentColumns(parent))):
 				continue
 			case c.Life != catalog.InUse:
 				return nil, catalog.ErrRewriting
 			}
-			if stays, err := r.matches(&k, child, parent); err != nil {
+			if stays, err := r.checkForeignKeyTypes(&k, child, parent); err != nil {
 				return nil, err
 			} else if !stays {
 				continue
 			}
-			r.depend(c)
-			r.alter(p, c, []catalog.Action{drop})
+			r.addDependency(c)
+			r.addAlterActions(p, c, []catalog.Action{drop})
 			behind = append(behind, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{{AddForeignKey: &k}}}})
 		}
 	}
 	return behind, nil
 }
 
-// matches returns an error if the columns of a foreign key can no longer be compared. It returns
+// checkForeignKeyTypes returns an error if the columns of a foreign key can no longer be compared. It returns
 // false if one of them is dropped.
-func (r *retyping) matches(k *catalog.ForeignKey, child, parent *catalog.Collection) (bool, error) {
+func (r *retyping) checkForeignKeyTypes(k *catalog.ForeignKey, child, parent *catalog.Collection) (bool, error) {
 	for i, id := range k.ParentColumns(parent) {
 		from, to := child.Column(k.Columns[i]), parent.Column(id)
 		if from == nil || to == nil {

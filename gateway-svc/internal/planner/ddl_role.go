@@ -21,12 +21,12 @@ func (b *binder) planAlterRole(p *physical.Prepared, q *ast.AlterRole) error {
 	if err := b.alterRole(p, q, &c); err != nil {
 		return err
 	}
-	return b.changeRights(p, c)
+	return b.changePrivileges(p, c)
 }
 
 func (b *binder) planRenameRole(p *physical.Prepared, q *ast.Rename) error {
 	p.Command = "ALTER ROLE"
-	return b.changeRights(p, catalog.RightsChange{RenameRole: &catalog.RenameRole{Name: q.Name.Name, To: q.To}})
+	return b.changePrivileges(p, catalog.RightsChange{RenameRole: &catalog.RenameRole{Name: q.Name.Name, To: q.To}})
 }
 
 func (b *binder) planDropRole(p *physical.Prepared, q *ast.DropRole) error {
@@ -35,7 +35,7 @@ func (b *binder) planDropRole(p *physical.Prepared, q *ast.DropRole) error {
 	if err != nil {
 		return err
 	}
-	return b.changeRights(p, catalog.RightsChange{DropRoles: names})
+	return b.changePrivileges(p, catalog.RightsChange{DropRoles: names})
 }
 
 func (b *binder) planGrantRole(p *physical.Prepared, q *ast.GrantRole) error {
@@ -43,18 +43,18 @@ func (b *binder) planGrantRole(p *physical.Prepared, q *ast.GrantRole) error {
 	if q.Columns {
 		return b.errorf(-1, dberr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
 	}
-	return b.changeRights(p, catalog.RightsChange{GrantRoles: &catalog.GrantRoles{
+	return b.changePrivileges(p, catalog.RightsChange{GrantRoles: &catalog.GrantRoles{
 		Revoke: q.Revoke, Roles: q.Roles, Members: b.roleNames(q.Grantees), Admin: q.AdminOption, Grantor: b.roleName(q.GrantedBy),
 	}})
 }
 
 func (b *binder) planGrant(p *physical.Prepared, q *ast.Grant) error {
 	p.Command = grantCommand(q.Revoke)
-	privileges, err := b.grant(q)
+	privileges, err := b.bindGrant(q)
 	if err != nil {
 		return err
 	}
-	return b.changeRights(p, catalog.RightsChange{Grant: privileges})
+	return b.changePrivileges(p, catalog.RightsChange{Grant: privileges})
 }
 
 func (b *binder) planAlterDefaults(p *physical.Prepared, q *ast.AlterDefaults) error {
@@ -63,20 +63,20 @@ func (b *binder) planAlterDefaults(p *physical.Prepared, q *ast.AlterDefaults) e
 	if err != nil {
 		return err
 	}
-	return b.changeRights(p, catalog.RightsChange{Defaults: defaults})
+	return b.changePrivileges(p, catalog.RightsChange{Defaults: defaults})
 }
 
 func (b *binder) planReassignOwned(p *physical.Prepared, q *ast.ReassignOwned) error {
 	p.Command = "REASSIGN OWNED"
-	return b.changeRights(p, catalog.RightsChange{Reassign: &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}})
+	return b.changePrivileges(p, catalog.RightsChange{Reassign: &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}})
 }
 
 func (b *binder) planAlterDatabase(p *physical.Prepared, q *ast.AlterDatabase) error {
 	p.Command = "ALTER DATABASE"
-	if err := b.thisDatabase(q.Name); err != nil {
+	if err := b.checkDatabaseName(q.Name); err != nil {
 		return err
 	}
-	return b.changeRights(p, catalog.RightsChange{DatabaseOwner: b.roleName(q.Owner)})
+	return b.changePrivileges(p, catalog.RightsChange{DatabaseOwner: b.roleName(q.Owner)})
 }
 
 func grantCommand(revoke bool) string {
@@ -86,9 +86,9 @@ func grantCommand(revoke bool) string {
 	return "GRANT"
 }
 
-// changeRights adds a change of roles or privileges to the plan. It also adds the notices that the
+// changePrivileges adds a change of roles or privileges to the plan. It also adds the notices that the
 // change produces when it is applied to the current snapshot.
-func (b *binder) changeRights(p *physical.Prepared, c catalog.RightsChange) error {
+func (b *binder) changePrivileges(p *physical.Prepared, c catalog.RightsChange) error {
 	c.As, c.Session, c.Database = b.User, b.SessionUser, b.Database
 	out, err := grant.Apply(b.Snapshot, &c, func() catalog.ID { return ^catalog.ID(0) })
 	if err != nil {
@@ -124,7 +124,7 @@ func (b *binder) roleNames(names []string) (all []string) {
 	return all
 }
 
-func (b *binder) thisDatabase(name string) error {
+func (b *binder) checkDatabaseName(name string) error {
 	if name != b.Database {
 		return b.errorf(-1, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
@@ -138,7 +138,7 @@ func (b *binder) planCreateRole(p *physical.Prepared, q *ast.CreateRole) error {
 		return err
 	}
 	x.Name, x.Options.Login = q.Name, cmp.Or(x.Options.Login, new(q.Kind == "USER"))
-	err = b.changeRights(p, catalog.RightsChange{CreateRole: x})
+	err = b.changePrivileges(p, catalog.RightsChange{CreateRole: x})
 	if q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateObject {
 		notice(p, dberr.DuplicateObject, "role \"%s\" already exists, skipping", q.Name)
 		return nil
@@ -234,7 +234,7 @@ func (b *binder) alterRole(p *physical.Prepared, q *ast.AlterRole, c *catalog.Ri
 // use it without checking.
 func (b *binder) setForRole(q *ast.AlterRole) (*catalog.SetForRole, error) {
 	x := &catalog.SetForRole{Name: b.roleName(q.Name)}
-	if err := b.thisDatabase(cmp.Or(q.Database, b.Database)); err != nil {
+	if err := b.checkDatabaseName(cmp.Or(q.Database, b.Database)); err != nil {
 		return nil, err
 	}
 	if q.Reset != nil && q.Reset.All {

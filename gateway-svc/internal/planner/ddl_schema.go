@@ -13,9 +13,9 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// role resolves a role specification to the name of an existing role. An empty name means the
+// resolveRole resolves a role specification to the name of an existing role. An empty name means the
 // current user.
-func (b *binder) role(name string) (string, error) {
+func (b *binder) resolveRole(name string) (string, error) {
 	if name = cmp.Or(b.roleName(name), b.User); name != b.User && b.Snapshot.User(name) == nil {
 		return "", b.errorf(-1, dberr.UndefinedObject, "role \"%s\" does not exist", name)
 	}
@@ -25,15 +25,15 @@ func (b *binder) role(name string) (string, error) {
 // planCreateSchema plans CREATE SCHEMA without its elements.
 func (b *binder) planCreateSchema(p *physical.Prepared, q *ast.CreateSchema) error {
 	p.Command, p.Changes = "CREATE SCHEMA", []*catalog.Change{}
-	owner, err := b.role(q.Authorization)
+	owner, err := b.resolveRole(q.Authorization)
 	if err != nil {
 		return err
 	}
-	if err := b.judge().MayCreateSchema(owner); err != nil {
+	if err := b.authorizer().MayCreateSchema(owner); err != nil {
 		return err
 	}
 	s := catalog.Schema{Name: cmp.Or(q.Name, owner), Owner: owner}
-	if err = b.freeSchemaName(s.Name); q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateSchema {
+	if err = b.checkNewSchemaName(s.Name); q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateSchema {
 		notice(p, dberr.DuplicateSchema, "schema \"%s\" already exists, skipping", s.Name)
 		return nil
 	}
@@ -41,7 +41,7 @@ func (b *binder) planCreateSchema(p *physical.Prepared, q *ast.CreateSchema) err
 	return err
 }
 
-func (b *binder) freeSchemaName(name string) error {
+func (b *binder) checkNewSchemaName(name string) error {
 	switch me := b.Snapshot.User(b.User); {
 	case strings.HasPrefix(name, "pg_"):
 		return b.errorf(-1, dberr.ReservedName, "unacceptable schema name \"%s\"", name).
@@ -63,9 +63,9 @@ func (b *binder) planAlterSchema(p *physical.Prepared, q *ast.AlterSchema) (err 
 		return err
 	}
 	if q.RenameTo != "" {
-		return b.freeSchemaName(q.RenameTo)
+		return b.checkNewSchemaName(q.RenameTo)
 	}
-	x.Owner, err = b.role(q.Owner)
+	x.Owner, err = b.resolveRole(q.Owner)
 	return err
 }
 
@@ -80,8 +80,8 @@ func (b *binder) alterSchema(p *physical.Prepared, x *catalog.AlterSchema) error
 	return nil
 }
 
-// movesTo checks that SET SCHEMA may move an object from one schema to another.
-func (b *binder) movesTo(from, to string) error {
+// checkSetSchema checks that SET SCHEMA may move an object from one schema to another.
+func (b *binder) checkSetSchema(from, to string) error {
 	switch {
 	case to != TempAlias && !b.hasSchema(to):
 		return b.noSchema(to, -1)
@@ -103,7 +103,7 @@ func (b *binder) setSchema(p *physical.Prepared, c *catalog.Collection, to strin
 		return e
 	}
 	p.Changes = []*catalog.Change{{MoveCollection: &catalog.MoveCollection{ID: c.ID, Schema: to}}}
-	return b.movesTo(c.Schema, to)
+	return b.checkSetSchema(c.Schema, to)
 }
 
 // dropSchemas plans DROP SCHEMA.
@@ -117,7 +117,7 @@ func (b *binder) dropSchemas(p *physical.Prepared, q *ast.Drop) error {
 			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop schema %s because it is required by the database system", n.Name)
 		case slices.Contains(names, n.Name):
 		case b.Snapshot.SchemaNamed(n.Name) != nil:
-			if err := b.judge().MayDropSchema(n.Name); err != nil {
+			if err := b.authorizer().MayDropSchema(n.Name); err != nil {
 				return err
 			}
 			names = append(names, n.Name)
@@ -132,7 +132,7 @@ func (b *binder) dropSchemas(p *physical.Prepared, q *ast.Drop) error {
 		return err
 	}
 	if len(within) > 0 && !q.Cascade {
-		return b.stillNeeded("schema", names, within)
+		return b.dependentsError("schema", names, within)
 	}
 	for _, name := range names {
 		p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Schemas.Drop(name))})
@@ -140,9 +140,9 @@ func (b *binder) dropSchemas(p *physical.Prepared, q *ast.Drop) error {
 	return nil
 }
 
-// stillNeeded returns the error for a DROP without CASCADE that has dependents. why has one line
+// dependentsError returns the error for a DROP without CASCADE that has dependents. why has one line
 // for each dependent object.
-func (b *binder) stillNeeded(kind string, names, why []string) error {
+func (b *binder) dependentsError(kind string, names, why []string) error {
 	e := b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop desired object(s) because other objects depend on them")
 	if len(names) == 1 {
 		e = b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop %s %s because other objects depend on it", kind, names[0])
@@ -160,7 +160,7 @@ func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []
 			continue
 		}
 		set.add(e)
-		what := b.shownEntity(e)
+		what := b.displayEntity(e)
 		if e.Record.Kind == catalog.Extensions.Name() { // PostgreSQL does not qualify extensions.
 			what = "extension " + e.Name
 		}
@@ -169,12 +169,12 @@ func (b *binder) emptySchemas(p *physical.Prepared, schemas []string) (within []
 	if set.rewriting {
 		return nil, catalog.ErrRewriting
 	}
-	cascades(p, lost)
+	noticeCascades(p, lost)
 	return within, b.dropAll(p, &set, true)
 }
 
-// shownName returns a name as messages show it: qualified unless its schema is on the search path.
-func (b *binder) shownName(schema, name string) string {
+// displayName returns a name as messages show it: qualified unless its schema is on the search path.
+func (b *binder) displayName(schema, name string) string {
 	if slices.Contains(b.SearchPath, schema) {
 		return expr.QuoteIdent(name)
 	}
@@ -189,5 +189,5 @@ func DiscardTemp(c *Context) (*physical.Prepared, error) {
 		return nil, err
 	}
 	p.Notices = nil
-	return b.done(p)
+	return b.finishPlan(p)
 }

@@ -14,9 +14,9 @@ func storedExpr(e expr.Expr, text string) *catalog.Expr {
 	return &catalog.Expr{SQL: text, Bound: expr.Append(nil, e)}
 }
 
-// stored returns the catalog form of x, which is the bound form of e, including its COLLATE
+// toStoredExpr returns the catalog form of x, which is the bound form of e, including its COLLATE
 // clauses.
-func (b *binder) stored(x expr.Expr, e ast.Expr) *catalog.Expr {
+func (b *binder) toStoredExpr(x expr.Expr, e ast.Expr) *catalog.Expr {
 	s, n := storedExpr(x, format.Expr(e)), 0
 	expr.Walk(x, func(x expr.Expr) bool {
 		if name := b.collated[x]; name != "" {
@@ -34,7 +34,7 @@ func (b *binder) stored(x expr.Expr, e ast.Expr) *catalog.Expr {
 // rowScope returns the scope for expressions over one row of a collection. In this scope, column
 // IDs are the catalog's column IDs.
 func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
-	it := &scopeItem{name: coll.Name, schema: coll.Schema, rels: true, plain: true}
+	it := &scopeItem{name: coll.Name, schema: coll.Schema, byQualifiedName: true, byBareName: true}
 	for i := range coll.Columns {
 		col := &coll.Columns[i]
 		if col.State == catalog.Public {
@@ -49,9 +49,9 @@ func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 	return &scope{items: []*scopeItem{it}, clause: c}
 }
 
-// stand binds an expression that will be stored in the catalog. It must not contain subqueries or
+// bindStorable binds an expression that will be stored in the catalog. It must not contain subqueries or
 // parameters.
-func (b *binder) stand(s *scope, e ast.Expr, what string) (expr.Expr, error) {
+func (b *binder) bindStorable(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func subqueryPos(x expr.Expr) int {
 }
 
 // storedColumns binds defaults and generated columns.
-func (b *binder) storedColumns(c *creation) error {
+func (b *binder) storedColumns(c *tableBuilder) error {
 	b.generatedIDs = map[uint32]bool{}
 	for i := range c.stmt.Columns {
 		for _, k := range c.stmt.Columns[i].Constraints {
@@ -116,7 +116,7 @@ func (b *binder) storedColumn(coll *catalog.Collection, d *ast.ColumnDef, col *c
 			}
 			col.Default, err = b.defaultExpr(col, kc.Expr)
 		case ast.GeneratedConstraint:
-			col.Generated, err = b.generated(coll, col, kc.Expr)
+			col.Generated, err = b.bindGenerated(coll, col, kc.Expr)
 		}
 		if err != nil {
 			return err
@@ -136,7 +136,7 @@ func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, er
 	if a, ok := e.(*ast.ArrayCtor); ok && col.Type.Kind == value.Array {
 		x, err = b.insertArray(s, a, col.Type)
 	} else {
-		x, err = b.stand(s, e, "DEFAULT expression")
+		x, err = b.bindStorable(s, e, "DEFAULT expression")
 	}
 	if err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, er
 	if x, err = b.coerce(x, col.Type, expr.Assignment, start(e)); err != nil {
 		return nil, err
 	}
-	if x, err = b.relationsNamed(x); err != nil {
+	if x, err = b.resolveSequenceNames(x); err != nil {
 		return nil, err
 	}
 	folded, err := expr.Fold(x)
@@ -161,13 +161,13 @@ func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, er
 	default:
 		x = folded
 	}
-	return b.stored(x, e), nil
+	return b.toStoredExpr(x, e), nil
 }
 
-// relationsNamed replaces regclass literals that name sequences with OID constants, so that the
+// resolveSequenceNames replaces regclass literals that name sequences with OID constants, so that the
 // stored expression survives a rename of the sequence. Tables keep their names, because TRUNCATE
 // gives a table a new ID.
-func (b *binder) relationsNamed(x expr.Expr) (expr.Expr, error) {
+func (b *binder) resolveSequenceNames(x expr.Expr) (expr.Expr, error) {
 	if b.Objects == nil {
 		return x, nil
 	}
@@ -191,8 +191,8 @@ func (b *binder) relationsNamed(x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e ast.Expr) (*catalog.Expr, error) {
-	x, err := b.stand(b.rowScope(coll, clauseGenerated), e, "column generation expression")
+func (b *binder) bindGenerated(coll *catalog.Collection, col *catalog.Column, e ast.Expr) (*catalog.Expr, error) {
+	x, err := b.bindStorable(b.rowScope(coll, clauseGenerated), e, "column generation expression")
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e ast.
 		return nil, b.errorf(b.refOffset(bad), dberr.InvalidObjectDefinition, "cannot use generated column \"%s\" in column generation expression", lastPart(bad.Name)).
 			WithDetail("A generated column cannot reference another generated column.")
 	}
-	if x, err = b.assign(col, x, start(e)); err != nil {
+	if x, err = b.coerceForAssignment(col, x, start(e)); err != nil {
 		return nil, err
 	}
 	if expr.VolatilityOf(x) != expr.Immutable {
@@ -216,7 +216,7 @@ func (b *binder) generated(coll *catalog.Collection, col *catalog.Column, e ast.
 	if x, err = expr.Fold(x); err != nil {
 		return nil, err
 	}
-	return b.stored(x, e), nil
+	return b.toStoredExpr(x, e), nil
 }
 
 // isGenerated reports whether a column is generated. It also works for the later columns of a new

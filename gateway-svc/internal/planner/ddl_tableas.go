@@ -19,12 +19,12 @@ func TableAs(c *Context, text string, q *ast.CreateTableAs, types []value.Type) 
 	if err := b.planTableAs(p, q); err != nil {
 		return nil, err
 	}
-	return b.done(p)
+	return b.finishPlan(p)
 }
 
 func (b *binder) planTableAs(p *physical.Prepared, q *ast.CreateTableAs) error {
 	var rows physical.Prepared
-	if err := b.statement(&rows, q.Query); err != nil {
+	if err := b.planStatement(&rows, q.Query); err != nil {
 		return err
 	}
 	if rows.AsOf != nil {
@@ -49,7 +49,7 @@ func (b *binder) planTableAs(p *physical.Prepared, q *ast.CreateTableAs) error {
 		if col.Name = out.Name; i < len(q.Columns) {
 			col.Name = q.Columns[i]
 		}
-		if err := b.storable(col.Name, col.Type, -1, -1); err != nil {
+		if err := b.checkStorable(col.Name, col.Type, -1, -1); err != nil {
 			return err
 		}
 		table.Columns, given[uint32(i+1)] = append(table.Columns, ast.ColumnDef{At: -1, Name: col.Name}), col

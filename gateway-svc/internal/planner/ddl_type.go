@@ -37,7 +37,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 		return nil, errIdentityType
 	}
 	t := to.Type
-	using, how, err := b.transform(was, col, t, a.Expr)
+	using, how, err := b.bindTransform(was, col, t, a.Expr)
 	if err != nil {
 		return nil, err
 	}
@@ -51,14 +51,14 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	if using, err = b.coerce(using, t, how, -1); err != nil {
 		return nil, err
 	}
-	if using, err = b.guarded(&to, using); err != nil {
+	if using, err = b.withDomainChecks(&to, using); err != nil {
 		return nil, err
 	}
 	switch {
 	case !cast || b.Rewrite:
-		err = b.rewriting(p, c, set, using)
+		err = b.planTypeRewrite(p, c, set, using)
 	case text(col.Type) && text(t) && col.Generated == nil && c.Engine.Has(catalog.Scans):
-		set.Fits, err = b.fits(col, t, how)
+		set.Fits, err = b.unchangedTextCheck(col, t, how)
 	}
 	actions := []catalog.Action{{SetType: set}}
 	if err != nil || col.Default == nil {
@@ -68,9 +68,9 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	return append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID, Default: d}}), err
 }
 
-// transform binds the USING expression, which may be nil, without its final cast to t. how is the
+// bindTransform binds the USING expression, which may be nil, without its final cast to t. how is the
 // context for that cast.
-func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.Type, using ast.Expr) (x expr.Expr, how expr.CastContext, err error) {
+func (b *binder) bindTransform(c *catalog.Collection, col *catalog.Column, t value.Type, using ast.Expr) (x expr.Expr, how expr.CastContext, err error) {
 	name := value.FormatType(t.Bare())
 	if using == nil {
 		if !expr.CanCast(col.Type, t, expr.Assignment) {
@@ -80,7 +80,7 @@ func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.T
 		return &expr.Column{Index: int(col.ID), Typ: col.Type, Name: col.Name}, expr.Assignment, err
 	}
 	s := b.rowScope(c, clauseTransform)
-	if x, err = b.stand(s, using, "transform expression"); err != nil {
+	if x, err = b.bindStorable(s, using, "transform expression"); err != nil {
 		return nil, how, err
 	}
 	if k, ok := using.(*ast.Cast); ok && x.Type() == t {
@@ -96,9 +96,9 @@ func (b *binder) transform(c *catalog.Collection, col *catalog.Column, t value.T
 	return x, expr.Assignment, err
 }
 
-// rewriting turns a type change into a table rewrite, which assigns the value of using to the
+// planTypeRewrite turns a type change into a table rewrite, which assigns the value of using to the
 // column in each row.
-func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *catalog.SetType, using expr.Expr) (err error) {
+func (b *binder) planTypeRewrite(p *physical.Prepared, c *catalog.Collection, set *catalog.SetType, using expr.Expr) (err error) {
 	col := c.Column(set.Column)
 	for i := range c.Columns {
 		if k := &c.Columns[i]; slices.Contains(columnsOf(k.Generated), col.ID) {
@@ -106,14 +106,14 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 				WithDetail("Column \"%s\" is used by generated column \"%s\".", col.Name, k.Name)
 		}
 	}
-	if using, err = b.relationsNamed(using); err != nil {
+	if using, err = b.resolveSequenceNames(using); err != nil {
 		return err
 	}
 	stored, draws := storedExpr(using, ""), false
 	expr.Relations(using, func(uint32) { draws = true })
 	set.Using = &catalog.Fill{Bound: stored.Bound}
 	switch {
-	case (draws || looksUp(using)) && len(columnsOf(stored)) > 0:
+	case (draws || needsSessionState(using)) && len(columnsOf(stored)) > 0:
 		err = b.unsupported(-1, "a USING expression that refers to columns cannot also use a sequence, the catalog or session state")
 	case col.Generated != nil:
 		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
@@ -129,9 +129,9 @@ func (b *binder) rewriting(p *physical.Prepared, c *catalog.Collection, set *cat
 	return index.Define(&catalog.Index{Parts: []catalog.IndexPart{{Column: col.ID, Type: set.Type}}})
 }
 
-// looksUp reports whether an expression may need catalog names or session settings, which are not
+// needsSessionState reports whether an expression may need catalog names or session settings, which are not
 // available while a table is rewritten.
-func looksUp(e expr.Expr) (found bool) {
+func needsSessionState(e expr.Expr) (found bool) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		switch x := x.(type) {
 		case *expr.RowCtor:
@@ -173,15 +173,15 @@ func (b *binder) notRecast(col *catalog.Column, t value.Type, what string) error
 	return b.errorf(-1, dberr.DatatypeMismatch, "%s for column \"%s\" cannot be cast automatically to type %s", what, col.Name, value.FormatType(t.Bare()))
 }
 
-// fits returns a CHECK constraint which verifies that a cast to t does not change the text in a
+// unchangedTextCheck returns a CHECK constraint which verifies that a cast to t does not change the text in a
 // column.
-func (b *binder) fits(col *catalog.Column, t value.Type, how expr.CastContext) (*catalog.Check, error) {
+func (b *binder) unchangedTextCheck(col *catalog.Column, t value.Type, how expr.CastContext) (*catalog.Check, error) {
 	was := &expr.Column{Index: int(col.ID), Typ: col.Type, Name: col.Name}
 	cast, err := b.coerce(was, t, how, -1)
 	if err != nil {
 		return nil, err
 	}
-	same, err := b.function("texteq", []expr.Expr{was, cast}, -1)
+	same, err := b.implicitCall("texteq", []expr.Expr{was, cast}, -1)
 	if err != nil {
 		return nil, err
 	}

@@ -37,10 +37,10 @@ func (b *binder) uniqueConstraint(c *catalog.Collection, k *ast.Constraint, take
 	return ix, nil
 }
 
-// merge removes the UNIQUE constraints that duplicate the primary key or an earlier UNIQUE
+// mergeDuplicateKeys removes the UNIQUE constraints that duplicate the primary key or an earlier UNIQUE
 // constraint, as PostgreSQL does. If the remaining constraint is unnamed, it takes the name of the
 // duplicate.
-func (c *creation) merge() {
+func (c *tableBuilder) mergeDuplicateKeys() {
 	var key []string
 	for _, id := range c.coll.PrimaryKey {
 		key = append(key, c.coll.Column(id).Name)
@@ -67,8 +67,8 @@ func (c *creation) merge() {
 	}
 }
 
-// uniques adds the indexes of a new table's UNIQUE constraints.
-func (b *binder) uniques(c *creation) error {
+// addUniqueConstraints adds the indexes of a new table's UNIQUE constraints.
+func (b *binder) addUniqueConstraints(c *tableBuilder) error {
 	for i := range c.uniques {
 		ix, err := b.uniqueConstraint(c.coll, &c.uniques[i], func(n string) bool {
 			return c.names[n] || n == c.coll.Name || b.relationExists(c.coll.Schema, n)
@@ -110,12 +110,12 @@ func (b *binder) alterKeys(c *catalog.Collection, a *ast.AlterAction) (*catalog.
 	if a.Kind == ast.AddConstraint && a.Constraint.Kind == ast.UniqueConstraint {
 		return b.addUnique(c, a.Constraint)
 	}
-	return b.alterForeign(c, a)
+	return b.alterAddForeignKey(c, a)
 }
 
-// columnKeys returns the changes for a new column's constraints of the given kind. They must be
+// planColumnKeys returns the changes for a new column's constraints of the given kind. They must be
 // applied after the column is added.
-func (b *binder) columnKeys(c *catalog.Collection, d *ast.ColumnDef, kind ast.ConstraintKind) (all []*catalog.Change, err error) {
+func (b *binder) planColumnKeys(c *catalog.Collection, d *ast.ColumnDef, kind ast.ConstraintKind) (all []*catalog.Change, err error) {
 	for i := range d.Constraints {
 		k := d.Constraints[i]
 		if k.Kind != kind {

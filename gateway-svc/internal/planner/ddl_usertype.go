@@ -44,7 +44,7 @@ func (b *binder) planCommentInType(p *physical.Prepared, q *ast.Comment) error {
 // planPutType completes the plan of a statement that stores t, unless defining t failed with err.
 func planPutType(p *physical.Prepared, command string, t *catalog.Type, err error) error {
 	if err != nil {
-		return withoutPlace(err)
+		return withoutPosition(err)
 	}
 	p.Command, p.Changes = command, slices.Insert(p.Changes, 0, putType(t))
 	return nil
@@ -54,9 +54,9 @@ func putType(t *catalog.Type) *catalog.Change {
 	return &catalog.Change{Record: new(catalog.Types.Put(t))}
 }
 
-// withoutPlace removes the position from an error, because PostgreSQL reports none for type
+// withoutPosition removes the position from an error, because PostgreSQL reports none for type
 // definitions.
-func withoutPlace(err error) error {
+func withoutPosition(err error) error {
 	if e, ok := dberr.As(err); ok && e.Position != 0 {
 		bare := *e
 		bare.Position = 0
@@ -69,22 +69,22 @@ func (b *binder) newType(n *ast.Name, form catalog.Form) (*catalog.Type, error) 
 	if n.Schema == TempAlias {
 		return nil, b.unsupported(-1, "temporary types are not supported")
 	}
-	schema, err := b.newName(n)
+	schema, err := b.schemaForNewObject(n)
 	return &catalog.Type{Schema: schema, Name: n.Name, Owner: b.User, Form: form}, err
 }
 
-// ownType returns a copy of the type that a statement changes, and checks that the current role
+// findOwnedType returns a copy of the type that a statement changes, and checks that the current role
 // owns it.
-func (b *binder) ownType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
-	t, err := b.usersType(n, as)
+func (b *binder) findOwnedType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
+	t, err := b.findUserType(n, as)
 	if err != nil {
 		return nil, err
 	}
-	return t, b.judge().MustOwn(t.Owner, "type", b.shownName(t.Schema, t.Name))
+	return t, b.authorizer().MustOwn(t.Owner, "type", b.displayName(t.Schema, t.Name))
 }
 
-// usersType returns a copy of a user-defined type.
-func (b *binder) usersType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
+// findUserType returns a copy of a user-defined type.
+func (b *binder) findUserType(n *ast.Name, as ast.ObjectType) (*catalog.Type, error) {
 	t, err := b.typeNamed(n.Schema, n.Name)
 	_, builtin := value.TypeByName(n.Name)
 	switch {
@@ -108,16 +108,16 @@ func (b *binder) isComposite(n *ast.Name) bool {
 }
 
 func (b *binder) alterType(p *physical.Prepared, q *ast.AlterType) (*catalog.Type, error) {
-	t, err := b.ownType(&q.Name, q.Type)
+	t, err := b.findOwnedType(&q.Name, q.Type)
 	if err == nil && q.Label != nil {
 		err = b.alterLabel(p, t, q.Label)
 	}
 	for i := 0; i < len(q.Actions) && err == nil; i++ {
 		switch a := &q.Actions[i]; {
 		case a.Kind == ast.OwnerTo:
-			t.Owner, err = b.role(a.Name)
+			t.Owner, err = b.resolveRole(a.Name)
 		case a.Kind == ast.SetSchema:
-			err = b.movesTo(t.Schema, a.Name)
+			err = b.checkSetSchema(t.Schema, a.Name)
 			t.Schema = a.Name
 		case q.Type == "DOMAIN":
 			err = b.alterDomain(p, t, a)
@@ -129,7 +129,7 @@ func (b *binder) alterType(p *physical.Prepared, q *ast.AlterType) (*catalog.Typ
 }
 
 func (b *binder) renameInType(q *ast.Rename) (*catalog.Type, error) {
-	t, err := b.ownType(&q.Name, q.Type)
+	t, err := b.findOwnedType(&q.Name, q.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (b *binder) renameInType(q *ast.Rename) (*catalog.Type, error) {
 	case q.Column == "":
 		t.Name = q.To
 	case t.Form != catalog.Composite:
-		err = b.missing(&q.Name)
+		err = b.noRelation(&q.Name)
 	case c.ColumnNamed(q.Column) == nil:
 		err = b.errorf(-1, dberr.UndefinedColumn, "column \"%s\" does not exist", q.Column)
 	case c.ColumnNamed(q.To) != nil:
@@ -155,7 +155,7 @@ func (b *binder) renameInType(q *ast.Rename) (*catalog.Type, error) {
 }
 
 func (b *binder) commentInType(q *ast.Comment) (*catalog.Type, error) {
-	t, err := b.ownType(&q.Name, q.Type)
+	t, err := b.findOwnedType(&q.Name, q.Type)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 // index. For a primary key or a deferrable constraint, the index is dropped and the constraint is
 // built in its place.
 func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, behind []*catalog.Change, err error) {
-	ix, err := b.adoptable(c, k)
+	ix, err := b.findAdoptableIndex(c, k)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,14 +43,14 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.
 			WithHint("Drop the foreign keys, add the constraint, and then add the foreign keys again.")
 	}
 	drop := []catalog.Action{{DropIndex: ix.ID}}
-	foresee(c, drop)
+	applyToCopy(c, drop)
 	actions, behind, err = b.alterClause(p, c, &ast.AlterAction{Kind: ast.AddConstraint, Constraint: &key}, nil)
 	return append(drop, actions...), behind, err
 }
 
-// adoptable finds the index named in USING INDEX, and checks that it is equivalent to one that the
+// findAdoptableIndex finds the index named in USING INDEX, and checks that it is equivalent to one that the
 // constraint would create.
-func (b *binder) adoptable(c *catalog.Collection, k *ast.Constraint) (*catalog.Index, error) {
+func (b *binder) findAdoptableIndex(c *catalog.Collection, k *ast.Constraint) (*catalog.Index, error) {
 	refuse := func(code dberr.Code, is string) (*catalog.Index, error) {
 		return nil, b.errorf(k.Pos(), code, "index \"%s\" %s", k.UsingIndex, is)
 	}

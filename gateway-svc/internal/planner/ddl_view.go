@@ -45,7 +45,7 @@ func (b *binder) planCreateView(p *physical.Prepared, q *ast.CreateView) error {
 		how = ast.Temporary
 		notice(p, dberr.SuccessfulCompletion, "view \"%s\" will be a temporary view", c.Name)
 	}
-	if c.Schema, err = b.newRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}, how); err != nil {
+	if c.Schema, err = b.schemaForNewRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}, how); err != nil {
 		return err
 	}
 	if old := b.lookupIn(c.Schema, c.Name); old != nil && q.Replace {
@@ -66,7 +66,7 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	case q.With.Writes():
 		return b.unsupported(-1, "views must not contain data-modifying statements in WITH")
 	}
-	v, r, err := b.define(q)
+	v, r, err := b.defineQuery(q)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	// Verify that the stored form can be bound again.
 	again, back := newBinder(b.Context, ""), logical.Rel(nil)
 	err = again.inView(c, func(q *ast.Select) (err error) {
-		_, back, err = again.define(q)
+		_, back, err = again.defineQuery(q)
 		return err
 	})
 	switch code := dberr.CodeOf(err); {
@@ -137,10 +137,10 @@ func (b *binder) usesTemp(v *catalog.View) bool {
 
 // replaceView replaces the query of the view old with that of c, which may have additional columns.
 func (b *binder) replaceView(p *physical.Prepared, old, c *catalog.Collection) error {
-	if err := b.judge().Owns(old); err != nil {
+	if err := b.authorizer().Owns(old); err != nil {
 		return err
 	}
-	if err := isA(old, "VIEW"); err != nil {
+	if err := checkKind(old, "VIEW"); err != nil {
 		return err
 	}
 	if len(c.Columns) < len(old.Columns) {
@@ -156,7 +156,7 @@ func (b *binder) replaceView(p *physical.Prepared, old, c *catalog.Collection) e
 				was.Name, value.FormatType(was.Type), value.FormatType(is.Type))
 		}
 	}
-	b.alter(p, old, []catalog.Action{{SetView: &catalog.SetView{View: c.View, Added: c.Columns[len(old.Columns):]}}})
+	b.addAlterActions(p, old, []catalog.Action{{SetView: &catalog.SetView{View: c.View, Added: c.Columns[len(old.Columns):]}}})
 	return nil
 }
 
@@ -205,19 +205,19 @@ func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catal
 		!plain && (options || a.Kind == ast.SetStatistics || a.Kind == ast.SetStorage || a.Kind == ast.Tune):
 		return nil, false, nil
 	}
-	return nil, true, notFor(c, "this ALTER action cannot be performed on relation \"%s\"")
+	return nil, true, wrongKindError(c, "this ALTER action cannot be performed on relation \"%s\"")
 }
 
-// notFor returns the error for an operation that this kind of collection does not support. format
+// wrongKindError returns the error for an operation that this kind of collection does not support. format
 // must have one verb, for the collection's name.
-func notFor(c *catalog.Collection, format string) error {
+func wrongKindError(c *catalog.Collection, format string) error {
 	return dberr.New(dberr.WrongObjectType, format, c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 }
 
 func isView(t ast.ObjectType) bool { return t == "VIEW" || t == "MATERIALIZED VIEW" }
 
-// isA returns an error unless a collection is of the object type that the statement names.
-func isA(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
+// checkKind returns an error unless a collection is of the object type that the statement names.
+func checkKind(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 	if t == "TIMESERIES" {
 		wrong, _ := dberr.As(c.RequireTimeSeries())
 		return wrong
@@ -234,7 +234,7 @@ func isA(c *catalog.Collection, t ast.ObjectType) *dberr.Error {
 // dropViewsOf drops the views that depend on a column.
 func (b *binder) dropViewsOf(p *physical.Prepared, c *catalog.Collection, col *catalog.Column) {
 	gone := map[catalog.ID]bool{}
-	b.ownedBy(gone, c.ID, col.ID)
+	b.addOwnedSequences(gone, c.ID, col.ID)
 	b.dropViewsOnce(p, gone, b.Snapshot.Viewing(c.ID, col.ID))
 }
 
@@ -261,14 +261,14 @@ func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first
 	}
 	var lost []string
 	for _, c := range first {
-		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+b.shownName(c.Schema, c.Name))
+		ids, lost = append(ids, c.ID), append(lost, c.Kind()+" "+b.displayName(c.Schema, c.Name))
 	}
 	var others []catalog.Entity
 	for _, d := range b.Snapshot.Dependents(slices.Sorted(maps.Keys(gone))...) {
 		if gone[d.ID] = true; dropsRecord(p, d.Entity) {
 			continue
 		}
-		lost = append(lost, b.shownEntity(d.Entity))
+		lost = append(lost, b.displayEntity(d.Entity))
 		if d.Collection != nil {
 			ids = append(ids, d.ID)
 		} else {
@@ -276,7 +276,7 @@ func (b *binder) dropViews(p *physical.Prepared, gone map[catalog.ID]bool, first
 		}
 	}
 	dropRecords(p, others)
-	cascades(p, append(lost, b.losePolicies(gone, func(p *catalog.Policy) bool {
+	noticeCascades(p, append(lost, b.dropPolicies(gone, func(p *catalog.Policy) bool {
 		return slices.ContainsFunc(p.Conditions(), func(v *catalog.View) bool {
 			return slices.ContainsFunc(v.Sources, func(s catalog.ViewSource) bool { return gone[s.ID] })
 		})

@@ -13,7 +13,7 @@ import (
 
 // planDelete plans DELETE.
 func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
-	w, err := b.writeTarget(deleting, q.With, &q.Table, q.Using, q.Where)
+	w, err := b.bindWriteTarget(deleting, q.With, &q.Table, q.Using, q.Where)
 	if err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 		return err
 	}
 	lo := b.opt.NewLowerer(p)
-	m, err := b.maker(w.coll, nil)
+	m, err := b.newRowMaker(w.coll, nil)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if e, ok := engines.Of(w.coll).(engine.Selector); ok {
 		return planSelectorDelete(lo, p, e, w, q.Returning != nil)
 	}
-	if w.solo && w.in == logical.Rel(w.scan) {
+	if w.direct && w.in == logical.Rel(w.scan) {
 		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return err
@@ -47,7 +47,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 				return nil
 			}
 			n.Returning, n.Out = m.AllColumns(), m.Types
-			return b.returning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, nil, lo)
+			return b.bindReturning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, nil, lo)
 		}
 		lo.Reads = 0
 	}
@@ -55,7 +55,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if q.Returning != nil {
 		extra = b.fromColumns(w.s.items[1:])
 	}
-	in, err := b.locked(lo, w, plan.ForUpdate)
+	in, err := b.lockTargetRows(lo, w, plan.ForUpdate)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 	if q.Returning == nil {
 		return nil
 	}
-	return b.returning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, &from{items: w.s.items[1:], cols: extra}, lo)
+	return b.bindReturning(p, q.Returning, w.coll, m, w.item.name, w.s.ctes, &returningSources{items: w.s.items[1:], cols: extra}, lo)
 }
 
 // planTruncate plans TRUNCATE. In autocommit mode, new empty collections replace the old ones. In a
@@ -95,7 +95,7 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	p.Command = "TRUNCATE TABLE"
 	n := &physical.Truncate{}
 	for i := range q.Tables {
-		c, err := b.object(&q.Tables[i].Name)
+		c, err := b.findObject(&q.Tables[i].Name)
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 		n.Colls = append(n.Colls, c)
 	}
 	var err error
-	if n.Colls, err = b.truncated(p, n.Colls, q.Cascade); err != nil {
+	if n.Colls, err = b.tablesToTruncate(p, n.Colls, q.Cascade); err != nil {
 		return err
 	}
 	if err := b.mayTruncate(n, q.RestartIdentity); err != nil {

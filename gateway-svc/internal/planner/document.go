@@ -122,7 +122,7 @@ func (b *binder) document(s *scope, e *ast.Document) (expr.Expr, error) {
 		}
 		args = append(args, &expr.Const{Value: value.NewText(f.Name), Typ: textType}, x)
 	}
-	return b.function("jsonb_build_object", args, e.Pos())
+	return b.implicitCall("jsonb_build_object", args, e.Pos())
 }
 
 func (b *binder) docArray(s *scope, e *ast.DocArray) (expr.Expr, error) {
@@ -134,7 +134,7 @@ func (b *binder) docArray(s *scope, e *ast.DocArray) (expr.Expr, error) {
 		}
 		args = append(args, x)
 	}
-	return b.function("jsonb_build_array", args, e.Pos())
+	return b.implicitCall("jsonb_build_array", args, e.Pos())
 }
 
 // docValue binds a value within a document.
@@ -143,5 +143,5 @@ func (b *binder) docValue(s *scope, e ast.Expr) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.known(x, start(e))
+	return b.defaultToText(x, start(e))
 }

@@ -25,7 +25,7 @@ func (e engineBinder) Errorf(offset int, code dberr.Code, format string, args ..
 }
 
 func (e engineBinder) RepeatedKey(c *catalog.Collection, k *ast.Constraint) ([]catalog.Action, bool) {
-	return e.b.keyAgain(c, k)
+	return e.b.repeatedPrimaryKey(c, k)
 }
 
 // checkEngineRules refuses catalog changes that would give a collection what its engine does not allow.
@@ -77,8 +77,8 @@ func (b *binder) checkEngineUpdate(c *catalog.Collection, set []assignment) (par
 }
 
 // planEngineDelete plans a DELETE for an engine that deletes without reading and locking rows.
-func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Deleter, w *written, m *physical.RowMaker, returning []ast.Target) error {
-	d := &engine.Delete{Coll: w.coll, Simple: w.solo && w.in == logical.Rel(w.scan) && returning == nil}
+func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Deleter, w *writeState, m *physical.RowMaker, returning []ast.Target) error {
+	d := &engine.Delete{Coll: w.coll, Simple: w.direct && w.in == logical.Rel(w.scan) && returning == nil}
 	policy := logical.Conjunction(w.scan.Policy)
 	if d.Simple {
 		w.scan.Policy = nil
@@ -87,7 +87,7 @@ func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e 
 			return err
 		}
 		d.Access, d.Exact, d.Rows = access, len(path.ExactConds()) == len(w.scan.Conds), m
-		if d.Policy, err = overRows(lo, m, policy, w.scan.Out); err != nil {
+		if d.Policy, err = compileRowCheck(lo, m, policy, w.scan.Out); err != nil {
 			return err
 		}
 	}
@@ -106,9 +106,9 @@ func (b *binder) planEngineDelete(lo *optimize.Lowerer, p *physical.Prepared, e 
 }
 
 // planSelectorDelete plans a DELETE for an engine whose shards delete the rows of an engine.Selection.
-func planSelectorDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Selector, w *written, returning bool) error {
+func planSelectorDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Selector, w *writeState, returning bool) error {
 	d := &engine.SelectionDelete{Coll: w.coll, Returning: returning}
-	if w.solo && w.in == logical.Rel(w.scan) {
+	if w.direct && w.in == logical.Rel(w.scan) {
 		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return err
@@ -125,7 +125,7 @@ func planSelectorDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Sel
 
 // planEngineCopyOut plans COPY TO for a collection that no query can scan.
 func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *catalog.Collection, cols []*catalog.Column) error {
-	if t, err := b.secured(c, b.as); t != nil || err != nil {
+	if t, err := b.applicablePolicies(c, b.as); t != nil || err != nil {
 		return cmp.Or(err, engine.ErrListUnderPolicy(c))
 	}
 	var ids []uint32
@@ -140,8 +140,8 @@ func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *
 	if c.TTL > 0 {
 		warning(p, dberr.Warning, "entries of \"%s\" are copied without their expiration times", c.Name)
 	}
-	b.depend(c)
-	b.need(b.use(c), catalog.SelectRight, ids...)
+	b.addDependency(c)
+	b.requirePrivilege(b.newRelationUse(c), catalog.SelectRight, ids...)
 	p.Command, p.Counted, p.ReadOnly = "COPY", true, true
 	p.Root, p.Shape.Reads = e.PlanList(c, ids, types), physical.Many
 	return nil

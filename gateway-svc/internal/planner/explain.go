@@ -51,7 +51,7 @@ func (b *binder) planExplain(p *physical.Prepared, q *ast.Explain) error {
 		return b.unsupported(-1, "EXPLAIN format \"%s\" is not supported", format)
 	}
 	inner := &physical.Prepared{Estimates: map[physical.Node]physical.Estimate{}}
-	if err := b.statement(inner, q.Stmt); err != nil {
+	if err := b.planStatement(inner, q.Stmt); err != nil {
 		return err
 	}
 	if inner.Root == nil {

@@ -29,14 +29,14 @@ type insertion struct {
 
 // planInsert plans INSERT and UPSERT.
 func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
-	c, err := b.writtenTo(&q.Table, inserting)
+	c, err := b.resolveWriteTarget(&q.Table, inserting)
 	if err != nil {
 		return err
 	}
-	if b.through[c] != nil && (q.Upsert || q.Documents != nil) {
+	if b.viewChains[c] != nil && (q.Upsert || q.Documents != nil) {
 		return b.unsupported(-1, "UPSERT and INSERT of documents are not supported on views")
 	}
-	returning := b.through[c].returned(q.Returning)
+	returning := b.viewChains[c].returningList(q.Returning)
 	if q.OnConflict != nil {
 		if err := engines.Of(c).CheckUse(c, engine.OnConflict); err != nil {
 			return b.at(err, q.OnConflict.Pos())
@@ -47,13 +47,13 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 			return err
 		}
 	}
-	s := b.outermost()
-	if err := b.with(s, q.With); err != nil {
+	s := b.outermostScope()
+	if err := b.bindWith(s, q.With); err != nil {
 		return err
 	}
 	ins := &insertion{stmt: q, coll: c, input: map[uint32]int{}}
 	if q.Documents != nil {
-		err = b.documents(s, ins)
+		err = b.bindDocuments(s, ins)
 	} else if err = b.insertColumns(ins); err == nil {
 		err = b.insertSource(s, ins)
 	}
@@ -61,13 +61,13 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 		return err
 	}
 	b.needToInsert(ins)
-	maker, err := b.maker(c, ins.input)
+	maker, err := b.newRowMaker(c, ins.input)
 	if err != nil {
 		return err
 	}
 	n := &physical.Insert{Maker: maker, Overwrite: q.Upsert, Returning: returning != nil}
 	if q.OnConflict != nil {
-		if err := b.onConflict(n, ins, s); err != nil {
+		if err := b.bindOnConflict(n, ins, s); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 		return err
 	}
 	n.Out = maker.Types
-	return b.returning(p, returning, c, maker, insertedAs(q), s.ctes, nil, lo)
+	return b.bindReturning(p, returning, c, maker, insertedAs(q), s.ctes, nil, lo)
 }
 
 // insertedAs returns the name by which an INSERT refers to its table: the alias, or else the table
@@ -111,7 +111,7 @@ func countRows(r logical.Rel) int {
 
 // insertColumns resolves the column list of an INSERT. The default is all columns, in order.
 func (b *binder) insertColumns(ins *insertion) error {
-	c, q := b.face(ins.coll), ins.stmt
+	c, q := b.visibleTarget(ins.coll), ins.stmt
 	if len(q.Columns) == 0 {
 		for i := range c.Columns {
 			if c.Columns[i].State == catalog.Public {
@@ -165,17 +165,17 @@ func (b *binder) insertSource(s *scope, ins *insertion) error {
 		}
 	}
 	inner := &scope{parent: nil, ctes: s.ctes}
-	r, err := b.query(inner, src, want)
+	r, err := b.bindQuery(inner, src, want)
 	if err != nil {
 		return err
 	}
 	cols := r.Columns()
-	if err := b.insertWidth(ins, len(cols), func(i int) int { return targetOffset(src, i) }); err != nil {
+	if err := b.checkInsertWidth(ins, len(cols), func(i int) int { return targetOffset(src, i) }); err != nil {
 		return err
 	}
 	exprs := make([]expr.Expr, len(cols))
 	for i := range cols {
-		if err := b.givenIdentity(ins.cols[i], q.Overriding); err != nil {
+		if err := b.checkIdentityValue(ins.cols[i], q.Overriding); err != nil {
 			return err
 		}
 		exprs[i] = cols[i].Ref()
@@ -183,8 +183,8 @@ func (b *binder) insertSource(s *scope, ins *insertion) error {
 	return b.insertRows(ins, r, [][]expr.Expr{exprs}, func(_, i int) int { return targetOffset(src, i) })
 }
 
-// insertWidth checks the number of values against the number of target columns.
-func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) error {
+// checkInsertWidth checks the number of values against the number of target columns.
+func (b *binder) checkInsertWidth(ins *insertion, n int, offset func(i int) int) error {
 	if n > len(ins.cols) {
 		return b.errorf(offset(len(ins.cols)), dberr.SyntaxError, "INSERT has more expressions than target columns")
 	}
@@ -192,7 +192,7 @@ func (b *binder) insertWidth(ins *insertion, n int, offset func(i int) int) erro
 		return b.errorf(ins.stmt.Columns[n].Pos(), dberr.SyntaxError, "INSERT has more target columns than expressions")
 	}
 	ins.cols, ins.fields = ins.cols[:n], ins.fields[:n]
-	return b.through[ins.coll].assignable(ins.coll, ins.cols)
+	return b.viewChains[ins.coll].checkAssignable(ins.coll, ins.cols)
 }
 
 // insertValues binds the VALUES list of an INSERT, which may contain DEFAULT. For MERGE, the values
@@ -208,7 +208,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 			return b.errorf(start(row[0]), dberr.SyntaxError, "VALUES lists must all be the same length")
 		}
 	}
-	if err := b.insertWidth(ins, n, func(i int) int { return start(q.Values[0][i]) }); err != nil {
+	if err := b.checkInsertWidth(ins, n, func(i int) int { return start(q.Values[0][i]) }); err != nil {
 		return err
 	}
 	rows := make([][]expr.Expr, len(q.Values))
@@ -225,7 +225,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 				if ins.cols[i] != nil && ins.cols[i].Generated != nil {
 					return b.generatedOnly(ins.cols[i], "cannot insert a non-DEFAULT value into column \""+ins.cols[i].Name+"\"", start(e))
 				}
-				if err := b.givenIdentity(ins.cols[i], ins.stmt.Overriding); err != nil {
+				if err := b.checkIdentityValue(ins.cols[i], ins.stmt.Overriding); err != nil {
 					return err
 				}
 				if a, ok := e.(*ast.ArrayCtor); ok && ins.cols[i] != nil && ins.cols[i].Type.Kind == value.Array {
@@ -281,7 +281,7 @@ func (b *binder) insertRows(ins *insertion, in logical.Rel, rows [][]expr.Expr, 
 			c := ins.cols[i]
 			var err error
 			if c == nil {
-				if x, err = b.known(x, offset(r, i)); err != nil {
+				if x, err = b.defaultToText(x, offset(r, i)); err != nil {
 					return err
 				}
 				if len(line) == docAt {
@@ -295,13 +295,13 @@ func (b *binder) insertRows(ins *insertion, in logical.Rel, rows [][]expr.Expr, 
 					return err
 				}
 			}
-			if x, err = b.assign(c, x, offset(r, i)); err != nil {
+			if x, err = b.coerceForAssignment(c, x, offset(r, i)); err != nil {
 				return err
 			}
 			line = append(line, x)
 		}
 		if docAt >= 0 {
-			doc, err := b.function("jsonb_build_object", pairs, -1)
+			doc, err := b.implicitCall("jsonb_build_object", pairs, -1)
 			if err != nil {
 				return err
 			}

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// documents binds INSERT INTO t { ... }. Each field goes to the column with the same name. In a
+// bindDocuments binds INSERT INTO t { ... }. Each field goes to the column with the same name. In a
 // schemaless collection, the remaining fields go to the doc column.
-func (b *binder) documents(s *scope, ins *insertion) error {
+func (b *binder) bindDocuments(s *scope, ins *insertion) error {
 	vs := &scope{ctes: s.ctes, clause: clauseValues}
 	docs := ins.stmt.Documents
 	var cols []*catalog.Column
@@ -96,7 +96,7 @@ func (b *binder) docFieldValue(s *scope, e ast.Expr, c *catalog.Column) (expr.Ex
 		if err != nil {
 			return nil, err
 		}
-		return b.assign(c, x, start(e))
+		return b.coerceForAssignment(c, x, start(e))
 	}
 	x, err := b.expr(s, e)
 	if err != nil {
@@ -105,7 +105,7 @@ func (b *binder) docFieldValue(s *scope, e ast.Expr, c *catalog.Column) (expr.Ex
 	if c.Type.Kind == value.Text && x.Type().Kind != value.Unknown && x.Type().Kind != value.JSONB {
 		return b.coerce(x, c.Type, expr.Explicit, start(e)) // for example, id: 7 stores '7'
 	}
-	return b.assign(c, x, start(e))
+	return b.coerceForAssignment(c, x, start(e))
 }
 
 func (b *binder) fillDefaults(row []expr.Expr, cols []*catalog.Column) error {

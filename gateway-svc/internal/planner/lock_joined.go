@@ -14,7 +14,7 @@ import (
 //
 // lockJoined returns the input for the projection, and whether that input is already sorted.
 func (b *binder) lockJoined(s *scope, q *ast.Select, r logical.Rel, targets []target, order []orderItem) (logical.Rel, bool) {
-	if scan, alone := r.(*logical.Scan); alone && !optimize.GatewayHides(scan) && q.Limit == nil && (!s.part || len(order) == 0) {
+	if scan, alone := r.(*logical.Scan); alone && !optimize.HasGatewayPolicy(scan) && q.Limit == nil && (!s.part || len(order) == 0) {
 		return r, false // the scan locks its rows as it reads them
 	}
 	keys, _ := sortKeys(targets, order)

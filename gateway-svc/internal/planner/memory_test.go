@@ -281,14 +281,14 @@ func (m *memory) pipeline(src *plan.Source, rows []rowAt, params []value.Value) 
 	x := &expr.Ctx{Context: context.Background(), Params: params}
 	var op exec.Operator = &exec.Batches{List: []*value.Batch{b}}
 	if src.Filter != nil {
-		f, err := exec.Compile(wired(src.Filter))
+		f, err := exec.Compile(roundTrip(src.Filter))
 		if err != nil {
 			return nil, err
 		}
 		op = &exec.Filter{Input: op, Cond: f, C: x}
 	}
 	if a := src.Aggregate; a != nil {
-		agg, err := exec.NewAggregation(exec.Partial, wiredAll(a.GroupBy), a.Calls)
+		agg, err := exec.NewAggregation(exec.Partial, roundTripAll(a.GroupBy), a.Calls)
 		if err != nil {
 			return nil, err
 		}
@@ -305,7 +305,7 @@ func (m *memory) pipeline(src *plan.Source, rows []rowAt, params []value.Value) 
 		op = &exec.Limit{Input: op, Count: src.Limit}
 	}
 	if src.Project != nil {
-		p, err := exec.NewProjection(wiredAll(src.Project))
+		p, err := exec.NewProjection(roundTripAll(src.Project))
 		if err != nil {
 			return nil, err
 		}
@@ -314,7 +314,7 @@ func (m *memory) pipeline(src *plan.Source, rows []rowAt, params []value.Value) 
 	return op, nil
 }
 
-func wired(e expr.Expr) expr.Expr {
+func roundTrip(e expr.Expr) expr.Expr {
 	out, rest, err := expr.Decode(expr.Append(nil, e))
 	if err != nil || len(rest) > 0 {
 		panic(fmt.Sprint("expression does not survive the wire: ", err))
@@ -322,10 +322,10 @@ func wired(e expr.Expr) expr.Expr {
 	return out
 }
 
-func wiredAll(es []expr.Expr) []expr.Expr {
+func roundTripAll(es []expr.Expr) []expr.Expr {
 	out := make([]expr.Expr, len(es))
 	for i, e := range es {
-		out[i] = wired(e)
+		out[i] = roundTrip(e)
 	}
 	return out
 }
@@ -454,7 +454,7 @@ func (m *memory) insert(w *plan.Write, params []value.Value, sink func(*value.Ba
 }
 
 func evalOne(e expr.Expr, b *value.Batch, params []value.Value) (value.Value, error) {
-	f, err := expr.Compile(wired(e))
+	f, err := expr.Compile(roundTrip(e))
 	if err != nil {
 		return value.Value{}, err
 	}

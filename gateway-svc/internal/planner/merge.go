@@ -14,14 +14,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// merging holds the state of a MERGE while it is planned.
-type merging struct {
-	*written
+// mergeState holds the state of a MERGE while it is planned.
+type mergeState struct {
+	*writeState
 	source  *scope // the scope of WHEN NOT MATCHED
 	join    *logical.Join
 	on      expr.Expr
 	cols    []logical.Column // the columns of the target and the source
-	secured *secured
+	secured *tablePolicies
 }
 
 // planMerge plans MERGE. The plan joins the source with the target, locks the matched target rows,
@@ -64,11 +64,11 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 		if err != nil {
 			return err
 		}
-		m.in, m.held = &logical.Filter{Input: &logical.CTERead{CTE: kept, Out: rows.Out}, Conds: []expr.Expr{own}}, true
+		m.in, m.alreadyLocked = &logical.Filter{Input: &logical.CTERead{CTE: kept, Out: rows.Out}, Conds: []expr.Expr{own}}, true
 		if err := b.mergeAction(p, m, when); err != nil {
 			return err
 		}
-		byAction[when.Action] = append(byAction[when.Action], part(p))
+		byAction[when.Action] = append(byAction[when.Action], moveRootToCTE(p))
 	}
 	if len(byAction[ast.MergeDelete])+len(byAction[ast.MergeUpdate]) == 0 {
 		b.needToWrite(m.coll, catalog.SelectRight, nil)
@@ -84,32 +84,32 @@ func whenNumber(i int) expr.Expr {
 }
 
 // mergeJoin binds target, source and ON.
-func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
+func (b *binder) mergeJoin(q *ast.Merge) (*mergeState, error) {
 	if q.With != nil && q.With.Recursive {
 		return nil, b.errorf(-1, dberr.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
 	}
-	if c, err := b.relation(&q.Table.Name); err == nil && c.View != nil {
+	if c, err := b.findRelation(&q.Table.Name); err == nil && c.View != nil {
 		return nil, b.unsupported(-1, "cannot execute MERGE on relation \"%s\"", c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 	}
-	w, err := b.writeTarget(updating, q.With, &q.Table, nil, nil)
+	w, err := b.bindWriteTarget(updating, q.With, &q.Table, nil, nil)
 	if err != nil {
 		return nil, err
 	}
 	if w.coll.Engine.Lacks(catalog.Updates) {
 		return nil, b.unsupported(-1, "MERGE into %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
-	m := &merging{written: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
+	m := &mergeState{writeState: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
 	if m.secured, err = b.securedTarget(w.coll); err == nil {
-		err = b.restrict(w.scan, m.secured, catalog.SelectRight)
+		err = b.restrictScan(w.scan, m.secured, catalog.SelectRight)
 	}
 	if err != nil {
 		return nil, err
 	}
-	source, err := b.from(m.source, []ast.TableExpr{q.Source})
+	source, err := b.bindFrom(m.source, []ast.TableExpr{q.Source})
 	if err != nil {
 		return nil, err
 	}
-	if b.distinctNames(w.s.items, m.source.items, -1) != nil {
+	if b.checkDistinctNames(w.s.items, m.source.items, -1) != nil {
 		return nil, b.errorf(-1, dberr.DuplicateAlias, "name \"%s\" specified more than once", w.item.name).
 			WithDetail("The name is used both as MERGE target table and data source.")
 	}
@@ -118,7 +118,7 @@ func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
 		m.cols = append(m.cols, w.scan.Key()...)
 	}
 	w.s.items, w.s.clause = append(w.s.items, m.source.items...), clauseOn
-	if m.on, err = b.condition(w.s, q.On, "JOIN/ON"); err != nil {
+	if m.on, err = b.bindCondition(w.s, q.On, "JOIN/ON"); err != nil {
 		return nil, err
 	}
 	m.join = &logical.Join{Left: source, Right: w.scan, On: logical.Conjuncts(nil, m.on)}
@@ -131,7 +131,7 @@ func (b *binder) mergeJoin(q *ast.Merge) (*merging, error) {
 
 // mergeChoice returns an expression for the number of the WHEN clause that acts on a row. It is
 // NULL if no clause does.
-func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, error) {
+func (b *binder) mergeChoice(m *mergeState, whens []ast.MergeWhen) (expr.Expr, error) {
 	nothing := &expr.Const{Typ: int4Type}
 	// These maps are keyed by whether the row is matched.
 	scopes := map[bool]*scope{true: m.s, false: m.source}
@@ -147,7 +147,7 @@ func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, erro
 		if closed[w.Matched] = w.Cond == nil; w.Cond != nil {
 			var err error
 			scopes[w.Matched].clause = clauseMergeWhen
-			if when.Cond, err = b.condition(scopes[w.Matched], w.Cond, "WHEN"); err != nil {
+			if when.Cond, err = b.bindCondition(scopes[w.Matched], w.Cond, "WHEN"); err != nil {
 				return nil, err
 			}
 		}
@@ -166,7 +166,7 @@ func (b *binder) mergeChoice(m *merging, whens []ast.MergeWhen) (expr.Expr, erro
 }
 
 // mergeAction sets the root of p to the write that a WHEN clause performs on the rows of m.in.
-func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWhen) error {
+func (b *binder) mergeAction(p *physical.Prepared, m *mergeState, when *ast.MergeWhen) error {
 	lo := b.opt.NewLowerer(p)
 	switch when.Action {
 	case ast.MergeDelete:
@@ -180,12 +180,12 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWh
 		return err
 	case ast.MergeUpdate:
 		m.s.clause = clauseUpdate
-		set, err := b.assignments(m.s, m.coll, when.Set, m.item)
+		set, err := b.bindAssignments(m.s, m.coll, when.Set, m.item)
 		if err != nil {
 			return err
 		}
 		b.needToAssign(m.coll, when.Set)
-		return b.rewrite(p, lo, m.written, set, nil)
+		return b.planRewrite(p, lo, m.writeState, set, nil)
 	}
 	ins := &insertion{stmt: &ast.Insert{Columns: when.Columns, Overriding: when.Overriding}, coll: m.coll, input: map[uint32]int{}, in: m.in}
 	if err := b.insertColumns(ins); err != nil {
@@ -197,9 +197,9 @@ func (b *binder) mergeAction(p *physical.Prepared, m *merging, when *ast.MergeWh
 		}
 	}
 	b.needToInsert(ins)
-	maker, err := b.maker(m.coll, ins.input)
+	maker, err := b.newRowMaker(m.coll, ins.input)
 	if err == nil {
-		err = b.checkNew(lo, m.secured, maker, false)
+		err = b.applyInsertPolicies(lo, m.secured, maker, false)
 	}
 	if err != nil {
 		return err

@@ -17,30 +17,30 @@ import (
 // The binder records required privileges as it resolves names, so that they do not depend on how
 // the optimizer transforms the plan.
 
-// use returns a RelationUse for a reference to c at the current point of binding. It returns nil if
+// newRelationUse returns a RelationUse for a reference to c at the current point of binding. It returns nil if
 // c is nil.
-func (b *binder) use(c *catalog.Collection) *logical.RelationUse {
+func (b *binder) newRelationUse(c *catalog.Collection) *logical.RelationUse {
 	if c == nil {
 		return nil
 	}
 	return &logical.RelationUse{Relation: c, As: b.as, Within: b.within}
 }
 
-// readBy makes references to the item's columns require the SELECT privilege on u. If u is nil,
+// requireSelectOn makes references to the item's columns require the SELECT privilege on u. If u is nil,
 // they require no privilege.
-func (it *scopeItem) readBy(u *logical.RelationUse) {
+func (it *scopeItem) requireSelectOn(u *logical.RelationUse) {
 	for i := range it.cols {
 		it.cols[i].use = u
 	}
 }
 
-// need records that the statement requires a privilege on the given columns of u, or on any column
+// requirePrivilege records that the statement requires a privilege on the given columns of u, or on any column
 // if none are given. A privilege of 0 means ownership. u may be nil.
-func (b *binder) need(u *logical.RelationUse, privilege catalog.Privileges, columns ...uint32) {
+func (b *binder) requirePrivilege(u *logical.RelationUse, privilege catalog.Privileges, columns ...uint32) {
 	if u == nil {
 		return
 	}
-	n := b.noted(plan.Need{As: u.As, Privileges: privilege, Table: plan.Table{ID: u.Relation.ID, Version: u.Relation.Version}})
+	n := b.findOrAddNeed(plan.Need{As: u.As, Privileges: privilege, Table: plan.Table{ID: u.Relation.ID, Version: u.Relation.Version}})
 	n.AnyColumn = privilege&(catalog.SelectRight|catalog.InsertRight|catalog.UpdateRight) != 0
 	if u.Relation.RowSecurity && b.Rights != nil {
 		n.Policies, b.security.Rights = b.Rights.Choice(b.Rights.Role(cmp.Or(u.As, b.User)), u.Relation), b.Rights
@@ -52,9 +52,9 @@ func (b *binder) need(u *logical.RelationUse, privilege catalog.Privileges, colu
 	}
 }
 
-// noted returns the statement's entry for the object, privilege and role of n. It adds n if there
+// findOrAddNeed returns the statement's entry for the object, privilege and role of n. It adds n if there
 // is no such entry.
-func (b *binder) noted(n plan.Need) *plan.Need {
+func (b *binder) findOrAddNeed(n plan.Need) *plan.Need {
 	for i := len(b.needs) - 1; i >= 0; i-- {
 		if o := &b.needs[i]; o.Table == n.Table && o.Function == n.Function && o.Privileges == n.Privileges && o.As == n.As && o.Schema == n.Schema {
 			return o
@@ -67,8 +67,8 @@ func (b *binder) noted(n plan.Need) *plan.Need {
 	return &b.needs[len(b.needs)-1]
 }
 
-// needless discards all required privileges except the first n.
-func (b *binder) needless(n int) { b.needs = b.needs[:n] }
+// discardNeedsAfter discards all required privileges except the first n.
+func (b *binder) discardNeedsAfter(n int) { b.needs = b.needs[:n] }
 
 // needSchema requires the USAGE privilege on a schema that qualifies a name. It fails at once, so
 // that the role does not learn what the schema contains. Names in a view are exempt because they
@@ -77,7 +77,7 @@ func (b *binder) needSchema(name string, offset int) error {
 	if b.inViews > 0 || name == "" || b.unseen != nil && b.unseen.Schema == name && offset < 0 {
 		return nil
 	}
-	n := b.noted(plan.Need{Privileges: catalog.UsageRight, Schema: name})
+	n := b.findOrAddNeed(plan.Need{Privileges: catalog.UsageRight, Schema: name})
 	if b.Rights != nil && !b.Rights.MayUse(b.Snapshot, b.Rights.Role(b.User), name) {
 		return b.at(security.Refusal(b.Snapshot, n), offset)
 	}
@@ -96,7 +96,7 @@ func (b *binder) needVirtual(v physical.VirtualTable) error {
 // needFunction requires the EXECUTE privilege on a function. It always applies to the role that
 // runs the statement, even within a view.
 func (b *binder) needFunction(id expr.FuncID) {
-	b.noted(plan.Need{Privileges: catalog.ExecuteRight, Function: catalog.ID(id)})
+	b.findOrAddNeed(plan.Need{Privileges: catalog.ExecuteRight, Function: catalog.ID(id)})
 }
 
 // needCalls requires the EXECUTE privilege on the functions that a stored expression calls.
@@ -164,18 +164,18 @@ func evaluatedBy(c *catalog.Change) (all [][]byte) {
 // the statement uses. For a write through views, it requires the privilege on the corresponding
 // columns of each view and of the base table.
 func (b *binder) needToWrite(c *catalog.Collection, privilege catalog.Privileges, columns []*catalog.Column) {
-	t, ids := b.through[c], make([]uint32, len(columns))
+	t, ids := b.viewChains[c], make([]uint32, len(columns))
 	for i, col := range columns {
 		if ids[i] = col.ID; t != nil {
 			ids[i] = t.views[0].ColumnNamed(col.Name).ID
 		}
 	}
 	if t == nil {
-		b.need(b.use(c), privilege, ids...)
+		b.requirePrivilege(b.newRelationUse(c), privilege, ids...)
 		return
 	}
 	for _, u := range t.uses {
-		b.need(u, privilege, ids...)
+		b.requirePrivilege(u, privilege, ids...)
 		for i := 0; u.Relation.View != nil && i < len(ids); i++ {
 			ids[i] = u.Relation.View.Base[ids[i]-1]
 		}
@@ -188,7 +188,7 @@ func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 	var columns []*catalog.Column
 	for i := range list {
 		for _, t := range list[i].Columns {
-			col := b.face(c).ColumnNamed(t.Name)
+			col := b.visibleTarget(c).ColumnNamed(t.Name)
 			if col == nil {
 				col = c.ColumnNamed("doc")
 			}
@@ -196,7 +196,7 @@ func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 				continue
 			}
 			if columns = append(columns, col); len(t.Path) == 0 && col.Name == t.Name { // a partial assignment keeps old data, which errors must not show
-				b.give(c, col)
+				b.markGiven(c, col)
 			}
 		}
 	}
@@ -226,15 +226,15 @@ func (b *binder) needToInsert(ins *insertion) {
 			given = append(given, c.ColumnNamed("doc"))
 		}
 	}
-	b.give(c, given...)
+	b.markGiven(c, given...)
 	if b.needToWrite(c, catalog.InsertRight, given); ins.stmt.Upsert {
 		b.needToWrite(c, catalog.UpdateRight, replaced)
 	}
 }
 
-// give adds columns to Prepared.Given. It skips generated columns, whose values always come from
+// markGiven adds columns to Prepared.Given. It skips generated columns, whose values always come from
 // other columns.
-func (b *binder) give(c *catalog.Collection, columns ...*catalog.Column) {
+func (b *binder) markGiven(c *catalog.Collection, columns ...*catalog.Column) {
 	for _, col := range columns {
 		if col.Generated == nil {
 			b.given = append(b.given, catalog.ColumnRef{Collection: c.ID, Column: col.ID})
@@ -247,7 +247,7 @@ func (b *binder) give(c *catalog.Collection, columns ...*catalog.Column) {
 func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 	var columns []*catalog.Column
 	add := func(id uint32) {
-		if col := b.face(c).Column(id); col != nil && id != 0 {
+		if col := b.visibleTarget(c).Column(id); col != nil && id != 0 {
 			columns = append(columns, col)
 		}
 	}
@@ -277,9 +277,9 @@ func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 func (b *binder) needToTruncate(tables []*catalog.Collection) {
 	for _, c := range tables {
 		if b.Tidying {
-			b.need(&logical.RelationUse{Relation: c, As: viewdef.Owner(b.Snapshot, c)}, 0)
+			b.requirePrivilege(&logical.RelationUse{Relation: c, As: viewdef.Owner(b.Snapshot, c)}, 0)
 		} else {
-			b.need(b.use(c), catalog.TruncateRight)
+			b.requirePrivilege(b.newRelationUse(c), catalog.TruncateRight)
 		}
 	}
 }

@@ -18,8 +18,8 @@ type parts struct {
 // partsShape is the shape of every statement that has several writes.
 var partsShape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true, Parts: true}
 
-// outermost returns the scope of a statement, or of a part of one.
-func (b *binder) outermost() *scope {
+// outermostScope returns the scope of a statement, or of a part of one.
+func (b *binder) outermostScope() *scope {
 	if b.parts == nil {
 		return &scope{}
 	}
@@ -52,7 +52,7 @@ func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 		return b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is not allowed in a statement that writes")
 	}
 	b.parts = &parts{p: p, with: withOf(stmt)}
-	if err := b.statement(p, stmt); err != nil {
+	if err := b.planStatement(p, stmt); err != nil {
 		return err
 	}
 	n := &physical.Parts{Main: p.Root, Query: query}
@@ -71,8 +71,8 @@ func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	return nil
 }
 
-// mayWrite returns an error if a data-modifying statement is not allowed in the WITH clause w.
-func (b *binder) mayWrite(w *ast.With, c *ast.CTE) error {
+// checkWriteInWith returns an error if a data-modifying statement is not allowed in the WITH clause w.
+func (b *binder) checkWriteInWith(w *ast.With, c *ast.CTE) error {
 	if _, ok := c.Stmt.(*ast.Merge); ok {
 		return b.unsupported(c.Pos(), "MERGE not supported in WITH query")
 	}
@@ -86,7 +86,7 @@ func (b *binder) mayWrite(w *ast.With, c *ast.CTE) error {
 func (b *binder) writeCTE(c *withQuery) error {
 	p, around := b.parts.p, b.parts.ctes
 	b.parts.ctes = c.ctes
-	err := b.statement(p, c.write)
+	err := b.planStatement(p, c.write)
 	if b.parts.ctes = around; err != nil {
 		return err
 	}
@@ -94,12 +94,12 @@ func (b *binder) writeCTE(c *withQuery) error {
 	for _, col := range p.Columns {
 		out = append(out, b.opt.NewColumn(col.Name, col.Type))
 	}
-	c.Rel, c.Number = &logical.WorkRead{Out: out}, part(p) // a placeholder that supplies the columns and is never lowered
+	c.Rel, c.Number = &logical.WorkRead{Out: out}, moveRootToCTE(p) // a placeholder that supplies the columns and is never lowered
 	return nil
 }
 
-// part moves the current root of p into a new CTE, and returns the number of that CTE.
-func part(p *physical.Prepared) int {
+// moveRootToCTE moves the current root of p into a new CTE, and returns the number of that CTE.
+func moveRootToCTE(p *physical.Prepared) int {
 	p.CTEs, p.Root, p.Columns = append(p.CTEs, p.Root), nil, nil
 	return len(p.CTEs) - 1
 }

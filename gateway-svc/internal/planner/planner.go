@@ -91,7 +91,7 @@ func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*phy
 	if c.Estimates {
 		p.Estimates = map[physical.Node]physical.Estimate{}
 	}
-	if err := b.statement(p, stmt); err != nil {
+	if err := b.planStatement(p, stmt); err != nil {
 		for _, t := range b.tables { // a locked table may look different once it is usable, so report the lock instead
 			if held := c.Snapshot.Held(t.ID, false); held != nil {
 				return nil, held
@@ -99,11 +99,11 @@ func Plan(c *Context, text string, stmt ast.Stmt, paramTypes []value.Type) (*phy
 		}
 		return nil, err
 	}
-	return b.done(p)
+	return b.finishPlan(p)
 }
 
-// done completes p with the information that the binder has collected.
-func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
+// finishPlan completes p with the information that the binder has collected.
+func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 	for i, t := range b.params {
 		if t.Kind == value.Null {
 			return nil, dberr.New(dberr.IndeterminateDatatype, "could not determine data type of parameter $%d", i+1)
@@ -134,11 +134,11 @@ func (b *binder) done(p *physical.Prepared) (*physical.Prepared, error) {
 // planSelect plans a query.
 func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 	s := &scope{}
-	r, err := b.query(s, q, nil)
+	r, err := b.bindQuery(s, q, nil)
 	if err != nil {
 		return err
 	}
-	if err := b.yield(p, r); err != nil {
+	if err := b.planResult(p, r); err != nil {
 		return err
 	}
 	if q.AsOf != nil {
@@ -149,15 +149,15 @@ func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 				}
 			}
 		}
-		if p.AsOf, err = b.asOf(q.AsOf); err != nil {
+		if p.AsOf, err = b.bindAsOf(q.AsOf); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// yield makes p a plan that returns the rows of r.
-func (b *binder) yield(p *physical.Prepared, r logical.Rel) (err error) {
+// planResult makes p a plan that returns the rows of r.
+func (b *binder) planResult(p *physical.Prepared, r logical.Rel) (err error) {
 	p.Command, p.Counted = "SELECT", true
 	lo := b.opt.NewLowerer(p)
 	if p.Root, err = lo.LowerRoot(r); err != nil {
@@ -181,7 +181,7 @@ func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*p
 		if err != nil {
 			return nil, err
 		}
-		if t := x.Type(); !undecided(t) && !expr.CanCast(t, types[i], expr.Assignment) {
+		if t := x.Type(); !isUntyped(t) && !expr.CanCast(t, types[i], expr.Assignment) {
 			return nil, b.errorf(start(a), dberr.DatatypeMismatch, "parameter $%d of type %s cannot be coerced to the expected type %s",
 				i+1, value.FormatType(t), value.FormatType(types[i])).WithHint("You will need to rewrite or cast the expression.")
 		}
@@ -191,10 +191,10 @@ func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*p
 		row.Exprs, row.Out = append(row.Exprs, x), append(row.Out, b.opt.NewColumn("", types[i]))
 	}
 	p := &physical.Prepared{}
-	if err := b.yield(p, row); err != nil {
+	if err := b.planResult(p, row); err != nil {
 		return nil, err
 	}
-	return b.done(p)
+	return b.finishPlan(p)
 }
 
 func count(n int) physical.Count {

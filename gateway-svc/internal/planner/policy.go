@@ -18,17 +18,17 @@ import (
 // policies. The scan's other conditions may be used to find rows by key, because that evaluates
 // nothing on any row. As filters, they run after the policy unless they cannot fail.
 
-// secured is a table whose row policies apply to the role that uses it. A nil *secured means that
+// tablePolicies is a table whose row policies apply to the role that uses it. A nil *secured means that
 // no policies apply.
-type secured struct {
+type tablePolicies struct {
 	table    *catalog.Collection
 	as       string            // see plan.Need.As
 	policies []*catalog.Policy // the policies that apply to the role
 }
 
-// secured returns the row policies of a table that apply to the role as, or to the current user if
+// applicablePolicies returns the row policies of a table that apply to the role as, or to the current user if
 // as is empty. It returns nil if row security does not apply.
-func (b *binder) secured(c *catalog.Collection, as string) (*secured, error) {
+func (b *binder) applicablePolicies(c *catalog.Collection, as string) (*tablePolicies, error) {
 	if !c.RowSecurity || b.defining != nil {
 		return nil, nil
 	}
@@ -46,7 +46,7 @@ func (b *binder) secured(c *catalog.Collection, as string) (*secured, error) {
 		return nil, e
 	}
 	b.security.Binding = true
-	t := &secured{table: c, as: as}
+	t := &tablePolicies{table: c, as: as}
 	for i := range all {
 		if security.AppliesTo(&all[i], role) {
 			t.policies = append(t.policies, &all[i])
@@ -70,7 +70,7 @@ type policyCond struct {
 
 // policyConds returns the conditions that the policies for a command impose on row, which has the
 // table's columns.
-func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clauseOf, row []logical.Column) ([]policyCond, error) {
+func (b *binder) policyConds(t *tablePolicies, command catalog.Privileges, clause clauseOf, row []logical.Column) ([]policyCond, error) {
 	conds := make([]policyCond, 1)
 	var permissive []expr.Expr
 	for _, p := range t.policies {
@@ -99,7 +99,7 @@ func (b *binder) policyConds(t *secured, command catalog.Privileges, clause clau
 
 // policyExpr binds a stored policy condition over a row. References to the row's columns require no
 // privilege. Subqueries are checked against the role that the policy applies to.
-func (b *binder) policyExpr(t *secured, cond *catalog.View, row []logical.Column) (x expr.Expr, err error) {
+func (b *binder) policyExpr(t *tablePolicies, cond *catalog.View, row []logical.Column) (x expr.Expr, err error) {
 	if len(cond.Sources) > 1 {
 		if slices.Contains(b.inPolicies, t.table.ID) {
 			return nil, b.errorf(-1, dberr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.table.Name)
@@ -110,10 +110,10 @@ func (b *binder) policyExpr(t *secured, cond *catalog.View, row []logical.Column
 	err = b.inView(viewdef.OfPolicy(t.table, cond), func(q *ast.Select) error {
 		b.as = t.as
 		it := rowItem(t.table, t.table.Name, row)
-		if err := b.alias(it, &q.From[0].(*ast.Table).Alias, it.name); err != nil {
+		if err := b.applyAlias(it, &q.From[0].(*ast.Table).Alias, it.name); err != nil {
 			return err
 		}
-		x, err = b.condition(&scope{items: []*scopeItem{it}, clause: clausePolicy}, q.Where, "POLICY")
+		x, err = b.bindCondition(&scope{items: []*scopeItem{it}, clause: clausePolicy}, q.Where, "POLICY")
 		return err
 	})
 	return x, err
@@ -128,8 +128,8 @@ func rowItem(c *catalog.Collection, name string, row []logical.Column) *scopeIte
 	return it
 }
 
-// restrict limits a scan to the rows that the policies for all the given commands allow.
-func (b *binder) restrict(r *logical.Scan, t *secured, commands ...catalog.Privileges) error {
+// restrictScan limits a scan to the rows that the policies for all the given commands allow.
+func (b *binder) restrictScan(r *logical.Scan, t *tablePolicies, commands ...catalog.Privileges) error {
 	for i := 0; t != nil && i < len(commands); i++ {
 		if i > 0 && !slices.ContainsFunc(t.policies, func(p *catalog.Policy) bool { return p.Command != 0 }) {
 			break // all policies are FOR ALL, so every command has the same conditions
@@ -154,6 +154,6 @@ func (b *binder) restrictRead(r *logical.Scan, command catalog.Privileges) error
 	if !r.Collection.RowSecurity {
 		return nil
 	}
-	t, err := b.secured(r.Collection, r.Use.As)
-	return cmp.Or(err, b.restrict(r, t, command))
+	t, err := b.applicablePolicies(r.Collection, r.Use.As)
+	return cmp.Or(err, b.restrictScan(r, t, command))
 }

@@ -19,16 +19,16 @@ import (
 )
 
 // securedTarget returns the row policies that apply to the target table of a write.
-func (b *binder) securedTarget(c *catalog.Collection) (*secured, error) {
-	if t := b.through[c]; t != nil {
-		return b.secured(c, t.uses[len(t.views)].As)
+func (b *binder) securedTarget(c *catalog.Collection) (*tablePolicies, error) {
+	if t := b.viewChains[c]; t != nil {
+		return b.applicablePolicies(c, t.uses[len(t.views)].As)
 	}
-	return b.secured(c, b.as)
+	return b.applicablePolicies(c, b.as)
 }
 
-// commands returns the commands whose policies apply to a write. If the statement also reads the
+// policyCommandsFor returns the commands whose policies apply to a write. If the statement also reads the
 // rows, that includes SELECT.
-func commands(write catalog.Privileges, reads bool) []catalog.Privileges {
+func policyCommandsFor(write catalog.Privileges, reads bool) []catalog.Privileges {
 	if reads {
 		return []catalog.Privileges{write, catalog.SelectRight}
 	}
@@ -45,9 +45,9 @@ const (
 	targetRow   violation = "target row violates row-level security policy%s (USING expression)"
 )
 
-// demand returns a condition that is true if a row satisfies the policies for the given commands,
+// policyCheck returns a condition that is true if a row satisfies the policies for the given commands,
 // and raises an error otherwise.
-func (b *binder) demand(t *secured, v violation, row []logical.Column, commands ...catalog.Privileges) (expr.Expr, error) {
+func (b *binder) policyCheck(t *tablePolicies, v violation, row []logical.Column, commands ...catalog.Privileges) (expr.Expr, error) {
 	var all []expr.Expr
 	for _, command := range commands {
 		clause := using
@@ -71,7 +71,7 @@ func (b *binder) demand(t *secured, v violation, row []logical.Column, commands 
 // returnsRow reports whether a RETURNING list, bound in s, refers to a column of row.
 func (b *binder) returnsRow(s scope, list []ast.Target, row []logical.Column) (bool, error) {
 	s.clause = clauseReturning
-	targets, err := b.targets(&s, list)
+	targets, err := b.bindTargets(&s, list)
 	var own logical.ColumnSet
 	own.AddColumns(row)
 	return slices.ContainsFunc(targets, func(t target) bool { return b.opt.UsesAny(t.x, own) }), err
@@ -79,7 +79,7 @@ func (b *binder) returnsRow(s scope, list []ast.Target, row []logical.Column) (b
 
 // secureWrite applies row policies to an UPDATE or DELETE. It is called after everything except
 // RETURNING is bound.
-func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assignment, returning []ast.Target) error {
+func (b *binder) secureWrite(w *writeState, command catalog.Privileges, set []assignment, returning []ast.Target) error {
 	t, err := b.securedTarget(w.coll)
 	if t == nil {
 		return err
@@ -90,36 +90,36 @@ func (b *binder) secureWrite(w *written, command catalog.Privileges, set []assig
 	}
 	own := logical.ColumnsOf(w.scan)
 	reads = reads || w.where != nil && b.opt.UsesAny(w.where, own) || slices.ContainsFunc(set, func(a assignment) bool { return b.opt.UsesAny(a.x, own) })
-	if err := b.restrict(w.scan, t, commands(command, reads)...); err != nil || command == catalog.DeleteRight {
+	if err := b.restrictScan(w.scan, t, policyCommandsFor(command, reads)...); err != nil || command == catalog.DeleteRight {
 		return err
 	}
-	w.check, err = b.demand(t, newRow, w.scan.Out, commands(command, reads)...)
+	w.check, err = b.policyCheck(t, newRow, w.scan.Out, policyCommandsFor(command, reads)...)
 	return err
 }
 
 // secureMerge applies row policies to one WHEN clause of MERGE. own is the condition that selects
 // the rows of this clause. The returned condition also raises an error for a selected row that may
 // not be changed.
-func (b *binder) secureMerge(m *merging, action ast.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
+func (b *binder) secureMerge(m *mergeState, action ast.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
 	command := catalog.DeleteRight
 	switch {
 	case m.secured == nil || action == ast.MergeInsert:
 		return own, nil
 	case action == ast.MergeUpdate:
 		command = catalog.UpdateRight
-		if m.check, err = b.demand(m.secured, newRow, m.scan.Out, command, catalog.SelectRight); err != nil {
+		if m.check, err = b.policyCheck(m.secured, newRow, m.scan.Out, command, catalog.SelectRight); err != nil {
 			return nil, err
 		}
 	}
-	allowed, err := b.demand(m.secured, targetRow, m.scan.Out, command)
+	allowed, err := b.policyCheck(m.secured, targetRow, m.scan.Out, command)
 	if err != nil {
 		return nil, err
 	}
 	return optimize.OnlyIf(own, allowed, optimize.FalseConst), nil
 }
 
-// madeAs returns the layout of a RowMaker's rows in terms of the column IDs of row.
-func madeAs(m *physical.RowMaker, row []logical.Column) optimize.Layout {
+// makerLayout returns the layout of a RowMaker's rows in terms of the column IDs of row.
+func makerLayout(m *physical.RowMaker, row []logical.Column) optimize.Layout {
 	cols := make(optimize.Layout, len(m.IDs))
 	for i, attr := range m.IDs {
 		cols[i] = -1
@@ -130,28 +130,28 @@ func madeAs(m *physical.RowMaker, row []logical.Column) optimize.Layout {
 	return cols
 }
 
-// overRows compiles x, a condition on the columns of row, for evaluation over the rows of a
+// compileRowCheck compiles x, a condition on the columns of row, for evaluation over the rows of a
 // RowMaker. x may be nil.
-func overRows(lo *optimize.Lowerer, m *physical.RowMaker, x expr.Expr, row []logical.Column) (*exec.Compiled, error) {
+func compileRowCheck(lo *optimize.Lowerer, m *physical.RowMaker, x expr.Expr, row []logical.Column) (*exec.Compiled, error) {
 	if x == nil {
 		return nil, nil
 	}
 	if logical.HasSubquery(x) {
 		lo.Plan.Shape = partsShape // so that the subquery does not see the statement's own writes
 	}
-	c, _, err := lo.Compile(x, madeAs(m, row))
+	c, _, err := lo.Compile(x, makerLayout(m, row))
 	return c, err
 }
 
-// checkNew makes a RowMaker reject the rows that the INSERT policies do not allow.
-func (b *binder) checkNew(lo *optimize.Lowerer, t *secured, m *physical.RowMaker, reads bool) error {
+// applyInsertPolicies makes a RowMaker reject the rows that the INSERT policies do not allow.
+func (b *binder) applyInsertPolicies(lo *optimize.Lowerer, t *tablePolicies, m *physical.RowMaker, reads bool) error {
 	if t == nil {
 		return nil
 	}
-	row := b.scan(t.table).Out
-	x, err := b.demand(t, newRow, row, commands(catalog.InsertRight, reads)...)
+	row := b.newScan(t.table).Out
+	x, err := b.policyCheck(t, newRow, row, policyCommandsFor(catalog.InsertRight, reads)...)
 	if err == nil {
-		m.Policy, err = overRows(lo, m, x, row)
+		m.Policy, err = compileRowCheck(lo, m, x, row)
 	}
 	return err
 }
@@ -161,24 +161,24 @@ func (b *binder) checkNew(lo *optimize.Lowerer, t *secured, m *physical.RowMaker
 func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *insertion, ctes *cteScope) error {
 	q := ins.stmt
 	t, err := b.securedTarget(ins.coll)
-	if err != nil || t == nil && (b.through[ins.coll] == nil || !updatesOnConflict(n)) {
+	if err != nil || t == nil && (b.viewChains[ins.coll] == nil || !updatesOnConflict(n)) {
 		return err
 	}
-	row := b.scan(ins.coll).Out
+	row := b.newScan(ins.coll).Out
 	it := rowItem(ins.coll, insertedAs(q), row)
-	shown, err := b.seenThrough(ins.coll, it)
+	shown, err := b.exposeViewColumns(ins.coll, it)
 	if err != nil {
 		return err
 	}
 	if t == nil {
-		return b.secureConflict(lo, n, b.through[ins.coll].demandVisible(nil, shown), nil, madeAs(n.Maker, row))
+		return b.secureConflict(lo, n, b.viewChains[ins.coll].demandVisible(nil, shown), nil, makerLayout(n.Maker, row))
 	}
 	reads, err := b.returnsRow(scope{items: []*scopeItem{it}, ctes: ctes}, q.Returning, row)
 	if err != nil {
 		return err
 	}
 	reads = reads || q.OnConflict != nil && (len(q.OnConflict.Columns) > 0 || q.OnConflict.Constraint != "")
-	if err := b.checkNew(lo, t, n.Maker, reads); err != nil {
+	if err := b.applyInsertPolicies(lo, t, n.Maker, reads); err != nil {
 		return err
 	}
 	if n.Overwrite && t.table.Engine.Has(catalog.Updates) {
@@ -187,20 +187,20 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	if !(n.Overwrite && t.table.Engine.Lacks(catalog.RowLocks)) && !updatesOnConflict(n) {
 		return nil
 	}
-	old, err := b.demand(t, conflictRow, row, commands(catalog.UpdateRight, reads)...)
+	old, err := b.policyCheck(t, conflictRow, row, policyCommandsFor(catalog.UpdateRight, reads)...)
 	if err != nil {
 		return err
 	}
-	changed, err := b.demand(t, newRow, row, commands(catalog.UpdateRight, reads)...)
+	changed, err := b.policyCheck(t, newRow, row, policyCommandsFor(catalog.UpdateRight, reads)...)
 	if err != nil {
 		return err
 	}
 	if n.Conflict != nil {
-		return b.secureConflict(lo, n, b.through[ins.coll].demandVisible(old, shown), changed, madeAs(n.Maker, row))
+		return b.secureConflict(lo, n, b.viewChains[ins.coll].demandVisible(old, shown), changed, makerLayout(n.Maker, row))
 	}
 	lo.Plan.Shape = physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true} // The engine locks and reads each row first.
-	if n.Replaced, err = overRows(lo, n.Maker, old, row); err == nil {
-		n.Replacing, err = overRows(lo, n.Maker, changed, row)
+	if n.Replaced, err = compileRowCheck(lo, n.Maker, old, row); err == nil {
+		n.Replacing, err = compileRowCheck(lo, n.Maker, changed, row)
 	}
 	return err
 }

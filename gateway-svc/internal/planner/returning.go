@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// from holds the items, other than the target table, that RETURNING may refer to.
-type from struct {
+// returningSources holds the items, other than the target table, that RETURNING may refer to.
+type returningSources struct {
 	items []*scopeItem
 	cols  []logical.Column
 }
@@ -23,22 +23,22 @@ func (b *binder) fromColumns(items []*scopeItem) []logical.Column {
 	for _, it := range items {
 		for i := range it.cols {
 			if it.cols[i].merged == nil {
-				out = append(out, it.cols[i].relCol())
+				out = append(out, it.cols[i].logicalColumn())
 			}
 		}
-		if it.side != nil && !told[it.side] && b.neverNull(it) == nil {
+		if it.side != nil && !told[it.side] && b.keyColumnOf(it) == nil {
 			told[it.side] = true
-			out = append(out, *b.presence(it.side))
+			out = append(out, *b.presenceColumn(it.side))
 		}
 	}
 	return out
 }
 
-// returning adds the projection for RETURNING on top of the plan's root. The root returns all
+// bindReturning adds the projection for RETURNING on top of the plan's root. The root returns all
 // columns of m, followed by the columns of more.
-func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *from, lo *optimize.Lowerer) error {
+func (b *binder) bindReturning(p *physical.Prepared, list []ast.Target, c *catalog.Collection, m *physical.RowMaker, name string, ctes *cteScope, more *returningSources, lo *optimize.Lowerer) error {
 	var cols optimize.Layout
-	it := &scopeItem{name: name, schema: c.Schema, rels: true, plain: true}
+	it := &scopeItem{name: name, schema: c.Schema, byQualifiedName: true, byBareName: true}
 	for i := range m.Columns {
 		col := m.Columns[i].Column
 		rc := b.opt.NewColumn(col.Name, col.Type)
@@ -60,10 +60,10 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 			cols = append(cols, rc.ID)
 		}
 	}
-	if err := b.checkThrough(lo, p, c, m, it, cols); err != nil || len(list) == 0 {
+	if err := b.addCheckOptions(lo, p, c, m, it, cols); err != nil || len(list) == 0 {
 		return err
 	}
-	targets, err := b.targets(s, list)
+	targets, err := b.bindTargets(s, list)
 	if err != nil {
 		return err
 	}
@@ -72,12 +72,12 @@ func (b *binder) returning(p *physical.Prepared, list []ast.Target, c *catalog.C
 	plain := true // no expression can fail
 	for i := range targets {
 		t := &targets[i]
-		if t.x, err = b.known(t.x, t.offset); err != nil {
+		if t.x, err = b.defaultToText(t.x, t.offset); err != nil {
 			return err
 		}
 		rc := b.opt.NewColumn(t.name, t.x.Type())
 		if col, ok := t.x.(*expr.Column); ok {
-			rc.Table, rc.Attr = b.origin(s, col.Index)
+			rc.Table, rc.Attr = b.columnOrigin(s, col.Index)
 		}
 		x, err := lo.LowerExpr(t.x, cols)
 		if err != nil {

@@ -15,11 +15,11 @@ import (
 // writable reports whether writes must store a value for the column.
 func writable(c *catalog.Column) bool { return c.State != catalog.DeleteOnly }
 
-// maker returns a RowMaker for a collection. input maps column IDs to positions in the input rows.
+// newRowMaker returns a RowMaker for a collection. input maps column IDs to positions in the input rows.
 // Columns that are not in input get their defaults.
-func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.RowMaker, error) {
+func (b *binder) newRowMaker(c *catalog.Collection, input map[uint32]int) (*physical.RowMaker, error) {
 	if input == nil { // the maker only describes rows, so defaults and checks need no privileges
-		defer b.needless(len(b.needs))
+		defer b.discardNeedsAfter(len(b.needs))
 	}
 	m := &physical.RowMaker{Coll: c}
 	pos := map[int]int{}
@@ -53,14 +53,14 @@ func (b *binder) maker(c *catalog.Collection, input map[uint32]int) (*physical.R
 		if col.Generated == nil {
 			continue
 		}
-		g, err := b.storedOver(col.Generated, pos)
+		g, err := b.compileStored(col.Generated, pos)
 		if err != nil {
 			return nil, err
 		}
 		m.Columns[i].Input, m.Columns[i].Generated = -1, g
 	}
 	for i := range c.Checks {
-		k, err := b.storedOver(&c.Checks[i].Expr, pos)
+		k, err := b.compileStored(&c.Checks[i].Expr, pos)
 		if err != nil {
 			return nil, err
 		}
@@ -75,17 +75,17 @@ func (b *binder) guardRows(m *physical.RowMaker, i int) error {
 	if col.Domain == 0 && col.Type.Kind != value.Record && col.Type.Elem != value.Record {
 		return nil
 	}
-	x, err := b.guarded(col, &expr.Column{Index: i, Typ: col.Type})
+	x, err := b.withDomainChecks(col, &expr.Column{Index: i, Typ: col.Type})
 	if err != nil {
 		return err
 	}
-	k, err := exec.Compile(passes(x))
+	k, err := exec.Compile(evalAsTrue(x))
 	m.Checks = append(m.Checks, physical.Check{Expr: k})
 	return err
 }
 
-// storedOver compiles a stored expression. pos maps column IDs to positions in the row.
-func (b *binder) storedOver(s *catalog.Expr, pos map[int]int) (*exec.Compiled, error) {
+// compileStored compiles a stored expression. pos maps column IDs to positions in the row.
+func (b *binder) compileStored(s *catalog.Expr, pos map[int]int) (*exec.Compiled, error) {
 	e, err := decodeStored(s)
 	if err != nil {
 		return nil, err
@@ -103,14 +103,14 @@ func decodeStored(s *catalog.Expr) (expr.Expr, error) {
 	return e, nil
 }
 
-// assign converts a value to a column's type by the rules of assignment.
-func (b *binder) assign(col *catalog.Column, x expr.Expr, offset int) (expr.Expr, error) {
+// coerceForAssignment converts a value to a column's type by the rules of assignment.
+func (b *binder) coerceForAssignment(col *catalog.Column, x expr.Expr, offset int) (expr.Expr, error) {
 	t := x.Type()
 	if docPath(x) != nil {
 		x = b.docAs(x, col.Type)
 		t = x.Type()
 	}
-	if !undecided(t) && t.Bare() != col.Type.Bare() && !expr.CanCast(t, col.Type, expr.Assignment) {
+	if !isUntyped(t) && t.Bare() != col.Type.Bare() && !expr.CanCast(t, col.Type, expr.Assignment) {
 		return nil, b.errorf(offset, dberr.DatatypeMismatch, "column \"%s\" is of type %s but expression is of type %s", col.Name, value.FormatType(col.Type.Bare()), value.FormatType(t.Bare())).
 			WithHint("You will need to rewrite or cast the expression.")
 	}
@@ -136,7 +136,7 @@ func isDefault(e ast.Expr) bool {
 func (b *binder) defaultOf(col *catalog.Column) (expr.Expr, error) {
 	switch {
 	case col.Default == nil && col.Sequence != 0:
-		return b.drawn(col)
+		return b.nextvalDefault(col)
 	case col.Default == nil && b.domainDefault(col) != nil:
 		return b.storedDefault(b.domainDefault(col))
 	case col.Default == nil:

@@ -43,9 +43,9 @@ type scope struct {
 	ctes *cteScope
 }
 
-// without returns a copy of the scope in which set-returning calls are not allowed. The caller must
+// withoutSetCalls returns a copy of the scope in which set-returning calls are not allowed. The caller must
 // call done, which copies the correlated flag back to s.
-func (s *scope) without(construct string) (inner *scope, done func()) {
+func (s *scope) withoutSetCalls(construct string) (inner *scope, done func()) {
 	c := *s
 	if c.sets != nil {
 		c.sets, c.noSets = nil, construct
@@ -102,9 +102,9 @@ type scopeItem struct {
 	schema string // set for a table without an alias
 	table  string // the table's real name; empty if the item is not a table
 	cols   []scopeCol
-	// rels is set if qualified names can refer to the item, and plain is set if unqualified names
+	// byQualifiedName is set if qualified names can refer to the item, and plain is set if unqualified names
 	// can.
-	rels, plain bool
+	byQualifiedName, byBareName bool
 	// side is set if the item is on the nullable side of an outer join.
 	side *outerSide
 	// joined is set for a join with an alias. Its whole row is never NULL.
@@ -141,12 +141,12 @@ type scopeCol struct {
 	use *logical.RelationUse
 }
 
-func (c *scopeCol) relCol() logical.Column {
+func (c *scopeCol) logicalColumn() logical.Column {
 	return logical.Column{ID: c.id, Name: c.name, Type: c.typ, Table: c.table, Attr: c.attr}
 }
 
 func itemOf(name, schema string, cols []logical.Column) *scopeItem {
-	it := &scopeItem{name: name, schema: schema, rels: true, plain: true, cols: make([]scopeCol, len(cols))}
+	it := &scopeItem{name: name, schema: schema, byQualifiedName: true, byBareName: true, cols: make([]scopeCol, len(cols))}
 	for i, c := range cols {
 		it.cols[i] = scopeCol{name: c.Name, id: c.ID, typ: c.Type, table: c.Table, attr: c.Attr}
 	}
@@ -165,15 +165,15 @@ func (it *scopeItem) find(name string) (*scopeCol, int) {
 	return found, n
 }
 
-// column resolves an unqualified column name. It returns nil, and no error, if there is no such
+// resolveColumn resolves an unqualified column name. It returns nil, and no error, if there is no such
 // column.
-func (b *binder) column(s *scope, name string, offset int) (expr.Expr, error) {
+func (b *binder) resolveColumn(s *scope, name string, offset int) (expr.Expr, error) {
 	for level := s; level != nil; level = level.parent {
 		var found *scopeCol
 		var item *scopeItem
 		n := 0
 		for _, it := range level.items {
-			if !it.plain {
+			if !it.byBareName {
 				continue
 			}
 			c, k := it.find(name)
@@ -190,11 +190,11 @@ func (b *binder) column(s *scope, name string, offset int) (expr.Expr, error) {
 			return nil, b.errorf(offset, dberr.AmbiguousColumn, "column reference \"%s\" is ambiguous", name)
 		}
 		if n == 1 {
-			cross(s, level)
+			markCorrelated(s, level)
 			return b.colExpr(item, found, offset), nil
 		}
 		if e := b.docField(level, name, offset); e != nil {
-			cross(s, level)
+			markCorrelated(s, level)
 			return e, nil
 		}
 	}
@@ -205,7 +205,7 @@ func (b *binder) column(s *scope, name string, offset int) (expr.Expr, error) {
 func (b *binder) docField(level *scope, name string, offset int) expr.Expr {
 	var doc *scopeCol
 	for _, it := range level.items {
-		if it.plain && it.doc != nil {
+		if it.byBareName && it.doc != nil {
 			if doc != nil {
 				return nil
 			}
@@ -215,20 +215,20 @@ func (b *binder) docField(level *scope, name string, offset int) expr.Expr {
 	if doc == nil {
 		return nil
 	}
-	return b.fieldOf(b.refer(doc, "", offset), name, offset)
+	return b.fieldOf(b.newColumnRef(doc, "", offset), name, offset)
 }
 
 func (b *binder) colExpr(it *scopeItem, c *scopeCol, offset int) expr.Expr {
 	if c.merged != nil {
-		b.need(c.use, catalog.SelectRight, c.attr)
+		b.requirePrivilege(c.use, catalog.SelectRight, c.attr)
 		return c.merged
 	}
-	return b.refer(c, it.name, offset)
+	return b.newColumnRef(c, it.name, offset)
 }
 
-// cross marks as correlated each scope from the one that contains a column reference up to, but not
+// markCorrelated marks as correlated each scope from the one that contains a column reference up to, but not
 // including, the one that provides the column.
-func cross(from, to *scope) {
+func markCorrelated(from, to *scope) {
 	for s := from; s != to; s = s.parent {
 		s.correlated = true
 	}
@@ -239,12 +239,12 @@ func (b *binder) badLateral(it *scopeItem, offset int) error {
 		WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.")
 }
 
-// item finds a FROM item by name, and returns it with its scope. It returns nil if there is none.
-func (b *binder) item(s *scope, schema, name string, offset int) (*scopeItem, *scope, error) {
+// findItem finds a FROM item by name, and returns it with its scope. It returns nil if there is none.
+func (b *binder) findItem(s *scope, schema, name string, offset int) (*scopeItem, *scope, error) {
 	for level := s; level != nil; level = level.parent {
 		var found *scopeItem
 		for _, it := range level.items {
-			if !it.rels || it.name != name || schema != "" && it.schema != b.schemaOf(schema) {
+			if !it.byQualifiedName || it.name != name || schema != "" && it.schema != b.schemaOf(schema) {
 				continue
 			}
 			if it.lateralOnly && it.lateralBad {
@@ -262,9 +262,9 @@ func (b *binder) item(s *scope, schema, name string, offset int) (*scopeItem, *s
 	return nil, nil, nil
 }
 
-// qualified resolves table.column.
-func (b *binder) qualified(s *scope, schema, table, name string, offset int) (expr.Expr, error) {
-	it, level, err := b.item(s, schema, table, offset)
+// resolveQualified resolves table.column.
+func (b *binder) resolveQualified(s *scope, schema, table, name string, offset int) (expr.Expr, error) {
+	it, level, err := b.findItem(s, schema, table, offset)
 	if err != nil {
 		return nil, err
 	}
@@ -276,11 +276,11 @@ func (b *binder) qualified(s *scope, schema, table, name string, offset int) (ex
 	case n > 1:
 		return nil, b.errorf(offset, dberr.AmbiguousColumn, "column reference \"%s\" is ambiguous", name)
 	case n == 1:
-		cross(s, level)
+		markCorrelated(s, level)
 		return b.colExpr(it, c, offset), nil
 	case it.doc != nil:
-		cross(s, level)
-		return b.fieldOf(b.refer(it.doc, it.name, offset), name, offset), nil
+		markCorrelated(s, level)
+		return b.fieldOf(b.newColumnRef(it.doc, it.name, offset), name, offset), nil
 	}
 	return nil, nil
 }

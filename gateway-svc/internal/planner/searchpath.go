@@ -19,10 +19,10 @@ func (b *binder) schemaOf(written string) string {
 	return written
 }
 
-// searched returns the schemas in which to look for a name with the given qualifier, which may be
+// searchedSchemas returns the schemas in which to look for a name with the given qualifier, which may be
 // empty. The result includes schemas that do not exist, because a plan also depends on names that
 // were not found.
-func (b *binder) searched(qualifier string) []string {
+func (b *binder) searchedSchemas(qualifier string) []string {
 	if qualifier == "" {
 		return b.SearchPath
 	}
@@ -31,7 +31,7 @@ func (b *binder) searched(qualifier string) []string {
 
 // willFind reports whether the name n will resolve to the table c once c has been created.
 func (b *binder) willFind(n *ast.Name, c *catalog.Collection) bool {
-	schemas := b.searched(n.Schema)
+	schemas := b.searchedSchemas(n.Schema)
 	first := slices.IndexFunc(schemas, func(s string) bool { return s == c.Schema || b.lookupIn(s, n.Name) != nil })
 	return n.Name == c.Name && (first >= 0 && schemas[first] == c.Schema || n.Schema == "" && b.needsTemp)
 }
@@ -43,8 +43,8 @@ func (b *binder) hasSchema(name string) bool {
 
 func (b *binder) systemSchema(name string) bool { return b.Virtual != nil && b.Virtual.HasSchema(name) }
 
-// othersTemp reports whether schema is the temporary schema of another session.
-func (b *binder) othersTemp(schema string) bool {
+// isOtherSessionsTemp reports whether schema is the temporary schema of another session.
+func (b *binder) isOtherSessionsTemp(schema string) bool {
 	return catalog.IsTemp(schema) && schema != b.Temp.Name
 }
 
@@ -52,13 +52,13 @@ func (b *binder) noSchema(name string, offset int) error {
 	return b.errorf(offset, dberr.InvalidSchemaName, "schema \"%s\" does not exist", name)
 }
 
-// newName returns the schema for a new object, and checks the CREATE privilege on it.
-func (b *binder) newName(n *ast.Name) (string, error) {
+// schemaForNewObject returns the schema for a new object, and checks the CREATE privilege on it.
+func (b *binder) schemaForNewObject(n *ast.Name) (string, error) {
 	schema, err := b.creationSchema(n)
 	if err != nil {
 		return "", err
 	}
-	return schema, b.at(b.judge().MayCreateIn(schema), n.Pos())
+	return schema, b.at(b.authorizer().MayCreateIn(schema), n.Pos())
 }
 
 // creationSchema returns the schema for a new object. The session's temporary schema is created
@@ -78,7 +78,7 @@ func (b *binder) creationSchema(n *ast.Name) (string, error) {
 		b.needsTemp = !b.hasSchema(schema)
 	case !b.hasSchema(schema):
 		return "", b.noSchema(schema, n.Pos())
-	case b.othersTemp(schema):
+	case b.isOtherSessionsTemp(schema):
 		return "", b.errorf(n.Pos(), dberr.InvalidTableDefinition, "cannot create relations in temporary schemas of other sessions")
 	case b.systemSchema(schema):
 		return "", b.errorf(-1, dberr.InsufficientPrivilege, "permission denied to create \"%s.%s\"", schema, n.Name).
@@ -87,12 +87,12 @@ func (b *binder) creationSchema(n *ast.Name) (string, error) {
 	return schema, nil
 }
 
-// newRelation is like schemaForNewObject for a relation that may be declared TEMPORARY.
-func (b *binder) newRelation(n *ast.Name, how ast.Persistence) (string, error) {
+// schemaForNewRelation is like schemaForNewObject for a relation that may be declared TEMPORARY.
+func (b *binder) schemaForNewRelation(n *ast.Name, how ast.Persistence) (string, error) {
 	if how == ast.Temporary && n.Schema == "" {
 		n = &ast.Name{At: n.At, Schema: TempAlias, Name: n.Name}
 	}
-	schema, err := b.newName(n)
+	schema, err := b.schemaForNewObject(n)
 	switch {
 	case err != nil:
 	case how == ast.Temporary && !catalog.IsTemp(schema):

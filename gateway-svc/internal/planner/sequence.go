@@ -48,13 +48,13 @@ func (t sequenceTable) Rows(ctx context.Context, v *physical.VirtualCtx, row fun
 	return row([]value.Value{value.NewInt(value.Int8, last), value.NewInt(value.Int8, 0), value.NewBool(called)})
 }
 
-// drawn returns the default of a column whose values come from a sequence: a call of nextval.
-func (b *binder) drawn(col *catalog.Column) (expr.Expr, error) {
+// nextvalDefault returns the default of a column whose values come from a sequence: a call of nextval.
+func (b *binder) nextvalDefault(col *catalog.Column) (expr.Expr, error) {
 	if col.Identity != catalog.NoIdentity && !slices.Contains(b.identities, col.Sequence) {
 		b.identities = append(b.identities, col.Sequence)
 	}
 	oid := value.Of(value.Regclass)
-	x, err := b.function("nextval", []expr.Expr{&expr.Const{Value: value.NewInt(value.Regclass, int64(col.Sequence)), Typ: oid}}, -1)
+	x, err := b.implicitCall("nextval", []expr.Expr{&expr.Const{Value: value.NewInt(value.Regclass, int64(col.Sequence)), Typ: oid}}, -1)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func (b *binder) serialColumn(d *ast.ColumnDef, col *catalog.Column) (ok bool, e
 	return true, err
 }
 
-// identity makes a column an identity column.
-func (b *binder) identity(table string, col *catalog.Column, k *ast.Constraint) error {
+// defineIdentity makes a column an identity column.
+func (b *binder) defineIdentity(table string, col *catalog.Column, k *ast.Constraint) error {
 	switch {
 	case col.Identity != catalog.NoIdentity:
 		return b.errorf(k.Pos(), dberr.SyntaxError, "multiple identity specifications for column \"%s\" of table \"%s\"", col.Name, table)
@@ -116,9 +116,9 @@ func identityOf(always bool) catalog.Identity {
 	return catalog.ByDefault
 }
 
-// givenIdentity returns an error for an explicit value in a GENERATED ALWAYS identity column,
+// checkIdentityValue returns an error for an explicit value in a GENERATED ALWAYS identity column,
 // unless the statement has OVERRIDING.
-func (b *binder) givenIdentity(col *catalog.Column, o ast.Overriding) error {
+func (b *binder) checkIdentityValue(col *catalog.Column, o ast.Overriding) error {
 	if col == nil || col.Identity != catalog.Always || o != ast.NoOverriding {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (b *binder) planCreateSequence(p *physical.Prepared, q *ast.CreateSequence)
 	if err != nil {
 		return b.at(err, at)
 	}
-	schema, err := b.newRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: q.Name.Name}, q.Persistence)
+	schema, err := b.schemaForNewRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: q.Name.Name}, q.Persistence)
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (b *binder) planCreateSequence(p *physical.Prepared, q *ast.CreateSequence)
 		return err
 	}
 	c := catalog.Collection{Schema: schema, Name: q.Name.Name, Owner: b.User, Engine: catalog.Sequence, Sequence: &o}
-	if c.OwnedBy, err = change.Owner(b.object); err != nil {
+	if c.OwnedBy, err = change.Owner(b.findObject); err != nil {
 		return err
 	}
 	p.Changes = []*catalog.Change{{CreateCollection: &catalog.CreateCollection{Collection: c, IfNotExists: q.IfNotExists}}}
@@ -167,7 +167,7 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 			return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is already an identity column", col.Name, c.Name)
 		}
 		made := catalog.Column{Name: col.Name, Type: col.Type, Domain: col.Domain}
-		if err := b.identity(c.Name, &made, a.Constraint); err != nil {
+		if err := b.defineIdentity(c.Name, &made, a.Constraint); err != nil {
 			return nil, err
 		}
 		set.Identity, set.New = made.Identity, made.New
@@ -206,9 +206,9 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 	return []catalog.Action{{SetIdentity: set}}, nil
 }
 
-// ownedBy adds to gone the sequences that a table owns. If column is not 0, it adds only those that
+// addOwnedSequences adds to gone the sequences that a table owns. If column is not 0, it adds only those that
 // this column owns.
-func (b *binder) ownedBy(gone map[catalog.ID]bool, table catalog.ID, column uint32) {
+func (b *binder) addOwnedSequences(gone map[catalog.ID]bool, table catalog.ID, column uint32) {
 	for _, c := range b.Snapshot.Collections() {
 		if o := c.OwnedBy; o != nil && o.Collection == table && (column == 0 || o.Column == column) {
 			gone[c.ID] = true
@@ -224,19 +224,19 @@ func (b *binder) dropDefaults(p *physical.Prepared, gone map[catalog.ID]bool) {
 	for _, c := range b.Snapshot.Collections() {
 		var actions []catalog.Action
 		for i := range c.Columns {
-			if col := &c.Columns[i]; !gone[c.ID] && col.Identity == catalog.NoIdentity && drawsOf(col, gone) {
+			if col := &c.Columns[i]; !gone[c.ID] && col.Identity == catalog.NoIdentity && usesSequences(col, gone) {
 				actions = append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID}})
-				lost = append(lost, "default value for column "+expr.QuoteIdent(col.Name)+" of table "+b.shownName(c.Schema, c.Name))
+				lost = append(lost, "default value for column "+expr.QuoteIdent(col.Name)+" of table "+b.displayName(c.Schema, c.Name))
 			}
 		}
-		b.alter(p, c, actions)
+		b.addAlterActions(p, c, actions)
 	}
-	cascades(p, lost)
+	noticeCascades(p, lost)
 }
 
-// cascades reports the objects that a DROP cascades to. If the previous notice is also about a
+// noticeCascades reports the objects that a DROP cascades to. If the previous notice is also about a
 // cascade, the two are merged into one.
-func cascades(p *physical.Prepared, lost []string) {
+func noticeCascades(p *physical.Prepared, lost []string) {
 	const to = "drop cascades to "
 	if last := len(p.Notices) - 1; last >= 0 && strings.HasPrefix(p.Notices[last].Message, to) {
 		told := cmp.Or(p.Notices[last].Detail, p.Notices[last].Message)
@@ -252,8 +252,8 @@ func cascades(p *physical.Prepared, lost []string) {
 	}
 }
 
-// drawsOf reports whether a column's default uses one of the given sequences.
-func drawsOf(col *catalog.Column, of map[catalog.ID]bool) bool {
+// usesSequences reports whether a column's default uses one of the given sequences.
+func usesSequences(col *catalog.Column, of map[catalog.ID]bool) bool {
 	if col.Default == nil {
 		return of[col.Sequence]
 	}

@@ -81,8 +81,8 @@ func register[S ast.Stmt](plan func(*binder, *physical.Prepared, S) error) {
 // NodeTypes returns the types of the syntax nodes that Plan accepts, in no particular order.
 func NodeTypes() []reflect.Type { return slices.Collect(maps.Keys(planFuncs)) }
 
-// statement plans stmt into p.
-func (b *binder) statement(p *physical.Prepared, stmt ast.Stmt) error {
+// planStatement plans stmt into p.
+func (b *binder) planStatement(p *physical.Prepared, stmt ast.Stmt) error {
 	if b.parts == nil && withOf(stmt).Writes() {
 		return b.planParts(p, stmt)
 	}

@@ -14,37 +14,37 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// written holds the state that UPDATE and DELETE share while they are bound.
-type written struct {
+// writeState holds the state that UPDATE and DELETE share while they are bound.
+type writeState struct {
 	coll *catalog.Collection
 	scan *logical.Scan
 	item *scopeItem
 	s    *scope
 	in   logical.Rel // the scan, joined with FROM or USING and filtered by WHERE
-	// solo is set if shards may find the target rows by themselves. That is not possible with FROM
+	// direct is set if shards may find the target rows by themselves. That is not possible with FROM
 	// or USING, or if shards would see rows that other parts of the statement have written.
-	solo  bool
-	held  bool      // the rows of in are already locked
-	where expr.Expr // may be nil
+	direct        bool
+	alreadyLocked bool      // the rows of in are already locked
+	where         expr.Expr // may be nil
 	// check is evaluated over the columns of scan, and raises an error for a new row that the row
 	// policies reject. It is nil if no policy applies.
 	check expr.Expr
 }
 
-// writeTarget binds the target table of a write, the tables that it is joined with, and the WHERE
+// bindWriteTarget binds the target table of a write, the tables that it is joined with, and the WHERE
 // clause.
-func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.TableExpr, where ast.Expr) (*written, error) {
-	c, err := b.writtenTo(&t.Name, v)
+func (b *binder) bindWriteTarget(v verb, w *ast.With, t *ast.Table, from []ast.TableExpr, where ast.Expr) (*writeState, error) {
+	c, err := b.resolveWriteTarget(&t.Name, v)
 	if err != nil {
 		return nil, err
 	}
-	s := b.outermost()
+	s := b.outermostScope()
 	s.clause = clauseFrom
-	if err := b.with(s, w); err != nil {
+	if err := b.bindWith(s, w); err != nil {
 		return nil, err
 	}
-	out := &written{coll: c, s: s, solo: len(from) == 0 && (b.parts == nil || c.Engine.Lacks(catalog.RowLocks))}
-	out.scan = b.scan(c)
+	out := &writeState{coll: c, s: s, direct: len(from) == 0 && (b.parts == nil || c.Engine.Lacks(catalog.RowLocks))}
+	out.scan = b.newScan(c)
 	out.item = itemOf(t.Name.Name, c.Schema, out.scan.Out)
 	out.item.table = t.Name.Name
 	if c.HiddenKey {
@@ -57,16 +57,16 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 		}
 	}
 	row := *out.item
-	shown, err := b.seenThrough(c, out.item)
+	shown, err := b.exposeViewColumns(c, out.item)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.alias(out.item, &t.Alias, t.Name.Name); err != nil {
+	if err := b.applyAlias(out.item, &t.Alias, t.Name.Name); err != nil {
 		return nil, err
 	}
 	var r logical.Rel = out.scan
 	for i, cond := range shown {
-		conds, err := b.barred(c, row, i, cond)
+		conds, err := b.guardByBarriers(c, row, i, cond)
 		if err != nil {
 			return nil, err
 		}
@@ -74,11 +74,11 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 	}
 	if len(from) > 0 {
 		fs := &scope{clause: clauseFrom, ctes: s.ctes}
-		other, err := b.from(fs, from)
+		other, err := b.bindFrom(fs, from)
 		if err != nil {
 			return nil, err
 		}
-		if err := b.distinctNames([]*scopeItem{out.item}, fs.items, t.Pos()); err != nil {
+		if err := b.checkDistinctNames([]*scopeItem{out.item}, fs.items, t.Pos()); err != nil {
 			return nil, err
 		}
 		s.items = append([]*scopeItem{out.item}, fs.items...)
@@ -88,12 +88,12 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 	}
 	if where != nil {
 		s.clause = clauseWhere
-		x, err := b.condition(s, where, "WHERE")
+		x, err := b.bindCondition(s, where, "WHERE")
 		if err != nil {
 			return nil, err
 		}
 		out.where = x
-		conds, err := b.barred(c, row, len(shown), x)
+		conds, err := b.guardByBarriers(c, row, len(shown), x)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func (b *binder) writeTarget(v verb, w *ast.With, t *ast.Table, from []ast.Table
 
 // planUpdate plans UPDATE.
 func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
-	w, err := b.writeTarget(updating, q.With, &q.Table, q.From, q.Where)
+	w, err := b.bindWriteTarget(updating, q.With, &q.Table, q.From, q.Where)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 		return b.unsupported(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	w.s.clause = clauseUpdate
-	set, err := b.assignments(w.s, w.coll, q.Set, w.item)
+	set, err := b.bindAssignments(w.s, w.coll, q.Set, w.item)
 	if err != nil {
 		return err
 	}
@@ -123,17 +123,17 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 		return err
 	}
 	lo := b.opt.NewLowerer(p)
-	returning := b.through[w.coll].returned(q.Returning)
-	done, err := b.bulkUpdate(p, lo, w, set, returning)
+	returning := b.viewChains[w.coll].returningList(q.Returning)
+	done, err := b.planBulkUpdate(p, lo, w, set, returning)
 	if err != nil || done {
 		return err
 	}
-	return b.rewrite(p, lo, w, set, returning)
+	return b.planRewrite(p, lo, w, set, returning)
 }
 
-// bulkUpdate plans an update that shards execute by themselves. It returns false if they cannot.
-func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) (bool, error) {
-	if !w.solo || w.coll.Engine.Lacks(catalog.Updates) || w.in != logical.Rel(w.scan) || w.check != nil && optimize.GatewaysOwn(w.check) {
+// planBulkUpdate plans an update that shards execute by themselves. It returns false if they cannot.
+func (b *binder) planBulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writeState, set []assignment, returning []ast.Target) (bool, error) {
+	if !w.direct || w.coll.Engine.Lacks(catalog.Updates) || w.in != logical.Rel(w.scan) || w.check != nil && optimize.IsGatewayOnly(w.check) {
 		return false, nil
 	}
 	for _, a := range set {
@@ -147,7 +147,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writt
 		}
 	}
 	need := logical.ColumnSet{}
-	m, err := b.maker(w.coll, nil)
+	m, err := b.newRowMaker(w.coll, nil)
 	if err != nil {
 		return false, err
 	}
@@ -180,7 +180,7 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writt
 		values[a.col.ID] = x
 		n.Update.Set = append(n.Update.Set, plan.Assign{Column: a.col.ID, Value: x})
 	}
-	if err := b.generatedSet(w.coll, n.Update.Source.Columns, values, &n.Update.Set); err != nil {
+	if err := b.assignGeneratedColumns(w.coll, n.Update.Source.Columns, values, &n.Update.Set); err != nil {
 		return false, err
 	}
 	if w.check != nil {
@@ -203,18 +203,18 @@ func (b *binder) bulkUpdate(p *physical.Prepared, lo *optimize.Lowerer, w *writt
 	}
 	n.Update.Returning = m.AllColumns()
 	n.Out = m.Types
-	return true, b.returning(p, returning, w.coll, m, w.item.name, w.s.ctes, nil, lo)
+	return true, b.bindReturning(p, returning, w.coll, m, w.item.name, w.s.ctes, nil, lo)
 }
 
-// locked returns the target rows, with the rows that they are joined with, and locks the target
+// lockTargetRows returns the target rows, with the rows that they are joined with, and locks the target
 // rows. If shards can evaluate all conditions by themselves, they lock each row as they read it.
-func (b *binder) locked(lo *optimize.Lowerer, w *written, mode plan.LockMode) (logical.Rel, error) {
-	if w.held {
+func (b *binder) lockTargetRows(lo *optimize.Lowerer, w *writeState, mode plan.LockMode) (logical.Rel, error) {
+	if w.alreadyLocked {
 		return w.in, nil
 	}
 	reads := lo.Reads
 	defer func() { lo.Reads = reads }()
-	if w.solo && w.in == logical.Rel(w.scan) {
+	if w.direct && w.in == logical.Rel(w.scan) {
 		l, err := lo.LowerScan(w.scan, nil)
 		if err != nil {
 			return nil, err
@@ -231,9 +231,9 @@ func (b *binder) locked(lo *optimize.Lowerer, w *written, mode plan.LockMode) (l
 	return r, nil
 }
 
-// rewrite plans an update whose new rows the gateway computes. The plan reads and locks the rows,
+// planRewrite plans an update whose new rows the gateway computes. The plan reads and locks the rows,
 // and then writes their new versions.
-func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written, set []assignment, returning []ast.Target) error {
+func (b *binder) planRewrite(p *physical.Prepared, lo *optimize.Lowerer, w *writeState, set []assignment, returning []ast.Target) error {
 	partial, err := b.checkEngineUpdate(w.coll, set)
 	if err != nil {
 		return err
@@ -247,7 +247,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 	if slices.ContainsFunc(set, func(a assignment) bool { return w.coll.IsKey(a.col.ID) }) {
 		mode = plan.ForUpdate
 	}
-	in, err := b.locked(lo, w, mode)
+	in, err := b.lockTargetRows(lo, w, mode)
 	if err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 		add(c, c.Ref())
 	}
 	n := &physical.Rewrite{KeyTypes: logical.TypesOf(key), Returning: returning != nil, Extra: logical.TypesOf(extra)}
-	m, err := b.maker(w.coll, input)
+	m, err := b.newRowMaker(w.coll, input)
 	if err != nil {
 		return err
 	}
@@ -289,9 +289,9 @@ func (b *binder) rewrite(p *physical.Prepared, lo *optimize.Lowerer, w *written,
 	}
 	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: true, Moves: true}
 	p.Root = engines.Of(w.coll).PlanUpdate(n, &p.Shape, partial)
-	if m.Policy, err = overRows(lo, m, w.check, w.scan.Out); err != nil || returning == nil {
+	if m.Policy, err = compileRowCheck(lo, m, w.check, w.scan.Out); err != nil || returning == nil {
 		return err
 	}
 	n.Out = append(append([]value.Type(nil), m.Types...), n.Extra...)
-	return b.returning(p, returning, w.coll, m, w.item.name, w.s.ctes, &from{items: w.s.items[1:], cols: extra}, lo)
+	return b.bindReturning(p, returning, w.coll, m, w.item.name, w.s.ctes, &returningSources{items: w.s.items[1:], cols: extra}, lo)
 }

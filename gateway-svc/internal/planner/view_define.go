@@ -39,17 +39,17 @@ func (b *binder) beginDefinition() *definition {
 	return d
 }
 
-// define binds a view's query. It returns the stored form and the logical plan.
-func (b *binder) define(q *ast.Select) (*catalog.View, logical.Rel, error) {
+// defineQuery binds a view's query. It returns the stored form and the logical plan.
+func (b *binder) defineQuery(q *ast.Select) (*catalog.View, logical.Rel, error) {
 	d, s := b.beginDefinition(), &scope{parent: &scope{}}
-	r, err := b.query(s, q, nil)
+	r, err := b.bindQuery(s, q, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 	if b.noParams != nil {
 		return nil, nil, b.noParams
 	}
-	if d.view.Fixed = b.fixedBy(s, q); d.view.Fixed == "" {
+	if d.view.Fixed = b.whyNotUpdatable(s, q); d.view.Fixed == "" {
 		for _, c := range r.Columns() {
 			d.view.Base = append(d.view.Base, c.Attr)
 		}
@@ -151,11 +151,11 @@ func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error
 	switch t := t.(type) {
 	case *ast.Table:
 		n := *t
-		n.Alias, d.swaps[t] = d.label(it, t.Alias.Columns != nil), &n
+		n.Alias, d.swaps[t] = d.assignAlias(it, t.Alias.Columns != nil), &n
 		if t.Name.Schema == "" && s.ctes.find(t.Name.Name) != nil {
 			return nil
 		}
-		c, _, schema, err := b.lookup(&t.Name)
+		c, _, schema, err := b.lookupRelation(&t.Name)
 		if n.Name = (ast.Name{Schema: schema, Name: t.Name.Name}); c == nil {
 			return err
 		}
@@ -166,10 +166,10 @@ func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error
 		}
 	case *ast.SubqueryTable:
 		n := *t
-		n.Alias, d.swaps[t] = d.label(it, t.Alias.Columns != nil), &n
+		n.Alias, d.swaps[t] = d.assignAlias(it, t.Alias.Columns != nil), &n
 	case *ast.FuncTable:
 		n := *t
-		n.Alias, d.swaps[t] = d.label(it, t.Defs == nil), &n
+		n.Alias, d.swaps[t] = d.assignAlias(it, t.Defs == nil), &n
 	case *ast.Join:
 		if t.Alias.Name == "" {
 			return nil
@@ -178,7 +178,7 @@ func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error
 			return b.unsupported(t.Alias.Pos(), "column aliases of a join are not supported in a view")
 		}
 		n := *d.swap(t).(*ast.Join)
-		n.Alias.Name, d.swaps[t] = d.label(it, false).Name, &n
+		n.Alias.Name, d.swaps[t] = d.assignAlias(it, false).Name, &n
 		for _, c := range it.cols {
 			d.pinned[c.name] = true
 		}
@@ -192,8 +192,8 @@ func (d *definition) pin(names []string) {
 	}
 }
 
-// label gives an item a unique alias, and gives its columns distinct names.
-func (d *definition) label(it *scopeItem, listed bool) ast.Alias {
+// assignAlias gives an item a unique alias, and gives its columns distinct names.
+func (d *definition) assignAlias(it *scopeItem, listed bool) ast.Alias {
 	a, names := ast.Alias{Name: d.aliases.Fresh(it.name)}, viewdef.Names{}
 	for i := range it.cols {
 		c := &it.cols[i]
@@ -208,23 +208,23 @@ func (d *definition) label(it *scopeItem, listed bool) ast.Alias {
 	return a
 }
 
-// labelOf returns the alias that assignAlias has given to an item.
-func labelOf(it *scopeItem) string {
+// aliasOf returns the alias that assignAlias has given to an item.
+func aliasOf(it *scopeItem) string {
 	if len(it.cols) == 0 {
 		return it.name
 	}
 	return it.cols[0].stored.Parts[0]
 }
 
-// using records a join with USING or NATURAL. If a merged column is not simply a column of one
+// recordUsing records a join with USING or NATURAL. If a merged column is not simply a column of one
 // side, the USING clause gets an alias.
-func (d *definition) using(t *ast.Join, names []string, merged []scopeCol) {
+func (d *definition) recordUsing(t *ast.Join, names []string, merged []scopeCol) {
 	n := *t
 	if n.Natural, n.Using, d.swaps[t] = false, names, &n; len(names) == 0 {
 		n.On = &ast.Literal{Kind: ast.BoolLiteral, Int: 1}
 	}
 	if d.pin(names); t.UsingAlias.Name != "" || slices.ContainsFunc(merged, func(c scopeCol) bool { return c.stored == nil }) {
-		n.UsingAlias = d.label(&scopeItem{name: cmp.Or(t.UsingAlias.Name, "joined"), cols: merged}, false)
+		n.UsingAlias = d.assignAlias(&scopeItem{name: cmp.Or(t.UsingAlias.Name, "joined"), cols: merged}, false)
 	}
 }
 
@@ -235,7 +235,7 @@ func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 	for level := s; level != nil && !e.Star; level = level.parent {
 		var docs []*scopeItem
 		for _, it := range level.items {
-			if table == "" && !it.plain || table != "" && (!it.rels || it.name != table || schema != "" && it.schema != schema) {
+			if table == "" && !it.byBareName || table != "" && (!it.byQualifiedName || it.name != table || schema != "" && it.schema != schema) {
 				continue
 			}
 			if c, _ := it.find(name); c != nil {
@@ -247,12 +247,12 @@ func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 			}
 		}
 		if len(docs) == 1 {
-			d.swaps[e] = &ast.ColumnRef{Parts: []string{labelOf(docs[0]), name}}
+			d.swaps[e] = &ast.ColumnRef{Parts: []string{aliasOf(docs[0]), name}}
 			return
 		}
 	}
-	if it, _, _ := b.item(s, table, name, -1); it != nil {
-		d.swaps[e], d.pinned[labelOf(it)] = &ast.ColumnRef{Parts: []string{labelOf(it)}, Star: e.Star}, true
+	if it, _, _ := b.findItem(s, table, name, -1); it != nil {
+		d.swaps[e], d.pinned[aliasOf(it)] = &ast.ColumnRef{Parts: []string{aliasOf(it)}, Star: e.Star}, true
 		expr.Columns(x, func(c *expr.Column) { d.whole[c] = true })
 	}
 }
@@ -274,16 +274,16 @@ func (b *binder) defineSelect(s *scope, q *ast.Select, targets []target) {
 	for _, l := range q.Locking {
 		l.Of = slices.Clone(l.Of)
 		for i, name := range l.Of {
-			if it, _, _ := b.item(s, name.Schema, name.Name, -1); it != nil {
-				l.Of[i] = ast.Name{Name: labelOf(it)}
+			if it, _, _ := b.findItem(s, name.Schema, name.Name, -1); it != nil {
+				l.Of[i] = ast.Name{Name: aliasOf(it)}
 			}
 		}
 		n.Locking = append(n.Locking, l)
 	}
 }
 
-// star records the targets that a star expands to. d may be nil.
-func (d *definition) star(e ast.Expr, targets []target) {
+// recordStar records the targets that a star expands to. d may be nil.
+func (d *definition) recordStar(e ast.Expr, targets []target) {
 	if d == nil {
 		return
 	}
@@ -313,8 +313,8 @@ func (d *definition) expandRow(e *ast.RowCtor) {
 	d.swaps[e] = row
 }
 
-// typed records the user-defined type that a name resolved to. d may be nil.
-func (d *definition) typed(n *ast.TypeName, t *catalog.Type, array bool) {
+// recordType records the user-defined type that a name resolved to. d may be nil.
+func (d *definition) recordType(n *ast.TypeName, t *catalog.Type, array bool) {
 	if d == nil {
 		return
 	}
@@ -325,8 +325,8 @@ func (d *definition) typed(n *ast.TypeName, t *catalog.Type, array bool) {
 	d.swaps[n], d.view.Types[viewdef.Qualified(t.Schema, t.Name)] = stored, t.ID
 }
 
-// keyed records that GROUP BY relies on the primary key of a table. d may be nil.
-func (d *definition) keyed(id catalog.ID) {
+// recordKeyDependency records that GROUP BY relies on the primary key of a table. d may be nil.
+func (d *definition) recordKeyDependency(id catalog.ID) {
 	for i := 0; d != nil && i < len(d.view.Sources); i++ {
 		if s := &d.view.Sources[i]; s.ID == id {
 			s.Keyed = true

@@ -17,7 +17,7 @@ func Materialize(c *Context, text string, q *ast.CreateTableAs) (*physical.Prepa
 	if err := b.planMaterialized(p, q); err != nil {
 		return nil, err
 	}
-	return b.done(p)
+	return b.finishPlan(p)
 }
 
 func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) error {
@@ -36,11 +36,11 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) er
 	case q.Persistence != ast.Permanent:
 		return b.unsupported(-1, "materialized views cannot be unlogged")
 	}
-	if c.Schema, err = b.newName(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}); err != nil {
+	if c.Schema, err = b.schemaForNewObject(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}); err != nil {
 		return err
 	}
 	for _, col := range c.Columns {
-		if err := b.storable(col.Name, col.Type, -1, -1); err != nil {
+		if err := b.checkStorable(col.Name, col.Type, -1, -1); err != nil {
 			return err
 		}
 	}
@@ -94,8 +94,8 @@ func Refresh(ctx *Context, id catalog.ID, step RefreshStep) (*physical.Prepared,
 	case c.Closed:
 		return nil, catalog.ErrRewriting
 	}
-	b.need(b.use(c), 0)
-	switch b.depend(c); step {
+	b.requirePrivilege(b.newRelationUse(c), 0)
+	switch b.addDependency(c); step {
 	case Empty:
 		p.Root, p.Shape.Writes = &physical.Refresh{Node: &physical.Truncate{Colls: []*catalog.Collection{c}}}, physical.One
 	case Fill:
@@ -105,10 +105,10 @@ func Refresh(ctx *Context, id catalog.ID, step RefreshStep) (*physical.Prepared,
 	default:
 		v := *c.View
 		if v.Unpopulated = step == Depopulate; v.Unpopulated != c.View.Unpopulated {
-			b.alter(p, c, []catalog.Action{{SetView: &catalog.SetView{View: &v}}})
+			b.addAlterActions(p, c, []catalog.Action{{SetView: &catalog.SetView{View: &v}}})
 		}
 	}
-	return b.done(p)
+	return b.finishPlan(p)
 }
 
 func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
@@ -125,7 +125,7 @@ func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
 		return err
 	}
 	n, lo := &physical.Insert{Overwrite: true}, b.opt.NewLowerer(p)
-	if n.Maker, err = b.maker(c, ins.input); err != nil {
+	if n.Maker, err = b.newRowMaker(c, ins.input); err != nil {
 		return err
 	}
 	n.Input, err = lo.LowerRoot(ins.in)

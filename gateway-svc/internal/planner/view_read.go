@@ -34,7 +34,7 @@ func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) err
 		return err
 	}
 	for _, s := range c.View.Sources {
-		b.depend(b.Snapshot.Collection(s.ID))
+		b.addDependency(b.Snapshot.Collection(s.ID))
 	}
 	// The text qualifies every name that is not built in, so it needs no search path.
 	around, outer, inner := b.text, b.Context, *b.Context
@@ -45,10 +45,10 @@ func (b *binder) inView(c *catalog.Collection, bind func(*ast.Select) error) err
 	err = bind(q)
 	b.as, b.inViews = as, b.inViews-1
 	b.Context, b.text, b.near, b.runes = outer, around, 0, 0
-	return placeless(err) // the position does not refer to the client's text
+	return clearPosition(err) // the position does not refer to the client's text
 }
 
-func placeless(err error) error {
+func clearPosition(err error) error {
 	if e, ok := dberr.As(err); ok && e.Position != 0 {
 		bare := *e
 		bare.Position = 0
@@ -60,7 +60,7 @@ func placeless(err error) error {
 // viewQuery binds the query of a view, materialized or not.
 func (b *binder) viewQuery(c *catalog.Collection) (r logical.Rel, err error) {
 	err = b.inView(c, func(q *ast.Select) (err error) {
-		r, err = b.query(&scope{parent: &scope{}, part: true}, q, nil)
+		r, err = b.bindQuery(&scope{parent: &scope{}, part: true}, q, nil)
 		return err
 	})
 	return r, err
@@ -92,13 +92,13 @@ func unprojected(r logical.Rel) (logical.Rel, []logical.Column) {
 // readView binds a view in FROM.
 func (b *binder) readView(u *logical.RelationUse) (logical.Rel, []logical.Column, error) {
 	c := u.Relation
-	b.depend(c)
+	b.addDependency(c)
 	switch {
 	case c.View.Unpopulated:
 		return nil, nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", c.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	case !c.IsView():
-		r := b.scan(c)
+		r := b.newScan(c)
 		return r, r.Out, nil
 	}
 	b.within = u

@@ -15,14 +15,14 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// through describes a write through a view: the chain of views from the one that the statement
+// viewChain describes a write through a view: the chain of views from the one that the statement
 // names down to the base table.
-type through struct {
+type viewChain struct {
 	verb  verb
 	views []*catalog.Collection // outermost first
-	// face is the base table with the name and the columns of the outermost view. Columns that are
+	// visible is the base table with the name and the columns of the outermost view. Columns that are
 	// not base table columns have ID 0.
-	face *catalog.Collection
+	visible *catalog.Collection
 	// checked reports for each view whether new rows must satisfy its condition.
 	checked []bool
 	// uses holds the references to the views, followed by the reference to the base table.
@@ -40,9 +40,9 @@ const (
 
 const noColumnsToWrite = "Views that have no updatable columns are not automatically updatable."
 
-// fixedBy returns the reason why the view that is being defined is not automatically updatable, or
+// whyNotUpdatable returns the reason why the view that is being defined is not automatically updatable, or
 // "" if it is.
-func (b *binder) fixedBy(s *scope, q *ast.Select) string {
+func (b *binder) whyNotUpdatable(s *scope, q *ast.Select) string {
 	why := "that do not select from a single table or view"
 	switch sources := b.defining.view.Sources; {
 	case q.Distinct:
@@ -64,7 +64,7 @@ func (b *binder) fixedBy(s *scope, q *ast.Select) string {
 		why = "that return window functions"
 	case len(s.sets.calls) > 0:
 		why = "that return set-returning functions"
-	case len(s.items) == 1 && len(sources) > 0 && sources[0].Alias == labelOf(s.items[0]):
+	case len(s.items) == 1 && len(sources) > 0 && sources[0].Alias == aliasOf(s.items[0]):
 		if c := b.Snapshot.Collection(sources[0].ID); c.IsView() || c.Kind() == "table" {
 			return ""
 		}
@@ -72,17 +72,17 @@ func (b *binder) fixedBy(s *scope, q *ast.Select) string {
 	return "Views " + why + " are not automatically updatable."
 }
 
-// writtenTo resolves the target of a write. For a view, it returns a private copy of the base
+// resolveWriteTarget resolves the target of a write. For a view, it returns a private copy of the base
 // table's descriptor, under which b.through records the chain of views.
-func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
-	c, err := b.relation(n)
+func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, error) {
+	c, err := b.findRelation(n)
 	if err != nil {
 		return nil, err
 	}
 	if !c.IsView() {
-		return c, b.changeable(c)
+		return c, b.checkWritable(c)
 	}
-	t, cascaded := &through{verb: v, uses: []*logical.RelationUse{b.use(c)}}, false
+	t, cascaded := &viewChain{verb: v, uses: []*logical.RelationUse{b.newRelationUse(c)}}, false
 	for c.IsView() {
 		why := c.View.Fixed
 		if why == "" && v != deleting && cmp.Or(c.View.Base...) == 0 {
@@ -99,33 +99,33 @@ func (b *binder) writtenTo(n *ast.Name, v verb) (*catalog.Collection, error) {
 		if c = b.Snapshot.Collection(c.View.Sources[0].ID); c == nil || c.Life != catalog.InUse {
 			return nil, catalog.ErrRewriting
 		}
-		b.depend(c)
+		b.addDependency(c)
 		t.uses = append(t.uses, &logical.RelationUse{Relation: c, As: as})
 	}
-	table := t.reach(c)
-	if b.through == nil {
-		b.through = map[*catalog.Collection]*through{}
+	table := t.buildTables(c)
+	if b.viewChains == nil {
+		b.viewChains = map[*catalog.Collection]*viewChain{}
 	}
-	b.through[table] = t
-	return table, b.changeable(c)
+	b.viewChains[table] = t
+	return table, b.checkWritable(c)
 }
 
-// reach sets t.face, and returns a copy of the base table c with the column defaults of the views
+// buildTables sets t.face, and returns a copy of the base table c with the column defaults of the views
 // applied.
-func (t *through) reach(c *catalog.Collection) *catalog.Collection {
+func (t *viewChain) buildTables(c *catalog.Collection) *catalog.Collection {
 	table, face := *c, *c
 	table.Columns = slices.Clone(c.Columns)
 	for i, v := range slices.Backward(t.views) {
 		for _, col := range v.Columns {
-			if id, _, _ := t.base(i, col.ID); id != 0 && col.Default != nil {
+			if id, _, _ := t.baseColumn(i, col.ID); id != 0 && col.Default != nil {
 				table.Column(id).Default = col.Default
 			}
 		}
 	}
-	face.Name, face.Schemaless, face.Columns, t.face = t.views[0].Name, false, nil, &face
+	face.Name, face.Schemaless, face.Columns, t.visible = t.views[0].Name, false, nil, &face
 	for _, col := range t.views[0].Columns {
 		name := col.Name
-		if col.ID, _, _ = t.base(0, col.ID); col.ID != 0 {
+		if col.ID, _, _ = t.baseColumn(0, col.ID); col.ID != 0 {
 			col = *table.Column(col.ID)
 		}
 		col.Name = name
@@ -134,9 +134,9 @@ func (t *through) reach(c *catalog.Collection) *catalog.Collection {
 	return &table
 }
 
-// base returns the base table column that corresponds to a column of the given view. For a computed
+// baseColumn returns the base table column that corresponds to a column of the given view. For a computed
 // column it returns 0, the view that computes it, and its name there.
-func (t *through) base(view int, column uint32) (id uint32, in *catalog.Collection, as string) {
+func (t *viewChain) baseColumn(view int, column uint32) (id uint32, in *catalog.Collection, as string) {
 	for _, v := range t.views[view:] {
 		below := v.View.Base[column-1]
 		if below == 0 {
@@ -147,19 +147,19 @@ func (t *through) base(view int, column uint32) (id uint32, in *catalog.Collecti
 	return column, nil, ""
 }
 
-// face returns the target table of a write with the name and columns that the statement uses.
-func (b *binder) face(c *catalog.Collection) *catalog.Collection {
-	if t := b.through[c]; t != nil {
-		return t.face
+// visibleTarget returns the target table of a write with the name and columns that the statement uses.
+func (b *binder) visibleTarget(c *catalog.Collection) *catalog.Collection {
+	if t := b.viewChains[c]; t != nil {
+		return t.visible
 	}
 	return c
 }
 
-// assignable returns an error if one of the columns of t.face is not a base table column, or if two
+// checkAssignable returns an error if one of the columns of t.face is not a base table column, or if two
 // are the same base table column. t may be nil.
-func (t *through) assignable(table *catalog.Collection, cols []*catalog.Column) error {
+func (t *viewChain) checkAssignable(table *catalog.Collection, cols []*catalog.Column) error {
 	for i := 0; t != nil && i < len(cols); i++ {
-		id, in, as := t.base(0, t.views[0].ColumnNamed(cols[i].Name).ID)
+		id, in, as := t.baseColumn(0, t.views[0].ColumnNamed(cols[i].Name).ID)
 		if id == 0 {
 			return dberr.New(dberr.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"", t.verb, as, in.Name).
 				WithDetail("View columns that are not columns of their base relation are not updatable.")
@@ -174,69 +174,69 @@ func (t *through) assignable(table *catalog.Collection, cols []*catalog.Column) 
 // assignThrough binds the SET clause of a write through a view. DEFAULT means the view's own
 // default, or NULL.
 func (b *binder) assignThrough(s *scope, c *catalog.Collection, list []ast.Assign, item *scopeItem) ([]assignment, error) {
-	t := b.through[c]
-	face := *t.face
+	t := b.viewChains[c]
+	face := *t.visible
 	face.Columns = slices.Clone(face.Columns)
 	for i := range face.Columns {
 		face.Columns[i].Default, face.Columns[i].Sequence = t.views[0].Columns[i].Default, 0
 	}
-	set, err := b.assignments(s, &face, list, item)
+	set, err := b.bindAssignments(s, &face, list, item)
 	var cols []*catalog.Column
 	for _, a := range set {
 		cols = append(cols, a.col)
 	}
-	return set, cmp.Or(err, t.assignable(c, cols))
+	return set, cmp.Or(err, t.checkAssignable(c, cols))
 }
 
-// returned returns a statement's RETURNING list. If there is none but rows must be returned for
+// returningList returns a statement's RETURNING list. If there is none but rows must be returned for
 // WITH CHECK OPTION, it returns an empty, non-nil list. t may be nil.
-func (t *through) returned(list []ast.Target) []ast.Target {
+func (t *viewChain) returningList(list []ast.Target) []ast.Target {
 	if list == nil && t != nil && slices.Contains(t.checked, true) {
 		return []ast.Target{}
 	}
 	return list
 }
 
-// seenThrough changes it, the scope item for a row of the target table, so that it has the columns
+// exposeViewColumns changes it, the scope item for a row of the target table, so that it has the columns
 // of the view that the statement names. It returns the WHERE conditions of the views, innermost
 // first, with nil for a view that has none.
-func (b *binder) seenThrough(c *catalog.Collection, it *scopeItem) (conds []expr.Expr, err error) {
-	t := b.through[c]
+func (b *binder) exposeViewColumns(c *catalog.Collection, it *scopeItem) (conds []expr.Expr, err error) {
+	t := b.viewChains[c]
 	if t == nil {
-		it.readBy(b.use(c))
+		it.requireSelectOn(b.newRelationUse(c))
 		return nil, nil
 	}
-	it.readBy(t.uses[len(t.views)])
+	it.requireSelectOn(t.uses[len(t.views)])
 	it.cols = slices.DeleteFunc(slices.Clone(it.cols), func(col scopeCol) bool { return c.ColumnNamed(col.name) == nil })
 	for i, v := range slices.Backward(t.views) {
 		var cond expr.Expr
 		err := b.inView(v, func(q *ast.Select) (err error) {
-			cond, err = b.seenIn(v, q, it)
+			cond, err = b.applyViewToItem(v, q, it)
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
-		it.readBy(t.uses[i])
+		it.requireSelectOn(t.uses[i])
 		conds = append(conds, cond)
 	}
 	return conds, nil
 }
 
-func (b *binder) seenIn(v *catalog.Collection, q *ast.Select, it *scopeItem) (cond expr.Expr, err error) {
+func (b *binder) applyViewToItem(v *catalog.Collection, q *ast.Select, it *scopeItem) (cond expr.Expr, err error) {
 	from, below := q.From[0].(*ast.Table), *it
 	below.name = from.Name.Name
-	if err := b.alias(&below, &from.Alias, below.name); err != nil {
+	if err := b.applyAlias(&below, &from.Alias, below.name); err != nil {
 		return nil, err
 	}
 	s := &scope{items: []*scopeItem{&below}, clause: clauseWhere}
-	targets, err := b.targets(s, q.Targets)
+	targets, err := b.bindTargets(s, q.Targets)
 	if err != nil {
 		return nil, err
 	}
 	it.schema, it.cols, it.doc = v.Schema, nil, nil
 	for i, t := range targets {
-		if t.x, err = b.known(t.x, t.offset); err != nil {
+		if t.x, err = b.defaultToText(t.x, t.offset); err != nil {
 			return nil, err
 		}
 		col := scopeCol{name: t.name, typ: t.x.Type(), table: v.ID, attr: uint32(i + 1)}
@@ -250,13 +250,13 @@ func (b *binder) seenIn(v *catalog.Collection, q *ast.Select, it *scopeItem) (co
 	if q.Where == nil {
 		return nil, nil
 	}
-	return b.condition(s, q.Where, "WHERE")
+	return b.bindCondition(s, q.Where, "WHERE")
 }
 
 // demandVisible returns the check of an existing row that ON CONFLICT DO UPDATE is about to read.
 // The check evaluates policy, which may be nil, and then the conditions that seenThrough returned,
 // from the bottom up, so that no condition sees a row that an earlier one hides. t may be nil.
-func (t *through) demandVisible(policy expr.Expr, conds []expr.Expr) expr.Expr {
+func (t *viewChain) demandVisible(policy expr.Expr, conds []expr.Expr) expr.Expr {
 	check := policy
 	for i, cond := range conds {
 		if cond == nil {
@@ -271,12 +271,12 @@ func (t *through) demandVisible(policy expr.Expr, conds []expr.Expr) expr.Expr {
 	return check
 }
 
-// checkThrough is like exposeViewColumns for the rows that the plan's root has written and returns
+// addCheckOptions is like exposeViewColumns for the rows that the plan's root has written and returns
 // with the layout cols. It adds the checks for the views' WITH CHECK OPTION on top of the root.
-func (b *binder) checkThrough(lo *optimize.Lowerer, p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols optimize.Layout) error {
-	conds, err := b.seenThrough(c, it)
+func (b *binder) addCheckOptions(lo *optimize.Lowerer, p *physical.Prepared, c *catalog.Collection, m *physical.RowMaker, it *scopeItem, cols optimize.Layout) error {
+	conds, err := b.exposeViewColumns(c, it)
 	for i, cond := range conds {
-		t, at := b.through[c], len(conds)-1-i
+		t, at := b.viewChains[c], len(conds)-1-i
 		if cond == nil || !t.checked[at] {
 			continue
 		}

@@ -8,7 +8,7 @@ func (p *parser) alter() ast.Stmt {
 	p.next()
 	switch p.k {
 	case kwTable, kwView, kwIndex, kwSequence:
-		t := ast.ObjectType(upper(p.take()))
+		t := ast.ObjectType(upper(p.consume()))
 		return p.alterRelation(at, t)
 	case kwMaterialized:
 		p.next()

@@ -34,7 +34,7 @@ func (p *parser) copy() ast.Stmt {
 	switch {
 	case p.k == tString:
 		s.HasFile = true
-		if s.File = p.take(); program {
+		if s.File = p.consume(); program {
 			s.Program, s.File = s.File, ""
 		}
 	case p.k == kwStdin || p.k == kwStdout:

@@ -78,7 +78,7 @@ func (p *parser) create() ast.Stmt {
 		kwForeign, kwServer, kwPublication, kwSubscription, kwStatistics, kwText, kwAccess, kwEvent:
 		return p.unsupported(at, "CREATE "+p.objectWords())
 	}
-	return p.createExtension(at)
+	return p.createNodeDBObject(at)
 }
 
 // persistence reads TEMPORARY, UNLOGGED and the like.
@@ -155,8 +155,8 @@ func (p *parser) objectWords() string {
 	return strings.ToUpper(first)
 }
 
-// createExtension reads the CREATE statements that are specific to NodeDB.
-func (p *parser) createExtension(at ast.At) ast.Stmt {
+// createNodeDBObject reads the CREATE statements that are specific to NodeDB.
+func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	if s := p.createLogin(at); s != nil {
 		return s
 	}
@@ -277,7 +277,7 @@ func (p *parser) onCommit() string {
 		p.next()
 		return "DROP"
 	case kwDelete, kwPreserve:
-		what := upper(p.take())
+		what := upper(p.consume())
 		p.expect(kwRows)
 		return what + " ROWS"
 	}

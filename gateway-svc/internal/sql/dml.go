@@ -177,15 +177,15 @@ func (p *parser) returning() []ast.Target {
 	return p.targets()
 }
 
-// changed reads the target table of UPDATE, DELETE or MERGE. The word SET cannot be an alias there.
-func (p *parser) changed() ast.Table {
+// writeTarget reads the target table of UPDATE, DELETE or MERGE. The word SET cannot be an alias there.
+func (p *parser) writeTarget() ast.Table {
 	t := p.relation()
 	switch {
 	case p.k == kwAs:
 		p.next()
 		t.Alias = ast.Alias{At: p.here(), Name: p.colID()}
 	case p.k.isColID() && p.k != kwSet:
-		t.Alias = ast.Alias{At: p.here(), Name: p.take()}
+		t.Alias = ast.Alias{At: p.here(), Name: p.consume()}
 	}
 	return t
 }
@@ -194,7 +194,7 @@ func (p *parser) changed() ast.Table {
 func (p *parser) update(with *ast.With) ast.Stmt {
 	s := &ast.Update{At: p.here(), With: with}
 	p.next()
-	s.Table = p.changed()
+	s.Table = p.writeTarget()
 	p.expect(kwSet)
 	s.Set = p.assigns()
 	if p.accept(kwFrom) {
@@ -210,7 +210,7 @@ func (p *parser) delete(with *ast.With) ast.Stmt {
 	s := &ast.Delete{At: p.here(), With: with}
 	p.next()
 	p.expect(kwFrom)
-	s.Table = p.changed()
+	s.Table = p.writeTarget()
 	if p.accept(kwUsing) {
 		s.Using = p.fromList()
 	}
@@ -235,7 +235,7 @@ func (p *parser) merge(with *ast.With) ast.Stmt {
 	s := &ast.Merge{At: p.here(), With: with}
 	p.next()
 	p.expect(kwInto)
-	s.Table = p.changed()
+	s.Table = p.writeTarget()
 	p.expect(kwUsing)
 	s.Source = p.tableRef()
 	p.expect(kwOn)

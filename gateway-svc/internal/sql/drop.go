@@ -9,7 +9,7 @@ func (p *parser) drop() ast.Stmt {
 	s := &ast.Drop{At: at}
 	switch p.k {
 	case kwTable, kwView, kwSequence, kwSchema, kwType, kwDomain, kwCollation, kwConversion, kwStatistics, kwExtension:
-		s.Type = ast.ObjectType(upper(p.take()))
+		s.Type = ast.ObjectType(upper(p.consume()))
 	case kwIndex:
 		p.next()
 		s.Type = "INDEX"
@@ -31,7 +31,7 @@ func (p *parser) drop() ast.Stmt {
 		if p.peek(1) == kwMapping {
 			return p.unsupported(at, "DROP USER MAPPING")
 		}
-		r := &ast.DropRole{At: at, Kind: upper(p.take())}
+		r := &ast.DropRole{At: at, Kind: upper(p.consume())}
 		r.IfExists = p.ifExists()
 		r.Names = p.roles()
 		return r
@@ -50,7 +50,7 @@ func (p *parser) drop() ast.Stmt {
 			s.Type = "COLLECTION"
 			break
 		}
-		return p.dropExtension(at)
+		return p.dropNodeDBObject(at)
 	}
 	s.IfExists = p.ifExists()
 	s.Names = p.names()
@@ -58,8 +58,8 @@ func (p *parser) drop() ast.Stmt {
 	return s
 }
 
-// dropExtension reads the DROP statements that are specific to NodeDB.
-func (p *parser) dropExtension(at ast.At) ast.Stmt {
+// dropNodeDBObject reads the DROP statements that are specific to NodeDB.
+func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 	if s := p.dropLogin(at); s != nil {
 		return s
 	}
@@ -90,7 +90,7 @@ func (p *parser) comment() ast.Stmt {
 	switch p.k {
 	case kwTable, kwView, kwIndex, kwSequence, kwSchema, kwType, kwDomain, kwDatabase, kwRole, kwExtension,
 		kwCollation, kwConversion, kwStatistics, kwTablespace, kwPublication, kwSubscription, kwServer:
-		s.Type = ast.ObjectType(upper(p.take()))
+		s.Type = ast.ObjectType(upper(p.consume()))
 		s.Name = p.name()
 	case kwMaterialized:
 		p.next()
@@ -109,11 +109,11 @@ func (p *parser) comment() ast.Stmt {
 			s.Name, s.Sub = n, p.colLabel()
 		}
 	case kwConstraint, kwTrigger, kwRule, kwPolicy:
-		s.Type = ast.ObjectType(upper(p.take()))
+		s.Type = ast.ObjectType(upper(p.consume()))
 		s.Sub = p.colID()
 		p.expect(kwOn)
 		if p.k == kwDomain && p.peek(1) != kwIs && s.Type == "CONSTRAINT" {
-			s.Type = ast.ObjectType(upper(p.take()))
+			s.Type = ast.ObjectType(upper(p.consume()))
 		}
 		s.Name = p.name()
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwLanguage, kwProcedural, kwCast, kwOperator, kwText,

@@ -133,7 +133,7 @@ func (p *parser) infixPrec(restricted bool) int {
 	case tTypecast:
 		return precCast
 	case kwIs:
-		if !p.labelHere() {
+		if !p.atBareLabel() {
 			return precIs
 		}
 	}
@@ -167,15 +167,15 @@ func (p *parser) infixPrec(restricted bool) int {
 	case kwCollate:
 		prec = precCollate
 	}
-	if prec != precNone && p.labelHere() {
+	if prec != precNone && p.atBareLabel() {
 		return precNone
 	}
 	return prec
 }
 
-// labelHere reports whether the current keyword is a bare column label rather than an operator,
+// atBareLabel reports whether the current keyword is a bare column label rather than an operator,
 // because no operand follows it.
-func (p *parser) labelHere() bool {
+func (p *parser) atBareLabel() bool {
 	if p.label < 0 || p.depth != p.label+1 {
 		return false
 	}
@@ -251,7 +251,7 @@ func (p *parser) chainOr(at ast.At, left ast.Expr) ast.Expr {
 	args := make([]ast.Expr, 1, 2)
 	args[0] = left
 	for p.k == kwOr && p.failed == nil {
-		if p.labelHere() {
+		if p.atBareLabel() {
 			break
 		}
 		p.next()
@@ -264,7 +264,7 @@ func (p *parser) chainAnd(at ast.At, left ast.Expr) ast.Expr {
 	args := make([]ast.Expr, 1, 2)
 	args[0] = left
 	for p.k == kwAnd && p.failed == nil {
-		if p.labelHere() {
+		if p.atBareLabel() {
 			break
 		}
 		p.next()
@@ -289,7 +289,7 @@ func (p *parser) operatorName() ast.OpName {
 func (p *parser) anyOperator() ast.OpName {
 	var op ast.OpName
 	for p.k.isColID() {
-		op.Schema = p.take()
+		op.Schema = p.consume()
 		p.expect('.')
 	}
 	op.Op = p.symbol()
@@ -300,7 +300,7 @@ func (p *parser) anyOperator() ast.OpName {
 func (p *parser) symbol() string {
 	switch p.k {
 	case tOp, '+', '-', '*', '/', '%', '^', '=', '<', '>', tLessEquals, tGreaterEquals, tNotEquals:
-		return p.take()
+		return p.consume()
 	}
 	p.unexpected()
 	return ""
@@ -369,7 +369,7 @@ func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 		p.next()
 		return &ast.IsNormalized{At: at, X: x, Form: "", Not: not}, precNone
 	case kwNfc, kwNfd, kwNfkc, kwNfkd:
-		form := p.take()
+		form := p.consume()
 		p.expect(kwNormalized)
 		return &ast.IsNormalized{At: at, X: x, Form: form, Not: not}, precNone
 	}
@@ -456,7 +456,7 @@ func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 	sel, list := p.parens(false)
 	var left ast.Expr
 	if sel != nil {
-		if p.queryGoesOn() {
+		if p.queryContinues() {
 			sel = p.queryTail(sel, nil)
 			p.expect(')')
 			return sel, nil

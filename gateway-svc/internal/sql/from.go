@@ -166,7 +166,7 @@ func (p *parser) parenTable() (*ast.Select, ast.TableExpr) {
 	if p.k == '(' {
 		sel, inner := p.parenTable()
 		if sel != nil {
-			if p.queryGoesOn() {
+			if p.queryContinues() {
 				sel = p.queryTail(sel, nil)
 				p.expect(')')
 				return sel, nil
@@ -305,7 +305,7 @@ func (p *parser) functionTail(f *ast.FuncTable) {
 	case p.accept(kwAs):
 		f.Alias = ast.Alias{At: at, Name: p.colID()}
 	case p.k.isColID():
-		f.Alias = ast.Alias{At: at, Name: p.take()}
+		f.Alias = ast.Alias{At: at, Name: p.consume()}
 	default:
 		return
 	}
@@ -385,7 +385,7 @@ func (p *parser) alias() ast.Alias {
 		p.next()
 		a.Name = p.colID()
 	case p.k.isColID():
-		a.Name = p.take()
+		a.Name = p.consume()
 	default:
 		return ast.Alias{}
 	}

@@ -104,7 +104,7 @@ func charPos(text string, off int) int {
 
 // next reads one token.
 func (l *lexer) next(t *token) {
-	if !l.skip(t) {
+	if !l.skipSpace(t) {
 		return
 	}
 	start := l.pos
@@ -155,14 +155,14 @@ func (l *lexer) next(t *token) {
 	}
 }
 
-// skip skips white space and comments. It returns false for an unterminated comment.
-func (l *lexer) skip(t *token) bool {
+// skipSpace skips white space and comments. It returns false for an unterminated comment.
+func (l *lexer) skipSpace(t *token) bool {
 	for l.pos < len(l.text) {
 		switch b := l.text[l.pos]; {
 		case classes[b]&cSpace != 0:
 			l.pos++
 		case b == '-' && l.at(l.pos+1) == '-':
-			l.line()
+			l.skipLine()
 		case b == '/' && l.at(l.pos+1) == '*':
 			start, depth := l.pos, 1
 			l.pos += 2
@@ -188,8 +188,8 @@ func (l *lexer) skip(t *token) bool {
 	return true
 }
 
-// line skips the rest of the line.
-func (l *lexer) line() {
+// skipLine skips the rest of the line.
+func (l *lexer) skipLine() {
 	if i := strings.IndexAny(l.text[l.pos:], "\r\n"); i >= 0 {
 		l.pos += i
 		return

@@ -7,10 +7,10 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// continues reports whether the string that ends at offset end is continued, and returns the offset
+// stringContinuation reports whether the string that ends at offset end is continued, and returns the offset
 // of the next opening quote. The two parts must be separated by white space that contains a line
 // break, and may be separated by comments.
-func (l *lexer) continues(end int) (int, bool) {
+func (l *lexer) stringContinuation(end int) (int, bool) {
 	newline := false
 	for i := end; i < len(l.text); i++ {
 		switch b := l.text[i]; {
@@ -41,7 +41,7 @@ func (l *lexer) quoted(t *token, start, open int) {
 	if !escapes {
 		if n := strings.IndexByte(l.text[i:], '\''); n >= 0 && l.at(i+n+1) != '\'' {
 			end := i + n + 1
-			if _, more := l.continues(end); !more {
+			if _, more := l.stringContinuation(end); !more {
 				t.kind, t.str, l.pos = tString, l.text[i:i+n], end
 				return
 			}
@@ -58,7 +58,7 @@ func (l *lexer) quoted(t *token, start, open int) {
 			buf = append(buf, '\'')
 			i += 2
 		case b == '\'':
-			next, more := l.continues(i + 1)
+			next, more := l.stringContinuation(i + 1)
 			if !more {
 				l.pos = i + 1
 				if !utf8.Valid(buf) {
@@ -238,7 +238,7 @@ func (l *lexer) bits(t *token, letter byte) {
 		}
 		buf = append(buf, l.text[i:i+n]...)
 		i += n + 1
-		next, more := l.continues(i)
+		next, more := l.stringContinuation(i)
 		if !more {
 			break
 		}

@@ -47,7 +47,7 @@ func Lift(text string) (string, []int64, bool) {
 		written = written && t.kind != kwWhere && t.kind != kwOn && t.kind != kwFrom
 		switch {
 		case t.kind == tEOF || t.kind == ';':
-			if len(ints) == 0 || t.kind == ';' && !l.ends() {
+			if len(ints) == 0 || t.kind == ';' && !l.atEnd() {
 				return "", nil, false
 			}
 			return string(append(buf, text[done:t.start]...)), ints, true
@@ -85,8 +85,8 @@ func Lift(text string) (string, []int64, bool) {
 	}
 }
 
-// ends reports whether only white space and comments remain.
-func (l *lexer) ends() bool {
+// atEnd reports whether only white space and comments remain.
+func (l *lexer) atEnd() bool {
 	var t token
 	l.next(&t)
 	return t.kind == tEOF

@@ -70,7 +70,7 @@ func (p *parser) dropLogin(at ast.At) ast.Stmt {
 
 // deny reads DENY or ALLOW. The caller has already checked the second word.
 func (p *parser) deny(at ast.At) ast.Stmt {
-	s := &ast.Deny{At: at, Allow: p.take() == "allow", What: upper(p.take())}
+	s := &ast.Deny{At: at, Allow: p.consume() == "allow", What: upper(p.consume())}
 	switch s.What {
 	case "USER":
 		s.Name = p.role()

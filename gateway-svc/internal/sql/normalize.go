@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// shapeTokens is the number of leading tokens that identify a statement. The limit avoids lexing
+// maxNormalizedTokens is the number of leading tokens that identify a statement. The limit avoids lexing
 // long lists of rows a second time.
-const shapeTokens = 4096
+const maxNormalizedTokens = 4096
 
-// shape calls f for each token of a text, up to the first lexical error. It reports every constant
+// eachNormalizedToken calls f for each token of a text, up to the first lexical error. It reports every constant
 // as a tString token, and includes the sign in a number.
-func shape(text string, f func(t token)) {
+func eachNormalizedToken(text string, f func(t token)) {
 	l := lexer{text: text}
 	var before kind
-	for range shapeTokens {
+	for range maxNormalizedTokens {
 		var t token
 		l.next(&t)
 		operand := before.isColID() || before == tString || before == tParam || before == ')' || before == ']'
@@ -43,7 +43,7 @@ func shape(text string, f func(t token)) {
 func Fingerprint(text string) int64 {
 	const prime = 1099511628211
 	h := uint64(14695981039346656037)
-	shape(text, func(t token) {
+	eachNormalizedToken(text, func(t token) {
 		switch t.kind {
 		case ';':
 			return
@@ -63,14 +63,14 @@ func Fingerprint(text string) int64 {
 // truncates the result to about limit bytes.
 func Normalize(text string, limit int) string {
 	last := 0
-	shape(text, func(t token) {
+	eachNormalizedToken(text, func(t token) {
 		if t.kind == tParam {
 			last = max(last, int(t.num))
 		}
 	})
 	var b strings.Builder
 	var done int32
-	shape(text, func(t token) {
+	eachNormalizedToken(text, func(t token) {
 		if b.Len() >= limit {
 			return
 		}

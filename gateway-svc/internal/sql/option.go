@@ -14,7 +14,7 @@ func (p *parser) wordOrString() ast.Expr {
 	case p.k == tString:
 		return p.stringLiteral()
 	case p.k == kwTrue, p.k == kwFalse, p.k == kwOn, p.k.isNonReserved():
-		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}
 	}
 	p.unexpected()
 	return nil
@@ -83,20 +83,20 @@ func (p *parser) definitionArg() ast.Expr {
 	case p.k == tString:
 		return p.stringLiteral()
 	case p.k.isKeyword() && p.k.class() == reserved:
-		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}
 	case p.k.isLabel():
 		start := p.tok().start
-		if p.peek(1) != '.' && p.peek(1) != '(' && p.k.class0() {
-			return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
+		if p.peek(1) != '.' && p.peek(1) != '(' && p.k.isUnreserved() {
+			return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}
 		}
 		p.typeName()
 		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.text[start:p.prevEnd()]}
 	case p.k == tOp:
-		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}
 	}
 	p.unexpected()
 	return nil
 }
 
-// class0 reports whether the token is a name or an unreserved keyword.
-func (k kind) class0() bool { return k == tIdent || k.isKeyword() && k.class() == unreserved }
+// isUnreserved reports whether the token is a name or an unreserved keyword.
+func (k kind) isUnreserved() bool { return k == tIdent || k.isKeyword() && k.class() == unreserved }

@@ -51,7 +51,7 @@ func TestAgainstPostgres(t *testing.T) {
 		if got.Code.SQLState() == want.Code && got.Message == want.Message && got.Position == int(want.Position) {
 			continue
 		}
-		if extended(want.Message) || unlooked(text) {
+		if isSyntaxExtension(want.Message) || isUnsupported(text) {
 			continue
 		}
 		if differ++; differ <= 20 {
@@ -67,15 +67,15 @@ func TestAgainstPostgres(t *testing.T) {
 	}
 }
 
-// extended reports whether PostgreSQL 15's error is about syntax that NodeDB's parser accepts: a
+// isSyntaxExtension reports whether PostgreSQL 15's error is about syntax that NodeDB's parser accepts: a
 // subquery in FROM without an alias (allowed since version 16), or a document literal.
-func extended(want string) bool {
+func isSyntaxExtension(want string) bool {
 	return strings.HasSuffix(want, "in FROM must have an alias") || strings.Contains(want, `near "{"`)
 }
 
-// unlooked reports whether a text contains a statement that the parser only recognizes by name and
+// isUnsupported reports whether a text contains a statement that the parser only recognizes by name and
 // then skips.
-func unlooked(text string) bool {
+func isUnsupported(text string) bool {
 	all, err := Parse(text)
 	if err != nil {
 		return false

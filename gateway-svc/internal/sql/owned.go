@@ -32,7 +32,7 @@ func (p *parser) alterDefaults(at ast.At) ast.Stmt {
 	p.expect(kwOn)
 	switch p.k {
 	case kwTables, kwSequences, kwFunctions, kwRoutines, kwTypes, kwSchemas:
-		plural := upper(p.take())
+		plural := upper(p.consume())
 		s.Grant.Type = ast.ObjectType(plural[:len(plural)-1])
 	default:
 		p.unexpected()

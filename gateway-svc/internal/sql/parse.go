@@ -71,7 +71,7 @@ func ParseEach(text string, meter *planmem.Meter, visit func(ast.Spanned)) error
 	p := newParser(text)
 	defer p.free()
 	for p.meter = meter; ; {
-		p.load()
+		p.lexStatement()
 		if p.k != ';' && p.k != tEOF {
 			start := int(p.toks[p.i].start)
 			s := p.statement()
@@ -115,7 +115,7 @@ func ParseExpr(text string) (ast.Expr, error) {
 	}
 	p := newParser(text)
 	defer p.free()
-	p.load()
+	p.lexStatement()
 	x := p.expr()
 	if p.k != tEOF {
 		p.unexpected()
@@ -137,8 +137,8 @@ func checkText(text string) error {
 	return dberr.New(dberr.CharacterNotInRepertoire, "%s", invalidUTF8([]byte(text)))
 }
 
-// load lexes the next statement.
-func (p *parser) load() {
+// lexStatement lexes the next statement.
+func (p *parser) lexStatement() {
 	var err error
 	p.toks, err = p.lexer.statement(p.toks[:0], p.meter)
 	p.i, p.k = 0, p.toks[0].kind
@@ -148,8 +148,8 @@ func (p *parser) load() {
 	}
 }
 
-// more lexes the tokens after a semicolon that does not end the statement.
-func (p *parser) more() {
+// lexMore lexes the tokens after a semicolon that does not end the statement.
+func (p *parser) lexMore() {
 	var err error
 	p.toks, err = p.lexer.statement(p.toks, p.meter)
 	p.stopOn(err)
@@ -289,8 +289,8 @@ func (p *parser) tooDeep() {
 
 func (p *parser) leave() { p.depth-- }
 
-// take consumes the current token and returns its text.
-func (p *parser) take() string {
+// consume consumes the current token and returns its text.
+func (p *parser) consume() string {
 	s := p.toks[p.i].str
 	p.next()
 	return s
@@ -302,7 +302,7 @@ func (p *parser) colID() string {
 		p.unexpected()
 		return ""
 	}
-	return p.take()
+	return p.consume()
 }
 
 // colLabel reads a ColLabel: any word.
@@ -311,7 +311,7 @@ func (p *parser) colLabel() string {
 		p.unexpected()
 		return ""
 	}
-	return p.take()
+	return p.consume()
 }
 
 // nonReserved reads a NonReservedWord.
@@ -320,7 +320,7 @@ func (p *parser) nonReserved() string {
 		p.unexpected()
 		return ""
 	}
-	return p.take()
+	return p.consume()
 }
 
 // str reads a string literal.
@@ -329,7 +329,7 @@ func (p *parser) str() string {
 		p.unexpected()
 		return ""
 	}
-	return p.take()
+	return p.consume()
 }
 
 // colIDs reads a list of names, without parentheses.
@@ -398,7 +398,7 @@ func (p *parser) anyName() ast.Name { return p.name() }
 func (p *parser) role() string {
 	switch p.k {
 	case kwCurrentUser, kwSessionUser, kwCurrentRole:
-		return p.take()
+		return p.consume()
 	}
 	if p.k.isLabel() && p.tok().str == "none" {
 		p.errorAt(p.here(), dberr.ReservedName, `role name "none" is reserved`)

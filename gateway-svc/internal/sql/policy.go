@@ -26,7 +26,7 @@ func (p *parser) createPolicy(at ast.At) ast.Stmt {
 	if p.accept(kwFor) && !p.accept(kwAll) {
 		switch p.k {
 		case kwSelect, kwInsert, kwUpdate, kwDelete:
-			s.Command = upper(p.take())
+			s.Command = upper(p.consume())
 		default:
 			p.unexpected()
 		}

@@ -25,9 +25,9 @@ func (p *parser) primary() ast.Expr {
 		p.next()
 		return x
 	case tBit:
-		return &ast.Literal{At: at, Kind: ast.BitLiteral, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.BitLiteral, Text: p.consume()}
 	case tHex:
-		return &ast.Literal{At: at, Kind: ast.HexLiteral, Text: p.take()}
+		return &ast.Literal{At: at, Kind: ast.HexLiteral, Text: p.consume()}
 	case tParam:
 		x := &ast.Param{At: at, Number: int(t.num)}
 		p.next()
@@ -376,7 +376,7 @@ func (p *parser) modifiedLiteral(f *ast.Func) ast.Expr {
 // argument reads a function argument, which may be named.
 func (p *parser) argument() ast.Expr {
 	if next := p.peek(1); (next == tEqualsGreater || next == tColonEquals) && p.k.isTypeFunc() {
-		n := &ast.NamedArg{At: p.here(), Name: p.take()}
+		n := &ast.NamedArg{At: p.here(), Name: p.consume()}
 		p.next()
 		n.X = p.expr()
 		return n

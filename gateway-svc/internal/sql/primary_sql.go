@@ -43,7 +43,7 @@ func (p *parser) sqlFunction(at ast.At) (ast.Expr, bool) {
 			form := p.here()
 			switch p.k {
 			case kwNfc, kwNfd, kwNfkc, kwNfkd:
-				f.Args = append(f.Args, &ast.Literal{At: form, Kind: ast.StringLiteral, Word: true, Text: p.take()})
+				f.Args = append(f.Args, &ast.Literal{At: form, Kind: ast.StringLiteral, Word: true, Text: p.consume()})
 			default:
 				p.unexpected()
 			}
@@ -83,7 +83,7 @@ func (p *parser) extract(at ast.At) ast.Expr {
 		p.unexpected()
 		return nil
 	}
-	field.Text = p.take()
+	field.Text = p.consume()
 	p.expect(kwFrom)
 	return sqlCall(at, "extract", ast.ExtractCall, field, p.expr())
 }
@@ -285,7 +285,7 @@ func (p *parser) document() ast.Expr {
 	for {
 		f := ast.DocField{At: p.here()}
 		if p.k == tString {
-			f.Name = p.take()
+			f.Name = p.consume()
 		} else {
 			// Unlike SQL identifiers, field names keep their case.
 			f.Name = p.fieldName()

@@ -16,9 +16,9 @@ func (p *parser) startsQuery() bool {
 	return false
 }
 
-// queryGoesOn reports whether the current token continues a parenthesized query, with a set
+// queryContinues reports whether the current token continues a parenthesized query, with a set
 // operation or a clause such as ORDER BY.
-func (p *parser) queryGoesOn() bool {
+func (p *parser) queryContinues() bool {
 	switch p.k {
 	case kwUnion, kwIntersect, kwExcept, kwOrder, kwLimit, kwOffset, kwFetch, kwFor:
 		return true

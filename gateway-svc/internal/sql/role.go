@@ -200,7 +200,7 @@ func (p *parser) grantHead() (g *ast.Grant, admin bool) {
 			pr := ast.Privilege{}
 			switch p.k {
 			case kwSelect, kwReferences, kwCreate:
-				pr.Name = p.take()
+				pr.Name = p.consume()
 			case kwAlter:
 				p.next()
 				p.expect(kwSystem)
@@ -305,7 +305,7 @@ func (p *parser) grantTarget(g *ast.Grant) {
 	case kwParameter:
 		object("PARAMETER", 1)
 	case kwFunction, kwProcedure, kwRoutine:
-		g.Type = ast.ObjectType(upper(p.take()))
+		g.Type = ast.ObjectType(upper(p.consume()))
 		for {
 			g.Names = append(g.Names, p.name())
 			if g.Arguments = append(g.Arguments, nil); p.k == '(' {
@@ -339,7 +339,7 @@ func (p *parser) grantTarget(g *ast.Grant) {
 		p.next()
 		switch p.k {
 		case kwTables, kwSequences, kwFunctions, kwProcedures, kwRoutines:
-			g.Type = ast.ObjectType(upper(p.take()))
+			g.Type = ast.ObjectType(upper(p.consume()))
 			g.Type = g.Type[:len(g.Type)-1]
 		default:
 			p.unexpected()

@@ -96,7 +96,7 @@ func (p *parser) targets() []ast.Target {
 			case p.accept(kwAs):
 				t.Name = p.colLabel()
 			case p.k.isBareLabel():
-				t.Name = p.take()
+				t.Name = p.consume()
 			}
 		}
 		list = append(list, t)
@@ -176,7 +176,7 @@ func (p *parser) window() *ast.Window {
 	w := &ast.Window{At: p.here()}
 	p.expect('(')
 	if p.k.isColID() && p.k != kwPartition && p.k != kwRange && p.k != kwRows && p.k != kwGroups {
-		w.Ref = p.take()
+		w.Ref = p.consume()
 	}
 	if p.accept(kwPartition) {
 		p.expect(kwBy)

@@ -257,7 +257,7 @@ func (p *parser) zoneValue(s *ast.SetVar) {
 	case p.k == tString:
 		s.Args = []ast.Expr{p.stringLiteral()}
 	case p.k == tIdent:
-		s.Args = []ast.Expr{&ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.take()}}
+		s.Args = []ast.Expr{&ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}}
 	case p.k == tInt, p.k == tNumeric, p.k == '+', p.k == '-':
 		s.Args = []ast.Expr{p.numericOnly()}
 	case p.k == kwDefault, p.k == kwLocal:
@@ -283,8 +283,8 @@ func (p *parser) zoneValue(s *ast.SetVar) {
 	}
 }
 
-// showable reads the name of a parameter in SHOW and RESET.
-func (p *parser) showable() string {
+// parameterName reads the name of a parameter in SHOW and RESET.
+func (p *parser) parameterName() string {
 	switch {
 	case p.accept2(kwTime, kwZone):
 		return "timezone"
@@ -299,9 +299,9 @@ func (p *parser) showable() string {
 	return p.varName()
 }
 
-// shown maps the words after SHOW that list objects, instead of naming a parameter, to their
+// showObjectTypes maps the words after SHOW that list objects, instead of naming a parameter, to their
 // upper-case form.
-var shown = map[string]string{
+var showObjectTypes = map[string]string{
 	"collections": "COLLECTIONS", "indexes": "INDEXES", "tables": "TABLES", "users": "USERS", "roles": "ROLES",
 	"grants": "GRANTS", "shards": "SHARDS", "nodes": "NODES", "schemas": "SCHEMAS", "columns": "COLUMNS",
 	"denied": "DENIED", "databases": "DATABASES",
@@ -323,7 +323,7 @@ func (p *parser) show() ast.Stmt {
 		return s
 	}
 	t := p.tok()
-	what, ok := shown[t.str]
+	what, ok := showObjectTypes[t.str]
 	switch {
 	case ok && !t.quoted && p.k.isLabel() && p.peek(1) != '.':
 		p.next()
@@ -336,14 +336,14 @@ func (p *parser) show() ast.Stmt {
 		}
 		return s
 	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"):
-		return &ast.ShowObjects{At: at, What: upper(p.take(), p.take())}
+		return &ast.ShowObjects{At: at, What: upper(p.consume(), p.consume())}
 	case p.isWord(0, "change") || p.isWord(0, "consumer"):
 		if p.peek(1).isLabel() {
 			name := upper("show", t.str, p.toks[p.i+1].str)
 			return p.unsupported(at, name)
 		}
 	}
-	return &ast.Show{At: at, Name: p.showable()}
+	return &ast.Show{At: at, Name: p.parameterName()}
 }
 
 // reset reads RESET.
@@ -351,7 +351,7 @@ func (p *parser) reset() ast.Stmt {
 	s := &ast.Reset{At: p.here()}
 	p.next()
 	if s.All = p.accept(kwAll); !s.All {
-		s.Name = p.showable()
+		s.Name = p.parameterName()
 	}
 	return s
 }
@@ -385,7 +385,7 @@ func (p *parser) explain() ast.Stmt {
 		kwRefresh, kwExecute:
 		s.Stmt = p.statement()
 	default:
-		if s.Stmt = p.extension(p.here()); s.Stmt == nil {
+		if s.Stmt = p.nodeDBStatement(p.here()); s.Stmt == nil {
 			p.unexpected()
 		}
 	}
@@ -571,7 +571,7 @@ func (p *parser) discard() ast.Stmt {
 	p.next()
 	switch p.k {
 	case kwAll, kwPlans, kwSequences, kwTemp, kwTemporary:
-		s.What = upper(p.take())
+		s.What = upper(p.consume())
 		if s.What == "TEMPORARY" {
 			s.What = "TEMP"
 		}
@@ -611,7 +611,7 @@ func (p *parser) lock() ast.Stmt {
 		for p.k != kwMode && p.failed == nil {
 			switch p.k {
 			case kwAccess, kwRow, kwShare, kwUpdate, kwExclusive:
-				words = append(words, p.take())
+				words = append(words, p.consume())
 			default:
 				p.unexpected()
 			}
@@ -636,7 +636,7 @@ func (p *parser) do() ast.Stmt {
 	for first := true; first || p.k == tString || p.k == kwLanguage; first = false {
 		if p.accept(kwLanguage) {
 			if p.k == tString {
-				s.Language = p.take()
+				s.Language = p.consume()
 			} else {
 				s.Language = p.nonReserved()
 			}

@@ -96,18 +96,18 @@ func (p *parser) statement() ast.Stmt {
 	case kwReassign:
 		return p.reassignOwned(at)
 	case kwCluster, kwReindex, kwSecurity, kwImport, kwLoad:
-		return p.unsupported(at, upper(p.take()))
+		return p.unsupported(at, upper(p.consume()))
 	}
-	if s := p.extension(at); s != nil {
+	if s := p.nodeDBStatement(at); s != nil {
 		return s
 	}
 	p.unexpected()
 	return nil
 }
 
-// extension reads a NodeDB-specific statement, whose first word never begins a PostgreSQL
+// nodeDBStatement reads a NodeDB-specific statement, whose first word never begins a PostgreSQL
 // statement. It returns nil if there is none.
-func (p *parser) extension(at ast.At) ast.Stmt {
+func (p *parser) nodeDBStatement(at ast.At) ast.Stmt {
 	t := p.tok()
 	if t.quoted || !p.k.isLabel() {
 		return nil
@@ -213,7 +213,7 @@ func (p *parser) unsupportedBody(at ast.At, name string) ast.Stmt {
 			if open == 0 {
 				return &ast.Unsupported{At: at, Name: name}
 			}
-			p.more()
+			p.lexMore()
 		case tEOF:
 			if open > 0 {
 				p.unexpected()

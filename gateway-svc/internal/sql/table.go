@@ -200,11 +200,11 @@ func (p *parser) tableElement(s *ast.CreateTable) {
 		p.next()
 		l.Table = p.name()
 		for p.k == kwIncluding || p.k == kwExcluding {
-			word := p.take()
+			word := p.consume()
 			switch p.k {
 			case kwComments, kwCompression, kwConstraints, kwDefaults, kwIdentity, kwGenerated, kwIndexes,
 				kwStatistics, kwStorage, kwAll:
-				l.Options = append(l.Options, upper(word, p.take()))
+				l.Options = append(l.Options, upper(word, p.consume()))
 			default:
 				p.unexpected()
 			}
@@ -229,7 +229,7 @@ func (p *parser) columnDef() ast.ColumnDef {
 	if p.k == kwCompression {
 		p.next()
 		if p.k == kwDefault {
-			d.Compression = p.take()
+			d.Compression = p.consume()
 		} else {
 			d.Compression = p.colID()
 		}
@@ -400,7 +400,7 @@ func (p *parser) references() *ast.References {
 		switch p.k {
 		case kwFull, kwPartial, kwSimple:
 			at := p.here()
-			if r.Match = upper(p.take()); r.Match == "PARTIAL" {
+			if r.Match = upper(p.consume()); r.Match == "PARTIAL" {
 				p.errorAt(at, dberr.FeatureNotSupported, "MATCH PARTIAL not yet implemented")
 			}
 		default:

@@ -54,7 +54,7 @@ func (p *parser) simpleType() *ast.TypeName {
 	}
 	t := &ast.TypeName{At: p.here()}
 	start := p.tok().start
-	t.Name = p.take()
+	t.Name = p.consume()
 	for p.k == '.' && p.failed == nil {
 		p.next()
 		t.Schema, t.Name = t.Name, p.colLabel()
@@ -123,13 +123,13 @@ func (p *parser) builtinType() *ast.TypeName {
 			t.Mods = p.exprs()
 			p.expect(')')
 		} else if t.Name == "bit" {
-			t.Mods = []ast.Expr{one(at)}
+			t.Mods = []ast.Expr{defaultLength(at)}
 		}
 		return t
 	case kwCharacter, kwChar, kwNational, kwNchar, kwVarchar:
 		return p.characterType(t)
 	case kwTime, kwTimestamp:
-		t.Name = p.take()
+		t.Name = p.consume()
 		if p.accept('(') {
 			t.Mods = p.precision()
 		}
@@ -142,8 +142,10 @@ func (p *parser) builtinType() *ast.TypeName {
 	return t
 }
 
-// one returns the literal 1, which is the default length of char and bit.
-func one(at ast.At) ast.Expr { return &ast.Literal{At: at, Kind: ast.IntLiteral, Int: 1, Text: "1"} }
+// defaultLength returns the literal 1, which is the default length of char and bit.
+func defaultLength(at ast.At) ast.Expr {
+	return &ast.Literal{At: at, Kind: ast.IntLiteral, Int: 1, Text: "1"}
+}
 
 func (p *parser) floatPrecision(t *ast.TypeName) {
 	at := p.here()
@@ -186,7 +188,7 @@ func (p *parser) characterType(t *ast.TypeName) *ast.TypeName {
 		t.Mods = []ast.Expr{p.numberLiteral()}
 		p.expect(')')
 	} else if t.Name == "bpchar" {
-		t.Mods = []ast.Expr{one(at)}
+		t.Mods = []ast.Expr{defaultLength(at)}
 	}
 	return t
 }

@@ -33,7 +33,7 @@ func (p *parser) createDomain(at ast.At) ast.Stmt {
 // alterUserType reads ALTER TYPE and ALTER DOMAIN.
 func (p *parser) alterUserType(at ast.At) ast.Stmt {
 	domain := p.k == kwDomain
-	s := &ast.AlterType{At: at, Type: ast.ObjectType(upper(p.take())), Name: p.anyName()}
+	s := &ast.AlterType{At: at, Type: ast.ObjectType(upper(p.consume())), Name: p.anyName()}
 	switch {
 	case p.k == kwOwner, p.k == kwSet && p.peek(1) == kwSchema:
 		s.Actions = []ast.AlterAction{p.alterAction(s.Type)}

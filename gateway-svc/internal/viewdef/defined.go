@@ -22,9 +22,9 @@ func Constant(c *expr.Const) ast.Expr {
 	return &ast.Func{Name: constant, Args: []ast.Expr{&ast.Literal{Kind: ast.StringLiteral, Text: hex.EncodeToString(expr.Append(nil, c))}}}
 }
 
-// call turns the result of Constant back into a literal, and qualifies a function of an extension
+// renameCall turns the result of Constant back into a literal, and qualifies a function of an extension
 // with the extension's current schema.
-func (r *renaming) call(f *ast.Func) ast.Expr {
+func (r *renaming) renameCall(f *ast.Func) ast.Expr {
 	if f.Name == constant && len(f.Args) == 1 {
 		if l, ok := f.Args[0].(*ast.Literal); ok {
 			b, _ := hex.DecodeString(l.Text)

@@ -34,7 +34,7 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 	for _, name := range c.View.Pinned {
 		r.pinned[name]++
 	}
-	format.Query(q, r.note)
+	format.Query(q, r.recordNames)
 	for i := range c.View.Sources {
 		s := &c.View.Sources[i]
 		of := snap.Collection(s.ID)
@@ -45,7 +45,7 @@ func Text(snap *catalog.Snapshot, c *catalog.Collection, visible Visible) (strin
 			r.items[s.Alias] = r.item(s, of)
 		}
 	}
-	return format.Query(titled(q, c), r.swap), nil
+	return format.Query(withColumnNames(q, c), r.renameNode), nil
 }
 
 // Parse parses the stored query of a view.
@@ -73,8 +73,8 @@ type item struct {
 	columns map[string]string // current column names, keyed by stored name
 }
 
-// note records the aliases and CTE names that the query defines.
-func (r *renaming) note(node any) any {
+// recordNames records the aliases and CTE names that the query defines.
+func (r *renaming) recordNames(node any) any {
 	switch n := node.(type) {
 	case *ast.Table:
 		r.aliases[n.Alias.Name]++
@@ -129,10 +129,10 @@ func (r *renaming) nameOf(c *catalog.Collection) ast.Name {
 	return ast.Name{Schema: c.Schema, Name: c.Name}
 }
 
-func (r *renaming) swap(node any) any {
+func (r *renaming) renameNode(node any) any {
 	switch n := node.(type) {
 	case *ast.ColumnRef:
-		return r.column(n)
+		return r.renameColumn(n)
 	case *ast.Table:
 		if it := r.items[n.Alias.Name]; it != nil {
 			if n.Name, n.Alias.Name = it.name, it.alias.Name; len(it.columns) > 0 { // the column aliases of a sequence are kept
@@ -143,7 +143,7 @@ func (r *renaming) swap(node any) any {
 			n.Alias.Name = ""
 		}
 	case *ast.Func:
-		return r.call(n)
+		return r.renameCall(n)
 	case *ast.TypeName:
 		return r.typeName(n)
 	case *ast.Param:
@@ -157,12 +157,12 @@ func (r *renaming) swap(node any) any {
 			return &ast.Cast{X: text, Type: &ast.TypeName{Name: "regclass"}}
 		}
 	case *ast.Select:
-		r.query(n)
+		r.renameInSelect(n)
 	}
 	return node
 }
 
-func (r *renaming) column(c *ast.ColumnRef) *ast.ColumnRef {
+func (r *renaming) renameColumn(c *ast.ColumnRef) *ast.ColumnRef {
 	if len(c.Parts) != 2 || r.items[c.Parts[0]] == nil {
 		return c
 	}
@@ -174,10 +174,10 @@ func (r *renaming) column(c *ast.ColumnRef) *ast.ColumnRef {
 	return &ast.ColumnRef{Parts: []string{it.alias.Name, name}}
 }
 
-// query omits redundant AS clauses and renames the tables in locking clauses.
-func (r *renaming) query(q *ast.Select) {
+// renameInSelect omits redundant AS clauses and renames the tables in locking clauses.
+func (r *renaming) renameInSelect(q *ast.Select) {
 	for i, t := range q.Targets {
-		if c, ok := t.X.(*ast.ColumnRef); ok && len(c.Parts) == 2 && r.column(c).Parts[1] == t.Name {
+		if c, ok := t.X.(*ast.ColumnRef); ok && len(c.Parts) == 2 && r.renameColumn(c).Parts[1] == t.Name {
 			q.Targets[i].Name = ""
 		}
 	}
@@ -190,9 +190,9 @@ func (r *renaming) query(q *ast.Select) {
 	}
 }
 
-// titled returns q with its output columns named after the view's columns, because a dump does not
+// withColumnNames returns q with its output columns named after the view's columns, because a dump does not
 // list a view's columns separately.
-func titled(q *ast.Select, c *catalog.Collection) *ast.Select {
+func withColumnNames(q *ast.Select, c *catalog.Collection) *ast.Select {
 	first := q
 	for first.Op != ast.NoSetOp {
 		first = first.Left

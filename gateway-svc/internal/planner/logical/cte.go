@@ -7,14 +7,14 @@ type CTE struct {
 	Uses int // how many times the statement reads it
 	// Number is the position of a shared query in Prepared.CTEs, or -1 until it is
 	// lowered. A shared query runs once per execution.
-	Number          int
-	Materialized    bool      // declared MATERIALIZED
-	NotMaterialized bool      // declared NOT MATERIALIZED
-	Correlated      bool      // refers to an outer query
-	Names           ColumnSet // caches the columns that the query mentions
-	Locks           bool      // the query locks rows
-	Volatile        bool      // the query calls a volatile function
-	Lazy            bool      // the query is shared, and runs only as far as a reader needs
+	Number           int
+	Materialized     bool      // declared MATERIALIZED
+	NotMaterialized  bool      // declared NOT MATERIALIZED
+	Correlated       bool      // refers to an outer query
+	MentionedColumns ColumnSet // caches the columns that the query mentions
+	Locks            bool      // the query locks rows
+	Volatile         bool      // the query calls a volatile function
+	Lazy             bool      // the query is shared, and runs only as far as a reader needs
 }
 
 // IsInlined reports whether the CTE's query is planned in place of the reference to it, instead of

@@ -66,7 +66,7 @@ func (r *Project) Below(x expr.Expr) expr.Expr {
 // Below rewrites a condition that rejects whole groups in terms of the input rows. It returns nil
 // for any other condition.
 func (r *Group) Below(c expr.Expr) expr.Expr {
-	if len(r.By) == 0 || r.Sets != nil || !IsHarmless(c) {
+	if len(r.By) == 0 || r.Sets != nil || !IsSafeToEvaluate(c) {
 		return nil
 	}
 	return Substitute(c, r.Out, r.By)
@@ -76,7 +76,7 @@ func (r *Group) Below(c expr.Expr) expr.Expr {
 func (r *SetOp) Below(side Rel) func(expr.Expr) expr.Expr {
 	cols := KeepColumns(side, side.Columns()).(*Project).Exprs
 	return func(c expr.Expr) expr.Expr {
-		if !IsHarmless(c) {
+		if !IsSafeToEvaluate(c) {
 			return nil
 		}
 		return Substitute(c, r.Out, cols)
@@ -85,7 +85,7 @@ func (r *SetOp) Below(side Rel) func(expr.Expr) expr.Expr {
 
 // Below returns c if it accepts or rejects whole groups, and nil otherwise.
 func (r *TopN) Below(c expr.Expr) expr.Expr {
-	own, ok := ColumnsOf(r), IsHarmless(c)
+	own, ok := ColumnsOf(r), IsSafeToEvaluate(c)
 	expr.Walk(c, func(x expr.Expr) bool {
 		if ContainsExpr(r.By, x) {
 			return false
@@ -100,9 +100,9 @@ func (r *TopN) Below(c expr.Expr) expr.Expr {
 	return c
 }
 
-// IsHarmless reports whether an expression cannot fail for any row and gives the same result for
+// IsSafeToEvaluate reports whether an expression cannot fail for any row and gives the same result for
 // equal values. Such an expression may be evaluated for rows that the statement does not ask for.
-func IsHarmless(x expr.Expr) bool {
+func IsSafeToEvaluate(x expr.Expr) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {
 		switch x := x.(type) {
@@ -111,11 +111,11 @@ func IsHarmless(x expr.Expr) bool {
 		case *expr.Quantified:
 			ok = ok && expr.Comparison(x.Op) != expr.NoCompare
 		case *expr.Call:
-			ok = ok && (expr.Comparison(x.Func) != expr.NoCompare || IsPlainValue(x))
+			ok = ok && (expr.Comparison(x.Func) != expr.NoCompare || IsStatementConstant(x))
 		case *expr.Cast:
-			ok = ok && (IsWideningCast(x) || IsPlainValue(x))
+			ok = ok && (IsWideningCast(x) || IsStatementConstant(x))
 		default:
-			ok = ok && IsPlainValue(x)
+			ok = ok && IsStatementConstant(x)
 		}
 		return ok
 	})
@@ -127,8 +127,8 @@ func IsWideningCast(c *expr.Cast) bool {
 	return (c.To == value.Of(value.Int8) || c.To == value.Of(value.Text)) && IsKeyComparable(c.To, c.X.Type())
 }
 
-// IsPlainValue reports whether x has the same value throughout the statement.
-func IsPlainValue(x expr.Expr) bool { return x != nil && !HasColumns(x) && !expr.IsVolatile(x) }
+// IsStatementConstant reports whether x has the same value throughout the statement.
+func IsStatementConstant(x expr.Expr) bool { return x != nil && !HasColumns(x) && !expr.IsVolatile(x) }
 
 // EmptyGroupValue returns a replacement for the aggregate column id if that aggregate does not
 // return NULL for an empty input: count becomes COALESCE(count, 0). It returns nil for other

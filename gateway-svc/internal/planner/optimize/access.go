@@ -13,7 +13,7 @@ func (lo *Lowerer) ChooseAccess(r *logical.Scan) (a physical.Access, p *AccessPa
 	lo.Plan.Guards = append(lo.Plan.Guards, p.guards...)
 	a = physical.Access{Kind: p.kind, Index: p.index, Reverse: p.reverse}
 	for i := range p.ranges {
-		r, err := lo.keyRange(&p.ranges[i], p.cols)
+		r, err := lo.compileKeyRange(&p.ranges[i], p.cols)
 		if err != nil {
 			return a, nil, err
 		}
@@ -24,7 +24,7 @@ func (lo *Lowerer) ChooseAccess(r *logical.Scan) (a physical.Access, p *AccessPa
 		}
 	}
 	for i, t := range p.partition {
-		part, err := lo.part(t, lo.columnOf(r, r.Collection.Partition()[i]).def)
+		part, err := lo.compilePart(t, lo.columnOf(r, r.Collection.Partition()[i]).def)
 		if err != nil {
 			return a, nil, err
 		}
@@ -58,7 +58,7 @@ func (lo *Lowerer) indexColumns(r *logical.Scan, ix *catalog.Index) []keyColumn 
 		var k keyColumn
 		if p.Expr == nil {
 			k = lo.columnOf(r, p.Column)
-		} else if e, err := lo.stored(r, p.Expr); err == nil {
+		} else if e, err := lo.decodeStoredExpr(r, p.Expr); err == nil {
 			k = keyColumn{of: e, def: physical.PartDef{Name: p.Expr.SQL}}
 		}
 		k.def.Type = p.Type
@@ -67,8 +67,8 @@ func (lo *Lowerer) indexColumns(r *logical.Scan, ix *catalog.Index) []keyColumn 
 	return ks
 }
 
-// stored decodes an expression from the catalog and rewrites it in terms of the scan's columns.
-func (lo *Lowerer) stored(r *logical.Scan, s *catalog.Expr) (expr.Expr, error) {
+// decodeStoredExpr decodes an expression from the catalog and rewrites it in terms of the scan's columns.
+func (lo *Lowerer) decodeStoredExpr(r *logical.Scan, s *catalog.Expr) (expr.Expr, error) {
 	e, _, err := expr.Decode(s.Bound)
 	if err != nil {
 		return nil, err
@@ -83,9 +83,9 @@ func (lo *Lowerer) stored(r *logical.Scan, s *catalog.Expr) (expr.Expr, error) {
 	}), nil
 }
 
-func (lo *Lowerer) keyRange(r *keyRange, cols []keyColumn) (out physical.Range, err error) {
+func (lo *Lowerer) compileKeyRange(r *keyRange, cols []keyColumn) (out physical.Range, err error) {
 	for i, t := range r.parts {
-		p, err := lo.part(t, cols[i].def)
+		p, err := lo.compilePart(t, cols[i].def)
 		if err != nil {
 			return out, err
 		}
@@ -95,14 +95,14 @@ func (lo *Lowerer) keyRange(r *keyRange, cols []keyColumn) (out physical.Range, 
 		return out, nil
 	}
 	out.Next = cols[len(r.parts)].def
-	if out.Lower, err = lo.bound(r.lower); err != nil {
+	if out.Lower, err = lo.compileBound(r.lower); err != nil {
 		return out, err
 	}
-	out.Upper, err = lo.bound(r.upper)
+	out.Upper, err = lo.compileBound(r.upper)
 	return out, err
 }
 
-func (lo *Lowerer) bound(t *term) (*physical.Bound, error) {
+func (lo *Lowerer) compileBound(t *term) (*physical.Bound, error) {
 	if t == nil {
 		return nil, nil
 	}
@@ -113,7 +113,7 @@ func (lo *Lowerer) bound(t *term) (*physical.Bound, error) {
 	return &physical.Bound{X: *x, Inclusive: t.op == expr.GE || t.op == expr.LE}, nil
 }
 
-func (lo *Lowerer) part(t *term, def physical.PartDef) (physical.Part, error) {
+func (lo *Lowerer) compilePart(t *term, def physical.PartDef) (physical.Part, error) {
 	p := physical.Part{PartDef: def}
 	if t.array != nil {
 		c, _, err := lo.Compile(t.array, nil)

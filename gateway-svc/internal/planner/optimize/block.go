@@ -12,7 +12,7 @@ import (
 // A block holds the relations below a tree of joins and filters, and the conditions between them,
 // independently of the order in which the query lists them. Building a block does not modify the
 // logical plan.
-type block struct {
+type joinBlock struct {
 	lo    *Lowerer
 	items []*item
 	conds []*cond
@@ -20,9 +20,9 @@ type block struct {
 	// If inline is set, simple projections are replaced by their inputs. defined maps the columns of
 	// those projections to their expressions, and inlinedCols is the set of these columns.
 	// inlineFailed is set if such a column is used where its expression cannot be substituted.
-	dissolve, stuck bool
-	defined         map[int]expr.Expr
-	gone            logical.ColumnSet
+	inline, inlineFailed bool
+	defined              map[int]expr.Expr
+	inlinedCols          logical.ColumnSet
 }
 
 // item is one relation of a join block. Only inner joins are flattened. The right side of any other
@@ -31,21 +31,21 @@ type item struct {
 	rel  logical.Rel
 	cols logical.ColumnSet
 	logical.JoinSpec
-	lateral bool
-	needs   joinorder.Set // the items that must be joined before this one
-	conds   []*cond       // the conditions that involve this item and others
-	own     []expr.Expr   // the conditions that involve only this item
-	est     logical.Estimate
-	lookups map[uint64]*logical.Lookup // keyed by the bit set of the conds that supply keys; nil if no index can use them
-	drives  []expr.Expr                // keys on which a semijoin's right side is deduplicated so that it can come first; nil if it cannot
+	lateral      bool
+	needs        joinorder.Set // the items that must be joined before this one
+	conds        []*cond       // the conditions that involve this item and others
+	own          []expr.Expr   // the conditions that involve only this item
+	est          logical.Estimate
+	lookups      map[uint64]*logical.Lookup // keyed by the bit set of the conds that supply keys; nil if no index can use them
+	distinctKeys []expr.Expr                // keys on which a semijoin's right side is deduplicated so that it can come first; nil if it cannot
 }
 
 // cond is a condition of a join block.
 type cond struct {
-	x     expr.Expr
-	items joinorder.Set
-	on    *item // the item whose ON clause it belongs to; nil if it applies to all rows
-	share float64
+	x           expr.Expr
+	items       joinorder.Set
+	on          *item // the item whose ON clause it belongs to; nil if it applies to all rows
+	selectivity float64
 	// For an equality, sides holds the two operands, and of holds the items that each operand refers
 	// to.
 	sides [2]expr.Expr
@@ -56,21 +56,21 @@ type cond struct {
 	derived bool
 }
 
-// optimized returns r with its joins ordered, and with its subqueries converted to joins where
+// orderJoins returns r with its joins ordered, and with its subqueries converted to joins where
 // possible.
-func (lo *Lowerer) optimized(r logical.Rel) logical.Rel {
-	if !isBlock(r) {
+func (lo *Lowerer) orderJoins(r logical.Rel) logical.Rel {
+	if !isJoinBlock(r) {
 		return r
 	}
 	out, ok := lo.opt.memo().blocks[r]
 	if !ok {
-		out, _ = lo.block(r).join(r, nil)
+		out, _ = lo.newJoinBlock(r).planJoins(r, nil)
 		lo.opt.memo().blocks[r] = out
 	}
 	return out
 }
 
-func isBlock(r logical.Rel) bool {
+func isJoinBlock(r logical.Rel) bool {
 	switch r := r.(type) {
 	case *logical.Join:
 		return !r.Planned && r.Kind != exec.FullJoin
@@ -82,24 +82,24 @@ func isBlock(r logical.Rel) bool {
 	return false
 }
 
-func (lo *Lowerer) block(r logical.Rel) *block {
-	k := &block{lo: lo, dissolve: true, defined: map[int]expr.Expr{}}
-	if k.add(r, joinorder.Max); k.stuck {
-		k = &block{lo: lo}
+func (lo *Lowerer) newJoinBlock(r logical.Rel) *joinBlock {
+	k := &joinBlock{lo: lo, inline: true, defined: map[int]expr.Expr{}}
+	if k.add(r, joinorder.Max); k.inlineFailed {
+		k = &joinBlock{lo: lo}
 		k.add(r, joinorder.Max)
 	}
-	k.distribute()
-	k.equate()
+	k.distributeConds()
+	k.deriveImpliedConds()
 	for _, it := range k.items {
-		it.rel = lo.opt.narrow(it.rel, it.own)
+		it.rel = lo.opt.withConds(it.rel, it.own)
 		it.est = lo.estimate(it.rel)
 	}
-	k.weigh()
+	k.estimateSelectivities()
 	return k
 }
 
 // add adds r to the block as if by an inner join. Afterwards the block has at most room items.
-func (k *block) add(r logical.Rel, room int) {
+func (k *joinBlock) add(r logical.Rel, room int) {
 	from, opt := len(k.items), k.lo.opt
 	var conds []expr.Expr
 	switch r := r.(type) {
@@ -111,7 +111,7 @@ func (k *block) add(r logical.Rel, room int) {
 		k.addItem(&s, logical.JoinSpec{}, nil, room)
 	case *logical.VirtualScan:
 		v := *r
-		if !opt.refers(r, k.visible()) {
+		if !opt.refersTo(r, k.visibleColumns()) {
 			v.Conds, conds = nil, r.Conds
 		}
 		k.addItem(&v, logical.JoinSpec{}, nil, room)
@@ -120,7 +120,7 @@ func (k *block) add(r logical.Rel, room int) {
 		conds = r.Conds
 	case *logical.Join:
 		switch {
-		case !isBlock(r) || room-from < 2:
+		case !isJoinBlock(r) || room-from < 2:
 			k.addItem(r, logical.JoinSpec{}, nil, room)
 		case r.Kind == exec.InnerJoin:
 			k.add(r.Left, room-1)
@@ -134,7 +134,7 @@ func (k *block) add(r logical.Rel, room int) {
 			k.addItem(r.Right, r.JoinSpec, r.On, room)
 		}
 	default:
-		if !k.dissolved(r, room) {
+		if !k.inlineProjection(r, room) {
 			k.addItem(r, logical.JoinSpec{}, nil, room)
 		}
 	}
@@ -147,9 +147,9 @@ func (k *block) add(r logical.Rel, room int) {
 	}
 }
 
-// dissolved adds the input of a projection instead of the projection itself, if that is possible
+// inlineProjection adds the input of a projection instead of the projection itself, if that is possible
 // and useful. It reports whether it did.
-func (k *block) dissolved(r logical.Rel, room int) bool {
+func (k *joinBlock) inlineProjection(r logical.Rel, room int) bool {
 	if c, ok := r.(*logical.CTERead); ok && c.CTE.IsTransparent() {
 		r = logical.InlineCTE(c)
 	}
@@ -157,50 +157,50 @@ func (k *block) dissolved(r logical.Rel, room int) bool {
 		r = &logical.Project{Input: logical.OneRow{}, Exprs: v.Rows[0], Out: v.Out}
 	}
 	p, ok := r.(*logical.Project)
-	if !ok || !k.dissolve || slices.ContainsFunc(p.Exprs, func(x expr.Expr) bool { return !logical.IsRepeatable(x) }) {
+	if !ok || !k.inline || slices.ContainsFunc(p.Exprs, func(x expr.Expr) bool { return !logical.IsRepeatable(x) }) {
 		return false
 	}
 	if _, one := p.Input.(logical.OneRow); !one {
 		k.add(p.Input, room)
-	} else if !k.lo.opt.refers(p, k.visible()) {
+	} else if !k.lo.opt.refersTo(p, k.visibleColumns()) {
 		return false
 	}
 	for i, x := range p.Exprs {
 		if c, ok := x.(*expr.Column); !ok || c.Index != p.Out[i].ID {
-			k.defined[p.Out[i].ID] = k.resolve(x)
-			k.gone.Add(p.Out[i].ID)
+			k.defined[p.Out[i].ID] = k.substituteInlined(x)
+			k.inlinedCols.Add(p.Out[i].ID)
 		}
 	}
 	return true
 }
 
-// visible returns the columns that the next item or condition may refer to.
-func (k *block) visible() logical.ColumnSet { return k.cols.With(k.gone) }
+// visibleColumns returns the columns that the next item or condition may refer to.
+func (k *joinBlock) visibleColumns() logical.ColumnSet { return k.cols.With(k.inlinedCols) }
 
-// resolve replaces the columns of inlined projections in x with their expressions.
-func (k *block) resolve(x expr.Expr) expr.Expr {
-	if len(k.defined) == 0 || k.stuck {
+// substituteInlined replaces the columns of inlined projections in x with their expressions.
+func (k *joinBlock) substituteInlined(x expr.Expr) expr.Expr {
+	if len(k.defined) == 0 || k.inlineFailed {
 		return x
 	}
 	x = logical.ReplaceColumns(x, func(id int) expr.Expr {
 		def := k.defined[id]
-		k.stuck = k.stuck || def != nil && !logical.IsRepeatable(def)
+		k.inlineFailed = k.inlineFailed || def != nil && !logical.IsRepeatable(def)
 		return def
 	})
-	k.stuck = k.stuck || k.lo.opt.UsesAny(x, k.gone)
+	k.inlineFailed = k.inlineFailed || k.lo.opt.UsesAny(x, k.inlinedCols)
 	return x
 }
 
 // addItem adds r as a single item. If r refers to other items, addItem tries to turn those
 // references into join conditions.
-func (k *block) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, room int) {
+func (k *joinBlock) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, room int) {
 	opt, self := k.lo.opt, joinorder.Of(len(k.items))
-	it := &item{rel: r, JoinSpec: how, lateral: opt.refers(r, k.visible())}
+	it := &item{rel: r, JoinSpec: how, lateral: opt.refersTo(r, k.visibleColumns())}
 	if it.lateral {
-		if in, more, ok := k.lo.uncorrelated(r, k.visible()); ok {
+		if in, more, ok := k.lo.decorrelate(r, k.visibleColumns()); ok {
 			it.rel, it.lateral, on = in, false, slices.Concat(on, more)
 		} else {
-			it.needs, k.stuck = k.itemsOf(opt.mentioned(r)), k.stuck || opt.refers(r, k.gone)
+			it.needs, k.inlineFailed = k.itemsOf(opt.mentionedColumns(r)), k.inlineFailed || opt.refersTo(r, k.inlinedCols)
 		}
 	}
 	if how.Scalar { // It can fail, so it must not see rows that the earlier items reject.
@@ -211,8 +211,8 @@ func (k *block) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, roo
 	for _, x := range on {
 		// NOT IN joins and single-row joins must be hash joins, so their keys must not turn into
 		// constants.
-		k.stuck = k.stuck || (how.NotIn || how.Single) && opt.UsesAny(x, k.gone)
-		switch x = k.resolve(x); {
+		k.inlineFailed = k.inlineFailed || (how.NotIn || how.Single) && opt.UsesAny(x, k.inlinedCols)
+		switch x = k.substituteInlined(x); {
 		case how.Kind == exec.InnerJoin:
 			k.addCond(x, self, room)
 		case how.IsFilter() && !opt.UsesAny(x, it.cols) && !expr.IsVolatile(x):
@@ -226,13 +226,13 @@ func (k *block) addItem(r logical.Rel, how logical.JoinSpec, on []expr.Expr, roo
 }
 
 // addCond adds a condition that the query applies to the items in under.
-func (k *block) addCond(x expr.Expr, under joinorder.Set, room int) {
+func (k *joinBlock) addCond(x expr.Expr, under joinorder.Set, room int) {
 	if logical.HasSubquery(x) && !expr.IsVolatile(x) && len(k.items) < room {
-		if j := k.lo.semiJoin(x, k.visible(), k.neverNull); j != nil {
+		if j := k.lo.semiJoin(x, k.visibleColumns(), k.neverNull); j != nil {
 			k.addItem(j.Right, j.JoinSpec, j.On, room)
 			return
 		}
-		x = k.lo.scalars(x, k.visible(), func(j *logical.Join) bool {
+		x = k.lo.unnestScalars(x, k.visibleColumns(), func(j *logical.Join) bool {
 			ok := !j.Single && len(k.items) < room // a single-row join can fail, and another condition may be what prevents that
 			if ok {
 				k.addItem(j.Right, logical.JoinSpec{Kind: j.Kind}, j.On, room)
@@ -240,22 +240,22 @@ func (k *block) addCond(x expr.Expr, under joinorder.Set, room int) {
 			return ok
 		})
 	}
-	if c := k.newCond(k.resolve(x)); c.items == 0 || expr.IsVolatile(x) {
+	if c := k.newCond(k.substituteInlined(x)); c.items == 0 || expr.IsVolatile(x) {
 		c.items |= under
 	}
 }
 
-func (k *block) newCond(x expr.Expr) *cond {
-	c := &cond{x: x, items: k.itemsOf(k.lo.needed(nil, x))}
-	if l, r, ok := Equated(x); ok {
+func (k *joinBlock) newCond(x expr.Expr) *cond {
+	c := &cond{x: x, items: k.itemsOf(k.lo.withUsedColumns(nil, x))}
+	if l, r, ok := EqualityOperands(x); ok {
 		c.sides = [2]expr.Expr{l, r}
-		c.of = [2]joinorder.Set{k.itemsOf(k.lo.needed(nil, l)), k.itemsOf(k.lo.needed(nil, r))}
+		c.of = [2]joinorder.Set{k.itemsOf(k.lo.withUsedColumns(nil, l)), k.itemsOf(k.lo.withUsedColumns(nil, r))}
 	}
 	k.conds = append(k.conds, c)
 	return c
 }
 
-func (k *block) itemsOf(cols logical.ColumnSet) (s joinorder.Set) {
+func (k *joinBlock) itemsOf(cols logical.ColumnSet) (s joinorder.Set) {
 	for i, it := range k.items {
 		if Overlap(cols, it.cols) {
 			s |= joinorder.Of(i)
@@ -264,12 +264,12 @@ func (k *block) itemsOf(cols logical.ColumnSet) (s joinorder.Set) {
 	return s
 }
 
-func (k *block) neverNull(x expr.Expr) bool {
+func (k *joinBlock) neverNull(x expr.Expr) bool {
 	return slices.ContainsFunc(k.items, func(it *item) bool { return it.Kind == exec.InnerJoin && neverNull(it.rel, x) })
 }
 
-// distribute moves each condition that involves only one item to that item.
-func (k *block) distribute() {
+// distributeConds moves each condition that involves only one item to that item.
+func (k *joinBlock) distributeConds() {
 	k.conds = slices.DeleteFunc(k.conds, func(c *cond) bool {
 		if i := c.items.Only(); i >= 0 {
 			if it := k.items[i]; it.Kind == exec.InnerJoin || c.on == it && !it.NotIn && !expr.IsVolatile(c.x) {
@@ -281,9 +281,9 @@ func (k *block) distribute() {
 	})
 }
 
-// restored adds a projection on top of joined that computes the columns of r which came from
+// restoreProjection adds a projection on top of joined that computes the columns of r which came from
 // inlined projections.
-func (k *block) restored(r, joined logical.Rel) logical.Rel {
+func (k *joinBlock) restoreProjection(r, joined logical.Rel) logical.Rel {
 	if len(k.defined) == 0 {
 		return joined
 	}

@@ -18,7 +18,7 @@ func (lo *Lowerer) countBuckets(x expr.Expr) (float64, bool) {
 		return 0, false
 	}
 	width, _ := knownValue(call.Args[0])
-	times := lo.spreadOf(call.Args[1])
+	times := lo.distributionOf(call.Args[1])
 	if width.constant.Kind() != value.Interval || times.column == nil {
 		return 0, false
 	}

@@ -19,12 +19,12 @@ const (
 	keepCost   = 0.2  // per row that is put in a hash table or sorted
 	rowCost    = 0.05 // per row that passes through an operator
 
-	// leastScan is the minimum number of rows assumed for a full scan, because a plan that was made
+	// minScanRows is the minimum number of rows assumed for a full scan, because a plan that was made
 	// for an empty table must remain acceptable while the table grows.
-	leastScan = 1000
-	// farEnd is a penalty factor for an ordered read with a filter. Matching rows are assumed to be
+	minScanRows = 1000
+	// farEndPenalty is a penalty factor for an ordered read with a filter. Matching rows are assumed to be
 	// this many times rarer than estimated, because they may all be at the far end of the range.
-	farEnd = 10
+	farEndPenalty = 10
 )
 
 // memo caches what the optimizer has computed for a statement.
@@ -37,10 +37,10 @@ type memo struct {
 }
 
 func (opt *Optimizer) memo() *memo {
-	if opt.learnt == nil {
-		opt.learnt = &memo{map[int]origin{}, map[int]probe{}, map[logical.Rel]logical.Estimate{}, map[logical.Rel]logical.Rel{}, map[[3]any]bool{}}
+	if opt.cache == nil {
+		opt.cache = &memo{map[int]origin{}, map[int]probe{}, map[logical.Rel]logical.Estimate{}, map[logical.Rel]logical.Rel{}, map[[3]any]bool{}}
 	}
-	return opt.learnt
+	return opt.cache
 }
 
 // pathCost estimates the cost of a scan that uses the access path p.
@@ -49,8 +49,8 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 	for _, c := range r.Out {
 		lo.opt.memo().origins[c.ID] = origin{r.Collection, c.Attr}
 	}
-	_, all := lo.table(r.Collection)
-	read, spans := lo.entries(r, p)
+	_, all := lo.tableStats(r.Collection)
+	read, spans := lo.estimateEntries(r, p)
 	for i := range p.ranges {
 		for _, t := range p.ranges[i].parts {
 			if t.probe.Lookup != nil {
@@ -58,8 +58,8 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 			}
 		}
 	}
-	rest, pushed := p.rest(lo, r)
-	filter := lo.share(rest, logical.ColumnsOf(r))
+	rest, pushed := p.residualConds(lo, r)
+	filter := lo.selectivity(rest, logical.ColumnsOf(r))
 	shards, each := float64(max(1, len(lo.opt.Snapshot.Shards()))), scanCost
 	if p.partition != nil || p.kind == physical.ByKey {
 		shards = min(shards, max(1, spans))
@@ -74,9 +74,9 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 	}
 	returned := e.Rows
 	if g := r.Goal; g != nil {
-		if g.Rows > 0 && pushed && (g.Each == nil || p.tops(g)) {
+		if g.Rows > 0 && pushed && (g.PerGroup == nil || p.canLimitPerSpan(g)) {
 			returned = min(returned, g.Rows*shards)
-			read = min(read, lo.untilEnough(g, p, returned, filter, all))
+			read = min(read, lo.rowsReadForGoal(g, p, returned, filter, all))
 		}
 		if p.sorted < len(g.Keys) {
 			e.Work = read * filter * keepCost
@@ -86,33 +86,33 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 	return e
 }
 
-// untilEnough estimates how many of the table's rows a path reads before it has found the first
+// rowsReadForGoal estimates how many of the table's rows a path reads before it has found the first
 // wanted rows.
-func (lo *Lowerer) untilEnough(g *logical.Goal, p *AccessPath, wanted, filter, all float64) float64 {
+func (lo *Lowerer) rowsReadForGoal(g *logical.Goal, p *AccessPath, wanted, filter, all float64) float64 {
 	if filter < 1 {
-		wanted *= farEnd / max(filter, 1/all)
+		wanted *= farEndPenalty / max(filter, 1/all)
 	}
 	switch {
 	case p.sorted == len(g.Keys):
 		return wanted
 	case p.sorted > 0: // plus the rows that tie with the last one on the sorted prefix
-		if s := lo.spreadOf(g.Keys[p.sorted-1].X); s.distinct > 0 {
+		if s := lo.distributionOf(g.Keys[p.sorted-1].X); s.distinct > 0 {
 			return wanted + all/s.distinct
 		}
 	}
-	return max(all, leastScan)
+	return max(all, minScanRows)
 }
 
-// rest returns the conditions that still filter the rows which the path finds, and whether shards
+// residualConds returns the conditions that still filter the rows which the path finds, and whether shards
 // can evaluate all of them.
-func (p *AccessPath) rest(lo *Lowerer, r *logical.Scan) (rest []expr.Expr, pushed bool) {
+func (p *AccessPath) residualConds(lo *Lowerer, r *logical.Scan) (rest []expr.Expr, pushed bool) {
 	used, exact := map[int]bool{}, p.ExactConds()
 	for i := range p.ranges {
 		for _, t := range p.ranges[i].terms() {
 			used[t.cond] = true
 		}
 	}
-	pushed, given := true, lo.predicate(r, p)
+	pushed, given := true, lo.indexPredicate(r, p)
 	for i, c := range r.Conds {
 		ok, _ := CanPushDown(c)
 		pushed = pushed && (ok || exact[i])
@@ -123,21 +123,21 @@ func (p *AccessPath) rest(lo *Lowerer, r *logical.Scan) (rest []expr.Expr, pushe
 	return rest, pushed
 }
 
-// predicate returns the conjuncts of the predicate of the path's index, if it is a partial index.
-func (lo *Lowerer) predicate(r *logical.Scan, p *AccessPath) []expr.Expr {
+// indexPredicate returns the conjuncts of the predicate of the path's index, if it is a partial index.
+func (lo *Lowerer) indexPredicate(r *logical.Scan, p *AccessPath) []expr.Expr {
 	if p.index == nil || p.index.Where == nil {
 		return nil
 	}
-	w, _ := lo.stored(r, p.index.Where) // indexCoversScan has already decoded it without error
+	w, _ := lo.decodeStoredExpr(r, p.index.Where) // indexCoversScan has already decoded it without error
 	return logical.Conjuncts(nil, w)
 }
 
-// entries estimates how many rows a path examines, and how many spans or keys it reads.
-func (lo *Lowerer) entries(r *logical.Scan, p *AccessPath) (rows, spans float64) {
-	t, all := lo.table(r.Collection)
-	part := lo.share(lo.predicate(r, p), logical.ColumnsOf(r))
+// estimateEntries estimates how many rows a path examines, and how many spans or keys it reads.
+func (lo *Lowerer) estimateEntries(r *logical.Scan, p *AccessPath) (rows, spans float64) {
+	t, all := lo.tableStats(r.Collection)
+	part := lo.selectivity(lo.indexPredicate(r, p), logical.ColumnsOf(r))
 	if p.ranges == nil {
-		return max(all, leastScan) * part, 1
+		return max(all, minScanRows) * part, 1
 	}
 	for i := range p.ranges {
 		kr, n := &p.ranges[i], 1.0
@@ -152,8 +152,8 @@ func (lo *Lowerer) entries(r *logical.Scan, p *AccessPath) (rows, spans float64)
 			rows += n
 			continue
 		}
-		share := lo.termShare(kr.parts)
-		if t != nil && len(kr.parts) > 0 && (len(kr.parts) > 1 || lo.spreadOf(kr.parts[0].of).column == nil) {
+		share := lo.termSelectivity(kr.parts)
+		if t != nil && len(kr.parts) > 0 && (len(kr.parts) > 1 || lo.distributionOf(kr.parts[0].of).column == nil) {
 			id := p.index.ID // index statistics cover expressions and correlated columns
 			if p.kind != physical.ByIndex {
 				id = 0
@@ -162,34 +162,34 @@ func (lo *Lowerer) entries(r *logical.Scan, p *AccessPath) (rows, spans float64)
 				share = n / d
 			}
 		}
-		rows += all * part * share * lo.termShare(kr.terms()[len(kr.parts):])
+		rows += all * part * share * lo.termSelectivity(kr.terms()[len(kr.parts):])
 	}
 	return min(rows, all), spans
 }
 
 // estimate returns the estimated row count and cost of r. The result is cached.
 func (lo *Lowerer) estimate(r logical.Rel) logical.Estimate {
-	r = lo.optimized(r)
+	r = lo.orderJoins(r)
 	e, ok := lo.opt.memo().estimates[r]
 	if !ok {
-		e = lo.estimateAnew(r)
+		e = lo.computeEstimate(r)
 		lo.opt.memo().estimates[r] = e
 	}
 	return e
 }
 
-func (lo *Lowerer) estimateAnew(r logical.Rel) (e logical.Estimate) {
+func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 	switch r := r.(type) {
 	case logical.OneRow:
 		return logical.Estimate{Rows: 1}
 	case *logical.Scan:
 		return lo.pathCost(r, lo.bestPath(r))
 	case *logical.VirtualScan:
-		return logical.Estimate{Rows: max(1, leastScan*lo.share(r.Conds, logical.ColumnsOf(r))), Work: leastScan * entryCost}
+		return logical.Estimate{Rows: max(1, minScanRows*lo.selectivity(r.Conds, logical.ColumnsOf(r))), Work: minScanRows * entryCost}
 	case *logical.Values:
 		return logical.Estimate{Rows: float64(len(r.Rows))}
 	case *logical.WorkRead:
-		return logical.Estimate{Rows: someElements}
+		return logical.Estimate{Rows: defaultElements}
 	case *logical.CTERead:
 		if e = lo.estimate(logical.InlineCTE(r)); !r.CTE.IsInlined() {
 			e.Trips, e.Work = 0, e.Rows*rowCost
@@ -200,18 +200,18 @@ func (lo *Lowerer) estimateAnew(r logical.Rel) (e logical.Estimate) {
 		if s, ok := in.(*logical.Sort); ok {
 			in, g.Keys = s.Input, s.Keys
 		}
-		in, _ = lo.wanting(in, g)
+		in, _ = lo.planForGoal(in, g)
 		if e = lo.estimate(in); g.Rows > 0 {
 			e.Rows = min(e.Rows, g.Rows)
 		}
 		return e
 	case *logical.TopN:
-		in, g := lo.topOf(r)
+		in, g := lo.planTopNInput(r)
 		if e = lo.estimate(in); e.Lookups != nil {
 			e.Rows = min(e.Rows, g.Rows)
 		} else if !r.Loose {
 			e.Work += e.Rows * 5 * keepCost
-			e.Rows = min(e.Rows, g.Rows*lo.groups(r.By, e.Rows))
+			e.Rows = min(e.Rows, g.Rows*lo.estimateGroups(r.By, e.Rows))
 		}
 		return e
 	}
@@ -221,24 +221,24 @@ func (lo *Lowerer) estimateAnew(r logical.Rel) (e logical.Estimate) {
 	}
 	switch r := r.(type) {
 	case *logical.Project:
-		lo.inherit(r.Out, r.Exprs)
+		lo.inheritOrigins(r.Out, r.Exprs)
 	case *logical.Filter:
-		e.Rows = max(1, e.Rows*lo.share(r.Conds, logical.ColumnsOf(r)))
+		e.Rows = max(1, e.Rows*lo.selectivity(r.Conds, logical.ColumnsOf(r)))
 	case *logical.Group:
-		lo.inherit(r.Out, r.By)
-		e.Rows = lo.groups(r.By, e.Rows)
+		lo.inheritOrigins(r.Out, r.By)
+		e.Rows = lo.estimateGroups(r.By, e.Rows)
 	case *logical.Distinct:
 		if r.On != nil {
-			e.Rows = lo.groups(r.On, e.Rows)
+			e.Rows = lo.estimateGroups(r.On, e.Rows)
 		}
 	case *logical.SetFunc, *logical.Recursive:
-		e.Rows *= someElements * someElements
+		e.Rows *= defaultElements * defaultElements
 	}
 	return e
 }
 
-// inherit records the origin of each output column that is a plain copy of another column.
-func (lo *Lowerer) inherit(out []logical.Column, from []expr.Expr) {
+// inheritOrigins records the origin of each output column that is a plain copy of another column.
+func (lo *Lowerer) inheritOrigins(out []logical.Column, from []expr.Expr) {
 	origins := lo.opt.memo().origins
 	for i, x := range from {
 		if c, ok := StripRelabel(x).(*expr.Column); ok && origins[c.Index].coll != nil {
@@ -247,11 +247,11 @@ func (lo *Lowerer) inherit(out []logical.Column, from []expr.Expr) {
 	}
 }
 
-// groups estimates the number of distinct values of by in the given number of rows.
-func (lo *Lowerer) groups(by []expr.Expr, rows float64) float64 {
+// estimateGroups estimates the number of distinct values of by in the given number of rows.
+func (lo *Lowerer) estimateGroups(by []expr.Expr, rows float64) float64 {
 	n := 1.0
 	for _, x := range by {
-		if d := lo.spreadOf(x).distinct; d > 0 {
+		if d := lo.distributionOf(x).distinct; d > 0 {
 			n *= d
 		} else if d, ok := lo.countBuckets(x); ok {
 			n *= d
@@ -262,22 +262,22 @@ func (lo *Lowerer) groups(by []expr.Expr, rows float64) float64 {
 	return min(n, rows)
 }
 
-// note records the estimate of a node for EXPLAIN.
-func (lo *Lowerer) note(n physical.Node, r logical.Rel) {
+// recordEstimate records the estimate of a node for EXPLAIN.
+func (lo *Lowerer) recordEstimate(n physical.Node, r logical.Rel) {
 	if lo.Plan.Estimates == nil || n == nil {
 		return
 	}
 	e := lo.estimate(r)
-	lo.Plan.Estimates[n] = physical.Estimate{Start: e.Trips, Cost: e.Total(), Rows: e.Rows, Width: lo.width(r)}
+	lo.Plan.Estimates[n] = physical.Estimate{Start: e.Trips, Cost: e.Total(), Rows: e.Rows, Width: lo.estimateWidth(r)}
 }
 
-// width estimates the size of a row in bytes. It assumes that all columns of a table have the same
+// estimateWidth estimates the size of a row in bytes. It assumes that all columns of a table have the same
 // size.
-func (lo *Lowerer) width(r logical.Rel) (bytes int) {
+func (lo *Lowerer) estimateWidth(r logical.Rel) (bytes int) {
 	for _, c := range r.Columns() {
 		n := 8
 		if o := lo.opt.memo().origins[c.ID]; o.coll != nil {
-			if t, rows := lo.table(o.coll); t != nil {
+			if t, rows := lo.tableStats(o.coll); t != nil {
 				n = max(1, int(t.Bytes/rows)/len(o.coll.Columns))
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Equated returns the operands of a condition l = r. ok is true only if they can serve as the keys
+// EqualityOperands returns the operands of a condition l = r. ok is true only if they can serve as the keys
 // of a hash join.
-func Equated(c expr.Expr) (l, r expr.Expr, ok bool) {
+func EqualityOperands(c expr.Expr) (l, r expr.Expr, ok bool) {
 	call, ok := c.(*expr.Call)
 	if !ok || len(call.Args) != 2 || expr.Comparison(call.Func) != expr.EQ {
 		return nil, nil, false
@@ -28,7 +28,7 @@ type member struct {
 
 // member returns one operand of an equality as a member. The result has no item if the operand is
 // not a column.
-func (k *block) member(c *cond, side int) member {
+func (k *joinBlock) member(c *cond, side int) member {
 	if _, ok := StripRelabel(c.sides[side]).(*expr.Column); !ok || c.of[side] == 0 {
 		return member{}
 	}
@@ -38,12 +38,12 @@ func (k *block) member(c *cond, side int) member {
 // maxMembers limits the number of columns in the equivalence classes of one join block.
 const maxMembers = 128
 
-// equate adds the conditions that equalities imply. Columns that inner joins equate form an
+// deriveImpliedConds adds the conditions that equalities imply. Columns that inner joins equate form an
 // equivalence class: each member equals every other member, and a term on one member holds for all
 // of them. The right side of any other join receives conditions through its ON clause, but
 // contributes none.
-func (k *block) equate() {
-	members := k.classes()
+func (k *joinBlock) deriveImpliedConds() {
+	members := k.equivalenceClasses()
 	said := make([][]term, len(members))
 	for i, m := range members {
 		said[i] = k.termsOf(m)
@@ -53,9 +53,9 @@ func (k *block) equate() {
 			if a.class != b.class || n == i {
 				continue
 			}
-			b.learn(said[i])
+			b.addImpliedConds(said[i])
 			if n > i && a.item != b.item {
-				if x := (&term{op: expr.EQ, x: b.x}).about(a.x); x != nil {
+				if x := (&term{op: expr.EQ, x: b.x}).applyTo(a.x); x != nil {
 					c := k.newCond(x)
 					c.class, c.derived = a.class, true
 				}
@@ -66,15 +66,15 @@ func (k *block) equate() {
 		for side := range 2 {
 			to, from := k.member(c, side), k.member(c, 1-side)
 			if c.on != nil && !c.on.NotIn && to.item == c.on && from.item != nil && from.item != c.on {
-				to.learn(k.termsOf(from))
+				to.addImpliedConds(k.termsOf(from))
 			}
 		}
 	}
 }
 
-// classes computes the equivalence classes, and records the class in each condition that
+// equivalenceClasses computes the equivalence classes, and records the class in each condition that
 // contributes to one.
-func (k *block) classes() (members []member) {
+func (k *joinBlock) equivalenceClasses() (members []member) {
 	place := func(m member) int {
 		at := slices.IndexFunc(members, func(o member) bool { return logical.SameExpr(o.x, m.x) })
 		if at < 0 {
@@ -105,20 +105,20 @@ func (k *block) classes() (members []member) {
 }
 
 // termsOf returns the terms that an item's own conditions impose on the member's column.
-func (k *block) termsOf(m member) []term {
+func (k *joinBlock) termsOf(m member) []term {
 	return slices.DeleteFunc(k.lo.terms(m.item.own, m.item.cols), func(t term) bool {
-		return notNull(&t) || !logical.SameExpr(t.of, StripRelabel(m.x)) || logical.HasSubquery(m.item.own[t.cond])
+		return isNotNull(&t) || !logical.SameExpr(t.of, StripRelabel(m.x)) || logical.HasSubquery(m.item.own[t.cond])
 	})
 }
 
-// maxLearnt is the number of conditions above which an item receives no more implied conditions.
-const maxLearnt = 32
+// maxImpliedConds is the number of conditions above which an item receives no more implied conditions.
+const maxImpliedConds = 32
 
-// learn copies terms on an equivalent column to the member's item, rewritten for the member's
+// addImpliedConds copies terms on an equivalent column to the member's item, rewritten for the member's
 // column.
-func (m member) learn(terms []term) {
-	for i := 0; i < len(terms) && len(m.item.own) <= maxLearnt; i++ {
-		if x := terms[i].about(m.x); x != nil && !logical.ContainsExpr(m.item.own, x) {
+func (m member) addImpliedConds(terms []term) {
+	for i := 0; i < len(terms) && len(m.item.own) <= maxImpliedConds; i++ {
+		if x := terms[i].applyTo(m.x); x != nil && !logical.ContainsExpr(m.item.own, x) {
 			m.item.own = append(m.item.own, x)
 		}
 	}

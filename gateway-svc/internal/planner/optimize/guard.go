@@ -10,9 +10,9 @@ import (
 
 var FalseConst = &expr.Const{Value: value.NewBool(false), Typ: value.Of(value.Bool)}
 
-// GatewayHides reports whether the gateway has to evaluate the scan's row policy because shards
+// HasGatewayPolicy reports whether the gateway has to evaluate the scan's row policy because shards
 // cannot.
-func GatewayHides(r *logical.Scan) bool { return slices.ContainsFunc(r.Policy, GatewaysOwn) }
+func HasGatewayPolicy(r *logical.Scan) bool { return slices.ContainsFunc(r.Policy, IsGatewayOnly) }
 
 // guardByPolicy rearranges conds, whose first n elements come from a row policy. Conditions that
 // can fail are evaluated only for rows that pass the policy, so that an error cannot reveal a

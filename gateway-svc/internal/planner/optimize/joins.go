@@ -11,14 +11,14 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// weigh estimates the selectivity of each join condition and attaches the condition to the items
+// estimateSelectivities estimates the selectivity of each join condition and attaches the condition to the items
 // that it involves. It also determines which semijoins can come first.
-func (k *block) weigh() {
+func (k *joinBlock) estimateSelectivities() {
 	for _, c := range k.conds {
 		if c.of[0] != 0 && c.of[1] != 0 {
-			c.share = 1 / max(1, k.distinct(c, 0), k.distinct(c, 1))
+			c.selectivity = 1 / max(1, k.estimateDistinct(c, 0), k.estimateDistinct(c, 1))
 		} else {
-			c.share = k.lo.share([]expr.Expr{c.x}, k.cols)
+			c.selectivity = k.lo.selectivity([]expr.Expr{c.x}, k.cols)
 		}
 		for i, it := range k.items {
 			if joinorder.Of(i).Within(c.items) {
@@ -33,20 +33,20 @@ func (k *block) weigh() {
 		for _, c := range it.conds {
 			side := c.side(i)
 			if side < 0 || c.on != it {
-				it.drives = nil
+				it.distinctKeys = nil
 				break
 			}
-			it.drives = append(it.drives, c.sides[side])
+			it.distinctKeys = append(it.distinctKeys, c.sides[side])
 		}
 	}
 }
 
-// distinct estimates the number of distinct values of one operand of an equality, after the terms
+// estimateDistinct estimates the number of distinct values of one operand of an equality, after the terms
 // on that operand are applied.
-func (k *block) distinct(c *cond, side int) float64 {
+func (k *joinBlock) estimateDistinct(c *cond, side int) float64 {
 	m, i := k.member(c, side), c.of[side].Only()
-	if d := k.lo.spreadOf(c.sides[side]).distinct; d > 0 && m.item != nil {
-		return d * k.lo.columnShare(k.termsOf(m), StripRelabel(m.x))
+	if d := k.lo.distributionOf(c.sides[side]).distinct; d > 0 && m.item != nil {
+		return d * k.lo.columnSelectivity(k.termsOf(m), StripRelabel(m.x))
 	}
 	if i < 0 {
 		return 1
@@ -67,7 +67,7 @@ func (c *cond) side(i int) int {
 
 // search is one search for the join order of a block's items.
 type search struct {
-	*block
+	*joinBlock
 	// first, if not nil, is the item that must come first and whose row order must be preserved.
 	// head is the plan that reads it.
 	first *item
@@ -84,10 +84,10 @@ type step struct {
 	swap   bool    // the hash table is built from the preceding items instead
 }
 
-// due calls f for each condition of the item that can be evaluated once the items in set are
+// eachReadyCond calls f for each condition of the item that can be evaluated once the items in set are
 // joined. Only the first condition of each equivalence class counts toward the selectivity, and
 // derived conditions of that class after it are skipped.
-func (it *item) due(set joinorder.Set, f func(n int, c *cond, counts bool)) {
+func (it *item) eachReadyCond(set joinorder.Set, f func(n int, c *cond, counts bool)) {
 	var seen [maxMembers + 2]bool
 	for n, c := range it.conds {
 		if c.items.Within(set) && !(c.derived && seen[c.class]) {
@@ -97,19 +97,19 @@ func (it *item) due(set joinorder.Set, f func(n int, c *cond, counts bool)) {
 	}
 }
 
-// joins reports whether c is a join condition of the item. Other conditions filter the result of
+// isJoinCond reports whether c is a join condition of the item. Other conditions filter the result of
 // the join.
-func (it *item) joins(c *cond) bool { return it.Kind == exec.InnerJoin || c.on == it }
+func (it *item) isJoinCond(c *cond) bool { return it.Kind == exec.InnerJoin || c.on == it }
 
-// begin returns the step that starts a join order with item i.
-func (s *search) begin(i int) (st step, ok bool) {
+// firstStep returns the step that starts a join order with item i.
+func (s *search) firstStep(i int) (st step, ok bool) {
 	it, e := s.items[i], s.items[i].est
 	switch {
 	case s.first != nil:
 		e, ok = s.est, it == s.first
-	case it.drives != nil:
+	case it.distinctKeys != nil:
 		e.Work += e.Rows * keepCost
-		e.Rows, ok = s.lo.groups(it.drives, e.Rows), true
+		e.Rows, ok = s.lo.estimateGroups(it.distinctKeys, e.Rows), true
 	default:
 		ok = it.Kind == exec.InnerJoin && it.needs == 0
 	}
@@ -126,21 +126,21 @@ func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 	case s.lo.opt.WrittenOrder && to.Set != joinorder.Below(i):
 		return st, false
 	case to.Set == 0:
-		return s.begin(i)
+		return s.firstStep(i)
 	case !it.needs.Within(to.Set):
 		return st, false
 	}
 	st.Set = to.Set | joinorder.Of(i)
 	equal, least, other, after, keys := 1.0, 1.0, 1.0, 1.0, uint64(0)
-	it.due(st.Set, func(n int, c *cond, counts bool) {
+	it.eachReadyCond(st.Set, func(n int, c *cond, counts bool) {
 		switch {
 		case !counts:
-		case !it.joins(c):
-			after *= c.share
+		case !it.isJoinCond(c):
+			after *= c.selectivity
 		case c.side(i) < 0:
-			other *= c.share
+			other *= c.selectivity
 		default:
-			equal, least, keys = equal*c.share, min(least, c.share), keys|1<<min(n, 63)
+			equal, least, keys = equal*c.selectivity, min(least, c.selectivity), keys|1<<min(n, 63)
 		}
 	})
 	e := it.est
@@ -158,7 +158,7 @@ func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 			if by := to.Rows * workPerKey(st.lookup); by < work || s.lo.opt.LookupKeys > 0 {
 				st.trips, work = st.lookup.Estimate.Trips, min(by, work)
 			}
-		} else if st.swap = s.first == nil && it.CanSwap() && e.Rows > max(leastScan, 2*to.Rows); st.swap {
+		} else if st.swap = s.first == nil && it.CanSwap() && e.Rows > max(minScanRows, 2*to.Rows); st.swap {
 			work = e.Work + to.Rows*keepCost + e.Rows*rowCost
 		}
 	}
@@ -177,14 +177,14 @@ func rowsPerLeftRow(j logical.JoinSpec, partners float64) float64 {
 	case j.Kind == exec.LeftJoin:
 		return max(1, partners)
 	case j.Kind == exec.AntiJoin:
-		return max(oneBound, 1-partners)
+		return max(boundSelectivity, 1-partners)
 	}
 	return partners
 }
 
 // lookupBy returns a lookup of item i that uses the conditions in the bit set conds as keys. It
 // returns nil if no access path can use them.
-func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
+func (k *joinBlock) lookupBy(i int, conds uint64) *logical.Lookup {
 	it := k.items[i]
 	l, ok := it.lookups[conds]
 	if ok || it.NotIn {
@@ -196,7 +196,7 @@ func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
 		if n < 63 && conds&(1<<n) != 0 {
 			keys = append(keys, c.sides[c.side(i)])
 		} else {
-			only = only && !it.joins(c)
+			only = only && !it.isJoinCond(c)
 		}
 	}
 	for _, same := range it.lookups {
@@ -205,7 +205,7 @@ func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
 		}
 	}
 	if l == nil {
-		l = k.lo.lookup(it.rel, keys, only)
+		l = k.lo.planLookup(it.rel, keys, only)
 	}
 	if it.lookups == nil {
 		it.lookups = map[uint64]*logical.Lookup{}
@@ -214,46 +214,46 @@ func (k *block) lookupBy(i int, conds uint64) *logical.Lookup {
 	return l
 }
 
-func (s *search) best() ([]int, joinorder.Joined) {
+func (s *search) bestOrder() ([]int, joinorder.Joined) {
 	return joinorder.Best(len(s.items), func(to joinorder.Joined, i int) (joinorder.Joined, bool) {
 		st, ok := s.step(to, i)
 		return st.Joined, ok
 	})
 }
 
-// join returns r, from which the block was built, with its items in the cheapest order. It also
+// planJoins returns r, from which the block was built, with its items in the cheapest order. It also
 // reports whether the rows come in the order that g requires. g may be nil.
-func (k *block) join(r logical.Rel, g *logical.Goal) (out logical.Rel, ordered bool) {
-	s := &search{block: k}
-	order, all := s.best()
+func (k *joinBlock) planJoins(r logical.Rel, g *logical.Goal) (out logical.Rel, ordered bool) {
+	s := &search{joinBlock: k}
+	order, all := s.bestOrder()
 	if g == nil {
-		return k.restored(r, s.tree(order)), false
+		return k.restoreProjection(r, s.buildTree(order)), false
 	}
 	if len(k.items) == 1 {
-		return k.lo.wanting(k.restored(r, s.tree(order)), *g)
+		return k.lo.planForGoal(k.restoreProjection(r, s.buildTree(order)), *g)
 	}
-	if early := k.early(*g, order[0], all.Rows); early != nil {
-		if o, some := early.best(); o != nil && some.Cost < all.Cost+all.Rows*keepCost {
-			return k.restored(r, early.tree(o)), true
+	if early := k.fastStartSearch(*g, order[0], all.Rows); early != nil {
+		if o, some := early.bestOrder(); o != nil && some.Cost < all.Cost+all.Rows*keepCost {
+			return k.restoreProjection(r, early.buildTree(o)), true
 		}
 	}
-	return k.restored(r, s.tree(order)), false
+	return k.restoreProjection(r, s.buildTree(order)), false
 }
 
-// early returns a search for a plan that produces the first rows of the goal without reading all of
+// fastStartSearch returns a search for a plan that produces the first rows of the goal without reading all of
 // its input. Such a plan starts with the item that provides the goal's order. rows is the estimated
 // size of the whole join. early returns nil if there is no such plan.
-func (k *block) early(g logical.Goal, first int, rows float64) *search {
+func (k *joinBlock) fastStartSearch(g logical.Goal, first int, rows float64) *search {
 	g.Keys = slices.Clone(g.Keys)
 	var cols logical.ColumnSet
 	for i := range g.Keys {
-		g.Keys[i].X = k.resolve(g.Keys[i].X)
+		g.Keys[i].X = k.substituteInlined(g.Keys[i].X)
 		k.lo.opt.AddUsedColumns(&cols, g.Keys[i].X)
 	}
 	if len(g.Keys) > 0 {
 		first = k.itemsOf(cols).Only()
 	}
-	if first < 0 || g.Rows == 0 || k.stuck {
+	if first < 0 || g.Rows == 0 || k.inlineFailed {
 		return nil
 	}
 	it := k.items[first]
@@ -261,13 +261,13 @@ func (k *block) early(g logical.Goal, first int, rows float64) *search {
 	if !ok || it.Kind != exec.InnerJoin || !scan.CanReorder() {
 		return nil
 	}
-	s := &search{block: k, first: it, head: scan}
+	s := &search{joinBlock: k, first: it, head: scan}
 	keeps := g.Limit != nil && // every row of the item appears in the result of the join
 		!slices.ContainsFunc(k.items, func(o *item) bool { return o != it && o.Kind != exec.LeftJoin }) &&
 		!slices.ContainsFunc(k.conds, func(c *cond) bool { return c.on == nil })
 	if !keeps {
 		if g.Rows *= it.est.Rows / rows; 2*rows < it.est.Rows {
-			g.Rows *= farEnd
+			g.Rows *= farEndPenalty
 		}
 		g.Rows = max(g.Rows, physical.FirstLookups)
 	}
@@ -287,8 +287,8 @@ func (k *block) early(g logical.Goal, first int, rows float64) *search {
 	return s
 }
 
-// tree builds the tree of joins for the given order of items.
-func (s *search) tree(order []int) (out logical.Rel) {
+// buildTree builds the tree of joins for the given order of items.
+func (s *search) buildTree(order []int) (out logical.Rel) {
 	var st step
 	var e logical.Estimate
 	for _, i := range order {
@@ -297,11 +297,11 @@ func (s *search) tree(order []int) (out logical.Rel) {
 		e = logical.Estimate{Rows: st.Rows, Trips: e.Trips + st.trips, Work: st.Cost - e.Trips - st.trips, Lookups: slices.Concat(e.Lookups, it.est.Lookups)}
 		switch {
 		case out != nil:
-			out = s.joined(out, it, st, left.Rows, e)
+			out = s.buildJoin(out, it, st, left.Rows, e)
 		case s.first != nil:
 			out = s.head
-		case it.drives != nil:
-			out = &logical.Distinct{Input: it.rel, On: it.drives}
+		case it.distinctKeys != nil:
+			out = &logical.Distinct{Input: it.rel, On: it.distinctKeys}
 		default:
 			out = it.rel
 		}
@@ -309,12 +309,12 @@ func (s *search) tree(order []int) (out logical.Rel) {
 	return out
 }
 
-// joined builds the join for one step. rows is the estimated size of its left side.
-func (s *search) joined(left logical.Rel, it *item, st step, rows float64, e logical.Estimate) logical.Rel {
+// buildJoin builds the join for one step. rows is the estimated size of its left side.
+func (s *search) buildJoin(left logical.Rel, it *item, st step, rows float64, e logical.Estimate) logical.Rel {
 	j := &logical.Join{JoinSpec: it.JoinSpec, Left: left, Right: it.rel, Lateral: it.lateral, Planned: true, Lookup: st.lookup}
 	after := &logical.Filter{Input: j, Planned: true}
-	it.due(st.Set, func(_ int, c *cond, _ bool) {
-		if it.joins(c) {
+	it.eachReadyCond(st.Set, func(_ int, c *cond, _ bool) {
+		if it.isJoinCond(c) {
 			j.On = append(j.On, c.x)
 		} else {
 			after.Conds = append(after.Conds, c.x)

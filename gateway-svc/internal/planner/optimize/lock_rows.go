@@ -14,51 +14,51 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// judged appends to conds the conditions, other than those of s itself, that a row of s must
+// recheckConds appends to conds the conditions, other than those of s itself, that a row of s must
 // satisfy to stay in r while it is joined with the same rows. They are re-evaluated for a row that
 // has changed, as in PostgreSQL's EvalPlanQual.
 //
 // It returns false unless r consists of scans, filters, sorts, locks, inner joins, and left joins,
 // semijoins and antijoins that have s on their left side. In other plans, rows are locked before
 // they are joined.
-func judged(conds []expr.Expr, r logical.Rel, s *logical.Scan) ([]expr.Expr, bool) {
+func recheckConds(conds []expr.Expr, r logical.Rel, s *logical.Scan) ([]expr.Expr, bool) {
 	switch r := r.(type) {
 	case *logical.Scan:
 		return conds, r == s
 	case *logical.Filter:
-		return judged(append(conds, r.Conds...), r.Input, s)
+		return recheckConds(append(conds, r.Conds...), r.Input, s)
 	case *logical.Sort:
-		return judged(conds, r.Input, s)
+		return recheckConds(conds, r.Input, s)
 	case *logical.Lock:
-		return judged(conds, r.Input, s)
+		return recheckConds(conds, r.Input, s)
 	case *logical.Join:
 		switch r.Kind {
 		case exec.SemiJoin, exec.AntiJoin: // joined on an unchanging key, or there is no matching row
-			return judged(conds, r.Left, s)
+			return recheckConds(conds, r.Left, s)
 		case exec.LeftJoin: // see recheckLeftJoins
-			return judged(conds, r.Left, s)
+			return recheckConds(conds, r.Left, s)
 		case exec.FirstJoin:
-			return judged(append(conds, r.On...), r.Left, s)
+			return recheckConds(append(conds, r.On...), r.Left, s)
 		case exec.InnerJoin:
 			if conds = append(conds, r.On...); logical.ContainsScan(r.Left, s) {
-				return judged(conds, r.Left, s)
+				return recheckConds(conds, r.Left, s)
 			}
 			if !r.Lateral {
-				return judged(conds, r.Right, s)
+				return recheckConds(conds, r.Right, s)
 			}
 		}
 	}
 	return nil, false
 }
 
-// rejoined returns expressions for the right-side columns of the left joins above s, to be
+// recheckLeftJoins returns expressions for the right-side columns of the left joins above s, to be
 // evaluated after a row of s has changed. Each is NULL if the ON condition no longer holds.
-func (opt *Optimizer) rejoined(r logical.Rel, s *logical.Scan) map[int]expr.Expr {
+func (opt *Optimizer) recheckLeftJoins(r logical.Rel, s *logical.Scan) map[int]expr.Expr {
 	at := slices.IndexFunc(logical.Inputs(r), func(in logical.Rel) bool { return logical.ContainsScan(in, s) })
 	if at < 0 {
 		return map[int]expr.Expr{}
 	}
-	now := opt.rejoined(logical.Inputs(r)[at], s)
+	now := opt.recheckLeftJoins(logical.Inputs(r)[at], s)
 	j, ok := r.(*logical.Join)
 	if !ok || j.Kind != exec.LeftJoin || len(j.On) == 0 {
 		return now
@@ -75,13 +75,13 @@ func (opt *Optimizer) rejoined(r logical.Rel, s *logical.Scan) map[int]expr.Expr
 // LockScan wraps r, which contains s, in an operator that locks the rows of s that r produces. It
 // returns false if that is not possible.
 func (opt *Optimizer) LockScan(r logical.Rel, s *logical.Scan, mode plan.LockMode, wait plan.LockWait) (*logical.Lock, bool) {
-	if _, ok := judged(nil, r, s); !ok || !IsLockable(s.Collection) {
+	if _, ok := recheckConds(nil, r, s); !ok || !IsLockable(s.Collection) {
 		return nil, false
 	}
 	if s.Collection.HiddenKey && s.RowKey < 0 {
 		s.RowKey = opt.NewColumn("", value.Of(value.Int8)).ID
 	}
-	opt.partners(r, s)
+	opt.keepSemiJoinMatches(r, s)
 	return &logical.Lock{Input: r, Scan: s, Mode: mode, Wait: wait}, true
 }
 
@@ -90,21 +90,21 @@ func IsLockable(c *catalog.Collection) bool {
 	return !c.Engine.Lacks(catalog.RowLocks)
 }
 
-// partners makes the semijoins above s return the matching row, so that their conditions can be
+// keepSemiJoinMatches makes the semijoins above s return the matching row, so that their conditions can be
 // re-evaluated. That is unnecessary for a semijoin on the primary key of s, which does not change.
-func (opt *Optimizer) partners(r logical.Rel, s *logical.Scan) {
-	if j, ok := r.(*logical.Join); ok && j.Kind == exec.SemiJoin && logical.ContainsScan(j.Left, s) && !opt.byKey(j, s) {
+func (opt *Optimizer) keepSemiJoinMatches(r logical.Rel, s *logical.Scan) {
+	if j, ok := r.(*logical.Join); ok && j.Kind == exec.SemiJoin && logical.ContainsScan(j.Left, s) && !opt.joinsOnKey(j, s) {
 		j.Kind = exec.FirstJoin
 	}
 	for _, in := range logical.Inputs(r) {
 		if logical.ContainsScan(in, s) {
-			opt.partners(in, s)
+			opt.keepSemiJoinMatches(in, s)
 		}
 	}
 }
 
-// byKey reports whether all conditions of a join are equalities with primary key columns of s.
-func (opt *Optimizer) byKey(j *logical.Join, s *logical.Scan) bool {
+// joinsOnKey reports whether all conditions of a join are equalities with primary key columns of s.
+func (opt *Optimizer) joinsOnKey(j *logical.Join, s *logical.Scan) bool {
 	eqs := opt.equalities(j.On, logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right))
 	return len(eqs) == len(j.On) && !slices.ContainsFunc(eqs, func(e equality) bool {
 		return !slices.ContainsFunc(s.Key(), func(c logical.Column) bool { return logical.SameExpr(StripRelabel(e.l), c.Ref()) })
@@ -164,9 +164,9 @@ func (opt *Optimizer) SortAndLock(r logical.Rel, keys []expr.SortKey) (logical.R
 	return out, true
 }
 
-// asked makes r lock its rows one at a time, as they are requested. It is called for the input of a
+// lockOnDemand makes r lock its rows one at a time, as they are requested. It is called for the input of a
 // limit, and stops at any operator that reads its whole input.
-func (opt *Optimizer) asked(r logical.Rel) {
+func (opt *Optimizer) lockOnDemand(r logical.Rel) {
 	switch r := r.(type) {
 	case *logical.Project:
 		if s, ok := r.Input.(*logical.Scan); ok && s.Lock != plan.NoLock {
@@ -174,19 +174,19 @@ func (opt *Optimizer) asked(r logical.Rel) {
 				s.Lock, s.Wait, r.Input = plan.NoLock, 0, l
 			}
 		}
-		opt.asked(r.Input)
+		opt.lockOnDemand(r.Input)
 	case *logical.Filter:
-		opt.asked(r.Input)
+		opt.lockOnDemand(r.Input)
 	case *logical.SetFunc:
-		opt.asked(r.Input)
+		opt.lockOnDemand(r.Input)
 	case *logical.Limit:
-		opt.asked(r.Input)
+		opt.lockOnDemand(r.Input)
 	case *logical.Lock:
 		r.OneAtATime = true
 		if s, ok := r.Input.(*logical.Sort); ok {
-			s.ExpectedRows = someElements
+			s.ExpectedRows = defaultElements
 		}
-		opt.asked(r.Input)
+		opt.lockOnDemand(r.Input)
 	case *logical.CTERead:
 		if r.CTE.Uses == 1 && r.CTE.Locks && r.CTE.Correlated {
 			r.CTE.Materialized = false // a correlated query cannot be shared
@@ -195,29 +195,29 @@ func (opt *Optimizer) asked(r logical.Rel) {
 		// already lazy.
 		if r.CTE.Locks && r.CTE.Number < 0 {
 			r.CTE.Lazy = true
-			opt.asked(r.CTE.Rel)
+			opt.lockOnDemand(r.CTE.Rel)
 		}
 	}
 }
 
-// lockRows lowers a logical.Lock.
-func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, error) {
+// lowerLock lowers a logical.Lock.
+func (lo *Lowerer) lowerLock(r *logical.Lock, need logical.ColumnSet) (Lowered, error) {
 	s := r.Scan.WithPolicy()
-	if lo.never(s.Conds) {
-		return lo.closed(r.Input, need)
+	if lo.alwaysFalse(s.Conds) {
+		return lo.lowerAndClose(r.Input, need)
 	}
-	conds, _ := judged(nil, r.Input, r.Scan)
-	now := lo.opt.rejoined(r.Input, r.Scan)
+	conds, _ := recheckConds(nil, r.Input, r.Scan)
+	now := lo.opt.recheckLeftJoins(r.Input, r.Scan)
 	if r.On != nil {
 		conds, now = []expr.Expr{r.On}, nil
 	}
-	need = lo.needed(lo.needed(need, conds...), s.Conds...)
+	need = lo.withUsedColumns(lo.withUsedColumns(need, conds...), s.Conds...)
 	for _, x := range now {
-		need = lo.needed(need, x.(*expr.Case).Whens[0].Cond)
+		need = lo.withUsedColumns(need, x.(*expr.Case).Whens[0].Cond)
 	}
 	key := s.Key()
 	need.AddColumns(key)
-	in, err := lo.closed(r.Input, need)
+	in, err := lo.lowerAndClose(r.Input, need)
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -227,7 +227,7 @@ func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, e
 			cols = append(cols, logical.Column{ID: id, Type: in.Node.Types()[i]})
 		}
 	}
-	if in, err = lo.arrange(in, cols); err != nil {
+	if in, err = lo.arrangeColumns(in, cols); err != nil {
 		return Lowered{}, err
 	}
 	n := &physical.LockRows{Input: in.Node, KeyTypes: logical.TypesOf(key), One: r.OneAtATime, Outer: r.On != nil, On: s.Collection.Name}
@@ -238,7 +238,7 @@ func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, e
 			own.Add(c.ID)
 		}
 	}
-	fresh, conds, err := lo.lockedAnew(n, r, own, conds)
+	fresh, conds, err := lo.planLockingRead(n, r, own, conds)
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -261,9 +261,9 @@ func (lo *Lowerer) lockRows(r *logical.Lock, need logical.ColumnSet) (Lowered, e
 	return Lowered{Node: n, cols: in.cols}, err
 }
 
-// lockedAnew sets up n to lock rows by key and read the columns in own. It returns the layout of
+// planLockingRead sets up n to lock rows by key and read the columns in own. It returns the layout of
 // those columns, and conds extended by the conditions that this read does not evaluate.
-func (lo *Lowerer) lockedAnew(n *physical.LockRows, r *logical.Lock, own logical.ColumnSet, conds []expr.Expr) (cols Layout, _ []expr.Expr, _ error) {
+func (lo *Lowerer) planLockingRead(n *physical.LockRows, r *logical.Lock, own logical.ColumnSet, conds []expr.Expr) (cols Layout, _ []expr.Expr, _ error) {
 	s := r.Scan.WithPolicy()
 	if e, ok := engines.Of(s.Collection).(engine.Locker); ok {
 		scan, cols := describeScan(s, own)
@@ -278,7 +278,7 @@ func (lo *Lowerer) lockedAnew(n *physical.LockRows, r *logical.Lock, own logical
 	if err != nil {
 		return nil, nil, err
 	}
-	if above := fresh.Open.GatewayConds; GatewayHides(r.Scan) {
+	if above := fresh.Open.GatewayConds; HasGatewayPolicy(r.Scan) {
 		conds = guardByPolicy(append(above, conds...), len(above))
 	} else {
 		conds = append(conds, above...)

@@ -16,18 +16,18 @@ type probe struct {
 	key int
 }
 
-// maxLookedUp is the maximum number of operators in the right side of a lookup join. The limit
+// maxLookupOperators is the maximum number of operators in the right side of a lookup join. The limit
 // exists because that side is planned twice.
-const maxLookedUp = 16
+const maxLookupOperators = 16
 
 // workPerKey returns the estimated cost of looking up one key.
 func workPerKey(l *logical.Lookup) float64 { return l.Estimate.Work + l.Estimate.Rows*keepCost }
 
 var one = &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: value.Of(value.Int8)}
 
-// lookup plans a lookup of r by keys. If first is set, one row per key is enough. It returns nil if
+// planLookup plans a lookup of r by keys. If first is set, one row per key is enough. It returns nil if
 // no access path can use the keys.
-func (lo *Lowerer) lookup(r logical.Rel, keys []expr.Expr, first bool) *logical.Lookup {
+func (lo *Lowerer) planLookup(r logical.Rel, keys []expr.Expr, first bool) *logical.Lookup {
 	if size := 0; lo.opt.LookupKeys < 0 || !lo.opt.rereadable(r, &size) {
 		return nil
 	}
@@ -36,11 +36,11 @@ func (lo *Lowerer) lookup(r logical.Rel, keys []expr.Expr, first bool) *logical.
 	for i, key := range keys {
 		c := lo.opt.NewColumn("", key.Type())
 		lo.opt.memo().probes[c.ID] = probe{l, i}
-		if x := (&term{op: expr.EQ, x: c.Ref()}).about(key); x != nil {
+		if x := (&term{op: expr.EQ, x: c.Ref()}).applyTo(key); x != nil {
 			probes = append(probes, x)
 		}
 	}
-	if l.Rel = lo.opt.narrow(r, probes); first {
+	if l.Rel = lo.opt.withConds(r, probes); first {
 		l.Rel = &logical.TopN{Input: l.Rel, By: keys, Count: one, Loose: true}
 	}
 	if l.Estimate = lo.estimate(l.Rel); !slices.Contains(l.Estimate.Lookups, l) {
@@ -51,7 +51,7 @@ func (lo *Lowerer) lookup(r logical.Rel, keys []expr.Expr, first bool) *logical.
 
 // rereadable reports whether r is small and can safely be read partially or any number of times.
 func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
-	if *size++; *size > maxLookedUp {
+	if *size++; *size > maxLookupOperators {
 		return false
 	}
 	below, ok := logical.Inputs(r), true
@@ -81,8 +81,8 @@ func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
 // probeOf returns the lookup key for which x is the placeholder, or the zero probe for any other
 // expression.
 func (opt *Optimizer) probeOf(x expr.Expr) probe {
-	if c, ok := x.(*expr.Column); ok && opt.learnt != nil {
-		return opt.learnt.probes[c.Index]
+	if c, ok := x.(*expr.Column); ok && opt.cache != nil {
+		return opt.cache.probes[c.Index]
 	}
 	return probe{}
 }

@@ -53,12 +53,12 @@ type Lowered struct {
 
 // lower lowers r. need holds the columns that the operators above r use.
 func (lo *Lowerer) lower(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
-	r = lo.optimized(r)
+	r = lo.orderJoins(r)
 	l, err := lo.lowerAsIs(r, need)
 	if _, scan := r.(*logical.Scan); scan && l.Open != nil {
-		lo.note(l.Open.Read, r)
+		lo.recordEstimate(l.Open.Read, r)
 	}
-	lo.note(l.Node, r)
+	lo.recordEstimate(l.Node, r)
 	return l, err
 }
 
@@ -69,37 +69,37 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 	case *logical.Scan:
 		return lo.LowerScan(r, need)
 	case *logical.VirtualScan:
-		return lo.virtual(r, need)
+		return lo.lowerVirtualScan(r, need)
 	case *logical.Values:
-		return lo.values(r)
+		return lo.lowerValues(r)
 	case *logical.SetFunc:
-		return lo.setFunc(r, need)
+		return lo.lowerSetFunc(r, need)
 	case *logical.Project:
-		return lo.project(r, need)
+		return lo.lowerProject(r, need)
 	case *logical.Filter:
-		return lo.filter(r, need)
+		return lo.lowerFilter(r, need)
 	case *logical.Join:
-		return lo.join(r, need)
+		return lo.lowerJoin(r, need)
 	case *logical.Group:
-		return lo.group(r, need)
+		return lo.lowerGroup(r, need)
 	case *logical.Window:
-		return lo.window(r, need)
+		return lo.lowerWindow(r, need)
 	case *logical.Sort:
-		return lo.sort(r, need, nil)
+		return lo.lowerSort(r, need, nil)
 	case *logical.TopN:
-		return lo.top(r, need)
+		return lo.lowerTopN(r, need)
 	case *logical.Lock:
-		return lo.lockRows(r, need)
+		return lo.lowerLock(r, need)
 	case *logical.Limit:
-		return lo.limit(r, need)
+		return lo.lowerLimit(r, need)
 	case *logical.Distinct:
-		return lo.distinct(r, need)
+		return lo.lowerDistinct(r, need)
 	case *logical.SetOp:
-		return lo.setOp(r)
+		return lo.lowerSetOp(r)
 	case *logical.CTERead:
 		return lo.LowerCTE(r, need)
 	case *logical.Recursive:
-		return lo.recursive(r)
+		return lo.lowerRecursive(r)
 	case *logical.WorkRead:
 		n := &physical.WorkRead{Slot: r.Recursive.Slot, Name: r.Recursive.Name, Out: logical.TypesOf(r.Out)}
 		var cols Layout
@@ -111,8 +111,8 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 	return Lowered{}, unsupported("query is not supported")
 }
 
-// closed lowers r to a finished node, into which no more work can be pushed.
-func (lo *Lowerer) closed(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
+// lowerAndClose lowers r to a finished node, into which no more work can be pushed.
+func (lo *Lowerer) lowerAndClose(r logical.Rel, need logical.ColumnSet) (Lowered, error) {
 	l, err := lo.lower(r, need)
 	if err != nil {
 		return Lowered{}, err
@@ -120,8 +120,8 @@ func (lo *Lowerer) closed(r logical.Rel, need logical.ColumnSet) (Lowered, error
 	return lo.close(l, need)
 }
 
-// needed returns a copy of set extended by the columns that es refer to.
-func (lo *Lowerer) needed(set logical.ColumnSet, es ...expr.Expr) logical.ColumnSet {
+// withUsedColumns returns a copy of set extended by the columns that es refer to.
+func (lo *Lowerer) withUsedColumns(set logical.ColumnSet, es ...expr.Expr) logical.ColumnSet {
 	out := set.Clone()
 	for _, e := range es {
 		if e != nil {
@@ -143,9 +143,9 @@ func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
 		}
 		switch x := x.(type) {
 		case *expr.Column:
-			return lo.column(x, cols)
+			return lo.lowerColumn(x, cols)
 		case *expr.Subquery:
-			return lo.subquery(x, cols)
+			return lo.lowerSubquery(x, cols)
 		}
 		return x, nil
 	})
@@ -159,7 +159,7 @@ func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
 	return out, lo.opt.Meter.Add(added)
 }
 
-func (lo *Lowerer) column(c *expr.Column, cols Layout) (expr.Expr, error) {
+func (lo *Lowerer) lowerColumn(c *expr.Column, cols Layout) (expr.Expr, error) {
 	if i := cols.index(c.Index); i >= 0 {
 		return &expr.Column{Index: i, Typ: c.Typ, Name: c.Name}, nil
 	}
@@ -175,7 +175,7 @@ func (lo *Lowerer) column(c *expr.Column, cols Layout) (expr.Expr, error) {
 // rows and to filter them is lowered twice, and so is everything nested in it.
 const maxCopies = 4096
 
-func (lo *Lowerer) subquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
+func (lo *Lowerer) lowerSubquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
 	sub := lo.opt.Subqueries[q.ID]
 	if sub.plan > 0 && !q.Correlated { // conditions are evaluated twice when rows are locked
 		c := *q
@@ -186,11 +186,11 @@ func (lo *Lowerer) subquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
 		return nil, dberr.New(dberr.StatementTooComplex, "subqueries are nested too deeply")
 	}
 	inner := &Lowerer{opt: lo.opt, Plan: lo.Plan, outer: append(append([]Layout(nil), lo.outer...), cols)}
-	l, err := inner.closed(sub.Rel, inner.wanted(sub.Rel))
+	l, err := inner.lowerAndClose(sub.Rel, inner.allColumns(sub.Rel))
 	if err != nil {
 		return nil, err
 	}
-	if l, err = inner.arrange(l, sub.Rel.Columns()); err != nil {
+	if l, err = inner.arrangeColumns(l, sub.Rel.Columns()); err != nil {
 		return nil, err
 	}
 	c := *q
@@ -204,11 +204,11 @@ func (lo *Lowerer) subquery(q *expr.Subquery, cols Layout) (expr.Expr, error) {
 	return &c, nil
 }
 
-// wanted returns the set of all columns of r.
-func (lo *Lowerer) wanted(r logical.Rel) logical.ColumnSet { return logical.ColumnsOf(r) }
+// allColumns returns the set of all columns of r.
+func (lo *Lowerer) allColumns(r logical.Rel) logical.ColumnSet { return logical.ColumnsOf(r) }
 
-// arrange projects a finished node to exactly the given columns, in that order.
-func (lo *Lowerer) arrange(l Lowered, cols []logical.Column) (Lowered, error) {
+// arrangeColumns projects a finished node to exactly the given columns, in that order.
+func (lo *Lowerer) arrangeColumns(l Lowered, cols []logical.Column) (Lowered, error) {
 	same := len(l.cols) == len(cols)
 	for i := range cols {
 		same = same && l.cols[i] == cols[i].ID
@@ -220,7 +220,7 @@ func (lo *Lowerer) arrange(l Lowered, cols []logical.Column) (Lowered, error) {
 	out := make(Layout, len(cols))
 	for i := range cols {
 		out[i] = cols[i].ID
-		x, err := lo.column(cols[i].Ref(), l.cols)
+		x, err := lo.lowerColumn(cols[i].Ref(), l.cols)
 		if err != nil {
 			return Lowered{}, err
 		}
@@ -254,7 +254,7 @@ func (lo *Lowerer) Compile(e expr.Expr, cols Layout) (*exec.Compiled, expr.Expr,
 	return &c, x, nil
 }
 
-func (lo *Lowerer) compiledAll(es []expr.Expr, cols Layout) (all []exec.Compiled, err error) {
+func (lo *Lowerer) compileAll(es []expr.Expr, cols Layout) (all []exec.Compiled, err error) {
 	for _, e := range es {
 		c, _, err := lo.Compile(e, cols)
 		if err != nil {
@@ -265,8 +265,8 @@ func (lo *Lowerer) compiledAll(es []expr.Expr, cols Layout) (all []exec.Compiled
 	return all, nil
 }
 
-func (lo *Lowerer) project(r *logical.Project, need logical.ColumnSet) (Lowered, error) {
-	if p := lo.unnested(r, need); p != nil {
+func (lo *Lowerer) lowerProject(r *logical.Project, need logical.ColumnSet) (Lowered, error) {
+	if p := lo.unnestProjection(r, need); p != nil {
 		r = p
 	}
 	var es []expr.Expr
@@ -279,14 +279,14 @@ func (lo *Lowerer) project(r *logical.Project, need logical.ColumnSet) (Lowered,
 			es = append(es, e)
 		}
 	}
-	in, err := lo.lower(r.Input, lo.needed(nil, es...))
+	in, err := lo.lower(r.Input, lo.withUsedColumns(nil, es...))
 	if err != nil {
 		return Lowered{}, err
 	}
 	if in.Open != nil && lo.pushProject(in.Open, r, need) {
 		return in, nil
 	}
-	if in, err = lo.close(in, lo.needed(nil, es...)); err != nil {
+	if in, err = lo.close(in, lo.withUsedColumns(nil, es...)); err != nil {
 		return Lowered{}, err
 	}
 	var xs []expr.Expr
@@ -305,15 +305,15 @@ func (lo *Lowerer) project(r *logical.Project, need logical.ColumnSet) (Lowered,
 	return lo.Project(in.Node, xs, cols)
 }
 
-func (lo *Lowerer) filter(r *logical.Filter, need logical.ColumnSet) (Lowered, error) {
-	in, err := lo.closed(r.Input, lo.needed(need, r.Conds...))
+func (lo *Lowerer) lowerFilter(r *logical.Filter, need logical.ColumnSet) (Lowered, error) {
+	in, err := lo.lowerAndClose(r.Input, lo.withUsedColumns(need, r.Conds...))
 	if err != nil {
 		return Lowered{}, err
 	}
-	return lo.filtered(in, r.Conds)
+	return lo.addFilter(in, r.Conds)
 }
 
-func (lo *Lowerer) filtered(in Lowered, conds []expr.Expr) (Lowered, error) {
+func (lo *Lowerer) addFilter(in Lowered, conds []expr.Expr) (Lowered, error) {
 	if len(conds) == 0 { // all of them became join conditions
 		return in, nil
 	}
@@ -324,12 +324,12 @@ func (lo *Lowerer) filtered(in Lowered, conds []expr.Expr) (Lowered, error) {
 	return Lowered{Node: &physical.Filter{Input: in.Node, Cond: *c, Text: expr.Format(x)}, cols: in.cols}, nil
 }
 
-func (lo *Lowerer) setOp(r *logical.SetOp) (Lowered, error) {
+func (lo *Lowerer) lowerSetOp(r *logical.SetOp) (Lowered, error) {
 	var nodes []physical.Node
 	for _, in := range []logical.Rel{r.Left, r.Right} {
 		if s, ok := in.(*logical.SetOp); ok && s.Kind == logical.Union && s.All && r.Kind == logical.Union && len(nodes) == 0 {
 			// A chain of UNIONs becomes a single concatenation.
-			l, err := lo.setOp(s)
+			l, err := lo.lowerSetOp(s)
 			if err != nil {
 				return Lowered{}, err
 			}
@@ -338,11 +338,11 @@ func (lo *Lowerer) setOp(r *logical.SetOp) (Lowered, error) {
 				continue
 			}
 		}
-		l, err := lo.closed(in, lo.wanted(in))
+		l, err := lo.lowerAndClose(in, lo.allColumns(in))
 		if err != nil {
 			return Lowered{}, err
 		}
-		if l, err = lo.arrange(l, in.Columns()); err != nil {
+		if l, err = lo.arrangeColumns(l, in.Columns()); err != nil {
 			return Lowered{}, err
 		}
 		nodes = append(nodes, l.Node)
@@ -368,11 +368,11 @@ func hasColumn(e expr.Expr) bool {
 
 // LowerRoot lowers the outermost operator of a plan.
 func (lo *Lowerer) LowerRoot(r logical.Rel) (physical.Node, error) {
-	l, err := lo.closed(r, lo.wanted(r))
+	l, err := lo.lowerAndClose(r, lo.allColumns(r))
 	if err != nil {
 		return nil, err
 	}
-	if l, err = lo.arrange(l, r.Columns()); err != nil {
+	if l, err = lo.arrangeColumns(l, r.Columns()); err != nil {
 		return nil, err
 	}
 	return l.Node, nil

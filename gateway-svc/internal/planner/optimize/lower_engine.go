@@ -19,7 +19,7 @@ func (lo *Lowerer) engineScan(e engine.Scanner, r *logical.Scan, need logical.Co
 		// Find the rows first, so that only those that pass the conditions are locked.
 		found := *r
 		found.Lock, found.Wait, found.Planned = plan.NoLock, plan.Wait, true
-		return lo.lockRows(&logical.Lock{Input: &found, Scan: &found, Mode: r.Lock, Wait: r.Wait}, need)
+		return lo.lowerLock(&logical.Lock{Input: &found, Scan: &found, Mode: r.Lock, Wait: r.Wait}, need)
 	}
 	used, covered, policyConds := need, path.ExactConds(), 0
 	var rest []expr.Expr
@@ -27,7 +27,7 @@ func (lo *Lowerer) engineScan(e engine.Scanner, r *logical.Scan, need logical.Co
 		if covered[i] || lo.opt.isProbe(c) {
 			continue
 		}
-		rest, used = append(rest, c), lo.needed(used, c)
+		rest, used = append(rest, c), lo.withUsedColumns(used, c)
 		if i < r.PolicyConds {
 			policyConds++
 			lo.opt.Security.AtGateway = true
@@ -42,7 +42,7 @@ func (lo *Lowerer) engineScan(e engine.Scanner, r *logical.Scan, need logical.Co
 	if lo.Reads++; requests == physical.Many {
 		lo.Reads++
 	}
-	return lo.filtered(Lowered{Node: node, cols: cols}, guardByPolicy(rest, policyConds))
+	return lo.addFilter(Lowered{Node: node, cols: cols}, guardByPolicy(rest, policyConds))
 }
 
 // describeScan describes a read of the used columns of r to an engine, and returns the layout of its rows.

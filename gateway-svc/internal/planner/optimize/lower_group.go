@@ -10,15 +10,15 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-func (lo *Lowerer) group(r *logical.Group, need logical.ColumnSet) (Lowered, error) {
+func (lo *Lowerer) lowerGroup(r *logical.Group, need logical.ColumnSet) (Lowered, error) {
 	var es []expr.Expr
 	es = append(es, r.By...)
 	for i := range r.Calls {
 		es = append(es, expr.AggInputs(&r.Calls[i])...)
 		es = append(es, r.Calls[i].Filter)
 	}
-	sub := lo.needed(nil, es...)
-	in, err := lo.lower(lo.extremes(r, sub), sub)
+	sub := lo.withUsedColumns(nil, es...)
+	in, err := lo.lower(lo.planMinMax(r, sub), sub)
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -34,7 +34,7 @@ func (lo *Lowerer) group(r *logical.Group, need logical.ColumnSet) (Lowered, err
 		}
 		if ok {
 			n.Mode = exec.Final
-			n.Input = in.Open.aggregated()
+			n.Input = in.Open.finishPartialAggregate()
 			for i := range agg.Calls {
 				n.Calls = append(n.Calls, physical.AggText(&agg.Calls[i]))
 			}
@@ -60,7 +60,7 @@ func (lo *Lowerer) group(r *logical.Group, need logical.ColumnSet) (Lowered, err
 	}
 	calls := make([]expr.AggCall, len(r.Calls))
 	for i := range r.Calls {
-		if calls[i], err = lo.aggCall(&r.Calls[i], func(e expr.Expr) (expr.Expr, error) { return lo.LowerExpr(e, in.cols) }); err != nil {
+		if calls[i], err = lo.mapAggCall(&r.Calls[i], func(e expr.Expr) (expr.Expr, error) { return lo.LowerExpr(e, in.cols) }); err != nil {
 			return Lowered{}, err
 		}
 		n.Calls = append(n.Calls, physical.AggText(&calls[i]))
@@ -71,8 +71,8 @@ func (lo *Lowerer) group(r *logical.Group, need logical.ColumnSet) (Lowered, err
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-// aggCall returns a copy of an aggregate call with f applied to each of its expressions.
-func (lo *Lowerer) aggCall(c *expr.AggCall, f func(expr.Expr) (expr.Expr, error)) (expr.AggCall, error) {
+// mapAggCall returns a copy of an aggregate call with f applied to each of its expressions.
+func (lo *Lowerer) mapAggCall(c *expr.AggCall, f func(expr.Expr) (expr.Expr, error)) (expr.AggCall, error) {
 	out := *c
 	out.Args = make([]expr.Expr, len(c.Args))
 	out.OrderBy = make([]expr.SortKey, len(c.OrderBy))
@@ -94,14 +94,14 @@ func (lo *Lowerer) aggCall(c *expr.AggCall, f func(expr.Expr) (expr.Expr, error)
 	return out, err
 }
 
-// window lowers window functions. The input is already sorted in the order that they require.
-func (lo *Lowerer) window(r *logical.Window, need logical.ColumnSet) (Lowered, error) {
+// lowerWindow lowers window functions. The input is already sorted in the order that they require.
+func (lo *Lowerer) lowerWindow(r *logical.Window, need logical.ColumnSet) (Lowered, error) {
 	var es []expr.Expr
 	_ = logical.MapOwnExprs(r, func(e expr.Expr) (expr.Expr, error) {
 		es = append(es, e)
 		return e, nil
 	})
-	in, err := lo.closed(r.Input, lo.needed(need, es...))
+	in, err := lo.lowerAndClose(r.Input, lo.withUsedColumns(need, es...))
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -121,7 +121,7 @@ func (lo *Lowerer) window(r *logical.Window, need logical.ColumnSet) (Lowered, e
 	cols := slices.Clone(in.cols)
 	for i := range calls {
 		c := &calls[i]
-		if c.AggCall, err = lo.aggCall(&c.AggCall, here); err != nil {
+		if c.AggCall, err = lo.mapAggCall(&c.AggCall, here); err != nil {
 			return Lowered{}, err
 		}
 		for _, b := range []*expr.Bound{&c.Frame.Start, &c.Frame.End} {
@@ -138,16 +138,16 @@ func (lo *Lowerer) window(r *logical.Window, need logical.ColumnSet) (Lowered, e
 	return Lowered{Node: n, cols: cols}, err
 }
 
-func (lo *Lowerer) sort(r *logical.Sort, need logical.ColumnSet, l *logical.Limit) (Lowered, error) {
+func (lo *Lowerer) lowerSort(r *logical.Sort, need logical.ColumnSet, l *logical.Limit) (Lowered, error) {
 	var es []expr.Expr
 	for _, k := range r.Keys {
 		es = append(es, k.X)
 	}
-	sub, g := lo.needed(need, es...), lo.goalOf(l)
+	sub, g := lo.withUsedColumns(need, es...), lo.goalOf(l)
 	g.Keys, g.Rows = r.Keys, cmp.Or(g.Rows, r.ExpectedRows)
-	wanted, ordered := lo.wanting(r.Input, g)
+	wanted, ordered := lo.planForGoal(r.Input, g)
 	if ordered {
-		return lo.closed(wanted, need)
+		return lo.lowerAndClose(wanted, need)
 	}
 	in, err := lo.lower(wanted, sub)
 	if err != nil {
@@ -165,14 +165,14 @@ func (lo *Lowerer) sort(r *logical.Sort, need logical.ColumnSet, l *logical.Limi
 	if in, err = lo.close(in, sub); err != nil {
 		return Lowered{}, err
 	}
-	in, err = lo.sorted(in, r.Keys, l)
-	lo.note(in.Node, r)
+	in, err = lo.addSort(in, r.Keys, l)
+	lo.recordEstimate(in.Node, r)
 	return in, err
 }
 
-// sorted adds a sort at the gateway. If l is not nil, the sort keeps only the rows that this limit
+// addSort adds a sort at the gateway. If l is not nil, the sort keeps only the rows that this limit
 // needs.
-func (lo *Lowerer) sorted(in Lowered, by []expr.SortKey, l *logical.Limit) (_ Lowered, err error) {
+func (lo *Lowerer) addSort(in Lowered, by []expr.SortKey, l *logical.Limit) (_ Lowered, err error) {
 	n := &physical.Sort{Input: in.Node}
 	keys := make([]expr.SortKey, len(by))
 	for i, k := range by {
@@ -196,12 +196,12 @@ func (lo *Lowerer) sorted(in Lowered, by []expr.SortKey, l *logical.Limit) (_ Lo
 	return Lowered{Node: n, cols: in.cols}, nil
 }
 
-func (lo *Lowerer) limit(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
-	lo.opt.asked(r.Input)
-	if p := lo.opt.late(r); p != nil {
-		return lo.closed(p, need)
+func (lo *Lowerer) lowerLimit(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
+	lo.opt.lockOnDemand(r.Input)
+	if p := lo.opt.projectAfterLimit(r); p != nil {
+		return lo.lowerAndClose(p, need)
 	}
-	in, err := lo.limited(r, need)
+	in, err := lo.lowerLimitInput(r, need)
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -215,12 +215,12 @@ func (lo *Lowerer) limit(r *logical.Limit, need logical.ColumnSet) (Lowered, err
 	return Lowered{Node: n, cols: in.cols}, nil
 }
 
-// limited lowers the input of a limit.
-func (lo *Lowerer) limited(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
+// lowerLimitInput lowers the input of a limit.
+func (lo *Lowerer) lowerLimitInput(r *logical.Limit, need logical.ColumnSet) (Lowered, error) {
 	if s, ok := r.Input.(*logical.Sort); ok {
-		return lo.sort(s, need, r)
+		return lo.lowerSort(s, need, r)
 	}
-	wanted, _ := lo.wanting(r.Input, lo.goalOf(r))
+	wanted, _ := lo.planForGoal(r.Input, lo.goalOf(r))
 	in, err := lo.lower(wanted, need)
 	if err == nil && in.Open != nil {
 		err = lo.pushLimit(in.Open, r)
@@ -231,42 +231,42 @@ func (lo *Lowerer) limited(r *logical.Limit, need logical.ColumnSet) (Lowered, e
 	return lo.close(in, need)
 }
 
-// top lowers a logical.TopN. If each span of the access path holds the rows of one group in order,
+// lowerTopN lowers a logical.TopN. If each span of the access path holds the rows of one group in order,
 // shards stop reading a span after its first rows.
-func (lo *Lowerer) top(r *logical.TopN, need logical.ColumnSet) (Lowered, error) {
-	need = lo.needed(need, r.By...)
+func (lo *Lowerer) lowerTopN(r *logical.TopN, need logical.ColumnSet) (Lowered, error) {
+	need = lo.withUsedColumns(need, r.By...)
 	for _, k := range r.Keys {
-		need = lo.needed(need, k.X)
+		need = lo.withUsedColumns(need, k.X)
 	}
 	count, _, err := lo.Compile(r.Count, nil)
 	if err != nil {
 		return Lowered{}, err
 	}
-	wanted, _ := lo.topOf(r)
+	wanted, _ := lo.planTopNInput(r)
 	in, err := lo.lower(wanted, need)
 	if err != nil {
 		return Lowered{}, err
 	}
-	if o := in.Open; o != nil && len(o.GatewayConds) == 0 && o.path.tops(o.scan.Goal) {
+	if o := in.Open; o != nil && len(o.GatewayConds) == 0 && o.path.canLimitPerSpan(o.scan.Goal) {
 		o.Read.Top = count
 	}
 	if in, err = lo.close(in, need); err != nil || r.Loose {
 		return in, err
 	}
 	if len(r.Keys) > 0 {
-		if in, err = lo.sorted(in, r.Keys, nil); err != nil {
+		if in, err = lo.addSort(in, r.Keys, nil); err != nil {
 			return Lowered{}, err
 		}
 	}
 	n := &physical.Distinct{Input: in.Node, Count: count}
-	n.On, err = lo.compiledAll(r.By, in.cols)
+	n.On, err = lo.compileAll(r.By, in.cols)
 	return Lowered{Node: n, cols: in.cols}, err
 }
 
-func (lo *Lowerer) distinct(r *logical.Distinct, need logical.ColumnSet) (Lowered, error) {
+func (lo *Lowerer) lowerDistinct(r *logical.Distinct, need logical.ColumnSet) (Lowered, error) {
 	all := logical.ColumnsOf(r.Input)
 	if r.On != nil {
-		all = lo.needed(need, r.On...)
+		all = lo.withUsedColumns(need, r.On...)
 	}
 	in, err := lo.lower(r.Input, all)
 	if err != nil {
@@ -281,11 +281,11 @@ func (lo *Lowerer) distinct(r *logical.Distinct, need logical.ColumnSet) (Lowere
 	n := &physical.Distinct{Input: in.Node}
 	on := r.On
 	if on == nil {
-		if in, err = lo.arrange(in, r.Input.Columns()); err != nil {
+		if in, err = lo.arrangeColumns(in, r.Input.Columns()); err != nil {
 			return Lowered{}, err
 		}
 		n.Input = in.Node
 	}
-	n.On, err = lo.compiledAll(on, in.cols)
+	n.On, err = lo.compileAll(on, in.cols)
 	return Lowered{Node: n, cols: in.cols}, err
 }

@@ -17,24 +17,24 @@ type equality struct {
 	cond int
 }
 
-// join lowers a join. It uses a hash join if there are equalities, adds lookups if join ordering
+// lowerJoin lowers a join. It uses a hash join if there are equalities, adds lookups if join ordering
 // chose them, and uses a nested loop otherwise.
-func (lo *Lowerer) join(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
-	need = lo.needed(need, r.On...)
+func (lo *Lowerer) lowerJoin(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
+	need = lo.withUsedColumns(need, r.On...)
 	if r.Lateral {
-		return lo.lateral(r, need)
+		return lo.lowerLateral(r, need)
 	}
 	eqs := lo.opt.equalities(r.On, logical.ColumnsOf(r.Left), logical.ColumnsOf(r.Right))
-	l, err := lo.closed(r.Left, need)
+	l, err := lo.lowerAndClose(r.Left, need)
 	if err != nil {
 		return Lowered{}, err
 	}
-	rr, err := lo.closed(r.Right, need)
+	rr, err := lo.lowerAndClose(r.Right, need)
 	if err != nil {
 		return Lowered{}, err
 	}
 	if r.Lookup != nil {
-		if rr, err = lo.arrange(rr, those(r.Right, need)); err != nil {
+		if rr, err = lo.arrangeColumns(rr, neededColumns(r.Right, need)); err != nil {
 			return Lowered{}, err
 		}
 	}
@@ -72,7 +72,7 @@ func (lo *Lowerer) join(r *logical.Join, need logical.ColumnSet) (Lowered, error
 	if on != nil {
 		j.On, j.OnText = on, expr.Format(x)
 	}
-	out := Lowered{Node: physical.NewHashJoin(j), cols: lo.joined(r.Kind, l.cols, both)}
+	out := Lowered{Node: physical.NewHashJoin(j), cols: lo.joinLayout(r.Kind, l.cols, both)}
 	if r.Lookup != nil {
 		out.Node, err = lo.lookupJoin(r, j, eqs, need)
 	}
@@ -88,16 +88,16 @@ func (lo *Lowerer) lookupJoin(r *logical.Join, hash *physical.HashJoin, eqs []eq
 	for _, key := range l.Keys {
 		j.Keys = append(j.Keys, hash.LeftKeys[slices.IndexFunc(eqs, func(e equality) bool { return logical.SameExpr(e.r, key) })])
 	}
-	probed, err := lo.closed(l.Rel, need)
+	probed, err := lo.lowerAndClose(l.Rel, need)
 	if err == nil {
-		probed, err = lo.arrange(probed, those(r.Right, need))
+		probed, err = lo.arrangeColumns(probed, neededColumns(r.Right, need))
 	}
 	j.Probed = probed.Node
 	return j, err
 }
 
-// those returns the columns of r that are in need, including its hidden primary key.
-func those(r logical.Rel, need logical.ColumnSet) []logical.Column {
+// neededColumns returns the columns of r that are in need, including its hidden primary key.
+func neededColumns(r logical.Rel, need logical.ColumnSet) []logical.Column {
 	cols := slices.Clone(r.Columns())
 	if s, ok := r.(*logical.Scan); ok && s.RowKey >= 0 {
 		cols = append(cols, s.Key()...)
@@ -105,7 +105,7 @@ func those(r logical.Rel, need logical.ColumnSet) []logical.Column {
 	return slices.DeleteFunc(cols, func(c logical.Column) bool { return !need.Has(c.ID) })
 }
 
-func (lo *Lowerer) joined(k exec.JoinKind, l, both Layout) Layout {
+func (lo *Lowerer) joinLayout(k exec.JoinKind, l, both Layout) Layout {
 	if k == exec.SemiJoin || k == exec.AntiJoin {
 		return l
 	}
@@ -123,17 +123,17 @@ func (lo *Lowerer) loopJoin(r *logical.Join, l, rr Lowered, both Layout, keep []
 	if on != nil {
 		j.OnText = expr.Format(x)
 	}
-	return Lowered{Node: physical.NewLoopJoin(j), cols: lo.joined(r.Kind, l.cols, both)}, nil
+	return Lowered{Node: physical.NewLoopJoin(j), cols: lo.joinLayout(r.Kind, l.cols, both)}, nil
 }
 
-// lateral lowers a join whose right side refers to the left one.
-func (lo *Lowerer) lateral(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
-	l, err := lo.closed(r.Left, need.With(lo.opt.mentioned(r.Right)))
+// lowerLateral lowers a join whose right side refers to the left one.
+func (lo *Lowerer) lowerLateral(r *logical.Join, need logical.ColumnSet) (Lowered, error) {
+	l, err := lo.lowerAndClose(r.Left, need.With(lo.opt.mentionedColumns(r.Right)))
 	if err != nil {
 		return Lowered{}, err
 	}
 	inner := &Lowerer{opt: lo.opt, Plan: lo.Plan, outer: append(append([]Layout(nil), lo.outer...), l.cols)}
-	rr, err := inner.closed(r.Right, need)
+	rr, err := inner.lowerAndClose(r.Right, need)
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -152,7 +152,7 @@ func (opt *Optimizer) equalities(conds []expr.Expr, left, right logical.ColumnSe
 		return opt.UsesAny(x, of) && !opt.UsesAny(x, other)
 	}
 	for i, c := range conds {
-		switch l, r, ok := Equated(c); {
+		switch l, r, ok := EqualityOperands(c); {
 		case !ok:
 		case only(l, left, right) && only(r, right, left):
 			out = append(out, equality{l, r, i})

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func (lo *Lowerer) values(r *logical.Values) (Lowered, error) {
+func (lo *Lowerer) lowerValues(r *logical.Values) (Lowered, error) {
 	n := &physical.Values{}
 	var cols Layout
 	for _, c := range r.Out {
@@ -29,12 +29,12 @@ func (lo *Lowerer) values(r *logical.Values) (Lowered, error) {
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-func (lo *Lowerer) setFunc(r *logical.SetFunc, need logical.ColumnSet) (Lowered, error) {
+func (lo *Lowerer) lowerSetFunc(r *logical.SetFunc, need logical.ColumnSet) (Lowered, error) {
 	var args []expr.Expr
 	for _, c := range r.Calls {
 		args = append(args, c)
 	}
-	in, err := lo.closed(r.Input, lo.needed(need, args...))
+	in, err := lo.lowerAndClose(r.Input, lo.withUsedColumns(need, args...))
 	if err != nil {
 		return Lowered{}, err
 	}
@@ -75,11 +75,11 @@ func (lo *Lowerer) LowerCTE(r *logical.CTERead, need logical.ColumnSet) (Lowered
 			return Lowered{}, unsupported("WITH query \"%s\" that refers to an outer query and is used several times is not supported", r.CTE.Name)
 		}
 		inner := &Lowerer{opt: lo.opt, Plan: lo.Plan}
-		l, err := inner.closed(r.CTE.Rel, inner.wanted(r.CTE.Rel))
+		l, err := inner.lowerAndClose(r.CTE.Rel, inner.allColumns(r.CTE.Rel))
 		if err != nil {
 			return Lowered{}, err
 		}
-		if l, err = inner.arrange(l, r.CTE.Rel.Columns()); err != nil {
+		if l, err = inner.arrangeColumns(l, r.CTE.Rel.Columns()); err != nil {
 			return Lowered{}, err
 		}
 		lo.Reads += inner.Reads
@@ -95,17 +95,17 @@ func (lo *Lowerer) LowerCTE(r *logical.CTERead, need logical.ColumnSet) (Lowered
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-// recursive lowers WITH RECURSIVE.
-func (lo *Lowerer) recursive(r *logical.Recursive) (Lowered, error) {
+// lowerRecursive lowers WITH RECURSIVE.
+func (lo *Lowerer) lowerRecursive(r *logical.Recursive) (Lowered, error) {
 	r.Slot = lo.Plan.Slots
 	lo.Plan.Slots++
 	n := &physical.Recursive{Slot: r.Slot, Name: r.Name, All: r.All, Out: logical.TypesOf(r.Out)}
 	for i, in := range []logical.Rel{r.First, r.Step} {
-		l, err := lo.closed(in, lo.wanted(in))
+		l, err := lo.lowerAndClose(in, lo.allColumns(in))
 		if err != nil {
 			return Lowered{}, err
 		}
-		if l, err = lo.arrange(l, in.Columns()); err != nil {
+		if l, err = lo.arrangeColumns(l, in.Columns()); err != nil {
 			return Lowered{}, err
 		}
 		if i == 0 {
@@ -128,7 +128,7 @@ func (lo *Lowerer) recursive(r *logical.Recursive) (Lowered, error) {
 // does not modify operators, but pushing conditions into them would.
 func (lo *Lowerer) cloneable(logical.Rel) bool { return false }
 
-func (lo *Lowerer) virtual(r *logical.VirtualScan, need logical.ColumnSet) (Lowered, error) {
+func (lo *Lowerer) lowerVirtualScan(r *logical.VirtualScan, need logical.ColumnSet) (Lowered, error) {
 	n := &physical.VirtualRead{Table: r.Table, Name: r.Name}
 	var all, cols Layout
 	for _, c := range r.Out {

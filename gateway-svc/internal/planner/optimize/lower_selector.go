@@ -47,7 +47,7 @@ func (lo *Lowerer) selectorScan(e engine.Selector, r *logical.Scan, need logical
 	o.Selection.Bounds = bounds
 	o.Read.Selection = e.PlanSelection(o.Selection)
 	if len(lo.outer) > 0 {
-		o.Read.Gate, err = lo.gate(r)
+		o.Read.Gate, err = lo.compileGate(r)
 	}
 	return l, err
 }

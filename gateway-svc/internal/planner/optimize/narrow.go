@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// narrow returns r with additional conditions, pushed down as far as possible. It does not modify
+// withConds returns r with additional conditions, pushed down as far as possible. It does not modify
 // r.
-func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
+func (opt *Optimizer) withConds(r logical.Rel, conds []expr.Expr) logical.Rel {
 	if len(conds) == 0 {
 		return r
 	}
@@ -24,7 +24,7 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 				up = append(up, c)
 			}
 		}
-		return opt.narrow(in, down)
+		return opt.withConds(in, down)
 	}
 	switch x := r.(type) {
 	case *logical.Scan:
@@ -37,12 +37,12 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 		return &v
 	case *logical.CTERead:
 		if x.CTE.IsTransparent() {
-			return opt.narrow(logical.InlineCTE(x), conds)
+			return opt.withConds(logical.InlineCTE(x), conds)
 		}
 		up = conds
 	case *logical.Filter:
 		f := *x
-		f.Input, r = sink(f.Input, ifHarmless), &f
+		f.Input, r = sink(f.Input, ifSafeToEvaluate), &f
 	case *logical.Project:
 		p := *x
 		p.Input, r = sink(p.Input, p.Below), &p
@@ -54,11 +54,11 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 		t.Input, r = sink(t.Input, t.Below), &t
 	case *logical.Sort:
 		s := *x
-		s.Input, r = sink(s.Input, ifHarmless), &s
+		s.Input, r = sink(s.Input, ifSafeToEvaluate), &s
 	case *logical.Distinct:
 		d := *x
 		if d.On == nil {
-			d.Input, r = sink(d.Input, ifHarmless), &d
+			d.Input, r = sink(d.Input, ifSafeToEvaluate), &d
 		} else {
 			d.Input, r = sink(d.Input, (&logical.TopN{Input: x, By: d.On}).Below), &d
 		}
@@ -76,7 +76,7 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 		up = nil // both inputs reject the same conditions
 		s.Right, r = sink(s.Right, s.Below(s.Right)), &s
 	default:
-		if isBlock(r) {
+		if isJoinBlock(r) {
 			return &logical.Filter{Input: r, Conds: conds}
 		}
 		up = conds
@@ -87,8 +87,8 @@ func (opt *Optimizer) narrow(r logical.Rel, conds []expr.Expr) logical.Rel {
 	return &logical.Filter{Input: r, Conds: up, Planned: true}
 }
 
-func ifHarmless(c expr.Expr) expr.Expr {
-	if logical.IsHarmless(c) {
+func ifSafeToEvaluate(c expr.Expr) expr.Expr {
+	if logical.IsSafeToEvaluate(c) {
 		return c
 	}
 	return nil

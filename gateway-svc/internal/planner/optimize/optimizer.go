@@ -41,7 +41,7 @@ type Optimizer struct {
 	// Subqueries are the subqueries in the statement's expressions, indexed by expr.Subquery.ID.
 	Subqueries []*Subquery
 	nextCol    int
-	learnt     *memo // created by the first estimate
+	cache      *memo // created by the first estimate
 }
 
 // Subquery is a subquery of an expression.

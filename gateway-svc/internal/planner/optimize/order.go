@@ -30,14 +30,14 @@ func (lo *Lowerer) goalOf(l *logical.Limit) (g logical.Goal) {
 	return g
 }
 
-// wanting returns r planned for the goal g. ordered reports whether its rows already come in the
+// planForGoal returns r planned for the goal g. ordered reports whether its rows already come in the
 // goal's order, so that no sort is needed.
-func (lo *Lowerer) wanting(r logical.Rel, g logical.Goal) (out logical.Rel, ordered bool) {
-	if isBlock(r) {
-		if g.Each != nil {
+func (lo *Lowerer) planForGoal(r logical.Rel, g logical.Goal) (out logical.Rel, ordered bool) {
+	if isJoinBlock(r) {
+		if g.PerGroup != nil {
 			return r, false
 		}
-		return lo.block(r).join(r, &g)
+		return lo.newJoinBlock(r).planJoins(r, &g)
 	}
 	switch r := r.(type) {
 	case *logical.Scan:
@@ -46,12 +46,12 @@ func (lo *Lowerer) wanting(r logical.Rel, g logical.Goal) (out logical.Rel, orde
 		}
 	case *logical.CTERead:
 		if r.CTE.IsTransparent() {
-			return lo.wanting(logical.InlineCTE(r), g)
+			return lo.planForGoal(logical.InlineCTE(r), g)
 		}
 	case *logical.Project:
-		if g, ok := g.Through(r.Below); ok && (isBlock(r.Input) || !slices.ContainsFunc(r.Exprs, GatewaysOwn)) {
+		if g, ok := g.Translate(r.Below); ok && (isJoinBlock(r.Input) || !slices.ContainsFunc(r.Exprs, IsGatewayOnly)) {
 			p := *r
-			p.Input, ordered = lo.wanting(r.Input, g)
+			p.Input, ordered = lo.planForGoal(r.Input, g)
 			return &p, ordered
 		}
 	case *logical.Group:
@@ -60,7 +60,7 @@ func (lo *Lowerer) wanting(r logical.Rel, g logical.Goal) (out logical.Rel, orde
 	return r, false
 }
 
-func GatewaysOwn(x expr.Expr) bool {
+func IsGatewayOnly(x expr.Expr) bool {
 	ok, _ := CanPushDown(x)
 	return !ok
 }
@@ -70,7 +70,7 @@ func GatewaysOwn(x expr.Expr) bool {
 // the first groups of every shard that has it.
 func (lo *Lowerer) firstGroups(r *logical.Group, g logical.Goal) logical.Rel {
 	scan, ok := r.Input.(*logical.Scan)
-	if !ok || !scan.CanReorder() || isBlock(scan) || r.Limit != nil || g.Limit == nil || len(r.By) == 0 || r.Sets != nil {
+	if !ok || !scan.CanReorder() || isJoinBlock(scan) || r.Limit != nil || g.Limit == nil || len(r.By) == 0 || r.Sets != nil {
 		return r
 	}
 	g.Keys = slices.Clone(g.Keys)
@@ -80,12 +80,12 @@ func (lo *Lowerer) firstGroups(r *logical.Group, g logical.Goal) logical.Rel {
 			g.Keys = append(g.Keys, expr.SortKey{X: c})
 		}
 	}
-	rows, ok := g.Through(func(x expr.Expr) expr.Expr { return logical.Substitute(x, r.Out, r.By) })
+	rows, ok := g.Translate(func(x expr.Expr) expr.Expr { return logical.Substitute(x, r.Out, r.By) })
 	if !ok || len(g.Keys) != len(r.By) {
 		return r
 	}
 	all := lo.estimate(scan).Rows
-	rows.Rows *= all / lo.groups(r.By, all)
+	rows.Rows *= all / lo.estimateGroups(r.By, all)
 	first := *r
 	first.Input, first.Limit = scan.WithGoal(rows), g.Limit
 	if lo.bestPath(first.Input.(*logical.Scan)).sorted < len(rows.Keys) {
@@ -94,15 +94,15 @@ func (lo *Lowerer) firstGroups(r *logical.Group, g logical.Goal) logical.Rel {
 	return &logical.Limit{Input: &logical.Sort{Input: &first, Keys: g.Keys}, Count: g.Limit.Count, Offset: g.Limit.Offset, KeepsOffset: true}
 }
 
-// extremes optimizes an aggregation that consists only of min and max. If indexes can find the
+// planMinMax optimizes an aggregation that consists only of min and max. If indexes can find the
 // extreme values, it returns a plan that reads only the rows with those values. Otherwise it
 // returns the aggregation's input.
-func (lo *Lowerer) extremes(r *logical.Group, need logical.ColumnSet) logical.Rel {
+func (lo *Lowerer) planMinMax(r *logical.Group, need logical.ColumnSet) logical.Rel {
 	scan, ok := r.Input.(*logical.Scan)
-	if !ok || !scan.CanReorder() || len(r.By) > 0 || len(r.Calls) == 0 || slices.ContainsFunc(scan.WithPolicy().Conds, GatewaysOwn) {
+	if !ok || !scan.CanReorder() || len(r.By) > 0 || len(r.Calls) == 0 || slices.ContainsFunc(scan.WithPolicy().Conds, IsGatewayOnly) {
 		return r.Input
 	}
-	cols := those(scan, need)
+	cols := neededColumns(scan, need)
 	var all logical.Rel
 	for i := range r.Calls {
 		c := &r.Calls[i]
@@ -111,7 +111,7 @@ func (lo *Lowerer) extremes(r *logical.Group, need logical.ColumnSet) logical.Re
 			return r.Input
 		}
 		keys := []expr.SortKey{{X: c.Args[0], Desc: name == "max"}}
-		s := lo.opt.narrow(scan, []expr.Expr{&expr.IsNull{X: c.Args[0], Negate: true}}).(*logical.Scan)
+		s := lo.opt.withConds(scan, []expr.Expr{&expr.IsNull{X: c.Args[0], Negate: true}}).(*logical.Scan)
 		if lo.bestPath(s.WithGoal(logical.Goal{Keys: keys, Rows: 1})).sorted == 0 {
 			return r.Input
 		}
@@ -124,10 +124,10 @@ func (lo *Lowerer) extremes(r *logical.Group, need logical.ColumnSet) logical.Re
 	return all
 }
 
-// late moves a projection that shards cannot compute above its limit, so that it is computed only
+// projectAfterLimit moves a projection that shards cannot compute above its limit, so that it is computed only
 // for the rows that the limit keeps. It returns nil if there is no such projection or if the sort
 // depends on it.
-func (opt *Optimizer) late(r *logical.Limit) logical.Rel {
+func (opt *Optimizer) projectAfterLimit(r *logical.Limit) logical.Rel {
 	in, g := r.Input, logical.Goal{}
 	if s, ok := in.(*logical.Sort); ok {
 		in, g.Keys = s.Input, s.Keys
@@ -139,10 +139,10 @@ func (opt *Optimizer) late(r *logical.Limit) logical.Rel {
 	if opt.projectsVolatile(p) && !slices.ContainsFunc(p.Exprs, exec.Locks) {
 		return limitBelowVolatile(r)
 	}
-	if !slices.ContainsFunc(p.Exprs, GatewaysOwn) {
+	if !slices.ContainsFunc(p.Exprs, IsGatewayOnly) {
 		return nil
 	}
-	if g, ok = g.Through(p.Below); !ok {
+	if g, ok = g.Translate(p.Below); !ok {
 		return nil
 	}
 	l := *r
@@ -179,9 +179,9 @@ func limitBelowVolatile(r *logical.Limit) logical.Rel {
 	return &logical.Limit{Input: above, Count: r.Count, Offset: r.Offset}
 }
 
-// topOf returns the input of r, planned for the goal that r sets, and that goal.
-func (lo *Lowerer) topOf(r *logical.TopN) (logical.Rel, logical.Goal) {
-	g := logical.Goal{Keys: r.Keys, Each: r.By, Rows: lo.goalOf(&logical.Limit{Count: r.Count}).Rows}
-	in, _ := lo.wanting(r.Input, g)
+// planTopNInput returns the input of r, planned for the goal that r sets, and that goal.
+func (lo *Lowerer) planTopNInput(r *logical.TopN) (logical.Rel, logical.Goal) {
+	g := logical.Goal{Keys: r.Keys, PerGroup: r.By, Rows: lo.goalOf(&logical.Limit{Count: r.Count}).Rows}
+	in, _ := lo.planForGoal(r.Input, g)
 	return in, g
 }

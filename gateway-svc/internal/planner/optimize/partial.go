@@ -10,14 +10,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// covers reports whether an index has entries for all rows that the scan needs. A partial index
+// indexCoversScan reports whether an index has entries for all rows that the scan needs. A partial index
 // does if each conjunct of its predicate is a condition of the scan or is implied by one. The
 // guards describe the parameter values for which the implications hold.
-func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
+func (lo *Lowerer) indexCoversScan(r *logical.Scan, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
 	if ix.Where == nil {
 		return nil, true
 	}
-	w, err := lo.stored(r, ix.Where)
+	w, err := lo.decodeStoredExpr(r, ix.Where)
 	if err != nil {
 		return nil, false
 	}
@@ -29,14 +29,14 @@ func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (gua
 		if len(wants) == 0 {
 			return nil, false
 		}
-		follows := find(terms, wants[0].of, func(have *term) bool {
+		follows := findTerm(terms, wants[0].of, func(have *term) bool {
 			holds, varies := implication(have, &wants[0])
 			ok := holds(lo.opt.Params)
 			switch {
 			case varies && ok:
 				guards = append(guards, physical.Guard{Holds: holds, Exact: true})
 			case varies: // parameter values that can use the index deserve a new plan
-				lo.guard(have, ix, func(params []value.Value) bool { return !holds(params) })
+				lo.addGuard(have, ix, func(params []value.Value) bool { return !holds(params) })
 			}
 			return ok
 		})
@@ -50,11 +50,11 @@ func (lo *Lowerer) covers(r *logical.Scan, ix *catalog.Index, terms []term) (gua
 // implication returns a function that reports whether the term have implies the term want, which is
 // on the same column. varies reports whether the answer depends on parameters.
 func implication(have, want *term) (holds func(params []value.Value) bool, varies bool) {
-	if notNull(want) { // every term implies IS NOT NULL
+	if isNotNull(want) { // every term implies IS NOT NULL
 		return func([]value.Value) bool { return true }, false
 	}
 	has, wants := knownValues(have), knownValues(want)
-	if has == nil || wants == nil || !(equal(have) || lower(have) && lower(want) || upper(have) && upper(want)) {
+	if has == nil || wants == nil || !(isEquality(have) || isLowerBound(have) && isLowerBound(want) || isUpperBound(have) && isUpperBound(want)) {
 		return func([]value.Value) bool { return false }, false
 	}
 	op, open := want.op, have.op == expr.LT || have.op == expr.GT

@@ -54,7 +54,7 @@ func (r *keyRange) terms() []*term {
 // need no filter. A path with several spans guarantees none, because the whole index is read if
 // there turn out to be too many spans.
 func (p *AccessPath) ExactConds() map[int]bool {
-	if len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, several) {
+	if len(p.ranges) != 1 || p.kind != physical.ByKey && slices.ContainsFunc(p.ranges[0].parts, isMultiValue) {
 		return nil
 	}
 	done := map[int]bool{}
@@ -84,9 +84,9 @@ func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
 func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
 	terms := lo.terms(r.Conds, logical.ColumnsOf(r))
 	key := lo.keyColumns(r)
-	choices := choices(terms)
+	choices := termSets(terms)
 	for i, terms := range choices {
-		if parts := bind(key, terms); parts != nil {
+		if parts := equalityTerms(key, terms); parts != nil {
 			all = append(all, &AccessPath{kind: physical.ByKey, cols: key, ranges: []keyRange{{parts: parts}}})
 			if i == 0 {
 				return all
@@ -100,12 +100,12 @@ func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
 	for _, id := range r.Collection.Partition() {
 		partition = append(partition, lo.columnOf(r, id))
 	}
-	ors := lo.alternatives(r, terms)
+	ors := lo.orBranchTerms(r, terms)
 	add := func(p AccessPath) {
 		for _, terms := range choices {
-			p.partition = bind(partition, terms)
-			for _, p.ranges = range match(p.index, p.cols, terms, ors) {
-				lo.orderOf(&p, r, terms)
+			p.partition = equalityTerms(partition, terms)
+			for _, p.ranges = range matchIndex(p.index, p.cols, terms, ors) {
+				lo.matchOrder(&p, r, terms)
 				if found := p; p.ranges != nil || p.sorted > 0 || p.index.Where != nil {
 					all = append(all, &found)
 				} else if p.kind == physical.ByKeyRange {
@@ -117,17 +117,17 @@ func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
 	add(AccessPath{kind: physical.ByKeyRange, index: index.Primary(r.Collection), cols: key})
 	for i := range r.Collection.Indexes {
 		ix := &r.Collection.Indexes[i]
-		if guards, ok := lo.covers(r, ix, terms); ok && ix.Readable(lo.opt.ReadAt) {
+		if guards, ok := lo.indexCoversScan(r, ix, terms); ok && ix.Readable(lo.opt.ReadAt) {
 			add(AccessPath{kind: physical.ByIndex, index: ix, cols: lo.indexColumns(r, ix), guards: guards})
 		}
 	}
 	return all
 }
 
-// choices returns the sets of terms that a path may use together. The first set has all terms
+// termSets returns the sets of terms that a path may use together. The first set has all terms
 // except the keys of lookups. Each further set has the keys of one lookup and no value lists, which
 // would multiply the number of keys.
-func choices(terms []term) [][]term {
+func termSets(terms []term) [][]term {
 	all := [][]term{terms}
 	var seen []*logical.Lookup
 	for i := range terms {
@@ -137,10 +137,10 @@ func choices(terms []term) [][]term {
 		}
 		seen = append(seen, by)
 		all[0] = slices.DeleteFunc(slices.Clone(all[0]), func(t term) bool { return t.probe.Lookup == by })
-		if find(terms, terms[i].of, func(t *term) bool { return t.list != nil && len(t.list) <= maxKnown }) != nil {
+		if findTerm(terms, terms[i].of, func(t *term) bool { return t.list != nil && len(t.list) <= maxKnown }) != nil {
 			continue // a short list can be read without waiting for the other side of the join
 		}
-		all = append(all, slices.DeleteFunc(slices.Clone(terms), func(t term) bool { return several(&t) && t.probe.Lookup != by }))
+		all = append(all, slices.DeleteFunc(slices.Clone(terms), func(t term) bool { return isMultiValue(&t) && t.probe.Lookup != by }))
 	}
 	return all
 }
@@ -149,9 +149,9 @@ func choices(terms []term) [][]term {
 // chosen.
 const maxListKeys = 100_000
 
-// bind returns an equality term for each column in cols. It returns nil if a column has none, or if
+// equalityTerms returns an equality term for each column in cols. It returns nil if a column has none, or if
 // the terms produce too many keys.
-func bind(cols []keyColumn, terms []term) (parts []*term) {
+func equalityTerms(cols []keyColumn, terms []term) (parts []*term) {
 	n := 1
 	for i := range cols {
 		t := valuesOf(terms, cols[i].of)
@@ -172,9 +172,9 @@ const maxAlternatives = 1024
 // maxOrs is the maximum number of OR conditions of a scan that are tried as index ranges.
 const maxOrs = 16
 
-// alternatives returns the terms of each branch of each OR condition that is not simply a value
+// orBranchTerms returns the terms of each branch of each OR condition that is not simply a value
 // list. Row comparisons are included, because (a, b) > (x, y) is bound as a > x OR a = x AND b > y.
-func (lo *Lowerer) alternatives(r *logical.Scan, terms []term) (ors [][][]term) {
+func (lo *Lowerer) orBranchTerms(r *logical.Scan, terms []term) (ors [][][]term) {
 	for i, c := range r.Conds {
 		or, ok := c.(*expr.Or)
 		if !ok || len(ors) == maxOrs || len(or.Args) > maxAlternatives || slices.ContainsFunc(terms, func(t term) bool { return t.cond == i }) {
@@ -182,7 +182,7 @@ func (lo *Lowerer) alternatives(r *logical.Scan, terms []term) (ors [][][]term) 
 		}
 		sides := make([][]term, len(or.Args))
 		for k, side := range or.Args {
-			sides[k] = slices.DeleteFunc(lo.terms(logical.Conjuncts(nil, side), logical.ColumnsOf(r)), func(t term) bool { return several(&t) || !logical.IsPlainValue(t.x) })
+			sides[k] = slices.DeleteFunc(lo.terms(logical.Conjuncts(nil, side), logical.ColumnsOf(r)), func(t term) bool { return isMultiValue(&t) || !logical.IsStatementConstant(t.x) })
 			for n := range sides[k] {
 				sides[k][n].cond = i
 			}
@@ -192,9 +192,9 @@ func (lo *Lowerer) alternatives(r *logical.Scan, terms []term) (ors [][][]term) 
 	return ors
 }
 
-// match returns the ways to read an index. The first uses only terms, and is nil if they do not
+// matchIndex returns the ways to read an index. The first uses only terms, and is nil if they do not
 // restrict the index. There is one more for each OR whose branches all restrict the index further.
-func match(ix *catalog.Index, cols []keyColumn, terms []term, ors [][][]term) [][]keyRange {
+func matchIndex(ix *catalog.Index, cols []keyColumn, terms []term, ors [][][]term) [][]keyRange {
 	ways := [][]keyRange{nil}
 	if r, ok := matchRange(ix, cols, terms); ok {
 		ways[0] = []keyRange{r}
@@ -224,8 +224,8 @@ func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, 
 	}
 	q := kind.Query{Conds: make([]kind.Conds, len(cols))}
 	for i := range cols {
-		has := func(want func(*term) bool) bool { return find(terms, cols[i].of, want) != nil }
-		q.Conds[i] = kind.Conds{Equal: has(equal), Lower: has(lower) || has(notNull), Upper: has(upper)}
+		has := func(want func(*term) bool) bool { return findTerm(terms, cols[i].of, want) != nil }
+		q.Conds[i] = kind.Conds{Equal: has(isEquality), Lower: has(isLowerBound) || has(isNotNull), Upper: has(isUpperBound)}
 	}
 	a, ok := k.Match(ix, &q)
 	if !ok {
@@ -235,25 +235,25 @@ func matchRange(ix *catalog.Index, cols []keyColumn, terms []term) (r keyRange, 
 		r.parts = append(r.parts, valuesOf(terms, cols[i].of))
 	}
 	if a.Lower {
-		r.lower, r.notNull = find(terms, cols[a.Equal].of, lower), find(terms, cols[a.Equal].of, notNull)
+		r.lower, r.notNull = findTerm(terms, cols[a.Equal].of, isLowerBound), findTerm(terms, cols[a.Equal].of, isNotNull)
 	}
 	if a.Upper {
-		r.upper = find(terms, cols[a.Equal].of, upper)
+		r.upper = findTerm(terms, cols[a.Equal].of, isUpperBound)
 	}
 	return r, true
 }
 
-// orderOf determines how much of the goal's order a path provides, and sets p.sorted and p.reverse.
+// matchOrder determines how much of the goal's order a path provides, and sets p.sorted and p.reverse.
 // If the goal asks for the first rows of each group, only the order within each span matters.
-func (lo *Lowerer) orderOf(p *AccessPath, r *logical.Scan, terms []term) {
+func (lo *Lowerer) matchOrder(p *AccessPath, r *logical.Scan, terms []term) {
 	p.sorted, p.reverse = 0, false
 	k, err := index.Of(p.index.Method)
 	if r.Goal == nil || err != nil {
 		return
 	}
-	fixed := func(x expr.Expr) bool { return find(terms, x, single) != nil }
-	if r.Goal.Each != nil {
-		fixed = p.binds
+	fixed := func(x expr.Expr) bool { return findTerm(terms, x, isSingleValue) != nil }
+	if r.Goal.PerGroup != nil {
+		fixed = p.isFixedPerSpan
 	}
 	q := kind.Query{Conds: make([]kind.Conds, len(p.cols))}
 	for i := range p.cols {
@@ -267,7 +267,7 @@ func (lo *Lowerer) orderOf(p *AccessPath, r *logical.Scan, terms []term) {
 				return
 			}
 			q.Order = append(q.Order, kind.Order{
-				Part: part, Desc: key.Desc, NullsFirst: key.NullsFirst, NotNull: neverNull(r, x) || find(terms, x, func(t *term) bool { return t.probe.Lookup == nil }) != nil,
+				Part: part, Desc: key.Desc, NullsFirst: key.NullsFirst, NotNull: neverNull(r, x) || findTerm(terms, x, func(t *term) bool { return t.probe.Lookup == nil }) != nil,
 			})
 			a, ok := k.Match(p.index, &q)
 			if !ok {
@@ -281,13 +281,13 @@ func (lo *Lowerer) orderOf(p *AccessPath, r *logical.Scan, terms []term) {
 	}
 }
 
-// binds reports whether x is constant within each span of the path.
-func (p *AccessPath) binds(x expr.Expr) bool {
+// isFixedPerSpan reports whether x is constant within each span of the path.
+func (p *AccessPath) isFixedPerSpan(x expr.Expr) bool {
 	return len(p.ranges) == 1 && slices.ContainsFunc(p.ranges[0].parts, func(t *term) bool { return logical.SameExpr(t.of, StripRelabel(x)) })
 }
 
-// tops reports whether the first rows of each span include all rows that the goal needs.
-func (p *AccessPath) tops(g *logical.Goal) bool {
-	return g != nil && g.Each != nil && p.kind != physical.ByKey && p.sorted == len(g.Keys) &&
-		!slices.ContainsFunc(g.Each, func(x expr.Expr) bool { return !p.binds(x) })
+// canLimitPerSpan reports whether the first rows of each span include all rows that the goal needs.
+func (p *AccessPath) canLimitPerSpan(g *logical.Goal) bool {
+	return g != nil && g.PerGroup != nil && p.kind != physical.ByKey && p.sorted == len(g.Keys) &&
+		!slices.ContainsFunc(g.PerGroup, func(x expr.Expr) bool { return !p.isFixedPerSpan(x) })
 }

@@ -17,35 +17,35 @@ func (opt *Optimizer) AddUsedColumns(set *logical.ColumnSet, e expr.Expr) {
 			set.Add(x.Index)
 		case *expr.Subquery:
 			if sub := opt.Subqueries[x.ID]; sub.Correlated {
-				*set = set.With(opt.mentioned(sub.Rel))
+				*set = set.With(opt.mentionedColumns(sub.Rel))
 			}
 		}
 		return true
 	})
 }
 
-// mentioned returns the columns that the expressions in r refer to, including columns of outer
+// mentionedColumns returns the columns that the expressions in r refer to, including columns of outer
 // queries.
-func (opt *Optimizer) mentioned(r logical.Rel) (set logical.ColumnSet) {
+func (opt *Optimizer) mentionedColumns(r logical.Rel) (set logical.ColumnSet) {
 	_ = logical.MapOwnExprs(r, func(e expr.Expr) (expr.Expr, error) {
 		opt.AddUsedColumns(&set, e)
 		return e, nil
 	})
 	if c, ok := r.(*logical.CTERead); ok && c.CTE.Correlated {
-		if c.CTE.Names == nil { // cached, because nested CTEs could make the walk exponential
-			c.CTE.Names = append(opt.mentioned(c.CTE.Rel), 0)
+		if c.CTE.MentionedColumns == nil { // cached, because nested CTEs could make the walk exponential
+			c.CTE.MentionedColumns = append(opt.mentionedColumns(c.CTE.Rel), 0)
 		}
-		return c.CTE.Names
+		return c.CTE.MentionedColumns
 	}
 	for _, in := range logical.Inputs(r) {
-		set = set.With(opt.mentioned(in))
+		set = set.With(opt.mentionedColumns(in))
 	}
 	return set
 }
 
-// refers reports whether any expression in r refers to a column of set.
-func (opt *Optimizer) refers(r logical.Rel, set logical.ColumnSet) bool {
-	return len(set) > 0 && Overlap(opt.mentioned(r), set)
+// refersTo reports whether any expression in r refers to a column of set.
+func (opt *Optimizer) refersTo(r logical.Rel, set logical.ColumnSet) bool {
+	return len(set) > 0 && Overlap(opt.mentionedColumns(r), set)
 }
 
 // UsesAny reports whether e refers to a column of set.
@@ -79,10 +79,10 @@ func (opt *Optimizer) Filter(r logical.Rel, conds []expr.Expr) logical.Rel {
 		}
 		rest = append(rest, c)
 	}
-	return opt.push(r, rest)
+	return opt.pushConds(r, rest)
 }
 
-func (opt *Optimizer) push(r logical.Rel, conds []expr.Expr) logical.Rel {
+func (opt *Optimizer) pushConds(r logical.Rel, conds []expr.Expr) logical.Rel {
 	if len(conds) == 0 {
 		return r
 	}
@@ -137,7 +137,7 @@ func (opt *Optimizer) pushProject(r *logical.Project, conds []expr.Expr) logical
 			up = append(up, c)
 		}
 	}
-	r.Input = opt.push(r.Input, down)
+	r.Input = opt.pushConds(r.Input, down)
 	if len(up) == 0 {
 		return r
 	}
@@ -171,8 +171,8 @@ func (opt *Optimizer) pushJoin(j *logical.Join, conds []expr.Expr) logical.Rel {
 			up = append(up, c)
 		}
 	}
-	j.Left = opt.push(j.Left, left)
-	j.Right = opt.push(j.Right, right)
+	j.Left = opt.pushConds(j.Left, left)
+	j.Right = opt.pushConds(j.Right, right)
 	if len(up) == 0 {
 		return j
 	}
@@ -185,7 +185,7 @@ func (opt *Optimizer) PushJoinConds(j *logical.Join) {
 	on := j.On
 	j.On = nil
 	if j.Kind == exec.InnerJoin {
-		if f, ok := opt.push(j, on).(*logical.Filter); ok {
+		if f, ok := opt.pushConds(j, on).(*logical.Filter); ok {
 			j.On = append(j.On, f.Conds...)
 		}
 		return
@@ -195,9 +195,9 @@ func (opt *Optimizer) PushJoinConds(j *logical.Join) {
 		inL, inR := opt.UsesAny(c, lset), opt.UsesAny(c, rset)
 		switch {
 		case inR && !inL && j.Kind == exec.LeftJoin:
-			j.Right = opt.push(j.Right, []expr.Expr{c})
+			j.Right = opt.pushConds(j.Right, []expr.Expr{c})
 		case inL && !inR && j.Kind == exec.RightJoin:
-			j.Left = opt.push(j.Left, []expr.Expr{c})
+			j.Left = opt.pushConds(j.Left, []expr.Expr{c})
 		default:
 			j.On = append(j.On, c)
 		}

@@ -84,8 +84,8 @@ func CanPushDown(e expr.Expr) (ok, dynamic bool) {
 	return ok, dynamic
 }
 
-// never reports whether one of the conditions is a constant that is not true.
-func (lo *Lowerer) never(conds []expr.Expr) bool {
+// alwaysFalse reports whether one of the conditions is a constant that is not true.
+func (lo *Lowerer) alwaysFalse(conds []expr.Expr) bool {
 	for _, c := range conds {
 		if hasColumn(c) || logical.HasSubquery(c) {
 			continue
@@ -108,7 +108,7 @@ func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, 
 	if e, ok := engines.Of(r.Collection).(engine.Selector); ok {
 		return lo.selectorScan(e, r, need)
 	}
-	if lo.never(r.Conds) {
+	if lo.alwaysFalse(r.Conds) {
 		n := &physical.Values{Out: logical.TypesOf(r.Out)}
 		var cols Layout
 		for _, c := range r.Out {
@@ -126,18 +126,18 @@ func (lo *Lowerer) LowerScan(r *logical.Scan, need logical.ColumnSet) (Lowered, 
 	}
 	l, err := lo.scanBy(r, need, a, p)
 	if err == nil && len(lo.outer) > 0 {
-		l.Open.Read.Gate, err = lo.gate(r)
+		l.Open.Read.Gate, err = lo.compileGate(r)
 	}
 	if err == nil && p.kind != physical.ByKey && p.ranges != nil && (r.Goal == nil || r.Goal.Limit == nil) {
-		t, _ := lo.table(r.Collection)
+		t, _ := lo.tableStats(r.Collection)
 		l.Open.Read.Many = t != nil && lo.pathCost(r, p).Rows > wire.SmallRows
 	}
 	return l, err
 }
 
-// gate compiles the conditions of a scan that depend only on outer rows. It returns nil if there
+// compileGate compiles the conditions of a scan that depend only on outer rows. It returns nil if there
 // are none.
-func (lo *Lowerer) gate(r *logical.Scan) (*exec.Compiled, error) {
+func (lo *Lowerer) compileGate(r *logical.Scan) (*exec.Compiled, error) {
 	own := logical.ColumnsOf(r)
 	c, _, err := lo.Compile(logical.Conjunction(slices.DeleteFunc(slices.Clone(r.Conds), func(c expr.Expr) bool {
 		return !logical.IsRepeatable(c) || lo.opt.UsesAny(c, own) || lo.opt.isProbe(c)
@@ -164,7 +164,7 @@ func (lo *Lowerer) scanBy(r *logical.Scan, need logical.ColumnSet, a physical.Ac
 	src := &o.Read.Source
 	src.Table = plan.Table{ID: r.Collection.ID, Version: r.Collection.Version}
 	src.Lock, src.LockWait = r.Lock, r.Wait
-	if err := lo.divide(o, rest, policy); err != nil {
+	if err := lo.divideConds(o, rest, policy); err != nil {
 		return Lowered{}, err
 	}
 	for _, c := range r.Out {
@@ -180,9 +180,9 @@ func (lo *Lowerer) scanBy(r *logical.Scan, need logical.ColumnSet, a physical.Ac
 	return Lowered{Open: o}, nil
 }
 
-// divide assigns each condition to the shards if they can evaluate it, and to the gateway
+// divideConds assigns each condition to the shards if they can evaluate it, and to the gateway
 // otherwise. The first policy conditions come from row policies.
-func (lo *Lowerer) divide(o *OpenRead, conds []expr.Expr, policy int) error {
+func (lo *Lowerer) divideConds(o *OpenRead, conds []expr.Expr, policy int) error {
 	var filters []expr.Expr
 	policyAbove := 0
 	for i, c := range conds {
@@ -254,7 +254,7 @@ func (lo *Lowerer) substitute(o *OpenRead, e expr.Expr) (expr.Expr, bool) {
 				return o.out[i].x, nil
 			}
 		}
-		return lo.column(c, nil)
+		return lo.lowerColumn(c, nil)
 	})
 	if err != nil || logical.GrewTooMuch(e, x) {
 		return nil, false
@@ -310,7 +310,7 @@ func (lo *Lowerer) pushSort(o *OpenRead, keys []expr.SortKey, l *logical.Limit) 
 		subst[i].X = x
 	}
 	if l != nil {
-		if err := lo.limits(o, l); err != nil {
+		if err := lo.setReadLimit(o, l); err != nil {
 			return false, err
 		}
 	}
@@ -321,7 +321,7 @@ func (lo *Lowerer) pushSort(o *OpenRead, keys []expr.SortKey, l *logical.Limit) 
 	return true, nil
 }
 
-func (lo *Lowerer) limits(o *OpenRead, l *logical.Limit) error {
+func (lo *Lowerer) setReadLimit(o *OpenRead, l *logical.Limit) error {
 	if l.Count == nil {
 		return nil
 	}
@@ -339,7 +339,7 @@ func (lo *Lowerer) pushLimit(o *OpenRead, l *logical.Limit) error {
 		return nil
 	}
 	o.closed = true
-	return lo.limits(o, l)
+	return lo.setReadLimit(o, l)
 }
 
 // pushGroup makes the shards compute partial aggregates. It returns the aggregation that the shards
@@ -361,7 +361,7 @@ func (lo *Lowerer) pushGroup(o *OpenRead, r *logical.Group) (*plan.Aggregate, bo
 			return nil, false, nil
 		}
 		ok := true
-		c, err := lo.aggCall(&r.Calls[i], func(e expr.Expr) (expr.Expr, error) {
+		c, err := lo.mapAggCall(&r.Calls[i], func(e expr.Expr) (expr.Expr, error) {
 			x, can := lo.substitute(o, e)
 			ok = ok && can
 			return x, nil
@@ -380,11 +380,11 @@ func (lo *Lowerer) pushGroup(o *OpenRead, r *logical.Group) (*plan.Aggregate, bo
 		return agg, true, nil
 	}
 	o.Read.Source.Sorted = len(r.By)
-	return agg, true, lo.limits(o, r.Limit)
+	return agg, true, lo.setReadLimit(o, r.Limit)
 }
 
-// aggregated finishes a read that returns partial aggregates.
-func (o *OpenRead) aggregated() physical.Node {
+// finishPartialAggregate finishes a read that returns partial aggregates.
+func (o *OpenRead) finishPartialAggregate() physical.Node {
 	a := o.Read.Source.Aggregate
 	for _, g := range a.GroupBy {
 		o.Read.Out = append(o.Read.Out, g.Type())
@@ -420,10 +420,10 @@ func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
 	}
 	want := need
 	for _, c := range o.GatewayConds {
-		want = lo.needed(want, c)
+		want = lo.withUsedColumns(want, c)
 	}
 	for _, k := range o.merged {
-		want = lo.needed(want, k.X)
+		want = lo.withUsedColumns(want, k.X)
 	}
 	var cols Layout
 	var project []expr.Expr
@@ -476,7 +476,7 @@ func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
 		}
 	}
 	if len(o.GatewayConds) > 0 {
-		return lo.filtered(out, o.GatewayConds)
+		return lo.addFilter(out, o.GatewayConds)
 	}
 	return out, nil
 }

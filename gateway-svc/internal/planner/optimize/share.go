@@ -13,11 +13,11 @@ import (
 
 // Default estimates, used when there are no statistics.
 const (
-	someRows     = 100_000 // rows in a table
-	someDistinct = 1000    // distinct values in a column
-	someElements = 10      // elements in an array
-	someShare    = 0.3     // selectivity of an arbitrary condition
-	oneBound     = 0.1     // selectivity of one range bound; two bounds give its square
+	defaultRows        = 100_000 // rows in a table
+	defaultDistinct    = 1000    // distinct values in a column
+	defaultElements    = 10      // elements in an array
+	defaultSelectivity = 0.3     // selectivity of an arbitrary condition
+	boundSelectivity   = 0.1     // selectivity of one range bound; two bounds give its square
 )
 
 // origin identifies the table column from which a column of the statement takes its values.
@@ -26,23 +26,23 @@ type origin struct {
 	attr uint32
 }
 
-// table returns a collection's statistics, which may be nil, and its estimated number of rows.
-func (lo *Lowerer) table(c *catalog.Collection) (*stats.Table, float64) {
+// tableStats returns a collection's statistics, which may be nil, and its estimated number of rows.
+func (lo *Lowerer) tableStats(c *catalog.Collection) (*stats.Table, float64) {
 	if lo.opt.Stats != nil {
 		if t := lo.opt.Stats(c); t != nil {
 			return t, max(1, t.Rows)
 		}
 	}
-	return nil, someRows
+	return nil, defaultRows
 }
 
-// spread describes the distribution of the values of an expression.
-type spread struct {
+// distribution describes the distribution of the values of an expression.
+type distribution struct {
 	column         *stats.Column // nil if there are no statistics
 	distinct, rows float64       // 0 if the expression is not a table column
 }
 
-func (lo *Lowerer) spreadOf(x expr.Expr) (s spread) {
+func (lo *Lowerer) distributionOf(x expr.Expr) (s distribution) {
 	c, ok := StripRelabel(x).(*expr.Column)
 	if !ok {
 		return s
@@ -51,8 +51,8 @@ func (lo *Lowerer) spreadOf(x expr.Expr) (s spread) {
 	if !ok {
 		return s
 	}
-	t, rows := lo.table(o.coll)
-	s = spread{distinct: min(rows, someDistinct), rows: rows}
+	t, rows := lo.tableStats(o.coll)
+	s = distribution{distinct: min(rows, defaultDistinct), rows: rows}
 	if t != nil {
 		s.column = t.Column(o.attr)
 	}
@@ -117,50 +117,50 @@ func knownValues(t *term) (all []known) {
 	return all
 }
 
-// share estimates the fraction of rows that satisfy conditions on the columns in own.
-func (lo *Lowerer) share(conds []expr.Expr, own logical.ColumnSet) float64 {
+// selectivity estimates the fraction of rows that satisfy conditions on the columns in own.
+func (lo *Lowerer) selectivity(conds []expr.Expr, own logical.ColumnSet) float64 {
 	terms := lo.terms(conds, own)
 	all, done := make([]*term, len(terms)), make([]bool, len(conds))
 	for i := range terms {
 		all[i], done[terms[i].cond] = &terms[i], true
 	}
-	share := lo.termShare(all)
+	share := lo.termSelectivity(all)
 	for i, c := range conds {
 		if !done[i] {
-			share *= lo.otherShare(c, own)
+			share *= lo.otherSelectivity(c, own)
 		}
 	}
 	return share
 }
 
-// otherShare estimates the selectivity of a condition that is not a term.
-func (lo *Lowerer) otherShare(c expr.Expr, own logical.ColumnSet) float64 {
+// otherSelectivity estimates the selectivity of a condition that is not a term.
+func (lo *Lowerer) otherSelectivity(c expr.Expr, own logical.ColumnSet) float64 {
 	switch c := c.(type) {
 	case *expr.Or:
 		sum := 0.0
 		for _, side := range c.Args {
-			sum += lo.share(logical.Conjuncts(nil, side), own)
+			sum += lo.selectivity(logical.Conjuncts(nil, side), own)
 		}
 		return min(1, sum)
 	case *expr.Not:
-		return 1 - lo.share(logical.Conjuncts(nil, c.X), own)
+		return 1 - lo.selectivity(logical.Conjuncts(nil, c.X), own)
 	case *expr.IsNull:
-		if s := lo.spreadOf(c.X); s.column != nil && !c.Negate {
+		if s := lo.distributionOf(c.X); s.column != nil && !c.Negate {
 			return s.column.Nulls
 		}
 	case *expr.Call:
 		if expr.Comparison(c.Func) == expr.NE {
-			return 1 - oneBound
+			return 1 - boundSelectivity
 		}
 	}
 	if !lo.opt.UsesAny(c, own) {
 		return 1
 	}
-	return someShare
+	return defaultSelectivity
 }
 
-// termShare estimates the selectivity of terms. It assumes that columns are independent.
-func (lo *Lowerer) termShare(terms []*term) float64 {
+// termSelectivity estimates the selectivity of terms. It assumes that columns are independent.
+func (lo *Lowerer) termSelectivity(terms []*term) float64 {
 	share := 1.0
 	for terms = slices.Clone(terms); len(terms) > 0; {
 		var about []term
@@ -172,7 +172,7 @@ func (lo *Lowerer) termShare(terms []*term) float64 {
 			}
 			return same
 		})
-		share *= lo.columnShare(about, of)
+		share *= lo.columnSelectivity(about, of)
 	}
 	return share
 }
@@ -184,12 +184,12 @@ const (
 	fewRows     = 16
 )
 
-// columnShare estimates the selectivity of the terms that are on the column of.
-func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
-	s := lo.spreadOf(of)
+// columnSelectivity estimates the selectivity of the terms that are on the column of.
+func (lo *Lowerer) columnSelectivity(terms []term, of expr.Expr) float64 {
+	s := lo.distributionOf(of)
 	var f func([]value.Value) float64
 	var vals []known
-	t, low, high := valuesOf(terms, of), find(terms, of, lower), find(terms, of, upper)
+	t, low, high := valuesOf(terms, of), findTerm(terms, of, isLowerBound), findTerm(terms, of, isUpperBound)
 	switch {
 	case t != nil:
 		f, vals = s.equal(t)
@@ -198,7 +198,7 @@ func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
 			t = high
 		}
 		f, vals = s.between(low, high)
-	case s.column != nil && find(terms, of, notNull) != nil:
+	case s.column != nil && findTerm(terms, of, isNotNull) != nil:
 		return 1 - s.column.Nulls
 	default:
 		return 1
@@ -206,7 +206,7 @@ func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
 	share := f(lo.opt.Params)
 	if slices.ContainsFunc(vals, known.varies) {
 		was := max(fewRows, share*s.rows)
-		lo.guard(t, s.column, func(params []value.Value) bool {
+		lo.addGuard(t, s.column, func(params []value.Value) bool {
 			now := max(fewRows, f(params)*s.rows)
 			return now <= was*guardFactor && was <= now*guardFactor
 		})
@@ -216,8 +216,8 @@ func (lo *Lowerer) columnShare(terms []term, of expr.Expr) float64 {
 
 // equal returns a function that computes the selectivity of an equality term from the parameters,
 // and the values on which the selectivity depends.
-func (s spread) equal(t *term) (func([]value.Value) float64, []known) {
-	each, n := 1.0/someDistinct, float64(max(1, len(t.list)))
+func (s distribution) equal(t *term) (func([]value.Value) float64, []known) {
+	each, n := 1.0/defaultDistinct, float64(max(1, len(t.list)))
 	if s.distinct > 0 {
 		each = 1 / s.distinct
 	}
@@ -243,19 +243,19 @@ func (s spread) equal(t *term) (func([]value.Value) float64, []known) {
 
 func elements(array value.Value) float64 {
 	if array.IsNull() {
-		return someElements
+		return defaultElements
 	}
 	return float64(value.ArrayLen(array))
 }
 
 // between is like equal for a range. One of the bounds may be nil.
-func (s spread) between(low, high *term) (func([]value.Value) float64, []known) {
+func (s distribution) between(low, high *term) (func([]value.Value) float64, []known) {
 	guess, bounds := 1.0, make([]known, 2)
 	for i, t := range []*term{low, high} {
 		if t == nil {
 			continue
 		}
-		if guess *= oneBound; s.column != nil {
+		if guess *= boundSelectivity; s.column != nil {
 			bounds[i], _ = knownValue(t.x)
 		}
 	}
@@ -275,7 +275,7 @@ func (s spread) between(low, high *term) (func([]value.Value) float64, []known) 
 	}, bounds
 }
 
-func (s spread) below(v value.Value, orEqual bool) float64 {
+func (s distribution) below(v value.Value, orEqual bool) float64 {
 	if orEqual {
 		return s.column.Below(v) + s.column.Equal(v)
 	}
@@ -285,9 +285,9 @@ func (s spread) below(v value.Value, orEqual bool) float64 {
 // maxGuards limits the number of guards that each execution of a cached plan checks.
 const maxGuards = 16
 
-// guard records the parameter values for which the plan is efficient. It adds at most one guard for
+// addGuard records the parameter values for which the plan is efficient. It adds at most one guard for
 // each pair of t and about.
-func (lo *Lowerer) guard(t *term, about any, holds func([]value.Value) bool) {
+func (lo *Lowerer) addGuard(t *term, about any, holds func([]value.Value) bool) {
 	key, m := [3]any{t.values()[0], t.array, about}, lo.opt.memo()
 	if m.guarded[key] || len(m.guarded) == maxGuards {
 		return

@@ -123,7 +123,7 @@ func StripRelabel(e expr.Expr) expr.Expr {
 	return e
 }
 
-func find(terms []term, of expr.Expr, want func(*term) bool) *term {
+func findTerm(terms []term, of expr.Expr, want func(*term) bool) *term {
 	if of == nil {
 		return nil
 	}
@@ -135,20 +135,20 @@ func find(terms []term, of expr.Expr, want func(*term) bool) *term {
 	return nil
 }
 
-func single(t *term) bool  { return t.op == expr.EQ && t.x != nil && t.probe.Lookup == nil }
-func equal(t *term) bool   { return t.op == expr.EQ }
-func lower(t *term) bool   { return t.op == expr.GT || t.op == expr.GE }
-func upper(t *term) bool   { return t.op == expr.LT || t.op == expr.LE }
-func several(t *term) bool { return equal(t) && !single(t) }
-func notNull(t *term) bool { return t.op == expr.NoCompare }
+func isSingleValue(t *term) bool { return t.op == expr.EQ && t.x != nil && t.probe.Lookup == nil }
+func isEquality(t *term) bool    { return t.op == expr.EQ }
+func isLowerBound(t *term) bool  { return t.op == expr.GT || t.op == expr.GE }
+func isUpperBound(t *term) bool  { return t.op == expr.LT || t.op == expr.LE }
+func isMultiValue(t *term) bool  { return isEquality(t) && !isSingleValue(t) }
+func isNotNull(t *term) bool     { return t.op == expr.NoCompare }
 
 // valuesOf returns an equality term on a column, preferring one with a single value. It returns nil
 // if there is none.
 func valuesOf(terms []term, of expr.Expr) *term {
-	if t := find(terms, of, single); t != nil {
+	if t := findTerm(terms, of, isSingleValue); t != nil {
 		return t
 	}
-	return find(terms, of, equal)
+	return findTerm(terms, of, isEquality)
 }
 
 // values returns the term's list of values, or its single value.
@@ -159,9 +159,9 @@ func (t *term) values() []expr.Expr {
 	return []expr.Expr{t.x}
 }
 
-// about returns the term's condition applied to another expression. It returns nil if there is no
+// applyTo returns the term's condition applied to another expression. It returns nil if there is no
 // suitable comparison operator.
-func (t *term) about(of expr.Expr) expr.Expr {
+func (t *term) applyTo(of expr.Expr) expr.Expr {
 	var typ value.Type
 	if t.array != nil {
 		typ = t.array.Type().ElemType().Bare()

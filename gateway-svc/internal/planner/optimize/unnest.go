@@ -29,9 +29,9 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 		j.Kind = exec.AntiJoin
 	}
 	if j.Right = opt.Subqueries[q.ID].Rel; q.Kind == expr.Exists {
-		j.Right = unlimited(j.Right)
+		j.Right = withoutLimit(j.Right)
 	}
-	correlated, cols := opt.refers(j.Right, outer), j.Right.Columns()
+	correlated, cols := opt.refersTo(j.Right, outer), j.Right.Columns()
 	for i, l := range q.Left {
 		if len(q.Ops) > 1 && expr.Comparison(q.Ops[i]) != expr.EQ || not && sure == nil {
 			return nil
@@ -40,7 +40,7 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 		j.On = append(j.On, &expr.Call{Func: q.Ops[i], Args: []expr.Expr{l, cols[i].Ref()}, Typ: value.Of(value.Bool), Pos: q.Pos})
 	}
 	if j.NotIn {
-		_, _, ok := Equated(j.On[0])
+		_, _, ok := EqualityOperands(j.On[0])
 		if _, column := StripRelabel(q.Left[0]).(*expr.Column); !ok || !column || correlated || len(j.On) > 1 {
 			return nil
 		}
@@ -58,7 +58,7 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 	}
 	in, on, ok := puller{opt, outer, false}.pull(j.Right)
 	if !ok && sure != nil {
-		in, on, ok = lo.uncorrelated(j.Right, outer)
+		in, on, ok = lo.decorrelate(j.Right, outer)
 	}
 	if !ok {
 		return nil
@@ -67,8 +67,8 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 	return j
 }
 
-// unlimited removes a limit that does not affect EXISTS.
-func unlimited(r logical.Rel) logical.Rel {
+// withoutLimit removes a limit that does not affect EXISTS.
+func withoutLimit(r logical.Rel) logical.Rel {
 	if l, ok := r.(*logical.Limit); ok && l.Offset == nil && !logical.LocksRows(r) {
 		if k, _ := knownValue(l.Count); !k.constant.IsNull() && k.constant.Int() > 0 {
 			return logical.WithoutOutput(l.Input)
@@ -77,10 +77,10 @@ func unlimited(r logical.Rel) logical.Rel {
 	return r
 }
 
-// scalars replaces the scalar subqueries in x that are correlated with outer by columns of left
+// unnestScalars replaces the scalar subqueries in x that are correlated with outer by columns of left
 // joins. It offers each join to take, and keeps the subquery if take returns false. It also keeps
 // subqueries that x evaluates only conditionally.
-func (lo *Lowerer) scalars(x expr.Expr, outer logical.ColumnSet, take func(*logical.Join) bool) expr.Expr {
+func (lo *Lowerer) unnestScalars(x expr.Expr, outer logical.ColumnSet, take func(*logical.Join) bool) expr.Expr {
 	joined := map[int]expr.Expr{}
 	var visit func(x expr.Expr) bool
 	visit = func(x expr.Expr) bool {
@@ -91,7 +91,7 @@ func (lo *Lowerer) scalars(x expr.Expr, outer logical.ColumnSet, take func(*logi
 			expr.Walk(x.Args[0], visit)
 		case *expr.Subquery:
 			if x.Kind == expr.Scalar && lo.opt.UsesAny(x, outer) && joined[x.ID] == nil {
-				if j, result := lo.scalar(lo.opt.Subqueries[x.ID].Rel, outer); j != nil && !Overlap(logical.ColumnsOf(j.Right), outer) && take(j) {
+				if j, result := lo.scalarJoin(lo.opt.Subqueries[x.ID].Rel, outer); j != nil && !Overlap(logical.ColumnsOf(j.Right), outer) && take(j) {
 					joined[x.ID] = result
 				}
 			}
@@ -108,9 +108,9 @@ func (lo *Lowerer) scalars(x expr.Expr, outer logical.ColumnSet, take func(*logi
 	return x
 }
 
-// scalar converts a scalar subquery to a left join, whose left side the caller sets. It also
+// scalarJoin converts a scalar subquery to a left join, whose left side the caller sets. It also
 // returns the expression for the subquery's value. It returns nil if that is not possible.
-func (lo *Lowerer) scalar(r logical.Rel, outer logical.ColumnSet) (j *logical.Join, result expr.Expr) {
+func (lo *Lowerer) scalarJoin(r logical.Rel, outer logical.ColumnSet) (j *logical.Join, result expr.Expr) {
 	j = &logical.Join{JoinSpec: logical.JoinSpec{Kind: exec.LeftJoin, Scalar: true, Single: true}}
 	result, ok := r.Columns()[0].Ref(), false
 	if p, is := r.(*logical.Project); is && logical.IsRepeatable(p.Exprs[0]) {
@@ -122,22 +122,22 @@ func (lo *Lowerer) scalar(r logical.Rel, outer logical.ColumnSet) (j *logical.Jo
 			r, result, j.Single = &byKey, logical.ReplaceColumns(p.Exprs[0], g.EmptyGroupValue), false
 		}
 	}
-	if j.Right, j.On, ok = lo.uncorrelated(r, outer); !ok {
+	if j.Right, j.On, ok = lo.decorrelate(r, outer); !ok {
 		return nil, nil
 	}
 	return j, result
 }
 
-// unnested returns the projection with its subqueries converted to joins with its input. It returns
+// unnestProjection returns the projection with its subqueries converted to joins with its input. It returns
 // nil if none can be converted.
-func (lo *Lowerer) unnested(r *logical.Project, need logical.ColumnSet) *logical.Project {
+func (lo *Lowerer) unnestProjection(r *logical.Project, need logical.ColumnSet) *logical.Project {
 	if !slices.ContainsFunc(r.Exprs, logical.HasSubquery) || logical.LocksRows(r) { // a join reads ahead, and would lock too many rows
 		return nil
 	}
 	p := &logical.Project{Input: r.Input, Exprs: slices.Clone(r.Exprs), Out: r.Out}
 	for i, x := range p.Exprs {
 		if need.Has(p.Out[i].ID) && logical.HasSubquery(x) {
-			p.Exprs[i] = lo.scalars(x, logical.ColumnsOf(p.Input), func(j *logical.Join) bool {
+			p.Exprs[i] = lo.unnestScalars(x, logical.ColumnsOf(p.Input), func(j *logical.Join) bool {
 				j.Left, p.Input = p.Input, j
 				return true
 			})
@@ -149,39 +149,39 @@ func (lo *Lowerer) unnested(r *logical.Project, need logical.ColumnSet) *logical
 	return p
 }
 
-// uncorrelated decorrelates r. It returns a plan that produces the rows for all values of the outer
+// decorrelate decorrelates r. It returns a plan that produces the rows for all values of the outer
 // columns at once, and the join conditions that select the rows for one outer row. It returns false
 // if the new plan could fail where r does not, or if it is neither small nor able to use an index.
-func (lo *Lowerer) uncorrelated(r logical.Rel, outer logical.ColumnSet) (in logical.Rel, on []expr.Expr, ok bool) {
+func (lo *Lowerer) decorrelate(r logical.Rel, outer logical.ColumnSet) (in logical.Rel, on []expr.Expr, ok bool) {
 	if in, on, ok = (puller{lo.opt, outer, true}).pull(r); !ok {
 		return nil, nil, false
 	}
 	keys := lo.opt.keysOf(on, logical.ColumnsOf(in), outer)
-	if risky(in) || len(keys) == 0 || slices.ContainsFunc(slices.Concat(keys, guarded(on)), func(x expr.Expr) bool { return !logical.IsHarmless(x) }) {
+	if isUnsafeToReadAll(in) || len(keys) == 0 || slices.ContainsFunc(slices.Concat(keys, interdependentConds(on)), func(x expr.Expr) bool { return !logical.IsSafeToEvaluate(x) }) {
 		return nil, nil, false
 	}
-	return in, on, lo.lookup(in, keys, false) != nil || lo.estimate(in).Work < someRows*scanCost
+	return in, on, lo.planLookup(in, keys, false) != nil || lo.estimate(in).Work < defaultRows*scanCost
 }
 
-// guarded returns the conditions if there are several, because one of them may be what prevents
+// interdependentConds returns the conditions if there are several, because one of them may be what prevents
 // another from failing.
-func guarded(on []expr.Expr) []expr.Expr {
+func interdependentConds(on []expr.Expr) []expr.Expr {
 	if len(on) < 2 {
 		return nil
 	}
 	return on
 }
 
-// risky reports whether reading all of r may fail or never end, even though reading a part of it
+// isUnsafeToReadAll reports whether reading all of r may fail or never end, even though reading a part of it
 // would succeed.
-func risky(r logical.Rel) bool {
+func isUnsafeToReadAll(r logical.Rel) bool {
 	switch r := r.(type) {
 	case *logical.Recursive:
 		return true
 	case *logical.CTERead: // a shared CTE is read completely in any case
-		return r.CTE.Uses == 1 && r.CTE.IsInlined() && risky(r.CTE.Rel)
+		return r.CTE.Uses == 1 && r.CTE.IsInlined() && isUnsafeToReadAll(r.CTE.Rel)
 	}
-	return logical.AnyExpr(r, func(x expr.Expr) bool { return !logical.IsHarmless(x) }) || slices.ContainsFunc(logical.Inputs(r), risky)
+	return logical.AnyExpr(r, func(x expr.Expr) bool { return !logical.IsSafeToEvaluate(x) }) || slices.ContainsFunc(logical.Inputs(r), isUnsafeToReadAll)
 }
 
 // keysOf returns the operands on the own side of the equalities between the column sets own and
@@ -204,7 +204,7 @@ type puller struct {
 // pull returns r without the correlated conditions, extended by the columns that they need, and the
 // conditions themselves. It returns false if anything else in r refers to the outer columns.
 func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
-	if !p.opt.refers(r, p.outer) {
+	if !p.opt.refersTo(r, p.outer) {
 		return r, nil, true
 	}
 	take := func(conds []expr.Expr) (stay []expr.Expr) {
@@ -244,7 +244,7 @@ func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
 			out, on, ok = p.pullThrough(r)
 		}
 	}
-	return out, on, ok && !p.opt.refers(out, p.outer) && !logical.LocksRows(out)
+	return out, on, ok && !p.opt.refersTo(out, p.outer) && !logical.LocksRows(out)
 }
 
 func (p puller) pullThrough(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
@@ -275,7 +275,7 @@ func (p puller) pullThrough(r logical.Rel) (out logical.Rel, on []expr.Expr, ok 
 		if s, is := in.(*logical.Sort); is {
 			top.Input, top.Keys = s.Input, s.Keys
 		}
-		return top, on, len(keys) == len(on) && r.Offset == nil && logical.IsPlainValue(r.Count) && (top.Keys != nil || !sorts(in))
+		return top, on, len(keys) == len(on) && r.Offset == nil && logical.IsStatementConstant(r.Count) && (top.Keys != nil || !containsSort(in))
 	case *logical.Group:
 		if len(keys) != len(on) || r.Sets != nil || len(r.By) == 0 && !r.Keyed || slices.ContainsFunc(r.Calls, mayFail) {
 			return nil, nil, false
@@ -293,10 +293,10 @@ func (p puller) pullThrough(r logical.Rel) (out logical.Rel, on []expr.Expr, ok 
 	return nil, nil, false
 }
 
-// sorts reports whether r contains a sort.
-func sorts(r logical.Rel) bool {
+// containsSort reports whether r contains a sort.
+func containsSort(r logical.Rel) bool {
 	_, is := r.(*logical.Sort)
-	return is || slices.ContainsFunc(logical.Inputs(r), sorts)
+	return is || slices.ContainsFunc(logical.Inputs(r), containsSort)
 }
 
 // mayFail reports whether an aggregate rejects some inputs, such as a NULL object key or arrays of

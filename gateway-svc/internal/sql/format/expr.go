@@ -129,10 +129,10 @@ func (f *formatter) expr(x ast.Expr) {
 		f.exprs(x.Args)
 		f.add(")")
 	case *ast.Field:
-		f.base2(x.X)
+		f.fieldOperand(x.X)
 		f.add(".", sql.QuoteName(x.Name))
 	case *ast.FieldStar:
-		f.base2(x.X)
+		f.fieldOperand(x.X)
 		f.add(".*")
 	case *ast.Subscript:
 		if _, nested := x.X.(*ast.Subscript); nested { // without parentheses, the two subscripts would be parsed as one
@@ -140,7 +140,7 @@ func (f *formatter) expr(x ast.Expr) {
 			f.expr(x.X)
 			f.add(")")
 		} else {
-			f.base(x.X)
+			f.subscriptOperand(x.X)
 		}
 		for _, i := range x.Index {
 			f.subscript(i)
@@ -164,16 +164,16 @@ func (f *formatter) expr(x ast.Expr) {
 	}
 }
 
-// base2 writes the operand of a field selection. A column reference needs parentheses, because the
+// fieldOperand writes the operand of a field selection. A column reference needs parentheses, because the
 // field would otherwise be parsed as part of its name.
-func (f *formatter) base2(x ast.Expr) {
+func (f *formatter) fieldOperand(x ast.Expr) {
 	if _, ok := x.(*ast.ColumnRef); ok {
 		f.add("(")
 		f.expr(x)
 		f.add(")")
 		return
 	}
-	f.base(x)
+	f.subscriptOperand(x)
 }
 
 func (f *formatter) chain(args []ast.Expr, op string) {

@@ -96,8 +96,8 @@ func (f *formatter) operand(x ast.Expr) {
 	f.add(")")
 }
 
-// base writes the operand of a subscript or field selection.
-func (f *formatter) base(x ast.Expr) {
+// subscriptOperand writes the operand of a subscript or field selection.
+func (f *formatter) subscriptOperand(x ast.Expr) {
 	switch x.(type) {
 	case *ast.ColumnRef, *ast.Param:
 		f.expr(x)
