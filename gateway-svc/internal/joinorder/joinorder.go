@@ -48,8 +48,8 @@ type Step func(to Joined, i int) (next Joined, ok bool)
 // maxSteps is the approximate maximum number of steps that a search tries.
 const maxSteps = 30_000
 
-// minImprovement is the cost ratio that an order must beat to replace one that is closer to the order in
-// the query.
+// minImprovement is the cost ratio that an order must beat to replace one that is closer to the
+// order in the query.
 const minImprovement = 0.99
 
 type state struct {
