@@ -33,8 +33,8 @@ func objectComments(snap *catalog.Snapshot, shared bool) (all []objectComment) {
 	return slices.DeleteFunc(all, func(r objectComment) bool { return r.text == "" })
 }
 
-// objectCommentRows generates the rows of pg_shdescription, or the rows of pg_description for schemas and
-// extensions.
+// objectCommentRows generates the rows of pg_shdescription, or the rows of pg_description for
+// schemas and extensions.
 func objectCommentRows(m *rowGenerator) error {
 	for _, r := range objectComments(m.v.Snapshot, m.t.name == "pg_shdescription") {
 		if err := m.emit(cols{"objoid": r.oid, "classoid": m.t.of.named(r.of).id, "description": r.text}); err != nil {
@@ -44,8 +44,8 @@ func objectCommentRows(m *rowGenerator) error {
 	return nil
 }
 
-// findObjectComment finds the comment on one object of the system catalog named by of. If of is empty, it
-// searches all catalogs.
+// findObjectComment finds the comment on one object of the system catalog named by of. If of is
+// empty, it searches all catalogs.
 func (o *Objects) findObjectComment(shared bool, of string, oid uint32) (string, bool) {
 	for _, r := range objectComments(o.snap, shared) {
 		if r.oid == oid && (of == "" || of == r.of) {

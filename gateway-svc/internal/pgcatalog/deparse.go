@@ -49,7 +49,8 @@ func isName(s string) bool {
 	return strings.Trim(s, wordChars) == ""
 }
 
-// isWrappedInParens reports whether the parenthesis at the start of s is closed by the last character of s.
+// isWrappedInParens reports whether the parenthesis at the start of s is closed by the last
+// character of s.
 func isWrappedInParens(s string) bool {
 	depth, quote := 0, byte(0)
 	for i := 0; i < len(s); i++ {

@@ -54,8 +54,8 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 	return s
 }
 
-// foreignKeyColumns returns the referencing and the referenced columns of a foreign key, in the order of its
-// definition.
+// foreignKeyColumns returns the referencing and the referenced columns of a foreign key, in the
+// order of its definition.
 func foreignKeyColumns(k *catalog.ForeignKey, parent *catalog.Collection) (from, to []uint32) {
 	return catalog.AsWritten(k, k.Columns), catalog.AsWritten(k, k.ParentColumns(parent))
 }

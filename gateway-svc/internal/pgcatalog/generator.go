@@ -111,7 +111,8 @@ func (m *rowGenerator) objects() *Objects {
 		o := &Objects{schema: New(), snap: m.v.Snapshot}
 		if m.v.C != nil {
 			o.s = m.v.C.Session
-			// A subquery opens its table once per outer row, so the lookup maps must last for the statement.
+			// A subquery opens its table once per outer row, so the lookup maps must last for the
+			// statement.
 			if shared, ok := m.v.C.Catalog.(*Objects); ok && shared.snap == o.snap {
 				o = shared
 			}

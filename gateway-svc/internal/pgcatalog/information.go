@@ -213,8 +213,8 @@ type constraint struct {
 	parent  *catalog.Collection // the table that foreign references
 }
 
-// usedColumns returns the table and columns that constraint_column_usage lists for the constraint. For a
-// foreign key, they are the referenced ones.
+// usedColumns returns the table and columns that constraint_column_usage lists for the constraint.
+// For a foreign key, they are the referenced ones.
 func (k *constraint) usedColumns() (*catalog.Collection, []int64) {
 	if k.foreign != nil {
 		return k.parent, numbers(k.foreign.ParentColumns(k.parent))

@@ -16,7 +16,8 @@ func checksOf(c *catalog.Collection) []catalog.Check {
 	return append(slices.Clone(c.Checks), catalog.Check{ID: c.ID, Name: c.Mark(), Expr: catalog.Expr{Bound: expr.Append(nil, markCondition(c))}})
 }
 
-// markCondition returns a condition that is true for every row and names the columns that identify a row.
+// markCondition returns a condition that is true for every row and names the columns that identify
+// a row.
 func markCondition(c *catalog.Collection) expr.Expr {
 	if c.TimeColumn() != nil {
 		return seriesCondition(c)

@@ -42,8 +42,8 @@ func tempSchema(s any) string {
 	return ""
 }
 
-// isHiddenSchema reports whether a schema is hidden from this table. information_schema hides the temporary
-// schemas of other sessions.
+// isHiddenSchema reports whether a schema is hidden from this table. information_schema hides the
+// temporary schemas of other sessions.
 func (m *rowGenerator) isHiddenSchema(schema string) bool {
 	return m.t.schema == information && catalog.IsTemp(schema) && (m.v.C == nil || schema != tempSchema(m.v.C.Session))
 }
@@ -64,8 +64,8 @@ func (m *rowGenerator) markTemporary() func() {
 	return func() { m.out = out }
 }
 
-// emitSchemaDependency emits the dependency of a relation on its schema. pg_dump starts from these rows when it
-// determines the order in which to refresh materialized views.
+// emitSchemaDependency emits the dependency of a relation on its schema. pg_dump starts from these
+// rows when it determines the order in which to refresh materialized views.
 func (m *rowGenerator) emitSchemaDependency(c *catalog.Collection) error {
 	return m.emit(cols{
 		"classid": classOID, "objid": c.ID, "deptype": "n",

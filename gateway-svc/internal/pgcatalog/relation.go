@@ -126,8 +126,8 @@ func (m *rowGenerator) attribute(rel catalog.ID, number int, name string, t valu
 	}
 }
 
-// emitDroppedColumn emits a placeholder for a column that has been dropped or is not public yet, because
-// pg_dump does not accept gaps in the column numbers.
+// emitDroppedColumn emits a placeholder for a column that has been dropped or is not public yet,
+// because pg_dump does not accept gaps in the column numbers.
 func (m *rowGenerator) emitDroppedColumn(rel catalog.ID, number int) error {
 	a := m.attribute(rel, number, "........pg.dropped."+strconv.Itoa(number)+"........", value.Of(value.Int4))
 	a["atttypid"], a["attstattarget"], a["attisdropped"] = 0, 0, true
@@ -248,8 +248,9 @@ func defaultText(c *catalog.Collection, col *catalog.Column, names expr.Catalog,
 	return literalText(afterDefault(e.SQL), col.Type)
 }
 
-// deparseWithCurrentNames renders a default that refers to relations, user-defined types or functions of extensions.
-// The stored SQL text cannot be used, because those objects may have been renamed.
+// deparseWithCurrentNames renders a default that refers to relations, user-defined types or
+// functions of extensions. The stored SQL text cannot be used, because those objects may have been
+// renamed.
 func deparseWithCurrentNames(c *catalog.Collection, x *catalog.Expr, names expr.Catalog, pretty bool) (string, bool) {
 	e, rest, err := expr.Decode(x.Bound)
 	if err != nil || len(rest) > 0 || len(relationsOf(e)) == 0 && !hasDefined(e) && !callsExtension(e) {

@@ -110,8 +110,8 @@ func (g securable) column(id uint32) securable {
 	return g
 }
 
-// heldPrivileges returns the privileges of a role on an object, and those that it may grant. The privileges
-// on a column include those on its table.
+// heldPrivileges returns the privileges of a role on an object, and those that it may grant. The
+// privileges on a column include those on its table.
 func (o *Objects) heldPrivileges(role *security.Role, g securable) (has, grantable catalog.Privileges) {
 	switch rights := o.rights(); {
 	case role != nil && role.Superuser:
@@ -158,7 +158,8 @@ func (o *Objects) aclOf(g securable) value.Value {
 	return o.acl(o.grants(g))
 }
 
-// hasSpecialInitialGrants reports whether an object's initial grants differ from the default for its kind.
+// hasSpecialInitialGrants reports whether an object's initial grants differ from the default for
+// its kind.
 func (g securable) hasSpecialInitialGrants() bool {
 	_, usual := g.Kind.Privileges()
 	_, public := g.FirstPrivileges()

@@ -112,8 +112,8 @@ func infoUserViews(m *rowGenerator) error {
 	})
 }
 
-// usedByView returns the distinct columns that a view uses. A relation is listed with column 0 if none of
-// its columns is used, or if columns is false.
+// usedByView returns the distinct columns that a view uses. A relation is listed with column 0 if
+// none of its columns is used, or if columns is false.
 func usedByView(v *catalog.View, columns bool) (all []catalog.ColumnRef) {
 	for _, s := range v.Sources {
 		if len(s.Columns) == 0 || !columns {
