@@ -100,8 +100,8 @@ func keyIn(room []byte, c *catalog.Collection, vals []value.Value) plan.Key {
 // maxKeys is the maximum number of keys that the value lists of one access may produce.
 const maxKeys = 100_000
 
-// convertToKeyType converts v to the type of a key column without changing its value. below and above report
-// that v is outside the range of that type.
+// convertToKeyType converts v to the type of a key column without changing its value. below and
+// above report that v is outside the range of that type.
 func convertToKeyType(v value.Value, t value.Type) (out value.Value, below, above bool) {
 	if v.Kind() == t.Kind {
 		return v, false, false
@@ -186,7 +186,8 @@ func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 	return SortKeys(keys), err
 }
 
-// EachKey calls f with the column values of each primary key that an access ByKey names. It reuses the slice.
+// EachKey calls f with the column values of each primary key that an access ByKey names. It reuses
+// the slice.
 func (a *Access) EachKey(x *Execution, f func([]value.Value)) error {
 	ok, err := eachCombination(x, a.Parts, f)
 	if err == nil && !ok {
@@ -195,8 +196,8 @@ func (a *Access) EachKey(x *Execution, f func([]value.Value)) error {
 	return err
 }
 
-// eachCombination calls f with each combination of the values of parts. It returns false if there are too
-// many combinations.
+// eachCombination calls f with each combination of the values of parts. It returns false if there
+// are too many combinations.
 func eachCombination(x *Execution, parts []Part, f func([]value.Value)) (ok bool, err error) {
 	lists, row, n := make([][]value.Value, len(parts)), make([]value.Value, len(parts)), 1
 	for i := range parts {

@@ -133,8 +133,9 @@ func (a *arbiterInserter) tryInsert(ctx context.Context, r *plan.Row, vals []val
 	return owner, by, a.release(ctx, claimed)
 }
 
-// checkConflictPolicies locks the row that conflicts with the proposed row in the index by, and returns an error
-// unless the row policies allow the update. It returns false if the two rows no longer conflict.
+// checkConflictPolicies locks the row that conflicts with the proposed row in the index by, and
+// returns an error unless the row policies allow the update. It returns false if the two rows no
+// longer conflict.
 func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
 	old, err := a.policies.lock(ctx, there)
 	if err != nil || old == nil {

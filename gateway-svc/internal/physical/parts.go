@@ -42,7 +42,8 @@ func (n *Insert) upserts(x *Execution) bool {
 	return x.changed != nil && (n.Overwrite || n.Conflict != nil && len(n.Conflict.Set) > 0)
 }
 
-// NoteWritten keeps later parts of the statement from changing a row that an engine's insert has written.
+// NoteWritten keeps later parts of the statement from changing a row that an engine's insert has
+// written.
 func (n *Insert) NoteWritten(x *Execution, key string) {
 	if n.upserts(x) {
 		x.NewKeyReader(n.Maker.Coll, 0, nil).seen[key] = true

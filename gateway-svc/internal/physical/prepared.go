@@ -226,8 +226,8 @@ func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch
 	return rows, nil
 }
 
-// leavesNoStreams reports whether the plan cannot leave a stream open, because it only writes or only reads
-// rows by key.
+// leavesNoStreams reports whether the plan cannot leave a stream open, because it only writes or
+// only reads rows by key.
 func (p *Prepared) leavesNoStreams() bool {
 	if p.Shape.Reads == None {
 		return true

@@ -26,8 +26,8 @@ type KeyReader struct {
 // KeyEncoder encodes the primary key of a row of c. It does not retain vals.
 type KeyEncoder func(c *catalog.Collection, vals []value.Value) plan.Key
 
-// NewKeyReader returns a reader of keys with n columns. It also skips the keys that earlier parts of the
-// statement have written.
+// NewKeyReader returns a reader of keys with n columns. It also skips the keys that earlier parts
+// of the statement have written.
 func (x *Execution) NewKeyReader(c *catalog.Collection, n int, encode KeyEncoder) *KeyReader {
 	k := &KeyReader{coll: c, encode: encode, vals: make([]value.Value, n), seen: map[string]bool{}}
 	if all := x.changed; all != nil {
@@ -181,7 +181,8 @@ func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, err
 	}}, nil
 }
 
-// ReadKeys drains the input and returns the distinct keys to delete. It appends the RETURNING rows to out.
+// ReadKeys drains the input and returns the distinct keys to delete. It appends the RETURNING rows
+// to out.
 func (n *DeleteKeys) ReadKeys(ctx context.Context, x *Execution, in exec.Operator, encode KeyEncoder, out *[]*value.Batch) ([]plan.Key, error) {
 	kr := x.NewKeyReader(n.Coll, len(n.KeyTypes), encode)
 	var keys []plan.Key

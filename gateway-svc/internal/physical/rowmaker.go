@@ -188,8 +188,8 @@ func (m *RowMaker) Encode(x *Execution, rows *value.Batch, hidden []int64, dst [
 	return dst, nil
 }
 
-// explicitNulls returns the columns whose NULL must be stored explicitly. If such a column were omitted, it
-// would be read as the value for rows that predate the column (Column.Missing).
+// explicitNulls returns the columns whose NULL must be stored explicitly. If such a column were
+// omitted, it would be read as the value for rows that predate the column (Column.Missing).
 func (m *RowMaker) explicitNulls(vals []value.Value) []uint32 {
 	var ids []uint32
 	for i := range m.Columns {

@@ -90,9 +90,9 @@ func (n *Rewrite) Types() []value.Type    { return n.Out }
 func (n *DeleteKeys) Types() []value.Type { return n.Out }
 func (n *Truncate) Types() []value.Type   { return nil }
 
-// openWriteInput opens the input of a write. If the transaction has already written, shards show a read all
-// of the transaction's writes, including those of the current statement. In that case x.Apart is
-// set, and the whole input is read before the first row is written.
+// openWriteInput opens the input of a write. If the transaction has already written, shards show a
+// read all of the transaction's writes, including those of the current statement. In that case
+// x.Apart is set, and the whole input is read before the first row is written.
 func (x *Execution) openWriteInput(ctx context.Context, n Node) (exec.Operator, error) {
 	in, err := x.Open(ctx, n)
 	if err != nil || !x.Apart {
@@ -111,8 +111,8 @@ func (x *Execution) openWriteInput(ctx context.Context, n Node) (exec.Operator, 
 	}), nil
 }
 
-// OpenWrite returns the operator of an engine's write node. The operator calls run with the rows of input,
-// which may be nil, and then yields the batches that run has appended to out.
+// OpenWrite returns the operator of an engine's write node. The operator calls run with the rows of
+// input, which may be nil, and then yields the batches that run has appended to out.
 func (x *Execution) OpenWrite(ctx context.Context, input Node, run func(ctx context.Context, in exec.Operator, out *[]*value.Batch) error) (op exec.Operator, err error) {
 	var in exec.Operator
 	if input != nil {
@@ -126,8 +126,8 @@ func (x *Execution) OpenWrite(ctx context.Context, input Node, run func(ctx cont
 // AddAffected adds to the number of rows that the statement reports as written.
 func (x *Execution) AddAffected(rows int64) { x.affected += rows }
 
-// writeOperator is the operator of a write. It calls run on the first Next, and then returns the batches
-// that run has collected.
+// writeOperator is the operator of a write. It calls run on the first Next, and then returns the
+// batches that run has collected.
 type writeOperator struct {
 	run  func(ctx context.Context, out *[]*value.Batch) error
 	rows *exec.Batches
@@ -297,8 +297,8 @@ func (w *inserter) flush(ctx context.Context) error {
 	return nil
 }
 
-// locateDuplicate adds the input location of the offending row to a duplicate key error. If two pending rows
-// have that key, it uses the second.
+// locateDuplicate adds the input location of the offending row to a duplicate key error. If two
+// pending rows have that key, it uses the second.
 func (w *inserter) locateDuplicate(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Code != dberr.UniqueViolation || w.locations == nil || e.Context != "" {
@@ -376,8 +376,8 @@ func BindChecks(c *expr.Ctx, checks []plan.RowCheck) (bound []plan.RowCheck, err
 	return bound, err
 }
 
-// resolveTarget evaluates the keys, or the spans and vshards, that a bulk write applies to. none reports
-// that no row can match.
+// resolveTarget evaluates the keys, or the spans and vshards, that a bulk write applies to. none
+// reports that no row can match.
 func resolveTarget(x *Execution, c *catalog.Collection, a *Access) (keys []plan.Key, acc plan.Access, shards []uint16, none bool, err error) {
 	if a.Kind == ByKey {
 		keys, err = a.Keys(x, c)
