@@ -85,8 +85,8 @@ func (b *binder) bindAssignments(s *scope, c *catalog.Collection, list []ast.Ass
 	return out, nil
 }
 
-// bindAssignedValues binds the right-hand side of one assignment. It returns a value and a text offset for
-// each target column. A nil value means DEFAULT.
+// bindAssignedValues binds the right-hand side of one assignment. It returns a value and a text
+// offset for each target column. A nil value means DEFAULT.
 func (b *binder) bindAssignedValues(s *scope, c *catalog.Collection, a *ast.Assign) ([]expr.Expr, []int, error) {
 	one := func(e ast.Expr, col *catalog.Column) (expr.Expr, error) {
 		if isDefault(e) {

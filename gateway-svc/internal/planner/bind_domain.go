@@ -15,8 +15,8 @@ import (
 // maxGuarded limits the total number of nested user-defined types and constraints in one type.
 const maxGuarded = 10_000
 
-// withDomainChecks wraps x, a value for col, in checks of the domain constraints that apply to the column's
-// type or to its components. It returns x itself if no domain is involved.
+// withDomainChecks wraps x, a value for col, in checks of the domain constraints that apply to the
+// column's type or to its components. It returns x itself if no domain is involved.
 func (b *binder) withDomainChecks(col *catalog.Column, x expr.Expr) (expr.Expr, error) {
 	if col.Domain == 0 && col.Type.Ref == 0 {
 		return x, nil

@@ -277,8 +277,8 @@ func (b *binder) bindAggregateClauses(inner *scope, e *ast.Func) (c aggregateCla
 	return c, err
 }
 
-// bindAggregate adds an aggregate call, whose arguments were bound in inner, to the query that it belongs
-// to. That is s, unless the arguments and clauses name only columns of enclosing queries.
+// bindAggregate adds an aggregate call, whose arguments were bound in inner, to the query that it
+// belongs to. That is s, unless the arguments and clauses name only columns of enclosing queries.
 func (b *binder) bindAggregate(s, inner *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
 	clauses, err := b.bindAggregateClauses(inner, e)
 	if err != nil {

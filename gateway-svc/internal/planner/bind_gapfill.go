@@ -25,7 +25,8 @@ type gapfillCalls struct {
 	where []expr.Expr
 }
 
-// seriesCall binds the time-series functions that need special treatment, and returns nil for all others.
+// seriesCall binds the time-series functions that need special treatment, and returns nil for all
+// others.
 func (b *binder) seriesCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	if e.Name != expr.GapfillName && e.Name != expr.LOCFName && e.Name != expr.InterpolateName {
 		return nil, nil
@@ -69,8 +70,9 @@ func (b *binder) seriesCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	return c, nil
 }
 
-// settleBucketOrigin types an untyped third argument of time_bucket or time_bucket_gapfill, which could be
-// a time (the origin or start), an offset or a time zone. A parameter, NULL and a valid time are taken as a time.
+// settleBucketOrigin types an untyped third argument of time_bucket or time_bucket_gapfill, which
+// could be a time (the origin or start), an offset or a time zone. A parameter, NULL and a valid
+// time are taken as a time.
 func (b *binder) settleBucketOrigin(e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (err error) {
 	ambiguous := e.Name == "time_bucket" && len(args) == 3 || e.Name == expr.GapfillName && len(args) < 5
 	if !ambiguous || len(args)-len(shape.Names) < 3 || types[2].Kind != value.Unknown {

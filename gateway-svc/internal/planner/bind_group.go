@@ -493,8 +493,8 @@ func (g *groupRewriter) name(e *expr.Column) string {
 	return e.Name
 }
 
-// addDependentColumn adds a column to the grouping if it is functionally dependent on it, that is, if the
-// query groups by the whole primary key of its table. It returns nil otherwise.
+// addDependentColumn adds a column to the grouping if it is functionally dependent on it, that is,
+// if the query groups by the whole primary key of its table. It returns nil otherwise.
 func (g *groupRewriter) addDependentColumn(e *expr.Column) expr.Expr {
 	for _, it := range g.s.items {
 		for i := range it.cols {

@@ -179,8 +179,8 @@ func (b *binder) groupingCall(s *scope, e *ast.Grouping) (expr.Expr, error) {
 	return g.ops[i].out.Ref(), nil
 }
 
-// applyGroupingSets makes r group by each of the query's grouping sets, and adds the results of GROUPING
-// calls. written is the number of leading grouping values that the GROUP BY clause lists.
+// applyGroupingSets makes r group by each of the query's grouping sets, and adds the results of
+// GROUPING calls. written is the number of leading grouping values that the GROUP BY clause lists.
 func (g *groupRewriter) applyGroupingSets(r *logical.Group, written int) (logical.Rel, error) {
 	zero, number := &expr.Const{Value: value.NewInt(value.Int4, 0), Typ: int4Type}, logical.Column{}
 	if r.Sets = g.sets; g.sets != nil {

@@ -119,8 +119,8 @@ func markNullable(items []*scopeItem, side *outerSide) {
 	}
 }
 
-// presenceColumn returns a column that is NULL exactly if the outer join found no match on this side. It
-// distinguishes a missing row from a row of NULLs.
+// presenceColumn returns a column that is NULL exactly if the outer join found no match on this
+// side. It distinguishes a missing row from a row of NULLs.
 func (b *binder) presenceColumn(o *outerSide) *logical.Column {
 	if o.present != nil {
 		return o.present

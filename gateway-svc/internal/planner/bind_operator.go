@@ -103,8 +103,8 @@ func (b *binder) buildCall(res *expr.Resolution, args []expr.Expr, offset int) (
 	return x, nil
 }
 
-// resolveComparison resolves l op r. It returns the comparison function and the operands, converted to its
-// argument types.
+// resolveComparison resolves l op r. It returns the comparison function and the operands, converted
+// to its argument types.
 func (b *binder) resolveComparison(op string, l, r expr.Expr, offset int) (fn expr.FuncID, cl, cr expr.Expr, err error) {
 	x, err := b.infix(op, l, r, offset)
 	if err != nil {

@@ -231,8 +231,8 @@ func (b *binder) postponeVolatile(p *logical.Project, keys []expr.SortKey, on []
 	return before, after
 }
 
-// columnOrigin returns the table column from which a column of the query's FROM clause comes, or zeros if
-// there is none.
+// columnOrigin returns the table column from which a column of the query's FROM clause comes, or
+// zeros if there is none.
 func (b *binder) columnOrigin(s *scope, id int) (table catalog.ID, attr uint32) {
 	for _, it := range s.items {
 		for i := range it.cols {
@@ -276,8 +276,8 @@ func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Exp
 	return b.coerce(x, int8Type, expr.Assignment, start(e))
 }
 
-// bindWithoutColumns binds an expression that must not refer to the columns of s. what names the clause in
-// errors.
+// bindWithoutColumns binds an expression that must not refer to the columns of s. what names the
+// clause in errors.
 func (b *binder) bindWithoutColumns(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	outer := &scope{parent: s.parent, ctes: s.ctes, clause: c}
 	x, err := b.expr(outer, e)

@@ -268,7 +268,8 @@ func (b *binder) compareVolatileFields(op string, ls, rs []expr.Expr, offset int
 	return withOperand(volatile, &expr.Or{Args: []expr.Expr{decides, &expr.And{Args: []expr.Expr{equal, rest}}}}), nil
 }
 
-// bindNestedQuery binds a query within an expression of s. It also returns the query's expr.Subquery.Class.
+// bindNestedQuery binds a query within an expression of s. It also returns the query's
+// expr.Subquery.Class.
 func (b *binder) bindNestedQuery(s *scope, q *ast.Select) (r logical.Rel, correlated bool, class int, err error) {
 	inner := &scope{parent: s, ctes: s.ctes}
 	r, class, err = b.bindClassified(s, inner, q)

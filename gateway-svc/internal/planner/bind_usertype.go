@@ -74,8 +74,8 @@ func TypeNamed(c *Context, text string, n *ast.TypeName) (value.Type, error) {
 	return newBinder(c, text).typeName(n)
 }
 
-// coerceToUserType converts a literal or a row to a user-defined type. It returns nil for conversions that
-// expr.Coerce handles.
+// coerceToUserType converts a literal or a row to a user-defined type. It returns nil for
+// conversions that expr.Coerce handles.
 func (b *binder) coerceToUserType(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
 	if k, ok := e.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
 		v, err := expr.ReadDefined(k.Value.Str(), to, b.Snapshot)
@@ -175,8 +175,8 @@ func (b *binder) rowField(open expr.Expr, offset int) (expr.Expr, error) {
 	return x, err
 }
 
-// markParamReused records that something depends on the current type of a parameter, which therefore cannot
-// change any more.
+// markParamReused records that something depends on the current type of a parameter, which
+// therefore cannot change any more.
 func (b *binder) markParamReused(param int) {
 	if b.paramsReused != nil {
 		b.paramsReused[param] = true

@@ -297,7 +297,8 @@ func (b *binder) readSessionLiteral(c *expr.Cast) (v value.Value, ok bool, err e
 	return v, true, err
 }
 
-// defaultToText converts an untyped literal or parameter to text, as PostgreSQL does for result columns.
+// defaultToText converts an untyped literal or parameter to text, as PostgreSQL does for result
+// columns.
 func (b *binder) defaultToText(e expr.Expr, offset int) (expr.Expr, error) {
 	if !isUntyped(e.Type()) {
 		return e, nil

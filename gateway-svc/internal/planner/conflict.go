@@ -216,8 +216,8 @@ func (b *binder) addArbiter(n *physical.Insert, ix *catalog.Index) error {
 	return nil
 }
 
-// matchesConflictTarget reports whether an index has exactly the columns and expressions of the conflict target
-// and, if it is partial, whether the target's WHERE clause implies its predicate.
+// matchesConflictTarget reports whether an index has exactly the columns and expressions of the
+// conflict target and, if it is partial, whether the target's WHERE clause implies its predicate.
 func matchesConflictTarget(ix *catalog.Index, named map[uint32]bool, exprs []expr.Expr, where expr.Expr) (bool, error) {
 	columns, left := 0, slices.Clone(exprs)
 	for i := range ix.Parts {

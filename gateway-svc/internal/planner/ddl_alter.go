@@ -14,8 +14,8 @@ import (
 
 func lowerWords(s string) string { return strings.ToLower(s) }
 
-// findAlterTarget finds the table of an ALTER statement. If the table does not exist and ifExists is set,
-// it adds a notice and returns nil.
+// findAlterTarget finds the table of an ALTER statement. If the table does not exist and ifExists
+// is set, it adds a notice and returns nil.
 func (b *binder) findAlterTarget(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
 	p.Changes = []*catalog.Change{}
 	c, err := b.findOwnedObject(n)
@@ -107,8 +107,8 @@ func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast
 	return actions, append(conform, keys...), err
 }
 
-// addAlterActions appends actions to the statement's change of a table. A second change for the same table
-// would fail, because it would expect the version that the first one has replaced.
+// addAlterActions appends actions to the statement's change of a table. A second change for the
+// same table would fail, because it would expect the version that the first one has replaced.
 func (b *binder) addAlterActions(p *physical.Prepared, c *catalog.Collection, actions []catalog.Action) {
 	for i, change := range p.Changes {
 		if x := change.AlterCollection; len(actions) > 0 && x != nil && x.ID == c.ID {

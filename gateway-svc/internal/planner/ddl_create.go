@@ -279,8 +279,8 @@ func (b *binder) checkStorable(column string, t value.Type, columnAt, typeAt int
 	return nil
 }
 
-// completePrimaryKey completes the primary key and the partition key. A table without a primary key gets a hidden
-// one.
+// completePrimaryKey completes the primary key and the partition key. A table without a primary key
+// gets a hidden one.
 func (b *binder) completePrimaryKey(c *tableBuilder) error {
 	coll := c.coll
 	if len(coll.PrimaryKey) == 0 {

@@ -173,9 +173,9 @@ func extensionCallIn(e *catalog.Expr, extensions []string) (found *expr.Overload
 	return found
 }
 
-// virtualSchemaOf returns the schema in which to look for a virtual table with the name n. A view that is
-// named after its extension is in pg_catalog, but can also be qualified with the extension's
-// schema.
+// virtualSchemaOf returns the schema in which to look for a virtual table with the name n. A view
+// that is named after its extension is in pg_catalog, but can also be qualified with the
+// extension's schema.
 func (b *binder) virtualSchemaOf(n *ast.Name) string {
 	if e := catalog.Extensions.Get(b.Snapshot, n.Name); e != nil && e.Schema == n.Schema {
 		return "pg_catalog"

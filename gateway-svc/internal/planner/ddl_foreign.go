@@ -98,8 +98,8 @@ func (b *binder) foreignColumns(c *catalog.Collection, names []string) (ids []ui
 	return ids, nil
 }
 
-// resolveReferencedKey finds the key of the parent table that columns reference, and stores the columns in
-// fk in the order of that key.
+// resolveReferencedKey finds the key of the parent table that columns reference, and stores the
+// columns in fk in the order of that key.
 func (b *binder) resolveReferencedKey(fk *catalog.ForeignKey, c, parent *catalog.Collection, columns []uint32, r *ast.References) error {
 	to, err := b.foreignColumns(parent, r.Columns)
 	switch {
@@ -208,8 +208,8 @@ func (b *binder) addForeignKeys(c *tableBuilder) error {
 	return nil
 }
 
-// alterAddForeignKey returns the change that adds a foreign key to c, which reflects the earlier actions
-// of the statement. It returns nil for other kinds of action.
+// alterAddForeignKey returns the change that adds a foreign key to c, which reflects the earlier
+// actions of the statement. It returns nil for other kinds of action.
 func (b *binder) alterAddForeignKey(c *catalog.Collection, a *ast.AlterAction) (*catalog.Change, error) {
 	if a.Kind != ast.AddConstraint || a.Constraint.Kind != ast.ForeignKey {
 		return nil, nil

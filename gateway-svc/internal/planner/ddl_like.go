@@ -51,8 +51,8 @@ func (l *likeClause) expr(e *catalog.Expr) *catalog.Expr {
 	return &catalog.Expr{SQL: e.SQL, Bound: expr.Append(nil, x), Collations: e.Collations}
 }
 
-// expandLikeClauses expands each LIKE clause into the columns of its source table, at the position of the
-// clause in the column list.
+// expandLikeClauses expands each LIKE clause into the columns of its source table, at the position
+// of the clause in the column list.
 func (b *binder) expandLikeClauses(c *tableBuilder) error {
 	q, own := *c.stmt, c.stmt.Columns
 	c.stmt, q.Columns = &q, nil
@@ -91,8 +91,8 @@ func (b *binder) expandLikeClauses(c *tableBuilder) error {
 	return nil
 }
 
-// findLikeSource finds the source of a LIKE clause: a relation, or a composite type presented as a table of
-// its fields.
+// findLikeSource finds the source of a LIKE clause: a relation, or a composite type presented as a
+// table of its fields.
 func (b *binder) findLikeSource(n *ast.Name) (*catalog.Collection, error) {
 	c, err := b.findRelation(n)
 	if dberr.CodeOf(err) == dberr.UndefinedTable {

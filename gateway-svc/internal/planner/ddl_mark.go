@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// applyDumpMarker checks whether the constraint k is a dump marker (see catalog.Collection.Mark). If so, it
-// turns the new table into the kind of collection that was dumped, and returns true.
+// applyDumpMarker checks whether the constraint k is a dump marker (see catalog.Collection.Mark).
+// If so, it turns the new table into the kind of collection that was dumped, and returns true.
 func (b *binder) applyDumpMarker(c *tableBuilder, k *ast.Constraint) (bool, error) {
 	coll := c.coll
 	if c.stmt.Collection || !coll.SetMark(k.Name) {
@@ -37,8 +37,8 @@ func (b *binder) applyDumpMarker(c *tableBuilder, k *ast.Constraint) (bool, erro
 	return true, b.primaryKey(c, key)
 }
 
-// repeatedPrimaryKey recognizes the ADD PRIMARY KEY that a dump contains for a collection which already got
-// that key from its dump marker. Such a clause can only change the name of the key.
+// repeatedPrimaryKey recognizes the ADD PRIMARY KEY that a dump contains for a collection which
+// already got that key from its dump marker. Such a clause can only change the name of the key.
 func (b *binder) repeatedPrimaryKey(c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, again bool) {
 	if ids, _ := b.keyColumns(c, k); c.Mark() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
 		return nil, false

@@ -100,8 +100,8 @@ func (b *binder) noPolicy(c *catalog.Collection, name string) error {
 	return b.errorf(-1, dberr.UndefinedObject, "policy \"%s\" for table \"%s\" does not exist", name, c.Name)
 }
 
-// checkPolicyClauses returns an error for a USING or WITH CHECK clause that does not apply to the policy's
-// command.
+// checkPolicyClauses returns an error for a USING or WITH CHECK clause that does not apply to the
+// policy's command.
 func (b *binder) checkPolicyClauses(policy *catalog.Policy, q *ast.PolicyClauses) error {
 	switch {
 	case q.Check != nil && (policy.Command == catalog.SelectRight || policy.Command == catalog.DeleteRight):

@@ -71,7 +71,8 @@ func (b *binder) planDropRetentionPolicy(p *physical.Prepared, q *ast.DropRetent
 	return nil
 }
 
-// retentionTable finds the collection whose policy a statement changes. With ifExists it may return nil.
+// retentionTable finds the collection whose policy a statement changes. With ifExists it may return
+// nil.
 func (b *binder) retentionTable(p *physical.Prepared, n *ast.Name, ifExists bool) (*catalog.Collection, error) {
 	c, err := b.findAlterTarget(p, n, ifExists)
 	if c == nil || err != nil {

@@ -22,9 +22,9 @@ type retyping struct {
 	actions  []catalog.Action
 }
 
-// rebindForNewTypes completes the actions that turn the table was into now. CHECK constraints and foreign
-// keys on rewritten columns are dropped and added again. The foreign keys are added by the returned
-// changes, which must be applied after the actions.
+// rebindForNewTypes completes the actions that turn the table was into now. CHECK constraints and
+// foreign keys on rewritten columns are dropped and added again. The foreign keys are added by the
+// returned changes, which must be applied after the actions.
 func (b *binder) rebindForNewTypes(p *physical.Prepared, was, now *catalog.Collection, actions []catalog.Action) ([]catalog.Action, []*catalog.Change, error) {
 	r := &retyping{binder: b, was: was, now: now, types: map[uint32]*catalog.SetType{}, actions: actions}
 	var last *catalog.SetType
@@ -193,8 +193,8 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 	return behind, nil
 }
 
-// checkForeignKeyTypes returns an error if the columns of a foreign key can no longer be compared. It returns
-// false if one of them is dropped.
+// checkForeignKeyTypes returns an error if the columns of a foreign key can no longer be compared.
+// It returns false if one of them is dropped.
 func (r *retyping) checkForeignKeyTypes(k *catalog.ForeignKey, child, parent *catalog.Collection) (bool, error) {
 	for i, id := range k.ParentColumns(parent) {
 		from, to := child.Column(k.Columns[i]), parent.Column(id)

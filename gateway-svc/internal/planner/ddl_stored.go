@@ -49,8 +49,8 @@ func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 	return &scope{items: []*scopeItem{it}, clause: c}
 }
 
-// bindStorable binds an expression that will be stored in the catalog. It must not contain subqueries or
-// parameters.
+// bindStorable binds an expression that will be stored in the catalog. It must not contain
+// subqueries or parameters.
 func (b *binder) bindStorable(s *scope, e ast.Expr, what string) (expr.Expr, error) {
 	x, err := b.expr(s, e)
 	if err != nil {

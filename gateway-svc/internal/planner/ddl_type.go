@@ -129,8 +129,8 @@ func (b *binder) planTypeRewrite(p *physical.Prepared, c *catalog.Collection, se
 	return index.Define(&catalog.Index{Parts: []catalog.IndexPart{{Column: col.ID, Type: set.Type}}})
 }
 
-// needsSessionState reports whether an expression may need catalog names or session settings, which are not
-// available while a table is rewritten.
+// needsSessionState reports whether an expression may need catalog names or session settings, which
+// are not available while a table is rewritten.
 func needsSessionState(e expr.Expr) (found bool) {
 	expr.Walk(e, func(x expr.Expr) bool {
 		switch x := x.(type) {
@@ -173,8 +173,8 @@ func (b *binder) notRecast(col *catalog.Column, t value.Type, what string) error
 	return b.errorf(-1, dberr.DatatypeMismatch, "%s for column \"%s\" cannot be cast automatically to type %s", what, col.Name, value.FormatType(t.Bare()))
 }
 
-// unchangedTextCheck returns a CHECK constraint which verifies that a cast to t does not change the text in a
-// column.
+// unchangedTextCheck returns a CHECK constraint which verifies that a cast to t does not change the
+// text in a column.
 func (b *binder) unchangedTextCheck(col *catalog.Column, t value.Type, how expr.CastContext) (*catalog.Check, error) {
 	was := &expr.Column{Index: int(col.ID), Typ: col.Type, Name: col.Name}
 	cast, err := b.coerce(was, t, how, -1)

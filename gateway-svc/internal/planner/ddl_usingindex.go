@@ -48,8 +48,8 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.
 	return append(drop, actions...), behind, err
 }
 
-// findAdoptableIndex finds the index named in USING INDEX, and checks that it is equivalent to one that the
-// constraint would create.
+// findAdoptableIndex finds the index named in USING INDEX, and checks that it is equivalent to one
+// that the constraint would create.
 func (b *binder) findAdoptableIndex(c *catalog.Collection, k *ast.Constraint) (*catalog.Index, error) {
 	refuse := func(code dberr.Code, is string) (*catalog.Index, error) {
 		return nil, b.errorf(k.Pos(), code, "index \"%s\" %s", k.UsingIndex, is)

@@ -208,8 +208,8 @@ func (b *binder) alterView(c *catalog.Collection, a *ast.AlterAction) (_ []catal
 	return nil, true, wrongKindError(c, "this ALTER action cannot be performed on relation \"%s\"")
 }
 
-// wrongKindError returns the error for an operation that this kind of collection does not support. format
-// must have one verb, for the collection's name.
+// wrongKindError returns the error for an operation that this kind of collection does not support.
+// format must have one verb, for the collection's name.
 func wrongKindError(c *catalog.Collection, format string) error {
 	return dberr.New(dberr.WrongObjectType, format, c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 }

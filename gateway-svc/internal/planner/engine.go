@@ -49,8 +49,9 @@ func (b *binder) checkEngineRules(changes []*catalog.Change) error {
 	return nil
 }
 
-// checkEnginePolicy refuses a policy that an engine.Selector cannot evaluate for whole groups of rows. The
-// catalog's rules check the columns that a policy names, but they cannot see a reference to the whole row.
+// checkEnginePolicy refuses a policy that an engine.Selector cannot evaluate for whole groups of
+// rows. The catalog's rules check the columns that a policy names, but they cannot see a reference
+// to the whole row.
 func (b *binder) checkEnginePolicy(c *catalog.Collection, row []logical.Column, cond expr.Expr) error {
 	e, ok := engines.Of(c).(engine.Selector)
 	if !ok {

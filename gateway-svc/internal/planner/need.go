@@ -17,8 +17,8 @@ import (
 // The binder records required privileges as it resolves names, so that they do not depend on how
 // the optimizer transforms the plan.
 
-// newRelationUse returns a RelationUse for a reference to c at the current point of binding. It returns nil if
-// c is nil.
+// newRelationUse returns a RelationUse for a reference to c at the current point of binding. It
+// returns nil if c is nil.
 func (b *binder) newRelationUse(c *catalog.Collection) *logical.RelationUse {
 	if c == nil {
 		return nil
@@ -26,16 +26,16 @@ func (b *binder) newRelationUse(c *catalog.Collection) *logical.RelationUse {
 	return &logical.RelationUse{Relation: c, As: b.as, Within: b.within}
 }
 
-// requireSelectOn makes references to the item's columns require the SELECT privilege on u. If u is nil,
-// they require no privilege.
+// requireSelectOn makes references to the item's columns require the SELECT privilege on u. If u is
+// nil, they require no privilege.
 func (it *scopeItem) requireSelectOn(u *logical.RelationUse) {
 	for i := range it.cols {
 		it.cols[i].use = u
 	}
 }
 
-// requirePrivilege records that the statement requires a privilege on the given columns of u, or on any column
-// if none are given. A privilege of 0 means ownership. u may be nil.
+// requirePrivilege records that the statement requires a privilege on the given columns of u, or on
+// any column if none are given. A privilege of 0 means ownership. u may be nil.
 func (b *binder) requirePrivilege(u *logical.RelationUse, privilege catalog.Privileges, columns ...uint32) {
 	if u == nil {
 		return
@@ -52,8 +52,8 @@ func (b *binder) requirePrivilege(u *logical.RelationUse, privilege catalog.Priv
 	}
 }
 
-// findOrAddNeed returns the statement's entry for the object, privilege and role of n. It adds n if there
-// is no such entry.
+// findOrAddNeed returns the statement's entry for the object, privilege and role of n. It adds n if
+// there is no such entry.
 func (b *binder) findOrAddNeed(n plan.Need) *plan.Need {
 	for i := len(b.needs) - 1; i >= 0; i-- {
 		if o := &b.needs[i]; o.Table == n.Table && o.Function == n.Function && o.Privileges == n.Privileges && o.As == n.As && o.Schema == n.Schema {

@@ -18,16 +18,16 @@ import (
 // policies. The scan's other conditions may be used to find rows by key, because that evaluates
 // nothing on any row. As filters, they run after the policy unless they cannot fail.
 
-// tablePolicies is a table whose row policies apply to the role that uses it. A nil *secured means that
-// no policies apply.
+// tablePolicies is a table whose row policies apply to the role that uses it. A nil *tablePolicies
+// means that no policies apply.
 type tablePolicies struct {
 	table    *catalog.Collection
 	as       string            // see plan.Need.As
 	policies []*catalog.Policy // the policies that apply to the role
 }
 
-// applicablePolicies returns the row policies of a table that apply to the role as, or to the current user if
-// as is empty. It returns nil if row security does not apply.
+// applicablePolicies returns the row policies of a table that apply to the role as, or to the
+// current user if as is empty. It returns nil if row security does not apply.
 func (b *binder) applicablePolicies(c *catalog.Collection, as string) (*tablePolicies, error) {
 	if !c.RowSecurity || b.defining != nil {
 		return nil, nil

@@ -26,8 +26,8 @@ func (b *binder) securedTarget(c *catalog.Collection) (*tablePolicies, error) {
 	return b.applicablePolicies(c, b.as)
 }
 
-// policyCommandsFor returns the commands whose policies apply to a write. If the statement also reads the
-// rows, that includes SELECT.
+// policyCommandsFor returns the commands whose policies apply to a write. If the statement also
+// reads the rows, that includes SELECT.
 func policyCommandsFor(write catalog.Privileges, reads bool) []catalog.Privileges {
 	if reads {
 		return []catalog.Privileges{write, catalog.SelectRight}

@@ -15,8 +15,8 @@ import (
 // writable reports whether writes must store a value for the column.
 func writable(c *catalog.Column) bool { return c.State != catalog.DeleteOnly }
 
-// newRowMaker returns a RowMaker for a collection. input maps column IDs to positions in the input rows.
-// Columns that are not in input get their defaults.
+// newRowMaker returns a RowMaker for a collection. input maps column IDs to positions in the input
+// rows. Columns that are not in input get their defaults.
 func (b *binder) newRowMaker(c *catalog.Collection, input map[uint32]int) (*physical.RowMaker, error) {
 	if input == nil { // the maker only describes rows, so defaults and checks need no privileges
 		defer b.discardNeedsAfter(len(b.needs))

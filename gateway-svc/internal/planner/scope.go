@@ -43,8 +43,8 @@ type scope struct {
 	ctes *cteScope
 }
 
-// withoutSetCalls returns a copy of the scope in which set-returning calls are not allowed. The caller must
-// call done, which copies the correlated flag back to s.
+// withoutSetCalls returns a copy of the scope in which set-returning calls are not allowed. The
+// caller must call done, which copies the correlated flag back to s.
 func (s *scope) withoutSetCalls(construct string) (inner *scope, done func()) {
 	c := *s
 	if c.sets != nil {
@@ -102,8 +102,8 @@ type scopeItem struct {
 	schema string // set for a table without an alias
 	table  string // the table's real name; empty if the item is not a table
 	cols   []scopeCol
-	// byQualifiedName is set if qualified names can refer to the item, and plain is set if unqualified names
-	// can.
+	// byQualifiedName is set if qualified names can refer to the item, and byBareName is set if
+	// unqualified names can.
 	byQualifiedName, byBareName bool
 	// side is set if the item is on the nullable side of an outer join.
 	side *outerSide
@@ -226,8 +226,8 @@ func (b *binder) colExpr(it *scopeItem, c *scopeCol, offset int) expr.Expr {
 	return b.newColumnRef(c, it.name, offset)
 }
 
-// markCorrelated marks as correlated each scope from the one that contains a column reference up to, but not
-// including, the one that provides the column.
+// markCorrelated marks as correlated each scope from the one that contains a column reference up
+// to, but not including, the one that provides the column.
 func markCorrelated(from, to *scope) {
 	for s := from; s != to; s = s.parent {
 		s.correlated = true

@@ -19,9 +19,9 @@ func (b *binder) schemaOf(written string) string {
 	return written
 }
 
-// searchedSchemas returns the schemas in which to look for a name with the given qualifier, which may be
-// empty. The result includes schemas that do not exist, because a plan also depends on names that
-// were not found.
+// searchedSchemas returns the schemas in which to look for a name with the given qualifier, which
+// may be empty. The result includes schemas that do not exist, because a plan also depends on names
+// that were not found.
 func (b *binder) searchedSchemas(qualifier string) []string {
 	if qualifier == "" {
 		return b.SearchPath

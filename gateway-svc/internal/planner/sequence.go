@@ -206,8 +206,8 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 	return []catalog.Action{{SetIdentity: set}}, nil
 }
 
-// addOwnedSequences adds to gone the sequences that a table owns. If column is not 0, it adds only those that
-// this column owns.
+// addOwnedSequences adds to gone the sequences that a table owns. If column is not 0, it adds only
+// those that this column owns.
 func (b *binder) addOwnedSequences(gone map[catalog.ID]bool, table catalog.ID, column uint32) {
 	for _, c := range b.Snapshot.Collections() {
 		if o := c.OwnedBy; o != nil && o.Collection == table && (column == 0 || o.Column == column) {

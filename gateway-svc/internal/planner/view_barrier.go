@@ -16,9 +16,9 @@ func isBarrier(view *catalog.Collection) bool {
 	return on.IsTrue()
 }
 
-// guardByBarriers returns the conjuncts of cond, a condition of a write to c through views. above is the
-// number of those views that are below the condition. The conjuncts are wrapped so that they are
-// never evaluated for a row that a security barrier hides, wherever the optimizer moves them.
+// guardByBarriers returns the conjuncts of cond, a condition of a write to c through views. above
+// is the number of those views that are below the condition. The conjuncts are wrapped so that they
+// are never evaluated for a row that a security barrier hides, wherever the optimizer moves them.
 func (b *binder) guardByBarriers(c *catalog.Collection, row scopeItem, above int, cond expr.Expr) ([]expr.Expr, error) {
 	conds, t := logical.Conjuncts(nil, cond), b.viewChains[c]
 	for above > 0 && !isBarrier(t.views[len(t.views)-above]) {
@@ -41,8 +41,8 @@ func (b *binder) guardByBarriers(c *catalog.Collection, row scopeItem, above int
 	return conds, nil
 }
 
-// isLeakproofEquality reports whether x is an equality that applies no computation to a column, so that no
-// error can reveal a row.
+// isLeakproofEquality reports whether x is an equality that applies no computation to a column, so
+// that no error can reveal a row.
 func isLeakproofEquality(x expr.Expr) bool {
 	bare := func(x expr.Expr) bool {
 		_, column := optimize.StripRelabel(x).(*expr.Column)

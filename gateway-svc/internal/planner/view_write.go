@@ -40,8 +40,8 @@ const (
 
 const noColumnsToWrite = "Views that have no updatable columns are not automatically updatable."
 
-// whyNotUpdatable returns the reason why the view that is being defined is not automatically updatable, or
-// "" if it is.
+// whyNotUpdatable returns the reason why the view that is being defined is not automatically
+// updatable, or "" if it is.
 func (b *binder) whyNotUpdatable(s *scope, q *ast.Select) string {
 	why := "that do not select from a single table or view"
 	switch sources := b.defining.view.Sources; {
@@ -73,7 +73,7 @@ func (b *binder) whyNotUpdatable(s *scope, q *ast.Select) string {
 }
 
 // resolveWriteTarget resolves the target of a write. For a view, it returns a private copy of the base
-// table's descriptor, under which b.through records the chain of views.
+// table's descriptor, under which b.viewChains records the chain of views.
 func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, error) {
 	c, err := b.findRelation(n)
 	if err != nil {
@@ -110,8 +110,8 @@ func (b *binder) resolveWriteTarget(n *ast.Name, v verb) (*catalog.Collection, e
 	return table, b.checkWritable(c)
 }
 
-// buildTables sets t.face, and returns a copy of the base table c with the column defaults of the views
-// applied.
+// buildTables sets t.visible, and returns a copy of the base table c with the column defaults of
+// the views applied.
 func (t *viewChain) buildTables(c *catalog.Collection) *catalog.Collection {
 	table, face := *c, *c
 	table.Columns = slices.Clone(c.Columns)
@@ -134,8 +134,8 @@ func (t *viewChain) buildTables(c *catalog.Collection) *catalog.Collection {
 	return &table
 }
 
-// baseColumn returns the base table column that corresponds to a column of the given view. For a computed
-// column it returns 0, the view that computes it, and its name there.
+// baseColumn returns the base table column that corresponds to a column of the given view. For a
+// computed column it returns 0, the view that computes it, and its name there.
 func (t *viewChain) baseColumn(view int, column uint32) (id uint32, in *catalog.Collection, as string) {
 	for _, v := range t.views[view:] {
 		below := v.View.Base[column-1]
@@ -155,8 +155,8 @@ func (b *binder) visibleTarget(c *catalog.Collection) *catalog.Collection {
 	return c
 }
 
-// checkAssignable returns an error if one of the columns of t.face is not a base table column, or if two
-// are the same base table column. t may be nil.
+// checkAssignable returns an error if one of the columns of t.visible is not a base table column,
+// or if two are the same base table column. t may be nil.
 func (t *viewChain) checkAssignable(table *catalog.Collection, cols []*catalog.Column) error {
 	for i := 0; t != nil && i < len(cols); i++ {
 		id, in, as := t.baseColumn(0, t.views[0].ColumnNamed(cols[i].Name).ID)
@@ -197,9 +197,9 @@ func (t *viewChain) returningList(list []ast.Target) []ast.Target {
 	return list
 }
 
-// exposeViewColumns changes it, the scope item for a row of the target table, so that it has the columns
-// of the view that the statement names. It returns the WHERE conditions of the views, innermost
-// first, with nil for a view that has none.
+// exposeViewColumns changes it, the scope item for a row of the target table, so that it has the
+// columns of the view that the statement names. It returns the WHERE conditions of the views,
+// innermost first, with nil for a view that has none.
 func (b *binder) exposeViewColumns(c *catalog.Collection, it *scopeItem) (conds []expr.Expr, err error) {
 	t := b.viewChains[c]
 	if t == nil {
@@ -254,8 +254,9 @@ func (b *binder) applyViewToItem(v *catalog.Collection, q *ast.Select, it *scope
 }
 
 // demandVisible returns the check of an existing row that ON CONFLICT DO UPDATE is about to read.
-// The check evaluates policy, which may be nil, and then the conditions that seenThrough returned,
-// from the bottom up, so that no condition sees a row that an earlier one hides. t may be nil.
+// The check evaluates policy, which may be nil, and then the conditions that exposeViewColumns
+// returned, from the bottom up, so that no condition sees a row that an earlier one hides. t may be
+// nil.
 func (t *viewChain) demandVisible(policy expr.Expr, conds []expr.Expr) expr.Expr {
 	check := policy
 	for i, cond := range conds {
