@@ -113,7 +113,8 @@ func sameNode(a, b expr.Expr) bool {
 	return false
 }
 
-// SameBelowImplicitCasts reports whether arg is x, possibly converted to the type of a function's parameter.
+// SameBelowImplicitCasts reports whether arg is x, possibly converted to the type of a function's
+// parameter.
 func SameBelowImplicitCasts(arg, x expr.Expr) bool {
 	for !SameExpr(arg, x) {
 		c, ok := arg.(*expr.Cast)
