@@ -67,7 +67,8 @@ func (lo *Lowerer) indexColumns(r *logical.Scan, ix *catalog.Index) []keyColumn 
 	return ks
 }
 
-// decodeStoredExpr decodes an expression from the catalog and rewrites it in terms of the scan's columns.
+// decodeStoredExpr decodes an expression from the catalog and rewrites it in terms of the scan's
+// columns.
 func (lo *Lowerer) decodeStoredExpr(r *logical.Scan, s *catalog.Expr) (expr.Expr, error) {
 	e, _, err := expr.Decode(s.Bound)
 	if err != nil {

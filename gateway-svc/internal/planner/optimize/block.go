@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// A block holds the relations below a tree of joins and filters, and the conditions between them,
+// A joinBlock holds the relations below a tree of joins and filters, and the conditions between them,
 // independently of the order in which the query lists them. Building a block does not modify the
 // logical plan.
 type joinBlock struct {

@@ -22,8 +22,9 @@ const (
 	// minScanRows is the minimum number of rows assumed for a full scan, because a plan that was made
 	// for an empty table must remain acceptable while the table grows.
 	minScanRows = 1000
-	// farEndPenalty is a penalty factor for an ordered read with a filter. Matching rows are assumed to be
-	// this many times rarer than estimated, because they may all be at the far end of the range.
+	// farEndPenalty is a penalty factor for an ordered read with a filter. Matching rows are assumed
+	// to be this many times rarer than estimated, because they may all be at the far end of the
+	// range.
 	farEndPenalty = 10
 )
 
@@ -103,8 +104,8 @@ func (lo *Lowerer) rowsReadForGoal(g *logical.Goal, p *AccessPath, wanted, filte
 	return max(all, minScanRows)
 }
 
-// residualConds returns the conditions that still filter the rows which the path finds, and whether shards
-// can evaluate all of them.
+// residualConds returns the conditions that still filter the rows which the path finds, and whether
+// shards can evaluate all of them.
 func (p *AccessPath) residualConds(lo *Lowerer, r *logical.Scan) (rest []expr.Expr, pushed bool) {
 	used, exact := map[int]bool{}, p.ExactConds()
 	for i := range p.ranges {
@@ -271,8 +272,8 @@ func (lo *Lowerer) recordEstimate(n physical.Node, r logical.Rel) {
 	lo.Plan.Estimates[n] = physical.Estimate{Start: e.Trips, Cost: e.Total(), Rows: e.Rows, Width: lo.estimateWidth(r)}
 }
 
-// estimateWidth estimates the size of a row in bytes. It assumes that all columns of a table have the same
-// size.
+// estimateWidth estimates the size of a row in bytes. It assumes that all columns of a table have
+// the same size.
 func (lo *Lowerer) estimateWidth(r logical.Rel) (bytes int) {
 	for _, c := range r.Columns() {
 		n := 8

@@ -7,7 +7,7 @@
 //     subqueries into joins (unnest.go).
 //  2. Each join block, a set of tables that may be joined in any order, gets its join
 //     order and join methods (block.go, joins.go), and each scan gets an access path
-//     (paths.go). Both choices compare estimated costs (cost.go, share.go).
+//     (paths.go). Both choices compare estimated costs (cost.go, selectivity.go).
 //  3. Lowering creates the physical nodes, gives columns their positions (lower.go),
 //     and pushes filters, projections, limits and aggregates down to the shards
 //     (pushdown.go).

@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// EqualityOperands returns the operands of a condition l = r. ok is true only if they can serve as the keys
-// of a hash join.
+// EqualityOperands returns the operands of a condition l = r. ok is true only if they can serve as
+// the keys of a hash join.
 func EqualityOperands(c expr.Expr) (l, r expr.Expr, ok bool) {
 	call, ok := c.(*expr.Call)
 	if !ok || len(call.Args) != 2 || expr.Comparison(call.Func) != expr.EQ {

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// estimateSelectivities estimates the selectivity of each join condition and attaches the condition to the items
-// that it involves. It also determines which semijoins can come first.
+// estimateSelectivities estimates the selectivity of each join condition and attaches the condition
+// to the items that it involves. It also determines which semijoins can come first.
 func (k *joinBlock) estimateSelectivities() {
 	for _, c := range k.conds {
 		if c.of[0] != 0 && c.of[1] != 0 {
@@ -41,8 +41,8 @@ func (k *joinBlock) estimateSelectivities() {
 	}
 }
 
-// estimateDistinct estimates the number of distinct values of one operand of an equality, after the terms
-// on that operand are applied.
+// estimateDistinct estimates the number of distinct values of one operand of an equality, after the
+// terms on that operand are applied.
 func (k *joinBlock) estimateDistinct(c *cond, side int) float64 {
 	m, i := k.member(c, side), c.of[side].Only()
 	if d := k.lo.distributionOf(c.sides[side]).distinct; d > 0 && m.item != nil {
@@ -240,9 +240,9 @@ func (k *joinBlock) planJoins(r logical.Rel, g *logical.Goal) (out logical.Rel, 
 	return k.restoreProjection(r, s.buildTree(order)), false
 }
 
-// fastStartSearch returns a search for a plan that produces the first rows of the goal without reading all of
-// its input. Such a plan starts with the item that provides the goal's order. rows is the estimated
-// size of the whole join. early returns nil if there is no such plan.
+// fastStartSearch returns a search for a plan that produces the first rows of the goal without
+// reading all of its input. Such a plan starts with the item that provides the goal's order. rows
+// is the estimated size of the whole join. early returns nil if there is no such plan.
 func (k *joinBlock) fastStartSearch(g logical.Goal, first int, rows float64) *search {
 	g.Keys = slices.Clone(g.Keys)
 	var cols logical.ColumnSet

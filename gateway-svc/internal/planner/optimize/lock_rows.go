@@ -90,8 +90,9 @@ func IsLockable(c *catalog.Collection) bool {
 	return !c.Engine.Lacks(catalog.RowLocks)
 }
 
-// keepSemiJoinMatches makes the semijoins above s return the matching row, so that their conditions can be
-// re-evaluated. That is unnecessary for a semijoin on the primary key of s, which does not change.
+// keepSemiJoinMatches makes the semijoins above s return the matching row, so that their conditions
+// can be re-evaluated. That is unnecessary for a semijoin on the primary key of s, which does not
+// change.
 func (opt *Optimizer) keepSemiJoinMatches(r logical.Rel, s *logical.Scan) {
 	if j, ok := r.(*logical.Join); ok && j.Kind == exec.SemiJoin && logical.ContainsScan(j.Left, s) && !opt.joinsOnKey(j, s) {
 		j.Kind = exec.FirstJoin
@@ -164,8 +165,8 @@ func (opt *Optimizer) SortAndLock(r logical.Rel, keys []expr.SortKey) (logical.R
 	return out, true
 }
 
-// lockOnDemand makes r lock its rows one at a time, as they are requested. It is called for the input of a
-// limit, and stops at any operator that reads its whole input.
+// lockOnDemand makes r lock its rows one at a time, as they are requested. It is called for the
+// input of a limit, and stops at any operator that reads its whole input.
 func (opt *Optimizer) lockOnDemand(r logical.Rel) {
 	switch r := r.(type) {
 	case *logical.Project:

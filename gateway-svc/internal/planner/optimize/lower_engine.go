@@ -45,7 +45,8 @@ func (lo *Lowerer) engineScan(e engine.Scanner, r *logical.Scan, need logical.Co
 	return lo.addFilter(Lowered{Node: node, cols: cols}, guardByPolicy(rest, policyConds))
 }
 
-// describeScan describes a read of the used columns of r to an engine, and returns the layout of its rows.
+// describeScan describes a read of the used columns of r to an engine, and returns the layout of
+// its rows.
 func describeScan(r *logical.Scan, used logical.ColumnSet) (s *engine.Scan, cols Layout) {
 	s = &engine.Scan{Coll: r.Collection}
 	for _, c := range r.Out { // They are in the order of column IDs.

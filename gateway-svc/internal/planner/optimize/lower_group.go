@@ -231,8 +231,8 @@ func (lo *Lowerer) lowerLimitInput(r *logical.Limit, need logical.ColumnSet) (Lo
 	return lo.close(in, need)
 }
 
-// lowerTopN lowers a logical.TopN. If each span of the access path holds the rows of one group in order,
-// shards stop reading a span after its first rows.
+// lowerTopN lowers a logical.TopN. If each span of the access path holds the rows of one group in
+// order, shards stop reading a span after its first rows.
 func (lo *Lowerer) lowerTopN(r *logical.TopN, need logical.ColumnSet) (Lowered, error) {
 	need = lo.withUsedColumns(need, r.By...)
 	for _, k := range r.Keys {

@@ -86,8 +86,8 @@ func (lo *Lowerer) asBound(r *logical.Scan, at int, cond expr.Expr) (op expr.Com
 	return op, nil
 }
 
-// selectGroups divides the conditions that shards evaluate into a Selection and the filter of the source.
-// The first policy conditions come from row policies.
+// selectGroups divides the conditions that shards evaluate into a Selection and the filter of the
+// source. The first policy conditions come from row policies.
 func (o *OpenRead) selectGroups(e engine.Selector, conds []expr.Expr, policy int) error {
 	c, src := o.Read.Coll, &o.Read.Source
 	var groups, rows []expr.Expr

@@ -124,9 +124,9 @@ func (lo *Lowerer) planMinMax(r *logical.Group, need logical.ColumnSet) logical.
 	return all
 }
 
-// projectAfterLimit moves a projection that shards cannot compute above its limit, so that it is computed only
-// for the rows that the limit keeps. It returns nil if there is no such projection or if the sort
-// depends on it.
+// projectAfterLimit moves a projection that shards cannot compute above its limit, so that it is
+// computed only for the rows that the limit keeps. It returns nil if there is no such projection or
+// if the sort depends on it.
 func (opt *Optimizer) projectAfterLimit(r *logical.Limit) logical.Rel {
 	in, g := r.Input, logical.Goal{}
 	if s, ok := in.(*logical.Sort); ok {

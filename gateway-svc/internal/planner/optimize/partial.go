@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// indexCoversScan reports whether an index has entries for all rows that the scan needs. A partial index
-// does if each conjunct of its predicate is a condition of the scan or is implied by one. The
+// indexCoversScan reports whether an index has entries for all rows that the scan needs. A partial
+// index does if each conjunct of its predicate is a condition of the scan or is implied by one. The
 // guards describe the parameter values for which the implications hold.
 func (lo *Lowerer) indexCoversScan(r *logical.Scan, ix *catalog.Index, terms []term) (guards []physical.Guard, ok bool) {
 	if ix.Where == nil {

@@ -149,8 +149,8 @@ func termSets(terms []term) [][]term {
 // chosen.
 const maxListKeys = 100_000
 
-// equalityTerms returns an equality term for each column in cols. It returns nil if a column has none, or if
-// the terms produce too many keys.
+// equalityTerms returns an equality term for each column in cols. It returns nil if a column has
+// none, or if the terms produce too many keys.
 func equalityTerms(cols []keyColumn, terms []term) (parts []*term) {
 	n := 1
 	for i := range cols {

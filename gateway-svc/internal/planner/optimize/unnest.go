@@ -128,8 +128,8 @@ func (lo *Lowerer) scalarJoin(r logical.Rel, outer logical.ColumnSet) (j *logica
 	return j, result
 }
 
-// unnestProjection returns the projection with its subqueries converted to joins with its input. It returns
-// nil if none can be converted.
+// unnestProjection returns the projection with its subqueries converted to joins with its input. It
+// returns nil if none can be converted.
 func (lo *Lowerer) unnestProjection(r *logical.Project, need logical.ColumnSet) *logical.Project {
 	if !slices.ContainsFunc(r.Exprs, logical.HasSubquery) || logical.LocksRows(r) { // a join reads ahead, and would lock too many rows
 		return nil
@@ -163,8 +163,8 @@ func (lo *Lowerer) decorrelate(r logical.Rel, outer logical.ColumnSet) (in logic
 	return in, on, lo.planLookup(in, keys, false) != nil || lo.estimate(in).Work < defaultRows*scanCost
 }
 
-// interdependentConds returns the conditions if there are several, because one of them may be what prevents
-// another from failing.
+// interdependentConds returns the conditions if there are several, because one of them may be what
+// prevents another from failing.
 func interdependentConds(on []expr.Expr) []expr.Expr {
 	if len(on) < 2 {
 		return nil
@@ -172,8 +172,8 @@ func interdependentConds(on []expr.Expr) []expr.Expr {
 	return on
 }
 
-// isUnsafeToReadAll reports whether reading all of r may fail or never end, even though reading a part of it
-// would succeed.
+// isUnsafeToReadAll reports whether reading all of r may fail or never end, even though reading a
+// part of it would succeed.
 func isUnsafeToReadAll(r logical.Rel) bool {
 	switch r := r.(type) {
 	case *logical.Recursive:
