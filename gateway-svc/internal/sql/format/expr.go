@@ -164,8 +164,8 @@ func (f *formatter) expr(x ast.Expr) {
 	}
 }
 
-// fieldOperand writes the operand of a field selection. A column reference needs parentheses, because the
-// field would otherwise be parsed as part of its name.
+// fieldOperand writes the operand of a field selection. A column reference needs parentheses,
+// because the field would otherwise be parsed as part of its name.
 func (f *formatter) fieldOperand(x ast.Expr) {
 	if _, ok := x.(*ast.ColumnRef); ok {
 		f.add("(")
