@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// stringContinuation reports whether the string that ends at offset end is continued, and returns the offset
-// of the next opening quote. The two parts must be separated by white space that contains a line
-// break, and may be separated by comments.
+// stringContinuation reports whether the string that ends at offset end is continued, and returns
+// the offset of the next opening quote. The two parts must be separated by white space that
+// contains a line break, and may be separated by comments.
 func (l *lexer) stringContinuation(end int) (int, bool) {
 	newline := false
 	for i := end; i < len(l.text); i++ {

@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// maxNormalizedTokens is the number of leading tokens that identify a statement. The limit avoids lexing
-// long lists of rows a second time.
+// maxNormalizedTokens is the number of leading tokens that identify a statement. The limit avoids
+// lexing long lists of rows a second time.
 const maxNormalizedTokens = 4096
 
-// eachNormalizedToken calls f for each token of a text, up to the first lexical error. It reports every constant
-// as a tString token, and includes the sign in a number.
+// eachNormalizedToken calls f for each token of a text, up to the first lexical error. It reports
+// every constant as a tString token, and includes the sign in a number.
 func eachNormalizedToken(text string, f func(t token)) {
 	l := lexer{text: text}
 	var before kind

@@ -67,8 +67,8 @@ func TestAgainstPostgres(t *testing.T) {
 	}
 }
 
-// isSyntaxExtension reports whether PostgreSQL 15's error is about syntax that NodeDB's parser accepts: a
-// subquery in FROM without an alias (allowed since version 16), or a document literal.
+// isSyntaxExtension reports whether PostgreSQL 15's error is about syntax that NodeDB's parser
+// accepts: a subquery in FROM without an alias (allowed since version 16), or a document literal.
 func isSyntaxExtension(want string) bool {
 	return strings.HasSuffix(want, "in FROM must have an alias") || strings.Contains(want, `near "{"`)
 }
