@@ -190,8 +190,8 @@ func (r *renaming) renameInSelect(q *ast.Select) {
 	}
 }
 
-// withColumnNames returns q with its output columns named after the view's columns, because a dump does not
-// list a view's columns separately.
+// withColumnNames returns q with its output columns named after the view's columns, because a dump
+// does not list a view's columns separately.
 func withColumnNames(q *ast.Select, c *catalog.Collection) *ast.Select {
 	first := q
 	for first.Op != ast.NoSetOp {
