@@ -44,8 +44,8 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	}
 	next := c.NextColumn
 	var actions []catalog.Action
-	now := *c                    // the table after the actions planned so far
-	var behind []*catalog.Change // changes that must follow, because they need the new columns
+	now := *c                       // the table after the actions planned so far
+	var followUps []*catalog.Change // changes that must follow, because they need the new columns
 	var added []*ast.ColumnDef
 	for _, clause := range sortByPass(c, q.Actions) {
 		if c.View != nil {
@@ -60,7 +60,7 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 		if err != nil {
 			return err
 		}
-		actions, behind = append(actions, a...), append(behind, more...)
+		actions, followUps = append(actions, a...), append(followUps, more...)
 		if clause.Kind == ast.AddColumn && len(a) > 0 {
 			added = append(added, clause.Column)
 		}
@@ -70,20 +70,20 @@ func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 		if err != nil {
 			return err
 		}
-		behind = append(behind, more...)
+		followUps = append(followUps, more...)
 	}
 	actions, keys, err := b.rebindForNewTypes(p, c, &now, actions)
 	if err != nil {
 		return err
 	}
 	b.addAlterActions(p, c, actions)
-	p.Changes = slices.Concat(p.Changes, keys, behind)
+	p.Changes = slices.Concat(p.Changes, keys, followUps)
 	return nil
 }
 
-// alterClause plans one clause of ALTER TABLE, and updates c to reflect it. behind holds separate
+// alterClause plans one clause of ALTER TABLE, and updates c to reflect it. followUps holds separate
 // changes that must be applied after the actions.
-func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) (actions []catalog.Action, behind []*catalog.Change, err error) {
+func (b *binder) alterClause(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) (actions []catalog.Action, followUps []*catalog.Change, err error) {
 	if actions, handled, err := engines.Of(c).Alter(engineBinder{b}, c, a); handled {
 		return actions, nil, err
 	}

@@ -49,8 +49,8 @@ func (b *binder) rebindForNewTypes(p *physical.Prepared, was, now *catalog.Colle
 	if err := r.rebindChecks(); err != nil {
 		return nil, nil, err
 	}
-	behind, err := r.foreignKeys(p)
-	return r.actions, behind, err
+	followUps, err := r.foreignKeys(p)
+	return r.actions, followUps, err
 }
 
 // columnsOf returns the sorted IDs of the columns that the stored expressions refer to.
@@ -161,7 +161,7 @@ func (r *retyping) rebindChecks() error {
 
 // foreignKeys drops the foreign keys whose referencing or referenced columns are rewritten, and
 // returns the changes that add them again.
-func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, err error) {
+func (r *retyping) foreignKeys(p *physical.Prepared) (followUps []*catalog.Change, err error) {
 	table := func(id catalog.ID) *catalog.Collection {
 		if id == r.now.ID {
 			return r.now
@@ -187,10 +187,10 @@ func (r *retyping) foreignKeys(p *physical.Prepared) (behind []*catalog.Change, 
 			}
 			r.addDependency(c)
 			r.addAlterActions(p, c, []catalog.Action{drop})
-			behind = append(behind, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{{AddForeignKey: &k}}}})
+			followUps = append(followUps, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: c.ID, Actions: []catalog.Action{{AddForeignKey: &k}}}})
 		}
 	}
-	return behind, nil
+	return followUps, nil
 }
 
 // checkForeignKeyTypes returns an error if the columns of a foreign key can no longer be compared.

@@ -13,7 +13,7 @@ import (
 // usingIndex plans ADD CONSTRAINT ... USING INDEX. A plain UNIQUE constraint adopts the existing
 // index. For a primary key or a deferrable constraint, the index is dropped and the constraint is
 // built in its place.
-func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, behind []*catalog.Change, err error) {
+func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, followUps []*catalog.Change, err error) {
 	ix, err := b.findAdoptableIndex(c, k)
 	if err != nil {
 		return nil, nil, err
@@ -44,8 +44,8 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.
 	}
 	drop := []catalog.Action{{DropIndex: ix.ID}}
 	applyToCopy(c, drop)
-	actions, behind, err = b.alterClause(p, c, &ast.AlterAction{Kind: ast.AddConstraint, Constraint: &key}, nil)
-	return append(drop, actions...), behind, err
+	actions, followUps, err = b.alterClause(p, c, &ast.AlterAction{Kind: ast.AddConstraint, Constraint: &key}, nil)
+	return append(drop, actions...), followUps, err
 }
 
 // findAdoptableIndex finds the index named in USING INDEX, and checks that it is equivalent to one
