@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// frontend notes what it is sent, from a time on.
+// frontend records the notifications that it receives from a given time on.
 type frontend struct {
 	from  time.Time
 	mu    sync.Mutex
