@@ -23,7 +23,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Statement is what a Txn needs to know of one statement.
+// Statement holds the properties of one statement that a Txn needs.
 type Statement struct {
 	// Snapshot is the catalog that the statement was planned with.
 	Snapshot *catalog.Snapshot
