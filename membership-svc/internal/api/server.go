@@ -363,7 +363,7 @@ func (s *Server) SplitShard(ctx context.Context, r *membershipv1.SplitShardReque
 	return &membershipv1.SplitShardResponse{Lower: sp.Lower, Upper: sp.Upper}, nil
 }
 
-// Explain says what is wrong with the cluster.
+// Explain lists the problems of the cluster.
 func (s *Server) Explain(ctx context.Context, r *membershipv1.ExplainRequest) (*membershipv1.ExplainResponse, error) {
 	found, err := s.cluster.Explain(ctx)
 	if err != nil {
