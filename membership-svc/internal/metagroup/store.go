@@ -43,7 +43,7 @@ type store struct {
 	db   *bbolt.DB
 	path string
 	file fs.FileInfo // identifies the open file
-	sum  uint64      // totals.Sum of what was written
+	sum  uint64      // totals.Sum of the stored values
 }
 
 // openStore opens the file, creating it if necessary. It verifies bbolt's page structure and the
