@@ -20,7 +20,7 @@ type Head struct {
 // String returns NUMBER:HASH.
 func (h Head) String() string { return fmt.Sprintf("%d:%s", h.Number, h.Hash) }
 
-// ParseHead reads what String returned.
+// ParseHead decodes the output of String.
 func ParseHead(s string) (Head, error) {
 	number, hash, _ := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(number, 10, 64)
