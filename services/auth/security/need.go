@@ -61,7 +61,7 @@ func (r *Rights) Concerns(snap *catalog.Snapshot, role *Role, c *catalog.Collect
 	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.Need{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
 }
 
-// OnColumn returns what was granted to a role on a column itself.
+// OnColumn returns the privileges that were granted to a role on the column itself.
 func (r *Rights) OnColumn(role *Role, c *catalog.Collection, column uint32) catalog.Privileges {
 	o := c.Object()
 	o.Column = column
