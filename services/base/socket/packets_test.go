@@ -12,7 +12,7 @@ import (
 	"golang.org/x/net/ipv4"
 )
 
-// socketOfPackets is what package quic uses of a connection.
+// socketOfPackets has the methods that package quic calls on a connection.
 type socketOfPackets interface {
 	net.PacketConn
 	ReadBatch(ms []ipv4.Message, flags int) (int, error)
