@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/quictest"
 )
 
-// quicNode is a process whose groups speak over QUIC.
+// quicNode is a process whose groups communicate over QUIC.
 type quicNode struct {
 	replica
 	endpoint *transport.Endpoint

@@ -164,7 +164,7 @@ func TestConfirmingReadersShareRounds(t *testing.T) {
 	}
 }
 
-// BenchmarkConfirmAlone is what a sole voter's reads cost.
+// BenchmarkConfirmAlone measures the cost of a read in a group with a single voter.
 func BenchmarkConfirmAlone(b *testing.B) {
 	l, err := raftlog.Open("/log", raftlog.Options{FS: vfs.NewMem(), SegmentSize: 16 << 20})
 	if err != nil {
