@@ -167,7 +167,7 @@ func (a *actor) remove(m *model, from, to uint64) func() error {
 	return func() error { return a.g.DeleteRange(from, to) }
 }
 
-// trial runs groups on a log until a crash, and looks at what the disk has then.
+// trial runs groups on a log until a crash, and then checks the contents of the disk.
 type trial struct {
 	rng    *rand.Rand
 	disk   *testkit.Disk
