@@ -54,8 +54,7 @@ func (p *pair) close() {
 	p.b.Close()
 }
 
-// follower answers what arrives for a group as a follower would that accepts
-// everything, and notes it.
+// follower is a fake Raft follower that accepts and records every message for a group.
 type follower struct {
 	mu      sync.Mutex
 	entries []uint64 // indexes, in order
@@ -356,7 +355,7 @@ func TestUnfinishedTransfersAreBounded(t *testing.T) {
 		if p.b.transfers.held != chunkBytes {
 			t.Errorf("%d bytes are held, want those of one chunk", p.b.transfers.held)
 		}
-		// A gap is refused, and what follows it.
+		// A chunk after a gap is refused, and so are all later chunks.
 		for _, offset := range []uint64{2 * chunkBytes, chunkBytes} {
 			c.Offset = offset
 			if _, err := p.b.Handle(t.Context(), "a", wire.RaftSendChunk, c.Append(nil), nil); err == nil {

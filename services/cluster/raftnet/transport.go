@@ -106,8 +106,8 @@ func (t *Transport) Member() Member {
 	return nil
 }
 
-// Interrupt ends the group's calls, those that are made later too, so that raft
-// does not wait for them when it shuts down.
+// Interrupt cancels the group's current and future calls, so that raft does not wait for them when it
+// shuts down.
 func (t *Transport) Interrupt() { t.cancel() }
 
 // Leave takes the group off the network.
@@ -219,7 +219,7 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 	return err
 }
 
-// from is the header of what a peer sent.
+// from returns the RPC header for a message from peer.
 func from(peer string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(peer), Addr: []byte(peer)}
 }
