@@ -59,7 +59,7 @@ func DefaultConfig() Config {
 // minDatagram has room for one update of the longest names, and a target.
 const minDatagram = wire.SwimOverhead + 4*(wire.MaxSwimName+2) + wire.MaxSwimAddr + 2 + 1 + 2*9
 
-// Configure registers what operators may set.
+// Configure registers the settings of the failure detector.
 func (c *Config) Configure(set *config.Set) {
 	set.StartGroup("Failure detector")
 	set.Duration(&c.Interval, "swim-interval", "interval between liveness probes; use the same --swim-* settings on all processes")

@@ -20,11 +20,11 @@ type Event struct {
 	Confirmations int
 }
 
-// Input is what happened: Tick, Received, Roster, Drain or Leave.
+// Input is an event for a Core: Tick, Received, Roster, Drain or Leave.
 type Input interface{ input() }
 
 type (
-	// Tick says that the time has come that Next named.
+	// Tick reports that the time returned by Next has been reached.
 	Tick struct{}
 
 	// Received is a message. From is the sender, according to the connection.
@@ -62,7 +62,7 @@ type Output struct {
 	Events []Event
 }
 
-// Stats counts what a Core did.
+// Stats holds the probe counters of a Core.
 type Stats struct {
 	Probes uint64 // completed probes
 	Failed uint64 // probes that got no Ack
@@ -205,7 +205,7 @@ func (c *Core) Self() (*wire.SwimContact, wire.Incarnation) { return c.self, c.i
 // Health is the local health score: 0 is well, Config.MaxHealth the worst.
 func (c *Core) Health() int { return c.health }
 
-// Stats returns what the Core did so far.
+// Stats returns the current probe counters.
 func (c *Core) Stats() Stats { return c.stats }
 
 // State returns the known state of a member.

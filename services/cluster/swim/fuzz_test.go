@@ -50,7 +50,7 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// checkCore checks what always holds.
+// checkCore checks the invariants of a Core.
 func checkCore(t *testing.T, c *Core, now time.Duration, out Output) {
 	t.Helper()
 	living := 0
