@@ -37,7 +37,7 @@ const (
 	streams = 64
 )
 
-// Network is what a Detector needs of *transport.Endpoint.
+// Network has the methods of *transport.Endpoint that a Detector uses.
 type Network interface {
 	Post(node string, b []byte) bool
 	Conn(node string) rpcclient.Conn
