@@ -37,8 +37,8 @@ type Variant struct {
 	Config swim.Config
 }
 
-// Variants are those that the Lifeguard paper compares, with its alpha of 5, and
-// this package's.
+// Variants returns the configurations that the Lifeguard paper compares, with the paper's alpha of 5,
+// and the configuration that NodeDB uses.
 func Variants() []Variant {
 	with := func(mult int, r swim.Rules) swim.Config {
 		c := swim.DefaultConfig()

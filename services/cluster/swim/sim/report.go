@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Report is what all experiments found.
+// Report holds the results of all experiments.
 type Report struct {
 	Members       int
 	Seed          uint64
@@ -38,7 +38,7 @@ type Comparison struct {
 	Tallies []Tally // SWIM's first
 }
 
-// Options say what Measure runs.
+// Options select the experiments that Measure runs.
 type Options struct {
 	Members int
 	Seed    uint64
@@ -56,7 +56,7 @@ const (
 	Most  = 4000
 )
 
-// Validate returns what is wrong with the options.
+// Validate returns an error if the options are invalid.
 func (o Options) Validate() error {
 	for _, n := range append(slices.Clone(o.Sizes), o.Members) {
 		if n < Least || n > Most {
@@ -162,7 +162,7 @@ func (w *writer) line(format string, args ...any) {
 	}
 }
 
-// percent is x of what, in percent.
+// percent formats x as a percentage of the second argument.
 func percent(x, of float64) string {
 	switch {
 	case of == 0:

@@ -35,10 +35,10 @@ const (
 	Muted         // its messages wait
 )
 
-// Counts are what a World counted.
+// Counts are the traffic counters of a World.
 type Counts struct {
 	Messages uint64 // sent, by kind or in all
-	Bytes    uint64 // of them, encoded, without what QUIC and UDP add
+	Bytes    uint64 // their encoded size, without QUIC and UDP overhead
 }
 
 // World is a simulated cluster.
@@ -301,15 +301,15 @@ func (w *World) Readdress(i int, addr string) {
 	w.nodes[i].contact = &c
 }
 
-// SetEpoch makes a member's next start that of a lower epoch than it had, as from
-// an old copy of its directory.
+// SetEpoch sets the epoch of a member's next start. A lower epoch than before simulates a start from
+// an old copy of its data directory.
 func (w *World) SetEpoch(i int, next uint64) { w.nodes[i].epoch = next - 1 }
 
 // Pause pauses a member.
 func (w *World) Pause(i int, how Pause) { w.nodes[i].pause = how }
 
-// Wake has a paused member run again. Its timers come first, then what it sent,
-// then what it was sent.
+// Wake resumes a paused member. Its timers fire first, then its outgoing messages are sent, and then
+// its incoming messages are delivered.
 func (w *World) Wake(i int) {
 	n := w.nodes[i]
 	if !n.up || n.pause == Running {
