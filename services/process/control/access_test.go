@@ -135,8 +135,8 @@ func call(ctx context.Context, conn *grpc.ClientConn, method string) codes.Code 
 	return status.Code(conn.Invoke(ctx, method, &lifecyclev1.GetRequest{}, &lifecyclev1.GetRequest{}))
 }
 
-// Every method that is registered has an entry and every entry is a method; every
-// role gets exactly what the entry says.
+// Every registered method has an access entry, and every entry names a method. Each role can call
+// exactly the methods that the entries allow.
 func TestWhoMayCallWhat(t *testing.T) {
 	a := authority(t)
 	s := server(t, keys(t, a, pki.Membership, "m1"), &cluster{join: func(ctx context.Context, _ *membershipv1.JoinRequest) (*membershipv1.JoinResponse, error) {
