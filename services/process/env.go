@@ -41,7 +41,7 @@ func (e *TaskError) Error() string { return fmt.Sprintf("%s: %s: %v", e.Service,
 // Unwrap returns the cause.
 func (e *TaskError) Unwrap() error { return e.Cause }
 
-// PanicError is what a panic of a task becomes.
+// PanicError is the error of a task that panicked.
 type PanicError struct {
 	Value any
 	Stack []byte
