@@ -87,7 +87,7 @@ func EncodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: der}), nil
 }
 
-// DecodeKey reads what EncodeKey returns.
+// DecodeKey decodes the output of EncodeKey.
 func DecodeKey(b []byte) (crypto.Signer, error) {
 	block, _ := pem.Decode(b)
 	if block == nil || block.Type != pemKey {

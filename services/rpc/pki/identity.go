@@ -98,7 +98,7 @@ func (i Identity) String() string {
 	return scheme + "://" + i.Cluster + "/" + string(i.Role) + "/" + i.Node
 }
 
-// ParseIdentity reads what String returns, and nothing else.
+// ParseIdentity decodes the output of String, and nothing else.
 func ParseIdentity(s string) (Identity, error) {
 	rest, ok := strings.CutPrefix(s, scheme+"://")
 	parts := strings.Split(rest, "/")

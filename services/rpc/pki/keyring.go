@@ -226,7 +226,7 @@ func PeerOf(s tls.ConnectionState) (Identity, bool) {
 // a token names.
 type WrongClusterError struct{ Want, Got Fingerprint }
 
-// Error says what to compare.
+// Error names both CAs, so that the user can compare them.
 func (e *WrongClusterError) Error() string {
 	return fmt.Sprintf("the server's authority is %v, the token's is %v: it is another cluster, or the token is out of date", e.Got, e.Want)
 }

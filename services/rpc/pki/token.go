@@ -97,7 +97,7 @@ func (t Token) Text() string {
 // much entropy for a brute-force search.
 func (t Token) Hash() [sha256.Size]byte { return sha256.Sum256([]byte(t.Text())) }
 
-// ParseToken reads what Text returns. Errors do not show the token.
+// ParseToken decodes the output of Text. Errors do not show the token.
 func ParseToken(s string) (Token, error) {
 	if len(s) > maxToken {
 		return Token{}, fmt.Errorf("join token: %d characters are too many", len(s))
