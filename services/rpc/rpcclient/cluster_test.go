@@ -464,7 +464,7 @@ func TestFindingTheLeader(t *testing.T) {
 	})
 }
 
-// router is a gateway that notes what it learns.
+// router is a fake gateway that records the shard leaders that are reported to it.
 type router struct {
 	Gateway
 	learned chan *wire.Leads

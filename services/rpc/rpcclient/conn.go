@@ -46,7 +46,7 @@ func AppendError(dst []byte, err error) []byte {
 	return wire.AppendError(dst, e, signal)
 }
 
-// DecodeError reads what AppendError wrote.
+// DecodeError decodes the output of AppendError.
 func DecodeError(b []byte) error {
 	e, signal, err := wire.DecodeError(b)
 	if err != nil {

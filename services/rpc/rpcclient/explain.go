@@ -43,9 +43,9 @@ func (s Severity) wire() membershipv1.Severity {
 // Finding is one thing that is wrong with a cluster, or will be.
 type Finding struct {
 	Severity Severity `json:"severity"`
-	// Subject is what it is about: "node storage-1", "shard 3", "cluster".
+	// Subject names the affected object, such as "node storage-1", "shard 3" or "cluster".
 	Subject string `json:"subject"`
-	// Problem says what is wrong, Advice what to do about it.
+	// Problem describes the problem, and Advice describes how to fix it.
 	Problem string `json:"problem"`
 	Advice  string `json:"advice"`
 }
@@ -59,7 +59,7 @@ func FindingsToWire(all []Finding) *membershipv1.ExplainResponse {
 	return r
 }
 
-// Explain returns what is wrong with the cluster, the worst first.
+// Explain returns the problems of the cluster, the most severe first.
 func (c *Control) Explain(ctx context.Context) ([]Finding, error) {
 	r, err := c.cluster.Explain(ctx, &membershipv1.ExplainRequest{})
 	if err != nil {

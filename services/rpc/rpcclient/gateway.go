@@ -35,10 +35,9 @@ type Gateway interface {
 	Keyspace(ctx context.Context, req *KeyspaceRequest) ([]byte, error)
 }
 
-// ErrEnough is what a Sink returns when the client wants no more rows: its
-// portal was closed, or the transaction of a suspended portal ends. It ends the
-// statement early but does not fail it: the transaction stays as it is, and
-// what the statement wrote stays written.
+// ErrEnough is returned by a Sink when the client wants no more rows, because its portal was closed or
+// the transaction of a suspended portal is ending. The statement ends early but does not fail. The
+// transaction continues, and keeps the writes of the statement.
 //
 // A Sink may wait for its client for as long as the transaction is open (a
 // suspended portal, a cursor); meanwhile the session executes other statements.

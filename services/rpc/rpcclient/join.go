@@ -293,9 +293,8 @@ func (r *refusal) err() error {
 	return r.cause
 }
 
-// KeepCertificate renews the certificate when two thirds of its time have passed,
-// or when the cluster has other authorities than before, until ctx ends. Join
-// comes first.
+// KeepCertificate runs until ctx ends. It renews the certificate when two thirds of its lifetime have
+// passed, or when the cluster's CAs have changed. Call Join first.
 func (j *Joiner) KeepCertificate(ctx context.Context) error {
 	key, err := j.Own.Key()
 	if err != nil {
@@ -333,7 +332,7 @@ func (j *Joiner) KeepCertificate(ctx context.Context) error {
 }
 
 const (
-	// defaultCheckIn is how often a process asks for the authorities.
+	// defaultCheckIn is how often a process fetches the cluster's CA certificates.
 	defaultCheckIn = time.Hour
 	// minRenewWait is the minimum time between two renewals, even with skewed clocks.
 	minRenewWait = time.Minute

@@ -77,7 +77,7 @@ func (m *members) Timestamps(ctx context.Context, n int, oldest uint64) (first u
 	return first, err
 }
 
-// Horizon asks the leader for the horizon.
+// Horizon requests the garbage collection horizon from the metadata leader.
 func (m *members) Horizon(ctx context.Context) (ts uint64, err error) {
 	err = m.search(ctx, memberTimeout, func(ctx context.Context, s Membership) error {
 		h, ok := s.(Horizon)

@@ -280,7 +280,7 @@ func fewRows(op plan.Op) bool {
 	return a.Few && a.Class == plan.Reads
 }
 
-// partSink sends what a statement yields as parts.
+// partSink sends the output of a statement as parts of a response stream.
 type partSink struct{ tail *tail }
 
 var _ Reader = partSink{}

@@ -25,7 +25,8 @@ type Steward interface {
 	Confirm(ctx context.Context, version uint64) ([]string, error)
 	// CheckAll runs the recovery check in all processes.
 	CheckAll(ctx context.Context) ([]Repair, error)
-	// Quarantine returns what the recovery check has taken out of the catalog, the oldest first.
+	// Quarantine returns the records that the recovery check has removed from the catalog, the oldest
+	// first.
 	Quarantine(ctx context.Context) ([]*Quarantined, error)
 	// AuditLog returns the newest entries, newest first. Entries that only record an ending do not
 	// count towards limit, and a limit of 0 returns all entries. If the newest entry is missing, a
