@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// BenchmarkCall is a call of 200 bytes and its answer between two endpoints of one
-// process; figures are those of both. test/bench compares with other transports.
+// BenchmarkCall measures a call of 200 bytes and its response between two endpoints of one process.
+// The results include the cost of both endpoints. test/bench compares with other transports.
 func BenchmarkCall(b *testing.B) {
 	for _, c := range []struct {
 		name    string

@@ -19,7 +19,7 @@ import (
 	"nodedb.internal/services/testkit/pkitest"
 )
 
-// credentials returns those of a storage process that an authority has signed.
+// credentials returns the credentials of a storage process, signed by ca.
 func credentials(t testing.TB, ca *pki.Authority, node string) Credentials {
 	t.Helper()
 	keys := pkitest.Keys(t, ca, node)

@@ -151,8 +151,8 @@ func TestStreamsAreLimited(t *testing.T) {
 	}
 }
 
-// released is the protocol of the version before this one. Its members cannot read what this
-// one writes into the log that they share, and could not be started again.
+// released is the protocol name of an older release. Its processes cannot read the Raft log entries
+// that this version writes, and could not restart after receiving them.
 const released = "nodedb/4"
 
 // A call to a node of another version fails with a clear error, which is logged once.

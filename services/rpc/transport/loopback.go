@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Mode says what a Loopback does with messages.
+// Mode selects how a Loopback passes messages.
 type Mode uint8
 
 const (
