@@ -22,7 +22,7 @@ type call struct {
 	orphaned bool
 	waits    bool            // the request has released its capacity
 	ctx      context.Context // the caller's
-	via      *writer         // the stream that partial comes over
+	via      *writer         // the stream on which partial arrives
 	partial  []byte
 	dropping bool    // the rest of the current message is discarded
 	left     [4]byte // scratch space for the encoded deadline
@@ -233,7 +233,7 @@ func (s *Session) cancel(w *writer, c *call, m wire.Method, flags uint8, why err
 	}
 }
 
-// credit asks for the next part, or says why there should be none.
+// credit requests the next part of a response. If refused is not nil, it sends that error instead.
 func (s *Session) credit(w *writer, c *call, m wire.Method, refused error) {
 	if refused != nil {
 		s.cancel(w, c, m, wire.FlagMore, refused)

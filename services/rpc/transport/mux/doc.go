@@ -1,8 +1,8 @@
 // Package mux carries many calls at once over the byte streams of one connection.
 //
-// A Session is one end: it sends requests (Call) and answers those of the other
-// end with its Handler. It opens no connections and knows no peers: package
-// transport does, over QUIC.
+// A Session is one end of a connection. It sends requests with Call, and handles the requests of the
+// other end with its Handler. Package transport opens the connections, over QUIC, and keeps track of
+// the peers.
 //
 // # Frames
 //

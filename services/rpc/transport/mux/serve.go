@@ -203,7 +203,7 @@ func (s *Session) takeJob() *job {
 	return j
 }
 
-// finish gives back what admit took.
+// finish releases the resources that admit reserved.
 func (s *Session) finish(j *job) {
 	if j.ordinary {
 		s.cfg.Gate.leave()
@@ -361,7 +361,7 @@ func (s *Session) handleControl(f *frames, h wire.Header, w *writer) error {
 	return nil
 }
 
-// forget drops a request that has come in part.
+// forget drops a partially received request.
 func (s *Session) forget(r *request) {
 	s.servedMu.Lock()
 	defer s.servedMu.Unlock()

@@ -18,12 +18,12 @@ type Stream interface {
 	TryWrite(p []byte) (bool, error)
 }
 
-// Streams are those of one connection.
+// Streams are the streams of one connection.
 type Streams struct {
 	Small, Bulk, Snapshot Stream
 }
 
-// Stats counts what sessions did; sessions may share one.
+// Stats holds traffic counters. Several sessions may share one Stats.
 type Stats struct {
 	FramesIn, FramesOut atomic.Uint64
 	BytesIn, BytesOut   atomic.Uint64

@@ -216,8 +216,8 @@ func (w *writer) wrote(n int) {
 	w.stats.Writes.Add(1)
 }
 
-// run writes what callers leave, until the session ends. It returns the error of a
-// write that failed.
+// run writes the data that callers have queued, until the session ends. It returns the error of a
+// failed write.
 func (w *writer) run() error {
 	for {
 		select {
@@ -278,10 +278,10 @@ func (w *writer) fail(err error) {
 	w.pending = nil
 }
 
-// epoch is what times are counted from.
+// epoch is the origin for times that are stored as durations.
 var epoch = time.Now()
 
-// stalled returns for how long the write under way has made no progress.
+// stalled returns how long the current write has made no progress.
 func (w *writer) stalled() time.Duration {
 	if t := w.began.Load(); t != 0 {
 		return time.Since(epoch) - time.Duration(t)
