@@ -22,7 +22,7 @@ type Activities []Activity
 // Append appends the list's encoding.
 func (a Activities) Append(dst []byte) []byte { return appendFlat(dst, a) }
 
-// DecodeActivities reads what Append wrote.
+// DecodeActivities decodes the output of Append.
 func DecodeActivities(b []byte) (Activities, error) { return decodeFlat[Activity](b) }
 
 // Interruption cancels a session's statement or terminates the session. The struct is encoded
@@ -37,7 +37,7 @@ type Interruption struct {
 // Append appends the request's encoding.
 func (i *Interruption) Append(dst []byte) []byte { return marshal(dst, i) }
 
-// DecodeInterruption reads what Append wrote.
+// DecodeInterruption decodes the output of Append.
 func DecodeInterruption(b []byte) (*Interruption, error) {
 	i := new(Interruption)
 	return i, unmarshal(b, i)
@@ -61,7 +61,7 @@ type Tallies []Tally
 // Append appends the list's encoding.
 func (t Tallies) Append(dst []byte) []byte { return appendFlat(dst, t) }
 
-// DecodeTallies reads what Append wrote.
+// DecodeTallies decodes the output of Append.
 func DecodeTallies(b []byte) (Tallies, error) { return decodeFlat[Tally](b) }
 
 // TallyFilter selects statement statistics. A zero field matches everything. The struct is encoded
@@ -74,7 +74,7 @@ type TallyFilter struct {
 // Append appends the filter's encoding.
 func (f *TallyFilter) Append(dst []byte) []byte { return marshal(dst, f) }
 
-// DecodeTallyFilter reads what Append wrote.
+// DecodeTallyFilter decodes the output of Append.
 func DecodeTallyFilter(b []byte) (*TallyFilter, error) {
 	f := new(TallyFilter)
 	return f, unmarshal(b, f)

@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// MaxTail is how many parts may come with an answer.
+// MaxTail is the maximum number of parts that are sent together with a final response.
 const MaxTail = 4
 
 // AppendAnswer appends a final response together with the last parts of its stream, which saves a
@@ -17,7 +17,7 @@ func AppendAnswer(dst []byte, parts [][]byte, answer []byte) []byte {
 	return append(dst, answer...)
 }
 
-// DecodeAnswer reads what AppendAnswer wrote. The results alias b.
+// DecodeAnswer decodes the output of AppendAnswer. The results alias b.
 func DecodeAnswer(b []byte) (parts [][]byte, answer []byte, err error) {
 	number := func(most int) int {
 		u, n := binary.Uvarint(b)

@@ -58,7 +58,7 @@ func marshal(dst []byte, form any) []byte {
 	return dst
 }
 
-// unmarshal reads what marshal wrote into form, which is zero.
+// unmarshal decodes the output of marshal into form, which must point to a zero value.
 func unmarshal(b []byte, form any) error {
 	if len(b) == 0 {
 		return malformed("empty body")

@@ -44,7 +44,7 @@ func AppendError(dst []byte, e *dberr.Error, s Signal) []byte {
 	})
 }
 
-// DecodeError reads what AppendError wrote. The last result is non-nil if b is malformed.
+// DecodeError decodes the output of AppendError. The last result is non-nil if b is malformed.
 func DecodeError(b []byte) (*dberr.Error, Signal, error) {
 	var w errorForm
 	if err := unmarshal(b, &w); err != nil {

@@ -60,7 +60,7 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 	return marshal(dst, &f)
 }
 
-// DecodeExecuteRequest reads what Append wrote.
+// DecodeExecuteRequest decodes the output of Append.
 func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 	var w executeRequestForm
 	if err := unmarshal(b, &w); err != nil {
@@ -134,7 +134,7 @@ func (r *ExecuteReply) Append(dst []byte) []byte {
 	})
 }
 
-// DecodeExecuteReply reads what Append wrote.
+// DecodeExecuteReply decodes the output of Append.
 func DecodeExecuteReply(b []byte) (*ExecuteReply, error) {
 	var w executeReplyForm
 	if err := unmarshal(b, &w); err != nil {

@@ -62,7 +62,7 @@ const (
 	ImplicitBlock       // of several statements before Sync, or of a script
 )
 
-// GatewayRequest asks for one statement.
+// GatewayRequest is a request to execute one statement.
 type GatewayRequest struct {
 	Session *Session
 	SQL     string
@@ -70,8 +70,8 @@ type GatewayRequest struct {
 	Operation *Operation
 	// ParamTypes are the OIDs that the client gave at Parse, 0 is undecided.
 	ParamTypes []uint32
-	// Params have the types that Describe answered. Names for parameters of the
-	// reg* types (regclass, ...) come as Text: only gateways know them.
+	// Params have the types that Describe returned. A name for a parameter of a reg* type, such as
+	// regclass, is sent as Text, because only gateways can resolve it.
 	Params []value.Value
 	// Arguments is a JSON array that replaces Params. The gateway converts its elements to the
 	// statement's parameter types, which saves a Describe call.
@@ -110,7 +110,7 @@ type GatewayRequest struct {
 // superusers may give a schema that name.
 const OwnSchema = "nodedb_http"
 
-// DescribeRequest asks what a statement takes and yields.
+// DescribeRequest requests the parameter types and result columns of a statement.
 type DescribeRequest struct {
 	Session    *Session
 	SQL        string
@@ -119,7 +119,7 @@ type DescribeRequest struct {
 	Catalog    uint64 // as in GatewayRequest
 }
 
-// Description is what a statement takes and yields.
+// Description holds the parameter types and result columns of a statement.
 type Description struct {
 	Params  []value.Type
 	Columns []Column // nil: no rows
@@ -148,8 +148,8 @@ type PreparedStatement struct {
 	FromSQL    bool // by PREPARE
 }
 
-// Kept is what the frontend keeps for a session, as pg_prepared_statements and
-// pg_cursors show it.
+// Kept lists the prepared statements and cursors of a session, which its frontend stores, for
+// pg_prepared_statements and pg_cursors.
 type Kept struct {
 	Statements []KeptStatement
 	Cursors    []KeptCursor
@@ -182,9 +182,9 @@ const (
 	Failed TxnStatus = 'E'
 )
 
-// Result ends a statement. A failed statement yields a Result with Err set, so
-// that the transaction status is known; the error of Execute itself is for what
-// never reached the gateway.
+// Result is the final response to a statement. A failed statement also has a Result, with Err set, so
+// that the frontend learns the transaction status. Execute itself returns an error only for a request
+// that did not reach the gateway.
 type Result struct {
 	// Tag is the command tag, such as "INSERT 0 1". Empty is set if the text held no statement.
 	Tag   string
@@ -231,7 +231,7 @@ type Result struct {
 // StatementSpan is one statement of several, in bytes of the text.
 type StatementSpan struct{ Start, End int }
 
-// CopyIn says what COPY FROM STDIN expects.
+// CopyIn describes the data that a COPY FROM STDIN expects.
 type CopyIn struct {
 	Columns int
 	Binary  bool
@@ -255,7 +255,7 @@ type Notice struct {
 	Position int
 }
 
-// SessionAction is a change of what the frontend keeps.
+// SessionAction is a change to the session state that the frontend stores.
 type SessionAction struct {
 	Prepare       *PreparedStatement // PREPARE; a duplicate name is an error
 	Deallocate    string             // DEALLOCATE name

@@ -55,7 +55,7 @@ func (r *GatewayRequest) Append(dst []byte) []byte {
 	})
 }
 
-// DecodeGatewayRequest reads what Append wrote.
+// DecodeGatewayRequest decodes the output of Append.
 func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 	w, f, err := decodeGateway(b)
 	if err != nil {
@@ -79,7 +79,7 @@ func (r *DescribeRequest) Append(dst []byte) []byte {
 	})
 }
 
-// DecodeDescribeRequest reads what Append wrote.
+// DecodeDescribeRequest decodes the output of Append.
 func DecodeDescribeRequest(b []byte) (*DescribeRequest, error) {
 	w, f, err := decodeGateway(b)
 	if err != nil {
@@ -97,7 +97,7 @@ func (r *CopyDataRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{Session: packSession(r.Session), Data: r.Data, Implicit: r.Done, SQL: r.Fail})
 }
 
-// DecodeCopyDataRequest reads what Append wrote.
+// DecodeCopyDataRequest decodes the output of Append.
 func DecodeCopyDataRequest(b []byte) (*CopyDataRequest, error) {
 	w, f, err := decodeGateway(b)
 	if err != nil {
@@ -118,7 +118,7 @@ func (r *EndRequest) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{Session: packSession(r.Session), Implicit: r.Commit})
 }
 
-// DecodeEndRequest reads what Append wrote.
+// DecodeEndRequest decodes the output of Append.
 func DecodeEndRequest(b []byte) (*EndRequest, error) {
 	w, f, err := decodeGateway(b)
 	if err != nil {
@@ -128,13 +128,13 @@ func DecodeEndRequest(b []byte) (*EndRequest, error) {
 	return r, f.needs(r.Session)
 }
 
-// Append appends the form of a request that names a session only: to close it,
-// or to cancel what it runs.
+// Append encodes a request that consists only of a session ID. Such a request closes the session or
+// cancels its statement.
 func (id SessionID) Append(dst []byte) []byte {
 	return marshal(dst, &gatewayForm{SessionID: id[:]})
 }
 
-// DecodeSessionID reads what Append wrote.
+// DecodeSessionID decodes the output of Append.
 func DecodeSessionID(b []byte) (SessionID, error) {
 	w, f, err := decodeGateway(b)
 	if err != nil {
@@ -157,7 +157,7 @@ func (m SessionIDs) Append(dst []byte) []byte {
 	return marshal(dst, &sessionIDsForm{pack(m, func(dst []byte, id SessionID) []byte { return appendBytes(dst, id[:]) })})
 }
 
-// DecodeSessionIDs reads what Append wrote.
+// DecodeSessionIDs decodes the output of Append.
 func DecodeSessionIDs(b []byte) (SessionIDs, error) {
 	var w sessionIDsForm
 	if err := unmarshal(b, &w); err != nil {

@@ -11,7 +11,7 @@ type greetingForm struct{ Epoch uint64 }
 // Append appends the message's encoding.
 func (g *Greeting) Append(dst []byte) []byte { return marshal(dst, &greetingForm{g.Epoch}) }
 
-// DecodeGreeting reads what Append wrote.
+// DecodeGreeting decodes the output of Append.
 func DecodeGreeting(b []byte) (*Greeting, error) {
 	var w greetingForm
 	if err := unmarshal(b, &w); err != nil {

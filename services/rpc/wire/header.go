@@ -18,16 +18,16 @@ const (
 	// MaxStatement is the longest body of a request to a gateway: the text of a
 	// statement and its parameters.
 	MaxStatement = 32 << 20
-	// MaxPart is the longest body of a part of a stream: one batch of rows, one
-	// snapshot of the catalog. Senders split batches long before; only a single
-	// row comes near it.
+	// MaxPart is the maximum size of one part of a stream, such as a batch of rows or a catalog
+	// snapshot. Senders split batches at a much smaller size, so only a single huge row comes close to
+	// it.
 	MaxPart = 64 << 20
 	// MaxChunk is the longest body of one frame on a network. Longer bodies are sent in chunks, so
 	// that frames of other requests can be interleaved.
 	MaxChunk = 16 << 10
 )
 
-// FrameType says what a frame is.
+// FrameType is the type of a frame.
 type FrameType uint8
 
 // The frame types. Never renumber.
@@ -58,7 +58,7 @@ const (
 	FlagDrain uint8 = 8
 )
 
-// Method names what a request asks for. Never renumber.
+// Method identifies the operation that a request calls. Never renumber the methods.
 type Method uint16
 
 // The methods.

@@ -34,7 +34,7 @@ func (k Idempotency) Statement() Idempotency {
 	return Idempotency{k.Session, k.First() + 1<<(tryBits+evaluationBits)}
 }
 
-// Try returns the key with which to ask again for the same statement.
+// Try returns the key for a retry of the same statement.
 func (k Idempotency) Try() Idempotency {
 	return Idempotency{k.Session, (k.Sequence>>evaluationBits + 1) << evaluationBits}
 }

@@ -39,7 +39,7 @@ func (r *KeyspaceRequest) Append(dst []byte) []byte {
 	})
 }
 
-// DecodeKeyspaceRequest reads what Append wrote.
+// DecodeKeyspaceRequest decodes the output of Append.
 func DecodeKeyspaceRequest(b []byte) (*KeyspaceRequest, error) {
 	var w keyspaceRequestForm
 	if err := unmarshal(b, &w); err != nil {

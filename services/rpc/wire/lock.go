@@ -51,7 +51,7 @@ func PackClaims(claims []lock.Claim) []byte {
 	})
 }
 
-// UnpackClaims reads what PackClaims wrote.
+// UnpackClaims decodes the output of PackClaims.
 func UnpackClaims(p []byte) ([]lock.Claim, error) {
 	return unpack(p, 10, func(r *reader) lock.Claim {
 		return lock.Claim{

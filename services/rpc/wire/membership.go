@@ -24,7 +24,7 @@ type changeRequestForm struct {
 	JSON   []byte
 }
 
-// DecodeChange reads what AppendChange wrote; a newer format is refused.
+// DecodeChange decodes the output of AppendChange; a newer format is refused.
 func DecodeChange(b []byte) (*catalog.Change, error) {
 	var w changeRequestForm
 	if err := unmarshal(b, &w); err != nil {
@@ -59,7 +59,7 @@ func (r *TimestampsRequest) Append(dst []byte) []byte {
 	return marshal(dst, &numbersForm{N: int64(r.N), U: r.Oldest})
 }
 
-// DecodeTimestampsRequest reads what Append wrote.
+// DecodeTimestampsRequest decodes the output of Append.
 func DecodeTimestampsRequest(b []byte) (*TimestampsRequest, error) {
 	var w numbersForm
 	if err := unmarshal(b, &w); err != nil {
@@ -75,7 +75,7 @@ func DecodeTimestampsRequest(b []byte) (*TimestampsRequest, error) {
 // a version of the catalog.
 func AppendNumber(dst []byte, u uint64) []byte { return marshal(dst, &numbersForm{U: u}) }
 
-// DecodeNumber reads what AppendNumber wrote.
+// DecodeNumber decodes the output of AppendNumber.
 func DecodeNumber(b []byte) (uint64, error) {
 	var w numbersForm
 	err := unmarshal(b, &w)

@@ -37,7 +37,7 @@ type Operation struct {
 // MaxIngestBytes limits Points.Bytes in one operation, so that each shard's part fits one message.
 const MaxIngestBytes = MaxMessage / 2
 
-// Verb says what an Operation does.
+// Verb is the kind of an Operation.
 type Verb uint8
 
 // The verbs. They are sent by number.

@@ -65,7 +65,7 @@ func (l *Letter) Size() int {
 	return size
 }
 
-// LetterKind is what a letter says. Never renumber.
+// LetterKind is the type of a message between notifiers. Never renumber the kinds.
 type LetterKind uint8
 
 // The kinds of letters.
@@ -92,7 +92,7 @@ func (p *Post) Append(dst []byte) []byte {
 	})})
 }
 
-// DecodePost reads what Append wrote.
+// DecodePost decodes the output of Append.
 func DecodePost(b []byte) (*Post, error) {
 	var w postForm
 	if err := unmarshal(b, &w); err != nil {

@@ -9,7 +9,7 @@ const (
 	// MaxRaftTransfer is the maximum size of a body that is sent in chunks. It has room for one Raft
 	// log entry and the message that contains it.
 	MaxRaftTransfer = 32 << 20
-	// MaxRaftGroups is how many groups one message may speak of.
+	// MaxRaftGroups is the maximum number of groups in one message.
 	MaxRaftGroups = 4096
 )
 
@@ -66,7 +66,7 @@ func readEntry(r *reader) RaftEntry {
 	return RaftEntry{Index: r.Uvarint(), Term: r.Uvarint(), Type: r.Byte(), AppendedAt: r.Varint(), Data: r.optional(), Extensions: r.optional()}
 }
 
-// DecodeRaftAppend reads what Append wrote. The entries share memory with each
+// DecodeRaftAppend decodes the output of Append. The entries share memory with each
 // other, and none with b.
 func DecodeRaftAppend(b []byte) (*RaftAppend, error) {
 	var w raftAppendForm
@@ -121,7 +121,7 @@ func (m *RaftAppended) Append(dst []byte) []byte {
 	return marshal(dst, &raftAppendedForm{m.Term, m.LastIndex, m.flags()})
 }
 
-// DecodeRaftAppended reads what Append wrote.
+// DecodeRaftAppended decodes the output of Append.
 func DecodeRaftAppended(b []byte) (*RaftAppended, error) {
 	var w raftAppendedForm
 	if err := unmarshal(b, &w); err != nil {
@@ -131,9 +131,8 @@ func DecodeRaftAppended(b []byte) (*RaftAppended, error) {
 	return &m, nil
 }
 
-// RaftChunk is a piece of a RaftAppend that is too long for one message. The
-// pieces come in order; the last one's answer is a RaftAppended, the others' is
-// empty.
+// RaftChunk is a piece of a RaftAppend that is too long for one message. The pieces are sent in order.
+// The response to the last piece is a RaftAppended, and the other responses are empty.
 type RaftChunk struct {
 	Transfer     uint64 // the sender's number for it
 	Size, Offset uint64
@@ -150,7 +149,7 @@ func (m *RaftChunk) Append(dst []byte) []byte {
 	return marshal(dst, &raftChunkForm{m.Transfer, m.Size, m.Offset, m.Data})
 }
 
-// DecodeRaftChunk reads what Append wrote.
+// DecodeRaftChunk decodes the output of Append.
 func DecodeRaftChunk(b []byte) (*RaftChunk, error) {
 	var w raftChunkForm
 	if err := unmarshal(b, &w); err != nil {
@@ -179,7 +178,7 @@ func (m *RaftVote) Append(dst []byte) []byte {
 	return marshal(dst, &raftVoteForm{m.Group, m.Term, m.LastIndex, m.LastTerm, m.Handover})
 }
 
-// DecodeRaftVote reads what Append wrote.
+// DecodeRaftVote decodes the output of Append.
 func DecodeRaftVote(b []byte) (*RaftVote, error) {
 	var w raftVoteForm
 	if err := unmarshal(b, &w); err != nil {
@@ -203,7 +202,7 @@ type raftVotedForm struct {
 // Append appends the message's encoding.
 func (m *RaftVoted) Append(dst []byte) []byte { return marshal(dst, &raftVotedForm{m.Term, m.Granted}) }
 
-// DecodeRaftVoted reads what Append wrote.
+// DecodeRaftVoted decodes the output of Append.
 func DecodeRaftVoted(b []byte) (*RaftVoted, error) {
 	var w raftVotedForm
 	if err := unmarshal(b, &w); err != nil {
@@ -241,7 +240,7 @@ func (m *RaftBeats) Append(dst []byte) []byte {
 	})})
 }
 
-// DecodeRaftBeats reads what Append wrote.
+// DecodeRaftBeats decodes the output of Append.
 func DecodeRaftBeats(b []byte) (*RaftBeats, error) {
 	var w raftBeatsForm
 	if err := unmarshal(b, &w); err != nil {
@@ -267,7 +266,7 @@ func AppendRaftAnswers(dst []byte, as []RaftAppended) []byte {
 	})})
 }
 
-// DecodeRaftAnswers reads what AppendRaftAnswers wrote.
+// DecodeRaftAnswers decodes the output of AppendRaftAnswers.
 func DecodeRaftAnswers(b []byte) ([]RaftAppended, error) {
 	var w listOfForm
 	if err := unmarshal(b, &w); err != nil {
@@ -291,7 +290,7 @@ func AppendRaftStands(dst []byte, ss []RaftStand) []byte {
 	})})
 }
 
-// DecodeRaftStands reads what AppendRaftStands wrote.
+// DecodeRaftStands decodes the output of AppendRaftStands.
 func DecodeRaftStands(b []byte) ([]RaftStand, error) {
 	var w listOfForm
 	if err := unmarshal(b, &w); err != nil {
@@ -310,7 +309,7 @@ func AppendRaftNumbers(dst []byte, us []uint64) []byte {
 	return marshal(dst, &listOfForm{pack(us, binary.AppendUvarint)})
 }
 
-// DecodeRaftNumbers reads what AppendRaftNumbers wrote.
+// DecodeRaftNumbers decodes the output of AppendRaftNumbers.
 func DecodeRaftNumbers(b []byte) ([]uint64, error) {
 	var w listOfForm
 	if err := unmarshal(b, &w); err != nil {
@@ -350,7 +349,7 @@ func (m *RaftInstall) Append(dst []byte) []byte {
 	return marshal(dst, &f)
 }
 
-// DecodeRaftInstall reads what Append wrote.
+// DecodeRaftInstall decodes the output of Append.
 func DecodeRaftInstall(b []byte) (*RaftInstall, error) {
 	var w raftInstallForm
 	if err := unmarshal(b, &w); err != nil {
@@ -379,7 +378,7 @@ func (m *RaftPiece) Append(dst []byte) []byte {
 	return marshal(slices.Grow(dst, len(m.Data)+32), &raftPieceForm{m.Offset, m.Data})
 }
 
-// DecodeRaftPiece reads what Append wrote.
+// DecodeRaftPiece decodes the output of Append.
 func DecodeRaftPiece(b []byte) (*RaftPiece, error) {
 	var w raftPieceForm
 	if err := unmarshal(b, &w); err != nil {
@@ -399,7 +398,7 @@ func (m *RaftFetched) Append(dst []byte) []byte {
 	return marshal(dst, &raftFetchedForm{m.Size, m.CRC})
 }
 
-// DecodeRaftFetched reads what Append wrote.
+// DecodeRaftFetched decodes the output of Append.
 func DecodeRaftFetched(b []byte) (*RaftFetched, error) {
 	var w raftFetchedForm
 	if err := unmarshal(b, &w); err != nil {
@@ -424,7 +423,7 @@ func (m *RaftOrphans) Append(dst []byte) []byte {
 	})})
 }
 
-// DecodeRaftOrphans reads what Append wrote.
+// DecodeRaftOrphans decodes the output of Append.
 func DecodeRaftOrphans(b []byte) (*RaftOrphans, error) {
 	var w listOfForm
 	if err := unmarshal(b, &w); err != nil {

@@ -24,7 +24,7 @@ func (d *Description) Append(dst []byte) []byte {
 	})
 }
 
-// DecodeDescription reads what Append wrote.
+// DecodeDescription decodes the output of Append.
 func DecodeDescription(b []byte) (*Description, error) {
 	var w descriptionForm
 	if err := unmarshal(b, &w); err != nil {
@@ -100,7 +100,7 @@ func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte
 	return marshal(dst, &f)
 }
 
-// DecodeResult reads what Append wrote.
+// DecodeResult decodes the output of Append.
 func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 	var w resultForm
 	if err := unmarshal(b, &w); err != nil {
@@ -201,8 +201,8 @@ func decodeAction(b []byte) (SessionAction, error) {
 	return a, f.err
 }
 
-// PartKind says what a part of a gateway's answer is: which method of the sink
-// it is for. Never renumber.
+// PartKind is the type of a part of a gateway's response. It selects the method of the sink that
+// receives the part. Never renumber the kinds.
 type PartKind uint8
 
 // The parts.
@@ -238,7 +238,7 @@ func (p *Part) Append(dst []byte) []byte {
 	}
 }
 
-// DecodePart reads what Append wrote; Data aliases b.
+// DecodePart decodes the output of Append; Data aliases b.
 func DecodePart(b []byte) (*Part, error) {
 	r := &reader{bytereader.New(b)}
 	p := &Part{Kind: PartKind(r.Byte())}

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// MaxShardReplicas is how many replicas a message may speak of.
+	// MaxShardReplicas is the maximum number of replicas in one message.
 	MaxShardReplicas = 64
-	// MaxWaits is how many waits for row locks one message tells of.
+	// MaxWaits is the maximum number of row lock waits in one message.
 	MaxWaits = 4096
 	// MaxWaitTargets is the maximum number of transactions that one wait may list.
 	MaxWaitTargets = 1024
 )
 
-// ShardAction is what a ShardRequest asks for. Never renumber.
+// ShardAction is the operation of a ShardRequest. Never renumber the actions.
 type ShardAction uint8
 
 // The actions. All but ShardLook need the shard's leader.
@@ -52,7 +52,7 @@ func (r *ShardRequest) Append(dst []byte) []byte {
 	})
 }
 
-// DecodeShardRequest reads what Append wrote.
+// DecodeShardRequest decodes the output of Append.
 func DecodeShardRequest(b []byte) (*ShardRequest, error) {
 	var w shardRequestForm
 	if err := unmarshal(b, &w); err != nil {
@@ -120,7 +120,7 @@ func boolByte(b bool) byte {
 	return 0
 }
 
-// DecodeShardStatus reads what Append wrote.
+// DecodeShardStatus decodes the output of Append.
 func DecodeShardStatus(b []byte) (*ShardStatus, error) {
 	var w shardStatusForm
 	if err := unmarshal(b, &w); err != nil {
@@ -147,7 +147,7 @@ type LockWait struct {
 	Txn    plan.TxnID
 	Born   int64
 	On     []LockTarget
-	// Session is that of the transaction; 0: none.
+	// Session identifies the transaction's session, or is 0 if it has none.
 	Session uint64
 }
 
@@ -182,7 +182,7 @@ func (m *LockWaits) Append(dst []byte) []byte {
 	}), pack(m.Waits, func(dst []byte, w LockWait) []byte { return binary.AppendUvarint(dst, w.Session) })})
 }
 
-// DecodeLockWaits reads what Append wrote.
+// DecodeLockWaits decodes the output of Append.
 func DecodeLockWaits(b []byte) (*LockWaits, error) {
 	var w lockWaitsForm
 	if err := unmarshal(b, &w); err != nil {
@@ -224,7 +224,7 @@ func (m LockVictims) Append(dst []byte) []byte {
 	return marshal(dst, &lockVictimsForm{pack(m, binary.AppendUvarint)})
 }
 
-// DecodeLockVictims reads what Append wrote.
+// DecodeLockVictims decodes the output of Append.
 func DecodeLockVictims(b []byte) (LockVictims, error) {
 	var w lockVictimsForm
 	if err := unmarshal(b, &w); err != nil {
@@ -257,7 +257,7 @@ func (m *Leads) Append(dst []byte) []byte {
 	})})
 }
 
-// DecodeLeads reads what Append wrote.
+// DecodeLeads decodes the output of Append.
 func DecodeLeads(b []byte) (*Leads, error) {
 	var w leadsForm
 	if err := unmarshal(b, &w); err != nil {

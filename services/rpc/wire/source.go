@@ -22,8 +22,8 @@ type sourceForm struct {
 	Aggregate []byte
 	Lock      uint8
 	LockWait  uint8
-	// Projected tells an empty Project, which yields no column, from a nil one,
-	// which yields all.
+	// Projected distinguishes an empty Project, which yields no columns, from a nil Project, which
+	// yields all.
 	Projected bool
 	Sorted    uint16
 }

@@ -7,7 +7,7 @@ import (
 
 // Limits of SWIM messages.
 const (
-	// MaxSwimUpdates is how many members one message may speak of.
+	// MaxSwimUpdates is the maximum number of member updates in one message.
 	MaxSwimUpdates = 1 << 14
 	// MaxSwimName is the longest name of a member, in bytes; MaxSwimAddr the longest
 	// address.
@@ -18,7 +18,7 @@ const (
 	MaxIncarnation = 1<<62 - 1
 )
 
-// SwimKind says what a SWIM message is.
+// SwimKind is the type of a SWIM message.
 type SwimKind uint8
 
 // The kinds. Never renumber.
@@ -145,7 +145,7 @@ func uvarintSize(u uint64) int {
 	return n
 }
 
-// DecodeSwimMessage reads what Append wrote.
+// DecodeSwimMessage decodes the output of Append.
 func DecodeSwimMessage(b []byte) (*SwimMessage, error) {
 	var w swimForm
 	if err := unmarshal(b, &w); err != nil {
