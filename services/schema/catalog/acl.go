@@ -50,7 +50,7 @@ func (p Privileges) Names() (names []string) {
 	return names
 }
 
-// ObjectKind says what an Object is.
+// ObjectKind is the type of an Object.
 type ObjectKind string
 
 // The kinds of objects. Views and collections of all engines are tables here.

@@ -20,8 +20,8 @@ func Edit(base *Snapshot) *Builder {
 	return b
 }
 
-// Build returns the catalog of these collections at version 1 over one shard
-// with replica "n1": enough for tests of what reads a catalog.
+// Build returns a catalog for tests. It has version 1, the given collections, and one shard with the
+// replica "n1".
 func Build(collections ...*Collection) *Snapshot {
 	b := Edit(nil).SetShards(EvenShards(1, "n1"))
 	for _, c := range collections {
@@ -40,7 +40,7 @@ func (b *Builder) Put(r Record) *Builder {
 	return b
 }
 
-// set changes one record, and returns what was there.
+// set changes one record, and returns its previous value.
 func (b *Builder) set(r Record) (old any) {
 	t := b.tables[r.Kind]
 	if t == nil {

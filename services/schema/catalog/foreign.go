@@ -161,7 +161,7 @@ func (r Reference) ChildKey(key []value.Value) ([]value.Value, bool) {
 	return r.Child.AsKey(r.Key.Columns, key)
 }
 
-// DecodeKey reads what AppendKey made of the values of some columns.
+// DecodeKey decodes a key that AppendKey has encoded from the values of the given columns.
 func (c *Collection) DecodeKey(columns []uint32, key []byte) (vals []value.Value, err error) {
 	vals = make([]value.Value, len(columns))
 	for i, id := range columns {

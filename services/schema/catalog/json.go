@@ -32,8 +32,8 @@ type document struct {
 // bytes.
 func (s *Snapshot) Append(dst []byte) ([]byte, error) { return new(Sender).Append(dst, s) }
 
-// Decode reads what Append wrote. A document of a newer format is refused; one
-// that contradicts itself is DataCorrupted.
+// Decode decodes the output of Append. It rejects a document of a newer format, and fails with
+// DataCorrupted if the document is inconsistent.
 func Decode(b []byte) (*Snapshot, error) { return new(Receiver).Decode(b) }
 
 // Sender encodes snapshots for one Receiver, which must get all documents in order. The first

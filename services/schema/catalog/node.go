@@ -32,8 +32,8 @@ const (
 type Node struct {
 	Name string `json:"name"`
 	Role Role   `json:"role,omitempty"`
-	// Control is the address of its gRPC control interface, Transport that of its
-	// QUIC transport: host:port. Empty where it has none.
+	// Control is the host:port of the process's gRPC control interface, and Transport is the host:port
+	// of its QUIC transport. Each is empty if the process does not have that interface.
 	Control   string `json:"control,omitempty"`
 	Transport string `json:"transport,omitempty"`
 	// Epoch counts the starts of the process. A lower epoch belongs to an earlier run.

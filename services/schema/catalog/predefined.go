@@ -2,7 +2,8 @@ package catalog
 
 import "slices"
 
-// The predefined roles, which have no records. All but the last are PostgreSQL's, with its OIDs.
+// These are the predefined roles, which have no catalog records. All except the last also exist in
+// PostgreSQL, with the same OIDs.
 const (
 	Monitor         ID = 3373
 	ReadAllSettings ID = 3374
@@ -46,7 +47,7 @@ func (u *User) Predefined() bool {
 	return slices.ContainsFunc(predefined, func(p *User) bool { return p.ID == u.ID })
 }
 
-// User returns a role by name, a predefined one too; nil if there is none.
+// User returns the role with the given name, which may be a predefined role, or nil if there is none.
 func (s *Snapshot) User(name string) *User {
 	if u := Users.Get(s, name); u != nil {
 		return u

@@ -28,7 +28,7 @@ func newVisibilityCache(s *Snapshot) *sync.Map {
 	return new(sync.Map)
 }
 
-// Committed returns the catalog without what drafts have changed.
+// Committed returns the catalog without the changes of uncommitted DDL.
 func (s *Snapshot) Committed() *Snapshot { return s.SeenBy(DraftID{}) }
 
 // SeenBy returns the catalog as a transaction sees it: with its own changes, and without the

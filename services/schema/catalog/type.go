@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Form says what kind of type a user has defined.
+// Form is the kind of a user-defined type.
 type Form string
 
 const (
@@ -51,7 +51,7 @@ func TypeID(id ID) ID { return firstType + 4*id }
 // Origin returns the ID from which TypeID derived the type's OID.
 func (t *Type) Origin() ID { return (t.ID - firstType) / 4 }
 
-// IsRowType reports whether an OID is that of a table's rows, or of arrays of them.
+// IsRowType reports whether an OID identifies the row type of a table, or its array type.
 func IsRowType(oid ID) bool { return firstRowType <= oid && oid < firstType }
 
 // ElemOID returns the OID of a user's type, given that or the one of its arrays.

@@ -50,9 +50,9 @@ func (c *Collection) AppendKey(dst []byte, key []value.Value) []byte {
 	return dst
 }
 
-// VShardOf returns the vshard of the row whose primary key has these values, in
-// PrimaryKey's order: that of the hash of the partition columns, or the one that
-// a hidden row ID embeds.
+// VShardOf returns the vshard of the row with the given primary key values, which are in the order of
+// PrimaryKey. The vshard follows from the hash of the partition columns, or is embedded in a hidden
+// row ID.
 func (c *Collection) VShardOf(key []value.Value) uint16 {
 	if c.HiddenKey {
 		return HiddenVShard(key[0].Int())
