@@ -195,8 +195,8 @@ func (x *Index) Parts(c *expr.Ctx, r *Row) (vals []value.Value, ok bool, err err
 	return vals, true, nil
 }
 
-// Entry appends the key of a row's entry to dst, which ends with the header of the
-// index, and returns what the entry holds. Without an entry the key is nil.
+// Entry appends the key of a row's index entry to dst, which must end with the header of the index. It
+// also returns the entry's value. The key is nil if the row has no entry.
 func (x *Index) Entry(dst []byte, c *expr.Ctx, r *Row) (key, val []byte, err error) {
 	if _, ok, err := x.Parts(c, r); err != nil || !ok {
 		return nil, nil, err
