@@ -16,23 +16,22 @@ type Kind interface {
 	// Names returns the names of the access method in CREATE INDEX ... USING and pg_am. The first is
 	// its own name, and the others are methods that it substitutes for.
 	Names() []string
-	// Catalog has the kind's rows of pg_am, pg_opclass and what belongs to them, in
-	// the form of package pgcatalog's data/rows.txt.
+	// Catalog returns this kind's rows of pg_am, pg_opclass and related catalogs, in the format of
+	// data/rows.txt in package pgcatalog.
 	Catalog() string
-	// Define checks the types, operator classes and options of a new index, and
-	// removes from it what makes no difference to this kind.
+	// Define checks the types, operator classes and options of a new index, and removes the properties
+	// that have no effect for this kind.
 	Define(x *catalog.Index) error
 	// Match returns how the index can serve a query, or false if it cannot.
 	Match(x *catalog.Index, q *Query) (Access, bool)
 	// Span returns the range of entries that an access reads. none is true if the range is empty.
 	Span(x *catalog.Index, r *Range) (s plan.Span, none bool)
-	// Entry appends the key of a row's entry to dst, which ends with the header of
-	// the index. val is what the entry holds: the row's key, by which reads of a
-	// span find the row.
+	// Entry appends the key of a row's index entry to dst, which must end with the header of the
+	// index. val is the entry's value: the row's key, which a range scan uses to find the row.
 	Entry(dst []byte, x *catalog.Index, r *Row) (key, val []byte)
 }
 
-// Query is what a scan asks of an index.
+// Query holds the conditions and the order that a scan needs from an index.
 type Query struct {
 	// Conds are the conditions on each part of the index.
 	Conds []Conds
