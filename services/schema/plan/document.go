@@ -5,9 +5,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// PointGet reads rows by primary key. Keys are encoded primary keys (value
-// key codec), all of this shard; answers come in their order, missing ones left
-// out.
+// PointGet reads rows by primary key. Keys are encoded primary keys, which must all belong to this
+// shard. Rows are returned in the order of Keys, and missing rows are skipped.
 type PointGet struct {
 	Source Source
 	Keys   Keys
@@ -37,7 +36,7 @@ type PointUpsert struct{ Write }
 // BatchInsert adds many rows of this shard.
 type BatchInsert struct{ Write }
 
-// Write is what inserts have in common.
+// Write holds the fields that all insert operations share.
 type Write struct {
 	Table    Table
 	Rows     Rows
@@ -108,8 +107,8 @@ type Expand struct {
 	Top     int64 // maximum rows per span after filtering; 0 means all
 }
 
-// Update is what updates have in common: rows of Source that pass its filter get
-// Set, evaluated over Source.Columns.
+// Update holds the fields that all update operations share. Set is evaluated over Source.Columns, and
+// applied to the rows of Source that pass its filter.
 type Update struct {
 	Source    Source
 	Set       []Assign

@@ -109,8 +109,8 @@ const (
 	SkipLocked
 )
 
-// Source is what all reads have in common: which columns rows are decoded to,
-// which rows stay, and what of them is returned.
+// Source holds the fields that all read operations share: the columns to decode, the filter, and the
+// output.
 type Source struct {
 	Table Table
 	// Columns are the column IDs, ascending, that the expressions below see as
