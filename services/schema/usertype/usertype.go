@@ -83,7 +83,7 @@ func Columns(s *catalog.Snapshot, id catalog.ID) (all []Column) {
 	return all
 }
 
-// ByType returns what a type uses.
+// ByType returns the user-defined types that t uses.
 func ByType(t *catalog.Type) []Use {
 	all := By(t.AsTable())
 	for i := range all {
@@ -92,7 +92,7 @@ func ByType(t *catalog.Type) []Use {
 	return all
 }
 
-// By returns what a collection uses.
+// By returns the user-defined types that a collection uses.
 func By(c *catalog.Collection) (all []Use) {
 	seen := map[Use]bool{}
 	add := func(u Use, oid catalog.ID) {
@@ -143,12 +143,13 @@ func By(c *catalog.Collection) (all []Use) {
 	return all
 }
 
-// Whole reports whether what uses the type cannot be without it: a view, or a domain over it.
+// Whole reports whether the dependent object cannot exist without the type. That is true of a view,
+// and of a domain over the type.
 func (u *Use) Whole() bool {
 	return u.Table.View != nil && u.Index == nil || u.Type != nil && u.Type.Form == catalog.Domain && u.Column != nil
 }
 
-// String names what uses the type, as PostgreSQL's messages do.
+// String names the object that uses the type, as PostgreSQL's messages do.
 func (u *Use) String() string {
 	name := expr.QuoteIdent(u.Table.Name)
 	switch {
