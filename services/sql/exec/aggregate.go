@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// AggMode says what an Aggregate reads and yields.
+// AggMode selects the input and output of an Aggregate.
 type AggMode uint8
 
 const (
