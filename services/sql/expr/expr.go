@@ -173,7 +173,7 @@ type SubscriptIndex struct {
 	Slice        bool
 }
 
-// SubqueryKind says what a Subquery yields.
+// SubqueryKind selects the kind of result that a Subquery yields.
 type SubqueryKind uint8
 
 const (
