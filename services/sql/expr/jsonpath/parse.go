@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A SQL/JSON path (ISO/IEC 9075-2, manual section 9.16.2) is a tree of steps.
-// An accessor has in x what it is applied to.
+// A SQL/JSON path (ISO/IEC 9075-2, manual section 9.16.2) is a tree of steps. For an accessor, x is
+// the step that it is applied to.
 type pathStep struct {
 	op   pathOp
 	name string // key, variable, method, flags of like_regex
