@@ -303,8 +303,8 @@ func arrayToString(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	return value.NewText(b.String()), nil
 }
 
-// parseIdent splits a qualified name: parts in quotes as they are, others in
-// lower case. strict refuses what follows the name.
+// parseIdent splits a qualified name. Quoted parts keep their case, and other parts are converted to
+// lower case. If strict is true, text after the name is an error.
 func parseIdent(a, strict value.Value) (value.Value, error) {
 	s := a.Str()
 	bad := func(detail string) error {
