@@ -114,8 +114,8 @@ var (
 	romanNames = []string{"I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"}
 )
 
-// moment is what a template prints: a date with its time, or an interval, whose
-// hours may exceed a day and whose parts may be negative.
+// moment is the value that a template formats. It is a date with a time, or an interval, whose hours
+// may exceed a day and whose parts may be negative.
 type moment struct {
 	value.Civil
 	interval      bool
