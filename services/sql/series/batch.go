@@ -101,7 +101,7 @@ const rowBytes = 4 + 8
 
 var errMalformed = dberr.New(dberr.ProtocolViolation, "malformed batch of time-series rows")
 
-// DecodeBatch reads what Append wrote, and checks the invariants of Batch. The result does
+// DecodeBatch decodes the output of Append, and checks the invariants of Batch. The result does
 // not refer to p.
 func DecodeBatch(p []byte) (*Batch, error) {
 	b := &Batch{}

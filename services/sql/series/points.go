@@ -16,7 +16,7 @@ type Points struct {
 // Append appends the wire form: uvarint(names) {uvarint(len name) name}..., then the Batch.
 func (p *Points) Append(dst []byte) []byte { return p.Batch.Append(appendStrings(dst, p.Names)) }
 
-// DecodePoints reads what Append wrote, and checks that every column has a name.
+// DecodePoints decodes the output of Append, and checks that every column has a name.
 func DecodePoints(data []byte) (*Points, error) {
 	names, data, ok := cutStrings[string](data)
 	if !ok {
