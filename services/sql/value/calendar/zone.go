@@ -145,8 +145,8 @@ func zoneFile(abbrev string, secondsEast int, rule string) []byte {
 	return append(append(append(b, '\n'), rule...), '\n')
 }
 
-// FixedZone returns a zone that far east of UTC, for SET TIME ZONE with a number
-// or an interval; its name is what SHOW then prints.
+// FixedZone returns a zone with a fixed offset from UTC, for SET TIME ZONE with a number or an
+// interval. SHOW prints the name of that zone.
 func FixedZone(secondsEast int) *time.Location {
 	sign, s := byte('+'), secondsEast
 	if s < 0 {
