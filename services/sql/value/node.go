@@ -5,8 +5,8 @@ import (
 	"sort"
 )
 
-// A JSONB is one node, in its string. A node's length follows from what holds
-// it. Numbers are big endian.
+// A JSONB value stores one node in its string. A node does not store its own length, which follows
+// from its container. Numbers are big-endian.
 //
 //	'n'  null          't' 'f'  booleans
 //	's'  the string's bytes
@@ -34,7 +34,7 @@ const (
 // absent. Nodes alias their JSONB.
 type Node struct{ b string }
 
-// NodeKind is what a Node is.
+// NodeKind is the JSON type of a Node.
 type NodeKind byte
 
 // The node kinds, in jsonb's sort order.

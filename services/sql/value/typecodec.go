@@ -14,7 +14,7 @@ func AppendType(dst []byte, t Type) []byte {
 	return binary.AppendUvarint(dst, uint64(t.Ref))
 }
 
-// DecodeType reads what AppendType wrote. A kind that this version does not know
+// DecodeType decodes the output of AppendType. A kind that this version does not know
 // is refused.
 func DecodeType(b []byte) (t Type, rest []byte, err error) {
 	t, s, ok := typeAt(aliasString(b))

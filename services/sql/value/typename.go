@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-// otherNames are the names of types besides pg_type's and format_type's.
+// otherNames holds the type names that neither pg_type nor format_type uses.
 var otherNames = map[string]Kind{
 	"int": Int4, "decimal": Numeric, "dec": Numeric, "float": Float8, "char": Bpchar,
 	"national character": Bpchar, "national char": Bpchar, "nchar": Bpchar,
