@@ -180,8 +180,8 @@ func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) d
 	return dateOK
 }
 
-// quantity reads a number, or years-months, of a unit; it returns the mask of
-// what it set and the unit for the number to its left.
+// quantity parses a number, or a years-months pair, in the given unit. It returns the mask of the
+// fields that it set, and the unit for the number to its left.
 func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (mask, next int, f dateFault) {
 	if unit == UnitNone {
 		unit = implicitUnit(fields)
