@@ -23,7 +23,7 @@ type index struct {
 	records []record
 	byTags  map[series.Tags]int32
 	hashes  map[uint32][]uint32 // by tag column; see hashesOf
-	// floor says what is in memory: at least every series whose range ends after this minute.
+	// floor is a time in minutes. Every series whose range ends after it is in memory.
 	floor int32
 
 	// The following fields describe all series, whether or not they are in memory.
