@@ -32,7 +32,7 @@ func (m *Marker) Append(dst []byte) []byte {
 	return new(codec.Encoder).AppendInts(binary.AppendUvarint(append(dst, 0), uint64(len(ids))), ids)
 }
 
-// DecodeMarker reads what Append wrote.
+// DecodeMarker decodes the output of Append.
 func DecodeMarker(payload []byte) (Marker, error) {
 	var d codec.Decoder
 	d.Reset(payload)
