@@ -23,7 +23,7 @@ import (
 	"nodedb.internal/services/base/panics"
 )
 
-// TestMain lets the test binary play a service: see TestSignals.
+// TestMain lets the test binary run as a service, for the tests that send it signals.
 func TestMain(m *testing.M) {
 	if os.Getenv("PROCESS_TEST_SERVICE") != "" {
 		Main("sample-svc", &sampleService{})
