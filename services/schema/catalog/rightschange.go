@@ -39,7 +39,8 @@ type RoleOptions struct {
 	ConnectionLimit *int32  `json:"connection_limit,omitempty"` // -1: none
 }
 
-// CreateRole adds a role, as a member of In, with Members, and with Admins who have the admin option.
+// CreateRole adds a role that is a member of the roles in In. Members and Admins become members of
+// the new role, and Admins also get the admin option.
 type CreateRole struct {
 	Name    string      `json:"name"`
 	Options RoleOptions `json:"options"`
