@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// pathCache keeps parsed paths, as regexCache does patterns.
+// pathCacheSize is the maximum number of parsed paths that pathCache keeps.
 const pathCacheSize = 256
 
 var pathCache struct {
