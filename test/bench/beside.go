@@ -11,7 +11,7 @@ import (
 const etcdName = "etcd, three members"
 
 // loadTime is how long each side is measured in one round of a load benchmark.
-var loadTime = flag.Duration("load", time.Second, "how long each side of a round of cluster/, nodes/ and redis loads")
+var loadTime = flag.Duration("load", time.Second, "duration of each side's load in one round of the cluster/, nodes/ and redis benchmarks")
 
 // beside is a NodeDB cluster and an etcd cluster on the same disk.
 type beside struct {

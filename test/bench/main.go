@@ -93,11 +93,11 @@ func main() {
 		}
 		return
 	}
-	run := flag.String("run", "", "only benchmarks whose name matches this regular expression")
-	rounds := flag.Int("rounds", 5, "rounds of each benchmark; the median counts")
-	dir := flag.String("dir", "", "where files go; it should be on a disk. Default: a temporary directory")
-	asJSON := flag.Bool("json", false, "print one JSON object a line")
-	chart := flag.String("chart", "", "measure nothing: draw the results of -json on the standard input as an SVG file of this name")
+	run := flag.String("run", "", "run only benchmarks whose name matches this regular expression")
+	rounds := flag.Int("rounds", 5, "number of rounds per benchmark; the median is reported")
+	dir := flag.String("dir", "", "directory for data files, which should be on a real disk (default: a temporary directory)")
+	asJSON := flag.Bool("json", false, "print one JSON object per line")
+	chart := flag.String("chart", "", "instead of measuring, read -json results from standard input and draw them in this SVG file")
 	list := flag.Bool("list", false, "print the names and exit")
 	flag.Parse()
 	if *chart != "" {

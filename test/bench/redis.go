@@ -22,7 +22,7 @@ const (
 	redisValue   = 64 // bytes
 )
 
-var redisKeys = flag.Int("redis-keys", 100_000, "keys of redis/ and redis-replicas/")
+var redisKeys = flag.Int("redis-keys", 100_000, "number of keys in the redis/ and redis-replicas/ benchmarks")
 
 // keyServer is a server for Redis clients: either NodeDB or Redis.
 type keyServer struct {

@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	largeKeys   = flag.Int("large-keys", 10_000_000, "keys of redis-large/")
-	largeList   = flag.Int("large-list", 1_000_000, "elements of the list of redis-large/")
+	largeKeys   = flag.Int("large-keys", 10_000_000, "number of keys in the redis-large/ benchmarks")
+	largeList   = flag.Int("large-list", 1_000_000, "length of the list in the redis-large/ benchmarks")
 	largeMemory = flag.Int("large-memory", 1024, "--kv-memory of redis-large/, in MiB")
 )
 

@@ -351,7 +351,7 @@ func (h *herd) await(what string, fits func() bool) error {
 		select {
 		case <-changed:
 		case <-timer.C:
-			return fmt.Errorf("%s: waited in vain: %s", h.kind, what)
+			return fmt.Errorf("%s: timed out waiting until %s", h.kind, what)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient
 			}
 		}
 		if time.Now().After(deadline) {
-			c.t.Fatalf("no membership process answers: %v", err)
+			c.t.Fatalf("the request did not succeed on any membership process: %v", err)
 		}
 		time.Sleep(20 * time.Millisecond) // there is no event to wait for, and each attempt costs a handshake
 	}
@@ -79,7 +79,7 @@ func (c *Cluster) AwaitEven(names ...string) {
 		replicas, leads := map[string]int{}, map[string]int{}
 		for _, s := range shards {
 			if len(s.Replicas) != 3 || s.Learner != "" || s.Leaving != "" || s.Leader != s.Replicas[0] {
-				return fmt.Errorf("shard %+v is not settled", s)
+				return fmt.Errorf("shard %+v is still being moved or lacks its preferred leader", s)
 			}
 			for _, r := range s.Replicas {
 				replicas[r]++
@@ -95,7 +95,7 @@ func (c *Cluster) AwaitEven(names ...string) {
 				low, high = min(low, count[n]), max(high, count[n])
 			}
 			if high-low > 1 {
-				return fmt.Errorf("uneven: replicas %v, leads %v", replicas, leads)
+				return fmt.Errorf("unbalanced: replica counts %v, leader counts %v", replicas, leads)
 			}
 		}
 		return nil

@@ -76,7 +76,7 @@ func TestClocksApart(t *testing.T) {
 		times[time.Until(now).Round(apart)] = true
 	}
 	if !times[apart] && !times[-apart] || times[0] {
-		t.Fatalf("the gateways' clocks are off by %v: the test does not test", times)
+		t.Fatalf("the gateways' clocks are off by %v: the clock offsets had no effect", times)
 	}
 	work()
 	for range length.Of(1, 3, 3) { // so that leadership can reach every member and storage process

@@ -212,7 +212,7 @@ func (c *Cluster) Pool(n int) *pgxpool.Pool {
 func (c *Cluster) CutOneWay(from, to *Process) {
 	c.t.Helper()
 	if c.cfg.Direct {
-		c.t.Fatal("the cluster has no proxies to cut at")
+		c.t.Fatal("a cluster with Config.Direct cannot be partitioned")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

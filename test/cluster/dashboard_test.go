@@ -48,7 +48,7 @@ func TestDashboard(t *testing.T) {
 		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
 			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
 				if other, ok := taken[[2]int{x, y}]; ok || x >= 24 {
-					t.Fatalf("%s lies over %q or beside the page", p.Title, other)
+					t.Fatalf("%s overlaps %q or extends beyond the page", p.Title, other)
 				}
 				taken[[2]int{x, y}] = p.Title
 			}

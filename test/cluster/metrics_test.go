@@ -110,7 +110,7 @@ func use(t *testing.T, dsn string) {
 	}
 	defer c.Close(t.Context())
 	if _, err := c.Exec(t.Context(), "SELECT 1/0"); err == nil {
-		t.Fatal("a division by zero went well")
+		t.Fatal("a division by zero succeeded")
 	}
 	if _, err := c.Exec(t.Context(), "CREATE TABLE metrics (id int PRIMARY KEY)"); err != nil {
 		t.Fatal(err)

@@ -156,7 +156,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 			}
 		}
 		if want == "" {
-			t.Errorf("nothing is known to come of: %s", line)
+			t.Errorf("the test has no expected output for: %s", line)
 			continue
 		}
 		here := localize(line)

@@ -93,9 +93,9 @@ func (r *Run) AwaitReady() error {
 	case <-r.ready:
 		return nil
 	case <-r.done:
-		return fmt.Errorf("it ended: %v", r.err)
+		return fmt.Errorf("the process exited: %v", r.err)
 	case <-timer.C:
-		return fmt.Errorf("it is not ready after %v", patience)
+		return fmt.Errorf("the process is not ready after %v", patience)
 	}
 }
 
@@ -128,11 +128,11 @@ func (r *Run) Stop() error {
 	select {
 	case <-r.done:
 		if r.err != nil {
-			return fmt.Errorf("it ended: %v", r.err)
+			return fmt.Errorf("the process exited: %v", r.err)
 		}
 		return nil
 	case <-timer.C:
 		r.Kill()
-		return fmt.Errorf("it did not end in %v", patience)
+		return fmt.Errorf("the process did not exit within %v", patience)
 	}
 }

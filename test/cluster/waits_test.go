@@ -47,7 +47,7 @@ func TestWhoWaitsKeepsNobodyOut(t *testing.T) {
 	for range waiters {
 		all.Go(func() {
 			if _, err := pool.Exec(ctx, "SELECT id FROM t FOR SHARE"); err != nil {
-				t.Errorf("who waits: %v", err)
+				t.Errorf("waiter: %v", err)
 			}
 		})
 	}
@@ -62,7 +62,7 @@ func TestWhoWaitsKeepsNobodyOut(t *testing.T) {
 	}
 	for i := range 3 {
 		if _, err := holder.Exec(ctx, "UPDATE t SET v = v + 1 WHERE id <= $1", 100*i); err != nil {
-			t.Fatalf("who has the rows: %v", err)
+			t.Fatalf("lock holder: %v", err)
 		}
 	}
 	if err := holder.Commit(ctx); err != nil {

@@ -158,7 +158,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	if !refused {
-		t.Fatal("writes go on on a full disk")
+		t.Fatal("writes still succeed on a full disk")
 	}
 	if n := one[int64](t, p, `SELECT count(*) FROM t WHERE id < 20`); n != 20 {
 		t.Fatalf("%d rows, want 20", n)

@@ -32,7 +32,7 @@ const givesUpAfter = 30 * time.Second
 type rows [][]string
 
 // errNoRow is the value that num panics with. It ends the workload with a failure.
-var errNoRow = errors.New("a read lacks a row that is there")
+var errNoRow = errors.New("a read did not return a row that must exist")
 
 // num returns a field as a number.
 func (r rows) num(row, col int) int64 {

@@ -103,7 +103,7 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 				during, gap := h.figures.measured()
 				f.heal(c, p)
 				h.progress(t, h.done.Load())
-				t.Logf("%s of %s, %s: %d pieces of work under it, the longest gap %v",
+				t.Logf("%s of %s, %s: %d operations during the fault, the longest gap %v",
 					f.name, p.Name, target.name, during-before, gap.Round(time.Millisecond))
 			}
 		}
@@ -131,7 +131,7 @@ func (h *history) progress(t *testing.T, n int64) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); h.done.Load() < n+int64(len(h.works)); {
 		if time.Now().After(deadline) {
-			t.Fatal("nothing was done for a minute")
+			t.Fatal("the clients made no progress for a minute")
 		}
 		work(t, 10*time.Millisecond)
 	}

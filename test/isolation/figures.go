@@ -85,5 +85,5 @@ func (f *figures) String() string {
 	if codes == nil {
 		codes = []string{"none"}
 	}
-	return fmt.Sprintf("%d pieces of work, %d connections broke, errors: %s", f.pieces, f.broken, strings.Join(codes, ", "))
+	return fmt.Sprintf("%d operations, %d connections broke, errors: %s", f.pieces, f.broken, strings.Join(codes, ", "))
 }

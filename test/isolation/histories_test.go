@@ -36,7 +36,7 @@ func TestHistories(t *testing.T) {
 	for name, err := range h.check(t.Context()) {
 		t.Errorf("%s: %v", name, err)
 	}
-	t.Logf("%d pieces of work", h.done.Load())
+	t.Logf("%d operations", h.done.Load())
 }
 
 // Every checker detects an injected error, such as a stale read or a duplicated write.
@@ -60,7 +60,7 @@ func TestCheckersFindFlaws(t *testing.T) {
 					return
 				}
 			}
-			t.Errorf("the flaw was not found in %d pieces of work", h.done.Load())
+			t.Errorf("the flaw was not found in %d operations", h.done.Load())
 		})
 	}
 }
@@ -95,7 +95,7 @@ func TestHistoriesUnderKills(t *testing.T) {
 	for name, err := range h.check(t.Context()) {
 		t.Errorf("%s: %v", name, err)
 	}
-	t.Logf("%d pieces of work", h.done.Load())
+	t.Logf("%d operations", h.done.Load())
 }
 
 // work lets the clients run for d.

@@ -127,9 +127,9 @@ func judgeLists(all []*listTx, final map[int][]int64) error {
 		}
 		switch {
 		case tx.aborted && there > 0:
-			return fmt.Errorf("an aborted transaction's append is there: %v", tx.appends)
+			return fmt.Errorf("an aborted transaction's append is visible: %v", tx.appends)
 		case there != 0 && there != len(tx.appends):
-			return fmt.Errorf("half of a transaction is there: %v", tx.appends)
+			return fmt.Errorf("a transaction is only partly visible: %v", tx.appends)
 		case !tx.aborted && !tx.unknown && there != len(tx.appends):
 			return fmt.Errorf("a committed transaction's append is lost: %v", tx.appends)
 		case tx.aborted || there == 0 && tx.unknown:
@@ -147,7 +147,7 @@ func judgeLists(all []*listTx, final map[int][]int64) error {
 	for i, tx := range txs {
 		for k, l := range tx.reads {
 			if len(l) > len(final[k]) || !slices.Equal(l, final[k][:len(l)]) {
-				return fmt.Errorf("a read of list %d is no part of the list in the end: %v", k, l)
+				return fmt.Errorf("a read of list %d is not a prefix of the final list: %v", k, l)
 			}
 			if len(l) > 0 {
 				if a := author[l[len(l)-1]]; a != i {

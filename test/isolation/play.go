@@ -72,7 +72,7 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 				return st, err
 			}
 			if len(got) == 0 {
-				return st, fmt.Errorf("all sessions wait for ever:\n%s", st.tell(sc.sessions, len(st)))
+				return st, fmt.Errorf("all sessions are blocked indefinitely:\n%s", st.tell(sc.sessions, len(st)))
 			}
 			st[len(st)-1].ended = append(st[len(st)-1].ended, got...)
 			continue

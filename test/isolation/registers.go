@@ -132,9 +132,9 @@ func (r *registers) check(context.Context, *client) error {
 	}
 	switch {
 	case judged == 0 && len(r.ops) > 0:
-		return fmt.Errorf("none of %d operations could be judged in time", len(r.ops))
+		return fmt.Errorf("none of %d operations could be checked in time", len(r.ops))
 	case judged < len(r.ops):
-		log.Printf("registers: %d of %d operations were judged, for the others time was too short", judged, len(r.ops))
+		log.Printf("registers: %d of %d operations were checked before the time limit", judged, len(r.ops))
 	}
 	return nil
 }

@@ -161,7 +161,7 @@ func parseFile(path string) ([]*script, error) {
 		} else if into != nil {
 			*into = append(*into, line)
 		} else {
-			return nil, fmt.Errorf("%s:%d: %q stands in no section", path, n, line)
+			return nil, fmt.Errorf("%s:%d: %q is not in any section", path, n, line)
 		}
 	}
 	end()

@@ -48,7 +48,7 @@ func (w *sessions) note(err error, ids ...int64) {
 }
 
 // errUndone rolls back a transaction block that could have committed.
-var errUndone = fmt.Errorf("%w at will", errAborted)
+var errUndone = fmt.Errorf("%w on purpose", errAborted)
 
 func (w *sessions) clients() (fs []func(context.Context, *client) error) {
 	const insert = "INSERT INTO sessions VALUES ($1)"
@@ -133,7 +133,7 @@ func (w *sessions) check(ctx context.Context, c *client) error {
 		}
 	}
 	if lost > 0 || undone > 0 {
-		return fmt.Errorf("of %d rows %d were acknowledged and are not there, %d were undone and are there", len(w.acked), lost, undone)
+		return fmt.Errorf("of %d rows, %d were acknowledged but are missing, and %d were rolled back but exist", len(w.acked), lost, undone)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (s *skew) clients() (fs []func(context.Context, *client) error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if s.sums[read] {
-				return fmt.Errorf("write skew: two have added to group %d when its sum was %d", group, read[1])
+				return fmt.Errorf("write skew: two transactions added to group %d when its sum was %d", group, read[1])
 			}
 			if s.sums == nil {
 				s.sums = map[[2]int64]bool{}

@@ -138,7 +138,7 @@ func (h *history) check(m *Model) {
 			}
 		}
 		if n > 1 {
-			m.violate("request %d was carried out %d times: %v", r, n, ids)
+			m.violate("request %d was executed %d times: %v", r, n, ids)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (h *history) at(key string, id int) uint64 {
 func (h *history) outcome(m *Model, o *op) {
 	if o.id == 0 || len(o.keys) == 0 || o.state == checked {
 		if o.id != 0 && h.ids[o.id] != 0 {
-			m.violate("%s: %d wrote, and the client was told that a check failed", o.kind, o.id)
+			m.violate("%s: %d wrote, but its client received a failed check", o.kind, o.id)
 		}
 		return
 	}
@@ -172,15 +172,15 @@ func (h *history) outcome(m *Model, o *op) {
 	case there != 0 && there != len(o.keys) && (o.state != unknown || o.ts != 0 || o.kind != "read committed" && o.kind != "repeatable read"):
 		m.violate("%s: %d is at %d of its keys %v", o.kind, o.id, there, o.keys)
 	case o.state == done && there == 0:
-		m.violate("%s: %d was acknowledged and is not there: %v", o.kind, o.id, o.keys)
+		m.violate("%s: %d was acknowledged but is missing: %v", o.kind, o.id, o.keys)
 	case o.state == aborted && there != 0:
-		m.violate("%s: the client was told that %d is aborted, and it is there", o.kind, o.id)
+		m.violate("%s: %d was reported as aborted, but its writes exist", o.kind, o.id)
 	}
 	if o.state != done {
 		return
 	}
 	if o.key.lane == 0 && o.ts <= o.floor {
-		m.violate("%s: %d is committed at %d, and %d was answered before it began", o.kind, o.id, o.ts, o.floor)
+		m.violate("%s: %d is committed at %d, but timestamp %d was returned before it began", o.kind, o.id, o.ts, o.floor)
 	}
 	if o.snapshot == 0 {
 		return
@@ -203,7 +203,7 @@ func (h *history) read(m *Model, r *seen) error {
 		if r.own != 0 {
 			if i := slices.Index(val, r.own); i >= 0 {
 				if i != len(val)-1 {
-					return fmt.Errorf("%s is %v: somebody followed %d before it committed", key, val, r.own)
+					return fmt.Errorf("%s is %v: another transaction appended after %d before it committed", key, val, r.own)
 				}
 				if i > 0 && h.at(key, val[i-1]) == 0 {
 					return fmt.Errorf("%s was read as %v, and %d was never committed", key, val, val[i-1])
@@ -225,7 +225,7 @@ func (h *history) read(m *Model, r *seen) error {
 		if n := len(val); n < len(chain) {
 			high = min(high, chain[n].ts)
 			if next := chain[n]; next.ts <= r.floor {
-				return fmt.Errorf("%s was read as %v without %v, and %d was answered before", key, val, next, r.floor)
+				return fmt.Errorf("%s was read as %v without %v, but timestamp %d was returned before the read began", key, val, next, r.floor)
 			}
 		}
 	}
@@ -269,7 +269,7 @@ func (h *history) newest(r *seen) error {
 		for _, id := range val {
 			for key, other := range r.values {
 				if id != r.own && !slices.Contains(other, r.own) && h.at(key, id) != 0 && !slices.Contains(other, id) {
-					return fmt.Errorf("%v has %d, and lacks it of %s", r.values, id, key)
+					return fmt.Errorf("%v includes %d, but not at key %s", r.values, id, key)
 				}
 			}
 		}

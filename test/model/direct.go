@@ -111,9 +111,9 @@ func (g *group) stand(r *replica) {
 	}
 	if l := g.lead(); l != nil && l != r && l.deaf <= m.now && g.quorum(hear-1) && m.chance(m.mix.blind) {
 		l.deaf = m.now + m.between(5*ms, m.mix.deaf)
-		m.trace("shard %d: replica %d hears nothing for %d ms", g.id, l.i, (l.deaf-m.now)/ms)
+		m.trace("shard %d: replica %d is disconnected for %d ms", g.id, l.i, (l.deaf-m.now)/ms)
 	}
-	m.trace("shard %d: replica %d stands for term %d", g.id, r.i, r.term+1)
+	m.trace("shard %d: replica %d starts an election for term %d", g.id, r.i, r.term+1)
 	r.campaign()
 	if x := g.reps[m.rng.IntN(len(g.reps))]; x != r && x.host.up && x.role == follower && m.chance(150) {
 		x.campaign() // a competing candidate

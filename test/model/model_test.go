@@ -35,7 +35,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Logf("%+v", sum)
 	if sum.Commits == 0 || sum.Aborts == 0 || sum.Unknown == 0 || sum.Recovered == 0 || sum.Elections == 0 || sum.Installs == 0 {
-		t.Fatalf("some of what can happen never did: %+v", sum)
+		t.Fatalf("some kinds of events never occurred: %+v", sum)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestPlantedBugs(t *testing.T) {
 					return
 				}
 			}
-			t.Fatalf("no seed notices that rule %v is broken", rule)
+			t.Fatalf("no seed detects that rule %v is broken", rule)
 		})
 	}
 }

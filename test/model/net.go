@@ -5,19 +5,19 @@ import "errors"
 // Errors, classified by what the caller may conclude from them. Each corresponds to a dberr code.
 var (
 	errDeadline  = errors.New("deadline passed")
-	errUnknown   = errors.New("nobody knows the outcome")              // dberr.StatementCompletionUnknown
-	errNotLeader = errors.New("not the leader; nothing was done")      // dberr.NotLeader, NoLeader
-	errMoved     = errors.New("other epoch; nothing was done")         // dberr.ShardMoved
-	errNotWhole  = errors.New("the shard lacks a part of the overlay") // dberr.SerializationFailure
-	errConflict  = errors.New("concurrent update")                     // dberr.SerializationFailure
-	errAborted   = errors.New("the transaction was aborted")           // dberr.SerializationFailure
-	errBlocked   = errors.New("the row is locked")                     // *blocked
-	errLockWait  = errors.New("lock timeout")                          // dberr.LockNotAvailable
-	errCheck     = errors.New("the check failed")                      // dberr.UniqueViolation and the like
-	errFuture    = errors.New("a timestamp that nobody was given")     // dberr.InvalidParameterValue
-	errTooOld    = errors.New("versions of that time are removed")     // dberr.SnapshotTooOld
-	errSettled   = errors.New("the statement was settled before")      // dberr.TooOld
-	errInternal  = errors.New("a promise was broken")                  // dberr.Internal
+	errUnknown   = errors.New("the outcome is unknown")                     // dberr.StatementCompletionUnknown
+	errNotLeader = errors.New("not the leader; nothing was done")           // dberr.NotLeader, NoLeader
+	errMoved     = errors.New("other epoch; nothing was done")              // dberr.ShardMoved
+	errNotWhole  = errors.New("the shard lacks a part of the write buffer") // dberr.SerializationFailure
+	errConflict  = errors.New("concurrent update")                          // dberr.SerializationFailure
+	errAborted   = errors.New("the transaction was aborted")                // dberr.SerializationFailure
+	errBlocked   = errors.New("the row is locked")                          // *blocked
+	errLockWait  = errors.New("lock timeout")                               // dberr.LockNotAvailable
+	errCheck     = errors.New("the check failed")                           // dberr.UniqueViolation and the like
+	errFuture    = errors.New("the timestamp has not been issued yet")      // dberr.InvalidParameterValue
+	errTooOld    = errors.New("versions of that time are removed")          // dberr.SnapshotTooOld
+	errSettled   = errors.New("the statement already has an outcome")       // dberr.TooOld
+	errInternal  = errors.New("an invariant was violated")                  // dberr.Internal
 )
 
 // patience reports whether err is transient and proves that the request had no effect. It mirrors

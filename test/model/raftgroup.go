@@ -249,7 +249,7 @@ func (r *replica) transfer(to int) {
 	if to == nobody || to == r.i {
 		return
 	}
-	m.trace("shard %d: replica %d hands over to %d", r.g.id, r.i, to)
+	m.trace("shard %d: replica %d transfers leadership to %d", r.g.id, r.i, to)
 	term := r.term
 	r.at(m.now+m.between(100*us, ms), func() {
 		if r.role == leader && r.term == term && r.peers[to].match == r.last() {
@@ -302,7 +302,7 @@ func (r *replica) install(from int, term uint64, st *state) {
 			return
 		}
 		if st.index > r.st.index {
-			r.m.trace("shard %d: replica %d installs the state of %d", r.g.id, r.i, st.index)
+			r.m.trace("shard %d: replica %d installs a Raft snapshot at index %d", r.g.id, r.i, st.index)
 			r.m.history.stats.Installs++
 			if st.index <= r.last() && r.termAt(st.index) == st.term {
 				r.log = slices.Clone(r.log[st.index-r.base:])

@@ -36,7 +36,7 @@ func TestMissingFilesAreNoticed(t *testing.T) {
 				got, err := answers(t, spoiled, questions)
 				if err != nil {
 					if _, again := answers(t, spoiled, questions); again == nil {
-						t.Errorf("the next start takes no notice; the first: %v", err)
+						t.Errorf("the second start succeeded although the first failed: %v", err)
 					}
 				}
 				switch {

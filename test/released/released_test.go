@@ -18,7 +18,7 @@ import (
 func TestReleasedDataIsReadable(t *testing.T) {
 	each(t, func(name string) bool { return name != backups && name != processes }, func(t *testing.T, dir, questions, want string) {
 		if found := damage(t, dir); len(found) > 0 {
-			t.Errorf("a check takes %q for damaged", found)
+			t.Errorf("the check reports %q as corrupt", found)
 		}
 		for _, start := range []string{"first", "second"} {
 			got, err := answers(t, dir, questions)

@@ -127,7 +127,7 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 			}
 			found = found || may
 			if !may {
-				t.Errorf("%s tells an engine by its name: use a catalog.Trait or an engine interface", files.Position(n.Pos()))
+				t.Errorf("%s refers to an engine by name: use a catalog.Trait or an engine interface", files.Position(n.Pos()))
 			}
 			return false
 		})

@@ -178,11 +178,11 @@ func TestEveryPackageSaysWhatItIs(t *testing.T) {
 			want = "Command "
 		}
 		if !strings.HasPrefix(p.Doc, want) {
-			t.Errorf("%s has no page of its own: its doc begins %q, want %q", p.ImportPath, p.Doc, want)
+			t.Errorf("%s has no package documentation: its doc begins %q, want %q", p.ImportPath, p.Doc, want)
 		}
 		switch p.Name {
 		case "util", "utils", "common", "helper", "helpers", "misc", "base":
-			t.Errorf("%s: a name that says nothing", p.ImportPath)
+			t.Errorf("%s: the package name is too generic", p.ImportPath)
 		}
 	}
 }

@@ -403,7 +403,7 @@ func TestTruncateIsNotWorkPerRow(t *testing.T) {
 		}
 		stale := &plan.Scan{Source: source(old)}
 		if err := c.execute(&c.snapshot(0).Shards()[0], stale, func(*value.Batch) error { return nil }); !errors.Is(err, dberr.SchemaChanged) {
-			t.Errorf("who reads the old table got %v, want SchemaChanged", err)
+			t.Errorf("a read of the old table got %v, want SchemaChanged", err)
 		}
 		c.fill(now, 50)
 		three := value.AppendKey(nil, value.NewInt(value.Int4, 3), false, false)

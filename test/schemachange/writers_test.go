@@ -96,6 +96,6 @@ func TestBlocksOutliveSchemaChanges(t *testing.T) {
 		}
 	}
 	if again*50 > int(committed.Load()) {
-		t.Errorf("%d blocks had to begin anew", again)
+		t.Errorf("%d transactions had to be retried", again)
 	}
 }

@@ -38,7 +38,7 @@ func TestAlters(t *testing.T) {
 	}
 	t.Logf("%d statements: %d succeeded, %d failed on existing rows, %d are not supported", h.statements, h.succeeded, h.failedOnRows, h.unsupported)
 	if count >= 100 && (h.succeeded < h.statements/10 || h.failedOnRows < h.statements/10 || h.unsupported > h.statements/20) {
-		t.Error("too many statements show nothing")
+		t.Error("too many statements do not test anything")
 	}
 }
 

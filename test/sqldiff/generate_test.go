@@ -96,7 +96,7 @@ func (sub subject) hunt(t *testing.T, p *Pair) {
 	}
 	t.Logf("%v; PostgreSQL refuses %d", r, refused)
 	if r.Compared >= 100 && refused > r.Compared/2 {
-		t.Error("most queries are refused, and show nothing")
+		t.Error("most queries are rejected, so they do not test anything")
 	}
 }
 

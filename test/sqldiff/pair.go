@@ -85,7 +85,7 @@ func (r *Report) Add(q Report) {
 }
 
 func (r Report) String() string {
-	return fmt.Sprintf("%d statements compared: %d equal, %d excused, %d different; %d with other words in a message",
+	return fmt.Sprintf("%d statements compared: %d equal, %d excused, %d different; %d with a differently worded message",
 		r.Compared, r.Equal, r.Excused, r.Different, r.Words)
 }
 

@@ -73,7 +73,7 @@ func TestScripts(t *testing.T) {
 	}
 	for _, e := range excuses {
 		if e.Used == 0 {
-			t.Errorf("excuses.txt:%d: nothing needs it: %v", e.Line, e.Pattern)
+			t.Errorf("excuses.txt:%d: no statement needs this excuse: %v", e.Line, e.Pattern)
 		}
 	}
 }

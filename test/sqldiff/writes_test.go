@@ -28,6 +28,6 @@ func TestWrites(t *testing.T) {
 	}
 	t.Logf("%d statements: %d with rows, %d that PostgreSQL refuses", h.compared, h.withRows, h.refused)
 	if h.compared >= 200 && (h.withRows < h.compared/5 || h.refused > h.compared/20) {
-		t.Error("too many statements show nothing")
+		t.Error("too many statements do not test anything")
 	}
 }

@@ -284,7 +284,7 @@ func (n *Net) same(from, to string, life int) bool {
 	return n.life[from]+n.life[to] == life
 }
 
-var errLost = dberr.New(dberr.ConnectionFailure, "the network lost it")
+var errLost = dberr.New(dberr.ConnectionFailure, "the simulated network dropped the message")
 
 func lost(ctx context.Context, refuse bool) error {
 	if refuse {

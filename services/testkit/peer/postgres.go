@@ -124,7 +124,7 @@ func start(t testing.TB, server *exec.Cmd, words string, end os.Signal) {
 		server.Wait()
 	})
 	if !<-ready {
-		t.Fatalf("%s has ended:\n%s", server.Path, said.String())
+		t.Fatalf("%s exited before it was ready:\n%s", server.Path, said.String())
 	}
 }
 

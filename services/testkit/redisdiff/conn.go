@@ -106,7 +106,7 @@ func (c *Conn) Events(writer Target) (func() ([]string, error), error) {
 			}
 			m, _, _ := parse(raw)
 			if len(m.items) != 4 {
-				return nil, fmt.Errorf("%q is no message", raw)
+				return nil, fmt.Errorf("%q is not a pub/sub message", raw)
 			}
 			if m.items[2].text == end {
 				return events, nil
@@ -148,7 +148,7 @@ func (t Target) ask(v3 bool, commands ...[]string) ([]reply, error) {
 		replies[i], b, err = parse(b)
 	}
 	if err == nil && len(b) > 0 {
-		err = fmt.Errorf("a reply too many: %s", brief(string(bytes.TrimSpace(b))))
+		err = fmt.Errorf("unexpected extra reply: %s", brief(string(bytes.TrimSpace(b))))
 	}
 	return replies, err
 }

@@ -124,7 +124,7 @@ var (
 func (g *grammar) add(group string, p *parser) {
 	if name, ok := p.match(ruleHead); ok {
 		if g.rules[name] != nil {
-			p.fail("the rule is there already")
+			p.fail("the rule is already defined")
 		}
 		g.rules[name] = p.choice("")
 		return
@@ -238,7 +238,7 @@ func (p *parser) part() phrase {
 	} else if end := strings.IndexAny(p.rest+" ", " <[](){}|;#\"`"); end > 0 {
 		word, p.rest = p.rest[:end], p.rest[end:]
 	} else {
-		p.fail("a quote does not end")
+		p.fail("unterminated quoted string")
 	}
 	return func(_ *drawing, args []string) []string { return append(args, word) }
 }

@@ -188,7 +188,7 @@ func (r *run) report(history []step, d *difference) string {
 	var b strings.Builder
 	short, d := r.shorten(history, d)
 	if short == nil {
-		b.WriteString("this did not show again; the commands that name its key:\n")
+		b.WriteString("the difference could not be reproduced; these commands use its key:\n")
 		short = slices.DeleteFunc(history[:d.step+1], func(s step) bool {
 			return !slices.ContainsFunc(s.commands, func(c command) bool { return slices.Contains(c.args, d.command.args[min(1, len(d.command.args)-1)]) })
 		})

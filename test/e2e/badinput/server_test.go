@@ -94,7 +94,7 @@ func start(t *testing.T) *server {
 		}
 		stdin.Close()
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("the server did not end in order: %v", err)
+			t.Errorf("the server did not shut down cleanly: %v", err)
 		}
 	})
 	return s

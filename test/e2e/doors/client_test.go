@@ -140,7 +140,7 @@ func conflicts(t *testing.T, addr string) {
 		t.Error("a pool has begun a transaction that nobody can end")
 	}
 	if p.Transact(ctx, client.TxOptions{}, func(c *client.Conn) error { return c.Rollback(ctx) }) == nil {
-		t.Error("a transaction that was rolled back has gone well")
+		t.Error("a transaction that was rolled back reported success")
 	}
 	err := p.Transact(ctx, client.TxOptions{}, func(c *client.Conn) error {
 		_, err := c.Query(ctx, "UPDATE counter SET n = n + 1; COMMIT")

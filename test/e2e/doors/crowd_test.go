@@ -20,7 +20,7 @@ func aside(t *testing.T, c *conn, text string) {
 	}()
 	t.Cleanup(func() {
 		if <-ended == nil {
-			t.Errorf("%s has gone well", text)
+			t.Errorf("%s succeeded, want an error", text)
 		}
 	})
 }
@@ -128,7 +128,7 @@ func TestFullDoor(t *testing.T) {
 			}
 		}
 		if d.port != "http" && !strings.Contains(s.overview(t), "--"+d.prefix+"-max-connections") {
-			t.Errorf("the door is not among the findings of %s", s.overview(t))
+			t.Errorf("the listener is not among the findings of %s", s.overview(t))
 		}
 		first.close()
 		s.awaitQueue(t, d.prefix+"_sessions", 0)

@@ -87,7 +87,7 @@ func TestRESPDrain(t *testing.T) {
 		t.Errorf("a subscriber: %v", err)
 	}
 	if got := <-popped; got != "closed: EOF" {
-		t.Errorf("who is blocked: %s", got)
+		t.Errorf("a blocked client: %s", got)
 	}
 	if got := reply(holder, "SET", "late", "1") + reply(holder, "EXEC"); got != "+QUEUED*1 +OK" {
 		t.Errorf("an open MULTI: %s", got)

@@ -30,7 +30,7 @@ func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for ctx, tick := bounded(t), time.Tick(5*time.Millisecond); !holds(); <-tick {
 		if ctx.Err() != nil {
-			t.Fatalf("waited in vain until %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }

@@ -180,7 +180,7 @@ func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
 		t.Fatal("nothing was prepared")
 	}
 	if o := k.ask(k.snap.ShardOf(p.Anchor), &plan.Inquire{Txn: p.Txn, Anchor: p.Anchor}).Outcome; o != wire.Aborted {
-		t.Errorf("who wants the key is told of the outcome %d", o)
+		t.Errorf("an inquiry returns outcome %d, want aborted", o)
 	}
 	k.want("", "INSERT INTO users VALUES (%d, %d)", other, mail)
 	k.wantUsers(id, other)

@@ -82,7 +82,7 @@ func TestCommandsCountOnce(t *testing.T) {
 	wg.Wait()
 	n.lossy.Store(false)
 	if n.requests.Load() == 0 || n.answers.Load() == 0 || n.tardy.Load() == 0 {
-		t.Error("some of what can be lost never was")
+		t.Error("some kinds of message loss never occurred")
 	}
 
 	// A frontend has lost its gateway and retries on another one.

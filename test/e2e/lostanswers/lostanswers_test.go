@@ -96,7 +96,7 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 	t.Logf("lost: %d requests, %d answers; late: %d requests; refused: %d transactions",
 		n.requests.Load(), n.answers.Load(), n.tardy.Load(), y.no)
 	if n.requests.Load() == 0 || n.answers.Load() == 0 || n.tardy.Load() == 0 {
-		t.Error("some of what can be lost never was")
+		t.Error("some kinds of message loss never occurred")
 	}
 }
 

@@ -47,7 +47,7 @@ func TestPgbench(t *testing.T) {
 		return string(out)
 	}
 	for strings.Contains(bench(again, "-i", "-s", "1", "-q"), again) {
-		t.Log("the tables are made anew: a shard got another leader")
+		t.Log("creating the tables again, because a shard's leader changed")
 	}
 	conn, err := pgx.Connect(t.Context(), db.DSN())
 	if err != nil {

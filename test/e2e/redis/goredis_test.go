@@ -50,7 +50,7 @@ func poll(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for ctx, tick := bounded(t), time.Tick(10*time.Millisecond); !holds(); <-tick {
 		if ctx.Err() != nil {
-			t.Fatalf("waited in vain until %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }

@@ -414,6 +414,6 @@ func TestATokenIsNoWayAroundRulesAndSlowing(t *testing.T) {
 		return s.ask(t, nil, "/v1/session", "", "Authorization", "Bearer "+token)
 	}
 	if a, b := answer(wrong), answer(right); a != b || a.SQLState != "28000" {
-		t.Errorf("who has no rule learns which guess is right: %+v, %+v", a, b)
+		t.Errorf("a user without a login rule can tell which guess is right: %+v, %+v", a, b)
 	}
 }

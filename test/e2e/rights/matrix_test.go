@@ -224,9 +224,9 @@ func TestMatrixIsComplete(t *testing.T) {
 	}
 	for _, door := range declared(t, "frontend-svc/frontend", `\{(\w+)\.Protocol, &`) {
 		if door = strings.Replace(door, "web", "http", 1); !slices.Contains(doors.Names(), door) {
-			t.Errorf("door %s is not in package doors", door)
+			t.Errorf("protocol %s is not in package doors", door)
 		} else if !slices.Contains(doors.WithSQL(), door) && withoutSQL[door] == nil {
-			t.Errorf("door %s takes no statements, and has no matrix of its own", door)
+			t.Errorf("protocol %s does not accept SQL and has no matrix of its own", door)
 		}
 	}
 	for _, verb := range verbs() {

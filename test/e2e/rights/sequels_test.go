@@ -11,7 +11,7 @@ func TestSequels(t *testing.T) {
 	admin.must(t, "CREATE USER ann PASSWORD 'sesame'; CREATE USER bob PASSWORD 'sesame'")
 	ann, bob := s.at(t, "pgwire", "ann"), s.at(t, "pgwire", "bob")
 
-	t.Run("the rights of the database go with it at once", func(t *testing.T) {
+	t.Run("database privileges follow a change of owner immediately", func(t *testing.T) {
 		admin.must(t, "ALTER DATABASE nodedb OWNER TO ann")
 		ann.must(t, "CREATE TABLE anns (a int)")
 		admin.must(t, "GRANT pg_checkpoint TO bob")
@@ -28,7 +28,7 @@ func TestSequels(t *testing.T) {
 		ann.fails(t, "42501", "SELECT time_bucket(interval '1 day', current_date)")
 	})
 
-	t.Run("an owner takes the name that his transaction has freed", func(t *testing.T) {
+	t.Run("an owner is renamed to a name freed in the same transaction", func(t *testing.T) {
 		admin.must(t, "CREATE ROLE app; CREATE ROLE app_new; CREATE TABLE apps (a int); ALTER TABLE apps OWNER TO app_new")
 		admin.must(t, "DROP ROLE app; ALTER ROLE app_new RENAME TO app")
 		if got := admin.must(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'apps'"); got != "[[app]]" {

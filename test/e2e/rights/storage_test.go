@@ -148,7 +148,7 @@ func TestStorageGoesByTheNewerCatalog(t *testing.T) {
 	}
 	admin.must(t, "REVOKE ALL ON lagged FROM lagging")
 	if reads(old, 1) {
-		t.Error("a gateway that has not heard of REVOKE gets in")
+		t.Error("storage accepts a request from a gateway that missed the REVOKE")
 	}
 	// The gateway receives the grant before storage does.
 	ahead, admitted := s.env.Catalog().Current().Version+1, make(chan bool)

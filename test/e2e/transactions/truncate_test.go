@@ -84,7 +84,7 @@ func TestTruncateBesideSnapshots(t *testing.T) {
 	exec(t, b, "INSERT INTO other VALUES (2)")
 	exec(t, a, "TRUNCATE t")
 	if _, err := b.Exec(t.Context(), "COMMIT"); code(err) != "40001" {
-		t.Errorf("COMMIT of who had written: got %q, want 40001", code(err))
+		t.Errorf("COMMIT of an earlier writer: got %q, want 40001", code(err))
 	}
 	if n := number(t, a, "SELECT (SELECT count(*) FROM t) * 10 + (SELECT count(*) FROM other)"); n != 1 {
 		t.Errorf("got %d, want no row of t and one of other", n)

@@ -124,7 +124,7 @@ func (s *server) await(what string, is func() bool) {
 	s.t.Helper()
 	for begin, tick := time.Now(), time.Tick(5*time.Millisecond); !is(); <-tick {
 		if time.Since(begin) > time.Minute {
-			s.t.Fatalf("waited in vain for %s", what)
+			s.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

@@ -162,7 +162,7 @@ func (h *History) Progress(n int64) error {
 				return err
 			}
 			if time.Now().After(deadline) {
-				return fmt.Errorf("%s: %d of %d pieces of work were done in %v", w.name, w.pieces.Load()-before[i], n, patience)
+				return fmt.Errorf("%s: %d of %d operations were completed in %v", w.name, w.pieces.Load()-before[i], n, patience)
 			}
 			time.Sleep(breath)
 		}

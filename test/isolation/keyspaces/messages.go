@@ -102,7 +102,7 @@ func (m *messages) subscribe(ctx context.Context, c *client) error {
 	}()
 	select {
 	case <-s.ended:
-		c.h.note("a subscriber was cut off")
+		c.h.note("a subscriber was disconnected")
 		time.Sleep(breath)
 	case <-ctx.Done():
 	}
@@ -123,7 +123,7 @@ func (m *messages) check(c *client) error {
 		heard += len(s.heard)
 	}
 	if heard == 0 {
-		return errors.New("nothing was heard")
+		return errors.New("no subscriber received a message")
 	}
 	return nil
 }

@@ -154,11 +154,11 @@ func linearizable(ops []porcupine.Operation) error {
 			return fmt.Errorf("the first %d of %d operations have no order", n, len(ops))
 		case verdict == porcupine.Ok:
 			if n < len(ops) {
-				log.Printf("registers: %d of %d operations were judged, for the others time was too short", n, len(ops))
+				log.Printf("registers: %d of %d operations were checked before the time limit", n, len(ops))
 			}
 			return nil
 		case n <= 1:
-			return fmt.Errorf("none of %d operations could be judged in time", len(ops))
+			return fmt.Errorf("none of %d operations could be checked in time", len(ops))
 		}
 	}
 }
