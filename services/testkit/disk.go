@@ -123,9 +123,9 @@ func FailAt(kind Kind, part string, n int, forever bool, err error) func(Op) err
 	}
 }
 
-// before counts an operation and runs the hooks for it. done is true if the operation must be
+// beginOp counts an operation and runs the hooks for it. done is true if the operation must be
 // skipped.
-func (d *Disk) before(op Op) (done bool, err error) {
+func (d *Disk) beginOp(op Op) (done bool, err error) {
 	sync := op.Kind == Sync || op.Kind == SyncDir
 	if sync {
 		op.Site = site()
@@ -187,7 +187,7 @@ func (f *diskFS) wrap(name string, dir bool, file vfs.File, err error) (vfs.File
 
 // Create implements vfs.FS.
 func (f *diskFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if _, err := f.d.before(Op{Kind: Create, Path: name}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Create, Path: name}); err != nil {
 		return nil, err
 	}
 	file, err := f.FS.Create(name, c)
@@ -203,7 +203,7 @@ func (f *diskFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 // OpenReadWrite implements vfs.FS.
 func (f *diskFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
 	if _, err := f.FS.Stat(name); err != nil {
-		if _, err := f.d.before(Op{Kind: Create, Path: name}); err != nil {
+		if _, err := f.d.beginOp(Op{Kind: Create, Path: name}); err != nil {
 			return nil, err
 		}
 	}
@@ -219,7 +219,7 @@ func (f *diskFS) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (f *diskFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if _, err := f.d.before(Op{Kind: Rename, Path: to}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Rename, Path: to}); err != nil {
 		return nil, err
 	}
 	file, err := f.FS.ReuseForWrite(from, to, c)
@@ -228,7 +228,7 @@ func (f *diskFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.Fi
 
 // Link implements vfs.FS.
 func (f *diskFS) Link(from, to string) error {
-	if _, err := f.d.before(Op{Kind: Create, Path: to}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Create, Path: to}); err != nil {
 		return err
 	}
 	return f.FS.Link(from, to)
@@ -236,7 +236,7 @@ func (f *diskFS) Link(from, to string) error {
 
 // Rename implements vfs.FS.
 func (f *diskFS) Rename(from, to string) error {
-	if _, err := f.d.before(Op{Kind: Rename, Path: to}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Rename, Path: to}); err != nil {
 		return err
 	}
 	err := f.FS.Rename(from, to)
@@ -252,7 +252,7 @@ func (f *diskFS) Rename(from, to string) error {
 
 // Remove implements vfs.FS.
 func (f *diskFS) Remove(name string) error {
-	if _, err := f.d.before(Op{Kind: Remove, Path: name}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Remove, Path: name}); err != nil {
 		return err
 	}
 	return f.FS.Remove(name)
@@ -260,7 +260,7 @@ func (f *diskFS) Remove(name string) error {
 
 // RemoveAll implements vfs.FS.
 func (f *diskFS) RemoveAll(name string) error {
-	if _, err := f.d.before(Op{Kind: Remove, Path: name}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Remove, Path: name}); err != nil {
 		return err
 	}
 	return f.FS.RemoveAll(name)
@@ -268,7 +268,7 @@ func (f *diskFS) RemoveAll(name string) error {
 
 // MkdirAll implements vfs.FS.
 func (f *diskFS) MkdirAll(name string, perm os.FileMode) error {
-	if _, err := f.d.before(Op{Kind: Mkdir, Path: name}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Mkdir, Path: name}); err != nil {
 		return err
 	}
 	return f.FS.MkdirAll(name, perm)
@@ -315,7 +315,7 @@ func (f *diskFile) Close() error {
 
 // Write implements vfs.File.
 func (f *diskFile) Write(p []byte) (int, error) {
-	if _, err := f.d.before(Op{Kind: Write, Path: f.name()}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Write, Path: f.name()}); err != nil {
 		return 0, err
 	}
 	return f.File.Write(p)
@@ -323,7 +323,7 @@ func (f *diskFile) Write(p []byte) (int, error) {
 
 // WriteAt implements vfs.File.
 func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
-	if _, err := f.d.before(Op{Kind: Write, Path: f.name()}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Write, Path: f.name()}); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(p, off)
@@ -331,7 +331,7 @@ func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 
 // Read implements vfs.File.
 func (f *diskFile) Read(p []byte) (int, error) {
-	if _, err := f.d.before(Op{Kind: Read, Path: f.name()}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Read, Path: f.name()}); err != nil {
 		return 0, err
 	}
 	return f.File.Read(p)
@@ -339,7 +339,7 @@ func (f *diskFile) Read(p []byte) (int, error) {
 
 // ReadAt implements vfs.File.
 func (f *diskFile) ReadAt(p []byte, off int64) (int, error) {
-	if _, err := f.d.before(Op{Kind: Read, Path: f.name()}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Read, Path: f.name()}); err != nil {
 		return 0, err
 	}
 	return f.File.ReadAt(p, off)
@@ -347,7 +347,7 @@ func (f *diskFile) ReadAt(p []byte, off int64) (int, error) {
 
 // Preallocate implements vfs.File.
 func (f *diskFile) Preallocate(off, length int64) error {
-	if _, err := f.d.before(Op{Kind: Write, Path: f.name()}); err != nil {
+	if _, err := f.d.beginOp(Op{Kind: Write, Path: f.name()}); err != nil {
 		return err
 	}
 	return f.File.Preallocate(off, length)
@@ -385,5 +385,5 @@ func (f *diskFile) beforeSync() (done bool, err error) {
 	if f.dir {
 		kind = SyncDir
 	}
-	return f.d.before(Op{Kind: kind, Path: f.name()})
+	return f.d.beginOp(Op{Kind: kind, Path: f.name()})
 }
