@@ -100,8 +100,8 @@ func (n *Net) Reaches(from, to string) bool {
 
 // The heartbeat interval and timeout, matching those of package transport.
 const (
-	beatEvery = 100 * time.Millisecond
-	silence   = 500 * time.Millisecond
+	heartbeatInterval = 100 * time.Millisecond
+	heartbeatTimeout  = 500 * time.Millisecond
 )
 
 // Beats simulates heartbeats for node until ctx is done. When another process becomes unresponsive,
@@ -109,7 +109,7 @@ const (
 // tell with the zero time.
 func (n *Net) Beats(ctx context.Context, node string, tell func(other string, since time.Time)) {
 	heard, silent := map[string]time.Time{}, map[string]bool{}
-	for tick := time.NewTicker(beatEvery); ; {
+	for tick := time.NewTicker(heartbeatInterval); ; {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -130,7 +130,7 @@ func (n *Net) Beats(ctx context.Context, node string, tell func(other string, si
 					silent[o] = false
 					tell(o, time.Time{})
 				}
-			case now.Sub(heard[o]) >= silence && !silent[o]:
+			case now.Sub(heard[o]) >= heartbeatTimeout && !silent[o]:
 				silent[o] = true
 				tell(o, heard[o])
 			}
@@ -186,8 +186,8 @@ type conn struct {
 
 var _ rpcclient.Conn = (*conn)(nil)
 
-// pass transmits one message and reports whether it arrived.
-func (n *Net) pass(ctx context.Context, l Leg) bool {
+// transmit transmits one message and reports whether it arrived.
+func (n *Net) transmit(ctx context.Context, l Leg) bool {
 	n.mu.Lock()
 	hook := n.hook
 	delay := n.min
@@ -224,7 +224,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 	c.net.mu.Lock()
 	refuse := c.net.refuse
 	c.net.mu.Unlock()
-	if !c.net.pass(ctx, Leg{c.from, c.to, m, false, len(body)}) {
+	if !c.net.transmit(ctx, Leg{c.from, c.to, m, false, len(body)}) {
 		return nil, lost(ctx, refuse)
 	}
 	c.net.mu.Lock()
@@ -240,7 +240,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 	parts, credits, done := make(chan []byte), make(chan error), make(chan answer, 1)
 	go func() {
 		b, err := h(serve, c.from, m, bytes.Clone(body), func(p []byte) error {
-			if !c.net.pass(serve, Leg{c.to, c.from, m, true, len(p)}) {
+			if !c.net.transmit(serve, Leg{c.to, c.from, m, true, len(p)}) {
 				return lost(serve, refuse)
 			}
 			select {
@@ -250,7 +250,7 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 				return serve.Err()
 			}
 		})
-		if !c.net.pass(serve, Leg{c.to, c.from, m, true, len(b)}) || !c.net.same(c.from, c.to, life) {
+		if !c.net.transmit(serve, Leg{c.to, c.from, m, true, len(b)}) || !c.net.notRestarted(c.from, c.to, life) {
 			if !refuse {
 				return
 			}
@@ -277,8 +277,8 @@ func (c *conn) Call(ctx context.Context, m wire.Method, body []byte, part func([
 	}
 }
 
-// same reports whether neither process has started or stopped since life was computed.
-func (n *Net) same(from, to string, life int) bool {
+// notRestarted reports whether neither process has started or stopped since life was computed.
+func (n *Net) notRestarted(from, to string, life int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.life[from]+n.life[to] == life
