@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/redis/resp"
 )
 
-// patience is the timeout for a server that hangs.
-const patience = time.Minute
+// replyTimeout is the timeout for a server that hangs.
+const replyTimeout = time.Minute
 
 // Conn is a Redis client that returns raw replies. It is not safe for concurrent use.
 type Conn struct {
@@ -55,7 +55,7 @@ func (c *Conn) Do(v3 bool, commands [][]string) (replies []byte, err error) {
 			w.String(a)
 		}
 	}
-	c.SetWriteDeadline(time.Now().Add(patience))
+	c.SetWriteDeadline(time.Now().Add(replyTimeout))
 	written := make(chan error, 1)
 	go func() { // a server may stop reading until the client reads its replies
 		_, err := c.Write(w.Buf)
@@ -73,7 +73,7 @@ func (c *Conn) Do(v3 bool, commands [][]string) (replies []byte, err error) {
 
 // Next returns the next reply or pushed message.
 func (c *Conn) Next() ([]byte, error) {
-	c.SetReadDeadline(time.Now().Add(patience))
+	c.SetReadDeadline(time.Now().Add(replyTimeout))
 	for {
 		reply, rest, err := resp.Cut(c.unread)
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -140,8 +140,8 @@ func parse(b []byte) (r reply, rest []byte, err error) {
 	return r, rest, nil
 }
 
-// ask sends the commands and returns one parsed reply for each.
-func (t Target) ask(v3 bool, commands ...[]string) ([]reply, error) {
+// sendCommands sends the commands and returns one parsed reply for each.
+func (t Target) sendCommands(v3 bool, commands ...[]string) ([]reply, error) {
 	b, err := t(v3, commands)
 	replies := make([]reply, len(commands))
 	for i := 0; i < len(replies) && err == nil; i++ {

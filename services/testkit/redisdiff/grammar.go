@@ -17,10 +17,10 @@ var files embed.FS
 const common = "common"
 
 // phrase is a compiled part of a template. It appends its expansion to args.
-type phrase func(d *drawing, args []string) []string
+type phrase func(d *generator, args []string) []string
 
-// drawing holds the random state from which a run generates commands.
-type drawing struct {
+// generator holds the random state from which a run generates commands.
+type generator struct {
 	*rand.Rand
 	rules        map[string]phrase
 	bound        map[string][]string // expansions of <=name> in the current line
@@ -41,11 +41,11 @@ type grammar struct {
 
 var load = sync.OnceValue(func() *grammar {
 	g := &grammar{rules: map[string]phrase{
-		"ttl": func(d *drawing, args []string) []string {
+		"ttl": func(d *generator, args []string) []string {
 			d.ttls++ // 7919 and 100003 are prime, so no value repeats
 			return append(args, strconv.Itoa((100+d.ttls*7919%100003)*1000))
 		},
-		"serial": func(d *drawing, args []string) []string {
+		"serial": func(d *generator, args []string) []string {
 			d.serial++
 			return append(args, strconv.Itoa(d.serial))
 		},
@@ -74,10 +74,10 @@ func Groups() (names []string) {
 
 // Commands returns the lower-case names of the commands that occur in the templates.
 func Commands() map[string]bool {
-	names, d := map[string]bool{}, newDrawing(1)
+	names, d := map[string]bool{}, newGenerator(1)
 	for _, t := range load().templates {
 		for range 50 {
-			for _, c := range t.draw(d).commands {
+			for _, c := range t.generate(d).commands {
 				names[c.name()] = true
 			}
 		}
@@ -87,10 +87,10 @@ func Commands() map[string]bool {
 
 // Samples expands each template n times, without mutations, and returns the commands.
 func Samples(n int) (commands [][]string) {
-	d := newDrawing(1)
+	d := newGenerator(1)
 	for _, t := range load().templates {
 		for i := 0; i < n && !t.grows; i++ {
-			for _, c := range t.draw(d).commands {
+			for _, c := range t.generate(d).commands {
 				commands = append(commands, c.args)
 			}
 		}
@@ -98,11 +98,11 @@ func Samples(n int) (commands [][]string) {
 	return commands
 }
 
-func newDrawing(seed uint64) *drawing {
-	return &drawing{Rand: rand.New(rand.NewPCG(seed, 0)), rules: load().rules, bound: map[string][]string{}}
+func newGenerator(seed uint64) *generator {
+	return &generator{Rand: rand.New(rand.NewPCG(seed, 0)), rules: load().rules, bound: map[string][]string{}}
 }
 
-func (t *template) draw(d *drawing) step {
+func (t *template) generate(d *generator) step {
 	clear(d.bound)
 	s := step{from: t}
 	for _, p := range t.commands {
@@ -177,7 +177,7 @@ func (p *parser) choice(end string) phrase {
 	if !p.take(end) || end == "" && p.rest != "" {
 		p.fail("brackets do not match")
 	}
-	return func(d *drawing, args []string) []string { return all[d.IntN(len(all))](d, args) }
+	return func(d *generator, args []string) []string { return all[d.IntN(len(all))](d, args) }
 }
 
 func (p *parser) sequence() phrase {
@@ -189,7 +189,7 @@ func (p *parser) sequence() phrase {
 		}
 		words = append(words, parts)
 	}
-	return func(d *drawing, args []string) []string {
+	return func(d *generator, args []string) []string {
 		for _, parts := range words {
 			at := len(args)
 			for _, part := range parts {
@@ -212,7 +212,7 @@ func (p *parser) part() phrase {
 		return p.choice(")")
 	case p.take("["):
 		inner := p.choice("]")
-		return func(d *drawing, args []string) []string {
+		return func(d *generator, args []string) []string {
 			if d.IntN(2) == 0 {
 				return args
 			}
@@ -222,7 +222,7 @@ func (p *parser) part() phrase {
 		return p.repetition()
 	case p.take("#"):
 		inner := p.part()
-		return func(d *drawing, args []string) []string {
+		return func(d *generator, args []string) []string {
 			some := inner(d, nil)
 			return append(append(args, strconv.Itoa(len(some))), some...)
 		}
@@ -240,7 +240,7 @@ func (p *parser) part() phrase {
 	} else {
 		p.fail("unterminated quoted string")
 	}
-	return func(_ *drawing, args []string) []string { return append(args, word) }
+	return func(_ *generator, args []string) []string { return append(args, word) }
 }
 
 func (p *parser) repetition() phrase {
@@ -249,7 +249,7 @@ func (p *parser) repetition() phrase {
 		most, _ = strconv.Atoi(n)
 		least = most / 2
 	}
-	return func(d *drawing, args []string) []string {
+	return func(d *generator, args []string) []string {
 		for range least + d.IntN(most-least+1) {
 			args = inner(d, args)
 		}
@@ -260,10 +260,10 @@ func (p *parser) repetition() phrase {
 func (p *parser) reference(name string) phrase {
 	var from, to int
 	if _, err := fmt.Sscanf(name, "%d..%d", &from, &to); err == nil {
-		return func(d *drawing, args []string) []string { return append(args, strconv.Itoa(from+d.IntN(to-from+1))) }
+		return func(d *generator, args []string) []string { return append(args, strconv.Itoa(from+d.IntN(to-from+1))) }
 	}
 	if _, err := fmt.Sscanf(name, "bytes %d", &to); err == nil {
-		return func(d *drawing, args []string) []string {
+		return func(d *generator, args []string) []string {
 			b := make([]byte, to-d.IntN(to/2+1))
 			for i := range b {
 				b[i] = byte(1 + d.IntN(255)) // SORT ALPHA would stop at a zero byte
@@ -272,7 +272,7 @@ func (p *parser) reference(name string) phrase {
 		}
 	}
 	name, once := strings.CutPrefix(name, "=")
-	return func(d *drawing, args []string) []string {
+	return func(d *generator, args []string) []string {
 		rule := d.rules[name]
 		switch {
 		case rule == nil:

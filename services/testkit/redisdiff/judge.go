@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// leeway is the tolerated difference, in milliseconds, between the times at which the two servers
+// timeTolerance is the tolerated difference, in milliseconds, between the times at which the two servers
 // receive a command.
-const leeway = 200_000
+const timeTolerance = 200_000
 
 // farFuture is a Unix time in milliseconds beyond any expiry that a <ttl> can produce. Later times
 // were given as absolute values, so they must match exactly.
 const farFuture = 4e12
 
-// agree reports whether two replies to a command are equivalent.
-func agree(c command, want, got reply) bool {
+// repliesMatch reports whether two replies to a command are equivalent.
+func repliesMatch(c command, want, got reply) bool {
 	switch {
 	case want.raw == got.raw:
 		return true
@@ -29,7 +29,7 @@ func agree(c command, want, got reply) bool {
 	case c.mark == '~':
 		return sameGroups(want.items, got.items, 1)
 	case c.mark == '%':
-		return alike(want, got, func(w, g reply) bool { return near(w.text, g.text, 1e-6) })
+		return sameStructure(want, got, func(w, g reply) bool { return near(w.text, g.text, 1e-6) })
 	}
 	switch c.name() {
 	case "smembers", "sinter", "sunion", "sdiff", "keys", "hkeys", "hvals":
@@ -41,19 +41,19 @@ func agree(c command, want, got reply) bool {
 		w, g := want.text, got.text
 		return len(w) >= 16 && len(g) >= 16 && w[:4] == "HYLL" && w[:8] == g[:8] && w[16:] == g[16:]
 	case "ttl":
-		return want.text[0] != '-' && near(want.text, got.text, leeway/1000)
+		return want.text[0] != '-' && near(want.text, got.text, timeTolerance/1000)
 	case "pttl":
-		return want.text[0] != '-' && near(want.text, got.text, leeway)
+		return want.text[0] != '-' && near(want.text, got.text, timeTolerance)
 	case "expiretime":
-		return near(want.text, "0", farFuture/1000) && near(want.text, got.text, leeway/1000) && want.text[0] != '-'
+		return near(want.text, "0", farFuture/1000) && near(want.text, got.text, timeTolerance/1000) && want.text[0] != '-'
 	case "pexpiretime":
-		return near(want.text, "0", farFuture) && near(want.text, got.text, leeway) && want.text[0] != '-'
+		return near(want.text, "0", farFuture) && near(want.text, got.text, timeTolerance) && want.text[0] != '-'
 	case "time":
-		return near(want.items[0].text, got.items[0].text, leeway/1000)
+		return near(want.items[0].text, got.items[0].text, timeTolerance/1000)
 	case "xadd":
 		w, _, _ := strings.Cut(want.text, "-")
 		g, _, _ := strings.Cut(got.text, "-")
-		return slices.Contains(c.args, "*") && near(w, "0", farFuture) && near(w, g, leeway)
+		return slices.Contains(c.args, "*") && near(w, "0", farFuture) && near(w, g, timeTolerance)
 	case "xpending":
 		return len(c.args) > 3 && slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return samePending(w, g, 2) })
 	case "xinfo":
@@ -68,9 +68,9 @@ func near(a, b string, by float64) bool {
 	return errX == nil && errY == nil && math.Abs(x-y) <= by
 }
 
-// alike reports whether two replies have the same structure. It calls same to compare leaf values
+// sameStructure reports whether two replies have the same structure. It calls same to compare leaf values
 // that differ.
-func alike(want, got reply, same func(w, g reply) bool) bool {
+func sameStructure(want, got reply, same func(w, g reply) bool) bool {
 	switch {
 	case want.raw == got.raw:
 		return true
@@ -79,7 +79,7 @@ func alike(want, got reply, same func(w, g reply) bool) bool {
 	case len(want.items)+len(got.items) == 0:
 		return same(want, got)
 	}
-	return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return alike(w, g, same) })
+	return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return sameStructure(w, g, same) })
 }
 
 // groups concatenates each run of n replies and returns the results in sorted order.
@@ -98,13 +98,13 @@ func groups(items []reply, n int) (all []string) {
 func sameGroups(want, got []reply, n int) bool { return slices.Equal(groups(want, n), groups(got, n)) }
 
 // samePending compares two pending stream entries. The item at index at is a time, which may differ
-// by leeway.
+// by timeTolerance.
 func samePending(want, got reply, at int) bool {
 	if len(want.items) <= at || len(want.items) != len(got.items) {
 		return false
 	}
 	for i, w := range want.items {
-		if g := got.items[i]; w.raw != g.raw && (i != at || !near(w.text, g.text, leeway)) {
+		if g := got.items[i]; w.raw != g.raw && (i != at || !near(w.text, g.text, timeTolerance)) {
 			return false
 		}
 	}
@@ -121,7 +121,7 @@ func sameInfo(field string, want, got reply) bool {
 	case strings.HasPrefix(field, "radix-tree-"):
 		return true
 	case field == "idle" || field == "seen-time":
-		return near(want.text, got.text, leeway)
+		return near(want.text, got.text, timeTolerance)
 	case field == "pending" && want.kind == '*':
 		return slices.EqualFunc(want.items, got.items, func(w, g reply) bool { return samePending(w, g, len(w.items)-2) })
 	}
@@ -140,15 +140,15 @@ func sameInfo(field string, want, got reply) bool {
 type inquiry func(p *pair, c command, want, got reply) bool
 
 var inquiries = map[string]inquiry{
-	"spop":        (*pair).popped,
-	"srandmember": (*pair).chosen,
-	"hrandfield":  (*pair).chosen,
-	"zrandmember": (*pair).chosen,
-	"randomkey":   (*pair).chosen,
-	"scan":        (*pair).scanned,
-	"sscan":       (*pair).scanned,
-	"hscan":       (*pair).scanned,
-	"zscan":       (*pair).scanned,
+	"spop":        (*pair).checkPop,
+	"srandmember": (*pair).checkRandomChoice,
+	"hrandfield":  (*pair).checkRandomChoice,
+	"zrandmember": (*pair).checkRandomChoice,
+	"randomkey":   (*pair).checkRandomChoice,
+	"scan":        (*pair).checkScan,
+	"sscan":       (*pair).checkScan,
+	"hscan":       (*pair).checkScan,
+	"zscan":       (*pair).checkScan,
 }
 
 // leaves returns the strings and numbers of a reply.
@@ -169,11 +169,13 @@ func texts(replies []reply) (all []string) {
 	return all
 }
 
-func sameShape(want, got reply) bool { return alike(want, got, func(_, _ reply) bool { return true }) }
+func sameShape(want, got reply) bool {
+	return sameStructure(want, got, func(_, _ reply) bool { return true })
+}
 
-// popped validates SPOP. To keep both sides equal, it restores the members that the target popped
+// checkPop validates SPOP. To keep both sides equal, it restores the members that the target popped
 // and removes those that Redis popped.
-func (p *pair) popped(c command, want, got reply) bool {
+func (p *pair) checkPop(c command, want, got reply) bool {
 	if !sameShape(want, got) {
 		return false
 	}
@@ -183,12 +185,12 @@ func (p *pair) popped(c command, want, got reply) bool {
 	}
 	defer p.events()
 	n := strconv.Itoa(len(ours))
-	return p.one(p.target, append([]string{"SADD", c.args[1]}, texts(ours)...)...).text == n &&
-		p.one(p.target, append([]string{"SREM", c.args[1]}, texts(theirs)...)...).text == n
+	return p.sendCommand(p.target, append([]string{"SADD", c.args[1]}, texts(ours)...)...).text == n &&
+		p.sendCommand(p.target, append([]string{"SREM", c.args[1]}, texts(theirs)...)...).text == n
 }
 
-// chosen reports whether the target's random selection is one that Redis could have returned.
-func (p *pair) chosen(c command, want, got reply) bool {
+// checkRandomChoice reports whether the target's random selection is one that Redis could have returned.
+func (p *pair) checkRandomChoice(c command, want, got reply) bool {
 	all, width := []string{"KEYS", "*"}, 1
 	switch with := len(c.args) == 4; {
 	case c.name() == "srandmember":
@@ -202,7 +204,7 @@ func (p *pair) chosen(c command, want, got reply) bool {
 	case c.name() == "zrandmember":
 		all = []string{"ZRANGE", c.args[1], "0", "-1"}
 	}
-	there, ours := groups(leaves(p.one(p.redis, all...)), width), groups(leaves(got), width)
+	there, ours := groups(leaves(p.sendCommand(p.redis, all...)), width), groups(leaves(got), width)
 	for i, choice := range ours {
 		if _, ok := slices.BinarySearch(there, choice); !ok || i > 0 && choice == ours[i-1] && !strings.HasPrefix(c.args[2], "-") {
 			return false
@@ -211,8 +213,8 @@ func (p *pair) chosen(c command, want, got reply) bool {
 	return sameShape(want, got)
 }
 
-// scanned follows the cursor to the end on both sides and compares the results.
-func (p *pair) scanned(c command, want, got reply) bool {
+// checkScan follows the cursor to the end on both sides and compares the results.
+func (p *pair) checkScan(c command, want, got reply) bool {
 	cursor, width := 2, 2
 	switch c.name() {
 	case "scan":
@@ -231,7 +233,7 @@ func (p *pair) scanned(c command, want, got reply) bool {
 				slices.Sort(found)
 				return slices.Compact(found), true
 			}
-			r = p.one(side, args...)
+			r = p.sendCommand(side, args...)
 		}
 		return nil, false
 	}

@@ -31,15 +31,15 @@ type step struct {
 	from     *template // nil if it comes from several templates or none
 }
 
-// inquires reports whether the step may need follow-up commands and so must end its pipeline.
-func (s step) inquires() bool {
+// needsFollowUp reports whether the step may need follow-up commands and so must end its pipeline.
+func (s step) needsFollowUp() bool {
 	return s.watches() || inquiries[s.commands[len(s.commands)-1].name()] != nil
 }
 
 func (s step) watches() bool { return s.commands[0].name() == "watch" }
 
-// vague reports whether the step's events may differ between the two sides.
-func (s step) vague() bool {
+// eventsMayDiffer reports whether the step's events may differ between the two sides.
+func (s step) eventsMayDiffer() bool {
 	return slices.ContainsFunc(s.commands, func(c command) bool { return c.mark == '?' })
 }
 
@@ -60,18 +60,18 @@ type pair struct {
 	err                       error // the first error of either side, which ends the run
 }
 
-func (p *pair) ask(side Target, commands ...[]string) []reply {
+func (p *pair) sendCommands(side Target, commands ...[]string) []reply {
 	if p.err != nil {
 		return make([]reply, len(commands))
 	}
-	replies, err := side.ask(p.v3, commands...)
+	replies, err := side.sendCommands(p.v3, commands...)
 	if err != nil {
 		p.err = fmt.Errorf("a pipeline of %d commands that ends with %v: %w", len(commands), command{args: commands[len(commands)-1]}, err)
 	}
 	return replies
 }
 
-func (p *pair) one(side Target, args ...string) reply { return p.ask(side, args)[0] }
+func (p *pair) sendCommand(side Target, args ...string) reply { return p.sendCommands(side, args)[0] }
 
 // events returns the keyspace events of both sides since the last call.
 func (p *pair) events() (want, got []string) {
@@ -84,8 +84,8 @@ func (p *pair) events() (want, got []string) {
 }
 
 func (p *pair) flush() {
-	p.one(p.redis, "FLUSHDB")
-	if r := p.one(p.target, "FLUSHDB"); r.text != "OK" && p.err == nil {
+	p.sendCommand(p.redis, "FLUSHDB")
+	if r := p.sendCommand(p.target, "FLUSHDB"); r.text != "OK" && p.err == nil {
 		p.err = fmt.Errorf("FLUSHDB: %q", r.raw)
 	}
 	p.events()
@@ -96,7 +96,7 @@ func (p *pair) flush() {
 func (p *pair) play(history []step, from, most int) *difference {
 	for from < len(history) && p.err == nil {
 		to := from + 1
-		for to < min(len(history), from+most) && !history[to-1].inquires() && !history[to-1].vague() && !history[to].vague() {
+		for to < min(len(history), from+most) && !history[to-1].needsFollowUp() && !history[to-1].eventsMayDiffer() && !history[to].eventsMayDiffer() {
 			to++
 		}
 		if d := p.pipeline(history[from:to]); d != nil && p.err == nil {
@@ -115,19 +115,19 @@ func (p *pair) pipeline(steps []step) *difference {
 			all = append(all, c.args)
 		}
 	}
-	want, got := p.ask(p.redis, all...), p.ask(p.target, all...)
+	want, got := p.sendCommands(p.redis, all...), p.sendCommands(p.target, all...)
 	if steps[len(steps)-1].watches() {
 		p.retry(all, want, got)
 	}
 	wantEvents, gotEvents := p.events()
 	for i, s := range steps {
-		if d := p.judge(s.commands, want, got); d != nil {
+		if d := p.compareReplies(s.commands, want, got); d != nil {
 			d.step = i
 			return d
 		}
 		want, got = want[len(s.commands):], got[len(s.commands):]
 	}
-	if last := steps[len(steps)-1]; !last.vague() && !slices.Equal(wantEvents, gotEvents) {
+	if last := steps[len(steps)-1]; !last.eventsMayDiffer() && !slices.Equal(wantEvents, gotEvents) {
 		return &difference{len(steps) - 1, "events", last.commands[len(last.commands)-1], strings.Join(wantEvents, ", "), strings.Join(gotEvents, ", ")}
 	}
 	return nil
@@ -146,11 +146,11 @@ func (p *pair) retry(commands [][]string, want, got []reply) {
 			multi--
 		}
 		p.needless++
-		copy(got[multi:], p.ask(p.target, commands[multi:]...))
+		copy(got[multi:], p.sendCommands(p.target, commands[multi:]...))
 	}
 }
 
-func (p *pair) judge(commands []command, want, got []reply) *difference {
+func (p *pair) compareReplies(commands []command, want, got []reply) *difference {
 	var queued []command
 	for i, c := range commands {
 		w, g := want[i], got[i]
@@ -158,9 +158,9 @@ func (p *pair) judge(commands []command, want, got []reply) *difference {
 			queued = append(queued, c)
 		}
 		switch inquire := inquiries[c.name()]; {
-		case w.raw == g.raw && w.kind != '*', agree(c, w, g):
+		case w.raw == g.raw && w.kind != '*', repliesMatch(c, w, g):
 		case c.name() == "exec" && len(w.items) > 0 && len(w.items) == len(g.items):
-			if d := p.judge(queued, w.items, g.items); d != nil {
+			if d := p.compareReplies(queued, w.items, g.items); d != nil {
 				return d
 			}
 		case inquire == nil || w.kind == '-' || w.kind != g.kind || !inquire(p, c, w, g):
@@ -173,7 +173,7 @@ func (p *pair) judge(commands []command, want, got []reply) *difference {
 // contents returns steps that read every key that Redis holds.
 func (p *pair) contents() []step {
 	read := func(args ...string) step { return step{commands: []command{{args: args}}} }
-	steps, keys := []step{read("KEYS", "*")}, texts(p.one(p.redis, "KEYS", "*").items)
+	steps, keys := []step{read("KEYS", "*")}, texts(p.sendCommand(p.redis, "KEYS", "*").items)
 	slices.Sort(keys)
 	for _, key := range keys {
 		steps = append(steps, read("TYPE", key), read("PEXPIRETIME", key), map[string]step{
@@ -184,14 +184,14 @@ func (p *pair) contents() []step {
 			"set":    read("SMEMBERS", key),
 			"zset":   read("ZRANGE", key, "0", "-1", "WITHSCORES"),
 			"stream": read("XINFO", "STREAM", key, "FULL", "COUNT", "0"),
-		}[p.one(p.redis, "TYPE", key).text])
+		}[p.sendCommand(p.redis, "TYPE", key).text])
 	}
 	return steps
 }
 
-// shorten minimizes a history by removing steps that are not needed to reproduce the difference. It
+// minimizeHistory minimizes a history by removing steps that are not needed to reproduce the difference. It
 // stops after ten seconds, and returns a nil history if the difference cannot be reproduced.
-func (p *pair) shorten(history []step, d *difference) ([]step, *difference) {
+func (p *pair) minimizeHistory(history []step, d *difference) ([]step, *difference) {
 	try := func(steps []step, most int) bool {
 		p.flush()
 		again := p.play(steps, 0, most)

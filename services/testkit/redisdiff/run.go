@@ -47,7 +47,7 @@ const (
 // difference it continues with the next round, without the template that caused it.
 func Run(t testing.TB, cfg Config) {
 	t.Helper()
-	r := &run{Config: cfg, drawing: newDrawing(seed.Of(t, 1)), pair: connect(t, cfg)}
+	r := &run{Config: cfg, generator: newGenerator(seed.Of(t, 1)), pair: connect(t, cfg)}
 	for _, tm := range load().templates {
 		if tm.group == common || len(cfg.Groups) == 0 || slices.Contains(cfg.Groups, tm.group) {
 			r.templates = append(r.templates, slices.Repeat([]*template{tm}, tm.weight)...)
@@ -90,7 +90,7 @@ func connect(t testing.TB, cfg Config) *pair {
 
 type run struct {
 	Config
-	*drawing
+	*generator
 	*pair
 	templates []*template // each is repeated according to its weight
 }
@@ -119,20 +119,20 @@ func (r *run) round(n int) (history []step, d *difference) {
 
 func (r *run) next(grow bool) step {
 	if grow || !r.Transactions || r.IntN(12) > 0 {
-		return r.draw(grow)
+		return r.generateStep(grow)
 	}
 	var s step
 	say := func(args ...string) { s.commands = append(s.commands, command{args: args}) }
 	unqueued := func(c command) bool { return slices.Contains(r.Unqueued, c.name()) }
 	some := func(n int) {
 		for range n {
-			if inner := r.draw(false); !inner.inquires() && !inner.vague() && !slices.ContainsFunc(inner.commands, unqueued) {
+			if inner := r.generateStep(false); !inner.needsFollowUp() && !inner.eventsMayDiffer() && !slices.ContainsFunc(inner.commands, unqueued) {
 				s.commands = append(s.commands, inner.commands...)
 			}
 		}
 	}
 	if r.IntN(2) == 0 {
-		say(r.rules["key"](r.drawing, r.rules["key"](r.drawing, []string{"WATCH"}))...)
+		say(r.rules["key"](r.generator, r.rules["key"](r.generator, []string{"WATCH"}))...)
 		some(r.IntN(6))
 	}
 	say("MULTI")
@@ -141,16 +141,16 @@ func (r *run) next(grow bool) step {
 	return s
 }
 
-func (r *run) draw(grow bool) step {
+func (r *run) generateStep(grow bool) step {
 	grow = grow && slices.ContainsFunc(r.templates, func(t *template) bool { return t.grows })
 	for {
 		t := r.templates[r.IntN(len(r.templates))]
 		if t.grows != grow {
 			continue
 		}
-		s := t.draw(r.drawing)
+		s := t.generate(r.generator)
 		if c := &s.commands[0]; len(s.commands) == 1 && !grow && c.mark != '?' {
-			c.args = r.spoil(c.args)
+			c.args = r.mutateArgs(c.args)
 		}
 		if slices.ContainsFunc(s.commands, func(c command) bool { return strings.HasPrefix(c.name(), "sort") }) {
 			// After an out-of-range number, Redis's SORT rejects all numbers until another command has
@@ -161,9 +161,9 @@ func (r *run) draw(grow bool) step {
 	}
 }
 
-// spoil occasionally mutates a command, by changing its argument list or by converting it to lower
+// mutateArgs occasionally mutates a command, by changing its argument list or by converting it to lower
 // case.
-func (d *drawing) spoil(args []string) []string {
+func (d *generator) mutateArgs(args []string) []string {
 	switch at := 1 + d.IntN(len(args)); d.IntN(50) {
 	case 0:
 		return args[:at]
@@ -186,7 +186,7 @@ func (d *drawing) spoil(args []string) []string {
 // report formats a difference and excludes its template from the rest of the run.
 func (r *run) report(history []step, d *difference) string {
 	var b strings.Builder
-	short, d := r.shorten(history, d)
+	short, d := r.minimizeHistory(history, d)
 	if short == nil {
 		b.WriteString("the difference could not be reproduced; these commands use its key:\n")
 		short = slices.DeleteFunc(history[:d.step+1], func(s step) bool {
