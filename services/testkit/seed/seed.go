@@ -93,11 +93,11 @@ func Repeat(t testing.TB, seed uint64, settings ...string) string {
 		}
 	}
 	return fmt.Sprintf("to repeat it: %s go test -count=1 -run '^%s$' %s",
-		strings.Join(settings, " "), strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^"), tested())
+		strings.Join(settings, " "), strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^"), testedPackage())
 }
 
-// tested returns the import path of the package under test.
-func tested() string {
+// testedPackage returns the import path of the package under test.
+func testedPackage() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "PACKAGE"
