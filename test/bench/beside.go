@@ -13,8 +13,8 @@ const etcdName = "etcd, three members"
 // loadTime is how long each side is measured in one round of a load benchmark.
 var loadTime = flag.Duration("load", time.Second, "duration of each side's load in one round of the cluster/, nodes/ and redis benchmarks")
 
-// beside is a NodeDB cluster and an etcd cluster on the same disk.
-type beside struct {
+// etcdComparison is a NodeDB cluster and an etcd cluster on the same disk.
+type etcdComparison struct {
 	fixture
 	etcd, sql, rpc *store
 }
@@ -27,7 +27,7 @@ func init() {
 		"cluster": clusterOf(1, 1, 4), // three membership and three storage processes, a gateway and a frontend
 		"nodes":   nodes,
 	} {
-		b := &beside{}
+		b := &etcdComparison{}
 		b.start = func(o *owner) error { return b.open(o, cfg) }
 		for _, n := range []int{1, 16, 128, 1000} {
 			bound := map[int]float64{1: 0.7, 128: 3, 1000: 3}[n]
@@ -46,7 +46,7 @@ func init() {
 	}
 }
 
-func (b *beside) open(o *owner, cfg cluster.Config) error {
+func (b *etcdComparison) open(o *owner, cfg cluster.Config) error {
 	e, err := startEtcd(o)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (b *beside) open(o *owner, cfg cluster.Config) error {
 }
 
 // run compares the throughput of NodeDB and etcd with n clients.
-func (b *beside) run(op operation, n int, ours **store) func(string) (Run, error) {
+func (b *etcdComparison) run(op operation, n int, ours **store) func(string) (Run, error) {
 	return compareStores(op, n, ours, &b.etcd)
 }
 
@@ -79,13 +79,13 @@ func compareStores(op operation, n int, ours, reference **store) func(string) (R
 				return Run{}, err
 			}
 		}
-		return alternate(func(i int) (loadFigures, error) { return [...]*store{*ours, *reference}[i].load(op, n, *loadTime) }), nil
+		return alternate(func(i int) (loadResult, error) { return [...]*store{*ours, *reference}[i].load(op, n, *loadTime) }), nil
 	}
 }
 
 // alternate returns a run whose rounds load side 0, which is NodeDB, and then side 1.
-func alternate(side func(i int) (loadFigures, error)) Run {
-	var all [2][]loadFigures
+func alternate(side func(i int) (loadResult, error)) Run {
+	var all [2][]loadResult
 	return Run{
 		Round: func() (float64, float64, error) {
 			us, err := side(0)
@@ -104,7 +104,7 @@ func alternate(side func(i int) (loadFigures, error)) Run {
 	}
 }
 
-func medianCPU(all []loadFigures) (client, server float64) {
+func medianCPU(all []loadResult) (client, server float64) {
 	var c, s []float64
 	for _, f := range all {
 		c, s = append(c, f.client), append(s, f.server)

@@ -60,7 +60,7 @@ func writeChart(path string, in io.Reader) error {
 			x := chartLabels + bound*scale
 			fmt.Fprintf(&b, "<line x1=\"%.1f\" x2=\"%.1f\" y1=\"%d\" y2=\"%d\" stroke=\"black\" stroke-width=\"2\"/>\n", x, x, y-2, y+chartBar+2)
 		}
-		fmt.Fprintf(&b, "<text x=\"%.1f\" y=\"%d\">%s</text>\n", chartLabels+max(width, bound*scale)+6, y+12, figure(r.Ratio))
+		fmt.Fprintf(&b, "<text x=\"%.1f\" y=\"%d\">%s</text>\n", chartLabels+max(width, bound*scale)+6, y+12, formatNumber(r.Ratio))
 	}
 	b.WriteString("</svg>\n")
 	return os.WriteFile(path, []byte(b.String()), 0o644)

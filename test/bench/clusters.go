@@ -105,7 +105,7 @@ func sqlClient(o *owner, dsn string) (client, error) {
 // rpcStore accesses a cluster as a store over rpcclient, as frontends do. Each client is a session,
 // and all sessions share one QUIC connection to each process. The collection must already exist.
 func rpcStore(o *owner, c *cluster.Cluster) (*store, error) {
-	d, err := enter(o, c)
+	d, err := connectAsFrontend(o, c)
 	if err != nil {
 		return nil, err
 	}
@@ -135,8 +135,8 @@ func rpcStore(o *owner, c *cluster.Cluster) (*store, error) {
 	}}, nil
 }
 
-// enter makes this process act as a frontend of the cluster, without registering it in the catalog.
-func enter(o *owner, c *cluster.Cluster) (*rpcclient.Cluster, error) {
+// connectAsFrontend makes this process act as a frontend of the cluster, without registering it in the catalog.
+func connectAsFrontend(o *owner, c *cluster.Cluster) (*rpcclient.Cluster, error) {
 	const node = "bench"
 	files, err := pki.LoadFiles(c.Certs())
 	if err != nil {

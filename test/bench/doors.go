@@ -15,11 +15,11 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// doors is one process that serves the same keys over each of its protocols.
-type doors struct{ pg, native, http *store }
+// protocolStores is one process that serves the same keys over each of its protocols.
+type protocolStores struct{ pg, native, http *store }
 
 func init() {
-	d := new(doors)
+	d := new(protocolStores)
 	with := &fixture{start: d.open}
 	register(
 		Benchmark{Name: "doors/native-get-50-clients", Unit: "op/s", Reference: "pgwire", AtLeast: 1, With: with, Start: compareStores(gets, 50, &d.native, &d.pg)},
@@ -27,7 +27,7 @@ func init() {
 	)
 }
 
-func (d *doors) open(o *owner) error {
+func (d *protocolStores) open(o *owner) error {
 	addr := func() string { return fmt.Sprint("127.0.0.1:", peer.Port(o)) }
 	pg, native, web := addr(), addr(), addr()
 	s, err := startNodeDB(o.TempDir(), "--pg-addr", pg, "--native-addr", native, "--http-addr", web)

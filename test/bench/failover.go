@@ -56,10 +56,10 @@ func failoverRun(end func(*cluster.Process), bound float64) func(string) (Run, e
 }
 
 const (
-	writers        = 16
-	keysOfWriters  = 64 // enough for each of four shards to have several
-	writerPause    = 10 * time.Millisecond
-	writerPatience = 30 * time.Second
+	writers       = 16
+	keysOfWriters = 64 // enough for each of four shards to have several
+	writerPause   = 10 * time.Millisecond
+	writerTimeout = 30 * time.Second
 )
 
 // writing is a group of clients that each write their keys in a loop.
@@ -114,7 +114,7 @@ func (w *writing) round(c client, i int) error {
 				break
 			}
 			var answer *pgconn.PgError
-			if !errors.As(err, &answer) || s.to.Sub(s.from) > writerPatience {
+			if !errors.As(err, &answer) || s.to.Sub(s.from) > writerTimeout {
 				return fmt.Errorf("writer %d after %v: %w", i, s.to.Sub(s.from), err)
 			}
 		}

@@ -87,10 +87,10 @@ func (s *shop) open(o *owner) error {
 		return err
 	}
 	o.Cleanup(p.stop)
-	if s.ours, err = stock(o, p.ours); err != nil {
+	if s.ours, err = fillShop(o, p.ours); err != nil {
 		return err
 	}
-	if s.reference, err = stock(o, p.reference); err != nil {
+	if s.reference, err = fillShop(o, p.reference); err != nil {
 		return err
 	}
 	for range 10 { // wait until the loaded data is compacted
@@ -101,8 +101,8 @@ func (s *shop) open(o *owner) error {
 	return nil
 }
 
-// stock fills a server and connects to it.
-func stock(o *owner, s *server) (*pgx.Conn, error) {
+// fillShop fills a server and connects to it.
+func fillShop(o *owner, s *server) (*pgx.Conn, error) {
 	sql := slices.Clone(shopSchema)
 	for i := 1; i <= 18; i++ {
 		sql = append(sql, fmt.Sprintf(`CREATE TABLE z%d (id int PRIMARY KEY, next int)`, i),

@@ -218,13 +218,13 @@ func (r *Result) print(w io.Writer, asJSON bool) {
 	}
 	if r.Client > 0 {
 		bound += fmt.Sprintf("  CPU us: client %s (%s), servers %s (%s)",
-			figure(r.Client), figure(r.ReferenceClient), figure(r.Server), figure(r.ReferenceServer))
+			formatNumber(r.Client), formatNumber(r.ReferenceClient), formatNumber(r.Server), formatNumber(r.ReferenceServer))
 	}
 	fmt.Fprintf(w, "%-34s %10s %-6s %10s %-26s ratio %7.3f  spread %3.0f%%  %s\n",
-		r.Name, figure(r.Ours), r.Unit, figure(r.Reference), r.Against, r.Ratio, 100*r.Spread, bound)
+		r.Name, formatNumber(r.Ours), r.Unit, formatNumber(r.Reference), r.Against, r.Ratio, 100*r.Spread, bound)
 }
 
-func figure(v float64) string {
+func formatNumber(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)
 	}

@@ -34,8 +34,8 @@ func newQuotas(o *owner) (*quotas, error) {
 	return q, nil
 }
 
-// hold limits a process to a share of a core, enforced in periods of 10 ms.
-func (q *quotas) hold(pid int, share float64) error {
+// limitCPU limits a process to a share of a core, enforced in periods of 10 ms.
+func (q *quotas) limitCPU(pid int, share float64) error {
 	const period = 10_000 // µs
 	group := filepath.Join(q.parent, fmt.Sprintf("nodedb-bench-%d", pid))
 	if err := os.Mkdir(group, 0o755); err != nil {

@@ -32,7 +32,7 @@ func init() {
 		Benchmark{Name: "raft/1-node-16x16", Unit: "op/s", Reference: rawName, AtLeast: 4, Start: raftRun(load{nodes: 1, groups: 16, proposers: 16}, perSecond)},
 		Benchmark{Name: "raft/1-node-16x128-coalesced", Unit: "op/s", Reference: rawName, AtLeast: 10, Start: raftRun(load{nodes: 1, groups: 16, proposers: 128, coalesce: true}, perSecond)},
 		Benchmark{Name: "raft/1-node-16x128-syncs", Unit: "sync", Reference: "operations", AtMost: 0.05, Start: raftRun(load{nodes: 1, groups: 16, proposers: 128, coalesce: true}, syncsPerOp)},
-		Benchmark{Name: "raft/1-node-16x128-raft-wal", Unit: "op/s", Reference: "raft on raft-wal", AtLeast: 2.5, Start: besideRaftWAL(load{nodes: 1, groups: 16, proposers: 128, coalesce: true})},
+		Benchmark{Name: "raft/1-node-16x128-raft-wal", Unit: "op/s", Reference: "raft on raft-wal", AtLeast: 2.5, Start: compareWithRaftWAL(load{nodes: 1, groups: 16, proposers: 128, coalesce: true})},
 		Benchmark{Name: "raft/3-nodes-1-proposer", Unit: "op/s", Reference: rawName, AtLeast: 0.2, Start: raftRun(load{nodes: 3, groups: 1, proposers: 1}, perSecond)},
 		Benchmark{Name: "raft/3-nodes-16x512-coalesced", Unit: "op/s", Reference: rawName, AtLeast: 8, Start: raftRun(load{nodes: 3, groups: 16, proposers: 512, coalesce: true}, perSecond)},
 		Benchmark{Name: "raft/3-nodes-16x512-syncs", Unit: "sync", Reference: "operations", AtMost: 0.03, Start: raftRun(load{nodes: 3, groups: 16, proposers: 512, coalesce: true}, syncsPerOp)},

@@ -91,8 +91,8 @@ func (w *walGroups) drive(l load) float64 {
 	return float64(n.Load()) / time.Since(began).Seconds()
 }
 
-// besideRaftWAL compares a load with the same load on raft-wal.
-func besideRaftWAL(l load) func(string) (Run, error) {
+// compareWithRaftWAL compares a load with the same load on raft-wal.
+func compareWithRaftWAL(l load) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		w, err := startWALGroups(dir, l.groups)
 		if err != nil {

@@ -104,7 +104,7 @@ func (p *redisPair) run(l redisLoad, pipeline int) func(string) (Run, error) {
 	return func(string) (Run, error) {
 		least := 2 * redisClients * pipeline
 		requests := [2]int{least, least}
-		side := func(i int) (loadFigures, error) {
+		side := func(i int) (loadResult, error) {
 			f, err := p.sides[i].benchmark(l, pipeline, requests[i])
 			requests[i] = max(least, int(f.rate*loadTime.Seconds()))
 			return f, err
@@ -135,7 +135,7 @@ func startRedis(o *owner, args ...string) (*keyServer, error) {
 }
 
 // benchmark sends n requests with redis-benchmark.
-func (s *keyServer) benchmark(l redisLoad, pipeline, n int) (f loadFigures, err error) {
+func (s *keyServer) benchmark(l redisLoad, pipeline, n int) (f loadResult, err error) {
 	if l.before != nil {
 		if err := l.before(s, n); err != nil {
 			return f, err

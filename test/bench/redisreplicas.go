@@ -65,13 +65,13 @@ func (p *redisPair) runReplicas(op operation, pipeline int) func(string) (Run, e
 				}
 				p.owner.Cleanup(func() { c.Close() })
 				l := &pipeliner{conn: c.Conn, in: bufio.NewReader(c.Conn), op: op, n: pipeline, wait: i == 1 && op == puts}
-				stores[i].clients = append(stores[i].clients, client{put: func(string, []byte) error { return l.turn() }})
+				stores[i].clients = append(stores[i].clients, client{put: func(string, []byte) error { return l.sendPipeline() }})
 			}
 		}
-		return alternate(func(i int) (loadFigures, error) {
+		return alternate(func(i int) (loadResult, error) {
 			f, err := stores[i].load(puts, redisClients, *loadTime) // each put sends a whole pipeline
 			n := float64(pipeline)
-			return loadFigures{rate: f.rate * n, client: f.client / n, server: f.server / n}, err
+			return loadResult{rate: f.rate * n, client: f.client / n, server: f.server / n}, err
 		}), nil
 	}
 }
@@ -96,8 +96,8 @@ func (l *pipeliner) add(args ...string) {
 	}
 }
 
-// turn sends one pipeline of commands for random keys and reads the replies.
-func (l *pipeliner) turn() error {
+// sendPipeline sends one pipeline of commands for random keys and reads the replies.
+func (l *pipeliner) sendPipeline() error {
 	l.out.Buf = l.out.Buf[:0]
 	for range l.n {
 		if key := redisKey(rand.IntN(*redisKeys)); l.op == puts {

@@ -7,44 +7,44 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// held is two clusters whose frontends and gateways are limited to a quarter of a core each. One
+// cpuLimited is two clusters whose frontends and gateways are limited to a quarter of a core each. One
 // cluster has one of each, and the other has two.
-var held struct {
+var cpuLimited struct {
 	fixture
 	one, two *store
 }
 
-// resting is an idle cluster with 64 shards.
-var resting struct {
+// idleCluster is an idle cluster with 64 shards.
+var idleCluster struct {
 	fixture
 	c *cluster.Cluster
 }
 
 func init() {
-	held.start = startHeld
-	resting.start = func(o *owner) error {
-		resting.c = cluster.Start(o, clusterOf(1, 1, 64))
-		resting.c.AwaitEven("storage-1", "storage-2", "storage-3")
+	cpuLimited.start = startCPULimited
+	idleCluster.start = func(o *owner) error {
+		idleCluster.c = cluster.Start(o, clusterOf(1, 1, 64))
+		idleCluster.c.AwaitEven("storage-1", "storage-2", "storage-3")
 		return nil
 	}
 	for _, op := range []operation{gets, puts} {
 		register(Benchmark{Name: fmt.Sprintf("cluster/two-of-each-%s", op), Unit: "op/s", Reference: "one gateway and frontend",
-			AtLeast: 1.6, With: &held.fixture, Start: scaleRun(op)})
+			AtLeast: 1.6, With: &cpuLimited.fixture, Start: scaleRun(op)})
 	}
 	register(
-		Benchmark{Name: "cluster/idle-storage", Unit: "core", Reference: "0.05 core", AtMost: 1, With: &resting.fixture,
-			Start: restRun(cluster.Storage)},
-		Benchmark{Name: "cluster/idle-membership", Unit: "core", Reference: "0.05 core", With: &resting.fixture,
-			Start: restRun(cluster.Membership)},
+		Benchmark{Name: "cluster/idle-storage", Unit: "core", Reference: "0.05 core", AtMost: 1, With: &idleCluster.fixture,
+			Start: idleClusterRun(cluster.Storage)},
+		Benchmark{Name: "cluster/idle-membership", Unit: "core", Reference: "0.05 core", With: &idleCluster.fixture,
+			Start: idleClusterRun(cluster.Membership)},
 	)
 }
 
-func startHeld(o *owner) error {
+func startCPULimited(o *owner) error {
 	q, err := newQuotas(o)
 	if err != nil {
 		return err
 	}
-	for n, s := range map[int]**store{1: &held.one, 2: &held.two} {
+	for n, s := range map[int]**store{1: &cpuLimited.one, 2: &cpuLimited.two} {
 		c := cluster.Start(o, clusterOf(n, n, 4))
 		if *s, err = sqlStore(o, c); err != nil {
 			return err
@@ -53,7 +53,7 @@ func startHeld(o *owner) error {
 			return err
 		}
 		for _, p := range append(c.Of(cluster.Gateway), c.Of(cluster.Frontend)...) {
-			if err := q.hold(p.PID(), 0.25); err != nil {
+			if err := q.limitCPU(p.PID(), 0.25); err != nil {
 				return err
 			}
 		}
@@ -65,22 +65,22 @@ func scaleRun(op operation) func(string) (Run, error) {
 	const clients = 1000
 	return func(string) (Run, error) {
 		return Run{Round: func() (float64, float64, error) {
-			two, err := held.two.load(op, clients, *loadTime)
+			two, err := cpuLimited.two.load(op, clients, *loadTime)
 			if err != nil {
 				return 0, 0, err
 			}
-			one, err := held.one.load(op, clients, *loadTime)
+			one, err := cpuLimited.one.load(op, clients, *loadTime)
 			return two.rate, one.rate, err
 		}}, nil
 	}
 }
 
-// restRun measures the share of a core that the processes of a role use together.
-func restRun(role string) func(string) (Run, error) {
+// idleClusterRun measures the share of a core that the processes of a role use together.
+func idleClusterRun(role string) func(string) (Run, error) {
 	const span = 8 * time.Second
 	return func(string) (Run, error) {
 		return Run{Round: func() (float64, float64, error) {
-			pids := pidsOf(resting.c.Of(role))
+			pids := pidsOf(idleCluster.c.Of(role))
 			before, err := cpuOfAll(pids)
 			if err != nil {
 				return 0, 0, err

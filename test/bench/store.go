@@ -96,24 +96,24 @@ const (
 	gets operation = "get"
 )
 
-// loadFigures holds the results of a load.
-type loadFigures struct {
+// loadResult holds the results of a load.
+type loadResult struct {
 	rate   float64 // operations per second
 	client float64 // processor time of this process per operation, in µs
 	server float64 // processor time of the store's processes per operation, in µs
 }
 
 // load has n clients put or get random keys for the given duration.
-func (s *store) load(op operation, n int, lasts time.Duration) (loadFigures, error) {
+func (s *store) load(op operation, n int, lasts time.Duration) (loadResult, error) {
 	clients, err := s.connected(n)
 	if err != nil {
-		return loadFigures{}, err
+		return loadResult{}, err
 	}
 	var done atomic.Int64
 	errs := make([]error, n)
 	client, server, err := s.used()
 	if err != nil {
-		return loadFigures{}, err
+		return loadResult{}, err
 	}
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -141,7 +141,7 @@ func (s *store) load(op operation, n int, lasts time.Duration) (loadFigures, err
 	}
 	ops := float64(done.Load())
 	us := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 / ops }
-	return loadFigures{rate: ops / took.Seconds(), client: us(clientAfter - client), server: us(serverAfter - server)}, err
+	return loadResult{rate: ops / took.Seconds(), client: us(clientAfter - client), server: us(serverAfter - server)}, err
 }
 
 // used returns the processor time that this process and the store's have used.

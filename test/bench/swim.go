@@ -22,8 +22,8 @@ const (
 	listName = "memberlist, same settings"
 	// herdSize is the number of members of each implementation. Each member is a process.
 	herdSize = 16
-	// herdPatience is how long members may take to agree.
-	herdPatience = 2 * time.Minute
+	// herdTimeout is how long members may take to agree.
+	herdTimeout = 2 * time.Minute
 	// idleTime is how long the members' traffic is counted in a round.
 	idleTime = 15 * time.Second
 )
@@ -52,7 +52,7 @@ func init() {
 		return err
 	}
 	idle, fates, starved := shared(idleRound), shared(killRound), shared(starveRound)
-	add := func(name, unit string, of func(herdFigures) float64, with *fixture, round func(int) ([2]herdFigures, error)) {
+	add := func(name, unit string, of func(herdResult) float64, with *fixture, round func(int) ([2]herdResult, error)) {
 		register(Benchmark{Name: "swim/" + name, Unit: unit, Reference: listName, AtMost: 1, With: with, Start: func(string) (Run, error) {
 			n := -1
 			return Run{Round: func() (float64, float64, error) {
@@ -62,25 +62,25 @@ func init() {
 			}}, nil
 		}})
 	}
-	add("idle-messages", "1/s", func(f herdFigures) float64 { return f.messages }, &herds.idle.fixture, idle)
-	add("idle-payload", "B/s", func(f herdFigures) float64 { return f.payload }, &herds.idle.fixture, idle)
-	add("idle-wire", "B/s", func(f herdFigures) float64 { return f.wire }, &herds.idle.fixture, idle)
-	add("killed-first-knows", "s", func(f herdFigures) float64 { return f.first }, &herds.fated.fixture, fates)
-	add("killed-all-know", "s", func(f herdFigures) float64 { return f.all }, &herds.fated.fixture, fates)
+	add("idle-messages", "1/s", func(f herdResult) float64 { return f.messages }, &herds.idle.fixture, idle)
+	add("idle-payload", "B/s", func(f herdResult) float64 { return f.payload }, &herds.idle.fixture, idle)
+	add("idle-wire", "B/s", func(f herdResult) float64 { return f.wire }, &herds.idle.fixture, idle)
+	add("killed-first-knows", "s", func(f herdResult) float64 { return f.first }, &herds.fated.fixture, fates)
+	add("killed-all-know", "s", func(f herdResult) float64 { return f.all }, &herds.fated.fixture, fates)
 	// Add one to the counts, because a count of zero would give no ratio.
-	add("starved-well-dead", "+1", func(f herdFigures) float64 { return f.well + 1 }, &herds.fated.fixture, starved)
-	add("starved-slow-dead", "+1", func(f herdFigures) float64 { return f.slow + 1 }, &herds.fated.fixture, starved)
+	add("starved-well-dead", "+1", func(f herdResult) float64 { return f.well + 1 }, &herds.fated.fixture, starved)
+	add("starved-slow-dead", "+1", func(f herdResult) float64 { return f.slow + 1 }, &herds.fated.fixture, starved)
 }
 
-// herdFigures holds one implementation's results for a round: the traffic per member and second,
+// herdResult holds one implementation's results for a round: the traffic per member and second,
 // the time until the first and the last member detected a death, and how often a healthy or a slow
 // member was wrongly declared dead.
-type herdFigures struct{ messages, payload, wire, first, all, well, slow float64 }
+type herdResult struct{ messages, payload, wire, first, all, well, slow float64 }
 
 // shared lets several benchmarks report different results from the same rounds.
-func shared(round func() ([2]herdFigures, error)) func(n int) ([2]herdFigures, error) {
-	var done [][2]herdFigures
-	return func(n int) ([2]herdFigures, error) {
+func shared(round func() ([2]herdResult, error)) func(n int) ([2]herdResult, error) {
+	var done [][2]herdResult
+	return func(n int) ([2]herdResult, error) {
 		for len(done) <= n {
 			f, err := round()
 			if err != nil {
@@ -93,7 +93,7 @@ func shared(round func() ([2]herdFigures, error)) func(n int) ([2]herdFigures, e
 }
 
 // atOnce runs f on both implementations concurrently.
-func atOnce(both [2]*herd, f func(*herd) (herdFigures, error)) (figures [2]herdFigures, err error) {
+func atOnce(both [2]*herd, f func(*herd) (herdResult, error)) (figures [2]herdResult, err error) {
 	var wg sync.WaitGroup
 	var errs [2]error
 	for i, h := range both {
@@ -108,12 +108,12 @@ func atOnce(both [2]*herd, f func(*herd) (herdFigures, error)) (figures [2]herdF
 	return figures, err
 }
 
-func idleRound() ([2]herdFigures, error) {
-	return atOnce(herds.idle.both, func(h *herd) (herdFigures, error) {
+func idleRound() ([2]herdResult, error) {
+	return atOnce(herds.idle.both, func(h *herd) (herdResult, error) {
 		before, began := h.traffic(), time.Now()
 		time.Sleep(idleTime)
 		after, each := h.traffic(), herdSize*time.Since(began).Seconds()
-		return herdFigures{
+		return herdResult{
 			messages: float64(after.messages-before.messages) / each,
 			payload:  float64(after.payload-before.payload) / each, wire: float64(after.wire-before.wire) / each,
 		}, nil
@@ -121,8 +121,8 @@ func idleRound() ([2]herdFigures, error) {
 }
 
 // killRound kills one member and restarts it once all others have detected its death.
-func killRound() ([2]herdFigures, error) {
-	return atOnce(herds.fated.both, func(h *herd) (f herdFigures, err error) {
+func killRound() ([2]herdResult, error) {
+	return atOnce(herds.fated.both, func(h *herd) (f herdResult, err error) {
 		victim := h.members[h.killed%herdSize]
 		h.killed++
 		killed := time.Now()
@@ -143,7 +143,7 @@ func killRound() ([2]herdFigures, error) {
 		if err = victim.start(); err != nil {
 			return f, err
 		}
-		return f, h.meet()
+		return f, h.joinAll()
 	})
 }
 
@@ -155,10 +155,10 @@ const (
 )
 
 // starveRound counts how often live members are declared dead.
-func starveRound() ([2]herdFigures, error) {
-	return atOnce(herds.fated.both, func(h *herd) (f herdFigures, err error) {
+func starveRound() ([2]herdResult, error) {
+	return atOnce(herds.fated.both, func(h *herd) (f herdResult, err error) {
 		slow := h.members[:herdSize/4]
-		h.forget()
+		h.resetDeaths()
 		var wg sync.WaitGroup
 		end := time.Now().Add(starveTime)
 		for i, m := range slow {
@@ -173,7 +173,7 @@ func starveRound() ([2]herdFigures, error) {
 			})
 		}
 		wg.Wait()
-		err = h.meet()
+		err = h.joinAll()
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		for _, m := range h.members {
@@ -232,7 +232,7 @@ func startHerds(o *owner, env ...string) (both [2]*herd, err error) {
 			o.Cleanup(m.kill)
 			h.members = append(h.members, m)
 		}
-		if err := h.meet(); err != nil {
+		if err := h.joinAll(); err != nil {
 			return both, err
 		}
 	}
@@ -301,8 +301,8 @@ func (h *herd) note(by, who, state string) {
 	h.changed = make(chan struct{})
 }
 
-// forget resets the death counts.
-func (h *herd) forget() {
+// resetDeaths resets the death counts.
+func (h *herd) resetDeaths() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.deaths)
@@ -322,8 +322,8 @@ func (h *herd) count(fits func(by, who, state string) bool) (n int) {
 	return n
 }
 
-// meet sends every member the others' addresses, and waits until each sees all others as alive.
-func (h *herd) meet() error {
+// joinAll sends every member the others' addresses, and waits until each sees all others as alive.
+func (h *herd) joinAll() error {
 	var where []string
 	for _, m := range h.members {
 		where = append(where, m.name+"="+m.at)
@@ -339,7 +339,7 @@ func (h *herd) meet() error {
 
 // await waits until fits returns true, and checks it whenever a member's view changes.
 func (h *herd) await(what string, fits func() bool) error {
-	timer := time.NewTimer(herdPatience)
+	timer := time.NewTimer(herdTimeout)
 	defer timer.Stop()
 	for {
 		h.mu.Lock()

@@ -13,10 +13,10 @@ import (
 // CPU time and packet counts include both processes.
 func init() {
 	const small, large = 200, 16 << 10
-	ops := func(f figures) float64 { return f.ops }
-	cpu := func(f figures) float64 { return f.cpu }
-	p50 := func(f figures) float64 { return f.p50 }
-	against := func(name, unit string, callers, answer int, kind string, of func(figures) float64, atLeast, atMost float64) {
+	ops := func(f transportResult) float64 { return f.ops }
+	cpu := func(f transportResult) float64 { return f.cpu }
+	p50 := func(f transportResult) float64 { return f.p50 }
+	against := func(name, unit string, callers, answer int, kind string, of func(transportResult) float64, atLeast, atMost float64) {
 		register(Benchmark{Name: "transport/" + name, Unit: unit, Reference: kind, AtLeast: atLeast, AtMost: atMost,
 			Start: transportRun(kind, callers, answer, of)})
 	}
@@ -31,20 +31,20 @@ func init() {
 	against("cpu-128-16KiB-tls", "us", 128, large, "tls", cpu, 0, 3)
 	register(
 		Benchmark{Name: "transport/packets-16", Unit: "packet", Reference: "operations, per side", AtMost: 0.35,
-			Start: transportRun("", 16, small, func(f figures) float64 { return f.packets / 2 })},
+			Start: transportRun("", 16, small, func(f transportResult) float64 { return f.packets / 2 })},
 		Benchmark{Name: "transport/packets-128", Unit: "packet", Reference: "operations, per side", AtMost: 0.25,
-			Start: transportRun("", 128, small, func(f figures) float64 { return f.packets / 2 })},
+			Start: transportRun("", 128, small, func(f transportResult) float64 { return f.packets / 2 })},
 		Benchmark{Name: "transport/allocs-128", Unit: "alloc", Reference: "operations, per side", AtMost: 2,
-			Start: transportRun("", 128, small, func(f figures) float64 { return f.allocs / 2 })},
+			Start: transportRun("", 128, small, func(f transportResult) float64 { return f.allocs / 2 })},
 	)
 }
 
-// figures holds the results of one round for one transport, per operation where that makes sense.
-type figures struct{ ops, cpu, p50, packets, allocs float64 }
+// transportResult holds the results of one round for one transport, per operation where that makes sense.
+type transportResult struct{ ops, cpu, p50, packets, allocs float64 }
 
 // transportRun measures NodeDB's transport and a reference of the given kind. If kind is empty, the
 // reference value is 1.
-func transportRun(kind string, callers, answer int, of func(figures) float64) func(string) (Run, error) {
+func transportRun(kind string, callers, answer int, of func(transportResult) float64) func(string) (Run, error) {
 	return func(dir string) (Run, error) {
 		ours, err := startRemote(dir, "quic")
 		if err != nil {
@@ -76,10 +76,10 @@ func transportRun(kind string, callers, answer int, of func(figures) float64) fu
 }
 
 // round runs the given number of concurrent callers for one round.
-func (r *remote) round(callers, answer int) (figures, error) {
+func (r *remote) round(callers, answer int) (transportResult, error) {
 	before, err := r.usage()
 	if err != nil {
-		return figures{}, err
+		return transportResult{}, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -113,15 +113,15 @@ func (r *remote) round(callers, answer int) (figures, error) {
 	wg.Wait()
 	lasted := time.Since(began)
 	if failed != nil {
-		return figures{}, failed
+		return transportResult{}, failed
 	}
 	after, err := r.usage()
 	if err != nil {
-		return figures{}, err
+		return transportResult{}, err
 	}
 	slices.Sort(all)
 	n := float64(len(all))
-	return figures{
+	return transportResult{
 		ops:     n / lasted.Seconds(),
 		cpu:     float64(after.cpu-before.cpu) / 1e3 / n,
 		p50:     float64(all[len(all)/2].Nanoseconds()) / 1e3,
