@@ -13,15 +13,15 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// ask calls f with the control interface of each membership process in turn, and retries until f
+// retryControl calls f with the control interface of each membership process in turn, and retries until f
 // succeeds.
-func (c *Cluster) ask(f func(ctx context.Context, m *rpcclient.Control) error) {
+func (c *Cluster) retryControl(f func(ctx context.Context, m *rpcclient.Control) error) {
 	c.t.Helper()
-	c.askOne(c.Of(Membership), f)
+	c.retryControlAt(c.Of(Membership), f)
 }
 
-// askOne is like ask, but uses only the given processes.
-func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient.Control) error) {
+// retryControlAt is like retryControl, but uses only the given processes.
+func (c *Cluster) retryControlAt(of []*Process, f func(ctx context.Context, m *rpcclient.Control) error) {
 	c.t.Helper()
 	admin, err := pki.LoadAdmin(c.certs)
 	if err != nil {
@@ -31,7 +31,7 @@ func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient
 	if err := keys.Install(admin); err != nil {
 		c.t.Fatal(err)
 	}
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		for _, p := range of {
 			conn, dialErr := rpcclient.DialControl(p.Control(), credentials.NewTLS(keys.Client(pki.Expect{})))
 			if dialErr != nil {
@@ -55,7 +55,7 @@ func (c *Cluster) askOne(of []*Process, f func(ctx context.Context, m *rpcclient
 // AwaitShards waits until f returns true for every shard.
 func (c *Cluster) AwaitShards(f func(rpcclient.ShardStatus) bool) {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		for _, s := range shards {
 			if err == nil && !f(s) {
@@ -71,7 +71,7 @@ func (c *Cluster) AwaitShards(f func(rpcclient.ShardStatus) bool) {
 // preferred leader.
 func (c *Cluster) AwaitEven(names ...string) {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		if err != nil {
 			return err
@@ -106,7 +106,7 @@ func (c *Cluster) AwaitEven(names ...string) {
 // progress.
 func (c *Cluster) Split() {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		if err != nil || len(shards) == 0 {
 			return err
@@ -136,7 +136,7 @@ func (c *Cluster) Home() (home rpcclient.ShardStatus) {
 // SplitShard starts splitting a shard in the middle, retrying until that is possible.
 func (c *Cluster) SplitShard(shard uint32) {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		if slices.ContainsFunc(shards, func(s rpcclient.ShardStatus) bool { return s.ID == shard && len(s.SplitInto) == 0 }) {
 			_, _, err = m.SplitShard(ctx, shard, 0)
@@ -148,7 +148,7 @@ func (c *Cluster) SplitShard(shard uint32) {
 // MoveReplica starts moving a replica of a shard, retrying until that is possible.
 func (c *Cluster) MoveReplica(shard uint32, from, to string) {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		if slices.ContainsFunc(shards, func(s rpcclient.ShardStatus) bool {
 			return s.ID == shard && s.Learner != to && !slices.Contains(s.Replicas, to)
@@ -163,7 +163,7 @@ func (c *Cluster) MoveReplica(shard uint32, from, to string) {
 func (c *Cluster) ShardLeader() *Process {
 	c.t.Helper()
 	var most string
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		led := map[string]int{}
 		most = ""
@@ -197,7 +197,7 @@ func (c *Cluster) ShardFollower() *Process {
 func (c *Cluster) MemberLeader() *Process {
 	c.t.Helper()
 	var leader string
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		s, err := m.Status(ctx)
 		if err != nil {
 			return err

@@ -47,13 +47,13 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 	}
 	ok = t.Run("3", func(t *testing.T) {
 		c := Start(t, Config{Direct: true})
-		insist(t, c, `CREATE TABLE IF NOT EXISTS big (id int PRIMARY KEY, v int, s text, no bigserial UNIQUE)`)
-		insist(t, c, `CREATE INDEX IF NOT EXISTS by_v ON big (v)`)
+		retryStatement(t, c, `CREATE TABLE IF NOT EXISTS big (id int PRIMARY KEY, v int, s text, no bigserial UNIQUE)`)
+		retryStatement(t, c, `CREATE INDEX IF NOT EXISTS by_v ON big (v)`)
 		for i := range 4 {
-			insist(t, c, fmt.Sprintf(`INSERT INTO big SELECT i, i %% 100, repeat(md5(i::text), 30)
+			retryStatement(t, c, fmt.Sprintf(`INSERT INTO big SELECT i, i %% 100, repeat(md5(i::text), 30)
 				FROM generate_series(%d, %d) i ON CONFLICT DO NOTHING`, i*2000+1, i*2000+2000))
 		}
-		want = insist(t, c, sums)
+		want = retryStatement(t, c, sums)
 		command(t, c, func() bool {
 			chunks, _ := os.ReadDir(filepath.Join(dir, "chunks"))
 			return len(chunks) > 0
@@ -69,10 +69,10 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 				err := pool.QueryRow(t.Context(), `SELECT count(*) FROM big`).Scan(&n)
 				return err == nil && n > 0
 			}, "restore")
-			if got := insist(t, c, sums); got != want {
+			if got := retryStatement(t, c, sums); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
-			insist(t, c, `INSERT INTO big (id) VALUES (-1) ON CONFLICT (id) DO NOTHING`) // the sequence must return an unused value
+			retryStatement(t, c, `INSERT INTO big (id) VALUES (-1) ON CONFLICT (id) DO NOTHING`) // the sequence must return an unused value
 			var taken *pgconn.PgError
 			if _, err := pool.Exec(t.Context(), `INSERT INTO big (id, no) SELECT -2, max(no) FROM big`); !errors.As(err, &taken) || taken.Code != "23505" {
 				t.Errorf("a number that is there is taken again: %v", err)
@@ -81,13 +81,13 @@ func TestBackupsFitOtherClusters(t *testing.T) {
 	}
 }
 
-// insist retries an idempotent statement until it succeeds, because on a busy machine processes may
+// retryStatement retries an idempotent statement until it succeeds, because on a busy machine processes may
 // wrongly declare each other dead. It returns the value in the last row.
-func insist(t *testing.T, c *Cluster, sql string) (value string) {
+func retryStatement(t *testing.T, c *Cluster, sql string) (value string) {
 	t.Helper()
 	pool := c.Pool(1)
 	defer pool.Close()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		rows, err := pool.Query(t.Context(), sql)
 		if err == nil {
 			for rows.Next() && err == nil {

@@ -15,7 +15,7 @@ func TestBeginIsRetriedAtAnotherGateway(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	c := Start(t, Config{Storage: 1, Gateways: 2, Shards: 1})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	simple := func(sql string) func(*pgconn.PgConn) error {
 		return func(conn *pgconn.PgConn) error { return conn.Exec(ctx, sql).Close() }

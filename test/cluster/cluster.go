@@ -100,7 +100,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	if cfg.Data == "" {
 		c.must("certs", "init", "--out", c.certs)
 	}
-	c.lay()
+	c.createProcesses()
 	for _, p := range c.All() {
 		p.launch()
 	}
@@ -110,8 +110,8 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// lay creates the configured processes, without starting them.
-func (c *Cluster) lay() {
+// createProcesses creates the configured processes, without starting them.
+func (c *Cluster) createProcesses() {
 	add := func(role string, n int) {
 		for i := range n {
 			c.processes = append(c.processes, c.process(role, fmt.Sprintf("%s-%d", role, i+1)))
@@ -241,7 +241,7 @@ func (c *Cluster) Heal() {
 	clear(c.cuts)
 }
 
-func (c *Cluster) cut(from, to string) bool {
+func (c *Cluster) isPartitioned(from, to string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cuts[[2]string{from, to}]
@@ -325,5 +325,5 @@ func (c *Cluster) close() {
 	}
 }
 
-// patience is how long a process may take to become ready on a busy machine.
-const patience = 90 * time.Second
+// waitTimeout is how long a process may take to become ready on a busy machine.
+const waitTimeout = 90 * time.Second

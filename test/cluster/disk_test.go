@@ -22,7 +22,7 @@ func TestFullDisk(t *testing.T) {
 	c := Start(t, Config{Shards: 4, Disk: 128 << 20, Args: map[string][]string{Storage: {"--log-segment", "1MiB"}}})
 	pool := c.Pool(4)
 	defer pool.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	if _, err := pool.Exec(ctx, `CREATE TABLE t (id int PRIMARY KEY, s text)`); err != nil {
 		t.Fatal(err)

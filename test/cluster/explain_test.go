@@ -14,7 +14,7 @@ import (
 // "severity|subject|part of the text".
 func (c *Cluster) awaitFindings(want ...string) {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		found, err := m.Explain(ctx)
 		if err != nil {
 			return err

@@ -70,7 +70,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 		m := join(Membership, name)
 		add := strings.Split(strings.ReplaceAll(strings.Join(commands["cluster"], " "), "membership-2", name), " ")
 		// Retry until the process has registered, because there is no event to wait for.
-		c.ask(func(context.Context, *rpcclient.Control) error {
+		c.retryControl(func(context.Context, *rpcclient.Control) error {
 			out, err := c.Nodedb(add...)
 			if err != nil {
 				return fmt.Errorf("%w: %s", err, out)
@@ -99,7 +99,7 @@ func TestADirectoryBecomesACluster(t *testing.T) {
 // ask executes a statement on a process. For a SELECT it returns the resulting number.
 func ask(t *testing.T, p *Process, sql string) (n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, fmt.Sprintf("postgres://nodedb:%s@%s/nodedb?sslmode=disable", Password, p.SQL()))
 	if err != nil {
@@ -160,7 +160,7 @@ func TestThreeNodesAreACluster(t *testing.T) {
 	want(t, second, 1000)
 	third := start("third", commands[1])
 	c.AwaitShards(func(s rpcclient.ShardStatus) bool { return len(s.Replicas) == 3 && s.Learner == "" && s.Leader != "" })
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		members, err := m.Members(ctx)
 		for _, m := range members {
 			if !m.Voter {

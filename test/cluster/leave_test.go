@@ -14,7 +14,7 @@ import (
 // listed.
 func (c *Cluster) awaitNode(name string, want string) {
 	c.t.Helper()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		nodes, err := m.Nodes(ctx)
 		if err != nil {
 			return err

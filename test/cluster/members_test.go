@@ -15,7 +15,7 @@ import (
 func (c *Cluster) awaitSeen(at []*Process, p *Process, want func(rpcclient.Seen) bool) (seen rpcclient.Seen) {
 	c.t.Helper()
 	for _, m := range at {
-		c.askOne([]*Process{m}, func(ctx context.Context, m *rpcclient.Control) error {
+		c.retryControlAt([]*Process{m}, func(ctx context.Context, m *rpcclient.Control) error {
 			v, err := m.View(ctx)
 			if err != nil {
 				return err

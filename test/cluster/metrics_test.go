@@ -56,8 +56,8 @@ func documentedMetrics(t *testing.T) metrics {
 	return all
 }
 
-// exports returns the metrics of a process.
-func exports(t *testing.T, addr string) string {
+// fetchMetrics returns the metrics of a process.
+func fetchMetrics(t *testing.T, addr string) string {
 	t.Helper()
 	resp, err := http.Get("http://" + addr + "/metrics")
 	if err != nil {
@@ -77,7 +77,7 @@ func exports(t *testing.T, addr string) string {
 // scrape adds the queue metrics that a process exports.
 func (m metrics) scrape(t *testing.T, addr string) {
 	t.Helper()
-	for _, line := range sample.FindAllStringSubmatch(exports(t, addr), -1) {
+	for _, line := range sample.FindAllStringSubmatch(fetchMetrics(t, addr), -1) {
 		name := line[1]
 		if queue, ok := strings.CutPrefix(line[2], `queue="`); ok {
 			queue = strings.TrimSuffix(queue, `"`)
@@ -101,8 +101,8 @@ func compare(t *testing.T, documented, exported metrics, clustered bool) {
 	}
 }
 
-// use runs statements so that labeled counters have a sample to export.
-func use(t *testing.T, dsn string) {
+// generateMetrics runs statements so that labeled counters have a sample to export.
+func generateMetrics(t *testing.T, dsn string) {
 	t.Helper()
 	c, err := pgx.Connect(t.Context(), dsn)
 	if err != nil {
@@ -124,7 +124,7 @@ func TestQueuesAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Stop(t.Context())
-	use(t, db.DSN())
+	generateMetrics(t, db.DSN())
 	exported := metrics{}
 	exported.scrape(t, db.MetricsAddr())
 	compare(t, documentedMetrics(t), exported, false)
@@ -140,7 +140,7 @@ func TestQueuesEmpty(t *testing.T) {
 	defer db.Stop(t.Context())
 	lengths := func() map[string]string {
 		all := map[string]string{}
-		for _, m := range regexp.MustCompile(`(?m)^nodedb_queue_length\{queue="([a-z_]+)"\} (.*)$`).FindAllStringSubmatch(exports(t, db.MetricsAddr()), -1) {
+		for _, m := range regexp.MustCompile(`(?m)^nodedb_queue_length\{queue="([a-z_]+)"\} (.*)$`).FindAllStringSubmatch(fetchMetrics(t, db.MetricsAddr()), -1) {
 			all[m[1]] = m[2]
 		}
 		return all
@@ -194,7 +194,7 @@ func startWithMetrics(t *testing.T) map[string]string {
 		addrs[role] = fmt.Sprintf("127.0.0.1:%d", peer.Port(t))
 		cfg.Args[role] = []string{"--metrics", addrs[role]}
 	}
-	use(t, Start(t, cfg).DSN())
+	generateMetrics(t, Start(t, cfg).DSN())
 	return addrs
 }
 

@@ -167,7 +167,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 		// Joining takes time, so retry until the output matches.
 		var out []byte
 		var err error
-		for deadline := time.Now().Add(patience); ; {
+		for deadline := time.Now().Add(waitTimeout); ; {
 			out, err = exec.Command("sh", "-c", localize(assignments)+`"$0" `+args, programs[name]).CombinedOutput()
 			if err == nil && strings.Contains(string(out), want) || time.Now().After(deadline) {
 				break
@@ -181,7 +181,7 @@ func TestDocumentedCommandsOperateACluster(t *testing.T) {
 	for _, name := range []string{"gateway-1", "storage-1"} {
 		select {
 		case <-c.Named(name).Done():
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Errorf("%s does not end although it drains", name)
 		}
 	}

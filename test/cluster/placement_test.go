@@ -43,7 +43,7 @@ func TestShardsGainReplicasWhenStorageJoins(t *testing.T) {
 	c.Of(Storage)[0].Kill()
 	var n int
 	err := p.QueryRow(ctx, `SELECT count(*) FROM t`).Scan(&n)
-	for deadline := time.Now().Add(patience); err != nil && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(waitTimeout); err != nil && time.Now().Before(deadline); {
 		err = p.QueryRow(ctx, `SELECT count(*) FROM t`).Scan(&n)
 	}
 	if err != nil || n != 200 {
@@ -203,7 +203,7 @@ func TestStorageGrowsAndShrinksUnderLoad(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		if name == "storage-4" {
-			c.ask(func(ctx context.Context, m *rpcclient.Control) error { return m.TransferLeader(ctx, 0, "") })
+			c.retryControl(func(ctx context.Context, m *rpcclient.Control) error { return m.TransferLeader(ctx, 0, "") })
 		}
 	}
 	for _, name := range []string{"storage-4", "storage-5"} {

@@ -78,9 +78,9 @@ func (p *Process) launch() {
 	var r *Run
 	var err error
 	if mode(p.c.t) == containers {
-		r, err = launchContainer(fmt.Sprintf("nodedb-test-%d-%s", p.control, p.Name), p.c.dir, env, p.note, p.c.args(p)...)
+		r, err = launchContainer(fmt.Sprintf("nodedb-test-%d-%s", p.control, p.Name), p.c.dir, env, p.recordLine, p.c.args(p)...)
 	} else {
-		r, err = Launch(p.c.bin, env, p.note, p.c.args(p)...)
+		r, err = Launch(p.c.bin, env, p.recordLine, p.c.args(p)...)
 	}
 	if err != nil {
 		p.c.t.Fatal(err)
@@ -90,7 +90,7 @@ func (p *Process) launch() {
 	p.mu.Unlock()
 }
 
-func (p *Process) note(line string) {
+func (p *Process) recordLine(line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lines = append(p.lines, line)

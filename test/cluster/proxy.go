@@ -43,7 +43,7 @@ func (x *proxy) forward() {
 			return
 		}
 		sender := x.c.sender(from.Port)
-		if x.c.cut(sender, x.p.Name) {
+		if x.c.isPartitioned(sender, x.p.Name) {
 			continue
 		}
 		if conn := x.socket(from, sender); conn != nil {
@@ -74,7 +74,7 @@ func (x *proxy) socket(from *net.UDPAddr, sender string) *net.UDPConn {
 				}
 				continue // the process is not listening at the moment
 			}
-			if !x.c.cut(x.p.Name, sender) {
+			if !x.c.isPartitioned(x.p.Name, sender) {
 				x.front.WriteToUDP(buf[:n], from)
 			}
 		}

@@ -48,7 +48,7 @@ func startWithTable(t *testing.T, cfg Config) (context.Context, *Cluster, *pgxpo
 	}
 	cfg.Shards, cfg.Env = 1, []string{"NODEDB_LEADER_TIMEOUT=4s"}
 	c := Start(t, cfg)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	pool := c.Pool(8)
 	t.Cleanup(pool.Close)

@@ -21,7 +21,7 @@ func TestReadyMeansThatRowsCanBeWritten(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	c := Start(t, Config{Shards: 2})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	pool := c.Pool(1)
 	if _, err := pool.Exec(ctx, "CREATE TABLE t (id int PRIMARY KEY)"); err != nil {

@@ -30,7 +30,7 @@ func TestMetricsReference(t *testing.T) {
 	addrs := startWithMetrics(t)
 	families := map[string]*metricFamily{}
 	for _, role := range slices.Sorted(maps.Keys(addrs)) {
-		for _, m := range familyHeader.FindAllStringSubmatch(exports(t, addrs[role]), -1) {
+		for _, m := range familyHeader.FindAllStringSubmatch(fetchMetrics(t, addrs[role]), -1) {
 			f := families[m[1]]
 			if f == nil {
 				f = &metricFamily{help: m[2], kind: m[3]}

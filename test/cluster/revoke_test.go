@@ -30,7 +30,7 @@ func newRelay(t *testing.T, addr, target string) *relay {
 	r := &relay{Listener: ln, target: target}
 	t.Cleanup(func() {
 		ln.Close()
-		r.lead("")
+		r.setTarget("")
 	})
 	go func() {
 		for in, err := ln.Accept(); err == nil; in, err = ln.Accept() {
@@ -57,8 +57,8 @@ func (r *relay) pass(in net.Conn) {
 	go io.Copy(out, in)
 }
 
-// lead closes all connections and forwards later ones to target. If target is "", they are closed.
-func (r *relay) lead(target string) {
+// setTarget closes all connections and forwards later ones to target. If target is "", they are closed.
+func (r *relay) setTarget(target string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.conns {
@@ -88,8 +88,8 @@ func (p *Process) watched(t *testing.T, user, password string) *watched {
 	return w
 }
 
-// says runs a script and returns its warnings and error as one string.
-func (w *watched) says(t *testing.T, sql string) string {
+// runScript runs a script and returns its warnings and error as one string.
+func (w *watched) runScript(t *testing.T, sql string) string {
 	w.warnings = nil
 	if _, err := w.Exec(t.Context(), sql).ReadAll(); err != nil {
 		w.warnings = append(w.warnings, err.Error())
@@ -97,12 +97,12 @@ func (w *watched) says(t *testing.T, sql string) string {
 	return strings.Join(w.warnings, "\n")
 }
 
-// awaits repeats a script until its warnings or error contain want. If want is "", it waits until
+// awaitOutput repeats a script until its warnings or error contain want. If want is "", it waits until
 // there are none.
-func (w *watched) awaits(t *testing.T, sql, want string) {
+func (w *watched) awaitOutput(t *testing.T, sql, want string) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		got := w.says(t, sql)
+		got := w.runScript(t, sql)
 		if got == want || want != "" && strings.Contains(got, want) {
 			return
 		} else if time.Now().After(end) {
@@ -135,49 +135,49 @@ func TestRevokingReachesWhoIsCutOff(t *testing.T) {
 	cutOff := []*Process{far, farFront, leased, leasedFront}
 
 	admin := front.watched(t, "nodedb", Password)
-	admin.awaits(t, "CREATE USER ada PASSWORD 'x'; CREATE TABLE t (a int PRIMARY KEY); GRANT ALL ON t TO ada", "")
-	admin.awaits(t, "REVOKE DELETE ON t FROM ada", "")
+	admin.awaitOutput(t, "CREATE USER ada PASSWORD 'x'; CREATE TABLE t (a int PRIMARY KEY); GRANT ALL ON t TO ada", "")
+	admin.awaitOutput(t, "REVOKE DELETE ON t FROM ada", "")
 	c.Cut(front, far)
 	c.Cut(front, leased)
 	c.Cut(farFront, near)
 	c.Cut(farFront, leased)
 	ada, adaLeased := farFront.watched(t, "ada", "x"), leasedFront.watched(t, "ada", "x")
 	const read = "SELECT * FROM t WHERE a = 1"
-	ada.awaits(t, read, "")
-	adaLeased.awaits(t, read, "")
-	admin.awaits(t, "SELECT 1", "")
+	ada.awaitOutput(t, read, "")
+	adaLeased.awaitOutput(t, read, "")
+	admin.awaitOutput(t, "SELECT 1", "")
 	check := append([]string{"cluster", "check"}, c.AdminArgs()...)
 	if out, err := c.Nodedb(check...); err != nil || !strings.Contains(out, "all processes agree") {
 		t.Errorf("the recovery check of a sound cluster: %s: %v", out, err)
 	}
 
-	way.lead("")
+	way.setTarget("")
 	for _, p := range cutOff {
 		c.Cut(p, member)
 	}
 	const named = "WARNING: the privilege change is committed, but not confirmed by frontend-2, frontend-3, gateway-2, gateway-3:"
-	if got := admin.says(t, "BEGIN; REVOKE SELECT ON t FROM ada; CREATE TABLE later (); COMMIT"); !strings.HasPrefix(got, named) {
+	if got := admin.runScript(t, "BEGIN; REVOKE SELECT ON t FROM ada; CREATE TABLE later (); COMMIT"); !strings.HasPrefix(got, named) {
 		t.Errorf("REVOKE says %q", got)
 	}
-	if got := admin.says(t, "REVOKE SELECT ON t FROM ada"); !strings.HasPrefix(got, named) {
+	if got := admin.runScript(t, "REVOKE SELECT ON t FROM ada"); !strings.HasPrefix(got, named) {
 		t.Errorf("REVOKE once more says %q", got)
 	}
 	res := ada.ExecParams(t.Context(), "SELECT count(*) FROM pg_class WHERE relname = 'later'", nil, nil, nil, nil).Read()
 	if res.Err != nil || string(res.Rows[0][0]) != "0" {
 		t.Errorf("the gateway is not cut off: %q, %v", res.Rows, res.Err)
 	}
-	if got := ada.says(t, read); !strings.Contains(got, "42501") {
+	if got := ada.runScript(t, read); !strings.Contains(got, "42501") {
 		t.Errorf("storage answers a gateway that is cut off with %q", got)
 	}
-	adaLeased.awaits(t, "SELECT 1", "its privilege lease has expired")
+	adaLeased.awaitOutput(t, "SELECT 1", "its privilege lease has expired")
 	if _, err := pgconn.Connect(t.Context(), "postgres://ada:x@"+leasedFront.SQL()+"/nodedb?sslmode=disable"); err == nil || !strings.Contains(err.Error(), "57P03") {
 		t.Errorf("a login without a lease: got %v", err)
 	}
 
-	way.lead(member.Control())
+	way.setTarget(member.Control())
 	c.Heal()
-	adaLeased.awaits(t, read, "42501")
-	admin.awaits(t, "REVOKE SELECT ON t FROM ada", "")
+	adaLeased.awaitOutput(t, read, "42501")
+	admin.awaitOutput(t, "REVOKE SELECT ON t FROM ada", "")
 
 	verify := []string{"audit", "verify", "--url", c.DSN()}
 	out, err := c.Nodedb(verify...)

@@ -182,8 +182,8 @@ func drive(ctx context.Context, t *testing.T, all []*roller, interval time.Durat
 	return steps
 }
 
-// figures formats the number of steps and their p50, p99, p99.9 and maximum latency.
-func figures(steps []timed) string {
+// formatLatencies formats the number of steps and their p50, p99, p99.9 and maximum latency.
+func formatLatencies(steps []timed) string {
 	if len(steps) == 0 {
 		return "no steps"
 	}
@@ -248,7 +248,7 @@ func TestRollingRestartFailsNothing(t *testing.T) {
 	full := float64(len(drive(ctx, t, all, 0, func() { work(ctx, measure) }))) / measure.Seconds()
 	half := time.Duration(rollers / (full / 2) * float64(time.Second))
 	t.Logf("full load: %.0f steps a second; one each %v and client is half of that", full, half.Round(time.Microsecond))
-	t.Logf("steady: %s", figures(drive(ctx, t, all, half, func() { work(ctx, span/5) })))
+	t.Logf("steady: %s", formatLatencies(drive(ctx, t, all, half, func() { work(ctx, span/5) })))
 	if t.Failed() {
 		t.Fatal("failures although nothing was restarted")
 	}
@@ -259,9 +259,9 @@ func TestRollingRestartFailsNothing(t *testing.T) {
 			return s.begin.After(r.ready) || s.begin.Add(s.took).Before(r.begin)
 		})
 		t.Logf("%s: stopped in %v, ready after %v; meanwhile %s", r.name, r.stopped.Sub(r.begin).Round(time.Millisecond),
-			r.ready.Sub(r.begin).Round(time.Millisecond), figures(meanwhile))
+			r.ready.Sub(r.begin).Round(time.Millisecond), formatLatencies(meanwhile))
 	}
-	t.Logf("restarting: %s", figures(steps))
+	t.Logf("restarting: %s", formatLatencies(steps))
 	for _, r := range all {
 		if err := r.verify(ctx); err != nil {
 			t.Error(err)

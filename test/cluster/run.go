@@ -87,7 +87,7 @@ func (r *Run) ExitCode() int { return r.cmd.ProcessState.ExitCode() }
 
 // AwaitReady waits until the program reports that it is ready.
 func (r *Run) AwaitReady() error {
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(waitTimeout)
 	defer timer.Stop()
 	select {
 	case <-r.ready:
@@ -95,7 +95,7 @@ func (r *Run) AwaitReady() error {
 	case <-r.done:
 		return fmt.Errorf("the process exited: %v", r.err)
 	case <-timer.C:
-		return fmt.Errorf("the process is not ready after %v", patience)
+		return fmt.Errorf("the process is not ready after %v", waitTimeout)
 	}
 }
 
@@ -123,7 +123,7 @@ func (r *Run) Kill() {
 // killed.
 func (r *Run) Stop() error {
 	r.signal(syscall.SIGTERM)
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(waitTimeout)
 	defer timer.Stop()
 	select {
 	case <-r.done:
@@ -133,6 +133,6 @@ func (r *Run) Stop() error {
 		return nil
 	case <-timer.C:
 		r.Kill()
-		return fmt.Errorf("the process did not exit within %v", patience)
+		return fmt.Errorf("the process did not exit within %v", waitTimeout)
 	}
 }

@@ -35,7 +35,7 @@ func health(t *testing.T, addr string, c *tls.Config) error {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	r, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
 	if err == nil && r.Status != healthpb.HealthCheckResponse_SERVING {
@@ -44,9 +44,9 @@ func health(t *testing.T, addr string, c *tls.Config) error {
 	return err
 }
 
-// tool returns the TLS configuration of a generic client, which verifies only the host name and the
+// genericClientTLS returns the TLS configuration of a generic client, which verifies only the host name and the
 // CA, and not NodeDB's process identities.
-func tool(t *testing.T, certs string, pair ...tls.Certificate) *tls.Config {
+func genericClientTLS(t *testing.T, certs string, pair ...tls.Certificate) *tls.Config {
 	t.Helper()
 	ca, err := os.ReadFile(filepath.Join(certs, pki.AuthorityCertFile))
 	if err != nil {
@@ -104,14 +104,14 @@ func TestWhoIsLetIn(t *testing.T) {
 	elsewhere := filepath.Join(t.TempDir(), "certs")
 	c.must("certs", "init", "--out", elsewhere)
 	for _, p := range c.All() {
-		if err := health(t, p.Control(), tool(t, c.certs, pair)); err != nil {
+		if err := health(t, p.Control(), genericClientTLS(t, c.certs, pair)); err != nil {
 			t.Errorf("%s: the admin: %v", p.Name, err)
 		}
-		if err := health(t, p.Control(), tool(t, c.certs)); status.Code(err) != codes.Unauthenticated {
+		if err := health(t, p.Control(), genericClientTLS(t, c.certs)); status.Code(err) != codes.Unauthenticated {
 			t.Errorf("%s: no certificate: %v", p.Name, err)
 		}
 		for name, other := range map[string]tls.Certificate{"the client port's certificate": user, "another cluster's admin": admin(t, elsewhere)} {
-			if err := health(t, p.Control(), tool(t, c.certs, other)); status.Code(err) != codes.Unavailable {
+			if err := health(t, p.Control(), genericClientTLS(t, c.certs, other)); status.Code(err) != codes.Unavailable {
 				t.Errorf("%s: %s: %v", p.Name, name, err)
 			}
 		}
@@ -120,7 +120,7 @@ func TestWhoIsLetIn(t *testing.T) {
 	// A name belongs to the key that it was registered with.
 	taken := issue(t, c.certs, pki.Membership, "membership-1")
 	for _, p := range c.All() {
-		err := health(t, p.Control(), tool(t, c.certs, taken))
+		err := health(t, p.Control(), genericClientTLS(t, c.certs, taken))
 		if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "differs from its registered key") {
 			t.Errorf("%s: a name with another key: %v", p.Name, err)
 		}
@@ -135,7 +135,7 @@ func TestWhoIsLetIn(t *testing.T) {
 			t.Fatal(err)
 		}
 		cfg.TLSConfig = &tls.Config{InsecureSkipVerify: true, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		conn, err := pgx.ConnectConfig(ctx, cfg)
 		if err == nil {
@@ -166,7 +166,7 @@ func secretsAreWithheld(t *testing.T, c *Cluster) {
 		{pki.Gateway, "nobody", "may not read secrets"},
 		{pki.Storage, "nodedb", "may not read secrets"},
 	} {
-		conn, err := rpcclient.DialControl(c.Of(Membership)[0].Control(), credentials.NewTLS(tool(t, c.certs, issue(t, c.certs, x.role, "another"))))
+		conn, err := rpcclient.DialControl(c.Of(Membership)[0].Control(), credentials.NewTLS(genericClientTLS(t, c.certs, issue(t, c.certs, x.role, "another"))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -201,7 +201,7 @@ func TestWipedDirectoryIsRefusedUnderItsOldName(t *testing.T) {
 	p.launch()
 	select {
 	case <-p.Done():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatalf("it is not refused:\n%s", p.tail(20))
 	}
 	if all := p.tail(5); !strings.Contains(all, "already exists with a different key; if its data directory was lost, start it with a different --node") {
@@ -221,7 +221,7 @@ func TestWipedMemberHasNoVote(t *testing.T) {
 	p.Kill()
 	p.Wipe()
 	p.launch()
-	for deadline := time.Now().Add(patience); !strings.Contains(p.tail(maxLines), "its data directory was lost"); {
+	for deadline := time.Now().Add(waitTimeout); !strings.Contains(p.tail(maxLines), "its data directory was lost"); {
 		if time.Now().After(deadline) {
 			t.Fatalf("it is not refused:\n%s", p.tail(20))
 		}

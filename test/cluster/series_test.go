@@ -71,11 +71,11 @@ func TestTimeSeriesKeepAcknowledgedPointsThroughFailures(t *testing.T) {
 	proceed("moved replicas to a new process")
 	c.leadAllShardsAt("storage-4")
 	proceed("transferred leadership")
-	if !slices.ContainsFunc(c.Of(Storage), func(p *Process) bool { return hasSealed.MatchString(exports(t, p.Metrics())) }) {
+	if !slices.ContainsFunc(c.Of(Storage), func(p *Process) bool { return hasSealed.MatchString(fetchMetrics(t, p.Metrics())) }) {
 		t.Error("no storage process has sealed rows")
 	}
 	for _, p := range c.Of(Storage) {
-		if maintenanceHasFailed.MatchString(exports(t, p.Metrics())) {
+		if maintenanceHasFailed.MatchString(fetchMetrics(t, p.Metrics())) {
 			t.Errorf("maintenance has failed on %s", p.Name)
 		}
 		p.Kill()
@@ -128,7 +128,7 @@ func awaitWrites(ctx context.Context, t *testing.T, writers []*pointWriter, n in
 func (c *Cluster) leadAllShardsAt(name string) {
 	c.t.Helper()
 	done := map[uint32]bool{} // The balancer may take leadership away again.
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		for _, s := range shards {
 			if done[s.ID] = done[s.ID] || s.Leader == name || !slices.Contains(s.Replicas, name); !done[s.ID] {

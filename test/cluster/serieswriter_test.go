@@ -92,7 +92,7 @@ func (w *pointWriter) run(ctx context.Context, stop <-chan struct{}) error {
 
 // retry calls f until it succeeds, for as long as a cluster may take to recover.
 func (w *pointWriter) retry(ctx context.Context, f func() error) error {
-	for deadline := time.Now().Add(patience); ; w.retries++ {
+	for deadline := time.Now().Add(waitTimeout); ; w.retries++ {
 		if err := f(); err == nil || time.Now().After(deadline) || !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return err
 		}

@@ -24,7 +24,7 @@ func (c *Cluster) splitShard(id int, during func()) (lower, upper uint32) {
 		c.t.Fatalf("%v: %s", err, out)
 	}
 	during()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error {
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error {
 		shards, err := m.Shards(ctx)
 		if err != nil {
 			return err
@@ -81,13 +81,13 @@ func TestShardsSplitUnderLoad(t *testing.T) {
 	if err == nil || !strings.Contains(out, "there is no shard 1") {
 		t.Errorf("a shard that is gone is split: %v\n%s", err, out)
 	}
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error { // retried until all replicas have finished the first split
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error { // retried until all replicas have finished the first split
 		_, _, err := m.SplitShard(ctx, upper, 700)
 		return err
 	})
 	killed := c.ShardLeader()
 	killed.Kill()
-	c.ask(func(ctx context.Context, m *rpcclient.Control) error { return m.TransferLeader(ctx, 0, "") })
+	c.retryControl(func(ctx context.Context, m *rpcclient.Control) error { return m.TransferLeader(ctx, 0, "") })
 	c.AwaitShards(func(s rpcclient.ShardStatus) bool { return s.ID != upper && s.Leader != "" })
 	killed.Start()
 	c.Add(Storage)

@@ -69,7 +69,7 @@ func TestUniqueIndexesBesideSplitsAndKills(t *testing.T) {
 				t.Errorf("%s: %s", create, got)
 			}
 		})
-		c.ask(func(ctx context.Context, _ *rpcclient.Control) error {
+		c.retryControl(func(ctx context.Context, _ *rpcclient.Control) error {
 			shown, _ := pool.Query(ctx, "SHOW INDEXES ON "+table)
 			defer shown.Close()
 			for shown.Next() {

@@ -52,7 +52,7 @@ func TestWhoWaitsKeepsNobodyOut(t *testing.T) {
 		})
 	}
 	for n := 0; n < shards*waiters; time.Sleep(10 * time.Millisecond) { // there is no event to wait for
-		found := lockWaits.FindStringSubmatch(exports(t, addr))
+		found := lockWaits.FindStringSubmatch(fetchMetrics(t, addr))
 		if found == nil {
 			t.Fatal("there is no number of lock waits")
 		}
