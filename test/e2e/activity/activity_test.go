@@ -25,9 +25,9 @@ func users(t *testing.T) (admin, ada, bob *client) {
 func TestSessionsAreShownCanceledAndEnded(t *testing.T) {
 	t.Parallel()
 	admin, ada, bob := users(t)
-	admin.want(ada.about("SELECT usename, application_name, client_addr, protocol FROM pg_stat_activity JOIN nodedb_sessions USING (pid) WHERE pid = PID"),
+	admin.want(ada.withPID("SELECT usename, application_name, client_addr, protocol FROM pg_stat_activity JOIN nodedb_sessions USING (pid) WHERE pid = PID"),
 		"ada shop 127.0.0.1 pgwire")
-	state := ada.about("SELECT state, xact_start <= query_start, query FROM pg_stat_activity WHERE pid = PID")
+	state := ada.withPID("SELECT state, xact_start <= query_start, query FROM pg_stat_activity WHERE pid = PID")
 	admin.want(state, "idle")
 	ada.ask("ALTER USER ada PASSWORD 'sesame'")
 	admin.want(state, "idle  ALTER USER ada PASSWORD $1")
@@ -38,11 +38,11 @@ func TestSessionsAreShownCanceledAndEnded(t *testing.T) {
 	slept := make(chan string, 1)
 	go func() { slept <- ada.ask("SELECT pg_sleep(600)") }()
 	admin.await(state, "active t SELECT pg_sleep(600)")
-	bob.want(ada.about("SELECT pg_cancel_backend(PID)"), "42501")
-	bob.want(admin.about("SELECT pg_terminate_backend(PID)"), "42501")
+	bob.want(ada.withPID("SELECT pg_cancel_backend(PID)"), "42501")
+	bob.want(admin.withPID("SELECT pg_terminate_backend(PID)"), "42501")
 	admin.do("GRANT pg_monitor, pg_signal_backend TO bob")
-	bob.want(admin.about("SELECT pg_cancel_backend(PID)"), "42501")
-	bob.await(ada.about("SELECT pg_cancel_backend(PID); ")+state, "idle in transaction (aborted) t SELECT pg_sleep(600)")
+	bob.want(admin.withPID("SELECT pg_cancel_backend(PID)"), "42501")
+	bob.await(ada.withPID("SELECT pg_cancel_backend(PID); ")+state, "idle in transaction (aborted) t SELECT pg_sleep(600)")
 	if got := <-slept; got != "57014" {
 		t.Errorf("the canceled statement: got %q, want 57014", got)
 	}
@@ -51,9 +51,9 @@ func TestSessionsAreShownCanceledAndEnded(t *testing.T) {
 	ada.do("ROLLBACK; BEGIN; INSERT INTO t VALUES (1)")
 	admin.want("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'ada'", "t")
 	admin.want(state, "")
-	ada.ends("administrator command")
+	ada.wantTermination("administrator command")
 	admin.do("INSERT INTO t VALUES (1)")
-	admin.want(ada.about("SELECT pg_cancel_backend(PID)"), "f")
+	admin.want(ada.withPID("SELECT pg_cancel_backend(PID)"), "f")
 	bob.want("SELECT pg_cancel_backend(pg_backend_pid())", "57014")
 	bob.want("SELECT pg_terminate_backend(pg_backend_pid())", "57P01")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // client is a session together with its received but unchecked notifications.
 type client struct {
@@ -77,7 +77,7 @@ func (c *client) do(sql string) {
 func (c *client) await(sql, want string) {
 	c.t.Helper()
 	for begin := time.Now(); c.ask(sql) != want; {
-		if time.Since(begin) > patience {
+		if time.Since(begin) > waitTimeout {
 			c.t.Fatalf("%s: got %q, want %q", sql, c.ask(sql), want)
 		}
 	}
@@ -85,13 +85,13 @@ func (c *client) await(sql, want string) {
 
 // wait waits for an asynchronous message from the server.
 func (c *client) wait() error {
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	defer cancel()
 	return c.WaitForNotification(ctx)
 }
 
-// hears waits for the given notifications and checks that no others arrived.
-func (c *client) hears(want string) {
+// wantNotifications waits for the given notifications and checks that no others arrived.
+func (c *client) wantNotifications(want string) {
 	c.t.Helper()
 	for len(c.heard) < len(strings.Fields(want)) {
 		if err := c.wait(); err != nil {
@@ -104,13 +104,15 @@ func (c *client) hears(want string) {
 	c.heard = nil
 }
 
-// ends waits until the server terminates the session with a message that contains words.
-func (c *client) ends(words string) {
+// wantTermination waits until the server terminates the session with a message that contains words.
+func (c *client) wantTermination(words string) {
 	c.t.Helper()
 	if err := c.wait(); code(err) != "57P01" || !strings.Contains(err.Error(), words) {
 		c.t.Errorf("got %v, want 57P01 with %q", err, words)
 	}
 }
 
-// about substitutes the session's PID into a statement.
-func (c *client) about(sql string) string { return strings.ReplaceAll(sql, "PID", fmt.Sprint(c.PID())) }
+// withPID substitutes the session's PID into a statement.
+func (c *client) withPID(sql string) string {
+	return strings.ReplaceAll(sql, "PID", fmt.Sprint(c.PID()))
+}

@@ -39,7 +39,7 @@ func TestNotificationsFollowTheirTransaction(t *testing.T) {
 	} {
 		sender.want(c.sql, c.answer)
 		sender.do("NOTIFY a, 'end'")
-		listener.hears(strings.TrimSpace(c.heard + " a:end"))
+		listener.wantNotifications(strings.TrimSpace(c.heard + " a:end"))
 	}
 	if listener.from != sender.PID() {
 		t.Errorf("sent by %d, want %d", listener.from, sender.PID())
@@ -53,20 +53,20 @@ func TestListeningFollowsItsTransaction(t *testing.T) {
 	const channels = "SELECT pg_listening_channels()"
 	c.want("BEGIN; NOTIFY a; LISTEN a; SAVEPOINT s; LISTEN b; ROLLBACK TO s; NOTIFY b; "+channels, "")
 	c.want("COMMIT; RESET ALL; "+channels, "a")
-	c.hears("a:")
+	c.wantNotifications("a:")
 
 	c.want("BEGIN; UNLISTEN a; LISTEN b; "+channels, "a")
 	other.do("NOTIFY b; NOTIFY a")
 	c.want("SELECT 1", "1")
-	c.hears("")
+	c.wantNotifications("")
 	c.do("ROLLBACK")
-	c.hears("a:")
+	c.wantNotifications("a:")
 
 	for _, sql := range []string{"UNLISTEN a", "UNLISTEN *", "DISCARD ALL"} {
 		c.do("LISTEN a")
 		c.do(sql)
 		c.want("NOTIFY a; "+channels, "")
-		c.hears("")
+		c.wantNotifications("")
 	}
 
 	c.do("LISTEN a")
@@ -74,7 +74,7 @@ func TestListeningFollowsItsTransaction(t *testing.T) {
 	for range 3 {
 		other.do("SELECT pg_notify('a', n || repeat('x', 7900)) FROM generate_series(1, 1500) n")
 	}
-	c.ends("may have been missed")
+	c.wantTermination("may have been missed")
 }
 
 // count makes the senders increment one row concurrently, and checks that the listener receives
@@ -95,7 +95,7 @@ func count(listener *client, senders ...*client) {
 	for n := range each * len(senders) {
 		want = append(want, "n:"+strconv.Itoa(n+1))
 	}
-	listener.hears(strings.Join(want, " "))
+	listener.wantNotifications(strings.Join(want, " "))
 }
 
 func TestAcrossFrontendsAndGateways(t *testing.T) {
@@ -118,7 +118,7 @@ func TestAcrossFrontendsAndGateways(t *testing.T) {
 	}
 	sender.do("NOTIFY n, 'late'")
 	c.Heal()
-	listener.hears("n:late")
+	listener.wantNotifications("n:late")
 
 	for _, g := range c.Of(cluster.Gateway) {
 		g.Kill()
@@ -126,8 +126,8 @@ func TestAcrossFrontendsAndGateways(t *testing.T) {
 	}
 	sender.await("SELECT count(*) FROM pg_stat_activity", "5")
 	sender.do("NOTIFY n, 'still'")
-	listener.hears("n:still")
+	listener.wantNotifications("n:still")
 
-	sender.await(listener.about("SELECT pg_terminate_backend(PID)"), "t")
-	listener.ends("administrator command")
+	sender.await(listener.withPID("SELECT pg_terminate_backend(PID)"), "t")
+	listener.wantTermination("administrator command")
 }
