@@ -18,7 +18,7 @@ import (
 // gone, and there is no event for that.
 func eventually(t *testing.T, what string, yes func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !yes(); {
+	for deadline := time.Now().Add(waitTimeout); !yes(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting for this condition: %s", what)
 		}
@@ -29,7 +29,7 @@ func eventually(t *testing.T, what string, yes func() bool) {
 func TestVanishedClients(t *testing.T) {
 	s := start(t)
 	c := s.connect()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*waitTimeout)
 	defer cancel()
 	exec := func(c *pgx.Conn, text string) {
 		t.Helper()
@@ -50,7 +50,7 @@ func TestVanishedClients(t *testing.T) {
 				rows = append(rows, fmt.Sprintf("%d\tx\n", 10_000+i)...)
 			}
 			conn.Write(message('d', string(rows)))
-			conn.Write(claim('d', 1<<20, "99999\thalf a mess")) // the rest of the message is never sent
+			conn.Write(messageWithLength('d', 1<<20, "99999\thalf a mess")) // the rest of the message is never sent
 			if reset {
 				conn.(*net.TCPConn).SetLinger(0)
 			}
@@ -136,7 +136,7 @@ func TestVanishedClients(t *testing.T) {
 func TestSlowClients(t *testing.T) {
 	s := start(t)
 	c := s.connect()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for _, text := range []string{
 		"CREATE TABLE t (id int PRIMARY KEY, s text)",

@@ -56,11 +56,11 @@ const startup = "\x00\x03\x00\x00user\x00nodedb\x00database\x00nodedb\x00\x00"
 func TestDamagedStart(t *testing.T) {
 	s := start(t)
 	for name, b := range map[string][]byte{
-		"1 GB claimed":         claim(0, 1<<30, startup),
-		"4 GB claimed":         claim(0, 0xffffffff, startup),
-		"length 0":             claim(0, 0, ""),
-		"length 3":             claim(0, 3, "abc"),
-		"length 4":             claim(0, 4, ""),
+		"1 GB claimed":         messageWithLength(0, 1<<30, startup),
+		"4 GB claimed":         messageWithLength(0, 0xffffffff, startup),
+		"length 0":             messageWithLength(0, 0, ""),
+		"length 3":             messageWithLength(0, 3, "abc"),
+		"length 4":             messageWithLength(0, 4, ""),
 		"no such version":      message(0, "\x00\x09\x00\x00user\x00nodedb\x00\x00"),
 		"no terminators":       message(0, "\x00\x03\x00\x00usernodedb"),
 		"odd parameters":       message(0, "\x00\x03\x00\x00user\x00\x00"),
@@ -68,7 +68,7 @@ func TestDamagedStart(t *testing.T) {
 		"user of 11 kB":        message(0, "\x00\x03\x00\x00user\x00"+strings.Repeat("u", 11000)+"\x00\x00"),
 		"user not UTF-8":       message(0, "\x00\x03\x00\x00user\x00\xff\xfe\x00\x00"),
 		"query before login":   message('Q', "SELECT 1\x00"),
-		"password of 1 GB":     append(message(0, startup), claim('p', 1<<30, "SCRAM-SHA-256\x00")...),
+		"password of 1 GB":     append(message(0, startup), messageWithLength('p', 1<<30, "SCRAM-SHA-256\x00")...),
 		"no such mechanism":    append(message(0, startup), message('p', "MD5\x00\x00\x00\x00\x00")...),
 		"first message damage": append(message(0, startup), message('p', "SCRAM-SHA-256\x00\x7f\xff\xff\xffn,,n=,r=")...),
 		"first message -1":     append(message(0, startup), message('p', "SCRAM-SHA-256\x00\xff\xff\xff\xff")...),
@@ -104,13 +104,13 @@ func TestDamagedMessages(t *testing.T) {
 		send string
 		want string // acceptable SQLSTATEs; if empty, no error is required
 	}{
-		"1 GB query":                 {string(claim('Q', 1<<30, "SELECT 1")), "08P01 54000"},
-		"4 GB query":                 {string(claim('Q', 0xffffffff, "SELECT 1")), "08P01 54000"},
-		"1 GB of parse":              {string(claim('P', 1<<30, "x")), "08P01 54000"},
-		"1 GB of bind":               {string(claim('B', 1<<30, "x")), "08P01 54000"},
-		"1 GB of sync":               {string(claim('S', 1<<30, "x")), "08P01 54000"},
-		"length 0":                   {string(claim('Q', 0, "")), "08P01"},
-		"length 3":                   {string(claim('Q', 3, "")), "08P01"},
+		"1 GB query":                 {string(messageWithLength('Q', 1<<30, "SELECT 1")), "08P01 54000"},
+		"4 GB query":                 {string(messageWithLength('Q', 0xffffffff, "SELECT 1")), "08P01 54000"},
+		"1 GB of parse":              {string(messageWithLength('P', 1<<30, "x")), "08P01 54000"},
+		"1 GB of bind":               {string(messageWithLength('B', 1<<30, "x")), "08P01 54000"},
+		"1 GB of sync":               {string(messageWithLength('S', 1<<30, "x")), "08P01 54000"},
+		"length 0":                   {string(messageWithLength('Q', 0, "")), "08P01"},
+		"length 3":                   {string(messageWithLength('Q', 3, "")), "08P01"},
 		"unknown type":               {string(message('~', "abc")), "08P01"},
 		"type 0":                     {"\x00\x00\x00\x00\x08abcd", "08P01"},
 		"query without end":          {string(message('Q', "SELECT 1")), "08P01"},
@@ -157,7 +157,7 @@ func TestDamagedMessages(t *testing.T) {
 				// If the server ignored the message, closing our side ends the wait.
 				conn.(*net.TCPConn).CloseWrite()
 			}()
-			got, closed, err := answer(conn)
+			got, closed, err := readResponse(conn)
 			switch {
 			case err != nil:
 				t.Error(err)
@@ -193,7 +193,7 @@ func TestManyPreparedStatements(t *testing.T) {
 		}
 		conn.Write(append(b, message('S', "")...))
 	}()
-	got, closed, err := answer(conn)
+	got, closed, err := readResponse(conn)
 	t.Logf("state %q, closed %v", got, closed)
 	if err != nil || got == "XX000" {
 		t.Errorf("got %q, %v", got, err)

@@ -22,9 +22,9 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// patience is the timeout for anything that must finish. It never affects the result for a working
+// waitTimeout is the timeout for anything that must finish. It never affects the result for a working
 // server.
-const patience = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
 // memoryLimit is the most memory that the server may use, whatever it receives. It covers the
 // cache, the memory for long messages, and the working memory of a few statements.
@@ -161,7 +161,7 @@ func (s *server) tryConnect() (*pgx.Conn, error) {
 		return nil, err
 	}
 	cfg.TLSConfig, cfg.Fallbacks = nil, nil
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return pgx.ConnectConfig(ctx, cfg)
 }
@@ -178,7 +178,7 @@ func (s *server) raw() net.Conn {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { h.Conn.Close() })
-	h.Conn.SetDeadline(time.Now().Add(patience))
+	h.Conn.SetDeadline(time.Now().Add(waitTimeout))
 	return h.Conn
 }
 
@@ -190,7 +190,7 @@ func (s *server) dial() net.Conn {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitTimeout))
 	return c
 }
 
@@ -202,7 +202,7 @@ func (s *server) alive() {
 		s.t.Fatalf("nobody can connect any more: %v", err)
 	}
 	defer c.Close(context.Background())
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for _, text := range []string{
 		"CREATE TABLE IF NOT EXISTS alive (id int PRIMARY KEY, n int)",
@@ -228,8 +228,8 @@ func message(kind byte, body string) []byte {
 	return append(b, body...)
 }
 
-// claim builds a message whose header declares n bytes, whatever the actual length of body.
-func claim(kind byte, n uint32, body string) []byte {
+// messageWithLength builds a message whose header declares n bytes, whatever the actual length of body.
+func messageWithLength(kind byte, n uint32, body string) []byte {
 	var b []byte
 	if kind != 0 {
 		b = append(b, kind)
@@ -246,9 +246,9 @@ func state(err error) string {
 	return ""
 }
 
-// answer reads until the server closes the connection or sends ReadyForQuery. It returns the
+// readResponse reads until the server closes the connection or sends ReadyForQuery. It returns the
 // SQLSTATE of the first error and whether the connection was closed.
-func answer(c net.Conn) (sqlstate string, closed bool, err error) {
+func readResponse(c net.Conn) (sqlstate string, closed bool, err error) {
 	r := bufio.NewReader(c)
 	for {
 		var head [5]byte

@@ -176,7 +176,7 @@ func TestStatementsWithoutMeasure(t *testing.T) {
 	s := start(t)
 	c := s.connect()
 	exec := func(text string) error {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		r := c.PgConn().Exec(ctx, text)
 		for r.NextResult() {
