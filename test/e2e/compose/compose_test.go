@@ -22,8 +22,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// patience is how long containers may take, on a busy machine.
-const patience = 3 * time.Minute
+// waitTimeout is how long containers may take, on a busy machine.
+const waitTimeout = 3 * time.Minute
 
 // project runs compose on the repository's compose.yaml, under a project name that belongs to the
 // test.
@@ -87,7 +87,7 @@ func (p *project) containers(service string) []string {
 // healthy waits until a service has n healthy containers.
 func (p *project) healthy(service string, n int) {
 	p.t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		good := 0
 		for _, id := range p.containers(service) {
 			if exec.Command("docker", "exec", id, "/nodedb-health").Run() == nil { // Docker's health check, without waiting for its interval
@@ -179,10 +179,10 @@ func TestCompose(t *testing.T) {
 		}
 	}
 	control(t, root)
-	p.doors()
-	p.owned()
-	p.dealt()
-	p.scraped(9)
+	p.checkPorts()
+	p.checkCertificateOwner()
+	p.checkCertificateFiles()
+	p.checkPrometheus(9)
 	if out := p.compose("exec", "-T", "membership-1", "nodedb", "cluster", "status", "--help"); !strings.Contains(out, "status") {
 		t.Errorf("nodedb in a container: %s", out)
 	}
@@ -209,7 +209,7 @@ func TestCompose(t *testing.T) {
 	p.all(5)
 
 	// A storage process transfers its leaderships when it stops.
-	p.handedOver()
+	p.checkLeadershipTransfer()
 
 	// After the frontend dies, a client only has to reconnect.
 	id := p.containers("frontend-svc")[0]
@@ -219,10 +219,10 @@ func TestCompose(t *testing.T) {
 	conn = p.connect()
 	insert()
 	check("with another frontend")
-	p.doors()
+	p.checkPorts()
 
 	// All containers restart at different addresses.
-	began := p.move()
+	began := p.restartAtNewAddresses()
 	conn = p.connect()
 	insert()
 	t.Logf("all containers have moved: a write succeeds %v after the first was started", time.Since(began).Round(10*time.Millisecond))
@@ -264,9 +264,9 @@ func (p *project) certificates() (files []string) {
 	return slices.DeleteFunc(all, func(f string) bool { return filepath.Base(f) == ".gitignore" })
 }
 
-// owned checks that the certificates belong to the owner of the repository and that git ignores
+// checkCertificateOwner checks that the certificates belong to the owner of the repository and that git ignores
 // them.
-func (p *project) owned() {
+func (p *project) checkCertificateOwner() {
 	p.t.Helper()
 	owner := func(path string) uint32 {
 		info, err := os.Stat(path)
@@ -285,8 +285,8 @@ func (p *project) owned() {
 	}
 }
 
-// dealt checks which certificate files each container can see.
-func (p *project) dealt() {
+// checkCertificateFiles checks which certificate files each container can see.
+func (p *project) checkCertificateFiles() {
 	p.t.Helper()
 	for service, want := range map[string]string{
 		"membership-1": "ca.crt ca.key join-token names", "storage-svc": "join-token", "gateway-svc": "join-token", "frontend-svc": "join-token",
@@ -315,9 +315,9 @@ func (p *project) storage(number int) string {
 	return ""
 }
 
-// handedOver stops the storage process that leads the most shards, and waits until other processes
+// checkLeadershipTransfer stops the storage process that leads the most shards, and waits until other processes
 // lead them.
-func (p *project) handedOver() {
+func (p *project) checkLeadershipTransfer() {
 	p.t.Helper()
 	c := dial(p.t, p.root)
 	leads := func() map[string]int {
@@ -354,7 +354,7 @@ func (p *project) handedOver() {
 		exec.Command("docker", "stop", id).Run()
 	}()
 	for leads()[name] > 0 {
-		if time.Since(began) > patience {
+		if time.Since(began) > waitTimeout {
 			p.t.Fatalf("%s was stopped, and leads %d shards still", name, leads()[name])
 		}
 		time.Sleep(10 * time.Millisecond) // the control interface does not report changes
@@ -365,9 +365,9 @@ func (p *project) handedOver() {
 	p.healthy("storage-svc", 5)
 }
 
-// move restarts all containers so that each gets a different address. It returns the time at which
+// restartAtNewAddresses restarts all containers so that each gets a different address. It returns the time at which
 // the first was started.
-func (p *project) move() time.Time {
+func (p *project) restartAtNewAddresses() time.Time {
 	p.t.Helper()
 	address := func(id string) string {
 		return strings.TrimSpace(p.run("docker", "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id))
@@ -409,7 +409,7 @@ func (p *project) psql() {
 // connect connects as psql would, with TLS.
 func (p *project) connect() *pgx.Conn {
 	p.t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		conn, err := pgx.Connect(context.Background(), "postgres://nodedb:"+p.password+"@localhost:6432/nodedb?connect_timeout=5")
 		if err == nil {
 			return conn
@@ -422,7 +422,7 @@ func (p *project) connect() *pgx.Conn {
 
 func must(t *testing.T, conn *pgx.Conn, sql string, args ...any) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if _, err := conn.Exec(ctx, sql, args...); err != nil {
 		t.Fatalf("%s: %v", sql, err)

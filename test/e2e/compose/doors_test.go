@@ -12,10 +12,10 @@ import (
 	"nodedb.internal/client"
 )
 
-// doors tests the ports that compose.yaml publishes in addition to the PostgreSQL port.
-func (p *project) doors() {
+// checkPorts tests the ports that compose.yaml publishes in addition to the PostgreSQL port.
+func (p *project) checkPorts() {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
 	defer cancel()
 	check := func(what string, err error) {
 		p.t.Helper()
@@ -56,7 +56,7 @@ func (p *project) doors() {
 	check("NOTIFY", err)
 	hear(`"payload":"native"`)
 
-	keys := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6381", Password: p.password, ReadTimeout: patience})
+	keys := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6381", Password: p.password, ReadTimeout: waitTimeout})
 	defer keys.Close()
 	check("a client of Redis", keys.Set(ctx, "k", "v", 0).Err())
 

@@ -21,9 +21,9 @@ func TestPrometheusTakesTheConfiguration(t *testing.T) {
 	}
 }
 
-// scraped runs Prometheus with deploy/prometheus.yml on the containers' network, and checks that it
+// checkPrometheus runs Prometheus with deploy/prometheus.yml on the containers' network, and checks that it
 // discovers and scrapes n processes.
-func (p *project) scraped(n int) {
+func (p *project) checkPrometheus(n int) {
 	p.t.Helper()
 	const image = "nodedbtest-prometheus"
 	p.prometheus(image)
@@ -33,7 +33,7 @@ func (p *project) scraped(n int) {
 	defer exec.Command("docker", "rmi", "-f", image).Run()
 	defer exec.Command("docker", "rm", "-f", "-v", id).Run()
 	addr := strings.TrimSpace(p.run("docker", "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id))
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		up, err := query("http://" + addr + ":9090/api/v1/query?query=count(nodedb_startup_phase)")
 		if err == nil && up == float64(n) {
 			return
