@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // browser is one Chromium page. It speaks the DevTools protocol over two pipes, as JSON messages
 // that each end with a zero byte.
@@ -89,7 +89,7 @@ func (b *browser) call(method string, params object) result {
 	check(b.t, err)
 	_, err = b.to.Write(append(text, 0))
 	check(b.t, err)
-	b.from.SetReadDeadline(time.Now().Add(2 * patience))
+	b.from.SetReadDeadline(time.Now().Add(2 * waitTimeout))
 	for {
 		text, err := b.answers.ReadBytes(0)
 		check(b.t, err)
@@ -125,7 +125,7 @@ func (b *browser) with(selector, text, then string) {
 			if (e) { %s; return; }
 		}
 		return document.body.innerText;
-	})()`, patience.Milliseconds(), selector, text, then)
+	})()`, waitTimeout.Milliseconds(), selector, text, then)
 	if page != nil {
 		b.t.Fatalf("no %s with %q in\n%s", selector, text, page)
 	}
@@ -164,9 +164,9 @@ func (b *browser) press(key string) {
 	}
 }
 
-// look checks that the page fits both widths and that markup in the data was not rendered as
+// checkPage checks that the page fits both widths and that markup in the data was not rendered as
 // elements.
-func (b *browser) look(name string) {
+func (b *browser) checkPage(name string) {
 	b.t.Helper()
 	dir := os.Getenv("NODEDB_TEST_SCREENSHOTS")
 	for _, width := range []int{390, 1280} {

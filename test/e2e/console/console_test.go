@@ -60,7 +60,7 @@ func (v visit) exec(sql string) error {
 
 func (v visit) logIn() {
 	v.write("[name=password]:focus", "wrong")
-	v.look("login")
+	v.checkPage("login")
 	v.press("Enter")
 	v.see("[role=alert]", "password")
 	v.write("[name=password]:focus", v.db.Password())
@@ -79,11 +79,11 @@ const troubled = `{status: {leader: 'member-1'},
 func (v visit) cluster() {
 	v.see("dd", "4 of 4")
 	v.see("[aria-label=Processes] .good", "ready")
-	v.look("cluster")
+	v.checkPage("cluster")
 	v.eval(`{ const real = fetch; fetch = async (url, o) => url === '/v1/cluster' ? Response.json(%s) : real(url, o) }`, troubled)
 	v.see(".badge", "storage-2, 1,200 behind")
 	v.see(".note.warn", markup)
-	v.look("troubled")
+	v.checkPage("troubled")
 }
 
 func (v visit) run(sql string) {
@@ -95,7 +95,7 @@ func (v visit) statements() {
 	v.use("a", "SQL")
 	v.write("textarea:focus", "SELECT * FROM ord")
 	v.see("[role=option]", "orders")
-	v.look("completion")
+	v.checkPage("completion")
 	v.press("Tab")
 	v.press("Ctrl+Enter")
 	v.see("h2", "120 rows")
@@ -103,18 +103,18 @@ func (v visit) statements() {
 	v.run("-- Where do we sell?\nSELECT city, count(*) AS \"<u>x</u>\", sum(total) AS revenue\n" +
 		"FROM orders JOIN cities c ON c.id = city_id\nWHERE city <> '<u>y</u>' GROUP BY city ORDER BY 3 DESC;")
 	v.see("td", markup)
-	v.look("table")
+	v.checkPage("table")
 	v.use("button", "Chart")
 	v.see("rect", markup)
-	v.look("bars")
+	v.checkPage("bars")
 	v.use("button", "Run and explain")
 	v.see(".plan details details", "<u>y</u>")
-	v.look("plan")
+	v.checkPage("plan")
 	v.run("SELECT placed, sum(total) FROM orders GROUP BY 1")
 	v.see("h2", "31 rows")
 	v.use("button", "Chart")
 	v.see("circle", "2026-01-31")
-	v.look("line")
+	v.checkPage("line")
 
 	v.write("textarea", "SELECT 1; DROP TABLE orders")
 	v.use("button", "Explain")
@@ -123,7 +123,7 @@ func (v visit) statements() {
 	v.see("mark", "nope")
 	v.run("SELECT '<u>x</u>'::int")
 	v.see("[role=alert]", markup)
-	v.look("error")
+	v.checkPage("error")
 	v.run("SELECT pg_sleep(600)")
 	v.use("button", "Cancel")
 	v.see(".note", "Canceled")
@@ -135,7 +135,7 @@ func (v visit) statements() {
 func (v visit) collections() {
 	v.use("a", "Collections")
 	v.see("td", markup)
-	v.look("keyless")
+	v.checkPage("keyless")
 	v.use("a", "carts")
 	v.see("td", "apples")
 	v.use("a", "orders")
@@ -146,11 +146,11 @@ func (v visit) collections() {
 	v.see("footer", "Page 3, 20 documents")
 	v.use("a", "users")
 	v.see("td", "9007199254740993")
-	v.look("collections")
+	v.checkPage("collections")
 
 	v.use("td button", "ada")
 	v.with("textarea:focus", "Ada", "e.value = e.value.replace('Ada', 'Lovelace')")
-	v.look("document")
+	v.checkPage("document")
 	v.press("Ctrl+Enter")
 	v.see("td", "Lovelace")
 	v.see("td", "9007199254740993")
@@ -194,7 +194,7 @@ func (v visit) series() {
 	v.use("a", "Time series")
 	v.see("td", "30 days")
 	v.see("[aria-label='usage by time'] circle", "")
-	v.look("series")
+	v.checkPage("series")
 	v.choose("Field", 1)
 	v.see("circle", ": 777")
 	v.use("td a", markup)
@@ -202,7 +202,7 @@ func (v visit) series() {
 	v.see(".empty", "no values in this time range")
 	v.choose("Time range", 4)
 	v.see("circle", ": 4242")
-	v.look("series-markup")
+	v.checkPage("series-markup")
 }
 
 func (v visit) activity() {
@@ -212,7 +212,7 @@ func (v visit) activity() {
 	v.use("a", "Activity")
 	v.see("[aria-label=Sessions] code", "pg_sleep(600), '"+markup)
 	v.see("[aria-label='Slow statements']", "INSERT INTO cities VALUES ($1")
-	v.look("activity")
+	v.checkPage("activity")
 	v.use(fmt.Sprintf("[aria-label$='of %d']", pid), "Cancel")
 	v.see(".badge", "aborted")
 	if err := <-ended; !strings.Contains(fmt.Sprint(err), "57014") {
