@@ -60,11 +60,11 @@ var ofSession = regexp.MustCompile(`(?m)^(BEGIN|SET|PREPARE|DECLARE|LISTEN|CREAT
 func TestSameAnswers(t *testing.T) {
 	t.Parallel()
 	var own, lasting []*conn
-	for _, d := range sqlDoors {
+	for _, d := range sqlListeners {
 		s := start(t, setup{})
 		c := s.connect(t, d)
-		if own = append(own, c); !d.keeps {
-			c = s.connect(t, sqlDoors[len(sqlDoors)-1])
+		if own = append(own, c); !d.keepsSession {
+			c = s.connect(t, sqlListeners[len(sqlListeners)-1])
 		}
 		lasting = append(lasting, c)
 	}
@@ -72,7 +72,7 @@ func TestSameAnswers(t *testing.T) {
 		want := conns[0].outcome(t, text, params...)
 		for i, c := range conns[1:] {
 			if got := c.outcome(t, text, params...); got != want {
-				t.Errorf("%s %v\n%s: %s\n%s: %s", text, params, sqlDoors[i+1].name, got, sqlDoors[0].name, want)
+				t.Errorf("%s %v\n%s: %s\n%s: %s", text, params, sqlListeners[i+1].name, got, sqlListeners[0].name, want)
 			}
 		}
 	}

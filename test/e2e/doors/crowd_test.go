@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// aside runs a statement in the background and expects it to fail.
-func aside(t *testing.T, c *conn, text string) {
+// runInBackground runs a statement in the background and expects it to fail.
+func runInBackground(t *testing.T, c *conn, text string) {
 	ended := make(chan error)
 	go func() {
 		_, err := c.query(t.Context(), text)
@@ -31,29 +31,29 @@ func TestVanishedClient(t *testing.T) {
 	}
 	t.Parallel()
 	s := start(t, setup{})
-	other := s.connect(t, doors[0])
+	other := s.connect(t, listeners[0])
 	other.must(t, "CREATE TABLE t (door text PRIMARY KEY); "+Prepare)
-	for _, d := range doors {
+	for _, d := range listeners {
 		network := newRelay(t, s.addr(d.port))
-		sleep := d.says.sleep + " AS " + d.name
+		sleep := d.requests.sleep + " AS " + d.name
 		text := "INSERT INTO t VALUES ('" + d.name + "'); " + sleep
-		switch d.says { // These clients cannot hold a key meanwhile.
+		switch d.requests { // These clients cannot hold a key meanwhile.
 		case inRESP:
-			text, sleep = d.says.sleep, "blpop"
+			text, sleep = d.requests.sleep, "blpop"
 		case inLines:
-			text, sleep = d.says.sleep, "WRITE"
+			text, sleep = d.requests.sleep, "WRITE"
 		}
-		aside(t, connect(t, d, network.addr), text)
+		runInBackground(t, connect(t, d, network.addr), text)
 		await(t, d.name+" sleeps", func() bool {
 			return other.must(t, "SELECT FROM pg_stat_activity WHERE strpos(query, $1) > 0", sleep) != "[]"
 		})
 		network.cut()
 	}
-	for _, d := range sqlDoors {
+	for _, d := range sqlListeners {
 		other.must(t, "INSERT INTO t VALUES ($1)", d.name) // the key is unlocked again
 	}
 	other.close()
-	for _, d := range doors {
+	for _, d := range listeners {
 		s.awaitQueue(t, d.prefix+"_sessions", 0)
 	}
 }
@@ -61,31 +61,31 @@ func TestVanishedClient(t *testing.T) {
 func TestClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	var with setup
-	for _, d := range doors {
+	for _, d := range listeners {
 		with.flags = append(with.flags, "--"+d.prefix+"-write-timeout=2s")
 	}
 	s := start(t, with)
-	for _, d := range doors {
-		if d.says.long == "" {
+	for _, d := range listeners {
+		if d.requests.long == "" {
 			continue
 		}
 		network := newRelay(t, s.addr(d.port))
 		slow := connect(t, d, network.addr)
 		network.stall.Store(true)
-		aside(t, slow, d.says.long)
+		runInBackground(t, slow, d.requests.long)
 		<-network.stalled
 		other := s.connect(t, d)
-		other.must(t, d.says.read)
+		other.must(t, d.requests.read)
 		other.close()
 	}
-	for _, d := range doors {
+	for _, d := range listeners {
 		s.awaitQueue(t, d.prefix+"_sessions", 0)
 	}
 }
 
 // Half of the connections send nothing, and half stop in the middle of their first message.
 func TestThousandConnections(t *testing.T) {
-	forEach(t, func(t *testing.T, d door) {
+	forEach(t, func(t *testing.T, d listener) {
 		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=600"}})
 		before := s.connect(t, d)
 		for i := range 1000 {
@@ -97,8 +97,8 @@ func TestThousandConnections(t *testing.T) {
 			nc.Write([]byte("G")[:i%2])
 		}
 		s.awaitQueue(t, d.prefix+"_connections_starting", 600)
-		before.must(t, d.says.read)
-		s.connect(t, d).must(t, d.says.read)
+		before.must(t, d.requests.read)
+		s.connect(t, d).must(t, d.requests.read)
 	})
 }
 
@@ -116,13 +116,13 @@ func (s *server) overview(t *testing.T) string {
 }
 
 func TestFullDoor(t *testing.T) {
-	forEach(t, func(t *testing.T, d door) {
+	forEach(t, func(t *testing.T, d listener) {
 		s := start(t, setup{flags: []string{"--" + d.prefix + "-max-connections=1", "--" + d.prefix + "-reserved-connections=0"}})
 		first := s.connect(t, d)
 		if _, err := d.dial(bounded(t), s.addr(d.port), password); state(err) != "53300" {
 			t.Errorf("got %v, want 53300", err)
 		}
-		for _, other := range doors {
+		for _, other := range listeners {
 			if other.port != d.port {
 				s.connect(t, other)
 			}

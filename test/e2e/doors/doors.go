@@ -20,21 +20,21 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// patience is the timeout for quick operations on a busy machine.
-const patience = 2 * time.Minute
+// waitTimeout is the timeout for quick operations on a busy machine.
+const waitTimeout = 2 * time.Minute
 
-// door is a protocol and a client for it.
-type door struct {
+// listener is a protocol and a client for it.
+type listener struct {
 	name         string
 	port, prefix string // the name of the frontend's listener, and the prefix of its flags
-	// keeps is true if a connection keeps one session across statements.
-	keeps bool
-	says  *tongue
-	logIn func(ctx context.Context, addr, user, password string) (*conn, error)
+	// keepsSession is true if a connection keeps one session across statements.
+	keepsSession bool
+	requests     *requestSet
+	logIn        func(ctx context.Context, addr, user, password string) (*conn, error)
 }
 
-// tongue holds the standard test requests in one protocol's language.
-type tongue struct {
+// requestSet holds the standard test requests in one protocol's language.
+type requestSet struct {
 	who   string // returns the session's user
 	read  string // needs a gateway
 	long  string // returns a 12 MB response
@@ -42,8 +42,8 @@ type tongue struct {
 }
 
 var (
-	inSQL  = &tongue{"SELECT session_user", "SELECT 1", "SELECT repeat('x', 10000) FROM generate_series(1, 1200)", "SELECT pg_sleep(3600)"}
-	inRESP = &tongue{"ACL WHOAMI", "GET nothing", "EVAL return(string.rep('x',12000000)) 0", "BLPOP nothing 0"}
+	inSQL  = &requestSet{"SELECT session_user", "SELECT 1", "SELECT repeat('x', 10000) FROM generate_series(1, 1200)", "SELECT pg_sleep(3600)"}
+	inRESP = &requestSet{"ACL WHOAMI", "GET nothing", "EVAL return(string.rep('x',12000000)) 0", "BLPOP nothing 0"}
 )
 
 const (
@@ -53,7 +53,7 @@ const (
 	Sleepers = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query IN ('SELECT pg_sleep(3600)', 'blpop', 'WRITE')"
 )
 
-var doors = []door{
+var listeners = []listener{
 	{"pgwire", "pgwire", "pg", true, inSQL, dialPG},
 	{"native", "native", "native", true, inSQL, dialNative},
 	{"http", "http", "http", false, inSQL, dialHTTP},
@@ -62,15 +62,15 @@ var doors = []door{
 	{"ilp", "ilp", "ilp", false, inLines, dialILP},
 }
 
-var sqlDoors = slices.DeleteFunc(slices.Clone(doors), func(d door) bool { return d.says != inSQL })
+var sqlListeners = slices.DeleteFunc(slices.Clone(listeners), func(d listener) bool { return d.requests != inSQL })
 
 // Names returns the names of all protocols.
-func Names() []string { return namesOf(doors) }
+func Names() []string { return namesOf(listeners) }
 
 // WithSQL returns the names of the protocols that accept SQL.
-func WithSQL() []string { return namesOf(sqlDoors) }
+func WithSQL() []string { return namesOf(sqlListeners) }
 
-func namesOf(some []door) (names []string) {
+func namesOf(some []listener) (names []string) {
 	for _, d := range some {
 		names = append(names, d.name)
 	}
@@ -80,12 +80,12 @@ func namesOf(some []door) (names []string) {
 // Client is a logged-in client of one protocol.
 type Client struct {
 	c  *conn
-	at door
+	at listener
 }
 
 // Dial logs in with the named protocol. addr returns the address of a frontend listener.
 func Dial(ctx context.Context, name string, addr func(port string) string, user, password string) (Client, error) {
-	d := doors[slices.Index(Names(), name)]
+	d := listeners[slices.Index(Names(), name)]
 	c, err := d.logIn(ctx, addr(d.port), user, password)
 	return Client{c, d}, err
 }
@@ -98,7 +98,7 @@ func (c Client) Query(ctx context.Context, text string, params ...any) ([][]any,
 
 // Who returns the user of the session.
 func (c Client) Who(ctx context.Context) (string, error) {
-	rows, err := c.Query(ctx, c.at.says.who)
+	rows, err := c.Query(ctx, c.at.requests.who)
 	if err != nil {
 		return "", err
 	}
@@ -107,23 +107,23 @@ func (c Client) Who(ctx context.Context) (string, error) {
 
 // Read sends a request that needs a gateway.
 func (c Client) Read(ctx context.Context) error {
-	_, err := c.Query(ctx, c.at.says.read)
+	_, err := c.Query(ctx, c.at.requests.read)
 	return err
 }
 
 // Sleep blocks until the request is canceled or the session is terminated.
 func (c Client) Sleep(ctx context.Context) error {
-	_, err := c.Query(ctx, c.at.says.sleep)
+	_, err := c.Query(ctx, c.at.requests.sleep)
 	// A blocking command is retried internally, and a gateway may learn before the listener that its
 	// user is denied.
-	for tick := time.Tick(5 * time.Millisecond); c.at.says == inRESP && state(err) == "28000"; <-tick {
-		_, err = c.Query(ctx, c.at.says.sleep)
+	for tick := time.Tick(5 * time.Millisecond); c.at.requests == inRESP && state(err) == "28000"; <-tick {
+		_, err = c.Query(ctx, c.at.requests.sleep)
 	}
 	return err
 }
 
 // Keeps reports whether the client keeps one session across requests.
-func (c Client) Keeps() bool { return c.at.keeps }
+func (c Client) Keeps() bool { return c.at.keepsSession }
 
 // Close closes the connection.
 func (c Client) Close() { c.c.close() }
@@ -157,8 +157,8 @@ func (r refusal) Error() string {
 	return fmt.Sprintf("%s at %d: %s", r.SQLState, r.Position, r.Message)
 }
 
-// told converts a client library's error to a refusal.
-func told(err error) error {
+// toRefusal converts a client library's error to a refusal.
+func toRefusal(err error) error {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return refusal{e.Code, e.Message, int(e.Position)}
 	}
@@ -169,14 +169,14 @@ func told(err error) error {
 }
 
 func state(err error) string {
-	r, _ := errors.AsType[refusal](told(err))
+	r, _ := errors.AsType[refusal](toRefusal(err))
 	return r.SQLState
 }
 
 func dialPG(ctx context.Context, addr, user, password string) (*conn, error) {
 	c, err := pgconn.Connect(ctx, "postgres://"+url.UserPassword(user, password).String()+"@"+addr+"/"+embedded.Database+"?sslmode=disable")
 	if err != nil {
-		return nil, told(err)
+		return nil, toRefusal(err)
 	}
 	return &conn{close: func() { c.Conn().Close() }, query: func(ctx context.Context, text string, params ...any) (a answer, err error) {
 		if len(params) > 0 {
@@ -192,7 +192,7 @@ func dialPG(ctx context.Context, addr, user, password string) (*conn, error) {
 		for all.NextResult() {
 			a, _ = readPG(all.ResultReader())
 		}
-		return a, told(all.Close())
+		return a, toRefusal(all.Close())
 	}}, nil
 }
 
@@ -211,20 +211,20 @@ func readPG(r *pgconn.ResultReader) (a answer, err error) {
 	}
 	tag, err := r.Close()
 	a.Tag = tag.String()
-	return a, told(err)
+	return a, toRefusal(err)
 }
 
 func dialNative(ctx context.Context, addr, user, password string) (*conn, error) {
 	c, err := client.Connect(ctx, client.Config{
-		Addrs: []string{addr}, User: user, Password: password, Text: true, ConnectTimeout: patience,
+		Addrs: []string{addr}, User: user, Password: password, Text: true, ConnectTimeout: waitTimeout,
 	})
 	if err != nil {
-		return nil, told(err)
+		return nil, toRefusal(err)
 	}
 	return &conn{close: func() { c.Close() }, query: func(ctx context.Context, text string, params ...any) (answer, error) {
 		res, err := c.Query(ctx, text, params...)
 		if err != nil {
-			return answer{}, told(err)
+			return answer{}, toRefusal(err)
 		}
 		a := answer{Rows: res.Rows, Tag: res.Tag}
 		for _, c := range res.Columns {

@@ -21,7 +21,7 @@ func (unseen) Batch(*value.Batch) error         { return nil }
 func TestEffectsOfStatements(t *testing.T) {
 	t.Parallel()
 	var gw rpcclient.Gateway
-	c := start(t, setup{build: func(env *process.Env) { gw = env.Directory().Gateway() }}).connect(t, doors[0])
+	c := start(t, setup{build: func(env *process.Env) { gw = env.Directory().Gateway() }}).connect(t, listeners[0])
 	c.must(t, `CREATE SEQUENCE s; CREATE TABLE t (id int PRIMARY KEY); CREATE VIEW v AS SELECT setval('s', 1);
 		CREATE TABLE d (id int PRIMARY KEY, n bigint DEFAULT setval('s', 1))`)
 	for text, want := range map[string]wire.Effect{

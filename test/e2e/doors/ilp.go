@@ -12,7 +12,7 @@ import (
 )
 
 // inLines has the requests of the line protocol listener, which never sends a long response.
-var inLines = &tongue{who: "/api/v2/me", read: "/query q=CREATE+DATABASE+public", sleep: "/write"}
+var inLines = &requestSet{who: "/api/v2/me", read: "/query q=CREATE+DATABASE+public", sleep: "/write"}
 
 // dialILP returns a client whose texts are a path, a space and a body. Parameters fill the text as
 // in fmt.Sprintf. A write answers with its number of lines, and never ends if it has no body.

@@ -10,7 +10,7 @@ import (
 )
 
 // testDrainOfLines is TestDrainLosesNoAnswer for the line protocol, which has no transactions.
-func testDrainOfLines(t *testing.T, d door) {
+func testDrainOfLines(t *testing.T, d listener) {
 	with := setup{Options: process.Options{DataDir: t.TempDir()}, flags: []string{"--ilp-drain-timeout=2m"}}
 	s, ctx := start(t, with), bounded(t)
 	var ids, acknowledged atomic.Int64
@@ -31,7 +31,7 @@ func testDrainOfLines(t *testing.T, d door) {
 	s.Shutdown()
 	writers.Wait()
 	check(t, s.Wait())
-	got := start(t, with).connect(t, doors[0]).must(t, "SELECT count(*) FROM t")
+	got := start(t, with).connect(t, listeners[0]).must(t, "SELECT count(*) FROM t")
 	if want := fmt.Sprintf("[[%d]]", acknowledged.Load()); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -41,7 +41,7 @@ func (g gate) hold(t *testing.T) func(context.Context) error {
 // may have waited for a processor.
 func (s *server) refuses(t *testing.T, want string, phase fmt.Stringer) *protocol.Server {
 	t.Helper()
-	for _, d := range doors {
+	for _, d := range listeners {
 		await(t, d.name+" refuses within 50 ms", func() bool {
 			began := time.Now()
 			if _, err := d.dial(bounded(t), s.addr(d.port), password); state(err) != "57P03" {
@@ -80,8 +80,8 @@ func TestEveryPhase(t *testing.T) {
 	if err := s.Ready(bounded(t)); err != nil {
 		t.Fatal(err)
 	}
-	for _, d := range doors {
-		s.connect(t, d).must(t, d.says.read)
+	for _, d := range listeners {
+		s.connect(t, d).must(t, d.requests.read)
 		if _, err := d.dial(bounded(t), s.addr(d.port), "wrong"); state(err) != "28P01" {
 			t.Errorf("%s with a wrong password: %v", d.name, err)
 		}
@@ -126,16 +126,16 @@ func TestNotLeaderIsNeverShown(t *testing.T) {
 	t.Parallel()
 	var times atomic.Int64
 	s := start(t, setup{Options: process.Options{Intercept: func(c rpcclient.Conn) rpcclient.Conn { return deposed{c, &times} }}})
-	s.connect(t, doors[0]).must(t, "CREATE TABLE t (door text PRIMARY KEY, n int); "+Prepare)
-	texts := map[*tongue][]string{
+	s.connect(t, listeners[0]).must(t, "CREATE TABLE t (door text PRIMARY KEY, n int); "+Prepare)
+	texts := map[*requestSet][]string{
 		inSQL:  {"INSERT INTO t VALUES ($1, 1) RETURNING n + 1", "UPDATE t SET n = n + 1 WHERE door = $1 RETURNING n", "SELECT n FROM t WHERE door = $1"},
 		inRESP: {"RPUSH l first", "EVAL return(redis.call('LLEN','l')) 0", "EXISTS l l"},
 		// The first write also creates the collection.
 		inLines: slices.Repeat([]string{"/write cpu,door=%s v=1 1\ncpu v=2 2"}, 2),
 	}
-	for _, d := range doors {
+	for _, d := range listeners {
 		c := s.connect(t, d)
-		for _, text := range texts[d.says] {
+		for _, text := range texts[d.requests] {
 			times.Store(4)
 			if got := c.must(t, text, d.name); got != "[[2]]" || times.Load() >= 0 {
 				t.Errorf("%s: %s: got %s, with %d refusals left", d.name, text, got, times.Load())
@@ -149,7 +149,7 @@ func TestNotLeaderIsNeverShown(t *testing.T) {
 // transaction.
 func TestDrainLosesNoAnswer(t *testing.T) {
 	// Only wait and write use the language of the protocol under test.
-	stories := map[*tongue]struct{ create, hold, wait, waiting, write, count string }{
+	stories := map[*requestSet]struct{ create, hold, wait, waiting, write, count string }{
 		inSQL: {
 			"CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)", "BEGIN; UPDATE t SET n = n + 1 WHERE id = 0",
 			"UPDATE t SET n = n + 10 WHERE id = 0", "UPDATE", "INSERT INTO t VALUES ($1, 0)", "SELECT count(*) - 1, sum(n) FROM t",
@@ -159,19 +159,19 @@ func TestDrainLosesNoAnswer(t *testing.T) {
 			"INCRBY 0 10", "incrby", "INCR", "SELECT count(*) - 1, sum(encode(value, 'escape')::int) FILTER (WHERE key = '0') FROM db0",
 		},
 	}
-	forEach(t, func(t *testing.T, d door) {
-		if d.says == inLines {
+	forEach(t, func(t *testing.T, d listener) {
+		if d.requests == inLines {
 			testDrainOfLines(t, d)
 			return
 		}
 		with := setup{Options: process.Options{DataDir: t.TempDir()}}
 		with.flags = []string{"--pg-drain-timeout=2m", "--" + d.prefix + "-drain-timeout=2m"}
 		s, ctx := start(t, with), bounded(t)
-		watcher, waiter, holder := s.connect(t, doors[0]), s.connect(t, d), s.connect(t, doors[0])
-		if d.keeps && d.says == inSQL {
+		watcher, waiter, holder := s.connect(t, listeners[0]), s.connect(t, d), s.connect(t, listeners[0])
+		if d.keepsSession && d.requests == inSQL {
 			holder = s.connect(t, d)
 		}
-		story := stories[d.says]
+		story := stories[d.requests]
 		holder.must(t, story.create)
 		holder.must(t, story.hold)
 		waited := make(chan error, 1)
@@ -203,7 +203,7 @@ func TestDrainLosesNoAnswer(t *testing.T) {
 		if err := errors.Join(err, s.Wait()); err != nil {
 			t.Fatal(err)
 		}
-		got := start(t, with).connect(t, doors[0]).must(t, story.count)
+		got := start(t, with).connect(t, listeners[0]).must(t, story.count)
 		if want := fmt.Sprintf("[[%d 11]]", acknowledged.Load()); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

@@ -38,9 +38,9 @@ func reply(c *redisdiff.Conn, args ...string) string {
 func TestRESPSessions(t *testing.T) {
 	t.Parallel()
 	s := start(t, setup{flags: []string{"--resp-max-connections=2", "--resp-reserved-connections=0"}})
-	admin, ctx := s.connect(t, doors[0]), bounded(t)
+	admin, ctx := s.connect(t, listeners[0]), bounded(t)
 	encrypted := redis.NewClient(&redis.Options{
-		Addr: s.addr("resp"), Password: password, ClientName: "worker", ReadTimeout: patience, DialTimeout: patience, PoolSize: 1, MaxRetries: -1,
+		Addr: s.addr("resp"), Password: password, ClientName: "worker", ReadTimeout: waitTimeout, DialTimeout: waitTimeout, PoolSize: 1, MaxRetries: -1,
 		TLSConfig: &tls.Config{InsecureSkipVerify: true}, ContextTimeoutEnabled: true,
 	})
 	defer encrypted.Close()

@@ -20,7 +20,7 @@ import (
 const password = "sesame"
 
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -64,14 +64,14 @@ func launch(t *testing.T, with setup) *server {
 	s := &server{services: embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 2})}
 	set := config.NewSet("test")
 	s.services.Frontend.Configure(set)
-	for _, d := range doors {
-		with.flags = append(with.flags, fmt.Sprintf("--%s-start-timeout=%v", d.prefix, patience))
+	for _, d := range listeners {
+		with.flags = append(with.flags, fmt.Sprintf("--%s-start-timeout=%v", d.prefix, waitTimeout))
 	}
 	err := set.Flags().Parse(with.flags)
 	if err != nil {
 		t.Fatal(err)
 	}
-	with.DataDir, with.Metrics, with.Budget = cmp.Or(with.DataDir, t.TempDir()), "127.0.0.1:0", patience
+	with.DataDir, with.Metrics, with.Budget = cmp.Or(with.DataDir, t.TempDir()), "127.0.0.1:0", waitTimeout
 	if s.Process, err = process.Start(with.Options, append(s.services.All, with)...); err != nil {
 		t.Fatal(err)
 	}
@@ -90,9 +90,9 @@ func start(t *testing.T, with setup) *server {
 
 func (s *server) addr(port string) string { return s.services.Frontend.Addr(port).String() }
 
-func (s *server) connect(t *testing.T, d door) *conn { return connect(t, d, s.addr(d.port)) }
+func (s *server) connect(t *testing.T, d listener) *conn { return connect(t, d, s.addr(d.port)) }
 
-func connect(t *testing.T, d door, addr string) *conn {
+func connect(t *testing.T, d listener, addr string) *conn {
 	t.Helper()
 	c, err := d.dial(bounded(t), addr, password)
 	if err != nil {
@@ -176,9 +176,9 @@ func (r *relay) pass(ctx context.Context, near net.Conn, to string) {
 	}
 }
 
-func forEach(t *testing.T, f func(*testing.T, door)) {
+func forEach(t *testing.T, f func(*testing.T, listener)) {
 	t.Parallel()
-	for _, d := range doors {
+	for _, d := range listeners {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			f(t, d)
@@ -187,6 +187,6 @@ func forEach(t *testing.T, f func(*testing.T, door)) {
 }
 
 // dial logs in as the first user.
-func (d door) dial(ctx context.Context, addr, password string) (*conn, error) {
+func (d listener) dial(ctx context.Context, addr, password string) (*conn, error) {
 	return d.logIn(ctx, addr, embedded.User, password)
 }
