@@ -56,8 +56,8 @@ const (
 	custom = "custom"
 )
 
-// carry dumps one database and restores it into another. It returns pg_dump's warnings.
-func carry(t *testing.T, from, to, format string) string {
+// copyDatabase dumps one database and restores it into another. It returns pg_dump's warnings.
+func copyDatabase(t *testing.T, from, to, format string) string {
 	t.Helper()
 	dump, warnings := run(t, "", "pg_dump", from, "--format", format)
 	if format == plain {
@@ -116,7 +116,7 @@ func TestDumps(t *testing.T) {
 	want := ""
 	t.Run("as it should be", func(t *testing.T) {
 		to := postgres(t)
-		carry(t, theirs, to, plain)
+		copyDatabase(t, theirs, to, plain)
 		want = psql(t, to, look)
 	})
 	for _, format := range []string{plain, custom} {
@@ -126,7 +126,7 @@ func TestDumps(t *testing.T) {
 		}{{"out", ours, postgres}, {"in", theirs, nodedb}, {"across", ours, nodedb}} {
 			t.Run(format+" "+way.name, func(t *testing.T) {
 				to := way.to(t)
-				same(t, carry(t, way.from, to, format), "")
+				same(t, copyDatabase(t, way.from, to, format), "")
 				same(t, psql(t, to, look), want)
 			})
 		}
@@ -146,12 +146,12 @@ func collections(t *testing.T, postgres string) {
 		INSERT INTO blobs SELECT 'k' || g, int4send(g) FROM generate_series(1, 20) g;
 		CREATE COLLECTION visits TYPE KEY_VALUE (who text, day int, n int, PRIMARY KEY (day, who)) WITH (ttl = '1 day');
 		INSERT INTO visits VALUES ('a', 1, NULL), ('b', 1, 2);`)
-	carry(t, from, postgres, custom)
+	copyDatabase(t, from, postgres, custom)
 	if _, said := run(t, "", "pg_dump", from, "--verbose"); !strings.Contains(said, `entries of "visits" are copied without their expiration times`) {
 		t.Errorf("pg_dump said %q, and nothing of expiry", said)
 	}
 	same(t, psql(t, postgres, "SELECT count(*) FROM people, blobs, visits"), "80\n")
-	carry(t, postgres, to, plain)
+	copyDatabase(t, postgres, to, plain)
 	const look = `
 		SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1;
 		SELECT indexdef FROM pg_indexes ORDER BY 1;

@@ -35,13 +35,13 @@ func TestPolicies(t *testing.T) {
 		ALTER TABLE orders RENAME TO bills;
 		ALTER TYPE state RENAME VALUE 'new' TO 'fresh';
 	`)
-	same(t, carry(t, ours, theirs, plain), "")
+	same(t, copyDatabase(t, ours, theirs, plain), "")
 	want := psql(t, theirs, look)
 	if !strings.Contains(want, "seen|1\nseen|2\n") || strings.Count(want, "seen") != 2 {
 		t.Fatalf("PostgreSQL has\n%s", want)
 	}
 	same(t, psql(t, ours, look), want)
 	back := nodedb(t)
-	carry(t, theirs, back, custom)
+	copyDatabase(t, theirs, back, custom)
 	same(t, psql(t, back, look), want)
 }

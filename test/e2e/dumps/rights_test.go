@@ -25,9 +25,9 @@ const lookAtRights = `
 SELECT proacl FROM pg_proc WHERE proname = 'pg_sleep';
 `
 
-// carryRoles copies roles between servers. The initial superuser exists on both and keeps its
+// copyRoles copies roles between servers. The initial superuser exists on both and keeps its
 // password.
-func carryRoles(t *testing.T, from, to string) {
+func copyRoles(t *testing.T, from, to string) {
 	t.Helper()
 	dump, warnings := run(t, "", "pg_dumpall", from, "--globals-only", "--database", "nodedb")
 	same(t, warnings, "")
@@ -56,8 +56,8 @@ func TestRights(t *testing.T) {
 	want += psql(t, theirs, verifier)
 	from := theirs
 	for i, to := range []string{nodedb(t), nodedb(t), peer.StartPostgres(t, "fsync=off").DSN()} {
-		carryRoles(t, from, to)
-		same(t, carry(t, from, to, []string{plain, custom}[i%2]), "")
+		copyRoles(t, from, to)
+		same(t, copyDatabase(t, from, to, []string{plain, custom}[i%2]), "")
 		same(t, psql(t, to, lookAtRights+verifier), want)
 
 		ada, err := url.Parse(to)

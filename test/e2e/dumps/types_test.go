@@ -37,7 +37,7 @@ func TestTypes(t *testing.T) {
 		COMMENT ON TYPE a_day IS 'of a diary';
 		\dT+ z.*
 		\dD+`)
-	same(t, carry(t, ours, theirs, plain)+carry(t, theirs, again, custom), "")
+	same(t, copyDatabase(t, ours, theirs, plain)+copyDatabase(t, theirs, again, custom), "")
 	want := psql(t, theirs, look)
 	same(t, psql(t, ours, look), want)
 	same(t, psql(t, again, look), want)

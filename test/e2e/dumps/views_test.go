@@ -21,7 +21,7 @@ func TestViews(t *testing.T) {
 	`
 	theirs, ours := peer.StartPostgres(t, "fsync=off").DSN(), nodedb(t)
 	psql(t, ours, file(t, "views.sql"))
-	same(t, carry(t, ours, theirs, plain), "")
+	same(t, copyDatabase(t, ours, theirs, plain), "")
 	want := psql(t, theirs, look)
 	if !strings.Contains(want, `top|{"max":`) {
 		t.Fatalf("PostgreSQL has\n%s", want)
@@ -29,7 +29,7 @@ func TestViews(t *testing.T) {
 	same(t, psql(t, ours, look), want)
 	for _, from := range []string{ours, theirs} {
 		to := nodedb(t)
-		carry(t, from, to, custom)
+		copyDatabase(t, from, to, custom)
 		same(t, psql(t, to, look), want)
 	}
 }
