@@ -29,13 +29,13 @@ import (
 
 var seeds = flag.Int("seeds", 12, "interleavings for each level")
 
-// patience is the timeout for a statement that PostgreSQL completes immediately.
-const patience = 20 * time.Second
+// statementTimeout is the timeout for a statement that PostgreSQL completes immediately.
+const statementTimeout = 20 * time.Second
 
-// draw generates a session's statements. A script either deletes or inserts, because PostgreSQL
+// generateScript generates a session's statements. A script either deletes or inserts, because PostgreSQL
 // treats a row that is deleted and inserted again as a different row, whereas NodeDB treats it as
 // the same row.
-func draw(r *rand.Rand, level string, deletes bool) []string {
+func generateScript(r *rand.Rand, level string, deletes bool) []string {
 	key, n := func() int { return 1 + r.IntN(4) }, func() int { return 1 + r.IntN(9) }
 	statement := func() string {
 		switch r.IntN(12) {
@@ -198,22 +198,22 @@ func (s *server) record(t *testing.T, r *rand.Rand, scripts [][]string) []event 
 				return events
 			}
 			last := &events[len(events)-1]
-			s.settle(t, last.ended, true)
+			s.awaitQuiescence(t, last.ended, true)
 			continue
 		}
 		i := ready[r.IntN(len(ready))]
 		e := event{session: i, sql: scripts[i][next[i]], ended: map[int]string{}}
 		next[i]++
 		s.sessions[i].start(t.Context(), e.sql)
-		s.settle(t, e.ended, false)
+		s.awaitQuiescence(t, e.ended, false)
 		e.waits = s.sessions[i].busy
 		events = append(events, e)
 	}
 }
 
-// settle waits until every statement has finished or is waiting for a lock. If some is set, it also
+// awaitQuiescence waits until every statement has finished or is waiting for a lock. If some is set, it also
 // waits until at least one has finished.
-func (s *server) settle(t *testing.T, ended map[int]string, some bool) {
+func (s *server) awaitQuiescence(t *testing.T, ended map[int]string, some bool) {
 	t.Helper()
 	for {
 		rows, err := s.admin.Query(t.Context(), "SELECT pid FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) > 0")
@@ -258,7 +258,7 @@ func (s *server) play(t *testing.T, events []event) (differences []string) {
 		}
 		before := s.waits(t)
 		s.sessions[e.session].start(t.Context(), e.sql)
-		for deadline := time.Now().Add(patience); e.waits && s.waits(t) == before; {
+		for deadline := time.Now().Add(statementTimeout); e.waits && s.waits(t) == before; {
 			if len(s.sessions[e.session].done) > 0 || time.Now().After(deadline) {
 				break // it did not block, which is reported below
 			}
@@ -274,7 +274,7 @@ func (s *server) play(t *testing.T, events []event) (differences []string) {
 				if got != want {
 					say("step %d: session %d answers %q, PostgreSQL %q", n, i, got, want)
 				}
-			case <-time.After(patience):
+			case <-time.After(statementTimeout):
 				return append(differences, fmt.Sprintf("step %d: session %d waits, PostgreSQL answers %q", n, i, want))
 			}
 		}
@@ -303,8 +303,8 @@ func (s *server) waits(t *testing.T) string {
 	return ""
 }
 
-// quiet cancels running statements and rolls back every open transaction.
-func (s *server) quiet(t *testing.T) {
+// abortAll cancels running statements and rolls back every open transaction.
+func (s *server) abortAll(t *testing.T) {
 	t.Helper()
 	for _, x := range s.sessions {
 		if x.busy {
@@ -400,7 +400,7 @@ func TestInterleavings(t *testing.T) {
 				r := rand.New(rand.NewPCG(s, uint64(len(level))))
 				scripts := make([][]string, sessions)
 				for i := range scripts {
-					scripts[i] = draw(r, level, s%2 == 0)
+					scripts[i] = generateScript(r, level, s%2 == 0)
 				}
 				pg.reset(t)
 				events := pg.record(t, r, scripts)
@@ -414,7 +414,7 @@ func TestInterleavings(t *testing.T) {
 				if got := nodedb.rows(t); len(differences) == 0 && got != want {
 					differences = append(differences, fmt.Sprintf("in the end %q, PostgreSQL %q", got, want))
 				}
-				nodedb.quiet(t)
+				nodedb.abortAll(t)
 				if len(differences) > 0 && !excused(events, differences) {
 					var b strings.Builder
 					for n, e := range events {
