@@ -28,7 +28,7 @@ func TestKeyspacesAreCarriedOver(t *testing.T) {
 	}
 	check := func(t *testing.T, to node) {
 		for _, name := range []string{"0", "wide"} {
-			alike(to.redis(t, name), from.redis(t, name))
+			wantSameKeys(to.redis(t, name), from.redis(t, name))
 		}
 		to.sql(t).want(`SELECT conname FROM pg_constraint WHERE conname LIKE 'nodedb%' ORDER BY 1`, "nodedb_keyspace; nodedb_keyspace_spread_events_$K")
 	}

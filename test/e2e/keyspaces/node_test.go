@@ -18,11 +18,11 @@ import (
 	"nodedb.internal/embedded"
 )
 
-// patience is the timeout for an operation that hangs.
-const patience = 2 * time.Minute
+// waitTimeout is the timeout for an operation that hangs.
+const waitTimeout = 2 * time.Minute
 
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -108,7 +108,7 @@ func (n node) redis(t *testing.T, keyspace string) client {
 	t.Helper()
 	pool := redis.NewClient(&redis.Options{
 		Addr: n.Addr("resp"), Username: n.User(), Password: n.Password(), Protocol: 2, MaxRetries: -1,
-		ReadTimeout: patience,
+		ReadTimeout: waitTimeout,
 	})
 	t.Cleanup(func() { pool.Close() })
 	c := client{t, pool.Conn()}
@@ -158,11 +158,11 @@ func later(f func() string) func() string {
 
 var lockWaits = regexp.MustCompile(`(?m)^\w*lock_waits_total.*`)
 
-// behindALock is like later, but returns only once f is waiting for a lock.
-func (n node) behindALock(t *testing.T, f func() string) func() string {
+// startBlocked is like later, but returns only once f is waiting for a lock.
+func (n node) startBlocked(t *testing.T, f func() string) func() string {
 	t.Helper()
 	waits := func() string {
-		r, err := (&http.Client{Timeout: patience}).Get("http://" + n.MetricsAddr() + "/metrics")
+		r, err := (&http.Client{Timeout: waitTimeout}).Get("http://" + n.MetricsAddr() + "/metrics")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +172,7 @@ func (n node) behindALock(t *testing.T, f func() string) func() string {
 	}
 	before, ended := waits(), make(chan struct{})
 	result := later(func() string { defer close(ended); return f() })
-	for late, tick := time.After(patience), time.Tick(5*time.Millisecond); waits() == before; {
+	for late, tick := time.After(waitTimeout), time.Tick(5*time.Millisecond); waits() == before; {
 		select {
 		case <-ended:
 			if waits() == before {
@@ -198,8 +198,8 @@ func fill(c client) {
 	)
 }
 
-// alike checks that two clients see the same data for the keys that fill adds.
-func alike(got, want client) {
+// wantSameKeys checks that two clients see the same data for the keys that fill adds.
+func wantSameKeys(got, want client) {
 	got.t.Helper()
 	for _, command := range []string{
 		"DBSIZE", "GET s", "GET ", "GET empty", "GET \xff\x00", `GET \x61`, "PEXPIRETIME soon", "PEXPIRETIME s", "LRANGE l 0 -1", "SORT set ALPHA",

@@ -53,7 +53,7 @@ func writes(t *testing.T, n node, s session, c client) {
 	fill(c)
 	s.do(`CREATE COLLECTION other TYPE KEYSPACE SPREAD`)
 	s.want(`INSERT INTO other SELECT * FROM k`, "INSERT 0 12")
-	alike(n.redis(t, "other"), c)
+	wantSameKeys(n.redis(t, "other"), c)
 	s.want(`DELETE FROM other o USING k WHERE k.key = o.key AND k.kind = 'zset' RETURNING o.key, k.kind`, "z|zset")
 	s.want(`DELETE FROM other`, "DELETE 11")
 
@@ -158,7 +158,7 @@ func locks(t *testing.T, n node, s session, c client) {
 	other := n.sql(t)
 	c.do("SET n 1")
 	s.do(`BEGIN`, `SELECT * FROM k WHERE value = '1' FOR UPDATE`)
-	incremented := n.behindALock(t, func() string { return c.ask("INCR n") })
+	incremented := n.startBlocked(t, func() string { return c.ask("INCR n") })
 	n.redis(t, "k").want("INCR free", "1")
 	s.do(`UPDATE k SET value = '10' WHERE key = 'n'`, `COMMIT`)
 	if got := incremented(); got != "11" {
@@ -167,7 +167,7 @@ func locks(t *testing.T, n node, s session, c client) {
 
 	// A statement that has waited for a lock re-evaluates its condition on the key's current value.
 	s.do(`BEGIN`, `UPDATE k SET value = '12' WHERE key = 'n'`)
-	deleted := n.behindALock(t, func() string { tag, _ := other.ask(`DELETE FROM k WHERE value = '11'`); return tag })
+	deleted := n.startBlocked(t, func() string { tag, _ := other.ask(`DELETE FROM k WHERE value = '11'`); return tag })
 	s.do(`COMMIT`)
 	if got := deleted(); got != "DELETE 0" {
 		t.Errorf("got %s, want DELETE 0", got)
