@@ -25,8 +25,8 @@ func (f *frontend) keyspace(name, options string) plan.Table {
 	return plan.Table{ID: id}
 }
 
-// turn sends commands as a separate batch.
-func (f *frontend) turn(t plan.Table, k wire.Idempotency, alone bool, commands []byte) (keyspace.Outcome, error) {
+// sendBatch sends commands as a separate batch.
+func (f *frontend) sendBatch(t plan.Table, k wire.Idempotency, alone bool, commands []byte) (keyspace.Outcome, error) {
 	op := &plan.KeyspaceRun{Table: t, Batch: keyspace.Turn{Commands: commands}.Append(nil), Writes: true, Alone: alone}
 	answer, err := f.g.Keyspace(f.t.Context(), &rpcclient.KeyspaceRequest{Op: op, User: f.s.User, Idempotency: k})
 	if err != nil {
@@ -48,7 +48,7 @@ func (f *frontend) pipeline(t plan.Table, lines ...string) string {
 		if _, behind, _ := keyspace.NextCommand(rest, nil); alone {
 			some = rest[:len(rest)-len(behind)]
 		}
-		o, err := f.turn(t, wire.Idempotency{}, alone, some)
+		o, err := f.sendBatch(t, wire.Idempotency{}, alone, some)
 		if err != nil {
 			return err.Error()
 		}
@@ -90,10 +90,10 @@ func TestCommandsCountOnce(t *testing.T) {
 	for i, want := range []string{"$1\r\n1\r\n", dberr.StatementCompletionUnknown.String()} {
 		f.pipeline(tables[i], "RPUSH jobs 1 2 3")
 		k := f.lanes.Take()
-		if _, err := f.turn(tables[i], k, false, pop); err != nil {
+		if _, err := f.sendBatch(tables[i], k, false, pop); err != nil {
 			t.Fatal(err)
 		}
-		o, err := f.turn(tables[i], k.Try(), false, pop)
+		o, err := f.sendBatch(tables[i], k.Try(), false, pop)
 		if err != nil {
 			o.Replies = []byte(dberr.CodeOf(err).String())
 		}
@@ -103,10 +103,10 @@ func TestCommandsCountOnce(t *testing.T) {
 	}
 	// The first attempt arrives after the second.
 	k := f.lanes.Take()
-	if o, err := f.turn(tables[0], k.Try(), false, pop); err != nil || string(o.Replies) != "$1\r\n2\r\n" {
+	if o, err := f.sendBatch(tables[0], k.Try(), false, pop); err != nil || string(o.Replies) != "$1\r\n2\r\n" {
 		t.Errorf("the second try: %q, %v", o.Replies, err)
 	}
-	if _, err := f.turn(tables[0], k, false, pop); dberr.CodeOf(err) != dberr.TooOld || f.pipeline(tables[0], "LLEN jobs") != ":1" {
+	if _, err := f.sendBatch(tables[0], k, false, pop); dberr.CodeOf(err) != dberr.TooOld || f.pipeline(tables[0], "LLEN jobs") != ":1" {
 		t.Errorf("the first try, late: %v", err)
 	}
 }
