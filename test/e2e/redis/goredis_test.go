@@ -16,7 +16,7 @@ import (
 func (s *server) options(db int) *goredis.Options {
 	return &goredis.Options{
 		Addr: s.addr, Username: user, Password: password, DB: db, PoolSize: 8,
-		MaxRetries: -1, DialTimeout: patience, ReadTimeout: patience, ContextTimeoutEnabled: true,
+		MaxRetries: -1, DialTimeout: waitTimeout, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
 	}
 }
 

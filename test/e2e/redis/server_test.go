@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	user     = embedded.User
-	password = cluster.Password
-	patience = 2 * time.Minute
+	user        = embedded.User
+	password    = cluster.Password
+	waitTimeout = 2 * time.Minute
 )
 
 var (
@@ -94,7 +94,7 @@ func (s *server) launch(t *testing.T) {
 }
 
 func (s *server) stop(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := s.process.Stop(ctx); err != nil {
 		t.Error(err)
@@ -133,10 +133,10 @@ func (s *server) sql(t *testing.T, statements string) []*pgconn.Result {
 
 var lockWaits = regexp.MustCompile(`(?m)^nodedb_shard_lock_waits_total.*`)
 
-// behindALock calls begin and returns once the number of lock waits has increased.
-func (s *server) behindALock(t *testing.T, begin func()) {
+// startBlocked calls begin and returns once the number of lock waits has increased.
+func (s *server) startBlocked(t *testing.T, begin func()) {
 	t.Helper()
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: waitTimeout}
 	waits := func() (lines []string) {
 		for _, addr := range s.metrics {
 			r, err := client.Get("http://" + addr + "/metrics")
@@ -152,7 +152,7 @@ func (s *server) behindALock(t *testing.T, begin func()) {
 	before := waits()
 	begin()
 	for began, tick := time.Now(), time.Tick(5*time.Millisecond); slices.Equal(waits(), before); <-tick {
-		if time.Since(began) > patience {
+		if time.Since(began) > waitTimeout {
 			t.Error("nothing waits for a lock")
 			return
 		}
@@ -160,7 +160,7 @@ func (s *server) behindALock(t *testing.T, begin func()) {
 }
 
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

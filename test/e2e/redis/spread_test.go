@@ -25,9 +25,9 @@ import (
 
 const createWide = "CREATE COLLECTION wide TYPE KEYSPACE SPREAD"
 
-// gist sends commands, written as space-separated words, in one pipeline and returns their
+// flatReplies sends commands, written as space-separated words, in one pipeline and returns their
 // flattened replies. Any text after a line break is the command's script.
-func gist(c *redisdiff.Conn, lines ...string) (words []string) {
+func flatReplies(c *redisdiff.Conn, lines ...string) (words []string) {
 	var commands [][]string
 	for _, line := range lines {
 		line, script, is := strings.Cut(line, "\n")
@@ -53,9 +53,9 @@ func gist(c *redisdiff.Conn, lines ...string) (words []string) {
 	return words
 }
 
-func wantGist(t *testing.T, c *redisdiff.Conn, want string, lines ...string) {
+func wantFlatReplies(t *testing.T, c *redisdiff.Conn, want string, lines ...string) {
 	t.Helper()
-	if got := strings.Join(gist(c, lines...), " "); got != want {
+	if got := strings.Join(flatReplies(c, lines...), " "); got != want {
 		t.Errorf("%q:\n got %s\nwant %s", lines, got, want)
 	}
 }
@@ -83,7 +83,7 @@ func TestSpread(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := s.dial(t, "wide")
-			wantGist(t, c, "OK", "FLUSHDB")
+			wantFlatReplies(t, c, "OK", "FLUSHDB")
 			test(t, s, c)
 		})
 	}
@@ -96,7 +96,7 @@ const accounts = 8
 func transfer(c *redisdiff.Conn, rng *rand.Rand) string {
 	a, b := rng.IntN(accounts), rng.IntN(accounts)
 	const move = "redis.call('DECRBY', %s, 3) return redis.call('INCRBY', %s, 3)"
-	words := gist(c, [][]string{
+	words := flatReplies(c, [][]string{
 		{"MULTI", fmt.Sprintf("DECRBY account%d 2", a), fmt.Sprintf("INCRBY account%d 2", b), "EXEC"},
 		{fmt.Sprintf("EVAL 2 account%d account%d\n"+move, a, b, "KEYS[1]", "KEYS[2]")},
 		{fmt.Sprintf("EVAL 0 account%d account%d\n"+move, a, b, "ARGV[1]", "ARGV[2]")}, // undeclared keys can deadlock
@@ -106,12 +106,12 @@ func transfer(c *redisdiff.Conn, rng *rand.Rand) string {
 }
 
 func openAccounts(c *redisdiff.Conn) {
-	gist(c, append(numbered("SET account# 0", accounts), numbered("RPUSH queue# a b c", accounts)...)...)
+	flatReplies(c, append(numbered("SET account# 0", accounts), numbered("RPUSH queue# a b c", accounts)...)...)
 }
 
 // audit reads all accounts and queues atomically and checks their sum.
 func audit(c *redisdiff.Conn) error {
-	words := gist(c, slices.Concat([]string{"MULTI"}, numbered("GET account#", accounts), numbered("LLEN queue#", accounts), []string{"EXEC"})...)
+	words := flatReplies(c, slices.Concat([]string{"MULTI"}, numbered("GET account#", accounts), numbered("LLEN queue#", accounts), []string{"EXEC"})...)
 	if last := words[len(words)-1]; last[0] == '-' && strings.Contains(last, " ") {
 		return errors.New(last)
 	}
@@ -158,71 +158,71 @@ func spreadWatch(t *testing.T, s *server, c *redisdiff.Conn) {
 	watch, exec := "WATCH "+strings.Join(keys, " "), []string{"MULTI", "INCR x", "INCR y", "EXEC"}
 	for i, key := range keys {
 		for _, change := range []string{"SET " + key + " 1", "MSET " + key + " 2 p 1 q 1 r 1"} {
-			wantGist(t, c, "OK", watch)
-			gist(other, change)
-			wantGist(t, c, "OK QUEUED QUEUED nil", exec...)
+			wantFlatReplies(t, c, "OK", watch)
+			flatReplies(other, change)
+			wantFlatReplies(t, c, "OK QUEUED QUEUED nil", exec...)
 		}
-		wantGist(t, c, "OK", watch)
-		gist(other, "MULTI", "MGET "+strings.Join(keys, " "), "EXEC") // this locks the keys without changing them
-		wantGist(t, c, fmt.Sprintf("OK QUEUED QUEUED %d %[1]d", i+1), exec...)
+		wantFlatReplies(t, c, "OK", watch)
+		flatReplies(other, "MULTI", "MGET "+strings.Join(keys, " "), "EXEC") // this locks the keys without changing them
+		wantFlatReplies(t, c, fmt.Sprintf("OK QUEUED QUEUED %d %[1]d", i+1), exec...)
 	}
 }
 
 func spreadSweeps(t *testing.T, _ *server, c *redisdiff.Conn) {
 	want := numbered("key#", 500)
-	gist(c, numbered("SET key# v", len(want))...)
+	flatReplies(c, numbered("SET key# v", len(want))...)
 	var scanned []string
 	for cursor, more := "0", true; more; more = cursor != "0" {
-		words := gist(c, "SCAN "+cursor+" COUNT 7")
+		words := flatReplies(c, "SCAN "+cursor+" COUNT 7")
 		if cursor, scanned = words[0], append(scanned, words[1:]...); cursor[0] == '-' {
 			t.Fatal(cursor)
 		}
 	}
 	slices.Sort(want)
-	for name, got := range map[string][]string{"SCAN": scanned, "KEYS": gist(c, "KEYS *")} {
+	for name, got := range map[string][]string{"SCAN": scanned, "KEYS": flatReplies(c, "KEYS *")} {
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%s has %d keys, want %d", name, len(got), len(want))
 		}
 	}
 	// These commands must fail, because one shard's part would be a wrong result.
 	for _, lines := range [][]string{{"MULTI", "DEL key1", "DBSIZE", "EXEC"}, {"EVAL 1 key1\nredis.call('DEL', KEYS[1]) return #redis.call('KEYS', '*')"}} {
-		if got := strings.Join(gist(c, lines...), " "); !strings.Contains(got, "not supported") {
+		if got := strings.Join(flatReplies(c, lines...), " "); !strings.Contains(got, "not supported") {
 			t.Errorf("%q: %s", lines, got)
 		}
 	}
-	wantGist(t, c, "500 OK 0 nil OK only", "DBSIZE", "FLUSHDB", "DBSIZE", "RANDOMKEY", "SET only v", "RANDOMKEY")
+	wantFlatReplies(t, c, "500 OK 0 nil OK only", "DBSIZE", "FLUSHDB", "DBSIZE", "RANDOMKEY", "SET only v", "RANDOMKEY")
 }
 
 func spreadPops(t *testing.T, s *server, c *redisdiff.Conn) {
 	worker, queues := s.dial(t, "wide"), numbered("queue#", 8)
 	pop := "BLPOP " + strings.Join(queues, " ")
-	wantGist(t, c, "nil 1 1 queue2 first queue6 second", pop+" 0.01", "RPUSH queue6 second", "RPUSH queue2 first", pop+" 0", pop+" 0")
+	wantFlatReplies(t, c, "nil 1 1 queue2 first queue6 second", pop+" 0.01", "RPUSH queue6 second", "RPUSH queue2 first", pop+" 0", pop+" 0")
 	var wg sync.WaitGroup
 	for _, queue := range queues {
-		wg.Go(func() { wantGist(t, worker, queue+" job "+queue, pop+" 0", "GET data") })
-		gist(c, "SET data "+queue, "RPUSH "+queue+" job")
+		wg.Go(func() { wantFlatReplies(t, worker, queue+" job "+queue, pop+" 0", "GET data") })
+		flatReplies(c, "SET data "+queue, "RPUSH "+queue+" job")
 		wg.Wait()
-		wg.Go(func() { wantGist(t, worker, "moved", "BLMOVE "+queue+" done LEFT LEFT 0") })
-		gist(c, "RPUSH source moved", "LMOVE source "+queue+" LEFT LEFT")
+		wg.Go(func() { wantFlatReplies(t, worker, "moved", "BLMOVE "+queue+" done LEFT LEFT 0") })
+		flatReplies(c, "RPUSH source moved", "LMOVE source "+queue+" LEFT LEFT")
 		wg.Wait()
 	}
 }
 
 func spreadMessages(t *testing.T, s *server, c *redisdiff.Conn) {
 	listener := s.dial(t, "wide")
-	wantGist(t, listener, "subscribe news 1", "SUBSCRIBE news")
-	gist(c, slices.Concat([]string{"MULTI"}, numbered("SET key# v", 8), []string{"PUBLISH news stored", "EXEC"})...)
+	wantFlatReplies(t, listener, "subscribe news 1", "SUBSCRIBE news")
+	flatReplies(c, slices.Concat([]string{"MULTI"}, numbered("SET key# v", 8), []string{"PUBLISH news stored", "EXEC"})...)
 	if message, err := listener.Next(); err != nil || !strings.HasSuffix(string(message), "stored\r\n") {
 		t.Errorf("got %q, %v", message, err)
 	}
 }
 
 func spreadTooMuch(t *testing.T, _ *server, c *redisdiff.Conn) {
-	got := gist(c, slices.Concat([]string{"MULTI"}, numbered("SETRANGE key# 4000000 x", 8), []string{"EXEC"})...)
+	got := flatReplies(c, slices.Concat([]string{"MULTI"}, numbered("SETRANGE key# 4000000 x", 8), []string{"EXEC"})...)
 	if last := got[len(got)-1]; !strings.Contains(last, "{tag}") {
 		t.Errorf("got %s", last)
 	}
-	wantGist(t, c, "0", "DBSIZE")
+	wantFlatReplies(t, c, "0", "DBSIZE")
 }
 
 // A command waits for the transaction that has locked its key, and later commands in the pipeline
@@ -235,13 +235,13 @@ func spreadLocked(t *testing.T, s *server, c *redisdiff.Conn) {
 	}
 	defer session.Close(ctx)
 	for name, c := range map[string]*redisdiff.Conn{"wide": c, "db0": s.dial(t, "")} {
-		wantGist(t, c, "OK", "SET held 1")
+		wantFlatReplies(t, c, "OK", "SET held 1")
 		if _, err := session.Exec(ctx, "BEGIN; UPDATE "+name+" SET value = '10' WHERE key = 'held'").ReadAll(); err != nil {
 			t.Fatal(err)
 		}
 		var wg sync.WaitGroup
 		commands := slices.Concat([]string{"INCR held"}, numbered("INCR free#", 4), []string{"GET held"})
-		s.behindALock(t, func() { wg.Go(func() { wantGist(t, c, "11 1 1 1 1 11", commands...) }) })
+		s.startBlocked(t, func() { wg.Go(func() { wantFlatReplies(t, c, "11 1 1 1 1 11", commands...) }) })
 		if _, err := session.Exec(ctx, "COMMIT").ReadAll(); err != nil {
 			t.Error(err)
 		}
@@ -321,7 +321,7 @@ type counts struct {
 }
 
 func (k *counts) step(c *redisdiff.Conn, who int) error {
-	for i, word := range gist(c, numbered(fmt.Sprintf("INCR counter%d:#", who), len(k.least))...) {
+	for i, word := range flatReplies(c, numbered(fmt.Sprintf("INCR counter%d:#", who), len(k.least))...) {
 		n, err := strconv.Atoi(word)
 		switch {
 		case strings.HasPrefix(word, "-UNKNOWN") && k.mayBeUnknown():
