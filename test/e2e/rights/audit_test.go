@@ -10,12 +10,12 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// own returns a server that is not shared with other tests.
-func own(t *testing.T, dir string) *server {
+// startOwnServer returns a server that is not shared with other tests.
+func startOwnServer(t *testing.T, dir string) *server {
 	t.Helper()
 	s := &server{services: embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 2}), dir: dir}
 	var err error
-	if s.Process, err = process.Start(process.Options{DataDir: dir, Budget: patience}, append(s.services.All, s)...); err != nil {
+	if s.Process, err = process.Start(process.Options{DataDir: dir, Budget: waitTimeout}, append(s.services.All, s)...); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.Stop(context.Background()) })
@@ -25,9 +25,9 @@ func own(t *testing.T, dir string) *server {
 	return s
 }
 
-// logs checks that the audit log ends with these entries, written as "user/session_user outcome:
+// wantAuditLog checks that the audit log ends with these entries, written as "user/session_user outcome:
 // actions".
-func (c session) logs(t *testing.T, want ...string) {
+func (c session) wantAuditLog(t *testing.T, want ...string) {
 	t.Helper()
 	rows, err := c.Query(bounded(t), fmt.Sprint("SHOW AUDIT LOG LIMIT ", len(want)))
 	var got []string
@@ -44,7 +44,7 @@ func (c session) logs(t *testing.T, want ...string) {
 
 func TestAuditLog(t *testing.T) {
 	t.Parallel()
-	s := own(t, t.TempDir())
+	s := startOwnServer(t, t.TempDir())
 	admin := s.admin(t)
 	for _, sql := range []string{
 		"CREATE USER ada PASSWORD '" + password + "'", "CREATE ROLE staff", "GRANT staff TO ada", "GRANT CREATE ON SCHEMA public TO staff",
@@ -53,7 +53,7 @@ func TestAuditLog(t *testing.T) {
 	}
 	key := admin.must(t, "CREATE API KEY ci ROLE ada")
 	admin.must(t, "DENY KEY ci")
-	admin.logs(t, "nodedb/nodedb done: create role ada", "nodedb/nodedb done: create role staff", "nodedb/nodedb done: create membership of ada in staff",
+	admin.wantAuditLog(t, "nodedb/nodedb done: create role ada", "nodedb/nodedb done: create role staff", "nodedb/nodedb done: create membership of ada in staff",
 		"nodedb/nodedb done: alter privileges on schema public", "nodedb/nodedb done: create api_key ci", "nodedb/nodedb done: create denial key ci")
 
 	ada := s.at(t, "pgwire", "ada")
@@ -68,10 +68,10 @@ func TestAuditLog(t *testing.T) {
 		"staff/ada done: create table public.t", "staff/ada rolled back: alter table public.t", "staff/ada done: alter table public.t",
 		"staff/ada rolled back: drop table public.t", "staff/ada open: create view public.v", "staff/ada rolled back: alter privileges on table public.t",
 	}
-	admin.logs(t, story...)
+	admin.wantAuditLog(t, story...)
 	ada.must(t, "COMMIT")
 	story[4] = "staff/ada done: create view public.v"
-	admin.logs(t, story...)
+	admin.wantAuditLog(t, story...)
 	for _, sql := range []string{"SHOW AUDIT LOG", "SHOW AUDIT CHAIN", "AUDIT NONE ON t", "AUDIT KEEP 100", "CHECK CATALOG", "SHOW QUARANTINE"} {
 		ada.fails(t, "42501", sql)
 	}
@@ -90,7 +90,7 @@ func TestAuditLog(t *testing.T) {
 		"staff/ada rolled back: insert table public.t", "staff/ada done: update table public.t", "staff/ada rolled back: delete table public.t",
 		"staff/ada rolled back: delete table public.t", `nodedb/nodedb done: alter setting audit_data to "all"`, "staff/ada read: select table public.t",
 	}
-	admin.logs(t, story...)
+	admin.wantAuditLog(t, story...)
 
 	chain := admin.must(t, "SHOW AUDIT CHAIN")
 	_, secret, _ := strings.Cut(key, "ndb_ci_")
@@ -103,7 +103,7 @@ func TestAuditLog(t *testing.T) {
 		t.Errorf("%d reads are logged", n)
 	}
 	s.Stop(bounded(t))
-	if again := own(t, s.dir).admin(t).must(t, "SHOW AUDIT CHAIN"); again != chain {
+	if again := startOwnServer(t, s.dir).admin(t).must(t, "SHOW AUDIT CHAIN"); again != chain {
 		t.Error("after a restart the log is another one")
 	}
 }

@@ -33,7 +33,7 @@ func TestMatrixOfLines(t *testing.T) {
 	})
 	for i, column := range columns {
 		c := s.at(t, "ilp", column.user)
-		for text, must := range map[string]who{
+		for text, must := range map[string]privilegeLevel{
 			"/write?db=lines cpu,host=open v=1 #":            granted,
 			"/api/v2/write?bucket=lines cpu,host=hid v=1 #":  unlimited,
 			"/write?db=lines cpu,host=open field#=1 #":       owner,
@@ -46,7 +46,7 @@ func TestMatrixOfLines(t *testing.T) {
 			if err != nil && doors.State(err) == "" {
 				t.Fatalf("%s: %v", text, err)
 			}
-			judge(t, column.user+": "+text, column.is, must, doors.State(err), fmt.Sprint(err))
+			checkAccess(t, column.user+": "+text, column.is, must, doors.State(err), fmt.Sprint(err))
 		}
 	}
 	if got := admin.must(t, "SELECT host, count(*) FROM lines.cpu GROUP BY host ORDER BY host"); got != "[[hid 2] [open 4]]" {
@@ -56,8 +56,8 @@ func TestMatrixOfLines(t *testing.T) {
 
 func TestLoginOfPlainLines(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t)
-	s := private(t, t.TempDir(), append(ca.flags(t), "--ilp-tcp-user=loader")...)
+	ca := newTestCA(t)
+	s := startPrivateServer(t, t.TempDir(), append(ca.flags(t), "--ilp-tcp-user=loader")...)
 	admin := s.admin(t)
 	admin.must(t, `CREATE USER loader; CREATE USER agent; CREATE TIMESERIES cpu (time timestamptz, sender text TAG, v float8);
 		GRANT INSERT ON cpu TO PUBLIC; ALTER TABLE cpu ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON cpu USING (sender = current_user)`)
@@ -69,7 +69,7 @@ func TestLoginOfPlainLines(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer nc.Close()
-		if nc.SetDeadline(time.Now().Add(patience)); certs != nil {
+		if nc.SetDeadline(time.Now().Add(waitTimeout)); certs != nil {
 			nc = tls.Client(nc, &tls.Config{InsecureSkipVerify: true, Certificates: certs})
 		}
 		fmt.Fprintf(nc, "cpu,sender=loader v=%d %[1]d\ncpu,sender=agent v=%[1]d %[1]d", timestamp)

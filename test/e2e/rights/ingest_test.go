@@ -25,7 +25,7 @@ func TestIngestion(t *testing.T) {
 	s := matrix(t)
 	defer s.admin(t).must(t, "DELETE FROM m.ts WHERE time < '2000-01-01'")
 	for _, column := range columns {
-		native, err := client.Connect(bounded(t), client.Config{Addrs: []string{s.addr("native")}, User: column.user, Password: password, ConnectTimeout: patience})
+		native, err := client.Connect(bounded(t), client.Config{Addrs: []string{s.addr("native")}, User: column.user, Password: password, ConnectTimeout: waitTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,13 +41,13 @@ func TestIngestion(t *testing.T) {
 			} else if err != nil {
 				t.Fatal(err)
 			}
-			judge(t, column.user+" by native: ingest "+r.key, column.is, r.must, state, fmt.Sprint(err))
+			checkAccess(t, column.user+" by native: ingest "+r.key, column.is, r.must, state, fmt.Sprint(err))
 
 			state, told := "", s.postText(t, header, "ingest?schema=m", "ts,v="+r.key+" n=1 1")
 			if m := rejectionState.FindStringSubmatch(told); m != nil {
 				state = m[1]
 			}
-			judge(t, column.user+" by http: ingest "+r.key, column.is, r.must, state, told)
+			checkAccess(t, column.user+" by http: ingest "+r.key, column.is, r.must, state, told)
 		}
 	}
 }

@@ -29,9 +29,9 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// private starts a separate server for a test whose login rules, denials or wrong passwords would
+// startPrivateServer starts a separate server for a test whose login rules, denials or wrong passwords would
 // disturb other tests.
-func private(t *testing.T, dir string, flags ...string) *server {
+func startPrivateServer(t *testing.T, dir string, flags ...string) *server {
 	t.Helper()
 	s := &server{dir: dir, services: embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password, Shards: 1})}
 	set := config.NewSet("test")
@@ -43,7 +43,7 @@ func private(t *testing.T, dir string, flags ...string) *server {
 	}
 	if err == nil {
 		s.Process, err = process.Start(process.Options{
-			DataDir: filepath.Join(dir, "data"), Metrics: "127.0.0.1:0", Budget: patience,
+			DataDir: filepath.Join(dir, "data"), Metrics: "127.0.0.1:0", Budget: waitTimeout,
 			Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		}, append(s.services.All, s)...)
 	}
@@ -192,7 +192,7 @@ func (s *server) metric(t *testing.T, name string) string {
 
 func TestAPIKeys(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "SET log_min_duration_statement = 0; CREATE ROLE loader LOGIN; CREATE USER ada PASSWORD 'unsaid'")
 	key := admin.newKey(t, "CREATE API KEY my_ci ROLE loader EXPIRES '90d'")
@@ -282,7 +282,7 @@ lives:
 
 func TestDenyList(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ada PASSWORD 'sesame'; CREATE USER bob PASSWORD 'sesame'")
 	for _, text := range []string{"DENY USER bob", "ALLOW USER bob", "SHOW DENIED", "SHOW API KEYS", "SHOW LOGIN RULES", "CREATE LOGIN RULE 1 USING key"} {
@@ -334,7 +334,7 @@ func TestDenyList(t *testing.T) {
 
 func TestCredentials(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ada PASSWORD 'sesame'")
 	token := s.token(t, "ada", password)
@@ -368,7 +368,7 @@ func TestCredentials(t *testing.T) {
 
 func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	clientKey, serverKey, _ := security.ScramKeys("", []byte("salt"), security.ScramIterations)
 	b64, stored := base64.StdEncoding.EncodeToString, sha256.Sum256(clientKey)
 	s.admin(t).must(t, fmt.Sprintf("CREATE USER bare PASSWORD 'SCRAM-SHA-256$4096:%s$%s:%s'", b64([]byte("salt")), b64(stored[:]), b64(serverKey)))
@@ -397,7 +397,7 @@ func TestWrongPasswordsAreLoggedAndSlowed(t *testing.T) {
 // The salt and iteration count are public, so a guessed password is enough to compute its token.
 func TestATokenIsNoWayAroundRulesAndSlowing(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ada PASSWORD 'a guess'")
 	wrong := s.token(t, "ada", "a guess")

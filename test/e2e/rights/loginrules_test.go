@@ -25,14 +25,14 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// authority signs certificates and JWTs.
-type authority struct {
+// testCA signs certificates and JWTs.
+type testCA struct {
 	key  ed25519.PrivateKey
 	cert *x509.Certificate
 }
 
-func newAuthority(t *testing.T) *authority {
-	a := &authority{}
+func newTestCA(t *testing.T) *testCA {
+	a := &testCA{}
 	_, a.key, _ = ed25519.GenerateKey(nil)
 	a.cert = a.certify(t, "authority").Leaf
 	return a
@@ -40,7 +40,7 @@ func newAuthority(t *testing.T) *authority {
 
 // certify issues a certificate that reuses the CA's own key. The first one issued is the CA
 // certificate.
-func (a *authority) certify(t *testing.T, name string) tls.Certificate {
+func (a *testCA) certify(t *testing.T, name string) tls.Certificate {
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true}
 	parent := a.cert
 	if c.IsCA = parent == nil; c.IsCA {
@@ -56,7 +56,7 @@ func (a *authority) certify(t *testing.T, name string) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: a.key, Leaf: c}
 }
 
-func (a *authority) jwt(user string) string {
+func (a *testCA) jwt(user string) string {
 	token, _ := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{
 		"iss": "idp", "aud": "db", "sub": user, "exp": time.Now().Add(time.Hour).Unix(),
 	}).SignedString(a.key)
@@ -64,7 +64,7 @@ func (a *authority) jwt(user string) string {
 }
 
 // flags returns the flags that make a frontend trust the CA.
-func (a *authority) flags(t *testing.T) []string {
+func (a *testCA) flags(t *testing.T) []string {
 	file := func(content []byte) string {
 		name := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(name, content, 0o600); err != nil {
@@ -116,8 +116,8 @@ func (s *server) overTLS(t *testing.T, user, token string, certs ...tls.Certific
 
 func TestCertificatesAndJWTs(t *testing.T) {
 	t.Parallel()
-	trusted, stranger := newAuthority(t), newAuthority(t)
-	s := private(t, t.TempDir(), trusted.flags(t)...)
+	trusted, stranger := newTestCA(t), newTestCA(t)
+	s := startPrivateServer(t, t.TempDir(), trusted.flags(t)...)
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER app; CREATE USER ada")
 	want := func(what string, got, want int) {
@@ -152,7 +152,7 @@ func TestCertificatesAndJWTs(t *testing.T) {
 
 func TestLoginRules(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, `CREATE ROLE staff; CREATE USER ada PASSWORD 'sesame' IN ROLE staff; CREATE USER bob PASSWORD 'sesame'`)
 	key, token := admin.newKey(t, "CREATE API KEY hers ROLE ada"), s.token(t, "bob", password)
@@ -190,14 +190,14 @@ func TestLoginRules(t *testing.T) {
 	admin.must(t, "CREATE LOGIN RULE 25 FOR nodedb WITHOUT TLS REJECT")
 	s.logsIn(t, embedded.User, password, "28000")
 	s.Stop(t.Context())
-	s = private(t, s.dir, "--pg-tls=false", "--login-rescue")
+	s = startPrivateServer(t, s.dir, "--pg-tls=false", "--login-rescue")
 	s.logsIn(t, "bob", password, "28000")
 	s.admin(t).must(t, "DROP LOGIN RULE 25")
 }
 
 func TestABackupHasWhoMayLogIn(t *testing.T) {
 	t.Parallel()
-	from, to := private(t, t.TempDir()), private(t, t.TempDir())
+	from, to := startPrivateServer(t, t.TempDir()), startPrivateServer(t, t.TempDir())
 	admin := from.admin(t)
 	admin.must(t, `CREATE USER ada; CREATE USER bob PASSWORD 'sesame'; DENY USER bob; DENY ADDRESS '192.0.2.0/24';
 		CREATE LOGIN RULE 1 FOR nodedb, ada, bob USING PASSWORD, KEY`)

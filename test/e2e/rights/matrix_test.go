@@ -14,13 +14,13 @@ import (
 	"nodedb.internal/test/e2e/doors"
 )
 
-// who is the minimum privilege level that an operation requires.
-type who int
+// privilegeLevel is the minimum privilege level that an operation requires.
+type privilegeLevel int
 
 const (
-	anybody   who = iota
-	granted       // has all privileges on the objects
-	unlimited     // also is not restricted by a policy
+	anybody   privilegeLevel = iota
+	granted                  // has all privileges on the objects
+	unlimited                // also is not restricted by a policy
 	owner
 	superuser
 	nobody // the operation is not supported
@@ -30,7 +30,7 @@ const (
 // the word "secret".
 var columns = []struct {
 	user string
-	is   who
+	is   privilegeLevel
 }{{"m_owner", owner}, {"m_granted", unlimited}, {"m_policy", granted}, {"m_stranger", anybody}}
 
 // denied has all privileges, and is on the deny list.
@@ -84,7 +84,7 @@ func matrix(t *testing.T) *server {
 
 // statements are the rows of the matrix, keyed by the statement's type name in package ast. Each
 // runs in a transaction that is rolled back, unless it begins with "!".
-var statements = map[string]map[string]who{
+var statements = map[string]map[string]privilegeLevel{
 	"Select": {
 		"SELECT 1": anybody, "TABLE m.t": granted, "SELECT count(*) FROM m.t": granted, "SELECT t FROM m.t FOR UPDATE": granted,
 		"SELECT v FROM m.docs": granted, "SELECT v FROM m.kv WHERE key = '2'": granted, "TABLE m.invoked": granted,
@@ -236,8 +236,8 @@ func TestMatrixIsComplete(t *testing.T) {
 	}
 }
 
-// judge checks a user's result against that user's privilege level.
-func judge(t *testing.T, what string, is, must who, state, told string) {
+// checkAccess checks a user's result against that user's privilege level.
+func checkAccess(t *testing.T, what string, is, must privilegeLevel, state, told string) {
 	t.Helper()
 	want := ""
 	if must == nobody {
@@ -269,7 +269,7 @@ func TestStatements(t *testing.T) {
 						must = nobody
 					}
 					state, told := c.try(t, text)
-					judge(t, fmt.Sprintf("%s at %s: %s", column.user, door, text), column.is, must, state, told)
+					checkAccess(t, fmt.Sprintf("%s at %s: %s", column.user, door, text), column.is, must, state, told)
 				}
 			}
 		}

@@ -29,7 +29,7 @@ func tenants(t *testing.T, name, condition string) (admin, user session) {
 	return admin, user
 }
 
-func (c session) sees(t *testing.T, want, text string, params ...any) {
+func (c session) wantRows(t *testing.T, want, text string, params ...any) {
 	t.Helper()
 	if got := c.must(t, text, params...); got != want {
 		t.Errorf("%s: got %s, want %s", text, got, want)
@@ -72,17 +72,17 @@ func TestNothingIsComputedOfHiddenRows(t *testing.T) {
 			if _, err := admin.Query(bounded(t), text); !strings.HasPrefix(doors.State(err), "22") {
 				t.Errorf("%s shows nothing: the superuser gets %v", text, err)
 			}
-			user.sees(t, "[[1]]", text)
+			user.wantRows(t, "[[1]]", text)
 		}
-		user.sees(t, "[]", "SELECT id FROM t WHERE v = 'secret' AND n = 1 / length('')")
-		user.sees(t, "[]", "DELETE FROM t WHERE v::int = 7")
+		user.wantRows(t, "[]", "SELECT id FROM t WHERE v = 'secret' AND n = 1 / length('')")
+		user.wantRows(t, "[]", "DELETE FROM t WHERE v::int = 7")
 		_, err := user.Query(bounded(t), "INSERT INTO t VALUES (2, 1) ON CONFLICT (id) DO UPDATE SET n = t.v::int WHERE t.v::int > 0")
 		if doors.State(err) != "42501" {
 			t.Errorf("%s: a conflict with a hidden row: got %v, want 42501", name, err)
 		}
 		// Hidden rows are not locked either.
 		user.must(t, "BEGIN; SELECT FROM t FOR UPDATE; UPDATE t SET n = 1")
-		admin.sees(t, "[[2] [3]]", "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED")
+		admin.wantRows(t, "[[2] [3]]", "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED")
 		user.must(t, "ROLLBACK")
 	}
 }
@@ -92,7 +92,7 @@ func TestUpsertUnderEveryPolicy(t *testing.T) {
 		admin, user := tenants(t, "upsert_"+name, condition)
 		user.must(t, "UPSERT INTO t VALUES (1, 1, 'one', 5), (4, 1, 'four', 6)")
 		user.fails(t, "42501", "UPSERT INTO t VALUES (5, 1, 'five', 7), (2, 1, 'mine', 7)")
-		admin.sees(t, "[[1 5] [2 0] [3 0] [4 6]]", "SELECT id, n FROM t ORDER BY id")
+		admin.wantRows(t, "[[1 5] [2 0] [3 0] [4 6]]", "SELECT id, n FROM t ORDER BY id")
 	}
 }
 
@@ -149,7 +149,7 @@ func TestExplainTellsNothingOfHiddenRows(t *testing.T) {
 		if hit, miss := explain("secret"), explain("sekret"); hit != miss || strings.Contains(hit, "cost=") {
 			t.Errorf("%s: of a hidden row\n%s\nof none\n%s", name, hit, miss)
 		}
-		user.sees(t, "[[0]]", "SELECT count(*) FROM pg_stats WHERE tablename = 't'")
+		user.wantRows(t, "[[0]]", "SELECT count(*) FROM pg_stats WHERE tablename = 't'")
 	}
 }
 
@@ -208,8 +208,8 @@ func TestKeptPlansFollowPoliciesRolesAndSettings(t *testing.T) {
 	sees := func(c session, want string) {
 		t.Helper()
 		for range 3 { // until the plan is cached
-			c.sees(t, want, "SELECT id FROM t WHERE id > $1 ORDER BY id", "0")
-			c.sees(t, want, "SELECT id FROM t WHERE id > 0 ORDER BY id")
+			c.wantRows(t, want, "SELECT id FROM t WHERE id > $1 ORDER BY id", "0")
+			c.wantRows(t, want, "SELECT id FROM t WHERE id > 0 ORDER BY id")
 		}
 	}
 	other.fails(t, "42704", "SELECT id FROM t WHERE id = 1")
@@ -321,9 +321,9 @@ func TestOperationsOnEveryEngine(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		const all = " WHERE id IN ('a', 'b', 'c', 'd') ORDER BY id"
-		admin.sees(t, "[[b] [c]]", "SELECT id FROM "+name+all)
+		admin.wantRows(t, "[[b] [c]]", "SELECT id FROM "+name+all)
 		for _, door := range doors.WithSQL() {
-			shared(t).at(t, door, "engines").sees(t, "[[c]]", "SELECT id FROM "+name+all)
+			shared(t).at(t, door, "engines").wantRows(t, "[[c]]", "SELECT id FROM "+name+all)
 		}
 		page, err := user.Do(ctx, client.Operation{Op: protocol.List, Collection: name})
 		if name == "kv" && doors.State(err) != "0A000" || name != "kv" && (err != nil || strings.Contains(fmt.Sprint(page), "other")) {

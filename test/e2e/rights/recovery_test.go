@@ -9,7 +9,7 @@ import (
 
 func TestRecoveryCheck(t *testing.T) {
 	t.Parallel()
-	s := own(t, t.TempDir())
+	s := startOwnServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ada PASSWORD '"+password+"'; CREATE TABLE t (a int); CREATE TABLE open (a int); GRANT SELECT ON open TO ada")
 	admin.must(t, "ALTER TABLE open ENABLE ROW LEVEL SECURITY; CREATE API KEY ci ROLE ada; DENY KEY ci")

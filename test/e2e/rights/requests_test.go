@@ -21,7 +21,7 @@ import (
 type request struct {
 	verb          wire.Verb
 	key, document string
-	must          who
+	must          privilegeLevel
 }
 
 // requests leave the collections unchanged when they are run in order.
@@ -49,7 +49,7 @@ type asker func(r request, collection string) (state, told string)
 
 // askers returns one asker for each way of sending a request.
 func (s *server) askers(t *testing.T, user string) map[string]asker {
-	native, err := client.Connect(bounded(t), client.Config{Addrs: []string{s.addr("native")}, User: user, Password: password, ConnectTimeout: patience})
+	native, err := client.Connect(bounded(t), client.Config{Addrs: []string{s.addr("native")}, User: user, Password: password, ConnectTimeout: waitTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestRequestsWithoutSQL(t *testing.T) {
 	for _, column := range columns {
 		for way, ask := range s.askers(t, column.user) {
 			state, told := ask(request{verb: wire.List}, "plain_kv")
-			judge(t, column.user+" by "+way+": list plain_kv", column.is, granted, state, told)
+			checkAccess(t, column.user+" by "+way+": list plain_kv", column.is, granted, state, told)
 			for collection, key := range map[string]string{"t": "id", "docs": "id", "kv": "key"} {
 				for _, r := range requests {
 					r.document = strings.Replace(r.document, "KEY", key, 1)
@@ -153,7 +153,7 @@ func TestRequestsWithoutSQL(t *testing.T) {
 						r.must = nobody // listing is unsupported for roles that policies apply to
 					}
 					state, told := ask(r, collection)
-					judge(t, fmt.Sprintf("%s by %s: %s %s %s", column.user, way, r.verb, collection, r.key), column.is, r.must, state, told)
+					checkAccess(t, fmt.Sprintf("%s by %s: %s %s %s", column.user, way, r.verb, collection, r.key), column.is, r.must, state, told)
 					if r.verb == wire.List && r.must != nobody && column.is >= unlimited && !strings.Contains(told, "secret") {
 						t.Errorf("%s by %s: %s has %s", column.user, way, collection, told)
 					}
@@ -198,7 +198,7 @@ func TestKeptAnswers(t *testing.T) {
 // user who needed it.
 func TestOnlyPlainAnswersAreTakenOver(t *testing.T) {
 	t.Parallel()
-	s := private(t, t.TempDir())
+	s := startPrivateServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER first PASSWORD '"+password+"'; CREATE TABLE secrets (n int)")
 	first := s.at(t, "pgwire", "first")

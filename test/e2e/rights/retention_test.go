@@ -14,7 +14,7 @@ import (
 // A gateway that was frozen in the middle of a retention step sends its request after the policy has changed.
 func TestShardsRefuseRetentionByAnOutdatedPolicy(t *testing.T) {
 	t.Parallel()
-	s := own(t, t.TempDir())
+	s := startOwnServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE TIMESERIES cpu (time timestamptz, v float8) WITH (retention = '1 day')")
 	for _, change := range []string{"ALTER RETENTION POLICY retention ON cpu DROP AFTER '1 year'", "DROP RETENTION POLICY retention ON cpu"} {
@@ -41,7 +41,7 @@ func TestShardsRefuseRetentionByAnOutdatedPolicy(t *testing.T) {
 
 func TestCheckCatalogRepairsTheRegistryOfRetentionPolicies(t *testing.T) {
 	t.Parallel()
-	s := own(t, t.TempDir())
+	s := startOwnServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE TIMESERIES cpu (time timestamptz, v float8) WITH (retention = '1 day')")
 	admin.must(t, "CHECK CATALOG")

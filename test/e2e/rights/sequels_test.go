@@ -6,7 +6,7 @@ import "testing"
 // between.
 func TestSequels(t *testing.T) {
 	t.Parallel()
-	s := own(t, t.TempDir())
+	s := startOwnServer(t, t.TempDir())
 	admin := s.admin(t)
 	admin.must(t, "CREATE USER ann PASSWORD 'sesame'; CREATE USER bob PASSWORD 'sesame'")
 	ann, bob := s.at(t, "pgwire", "ann"), s.at(t, "pgwire", "bob")
@@ -46,7 +46,7 @@ func TestSequels(t *testing.T) {
 		admin.must(t, "BEGIN; UPDATE p SET a = 3; ROLLBACK")
 		admin.must(t, "DELETE FROM p")
 		const by = "nodedb/nodedb "
-		admin.logs(t, by+"done: cascade to table public.g", by+"done: alter table public.p",
+		admin.wantAuditLog(t, by+"done: cascade to table public.g", by+"done: alter table public.p",
 			by+"rolled back: update table public.p", by+"rolled back: cascade to table public.g",
 			by+"done: delete table public.p", by+"done: cascade to table public.g")
 	})

@@ -15,12 +15,12 @@ import (
 
 const (
 	password = "sesame" // the password of every user
-	// patience is the timeout for quick operations on a busy machine.
-	patience = 2 * time.Minute
+	// waitTimeout is the timeout for quick operations on a busy machine.
+	waitTimeout = 2 * time.Minute
 )
 
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -55,7 +55,7 @@ func shared(t *testing.T) *server {
 		if s.dir, one.err = os.MkdirTemp("", "nodedb-rights-"); one.err != nil {
 			return
 		}
-		if s.Process, one.err = process.Start(process.Options{DataDir: s.dir, Budget: patience}, append(s.services.All, s)...); one.err == nil {
+		if s.Process, one.err = process.Start(process.Options{DataDir: s.dir, Budget: waitTimeout}, append(s.services.All, s)...); one.err == nil {
 			one.server, one.err = s, s.Ready(bounded(t))
 		}
 	})

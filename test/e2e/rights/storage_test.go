@@ -82,8 +82,8 @@ func (s *server) table(schema, name string) plan.Table {
 	return plan.Table{ID: c.ID, Version: c.Version}
 }
 
-// chosen returns a copy of needs with the policies that currently apply to the user's statement.
-func (s *server) chosen(user string, needs ...plan.Need) []plan.Need {
+// withPolicies returns a copy of needs with the policies that currently apply to the user's statement.
+func (s *server) withPolicies(user string, needs ...plan.Need) []plan.Need {
 	snap := s.env.Catalog().Current()
 	rights, needs := security.NewRegistries().For(snap), slices.Clone(needs)
 	for i, n := range needs {
@@ -116,7 +116,7 @@ func TestOperations(t *testing.T) {
 		}
 		needs := []plan.Need{{Table: table, Privileges: o.privilege}}
 		for _, c := range columns {
-			expect(c.user, gateway, wire.Authority{User: c.user, Needs: s.chosen(c.user, needs...)}, c.is >= granted)
+			expect(c.user, gateway, wire.Authority{User: c.user, Needs: s.withPolicies(c.user, needs...)}, c.is >= granted)
 			expect(c.user+" without needs", gateway, wire.Authority{User: c.user}, false)
 		}
 		for who, by := range map[string]wire.Authority{
@@ -127,7 +127,7 @@ func TestOperations(t *testing.T) {
 			"another table":           {User: "m_granted", Needs: []plan.Need{{Table: s.table("m", "plain"), Privileges: o.privilege}}},
 			"a view that is not open": {User: "m_stranger", Needs: []plan.Need{{Table: s.table("m", "shown"), Privileges: o.privilege}, {As: "m_owner", Table: table, Privileges: o.privilege}}},
 		} {
-			by.Needs = s.chosen(by.User, by.Needs...)
+			by.Needs = s.withPolicies(by.User, by.Needs...)
 			expect(who, gateway, by, false)
 		}
 	}
@@ -169,7 +169,7 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 		CREATE POLICY narrow ON chosen AS RESTRICTIVE TO c_temps USING (a = 1); ALTER TABLE chosen OWNER TO c_heir`)
 	planned := func(user, as string) wire.Authority {
 		need := plan.Need{As: as, Table: s.table("public", "chosen"), Privileges: catalog.SelectRight}
-		return wire.Authority{User: user, Needs: s.chosen(user, need), Catalog: s.env.Catalog().Current().Version}
+		return wire.Authority{User: user, Needs: s.withPolicies(user, need), Catalog: s.env.Catalog().Current().Version}
 	}
 	answer := func(by wire.Authority) dberr.Code { // NoLeader if it is admitted
 		req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: &plan.Scan{Source: plan.Source{Table: by.Needs[0].Table}}, By: by}

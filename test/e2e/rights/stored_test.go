@@ -30,7 +30,7 @@ func TestActionsRunAsTheChildsOwner(t *testing.T) {
 	admin.fails(t, "42501", `DELETE FROM parent WHERE id = 2`)
 	admin.fails(t, "42501", `REFRESH MATERIALIZED VIEW m`)
 	admin.must(t, `DELETE FROM parent WHERE id = 3`)
-	admin.sees(t, admin.must(t, `SELECT length('act_child'), true`), `SELECT p, current_user = session_user FROM c3`)
+	admin.wantRows(t, admin.must(t, `SELECT length('act_child'), true`), `SELECT p, current_user = session_user FROM c3`)
 	admin.must(t, `SET ROLE act_user; UPDATE parent SET id = 44 WHERE id = 4; DELETE FROM parent WHERE id = 5`)
 }
 
@@ -76,8 +76,8 @@ func TestTemporarySequencesAreTheirSessions(t *testing.T) {
 	const of = ` FROM pg_class WHERE relname = 'seq_mine'`
 	other.fails(t, "0A000", `SELECT nextval(oid)`+of)
 	other.fails(t, "0A000", `SELECT setval(oid, 5)`+of)
-	other.sees(t, other.must(t, `SELECT true`), `SELECT pg_sequence_last_value(oid) IS NULL`+of)
-	one.sees(t, one.must(t, `SELECT 2`), `SELECT nextval(oid)`+of)
+	other.wantRows(t, other.must(t, `SELECT true`), `SELECT pg_sequence_last_value(oid) IS NULL`+of)
+	one.wantRows(t, one.must(t, `SELECT 2`), `SELECT nextval(oid)`+of)
 }
 
 // A failing COMMIT ends SET LOCAL ROLE, but its error must still hide what that role may not read.
