@@ -14,8 +14,8 @@ const (
 	bankOpening  = 100
 )
 
-func (bank) name() string { return "bank" }
-func (bank) flaw() plant  { return plant{double: true} }
+func (bank) name() string        { return "bank" }
+func (bank) flaw() faultInjector { return faultInjector{double: true} }
 
 func (bank) setup() []string {
 	return []string{

@@ -16,8 +16,8 @@ type causality struct {
 	a, b int        // the IDs of the two rows
 }
 
-func (*causality) name() string { return "causality" }
-func (*causality) flaw() plant  { return plant{stale: true} }
+func (*causality) name() string        { return "causality" }
+func (*causality) flaw() faultInjector { return faultInjector{stale: true} }
 
 func (*causality) setup() []string {
 	return []string{
@@ -86,7 +86,7 @@ func (w *causality) clients() []func(context.Context, *client) error {
 			if err != nil {
 				return err
 			}
-			return w.judge("one statement", got.num(0, 0), got.num(0, 1))
+			return w.checkOrder("one statement", got.num(0, 0), got.num(0, 1))
 		},
 		func(ctx context.Context, c *client) error { // a snapshot, the first row before the second
 			if err := w.choose(ctx, c); err != nil {
@@ -106,7 +106,7 @@ func (w *causality) clients() []func(context.Context, *client) error {
 			if err != nil {
 				return err
 			}
-			return w.judge("a snapshot", v[0], v[1])
+			return w.checkOrder("a snapshot", v[0], v[1])
 		},
 		func(ctx context.Context, c *client) error { // two statements, the second row before the first
 			if err := w.choose(ctx, c); err != nil {
@@ -120,12 +120,12 @@ func (w *causality) clients() []func(context.Context, *client) error {
 				}
 				v[i] = got.num(0, 0)
 			}
-			return w.judge("two statements", v[1], v[0])
+			return w.checkOrder("two statements", v[1], v[0])
 		},
 	}
 }
 
-func (w *causality) judge(how string, a, b int64) error {
+func (w *causality) checkOrder(how string, a, b int64) error {
 	if a < b {
 		return fmt.Errorf("%s: the second row has %d, and the first, which was written before, %d", how, b, a)
 	}

@@ -17,16 +17,16 @@ import (
 type client struct {
 	dsn   string
 	c     *pgconn.PgConn
-	plant *plant
+	plant *faultInjector
 	rng   *rand.Rand
-	// figures counts errors. It may be nil.
-	figures *figures
-	// stalled is called for a statement that has run for half of givesUpAfter. It may be nil.
+	// stats counts errors. It may be nil.
+	stats *clientStats
+	// stalled is called for a statement that has run for half of clientTimeout. It may be nil.
 	stalled func(sql string, args []any)
 }
 
-// givesUpAfter is how long a client waits for a statement before it closes the connection.
-const givesUpAfter = 30 * time.Second
+// clientTimeout is how long a client waits for a statement before it closes the connection.
+const clientTimeout = 30 * time.Second
 
 // rows is a query result in text format.
 type rows [][]string
@@ -82,14 +82,14 @@ func (c *client) send(ctx context.Context, sql string, args []any) (rows, int64,
 	}
 	// Ignore the cancellation of ctx, so that a statement started near the end of the test can
 	// finish.
-	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), givesUpAfter)
+	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), clientTimeout)
 	defer cancel()
 	if c.stalled != nil {
-		defer time.AfterFunc(givesUpAfter/2, func() { c.stalled(sql, args) }).Stop()
+		defer time.AfterFunc(clientTimeout/2, func() { c.stalled(sql, args) }).Stop()
 	}
 	res := c.c.ExecParams(limit, sql, params, nil, nil, nil).Read()
 	if err := res.Err; err != nil {
-		c.figures.failed(err, c.c.IsClosed())
+		c.stats.recordError(err, c.c.IsClosed())
 		return nil, 0, classify(err)
 	}
 	out := make(rows, len(res.Rows))
@@ -146,9 +146,9 @@ func (c *client) close() {
 	}
 }
 
-// plant injects errors to show that the checkers detect them. An occasional read returns the result
+// faultInjector injects errors to show that the checkers detect them. An occasional read returns the result
 // of the first identical read, or an occasional write is executed twice or skipped.
-type plant struct {
+type faultInjector struct {
 	stale, double, lose bool
 	// weak makes the workload use weaker isolation than it needs.
 	weak bool
@@ -159,7 +159,7 @@ type plant struct {
 
 const plantEvery = 8
 
-func (p *plant) do(ctx context.Context, c *client, sql string, args []any) (rows, int64, error) {
+func (p *faultInjector) do(ctx context.Context, c *client, sql string, args []any) (rows, int64, error) {
 	read := strings.HasPrefix(sql, "SELECT")
 	write := strings.HasPrefix(sql, "UPDATE") || strings.HasPrefix(sql, "INSERT")
 	if p.lose && write && c.rng.IntN(plantEvery) == 0 {

@@ -25,7 +25,9 @@ func (w *counters) table() string {
 }
 
 func (w *counters) name() string { return w.table() }
-func (w *counters) flaw() plant  { return plant{stale: w.readFirst, double: !w.readFirst} }
+func (w *counters) flaw() faultInjector {
+	return faultInjector{stale: w.readFirst, double: !w.readFirst}
+}
 
 func (w *counters) setup() []string {
 	return []string{

@@ -14,8 +14,8 @@ type families struct{ next atomic.Int64 }
 
 const sharedParents = 6 // every other parent belongs to a single client
 
-func (*families) name() string { return "families" }
-func (*families) flaw() plant  { return plant{lose: true} }
+func (*families) name() string        { return "families" }
+func (*families) flaw() faultInjector { return faultInjector{lose: true} }
 
 func (*families) setup() []string {
 	return []string{
@@ -26,8 +26,10 @@ func (*families) setup() []string {
 	}
 }
 
-// unrelated reports whether err is a foreign_key_violation (23503).
-func unrelated(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "23503") }
+// isForeignKeyViolation reports whether err is a foreign_key_violation (23503).
+func isForeignKeyViolation(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), "23503")
+}
 
 func (w *families) clients() (fs []func(context.Context, *client) error) {
 	for i := range 5 {
@@ -55,11 +57,11 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 					return err
 				})
 			default:
-				if _, _, err = c.do(ctx, "DELETE FROM parents WHERE id = $1", parent); unrelated(err) {
+				if _, _, err = c.do(ctx, "DELETE FROM parents WHERE id = $1", parent); isForeignKeyViolation(err) {
 					_, _, err = c.do(ctx, "DELETE FROM wards WHERE parent = $1", parent)
 				}
 			}
-			if unrelated(err) {
+			if isForeignKeyViolation(err) {
 				return nil
 			}
 			return err
@@ -71,7 +73,7 @@ func (w *families) clients() (fs []func(context.Context, *client) error) {
 			return err
 		}
 		_, _, err := c.do(ctx, "INSERT INTO heirs VALUES ($1, $1)", id)
-		if unrelated(err) {
+		if isForeignKeyViolation(err) {
 			return fmt.Errorf("parent %d was acknowledged and is not there", id)
 		}
 		return err

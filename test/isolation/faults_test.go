@@ -49,7 +49,7 @@ var targets = []target{
 // process other than a frontend fails, including during shard splits.
 func TestHistoriesUnderFaults(t *testing.T) {
 	h := underFaults(t, cluster.Config{Members: 3, Gateways: 2, Shards: 8}, targets)
-	if h.figures.broken > 0 {
+	if h.stats.broken > 0 {
 		t.Error("clients lost their connections")
 	}
 }
@@ -96,11 +96,11 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 			}
 			for _, f := range some {
 				p := target.find(c)
-				before, _ := h.figures.measured()
-				h.figures.measure()
+				before, _ := h.stats.measured()
+				h.stats.measure()
 				f.strike(c, p)
 				work(t, d)
-				during, gap := h.figures.measured()
+				during, gap := h.stats.measured()
 				f.heal(c, p)
 				h.progress(t, h.done.Load())
 				t.Logf("%s of %s, %s: %d operations during the fault, the longest gap %v",
@@ -122,7 +122,7 @@ func underFaults(t *testing.T, cfg cluster.Config, targets []target) *history {
 	if len(led) <= cfg.Shards {
 		t.Errorf("there are %d shards as before: none was split", len(led))
 	}
-	t.Log(&h.figures)
+	t.Log(&h.stats)
 	return h
 }
 

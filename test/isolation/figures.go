@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// figures collects statistics about the clients of a history test. The zero value is ready to use,
+// clientStats collects statistics about the clients of a history test. The zero value is ready to use,
 // and a nil pointer counts no errors.
-type figures struct {
+type clientStats struct {
 	mu     sync.Mutex
 	pieces int            // successful operations
 	broken int            // connections that broke
@@ -23,23 +23,23 @@ type figures struct {
 	gap    time.Duration  // longest time without a success in the current measurement
 }
 
-// ended records a successful operation.
-func (f *figures) ended() {
+// recordSuccess records a successful operation.
+func (f *clientStats) recordSuccess() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.pieces++
-	f.pass()
+	f.updateGap()
 }
 
-// pass updates gap with the time since the last successful operation. The caller must hold mu.
-func (f *figures) pass() {
+// updateGap updates gap with the time since the last successful operation. The caller must hold mu.
+func (f *clientStats) updateGap() {
 	now := time.Now()
 	f.gap = max(f.gap, now.Sub(f.last))
 	f.last = now
 }
 
 // measure starts a new measurement of the longest gap.
-func (f *figures) measure() {
+func (f *clientStats) measure() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.gap, f.last = 0, time.Now()
@@ -47,14 +47,14 @@ func (f *figures) measure() {
 
 // measured returns the number of successful operations so far, and the longest time without one
 // since measure was called.
-func (f *figures) measured() (pieces int, gap time.Duration) {
+func (f *clientStats) measured() (pieces int, gap time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.pieces, max(f.gap, time.Since(f.last))
 }
 
-// failed records a statement's error and whether it broke the connection.
-func (f *figures) failed(err error, broken bool) {
+// recordError records a statement's error and whether it broke the connection.
+func (f *clientStats) recordError(err error, broken bool) {
 	if f == nil {
 		return
 	}
@@ -75,7 +75,7 @@ func (f *figures) failed(err error, broken bool) {
 }
 
 // String formats the statistics as one line.
-func (f *figures) String() string {
+func (f *clientStats) String() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var codes []string

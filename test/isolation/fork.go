@@ -16,9 +16,9 @@ type fork struct {
 	seen  map[int64][2]bool // for each pair, whether a reader saw only the first row or only the second
 }
 
-func (*fork) name() string    { return "fork" }
-func (*fork) flaw() plant     { return plant{stale: true} }
-func (*fork) setup() []string { return []string{"CREATE TABLE fork (id int PRIMARY KEY)"} }
+func (*fork) name() string        { return "fork" }
+func (*fork) flaw() faultInjector { return faultInjector{stale: true} }
+func (*fork) setup() []string     { return []string{"CREATE TABLE fork (id int PRIMARY KEY)"} }
 
 func (f *fork) clients() (fs []func(context.Context, *client) error) {
 	for side := range 2 {

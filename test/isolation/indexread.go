@@ -13,8 +13,8 @@ const (
 	indexedValues = 4
 )
 
-func (indexes) name() string { return "indexes" }
-func (indexes) flaw() plant  { return plant{stale: true} }
+func (indexes) name() string        { return "indexes" }
+func (indexes) flaw() faultInjector { return faultInjector{stale: true} }
 
 func (indexes) setup() []string {
 	return []string{

@@ -34,8 +34,8 @@ type listTx struct {
 
 const listKeys = 6
 
-func (*lists) name() string { return "lists" }
-func (*lists) flaw() plant  { return plant{stale: true} }
+func (*lists) name() string        { return "lists" }
+func (*lists) flaw() faultInjector { return faultInjector{stale: true} }
 
 func (*lists) setup() []string {
 	return []string{
@@ -102,11 +102,11 @@ func (w *lists) check(ctx context.Context, c *client) error {
 		}
 		final[k] = parseList(got[0][0])
 	}
-	return judgeLists(w.txs, final)
+	return checkLists(w.txs, final)
 }
 
-// judgeLists checks a history of transactions against the final lists.
-func judgeLists(all []*listTx, final map[int][]int64) error {
+// checkLists checks a history of transactions against the final lists.
+func checkLists(all []*listTx, final map[int][]int64) error {
 	place := map[int64]int{} // element -> its index in its list
 	for k, l := range final {
 		for i, e := range l {

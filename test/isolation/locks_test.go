@@ -53,8 +53,8 @@ func (l locker) do(sql, want string) {
 	l.start(sql)(want)
 }
 
-// sees waits until pg_locks shows that the other session is blocked.
-func (l locker) sees(other locker) {
+// awaitBlocked waits until pg_locks shows that the other session is blocked.
+func (l locker) awaitBlocked(other locker) {
 	l.t.Helper()
 	sql := fmt.Sprintf("SELECT 1 FROM pg_locks WHERE NOT granted AND pid = %d", other.pid)
 	for end := time.Now().Add(time.Minute); len(l.run(l.t.Context(), sql).rows) == 0; {
@@ -103,15 +103,15 @@ func TestWaitsForLocksEnd(t *testing.T) {
 	a, b, c := newLocker(t, dsn), newLocker(t, dsn), newLocker(t, dsn)
 	a.do("SELECT pg_advisory_lock_shared(1)", "")
 	canceled := b.start("SELECT pg_advisory_lock(1)")
-	a.sees(b)
+	a.awaitBlocked(b)
 	a.do(fmt.Sprintf("SELECT pg_cancel_backend(%d)", b.pid), "t")
 	canceled("57014")
 
 	c.do("BEGIN; SELECT pg_advisory_xact_lock(2)", "")
 	writer := b.start("SELECT pg_advisory_lock(1)")
-	a.sees(b)
+	a.awaitBlocked(b)
 	reader := c.start("SELECT pg_advisory_xact_lock_shared(1); COMMIT")
-	a.sees(c)
+	a.awaitBlocked(c)
 	a.do("BEGIN; SELECT pg_advisory_xact_lock(2)", "")
 	reader("")
 
@@ -130,7 +130,7 @@ func TestLocksUnderFaults(t *testing.T) {
 	}
 	t.Parallel() // it mostly waits for a lease
 	c := cluster.Start(t, cluster.Config{Members: 1, Gateways: 2, Frontends: 2, Shards: 1})
-	a, b := newLocker(t, c.DSN()), newLocker(t, turned(c.DSN(), 1))
+	a, b := newLocker(t, c.DSN()), newLocker(t, rotateHosts(c.DSN(), 1))
 	a.do("SELECT pg_advisory_lock(1)", "")
 	b.do("SELECT pg_advisory_lock(2)", "")
 
@@ -142,7 +142,7 @@ func TestLocksUnderFaults(t *testing.T) {
 		a.do("LOCK t NOWAIT; SELECT", "55P03")
 		reader.do("LOCK t", "")
 		read := a.start("TABLE t")
-		reader.sees(a)
+		reader.awaitBlocked(a)
 		reader.do("COMMIT", "")
 		read("")
 	}
@@ -156,7 +156,7 @@ func TestLocksUnderFaults(t *testing.T) {
 		return s.Leader != "" && len(s.SplitInto) == 0 && s.Last-s.First < catalog.VShards-1
 	})
 	wait := b.start("SELECT pg_advisory_xact_lock(1)")
-	a.sees(b)
+	a.awaitBlocked(b)
 	c.Named(keeper).Kill()
 	a.do("SELECT pg_try_advisory_lock(2), pg_advisory_unlock(1), pg_advisory_lock(3)", "f|t|")
 	wait("")

@@ -20,15 +20,15 @@ type names struct {
 
 const sharedNames = 8 // every other name equals its row's ID
 
-func (*names) name() string { return "names" }
-func (*names) flaw() plant  { return plant{lose: true} }
+func (*names) name() string        { return "names" }
+func (*names) flaw() faultInjector { return faultInjector{lose: true} }
 
 func (*names) setup() []string {
 	return []string{"CREATE TABLE names (id bigint PRIMARY KEY, name bigint UNIQUE, v int DEFAULT 0)"}
 }
 
-// taken reports whether err is a unique_violation (23505), which is often expected.
-func taken(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "23505") }
+// isUniqueViolation reports whether err is a unique_violation (23505), which is often expected.
+func isUniqueViolation(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "23505") }
 
 func (w *names) clients() (fs []func(context.Context, *client) error) {
 	for i := range 4 {
@@ -37,7 +37,7 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 			var err error
 			switch i {
 			case 0:
-				if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); taken(err) {
+				if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); isUniqueViolation(err) {
 					_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $1)", id)
 				}
 			case 1: // a transaction can reuse a name that it has deleted
@@ -46,7 +46,7 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 					if err != nil || n == 0 {
 						return err
 					}
-					if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); taken(err) {
+					if _, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", id, name); isUniqueViolation(err) {
 						return fmt.Errorf("name %d is taken by a row that the transaction has deleted", name)
 					}
 					return err
@@ -54,11 +54,11 @@ func (w *names) clients() (fs []func(context.Context, *client) error) {
 			case 2:
 				_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET v = names.v + 1", id, name)
 			default:
-				if _, _, err = c.do(ctx, "UPDATE names SET name = $1 WHERE name = $2", name, c.rng.IntN(sharedNames)); taken(err) {
+				if _, _, err = c.do(ctx, "UPDATE names SET name = $1 WHERE name = $2", name, c.rng.IntN(sharedNames)); isUniqueViolation(err) {
 					err = nil
 				}
 			}
-			if taken(err) {
+			if isUniqueViolation(err) {
 				return fmt.Errorf("a name of its own is taken: %w", err)
 			}
 			return err
@@ -103,10 +103,10 @@ func (w *names) check(ctx context.Context, c *client) error {
 			return err
 		}
 		_, _, err = c.do(ctx, "INSERT INTO names (id, name) VALUES ($1, $2)", sharedNames+w.next.Add(1), name)
-		if err != nil && !taken(err) || errors.Is(err, errUnknown) {
+		if err != nil && !isUniqueViolation(err) || errors.Is(err, errUnknown) {
 			return err
 		}
-		if taken(err) != (len(got) == 1) {
+		if isUniqueViolation(err) != (len(got) == 1) {
 			return fmt.Errorf("name %d, which rows %v have, can be taken: %v", name, got, err == nil)
 		}
 	}

@@ -104,7 +104,7 @@ func TestDifferencesAreFound(t *testing.T) {
 		if !strings.Contains(difference, flaw.finds) {
 			t.Errorf("%s instead of %s: got %q, want %q", flaw.new, flaw.old, difference, flaw.finds)
 		}
-		if err := errors.Join(quit(ctx, want[:2]), quit(ctx, got[:2])); err != nil {
+		if err := errors.Join(abortAll(ctx, want[:2]), abortAll(ctx, got[:2])); err != nil {
 			t.Fatal(err)
 		}
 		for _, c := range []*conn{want[2], got[2]} {
@@ -168,7 +168,7 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 		}
 		played.Add(1)
 		difference, stopped := replay(ctx, got, sc, st)
-		if err := errors.Join(quit(ctx, want), quit(ctx, got)); err != nil {
+		if err := errors.Join(abortAll(ctx, want), abortAll(ctx, got)); err != nil {
 			t.Fatal(err)
 		}
 		switch {
@@ -184,7 +184,7 @@ func permute(t *testing.T, pg, nodedb *pool, sc *script, placement string, rng *
 		}
 		for _, sql := range sc.check {
 			if w, g := wantSetup.run(ctx, sql), gotSetup.run(ctx, sql); !w.same(g) {
-				t.Errorf("%s: in the end there is %s, want %s\n%s", placement, g, w, st.tell(sc.sessions, len(st)))
+				t.Errorf("%s: in the end there is %s, want %s\n%s", placement, g, w, st.formatUpTo(sc.sessions, len(st)))
 			}
 		}
 	}

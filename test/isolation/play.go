@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// patience is the timeout for a statement that is not blocked by another.
-	patience = 10 * time.Second
-	// glance is how long the test watches a statement that should be blocked. If the statement
+	// statementTimeout is the timeout for a statement that is not blocked by another.
+	statementTimeout = 10 * time.Second
+	// blockedCheckTime is how long the test watches a statement that should be blocked. If the statement
 	// finishes in that time, the test reports it. If it is merely slow, the test misses a
 	// difference, but it never reports a false one.
-	glance = 15 * time.Millisecond
+	blockedCheckTime = 15 * time.Millisecond
 )
 
 // move is one step that was sent, together with the steps that finished before the next was sent.
@@ -30,11 +30,11 @@ type ended struct {
 	answer  answer
 }
 
-// story is the transcript of one interleaving.
-type story []move
+// transcript is the transcript of one interleaving.
+type transcript []move
 
-// tell formats the transcript up to and including move last.
-func (s story) tell(names []session, last int) string {
+// formatUpTo formats the transcript up to and including move last.
+func (s transcript) formatUpTo(names []session, last int) string {
 	var b strings.Builder
 	for i := range s {
 		if i > last {
@@ -54,8 +54,8 @@ type waiting func(ctx context.Context, c *conn) (bool, error)
 
 // play runs the steps in the given order on PostgreSQL, which can report the blocked sessions. The
 // steps of a blocked session are postponed until it is unblocked.
-func play(ctx context.Context, conns []*conn, sc *script, order []int, waits waiting) (story, error) {
-	var st story
+func play(ctx context.Context, conns []*conn, sc *script, order []int, waits waiting) (transcript, error) {
+	var st transcript
 	next := make([]int, len(conns))
 	queue := append([]int(nil), order...)
 	for len(queue) > 0 {
@@ -67,12 +67,12 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 			}
 		}
 		if at < 0 { // all sessions are blocked, so a deadlock is about to be detected
-			got, err := settle(ctx, conns, -1, true, waits)
+			got, err := awaitQuiescence(ctx, conns, -1, true, waits)
 			if err != nil {
 				return st, err
 			}
 			if len(got) == 0 {
-				return st, fmt.Errorf("all sessions are blocked indefinitely:\n%s", st.tell(sc.sessions, len(st)))
+				return st, fmt.Errorf("all sessions are blocked indefinitely:\n%s", st.formatUpTo(sc.sessions, len(st)))
 			}
 			st[len(st)-1].ended = append(st[len(st)-1].ended, got...)
 			continue
@@ -87,7 +87,7 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 		if step.ends {
 			only = s
 		}
-		got, err := settle(ctx, conns, only, false, waits)
+		got, err := awaitQuiescence(ctx, conns, only, false, waits)
 		if err != nil {
 			return st, err
 		}
@@ -97,7 +97,7 @@ func play(ctx context.Context, conns []*conn, sc *script, order []int, waits wai
 	// A session that is still blocked is waiting for sessions that have no steps left. That is an
 	// error in the script, unless a deadlock is detected.
 	for anyBusy(conns) {
-		got, err := settle(ctx, conns, -1, true, waits)
+		got, err := awaitQuiescence(ctx, conns, -1, true, waits)
 		if err != nil {
 			return st, err
 		}
@@ -121,10 +121,10 @@ func busy(conns []*conn) (n int) {
 	return n
 }
 
-// settle waits until every session has finished its step or is waiting for a lock. If until is a
+// awaitQuiescence waits until every session has finished its step or is waiting for a lock. If until is a
 // session number, that session must finish. If some is set, it waits up to a second for at least
 // one session to finish.
-func settle(ctx context.Context, conns []*conn, until int, some bool, waits waiting) ([]ended, error) {
+func awaitQuiescence(ctx context.Context, conns []*conn, until int, some bool, waits waiting) ([]ended, error) {
 	var got []ended
 	begun := time.Now()
 	calm := 0
@@ -169,7 +169,7 @@ func settle(ctx context.Context, conns []*conn, until int, some bool, waits wait
 		if calm >= 3 && (!some || len(got) > 0 || time.Since(begun) > time.Second) {
 			return got, nil
 		}
-		if time.Since(begun) > patience {
+		if time.Since(begun) > statementTimeout {
 			return got, fmt.Errorf("a statement neither ends nor waits for a lock")
 		}
 		if quiet && some {
@@ -181,8 +181,8 @@ func settle(ctx context.Context, conns []*conn, until int, some bool, waits wait
 // replay runs the steps of a transcript on NodeDB and returns the first difference, or "" if there
 // is none. stopped reports that the comparison ended early because the servers may legitimately
 // diverge: they may choose different deadlock victims or wake waiters in a different order.
-func replay(ctx context.Context, conns []*conn, sc *script, want story) (difference string, stopped bool) {
-	var got story
+func replay(ctx context.Context, conns []*conn, sc *script, want transcript) (difference string, stopped bool) {
+	var got transcript
 	for n, m := range want {
 		before := busy(conns)
 		conns[m.session].start(ctx, m.sql, m.step)
@@ -196,7 +196,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 		}
 		fail := func(format string, args ...any) string {
 			got = append(got, g)
-			return fmt.Sprintf(format, args...) + "\n  postgres:\n" + want.tell(sc.sessions, n) + "  nodedb:\n" + got.tell(sc.sessions, n)
+			return fmt.Sprintf(format, args...) + "\n  postgres:\n" + want.formatUpTo(sc.sessions, n) + "  nodedb:\n" + got.formatUpTo(sc.sessions, n)
 		}
 		if deadlock {
 			// NodeDB aborts the youngest transaction, whereas PostgreSQL aborts the one that detects
@@ -204,7 +204,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 			var e ended
 			for e.answer.code != "40P01" {
 				var ok bool
-				if e, ok = anyOf(conns, patience); !ok {
+				if e, ok = anyOf(conns, statementTimeout); !ok {
 					return fail("a deadlock is not found"), false
 				}
 				g.ended = append(g.ended, e)
@@ -223,7 +223,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 			// PostgreSQL wakes all waiters and any of them may go next. NodeDB serves them in order.
 			return "", true
 		}
-		limit := time.After(patience)
+		limit := time.After(statementTimeout)
 		for len(expect) > 0 {
 			e, ok := anyOfUntil(conns, limit)
 			if !ok {
@@ -242,7 +242,7 @@ func replay(ctx context.Context, conns []*conn, sc *script, want story) (differe
 			delete(expect, e.session)
 		}
 		if anyBusy(conns) {
-			if e, ok := anyOf(conns, glance); ok {
+			if e, ok := anyOf(conns, blockedCheckTime); ok {
 				g.ended = append(g.ended, e)
 				return fail("session %s does not wait", sc.sessions[e.session].name), false
 			}
@@ -280,8 +280,8 @@ func anyOfUntil(conns []*conn, limit <-chan time.Time) (ended, bool) {
 	return e, true
 }
 
-// quit cancels all running statements and rolls back every transaction.
-func quit(ctx context.Context, conns []*conn) error {
+// abortAll cancels all running statements and rolls back every transaction.
+func abortAll(ctx context.Context, conns []*conn) error {
 	for _, c := range conns {
 		for c.busy {
 			if err := c.c.PgConn().CancelRequest(ctx); err != nil {

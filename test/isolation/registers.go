@@ -56,8 +56,8 @@ var registerModel = porcupine.Model{
 	},
 }
 
-func (*registers) name() string { return "registers" }
-func (*registers) flaw() plant  { return plant{stale: true} }
+func (*registers) name() string        { return "registers" }
+func (*registers) flaw() faultInjector { return faultInjector{stale: true} }
 
 func (*registers) setup() []string {
 	return []string{
@@ -112,9 +112,9 @@ func (r *registers) clients() (fs []func(context.Context, *client) error) {
 	return fs
 }
 
-// judging is the approximate time limit of the linearizability search, for all registers together.
+// linearizabilityTimeout is the approximate time limit of the linearizability search, for all registers together.
 // The search can take exponential time, especially if many outcomes are unknown.
-const judging = 30 * time.Second
+const linearizabilityTimeout = 30 * time.Second
 
 func (r *registers) check(context.Context, *client) error {
 	of := make([][]porcupine.Operation, registerKeys)
@@ -122,9 +122,9 @@ func (r *registers) check(context.Context, *client) error {
 		k := op.Input.(registerOp).key
 		of[k] = append(of[k], op)
 	}
-	judged, end := 0, time.Now().Add(judging)
+	judged, end := 0, time.Now().Add(linearizabilityTimeout)
 	for k, ops := range of {
-		n, linearizable := judge(ops, max(time.Until(end), time.Second))
+		n, linearizable := checkLinearizable(ops, max(time.Until(end), time.Second))
 		if !linearizable {
 			return fmt.Errorf("the first %d of %d operations on register %d are not linearizable", n, len(ops), k)
 		}
@@ -139,13 +139,13 @@ func (r *registers) check(context.Context, *client) error {
 	return nil
 }
 
-// judge reports whether a register's history is linearizable. If the whole history cannot be
+// checkLinearizable reports whether a register's history is linearizable. If the whole history cannot be
 // checked in time, it checks a prefix. n is the number of operations checked.
-func judge(ops []porcupine.Operation, limit time.Duration) (n int, linearizable bool) {
+func checkLinearizable(ops []porcupine.Operation, limit time.Duration) (n int, linearizable bool) {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	for n = len(ops); n > 0; n /= 2 {
 		limit /= 2
-		switch porcupine.CheckOperationsTimeout(registerModel, beginning(ops, n), limit) {
+		switch porcupine.CheckOperationsTimeout(registerModel, historyPrefix(ops, n), limit) {
 		case porcupine.Ok:
 			return n, true
 		case porcupine.Illegal:
@@ -155,9 +155,9 @@ func judge(ops []porcupine.Operation, limit time.Duration) (n int, linearizable 
 	return 0, true
 }
 
-// beginning returns the first n operations as they are known when the next one begins. A write that
+// historyPrefix returns the first n operations as they are known when the next one begins. A write that
 // has not finished by then may take effect at any time, or never.
-func beginning(ops []porcupine.Operation, n int) []porcupine.Operation {
+func historyPrefix(ops []porcupine.Operation, n int) []porcupine.Operation {
 	if n == len(ops) {
 		return ops
 	}

@@ -17,11 +17,11 @@ func TestBeginningsAreJudged(t *testing.T) {
 	good := []porcupine.Operation{op(1, 10, write, 0), op(2, 3, read, 0), op(4, 5, read, 7), op(6, 7, read, 7)}
 	stale := []porcupine.Operation{op(1, 2, write, 0), op(3, 4, read, 0), op(5, 6, read, 7)}
 	for n := 1; n <= len(good); n++ {
-		if porcupine.CheckOperationsTimeout(registerModel, beginning(good, n), time.Minute) != porcupine.Ok {
+		if porcupine.CheckOperationsTimeout(registerModel, historyPrefix(good, n), time.Minute) != porcupine.Ok {
 			t.Errorf("the first %d operations are refused", n)
 		}
 	}
-	if porcupine.CheckOperationsTimeout(registerModel, beginning(stale, 2), time.Minute) != porcupine.Illegal {
+	if porcupine.CheckOperationsTimeout(registerModel, historyPrefix(stale, 2), time.Minute) != porcupine.Illegal {
 		t.Error("a stale read is not found")
 	}
 }

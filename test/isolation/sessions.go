@@ -18,9 +18,9 @@ type sessions struct {
 	acked map[int64]bool // for each row with a known outcome, whether it must exist
 }
 
-func (*sessions) name() string    { return "sessions" }
-func (*sessions) flaw() plant     { return plant{lose: true} }
-func (*sessions) setup() []string { return []string{"CREATE TABLE sessions (id bigint PRIMARY KEY)"} }
+func (*sessions) name() string        { return "sessions" }
+func (*sessions) flaw() faultInjector { return faultInjector{lose: true} }
+func (*sessions) setup() []string     { return []string{"CREATE TABLE sessions (id bigint PRIMARY KEY)"} }
 
 // insert inserts a row with a new ID.
 func (w *sessions) insert(ctx context.Context, c *client, sql string) (int64, error) {

@@ -31,7 +31,7 @@ func (s *skew) name() string {
 	return "skew"
 }
 
-func (*skew) flaw() plant { return plant{weak: true} }
+func (*skew) flaw() faultInjector { return faultInjector{weak: true} }
 
 func (s *skew) sql(text string) string { return strings.ReplaceAll(text, ":t", s.name()) }
 

@@ -24,7 +24,7 @@ type workload interface {
 	// check verifies the history. c is a session on the now idle server.
 	check(ctx context.Context, c *client) error
 	// flaw returns an error to inject, which the checker must detect.
-	flaw() plant
+	flaw() faultInjector
 }
 
 // history runs workloads concurrently and collects the first failure of each.
@@ -33,7 +33,7 @@ type history struct {
 	works   []workload
 	plant   bool
 	done    atomic.Int64 // finished operations
-	figures figures
+	stats   clientStats
 	stalled func(sql string, args []any) // see client
 
 	mu     sync.Mutex
@@ -69,20 +69,20 @@ func (h *history) setup(ctx context.Context) error {
 func (h *history) run(ctx context.Context, seed uint64) {
 	var wg sync.WaitGroup
 	for _, w := range h.works {
-		var p *plant
+		var p *faultInjector
 		if h.plant {
 			flaw := w.flaw()
 			p = &flaw
 		}
 		for _, f := range w.clients() {
 			seed++
-			c := &client{dsn: turned(h.dsn, int(seed)), plant: p, figures: &h.figures, stalled: h.stalled, rng: rand.New(rand.NewPCG(seed, 7))}
+			c := &client{dsn: rotateHosts(h.dsn, int(seed)), plant: p, stats: &h.stats, stalled: h.stalled, rng: rand.New(rand.NewPCG(seed, 7))}
 			wg.Go(func() {
 				defer c.close()
 				for ctx.Err() == nil {
-					switch err := piece(ctx, c, f); {
+					switch err := runOperation(ctx, c, f); {
 					case err == nil:
-						h.figures.ended()
+						h.stats.recordSuccess()
 					case ctx.Err() == nil && !errors.Is(err, errAborted) && !errors.Is(err, errUnknown):
 						h.fail(w, err)
 						return
@@ -95,8 +95,8 @@ func (h *history) run(ctx context.Context, seed uint64) {
 	wg.Wait()
 }
 
-// piece runs one operation and converts an errNoRow panic into an error.
-func piece(ctx context.Context, c *client, f func(context.Context, *client) error) (err error) {
+// runOperation runs one operation and converts an errNoRow panic into an error.
+func runOperation(ctx context.Context, c *client, f func(context.Context, *client) error) (err error) {
 	defer func() {
 		if v := recover(); v == errNoRow {
 			err = errNoRow
@@ -107,8 +107,8 @@ func piece(ctx context.Context, c *client, f func(context.Context, *client) erro
 	return f(ctx, c)
 }
 
-// turned rotates the host list of a URL by n, to spread clients over the hosts.
-func turned(dsn string, n int) string {
+// rotateHosts rotates the host list of a URL by n, to spread clients over the hosts.
+func rotateHosts(dsn string, n int) string {
 	u, err := url.Parse(dsn)
 	if err != nil {
 		return dsn // the connection attempt will report the error
@@ -124,7 +124,7 @@ func (h *history) check(ctx context.Context) map[string]error {
 	c := &client{dsn: h.dsn}
 	defer c.close()
 	for _, w := range h.works {
-		if err := piece(ctx, c, w.check); err != nil {
+		if err := runOperation(ctx, c, w.check); err != nil {
 			h.fail(w, err)
 		}
 	}
