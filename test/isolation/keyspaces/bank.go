@@ -10,14 +10,14 @@ const accounts, tellers = 8, 2
 // bank transfers money between accounts on several shards, which all start at 0. A transfer
 // preserves the sum and increments a counter.
 type bank struct {
-	transfers [tellers]tally
+	transfers [tellers]outcomeCounts
 }
 
-// tally counts writes by their outcome.
-type tally [done + 1]int64
+// outcomeCounts counts writes by their outcome.
+type outcomeCounts [done + 1]int64
 
-// judge checks that n executed writes are consistent with the recorded outcomes.
-func (t tally) judge(n int64) error {
+// checkCount checks that n executed writes are consistent with the recorded outcomes.
+func (t outcomeCounts) checkCount(n int64) error {
 	if n < t[done] || n > t[done]+t[unknown] {
 		return fmt.Errorf("%d transfers were done; %d were acknowledged, and %d are unknown", n, t[done], t[unknown])
 	}
@@ -40,8 +40,8 @@ func teller(i int) string  { return fmt.Sprint("teller:", i) }
 
 func (*bank) setup(*client) error { return nil }
 
-func (b *bank) clients() []piece {
-	pieces := []piece{func(_ context.Context, c *client) error { return audit(c) }}
+func (b *bank) clients() []operation {
+	pieces := []operation{func(_ context.Context, c *client) error { return audit(c) }}
 	for i := range tellers {
 		pieces = append(pieces, func(_ context.Context, c *client) error {
 			amount := 1 + c.rng.IntN(100)
@@ -77,7 +77,7 @@ func (b *bank) check(c *client) error {
 		if r.err != nil {
 			return r.err
 		}
-		if err := t.judge(r.number()); err != nil {
+		if err := t.checkCount(r.number()); err != nil {
 			return err
 		}
 	}

@@ -61,12 +61,12 @@ func (r reply) numbers() (ns []int64) {
 // client uses one connection at a time, and moves to the next server address when the connection
 // breaks.
 type client struct {
-	h       *History
-	space   string
-	door    int
-	rng     *rand.Rand
-	insists bool // send retries commands that were rejected
-	conn    *redisdiff.Conn
+	h         *History
+	space     string
+	addrIndex int
+	rng       *rand.Rand
+	retries   bool // send retries commands that were rejected
+	conn      *redisdiff.Conn
 }
 
 func (c *client) close() {
@@ -78,8 +78,8 @@ func (c *client) close() {
 
 func (c *client) connect() (err error) {
 	if c.conn == nil {
-		c.door++
-		c.conn, err = redisdiff.Dial(c.h.addrs[c.door%len(c.h.addrs)], command("AUTH", c.h.password), command("SELECT", c.space))
+		c.addrIndex++
+		c.conn, err = redisdiff.Dial(c.h.addrs[c.addrIndex%len(c.h.addrs)], command("AUTH", c.h.password), command("SELECT", c.space))
 		if err != nil {
 			return fmt.Errorf("%w: %v", errRefused, err)
 		}
@@ -104,9 +104,9 @@ func (c *client) exec(commands ...[]string) reply {
 
 // send sends commands and returns the reply to the last one.
 func (c *client) send(commands ...[]string) reply {
-	for deadline := time.Now().Add(patience); ; time.Sleep(breath) {
+	for deadline := time.Now().Add(progressTimeout); ; time.Sleep(pollInterval) {
 		r := c.pipeline(commands...)[len(commands)-1]
-		if !c.insists || !errors.Is(r.err, errRefused) || time.Now().After(deadline) {
+		if !c.retries || !errors.Is(r.err, errRefused) || time.Now().After(deadline) {
 			return r
 		}
 	}

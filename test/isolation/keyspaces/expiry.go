@@ -23,12 +23,12 @@ type life struct {
 // rounding is how early a key may expire because clocks count whole milliseconds.
 const rounding = 2 * time.Millisecond
 
-// see checks the result of a read of the key that returned at the given time.
-func (l *life) see(there bool, at time.Time) error {
+// checkRead checks the result of a read of the key that returned at the given time.
+func (l *life) checkRead(there bool, at time.Time) error {
 	switch early := l.ends.Sub(at); {
 	case there && l.expired:
 		return fmt.Errorf("%s was expired and is back", l.key)
-	case there && -early > patience:
+	case there && -early > progressTimeout:
 		return fmt.Errorf("%s is there %v after its end", l.key, -early)
 	case !there && early > rounding:
 		return fmt.Errorf("%s has expired %v early", l.key, early)
@@ -37,8 +37,8 @@ func (l *life) see(there bool, at time.Time) error {
 	return nil
 }
 
-func (*expiry) setup(*client) error { return nil }
-func (e *expiry) clients() []piece  { return []piece{e.piece} }
+func (*expiry) setup(*client) error    { return nil }
+func (e *expiry) clients() []operation { return []operation{e.piece} }
 
 func (e *expiry) piece(_ context.Context, c *client) error {
 	const watched = 100
@@ -66,7 +66,7 @@ func (e *expiry) check(c *client) error {
 	r := c.send(get)
 	now := time.Now()
 	for i := 0; i < len(r.items) && r.err == nil; i++ {
-		r.err = e.lives[i].see(!r.items[i].null, now)
+		r.err = e.lives[i].checkRead(!r.items[i].null, now)
 	}
 	return r.err
 }

@@ -34,13 +34,13 @@ const Create = "CREATE COLLECTION " + spread + " TYPE KEYSPACE SPREAD"
 // truncates logs.
 var Tight = []string{"--kv-memory", "512KiB", "--log-per-shard", "128KiB"}
 
-// A piece is an operation that a client repeats.
-type piece func(ctx context.Context, c *client) error
+// An operation is one unit of work that a client repeats.
+type operation func(ctx context.Context, c *client) error
 
 // workload is the operations of a group of clients, and the checker for their results.
 type workload interface {
 	setup(c *client) error
-	clients() []piece
+	clients() []operation
 	// check verifies the history. c is a client of the now idle database.
 	check(c *client) error
 }
@@ -82,7 +82,7 @@ func New(password string, addrs ...string) (*History, error) {
 }
 
 func (h *History) client(w *work, seed uint64) *client {
-	return &client{h: h, space: w.space, door: int(seed % uint64(len(h.addrs))), rng: rand.New(rand.NewPCG(seed, 7))}
+	return &client{h: h, space: w.space, addrIndex: int(seed % uint64(len(h.addrs))), rng: rand.New(rand.NewPCG(seed, 7))}
 }
 
 // each calls f for every workload, with a client that retries rejected commands.
@@ -100,7 +100,7 @@ func (h *History) each(f func(workload, *client) error) error {
 	var all []error
 	for _, w := range slices.Concat(first, others) {
 		c := h.client(w, 0)
-		c.insists = true
+		c.retries = true
 		if err := f(w.workload, c); err != nil {
 			all = append(all, fmt.Errorf("%s: %w", w.name, err))
 		}
@@ -126,14 +126,14 @@ func (h *History) Start(seed uint64) (stop func()) {
 	}
 }
 
-func (h *History) work(ctx context.Context, w *work, c *client, f piece) {
+func (h *History) work(ctx context.Context, w *work, c *client, f operation) {
 	defer c.close()
 	for ctx.Err() == nil {
 		switch err := f(ctx, c); {
 		case err == nil:
 			w.pieces.Add(1)
 		case errors.Is(err, errRefused) || errors.Is(err, errUnknown):
-			time.Sleep(breath)
+			time.Sleep(pollInterval)
 		default:
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -144,8 +144,8 @@ func (h *History) work(ctx context.Context, w *work, c *client, f piece) {
 }
 
 const (
-	breath   = 10 * time.Millisecond // the polling interval where there is no event to wait for
-	patience = time.Minute
+	pollInterval    = 10 * time.Millisecond // the polling interval where there is no event to wait for
+	progressTimeout = time.Minute
 )
 
 // Progress waits until every workload has completed n more operations, or one has detected an
@@ -155,16 +155,16 @@ func (h *History) Progress(n int64) error {
 	for _, w := range h.works {
 		before = append(before, w.pieces.Load())
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(progressTimeout)
 	for i, w := range h.works {
 		for w.pieces.Load() < before[i]+n {
 			if err := h.seen(); err != nil {
 				return err
 			}
 			if time.Now().After(deadline) {
-				return fmt.Errorf("%s: %d of %d operations were completed in %v", w.name, w.pieces.Load()-before[i], n, patience)
+				return fmt.Errorf("%s: %d of %d operations were completed in %v", w.name, w.pieces.Load()-before[i], n, progressTimeout)
 			}
-			time.Sleep(breath)
+			time.Sleep(pollInterval)
 		}
 	}
 	return nil

@@ -29,8 +29,8 @@ type subscription struct {
 	ended   chan struct{}
 }
 
-// judge checks that messages were received once and in order, with no gaps before the last one.
-func (s *subscription) judge(published []outcome) error {
+// checkReceived checks that messages were received once and in order, with no gaps before the last one.
+func (s *subscription) checkReceived(published []outcome) error {
 	if s.deaf {
 		return fmt.Errorf("a subscriber hears nothing after %d messages, and is not cut off", len(s.heard))
 	}
@@ -56,8 +56,8 @@ func (s *subscription) judge(published []outcome) error {
 
 func (*messages) setup(*client) error { return nil }
 
-func (m *messages) clients() []piece {
-	return []piece{func(_ context.Context, c *client) error { return m.publish(c) }, m.subscribe, m.subscribe}
+func (m *messages) clients() []operation {
+	return []operation{func(_ context.Context, c *client) error { return m.publish(c) }, m.subscribe, m.subscribe}
 }
 
 func (m *messages) publish(c *client) error {
@@ -103,7 +103,7 @@ func (m *messages) subscribe(ctx context.Context, c *client) error {
 	select {
 	case <-s.ended:
 		c.h.note("a subscriber was disconnected")
-		time.Sleep(breath)
+		time.Sleep(pollInterval)
 	case <-ctx.Done():
 	}
 	return nil
@@ -117,7 +117,7 @@ func (m *messages) check(c *client) error {
 	heard := 0
 	for _, s := range m.subs {
 		<-s.ended
-		if err := s.judge(m.published); err != nil {
+		if err := s.checkReceived(m.published); err != nil {
 			return err
 		}
 		heard += len(s.heard)

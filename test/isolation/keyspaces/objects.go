@@ -47,7 +47,7 @@ func (m members) remove(n int, o outcome) {
 	}
 }
 
-func (m members) judge(got []int) error {
+func (m members) checkMembers(got []int) error {
 	found := map[int]bool{}
 	for _, n := range got {
 		if m[n] == refused || found[n] {
@@ -70,7 +70,7 @@ func (o *objects) setup(*client) error {
 	return nil
 }
 
-func (o *objects) clients() []piece { return []piece{o.piece} }
+func (o *objects) clients() []operation { return []operation{o.piece} }
 
 func (o *objects) piece(_ context.Context, c *client) (err error) {
 	const step, fewest, most = 10, 60, 300
@@ -110,7 +110,7 @@ func (o *objects) read(c *client, kind int) error {
 		got, r.err = append(got, n), cmp.Or(r.err, err)
 	}
 	if r.err == nil {
-		r.err = o.members[kind].judge(got)
+		r.err = o.members[kind].checkMembers(got)
 	}
 	if r.err != nil {
 		return fmt.Errorf("%s: %w", kinds[kind].read, r.err)

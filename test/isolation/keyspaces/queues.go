@@ -16,12 +16,12 @@ const (
 
 // queue has one client add jobs, numbered from 1, while other clients consume them.
 type queue struct {
-	way way
+	way queueImpl
 	ledger
 }
 
-// way is one implementation of a queue with Redis commands.
-type way interface {
+// queueImpl is one implementation of a queue with Redis commands.
+type queueImpl interface {
 	setup(c *client) error
 	add(job int64) []string
 	// take consumes a few jobs, or waits briefly for some.
@@ -39,9 +39,9 @@ type ledger struct {
 	unnamed int     // this many unidentified jobs may also have been taken
 }
 
-// took records the outcome of an attempt to finish a job. job is 0 if it is not known which job
+// recordTake records the outcome of an attempt to finish a job. job is 0 if it is not known which job
 // that was.
-func (l *ledger) took(consumer int, job int64, err error) {
+func (l *ledger) recordTake(consumer int, job int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch o := outcomeOf(err); {
@@ -54,9 +54,9 @@ func (l *ledger) took(consumer int, job int64, err error) {
 	}
 }
 
-// judge checks that each acknowledged job was either consumed once and in order, or is still in
+// checkJobs checks that each acknowledged job was either consumed once and in order, or is still in
 // rest.
-func (l *ledger) judge(rest []int64) error {
+func (l *ledger) checkJobs(rest []int64) error {
 	found := map[int64]bool{}
 	for _, job := range slices.Concat(append(l.taken[:], rest)...) {
 		if job < 1 || job > int64(len(l.added)) || l.added[job-1] == refused {
@@ -86,8 +86,8 @@ func (l *ledger) judge(rest []int64) error {
 
 func (q *queue) setup(c *client) error { return q.way.setup(c) }
 
-func (q *queue) clients() []piece {
-	pieces := []piece{q.produce}
+func (q *queue) clients() []operation {
+	pieces := []operation{q.produce}
 	for i := range consumers {
 		pieces = append(pieces, func(_ context.Context, c *client) error { return q.way.take(c, &q.ledger, i) })
 	}
@@ -109,7 +109,7 @@ func (q *queue) produce(_ context.Context, c *client) (err error) {
 	if first == 1 || backlog < burst/4 && c.rng.IntN(40) == 0 {
 		n = burst
 	} else if backlog > 2*burst {
-		time.Sleep(breath)
+		time.Sleep(pollInterval)
 	}
 	var commands [][]string
 	for i := range n {
@@ -129,7 +129,7 @@ func (q *queue) check(c *client) error {
 	if err != nil {
 		return err
 	}
-	return q.judge(rest)
+	return q.checkJobs(rest)
 }
 
 func elements(c *client, lists ...string) (jobs []int64, err error) {
@@ -150,9 +150,9 @@ func (popped) rest(c *client) ([]int64, error) { return elements(c, "popped") }
 func (popped) take(c *client, l *ledger, consumer int) error {
 	r := c.do("BRPOP", "popped", 0.2)
 	if r.err != nil {
-		l.took(consumer, 0, r.err)
+		l.recordTake(consumer, 0, r.err)
 	} else if !r.null {
-		l.took(consumer, r.items[1].number(), nil)
+		l.recordTake(consumer, r.items[1].number(), nil)
 	}
 	return r.err
 }
@@ -174,7 +174,7 @@ func (moved) take(c *client, l *ledger, consumer int) error {
 	if r.err == nil && r.number() != 1 {
 		return fmt.Errorf("job %s was moved, and is there %s times", job.text, r.text)
 	}
-	l.took(consumer, job.number(), r.err)
+	l.recordTake(consumer, job.number(), r.err)
 	return r.err
 }
 
@@ -215,7 +215,7 @@ func (s *streamed) take(c *client, l *ledger, consumer int) error {
 		if r.err == nil && r.number() != 1 {
 			return fmt.Errorf("job %d was delivered as %s, and is not pending", jobs[i], id)
 		}
-		if l.took(consumer, jobs[i], r.err); r.err == nil {
+		if l.recordTake(consumer, jobs[i], r.err); r.err == nil {
 			*finished = append(*finished, id)
 		}
 	}

@@ -64,7 +64,7 @@ func (r *registers) setup(*client) error {
 	return nil
 }
 
-func (r *registers) clients() []piece { return []piece{r.piece, r.piece, r.piece} }
+func (r *registers) clients() []operation { return []operation{r.piece, r.piece, r.piece} }
 
 func (r *registers) piece(_ context.Context, c *client) error {
 	n := r.next.Add(1)
@@ -148,8 +148,8 @@ func (r *registers) check(c *client) error {
 // can take exponential time.
 func linearizable(ops []porcupine.Operation) error {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
-	for n, limit := len(ops), patience/2; ; n, limit = n/2, limit/2 {
-		switch verdict := porcupine.CheckOperationsTimeout(registerModel, beginning(ops, n), limit); {
+	for n, limit := len(ops), progressTimeout/2; ; n, limit = n/2, limit/2 {
+		switch verdict := porcupine.CheckOperationsTimeout(registerModel, historyPrefix(ops, n), limit); {
 		case verdict == porcupine.Illegal:
 			return fmt.Errorf("the first %d of %d operations have no order", n, len(ops))
 		case verdict == porcupine.Ok:
@@ -163,8 +163,8 @@ func linearizable(ops []porcupine.Operation) error {
 	}
 }
 
-// beginning returns the first n operations as they are known when the next one begins.
-func beginning(ops []porcupine.Operation, n int) (known []porcupine.Operation) {
+// historyPrefix returns the first n operations as they are known when the next one begins.
+func historyPrefix(ops []porcupine.Operation, n int) (known []porcupine.Operation) {
 	for _, op := range ops[:n] {
 		if a := op.Input.(access); n < len(ops) && op.Return >= ops[n].Call {
 			if a.kind == 'g' {
