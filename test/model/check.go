@@ -46,9 +46,9 @@ func (h *history) evaluates(request, id int) {
 	h.byRequest[request] = append(h.byRequest[request], id)
 }
 
-// wrote is called for each version in log order. It checks that the version extends its predecessor
+// recordVersion is called for each version in log order. It checks that the version extends its predecessor
 // by one ID, at a later timestamp, above the GC horizon.
-func (h *history) wrote(m *Model, shard int, s *state, key string, ts uint64, val []int) {
+func (h *history) recordVersion(m *Model, shard int, s *state, key string, ts uint64, val []int) {
 	chain := h.keys[key]
 	if len(val) != len(chain)+1 {
 		m.violate("%s at %d: %v follows %v: an update is lost", key, ts, val, chain)
@@ -74,25 +74,25 @@ func (h *history) wrote(m *Model, shard int, s *state, key string, ts uint64, va
 		m.violate("%d is committed at %d and at %d", id, at, ts)
 	}
 	h.ids[id] = ts
-	h.decide(m, id)
+	h.recordCommitTime(m, id)
 	h.keys[key] = append(chain, written{id, ts})
 	h.stats.Versions++
 }
 
-// decide records when an ID committed, which is when its commit record or its entry was first
+// recordCommitTime records when an ID committed, which is when its commit record or its entry was first
 // applied.
-func (h *history) decide(m *Model, id int) {
+func (h *history) recordCommitTime(m *Model, id int) {
 	if _, ok := h.decided[id]; !ok {
 		h.decided[id] = m.now
 	}
 }
 
-// waits checks that a transaction that starts waiting for a lock is not prepared on any shard.
+// checkLockWait checks that a transaction that starts waiting for a lock is not prepared on any shard.
 // Readers wait for prepared transactions without deadlock detection, and the lock holder may be
 // such a reader.
-func (m *Model) waits(id int) {
+func (m *Model) checkLockWait(id int) {
 	for _, g := range m.groups {
-		if l := g.lead(); l != nil && l.shard.prepared[id] != nil {
+		if l := g.currentLeader(); l != nil && l.shard.prepared[id] != nil {
 			m.violate("%d waits for a lock, and is prepared at shard %d", id, g.id)
 		}
 	}
@@ -123,9 +123,9 @@ func (h *history) check(m *Model) {
 		if m.violated != nil {
 			return
 		}
-		h.outcome(m, o)
+		h.checkOutcome(m, o)
 		for i := range o.reads {
-			if err := h.read(m, &o.reads[i]); err != nil {
+			if err := h.checkRead(m, &o.reads[i]); err != nil {
 				m.violate("%s from %d us to %d us: %v", o.kind, o.start, o.end, err)
 			}
 		}
@@ -153,9 +153,9 @@ func (h *history) at(key string, id int) uint64 {
 	return 0
 }
 
-// outcome checks that a transaction's writes match the outcome reported to its client, that they
+// checkOutcome checks that a transaction's writes match the outcome reported to its client, that they
 // are atomic, and that its timestamp is later than any returned before it began.
-func (h *history) outcome(m *Model, o *op) {
+func (h *history) checkOutcome(m *Model, o *op) {
 	if o.id == 0 || len(o.keys) == 0 || o.state == checked {
 		if o.id != 0 && h.ids[o.id] != 0 {
 			m.violate("%s: %d wrote, but its client received a failed check", o.kind, o.id)
@@ -194,9 +194,9 @@ func (h *history) outcome(m *Model, o *op) {
 	}
 }
 
-// read checks that one read is a consistent cut of the history, at the read's timestamp if it had
+// checkRead checks that one read is a consistent cut of the history, at the read's timestamp if it had
 // one, and that it includes everything acknowledged before it began.
-func (h *history) read(m *Model, r *seen) error {
+func (h *history) checkRead(m *Model, r *seen) error {
 	low, high := uint64(0), uint64(1<<63) // the cut is in [low, high)
 	for _, key := range slices.Sorted(maps.Keys(r.values)) {
 		val, chain := r.values[key], h.keys[key]
@@ -233,7 +233,7 @@ func (h *history) read(m *Model, r *seen) error {
 		return fmt.Errorf("the read at %d saw %v, which is the state in [%d, %d)", r.ts, r.values, low, high)
 	}
 	if r.ts == 0 && !r.loose {
-		if err := h.newest(r); err != nil {
+		if err := h.checkNewestRead(r); err != nil {
 			return err
 		}
 	}
@@ -253,10 +253,10 @@ func (h *history) read(m *Model, r *seen) error {
 	return nil
 }
 
-// newest checks a read of the newest state. The read may omit a transaction that was undecided,
+// checkNewestRead checks a read of the newest state. The read may omit a transaction that was undecided,
 // even if that one commits at an earlier timestamp than others that the read includes. It must not
 // omit a transaction that was acknowledged before any included transaction was decided.
-func (h *history) newest(r *seen) error {
+func (h *history) checkNewestRead(r *seen) error {
 	last, lastID := Time(-1), 0
 	for _, val := range r.values {
 		for _, id := range val {

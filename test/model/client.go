@@ -64,8 +64,8 @@ func (m *Model) allKeys() []string {
 	return keys
 }
 
-// work runs one client's operations until the given time.
-func (m *Model) work(p *proc, until Time) {
+// runClient runs one client's operations until the given time.
+func (m *Model) runClient(p *proc, until Time) {
 	h := &m.history
 	lengths := map[string]int{} // the last observed length of each value
 	for m.now < until {
@@ -75,7 +75,7 @@ func (m *Model) work(p *proc, until Time) {
 		gate := m.gates[m.rng.IntN(len(m.gates))]
 		f := m.choose(o, lengths)
 		if o.key.lane != 0 {
-			m.keyed(p, o, f)
+			m.retryWithKey(p, o, f)
 		} else {
 			deadline := m.now + m.budget()
 			answer := &signal{}
@@ -92,7 +92,7 @@ func (m *Model) work(p *proc, until Time) {
 		}
 		o.end = m.now
 		if o.state == done && o.ts != 0 && len(o.keys) > 0 {
-			m.moment(m.groups[m.shardOf(o.keys[0])], onAnswer)
+			m.maybeChangeLeader(m.groups[m.shardOf(o.keys[0])], onAnswer)
 		}
 		delete(m.reading, o)
 		h.add(m, o)
@@ -104,9 +104,9 @@ func (m *Model) work(p *proc, until Time) {
 	}
 }
 
-// keyed retries a statement with an idempotency key until it gets a response. Each attempt may use
+// retryWithKey retries a statement with an idempotency key until it gets a response. Each attempt may use
 // any gateway, and may overlap with the previous attempt.
-func (m *Model) keyed(p *proc, o *op, f func(q *proc, g *gateway, o *op)) {
+func (m *Model) retryWithKey(p *proc, o *op, f func(q *proc, g *gateway, o *op)) {
 	for {
 		gate := m.gates[m.rng.IntN(len(m.gates))]
 		answer := &signal{}
@@ -233,7 +233,7 @@ func (o *op) outcomeOf(rep *reply, err error) {
 
 func (m *Model) auto(expect int) func(q *proc, g *gateway, o *op) {
 	return func(q *proc, g *gateway, o *op) {
-		rep, t, err := g.auto(q, o.keys, expect, o.request, o.key)
+		rep, t, err := g.autocommit(q, o.keys, expect, o.request, o.key)
 		o.id = t.id
 		o.outcomeOf(rep, err)
 		if o.state == checked && rep != nil {

@@ -62,7 +62,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 		}
 		// Another Commit of the same transaction may have come first.
 		if rec, dep := s.record(tx.id); rec != nil {
-			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.settled(dep), false, false, nil
+			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.whenApplied(dep), false, false, nil
 		}
 		return nil, nil, false, false, errNotWhole
 	}
@@ -78,7 +78,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 	if len(tx.order) == 0 && tx.area == nil && (len(others) == 0 || s.m.broken == LockingAnchorUnrecorded) {
 		s.maxRead = max(s.maxRead, fresh)
 		s.drop(tx)
-		return r, s.settled(tx.dep), false, false, nil
+		return r, s.whenApplied(tx.dep), false, false, nil
 	}
 	e := s.open()
 	if tx.area != nil {
@@ -93,7 +93,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 	r.commit = ts
 	if len(others) > 0 {
 		s.m.trace("shard %d: decides %d: %d", s.r.g.id, id, ts)
-		s.m.moment(s.r.g, onDecide)
+		s.m.maybeChangeLeader(s.r.g, onDecide)
 	}
 	if s.m.broken == RecordWithoutParticipants {
 		others = nil
@@ -101,7 +101,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 	if !tx.implicit {
 		s.setRecord(e, tx.id, ts, others)
 	}
-	s.remember(e, k, ts, id)
+	s.recordOutcome(e, k, ts, id)
 	s.drop(tx)
 	cmd = &signal{}
 	s.submit(e, cmd)
@@ -115,7 +115,7 @@ func (s *shard) commitOp(p *proc, epoch uint64, id, statements int, others []int
 	}
 	if rec, dep := s.record(id); rec != nil {
 		// The record may not be applied yet. Until it is, the outcome is unknown.
-		return &reply{commit: rec.commit, aborted: rec.commit == 0}, p.waitFor(s.settled(dep), true)
+		return &reply{commit: rec.commit, aborted: rec.commit == 0}, p.waitFor(s.whenApplied(dep), true)
 	}
 	tx := s.txns[id]
 	if tx == nil || tx.busy > 0 || tx.statements != statements {
@@ -157,7 +157,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	}
 	if pr := s.prepared[id]; pr != nil {
 		if !pr.applied {
-			cmd = s.settled(s.number)
+			cmd = s.whenApplied(s.number)
 		}
 		return &reply{minCommit: pr.minCommit}, cmd, false, nil
 	}
@@ -182,7 +182,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	pr := &prepared{id: id, anchor: anchor, minCommit: minCommit, tx: tx, since: s.m.now}
 	if tx.area != nil {
 		s.writeOut(e, tx)
-		e.quiet(tx.area.number, areaStage{id: id, stage: areaPrepared})
+		e.addAreaWrite(tx.area.number, areaStage{id: id, stage: areaPrepared})
 	} else {
 		for _, key := range tx.order {
 			pr.writes = append(pr.writes, intent{key, tx.overlay[key]})
@@ -202,7 +202,7 @@ func (s *shard) tryPrepare(p *proc, epoch uint64, id, anchor, statements int, fr
 	}
 	e.then = append(e.then, func() { pr.applied = true })
 	s.m.trace("shard %d: prepares %d, minCommit %d", s.r.g.id, id, minCommit)
-	s.m.moment(s.m.groups[s.m.rng.IntN(shardCount)], onPrepare)
+	s.m.maybeChangeLeader(s.m.groups[s.m.rng.IntN(shardCount)], onPrepare)
 	cmd = &signal{}
 	s.submit(e, cmd)
 	return &reply{minCommit: minCommit}, cmd, false, nil
@@ -234,7 +234,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 		return nil, err
 	}
 	if rec, dep := s.record(id); rec != nil && s.m.broken != LastOutcomeWins {
-		return &reply{commit: rec.commit, aborted: rec.commit == 0, id: id}, p.waitFor(s.settled(dep), true)
+		return &reply{commit: rec.commit, aborted: rec.commit == 0, id: id}, p.waitFor(s.whenApplied(dep), true)
 	}
 	r := &reply{aborted: true, id: id}
 	e := s.open()
@@ -242,7 +242,7 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 		s.setRecord(e, id, 0, nil)
 	}
 	s.m.trace("shard %d: aborts %d", s.r.g.id, id)
-	s.m.moment(s.r.g, onDecide)
+	s.m.maybeChangeLeader(s.r.g, onDecide)
 	if tx := s.txns[id]; tx != nil {
 		tx.lost = true
 		s.drop(tx)
@@ -255,9 +255,9 @@ func (s *shard) decide(p *proc, epoch uint64, id int) (*reply, error) {
 	return r, nil
 }
 
-// end applies the outcome of a prepared transaction and releases its locks. It mirrors
+// applyOutcome applies the outcome of a prepared transaction and releases its locks. It mirrors
 // preparedTxns.applyOutcome.
-func (s *shard) end(e *entry, pr *prepared, commit uint64) {
+func (s *shard) applyOutcome(e *entry, pr *prepared, commit uint64) {
 	if pr.ending != 0 {
 		return
 	}
@@ -304,10 +304,10 @@ func (s *shard) resolve(p *proc, epoch uint64, id int, commit uint64) error {
 		return nil
 	}
 	if pr.ending != 0 {
-		return p.waitFor(s.settled(pr.ending), true)
+		return p.waitFor(s.whenApplied(pr.ending), true)
 	}
 	e := s.open()
-	s.end(e, pr, commit)
+	s.applyOutcome(e, pr, commit)
 	cmd := &signal{}
 	s.submit(e, cmd)
 	return p.waitFor(cmd, true)
@@ -321,7 +321,7 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 			return nil, err
 		}
 		if rec, dep := s.record(id); rec != nil {
-			if err := p.waitFor(s.settled(dep), false); err != nil {
+			if err := p.waitFor(s.whenApplied(dep), false); err != nil {
 				return nil, err
 			}
 			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.r.confirm(p)
@@ -349,8 +349,8 @@ func (s *shard) inquire(p *proc, epoch uint64, id int, wait bool) (*reply, error
 	}
 }
 
-// learn asks the primary shard for the outcome of pr and applies it. It mirrors preparedTxns.fetchOutcome.
-func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err error) {
+// fetchOutcome asks the primary shard for the outcome of pr and applies it. It mirrors preparedTxns.fetchOutcome.
+func (s *shard) fetchOutcome(p *proc, pr *prepared, wait bool) (commit uint64, err error) {
 	known, commit := pr.known, pr.commit
 	if !known {
 		if !s.m.calm && s.m.chance(s.m.mix.slow/2) {
@@ -371,19 +371,19 @@ func (s *shard) learn(p *proc, pr *prepared, wait bool) (commit uint64, err erro
 		return commit, nil
 	}
 	e := s.open()
-	s.end(e, pr, commit)
-	s.kick()
+	s.applyOutcome(e, pr, commit)
+	s.startProposing()
 	return commit, nil
 }
 
-// pursue looks up the outcome of pr in the background. It mirrors preparedTxns.inquireAsync.
-func (s *shard) pursue(pr *prepared) {
+// inquireAsync looks up the outcome of pr in the background. It mirrors preparedTxns.inquireAsync.
+func (s *shard) inquireAsync(pr *prepared) {
 	if pr.asking || pr.ending != 0 || s.m.broken == NeverRecovered {
 		return
 	}
 	pr.asking = true
 	s.m.spawn(s.r.host, s.m.now+2000*ms, func(p *proc) {
-		_, _ = s.learn(p, pr, true) // the janitor retries after an error
+		_, _ = s.fetchOutcome(p, pr, true) // the janitor retries after an error
 		pr.asking = false
 	})
 }

@@ -13,9 +13,9 @@ const (
 	momentKinds
 )
 
-// moment forces a leader change in g, now or soon, with the seed's probability for this kind of
+// maybeChangeLeader forces a leader change in g, now or soon, with the seed's probability for this kind of
 // moment.
-func (m *Model) moment(g *group, kind int) {
+func (m *Model) maybeChangeLeader(g *group, kind int) {
 	if m.calm || !m.chance(m.mix.moments[kind]) || m.now < g.moved+15*ms {
 		return
 	}
@@ -32,17 +32,17 @@ func (m *Model) storedAt(r *replica) {
 		return
 	}
 	r.g.moved = m.now
-	r.g.stand(r)
+	r.g.startElection(r)
 }
 
-// denies, for some seeds, disconnects a follower so that it later needs a Raft snapshot that
+// maybeDisconnectFollower, for some seeds, disconnects a follower so that it later needs a Raft snapshot that
 // contains the rejection of a statement.
-func (m *Model) denies(g *group) {
+func (m *Model) maybeDisconnectFollower(g *group) {
 	r := g.reps[m.rng.IntN(len(g.reps))]
-	if m.calm || r.role == leader || r.deaf > m.now || !m.chance(m.mix.moments[onDenial]) {
+	if m.calm || r.role == leader || r.disconnectedUntil > m.now || !m.chance(m.mix.moments[onDenial]) {
 		return
 	}
-	r.deaf = m.now + m.between(5*ms, 15*ms)
+	r.disconnectedUntil = m.now + m.between(5*ms, 15*ms)
 }
 
 // installedAt, for some seeds, moves leadership to a replica that has just installed a Raft
@@ -53,16 +53,16 @@ func (m *Model) installedAt(r *replica) {
 	}
 	r.g.moved = m.now
 	r.at(m.now+m.between(100*us, 5*ms), func() {
-		if l := r.g.lead(); l != nil && l != r && m.chance(500) {
+		if l := r.g.currentLeader(); l != nil && l != r && m.chance(500) {
 			l.transfer(r.i)
 		} else if l != r {
-			r.g.stand(r)
+			r.g.startElection(r)
 		}
 	})
 }
 
-// lead returns the running Raft leader with the highest term, or nil.
-func (g *group) lead() *replica {
+// currentLeader returns the running Raft leader with the highest term, or nil.
+func (g *group) currentLeader() *replica {
 	var l *replica
 	for _, r := range g.reps {
 		if r.role == leader && r.host.up && (l == nil || r.term > l.term) {
@@ -80,7 +80,7 @@ func (g *group) elect() {
 	}
 	var can []*replica
 	for _, r := range g.reps {
-		if r.host.up && r.host.paused <= m.now && r.deaf <= m.now {
+		if r.host.up && r.host.paused <= m.now && r.disconnectedUntil <= m.now {
 			can = append(can, r)
 		}
 	}
@@ -96,22 +96,22 @@ func (g *group) elect() {
 			r = x
 		}
 	}
-	g.stand(r)
+	g.startElection(r)
 }
 
-// stand starts an election on r. It may also disconnect the current leader, which then keeps acting
+// startElection starts an election on r. It may also disconnect the current leader, which then keeps acting
 // as leader for a while.
-func (g *group) stand(r *replica) {
+func (g *group) startElection(r *replica) {
 	m := g.m
 	hear := 0
 	for _, x := range g.reps {
-		if x.host.up && x.deaf <= m.now {
+		if x.host.up && x.disconnectedUntil <= m.now {
 			hear++
 		}
 	}
-	if l := g.lead(); l != nil && l != r && l.deaf <= m.now && g.quorum(hear-1) && m.chance(m.mix.blind) {
-		l.deaf = m.now + m.between(5*ms, m.mix.deaf)
-		m.trace("shard %d: replica %d is disconnected for %d ms", g.id, l.i, (l.deaf-m.now)/ms)
+	if l := g.currentLeader(); l != nil && l != r && l.disconnectedUntil <= m.now && g.quorum(hear-1) && m.chance(m.mix.blind) {
+		l.disconnectedUntil = m.now + m.between(5*ms, m.mix.deaf)
+		m.trace("shard %d: replica %d is disconnected for %d ms", g.id, l.i, (l.disconnectedUntil-m.now)/ms)
 	}
 	m.trace("shard %d: replica %d starts an election for term %d", g.id, r.i, r.term+1)
 	r.campaign()
@@ -123,7 +123,7 @@ func (g *group) stand(r *replica) {
 // transferShard makes the leader of a random shard transfer its leadership.
 func (m *Model) transferShard() {
 	g := m.anyGroup()
-	if l := g.lead(); l != nil && l.host.paused <= m.now {
+	if l := g.currentLeader(); l != nil && l.host.paused <= m.now {
 		l.transfer(m.rng.IntN(len(g.reps)))
 	}
 }
@@ -132,7 +132,7 @@ func (m *Model) transferShard() {
 func (m *Model) lag() {
 	g := m.anyGroup()
 	if r := g.reps[m.rng.IntN(len(g.reps))]; r.role != leader && len(g.reps) > 1 {
-		r.deaf = m.now + m.between(5*ms, 60*ms)
+		r.disconnectedUntil = m.now + m.between(5*ms, 60*ms)
 		m.trace("shard %d: replica %d lags behind", g.id, r.i)
 	}
 }

@@ -59,7 +59,7 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 		}
 		if a.stage, a.commit = v.stage, v.commit; v.stage == areaCommitted && first {
 			for _, key := range slices.Sorted(maps.Keys(a.writes)) {
-				m.history.wrote(m, g.id, s, key, v.commit, a.writes[key])
+				m.history.recordVersion(m, g.id, s, key, v.commit, a.writes[key])
 			}
 		}
 	case areaPut:
@@ -84,9 +84,9 @@ func (s *state) applyArea(m *Model, g *group, number int, val any, first bool) {
 	}
 }
 
-// quiet adds a spill area write to the entry without making it a pending write. It mirrors
+// addAreaWrite adds a spill area write to the entry without making it a pending write. It mirrors
 // proposer.setQuiet.
-func (e *entry) quiet(number int, val any) {
+func (e *entry) addAreaWrite(number int, val any) {
 	e.writes = append(e.writes, write{key: areaKeyOf(number), val: val})
 }
 
@@ -127,12 +127,12 @@ func (s *shard) writeOut(e *entry, tx *txn) {
 		s.areas++
 		tx.area = &area{number: s.areas, id: tx.id, tx: tx}
 		s.early = append(s.early, tx.area)
-		e.quiet(tx.area.number, areaStage{id: tx.id, stage: areaOpen})
+		e.addAreaWrite(tx.area.number, areaStage{id: tx.id, stage: areaOpen})
 	}
 	number := tx.area.number
 	for _, key := range slices.Sorted(maps.Keys(tx.overlay)) {
 		val := tx.overlay[key]
-		e.quiet(number, areaPut{areaKey{key, val}})
+		e.addAreaWrite(number, areaPut{areaKey{key, val}})
 		e.then = append(e.then, func() {
 			if slices.Equal(tx.overlay[key], val) {
 				delete(tx.overlay, key)
@@ -157,11 +157,11 @@ func (s *shard) commitArea(e *entry, tx *txn, commit uint64) {
 		e.keys = append(e.keys, key)
 	}
 	a.commit, a.entry, a.tx, tx.area = commit, e.number, nil, nil
-	e.quiet(a.number, areaStage{a.id, areaCommitted, commit})
+	e.addAreaWrite(a.number, areaStage{a.id, areaCommitted, commit})
 	s.committed = append(s.committed, a)
 	e.then = append(e.then, func() {
 		a.entry = 0
-		s.move(a)
+		s.moveArea(a)
 	})
 }
 
@@ -173,11 +173,11 @@ func (s *shard) removeArea(e *entry, tx *txn) {
 	}
 	tx.area = nil
 	s.early = slices.DeleteFunc(s.early, func(b *area) bool { return a == b })
-	s.wipe(e, a.number)
+	s.deleteArea(e, a.number)
 }
 
-// wipe deletes a spill area, in a separate entry if e is nil. It mirrors spillAreas.addRemoval.
-func (s *shard) wipe(e *entry, number int) {
+// deleteArea deletes a spill area, in a separate entry if e is nil. It mirrors spillAreas.addRemoval.
+func (s *shard) deleteArea(e *entry, number int) {
 	if s.m.broken == EarlyLeftBehind || !s.ready && e == nil {
 		return
 	}
@@ -185,15 +185,15 @@ func (s *shard) wipe(e *entry, number int) {
 	if alone {
 		e = s.open()
 	}
-	e.quiet(number, areaWipe{})
+	e.addAreaWrite(number, areaWipe{})
 	if alone {
 		s.submit(e, &signal{})
 	}
 }
 
-// move turns the writes of a committed spill area into versions, one key at a time. It mirrors
+// moveArea turns the writes of a committed spill area into versions, one key at a time. It mirrors
 // spillAreas.move.
-func (s *shard) move(a *area) {
+func (s *shard) moveArea(a *area) {
 	if a.moving || a.entry != 0 {
 		return
 	}
@@ -217,16 +217,16 @@ func (s *shard) move(a *area) {
 					half.put, v.take = false, false
 					s.number++
 					e = &entry{run: s.run, number: s.number}
-					e.quiet(a.number, half)
+					e.addAreaWrite(a.number, half)
 					s.number++
 					next := &entry{run: s.run, number: s.number}
 					s.queue = append(s.queue, e, next)
 					e = next
 				}
-				e.quiet(a.number, v)
+				e.addAreaWrite(a.number, v)
 			} else {
 				last = true
-				e.quiet(a.number, areaWipe{})
+				e.addAreaWrite(a.number, areaWipe{})
 				e.then = append(e.then, func() {
 					s.committed = slices.DeleteFunc(s.committed, func(b *area) bool { return a == b })
 				})
@@ -252,13 +252,13 @@ func (s *shard) adoptAreas() {
 		case st.stage == areaCommitted:
 			if s.m.broken != CommittedAreaForgotten {
 				s.committed = append(s.committed, a)
-				s.move(a)
+				s.moveArea(a)
 			}
 		case st.stage == areaPrepared && pr != nil && s.m.broken != PreparedAreaDropped:
 			a.tx, pr.tx.area = pr.tx, a
 			s.early = append(s.early, a)
 		default:
-			s.wipe(nil, number)
+			s.deleteArea(nil, number)
 		}
 	}
 }

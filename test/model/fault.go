@@ -85,7 +85,7 @@ func (m *Model) pause() {
 	}
 	m.trace("%s pauses for %d ms", h.name, d/ms)
 	h.paused = m.now + d
-	if r := g.lead(); r != nil && r.host == h && d > 20*ms && m.chance(700) {
+	if r := g.currentLeader(); r != nil && r.host == h && d > 20*ms && m.chance(700) {
 		m.at(m.now+m.between(5*ms, d), g.elect)
 	}
 }
@@ -183,7 +183,7 @@ func (m *Model) jumpClock() {
 // handOver raises the epoch of a shard through its log, as a split does.
 func (m *Model) handOver() {
 	g := m.anyGroup()
-	r := g.lead()
+	r := g.currentLeader()
 	if r == nil || !r.shard.ready {
 		return
 	}

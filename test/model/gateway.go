@@ -67,7 +67,7 @@ type hint struct {
 	term    uint64
 }
 
-// try sends a request once, to the presumed leader. It mirrors router.Try.
+// try sends a request once, to the presumed leader. It mirrors Router.Try.
 func (m *Model) try(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	g := m.groups[id]
 	i := p.host.hints[id].replica
@@ -82,14 +82,14 @@ func (m *Model) try(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch
 		return rep, err
 	})
 	if err != nil {
-		m.failed(p.host, id, i, names, err)
+		m.updateLeaderHint(p.host, id, i, names, err)
 	}
 	rep, _ := v.(*reply)
 	return rep, err
 }
 
-// failed updates the leader hint after a failed request. It mirrors Router.failed.
-func (m *Model) failed(h *host, id, asked int, names hint, err error) {
+// updateLeaderHint updates the leader hint after a failed request. It mirrors Router.updateHint.
+func (m *Model) updateLeaderHint(h *host, id, asked int, names hint, err error) {
 	if m.calm && err == errMoved { // the shard map missed an epoch change
 		m.epochs[id] = max(m.epochs[id], m.groups[id].reps[asked].st.epoch)
 	}
@@ -110,11 +110,11 @@ func (m *Model) failed(h *host, id, asked int, names hint, err error) {
 }
 
 // send retries a request for as long as the error proves that it had no effect. It mirrors
-// router.Send.
+// Router.Send.
 func (m *Model) send(p *proc, id int, twice bool, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	for {
 		rep, err := m.try(p, id, twice, f)
-		if err == nil || !patience(err) {
+		if err == nil || !isRetryable(err) {
 			return rep, err
 		}
 		if m.now >= p.deadline {
@@ -127,15 +127,15 @@ func (m *Model) send(p *proc, id int, twice bool, f func(q *proc, s *shard, epoc
 	}
 }
 
-// settle is like send, but also retries when the response was lost. Once an outcome is unknown, it
-// stays unknown until a replica gives a definite response. It mirrors Txn.settle.
-func (m *Model) settle(p *proc, id int, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
+// sendUntilKnown is like send, but also retries when the response was lost. Once an outcome is unknown, it
+// stays unknown until a replica gives a definite response. It mirrors Coordinator.sendIdempotent.
+func (m *Model) sendUntilKnown(p *proc, id int, f func(q *proc, s *shard, epoch uint64) (*reply, error)) (*reply, error) {
 	unknown := false
 	for {
 		rep, err := m.send(p, id, true, f)
 		if err == errUnknown || err == errDeadline {
 			unknown = true
-		} else if err == nil || !unknown || !patience(err) || m.broken == UnknownForgotten {
+		} else if err == nil || !unknown || !isRetryable(err) || m.broken == UnknownForgotten {
 			return rep, err
 		}
 		if m.now >= p.deadline {
@@ -305,7 +305,7 @@ func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
 			return
 		}
 		q.deadline -= (q.deadline - q.m.now) / 4 // leave time for the remaining steps
-		_, err := t.g.m.settle(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
+		_, err := t.g.m.sendUntilKnown(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
 			return s.prepare(r, epoch, t.id, t.anchor, x.statements)
 		})
 		if err != nil {
@@ -315,7 +315,7 @@ func (t *gtxn) prepare(p *proc, parts []*participant) (failed error) {
 	return failed
 }
 
-// decide commits on the primary shard, which commits the whole transaction. It mirrors Txn.decide.
+// decide commits on the primary shard, which commits the whole transaction. It mirrors Txn.recordCommit.
 func (t *gtxn) decide(p *proc, parts []*participant, k key) (*reply, error) {
 	m, others := t.g.m, t.others(parts)
 	if len(others) > 0 && !m.calm && m.chance(m.mix.absent) {
@@ -323,15 +323,15 @@ func (t *gtxn) decide(p *proc, parts []*participant, k key) (*reply, error) {
 		p.sleep(us)
 	}
 	if m.broken == ResolveBeforeDecide {
-		t.tell(m.issued+m.step, parts)
+		t.sendOutcome(m.issued+m.step, parts)
 	}
-	rep, err := m.settle(p, t.anchor, func(q *proc, s *shard, epoch uint64) (*reply, error) {
+	rep, err := m.sendUntilKnown(p, t.anchor, func(q *proc, s *shard, epoch uint64) (*reply, error) {
 		return s.commitOp(q, epoch, t.id, t.parts[t.anchor].statements, others, k)
 	})
 	unknown := err == errUnknown || err == errDeadline
 	switch {
 	case err == nil:
-		t.tell(rep.commit, parts)
+		t.sendOutcome(rep.commit, parts)
 	case len(others) > 0:
 		if rep = t.abort(p, parts, unknown); m.broken == AbortAnswerIgnored {
 			return nil, errAborted
@@ -359,7 +359,7 @@ func (t *gtxn) abort(p *proc, parts []*participant, underWay bool) (outcome *rep
 	}
 	all(p, t.g.host, []int{t.anchor}, func(q *proc, id int) {
 		q.deadline = q.m.now + 40*ms
-		rep, err := t.g.m.settle(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
+		rep, err := t.g.m.sendUntilKnown(q, id, func(r *proc, s *shard, epoch uint64) (*reply, error) {
 			return s.decide(r, epoch, t.id)
 		})
 		if err == nil {
@@ -367,14 +367,14 @@ func (t *gtxn) abort(p *proc, parts []*participant, underWay bool) (outcome *rep
 		}
 	})
 	if outcome != nil {
-		t.tell(outcome.commit, parts)
+		t.sendOutcome(outcome.commit, parts)
 	}
 	return outcome
 }
 
-// tell sends the outcome to the participants in the background. It mirrors Txn.tell and the
+// sendOutcome sends the outcome to the participants in the background. It mirrors Txn.publishOutcome and the
 // resolver.
-func (t *gtxn) tell(commit uint64, parts []*participant) {
+func (t *gtxn) sendOutcome(commit uint64, parts []*participant) {
 	m := t.g.m
 	for _, x := range parts {
 		if x.shard == t.anchor {
@@ -405,10 +405,10 @@ func (t *gtxn) release(parts []*participant) {
 }
 
 // rollback mirrors Txn.Rollback.
-func (t *gtxn) rollback() { t.release(t.take()) }
+func (t *gtxn) rollback() { t.release(t.closeTxn()) }
 
-// take closes the transaction and returns all shards that it was sent to.
-func (t *gtxn) take() (parts []*participant) {
+// closeTxn closes the transaction and returns all shards that it was sent to.
+func (t *gtxn) closeTxn() (parts []*participant) {
 	delete(t.g.open, t.id)
 	for _, id := range sorted(maps.Keys(t.parts)) {
 		parts = append(parts, t.parts[id])

@@ -11,10 +11,10 @@ func (s *shard) janitor(p *proc) {
 	lastForget, lastHorizon := s.m.now, s.m.now
 	for {
 		p.sleep(s.m.between(40*ms, 60*ms))
-		s.tidy()
+		s.runCleanup()
 		if s.m.now-lastForget > recordsFor/10 {
 			lastForget = s.m.now
-			s.m.spawn(s.r.host, s.m.now+500*ms, s.forget)
+			s.m.spawn(s.r.host, s.m.now+500*ms, s.removeExpired)
 		}
 		if s.m.now-lastHorizon > 200*ms {
 			lastHorizon = s.m.now
@@ -24,9 +24,9 @@ func (s *shard) janitor(p *proc) {
 	}
 }
 
-// tidy drops expired transactions, resumes the moving of spill areas, and recovers abandoned
+// runCleanup drops expired transactions, resumes the moving of spill areas, and recovers abandoned
 // prepared transactions. It mirrors Shard.runCleanup.
-func (s *shard) tidy() {
+func (s *shard) runCleanup() {
 	if !s.ready {
 		return
 	}
@@ -38,11 +38,11 @@ func (s *shard) tidy() {
 		}
 	}
 	for _, a := range s.committed {
-		s.move(a)
+		s.moveArea(a)
 	}
 	for _, pr := range s.preparedInOrder() {
 		if s.m.now-pr.since > renewEvery {
-			s.pursue(pr)
+			s.inquireAsync(pr)
 		}
 	}
 	for _, id := range sorted(maps.Keys(s.asked)) {
@@ -78,9 +78,9 @@ func (s *shard) renew(epoch uint64, ids []int) error {
 	return nil
 }
 
-// forget deletes old transaction records and idle idempotency sessions. A record is deleted only
+// removeExpired deletes old transaction records and idle idempotency sessions. A record is deleted only
 // after its participants have received the outcome. It mirrors records.removeExpired.
-func (s *shard) forget(p *proc) {
+func (s *shard) removeExpired(p *proc) {
 	if !s.ready {
 		return
 	}

@@ -20,9 +20,9 @@ func (m *Model) newLane() key {
 	return key{lane: m.lastLane}
 }
 
-// take returns the key for the next statement of an idle idempotency session. It mirrors
-// lane.Lanes.Take.
-func (g *gateway) take() key {
+// takeKey returns the key for the next statement of an idle idempotency session. It mirrors
+// idempotency.Lanes.Take.
+func (g *gateway) takeKey() key {
 	if n := len(g.lanes); n > 0 {
 		k := g.lanes[n-1]
 		g.lanes = g.lanes[:n-1]
@@ -38,8 +38,8 @@ type lastOutcome struct {
 	used  Time
 }
 
-// settledBefore reports whether k, or a later key of the same session, already has an outcome.
-func (s *shard) settledBefore(k key) bool { return k.seq != 0 && s.outcomes[k.lane].seq >= k.seq }
+// hasOutcome reports whether k, or a later key of the same session, already has an outcome.
+func (s *shard) hasOutcome(k key) bool { return k.seq != 0 && s.outcomes[k.lane].seq >= k.seq }
 
 // admit rejects a statement whose key already has an outcome. It mirrors outcomes.admit.
 func (s *shard) admit(k key) error {
@@ -47,15 +47,15 @@ func (s *shard) admit(k key) error {
 	case KeyNotChecked, KeyOutsideLatch:
 		return nil
 	}
-	if s.settledBefore(k) {
+	if s.hasOutcome(k) {
 		return errSettled
 	}
 	return nil
 }
 
-// remember adds a statement's outcome to the entry that holds its writes. It mirrors
+// recordOutcome adds a statement's outcome to the entry that holds its writes. It mirrors
 // outcomes.remember.
-func (s *shard) remember(e *entry, k key, commit uint64, id int) {
+func (s *shard) recordOutcome(e *entry, k key, commit uint64, id int) {
 	if k.seq == 0 || s.m.broken == OutcomeNotRemembered {
 		return
 	}
@@ -67,9 +67,9 @@ func (s *shard) setOutcome(e *entry, lane int, o outcome) {
 	s.set(e, outcomeKey(lane), 0, &o)
 }
 
-// settle reports whether an evaluation from first to last was executed. If none was, it records
+// resolveOutcome reports whether an evaluation from first to last was executed. If none was, it records
 // that none of them may execute later. It mirrors outcomes.resolveOutcome.
-func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
+func (s *shard) resolveOutcome(p *proc, epoch uint64, lane, first, last int) (*reply, error) {
 	if err := s.check(epoch); err != nil {
 		return nil, err
 	}
@@ -77,16 +77,16 @@ func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, er
 	case o.seq > last:
 		return nil, errSettled
 	case o.seq >= first && !o.aborted:
-		return &reply{commit: o.commit, id: o.id}, p.waitFor(s.settled(o.entry), true)
+		return &reply{commit: o.commit, id: o.id}, p.waitFor(s.whenApplied(o.entry), true)
 	case o.seq == last:
-		return &reply{aborted: true}, p.waitFor(s.settled(o.entry), true)
+		return &reply{aborted: true}, p.waitFor(s.whenApplied(o.entry), true)
 	}
 	if s.m.broken == SettleNotRecorded {
 		return &reply{aborted: true}, s.r.confirm(p)
 	}
 	e := s.open()
 	s.setOutcome(e, lane, outcome{seq: last, aborted: true})
-	s.m.denies(s.r.g)
+	s.m.maybeDisconnectFollower(s.r.g)
 	cmd := &signal{}
 	s.submit(e, cmd)
 	if s.m.broken == SettleUnconfirmed {
@@ -95,11 +95,11 @@ func (s *shard) settle(p *proc, epoch uint64, lane, first, last int) (*reply, er
 	return &reply{aborted: true}, p.waitFor(cmd, true)
 }
 
-// settled asks one shard to resolve the unknown outcome of a statement. It mirrors
-// Coordinator.settled.
-func (g *gateway) settled(p *proc, id int, k key, last int) (*reply, error) {
-	rep, err := g.m.settle(p, id, func(q *proc, s *shard, epoch uint64) (*reply, error) {
-		return s.settle(q, epoch, k.lane, k.first(), last)
+// resolveOutcome asks one shard to resolve the unknown outcome of a statement. It mirrors
+// Coordinator.SettleAt.
+func (g *gateway) resolveOutcome(p *proc, id int, k key, last int) (*reply, error) {
+	rep, err := g.m.sendUntilKnown(p, id, func(q *proc, s *shard, epoch uint64) (*reply, error) {
+		return s.resolveOutcome(q, epoch, k.lane, k.first(), last)
 	})
 	if err != nil {
 		return nil, errUnknown
@@ -107,9 +107,9 @@ func (g *gateway) settled(p *proc, id int, k key, last int) (*reply, error) {
 	return rep, nil
 }
 
-// settleAll asks all shards for the outcome of the evaluations before k. It returns nil if none of
+// resolveOnAllShards asks all shards for the outcome of the evaluations before k. It returns nil if none of
 // them was executed. It mirrors Coordinator.Settle.
-func (g *gateway) settleAll(p *proc, k key) (found *reply, err error) {
+func (g *gateway) resolveOnAllShards(p *proc, k key) (found *reply, err error) {
 	var ids []int
 	for id := range shardCount {
 		ids = append(ids, id)
@@ -118,7 +118,7 @@ func (g *gateway) settleAll(p *proc, k key) (found *reply, err error) {
 		ids = ids[:1]
 	}
 	all(p, g.host, ids, func(q *proc, id int) {
-		rep, e := g.settled(q, id, k, k.seq-1)
+		rep, e := g.resolveOutcome(q, id, k, k.seq-1)
 		switch {
 		case e != nil:
 			err = e
@@ -132,13 +132,13 @@ func (g *gateway) settleAll(p *proc, k key) (found *reply, err error) {
 	return nil, err
 }
 
-// auto executes a write in autocommit mode, as one request if it touches a single shard and as an
+// autocommit executes a write in autocommit mode, as one request if it touches a single shard and as an
 // implicit transaction otherwise. k is the client's idempotency key, if any.
-func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
+func (g *gateway) autocommit(p *proc, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
 	m := g.m
 	t := g.begin(readCommitted)
 	if k.tried() {
-		if rep, err := g.settleAll(p, k); rep != nil || err != nil {
+		if rep, err := g.resolveOnAllShards(p, k); rep != nil || err != nil {
 			return rep, t, err
 		}
 	}
@@ -147,18 +147,18 @@ func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*rep
 		shards[m.shardOf(k)] = true
 	}
 	if len(shards) == 1 {
-		return g.alone(p, t, keys, expect, request, k)
+		return g.writeOneShard(p, t, keys, expect, request, k)
 	}
 	m.history.evaluates(request, t.id)
 	st := stmt{expect: expect, claim: keys[len(keys)-1]}
-	if m.chance(500) { // send the Prepare with the statement, as Stmt.spread does
+	if m.chance(500) { // send the Prepare with the statement, as Stmt.commitBundles does
 		first := st
 		first.bundle = true
 		if _, err := t.write(p, keys, first, true); err == nil {
 			rep, err := t.commit(p, k)
 			return rep, t, err
 		}
-		t.abort(p, t.take(), false)
+		t.abort(p, t.closeTxn(), false)
 		id := t.id
 		if t = g.begin(readCommitted); m.broken == BundleKeepsID {
 			t.id = id
@@ -179,11 +179,11 @@ func (g *gateway) auto(p *proc, keys []string, expect, request int, k key) (*rep
 	return rep, t, err
 }
 
-// alone executes an autocommit write on a single shard. It mirrors Stmt.alone.
-func (g *gateway) alone(p *proc, t *gtxn, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
+// writeOneShard executes an autocommit write on a single shard. It mirrors Stmt.writeSingleShard.
+func (g *gateway) writeOneShard(p *proc, t *gtxn, keys []string, expect, request int, k key) (*reply, *gtxn, error) {
 	m := g.m
 	if k.seq == 0 {
-		k = g.take()
+		k = g.takeKey()
 		defer func() { g.lanes = append(g.lanes, k) }()
 	}
 	at := m.shardOf(keys[0])
@@ -199,7 +199,7 @@ func (g *gateway) alone(p *proc, t *gtxn, keys []string, expect, request int, k 
 			return rep, t, err
 		}
 		if m.broken != ResentUnsettled {
-			if rep, err = g.settled(p, at, k, k.seq); err != nil || !rep.aborted {
+			if rep, err = g.resolveOutcome(p, at, k, k.seq); err != nil || !rep.aborted {
 				return rep, t, err
 			}
 		}

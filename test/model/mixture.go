@@ -34,9 +34,9 @@ type mixture struct {
 	crash    int  // a replica crashes during a forced leader change
 }
 
-// mixed chooses the mixture for a seed. Most seeds get a little of everything, and some concentrate
+// chooseMixture chooses the mixture for a seed. Most seeds get a little of everything, and some concentrate
 // on the conditions for a rare interleaving.
-func (m *Model) mixed(seed uint64) mixture {
+func (m *Model) chooseMixture(seed uint64) mixture {
 	x := mixture{slow: 10 + m.rng.IntN(300), blind: 100 + m.rng.IntN(600), astray: 30 + m.rng.IntN(300), think: m.between(0, 12*ms)}
 	x.gap, x.busy, x.clients = m.between(8*ms, 150*ms), 1000*ms, 3+m.rng.IntN(7)
 	if m.chance(400) { // a short, intense burst
@@ -101,13 +101,13 @@ func (m *Model) mixed(seed uint64) mixture {
 		x.absent = 100
 	}
 	if seed/10%2 == 0 {
-		m.directed(seed, &x)
+		m.directLeaderChanges(seed, &x)
 	}
 	return x
 }
 
-// directed adjusts a mixture so that leaders change at the most dangerous moments.
-func (m *Model) directed(seed uint64, x *mixture) {
+// directLeaderChanges adjusts a mixture so that leaders change at the most dangerous moments.
+func (m *Model) directLeaderChanges(seed uint64, x *mixture) {
 	x.busy, x.clients, x.think, x.gap = 500*ms, 8, m.between(0, 4*ms), m.between(10*ms, 60*ms)
 	switch seed % 10 {
 	case 5: // the next leader has just installed a Raft snapshot

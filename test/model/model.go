@@ -52,7 +52,7 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 	m.keep = trace
 	m.net.cuts = map[[2]*host]Time{}
 	m.history.init()
-	m.mix = m.mixed(seed)
+	m.mix = m.chooseMixture(seed)
 	m.build()
 	defer m.stop()
 	busy, settled := m.mix.busy, m.mix.busy+2500*ms
@@ -61,7 +61,7 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 	m.left = clients
 	for range clients {
 		m.spawn(m.client, 1<<60, func(p *proc) {
-			m.work(p, busy)
+			m.runClient(p, busy)
 			m.left--
 		})
 	}
@@ -70,10 +70,10 @@ func Run(seed uint64, broken Rule, trace bool) Result {
 	m.heal()
 	for m.next(settled) {
 	}
-	for late := settled + 300*ms; !m.agreed() && m.next(late); {
+	for late := settled + 300*ms; !m.replicasCaughtUp() && m.next(late); {
 	}
 	if m.violated == nil {
-		m.settledState()
+		m.checkFinalState()
 	}
 	if m.violated == nil {
 		m.history.check(m)
@@ -115,7 +115,7 @@ func (r *replica) start() {
 	r.shard = newShard(r.m, r)
 	r.m.spawn(r.host, 1<<60, r.shard.janitor)
 	r.leader = nobody
-	r.heardOf()
+	r.resetElectionTimer()
 	r.tick()
 }
 
@@ -152,17 +152,17 @@ func (m *Model) heal() {
 	for _, g := range m.groups {
 		for _, r := range g.reps {
 			r.fifo = max(r.fifo, r.host.paused+us) // no proposal may overtake one that the pause delayed
-			r.host.paused, r.deaf = 0, 0
+			r.host.paused, r.disconnectedUntil = 0, 0
 			r.restart()
 			m.epochs[g.id] = max(m.epochs[g.id], r.st.epoch)
 		}
 	}
 }
 
-// agreed reports whether all replicas have applied their leader's whole log.
-func (m *Model) agreed() bool {
+// replicasCaughtUp reports whether all replicas have applied their leader's whole log.
+func (m *Model) replicasCaughtUp() bool {
 	for _, g := range m.groups {
-		l := g.lead()
+		l := g.currentLeader()
 		for _, r := range g.reps {
 			if l == nil || r.st.index != l.last() {
 				return false
@@ -172,17 +172,17 @@ func (m *Model) agreed() bool {
 	return true
 }
 
-// settledState checks that nothing is left undecided, and that replicas agree.
-func (m *Model) settledState() {
+// checkFinalState checks that nothing is left undecided, and that replicas agree.
+func (m *Model) checkFinalState() {
 	if m.left > 0 {
 		m.violate("%d clients still wait", m.left)
 	}
-	if !m.agreed() {
+	if !m.replicasCaughtUp() {
 		m.violate("the replicas of a shard do not agree in the end")
 		return
 	}
 	for _, g := range m.groups {
-		s := g.lead().shard
+		s := g.currentLeader().shard
 		switch {
 		case !s.ready:
 			m.violate("shard %d has no ready leader", g.id)

@@ -20,9 +20,9 @@ var (
 	errInternal  = errors.New("an invariant was violated")                  // dberr.Internal
 )
 
-// patience reports whether err is transient and proves that the request had no effect. It mirrors
+// isRetryable reports whether err is transient and proves that the request had no effect. It mirrors
 // router.Patience.
-func patience(err error) bool { return errors.Is(err, errNotLeader) || errors.Is(err, errMoved) }
+func isRetryable(err error) bool { return errors.Is(err, errNotLeader) || errors.Is(err, errMoved) }
 
 // wire is the network between hosts.
 type wire struct {
@@ -80,15 +80,15 @@ func (m *Model) call(p *proc, to *host, twice bool, f func(q *proc) (any, error)
 	if twice && !m.calm && m.chance(30) {
 		deliver()
 	}
-	val, err := p.awaitUntil(answer, min(p.deadline, m.now+m.patience()))
+	val, err := p.awaitUntil(answer, min(p.deadline, m.now+m.responseTimeout()))
 	if err == errDeadline && !answer.fired {
 		return nil, errUnknown
 	}
 	return val, err
 }
 
-// patience returns how long a caller waits for a response.
-func (m *Model) patience() Time {
+// responseTimeout returns how long a caller waits for a response.
+func (m *Model) responseTimeout() Time {
 	if m.calm {
 		return 2000 * ms
 	}

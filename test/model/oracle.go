@@ -73,15 +73,15 @@ func (o *oracle) fetch(p *proc, n uint64) (uint64, error) {
 				return 0, errNotLeader
 			}
 		}
-		first, again, err := o.take(p, term, n*m.step)
+		first, again, err := o.allocate(p, term, n*m.step)
 		if err != nil || !again {
 			return first, err
 		}
 	}
 }
 
-// take allocates a range of timestamps below the persisted bound, raising the bound if necessary.
-func (o *oracle) take(p *proc, term, size uint64) (first uint64, again bool, err error) {
+// allocate allocates a range of timestamps below the persisted bound, raising the bound if necessary.
+func (o *oracle) allocate(p *proc, term, size uint64) (first uint64, again bool, err error) {
 	m := o.g.m
 	for {
 		if term < o.term {
@@ -99,7 +99,7 @@ func (o *oracle) take(p *proc, term, size uint64) (first uint64, again bool, err
 			return first, false, nil
 		}
 		if o.raising == nil {
-			o.raise(first + size)
+			o.raiseBound(first + size)
 		}
 		if _, err := p.awaitUntil(o.raising, m.now+100*ms); err != nil {
 			return 0, false, err
@@ -107,8 +107,8 @@ func (o *oracle) take(p *proc, term, size uint64) (first uint64, again bool, err
 	}
 }
 
-// raise persists a higher bound through the metadata group's log.
-func (o *oracle) raise(from uint64) {
+// raiseBound persists a higher bound through the metadata group's log.
+func (o *oracle) raiseBound(from uint64) {
 	g, m := o.g, o.g.m
 	done := &signal{}
 	o.raising = done
@@ -161,7 +161,7 @@ func (c *oracleClient) run(p *proc) {
 	for len(c.waiting) > 0 {
 		round := c.waiting
 		c.waiting = nil
-		first, err := c.ask(p, uint64(len(round)))
+		first, err := c.requestTimestamps(p, uint64(len(round)))
 		for i, s := range round {
 			s.fire(first+uint64(i)*c.m.step, err)
 		}
@@ -172,8 +172,8 @@ func (c *oracleClient) run(p *proc) {
 	c.busy = false
 }
 
-// ask requests n timestamps from the presumed oracle leader, with retries.
-func (c *oracleClient) ask(p *proc, n uint64) (uint64, error) {
+// requestTimestamps requests n timestamps from the presumed oracle leader, with retries.
+func (c *oracleClient) requestTimestamps(p *proc, n uint64) (uint64, error) {
 	g := c.m.meta
 	var err error
 	for range 20 {

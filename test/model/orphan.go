@@ -51,9 +51,9 @@ func (s *shard) settleOrphans(d completion) {
 	}
 }
 
-// installed is called after a Raft snapshot is installed. It ends the leader epoch and responds to
+// resetAfterSnapshot is called after a Raft snapshot is installed. It ends the leader epoch and responds to
 // the orphans that the snapshot covers. It mirrors leaderState.resetAfterSnapshot.
-func (s *shard) installed() {
+func (s *shard) resetAfterSnapshot() {
 	s.epoch = s.r.st.epoch
 	s.ready = false
 	s.endRun(nil)

@@ -30,10 +30,10 @@ const (
 
 // Raft timing. Real timeouts are ten times as long, and real message latencies are the same.
 const (
-	beatEvery   = 10 * ms
-	lookEvery   = 20 * ms
-	resendAfter = 8 * ms
-	nobody      = -1
+	heartbeatEvery = 10 * ms
+	lookEvery      = 20 * ms
+	resendAfter    = 8 * ms
+	nobody         = -1
 )
 
 // replica is one member of a Raft group: its disk, its process, its applied state, and its leader
@@ -54,22 +54,22 @@ type replica struct {
 	disk     *state // the state at the last flush; later entries are replayed from the log
 
 	// Lost in a crash.
-	role    role
-	leader  int // the known leader, if any
-	votes   int // votes received as a candidate
-	commit  int
-	peers   []peer // leader only
-	noop    int    // leader only: index of the no-op entry that starts its term
-	contact Time   // last contact with a leader, or last vote granted
-	patient Time   // election timeout, counted from contact
-	storing bool
-	busy    Time // the disk is busy until this time
-	member       // the state that package raftgroup adds
+	role            role
+	leader          int // the known leader, if any
+	votes           int // votes received as a candidate
+	commit          int
+	peers           []peer // leader only
+	noop            int    // leader only: index of the no-op entry that starts its term
+	contact         Time   // last contact with a leader, or last vote granted
+	electionTimeout Time   // election timeout, counted from contact
+	storing         bool
+	busy            Time // the disk is busy until this time
+	member               // the state that package raftgroup adds
 
-	deaf   Time // disconnected from the other replicas until this time
-	st     *state
-	shard  *shard
-	oracle *oracleClient
+	disconnectedUntil Time // disconnected from the other replicas until this time
+	st                *state
+	shard             *shard
+	oracle            *oracleClient
 }
 
 // peer is the leader's view of another replica.
@@ -110,7 +110,7 @@ func (r *replica) at(t Time, f func()) {
 // send delivers a message to another replica, or loses it.
 func (r *replica) send(to int, f func(x *replica)) {
 	m, x := r.m, r.g.reps[to]
-	if r.deaf > m.now || m.net.cuts[[2]*host{r.host, x.host}] > m.now {
+	if r.disconnectedUntil > m.now || m.net.cuts[[2]*host{r.host, x.host}] > m.now {
 		return
 	}
 	d := m.between(50*us, 400*us)
@@ -122,7 +122,7 @@ func (r *replica) send(to int, f func(x *replica)) {
 		d = m.between(ms, 20*ms)
 	}
 	m.at(m.now+d, func() {
-		if x.host.up && x.deaf <= m.now {
+		if x.host.up && x.disconnectedUntil <= m.now {
 			x.at(m.now, func() { f(x) })
 		}
 	})
@@ -145,7 +145,7 @@ func (r *replica) tick() {
 	d := lookEvery
 	switch {
 	case r.role == leader:
-		d = beatEvery
+		d = heartbeatEvery
 		n := 0
 		for i := range r.peers {
 			if i == r.i || m.now-r.peers[i].heard < m.mix.lease {
@@ -157,7 +157,7 @@ func (r *replica) tick() {
 			break
 		}
 		r.replicate(true)
-	case m.now-r.contact > r.patient:
+	case m.now-r.contact > r.electionTimeout:
 		r.campaign()
 	}
 	if m.calm {
@@ -166,16 +166,16 @@ func (r *replica) tick() {
 	r.at(m.now+d, r.tick)
 }
 
-// heardOf resets the election timer after contact with a leader or candidate.
-func (r *replica) heardOf() {
-	r.contact, r.patient = r.m.now, r.m.between(60*ms, 140*ms)
+// resetElectionTimer resets the election timer after contact with a leader or candidate.
+func (r *replica) resetElectionTimer() {
+	r.contact, r.electionTimeout = r.m.now, r.m.between(60*ms, 140*ms)
 }
 
 // campaign starts an election.
 func (r *replica) campaign() {
 	r.follow(r.term+1, nobody)
 	r.role, r.vote, r.votes = candidate, r.i, 1
-	r.heardOf()
+	r.resetElectionTimer()
 	term, last := r.term, r.last()
 	lastTerm := r.termAt(last)
 	r.onDisk(func() {
@@ -187,14 +187,14 @@ func (r *replica) campaign() {
 		}
 		for i := range r.g.reps {
 			if i != r.i {
-				r.send(i, func(x *replica) { x.asked(r.i, term, last, lastTerm) })
+				r.send(i, func(x *replica) { x.handleVoteRequest(r.i, term, last, lastTerm) })
 			}
 		}
 	})
 }
 
-// asked handles a RequestVote message.
-func (r *replica) asked(from int, term uint64, last int, lastTerm uint64) {
+// handleVoteRequest handles a RequestVote message.
+func (r *replica) handleVoteRequest(from int, term uint64, last int, lastTerm uint64) {
 	if term > r.term {
 		r.follow(term, nobody)
 	}
@@ -203,15 +203,15 @@ func (r *replica) asked(from int, term uint64, last int, lastTerm uint64) {
 	grant := term == r.term && (r.vote == nobody || r.vote == from || r.m.broken == VotesTwice) && (!stale || r.m.broken == OldLogElected)
 	if grant {
 		r.vote = from
-		r.heardOf()
+		r.resetElectionTimer()
 	}
 	mineTerm := r.term
 	r.onDisk(func() {
-		r.send(from, func(x *replica) { x.voted(term, mineTerm, grant) })
+		r.send(from, func(x *replica) { x.handleVote(term, mineTerm, grant) })
 	})
 }
 
-func (r *replica) voted(sent, term uint64, granted bool) {
+func (r *replica) handleVote(sent, term uint64, granted bool) {
 	switch {
 	case term > r.term:
 		r.follow(term, nobody)
@@ -303,7 +303,7 @@ func (r *replica) sendEntries(i int, beat bool) {
 		return
 	}
 	if x.next <= r.base {
-		r.sendState(i)
+		r.sendSnapshot(i)
 		return
 	}
 	x.asked = m.now + resendAfter
@@ -313,16 +313,16 @@ func (r *replica) sendEntries(i int, beat bool) {
 	if prev < r.synced {
 		es = slices.Clone(r.log[prev-r.base : min(r.synced, prev+8)-r.base])
 	}
-	r.send(i, func(x *replica) { x.entries(r.i, term, prev, prevTerm, es, commit) })
+	r.send(i, func(x *replica) { x.handleAppend(r.i, term, prev, prevTerm, es, commit) })
 }
 
-// entries handles an AppendEntries message.
-func (r *replica) entries(from int, term uint64, prev int, prevTerm uint64, es []*logEntry, commit int) {
-	if !r.heed(from, term) {
+// handleAppend handles an AppendEntries message.
+func (r *replica) handleAppend(from int, term uint64, prev int, prevTerm uint64, es []*logEntry, commit int) {
+	if !r.acceptLeader(from, term) {
 		return
 	}
 	reply := func(ok bool, n int) {
-		r.send(from, func(x *replica) { x.answered(r.i, term, term, ok, n) })
+		r.send(from, func(x *replica) { x.handleAppendReply(r.i, term, term, ok, n) })
 	}
 	if prev > r.last() || prev >= r.base && r.termAt(prev) != prevTerm {
 		reply(false, min(r.last(), prev-1))
@@ -334,7 +334,7 @@ func (r *replica) entries(from int, term uint64, prev int, prevTerm uint64, es [
 			continue
 		}
 		if le.at <= r.last() {
-			r.cut(le.at - 1)
+			r.truncateLog(le.at - 1)
 		}
 		r.log = append(r.log, le)
 	}
@@ -362,21 +362,21 @@ func (r *replica) entries(from int, term uint64, prev int, prevTerm uint64, es [
 	}
 }
 
-// heed accepts the sender as leader if its term is current or newer, and rejects the message
+// acceptLeader accepts the sender as leader if its term is current or newer, and rejects the message
 // otherwise.
-func (r *replica) heed(from int, term uint64) bool {
+func (r *replica) acceptLeader(from int, term uint64) bool {
 	if term < r.term {
 		mine := r.term
-		r.send(from, func(x *replica) { x.answered(r.i, term, mine, false, 0) })
+		r.send(from, func(x *replica) { x.handleAppendReply(r.i, term, mine, false, 0) })
 		return false
 	}
 	r.follow(term, from)
-	r.heardOf()
+	r.resetElectionTimer()
 	return true
 }
 
-// cut truncates the log after index n, removing entries that conflict with the leader's.
-func (r *replica) cut(n int) {
+// truncateLog truncates the log after index n, removing entries that conflict with the leader's.
+func (r *replica) truncateLog(n int) {
 	if n < r.commit {
 		r.m.violate("shard %d: replica %d loses entry %d, of %d that are committed", r.g.id, r.i, n+1, r.commit)
 		return
@@ -385,9 +385,9 @@ func (r *replica) cut(n int) {
 	r.synced = min(r.synced, n)
 }
 
-// answered handles a follower's response. If ok is set, the follower has all entries up to n.
+// handleAppendReply handles a follower's response. If ok is set, the follower has all entries up to n.
 // Otherwise it asks for the entries after n.
-func (r *replica) answered(i int, sent, term uint64, ok bool, n int) {
+func (r *replica) handleAppendReply(i int, sent, term uint64, ok bool, n int) {
 	switch {
 	case term > r.term:
 		r.follow(term, nobody)

@@ -69,7 +69,7 @@ func (r *replica) publish(leads bool, term uint64) {
 			return // the loss of leadership will be published next
 		}
 		r.view = view{leads, term}
-		r.shard.leadership(leads, term)
+		r.shard.onLeadershipChange(leads, term)
 	})
 }
 
@@ -96,7 +96,7 @@ func (r *replica) propose(e *entry) *signal {
 			return
 		}
 		r.waiting = append(r.waiting, proposal{r.append(e), f})
-		m.moment(r.g, onProposal)
+		m.maybeChangeLeader(r.g, onProposal)
 	})
 	return f
 }
@@ -175,7 +175,7 @@ func (r *replica) confirm(p *proc) error {
 		c := &signal{}
 		r.unasked = append(r.unasked, c)
 		if !r.asking {
-			r.ask()
+			r.startConfirmRound()
 		}
 		confirmed, err := p.await(c)
 		if err == errDeadline {
@@ -195,9 +195,9 @@ func (r *replica) confirm(p *proc) error {
 	return nil
 }
 
-// ask runs one leadership confirmation round, as raftnet does: the other replicas report their
+// startConfirmRound runs one leadership confirmation round, as raftnet does: the other replicas report their
 // terms. The round serves all callers that arrived before it began.
-func (r *replica) ask() {
+func (r *replica) startConfirmRound() {
 	r.asking = true
 	r.at(r.m.now+r.m.between(0, 100*us), func() {
 		round, term, n, over := r.unasked, r.term, 1, false
@@ -211,7 +211,7 @@ func (r *replica) ask() {
 				c.fire(term, err)
 			}
 			if len(r.unasked) > 0 {
-				r.ask()
+				r.startConfirmRound()
 			}
 		}
 		for i := range r.g.reps {
@@ -262,9 +262,9 @@ func (r *replica) transfer(to int) {
 	})
 }
 
-// sendState sends a Raft snapshot of the current state to a follower that needs entries which are
+// sendSnapshot sends a Raft snapshot of the current state to a follower that needs entries which are
 // no longer in the log.
-func (r *replica) sendState(i int) {
+func (r *replica) sendSnapshot(i int) {
 	m, term := r.m, r.term
 	r.peers[i].asked = m.now + 40*ms
 	st := r.st.clone()
@@ -293,7 +293,7 @@ func (r *replica) sendState(i int) {
 
 // install installs a Raft snapshot, as fsm.Restore does, and restarts the log after it.
 func (r *replica) install(from int, term uint64, st *state) {
-	if !r.heed(from, term) {
+	if !r.acceptLeader(from, term) {
 		return
 	}
 	index := st.index // st may advance before the response is delivered
@@ -312,9 +312,9 @@ func (r *replica) install(from int, term uint64, st *state) {
 			r.base, r.baseTerm = st.index, st.term
 			r.synced, r.commit = max(r.synced, st.index), max(r.commit, st.index)
 			r.st, r.disk, r.fresh = st, st.clone(), 0
-			r.shard.installed()
+			r.shard.resetAfterSnapshot()
 			r.m.installedAt(r)
 		}
-		r.send(from, func(x *replica) { x.answered(r.i, term, term, true, index) })
+		r.send(from, func(x *replica) { x.handleAppendReply(r.i, term, term, true, index) })
 	})
 }

@@ -22,7 +22,7 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 		tx.renewed = s.m.now
 		own = s.ownAll(tx)
 		if s.m.broken != OwnReadOverPending {
-			if err := p.waitFor(s.settled(tx.dep), false); err != nil {
+			if err := p.waitFor(s.whenApplied(tx.dep), false); err != nil {
 				return nil, err
 			}
 		}
@@ -46,11 +46,11 @@ func (s *shard) read(p *proc, epoch, ts uint64, keys []string, id, statement int
 		case len(asked) == 0:
 			return view, nil
 		case ts != 0:
-			if _, err := s.ask(p, asked, true); err != nil {
+			if _, err := s.fetchOutcomes(p, asked, true); err != nil {
 				return nil, err
 			}
 		default:
-			latest, err := s.ask(p, asked, false)
+			latest, err := s.fetchOutcomes(p, asked, false)
 			if err != nil {
 				return nil, err
 			}
@@ -103,7 +103,7 @@ func (s *shard) pin(p *proc, epoch, ts uint64, keys []string, own map[string][]i
 	}
 	committed, asked, ending := s.captured(ts, keys)
 	if ending != 0 {
-		if c := s.settled(ending); c != nil {
+		if c := s.whenApplied(ending); c != nil {
 			return nil, nil, c, nil
 		}
 	}
@@ -145,7 +145,7 @@ func (s *shard) inFlightBelow(ts uint64) *signal {
 			}
 		}
 	}
-	return s.settled(number)
+	return s.whenApplied(number)
 }
 
 // captured examines the intents on keys. It returns the versions known to be committed, the
@@ -197,15 +197,15 @@ func (s *shard) captured(ts uint64, keys []string) (committed map[string]version
 	return committed, ask, ending
 }
 
-// ask looks up the outcomes of prepared transactions in parallel and returns the latest commit
+// fetchOutcomes looks up the outcomes of prepared transactions in parallel and returns the latest commit
 // timestamp. It mirrors preparedTxns.fetchOutcomes.
-func (s *shard) ask(p *proc, ps []*prepared, wait bool) (latest uint64, err error) {
+func (s *shard) fetchOutcomes(p *proc, ps []*prepared, wait bool) (latest uint64, err error) {
 	done := make([]*signal, len(ps))
 	for i, pr := range ps {
 		f := &signal{}
 		done[i] = f
 		s.m.spawn(s.r.host, p.deadline, func(q *proc) {
-			commit, err := s.learn(q, pr, wait)
+			commit, err := s.fetchOutcome(q, pr, wait)
 			if err == nil {
 				pr.commit = max(pr.commit, commit)
 			}

@@ -69,36 +69,36 @@ func (s *shard) clear() {
 	}
 }
 
-// leadership handles a leadership change. It mirrors leaderState.onLeadershipChange.
-func (s *shard) leadership(leads bool, term uint64) {
+// onLeadershipChange handles a leadership change. It mirrors leaderState.onLeadershipChange.
+func (s *shard) onLeadershipChange(leads bool, term uint64) {
 	if s.ready && (!leads || term != s.term) {
 		s.ready = false
 		s.endRun(nil)
 	}
 	s.term = term
 	if leads && !s.ready {
-		s.relead()
+		s.beginRunAsync()
 	}
 }
 
-// relead keeps trying to start a new leader epoch in the current term. It mirrors leaderState.beginRunAsync.
-func (s *shard) relead() {
+// beginRunAsync keeps trying to start a new leader epoch in the current term. It mirrors leaderState.beginRunAsync.
+func (s *shard) beginRunAsync() {
 	term := s.term
 	s.m.spawn(s.r.host, 1<<60, func(p *proc) {
-		for s.lead(p, term) != nil {
+		for s.beginRun(p, term) != nil {
 			p.sleep(5 * ms)
 		}
 	})
 }
 
-// lead starts a leader epoch, fetches a timestamp, loads the leader's state and starts serving. It
+// beginRun starts a leader epoch, fetches a timestamp, loads the leader's state and starts serving. It
 // mirrors leaderState.beginRun.
-func (s *shard) lead(p *proc, term uint64) error {
+func (s *shard) beginRun(p *proc, term uint64) error {
 	if leads, now := s.r.leadership(); !leads || now != term {
 		return nil
 	}
 	p.deadline = s.m.now + 1000*ms
-	began, err := s.begins(p, term)
+	began, err := s.proposeFirstEntry(p, term)
 	if err != nil || began == (run{}) {
 		return err
 	}
@@ -114,16 +114,16 @@ func (s *shard) lead(p *proc, term uint64) error {
 	}
 	s.issued = max(s.issued, ts)
 	s.maxRead = max(s.maxRead, ts)
-	s.adopt()
+	s.loadLeaderState()
 	s.ready = true
 	s.adoptAreas()
 	s.m.trace("shard %d: replica %d is ready in term %d, run %d, maxRead %d, prepared %v", s.r.g.id, s.r.i, term, s.run.id, s.maxRead, s.r.st.marksInOrder())
 	return nil
 }
 
-// begins proposes the first entry of a new leader epoch and waits until it is applied. It mirrors
+// proposeFirstEntry proposes the first entry of a new leader epoch and waits until it is applied. It mirrors
 // leaderState.proposeFirstEntry.
-func (s *shard) begins(p *proc, term uint64) (run, error) {
+func (s *shard) proposeFirstEntry(p *proc, term uint64) (run, error) {
 	if s.ready || s.term != term {
 		return run{}, nil
 	}
@@ -150,8 +150,8 @@ func (s *shard) begins(p *proc, term uint64) (run, error) {
 	return began, err
 }
 
-// adopt rebuilds a new leader's state from the replicated state, except for the spill areas.
-func (s *shard) adopt() {
+// loadLeaderState rebuilds a new leader's state from the replicated state, except for the spill areas.
+func (s *shard) loadLeaderState() {
 	s.horizon = s.r.st.horizon
 	for _, id := range s.r.st.marksInOrder() {
 		if s.m.broken == MarksNotLoaded {
@@ -252,11 +252,11 @@ func (s *shard) submit(e *entry, c *signal) {
 		c.fire(nil, nil)
 	}
 	e.cmds = append(e.cmds, c)
-	s.kick()
+	s.startProposing()
 }
 
-// kick starts proposing the queued entries. It mirrors proposer.propose.
-func (s *shard) kick() {
+// startProposing starts proposing the queued entries. It mirrors proposer.propose.
+func (s *shard) startProposing() {
 	if s.proposing {
 		return
 	}
@@ -283,7 +283,7 @@ func (s *shard) propose(e *entry) {
 			s.endRun(err)
 			if s.ready {
 				s.ready = false
-				s.relead()
+				s.beginRunAsync()
 			}
 		}
 		if e.orphan {
@@ -292,9 +292,9 @@ func (s *shard) propose(e *entry) {
 	})
 }
 
-// settled returns a signal that fires when the numbered entry is applied, or nil if it already is.
+// whenApplied returns a signal that fires when the numbered entry is applied, or nil if it already is.
 // It mirrors proposer.whenApplied.
-func (s *shard) settled(number uint64) *signal {
+func (s *shard) whenApplied(number uint64) *signal {
 	if number == 0 || s.m.broken == AnswerBeforeApply {
 		return nil
 	}
@@ -382,7 +382,7 @@ func (s *shard) complete(done []completion) {
 			s.endRun(errNotLeader)
 			if s.ready {
 				s.ready = false
-				s.relead()
+				s.beginRunAsync()
 			}
 			return
 		}
@@ -399,7 +399,7 @@ func (s *shard) complete(done []completion) {
 		e.fail(nil)
 	}
 	if len(s.queue) > 0 {
-		s.kick()
+		s.startProposing()
 	}
 }
 

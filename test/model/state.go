@@ -131,7 +131,7 @@ type completion struct {
 	ok     bool
 }
 
-// follows reports whether e is the valid next entry for s. It mirrors header.follows.
+// follows reports whether e is the valid next entry for s. It mirrors entry.Header.Follows.
 func (e *entry) follows(m *Model, s *state, logTerm uint64) bool {
 	if e.run.term != logTerm && m.broken != ApplyIgnoresTerm {
 		return false
@@ -164,7 +164,7 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 		switch v := w.val.(type) {
 		case []int:
 			if first {
-				m.history.wrote(m, g.id, s, w.key, w.ts, v)
+				m.history.recordVersion(m, g.id, s, w.key, w.ts, v)
 			}
 			s.versions[w.key] = append(s.versions[w.key], version{w.ts, v})
 		case *mark:
@@ -174,7 +174,7 @@ func (s *state) apply(m *Model, g *group, le *logEntry, first bool) completion {
 			s.marks[id] = v
 		case *record:
 			if first && v.commit != 0 {
-				m.history.decide(m, id)
+				m.history.recordCommitTime(m, id)
 			}
 			s.records[id] = v
 		case *outcome:

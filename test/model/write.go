@@ -58,7 +58,7 @@ func appended(val []int, id int) []int { return append(slices.Clip(val), id) }
 // autocommit executes a statement in one step. If a row is locked, it falls back to an implicit
 // transaction. It mirrors statement.autocommit.
 func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
-	if s.m.broken == KeyOutsideLatch && s.settledBefore(st.key) {
+	if s.m.broken == KeyOutsideLatch && s.hasOutcome(st.key) {
 		return nil, errSettled
 	}
 	for {
@@ -71,7 +71,7 @@ func (s *shard) autocommit(p *proc, st *stmt) (*reply, error) {
 			continue
 		}
 		if err == errBlocked {
-			return s.run1(p, st)
+			return s.runImplicit(p, st)
 		}
 		if waitErr := p.waitFor(cmd, wrote); waitErr != nil {
 			return nil, waitErr
@@ -120,7 +120,7 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 				s.maxRead = max(s.maxRead, fresh)
 			}
 			r.commit = 0
-			return r, s.settled(dep), false, false, true, errCheck
+			return r, s.whenApplied(dep), false, false, true, errCheck
 		}
 		writes[key] = appended(v.val, st.id)
 	}
@@ -129,14 +129,14 @@ func (s *shard) evaluate(p *proc, st *stmt, fresh uint64) (r *reply, cmd *signal
 		s.set(e, key, ts, writes[key])
 	}
 	s.stamp(e, ts)
-	s.remember(e, st.key, ts, st.id)
+	s.recordOutcome(e, st.key, ts, st.id)
 	cmd = &signal{}
 	s.submit(e, cmd)
 	return r, cmd, true, false, true, nil
 }
 
-// run1 executes a statement in an implicit transaction. It mirrors statement.run.
-func (s *shard) run1(p *proc, st *stmt) (*reply, error) {
+// runImplicit executes a statement in an implicit transaction. It mirrors statement.run.
+func (s *shard) runImplicit(p *proc, st *stmt) (*reply, error) {
 	if err := s.check(st.epoch); err != nil {
 		return nil, err
 	}
@@ -154,17 +154,17 @@ func (s *shard) run1(p *proc, st *stmt) (*reply, error) {
 		return r2, nil
 	}
 	s.drop(tx)
-	return r, s.stands(p, tx, err)
+	return r, s.verifyError(p, tx, err)
 }
 
-// stands verifies a statement's error before it is returned. A check that failed on pending writes,
+// verifyError verifies a statement's error before it is returned. A check that failed on pending writes,
 // or on a deposed leader, may not really have failed.
-func (s *shard) stands(p *proc, tx *txn, err error) error {
+func (s *shard) verifyError(p *proc, tx *txn, err error) error {
 	if err != errCheck {
 		return err
 	}
 	if s.m.broken != CheckOverPending {
-		if waitErr := p.waitFor(s.settled(tx.dep), false); waitErr != nil {
+		if waitErr := p.waitFor(s.whenApplied(tx.dep), false); waitErr != nil {
 			return waitErr
 		}
 	}
@@ -199,21 +199,21 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 		if s.txns[tx.id] != tx && s.prepared[tx.id] == nil && s.m.broken != LateLockKept {
 			s.locks.release(tx)
 		}
-		return r, s.stands(p, tx, err)
+		return r, s.verifyError(p, tx, err)
 	}
 	tx.statements = st.number
-	s.m.moment(s.r.g, onStatement)
+	s.m.maybeChangeLeader(s.r.g, onStatement)
 	if large := s.m.mix.large; large > 0 && s.txns[tx.id] == tx && s.ready && len(tx.overlay) > 0 && s.m.chance(large) {
 		s.writeOut(s.open(), tx)
-		s.kick()
+		s.startProposing()
 	}
 	if st.bundle && st.anchor != s.r.g.id {
 		return s.prepare(p, st.epoch, st.txn, st.anchor, st.number)
 	}
-	if st.expect < 0 && !st.holds && !st.bundle { // a blind write, as in statement.blind
+	if st.expect < 0 && !st.holds && !st.bundle { // a blind write need not wait for pending writes
 		return r, nil
 	}
-	return r, p.waitFor(s.settled(tx.dep), false)
+	return r, p.waitFor(s.whenApplied(tx.dep), false)
 }
 
 // begin finds or creates the statement's transaction. It mirrors openTxns.begin.
@@ -267,10 +267,10 @@ func (s *shard) evaluateIn(p *proc, tx *txn, st *stmt) (*reply, error) {
 			if st.bundle && s.m.broken != BundleWaits {
 				return fail(errBlocked)
 			}
-			s.m.waits(tx.id)
+			s.m.checkLockWait(tx.id)
 			for _, pr := range s.preparedInOrder() { // look up the outcome of a prepared lock holder
 				if s.locks[key].holder == pr.tx {
-					s.pursue(pr)
+					s.inquireAsync(pr)
 				}
 			}
 			if err := s.awaitLock(p, tx, key); err != nil {
