@@ -39,13 +39,13 @@ func TestMissingCertificatesAreNoticed(t *testing.T) {
 	rows := func() []process.Service { return []process.Service{storage.New(storage.DefaultConfig())} }
 	lost := func(dir string, start func() (*process.Process, error)) {
 		t.Helper()
-		if found := damage(t, dir); len(found) > 0 {
+		if found := corruptFiles(t, dir); len(found) > 0 {
 			t.Errorf("a check of sound data finds %q", found)
 		}
 		if err := os.RemoveAll(filepath.Join(dir, "certs")); err != nil {
 			t.Fatal(err)
 		}
-		if found := damage(t, dir); len(found) != 1 || found[0] != filepath.Join(dir, "certs") {
+		if found := corruptFiles(t, dir); len(found) != 1 || found[0] != filepath.Join(dir, "certs") {
 			t.Errorf("a check finds %q, want %s/certs", found, dir)
 		}
 		for range 2 {
@@ -73,8 +73,8 @@ func TestMissingCertificatesAreNoticed(t *testing.T) {
 	lost(first, func() (*process.Process, error) { return node(first, "", all()) })
 }
 
-// damage returns the files of a data directory that a check reports as corrupt.
-func damage(t *testing.T, dir string) (files []string) {
+// corruptFiles returns the files of a data directory that a check reports as corrupt.
+func corruptFiles(t *testing.T, dir string) (files []string) {
 	t.Helper()
 	note := func(file string, _ int64, _ string) { files = append(files, file) }
 	id, err := process.ReadIdentity(dir)

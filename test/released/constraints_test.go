@@ -39,14 +39,14 @@ func TestReleasedTablesTakeConstraints(t *testing.T) {
 		{`SELECT DISTINCT who, name FROM no_key`, "4025 | renamed\n(1 row)"},
 		{`UPDATE person SET id = 25, name = 'p25' WHERE name = 'renamed'`, "UPDATE 1"},
 	}
-	each(t, func(name string) bool { return name == "killed" }, func(t *testing.T, dir, questions, _ string) {
-		play(t, dir, loginOf(questions), append(changes, uses...))
-		play(t, dir, loginOf(questions), uses)
+	forEachArchive(t, func(name string) bool { return name == "killed" }, func(t *testing.T, dir, questions, _ string) {
+		runSteps(t, dir, loginOf(questions), append(changes, uses...))
+		runSteps(t, dir, loginOf(questions), uses)
 	})
 }
 
-// play starts a database on dir, runs the steps and stops it.
-func play(t *testing.T, dir, login string, steps []step) {
+// runSteps starts a database on dir, runs the steps and stops it.
+func runSteps(t *testing.T, dir, login string, steps []step) {
 	t.Helper()
 	db, err := embedded.Start(embedded.Config{Dir: dir, StartTimeout: time.Minute})
 	if err != nil {
@@ -54,7 +54,7 @@ func play(t *testing.T, dir, login string, steps []step) {
 	}
 	defer db.Stop(context.Background())
 	for _, s := range steps {
-		if got := ask(t, db.SQLAddr(), login+s.statement); !strings.Contains(got, s.want) {
+		if got := runScript(t, db.SQLAddr(), login+s.statement); !strings.Contains(got, s.want) {
 			t.Fatalf("%s: got\n%s\nwant\n%s", s.statement, got, s.want)
 		}
 	}

@@ -11,10 +11,10 @@ import "testing"
 //	ALTER TABLE crates ADD COLUMN serial_no int NOT NULL, ALTER COLUMN serial_no ADD GENERATED ALWAYS AS IDENTITY;
 func TestDirectoryWithACrashingJobOpens(t *testing.T) {
 	dir := open(t, "testdata/0655f96/failed-alter/crashed.tgz")
-	play(t, dir, "", []step{
+	runSteps(t, dir, "", []step{
 		{`ALTER TABLE crates ADD COLUMN label text`, "ALTER TABLE"}, // It waits for the old job's rollback.
 		{`SELECT * FROM crates`, "weight | label\n1 |\n(1 row)"},
 		{`SELECT count(*) FROM pg_sequences`, "count\n0\n"},
 	})
-	play(t, dir, "", []step{{`CHECK CATALOG`, "(0 rows)"}})
+	runSteps(t, dir, "", []step{{`CHECK CATALOG`, "(0 rows)"}})
 }

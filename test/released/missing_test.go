@@ -16,11 +16,11 @@ import (
 // one that it has not.
 func TestMissingFilesAreNoticed(t *testing.T) {
 	const version = "testdata/a58c164"
-	questions, want := read(t, version+"/check.sql"), plain(read(t, version+"/stopped.txt"))
+	questions, want := read(t, version+"/check.sql"), stripAlignment(read(t, version+"/stopped.txt"))
 	for _, from := range []string{"this version", "the released one"} {
 		dir := open(t, version+"/stopped.tgz")
 		if from == "this version" {
-			if _, err := answers(t, dir, ""); err != nil {
+			if _, err := queryDirectory(t, dir, ""); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -33,9 +33,9 @@ func TestMissingFilesAreNoticed(t *testing.T) {
 				if err := spoil(filepath.Join(spoiled, name)); err != nil {
 					t.Fatal(err)
 				}
-				got, err := answers(t, spoiled, questions)
+				got, err := queryDirectory(t, spoiled, questions)
 				if err != nil {
-					if _, again := answers(t, spoiled, questions); again == nil {
+					if _, again := queryDirectory(t, spoiled, questions); again == nil {
 						t.Errorf("the second start succeeded although the first failed: %v", err)
 					}
 				}

@@ -24,7 +24,7 @@ func TestOlderVersionsAreToldOfNewerData(t *testing.T) {
 
 	dir := open(t, "testdata/0655f96/stopped.tgz") // the newest release that would misread the directory
 	before := numbers(dir + "/identity").Version
-	play(t, dir, "", nil)
+	runSteps(t, dir, "", nil)
 	if after := numbers(dir + "/identity").Version; after <= before {
 		t.Errorf("a directory has version %d after a start, want more than %d", after, before)
 	}

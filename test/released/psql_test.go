@@ -25,8 +25,8 @@ type psql struct {
 	out            strings.Builder
 }
 
-// ask runs a script at an address and returns its output. The script starts as the role reader.
-func ask(t *testing.T, addr, script string) string {
+// runScript runs a script at an address and returns its output. The script starts as the role reader.
+func runScript(t *testing.T, addr, script string) string {
 	t.Helper()
 	p := &psql{t: t, addr: addr, user: "reader", password: "reader", variables: map[string]string{}}
 	defer p.disconnect()
@@ -39,7 +39,7 @@ func ask(t *testing.T, addr, script string) string {
 			p.runStatement(line)
 		}
 	}
-	return plain(p.out.String())
+	return stripAlignment(p.out.String())
 }
 
 // loginOf returns the lines at the start of a script that choose its role.
@@ -189,8 +189,8 @@ var (
 	ruler = regexp.MustCompile(`^[-+]+$`)       // the line below the column names
 )
 
-// plain removes the alignment from psql's output.
-func plain(s string) string {
+// stripAlignment removes the alignment from psql's output.
+func stripAlignment(s string) string {
 	var out []string
 	for line := range strings.Lines(s) {
 		line = strings.Join(strings.Fields(place.ReplaceAllString(line, "")), " ")

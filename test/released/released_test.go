@@ -16,12 +16,12 @@ import (
 // Every data directory of a released version opens twice and returns the expected results both
 // times.
 func TestReleasedDataIsReadable(t *testing.T) {
-	each(t, func(name string) bool { return name != backups && name != processes }, func(t *testing.T, dir, questions, want string) {
-		if found := damage(t, dir); len(found) > 0 {
+	forEachArchive(t, func(name string) bool { return name != backups && name != processes }, func(t *testing.T, dir, questions, want string) {
+		if found := corruptFiles(t, dir); len(found) > 0 {
 			t.Errorf("the check reports %q as corrupt", found)
 		}
 		for _, start := range []string{"first", "second"} {
-			got, err := answers(t, dir, questions)
+			got, err := queryDirectory(t, dir, questions)
 			if err != nil {
 				t.Fatalf("%s start: %v", start, err)
 			}
@@ -34,7 +34,7 @@ func TestReleasedDataIsReadable(t *testing.T) {
 
 // Every backup of a released version can be restored completely.
 func TestReleasedBackupsAreRestored(t *testing.T) {
-	each(t, func(name string) bool { return name == backups }, func(t *testing.T, dir, questions, want string) {
+	forEachArchive(t, func(name string) bool { return name == backups }, func(t *testing.T, dir, questions, want string) {
 		bin, err := cluster.Binary()
 		if err != nil {
 			t.Fatal(err)
@@ -47,7 +47,7 @@ func TestReleasedBackupsAreRestored(t *testing.T) {
 		if out, err := exec.Command(bin, "restore", dir, "--url", db.DSN()).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		if got := ask(t, db.SQLAddr(), questions); got != want {
+		if got := runScript(t, db.SQLAddr(), questions); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	})
@@ -55,9 +55,9 @@ func TestReleasedBackupsAreRestored(t *testing.T) {
 
 // The processes of a released cluster start again, at other addresses.
 func TestReleasedClustersStart(t *testing.T) {
-	each(t, func(name string) bool { return name == processes }, func(t *testing.T, dir, questions, want string) {
+	forEachArchive(t, func(name string) bool { return name == processes }, func(t *testing.T, dir, questions, want string) {
 		c := cluster.Start(t, cluster.Config{Members: 3, Storage: 3, Direct: true, Data: dir})
-		if got := ask(t, c.Of(cluster.Frontend)[0].SQL(), questions); got != want {
+		if got := runScript(t, c.Of(cluster.Frontend)[0].SQL(), questions); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	})
@@ -69,9 +69,9 @@ const (
 	processes = "cluster"
 )
 
-// each runs a subtest for each archive whose name satisfies kind. It passes the unpacked directory,
+// forEachArchive runs a subtest for each archive whose name satisfies kind. It passes the unpacked directory,
 // the queries and their expected output.
-func each(t *testing.T, kind func(name string) bool, f func(t *testing.T, dir, questions, want string)) {
+func forEachArchive(t *testing.T, kind func(name string) bool, f func(t *testing.T, dir, questions, want string)) {
 	archives, err := filepath.Glob("testdata/*/*.tgz")
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func each(t *testing.T, kind func(name string) bool, f func(t *testing.T, dir, q
 		}
 		found = true
 		t.Run(filepath.Base(version)+"/"+name, func(t *testing.T) {
-			f(t, open(t, archive), read(t, filepath.Join(version, "check.sql")), plain(read(t, filepath.Join(version, name+".txt"))))
+			f(t, open(t, archive), read(t, filepath.Join(version, "check.sql")), stripAlignment(read(t, filepath.Join(version, name+".txt"))))
 		})
 	}
 	if !found {
@@ -101,9 +101,9 @@ func read(t *testing.T, path string) string {
 	return string(b)
 }
 
-// answers starts a database on dir, runs the queries and stops it. It returns an error if the
+// queryDirectory starts a database on dir, runs the queries and stops it. It returns an error if the
 // database fails to start.
-func answers(t *testing.T, dir, questions string) (string, error) {
+func queryDirectory(t *testing.T, dir, questions string) (string, error) {
 	t.Helper()
 	db, err := embedded.Start(embedded.Config{Dir: dir, StartTimeout: time.Minute})
 	if err != nil {
@@ -114,5 +114,5 @@ func answers(t *testing.T, dir, questions string) (string, error) {
 			t.Error(err)
 		}
 	}()
-	return ask(t, db.SQLAddr(), questions), nil
+	return runScript(t, db.SQLAddr(), questions), nil
 }

@@ -31,7 +31,7 @@ func TestOldUsersKeepTheirRightsUntilRevoked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := ask(t, db.SQLAddr(), fmt.Sprintf("\\setenv PGPASSWORD %s\n\\connect nodedb %s\n%s", db.Password(), db.User(), step.script))
+		got := runScript(t, db.SQLAddr(), fmt.Sprintf("\\setenv PGPASSWORD %s\n\\connect nodedb %s\n%s", db.Password(), db.User(), step.script))
 		if err := db.Stop(context.Background()); err != nil {
 			t.Fatal(err)
 		}
