@@ -122,7 +122,7 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 		}
 		may := slices.ContainsFunc(knowEngines, func(known string) bool { return strings.HasPrefix(file, known) })
 		ast.Inspect(f, func(n ast.Node) bool {
-			if !tellsEngines(f.Name.Name, n) {
+			if !namesEngine(f.Name.Name, n) {
 				return true
 			}
 			found = found || may
@@ -141,10 +141,10 @@ func TestOnlyItsOwnCodeKnowsAnEngine(t *testing.T) {
 	}
 }
 
-// tellsEngines reports whether an AST node, in the package called in, names a special engine or
+// namesEngine reports whether an AST node, in the package called in, names a special engine or
 // compares an engine. The other engine names are needed to create tables, views and sequences, and
 // "" means no engine.
-func tellsEngines(in string, n ast.Node) bool {
+func namesEngine(in string, n ast.Node) bool {
 	engine := func(x ast.Expr) bool {
 		field, ok := x.(*ast.SelectorExpr)
 		return ok && field.Sel.Name == "Engine" || slices.Contains([]string{"Document", "Sequence", "Viewed"}, ofCatalog(in, x))
