@@ -12,9 +12,9 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// claimsFit checks the unique keys from 0 to n in table t. No two rows may share a key, a key that
+// checkUniqueKeys checks the unique keys from 0 to n in table t. No two rows may share a key, a key that
 // a row has must be taken, and every other key must be free.
-func (s session) claimsFit(n int) {
+func (s session) checkUniqueKeys(n int) {
 	s.t.Helper()
 	for k := range n + 1 {
 		rows := s.number(fmt.Sprintf("SELECT count(*) FROM t WHERE k + 0 = %d", k))
@@ -66,7 +66,7 @@ func TestWritersBetweenScanAndClaim(t *testing.T) {
 				t.Fatalf("got %q, want %q; keys were claimed: %v", got, x.want, came.Load())
 			}
 			if x.want == "" {
-				a.claimsFit(8)
+				a.checkUniqueKeys(8)
 			} else {
 				a.must("INSERT INTO t VALUES (3, 7)")
 			}
@@ -90,7 +90,7 @@ func TestADuplicateThatGoesInTime(t *testing.T) {
 		}
 	})
 	a.must("CREATE UNIQUE INDEX ON t (k)")
-	a.claimsFit(8)
+	a.checkUniqueKeys(8)
 }
 
 // The build skips keys that an open transaction has deleted and locked, and retries them after all
@@ -110,7 +110,7 @@ func TestKeysThatABlockHasLocked(t *testing.T) {
 			}
 		})
 		a.must("CREATE UNIQUE INDEX ON t (k)")
-		a.claimsFit(20)
+		a.checkUniqueKeys(20)
 		a.must("DROP TABLE t")
 	}
 }
@@ -136,7 +136,7 @@ func TestClaimsThatComeLate(t *testing.T) {
 		}
 	})
 	a.must("CREATE UNIQUE INDEX ON t (k)")
-	a.claimsFit(8)
+	a.checkUniqueKeys(8)
 }
 
 // Writers move keys between rows without ever creating a duplicate. Neither they nor the index
@@ -161,7 +161,7 @@ func TestUniqueIndexesBesideWriters(t *testing.T) {
 		a.must("CREATE UNIQUE INDEX u ON t (k)")
 		over.Store(true)
 		all.Wait()
-		a.claimsFit(writers * each)
+		a.checkUniqueKeys(writers * each)
 		a.must("DROP INDEX u")
 	}
 }
@@ -172,7 +172,7 @@ func TestKeysAreFreeAfterTruncate(t *testing.T) {
 	a.must("CREATE TABLE t (id int, k int UNIQUE)")
 	for i, change := range []string{"TRUNCATE t", "BEGIN; TRUNCATE t; COMMIT", "ALTER TABLE t ADD PRIMARY KEY (id)"} {
 		a.must(fmt.Sprintf("INSERT INTO t SELECT %d + i, i FROM generate_series(1, 5) i", 10*i), change)
-		a.claimsFit(6)
+		a.checkUniqueKeys(6)
 	}
 }
 

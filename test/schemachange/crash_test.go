@@ -24,9 +24,9 @@ type crashPoint struct {
 	answered bool
 }
 
-// mortal is a database whose shards become unreachable at a crash point, so that nothing is cleaned
+// crashableDatabase is a database whose shards become unreachable at a crash point, so that nothing is cleaned
 // up before it restarts.
-type mortal struct {
+type crashableDatabase struct {
 	database
 	catalog *catalog.Follower
 	point   atomic.Pointer[crashPoint]
@@ -36,14 +36,14 @@ type mortal struct {
 	stop    func()
 }
 
-type mortalConn struct {
-	*mortal
+type crashableConn struct {
+	*crashableDatabase
 	next rpcclient.Conn
 }
 
 var errCrashed = dberr.New(dberr.AdminShutdown, "the process has crashed")
 
-func (c mortalConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
+func (c crashableConn) Call(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	if m != wire.StorageExecute && m != wire.StorageReserved {
 		return c.next.Call(ctx, m, body, part)
 	}
@@ -66,13 +66,13 @@ func (c mortalConn) Call(ctx context.Context, m wire.Method, body []byte, part f
 	return reply, err
 }
 
-func startMortal(t *testing.T, dir string) *mortal {
+func startCrashable(t *testing.T, dir string) *crashableDatabase {
 	t.Helper()
-	d, pr := &mortal{}, probe{make(chan *process.Env, 1)}
+	d, pr := &crashableDatabase{}, probe{make(chan *process.Env, 1)}
 	d.alive, d.die = context.WithCancel(t.Context())
 	s := embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: "x", Shards: 2})
 	p, err := process.Start(process.Options{
-		Name: "nodedb", DataDir: dir, Intercept: func(next rpcclient.Conn) rpcclient.Conn { return mortalConn{d, next} },
+		Name: "nodedb", DataDir: dir, Intercept: func(next rpcclient.Conn) rpcclient.Conn { return crashableConn{d, next} },
 	}, append(s.All, pr)...)
 	if err != nil {
 		t.Fatal(err)
@@ -93,8 +93,8 @@ const (
 		ALTER TABLE t ALTER id TYPE bigint; CREATE TABLE new (t bigint REFERENCES t); INSERT INTO new SELECT id FROM t`
 )
 
-// swept waits until all uncommitted DDL has been cleaned up.
-func (d *mortal) swept(t *testing.T) {
+// awaitCleanup waits until all uncommitted DDL has been cleaned up.
+func (d *crashableDatabase) awaitCleanup(t *testing.T) {
 	t.Helper()
 	for c := d.catalog.Current(); len(c.AllCollections()) > len(c.Collections()) || len(catalog.Holds.All(c)) > 0; {
 		var err error
@@ -106,7 +106,7 @@ func (d *mortal) swept(t *testing.T) {
 
 // check verifies that the migration was applied completely or not at all, and waits until its
 // leftovers are removed.
-func (d *mortal) check(t *testing.T, committed bool) {
+func (d *crashableDatabase) check(t *testing.T, committed bool) {
 	t.Helper()
 	s := d.session(t)
 	want, other := "20 0 0 0 1", "old"
@@ -145,7 +145,7 @@ func TestMigrationAcrossACrash(t *testing.T) {
 		all.Go(func() {
 			t.Run(p.name, func(t *testing.T) {
 				dir := t.TempDir()
-				d := startMortal(t, dir)
+				d := startCrashable(t, dir)
 				s := d.session(t)
 				s.must(unmigrated)
 				d.point.Store(&p)
@@ -153,16 +153,16 @@ func TestMigrationAcrossACrash(t *testing.T) {
 					t.Fatalf("it has ended before the crash: %v", err)
 				}
 				d.stop()
-				startMortal(t, dir).check(t, p.kind == plan.KindDecide && p.answered)
+				startCrashable(t, dir).check(t, p.kind == plan.KindDecide && p.answered)
 			})
 		})
 	}
 	t.Run("of the gateway alone", func(t *testing.T) {
-		d := startMortal(t, t.TempDir())
+		d := startCrashable(t, t.TempDir())
 		s := d.session(t)
 		s.must(unmigrated, "BEGIN", migration)
 		d.mute.Store(true)
-		d.swept(t)
+		d.awaitCleanup(t)
 		d.mute.Store(false)
 		if got := s.try("COMMIT"); !strings.HasPrefix(got, "40001") {
 			t.Errorf("COMMIT: got %q, want 40001", got)
