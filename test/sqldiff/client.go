@@ -134,7 +134,7 @@ func (c *Client) sendExtended(s *Statement, m Mode) error {
 	c.f.Send(bind)
 	c.f.Send(&pgproto3.Describe{ObjectType: 'P'})
 	c.sendExecute(s, m)
-	if steps(s, m) || s.CopyIn != nil {
+	if fetchesInSteps(s, m) || s.CopyIn != nil {
 		c.f.Send(&pgproto3.Flush{})
 	} else {
 		c.f.Send(&pgproto3.Sync{})
@@ -142,9 +142,9 @@ func (c *Client) sendExtended(s *Statement, m Mode) error {
 	return nil
 }
 
-// steps reports whether the rows of s are fetched in steps. Sync must then be delayed, because it
+// fetchesInSteps reports whether the rows of s are fetched in steps. Sync must then be delayed, because it
 // would close the portal.
-func steps(s *Statement, m Mode) bool {
+func fetchesInSteps(s *Statement, m Mode) bool {
 	return m == Text && rows.MatchString(s.SQL)
 }
 
@@ -152,7 +152,7 @@ var rows = regexp.MustCompile(`(?i)^\W*(SELECT|VALUES|WITH|TABLE)\b|\bRETURNING\
 
 func (c *Client) sendExecute(s *Statement, m Mode) {
 	e := &pgproto3.Execute{}
-	if steps(s, m) {
+	if fetchesInSteps(s, m) {
 		e.MaxRows = step
 	}
 	c.f.Send(e)
@@ -180,7 +180,7 @@ func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 
 // receive reads up to ReadyForQuery.
 func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
-	synced := m == Simple || !steps(s, m) && s.CopyIn == nil
+	synced := m == Simple || !fetchesInSteps(s, m) && s.CopyIn == nil
 	var r Result
 	open := false // r holds a partial result
 	sync := func() error {

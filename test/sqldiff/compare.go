@@ -137,8 +137,8 @@ func compareResult(d *Difference, s *Statement, want, got *Result) {
 	if !bytes.Equal(want.Copy, got.Copy) && (ordered(s.SQL) && !s.Ties || !sameLines(want.Copy, got.Copy)) {
 		d.add("copy")
 	}
-	levelTypes(want)
-	levelTypes(got)
+	normalizeTypeOIDs(want)
+	normalizeTypeOIDs(got)
 	if sameRows(want.Rows, got.Rows) {
 		return
 	}

@@ -39,7 +39,7 @@ func TestGenerated(t *testing.T) {
 		{"outer", 100, (*Generator).OuterAggregates},
 		{"rows", 200, (*Generator).Rows},
 	} {
-		t.Run(s.name, func(t *testing.T) { s.hunt(t, p) })
+		t.Run(s.name, func(t *testing.T) { s.findDifferences(t, p) })
 	}
 }
 
@@ -61,7 +61,7 @@ func (sub subject) seeds(t *testing.T) (first, count uint64) {
 // maxDifferences is the number of differences after which a subject stops.
 const maxDifferences = 10
 
-func (sub subject) hunt(t *testing.T, p *Pair) {
+func (sub subject) findDifferences(t *testing.T, p *Pair) {
 	first, count := sub.seeds(t)
 	var r Report
 	refused := 0

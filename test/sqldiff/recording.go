@@ -143,7 +143,7 @@ func recordAnswer(s *Statement, o *Outcome) recordedAnswer {
 		a.Params = append(a.Params, min(oid, userTypes))
 	}
 	for _, r := range o.Results {
-		levelTypes(&r)
+		normalizeTypeOIDs(&r)
 		if !ordered(s.SQL) || s.Ties {
 			r.Rows = sorted(r.Rows) // so that recording again changes no line without need
 		}

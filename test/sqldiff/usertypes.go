@@ -2,21 +2,21 @@ package sqldiff
 
 import "encoding/binary"
 
-// levelTypes replaces the OIDs of user-defined types inside binary values with a single OID,
+// normalizeTypeOIDs replaces the OIDs of user-defined types inside binary values with a single OID,
 // because each server assigns its own.
-func levelTypes(r *Result) {
+func normalizeTypeOIDs(r *Result) {
 	for i, f := range r.Fields {
 		if f.Format == 1 && (f.Type == userTypes || f.Type == recordType) {
 			for _, row := range r.Rows {
-				levelValue(row[i])
+				normalizeValueOIDs(row[i])
 			}
 		}
 	}
 }
 
-// levelValue replaces those OIDs in one array or row value. An enum label looks like neither, so it
+// normalizeValueOIDs replaces those OIDs in one array or row value. An enum label looks like neither, so it
 // is left unchanged.
-func levelValue(b []byte) {
+func normalizeValueOIDs(b []byte) {
 	be := binary.BigEndian
 	if len(b) < 12 || b[0] != 0 {
 		return
@@ -36,7 +36,7 @@ func levelValue(b []byte) {
 		}
 		end := at + 4 + max(int(int32(be.Uint32(b[at:]))), 0)
 		if users && end <= len(b) {
-			levelValue(b[at+4 : end])
+			normalizeValueOIDs(b[at+4 : end])
 		}
 		at = end
 	}
