@@ -210,7 +210,7 @@ func (s *shard) statement(p *proc, st *stmt) (*reply, error) {
 	if st.bundle && st.anchor != s.r.g.id {
 		return s.prepare(p, st.epoch, st.txn, st.anchor, st.number)
 	}
-	if st.expect < 0 && !st.holds && !st.bundle { // a blind write need not wait for pending writes
+	if st.expect < 0 && !st.holds && !st.bundle { // a blind write; see statement.canRespondEarly
 		return r, nil
 	}
 	return r, p.waitFor(s.whenApplied(tx.dep), false)
