@@ -64,7 +64,7 @@ func certsInitCommand() *cobra.Command {
 			err = pki.InitFiles(dir, cluster, all, time.Now())
 		}
 		if err == nil && deal != "" {
-			err = pki.Deal(dir, deal)
+			err = pki.Distribute(dir, deal)
 		}
 		switch {
 		case errors.Is(err, pki.ErrExists):
@@ -125,7 +125,7 @@ func certsTokenCommand() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("join token: %w", err)
 		}
-		token, err := pki.NewToken(f.Authority).For(roles...)
+		token, err := pki.NewToken(f.CA).For(roles...)
 		if err != nil {
 			return &process.UsageError{Cause: fmt.Errorf("--for: %w", err)}
 		}
@@ -188,7 +188,7 @@ func showCerts(w io.Writer, dir string, now time.Time) error {
 	}
 	if tokens, err := pki.LoadTokens(filepath.Join(dir, pki.TokenFile)); err == nil {
 		for _, token := range tokens {
-			fmt.Fprintf(t, "%s\tcluster %s\t\t%s\t%s\n", pki.TokenFile, token.Cluster, token.Authority, strings.Join(token.Roles(), " "))
+			fmt.Fprintf(t, "%s\tcluster %s\t\t%s\t%s\n", pki.TokenFile, token.Cluster, token.CA, strings.Join(token.Roles(), " "))
 		}
 	}
 	return t.Flush()

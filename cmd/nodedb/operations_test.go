@@ -48,8 +48,8 @@ func TestOperationsOnCertificates(t *testing.T) {
 			t.Fatalf("%s%v\n%s", block[1], err, out)
 		}
 		f := state()
-		signers = append(signers, pki.FingerprintOf(f.Authority.Certificate()))
-		if len(f.Tokens) != 1 || f.Tokens[0].Authority != signers[len(signers)-1] {
+		signers = append(signers, pki.FingerprintOf(f.CA.Certificate()))
+		if len(f.Tokens) != 1 || f.Tokens[0].CA != signers[len(signers)-1] {
 			t.Errorf("after\n%sthe tokens are %v", block[1], f.Tokens)
 		}
 		for _, name := range []string{"ca.key", "join-token"} {

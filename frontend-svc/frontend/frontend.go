@@ -52,7 +52,7 @@ func (f *Frontend) Build(env *process.Env) error {
 		return err
 	})
 	sessions := session.NewRegistry(env.Node(), f.catalog)
-	sessions.JudgeBy(env.Registries())
+	sessions.SetSecurity(env.Registries())
 	for _, d := range f.cfg.listenerSpecs() {
 		d.cfg.Session.Registry = sessions
 	}
@@ -61,7 +61,7 @@ func (f *Frontend) Build(env *process.Env) error {
 	env.Go(lifecycle.GatewayEnable, "temporary schemas", func(ctx context.Context) error {
 		return sessions.DropTemporaries(ctx, env.Directory().Gateway(), env.Logger())
 	})
-	env.Go(lifecycle.GatewayEnable, "denied sessions", func(ctx context.Context) error { return listener.Expel(ctx, sessions, f.catalog) })
+	env.Go(lifecycle.GatewayEnable, "denied sessions", func(ctx context.Context) error { return listener.TerminateRevoked(ctx, sessions, f.catalog) })
 	if env.Clustered() {
 		env.Go(lifecycle.GatewayEnable, "listening sessions", sessions.Watch)
 	}

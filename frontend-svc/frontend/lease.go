@@ -27,7 +27,7 @@ type leasedGateway struct {
 // Execute runs a statement if the lease is valid. Requests that renew or release a session's
 // advisory locks always pass.
 func (l leasedGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
-	if err := l.lease.Check(); err != nil && req.Tend == 0 {
+	if err := l.lease.Check(); err != nil && req.LockVerb == 0 {
 		return nil, err
 	}
 	return l.Gateway.Execute(ctx, req, sink)

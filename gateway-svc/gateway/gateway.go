@@ -78,11 +78,11 @@ func (g *Gateway) Build(env *process.Env) error {
 	var coordinator *txn.Coordinator
 	oracle := tso.NewClient(members, func() uint64 { return coordinator.Oldest() })
 	coordinator = txn.New(txn.Deps{
-		Near:          !env.Clustered(),
-		Lossless:      env.Lossless(),
-		PlanAction:    planner.Action,
-		LeaderTimeout: env.LeaderTimeout(),
-		Directory:     env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
+		AllShardsLocal: !env.Clustered(),
+		Lossless:       env.Lossless(),
+		PlanAction:     planner.Action,
+		LeaderTimeout:  env.LeaderTimeout(),
+		Directory:      env.Directory(), Catalog: g.catalog, Oracle: oracle, Logger: env.Logger(), Metrics: env.Metrics(),
 	})
 	numbers := executor.Sequences{Storage: &executor.SequenceStorage{Router: coordinator.Router(), Catalog: g.catalog, Gateway: env.Node()}}
 	numbers.Cache = sequence.New(numbers.Storage)
@@ -96,13 +96,13 @@ func (g *Gateway) Build(env *process.Env) error {
 	held := locks.New(coordinator.Router(), env.Node(), env.Clustered())
 	server := executor.New(g.cfg.API, executor.Deps{
 		Catalog: g.catalog, Registries: env.Registries(), Members: members, Coordinator: coordinator, Plans: plans, Stats: figures,
-		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Office: office,
-		Steward: env.Steward(), Lease: env.Lease(),
+		Virtual: pgcatalog.New(), Objects: pgcatalog.NewObjects, Sequences: numbers, Locks: held, Peers: env.Peers, Secrets: env.Secrets, Notifier: office,
+		SecurityAdmin: env.Steward(), Lease: env.Lease(),
 		Memory: env.QueryMemory(), Metrics: executor.NewMetrics(env.Metrics()), Logger: env.Logger(),
 	})
 	env.Repaired(plans.Clear)
 	server.Watch(env.Metrics())
-	env.Requests(server.Took)
+	env.Requests(server.TotalTime)
 	telemetry.Queue(env.Metrics(), "gateway_timestamps", oracle.Waiting, nil)
 	telemetry.Queue(env.Metrics(), "gateway_notify_bytes", office.Waiting, nil)
 	env.Hold(lifecycle.RegistryWarmup, "catalog", func(ctx context.Context) error {

@@ -46,7 +46,7 @@ func (s *Service) bootstrap(ctx context.Context) error {
 			return records, err
 		}
 		cluster := metagroup.Cluster{
-			ID: rand.Text(), Created: s.now().UnixMicro(), Rights: true,
+			ID: rand.Text(), Created: s.now().UnixMicro(), HasPrivileges: true,
 			Shards: s.cfg.InitialShards, Replication: s.cfg.Replication, StorageNodes: s.cfg.InitialStorageNodes,
 		}
 		if shards := placement.First(goal(&cluster), []*catalog.Node{&s.peers.Self}); shards != nil {

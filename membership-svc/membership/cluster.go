@@ -53,12 +53,12 @@ func (s *Service) Admit(peer *x509.Certificate, r rpcclient.JoinRequest) (catalo
 		if err != nil {
 			return nil, err
 		}
-		return &rpcclient.JoinReply{Cluster: grant.Identity.Cluster, Certificate: cert, Authorities: grant.Authorities()}, nil
+		return &rpcclient.JoinReply{Cluster: grant.Identity.Cluster, Certificate: cert, CAs: grant.CAs()}, nil
 	}, nil
 }
 
-// Confides reports whether a peer may receive the catalog's secrets. See api.Cluster.
-func (s *Service) Confides(peer *x509.Certificate, superuser string) (bool, error) {
+// MayReceiveSecrets reports whether a peer may receive the catalog's secrets. See api.Cluster.
+func (s *Service) MayReceiveSecrets(peer *x509.Certificate, superuser string) (bool, error) {
 	id, err := pki.IdentityOf(peer)
 	if err != nil || id.Role.KnowsSecrets() || superuser == "" {
 		return id.Role.KnowsSecrets(), err
@@ -194,7 +194,7 @@ func (s *Service) RemoveMember(ctx context.Context, node string) error {
 	if !s.isMember(node) {
 		return dberr.New(dberr.UndefinedObject, "%q is not a member of the metadata group", node)
 	}
-	if node == s.node && !s.raft.Sole() {
+	if node == s.node && !s.raft.IsOnlyVoter() {
 		if err := s.raft.Transfer(ctx, ""); err != nil {
 			return err
 		}

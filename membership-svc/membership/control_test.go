@@ -143,7 +143,7 @@ func TestEveryMemberAnswersOperators(t *testing.T) {
 		reply, err := g.join(g.follower(), catalog.Node{
 			Name: fmt.Sprint("s", i), Role: catalog.RoleStorage, Epoch: 2, Control: "127.0.0.1:1", Transport: "127.0.0.1:2",
 		}, key)
-		if err != nil || reply.Cluster != "test" || len(reply.Certificate) == 0 || len(reply.Authorities) != 1 {
+		if err != nil || reply.Cluster != "test" || len(reply.Certificate) == 0 || len(reply.CAs) != 1 {
 			t.Fatalf("got %+v, %v", reply, err)
 		}
 	}

@@ -33,8 +33,8 @@ func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Fa
 		Nodes: make([]explain.Node, len(state.Catalog.Nodes())), Shards: make([]explain.Shard, len(state.Catalog.Shards())),
 	}
 	if s.keys != nil {
-		if c := s.keys.Credentials(); c != nil && len(c.Authorities) > 0 {
-			f.AuthorityEnds = c.Authorities[0].NotAfter
+		if c := s.keys.Credentials(); c != nil && len(c.CAs) > 0 {
+			f.CAExpiry = c.CAs[0].NotAfter
 		}
 	}
 	slots := make(chan struct{}, maxConcurrentLookups)
@@ -66,11 +66,11 @@ func (s *Service) facts(ctx context.Context, state *metagroup.State) *explain.Fa
 func (s *Service) aboutNode(ctx context.Context, n *catalog.Node, v *rpcclient.View, a *nodeTimers, now time.Time) explain.Node {
 	about := explain.Node{Node: *n, Liveness: s.alive(n.Name), Seen: v.Of(n.Name)}
 	if a != nil {
-		about.Silent, about.Draining = a.since(n.Name, now)
+		about.Unresponsive, about.Draining = a.since(n.Name, now)
 	}
 	conn, err := s.Control(n.Name)
 	if err == nil {
-		about.Process, err = rpcclient.AskProcess(ctx, conn)
+		about.Process, err = rpcclient.QueryProcess(ctx, conn)
 	}
 	about.Err = err
 	return about

@@ -14,7 +14,7 @@ import (
 
 // lacksRights reports whether the cluster was created by a release without privileges and has not
 // been upgraded yet.
-func lacksRights(st *metagroup.State) bool { return st.Cluster != nil && !st.Cluster.Rights }
+func lacksRights(st *metagroup.State) bool { return st.Cluster != nil && !st.Cluster.HasPrivileges }
 
 // upgradeToPrivileges returns the records that introduce privileges in such a cluster, and the names of the
 // users who keep full access.
@@ -43,7 +43,7 @@ func upgradeToPrivileges(st *metagroup.State, now time.Time) (records []metagrou
 		records = append(records, auditlog.Append(st, now, e)...)
 	}
 	cluster := *st.Cluster
-	cluster.Rights = true
+	cluster.HasPrivileges = true
 	return append(records, metagroup.Identity.Put(&cluster)), heirs
 }
 

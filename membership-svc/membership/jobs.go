@@ -32,5 +32,5 @@ func (s *Service) haltedJobs() error {
 	if s.checkReady() != nil {
 		return nil
 	}
-	return s.engine.Trouble()
+	return s.engine.HaltedError()
 }

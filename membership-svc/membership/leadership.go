@@ -50,7 +50,7 @@ func (s *Service) waitUntilServing(ctx context.Context) error {
 			if err == nil || !leaderGone(err) {
 				return err
 			}
-		case state.Cluster != nil && !s.raft.Sole():
+		case state.Cluster != nil && !s.raft.IsOnlyVoter():
 			return nil
 		}
 		select {
@@ -87,7 +87,7 @@ const announceTime = 300 * time.Millisecond
 // handOver transfers leadership before this process stops. It first waits for the catalog to record
 // that the process is stopping, which cannot happen while there is no leader.
 func (s *Service) handOver(ctx context.Context) error {
-	if s.leading() != nil || s.raft.Sole() {
+	if s.leading() != nil || s.raft.IsOnlyVoter() {
 		return nil
 	}
 	known, cancel := context.WithTimeout(ctx, announceTime)

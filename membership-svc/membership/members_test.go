@@ -80,7 +80,7 @@ func (g *group) start(name string) *member {
 	m.net = raftnet.New(raftnet.Config{Node: name, Peers: g.wires.From(name)})
 	g.wires.Serve(name, m.net.Handle)
 	go g.wires.Beats(g.t.Context(), name, func(other string, since time.Time) {
-		m.net.Observe(raftnet.Beat{Node: other, Silent: !since.IsZero(), Since: since})
+		m.net.Observe(raftnet.PeerEvent{Node: other, Unresponsive: !since.IsZero(), Since: since})
 	})
 	m.Service = membership.New(g.cfg, append(slices.Clone(g.options), membership.WithPeers(func(env *process.Env) (membership.Peers, error) {
 		m.catalog = env.Catalog()

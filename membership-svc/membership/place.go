@@ -71,7 +71,7 @@ type leaderTerm struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	absent *nodeTimers
-	copies *placement.Copies
+	copies *placement.CopyTracker
 }
 
 func newLeaderTerm(ctx context.Context, term uint64) *leaderTerm {
@@ -142,7 +142,7 @@ func (s *Service) placeNow(r *leaderTerm, state *metagroup.State, m *movers) err
 	}
 	view, now := s.view(state), time.Now()
 	view.Gone = func(node string) bool { return r.absent.longer(node, s.cfg.ReplaceAfter, now) }
-	view.Stuck, view.Avoid = r.copies.Look(view.Shards, now)
+	view.Stuck, view.Avoid = r.copies.FindStalled(view.Shards, now)
 	for _, step := range placement.Next(view) {
 		m.try(ctx, step.Shard, func() error {
 			err := s.step(ctx, step, r.copies)
@@ -169,7 +169,7 @@ func (s *Service) dead(node string) bool { return s.alive(node) == rpcclient.Dea
 // step executes one placement step in the shard's Raft group, and then records it in the catalog.
 // Any part of it may already have been done by this leader or an earlier one. It reports the
 // progress of a copy to copies.
-func (s *Service) step(ctx context.Context, step placement.Step, copies *placement.Copies) error {
+func (s *Service) step(ctx context.Context, step placement.Step, copies *placement.CopyTracker) error {
 	sh, err := s.shard(step.Shard)
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (s *Service) step(ctx context.Context, step placement.Step, copies *placeme
 		if err != nil {
 			return err
 		}
-		copies.Saw(sh.ID, step.Node, st.Applied, st.Copied)
+		copies.RecordProgress(sh.ID, step.Node, st.Applied, st.Copied)
 		if _, err := s.callShardLeader(ctx, sh, wire.ShardRequest{Shard: sh.ID, Action: wire.ShardAddLearner, Node: step.Node}); err != nil {
 			return err
 		}

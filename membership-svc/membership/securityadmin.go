@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-var _ rpcclient.Steward = (*Service)(nil)
+var _ rpcclient.SecurityAdmin = (*Service)(nil)
 
 // processes is what the service needs from its hosting process. *process.Env implements it.
 type processes interface {

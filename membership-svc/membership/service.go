@@ -257,7 +257,7 @@ func (s *Service) join(ctx context.Context, env *process.Env) error {
 		// Other nodes hold votes, or replicas of data that this process would change.
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is one of %d nodes of a cluster, and cannot run without it: start it with --cluster", s.node, n)
 	}
-	if s.joins && s.group.State().Cluster != nil && s.raft.Sole() {
+	if s.joins && s.group.State().Cluster != nil && s.raft.IsOnlyVoter() {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "the data directory of %s already has its own cluster and cannot join another", s.node).
 			WithHint("Start it without --join, or join with an empty directory.")
 	}
@@ -385,7 +385,7 @@ func (s *Service) register(r prometheus.Registerer) {
 	telemetry.Queue(r, "membership_moves", s.moving.Load, nil)
 	queue("membership_updates", func() int64 { return s.group.Waiting() })
 	queue("membership_timestamps", func() int64 { return s.oracle.Waiting() })
-	queue("membership_lanes", func() int64 { return s.engine.Lanes() })
+	queue("membership_lanes", func() int64 { return s.engine.InsertsInFlight() })
 	queue("membership_schema_changes", func() int64 { return int64(len(s.group.State().Jobs)) })
 	queue("membership_log_writes", func() int64 {
 		s.mu.Lock()

@@ -68,7 +68,7 @@ func (s *Service) CreateToken(ctx context.Context, r rpcclient.TokenRequest) (*r
 	case r.Lifetime <= 0 || r.Lifetime > maxTokenLifetime:
 		return nil, "", dberr.New(dberr.InvalidParameterValue, "the lifetime of a join token must be positive and at most %v, got %v", maxTokenLifetime, r.Lifetime)
 	}
-	token, err := pki.NewToken(s.admission.Authority()).For(r.Roles...)
+	token, err := pki.NewToken(s.admission.CA()).For(r.Roles...)
 	if err != nil {
 		return nil, "", dberr.New(dberr.InvalidParameterValue, "%v", err)
 	}

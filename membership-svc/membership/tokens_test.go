@@ -46,7 +46,7 @@ func TestJoinTokens(t *testing.T) {
 	join := func(token pki.Token, role catalog.Role) error {
 		joined++
 		reply, err := g.joinBy(token, g.follower(), catalog.Node{Name: fmt.Sprint("s", joined), Role: role, Epoch: 1}, newKey(t))
-		if err == nil && (reply.Cluster != "test" || len(reply.Certificate) == 0 || len(reply.Authorities) != 1) {
+		if err == nil && (reply.Cluster != "test" || len(reply.Certificate) == 0 || len(reply.CAs) != 1) {
 			t.Errorf("got %+v", reply)
 		}
 		return err

@@ -142,10 +142,10 @@ func (c *certificates) admission() *pki.Admission {
 		return nil
 	}
 	return &pki.Admission{
-		Authority: func() *pki.Authority { return c.files.Load().Authority },
-		Tokens:    func() []pki.Token { return c.files.Load().Tokens },
-		Trusted:   func() []*x509.Certificate { return c.files.Load().Trusted },
-		Names:     func() pki.Names { return c.files.Load().Names },
+		CA:      func() *pki.CA { return c.files.Load().CA },
+		Tokens:  func() []pki.Token { return c.files.Load().Tokens },
+		Trusted: func() []*x509.Certificate { return c.files.Load().Trusted },
+		Names:   func() pki.Names { return c.files.Load().Names },
 	}
 }
 

@@ -90,45 +90,45 @@ func TestOwnCertificateFollowsTheDirectory(t *testing.T) {
 	}
 
 	// First both CAs are trusted, then the new one signs, and finally only the new one is trusted.
-	both, err := os.ReadFile(filepath.Join(dir, pki.AuthorityCertFile))
+	both, err := os.ReadFile(filepath.Join(dir, pki.CACertFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	more, err := os.ReadFile(filepath.Join(next, pki.AuthorityCertFile))
+	more, err := os.ReadFile(filepath.Join(next, pki.CACertFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, pki.AuthorityCertFile), append(both, more...), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, pki.CACertFile), append(both, more...), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.reload(); err != nil {
 		t.Fatal(err)
 	}
-	if now := c.keys.Credentials(); len(now.Authorities) != 2 || !now.Leaf.Equal(first.Leaf) {
-		t.Errorf("%d authorities", len(now.Authorities))
+	if now := c.keys.Credentials(); len(now.CAs) != 2 || !now.Leaf.Equal(first.Leaf) {
+		t.Errorf("%d authorities", len(now.CAs))
 	}
-	move(t, next, dir, pki.AuthorityKeyFile, pki.TokenFile)
+	move(t, next, dir, pki.CAKeyFile, pki.TokenFile)
 	if err := c.reload(); err != nil {
 		t.Fatal(err)
 	}
 	now := c.keys.Credentials()
-	if err := now.Leaf.CheckSignatureFrom(now.Authorities[0]); err != nil || now.Leaf.Equal(first.Leaf) {
+	if err := now.Leaf.CheckSignatureFrom(now.CAs[0]); err != nil || now.Leaf.Equal(first.Leaf) {
 		t.Errorf("the new authority does not sign: %v", err)
 	}
 	if pki.KeyID(now.Leaf.PublicKey) != pki.KeyID(first.Leaf.PublicKey) {
 		t.Error("the process has another key")
 	}
-	move(t, next, dir, pki.AuthorityCertFile)
-	if err := c.reload(); err != nil || len(c.keys.Credentials().Authorities) != 1 {
+	move(t, next, dir, pki.CACertFile)
+	if err := c.reload(); err != nil || len(c.keys.Credentials().CAs) != 1 {
 		t.Errorf("the old authority stays: %v", err)
 	}
 
 	// A corrupt file is reported and changes nothing.
 	now = c.keys.Credentials()
-	if err := os.WriteFile(filepath.Join(dir, pki.AuthorityCertFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, pki.CACertFile), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.reload(); err == nil || c.keys.Credentials() != now || c.admission().Authority() == nil {
+	if err := c.reload(); err == nil || c.keys.Credentials() != now || c.admission().CA() == nil {
 		t.Errorf("damage: %v", err)
 	}
 	// The certificate is renewed when it is due.

@@ -160,7 +160,7 @@ func (c *checker) catalog(ctx context.Context, patience time.Duration) ([]rpccli
 func (c *checker) digest(ctx context.Context, patience time.Duration, doubt bool) (own *catalog.Snapshot, same bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	want, err := rpcclient.NewSteward(c.p.leader()).Digest(ctx, doubt)
+	want, err := rpcclient.NewSecurityAdmin(c.p.leader()).Digest(ctx, doubt)
 	if err != nil {
 		return nil, false, err
 	}

@@ -151,7 +151,7 @@ func (p *Process) openTransport(cfg Cluster) (err error) {
 			Identify: c.identify,
 		},
 		Resolve: c.resolve, ResetKey: reset, Logger: p.log,
-		Beats: func(role string) bool { return exchangeHeartbeats(p.id.Role, pki.Role(role)) },
+		AlwaysHeartbeat: func(role string) bool { return exchangeHeartbeats(p.id.Role, pki.Role(role)) },
 		Datagram: func(from transport.Peer, b []byte) {
 			if d := members.Load(); d != nil {
 				d.Datagram(from, b)
@@ -179,7 +179,7 @@ func (p *Process) openTransport(cfg Cluster) (err error) {
 	}
 	c.dir = rpcclient.NewCluster(c.p.id.Node, hosted, p.loop, c.endpoint, c.catalog, c.follow)
 	c.dir.LeaderTimeout = p.opts.LeaderTimeout
-	telemetry.Queue(p.registry, "client_lanes", c.dir.Lanes, nil)
+	telemetry.Queue(p.registry, "client_lanes", c.dir.KeyedRequestsInFlight, nil)
 	c.endpoint.Handle(c.serve)
 	p.cluster = c
 	return nil
@@ -235,7 +235,7 @@ func (c *cluster) run(env *Env) {
 	env.Go(lifecycle.InternalBind, "silence", c.watchHeartbeats, StopIn(lifecycle.DrainingEventPlane))
 	env.Go(lifecycle.InternalBind, "announcement", c.announce, StopIn(lifecycle.DrainingControlPlane))
 	if c.p.id.Role.Hosts(pki.Frontend) && !c.p.id.Role.Hosts(pki.Gateway) {
-		env.Go(lifecycle.InternalBind, "open sessions", c.dir.KeepSessions, StopIn(lifecycle.DrainingEventPlane))
+		env.Go(lifecycle.InternalBind, "open sessions", c.dir.RenewSessions, StopIn(lifecycle.DrainingEventPlane))
 	}
 	if !c.p.id.Role.Hosts(pki.Membership) { // The membership service registers its own process.
 		env.Go(lifecycle.InternalBind, "registration", c.keepRegistered)
@@ -463,7 +463,7 @@ func (c *cluster) maintainPeers(ctx context.Context) error {
 				names = append(names, n.Name)
 			}
 		}
-		c.endpoint.Keep(names)
+		c.endpoint.KeepConnected(names)
 		if err := c.members.Roster(ctx, roster); err != nil {
 			return nil
 		}
@@ -479,14 +479,14 @@ const heartbeatTimeout = 500 * time.Millisecond
 
 // watchHeartbeats notifies the Raft network when peers stop or resume sending heartbeats.
 func (c *cluster) watchHeartbeats(ctx context.Context) error {
-	pulses := c.endpoint.Pulses(heartbeatTimeout)
+	pulses := c.endpoint.WatchPeers(heartbeatTimeout)
 	defer pulses.Close()
 	for {
 		p, err := pulses.Next(ctx)
 		if err != nil {
 			return nil
 		}
-		c.network.Observe(raftnet.Beat{Node: p.Node, Silent: p.Silent > 0, Since: time.Now().Add(-p.Silent)})
+		c.network.Observe(raftnet.PeerEvent{Node: p.Node, Unresponsive: p.Unresponsive > 0, Since: time.Now().Add(-p.Unresponsive)})
 	}
 }
 
@@ -523,7 +523,7 @@ func (c *cluster) serve(ctx context.Context, peer transport.Peer, m wire.Method,
 	case m == wire.MembershipWatch && !pki.Role(peer.Role).KnowsSecrets():
 		ctx = rpcclient.Public(ctx)
 	case m == wire.ProcessCheck:
-		return rpcclient.AnswerJSON(body, part, func(struct{}) ([]rpcclient.Repair, error) { return c.p.checker.onDemand(ctx), nil })
+		return rpcclient.RespondJSON(body, part, func(struct{}) ([]rpcclient.Repair, error) { return c.p.checker.onDemand(ctx), nil })
 	case m.OfSession():
 		ctx = rpcclient.Remote(ctx)
 	case m.Executes() && !pki.Role(peer.Role).Hosts(pki.Membership):

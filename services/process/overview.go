@@ -94,7 +94,7 @@ func (p *Process) fetchNodeStatus(ctx context.Context, n *rpcclient.NodeOverview
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	s, err := rpcclient.AskProcess(ctx, conn)
+	s, err := rpcclient.QueryProcess(ctx, conn)
 	if err == nil {
 		n.Phase, n.Ready, n.Draining, n.Waiting, n.Error = s.Phase, s.Ready, s.Draining, s.Gates, s.Error
 	}

@@ -145,7 +145,7 @@ func (s *Service) Build(env *process.Env) error {
 		return s.api.FindDeadlocks(ctx, s.detector)
 	}, process.StopIn(lifecycle.DrainingDataPlane))
 	if d, ok := env.Directory().(interface {
-		Announce(context.Context, *wire.Leads)
+		Announce(context.Context, *wire.Leaderships)
 	}); ok {
 		s.leads = host.NewAnnouncer(s.node, d.Announce)
 		env.Go(lifecycle.ShardReplay, "leads", s.leads.Run, process.StopIn(lifecycle.DrainingControlPlane))
@@ -222,17 +222,17 @@ func (s *Service) openShards(ctx context.Context) error {
 	}
 	var led func(uint32, uint64)
 	if s.leads != nil {
-		led = s.leads.Led
+		led = s.leads.AnnounceLeadership
 	}
 	h := host.New(host.Config{
 		Node: s.node, Catalog: s.catalog, API: s.api, Log: wal, State: store, Logger: s.log,
 		Shard: shard.Options{
 			Network: s.network, Oracle: s.oracle, Peers: s.api, Catalog: s.catalog, Tables: &engines.Tables{}, Detector: s.detector,
-			Surveys: shard.NewTurn(),
-			Behind:  writebehind.NewBudget(writebehind.DefaultBytes),
-			Memory:  s.memory, Runtimes: s.runtimes,
+			SampleThrottle: shard.NewSampleThrottle(),
+			Behind:         writebehind.NewBudget(writebehind.DefaultBytes),
+			Memory:         s.memory, Runtimes: s.runtimes,
 			Space:  func() error { return diskFull(wal) },
-			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, Lives: s.lives, Led: led, Config: s.cfg.shards(),
+			Logger: s.log, Metrics: s.metrics, Fatal: s.fatal, IsAlive: s.lives, OnLeadership: led, Config: s.cfg.shards(),
 		},
 	})
 	if err := h.Open(ctx); err != nil {
@@ -263,7 +263,7 @@ func (s *Service) leave(ctx context.Context) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var err error
-	patience := shard.Patience
+	patience := shard.TransferGrace
 	if d, ok := ctx.Deadline(); ok {
 		patience = time.Until(d) / 2
 	}

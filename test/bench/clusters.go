@@ -195,7 +195,7 @@ func connectAsFrontend(o *owner, c *cluster.Cluster) (*rpcclient.Cluster, error)
 	for _, g := range c.Of(cluster.Gateway) {
 		names = append(names, g.Name)
 	}
-	e.Keep(names)
+	e.KeepConnected(names)
 	return rpcclient.NewCluster(node, nil, nil, e, &f, nil), nil
 }
 

@@ -213,7 +213,7 @@ type herdMember struct {
 }
 
 func startHerds(o *owner, env ...string) (both [2]*herd, err error) {
-	ca, err := pki.NewAuthority("bench", time.Now())
+	ca, err := pki.NewCA("bench", time.Now())
 	if err != nil {
 		return both, err
 	}

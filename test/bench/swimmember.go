@@ -107,7 +107,7 @@ func startSwim(name, dir, addr string, tell func(who, state string)) (member, er
 	cfg.Datagram = func(from transport.Peer, b []byte) { m.detector.Datagram(from, b) }
 	if os.Getenv(quietEnv) != "" {
 		// Heartbeats belong to the transport, not to the failure detector.
-		cfg.BeatInterval, cfg.Suspect, cfg.GiveUp = time.Hour, time.Hour, time.Hour
+		cfg.HeartbeatInterval, cfg.Suspect, cfg.DisconnectAfter = time.Hour, time.Hour, time.Hour
 	}
 	if m.endpoint, err = transport.Listen(cfg); err != nil {
 		return nil, err

@@ -129,7 +129,7 @@ func answerTo(body []byte) ([]byte, error) {
 // startRemote starts a server of that kind and connects to it.
 func startRemote(dir, kind string) (*remote, error) {
 	dir = filepath.Join(dir, kind)
-	ca, err := pki.NewAuthority("bench", time.Now())
+	ca, err := pki.NewCA("bench", time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func startRemote(dir, kind string) (*remote, error) {
 	return r, nil
 }
 
-func certify(ca *pki.Authority, dir, node string) error {
+func certify(ca *pki.CA, dir, node string) error {
 	own := pki.Own{Dir: dir}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		return err
@@ -190,7 +190,7 @@ func certify(ca *pki.Authority, dir, node string) error {
 	if err != nil {
 		return err
 	}
-	return own.Save(&pki.Credentials{Key: key, Leaf: leaf, Authorities: []*x509.Certificate{ca.Certificate()}})
+	return own.Save(&pki.Credentials{Key: key, Leaf: leaf, CAs: []*x509.Certificate{ca.Certificate()}})
 }
 
 func keyring(dir string) (*pki.Keyring, error) {

@@ -48,7 +48,7 @@ func health(t *testing.T, addr string, c *tls.Config) error {
 // CA, and not NodeDB's process identities.
 func genericClientTLS(t *testing.T, certs string, pair ...tls.Certificate) *tls.Config {
 	t.Helper()
-	ca, err := os.ReadFile(filepath.Join(certs, pki.AuthorityCertFile))
+	ca, err := os.ReadFile(filepath.Join(certs, pki.CACertFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,8 +81,8 @@ func issue(t *testing.T, certs string, role pki.Role, node string) tls.Certifica
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := pki.Identity{Cluster: f.Authority.Cluster(), Role: role, Node: node}
-	leaf, err := f.Authority.Issue(id, key.Public(), pki.LocalNames(), pki.ProcessLifetime, time.Now())
+	id := pki.Identity{Cluster: f.CA.Cluster(), Role: role, Node: node}
+	leaf, err := f.CA.Issue(id, key.Public(), pki.LocalNames(), pki.ProcessLifetime, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

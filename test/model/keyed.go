@@ -21,7 +21,7 @@ func (m *Model) newLane() key {
 }
 
 // takeKey returns the key for the next statement of an idle idempotency session. It mirrors
-// idempotency.Lanes.Take.
+// idempotency.Pool.Take.
 func (g *gateway) takeKey() key {
 	if n := len(g.lanes); n > 0 {
 		k := g.lanes[n-1]
@@ -96,7 +96,7 @@ func (s *shard) resolveOutcome(p *proc, epoch uint64, lane, first, last int) (*r
 }
 
 // resolveOutcome asks one shard to resolve the unknown outcome of a statement. It mirrors
-// Coordinator.SettleAt.
+// Coordinator.ResolveOutcomeAt.
 func (g *gateway) resolveOutcome(p *proc, id int, k key, last int) (*reply, error) {
 	rep, err := g.m.sendUntilKnown(p, id, func(q *proc, s *shard, epoch uint64) (*reply, error) {
 		return s.resolveOutcome(q, epoch, k.lane, k.first(), last)
@@ -108,7 +108,7 @@ func (g *gateway) resolveOutcome(p *proc, id int, k key, last int) (*reply, erro
 }
 
 // resolveOnAllShards asks all shards for the outcome of the evaluations before k. It returns nil if none of
-// them was executed. It mirrors Coordinator.Settle.
+// them was executed. It mirrors Coordinator.ResolveOutcome.
 func (g *gateway) resolveOnAllShards(p *proc, k key) (found *reply, err error) {
 	var ids []int
 	for id := range shardCount {

@@ -21,7 +21,7 @@ var (
 )
 
 // isRetryable reports whether err is transient and proves that the request had no effect. It mirrors
-// router.Patience.
+// router.IsRetryable.
 func isRetryable(err error) bool { return errors.Is(err, errNotLeader) || errors.Is(err, errMoved) }
 
 // wire is the network between hosts.

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// run is a leader epoch. It mirrors state.Run.
+// run is a leader epoch. It mirrors state.LeaderEpoch.
 type run struct {
 	term uint64
 	id   uint64

@@ -96,7 +96,7 @@ const (
 // awaitCleanup waits until all uncommitted DDL has been cleaned up.
 func (d *crashableDatabase) awaitCleanup(t *testing.T) {
 	t.Helper()
-	for c := d.catalog.Current(); len(c.AllCollections()) > len(c.Collections()) || len(catalog.Holds.All(c)) > 0; {
+	for c := d.catalog.Current(); len(c.AllCollections()) > len(c.Collections()) || len(catalog.RecordLocks.All(c)) > 0; {
 		var err error
 		if c, err = d.catalog.Newer(t.Context(), c.Version); err != nil {
 			t.Fatal(err)
@@ -119,7 +119,7 @@ func (d *crashableDatabase) check(t *testing.T, committed bool) {
 	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	for c := d.catalog.Current(); len(c.AllCollections()) > len(c.Collections()) || len(catalog.Holds.All(c)) > 0; {
+	for c := d.catalog.Current(); len(c.AllCollections()) > len(c.Collections()) || len(catalog.RecordLocks.All(c)) > 0; {
 		var err error
 		if c, err = d.catalog.Newer(t.Context(), c.Version); err != nil {
 			t.Fatal(err)

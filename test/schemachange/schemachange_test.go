@@ -92,7 +92,7 @@ func (c *cluster) snapshot(version uint64) *catalog.Snapshot {
 }
 
 func (c *cluster) execute(sh *catalog.Shard, op plan.Op, sink func(*value.Batch) error) error {
-	_, err := c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, TimeoutMS: 5000, By: wire.Authority{Job: true}}, sink)
+	_, err := c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, TimeoutMS: 5000, By: wire.Principal{Job: true}}, sink)
 	return err
 }
 

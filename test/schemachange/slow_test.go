@@ -33,14 +33,14 @@ type slow struct {
 // ask sends an operation to the shard of a vshard.
 func (c *cluster) ask(vshard uint16, op plan.Op, txn wire.Txn) (*wire.ExecuteReply, error) {
 	sh := c.snapshot(0).ShardOf(vshard)
-	return c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, TimeoutMS: 30_000, By: wire.Authority{Job: true}}, nil)
+	return c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, TimeoutMS: 30_000, By: wire.Principal{Job: true}}, nil)
 }
 
 // run executes one transaction.
 func (w *slow) run(rng *mathrand.Rand) error {
 	snap := w.snapshot(0)
 	t := snap.Lookup("public", w.table)
-	txn := wire.Txn{Born: time.Now().UnixMicro(), Statement: 1}
+	txn := wire.Txn{StartTime: time.Now().UnixMicro(), Statement: 1}
 	rand.Read(txn.ID[:])
 	var marks []uint16
 	seen := map[*catalog.Shard]bool{}
@@ -51,7 +51,7 @@ func (w *slow) run(rng *mathrand.Rand) error {
 			if sh := snap.ShardOf(v); seen[sh] {
 				continue
 			} else if seen[sh] = true; len(seen) == 1 {
-				txn.Anchor = v
+				txn.Primary = v
 			}
 			marks = append(marks, v)
 			if _, err := w.ask(v, &plan.PointInsert{Write: plan.Write{Table: plan.Table{ID: t.ID, Version: t.Version}, Rows: []plan.Row{{
@@ -61,7 +61,7 @@ func (w *slow) run(rng *mathrand.Rand) error {
 			}
 		}
 		for _, v := range marks {
-			if _, err := w.ask(v, &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}, wire.Txn{}); err != nil {
+			if _, err := w.ask(v, &plan.Prepare{Txn: txn.ID, Primary: txn.Primary, Statements: 1}, wire.Txn{}); err != nil {
 				return err
 			}
 		}
@@ -77,12 +77,12 @@ func (w *slow) run(rng *mathrand.Rand) error {
 	} else if dberr.CodeOf(err) != dberr.SchemaChanged {
 		return err
 	}
-	reply, err := w.ask(txn.Anchor, &plan.Decide{Txn: txn.ID, Anchor: txn.Anchor, Commit: commit, Participants: marks}, wire.Txn{})
+	reply, err := w.ask(txn.Primary, &plan.Decide{Txn: txn.ID, Primary: txn.Primary, Commit: commit, Participants: marks}, wire.Txn{})
 	if err != nil {
 		return err
 	}
 	for _, v := range marks {
-		o := plan.Outcome{Txn: txn.ID, Anchor: txn.Anchor, Commit: reply.CommitTS, Marks: []uint16{v}}
+		o := plan.Outcome{Txn: txn.ID, Primary: txn.Primary, Commit: reply.CommitTS, PreparedVShards: []uint16{v}}
 		if _, err := w.ask(v, &plan.Resolve{Outcomes: []plan.Outcome{o}}, wire.Txn{}); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (w *slow) run(rng *mathrand.Rand) error {
 func (c *cluster) keys(ts uint64, op plan.Op) (keys []int64) {
 	c.t.Helper()
 	for _, sh := range c.snapshot(0).Shards() {
-		req := &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, ReadTS: ts, TimeoutMS: 30_000, By: wire.Authority{Job: true}}
+		req := &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, ReadTS: ts, TimeoutMS: 30_000, By: wire.Principal{Job: true}}
 		if _, err := c.d.Storage("n1").Execute(c.t.Context(), req, func(b *value.Batch) error {
 			for i := range b.Len() {
 				keys = append(keys, b.Cols[0].At(i).Int())

@@ -228,16 +228,16 @@ func (b *saver) advanceSequences(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now := map[catalog.ID]*backup.Standing{}
+	now := map[catalog.ID]*backup.SequencePosition{}
 	for _, o := range objects {
-		if o.Standing != nil {
-			now[o.Collection.ID] = o.Standing
+		if o.Position != nil {
+			now[o.Collection.ID] = o.Position
 		}
 	}
 	for i := range b.m.Sequences {
 		o := &b.m.Sequences[i]
-		if at := now[o.Collection.ID]; at != nil && (o.Standing == nil || o.Standing.Before(o.Collection.Sequence, *at)) {
-			o.Standing = at
+		if at := now[o.Collection.ID]; at != nil && (o.Position == nil || o.Position.Before(o.Collection.Sequence, *at)) {
+			o.Position = at
 		}
 	}
 	return nil

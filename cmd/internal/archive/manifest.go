@@ -31,7 +31,7 @@ type Manifest struct {
 	// Time is the timestamp at which the rows and the catalog were read.
 	Time    uint64          `json:"time"`
 	Objects []backup.Object `json:"objects"` // everything except collections
-	// Sequences holds objects with a Collection and its Standing, the sequence's current value.
+	// Sequences holds objects with a Collection and its Position, the sequence's current value.
 	Sequences []backup.Object `json:"sequences,omitempty"`
 	Tables    []*Table        `json:"tables"`
 }

@@ -19,18 +19,18 @@ type Challenge struct {
 	// Binds reports whether the client may use channel binding.
 	Binds bool
 
-	claim        *Claim
+	claim        *LoginAttempt
 	stored       security.Verifier
 	conversation *scram.ServerConversation
 }
 
 // Challenges reports whether the login rules let the client authenticate with a password or API
 // key, and so with a Challenge.
-func (cl *Claim) Challenges() bool { return cl.Methods&cl.login.Method != 0 }
+func (cl *LoginAttempt) Challenges() bool { return cl.Methods&cl.login.Method != 0 }
 
 // Challenge begins a SCRAM exchange. The user name inside the SCRAM messages is ignored, because
 // libpq leaves it empty.
-func (cl *Claim) Challenge() (*Challenge, error) {
+func (cl *LoginAttempt) Challenge() (*Challenge, error) {
 	if !cl.Challenges() {
 		return nil, cl.errMethodNotAllowed(cl.login.Method)
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // Conn is one client's connection. It belongs to the goroutine that serves the client. Other
-// goroutines may call only Context, Cut and Interrupt.
+// goroutines may call only Context, Terminate and Interrupt.
 type Conn struct {
 	net.Conn // the socket, or TLS over it
 	Listener *Listener
@@ -129,14 +129,14 @@ func (c *Conn) Run(start, loop func() error, tell func(error) error) {
 		if c.Listener.wasEvicted(c) {
 			err = ErrTooMany // the eviction is what made the read fail
 		}
-		if err != ErrQuiet {
+		if err != ErrCloseSilently {
 			c.Listener.Logger.Info("a client was refused", "remote", c.Remote, "err", err)
 			c.Listener.Metrics.Refuse(err)
 			c.sendFinalError(err, tell)
 		}
 		return
 	}
-	if err := c.Guard(loop); err != nil && err != ErrQuiet {
+	if err := c.Guard(loop); err != nil && err != ErrCloseSilently {
 		c.Listener.Metrics.Failure(err)
 		c.sendFinalError(err, tell)
 	}

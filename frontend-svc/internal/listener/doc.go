@@ -6,11 +6,12 @@
 // takes its Conn through these steps:
 //
 //  1. Admit, once the client has sent its first request.
-//  2. Claim followed by a proof of identity, or Login.
+//  2. BeginLogin followed by a proof of identity, or Login.
 //  3. Register, NewSession and Started.
 //  4. Receive or ReceiveBytes, until either side ends the connection.
 //
-// NewHTTP runs net/http on a Listener. Tell converts errors for the clients of all protocols.
+// NewHTTP runs net/http on a Listener. ToClientError converts errors for the clients of all
+// protocols.
 //
 // # Logins
 //

@@ -39,7 +39,7 @@ func (d *Listener) Drain(ctx context.Context) {
 		return
 	}
 	d.cut()
-	d.eachConn((*Conn).Cut)
+	d.eachConn((*Conn).Terminate)
 	select {
 	case <-d.left:
 	case <-time.After(d.Config.DrainTimeout / 3):

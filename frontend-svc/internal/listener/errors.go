@@ -17,9 +17,9 @@ var (
 	ErrShutdown = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
 )
 
-// ErrQuiet closes a connection without sending an error, because the client has disconnected or has
-// already received its last message.
-var ErrQuiet = errors.New("the connection has ended")
+// ErrCloseSilently closes a connection without sending an error, because the client has
+// disconnected or has already received its last message.
+var ErrCloseSilently = errors.New("the connection has ended")
 
 // ErrInterrupted is returned by Receive after a call to Interrupt.
 var ErrInterrupted = errors.New("the wait for the client was interrupted")
@@ -43,8 +43,8 @@ var clientCodes = map[dberr.Code]dberr.Code{
 	dberr.TooOld:     dberr.QueryCanceled,
 }
 
-// Told is an error in the form in which clients receive it. It is the same for all protocols.
-type Told struct {
+// ClientError is an error in the form in which clients receive it. It is the same for all protocols.
+type ClientError struct {
 	// Error always has a Message. If the original error had no Hint, it has the code's default
 	// advice.
 	*dberr.Error
@@ -54,8 +54,8 @@ type Told struct {
 	Fatal bool
 }
 
-// Tell converts err to the form that is sent to clients.
-func Tell(err error) Told {
+// ToClientError converts err to the form that is sent to clients.
+func ToClientError(err error) ClientError {
 	e := *dberr.From(err)
 	e.Hint = cmp.Or(e.Hint, e.Code.Info().Advice)
 	if code, ok := clientCodes[e.Code]; ok {
@@ -63,11 +63,11 @@ func Tell(err error) Told {
 	}
 	info := e.Code.Info()
 	e.Message = cmp.Or(e.Message, info.Name)
-	return Told{Error: &e, Info: *info, Fatal: fatalCodes[e.Code]}
+	return ClientError{Error: &e, Info: *info, Fatal: fatalCodes[e.Code]}
 }
 
 // Retry returns what the client may retry: "request", the whole "transaction", or "no" if retrying
 // would not help. It returns "unknown" if the outcome of the request is unknown.
-func (t Told) Retry() string {
+func (t ClientError) Retry() string {
 	return [...]string{dberr.Final: "no", dberr.Restart: "transaction", dberr.Safe: "request", dberr.Unknown: "unknown"}[t.Safety]
 }

@@ -12,7 +12,7 @@ import (
 func TestEveryCode(t *testing.T) {
 	state, prefix := regexp.MustCompile(`^[0-9A-Z]{5}$`), regexp.MustCompile(`^[A-Z]+$`)
 	for _, code := range dberr.Codes() {
-		got := Tell(fmt.Errorf("wrapped: %w", dberr.New(code, "")))
+		got := ToClientError(fmt.Errorf("wrapped: %w", dberr.New(code, "")))
 		if !state.MatchString(got.SQLState) || got.SQLState != code.SQLState() || !prefix.MatchString(got.RESP) {
 			t.Errorf("%v: got SQLSTATE %q, prefix %q", code, got.SQLState, got.RESP)
 		}

@@ -56,7 +56,7 @@ func TestLifeOfADoorOfHTTP(t *testing.T) {
 	d, err := NewHTTP(Protocol{Name: "test"}, cfg, Options{Ready: ready.Load, Catalog: users.Load},
 		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := enter(r); err != nil {
-				w.WriteHeader(Tell(err).HTTP)
+				w.WriteHeader(ToClientError(err).HTTP)
 			}
 		}))
 	if err != nil {

@@ -187,7 +187,7 @@ func (d *Listener) Serve(ctx, hard context.Context) error {
 	d.Drain(hard)
 	d.cut()
 	d.eachConn(func(c *Conn) {
-		c.Cut()
+		c.Terminate()
 		c.raw.Close()
 	})
 	d.wg.Wait()

@@ -17,20 +17,20 @@ import (
 var errGuessing = dberr.New(dberr.TooManyConnections, "too many failed logins for this user from this address").
 	WithHint("Try again in a few seconds.")
 
-// Claim is a login attempt: the client has given a user name but has not proven it yet. One of its
-// methods verifies the credentials and returns the Login to pass to Register. Until then, nothing
-// reveals whether the user exists.
-type Claim struct {
+// LoginAttempt is the state of a client that has given a user name but has not proven it yet. One
+// of its methods verifies the credentials and returns the Login to pass to Register. Until then,
+// nothing reveals whether the user exists.
+type LoginAttempt struct {
 	// Methods contains the authentication methods that the login rules allow for this client.
 	Methods catalog.Methods
 
 	c          *Conn
-	privileges *security.Rights
+	privileges *security.Snapshot
 	login      security.Login
 }
 
-// Claim begins a login attempt for the given user name.
-func (c *Conn) Claim(user string) (*Claim, error) {
+// BeginLogin begins a login attempt for the given user name.
+func (c *Conn) BeginLogin(user string) (*LoginAttempt, error) {
 	if _, secret := security.KeyName(user); secret { // user names are logged, which would leak the key
 		return nil, dberr.New(dberr.InvalidAuthorization, "an API key cannot be used as the user name").
 			WithHint("Send the key as the password, with the user name %sNAME.", security.KeyUser)
@@ -48,7 +48,7 @@ func (c *Conn) Claim(user string) (*Claim, error) {
 	return cl, err
 }
 
-func (c *Conn) claim(user string) (*Claim, error) {
+func (c *Conn) claim(user string) (*LoginAttempt, error) {
 	l := c.Listener.Logins
 	snap := l.catalog()
 	if snap.Version == 0 {
@@ -58,7 +58,7 @@ func (c *Conn) claim(user string) (*Claim, error) {
 		return nil, err
 	}
 	r := l.registries.For(snap)
-	return &Claim{c: c, privileges: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
+	return &LoginAttempt{c: c, privileges: r, login: security.Login{Account: r.Account(user), Origin: security.Origin{
 		Addr: c.addr, TLS: c.TLS != nil, Database: c.Listener.Config.Database, Rescue: l.rescue && c.addr.IsLoopback(),
 	}}}, nil
 }
@@ -84,7 +84,7 @@ func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login,
 	if user == "" && secret == "" {
 		user = c.CommonName()
 	}
-	cl, err := c.Claim(user)
+	cl, err := c.BeginLogin(user)
 	switch {
 	case err != nil:
 		return nil, err
@@ -100,7 +100,7 @@ func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login,
 // Trust logs the client in as a user that the operator has configured for clients that cannot send
 // credentials. The login rules must allow that user a password from the client's address.
 func (c *Conn) Trust(user string) (*security.Login, error) {
-	cl, err := c.Claim(user)
+	cl, err := c.BeginLogin(user)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Lo
 	if key, ok := security.KeyName(secret); ok {
 		name = security.KeyUser + key
 	}
-	cl, err := c.Claim(name)
+	cl, err := c.BeginLogin(name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -137,7 +137,7 @@ func (c *Conn) ClientKey(ctx context.Context, user, secret string) (*security.Lo
 // attacker can compute such a token from a guessed password, so the same login rules, delays and
 // logging apply as for a password.
 func (c *Conn) Resume(ctx context.Context, user string, proves func(*security.Account) bool, invalid error) (*security.Login, error) {
-	cl, err := c.Claim(user)
+	cl, err := c.BeginLogin(user)
 	if err != nil {
 		return nil, err
 	}
@@ -164,13 +164,13 @@ func (c *Conn) CommonName() string {
 }
 
 // Certified reports whether the client's certificate alone authenticates it.
-func (cl *Claim) Certified() bool {
+func (cl *LoginAttempt) Certified() bool {
 	return cl.Methods&catalog.ByCertificate != 0 && cl.login.Name != "" && cl.c.CommonName() == cl.login.Name
 }
 
 // ByCertificate completes the login of a client that is Certified, or for which no other method is
 // available.
-func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
+func (cl *LoginAttempt) ByCertificate(ctx context.Context) (*security.Login, error) {
 	if cl.Methods&catalog.ByCertificate == 0 {
 		return nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
@@ -185,11 +185,11 @@ func (cl *Claim) ByCertificate(ctx context.Context) (*security.Login, error) {
 }
 
 // errMethodNotAllowed returns the error for an authentication method that the login rules do not allow.
-func (cl *Claim) errMethodNotAllowed(m catalog.Methods) error {
+func (cl *LoginAttempt) errMethodNotAllowed(m catalog.Methods) error {
 	return cl.privileges.Allows(cl.login.Name, cl.login.Origin, m)
 }
 
-func (cl *Claim) byJWT(ctx context.Context, token string) (*security.Login, error) {
+func (cl *LoginAttempt) byJWT(ctx context.Context, token string) (*security.Login, error) {
 	cl.login.Method = catalog.ByJWT
 	switch user, err := cl.c.Listener.Logins.issuer.User(token); {
 	case err != nil:
@@ -202,7 +202,7 @@ func (cl *Claim) byJWT(ctx context.Context, token string) (*security.Login, erro
 	return cl.admit()
 }
 
-func (cl *Claim) byPassword(ctx context.Context, password string) (_ *security.Login, key []byte, err error) {
+func (cl *LoginAttempt) byPassword(ctx context.Context, password string) (_ *security.Login, key []byte, err error) {
 	if !cl.Challenges() {
 		return nil, nil, cl.errMethodNotAllowed(cl.login.Method)
 	}
@@ -213,14 +213,14 @@ func (cl *Claim) byPassword(ctx context.Context, password string) (_ *security.L
 	return login, key, err
 }
 
-func (cl *Claim) passwordExpired() bool {
+func (cl *LoginAttempt) passwordExpired() bool {
 	l := &cl.login
 	return l.Method == catalog.ByPassword && l.Expired(clock.Now()) && !l.Rescues(l.Role)
 }
 
 // finishPasswordLogin completes a login by password or API key. right says whether the client's proof was
 // correct.
-func (cl *Claim) finishPasswordLogin(ctx context.Context, right bool) (*security.Login, error) {
+func (cl *LoginAttempt) finishPasswordLogin(ctx context.Context, right bool) (*security.Login, error) {
 	l := &cl.login
 	switch {
 	case l.Role == nil:
@@ -245,7 +245,7 @@ func (cl *Claim) finishPasswordLogin(ctx context.Context, right bool) (*security
 
 // rejectLogin logs why authentication failed, waits for the throttling delay, and returns the error for
 // the client.
-func (cl *Claim) rejectLogin(ctx context.Context, why string) error {
+func (cl *LoginAttempt) rejectLogin(ctx context.Context, why string) error {
 	l, c := &cl.login, cl.c
 	method, user := security.NamesOfMethods(l.Method)[0], strings.ToValidUTF8(l.Name[:min(len(l.Name), 63)], "")
 	c.Listener.Logins.failures.WithLabelValues(method).Inc()
@@ -264,7 +264,7 @@ func (cl *Claim) rejectLogin(ctx context.Context, why string) error {
 
 // delayResponse delays the response for as long as earlier failures require. Its errors do not reveal
 // whether the credentials were right.
-func (cl *Claim) delayResponse(ctx context.Context, right bool) error {
+func (cl *LoginAttempt) delayResponse(ctx context.Context, right bool) error {
 	c, l := cl.c, cl.c.Listener.Logins
 	delay, ok := l.throttle.recordAttempt(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
 	if delay == 0 {
@@ -286,7 +286,7 @@ func (cl *Claim) delayResponse(ctx context.Context, right bool) error {
 }
 
 // admit completes the login of an authenticated client, and checks it against the latest catalog.
-func (cl *Claim) admit() (*security.Login, error) {
+func (cl *LoginAttempt) admit() (*security.Login, error) {
 	l, logins := &cl.login, cl.c.Listener.Logins
 	if l.Role == nil {
 		return nil, dberr.New(dberr.InvalidAuthorization, "role %.63q does not exist", l.Name)

@@ -125,10 +125,10 @@ func (l *Logins) removeConnection(role *security.Role) {
 	}
 }
 
-// accessCheck returns the function for session.Client.Standing, which checks whether a login still has
-// access.
+// accessCheck returns the function for session.Client.CheckAccess, which checks whether a login
+// still has access.
 func (l *Logins) accessCheck(login *security.Login, log *slog.Logger) func() *dberr.Error {
-	var good atomic.Pointer[security.Rights] // the privileges at the last successful check
+	var good atomic.Pointer[security.Snapshot] // the privileges at the last successful check
 	var told atomic.Bool
 	expires := login.Method == catalog.ByKey && login.Until != nil
 	return func() *dberr.Error {
@@ -136,7 +136,7 @@ func (l *Logins) accessCheck(login *security.Login, log *slog.Logger) func() *db
 		if r == good.Load() && !expires {
 			return nil
 		}
-		err := r.Standing(login, clock.Now())
+		err := r.CheckAccess(login, clock.Now())
 		if err == nil {
 			good.Store(r)
 			return nil
@@ -150,12 +150,12 @@ func (l *Logins) accessCheck(login *security.Login, log *slog.Logger) func() *db
 	}
 }
 
-// Expel terminates sessions whose login has lost access, until ctx ends. It checks after every
-// catalog change, and also once per second because API keys expire.
-func Expel(ctx context.Context, sessions *session.Registry, f *catalog.Follower) error {
+// TerminateRevoked terminates sessions whose login has lost access, until ctx ends. It checks after
+// every catalog change, and also once per second because API keys expire.
+func TerminateRevoked(ctx context.Context, sessions *session.Registry, f *catalog.Follower) error {
 	for ctx.Err() == nil {
 		version := f.Current().Version
-		sessions.Review()
+		sessions.TerminateRevoked()
 		second, cancel := context.WithTimeout(ctx, clock.Until(time.Second))
 		_, _ = f.Newer(second, version) // check again after a change or the timeout
 		cancel()
@@ -163,5 +163,5 @@ func Expel(ctx context.Context, sessions *session.Registry, f *catalog.Follower)
 	return nil
 }
 
-// Rights returns the privileges as of snap or a newer catalog version.
-func (l *Logins) Rights(snap *catalog.Snapshot) *security.Rights { return l.registries.For(snap) }
+// Privileges returns the privileges as of snap or a newer catalog version.
+func (l *Logins) Privileges(snap *catalog.Snapshot) *security.Snapshot { return l.registries.For(snap) }

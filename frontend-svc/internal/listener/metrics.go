@@ -45,7 +45,7 @@ func newMetrics(p Protocol, reg prometheus.Registerer) *Metrics {
 		m.statements[k] = all.WithLabelValues(strings.ToLower(k))
 	}
 	for _, err := range []error{ErrTooMany, errReserved, ErrStarting, ErrStopping} { // export these series as 0 from the start
-		m.refused.WithLabelValues(Tell(err).SQLState)
+		m.refused.WithLabelValues(ToClientError(err).SQLState)
 	}
 	m.errors.WithLabelValues(dberr.Internal.SQLState())
 	m.other = all.WithLabelValues("other")
@@ -74,10 +74,10 @@ func (d *Listener) registerQueueMetrics(r prometheus.Registerer) {
 }
 
 // Refuse counts a refused client.
-func (m *Metrics) Refuse(err error) { m.refused.WithLabelValues(Tell(err).SQLState).Inc() }
+func (m *Metrics) Refuse(err error) { m.refused.WithLabelValues(ToClientError(err).SQLState).Inc() }
 
 // Failure counts an error that was sent in an established session.
-func (m *Metrics) Failure(err error) { m.errors.WithLabelValues(Tell(err).SQLState).Inc() }
+func (m *Metrics) Failure(err error) { m.errors.WithLabelValues(ToClientError(err).SQLState).Inc() }
 
 // Completed counts a completed statement.
 func (m *Metrics) Completed(tag string) {

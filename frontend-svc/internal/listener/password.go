@@ -55,7 +55,7 @@ func (p *passwordCache) remember(verifier, password string, key []byte) {
 
 // check returns the SCRAM client key if password is the account's password, and nil otherwise. It
 // takes equally long for an account that has no password.
-func (p *passwordCache) check(ctx context.Context, r *security.Rights, a *security.Account, password string) ([]byte, error) {
+func (p *passwordCache) check(ctx context.Context, r *security.Snapshot, a *security.Account, password string) ([]byte, error) {
 	if password == "" || len(password) > maxPassword {
 		return nil, nil
 	}

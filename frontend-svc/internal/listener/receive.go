@@ -79,7 +79,7 @@ func (c *Conn) Next() (byte, []byte, error) {
 	return typ, body, quietSocketError(err)
 }
 
-// quietSocketError converts socket errors to ErrQuiet.
+// quietSocketError converts socket errors to ErrCloseSilently.
 func quietSocketError(err error) error {
 	if err == nil {
 		return nil
@@ -87,7 +87,7 @@ func quietSocketError(err error) error {
 	if _, ok := dberr.As(err); ok {
 		return err
 	}
-	return ErrQuiet
+	return ErrCloseSilently
 }
 
 // Receive is Next for a connection that has Started. It also enforces timeouts and reacts when the
@@ -125,7 +125,7 @@ func (c *Conn) ReceiveBytes(b []byte, w Wait) (int, error) {
 			return n, nil
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
 			c.inputEnded = err == io.EOF
-			return 0, ErrQuiet
+			return 0, ErrCloseSilently
 		case !w.Until.IsZero() && !time.Now().Before(w.Until):
 			return 0, w.Late
 		}
@@ -202,8 +202,8 @@ func (c *Conn) Interrupt() {
 	}
 }
 
-// Cut terminates the connection with ErrShutdown, even during a statement.
-func (c *Conn) Cut() {
+// Terminate closes the connection with ErrShutdown, even during a statement.
+func (c *Conn) Terminate() {
 	c.stop(ErrShutdown)
 	c.cancel()
 }
@@ -220,12 +220,12 @@ func (c *Conn) stop(why error) {
 }
 
 // Lost returns why a connection cannot continue after its Context has ended or a write has failed.
-// That is the server's reason if it terminated the connection, or ErrQuiet if the client
+// That is the server's reason if it terminated the connection, or ErrCloseSilently if the client
 // disconnected.
 func (c *Conn) Lost() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return cmp.Or(c.stopped, ErrQuiet)
+	return cmp.Or(c.stopped, ErrCloseSilently)
 }
 
 // busySinceLastCheck reports whether the connection is still processing the same message as at the

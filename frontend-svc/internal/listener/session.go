@@ -21,7 +21,7 @@ func (c *Conn) NewSessionWith(client session.Client) *session.Session {
 	client.User, client.Superuser, client.Database = user.Name, user.Superuser, d.Config.Database
 	client.UserID, client.Settings = uint32(user.ID), user.Settings
 	client.RemoteAddr, client.Protocol = c.Remote, cmp.Or(client.Protocol, d.Protocol.Name)
-	client.Standing = d.Logins.accessCheck(c.login, d.Logger)
+	client.CheckAccess = d.Logins.accessCheck(c.login, d.Logger)
 	if client.End == nil {
 		client.End = c.terminate
 	}

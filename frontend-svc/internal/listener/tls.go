@@ -18,7 +18,7 @@ const recordTLS = 0x16
 func (c *Conn) Sniff() error {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(c.Conn, first); err != nil {
-		return ErrQuiet
+		return ErrCloseSilently
 	}
 	c.Conn = &prefixed{Conn: c.Conn, first: first}
 	switch {
@@ -26,7 +26,7 @@ func (c *Conn) Sniff() error {
 		return c.Encrypt()
 	case first[0] < c.Listener.Protocol.Lowest:
 		c.rejectWrongProtocol(first[0])
-		return ErrQuiet
+		return ErrCloseSilently
 	}
 	return nil
 }
@@ -35,12 +35,12 @@ func (c *Conn) Sniff() error {
 // input to the handshake and makes it fail.
 func (c *Conn) Encrypt() error {
 	if c.Listener.tls == nil {
-		return ErrQuiet
+		return ErrCloseSilently
 	}
 	t := tls.Server(c.Conn, c.Listener.tls)
 	if err := t.Handshake(); err != nil {
 		c.Listener.Logger.Debug("tls handshake failed", "remote", c.Remote, "err", err)
-		return ErrQuiet
+		return ErrCloseSilently
 	}
 	state := t.ConnectionState()
 	c.Conn, c.TLS = t, &state

@@ -37,7 +37,7 @@ func (s *Session) register(c Client) {
 	}
 	now := clock.Now().UnixMicro()
 	s.backend = &backend{registry: r, gw: s.gw, client: c, id: s.info.ID, current: wire.Activity{
-		User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr, Frontend: r.node, Door: c.Protocol,
+		User: c.User, Database: c.Database, RemoteAddr: c.RemoteAddr, Frontend: r.node, Protocol: c.Protocol,
 		Status: rpcclient.Idle, Start: now, Changed: now,
 	}}
 	r.add(s.backend)
@@ -61,12 +61,12 @@ func (s *Session) Ended() error {
 	return nil
 }
 
-// Work marks the session as active until Rest, for a request that is not SQL. It fails if the
-// session has been terminated.
-func (s *Session) Work(what string) error { return s.markActive(what) }
+// BeginRequest marks the session as active until EndRequest, for a request that is not SQL. It
+// fails if the session has been terminated.
+func (s *Session) BeginRequest(what string) error { return s.markActive(what) }
 
-// Rest marks the session as waiting for its client.
-func (s *Session) Rest() { s.markIdle() }
+// EndRequest marks the session as waiting for its client.
+func (s *Session) EndRequest() { s.markIdle() }
 
 // Activity returns the session's entry for pg_stat_activity. Any goroutine may call it.
 func (s *Session) Activity() wire.Activity { return s.backend.activity() }
@@ -140,10 +140,10 @@ func (b *backend) end(why *dberr.Error) {
 
 // checkAccess terminates the session if its login has lost access.
 func (b *backend) checkAccess() {
-	if b.client.Standing == nil {
+	if b.client.CheckAccess == nil {
 		return
 	}
-	if why := b.client.Standing(); why != nil {
+	if why := b.client.CheckAccess(); why != nil {
 		b.end(why)
 	}
 }

@@ -48,7 +48,7 @@ type sender struct {
 
 // announcement is a message that announces notifications. Its Kind is overwritten with the outcome when
 // that arrives.
-type announcement = wire.Letter
+type announcement = wire.NotifyMessage
 
 func errMissed(why string) *dberr.Error {
 	return dberr.New(dberr.AdminShutdown, "terminating connection because notifications may have been missed").
@@ -66,28 +66,28 @@ func (p *dispatcher) init() {
 }
 
 // receive processes the messages from a gateway.
-func (p *dispatcher) receive(in *wire.Post) {
+func (p *dispatcher) receive(in *wire.NotifyBatch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	from := p.sender(in.Sender)
-	for _, l := range in.Letters {
+	for _, l := range in.Messages {
 		if l.Number <= from.last {
 			continue
 		}
 		from.last = l.Number
 		switch of := from.undecided[l.Of]; {
-		case l.Kind == wire.LetterAnnounced:
+		case l.Kind == wire.NotifyAnnounced:
 			from.undecided[l.Number] = &l
 			p.enqueue(&l)
-		case l.Kind == wire.LetterMissed:
+		case l.Kind == wire.NotifyMissed:
 			p.terminateListeners()
 			from.markInDoubt()
 			clear(from.undecided)
-		case of != nil && of.Kind == wire.LetterAnnounced:
+		case of != nil && of.Kind == wire.NotifyAnnounced:
 			of.Kind = l.Kind
 		case of != nil: // a late outcome, for sessions that began to listen after it was marked as in doubt
 			p.enqueue(&announcement{Kind: l.Kind, Notifications: of.Notifications})
-		case l.Kind != wire.LetterAborted:
+		case l.Kind != wire.NotifyAborted:
 			p.terminateListeners()
 		}
 		delete(from.undecided, l.Of)
@@ -130,26 +130,26 @@ func (p *dispatcher) sender(id uint64) *sender {
 // markInDoubt stops waiting for the outcomes that the gateway owes, and marks them as in doubt.
 func (s *sender) markInDoubt() {
 	for _, l := range s.undecided {
-		l.Kind = wire.LetterInDoubt
+		l.Kind = wire.NotifyInDoubt
 	}
 }
 
 // deliverDecided delivers the announcements at the head of the queue whose outcome is known. If the queue
 // exceeds maxHeld, it treats the undecided announcement at the head as in doubt.
 func (p *dispatcher) deliverDecided() {
-	for len(p.held) > 0 && (p.held[0].Kind != wire.LetterAnnounced || p.heldBytes > maxHeld) {
+	for len(p.held) > 0 && (p.held[0].Kind != wire.NotifyAnnounced || p.heldBytes > maxHeld) {
 		l := p.held[0]
 		p.held[0] = nil
 		p.held, p.heldBytes = p.held[1:], p.heldBytes-l.Size()
 		switch l.Kind {
-		case wire.LetterAborted:
+		case wire.NotifyAborted:
 			continue
-		case wire.LetterAnnounced:
-			l.Kind = wire.LetterInDoubt
+		case wire.NotifyAnnounced:
+			l.Kind = wire.NotifyInDoubt
 		}
 		for _, n := range l.Notifications {
 			for b := range p.listeners[n.Channel] {
-				if l.Kind == wire.LetterCommitted {
+				if l.Kind == wire.NotifyCommitted {
 					p.deliver(b, n)
 				} else {
 					b.end(errInDoubt)

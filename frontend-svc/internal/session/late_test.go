@@ -14,16 +14,16 @@ import (
 func TestOutcomesThatComeLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRegistry("", new(catalog.Follower))
-		take := func(l wire.Letter) { r.dispatcher.receive(&wire.Post{Letters: []wire.Letter{l}}) }
-		take(wire.Letter{Number: 2, Notifications: []Notification{{Channel: "a"}}})
+		take := func(l wire.NotifyMessage) { r.dispatcher.receive(&wire.NotifyBatch{Messages: []wire.NotifyMessage{l}}) }
+		take(wire.NotifyMessage{Number: 2, Notifications: []Notification{{Channel: "a"}}})
 		time.Sleep(2 * senderTimeout)
 		s := New(nil, Client{Wake: func() {}}, Limits{Registry: r})
 		s.subscribe([]string{"a"})
-		take(wire.Letter{Number: 3, Kind: wire.LetterCommitted, Of: 2})
+		take(wire.NotifyMessage{Number: 3, Kind: wire.NotifyCommitted, Of: 2})
 		if heard := s.Notifications(); len(heard) != 1 || s.Ended() != nil {
 			t.Errorf("received %v and ended with %v", heard, s.Ended())
 		}
-		if take(wire.Letter{Number: 4, Kind: wire.LetterCommitted, Of: 1}); s.Ended() == nil {
+		if take(wire.NotifyMessage{Number: 4, Kind: wire.NotifyCommitted, Of: 1}); s.Ended() == nil {
 			t.Error("a commit whose announcement was missed goes unnoticed")
 		}
 	})

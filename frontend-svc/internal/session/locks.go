@@ -20,9 +20,9 @@ type lockingGateway struct {
 	rpcclient.Gateway
 	end func(why *dberr.Error)
 
-	mu      sync.Mutex   // guards the fields below
-	claims  []lock.Claim // replaced as a whole, never modified
-	running int          // number of running statements
+	mu      sync.Mutex     // guards the fields below
+	claims  []lock.Request // replaced as a whole, never modified
+	running int            // number of running statements
 	// gone contains the locks that the lock manager reported missing at the last renewal. A running
 	// statement may have released them legitimately.
 	gone    map[uint64]bool
@@ -75,8 +75,8 @@ func (l *lockingGateway) beginStatement(req *rpcclient.GatewayRequest) bool {
 
 // applyChanges applies the lock changes that a statement reported, and starts or stops the renewals. The
 // caller holds l.mu.
-func (l *lockingGateway) applyChanges(changed []lock.Claim) {
-	all := map[uint64]lock.Claim{}
+func (l *lockingGateway) applyChanges(changed []lock.Request) {
+	all := map[uint64]lock.Request{}
 	for _, c := range slices.Concat(l.claims, changed) {
 		if all[c.ID] = c; c.Count == 0 {
 			delete(all, c.ID)
@@ -141,7 +141,7 @@ func (l *lockingGateway) renew(ctx context.Context) {
 // it holds. Normally it waits until no statement is running, because a statement may have released
 // the lock. After a late renewal it does not wait. The caller holds l.mu.
 func (l *lockingGateway) checkLocksHeld(late bool) {
-	if (late || l.running == 0) && len(l.gone) > 0 && slices.ContainsFunc(l.claims, func(c lock.Claim) bool { return l.gone[c.ID] }) {
+	if (late || l.running == 0) && len(l.gone) > 0 && slices.ContainsFunc(l.claims, func(c lock.Request) bool { return l.gone[c.ID] }) {
 		l.terminateSession()
 	}
 }
@@ -154,10 +154,10 @@ func (l *lockingGateway) terminateSession() {
 
 // sendLockRequest sends a renewal or release. It uses a new session ID, so that any gateway can serve the
 // request.
-func (l *lockingGateway) sendLockRequest(ctx context.Context, verb lock.Verb, claims []lock.Claim) ([]lock.Claim, error) {
+func (l *lockingGateway) sendLockRequest(ctx context.Context, verb lock.Verb, claims []lock.Request) ([]lock.Request, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewWithin)
 	defer cancel()
-	req := &rpcclient.GatewayRequest{Session: &rpcclient.Session{}, Tend: verb, Locks: claims}
+	req := &rpcclient.GatewayRequest{Session: &rpcclient.Session{}, LockVerb: verb, Locks: claims}
 	rand.Read(req.Session.ID[:])
 	res, err := l.Gateway.Execute(ctx, req, &sink{})
 	if err != nil {

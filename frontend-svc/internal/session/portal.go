@@ -243,8 +243,8 @@ func (s *Session) startPortal(ctx context.Context, p *Portal, limit int, whole b
 	s.streams++
 	p.stream = startStream(ctx, limit, s.limits.Counts, whole, func(ctx context.Context, sink rpcclient.Sink) (*rpcclient.Result, error) {
 		res, err := s.gw.Execute(ctx, req, sink)
-		if err == nil && res.NeedsKept {
-			req.Kept = s.describeKept() // safe, because the session is waiting for the statement to begin
+		if err == nil && res.NeedsSessionObjects {
+			req.SessionObjects = s.describeKept() // safe, because the session is waiting for the statement to begin
 			res, err = s.gw.Execute(ctx, req, sink)
 		}
 		if err != nil {

@@ -76,8 +76,8 @@ func (r *Registry) Sessions(context.Context) (wire.Activities, error) {
 	return all, nil
 }
 
-// Review terminates the sessions whose login has lost access, even during a statement.
-func (r *Registry) Review() {
+// TerminateRevoked terminates the sessions whose login has lost access, even during a statement.
+func (r *Registry) TerminateRevoked() {
 	r.mu.Lock()
 	all := slices.Collect(maps.Values(r.byPID))
 	r.mu.Unlock()
@@ -88,9 +88,9 @@ func (r *Registry) Review() {
 
 var errTerminated = dberr.New(dberr.AdminShutdown, "terminating connection due to administrator command")
 
-// JudgeBy sets the security registries that authorize Interrupt. Call it before the Registry is
+// SetSecurity sets the security registries that authorize Interrupt. Call it before the Registry is
 // used.
-func (r *Registry) JudgeBy(rs *security.Registries) { r.privileges = rs }
+func (r *Registry) SetSecurity(rs *security.Registries) { r.privileges = rs }
 
 // Interrupt cancels a session's running statement, or terminates the session. The requesting role
 // needs the privileges of the session's user or of pg_signal_backend.
@@ -136,7 +136,7 @@ func (r *Registry) authorizeInterrupt(req *wire.Interruption, c *Client) error {
 }
 
 // Post receives notification messages from a gateway.
-func (r *Registry) Post(_ context.Context, p *wire.Post) error {
+func (r *Registry) Post(_ context.Context, p *wire.NotifyBatch) error {
 	r.dispatcher.receive(p)
 	return nil
 }

@@ -161,8 +161,8 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 		}
 		res, err = s.gw.Execute(ctx, req, &s.sink)
 	}
-	if err == nil && res.NeedsKept {
-		req.Kept = s.describeKept()
+	if err == nil && res.NeedsSessionObjects {
+		req.SessionObjects = s.describeKept()
 		res, err = s.gw.Execute(ctx, req, &s.sink)
 	}
 	if err != nil && s.status != rpcclient.Idle && !s.implicit && endsTransaction(req.SQL) && !sqlword.Chains(req.SQL) {

@@ -107,8 +107,8 @@ type Client struct {
 	End func(why error)
 	// Interrupt signals that the statement is being canceled, in case it is waiting for the client.
 	Interrupt func()
-	// Standing returns the reason if the client has lost access, and nil otherwise.
-	Standing func() *dberr.Error
+	// CheckAccess returns the reason if the client has lost access, and nil otherwise.
+	CheckAccess func() *dberr.Error
 }
 
 // Session is one client's session.
@@ -322,9 +322,9 @@ func (s *Session) applyResult(res *rpcclient.Result, out Output) error {
 		info.Changes = res.Changes
 		s.info = &info
 	}
-	if res.Drew {
+	if res.SequencesChanged {
 		info := *s.info
-		info.Drawn = res.Drawn
+		info.SequenceValues = res.SequenceValues
 		s.info = &info
 	}
 	if len(res.Settings) > 0 || len(res.Unset) > 0 {

@@ -153,7 +153,7 @@ func TestLateError(t *testing.T) {
 // blockRecorder is a gateway that records which kind of transaction block the session reports to End.
 type blockRecorder struct {
 	*fakegateway.Gateway
-	block rpcclient.Block
+	block rpcclient.TxnBlock
 }
 
 func (g *blockRecorder) End(ctx context.Context, s *rpcclient.Session, commit bool) (*rpcclient.Result, error) {

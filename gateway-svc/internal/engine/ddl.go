@@ -13,9 +13,10 @@ type Definer interface {
 	Define(b Binder, c *catalog.Collection, q *ast.CreateTable) error
 	// SetOption applies one option of CREATE ... WITH (...) to c, and reports whether it knows it.
 	SetOption(b Binder, c *catalog.Collection, o *ast.Option) (known bool, err error)
-	// ReadMark is called for a CREATE TABLE with the engine's catalog.Collection.Mark, and receives the
-	// columns that the mark's check names. It returns false if they are simply the primary key.
-	ReadMark(c *catalog.Collection, columns []string) (handled bool)
+	// ReadDumpMarker is called for a CREATE TABLE with the engine's catalog.Collection.DumpMarker,
+	// and receives the columns that the mark's check names. It returns false if they are simply the
+	// primary key.
+	ReadDumpMarker(c *catalog.Collection, columns []string) (handled bool)
 	// Complete is called when the columns and options of a new collection are known.
 	Complete(c *catalog.Collection)
 	// Alter plans one clause of ALTER TABLE. Unless handled is true, the planner plans it as for a table.

@@ -62,7 +62,7 @@ func (Defaults) Define(Binder, *catalog.Collection, *ast.CreateTable) error { re
 
 func (Defaults) SetOption(Binder, *catalog.Collection, *ast.Option) (bool, error) { return false, nil }
 
-func (Defaults) ReadMark(*catalog.Collection, []string) bool { return false }
+func (Defaults) ReadDumpMarker(*catalog.Collection, []string) bool { return false }
 
 func (Defaults) Complete(*catalog.Collection) {}
 

@@ -41,11 +41,11 @@ func (x *execution) handOverLocks(ctx context.Context) {
 // maintainSessionLocks renews or releases a session's locks on behalf of its frontend.
 func (g *Gateway) maintainSessionLocks(ctx context.Context, req *rpcclient.GatewayRequest) *rpcclient.Result {
 	res := &rpcclient.Result{TxnStatus: rpcclient.Idle}
-	if req.Tend != lock.Renew && req.Tend != lock.Release {
+	if req.LockVerb != lock.Renew && req.LockVerb != lock.Release {
 		res.Err = dberr.New(dberr.ProtocolViolation, "invalid request: session locks can only be renewed or released")
 		return res
 	}
-	res.Locks, res.Err = g.deps.Locks.Ask(ctx, &plan.Locking{Verb: req.Tend, IDs: lock.IDs(req.Locks)})
+	res.Locks, res.Err = g.deps.Locks.Request(ctx, &plan.Locking{Verb: req.LockVerb, IDs: lock.IDs(req.Locks)})
 	return res
 }
 
@@ -88,6 +88,6 @@ func (v *sessionView) UnlockAll(ctx context.Context) error {
 }
 
 // AllLocks returns all locks that the lock manager knows.
-func (v *sessionView) AllLocks(ctx context.Context) ([]lock.Claim, error) {
-	return v.x.g.deps.Locks.Ask(ctx, &plan.Locking{Verb: lock.List})
+func (v *sessionView) AllLocks(ctx context.Context) ([]lock.Request, error) {
+	return v.x.g.deps.Locks.Request(ctx, &plan.Locking{Verb: lock.List})
 }

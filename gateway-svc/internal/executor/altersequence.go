@@ -46,7 +46,7 @@ func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) err
 
 // setSequence changes the options and the current value of a sequence.
 func (x *execution) setSequence(ctx context.Context, command string, c *catalog.Collection, change sequence.Change) error {
-	by, err := x.authorize([]plan.Need{needOn(c, 0)})
+	by, err := x.authorize([]plan.RequiredPrivilege{needOn(c, 0)})
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 					WithHint("Use setval() in place of RESTART.")
 				return
 			}
-			err = errors.Join(err, x.g.deps.Sequences.Cache.GiveBack(ctx, catalog.ID(oid)))
+			err = errors.Join(err, x.g.deps.Sequences.Cache.ReturnUnused(ctx, catalog.ID(oid)))
 		})
 	}
 	return e, err

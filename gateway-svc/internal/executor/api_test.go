@@ -424,7 +424,7 @@ func TestABlockWithoutASessionBeginsNothing(t *testing.T) {
 	if err := (leftovers{block: b}).end(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if tx := b.transaction(h.g.deps.Coordinator); tx.Mark() == nil || tx.RollbackTo(t.Context(), tx.Mark()) == nil {
+	if tx := b.transaction(h.g.deps.Coordinator); tx.Savepoint() == nil || tx.RollbackTo(t.Context(), tx.Savepoint()) == nil {
 		t.Error("the ended block has an open transaction")
 	}
 }

@@ -65,7 +65,7 @@ func (x *execution) showAudit(ctx context.Context, s *ast.ShowAudit) (err error)
 	}
 	var entries []*audit.Entry
 	if s.Limit != 0 {
-		if entries, err = x.g.deps.Steward.AuditLog(ctx, int(min(max(s.Limit, 0), audit.MaxKeep))); err != nil {
+		if entries, err = x.g.deps.SecurityAdmin.AuditLog(ctx, int(min(max(s.Limit, 0), audit.MaxKeep))); err != nil {
 			return err
 		}
 	}
@@ -129,7 +129,7 @@ func (x *execution) logUse(ctx context.Context, command string, tables []string,
 		}
 		e.Txn, e.Step = l.trail.id, l.step
 	}
-	if err := x.g.deps.Steward.Audit(ctx, e); err != nil {
+	if err := x.g.deps.SecurityAdmin.Audit(ctx, e); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -224,7 +224,7 @@ func (t *auditTrail) end(ctx context.Context, behind int, how audit.Outcome) err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditOutcomeTimeout)
 	defer cancel()
-	err := t.g.deps.Steward.Audit(ctx, audit.Event{Txn: t.id, Step: behind, Ends: how})
+	err := t.g.deps.SecurityAdmin.Audit(ctx, audit.Event{Txn: t.id, Step: behind, Ends: how})
 	if err != nil {
 		t.g.log.Warn("cannot record a transaction's outcome in the audit log", "txn", t.id, "outcome", how, "error", err)
 		return dberr.Wrap(err, dberr.CannotConnectNow, "the audit log cannot be written")

@@ -18,17 +18,17 @@ import (
 
 // authorize fails unless the current user has the required privileges. It returns the authorization
 // that storage checks again. It does not allocate.
-func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
+func (x *execution) authorize(needs []plan.RequiredPrivilege) (wire.Principal, error) {
 	rights, role, snap := x.privileges(), x.role(), x.view.snap
-	if n := rights.Unmet(snap, role, needs); n != nil {
-		return wire.Authority{}, security.Refusal(snap, n)
+	if n := rights.FirstMissing(snap, role, needs); n != nil {
+		return wire.Principal{}, security.Refusal(snap, n)
 	}
-	by := wire.Authority{User: nameOf(role), Catalog: max(rights.Version(), snap.Schema)}
+	by := wire.Principal{User: nameOf(role), Catalog: max(rights.Version(), snap.Schema)}
 	if by.User != x.req.Session.User {
-		by.Login, by.Lent = nameOf(x.loginRole(rights)), x.view.as != ""
+		by.Login, by.TemporaryRole = nameOf(x.loginRole(rights)), x.view.as != ""
 	}
-	if role == nil || !role.Superuser || slices.ContainsFunc(needs, func(n plan.Need) bool { return n.As != "" }) {
-		by.Needs = needs
+	if role == nil || !role.Superuser || slices.ContainsFunc(needs, func(n plan.RequiredPrivilege) bool { return n.As != "" }) {
+		by.RequiredPrivileges = needs
 	}
 	if snap.Viewer() != "" {
 		by.Draft = x.ongoing().DraftID()
@@ -40,15 +40,15 @@ func (x *execution) authorize(needs []plan.Need) (wire.Authority, error) {
 // repeated on every execution, because plans are shared and outlive grants.
 func (x *execution) authorizePlan(p *physical.Prepared) (err error) {
 	x.plan = p
-	if x.by, err = x.authorize(p.Needs); x.by.User == "" && p.Root != nil {
+	if x.by, err = x.authorize(p.RequiredPrivileges); x.by.User == "" && p.Root != nil {
 		return cmp.Or(x.requireRole(), err)
 	}
 	return err
 }
 
 // require fails unless the current user has one required privilege.
-func (x *execution) require(n plan.Need) error {
-	if x.privileges().Unmet(x.view.snap, x.role(), []plan.Need{n}) != nil {
+func (x *execution) require(n plan.RequiredPrivilege) error {
+	if x.privileges().FirstMissing(x.view.snap, x.role(), []plan.RequiredPrivilege{n}) != nil {
 		return security.Refusal(x.view.snap, &n)
 	}
 	return nil
@@ -79,8 +79,8 @@ func (x *execution) checkpoint() error {
 
 // needOn returns the requirement to hold one of the given privileges on a whole relation. With no
 // privileges, it requires ownership.
-func needOn(c *catalog.Collection, privileges catalog.Privileges) plan.Need {
-	return plan.Need{Table: plan.Table{ID: c.ID, Version: c.Version}, Privileges: privileges}
+func needOn(c *catalog.Collection, privileges catalog.Privileges) plan.RequiredPrivilege {
+	return plan.RequiredPrivilege{Table: plan.Table{ID: c.ID, Version: c.Version}, Privileges: privileges}
 }
 
 // mayUse reports whether the current user may look up names in a schema.
@@ -91,12 +91,12 @@ func (v *sessionView) mayUse(schema string) bool {
 // mayLock checks that the role as may run LOCK TABLE on a table, or on a view and all relations
 // that it reads. An empty role means the current user.
 func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen map[[2]string]bool) error {
-	n := needOn(c, catalog.UpdateRight|catalog.DeleteRight|catalog.TruncateRight)
+	n := needOn(c, catalog.UpdatePrivilege|catalog.DeletePrivilege|catalog.TruncatePrivilege)
 	switch n.As = as; m {
 	case lock.AccessShare:
-		n.Privileges = catalog.SelectRight
+		n.Privileges = catalog.SelectPrivilege
 	case lock.RowExclusive:
-		n.Privileges |= catalog.InsertRight
+		n.Privileges |= catalog.InsertPrivilege
 	}
 	key := [2]string{c.ID.Key(), as}
 	if seen[key] {
@@ -115,8 +115,8 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 
 // mayKnow fails if the current user has no privilege on a relation and so may not describe it.
 func (x *execution) mayKnow(c *catalog.Collection) error {
-	if !x.privileges().Concerns(x.view.snap, x.role(), c) {
-		return security.Refusal(x.view.snap, new(needOn(c, catalog.SelectRight)))
+	if !x.privileges().HasAnyPrivilege(x.view.snap, x.role(), c) {
+		return security.Refusal(x.view.snap, new(needOn(c, catalog.SelectPrivilege)))
 	}
 	return nil
 }
@@ -128,11 +128,11 @@ func (x *execution) visibleCollections() []*catalog.Collection {
 
 // AsOwner runs do with the relation's owner as the current user. It fails if the owner lacks the
 // required privileges.
-func (x *execution) AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
+func (x *execution) AsOwner(c *catalog.Collection, needs []plan.RequiredPrivilege, do func() error) error {
 	v, before := &x.view, x.view.as
 	v.as, v.path = viewdef.Owner(v.snap, c), nil
 	defer func() { v.as, v.path = before, nil }()
-	if n := x.privileges().Unmet(v.snap, x.role(), needs); n != nil {
+	if n := x.privileges().FirstMissing(v.snap, x.role(), needs); n != nil {
 		return security.Refusal(v.snap, n)
 	}
 	return do()

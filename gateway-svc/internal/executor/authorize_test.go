@@ -21,13 +21,13 @@ func check(t testing.TB, user string) func() {
 		PutUser(&catalog.User{ID: catalog.FirstUser, Name: "root", Superuser: true}).
 		PutUser(&catalog.User{ID: 20_000, Name: "ada"}).PutUser(&catalog.User{ID: 20_001, Name: "readers"}).
 		Put(catalog.Memberships.Put(&catalog.Membership{Member: 20_000, Role: 20_001})).
-		Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: 20_001, Privileges: catalog.SelectRight}}})).
+		Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: 20_001, Privileges: catalog.SelectPrivilege}}})).
 		Snapshot(1)
 	x := &execution{g: &Gateway{deps: Deps{Registries: security.NewRegistries()}}, req: &rpcclient.GatewayRequest{Session: &rpcclient.Session{User: user}}}
 	x.view.x, x.view.snap = x, snap
 	const int4eq = 65
-	p := &physical.Prepared{Root: &physical.Truncate{}, Needs: []plan.Need{
-		needOn(table, catalog.SelectRight), {Privileges: catalog.ExecuteRight, Function: int4eq},
+	p := &physical.Prepared{Root: &physical.Truncate{}, RequiredPrivileges: []plan.RequiredPrivilege{
+		needOn(table, catalog.SelectPrivilege), {Privileges: catalog.ExecutePrivilege, Function: int4eq},
 	}}
 	return func() {
 		if err := x.authorizePlan(p); err != nil {

@@ -18,7 +18,7 @@ func (x *execution) client() *catalog.Client {
 	}
 }
 
-func (x *execution) authorizer() *authorize.Judge {
+func (x *execution) authorizer() *authorize.Authorizer {
 	return authorize.New(x.view.snap, x.privileges(), *x.client())
 }
 

@@ -41,8 +41,8 @@ func (s backupSequences) State(ctx context.Context, id catalog.ID) (sequence.Sta
 	return s.Storage.State(ctx, id)
 }
 
-func (s backupSequences) GiveBack(ctx context.Context, id catalog.ID) error {
-	return s.Cache.GiveBack(ctx, id)
+func (s backupSequences) ReturnUnused(ctx context.Context, id catalog.ID) error {
+	return s.Cache.ReturnUnused(ctx, id)
 }
 
 // backupSession implements backup.Session.
@@ -59,8 +59,8 @@ func (s backupSession) Snapshot() *catalog.Snapshot            { return s.x.view
 func (s backupSession) UseSnapshot(snap *catalog.Snapshot)     { s.x.view.useSnapshot(snap) }
 func (s backupSession) DraftID() catalog.DraftID               { return s.x.ongoing().DraftID() }
 
-func (s backupSession) Authority() wire.Authority {
-	return wire.Authority{User: s.User(), Catalog: s.x.privileges().Version()}
+func (s backupSession) Principal() wire.Principal {
+	return wire.Principal{User: s.User(), Catalog: s.x.privileges().Version()}
 }
 
 func (s backupSession) ExprContext(ctx context.Context) *expr.Ctx { return s.x.context(ctx, nil) }

@@ -19,10 +19,10 @@ func TestBlocksOfEarlierVisitsAreOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
-			run := func(visit uint64, block rpcclient.Block, sql string) *rpcclient.Result {
+			run := func(visit uint64, block rpcclient.TxnBlock, sql string) *rpcclient.Result {
 				t.Helper()
 				res, err := h.g.Execute(rpcclient.Remote(t.Context()), &rpcclient.GatewayRequest{
-					Session:  &rpcclient.Session{ID: rpcclient.SessionID{1}, User: "root", Visit: visit, Block: block},
+					Session:  &rpcclient.Session{ID: rpcclient.SessionID{1}, User: "root", Generation: visit, Block: block},
 					SQL:      sql,
 					Implicit: name == "implicit block" && visit == 1,
 				}, &printer{})

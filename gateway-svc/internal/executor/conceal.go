@@ -37,7 +37,7 @@ func (x *execution) concealValues(err error) error {
 // mayRead reports whether the current user may read the given columns in every row of a table. An
 // empty list means all columns.
 func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
-	n := needOn(c, catalog.SelectRight)
+	n := needOn(c, catalog.SelectPrivilege)
 	n.Columns = columns
 	return x.require(n) == nil && !x.boundBy(c)
 }

@@ -290,8 +290,8 @@ func (c *copyIn) flush(ctx context.Context) error {
 // done when the wait is over. This is needed because the insert may be blocked on a row lock, and
 // the request that started it has already ended.
 func releaseCapacityWhileWaiting(ctx context.Context) (done func() bool) {
-	return time.AfterFunc(capacity.Briefly, func() {
-		_ = capacity.GiveBack(ctx) // If too many requests are waiting, this one keeps its capacity.
+	return time.AfterFunc(capacity.ReleaseAfter, func() {
+		_ = capacity.Release(ctx) // If too many requests are waiting, this one keeps its capacity.
 	}).Stop
 }
 

@@ -37,7 +37,7 @@ func TestADroppedCopyHoldsNobodyUp(t *testing.T) {
 	time.Sleep(50 * time.Millisecond)
 	others := make(chan struct{})
 	go func() {
-		h.g.Keep(nil)
+		h.g.RenewSessions(nil)
 		close(others)
 	}()
 	select {
@@ -54,7 +54,7 @@ func TestADroppedCopyHoldsNobodyUp(t *testing.T) {
 
 type holder struct{ given chan struct{} }
 
-func (h holder) GiveBack() error {
+func (h holder) Release() error {
 	close(h.given)
 	return nil
 }

@@ -84,7 +84,7 @@ func (b *block) counterStates() map[catalog.ID]sequence.State {
 }
 
 // moveSequence sets the value of a sequence, or of the block's counter if it has one.
-func (x *execution) moveSequence(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+func (x *execution) moveSequence(ctx context.Context, by wire.Principal, id catalog.ID, last int64, called bool) error {
 	if x.block.withCounter(id, func(k *counter) { k.State = k.Set(last, called) }) {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (x *execution) advanceSequencesToCounters(ctx context.Context, counters map
 		}
 		at, err := d.Storage.State(ctx, id)
 		if err == nil { // Allocate at least one value, so that no earlier range can be returned.
-			_, err = d.Storage.Draw(ctx, id, max(at.Behind(c.Sequence, own), 1))
+			_, err = d.Storage.Allocate(ctx, id, max(at.Behind(c.Sequence, own), 1))
 		}
 		if err == nil { // Values that gateways have cached may collide with the block's rows.
 			err = d.Keep(ctx, id)
@@ -127,7 +127,7 @@ func (x *execution) publishCounters(ctx context.Context, counters map[catalog.ID
 	for id, own := range counters {
 		all.Go(func() (err error) {
 			defer panics.Recover(&err)
-			if err := x.g.deps.Sequences.Set(ctx, wire.Authority{}, id, own.Last, own.Called); dberr.CodeOf(err) != dberr.UndefinedTable {
+			if err := x.g.deps.Sequences.Set(ctx, wire.Principal{}, id, own.Last, own.Called); dberr.CodeOf(err) != dberr.UndefinedTable {
 				return err
 			}
 			return nil // The sequence was dropped.

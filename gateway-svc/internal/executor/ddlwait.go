@@ -46,7 +46,7 @@ func (v *sessionView) checkCommittedDDL(ctx context.Context) error {
 	if len(v.snap.Unseen()) == 0 {
 		return nil
 	}
-	return v.x.g.deps.Coordinator.Unsettled(ctx, v.snap)
+	return v.x.g.deps.Coordinator.CheckUnpublishedDDL(ctx, v.snap)
 }
 
 // awaitDDL waits until a transaction's uncommitted DDL has ended, and then refreshes the view's

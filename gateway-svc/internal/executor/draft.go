@@ -61,7 +61,7 @@ func (b *block) ongoing() *txn.Txn {
 func (x *execution) applyUncommitted(ctx context.Context, c *catalog.Change) error {
 	b, t := x.block, x.txn()
 	b.mu.Lock()
-	marks := make([]*txn.Mark, len(b.saved))
+	marks := make([]*txn.Savepoint, len(b.saved))
 	for i := range b.saved {
 		marks[i] = b.saved[i].mark
 	}
@@ -100,7 +100,7 @@ func (x *execution) sendTxnChange(ctx context.Context, t *txn.Txn, c *catalog.Ch
 }
 
 // revert undoes the catalog changes that a block has made since a savepoint.
-func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Mark) error {
+func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Savepoint) error {
 	back, before := t.Revert(to), x.view.snap
 	if back == nil {
 		return nil
@@ -127,7 +127,7 @@ func (x *execution) abortFailedDDL(b *block) {
 // checkDDLAborted fails if the block's uncommitted DDL has been removed from the catalog.
 func (x *execution) checkDDLAborted(b *block) error {
 	if b != nil && b.drafted.Load() && x.view.snap.Viewer() == "" {
-		return catalog.ErrGivenUp
+		return catalog.ErrDraftAborted
 	}
 	return nil
 }

@@ -57,12 +57,12 @@ func TestAbandonedSessionsEnd(t *testing.T) {
 		}
 	}
 	for range keepFor {
-		h.g.Keep([]rpcclient.SessionID{{3}, {4}})
+		h.g.RenewSessions([]rpcclient.SessionID{{3}, {4}})
 		if gone := h.g.open.abandoned(); len(gone) > 0 {
 			t.Fatalf("too early: %v", gone)
 		}
 	}
-	h.g.Keep([]rpcclient.SessionID{{3}})
+	h.g.RenewSessions([]rpcclient.SessionID{{3}})
 	if gone := h.g.open.abandoned(); len(gone) != 1 || gone[0] != (rpcclient.SessionID{2}) {
 		t.Errorf("abandoned sessions are %v, want only the second", gone)
 	}

@@ -55,23 +55,23 @@ func DefaultConfig() Config {
 
 // Deps are the dependencies of a Gateway.
 type Deps struct {
-	Catalog     *catalog.Follower
-	Registries  *security.Registries // if nil, the Gateway creates its own
-	Members     rpcclient.Membership
-	Steward     rpcclient.Steward // if nil, privilege changes are not confirmed
-	Lease       *security.Lease
-	Coordinator *txn.Coordinator
-	Plans       *plancache.Cache
-	Stats       *statcache.Cache // if nil, there are no statistics
+	Catalog       *catalog.Follower
+	Registries    *security.Registries // if nil, the Gateway creates its own
+	Members       rpcclient.Membership
+	SecurityAdmin rpcclient.SecurityAdmin // if nil, privilege changes are not confirmed
+	Lease         *security.Lease
+	Coordinator   *txn.Coordinator
+	Plans         *plancache.Cache
+	Stats         *statcache.Cache // if nil, there are no statistics
 	// Virtual provides the tables of pg_catalog and information_schema. It may be nil.
 	Virtual physical.VirtualSchema
 	// Objects implements the SQL functions that inspect schema objects. It may be nil.
 	Objects   func(snap *catalog.Snapshot, s expr.Session) expr.Catalog
 	Sequences Sequences
 	Locks     *locks.Client // if nil, a standalone client whose leases are not renewed
-	// Peers lists the processes of a role, and Office sends notifications. Both may be nil.
-	Peers  func(catalog.Role) []rpcclient.Peer
-	Office *notify.Office
+	// Peers lists the processes of a role, and Notifier sends notifications. Both may be nil.
+	Peers    func(catalog.Role) []rpcclient.Peer
+	Notifier *notify.Notifier
 	// Secrets returns the catalog including its secrets, for a superuser. If it is nil, Catalog
 	// already contains them.
 	Secrets func(ctx context.Context, superuser string) (*catalog.Snapshot, error)
@@ -88,11 +88,11 @@ type Gateway struct {
 	deps Deps
 	log  *slog.Logger
 	open sessions
-	took atomic.Int64 // see Took
+	took atomic.Int64 // see TotalTime
 
 	onCommitTables atomic.Pointer[onCommitTables]
 
-	statementStats stmtstats.Book
+	statementStats stmtstats.Collector
 
 	columnAdders columnAdders
 
@@ -101,8 +101,8 @@ type Gateway struct {
 }
 
 var (
-	_ rpcclient.Gateway = (*Gateway)(nil)
-	_ rpcclient.Keeper  = (*Gateway)(nil)
+	_ rpcclient.Gateway        = (*Gateway)(nil)
+	_ rpcclient.SessionRenewer = (*Gateway)(nil)
 )
 
 // New returns a Gateway.
@@ -154,7 +154,7 @@ type execution struct {
 	waited bool // the statement had to wait for a table lock
 	// plan is the plan being run, and by is the authorization that its storage requests carry.
 	plan *physical.Prepared
-	by   wire.Authority
+	by   wire.Principal
 	// logged is what the audit log contains about that plan.
 	logged auditedPlan
 	// input yields the rows of COPY FROM.
@@ -171,7 +171,7 @@ type execution struct {
 
 // Execute runs one statement.
 func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, sink rpcclient.Sink) (*rpcclient.Result, error) {
-	if req.Tend != 0 {
+	if req.LockVerb != 0 {
 		return g.maintainSessionLocks(ctx, req), nil
 	}
 	begin := time.Now()
@@ -227,8 +227,8 @@ func (g *Gateway) rollback(ctx context.Context, left leftovers) {
 	}
 }
 
-// Took returns the total time spent on all statements and command batches.
-func (g *Gateway) Took() time.Duration { return time.Duration(g.took.Load()) }
+// TotalTime returns the total time spent on all statements and command batches.
+func (g *Gateway) TotalTime() time.Duration { return time.Duration(g.took.Load()) }
 
 // catalogTimeout is how long a gateway waits for its catalog to catch up with the version that a
 // client has seen.
@@ -258,7 +258,7 @@ var errStaleCatalog = dberr.New(dberr.CannotConnectNow, "this gateway is not rec
 // rejectRequest builds the response to a request that was not admitted. A draining gateway returns a call
 // error, so that the frontend tries another gateway. Otherwise, a block that the client believes to
 // be open is reported as failed.
-func rejectRequest(err error, block rpcclient.Block) (*rpcclient.Result, error) {
+func rejectRequest(err error, block rpcclient.TxnBlock) (*rpcclient.Result, error) {
 	if dberr.CodeOf(err) == dberr.Draining {
 		return nil, err
 	}
@@ -278,14 +278,14 @@ func unknownIfTried(req *rpcclient.GatewayRequest, err error) error {
 	return dberr.Wrap(err, dberr.StatementCompletionUnknown, "the outcome of the statement is not known: the gateway could not check its earlier attempt")
 }
 
-// Keep records that the frontend of these sessions is still alive.
-func (g *Gateway) Keep(ids []rpcclient.SessionID) { g.open.keep(ids) }
+// RenewSessions records that the frontend of these sessions is still alive.
+func (g *Gateway) RenewSessions(ids []rpcclient.SessionID) { g.open.keep(ids) }
 
 // Sweep periodically closes the sessions whose frontend has stopped renewing them, until ctx ends.
 func (g *Gateway) Sweep(ctx context.Context) error {
 	for {
 		select {
-		case <-time.After(clock.Until(rpcclient.KeepEvery)):
+		case <-time.After(clock.Until(rpcclient.SessionRenewInterval)):
 		case <-ctx.Done():
 			return nil
 		}
@@ -446,7 +446,7 @@ func (x *execution) enterBlock() error {
 }
 
 // Learn implements rpcclient.Router.
-func (g *Gateway) Learn(l *wire.Leads) { g.deps.Coordinator.Router().Learn(l) }
+func (g *Gateway) Learn(l *wire.Leaderships) { g.deps.Coordinator.Router().Learn(l) }
 
 // Cancel stops what the session is running now.
 func (g *Gateway) Cancel(_ context.Context, id rpcclient.SessionID) error {

@@ -26,7 +26,7 @@ func (x *execution) key() *wire.Idempotency {
 // If that attempt was executed, it produces the response and returns true. Otherwise the attempt is
 // guaranteed never to take effect.
 func (x *execution) resolveEarlierAttempt(ctx context.Context) (done bool, err error) {
-	s, err := x.g.deps.Coordinator.Settle(ctx, x.req.Idempotency)
+	s, err := x.g.deps.Coordinator.ResolveOutcome(ctx, x.req.Idempotency)
 	if s == nil || err != nil {
 		return false, err
 	}
@@ -57,7 +57,7 @@ func (x *execution) resolveEarlierAttempt(ctx context.Context) (done bool, err e
 }
 
 // replay produces the response to a statement that an earlier attempt executed.
-func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.Settled) error {
+func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.ResolvedOutcome) error {
 	if err := x.readArguments(ctx); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.Settled) e
 }
 
 // replayPlan is like replay, for a caller that already has the plan.
-func (x *execution) replayPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) error {
+func (x *execution) replayPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.ResolvedOutcome) error {
 	switch err := x.authorizePlan(p); {
 	case err != nil:
 		return err

@@ -20,7 +20,7 @@ const (
 )
 
 // privileges returns the privileges of all roles in the statement's catalog snapshot.
-func (x *execution) privileges() *security.Rights { return x.g.deps.Registries.For(x.view.snap) }
+func (x *execution) privileges() *security.Snapshot { return x.g.deps.Registries.For(x.view.snap) }
 
 // role returns the current user. It returns nil, which has no privileges, if that role is no longer
 // valid.
@@ -41,11 +41,11 @@ func (x *execution) role() *security.Role {
 }
 
 // loginRole returns the role that logged in.
-func (x *execution) loginRole(rights *security.Rights) *security.Role {
+func (x *execution) loginRole(rights *security.Snapshot) *security.Role {
 	return rights.Known(x.req.Session.User, catalog.ID(x.req.Session.UserID))
 }
 
-func (x *execution) sessionRole(rights *security.Rights) *security.Role {
+func (x *execution) sessionRole(rights *security.Snapshot) *security.Role {
 	login := x.loginRole(rights)
 	name, set := x.view.current[authorizationSetting]
 	switch {

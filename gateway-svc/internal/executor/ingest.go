@@ -98,7 +98,7 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 		}
 		bound.RejectNewColumns(dberr.From(notOwner))
 	}
-	defer x.g.deps.Locks.Back(&x.locks, 0)
+	defer x.g.deps.Locks.RollbackTo(&x.locks, 0)
 	if err := x.useTables(ctx, p); err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ func (x *execution) showSchemaJobs(ctx context.Context, _ *ast.ShowSchemaJobs) e
 	if err := x.requireSuperuser("list schema jobs"); err != nil {
 		return err
 	}
-	jobs, err := x.g.deps.Steward.SchemaJobs(ctx)
+	jobs, err := x.g.deps.SecurityAdmin.SchemaJobs(ctx)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (x *execution) cancelSchemaJob(ctx context.Context, s *ast.CancelSchemaJob)
 	if err := x.requireSuperuser("cancel schema jobs"); err != nil {
 		return err
 	}
-	if err := x.g.deps.Steward.CancelSchemaJob(ctx, s.ID); err != nil {
+	if err := x.g.deps.SecurityAdmin.CancelSchemaJob(ctx, s.ID); err != nil {
 		return err
 	}
 	x.g.log.Info("a schema job was canceled", "job", s.ID, "user", x.view.User())

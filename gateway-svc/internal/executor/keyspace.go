@@ -60,7 +60,7 @@ func isLongPoll(op plan.Op) bool {
 // the gateway starts draining.
 func (g *Gateway) poll(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
 	// A frontend has only one feed, which must not fail because many of its clients are waiting.
-	if err := capacity.GiveBack(ctx); err != nil && req.Op.Kind() != plan.KindFeed {
+	if err := capacity.Release(ctx); err != nil && req.Op.Kind() != plan.KindFeed {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -15,7 +15,7 @@ import (
 
 type seat struct{ given bool }
 
-func (h *seat) GiveBack() error { h.given = true; return nil }
+func (h *seat) Release() error { h.given = true; return nil }
 
 func TestWhatWaitsAtAShardHasNoCapacityAndEndsWithTheGateway(t *testing.T) {
 	space := &catalog.Collection{ID: catalog.FirstID, Version: 1, Name: "k", Owner: "root", Engine: catalog.Keyspace}

@@ -22,27 +22,27 @@ func (x *execution) holder() *locks.Holder {
 	return &x.locks
 }
 
-func (x *execution) lockRequest(k lock.Key, m lock.Mode) lock.Claim {
-	return lock.Claim{Key: k, Mode: m, Session: x.req.Session.ID.Short(), PID: x.req.Session.PID}
+func (x *execution) lockRequest(k lock.Key, m lock.Mode) lock.Request {
+	return lock.Request{Key: k, Mode: m, Session: x.req.Session.ID.Short(), PID: x.req.Session.PID}
 }
 
-func (x *execution) tableLockRequest(id catalog.ID, m lock.Mode, implicit bool) lock.Claim {
+func (x *execution) tableLockRequest(id catalog.ID, m lock.Mode, implicit bool) lock.Request {
 	c := x.lockRequest(lock.Key{Space: lock.Table, Number: uint64(id)}, m)
 	c.Implicit = implicit
 	return c
 }
 
 // lockWait returns the options with which the statement waits for a lock.
-func (x *execution) lockWait(nowait bool) locks.Patience {
-	p := locks.Patience{NoWait: nowait, Timeout: x.view.duration("lock_timeout"), Born: clock.Now().UnixMicro()}
+func (x *execution) lockWait(nowait bool) locks.WaitOptions {
+	p := locks.WaitOptions{NoWait: nowait, Timeout: x.view.duration("lock_timeout"), StartTime: clock.Now().UnixMicro()}
 	t := x.within
 	if b := x.block; b != nil {
 		b.mu.Lock()
-		t, p.Born = b.txn, b.began.UnixMicro()
+		t, p.StartTime = b.txn, b.began.UnixMicro()
 		b.mu.Unlock()
 	}
 	if t != nil {
-		p.Txn, p.Born = t.Waiter()
+		p.Txn, p.StartTime = t.Waiter()
 	}
 	return p
 }
@@ -102,7 +102,7 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
 	}
 	claim := x.tableLockRequest(c.ID, m, false)
-	if x.g.deps.Locks.Quick(x.holder(), &claim) {
+	if x.g.deps.Locks.TryLocal(x.holder(), &claim) {
 		return nil
 	}
 	err := x.g.deps.Locks.Take(ctx, x.holder(), &claim, x.lockWait(nowait))
@@ -121,7 +121,7 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 // UseTable takes the implicit lock that a statement needs to use a table.
 func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
 	claim := x.tableLockRequest(id, m, true)
-	if x.g.deps.Locks.Quick(x.holder(), &claim) {
+	if x.g.deps.Locks.TryLocal(x.holder(), &claim) {
 		return nil
 	}
 	if x.waited = true; x.block != nil { // As in PostgreSQL, the snapshot is taken before the wait.
@@ -196,13 +196,13 @@ func (x *execution) unlockFailed() {
 		return
 	}
 	x.abortFailedDDL(b)
-	var to locks.Mark
+	var to locks.Savepoint
 	b.mu.Lock()
 	if n := len(b.saved); n > 0 {
 		to = b.saved[n-1].locks
 	}
 	b.mu.Unlock()
-	x.g.deps.Locks.Back(&b.locks, to)
+	x.g.deps.Locks.RollbackTo(&b.locks, to)
 }
 
 // end rolls back what a session has left open, and then releases its locks.

@@ -16,7 +16,7 @@ func TestBlockOfAGatewayThatIsGone(t *testing.T) {
 		status rpcclient.TxnStatus
 	}
 	for name, c := range map[string]struct {
-		block  rpcclient.Block
+		block  rpcclient.TxnBlock
 		failed bool // the frontend already knows that the block has failed
 		steps  []step
 	}{
@@ -77,7 +77,7 @@ func TestBlockOfAGatewayThatIsGone(t *testing.T) {
 func TestNoPlaceForALostBlock(t *testing.T) {
 	h := newHarness(t)
 	h.g.open.limit = 0
-	for block, want := range map[rpcclient.Block]rpcclient.TxnStatus{
+	for block, want := range map[rpcclient.TxnBlock]rpcclient.TxnStatus{
 		rpcclient.NoBlock:       rpcclient.Idle,
 		rpcclient.ExplicitBlock: rpcclient.Failed,
 	} {

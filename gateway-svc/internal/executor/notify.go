@@ -65,7 +65,7 @@ func (x *execution) notify(s *ast.Notify) error {
 // finish ends a planned statement whose execution returned err.
 func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, err error) error {
 	if err == nil && x.raised != nil && x.block == nil { // Do all waiting first: an announcement delays all later notifications.
-		if err = remote.SettleKeys(ctx); err == nil {
+		if err = remote.EnforceKeys(ctx); err == nil {
 			err = x.within.Ready(ctx)
 		}
 	}
@@ -118,8 +118,8 @@ func (g *Gateway) announceBlock(b *block) (decide func(error)) {
 // announce sends the frontends the notifications of a commit that is about to happen. The caller
 // must call decide with the commit's error.
 func (g *Gateway) announce(p *notify.Pending) (decide func(error)) {
-	if len(p.All()) == 0 || g.deps.Office == nil {
+	if len(p.All()) == 0 || g.deps.Notifier == nil {
 		return func(error) {}
 	}
-	return g.deps.Office.Announce(p.All())
+	return g.deps.Notifier.Announce(p.All())
 }

@@ -17,7 +17,7 @@ import (
 var errCollectionAltered = dberr.New(dberr.SchemaChanged, "the collection was altered")
 
 // operate runs the request's operation. If an earlier attempt executed it, settled is the outcome.
-func (x *execution) operate(ctx context.Context, settled *txn.Settled) (err error) {
+func (x *execution) operate(ctx context.Context, settled *txn.ResolvedOutcome) (err error) {
 	if err := x.enterBlock(); err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func withoutPosition(err error) error {
 	return err
 }
 
-func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error {
+func (x *execution) operateOnce(ctx context.Context, settled *txn.ResolvedOutcome) error {
 	c, err := x.view.table(ctx, ast.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.Settled) error
 	if params, err = st.Params(p.Params, env); err != nil {
 		return err
 	}
-	answer := st.Answer(x.sink, env)
+	answer := st.Response(x.sink, env)
 	x.text, x.sink, x.described = st.SQL, answer, false
 	if settled != nil {
 		err = x.replayPlan(ctx, p, params, settled)

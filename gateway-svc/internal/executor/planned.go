@@ -59,7 +59,7 @@ func (x *execution) runParameterized(ctx context.Context) (bool, error) {
 	e := cache.Get(k, x.view.snap)
 	plan := func() (*physical.Prepared, error) { return x.view.planFrom(ctx, e, text, types, nil, params) }
 	if e == nil {
-		if !cache.Again(k) {
+		if !cache.SeenRecently(k) {
 			return false, nil
 		}
 		if _, err := plan(); err != nil {
@@ -168,7 +168,7 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 		return err
 	}
 	if x.block == nil {
-		defer x.g.deps.Locks.Back(&x.locks, 0)
+		defer x.g.deps.Locks.RollbackTo(&x.locks, 0)
 	}
 	if p.Root == nil {
 		return x.changeAll(ctx, p)
@@ -181,8 +181,8 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 	if err := x.useTables(ctx, p); err != nil {
 		return err
 	}
-	if p.ShowsKept && x.req.Kept == nil {
-		x.res.NeedsKept = true
+	if p.ReadsSessionObjects && x.req.SessionObjects == nil {
+		x.res.NeedsSessionObjects = true
 		return nil
 	}
 	params, err := x.bind(p, params)
@@ -198,12 +198,12 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 
 // runBoundPlan runs a plan with parameters that are already bound. If an earlier attempt executed the
 // statement, s is its outcome.
-func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.Settled) (err error) {
+func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.ResolvedOutcome) (err error) {
 	c := x.context(ctx, params)
 	st := txn.Statement{
 		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
-		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Settled: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
-		Ahead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
+		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Resolved: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
+		ReadAhead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
 	}
 	if p.AsOf != nil {
 		if st.AsOf, err = asOf(c, p.AsOf); err != nil {
@@ -236,7 +236,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 		}
 		return dberr.New(dberr.SchemaChanged, "table \"%s\" was truncated or rewritten after the transaction's snapshot", c.Name)
 	}
-	if p.Overlooks(x.view.snap, at) {
+	if p.UsesIndexNewerThan(x.view.snap, at) {
 		x.readAt = at
 		return errIndexTooNew
 	}
@@ -249,15 +249,15 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 	}
 	n, err := x.runIntoSink(ctx, p, remote, &physical.Execution{
 		C: c, Remote: remote, Snapshot: x.view.snap, Memory: memory,
-		Input: x.input, Apart: x.readsNeedIsolation(p), Kept: x.req.Kept, Sizes: x.g.deps.Stats,
+		Input: x.input, BufferInput: x.readsNeedIsolation(p), SessionObjects: x.req.SessionObjects, Sizes: x.g.deps.Stats,
 	})
-	if closedByClient(ctx, p.Shape, err) || x.refused && remote.Stands() {
+	if closedByClient(ctx, p.Shape, err) || x.refused && remote.Committed() {
 		err = nil
 	}
-	if err == nil && !remote.Stands() {
+	if err == nil && !remote.Committed() {
 		err = x.g.deps.Locks.Check(ctx, x.holder())
 	}
-	if err = x.finish(ctx, remote, n, err); err != nil && st.Ahead && !t.Failed() {
+	if err = x.finish(ctx, remote, n, err); err != nil && st.ReadAhead && !t.Failed() {
 		return errAhead{err}
 	} else if err != nil {
 		x.block.rollBackToLastSavepoint(ctx)
@@ -307,7 +307,7 @@ func (x *execution) runIntoSink(ctx context.Context, p *physical.Prepared, remot
 		return p.Run(ctx, run, rows)
 	}
 	return p.Run(ctx, run, func(b *value.Batch) error {
-		if err := remote.SettleKeys(ctx); err != nil {
+		if err := remote.EnforceKeys(ctx); err != nil {
 			return err
 		}
 		return rows(b)

@@ -19,7 +19,7 @@ import (
 // key returns the plan cache key for a statement text in this session.
 func (v *sessionView) key(text string, types []uint32) plancache.Key {
 	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
-	k.PassedOver = v.unusableSchemas()
+	k.SkippedSchemas = v.unusableSchemas()
 	k.WrittenOrder, k.LookupKeys = v.joins()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))
@@ -153,8 +153,8 @@ func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*phy
 	written, keys := v.joins()
 	err = v.retryWhileLocked(ctx, func() error {
 		c := &planner.Context{
-			Snapshot: v.snap, Rights: v.x.privileges(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
-			Alone: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
+			Snapshot: v.snap, Privileges: v.x.privileges(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
+			Autocommit: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
 			NoRowSecurity: v.noRowSecurity(), Meter: v.x.meter,
 		}
 		v.x.meter.StartPass(0)

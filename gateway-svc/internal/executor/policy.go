@@ -25,5 +25,5 @@ func (v *sessionView) noRowSecurity() bool { return v.get("row_security") == "of
 // samePolicies reports whether a cached plan contains the policies that a new plan would.
 func (v *sessionView) samePolicies(p *physical.Prepared) bool {
 	s := &p.Security
-	return s.Rights == nil || s.Rights == v.x.privileges() && !(s.Binding && v.noRowSecurity())
+	return s.Privileges == nil || s.Privileges == v.x.privileges() && !(s.Binding && v.noRowSecurity())
 }

@@ -8,10 +8,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-var _ pgcatalog.Warden = (*sessionView)(nil)
+var _ pgcatalog.PrivilegeSource = (*sessionView)(nil)
 
-// Rights returns the privileges of all roles in the statement's catalog snapshot.
-func (v *sessionView) Rights() *security.Rights { return v.x.privileges() }
+// Privileges returns the privileges of all roles in the statement's catalog snapshot.
+func (v *sessionView) Privileges() *security.Snapshot { return v.x.privileges() }
 
 // Verifiers returns the SCRAM verifiers of all roles. A gateway that does not have them fetches the
 // committed ones from the membership service, which returns them only for superusers.

@@ -24,7 +24,7 @@ func (x *execution) checkCatalog(ctx context.Context) error {
 	if err := x.requireSuperuser("check the catalog"); err != nil {
 		return err
 	}
-	found, err := x.g.deps.Steward.CheckAll(ctx)
+	found, err := x.g.deps.SecurityAdmin.CheckAll(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (x *execution) showQuarantine(ctx context.Context) error {
 	if err := x.requireSuperuser("read the quarantine"); err != nil {
 		return err
 	}
-	all, err := x.g.deps.Steward.Quarantine(ctx)
+	all, err := x.g.deps.SecurityAdmin.Quarantine(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,12 +83,12 @@ func (x *execution) confirmDraft(ctx context.Context, id catalog.DraftID) {
 // confirm waits until all processes have this gateway's catalog version, and warns about those that
 // do not.
 func (x *execution) confirm(ctx context.Context) {
-	if x.g.deps.Steward == nil {
+	if x.g.deps.SecurityAdmin == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
-	switch late, err := x.g.deps.Steward.Confirm(ctx, x.g.deps.Catalog.Current().Version); {
+	switch late, err := x.g.deps.SecurityAdmin.Confirm(ctx, x.g.deps.Catalog.Current().Version); {
 	case err != nil:
 		x.warnUnconfirmed("any other process")
 	case len(late) > 0:

@@ -51,7 +51,7 @@ func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catal
 	return c, s.x.require(needOn(c, privileges))
 }
 
-const toDraw, toLook = catalog.UsageRight | catalog.UpdateRight, catalog.UsageRight | catalog.SelectRight
+const toDraw, toLook = catalog.UsagePrivilege | catalog.UpdatePrivilege, catalog.UsagePrivilege | catalog.SelectPrivilege
 
 // Next returns the next value of a sequence.
 func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
@@ -66,7 +66,7 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 		return 0, err
 	}
 	var own sequence.Range
-	if s.x.block.withCounter(c.ID, func(k *counter) { k.State, own = k.Draw(c.Sequence, 1) }) {
+	if s.x.block.withCounter(c.ID, func(k *counter) { k.State, own = k.Allocate(c.Sequence, 1) }) {
 		if own.Count == 0 {
 			return 0, c.Sequence.Exhausted(c.Name)
 		}
@@ -84,18 +84,18 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 
 // drawn returns a modifiable copy of the session's last sequence values, which is part of the
 // result.
-func (s sequenceFuncs) drawn() []rpcclient.Drawn {
-	if !s.x.res.Drew {
-		s.x.res.Drew, s.x.res.Drawn = true, slices.Clone(s.x.req.Session.Drawn)
+func (s sequenceFuncs) drawn() []rpcclient.SequenceValue {
+	if !s.x.res.SequencesChanged {
+		s.x.res.SequencesChanged, s.x.res.SequenceValues = true, slices.Clone(s.x.req.Session.SequenceValues)
 	}
-	return s.x.res.Drawn
+	return s.x.res.SequenceValues
 }
 
 // recordValue records a value for currval(). If last is set, lastval() returns it as well.
 func (s sequenceFuncs) recordValue(oid uint32, v int64, last bool) {
 	all := s.drawn()
-	d := rpcclient.Drawn{Sequence: oid, Value: v}
-	i := slices.IndexFunc(all, func(d rpcclient.Drawn) bool { return d.Sequence == oid })
+	d := rpcclient.SequenceValue{Sequence: oid, Value: v}
+	i := slices.IndexFunc(all, func(d rpcclient.SequenceValue) bool { return d.Sequence == oid })
 	switch {
 	case i >= 0 && (i == len(all)-1 || !last):
 		all[i] = d
@@ -110,14 +110,14 @@ func (s sequenceFuncs) recordValue(oid uint32, v int64, last bool) {
 		}
 		all = append(all, d)
 	}
-	s.x.res.Drawn = all
+	s.x.res.SequenceValues = all
 }
 
-func (s sequenceFuncs) sessionValues() []rpcclient.Drawn {
-	if s.x.res.Drew {
-		return s.x.res.Drawn
+func (s sequenceFuncs) sessionValues() []rpcclient.SequenceValue {
+	if s.x.res.SequencesChanged {
+		return s.x.res.SequenceValues
 	}
-	return s.x.req.Session.Drawn
+	return s.x.req.Session.SequenceValues
 }
 
 // Current implements currval().
@@ -153,7 +153,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 	if err != nil {
 		return err
 	}
-	by, err := s.x.authorize([]plan.Need{needOn(c, catalog.UpdateRight)})
+	by, err := s.x.authorize([]plan.RequiredPrivilege{needOn(c, catalog.UpdatePrivilege)})
 	if err != nil {
 		return err
 	}
@@ -173,8 +173,8 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 	return nil
 }
 
-// Standing returns the last value that any session has allocated from a sequence.
-func (s sequenceFuncs) Standing(ctx context.Context, oid uint32) (int64, bool, error) {
+// LastAllocated returns the last value that any session has allocated from a sequence.
+func (s sequenceFuncs) LastAllocated(ctx context.Context, oid uint32) (int64, bool, error) {
 	if c, err := s.usable(oid, toLook); err != nil || s.x.view.isOtherTempSchema(c.Schema) {
 		return 0, false, err
 	}
@@ -192,7 +192,7 @@ func (s sequenceFuncs) Read(ctx context.Context, oid uint32) (int64, bool, error
 		return own.Last, own.Called, nil
 	}
 	d := s.x.g.deps.Sequences
-	if err := d.Cache.GiveBack(ctx, c.ID); err != nil { // With a single gateway, the result then matches PostgreSQL's.
+	if err := d.Cache.ReturnUnused(ctx, c.ID); err != nil { // With a single gateway, the result then matches PostgreSQL's.
 		return 0, false, err
 	}
 	state, err := d.Storage.State(ctx, c.ID)

@@ -22,7 +22,7 @@ type Sequences struct {
 }
 
 // Set sets the value of a sequence. Values that were cached earlier are no longer issued.
-func (s Sequences) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+func (s Sequences) Set(ctx context.Context, by wire.Principal, id catalog.ID, last int64, called bool) error {
 	return s.invalidateCache(ctx, id, s.Storage.Set(ctx, by, id, last, called))
 }
 
@@ -52,16 +52,16 @@ type SequenceStorage struct {
 	Gateway string
 }
 
-var _ sequence.Drawer = (*SequenceStorage)(nil)
+var _ sequence.Allocator = (*SequenceStorage)(nil)
 
-// Draw allocates count values. With a count of 0, it only confirms that the gateway's cached values
-// are still valid.
-func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) (r sequence.Range, err error) {
+// Allocate reserves count values. With a count of 0, it only confirms that the gateway's cached
+// values are still valid.
+func (s *SequenceStorage) Allocate(ctx context.Context, id catalog.ID, count int64) (r sequence.Range, err error) {
 	if count == 0 {
 		st, err := s.read(ctx, id, s.Gateway)
 		return sequence.Range{Epoch: st.Epoch, Stamp: st.Stamp}, err
 	}
-	err = s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op {
+	err = s.send(ctx, wire.Principal{}, id, func(t plan.Table) plan.Op {
 		return &plan.DrawValues{Table: t, Gateway: s.Gateway, Count: count}
 	}, func(row []value.Value) {
 		r = sequence.Range{First: row[0].Int(), Step: row[1].Int(), Count: row[2].Int(), Epoch: uint64(row[3].Int()), Stamp: uint64(row[4].Int())}
@@ -69,9 +69,9 @@ func (s *SequenceStorage) Draw(ctx context.Context, id catalog.ID, count int64) 
 	return r, err
 }
 
-// GiveBack returns the unused values of the most recently allocated range.
-func (s *SequenceStorage) GiveBack(ctx context.Context, id catalog.ID, rest sequence.Rest) error {
-	return s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Rest: rest} }, nil)
+// ReturnUnused returns the unused values of the most recently allocated range.
+func (s *SequenceStorage) ReturnUnused(ctx context.Context, id catalog.ID, rest sequence.Unused) error {
+	return s.send(ctx, wire.Principal{}, id, func(t plan.Table) plan.Op { return &plan.ReturnValues{Table: t, Unused: rest} }, nil)
 }
 
 // State returns the current state of a sequence.
@@ -80,7 +80,7 @@ func (s *SequenceStorage) State(ctx context.Context, id catalog.ID) (state.State
 }
 
 func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway string) (st state.State, err error) {
-	err = s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
+	err = s.send(ctx, wire.Principal{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
 		st = state.State{Last: row[0].Int(), Called: row[1].Bool(), Epoch: uint64(row[2].Int()), Stamp: uint64(row[3].Int())}
 	})
 	return st, err
@@ -88,7 +88,7 @@ func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway strin
 
 // Set sets the value of a sequence. If the response is lost, the outcome is unknown. The request
 // must not be repeated, because other gateways may have allocated values in between.
-func (s *SequenceStorage) Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error {
+func (s *SequenceStorage) Set(ctx context.Context, by wire.Principal, id catalog.ID, last int64, called bool) error {
 	return s.send(ctx, by, id, func(t plan.Table) plan.Op {
 		return &plan.SetSequence{Table: t, Gateway: s.Gateway, Last: last, Called: called}
 	}, nil)
@@ -96,12 +96,12 @@ func (s *SequenceStorage) Set(ctx context.Context, by wire.Authority, id catalog
 
 // Keep makes the new options of a sequence apply from its current value.
 func (s *SequenceStorage) Keep(ctx context.Context, id catalog.ID) error {
-	return s.send(ctx, wire.Authority{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
+	return s.send(ctx, wire.Principal{}, id, func(t plan.Table) plan.Op { return &plan.SetSequence{Table: t, Gateway: s.Gateway, Keep: true} }, nil)
 }
 
 // send sends an operation for the newest known version of a sequence, and retries if the schema has
 // changed.
-func (s *SequenceStorage) send(ctx context.Context, by wire.Authority, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
+func (s *SequenceStorage) send(ctx context.Context, by wire.Principal, id catalog.ID, make func(plan.Table) plan.Op, row func([]value.Value)) error {
 	for snap := s.Catalog.Current(); ; {
 		c := snap.Collection(id)
 		if c == nil || c.Life != catalog.InUse {

@@ -67,9 +67,9 @@ func (g *sessions) init(limit int) {
 func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *session, left leftovers, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if s = g.byID[info.ID]; s != nil && s.generation > info.Visit {
+	if s = g.byID[info.ID]; s != nil && s.generation > info.Generation {
 		return nil, left, errLate
-	} else if s != nil && s.generation < info.Visit {
+	} else if s != nil && s.generation < info.Generation {
 		left = g.removeLocked(s)
 		s = nil
 	}
@@ -82,7 +82,7 @@ func (g *sessions) enter(ctx context.Context, info *rpcclient.Session) (s *sessi
 			return nil, left, dberr.New(dberr.ConfigurationLimitExceeded, "too many sessions have statements or transactions open").
 				WithHint("This gateway allows %d. End transactions sooner, or raise --gateway-sessions.", g.limit)
 		}
-		s = &session{id: info.ID, generation: info.Visit, running: map[*running]struct{}{}, remote: rpcclient.IsRemote(ctx)}
+		s = &session{id: info.ID, generation: info.Generation, running: map[*running]struct{}{}, remote: rpcclient.IsRemote(ctx)}
 		g.byID[info.ID] = s
 	}
 	s.users++
@@ -361,12 +361,12 @@ func (o beginOptions) levelName() string {
 // savepoint is the state that ROLLBACK TO restores.
 type savepoint struct {
 	name     string
-	mark     *txn.Mark
+	mark     *txn.Savepoint
 	wrote    int
 	changes  int
 	counters int
 	raised   int
-	locks    locks.Mark
+	locks    locks.Savepoint
 	audited  int
 	readOnly bool // the block's mode, which both ROLLBACK TO and RELEASE restore
 }

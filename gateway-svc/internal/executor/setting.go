@@ -148,7 +148,7 @@ func (x *execution) resetAll() {
 // discard runs DISCARD.
 func (x *execution) discard(ctx context.Context, s *ast.Discard) error {
 	if s.What == "ALL" || s.What == "SEQUENCES" {
-		x.res.Drew, x.res.Drawn = true, nil
+		x.res.SequencesChanged, x.res.SequenceValues = true, nil
 	}
 	if s.What == "ALL" {
 		if err := x.requireNoBlock("DISCARD ALL"); err != nil {

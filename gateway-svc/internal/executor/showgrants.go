@@ -32,7 +32,7 @@ func (x *execution) showGrants(t *table, role string) error {
 			add("role", "", names[m.Role], "", names[m.Member], "MEMBER", strconv.FormatBool(m.Admin), names[m.Grantor])
 		}
 	}
-	for _, thing := range grant.Things(snap) {
+	for _, thing := range grant.Securables(snap) {
 		kind, name := string(thing.Kind), cmp.Or(thing.Name, x.view.Database())
 		if catalog.IsTemp(cmp.Or(thing.Schema, name)) && thing.Schema != x.view.tempName() {
 			continue

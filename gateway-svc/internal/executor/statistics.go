@@ -27,7 +27,7 @@ type requestedStats struct {
 
 // table returns the statistics that are already cached, so that planning never blocks.
 func (c *requestedStats) table(coll *catalog.Collection) *stats.Table {
-	if c.cache == nil || !coll.HasRows() || coll.Engine.Lacks(catalog.Figures) {
+	if c.cache == nil || !coll.HasRows() || coll.Engine.Lacks(catalog.Statistics) {
 		return nil
 	}
 	if i := slices.IndexFunc(c.basis, func(b statcache.Basis) bool { return b.ID == coll.ID }); i >= 0 {
@@ -50,7 +50,7 @@ func (c *requestedStats) newer(ctx context.Context, deadline time.Time) (came bo
 // statisticsDeadline returns the deadline until which the statement waits for statistics.
 func (x *execution) statisticsDeadline() time.Time {
 	if x.statsDeadline.IsZero() {
-		x.statsDeadline = time.Now().Add(statcache.Patience)
+		x.statsDeadline = time.Now().Add(statcache.WaitTimeout)
 	}
 	return x.statsDeadline
 }

@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-var _ rpcclient.Tallier = (*Gateway)(nil)
+var _ rpcclient.StatsReporter = (*Gateway)(nil)
 
 const (
 	slowSetting = grant.SlowSetting
@@ -60,19 +60,21 @@ func (v *sessionView) slow() string {
 	return strconv.FormatInt(v.x.g.cfg.Slow.Milliseconds(), 10) + "ms"
 }
 
-// Tallies returns this gateway's statement statistics.
-func (g *Gateway) Tallies(context.Context) (wire.Tallies, error) { return g.statementStats.All(), nil }
+// StatementStats returns this gateway's statement statistics.
+func (g *Gateway) StatementStats(context.Context) (wire.StatementStatsList, error) {
+	return g.statementStats.All(), nil
+}
 
-// ResetTallies deletes the statement statistics that match f.
-func (g *Gateway) ResetTallies(_ context.Context, f *wire.TallyFilter) error {
+// ResetStatementStats deletes the statement statistics that match f.
+func (g *Gateway) ResetStatementStats(_ context.Context, f *wire.StatsFilter) error {
 	g.statementStats.Reset(f)
 	return nil
 }
 
 // Statements returns the merged statement statistics of all gateways.
-func (v *sessionView) Statements(ctx context.Context) (wire.Tallies, error) {
-	lists, err := askAll(ctx, v.x, catalog.RoleGateway, func(ctx context.Context, c rpcclient.Conn) (wire.Tallies, error) {
-		return rpcclient.NewTallier(c).Tallies(ctx)
+func (v *sessionView) Statements(ctx context.Context) (wire.StatementStatsList, error) {
+	lists, err := askAll(ctx, v.x, catalog.RoleGateway, func(ctx context.Context, c rpcclient.Conn) (wire.StatementStatsList, error) {
+		return rpcclient.NewStatsReporter(c).StatementStats(ctx)
 	})
 	return stmtstats.Merge(lists), err
 }
@@ -85,7 +87,7 @@ func (v *sessionView) ResetStatements(ctx context.Context, user, database uint32
 		return nil
 	}
 	_, err := askAll(ctx, v.x, catalog.RoleGateway, func(ctx context.Context, c rpcclient.Conn) (any, error) {
-		return nil, rpcclient.NewTallier(c).ResetTallies(ctx, f)
+		return nil, rpcclient.NewStatsReporter(c).ResetStatementStats(ctx, f)
 	})
 	return err
 }

@@ -26,7 +26,7 @@ func (v *sessionView) find(n ast.Name) (*catalog.Collection, error) {
 		full = n.Schema + "." + n.Name
 	}
 	if n.Schema != "" {
-		if err := v.x.require(plan.Need{Schema: n.Schema, Privileges: catalog.UsageRight}); err != nil {
+		if err := v.x.require(plan.RequiredPrivilege{Schema: n.Schema, Privileges: catalog.UsagePrivilege}); err != nil {
 			return nil, err
 		}
 	}

@@ -93,8 +93,8 @@ func (x *execution) runInternal(ctx context.Context, stmt ast.Stmt) error {
 	inner := &execution{g: x.g, s: x.s, req: &rpcclient.GatewayRequest{Session: &session}, res: &rpcclient.Result{}}
 	inner.view.init(inner)
 	err := inner.runUncached(ctx, func(c *planner.Context) (*physical.Prepared, error) {
-		c.Tidying = true
-		c.Alone = false // Delete the rows, so that the shared catalog does not change with every transaction.
+		c.TempCleanup = true
+		c.Autocommit = false // Delete the rows, so that the shared catalog does not change with every transaction.
 		return planner.Plan(c, "", stmt, nil)
 	})
 	x.view.useSnapshot(x.g.deps.Catalog.Current())

@@ -197,7 +197,7 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 			}
 		}()
 		defer x.finalizeDDL(ctx, t)
-		t.Under(x.key(), 0)
+		t.SetIdempotencyKey(x.key(), 0)
 		if err := t.Commit(ctx); err != nil {
 			err = x.concealValues(err)
 			x.view.restore(b, false)
@@ -230,10 +230,10 @@ func (x *execution) savepoint(b *block, name string) error {
 	if err := needBlock(b, "SAVEPOINT"); err != nil {
 		return err
 	}
-	mark := b.transaction(x.g.deps.Coordinator).Mark()
+	mark := b.transaction(x.g.deps.Coordinator).Savepoint()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Mark(&b.locks), b.trail.step(), b.options.readOnly})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Savepoint(&b.locks), b.trail.step(), b.options.readOnly})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
@@ -270,7 +270,7 @@ func (x *execution) release(b *block, name string) error {
 // dropSavepoints discards the savepoints from the given index on. The caller holds b.mu.
 func (b *block) dropSavepoints(from int) {
 	for range b.saved[from:] {
-		b.txn.Unmark()
+		b.txn.ReleaseSavepoint()
 	}
 	b.saved = b.saved[:from]
 }
@@ -281,7 +281,7 @@ func (b *block) restartTransaction(c *txn.Coordinator) {
 	old := b.txn
 	b.begin(c)
 	for i := range b.saved {
-		b.saved[i].mark = b.txn.MarkLike(b.saved[i].mark)
+		b.saved[i].mark = b.txn.SavepointLike(b.saved[i].mark)
 	}
 	if old != nil {
 		b.txn.ConstrainLike(old)
@@ -337,7 +337,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	b.options.readOnly = to.readOnly
 	b.mu.Unlock()
 	x.view.undo(b, to.changes)
-	x.g.deps.Locks.Back(&b.locks, to.locks)
+	x.g.deps.Locks.RollbackTo(&b.locks, to.locks)
 	x.res.Tag = "ROLLBACK"
 	return nil
 }

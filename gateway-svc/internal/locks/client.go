@@ -3,7 +3,7 @@
 // use.
 //
 // The lock manager runs on the leader of the shard that contains vshard 0. Each lock request (a
-// lock.Claim) that it grants is a lease, which Run renews every lock.RenewEvery. A lock whose
+// lock.Request) that it grants is a lease, which Run renews every lock.RenewEvery. A lock whose
 // release is lost therefore expires by itself. Before a statement and before COMMIT, Check verifies
 // that the transaction's leases are still valid, so an owner stops relying on a lock before the
 // lock manager can grant it to another.
@@ -17,7 +17,7 @@
 //  1. Each gateway holds a lease of its own and keeps a long poll open at the lock manager (Watch).
 //  2. When an explicit lock is requested, the lock manager announces it in its response to every
 //     gateway's poll.
-//  3. The gateway records the announcement in Client.wanted. From then on, Quick refuses implicit
+//  3. The gateway records the announcement in Client.wanted. From then on, TryLocal refuses implicit
 //     locks that conflict with it, so those statements queue at the lock manager.
 //  4. The gateway registers the conflicting implicit locks that it has already granted
 //     (registerContested). It then acknowledges the announcement in its next poll.
@@ -62,7 +62,7 @@ type Client struct {
 	mu      sync.Mutex // guards the fields below and all Holders
 	holders []*Holder  // Holders that have at least one lock
 	leases  map[uint64]*lease
-	wanted  map[lock.Key][]lock.Claim // announced explicit locks, such as LOCK TABLE
+	wanted  map[lock.Key][]lock.Request // announced explicit locks, such as LOCK TABLE
 	watch   watch
 	number  uint32 // counter for the IDs of transaction-level lock requests
 	// unreleased holds the IDs of locks whose release has failed and must be retried. Otherwise each
@@ -82,7 +82,7 @@ type lease struct {
 func New(r *router.Router, node string, clustered bool) *Client {
 	return &Client{
 		router: r, standalone: !clustered, node: node, number: rand.Uint32(),
-		leases: map[uint64]*lease{}, wanted: map[lock.Key][]lock.Claim{},
+		leases: map[uint64]*lease{}, wanted: map[lock.Key][]lock.Request{},
 		watch: watch{ever: map[lock.Key]bool{}, tried: make(chan struct{})},
 	}
 }
@@ -90,17 +90,17 @@ func New(r *router.Router, node string, clustered bool) *Client {
 // retryDelay is the delay before a failed request is retried.
 const retryDelay = 20 * time.Millisecond
 
-// Ask sends a request to the lock manager, and retries while responses are lost.
-func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
+// Request sends a request to the lock manager, and retries while responses are lost.
+func (c *Client) Request(ctx context.Context, op *plan.Locking) ([]lock.Request, error) {
 	for {
 		d := c.router.Snapshot().ShardOf(0)
 		if d == nil {
 			return nil, dberr.New(dberr.NoLeader, "there is no shard map yet")
 		}
-		var answer []lock.Claim
+		var answer []lock.Request
 		_, err := c.router.Send(ctx, &router.Part{Shard: *d, Op: op}, &wire.ExecuteRequest{}, func(b *value.Batch) error {
 			for i := range b.N {
-				some, err := wire.UnpackClaims([]byte(b.Cols[0].At(i).Str()))
+				some, err := wire.UnpackLockRequests([]byte(b.Cols[0].At(i).Str()))
 				if err != nil {
 					return err
 				}
@@ -111,7 +111,7 @@ func (c *Client) Ask(ctx context.Context, op *plan.Locking) ([]lock.Claim, error
 		if ctx.Err() != nil { // Part of the response may be missing.
 			return nil, ctx.Err()
 		}
-		if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown && !router.Patience(err) {
+		if err == nil || dberr.CodeOf(err).Safety() != dberr.Unknown && !router.IsRetryable(err) {
 			return answer, err
 		}
 		time.Sleep(retryDelay)
@@ -127,10 +127,10 @@ func (c *Client) release(ctx context.Context, ids []uint64) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*lock.RenewEvery)
 	defer cancel()
-	if _, err := c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: ids}); err != nil {
+	if _, err := c.Request(ctx, &plan.Locking{Verb: lock.Release, IDs: ids}); err != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.unreleased = append(c.unreleased, ids[:min(len(ids), lock.MaxClaims-len(c.unreleased))]...)
+		c.unreleased = append(c.unreleased, ids[:min(len(ids), lock.MaxRequests-len(c.unreleased))]...)
 	}
 }
 
@@ -166,7 +166,7 @@ func (c *Client) renew(ctx context.Context, leases []*lease, within time.Duratio
 	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	gone, err := c.Ask(ctx, op)
+	gone, err := c.Request(ctx, op)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (c *Client) renew(ctx context.Context, leases []*lease, within time.Duratio
 }
 
 // confirm records that the lock manager has confirmed the leases, and marks those in gone as lost.
-func (c *Client) confirm(leases map[uint64]*lease, gone []lock.Claim, sent time.Time) {
+func (c *Client) confirm(leases map[uint64]*lease, gone []lock.Request, sent time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range leases {

@@ -17,30 +17,30 @@ type Holder struct {
 	holds   []hold
 	first   [1]hold // inline storage, so that most statements do not allocate
 	at      int     // index in Client.holders
-	taken   Mark
+	taken   Savepoint
 	ended   bool
 	lasting bool        // the locks belong to a session and can outlive this gateway
 	leased  atomic.Bool // at least one lock was sent to the lock manager
 }
 
-// Mark is a position in the sequence of a Holder's locks, for savepoints. 0 is the beginning.
-type Mark uint32
+// Savepoint is a position in the sequence of a Holder's locks, for savepoints. 0 is the beginning.
+type Savepoint uint32
 
 type hold struct {
-	lock.Claim
-	lease *lease // nil if only this gateway knows of the lock
-	mark  Mark   // the Holder's position before this lock
+	lock.Request
+	lease *lease    // nil if only this gateway knows of the lock
+	mark  Savepoint // the Holder's position before this lock
 	waits bool
 }
 
-// Patience holds the options for waiting for a lock.
-type Patience struct {
+// WaitOptions holds the options for waiting for a lock.
+type WaitOptions struct {
 	NoWait  bool
 	Timeout time.Duration // 0 means no limit
-	// Txn and Born are the ID and start time of the waiting transaction, if any, for deadlock
+	// Txn and StartTime are the ID and start time of the waiting transaction, if any, for deadlock
 	// detection.
-	Txn  plan.TxnID
-	Born int64
+	Txn       plan.TxnID
+	StartTime int64
 }
 
 // ErrTaken means that a lock is not available without waiting.
@@ -57,9 +57,9 @@ var (
 			WithHint("Run the transaction again.")
 )
 
-// Quick takes a lock if that is possible without contacting the lock manager, and reports whether h
-// holds it.
-func (c *Client) Quick(h *Holder, claim *lock.Claim) bool {
+// TryLocal takes a lock if that is possible without contacting the lock manager, and reports
+// whether h holds it.
+func (c *Client) TryLocal(h *Holder, claim *lock.Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range h.holds {
@@ -75,12 +75,12 @@ func (c *Client) Quick(h *Holder, claim *lock.Claim) bool {
 }
 
 // add adds a lock to h. The returned pointer is valid only while the caller holds c.mu.
-func (c *Client) add(h *Holder, claim *lock.Claim) *hold {
+func (c *Client) add(h *Holder, claim *lock.Request) *hold {
 	if len(h.holds) == 0 {
 		h.holds, h.at = h.first[:0], len(c.holders)
 		c.holders = append(c.holders, h)
 	}
-	h.holds = append(h.holds, hold{Claim: *claim, mark: h.taken})
+	h.holds = append(h.holds, hold{Request: *claim, mark: h.taken})
 	h.taken++
 	return &h.holds[len(h.holds)-1]
 }
@@ -95,14 +95,14 @@ func (c *Client) enlist(h *Holder, x *hold) {
 }
 
 // Take takes a lock, waiting if necessary. If it contacts the lock manager, it sets claim.ID.
-func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
+func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Request, p WaitOptions) error {
 	if p.Timeout > 0 { // The lock manager enforces the timeout. This covers the case that it is unreachable.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout+lock.Trust/2, errTimeout)
 		defer cancel()
 	}
 	err := c.awaitInformed(ctx, claim)
-	if err == nil && !c.Quick(h, claim) {
+	if err == nil && !c.TryLocal(h, claim) {
 		err = c.takeRemote(ctx, h, claim, p)
 	}
 	if err != nil && context.Cause(ctx) == error(errTimeout) {
@@ -111,7 +111,7 @@ func (c *Client) Take(ctx context.Context, h *Holder, claim *lock.Claim, p Patie
 	return err
 }
 
-func (c *Client) takeRemote(ctx context.Context, h *Holder, claim *lock.Claim, p Patience) error {
+func (c *Client) takeRemote(ctx context.Context, h *Holder, claim *lock.Request, p WaitOptions) error {
 	if err := c.addWaiting(h, claim); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (c *Client) takeRemote(ctx context.Context, h *Holder, claim *lock.Claim, p
 }
 
 // addWaiting records a lock that h is about to wait for.
-func (c *Client) addWaiting(h *Holder, claim *lock.Claim) error {
+func (c *Client) addWaiting(h *Holder, claim *lock.Request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -145,7 +145,7 @@ func (c *Client) addWaiting(h *Holder, claim *lock.Claim) error {
 	}
 	x := c.add(h, claim)
 	c.enlist(h, x)
-	if x.waits, *claim = true, x.Claim; c.standalone && claim.Announced() {
+	if x.waits, *claim = true, x.Request; c.standalone && claim.Announced() {
 		c.wanted[claim.Key] = append(c.wanted[claim.Key], *claim)
 	}
 	return nil
@@ -153,21 +153,21 @@ func (c *Client) addWaiting(h *Holder, claim *lock.Claim) error {
 
 // acquire waits for a lock at the lock manager. It returns the time at which the successful request
 // was sent.
-func (c *Client) acquire(ctx context.Context, claim *lock.Claim, p Patience) (sent time.Time, err error) {
+func (c *Client) acquire(ctx context.Context, claim *lock.Request, p WaitOptions) (sent time.Time, err error) {
 	if c.standalone && claim.Announced() {
 		if err := c.registerContested(ctx); err != nil {
 			return sent, err
 		}
 	}
 	for end := time.Now().Add(p.Timeout); ; {
-		op := &plan.Locking{Verb: lock.Acquire, Claims: []lock.Claim{*claim}, Wait: time.Minute, Txn: p.Txn, Born: p.Born}
+		op := &plan.Locking{Verb: lock.Acquire, Requests: []lock.Request{*claim}, Wait: time.Minute, Txn: p.Txn, StartTime: p.StartTime}
 		if p.NoWait {
 			op.Verb = lock.Try
 		}
 		if sent = time.Now(); p.Timeout > 0 {
 			op.Wait = min(op.Wait, end.Sub(sent))
 		}
-		switch waiting, err := c.Ask(ctx, op); {
+		switch waiting, err := c.Request(ctx, op); {
 		case dberr.CodeOf(err) == dberr.LockNotAvailable:
 			return sent, ErrTaken
 		case err != nil || len(waiting) == 0:
@@ -189,7 +189,7 @@ func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
 		if goes && x.lease != nil {
 			ids = append(ids, x.ID)
 			delete(c.leases, x.ID)
-			c.withdraw(&x.Claim)
+			c.withdraw(&x.Request)
 		}
 		return goes
 	})
@@ -200,15 +200,15 @@ func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
 	return ids
 }
 
-// Mark returns the current position of h, for a later call to Back.
-func (c *Client) Mark(h *Holder) Mark {
+// Savepoint returns the current position of h, for a later call to RollbackTo.
+func (c *Client) Savepoint(h *Holder) Savepoint {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return h.taken
 }
 
-// Back releases the locks that were taken since a mark.
-func (c *Client) Back(h *Holder, to Mark) {
+// RollbackTo releases the locks that were taken since a savepoint.
+func (c *Client) RollbackTo(h *Holder, to Savepoint) {
 	c.mu.Lock()
 	ids := c.drop(h, func(x hold) bool { return x.mark >= to })
 	c.mu.Unlock()

@@ -35,7 +35,7 @@ func (c *Client) Inherit(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	all, _ := c.Ask(ctx, &plan.Locking{Verb: lock.List}) // On failure, they expire at the lock manager.
+	all, _ := c.Request(ctx, &plan.Locking{Verb: lock.List}) // On failure, they expire at the lock manager.
 	c.mu.Lock()
 	left := slices.DeleteFunc(lock.IDs(all), func(id uint64) bool { return id>>32 != c.stamp() || c.leases[id] != nil })
 	c.mu.Unlock()

@@ -23,7 +23,7 @@ import (
 type youngKeeper struct {
 	rpcclient.Directory
 	mu     sync.Mutex
-	claims map[uint64]lock.Claim
+	claims map[uint64]lock.Request
 }
 
 func (k *youngKeeper) Storage(string) rpcclient.Storage { return k }
@@ -33,12 +33,12 @@ func (k *youngKeeper) Execute(_ context.Context, req *wire.ExecuteRequest, sink 
 	defer k.mu.Unlock()
 	switch op := req.Op.(*plan.Locking); op.Verb {
 	case lock.Acquire:
-		k.claims[op.Claims[0].ID] = op.Claims[0]
+		k.claims[op.Requests[0].ID] = op.Requests[0]
 	case lock.Release:
-		maps.DeleteFunc(k.claims, func(id uint64, _ lock.Claim) bool { return slices.Contains(op.IDs, id) })
+		maps.DeleteFunc(k.claims, func(id uint64, _ lock.Request) bool { return slices.Contains(op.IDs, id) })
 	case lock.List:
 		b := value.NewBatch([]value.Type{value.Of(value.Bytea)}, 1)
-		b.AppendRow([]value.Value{value.NewString(value.Bytea, string(wire.PackClaims(slices.Collect(maps.Values(k.claims)))))})
+		b.AppendRow([]value.Value{value.NewString(value.Bytea, string(wire.PackLockRequests(slices.Collect(maps.Values(k.claims)))))})
 		return &wire.ExecuteReply{}, sink(b)
 	}
 	return &wire.ExecuteReply{}, nil
@@ -58,18 +58,18 @@ func (k *youngKeeper) want(t *testing.T, when string, keys ...uint64) {
 
 func TestAGatewayReleasesWhatItsFormerTransactionsHad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		keeper, follower := &youngKeeper{claims: map[uint64]lock.Claim{}}, new(catalog.Follower)
+		keeper, follower := &youngKeeper{claims: map[uint64]lock.Request{}}, new(catalog.Follower)
 		_ = follower.Put(catalog.Build())
 		start := func(node string) *Client { return New(router.New(keeper, follower), node, true) }
-		claim := func(n uint64) *lock.Claim {
-			return &lock.Claim{Key: lock.Key{Space: lock.Single, Number: n}, Mode: lock.Exclusive}
+		claim := func(n uint64) *lock.Request {
+			return &lock.Request{Key: lock.Key{Space: lock.Single, Number: n}, Mode: lock.Exclusive}
 		}
 		ctx, former, other, now := t.Context(), start("g1"), start("g2"), start("g1")
 		for _, err := range []error{
-			former.Take(ctx, new(Holder), claim(1), Patience{}),
-			former.Session(nil).Lock(ctx, claim(2), Patience{}),
-			other.Take(ctx, new(Holder), claim(3), Patience{}),
-			now.Take(ctx, new(Holder), claim(4), Patience{}),
+			former.Take(ctx, new(Holder), claim(1), WaitOptions{}),
+			former.Session(nil).Lock(ctx, claim(2), WaitOptions{}),
+			other.Take(ctx, new(Holder), claim(3), WaitOptions{}),
+			now.Take(ctx, new(Holder), claim(4), WaitOptions{}),
 		} {
 			if err != nil {
 				t.Fatal(err)

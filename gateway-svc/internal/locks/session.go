@@ -13,22 +13,22 @@ import (
 // with the result. Until then, the gateway renews the newly taken locks.
 type Session struct {
 	c       *Client
-	claims  []lock.Claim
-	changed map[uint64]lock.Claim
+	claims  []lock.Request
+	changed map[uint64]lock.Request
 	taken   Holder
 }
 
 // Session begins a statement of a session that holds the given locks. The caller must call End.
-func (c *Client) Session(claims []lock.Claim) *Session {
-	return &Session{c: c, claims: slices.Clone(claims), changed: map[uint64]lock.Claim{}, taken: Holder{lasting: true}}
+func (c *Client) Session(claims []lock.Request) *Session {
+	return &Session{c: c, claims: slices.Clone(claims), changed: map[uint64]lock.Request{}, taken: Holder{lasting: true}}
 }
 
 func (s *Session) find(k lock.Key, m lock.Mode) int {
-	return slices.IndexFunc(s.claims, func(c lock.Claim) bool { return c.Key == k && c.Mode == m })
+	return slices.IndexFunc(s.claims, func(c lock.Request) bool { return c.Key == k && c.Mode == m })
 }
 
 // Lock takes a lock, or increments its count if the session already holds it.
-func (s *Session) Lock(ctx context.Context, claim *lock.Claim, p Patience) error {
+func (s *Session) Lock(ctx context.Context, claim *lock.Request, p WaitOptions) error {
 	i := s.find(claim.Key, claim.Mode)
 	if i < 0 {
 		if i = len(s.claims); i >= lock.MaxOwned {
@@ -66,7 +66,7 @@ func (s *Session) release(from, to int) {
 	ids := lock.IDs(s.claims[from:to])
 	s.claims = slices.Delete(s.claims, from, to)
 	for _, id := range ids {
-		s.changed[id] = lock.Claim{ID: id}
+		s.changed[id] = lock.Request{ID: id}
 	}
 	s.c.mu.Lock()
 	for _, id := range s.c.drop(&s.taken, func(x hold) bool { return s.changed[x.ID].Count == 0 }) {
@@ -77,7 +77,7 @@ func (s *Session) release(from, to int) {
 }
 
 // End returns the locks whose counts have changed. An error means that some of them may be lost.
-func (s *Session) End() ([]lock.Claim, error) {
+func (s *Session) End() ([]lock.Request, error) {
 	defer s.c.abandon(&s.taken)
 	return slices.Collect(maps.Values(s.changed)), s.c.Check(context.Background(), &s.taken)
 }

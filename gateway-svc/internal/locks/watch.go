@@ -33,7 +33,7 @@ func (c *Client) informed(table lock.Key) bool {
 }
 
 // awaitInformed waits until c.wanted can be relied on for the table of a lock request.
-func (c *Client) awaitInformed(ctx context.Context, claim *lock.Claim) error {
+func (c *Client) awaitInformed(ctx context.Context, claim *lock.Request) error {
 	var began time.Time
 	for !c.standalone && claim.Key.Space == lock.Table {
 		c.mu.Lock()
@@ -61,16 +61,16 @@ func (c *Client) awaitInformed(ctx context.Context, claim *lock.Claim) error {
 }
 
 // contested reports whether an announced explicit lock conflicts with claim. The caller holds c.mu.
-func (c *Client) contested(claim *lock.Claim) bool {
-	return slices.ContainsFunc(c.wanted[claim.Key], func(w lock.Claim) bool { return w.Conflicts(claim) })
+func (c *Client) contested(claim *lock.Request) bool {
+	return slices.ContainsFunc(c.wanted[claim.Key], func(w lock.Request) bool { return w.Conflicts(claim) })
 }
 
 // withdraw removes a lock that a standalone gateway has announced to itself. The caller holds c.mu.
-func (c *Client) withdraw(claim *lock.Claim) {
+func (c *Client) withdraw(claim *lock.Request) {
 	if !c.standalone || !claim.Announced() {
 		return
 	}
-	rest := slices.DeleteFunc(c.wanted[claim.Key], func(w lock.Claim) bool { return w.ID == claim.ID })
+	rest := slices.DeleteFunc(c.wanted[claim.Key], func(w lock.Request) bool { return w.ID == claim.ID })
 	if c.wanted[claim.Key] = rest; len(rest) == 0 {
 		delete(c.wanted, claim.Key)
 	}
@@ -80,15 +80,15 @@ func (c *Client) withdraw(claim *lock.Claim) {
 // node takes over the lease of its previous process, so that no lock request waits for that
 // process.
 func (c *Client) Watch(ctx context.Context) error {
-	self := []lock.Claim{{ID: rpcclient.WatchID(c.node), Key: lock.Key{Space: lock.Gateway}}}
-	op := &plan.Locking{Verb: lock.Watch, Claims: self}
+	self := []lock.Request{{ID: rpcclient.WatchID(c.node), Key: lock.Key{Space: lock.Gateway}}}
+	op := &plan.Locking{Verb: lock.Watch, Requests: self}
 	for ctx.Err() == nil {
 		if c.router.Snapshot().ShardOf(0) == nil { // A lock manager that does not exist yet must not count as unreachable.
 			time.Sleep(retryDelay)
 			continue
 		}
 		heeded, err := c.pollAnnouncements(ctx, op)
-		op = &plan.Locking{Verb: lock.Watch, Claims: self}
+		op = &plan.Locking{Verb: lock.Watch, Requests: self}
 		if err != nil {
 			time.Sleep(retryDelay)
 			continue
@@ -100,7 +100,7 @@ func (c *Client) Watch(ctx context.Context) error {
 	c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*retryDelay)
 	defer cancel()
-	_, _ = c.Ask(ctx, &plan.Locking{Verb: lock.Release, IDs: lock.IDs(self)}) // On failure, explicit locks wait until the lease expires.
+	_, _ = c.Request(ctx, &plan.Locking{Verb: lock.Release, IDs: lock.IDs(self)}) // On failure, explicit locks wait until the lease expires.
 	return nil
 }
 
@@ -110,12 +110,12 @@ func (c *Client) pollAnnouncements(ctx context.Context, op *plan.Locking) ([]uin
 	ctx, cancel := context.WithTimeout(ctx, op.Wait+2*lock.RenewEvery)
 	defer cancel()
 	sent := time.Now()
-	announced, err := c.Ask(ctx, op)
+	announced, err := c.Request(ctx, op)
 	c.mu.Lock()
 	w := &c.watch
 	if w.failures++; err == nil {
 		w.until, w.failures = sent.Add(lock.Trust), 0
-		if clear(c.wanted); len(w.ever) > lock.MaxClaims {
+		if clear(c.wanted); len(w.ever) > lock.MaxRequests {
 			clear(w.ever)
 		}
 		for _, a := range announced {
@@ -142,20 +142,20 @@ func (c *Client) registerContested(ctx context.Context) error {
 	for _, h := range c.holders {
 		for i := range h.holds {
 			x := &h.holds[i]
-			if x.waits || x.lease != nil && x.lease.granted || !c.contested(&x.Claim) {
+			if x.waits || x.lease != nil && x.lease.granted || !c.contested(&x.Request) {
 				continue
 			}
 			if x.lease == nil {
 				c.enlist(h, x)
 			}
-			op.Claims, leases[x.ID] = append(op.Claims, x.Claim), x.lease
+			op.Requests, leases[x.ID] = append(op.Requests, x.Request), x.lease
 		}
 	}
 	c.mu.Unlock()
 	if len(leases) == 0 {
 		return nil
 	}
-	refused, err := c.Ask(ctx, op)
+	refused, err := c.Request(ctx, op)
 	if err == nil {
 		c.confirm(leases, refused, sent)
 	}

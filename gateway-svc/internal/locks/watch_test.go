@@ -34,7 +34,7 @@ func TestAGatewayOfANewClusterUsesNoTableBeforeTheKeeperKnowsIt(t *testing.T) {
 		go func() { done <- c.Watch(ctx) }()
 		uses := func() bool {
 			synctest.Wait()
-			return c.Quick(new(Holder), &lock.Claim{Key: lock.Key{Space: lock.Table, Number: 1}, Mode: lock.AccessShare, Implicit: true})
+			return c.TryLocal(new(Holder), &lock.Request{Key: lock.Key{Space: lock.Table, Number: 1}, Mode: lock.AccessShare, Implicit: true})
 		}
 		time.Sleep(time.Minute)
 		_ = follower.Put(catalog.Build())

@@ -2,8 +2,7 @@
 // them before the commit, and sends the outcome afterwards. The frontends track which sessions
 // listen. See docs/internals/notifications.md.
 //
-// An Office is the gateway's notifier, and a wire.Letter is one of its messages. An Office is safe
-// for concurrent use, and is idle while there are no notifications.
+// A Notifier is safe for concurrent use, and is idle while there are no notifications.
 package notify
 
 import (
@@ -33,8 +32,8 @@ const (
 	maxBacklog = 2 * MaxBytes
 )
 
-// Office sends the notification messages of one gateway.
-type Office struct {
+// Notifier sends the notification messages of one gateway.
+type Notifier struct {
 	id        uint64
 	frontends func() []rpcclient.Peer
 	log       *slog.Logger
@@ -55,24 +54,24 @@ type address struct {
 
 // route is the message queue for one frontend. It exists only while there is something to send.
 type route struct {
-	messages     []wire.Letter // messages that the frontend has not acknowledged
+	messages     []wire.NotifyMessage // messages that the frontend has not acknowledged
 	bytes        int
 	unresponsive bool // the last request failed, so senders do not wait for this frontend
 	more         chan struct{}
 }
 
-// New returns an Office that sends to the given frontends.
-func New(frontends func() []rpcclient.Peer, log *slog.Logger) *Office {
-	o := &Office{log: log, id: rand.Uint64(), frontends: frontends, routes: map[address]*route{}, progress: make(chan struct{})}
+// New returns a Notifier that sends to the given frontends.
+func New(frontends func() []rpcclient.Peer, log *slog.Logger) *Notifier {
+	o := &Notifier{log: log, id: rand.Uint64(), frontends: frontends, routes: map[address]*route{}, progress: make(chan struct{})}
 	o.ctx, o.stop = context.WithCancel(context.Background())
 	return o
 }
 
 // Stop abandons the messages that frontends have not acknowledged.
-func (o *Office) Stop() { o.stop() }
+func (o *Notifier) Stop() { o.stop() }
 
 // Waiting returns the size of the unacknowledged messages, in bytes.
-func (o *Office) Waiting() (n int64) {
+func (o *Notifier) Waiting() (n int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, r := range o.routes {
@@ -84,23 +83,23 @@ func (o *Office) Waiting() (n int64) {
 // Announce sends the notifications of a transaction that is about to commit. The caller must then
 // call decide with the commit's error. Both return when all reachable frontends have received the
 // message.
-func (o *Office) Announce(all []wire.Notification) (decide func(error)) {
-	number := o.send(wire.Letter{Notifications: all}, +1)
+func (o *Notifier) Announce(all []wire.Notification) (decide func(error)) {
+	number := o.send(wire.NotifyMessage{Notifications: all}, +1)
 	return func(err error) {
-		outcome := wire.LetterAborted
+		outcome := wire.NotifyAborted
 		switch _, typed := dberr.As(err); {
 		case err == nil:
-			outcome = wire.LetterCommitted
+			outcome = wire.NotifyCommitted
 		case typed && dberr.CodeOf(err).Safety() == dberr.Unknown:
-			outcome = wire.LetterInDoubt
+			outcome = wire.NotifyInDoubt
 		}
-		o.send(wire.Letter{Kind: outcome, Of: number}, -1)
+		o.send(wire.NotifyMessage{Kind: outcome, Of: number}, -1)
 	}
 }
 
 // send queues a message for all frontends, waits until the reachable ones have received it, and
 // returns its number.
-func (o *Office) send(l wire.Letter, undecided int) uint64 {
+func (o *Notifier) send(l wire.NotifyMessage, undecided int) uint64 {
 	frontends, size := o.frontends(), l.Size()
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -124,7 +123,7 @@ func (o *Office) send(l wire.Letter, undecided int) uint64 {
 	return l.Number
 }
 
-func (o *Office) inFlight(number uint64) bool {
+func (o *Notifier) inFlight(number uint64) bool {
 	for _, r := range o.routes {
 		if !r.unresponsive && len(r.messages) > 0 && r.messages[0].Number <= number {
 			return true
@@ -134,7 +133,7 @@ func (o *Office) inFlight(number uint64) bool {
 }
 
 // runRoute delivers a route's messages until no more are expected or the frontend is gone.
-func (o *Office) runRoute(to address, f rpcclient.Frontend, r *route) {
+func (o *Notifier) runRoute(to address, f rpcclient.Frontend, r *route) {
 	for {
 		o.mu.Lock()
 		letters := r.next()
@@ -142,7 +141,7 @@ func (o *Office) runRoute(to address, f rpcclient.Frontend, r *route) {
 		err := o.post(f, letters)
 		if panics.Is(err) && len(letters) > 0 {
 			// The same messages would panic again, so the frontend only learns that it missed them.
-			err = o.post(f, []wire.Letter{{Number: letters[len(letters)-1].Number, Kind: wire.LetterMissed}})
+			err = o.post(f, []wire.NotifyMessage{{Number: letters[len(letters)-1].Number, Kind: wire.NotifyMissed}})
 		}
 		if !o.recordResult(to, r, letters, err) {
 			return
@@ -160,16 +159,16 @@ func (o *Office) runRoute(to address, f rpcclient.Frontend, r *route) {
 }
 
 // post sends messages to a frontend. It returns a panic as an error.
-func (o *Office) post(f rpcclient.Frontend, letters []wire.Letter) error {
+func (o *Notifier) post(f rpcclient.Frontend, letters []wire.NotifyMessage) error {
 	ctx, cancel := context.WithTimeout(o.ctx, responseTimeout)
 	defer cancel()
-	err := panics.Catch(func() error { return f.Post(ctx, &wire.Post{Sender: o.id, Letters: letters}) })
+	err := panics.Catch(func() error { return f.Post(ctx, &wire.NotifyBatch{Sender: o.id, Messages: letters}) })
 	panics.Log(o.log, "the delivery of notifications", err)
 	return err
 }
 
 // recordResult records the result of a request, and reports whether the route is still needed.
-func (o *Office) recordResult(to address, r *route, letters []wire.Letter, err error) bool {
+func (o *Notifier) recordResult(to address, r *route, letters []wire.NotifyMessage, err error) bool {
 	gone := o.ctx.Err() != nil ||
 		err != nil && !slices.ContainsFunc(o.frontends(), func(f rpcclient.Peer) bool { return to == address{f.Node, f.Epoch} })
 	o.mu.Lock()
@@ -186,10 +185,10 @@ func (o *Office) recordResult(to address, r *route, letters []wire.Letter, err e
 	return true
 }
 
-func (r *route) add(l wire.Letter, size int) {
+func (r *route) add(l wire.NotifyMessage, size int) {
 	if r.unresponsive && r.bytes+size > maxBacklog {
-		missed := wire.Letter{Number: l.Number - 1, Kind: wire.LetterMissed}
-		r.messages, r.bytes = []wire.Letter{missed}, missed.Size()
+		missed := wire.NotifyMessage{Number: l.Number - 1, Kind: wire.NotifyMissed}
+		r.messages, r.bytes = []wire.NotifyMessage{missed}, missed.Size()
 	}
 	r.messages, r.bytes = append(r.messages, l), r.bytes+size
 	r.wake()
@@ -203,7 +202,7 @@ func (r *route) wake() {
 }
 
 // next returns the messages for the next request.
-func (r *route) next() []wire.Letter {
+func (r *route) next() []wire.NotifyMessage {
 	select {
 	case <-r.more:
 	default:

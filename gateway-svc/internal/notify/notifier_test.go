@@ -20,7 +20,7 @@ type frontend struct {
 	from  time.Time
 	mu    sync.Mutex
 	posts int
-	kinds []wire.LetterKind
+	kinds []wire.NotifyKind
 }
 
 func (f *frontend) Call(_ context.Context, _ wire.Method, body []byte, _ func([]byte) error) ([]byte, error) {
@@ -29,9 +29,9 @@ func (f *frontend) Call(_ context.Context, _ wire.Method, body []byte, _ func([]
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p, err := wire.DecodePost(body)
+	p, err := wire.DecodeNotifyBatch(body)
 	f.posts++
-	for _, l := range p.Letters {
+	for _, l := range p.Messages {
 		if len(l.Notifications) > 0 && l.Notifications[0].Payload == "panic" {
 			panic("planted")
 		}
@@ -48,7 +48,7 @@ func TestAGatewayIsHeardWhileItCommits(t *testing.T) {
 		decide := New(f.alone, slog.New(slog.DiscardHandler)).Announce(nil)
 		time.Sleep(10*heartbeatInterval + heartbeatInterval/2)
 		decide(dberr.New(dberr.StatementCompletionUnknown, "lost"))
-		if want := []wire.LetterKind{wire.LetterAnnounced, wire.LetterInDoubt}; f.posts != 12 || !slices.Equal(f.kinds, want) {
+		if want := []wire.NotifyKind{wire.NotifyAnnounced, wire.NotifyInDoubt}; f.posts != 12 || !slices.Equal(f.kinds, want) {
 			t.Errorf("got %v in %d posts, want %v in 12", f.kinds, f.posts, want)
 		}
 	})
@@ -63,7 +63,7 @@ func TestAFrontendIsToldWhatItHasMissed(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if want := []wire.LetterKind{wire.LetterMissed, wire.LetterAnnounced, wire.LetterCommitted}; !slices.Equal(f.kinds, want) {
+		if want := []wire.NotifyKind{wire.NotifyMissed, wire.NotifyAnnounced, wire.NotifyCommitted}; !slices.Equal(f.kinds, want) {
 			t.Errorf("got %v, want %v", f.kinds, want)
 		}
 	})
@@ -75,7 +75,7 @@ func TestAPanicLosesOnlyItsNotifications(t *testing.T) {
 		o := New(f.alone, slog.New(slog.DiscardHandler))
 		o.Announce([]wire.Notification{{Payload: "panic"}})(nil)
 		o.Announce(nil)(nil)
-		if want := []wire.LetterKind{wire.LetterMissed, wire.LetterCommitted, wire.LetterAnnounced, wire.LetterCommitted}; !slices.Equal(f.kinds, want) {
+		if want := []wire.NotifyKind{wire.NotifyMissed, wire.NotifyCommitted, wire.NotifyAnnounced, wire.NotifyCommitted}; !slices.Equal(f.kinds, want) {
 			t.Errorf("got %v, want %v", f.kinds, want)
 		}
 	})

@@ -21,8 +21,8 @@ var (
 	}
 )
 
-// Answer is the sink of a Statement. It buffers the documents until the statement has succeeded.
-type Answer struct {
+// Response is the sink of a Statement. It buffers the documents until the statement has succeeded.
+type Response struct {
 	rpcclient.Sink // the client's sink
 
 	s     *Statement
@@ -32,16 +32,16 @@ type Answer struct {
 	bytes int
 }
 
-// Answer returns the sink for s, which will send the documents to client.
-func (s *Statement) Answer(client rpcclient.Sink, env *value.Env) *Answer {
-	return &Answer{Sink: client, s: s, env: env}
+// Response returns the sink for s, which will send the documents to client.
+func (s *Statement) Response(client rpcclient.Sink, env *value.Env) *Response {
+	return &Response{Sink: client, s: s, env: env}
 }
 
 // Columns does nothing, because the columns are already known.
-func (a *Answer) Columns([]rpcclient.Column) error { return nil }
+func (a *Response) Columns([]rpcclient.Column) error { return nil }
 
 // Batch converts rows to documents.
-func (a *Answer) Batch(b *value.Batch) error {
+func (a *Response) Batch(b *value.Batch) error {
 	var row []value.Value
 	keyEnv := &value.Env{ExtraFloatDigits: 1, Types: a.env.Types} // Keys are formatted independently of session settings.
 	for i := range b.N {
@@ -64,7 +64,7 @@ func (a *Answer) Batch(b *value.Batch) error {
 	return nil
 }
 
-func (a *Answer) document(row []value.Value) (doc []byte, err error) {
+func (a *Response) document(row []value.Value) (doc []byte, err error) {
 	doc = append(make([]byte, 0, 256), '{')
 	field := func(name string) []byte {
 		if len(doc) > 1 {
@@ -91,7 +91,7 @@ func (a *Answer) document(row []value.Value) (doc []byte, err error) {
 
 // Send sends the documents to the client, and converts the statement's command tag to the
 // operation's.
-func (a *Answer) Send(tag string) (string, error) {
+func (a *Response) Send(tag string) (string, error) {
 	op, found := a.s.op, len(a.rows)
 	if op.Verb == rpcclient.Delete && tag != "DELETE 0" {
 		found = 1

@@ -15,7 +15,7 @@ const aclLetters = "arwdDxtXUCTcsA"
 
 // The last two privileges apply to configuration parameters. NodeDB never grants them.
 const (
-	setRight = catalog.ConnectRight << (iota + 1)
+	setRight = catalog.ConnectPrivilege << (iota + 1)
 	alterSystemRight
 )
 
@@ -181,8 +181,8 @@ var aclKinds = map[byte]catalog.ObjectKind{
 
 // otherACLKinds maps the remaining letters to the default privileges of the owner and of PUBLIC.
 var otherACLKinds = map[byte][2]catalog.Privileges{
-	'c': {}, 'l': {catalog.UsageRight, catalog.UsageRight}, 'L': {catalog.SelectRight | catalog.UpdateRight},
-	't': {catalog.CreateRight}, 'F': {catalog.UsageRight}, 'S': {catalog.UsageRight}, 'p': {setRight | alterSystemRight},
+	'c': {}, 'l': {catalog.UsagePrivilege, catalog.UsagePrivilege}, 'L': {catalog.SelectPrivilege | catalog.UpdatePrivilege},
+	't': {catalog.CreatePrivilege}, 'F': {catalog.UsagePrivilege}, 'S': {catalog.UsagePrivilege}, 'p': {setRight | alterSystemRight},
 }
 
 // DefaultACL implements acldefault. It returns the grants that a NULL ACL stands for.

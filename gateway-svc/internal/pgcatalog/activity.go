@@ -15,7 +15,7 @@ import (
 // Monitor is an expr.Session that can list the sessions and statement statistics of the cluster.
 type Monitor interface {
 	Sessions(ctx context.Context) (wire.Activities, error)
-	Statements(ctx context.Context) (wire.Tallies, error)
+	Statements(ctx context.Context) (wire.StatementStatsList, error)
 }
 
 // hiddenQuery replaces the text of a statement that the current role may not see.
@@ -75,13 +75,13 @@ func activity(m *rowGenerator) error {
 // pg_stat_activity lacks.
 func sessionLocations(m *rowGenerator) error {
 	return emitFromMonitor(m, Monitor.Sessions, func(a wire.Activity) cols {
-		return cols{"pid": int(a.PID), "frontend": a.Frontend, "protocol": a.Door}
+		return cols{"pid": int(a.PID), "frontend": a.Frontend, "protocol": a.Protocol}
 	})
 }
 
 // statementStatistics generates the rows of pg_stat_statements.
 func statementStatistics(m *rowGenerator) error {
-	return emitFromMonitor(m, Monitor.Statements, func(t wire.Tally) cols {
+	return emitFromMonitor(m, Monitor.Statements, func(t wire.StatementStats) cols {
 		row := cols{
 			"userid": ownerOID(m.v.Snapshot, t.User), "dbid": databaseOID, "toplevel": true, "query": hiddenQuery,
 			"calls": t.Calls, "rows": t.Rows, "total_exec_time": t.Total, "min_exec_time": t.Min, "max_exec_time": t.Max,
@@ -102,8 +102,8 @@ func statementStatistics(m *rowGenerator) error {
 
 // Chosen returns a filter for the statement statistics that the arguments of
 // pg_stat_statements_reset select. It returns nil if they select nothing.
-func Chosen(snap *catalog.Snapshot, user, database uint32, query int64) *wire.TallyFilter {
-	f := &wire.TallyFilter{ID: query}
+func Chosen(snap *catalog.Snapshot, user, database uint32, query int64) *wire.StatsFilter {
+	f := &wire.StatsFilter{ID: query}
 	for _, u := range snap.Users() {
 		if user != 0 && uint32(u.ID) == user {
 			f.User = u.Name

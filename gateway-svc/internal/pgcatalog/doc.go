@@ -17,9 +17,9 @@
 // constraints, foreign keys, the constraints of unique indexes, schemas and extensions have their
 // own IDs. A hidden primary key is not shown.
 //
-// Privileges come from the session (see Warden). Every role can read pg_catalog, except for a few
-// tables. information_schema shows a role only the objects that it owns or has privileges on. An
-// aclitem is represented as text.
+// Privileges come from the session (see PrivilegeSource). Every role can read pg_catalog, except
+// for a few tables. information_schema shows a role only the objects that it owns or has privileges
+// on. An aclitem is represented as text.
 //
 // Package physical reads these tables like any others, and the planner applies filters, joins and
 // limits. Schema is safe for concurrent use. An Objects belongs to one statement.

@@ -102,8 +102,8 @@ func infoColumnPrivileges(m *rowGenerator) error {
 		for _, id := range slices.Sorted(maps.Keys(columns)) {
 			on := m.nameColumns("table", r.schema, r.name)
 			on["column_name"] = columns[id]
-			whole := m.privilegeRows(o.grants(g), g.owner, catalog.ColumnRights, on)
-			own := slices.DeleteFunc(m.privilegeRows(o.grants(g.column(id)), g.owner, catalog.ColumnRights, on), func(row cols) bool {
+			whole := m.privilegeRows(o.grants(g), g.owner, catalog.ColumnPrivileges, on)
+			own := slices.DeleteFunc(m.privilegeRows(o.grants(g.column(id)), g.owner, catalog.ColumnPrivileges, on), func(row cols) bool {
 				return slices.ContainsFunc(whole, func(other cols) bool { return maps.Equal(row, other) })
 			})
 			rows = append(append(rows, whole...), own...)
@@ -119,10 +119,10 @@ func infoUsagePrivileges(m *rowGenerator) error {
 	add := func(kind, schema, name, owner string, grants []catalog.Grant) {
 		on := m.nameColumns("object", schema, name)
 		on["object_type"] = kind
-		rows = append(rows, m.privilegeRows(grants, owner, catalog.UsageRight, on)...)
+		rows = append(rows, m.privilegeRows(grants, owner, catalog.UsagePrivilege, on)...)
 	}
 	for _, name := range collationNames {
-		add("COLLATION", pgCatalog, name, "", []catalog.Grant{{Grantor: firstSuperuser, Privileges: catalog.UsageRight}})
+		add("COLLATION", pgCatalog, name, "", []catalog.Grant{{Grantor: firstSuperuser, Privileges: catalog.UsagePrivilege}})
 	}
 	snap := m.v.Snapshot
 	for _, t := range catalog.Types.All(snap) {

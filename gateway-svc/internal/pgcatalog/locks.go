@@ -22,7 +22,7 @@ func lockRows(m *rowGenerator) error {
 	if err != nil {
 		return err
 	}
-	shown := map[lock.Claim]bool{}
+	shown := map[lock.Request]bool{}
 	for _, c := range all {
 		if c.ID, c.Implicit = 0, false; shown[c] {
 			continue

@@ -8,12 +8,12 @@ import (
 )
 
 // checksOf returns the CHECK constraints that pg_constraint shows for a table: its own, and its
-// dump marker (see catalog.Collection.Mark), which has the table's OID.
+// dump marker (see catalog.Collection.DumpMarker), which has the table's OID.
 func checksOf(c *catalog.Collection) []catalog.Check {
-	if c.Mark() == "" {
+	if c.DumpMarker() == "" {
 		return c.Checks
 	}
-	return append(slices.Clone(c.Checks), catalog.Check{ID: c.ID, Name: c.Mark(), Expr: catalog.Expr{Bound: expr.Append(nil, markCondition(c))}})
+	return append(slices.Clone(c.Checks), catalog.Check{ID: c.ID, Name: c.DumpMarker(), Expr: catalog.Expr{Bound: expr.Append(nil, markCondition(c))}})
 }
 
 // markCondition returns a condition that is true for every row and names the columns that identify

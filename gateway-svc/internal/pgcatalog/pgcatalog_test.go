@@ -30,7 +30,7 @@ func (s session) SetSetting(string, string, bool) error { return nil }
 func (s session) BackendPID() int32                     { return 7 }
 func (s session) TransactionID() int64                  { return 1 }
 
-func (s session) Rights() *security.Rights                                 { return sampleRights }
+func (s session) Privileges() *security.Snapshot                           { return sampleRights }
 func (s session) Verifiers(context.Context) (map[catalog.ID]string, error) { return nil, nil }
 
 var sampleRights = security.NewRegistries().For(sample())
@@ -99,9 +99,9 @@ func rowsOf(t *testing.T, tab *table, equal map[int]value.Value) [][]value.Value
 	t.Helper()
 	v := &physical.VirtualCtx{
 		Snapshot: sample(), Equal: equal,
-		Kept: &rpcclient.Kept{
-			Statements: []rpcclient.KeptStatement{{Name: "p", Text: "SELECT $1", Params: []uint32{23}}, {}},
-			Cursors:    []rpcclient.KeptCursor{{Name: "c", Text: "SELECT 1"}},
+		SessionObjects: &rpcclient.SessionObjects{
+			Statements: []rpcclient.StatementInfo{{Name: "p", Text: "SELECT $1", Params: []uint32{23}}, {}},
+			Cursors:    []rpcclient.CursorInfo{{Name: "c", Text: "SELECT 1"}},
 		},
 		C: &expr.Ctx{Session: session{path: []string{"public"}}, TxnTime: time.Unix(0, 0), StmtTime: time.Unix(0, 0)},
 	}

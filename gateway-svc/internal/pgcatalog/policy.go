@@ -14,8 +14,8 @@ const policyOID = 3256
 
 // policyCommands maps a policy's command to its values in pg_policy.polcmd and pg_policies.cmd.
 var policyCommands = map[catalog.Privileges][2]string{
-	0: {"*", "ALL"}, catalog.SelectRight: {"r", "SELECT"}, catalog.InsertRight: {"a", "INSERT"},
-	catalog.UpdateRight: {"w", "UPDATE"}, catalog.DeleteRight: {"d", "DELETE"},
+	0: {"*", "ALL"}, catalog.SelectPrivilege: {"r", "SELECT"}, catalog.InsertPrivilege: {"a", "INSERT"},
+	catalog.UpdatePrivilege: {"w", "UPDATE"}, catalog.DeletePrivilege: {"d", "DELETE"},
 }
 
 // eachPolicy emits a row for each policy of the given tables. conditions names the columns for

@@ -117,7 +117,7 @@ func (o *Objects) objectsToCheck(q fn.Question) (known catalog.Privileges, parts
 	var found bool
 	switch q.What {
 	case "column", "any_column":
-		known = catalog.ColumnRights
+		known = catalog.ColumnPrivileges
 		fallthrough
 	case "table", "sequence":
 		parts, err = o.resolveRelationArg(q)
@@ -155,10 +155,10 @@ var fixedKinds = map[string]struct {
 	table, noun   string
 	known, public catalog.Privileges
 }{
-	"language":             {"pg_language", "language", catalog.UsageRight, catalog.UsageRight},
-	"tablespace":           {"pg_tablespace", "tablespace", catalog.CreateRight, 0},
-	"server":               {"pg_foreign_server", "server", catalog.UsageRight, 0},
-	"foreign_data_wrapper": {"pg_foreign_data_wrapper", "foreign-data wrapper", catalog.UsageRight, 0},
+	"language":             {"pg_language", "language", catalog.UsagePrivilege, catalog.UsagePrivilege},
+	"tablespace":           {"pg_tablespace", "tablespace", catalog.CreatePrivilege, 0},
+	"server":               {"pg_foreign_server", "server", catalog.UsagePrivilege, 0},
+	"foreign_data_wrapper": {"pg_foreign_data_wrapper", "foreign-data wrapper", catalog.UsagePrivilege, 0},
 }
 
 // has reports whether an argument identifies one of the table's fixed rows, whose first two columns
@@ -203,7 +203,7 @@ func (o *Objects) resolveTypeArg(v value.Value) (_ securable, found bool, _ erro
 		return typeSecurable(t), true, err
 	}
 	_, found = value.ByOID(oid)
-	return systemSecurable(catalog.TypeObject, id, catalog.UsageRight), found, err
+	return systemSecurable(catalog.TypeObject, id, catalog.UsagePrivilege), found, err
 }
 
 // resolveRelationArg returns the objects to check for a relation: the relation, one column, or, for

@@ -30,7 +30,7 @@ func (m *rowGenerator) ownerName(owner string) string {
 // passwords returns a function that gives a role's password column. A table that only superusers
 // can read shows the verifier. Other tables show asterisks, whether or not the role has a password.
 func (m *rowGenerator) passwords() (func(*catalog.User) any, error) {
-	w, ok := m.objects().s.(Warden)
+	w, ok := m.objects().s.(PrivilegeSource)
 	if !ok || !m.t.restricted {
 		return func(*catalog.User) any { return "********" }, nil
 	}
@@ -190,7 +190,7 @@ func roleDependencies(m *rowGenerator) error {
 			rows = append(rows, r)
 		}
 	}
-	for _, t := range grant.Things(snap) {
+	for _, t := range grant.Securables(snap) {
 		class, oid, owner := classesOfKinds[t.Kind], t.ID, snap.OwnerID(t.Owner)
 		if t.Collection != nil {
 			oid = t.Collection.ID

@@ -10,10 +10,10 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Warden is an expr.Session that provides privileges. A session that does not implement it has no
-// privileges.
-type Warden interface {
-	Rights() *security.Rights
+// PrivilegeSource is an expr.Session that provides privileges. A session that does not implement it
+// has no privileges.
+type PrivilegeSource interface {
+	Privileges() *security.Snapshot
 	// Verifiers returns the password verifiers of all roles, by role ID. Only a superuser may call
 	// it.
 	Verifiers(ctx context.Context) (map[catalog.ID]string, error)
@@ -21,9 +21,9 @@ type Warden interface {
 
 var noRights = security.NewRegistries().For(new(catalog.Snapshot))
 
-func (o *Objects) rights() *security.Rights {
-	if w, ok := o.s.(Warden); ok {
-		return w.Rights()
+func (o *Objects) rights() *security.Snapshot {
+	if w, ok := o.s.(PrivilegeSource); ok {
+		return w.Privileges()
 	}
 	return noRights
 }
@@ -63,7 +63,7 @@ func schemaSecurable(snap *catalog.Snapshot, name string) securable {
 	if s := snap.SchemaNamed(name); s != nil {
 		return securable{Object: s.Object(), owner: s.Owner}
 	}
-	return systemSecurable(catalog.SchemaObject, catalog.ID(systemSchemaOID(name)), catalog.UsageRight)
+	return systemSecurable(catalog.SchemaObject, catalog.ID(systemSchemaOID(name)), catalog.UsagePrivilege)
 }
 
 // systemSecurable returns a system object, which the first superuser owns and on which PUBLIC has the
@@ -87,7 +87,7 @@ func (t *table) securable() securable {
 	if t.restricted {
 		return systemSecurable(catalog.TableObject, t.id, 0)
 	}
-	return systemSecurable(catalog.TableObject, t.id, catalog.SelectRight)
+	return systemSecurable(catalog.TableObject, t.id, catalog.SelectPrivilege)
 }
 
 // Refuses returns an error if role may not read the table.
@@ -174,7 +174,7 @@ func (m *rowGenerator) withACLs(out func([]value.Value) error) func([]value.Valu
 	switch m.t.name {
 	case "pg_namespace":
 		column, acl = "nspacl", func(oid uint32) value.Value {
-			return o.aclOf(systemSecurable(catalog.SchemaObject, catalog.ID(oid), catalog.UsageRight))
+			return o.aclOf(systemSecurable(catalog.SchemaObject, catalog.ID(oid), catalog.UsagePrivilege))
 		}
 	case "pg_proc":
 		column, acl = "proacl", func(oid uint32) value.Value { return o.aclOf(functionSecurable(oid)) }
@@ -237,7 +237,7 @@ func (m *rowGenerator) owns(owner string) bool {
 // anyButSelect is the set for rows that are hidden from a role that can only read it.
 const (
 	anyRight     = ^catalog.Privileges(0)
-	anyButSelect = anyRight &^ catalog.SelectRight
+	anyButSelect = anyRight &^ catalog.SelectPrivilege
 )
 
 // canSee reports whether information_schema shows an object to the current role: the role must own it
@@ -247,13 +247,13 @@ func (m *rowGenerator) canSee(g securable, some catalog.Privileges) bool {
 }
 
 func (m *rowGenerator) canSeeColumn(c *catalog.Collection, id uint32) bool {
-	return m.canSee(relationSecurable(c).column(id), catalog.ColumnRights)
+	return m.canSee(relationSecurable(c).column(id), catalog.ColumnPrivileges)
 }
 
 // canSeeRelation is like canSee, but a privilege on one column is enough.
 func (m *rowGenerator) canSeeRelation(c *catalog.Collection, some catalog.Privileges) bool {
 	g := relationSecurable(c)
 	return m.canSee(g, some) || slices.ContainsFunc(c.Columns, func(col catalog.Column) bool {
-		return m.objects().hasAnyPrivilege(g.column(col.ID), some&catalog.ColumnRights)
+		return m.objects().hasAnyPrivilege(g.column(col.ID), some&catalog.ColumnPrivileges)
 	})
 }

@@ -100,7 +100,7 @@ func sequenceViews(m *rowGenerator) error {
 			"cache_size": o.Cache,
 		}
 		if m.v.C != nil && m.v.C.Sequences != nil {
-			last, called, err := m.v.C.Sequences.Standing(m.v.C.Context, uint32(c.ID))
+			last, called, err := m.v.C.Sequences.LastAllocated(m.v.C.Context, uint32(c.ID))
 			if err != nil && dberr.CodeOf(err) != dberr.InsufficientPrivilege {
 				return err
 			}

@@ -14,7 +14,7 @@ import (
 // preparedStatements generates the rows of pg_prepared_statements. Every execution is counted as
 // using a generic plan.
 func preparedStatements(m *rowGenerator) error {
-	for _, s := range m.v.Kept.Statements {
+	for _, s := range m.v.SessionObjects.Statements {
 		types := make([]int64, len(s.Params))
 		for i, oid := range s.Params {
 			types[i] = int64(oid)
@@ -33,7 +33,7 @@ func preparedStatements(m *rowGenerator) error {
 // cursors generates the rows of pg_cursors: the session's cursors and protocol-level portals. None
 // of them is scrollable.
 func cursors(m *rowGenerator) error {
-	for _, c := range m.v.Kept.Cursors {
+	for _, c := range m.v.SessionObjects.Cursors {
 		err := m.emit(cols{
 			"name": c.Name, "statement": c.Text, "is_holdable": c.Hold, "is_binary": c.Binary, "is_scrollable": false,
 			"creation_time": instant(c.Since),

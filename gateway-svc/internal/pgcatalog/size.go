@@ -16,7 +16,7 @@ func Measured(snap *catalog.Snapshot, s expr.Session, function string, object va
 	whole, space := function == "pg_database_size", function == "pg_tablespace_size"
 	database, global := whole && matchesArg(object, s.Database(), databaseOID), space && matchesArg(object, "pg_global", defaultSpace+1)
 	switch oversees := o.currentRole().Inherits(catalog.ReadAllStats); {
-	case database && !oversees && !o.hasAnyPrivilege(databaseSecurable(snap), catalog.ConnectRight):
+	case database && !oversees && !o.hasAnyPrivilege(databaseSecurable(snap), catalog.ConnectPrivilege):
 		return nil, false, denied("database", s.Database())
 	case global && !oversees:
 		return nil, false, denied("tablespace", "pg_global")

@@ -44,8 +44,10 @@ var _ physical.VirtualTable = (*table)(nil)
 // ID returns the table's OID.
 func (t *table) ID() catalog.ID { return t.id }
 
-// ShowsKept reports whether the table lists the session's prepared statements or cursors.
-func (t *table) ShowsKept() bool { return t.name == "pg_prepared_statements" || t.name == "pg_cursors" }
+// ReadsSessionObjects reports whether the table lists the session's prepared statements or cursors.
+func (t *table) ReadsSessionObjects() bool {
+	return t.name == "pg_prepared_statements" || t.name == "pg_cursors"
+}
 
 // Columns returns the table's columns, which are the same as in PostgreSQL.
 func (t *table) Columns() []physical.VirtualColumn { return t.columns }

@@ -298,7 +298,7 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 	if !ok || size > maxSpanBytes && len(all) > 1 {
 		return []plan.Span{{}}, false, err
 	}
-	return United(all), true, nil
+	return MergeSpans(all), true, nil
 }
 
 // each calls f with the index range for each combination of the values of r.Parts. It returns false
@@ -318,8 +318,8 @@ func (r *Range) each(x *Execution, f func(*kind.Range)) (ok bool, err error) {
 	})
 }
 
-// United sorts spans and merges those that overlap.
-func United(spans []plan.Span) []plan.Span {
+// MergeSpans sorts spans and merges those that overlap.
+func MergeSpans(spans []plan.Span) []plan.Span {
 	slices.SortFunc(spans, func(a, b plan.Span) int { return bytes.Compare(a.Lower, b.Lower) })
 	out := spans[:min(1, len(spans))]
 	for _, s := range spans[len(out):] {

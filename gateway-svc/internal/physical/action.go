@@ -14,9 +14,9 @@ type Action struct {
 	// InPlace is the update that shards execute, without its filter. It is nil if shards cannot
 	// execute the update.
 	InPlace *plan.Update
-	// Needs are the privileges that the owner of the child table requires for the functions in its
-	// defaults and checks.
-	Needs []plan.Need
+	// RequiredPrivileges are the privileges that the owner of the child table requires for the
+	// functions in its defaults and checks.
+	RequiredPrivileges []plan.RequiredPrivilege
 
 	// Source reads and locks the child rows, with their old values, as the input of Rewrite. Key
 	// holds the positions of the foreign key columns in those rows. The columns at the positions in

@@ -145,7 +145,7 @@ func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.
 		var keys [2][]byte
 		for k, vals := range [...][]value.Value{old, proposed} {
 			a.row.Set(vals, there.VShard, there.Key)
-			_, key, has, err := a.arbiters[i].Claim(a.x.C, &a.row)
+			_, key, has, err := a.arbiters[i].UniqueKey(a.x.C, &a.row)
 			if err != nil || !has {
 				return false, err
 			}
@@ -163,7 +163,7 @@ func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.
 func (a *arbiterInserter) claim(ctx context.Context, r *plan.Row, vals []value.Value) (claimed plan.OwnedKeys, owner plan.Owner, by catalog.ID, err error) {
 	a.row.Set(vals, r.VShard, r.Key)
 	for _, x := range a.arbiters {
-		vshard, key, ok, err := x.Claim(a.x.C, &a.row)
+		vshard, key, ok, err := x.UniqueKey(a.x.C, &a.row)
 		if err != nil {
 			return nil, nil, 0, err
 		}

@@ -71,7 +71,7 @@ func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 // run runs the plan in a separate execution that uses the same Remote.
 func (n *Explain) run(ctx context.Context, x *Execution) (map[Node]*actual, error) {
 	inner := &Execution{
-		C: x.C, Remote: x.Remote, Snapshot: x.Snapshot, Memory: x.Memory, Apart: x.Apart, Kept: x.Kept,
+		C: x.C, Remote: x.Remote, Snapshot: x.Snapshot, Memory: x.Memory, BufferInput: x.BufferInput, SessionObjects: x.SessionObjects,
 		Sizes: x.Sizes, actuals: map[Node]*actual{},
 	}
 	saved := x.C.Subquery

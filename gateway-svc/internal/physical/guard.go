@@ -15,12 +15,12 @@ type Guard struct {
 	Exact bool
 }
 
-// Suits reports whether all guards hold.
-func (p *Prepared) Suits(params []value.Value) bool { return p.holds(params, true) }
+// GuardsHold reports whether all guards hold.
+func (p *Prepared) GuardsHold(params []value.Value) bool { return p.holds(params, true) }
 
-// Serves reports whether the plan returns correct rows for params, that is, whether its exact
-// guards hold.
-func (p *Prepared) Serves(params []value.Value) bool { return p.holds(params, false) }
+// ExactGuardsHold reports whether the plan returns correct rows for params, that is, whether its
+// exact guards hold.
+func (p *Prepared) ExactGuardsHold(params []value.Value) bool { return p.holds(params, false) }
 
 func (p *Prepared) holds(params []value.Value, all bool) bool {
 	for _, g := range p.Guards {

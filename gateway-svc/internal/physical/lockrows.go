@@ -11,7 +11,7 @@ import (
 
 // LockRows locks the rows of one collection that its input has found, and replaces them with their
 // latest versions, like PostgreSQL's node of the same name. It omits a row that has been deleted,
-// or whose latest version fails the filter of Rows or Judge.
+// or whose latest version fails the filter of Rows or Recheck.
 type LockRows struct {
 	Input Node
 	On    string // name of the collection, for EXPLAIN
@@ -28,8 +28,8 @@ type LockRows struct {
 	// changed, they are recomputed with Rejoin.
 	Joined []int
 	Rejoin []exec.Compiled
-	// Judge is the condition that a changed row must still satisfy. It may be nil.
-	Judge *exec.Compiled
+	// Recheck is the condition that a changed row must still satisfy. It may be nil.
+	Recheck *exec.Compiled
 	// One locks rows one at a time, as they are requested.
 	One bool
 	// Outer keeps a row that would otherwise be omitted, with NULLs in the columns of To.
@@ -160,11 +160,11 @@ func (l *rowLocker) recheck(row []value.Value) (ok bool, err error) {
 			return false, err
 		}
 	}
-	if n.Judge == nil {
+	if n.Recheck == nil {
 		return true, nil
 	}
 	now.AppendRow(row)
-	v, err := n.Judge.Eval(l.x.C, now, 1)
+	v, err := n.Recheck.Eval(l.x.C, now, 1)
 	return v.IsTrue(), err
 }
 

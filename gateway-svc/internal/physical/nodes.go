@@ -284,7 +284,7 @@ func (n *CTERead) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 
 // Open computes the rows.
 func (n *VirtualRead) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	v := &VirtualCtx{Snapshot: x.Snapshot, C: x.C, Kept: x.Kept, Sizes: x.Sizes}
+	v := &VirtualCtx{Snapshot: x.Snapshot, C: x.C, SessionObjects: x.SessionObjects, Sizes: x.Sizes}
 	columns := len(n.Table.Columns())
 	for c, e := range n.Equal {
 		if c >= columns {

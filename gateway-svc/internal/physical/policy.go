@@ -13,9 +13,9 @@ import (
 
 // Security describes how row policies affect a plan.
 type Security struct {
-	// Rights holds the privileges that determined which policies apply. The plan is stale for other
+	// Privileges holds the privileges that determined which policies apply. The plan is stale for other
 	// privileges. It is nil if none of the plan's tables has row security.
-	Rights *security.Rights
+	Privileges *security.Snapshot
 	// Binding is set if at least one policy applies.
 	Binding bool
 	// AtGateway is set if the gateway evaluates a policy, so that some nodes return rows that the

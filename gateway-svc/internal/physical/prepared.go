@@ -28,8 +28,8 @@ type Prepared struct {
 	// Tables lists the collections that the plan depends on. The plan is stale if the version of one
 	// of them has changed, or if one of Names resolves differently.
 	Tables []plan.Table
-	// Needs lists the required privileges, which are checked on every execution.
-	Needs []plan.Need
+	// RequiredPrivileges lists the required privileges, which are checked on every execution.
+	RequiredPrivileges []plan.RequiredPrivilege
 	// Given lists the table columns for which the statement supplies a value. Errors may show the
 	// values of these columns.
 	Given []catalog.ColumnRef
@@ -50,8 +50,8 @@ type Prepared struct {
 	NoParams *dberr.Error
 	// ReadOnly is set if the statement neither writes nor locks rows.
 	ReadOnly bool
-	// ShowsKept is set if the statement reads Execution.Kept.
-	ShowsKept bool
+	// ReadsSessionObjects is set if the statement reads Execution.SessionObjects.
+	ReadsSessionObjects bool
 	// Once is set if the statement may call a function that is marked expr.Overload.Once.
 	Once bool
 	// Root produces the rows. It is nil for a statement that only changes the catalog.
@@ -103,9 +103,9 @@ func (s *SequenceChange) Sequence(snap *catalog.Snapshot) *catalog.Collection {
 	return nil
 }
 
-// Overlooks reports whether the plan may use an index that is too new for a read at timestamp at,
-// and therefore lacks row versions that the read must see.
-func (p *Prepared) Overlooks(snap *catalog.Snapshot, at uint64) bool {
+// UsesIndexNewerThan reports whether the plan may use an index that is too new for a read at
+// timestamp at, and therefore lacks row versions that the read must see.
+func (p *Prepared) UsesIndexNewerThan(snap *catalog.Snapshot, at uint64) bool {
 	if at == 0 || p.ReadAt == at {
 		return false
 	}
@@ -167,11 +167,12 @@ type Execution struct {
 	Memory   *exec.Budget
 	// Input yields the rows of COPY FROM.
 	Input Input
-	// Apart makes a write read all of its input before it writes anything. See openWriteInput.
-	Apart bool
-	// Kept is the session state that the frontend holds. It is nil unless Prepared.ShowsKept is set.
-	Kept  *rpcclient.Kept
-	Sizes Sizes // may be nil
+	// BufferInput makes a write read all of its input before it writes anything. See openWriteInput.
+	BufferInput bool
+	// SessionObjects is the session state that the frontend holds. It is nil unless
+	// Prepared.ReadsSessionObjects is set.
+	SessionObjects *rpcclient.SessionObjects
+	Sizes          Sizes // may be nil
 
 	prepared *Prepared
 	affected int64
@@ -196,7 +197,7 @@ type shared struct {
 // the number of rows returned or, for a write, the number of rows written.
 func (p *Prepared) Run(ctx context.Context, x *Execution, sink func(*value.Batch) error) (_ int64, err error) {
 	defer panics.Recover(&err) // The caller ends the statement as it does after any other error.
-	if !p.Serves(x.C.Params) {
+	if !p.ExactGuardsHold(x.C.Params) {
 		return 0, errGuard
 	}
 	if !p.leavesNoStreams() {

@@ -12,6 +12,6 @@ type Refresh struct{ Node }
 // Open creates the operator. Rows are written as they arrive, which is safe because a view's query
 // cannot read the view itself.
 func (n *Refresh) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
-	x.Apart = false
+	x.BufferInput = false
 	return x.Open(ctx, n.Node)
 }

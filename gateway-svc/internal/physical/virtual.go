@@ -14,8 +14,8 @@ import (
 type VirtualTable interface {
 	// ID returns the table's OID in pg_class, which is below catalog.FirstID.
 	ID() catalog.ID
-	// ShowsKept reports whether the rows come from VirtualCtx.Kept.
-	ShowsKept() bool
+	// ReadsSessionObjects reports whether the rows come from VirtualCtx.SessionObjects.
+	ReadsSessionObjects() bool
 	// Columns returns the columns in order. Their attribute numbers start at 1.
 	Columns() []VirtualColumn
 	// Rows calls row for each row, with a value for each column. row must not retain the slice.
@@ -45,9 +45,9 @@ type VirtualCtx struct {
 	Snapshot *catalog.Snapshot
 	C        *expr.Ctx
 	Equal    map[int]value.Value
-	// Kept is the session state that the frontend holds, for the tables that show it.
-	Kept  *rpcclient.Kept
-	Sizes Sizes // may be nil
+	// SessionObjects is the session state that the frontend holds, for the tables that show it.
+	SessionObjects *rpcclient.SessionObjects
+	Sizes          Sizes // may be nil
 }
 
 // Sizes provides the estimated sizes of tables.

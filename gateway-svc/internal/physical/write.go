@@ -92,10 +92,10 @@ func (n *Truncate) Types() []value.Type   { return nil }
 
 // openWriteInput opens the input of a write. If the transaction has already written, shards show a
 // read all of the transaction's writes, including those of the current statement. In that case
-// x.Apart is set, and the whole input is read before the first row is written.
+// x.BufferInput is set, and the whole input is read before the first row is written.
 func (x *Execution) openWriteInput(ctx context.Context, n Node) (exec.Operator, error) {
 	in, err := x.Open(ctx, n)
-	if err != nil || !x.Apart {
+	if err != nil || !x.BufferInput {
 		return in, err
 	}
 	kept := &exec.Replay{Input: in, Memory: x.Memory}

@@ -17,14 +17,14 @@ import (
 
 // Key identifies a cached statement.
 type Key struct {
-	SQL        string
-	Params     string // OIDs, 4 bytes each
-	SearchPath string
-	PassedOver string // schemas in SearchPath that the user may not use
-	Temp       string // the session's temporary schema, if it has one
-	Draft      string // transaction whose uncommitted DDL the plan sees
-	User       string
-	Database   string
+	SQL            string
+	Params         string // OIDs, 4 bytes each
+	SearchPath     string
+	SkippedSchemas string // schemas in SearchPath that the user may not use
+	Temp           string // the session's temporary schema, if it has one
+	Draft          string // transaction whose uncommitted DDL the plan sees
+	User           string
+	Database       string
 	// These are the session settings that affect planning.
 	LookupKeys   int32
 	WrittenOrder bool
@@ -94,13 +94,13 @@ func (c *Cache) Get(k Key, snap *catalog.Snapshot) *Entry {
 // Offer caches a plan only if its key has been seen before. Texts with inline constants usually
 // occur once, and would otherwise evict all other plans.
 func (c *Cache) Offer(k Key, e *Entry) {
-	if c.Again(k) {
+	if c.SeenRecently(k) {
 		c.Put(k, e)
 	}
 }
 
-// Again records a key and reports whether it was seen recently. It may forget keys.
-func (c *Cache) Again(k Key) bool {
+// SeenRecently records a key and reports whether it was seen recently. It may forget keys.
+func (c *Cache) SeenRecently(k Key) bool {
 	h := maphash.Comparable(c.seed, k)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -74,7 +74,7 @@ func (e *Entry) With(p *physical.Prepared, snap *catalog.Snapshot, basis ...stat
 // wastes a bounded time on few rows, whereas a plan for few rows can take arbitrarily long on many.
 func (e *Entry) For(params []value.Value) *physical.Prepared {
 	for _, g := range e.guarded {
-		if g.plan.Suits(params) {
+		if g.plan.GuardsHold(params) {
 			return g.plan
 		}
 	}
@@ -84,7 +84,7 @@ func (e *Entry) For(params []value.Value) *physical.Prepared {
 	var most guarded
 	if len(e.guarded) == maxPlans {
 		for _, g := range e.guarded {
-			if g.rows >= most.rows && g.plan.Serves(params) {
+			if g.rows >= most.rows && g.plan.ExactGuardsHold(params) {
 				most = g
 			}
 		}

@@ -59,7 +59,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 		a.InPlace = u
 		u.Checks, err = b.rowChecks(c, u.Source.Columns)
 	}
-	a.Needs = b.needs
+	a.RequiredPrivileges = b.needs
 	return a, err
 }
 

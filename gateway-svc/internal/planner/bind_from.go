@@ -100,7 +100,7 @@ func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, err
 		return nil, nil, err
 	}
 	u := b.newRelationUse(c)
-	b.requirePrivilege(u, catalog.SelectRight)
+	b.requirePrivilege(u, catalog.SelectPrivilege)
 	if c != nil && c.IsSequence() {
 		b.addDependency(c)
 		c, v = nil, sequenceTable{c}
@@ -122,7 +122,7 @@ func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, err
 		b.addDependency(c)
 		sr := b.newScan(c)
 		r, cols, sr.Use = sr, sr.Out, u
-		if err := b.restrictRead(sr, catalog.SelectRight); err != nil {
+		if err := b.restrictRead(sr, catalog.SelectPrivilege); err != nil {
 			return nil, nil, err
 		}
 	default:
@@ -174,7 +174,7 @@ func (b *binder) newScan(c *catalog.Collection) *logical.Scan {
 // not include.
 func (b *binder) scanVirtual(v physical.VirtualTable, name string) *logical.VirtualScan {
 	r := &logical.VirtualScan{Table: v, Name: name}
-	b.showsKept = b.showsKept || v.ShowsKept()
+	b.showsKept = b.showsKept || v.ReadsSessionObjects()
 	for i, c := range v.Columns() {
 		rc := b.opt.NewColumn(c.Name, c.Type)
 		rc.Table, rc.Attr = v.ID(), uint32(i+1)

@@ -103,9 +103,9 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 		b.lockedReads = true
 		b.lockTable(r.Collection, lock.RowShare)
 		for u := r.Use; u != nil && u != b.within; u = u.Within {
-			b.requirePrivilege(u, catalog.UpdateRight)
+			b.requirePrivilege(u, catalog.UpdatePrivilege)
 		}
-		return b.restrictRead(r, catalog.UpdateRight)
+		return b.restrictRead(r, catalog.UpdatePrivilege)
 	case *logical.Filter:
 		return b.lockScans(r.Input, ids, l)
 	case *logical.Join:

@@ -55,7 +55,7 @@ type binder struct {
 	collated map[expr.Expr]string
 	// env is the result of Context.Env, once a literal has needed it.
 	env *value.Env
-	// showsKept becomes Prepared.ShowsKept.
+	// showsKept becomes Prepared.ReadsSessionObjects.
 	showsKept bool
 	// callsOnce becomes Prepared.Once.
 	callsOnce bool
@@ -66,7 +66,7 @@ type binder struct {
 	defining        *definition                        // set while a view definition is bound
 	viewChains      map[*catalog.Collection]*viewChain // see resolveWriteTarget
 	views, viewText int                                // the number of views expanded, and the total length of their text
-	needs           []plan.Need
+	needs           []plan.RequiredPrivilege
 	identities      []catalog.ID
 	given           []catalog.ColumnRef
 	// as is the owner of the view whose definition is being bound, or "" if the current role's
@@ -182,7 +182,7 @@ func (b *binder) newColumnRef(c *scopeCol, qualifier string, offset int) *expr.C
 	if qualifier != "" {
 		name = qualifier + "." + name
 	}
-	b.requirePrivilege(c.use, catalog.SelectRight, c.attr)
+	b.requirePrivilege(c.use, catalog.SelectPrivilege, c.attr)
 	e := &expr.Column{Index: c.id, Typ: c.typ, Name: name}
 	b.refs = append(b.refs, colRef{e, offset})
 	return e

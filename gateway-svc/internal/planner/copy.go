@@ -61,7 +61,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if err := b.checkCopyOptionColumns(c, q); err != nil {
 		return err
 	}
-	b.needToWrite(c, catalog.InsertRight, cols)
+	b.needToWrite(c, catalog.InsertPrivilege, cols)
 	b.markGiven(c, cols...)
 	src := &physical.InputRows{}
 	input := map[uint32]int{}

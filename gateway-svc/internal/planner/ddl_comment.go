@@ -102,7 +102,7 @@ func (b *binder) commentOnOther(p *physical.Prepared, kind ast.ObjectType, name,
 		e.Comment = text
 		r = catalog.Extensions.Put(&e)
 	case "ROLE":
-		return b.changePrivileges(p, catalog.RightsChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
+		return b.changePrivileges(p, catalog.PrivilegeChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
 	case "DATABASE":
 		if name != b.Database { // happens when a dump of another database is restored
 			warning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)

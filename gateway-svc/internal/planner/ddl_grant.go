@@ -39,7 +39,7 @@ func (b *binder) bindGrant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 	}
 	known, _ := grantKinds[q.Type].Privileges()
 	if q.Type == "TABLE" { // ON TABLE also accepts sequences
-		known |= catalog.UsageRight
+		known |= catalog.UsagePrivilege
 	}
 	return x, b.bindPrivileges(q, known, x)
 }
@@ -56,7 +56,7 @@ func (b *binder) bindPrivileges(q *ast.Grant, known catalog.Privileges, x *catal
 			what = "relation"
 		}
 		if pr.Columns != nil {
-			what, may = "column", catalog.ColumnRights
+			what, may = "column", catalog.ColumnPrivileges
 		}
 		switch {
 		case pr.Columns != nil && q.Type != "TABLE":
@@ -119,10 +119,10 @@ func (b *binder) allInSchema(name string, of ast.ObjectType) (all []catalog.Obje
 	if err != nil {
 		return nil, err
 	}
-	if b.Rights.Privileges(b.Rights.Role(b.User), s.Object(), s.Owner)&catalog.UsageRight == 0 {
+	if b.Privileges.Privileges(b.Privileges.Role(b.User), s.Object(), s.Owner)&catalog.UsagePrivilege == 0 {
 		return nil, b.errorf(-1, dberr.InsufficientPrivilege, "permission denied for schema %s", name)
 	}
-	for _, t := range grant.Things(b.Snapshot) {
+	for _, t := range grant.Securables(b.Snapshot) {
 		if t.Schema == name && t.Kind == grantKinds[of] {
 			all = append(all, t.Object)
 		}

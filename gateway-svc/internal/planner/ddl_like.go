@@ -70,7 +70,7 @@ func (b *binder) expandLikeClauses(c *tableBuilder) error {
 				WithDetail("This operation is not supported for sequences.")
 		}
 		if l.of.ID != 0 { // an ID of 0 means that the source is a composite type
-			if err := b.authorizer().Needs(catalog.SelectRight, l.of); err != nil {
+			if err := b.authorizer().RequireAny(catalog.SelectPrivilege, l.of); err != nil {
 				return err
 			}
 		}

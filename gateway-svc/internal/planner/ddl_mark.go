@@ -11,11 +11,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// applyDumpMarker checks whether the constraint k is a dump marker (see catalog.Collection.Mark).
-// If so, it turns the new table into the kind of collection that was dumped, and returns true.
+// applyDumpMarker checks whether the constraint k is a dump marker (see
+// catalog.Collection.DumpMarker). If so, it turns the new table into the kind of collection that
+// was dumped, and returns true.
 func (b *binder) applyDumpMarker(c *tableBuilder, k *ast.Constraint) (bool, error) {
 	coll := c.coll
-	if c.stmt.Collection || !coll.SetMark(k.Name) {
+	if c.stmt.Collection || !coll.SetDumpMarker(k.Name) {
 		return false, nil
 	}
 	x, err := b.bindStorable(b.rowScope(coll, clauseCheck), k.Expr, "check constraint")
@@ -24,7 +25,7 @@ func (b *binder) applyDumpMarker(c *tableBuilder, k *ast.Constraint) (bool, erro
 	}
 	key := &ast.Constraint{At: k.At, Kind: ast.PrimaryKey}
 	expr.Columns(x, func(col *expr.Column) { key.Columns = append(key.Columns, coll.Column(uint32(col.Index)).Name) })
-	if engines.Of(coll).ReadMark(coll, key.Columns) {
+	if engines.Of(coll).ReadDumpMarker(coll, key.Columns) {
 		return true, nil
 	}
 	has := func(id uint32, name string, kind value.Kind) bool {
@@ -40,7 +41,7 @@ func (b *binder) applyDumpMarker(c *tableBuilder, k *ast.Constraint) (bool, erro
 // repeatedPrimaryKey recognizes the ADD PRIMARY KEY that a dump contains for a collection which
 // already got that key from its dump marker. Such a clause can only change the name of the key.
 func (b *binder) repeatedPrimaryKey(c *catalog.Collection, k *ast.Constraint) (actions []catalog.Action, again bool) {
-	if ids, _ := b.keyColumns(c, k); c.Mark() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
+	if ids, _ := b.keyColumns(c, k); c.DumpMarker() == "" || k.Name == "" || !slices.Equal(ids, c.PrimaryKey) {
 		return nil, false
 	}
 	if k.Name != c.PrimaryKeyName {

@@ -13,7 +13,7 @@ import (
 func (b *binder) planDropOwned(p *physical.Prepared, q *ast.DropOwned) error {
 	p.Command = "DROP OWNED"
 	roles := b.roleNames(q.Roles)
-	if err := b.changePrivileges(p, catalog.RightsChange{Disown: roles}); err != nil {
+	if err := b.changePrivileges(p, catalog.PrivilegeChange{Disown: roles}); err != nil {
 		return err
 	}
 	disown := p.Changes[0] // applied last, because the current user may need the privileges that it revokes

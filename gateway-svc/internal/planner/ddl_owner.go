@@ -10,11 +10,11 @@ import (
 // authorizer returns the authorizer for checks during planning. The binder checks the objects that a
 // statement names at the same points as PostgreSQL: before most other errors, and even if the
 // statement has nothing to do. The plan's changes are authorized again when it runs.
-func (b *binder) authorizer() *authorize.Judge {
-	if b.Rights == nil || b.Tidying {
+func (b *binder) authorizer() *authorize.Authorizer {
+	if b.Privileges == nil || b.TempCleanup {
 		return authorize.Trusting(b.Snapshot)
 	}
-	return authorize.New(b.Snapshot, b.Rights, catalog.Client{User: b.User, Database: b.Database, Temp: b.Temp.Name})
+	return authorize.New(b.Snapshot, b.Privileges, catalog.Client{User: b.User, Database: b.Database, Temp: b.Temp.Name})
 }
 
 // findOwnedObject is like findObject for a statement that only the object's owner may run.

@@ -11,7 +11,7 @@ import (
 )
 
 var policyCommands = map[string]catalog.Privileges{
-	"SELECT": catalog.SelectRight, "INSERT": catalog.InsertRight, "UPDATE": catalog.UpdateRight, "DELETE": catalog.DeleteRight,
+	"SELECT": catalog.SelectPrivilege, "INSERT": catalog.InsertPrivilege, "UPDATE": catalog.UpdatePrivilege, "DELETE": catalog.DeletePrivilege,
 }
 
 // planCreatePolicy plans CREATE POLICY.
@@ -104,9 +104,9 @@ func (b *binder) noPolicy(c *catalog.Collection, name string) error {
 // policy's command.
 func (b *binder) checkPolicyClauses(policy *catalog.Policy, q *ast.PolicyClauses) error {
 	switch {
-	case q.Check != nil && (policy.Command == catalog.SelectRight || policy.Command == catalog.DeleteRight):
+	case q.Check != nil && (policy.Command == catalog.SelectPrivilege || policy.Command == catalog.DeletePrivilege):
 		return b.errorf(-1, dberr.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
-	case q.Using != nil && policy.Command == catalog.InsertRight:
+	case q.Using != nil && policy.Command == catalog.InsertPrivilege:
 		return b.errorf(-1, dberr.SyntaxError, "only WITH CHECK expression allowed for INSERT")
 	}
 	return nil

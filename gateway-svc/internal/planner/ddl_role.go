@@ -17,7 +17,7 @@ import (
 
 func (b *binder) planAlterRole(p *physical.Prepared, q *ast.AlterRole) error {
 	p.Command = "ALTER ROLE"
-	var c catalog.RightsChange
+	var c catalog.PrivilegeChange
 	if err := b.alterRole(p, q, &c); err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (b *binder) planAlterRole(p *physical.Prepared, q *ast.AlterRole) error {
 
 func (b *binder) planRenameRole(p *physical.Prepared, q *ast.Rename) error {
 	p.Command = "ALTER ROLE"
-	return b.changePrivileges(p, catalog.RightsChange{RenameRole: &catalog.RenameRole{Name: q.Name.Name, To: q.To}})
+	return b.changePrivileges(p, catalog.PrivilegeChange{RenameRole: &catalog.RenameRole{Name: q.Name.Name, To: q.To}})
 }
 
 func (b *binder) planDropRole(p *physical.Prepared, q *ast.DropRole) error {
@@ -35,7 +35,7 @@ func (b *binder) planDropRole(p *physical.Prepared, q *ast.DropRole) error {
 	if err != nil {
 		return err
 	}
-	return b.changePrivileges(p, catalog.RightsChange{DropRoles: names})
+	return b.changePrivileges(p, catalog.PrivilegeChange{DropRoles: names})
 }
 
 func (b *binder) planGrantRole(p *physical.Prepared, q *ast.GrantRole) error {
@@ -43,7 +43,7 @@ func (b *binder) planGrantRole(p *physical.Prepared, q *ast.GrantRole) error {
 	if q.Columns {
 		return b.errorf(-1, dberr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
 	}
-	return b.changePrivileges(p, catalog.RightsChange{GrantRoles: &catalog.GrantRoles{
+	return b.changePrivileges(p, catalog.PrivilegeChange{GrantRoles: &catalog.GrantRoles{
 		Revoke: q.Revoke, Roles: q.Roles, Members: b.roleNames(q.Grantees), Admin: q.AdminOption, Grantor: b.roleName(q.GrantedBy),
 	}})
 }
@@ -54,7 +54,7 @@ func (b *binder) planGrant(p *physical.Prepared, q *ast.Grant) error {
 	if err != nil {
 		return err
 	}
-	return b.changePrivileges(p, catalog.RightsChange{Grant: privileges})
+	return b.changePrivileges(p, catalog.PrivilegeChange{Grant: privileges})
 }
 
 func (b *binder) planAlterDefaults(p *physical.Prepared, q *ast.AlterDefaults) error {
@@ -63,12 +63,12 @@ func (b *binder) planAlterDefaults(p *physical.Prepared, q *ast.AlterDefaults) e
 	if err != nil {
 		return err
 	}
-	return b.changePrivileges(p, catalog.RightsChange{Defaults: defaults})
+	return b.changePrivileges(p, catalog.PrivilegeChange{Defaults: defaults})
 }
 
 func (b *binder) planReassignOwned(p *physical.Prepared, q *ast.ReassignOwned) error {
 	p.Command = "REASSIGN OWNED"
-	return b.changePrivileges(p, catalog.RightsChange{Reassign: &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}})
+	return b.changePrivileges(p, catalog.PrivilegeChange{Reassign: &catalog.ReassignOwned{From: b.roleNames(q.From), To: b.roleName(q.To)}})
 }
 
 func (b *binder) planAlterDatabase(p *physical.Prepared, q *ast.AlterDatabase) error {
@@ -76,7 +76,7 @@ func (b *binder) planAlterDatabase(p *physical.Prepared, q *ast.AlterDatabase) e
 	if err := b.checkDatabaseName(q.Name); err != nil {
 		return err
 	}
-	return b.changePrivileges(p, catalog.RightsChange{DatabaseOwner: b.roleName(q.Owner)})
+	return b.changePrivileges(p, catalog.PrivilegeChange{DatabaseOwner: b.roleName(q.Owner)})
 }
 
 func grantCommand(revoke bool) string {
@@ -88,7 +88,7 @@ func grantCommand(revoke bool) string {
 
 // changePrivileges adds a change of roles or privileges to the plan. It also adds the notices that the
 // change produces when it is applied to the current snapshot.
-func (b *binder) changePrivileges(p *physical.Prepared, c catalog.RightsChange) error {
+func (b *binder) changePrivileges(p *physical.Prepared, c catalog.PrivilegeChange) error {
 	c.As, c.Session, c.Database = b.User, b.SessionUser, b.Database
 	out, err := grant.Apply(b.Snapshot, &c, func() catalog.ID { return ^catalog.ID(0) })
 	if err != nil {
@@ -138,7 +138,7 @@ func (b *binder) planCreateRole(p *physical.Prepared, q *ast.CreateRole) error {
 		return err
 	}
 	x.Name, x.Options.Login = q.Name, cmp.Or(x.Options.Login, new(q.Kind == "USER"))
-	err = b.changePrivileges(p, catalog.RightsChange{CreateRole: x})
+	err = b.changePrivileges(p, catalog.PrivilegeChange{CreateRole: x})
 	if q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateObject {
 		notice(p, dberr.DuplicateObject, "role \"%s\" already exists, skipping", q.Name)
 		return nil
@@ -215,7 +215,7 @@ func verifier(p *physical.Prepared, password string) (string, error) {
 	return "", nil
 }
 
-func (b *binder) alterRole(p *physical.Prepared, q *ast.AlterRole, c *catalog.RightsChange) (err error) {
+func (b *binder) alterRole(p *physical.Prepared, q *ast.AlterRole, c *catalog.PrivilegeChange) (err error) {
 	switch {
 	case q.All:
 		return b.unsupported(-1, "ALTER ROLE ALL is not supported")

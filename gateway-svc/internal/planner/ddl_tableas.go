@@ -71,8 +71,8 @@ func FillTable(c *Context, text string, q *ast.Select, into *catalog.Collection,
 		p.Command = "SELECT"
 		// The current role owns the new table, so require ownership instead of privileges, which
 		// default privileges may have withheld.
-		p.Needs = slices.DeleteFunc(p.Needs, func(n plan.Need) bool { return n.Table.ID == c.unseen.ID })
-		p.Needs = append(p.Needs, plan.Need{Table: plan.Table{ID: c.unseen.ID, Version: c.unseen.Version}})
+		p.RequiredPrivileges = slices.DeleteFunc(p.RequiredPrivileges, func(n plan.RequiredPrivilege) bool { return n.Table.ID == c.unseen.ID })
+		p.RequiredPrivileges = append(p.RequiredPrivileges, plan.RequiredPrivilege{Table: plan.Table{ID: c.unseen.ID, Version: c.unseen.Version}})
 	}
 	return p, err
 }

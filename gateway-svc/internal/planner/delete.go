@@ -18,8 +18,8 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 		return err
 	}
 	p.Command, p.Counted = "DELETE", true
-	b.needToWrite(w.coll, catalog.DeleteRight, nil)
-	if err := b.secureWrite(w, catalog.DeleteRight, nil, q.Returning); err != nil {
+	b.needToWrite(w.coll, catalog.DeletePrivilege, nil)
+	if err := b.secureWrite(w, catalog.DeletePrivilege, nil, q.Returning); err != nil {
 		return err
 	}
 	lo := b.opt.NewLowerer(p)
@@ -111,7 +111,7 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	if err := b.mayTruncate(n, q.RestartIdentity); err != nil {
 		return err
 	}
-	if b.Alone {
+	if b.Autocommit {
 		empty := &catalog.EmptyCollections{Restart: q.RestartIdentity}
 		for _, c := range n.Colls {
 			empty.IDs = append(empty.IDs, c.ID)

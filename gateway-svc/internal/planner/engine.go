@@ -142,7 +142,7 @@ func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *
 		warning(p, dberr.Warning, "entries of \"%s\" are copied without their expiration times", c.Name)
 	}
 	b.addDependency(c)
-	b.requirePrivilege(b.newRelationUse(c), catalog.SelectRight, ids...)
+	b.requirePrivilege(b.newRelationUse(c), catalog.SelectPrivilege, ids...)
 	p.Command, p.Counted, p.ReadOnly = "COPY", true, true
 	p.Root, p.Shape.Reads = e.PlanList(c, ids, types), physical.Many
 	return nil

@@ -71,7 +71,7 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 		byAction[when.Action] = append(byAction[when.Action], moveRootToCTE(p))
 	}
 	if len(byAction[ast.MergeDelete])+len(byAction[ast.MergeUpdate]) == 0 {
-		b.needToWrite(m.coll, catalog.SelectRight, nil)
+		b.needToWrite(m.coll, catalog.SelectPrivilege, nil)
 	}
 	// Delete and update before inserting, so that keys are freed before they are reused.
 	order := slices.Concat([]int{kept.Number}, byAction[ast.MergeDelete], byAction[ast.MergeUpdate], byAction[ast.MergeInsert])
@@ -100,7 +100,7 @@ func (b *binder) mergeJoin(q *ast.Merge) (*mergeState, error) {
 	}
 	m := &mergeState{writeState: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
 	if m.secured, err = b.securedTarget(w.coll); err == nil {
-		err = b.restrictScan(w.scan, m.secured, catalog.SelectRight)
+		err = b.restrictScan(w.scan, m.secured, catalog.SelectPrivilege)
 	}
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (b *binder) mergeAction(p *physical.Prepared, m *mergeState, when *ast.Merg
 	lo := b.opt.NewLowerer(p)
 	switch when.Action {
 	case ast.MergeDelete:
-		b.needToWrite(m.coll, catalog.DeleteRight, nil)
+		b.needToWrite(m.coll, catalog.DeletePrivilege, nil)
 		keys := &logical.Project{Input: m.in}
 		for _, c := range m.scan.Key() {
 			keys.PassThrough(c)

@@ -40,10 +40,10 @@ func (b *binder) requirePrivilege(u *logical.RelationUse, privilege catalog.Priv
 	if u == nil {
 		return
 	}
-	n := b.findOrAddNeed(plan.Need{As: u.As, Privileges: privilege, Table: plan.Table{ID: u.Relation.ID, Version: u.Relation.Version}})
-	n.AnyColumn = privilege&(catalog.SelectRight|catalog.InsertRight|catalog.UpdateRight) != 0
-	if u.Relation.RowSecurity && b.Rights != nil {
-		n.Policies, b.security.Rights = b.Rights.Choice(b.Rights.Role(cmp.Or(u.As, b.User)), u.Relation), b.Rights
+	n := b.findOrAddNeed(plan.RequiredPrivilege{As: u.As, Privileges: privilege, Table: plan.Table{ID: u.Relation.ID, Version: u.Relation.Version}})
+	n.AnyColumn = privilege&(catalog.SelectPrivilege|catalog.InsertPrivilege|catalog.UpdatePrivilege) != 0
+	if u.Relation.RowSecurity && b.Privileges != nil {
+		n.Policies, b.security.Privileges = b.Privileges.PolicyDigest(b.Privileges.Role(cmp.Or(u.As, b.User)), u.Relation), b.Privileges
 	}
 	for _, id := range columns {
 		if !slices.Contains(n.Columns, id) {
@@ -54,14 +54,14 @@ func (b *binder) requirePrivilege(u *logical.RelationUse, privilege catalog.Priv
 
 // findOrAddNeed returns the statement's entry for the object, privilege and role of n. It adds n if
 // there is no such entry.
-func (b *binder) findOrAddNeed(n plan.Need) *plan.Need {
+func (b *binder) findOrAddNeed(n plan.RequiredPrivilege) *plan.RequiredPrivilege {
 	for i := len(b.needs) - 1; i >= 0; i-- {
 		if o := &b.needs[i]; o.Table == n.Table && o.Function == n.Function && o.Privileges == n.Privileges && o.As == n.As && o.Schema == n.Schema {
 			return o
 		}
 	}
 	if b.needs == nil {
-		b.needs = make([]plan.Need, 0, 2)
+		b.needs = make([]plan.RequiredPrivilege, 0, 2)
 	}
 	b.needs = append(b.needs, n)
 	return &b.needs[len(b.needs)-1]
@@ -77,8 +77,8 @@ func (b *binder) needSchema(name string, offset int) error {
 	if b.inViews > 0 || name == "" || b.unseen != nil && b.unseen.Schema == name && offset < 0 {
 		return nil
 	}
-	n := b.findOrAddNeed(plan.Need{Privileges: catalog.UsageRight, Schema: name})
-	if b.Rights != nil && !b.Rights.MayUse(b.Snapshot, b.Rights.Role(b.User), name) {
+	n := b.findOrAddNeed(plan.RequiredPrivilege{Privileges: catalog.UsagePrivilege, Schema: name})
+	if b.Privileges != nil && !b.Privileges.MayUse(b.Snapshot, b.Privileges.Role(b.User), name) {
 		return b.at(security.Refusal(b.Snapshot, n), offset)
 	}
 	return nil
@@ -87,8 +87,8 @@ func (b *binder) needSchema(name string, offset int) error {
 // needVirtual returns an error if a view reads a system table that the view's owner may not read.
 // For the current user, the table itself checks the privilege when it is read.
 func (b *binder) needVirtual(v physical.VirtualTable) error {
-	if t, ok := v.(interface{ Refuses(*security.Role) error }); ok && b.as != "" && b.defining == nil && b.Rights != nil {
-		return t.Refuses(b.Rights.Role(b.as))
+	if t, ok := v.(interface{ Refuses(*security.Role) error }); ok && b.as != "" && b.defining == nil && b.Privileges != nil {
+		return t.Refuses(b.Privileges.Role(b.as))
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (b *binder) needVirtual(v physical.VirtualTable) error {
 // needFunction requires the EXECUTE privilege on a function. It always applies to the role that
 // runs the statement, even within a view.
 func (b *binder) needFunction(id expr.FuncID) {
-	b.findOrAddNeed(plan.Need{Privileges: catalog.ExecuteRight, Function: catalog.ID(id)})
+	b.findOrAddNeed(plan.RequiredPrivilege{Privileges: catalog.ExecutePrivilege, Function: catalog.ID(id)})
 }
 
 // needCalls requires the EXECUTE privilege on the functions that a stored expression calls.
@@ -112,7 +112,7 @@ func (b *binder) needCalls(e expr.Expr) {
 // mayEvaluate returns an error if the changes apply a function to a table's rows and the current
 // user may not execute that function.
 func (b *binder) mayEvaluate(changes []*catalog.Change) error {
-	if len(changes) == 0 || b.Rights == nil {
+	if len(changes) == 0 || b.Privileges == nil {
 		return nil
 	}
 	calls := newBinder(&Context{}, "")
@@ -125,7 +125,7 @@ func (b *binder) mayEvaluate(changes []*catalog.Change) error {
 			calls.needCalls(e)
 		}
 	}
-	if n := b.Rights.Unmet(b.Snapshot, b.Rights.Role(b.User), calls.needs); n != nil {
+	if n := b.Privileges.FirstMissing(b.Snapshot, b.Privileges.Role(b.User), calls.needs); n != nil {
 		return security.Refusal(b.Snapshot, n)
 	}
 	return nil
@@ -200,7 +200,7 @@ func (b *binder) needToAssign(c *catalog.Collection, list []ast.Assign) {
 			}
 		}
 	}
-	b.needToWrite(c, catalog.UpdateRight, columns)
+	b.needToWrite(c, catalog.UpdatePrivilege, columns)
 }
 
 // needToInsert requires the INSERT privilege on the columns that receive values. An insert of
@@ -227,8 +227,8 @@ func (b *binder) needToInsert(ins *insertion) {
 		}
 	}
 	b.markGiven(c, given...)
-	if b.needToWrite(c, catalog.InsertRight, given); ins.stmt.Upsert {
-		b.needToWrite(c, catalog.UpdateRight, replaced)
+	if b.needToWrite(c, catalog.InsertPrivilege, given); ins.stmt.Upsert {
+		b.needToWrite(c, catalog.UpdatePrivilege, replaced)
 	}
 }
 
@@ -269,17 +269,17 @@ func (b *binder) needArbiters(c *catalog.Collection, n *physical.Insert) {
 			addAll(p.Expr)
 		}
 	}
-	b.needToWrite(c, catalog.SelectRight, columns)
+	b.needToWrite(c, catalog.SelectPrivilege, columns)
 }
 
 // needToTruncate requires the TRUNCATE privilege on tables. The truncation for ON COMMIT DELETE
 // ROWS runs as each table's owner, regardless of the session's current role.
 func (b *binder) needToTruncate(tables []*catalog.Collection) {
 	for _, c := range tables {
-		if b.Tidying {
+		if b.TempCleanup {
 			b.requirePrivilege(&logical.RelationUse{Relation: c, As: viewdef.Owner(b.Snapshot, c)}, 0)
 		} else {
-			b.requirePrivilege(b.newRelationUse(c), catalog.TruncateRight)
+			b.requirePrivilege(b.newRelationUse(c), catalog.TruncatePrivilege)
 		}
 	}
 }

@@ -29,9 +29,9 @@ type Context struct {
 	// it, because the query logically precedes the table.
 	unseen *catalog.Collection
 
-	User     string // the current user
-	Rights   *security.Rights
-	Database string
+	User       string // the current user
+	Privileges *security.Snapshot
+	Database   string
 	// SessionUser and Setting are needed by statements about roles.
 	SessionUser string
 	Setting     func(name string) string
@@ -41,11 +41,11 @@ type Context struct {
 	// Env returns the session settings for parsing literals. If it is nil, the literals in a view
 	// are parsed each time the view is used.
 	Env func() *value.Env
-	// Alone is set if the statement runs in autocommit mode. It may then be planned as a catalog
+	// Autocommit is set if the statement runs in autocommit mode. It may then be planned as a catalog
 	// change where it would otherwise write rows.
-	Alone bool
-	// Tidying is set for a statement that the server itself issues to clean up temporary objects.
-	Tidying bool
+	Autocommit bool
+	// TempCleanup is set for a statement that the server itself issues to clean up temporary objects.
+	TempCleanup bool
 	// Rewrite makes every change of a column's type rewrite the table.
 	Rewrite bool
 	// ReadAt is the statement's read timestamp, if that may be older than some indexes in the
@@ -110,7 +110,7 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 		}
 	}
 	p.Params, p.Tables, p.Names, p.NoParams, p.ReadAt = b.params, b.tables, b.names, b.noParams, b.ReadAt
-	p.ShowsKept, p.Modes = b.showsKept, b.modes
+	p.ReadsSessionObjects, p.Modes = b.showsKept, b.modes
 	p.Once, p.Security = b.callsOnce, b.security
 	b.changePolicies(p)
 	if err := b.checkEngineRules(p.Changes); err != nil {
@@ -120,7 +120,7 @@ func (b *binder) finishPlan(p *physical.Prepared) (*physical.Prepared, error) {
 		return nil, err
 	}
 	if p.Root != nil { // a definition reads nothing, so it needs no privileges on its sources
-		p.Needs, p.Identities = b.needs, b.identities
+		p.RequiredPrivileges, p.Identities = b.needs, b.identities
 		if !p.Shape.Parts { // with several parts, an error could show old values of a row from another part
 			p.Given = b.given
 		}

@@ -22,7 +22,7 @@ import (
 // means that no policies apply.
 type tablePolicies struct {
 	table    *catalog.Collection
-	as       string            // see plan.Need.As
+	as       string            // see plan.RequiredPrivilege.As
 	policies []*catalog.Policy // the policies that apply to the role
 }
 
@@ -32,15 +32,15 @@ func (b *binder) applicablePolicies(c *catalog.Collection, as string) (*tablePol
 	if !c.RowSecurity || b.defining != nil {
 		return nil, nil
 	}
-	b.security.Rights = b.Rights
-	role := b.Rights.Role(cmp.Or(as, b.User))
-	all, binding := b.Rights.Policies(role, c)
+	b.security.Privileges = b.Privileges
+	role := b.Privileges.Role(cmp.Or(as, b.User))
+	all, binding := b.Privileges.Policies(role, c)
 	if !binding {
 		return nil, nil
 	}
 	if b.NoRowSecurity {
 		e := b.errorf(-1, dberr.InsufficientPrivilege, "query would be affected by row-level security policy for table \"%s\"", c.Name)
-		if b.Rights.Owns(role, c.Owner) {
+		if b.Privileges.Owns(role, c.Owner) {
 			e = e.WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 		}
 		return nil, e

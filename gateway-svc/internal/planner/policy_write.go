@@ -30,7 +30,7 @@ func (b *binder) securedTarget(c *catalog.Collection) (*tablePolicies, error) {
 // reads the rows, that includes SELECT.
 func policyCommandsFor(write catalog.Privileges, reads bool) []catalog.Privileges {
 	if reads {
-		return []catalog.Privileges{write, catalog.SelectRight}
+		return []catalog.Privileges{write, catalog.SelectPrivilege}
 	}
 	return []catalog.Privileges{write}
 }
@@ -51,7 +51,7 @@ func (b *binder) policyCheck(t *tablePolicies, v violation, row []logical.Column
 	var all []expr.Expr
 	for _, command := range commands {
 		clause := using
-		if v == newRow && command != catalog.SelectRight {
+		if v == newRow && command != catalog.SelectPrivilege {
 			clause = withCheck
 		}
 		conds, err := b.policyConds(t, command, clause, row)
@@ -90,7 +90,7 @@ func (b *binder) secureWrite(w *writeState, command catalog.Privileges, set []as
 	}
 	own := logical.ColumnsOf(w.scan)
 	reads = reads || w.where != nil && b.opt.UsesAny(w.where, own) || slices.ContainsFunc(set, func(a assignment) bool { return b.opt.UsesAny(a.x, own) })
-	if err := b.restrictScan(w.scan, t, policyCommandsFor(command, reads)...); err != nil || command == catalog.DeleteRight {
+	if err := b.restrictScan(w.scan, t, policyCommandsFor(command, reads)...); err != nil || command == catalog.DeletePrivilege {
 		return err
 	}
 	w.check, err = b.policyCheck(t, newRow, w.scan.Out, policyCommandsFor(command, reads)...)
@@ -101,13 +101,13 @@ func (b *binder) secureWrite(w *writeState, command catalog.Privileges, set []as
 // the rows of this clause. The returned condition also raises an error for a selected row that may
 // not be changed.
 func (b *binder) secureMerge(m *mergeState, action ast.MergeAction, own expr.Expr) (_ expr.Expr, err error) {
-	command := catalog.DeleteRight
+	command := catalog.DeletePrivilege
 	switch {
 	case m.secured == nil || action == ast.MergeInsert:
 		return own, nil
 	case action == ast.MergeUpdate:
-		command = catalog.UpdateRight
-		if m.check, err = b.policyCheck(m.secured, newRow, m.scan.Out, command, catalog.SelectRight); err != nil {
+		command = catalog.UpdatePrivilege
+		if m.check, err = b.policyCheck(m.secured, newRow, m.scan.Out, command, catalog.SelectPrivilege); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +149,7 @@ func (b *binder) applyInsertPolicies(lo *optimize.Lowerer, t *tablePolicies, m *
 		return nil
 	}
 	row := b.newScan(t.table).Out
-	x, err := b.policyCheck(t, newRow, row, policyCommandsFor(catalog.InsertRight, reads)...)
+	x, err := b.policyCheck(t, newRow, row, policyCommandsFor(catalog.InsertPrivilege, reads)...)
 	if err == nil {
 		m.Policy, err = compileRowCheck(lo, m, x, row)
 	}
@@ -187,11 +187,11 @@ func (b *binder) secureInsert(lo *optimize.Lowerer, n *physical.Insert, ins *ins
 	if !(n.Overwrite && t.table.Engine.Lacks(catalog.RowLocks)) && !updatesOnConflict(n) {
 		return nil
 	}
-	old, err := b.policyCheck(t, conflictRow, row, policyCommandsFor(catalog.UpdateRight, reads)...)
+	old, err := b.policyCheck(t, conflictRow, row, policyCommandsFor(catalog.UpdatePrivilege, reads)...)
 	if err != nil {
 		return err
 	}
-	changed, err := b.policyCheck(t, newRow, row, policyCommandsFor(catalog.UpdateRight, reads)...)
+	changed, err := b.policyCheck(t, newRow, row, policyCommandsFor(catalog.UpdatePrivilege, reads)...)
 	if err != nil {
 		return err
 	}

@@ -220,7 +220,7 @@ func (b *binder) docField(level *scope, name string, offset int) expr.Expr {
 
 func (b *binder) colExpr(it *scopeItem, c *scopeCol, offset int) expr.Expr {
 	if c.merged != nil {
-		b.requirePrivilege(c.use, catalog.SelectRight, c.attr)
+		b.requirePrivilege(c.use, catalog.SelectPrivilege, c.attr)
 		return c.merged
 	}
 	return b.newColumnRef(c, it.name, offset)

@@ -23,14 +23,14 @@ var _ physical.VirtualTable = sequenceTable{}
 // ID returns the sequence's OID.
 func (t sequenceTable) ID() catalog.ID { return t.c.ID }
 
-// ShowsKept returns false, because a sequence does not depend on frontend state.
-func (t sequenceTable) ShowsKept() bool { return false }
+// ReadsSessionObjects returns false, because a sequence does not depend on frontend state.
+func (t sequenceTable) ReadsSessionObjects() bool { return false }
 
 // Columns returns the columns that a sequence has in PostgreSQL.
 func (t sequenceTable) Columns() []physical.VirtualColumn { return physical.SequenceColumns }
 
-// SequenceReader reads the state of a sequence like expr.Sequences.Standing, but for a plan that
-// already lists the required privilege in its Needs.
+// SequenceReader reads the state of a sequence like expr.Sequences.LastAllocated, but for a plan that
+// already lists the required privilege in its RequiredPrivileges.
 type SequenceReader interface {
 	Read(ctx context.Context, oid uint32) (last int64, called bool, err error)
 }

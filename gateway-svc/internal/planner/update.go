@@ -119,7 +119,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 	}
 	p.Command, p.Counted = "UPDATE", true
 	b.needToAssign(w.coll, q.Set)
-	if err := b.secureWrite(w, catalog.UpdateRight, set, q.Returning); err != nil {
+	if err := b.secureWrite(w, catalog.UpdatePrivilege, set, q.Returning); err != nil {
 		return err
 	}
 	lo := b.opt.NewLowerer(p)

@@ -81,7 +81,7 @@ func (e *Enforcer) dropExpired(ctx context.Context, id catalog.ID) error {
 	}, nil)
 	for i := range parts {
 		// Upkeep exempts the request from row policies and from the owner's privileges.
-		req := &wire.ExecuteRequest{By: wire.Authority{User: c.Owner, Upkeep: true, Catalog: snap.Version}}
+		req := &wire.ExecuteRequest{By: wire.Principal{User: c.Owner, Enforcement: true, Catalog: snap.Version}}
 		if _, failed := e.Router.SendUntil(ctx, time.Now().Add(leaderWait), &parts[i], req, nil); failed != nil {
 			err = cmp.Or(err, fmt.Errorf("drop expired slices of %q on shard %d: %w", c.Name, parts[i].Shard.ID, failed))
 		}

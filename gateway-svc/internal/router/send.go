@@ -124,7 +124,7 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 		req.Op = p.Op
 		reply, err := r.Try(ctx, d, req, pass)
 		lost := reads(p.Op) && dberr.CodeOf(err).Safety() == dberr.Unknown
-		if err == nil || streamed || !Patience(err) && !lost || !until.IsZero() && time.Now().After(until) {
+		if err == nil || streamed || !IsRetryable(err) && !lost || !until.IsZero() && time.Now().After(until) {
 			return reply, err
 		}
 		if timeout := wait.Check(d.ID, err); timeout != nil {
@@ -151,9 +151,9 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 // reads reports whether an operation neither writes nor locks.
 func reads(op plan.Op) bool { return op.About().Class == plan.Reads }
 
-// Patience reports whether an error is temporary and proves that nothing was executed, so that the
+// IsRetryable reports whether an error is temporary and proves that nothing was executed, so that the
 // request can be retried.
-func Patience(err error) bool {
+func IsRetryable(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.NotLeader, dberr.NoLeader, dberr.Draining, dberr.Busy, dberr.Overloaded, dberr.ShardMoved, dberr.CannotConnectNow:
 		return true
@@ -238,7 +238,7 @@ func (r *Router) followRedirect(d *catalog.Shard, node string, named hint) {
 
 // Learn records the shards that a storage process reports to lead, so that requests do not go to a
 // former leader first.
-func (r *Router) Learn(l *wire.Leads) {
+func (r *Router) Learn(l *wire.Leaderships) {
 	for _, s := range l.Shards {
 		r.learn(s.Shard, l.Node, s.Term)
 	}

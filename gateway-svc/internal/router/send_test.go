@@ -97,7 +97,7 @@ func TestAnnouncedLeadersAreAskedFirst(t *testing.T) {
 		node string
 		term uint64
 	}{{"b", 5}, {"c", 7}, {"b", 6}} {
-		r.Learn(&wire.Leads{Node: l.node, Shards: []wire.Lead{{Shard: 2, Term: 9}, {Shard: 1, Term: l.term}}})
+		r.Learn(&wire.Leaderships{Node: l.node, Shards: []wire.Leadership{{Shard: 2, Term: 9}, {Shard: 1, Term: l.term}}})
 		r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 	}
 	if want := []string{"b", "c", "c"}; !slices.Equal(d.asked, want) {
@@ -112,7 +112,7 @@ func TestWrongHintsAreRefuted(t *testing.T) {
 		d := &replicas{answers: map[string]error{"a": notLeader("c", 2), "b": notLeader("c", 2)}}
 		r := New(d, new(catalog.Follower))
 		shard := &catalog.Shard{ID: 1, Replicas: []string{"a", "b", "c"}}
-		r.Learn(&wire.Leads{Node: wrong, Shards: []wire.Lead{{Shard: 1, Term: 3}}})
+		r.Learn(&wire.Leaderships{Node: wrong, Shards: []wire.Leadership{{Shard: 1, Term: 3}}})
 		for range 3 {
 			r.Try(t.Context(), shard, &wire.ExecuteRequest{Op: &plan.KVGet{}}, nil) //nolint: only the contacted node matters
 		}
@@ -131,7 +131,7 @@ func TestRoutesFollowTheFailureDetector(t *testing.T) {
 		go r.Follow(ctx, members)
 		shard := &catalog.Shard{ID: 1, Replicas: []string{"a", "b", "c"}}
 		synctest.Wait()
-		r.Learn(&wire.Leads{Node: "b", Shards: []wire.Lead{{Shard: 1, Term: 5}}})
+		r.Learn(&wire.Leaderships{Node: "b", Shards: []wire.Leadership{{Shard: 1, Term: 5}}})
 		for _, s := range []liveness.State{liveness.Alive, liveness.Suspect, liveness.Dead} {
 			members.Put("b", 1, s, "c")
 			synctest.Wait()

@@ -36,15 +36,15 @@ func Split(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, error)
 // fitsOneShard reports whether an operation still concerns only one shard, after the shard that it was
 // sent to has been split.
 func fitsOneShard(snap *catalog.Snapshot, op plan.Op) bool {
-	if c := op.About().Class; c == plan.Ends || c == plan.Asks {
+	if c := op.About().Class; c == plan.Ends || c == plan.AwaitsOutcome {
 		return true // These operations address a single vshard.
 	}
 	parts, err := Split(snap, op, nil)
 	return err == nil && len(parts) == 1
 }
 
-// Anew returns the parts that replace p after its shard has been split.
-func Anew(snap *catalog.Snapshot, p *Part) []Part {
+// PartsAfterSplit returns the parts that replace p after its shard has been split.
+func PartsAfterSplit(snap *catalog.Snapshot, p *Part) []Part {
 	var parts []Part
 	for _, d := range snap.Shards() {
 		if d.First >= p.Shard.First && d.Last <= p.Shard.Last {

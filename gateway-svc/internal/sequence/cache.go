@@ -18,18 +18,18 @@ import (
 
 // These types are exchanged between a gateway's cache and the shard that stores a sequence.
 type (
-	Range = sequence.Range
-	Rest  = sequence.Rest
+	Range  = sequence.Range
+	Unused = sequence.Unused
 )
 
-// Drawer sends requests to the shard that stores a sequence, and waits through leader changes. If a
-// response is lost, it returns ConnectionFailure or StatementCompletionUnknown and leaves the retry
-// to the Cache.
-type Drawer interface {
-	// Draw allocates up to count values. With a count of 0, it only reads the current epoch.
-	Draw(ctx context.Context, id catalog.ID, count int64) (Range, error)
-	// GiveBack returns the unused values of the most recently allocated range.
-	GiveBack(ctx context.Context, id catalog.ID, rest Rest) error
+// Allocator sends requests to the shard that stores a sequence, and waits through leader changes.
+// If a response is lost, it returns ConnectionFailure or StatementCompletionUnknown and leaves the
+// retry to the Cache.
+type Allocator interface {
+	// Allocate reserves up to count values. With a count of 0, it only reads the current epoch.
+	Allocate(ctx context.Context, id catalog.ID, count int64) (Range, error)
+	// ReturnUnused returns the unused values of the most recently allocated range.
+	ReturnUnused(ctx context.Context, id catalog.ID, rest Unused) error
 }
 
 // Sequence is the catalog's definition of a sequence.
@@ -42,7 +42,7 @@ type Sequence struct {
 // Cache holds the sequence values that a gateway has allocated for all its sessions. It is safe for
 // concurrent use.
 type Cache struct {
-	drawer Drawer
+	drawer Allocator
 	ctx    context.Context // for allocations, which outlive the statements that wait for them
 	cancel context.CancelFunc
 
@@ -58,7 +58,7 @@ type draw struct {
 }
 
 // New returns an empty Cache.
-func New(d Drawer) *Cache {
+func New(d Allocator) *Cache {
 	c := &Cache{drawer: d, held: map[catalog.ID]*held{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
@@ -124,7 +124,7 @@ func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
 		sent := time.Now()
 		var r Range
 		err := panics.Catch(func() (err error) { // The waiting statements receive the error.
-			r, err = c.drawer.Draw(c.ctx, q.ID, count)
+			r, err = c.drawer.Allocate(c.ctx, q.ID, count)
 			return err
 		})
 		if (!lost(err) || c.ctx.Err() != nil) && c.completeDraw(q, h, d, sent, count, r, err) {
@@ -209,10 +209,10 @@ func (c *Cache) Hold(ctx context.Context, id catalog.ID) (release func(), err er
 	}
 }
 
-// GiveBack returns the unused values of a sequence to its shard. If no other gateway uses the
+// ReturnUnused returns the unused values of a sequence to its shard. If no other gateway uses the
 // sequence, its State then matches PostgreSQL's. Call it before reading the State, and before ALTER
 // SEQUENCE and DROP.
-func (c *Cache) GiveBack(ctx context.Context, id catalog.ID) error {
+func (c *Cache) ReturnUnused(ctx context.Context, id catalog.ID) error {
 	for {
 		c.mu.Lock()
 		h := c.held[id]
@@ -223,7 +223,7 @@ func (c *Cache) GiveBack(ctx context.Context, id catalog.ID) error {
 				return nil
 			}
 			if rest, ok := h.unusedValues(); ok {
-				return c.drawer.GiveBack(ctx, id, rest)
+				return c.drawer.ReturnUnused(ctx, id, rest)
 			}
 			return nil
 		}
@@ -247,7 +247,7 @@ func (c *Cache) Stop(ctx context.Context) error {
 	var g errgroup.Group
 	g.SetLimit(64)
 	for _, id := range ids {
-		g.Go(func() error { return c.GiveBack(ctx, id) })
+		g.Go(func() error { return c.ReturnUnused(ctx, id) })
 	}
 	return g.Wait()
 }

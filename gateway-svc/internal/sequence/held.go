@@ -61,13 +61,13 @@ func (h *held) nextRangeSize(q *Sequence) int64 {
 
 // unusedValues returns the values that can be given back, if there are any. At least one value of h.now has
 // been used, because a range moves to the front only when it is needed.
-func (h *held) unusedValues() (r Rest, ok bool) {
+func (h *held) unusedValues() (r Unused, ok bool) {
 	last := h.now.First - h.now.Step
 	switch {
 	case h.ahead.Count == 0:
-		return Rest{Stamp: h.now.Stamp, Last: last, Called: true}, h.now.Count > 0
+		return Unused{Stamp: h.now.Stamp, Last: last, Called: true}, h.now.Count > 0
 	case h.now.Step != 0 && h.now.Stamp+1 == h.ahead.Stamp: // No other gateway allocated between the two ranges.
-		return Rest{Stamp: h.ahead.Stamp, Last: last, Called: true}, true
+		return Unused{Stamp: h.ahead.Stamp, Last: last, Called: true}, true
 	}
-	return Rest{Stamp: h.ahead.Stamp, Last: h.ahead.First}, true
+	return Unused{Stamp: h.ahead.Stamp, Last: h.ahead.First}, true
 }

@@ -84,7 +84,7 @@ func runHistory(t *testing.T, seed uint64) {
 					time.Sleep(time.Duration(rng.IntN(200)) * time.Millisecond)
 					h.nextval(t, c, q, rng)
 					if rng.IntN(20) == 0 {
-						c.GiveBack(t.Context(), q.ID)
+						c.ReturnUnused(t.Context(), q.ID)
 					}
 				}
 			})

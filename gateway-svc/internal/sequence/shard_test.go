@@ -29,7 +29,7 @@ type shard struct {
 	mu     sync.Mutex // guards the fields below
 	state  sequence.State
 	leases *sequence.Leases
-	asked  []int64 // count of each Draw request
+	asked  []int64 // count of each Allocate request
 }
 
 func newShard(q *Sequence) *shard {
@@ -42,14 +42,14 @@ type client struct {
 	gateway string
 }
 
-func (c client) Draw(ctx context.Context, id catalog.ID, count int64) (r Range, err error) {
+func (c client) Allocate(ctx context.Context, id catalog.ID, count int64) (r Range, err error) {
 	if err := c.net(); err != nil {
 		return Range{}, err
 	}
 	c.mu.Lock()
 	c.leases.Grant(c.gateway, time.Now())
 	c.asked = append(c.asked, count)
-	c.state, r = c.state.Draw(&c.q.Options, count)
+	c.state, r = c.state.Allocate(&c.q.Options, count)
 	c.mu.Unlock()
 	if err := c.net(); err != nil {
 		return Range{}, err
@@ -57,12 +57,12 @@ func (c client) Draw(ctx context.Context, id catalog.ID, count int64) (r Range, 
 	return r, ctx.Err()
 }
 
-func (c client) GiveBack(ctx context.Context, id catalog.ID, rest Rest) error {
+func (c client) ReturnUnused(ctx context.Context, id catalog.ID, rest Unused) error {
 	if err := c.net(); err != nil {
 		return err
 	}
 	c.mu.Lock()
-	c.state = c.state.GiveBack(rest)
+	c.state = c.state.ReturnUnused(rest)
 	c.mu.Unlock()
 	return c.net()
 }

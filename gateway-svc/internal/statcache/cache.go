@@ -1,7 +1,7 @@
 // Package statcache caches the table statistics that a gateway plans with.
 //
 // Statistics are requested from the shards in the background, and only for tables that are in use.
-// A statement waits for them for at most Patience, and never fails because they are missing. A
+// A statement waits for them for at most WaitTimeout, and never fails because they are missing. A
 // Cache is bounded and safe for concurrent use. See docs/internals/planner.md.
 package statcache
 
@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// Patience is the total time that a statement waits for the statistics of all its tables.
-	Patience = 50 * time.Millisecond
+	// WaitTimeout is the total time that a statement waits for the statistics of all its tables.
+	WaitTimeout = 50 * time.Millisecond
 
 	// Statistics in use are refreshed after minAge, or after agePerShard times the number of shards
 	// if that is longer.
@@ -127,12 +127,12 @@ func (c *Cache) lookUp(ctx context.Context, id catalog.ID, now, deadline time.Ti
 	defer c.mu.Unlock()
 	t := c.table(id)
 	switch {
-	case t.written > t.rows()/2+t.slack && (t.round == nil || t.round.effort == plan.AsKept):
-		c.begin(id, t, plan.Glance)
+	case t.written > t.rows()/2+t.slack && (t.round == nil || t.round.effort == plan.SampleIfStale):
+		c.begin(id, t, plan.QuickSample)
 	case t.round == nil && !now.Before(t.due):
-		c.begin(id, t, plan.AsKept)
+		c.begin(id, t, plan.SampleIfStale)
 	}
-	if r := t.round; r != nil && (r.effort == plan.Glance || !t.late && (plans || t.statistics == nil)) {
+	if r := t.round; r != nil && (r.effort == plan.QuickSample || !t.late && (plans || t.statistics == nil)) {
 		c.mu.Unlock()
 		r.await(ctx, deadline)
 		c.mu.Lock()

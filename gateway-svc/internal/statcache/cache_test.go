@@ -84,7 +84,7 @@ func (w *world) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequ
 func (w *world) plans(rows float64, wait time.Duration) []Basis {
 	w.t.Helper()
 	begin := time.Now()
-	_, b := w.Table(w.t.Context(), id, begin.Add(Patience))
+	_, b := w.Table(w.t.Context(), id, begin.Add(WaitTimeout))
 	if int(b.rows+0.5) != int(rows) || time.Since(begin) != wait {
 		w.t.Errorf("%v rows after %v, want %v after %v", b.rows, time.Since(begin), rows, wait)
 	}
@@ -121,7 +121,7 @@ func TestOwnWritesShowAtOnce(t *testing.T) {
 		b := w.plans(1000, 0)
 		w.with(func() { w.rows = 50_000 })
 		w.Wrote(id, 49_000)
-		if w.Holds(t.Context(), b, time.Now().Add(Patience)) {
+		if w.Holds(t.Context(), b, time.Now().Add(WaitTimeout)) {
 			t.Error("the plan for the small table stays")
 		}
 		w.plans(50_000, 0)
@@ -148,7 +148,7 @@ func TestShardsAreLeftAlone(t *testing.T) {
 func TestSilentShardIsTakenToBeLikeTheOthers(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		w.silent = 1
-		w.plans(1000, Patience/2)
+		w.plans(1000, WaitTimeout/2)
 		w.plans(1000, 0)
 		time.Sleep(time.Minute)
 		w.plans(1000, 0)
@@ -158,7 +158,7 @@ func TestSilentShardIsTakenToBeLikeTheOthers(t *testing.T) {
 func TestWithoutShardsOneStatementWaits(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		w.gone = 4
-		b := w.plans(0, Patience)
+		b := w.plans(0, WaitTimeout)
 		time.Sleep(time.Minute)
 		w.plans(0, 0)
 		if missing := w.Analyze(t.Context(), id); missing != 4 {

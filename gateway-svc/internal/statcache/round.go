@@ -72,9 +72,9 @@ func (c *Cache) begin(id catalog.ID, t *table, e plan.Effort) {
 	c.rounds.Go(func() { c.run(ctx, t, r) })
 }
 
-// await waits for the round's statistics, unless the round is already older than Patience.
+// await waits for the round's statistics, unless the round is already older than WaitTimeout.
 func (r *round) await(ctx context.Context, deadline time.Time) {
-	if left := min(time.Until(deadline), Patience-time.Since(r.began)); left > 0 {
+	if left := min(time.Until(deadline), WaitTimeout-time.Since(r.began)); left > 0 {
 		select {
 		case <-r.ready:
 		case <-time.After(left):
@@ -110,7 +110,7 @@ const statisticsWork = "statistics collection"
 func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (missing int) {
 	snap := c.shards.Snapshot()
 	shards, coll := snap.Shards(), snap.Collection(r.id)
-	if coll == nil || coll.Engine.Lacks(catalog.Figures) {
+	if coll == nil || coll.Engine.Lacks(catalog.Statistics) {
 		shards = nil
 	}
 	answers, asking := make(chan response, len(shards)), make(chan struct{}, maxAsking)
@@ -123,7 +123,7 @@ func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (
 		}()
 	}
 	got := map[vshardRange]response{}
-	soon, overdue, served := time.After(Patience/2), false, r.effort == plan.Analyze
+	soon, overdue, served := time.After(WaitTimeout/2), false, r.effort == plan.Analyze
 	for len(got)+missing < len(shards) {
 		if overdue && !served && len(got) > 0 {
 			c.publish(t, r, shards, got)
@@ -142,7 +142,7 @@ func (c *Cache) collect(ctx context.Context, t *table, r *round, ready func()) (
 		}
 	}
 	c.publish(t, r, shards, got)
-	c.finish(t, r, len(shards), missing > 0 || overdue && r.effort == plan.AsKept && r.had != nil)
+	c.finish(t, r, len(shards), missing > 0 || overdue && r.effort == plan.SampleIfStale && r.had != nil)
 	return missing
 }
 
@@ -157,7 +157,7 @@ func (c *Cache) finish(t *table, r *round, shards int, late bool) {
 	t.late, t.due = late, time.Now().Add(max(minAge, time.Duration(shards)*agePerShard))
 	if math.Abs(t.rows()-r.rows) > r.rows/4+t.slack/2 {
 		t.slack = minSlack
-	} else if r.effort == plan.Glance {
+	} else if r.effort == plan.QuickSample {
 		t.slack = min(2*t.slack, maxSlack)
 	}
 }
@@ -231,7 +231,7 @@ func (c *Cache) requestFromShard(ctx context.Context, r *round, coll *catalog.Co
 		}
 		panics.Log(c.log, statisticsWork, err, "table", r.id)
 		pause := backoff.Delay(attempt, time.Millisecond, leaderTimeout)
-		if !router.Patience(err) || time.Since(began)+pause > leaderTimeout {
+		if !router.IsRetryable(err) || time.Since(began)+pause > leaderTimeout {
 			break
 		}
 		backoff.Sleep(ctx, pause)

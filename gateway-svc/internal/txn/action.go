@@ -69,7 +69,7 @@ func (s *constraintWork) runAction(ctx context.Context, l removedKeys) (err erro
 	if err != nil {
 		return err
 	}
-	return s.x.asOwner(l.Child, a.Needs, func() error { return s.update(ctx, l, a, next) })
+	return s.x.asOwner(l.Child, a.RequiredPrivileges, func() error { return s.update(ctx, l, a, next) })
 }
 
 // converts reports whether any referencing column has a different type from the column that it

@@ -191,7 +191,7 @@ func (l link) access(ix *catalog.Index, keys [][]value.Value) (a plan.Access, er
 		span, _ := kind.Span(ix, &indexkind.Range{Equal: equal})
 		a.Spans = append(a.Spans, span)
 	}
-	a.Spans = physical.United(a.Spans)
+	a.Spans = physical.MergeSpans(a.Spans)
 	if ix.ID != l.Child.PrimaryKeyID {
 		a.Index = ix.ID
 	}

@@ -88,10 +88,10 @@ func (t *Txn) prepare(ctx context.Context, parts []*participant) error {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(x *participant) bool { return len(x.prepareRecords) > 0 })
 	return cmp.Or(each(len(parts), func(i int) error {
 		x := parts[i]
-		p := router.Part{Shard: x.shard, VShard: x.vshards[0], Op: &plan.Prepare{Txn: t.id, Anchor: t.primaryVShard, Statements: x.statements}}
+		p := router.Part{Shard: x.shard, VShard: x.vshards[0], Op: &plan.Prepare{Txn: t.id, Primary: t.primaryVShard, Statements: x.statements}}
 		reply, err := t.c.sendIdempotent(ctx, &p, wire.Idempotency{}, nil)
 		if err == nil {
-			x.prepareRecords = reply.Marks
+			x.prepareRecords = reply.PreparedVShards
 		}
 		return err
 	})...)
@@ -114,7 +114,7 @@ func each(n int, f func(i int) error) []error {
 // commitAtPrimary sends Commit to the primary shard, which is parts[0]. If the primary has already recorded
 // an outcome, that outcome stands.
 func (t *Txn) commitAtPrimary(ctx context.Context, parts []*participant) error {
-	op := &plan.Commit{Txn: t.id, Anchor: t.primaryVShard, Statements: parts[0].statements, Affected: t.affected}
+	op := &plan.Commit{Txn: t.id, Primary: t.primaryVShard, Statements: parts[0].statements, Affected: t.affected}
 	for _, x := range parts[1:] {
 		op.Participants = append(op.Participants, x.prepareRecords...)
 	}
@@ -151,14 +151,14 @@ func (t *Txn) recordCommit(ctx context.Context, parts []*participant, op plan.Op
 func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	p := router.Part{VShard: t.primaryVShard, Op: &plan.Decide{Txn: t.id, Anchor: t.primaryVShard}}
+	p := router.Part{VShard: t.primaryVShard, Op: &plan.Decide{Txn: t.id, Primary: t.primaryVShard}}
 	for _, x := range parts {
 		if x.owns(t.primaryVShard) {
 			p.Shard = x.shard
 		}
 	}
 	if t.Drafted() {
-		p = *t.c.atDraftAnchor(&plan.Decide{Txn: t.id, Anchor: catalog.DraftAnchor})
+		p = *t.c.atDraftAnchor(&plan.Decide{Txn: t.id, Primary: catalog.DraftPrimaryVShard})
 	}
 	reply, err := t.c.sendIdempotent(ctx, &p, wire.Idempotency{}, nil)
 	if err != nil {
@@ -178,7 +178,7 @@ func (t *Txn) abort(parts []*participant, underWay bool) wire.Outcome {
 func (t *Txn) publishOutcome(commit uint64, parts []*participant) {
 	for _, x := range parts {
 		if !x.owns(t.primaryVShard) {
-			t.c.resolver.add(x.shard.ID, plan.Outcome{Txn: t.id, Anchor: t.primaryVShard, Commit: commit, Marks: x.vshards})
+			t.c.resolver.add(x.shard.ID, plan.Outcome{Txn: t.id, Primary: t.primaryVShard, Commit: commit, PreparedVShards: x.vshards})
 		}
 	}
 }

@@ -51,8 +51,8 @@ type Deps struct {
 	Metrics   prometheus.Registerer // may be nil
 	// PlanAction is required if the Coordinator writes to tables that foreign keys refer to.
 	PlanAction ActionPlanner
-	// Near is set if all shards are in this process.
-	Near bool
+	// AllShardsLocal is set if all shards are in this process.
+	AllShardsLocal bool
 	// Lossless is set if a shard's response can never be lost.
 	Lossless bool
 	// LeaderTimeout is how long a request waits for a shard to have a leader. Zero means no limit.
@@ -69,8 +69,8 @@ type Coordinator struct {
 	lossless bool
 	resolver *resolver
 	renewals sync.WaitGroup
-	lanes    *idempotency.Lanes // idempotency keys for statements that arrive without one
-	ahead    atomic.Int64       // bytes of rows received from shards and not yet consumed
+	lanes    *idempotency.Pool // idempotency keys for statements that arrive without one
+	ahead    atomic.Int64      // bytes of rows received from shards and not yet consumed
 
 	planAction ActionPlanner
 
@@ -85,7 +85,7 @@ type Coordinator struct {
 func New(d Deps) *Coordinator {
 	c := &Coordinator{
 		router: router.New(d.Directory, d.Catalog), planAction: d.PlanAction,
-		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.Near, lossless: d.Lossless, lanes: idempotency.New(),
+		catalog: d.Catalog, oracle: d.Oracle, log: d.Logger, near: d.AllShardsLocal, lossless: d.Lossless, lanes: idempotency.New(),
 		open: map[plan.TxnID]*Txn{}, renewing: map[uint32]bool{}, reading: map[any]uint64{}, outcome: map[string]prometheus.Counter{},
 	}
 	if c.log == nil {
@@ -116,8 +116,8 @@ func New(d Deps) *Coordinator {
 // Router returns the Coordinator's router.
 func (c *Coordinator) Router() *router.Router { return c.router }
 
-// Lanes returns the allocator of idempotency keys for writes that arrive without one.
-func (c *Coordinator) Lanes() *idempotency.Lanes { return c.lanes }
+// IdempotencyPool returns the allocator of idempotency keys for writes that arrive without one.
+func (c *Coordinator) IdempotencyPool() *idempotency.Pool { return c.lanes }
 
 // Lossless returns Deps.Lossless.
 func (c *Coordinator) Lossless() bool { return c.lossless }

@@ -125,7 +125,7 @@ func (s *sending) sendPart(ctx context.Context, shard catalog.Shard, rows []int3
 	for range maxLostResponses {
 		if key.Sequence > key.First() {
 			settle := &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1}
-			reply, err := s.c.SettleAt(ctx, part, settle, func() func(*value.Batch) error { return s.noteRefused })
+			reply, err := s.c.ResolveOutcomeAt(ctx, part, settle, func() func(*value.Batch) error { return s.noteRefused })
 			switch {
 			case err != nil:
 				return err

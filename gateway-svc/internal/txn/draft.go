@@ -23,9 +23,9 @@ func (t *Txn) DraftID() catalog.DraftID {
 }
 
 // Draft wraps a catalog change as part of the transaction. marks are the current savepoints. From
-// now on, the transaction is also renewed at catalog.DraftAnchor, and its outcome is recorded
+// now on, the transaction is also renewed at catalog.DraftPrimaryVShard, and its outcome is recorded
 // there.
-func (t *Txn) Draft(c *catalog.Change, marks []*Mark) (*catalog.Drafted, error) {
+func (t *Txn) Draft(c *catalog.Change, marks []*Savepoint) (*catalog.Drafted, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ended {
@@ -41,31 +41,31 @@ func (t *Txn) Draft(c *catalog.Change, marks []*Mark) (*catalog.Drafted, error) 
 		d.Statements[id] = x.statements
 	}
 	for _, m := range marks {
-		d.Draft.Marks = append(d.Draft.Marks, m.changes)
+		d.Draft.Savepoints = append(d.Draft.Savepoints, m.changes)
 	}
-	d.Draft.Marks = slices.Compact(d.Draft.Marks)
+	d.Draft.Savepoints = slices.Compact(d.Draft.Savepoints)
 	return d, nil
 }
 
 // Drafted reports whether Draft has been called. t may be nil.
-func (t *Txn) Drafted() bool { return t != nil && t.Revert(&Mark{}) != nil }
+func (t *Txn) Drafted() bool { return t != nil && t.Revert(&Savepoint{}) != nil }
 
 // Revert returns the request that undoes the catalog changes made since a savepoint, or nil if
 // there were none.
-func (t *Txn) Revert(m *Mark) *catalog.Revert {
+func (t *Txn) Revert(m *Savepoint) *catalog.Revert {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.changes == m.changes {
 		return nil
 	}
-	return &catalog.Revert{Draft: t.DraftID(), Mark: m.changes}
+	return &catalog.Revert{Draft: t.DraftID(), Savepoint: m.changes}
 }
 
 // commitDraft commits a transaction with DDL. All participants prepare, because its primary shard
 // is fixed and need not be one of them.
 func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
-	t.primaryVShard = catalog.DraftAnchor
-	op := &plan.Decide{Txn: t.id, Anchor: t.primaryVShard, Affected: t.affected}
+	t.primaryVShard = catalog.DraftPrimaryVShard
+	op := &plan.Decide{Txn: t.id, Primary: t.primaryVShard, Affected: t.affected}
 	err := t.prepare(ctx, parts)
 	if err == nil {
 		op.Commit, err = t.validate(ctx, t.toValidate())
@@ -94,23 +94,23 @@ func (t *Txn) commitDraft(ctx context.Context, parts []*participant) error {
 }
 
 func (c *Coordinator) atDraftAnchor(op plan.Op) *router.Part {
-	p := &router.Part{VShard: catalog.DraftAnchor, Op: op}
+	p := &router.Part{VShard: catalog.DraftPrimaryVShard, Op: op}
 	if sh := c.catalog.Current().ShardOf(p.VShard); sh != nil {
 		p.Shard = *sh
 	}
 	return p
 }
 
-// inquiryTime is how long Unsettled waits for the primary shard.
+// inquiryTime is how long CheckUnpublishedDDL waits for the primary shard.
 const inquiryTime = time.Second
 
-// Unsettled returns an ErrHeld if the snapshot hides DDL whose transaction has already committed.
-// It returns nil if there is no such DDL or if the primary shard does not respond.
-func (c *Coordinator) Unsettled(ctx context.Context, s *catalog.Snapshot) error {
+// CheckUnpublishedDDL returns an ErrHeld if the snapshot hides DDL whose transaction has already
+// committed. It returns nil if there is no such DDL or if the primary shard does not respond.
+func (c *Coordinator) CheckUnpublishedDDL(ctx context.Context, s *catalog.Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, inquiryTime)
 	defer cancel()
 	for _, id := range s.Unseen() {
-		ask := c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor})
+		ask := c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Primary: catalog.DraftPrimaryVShard})
 		if reply, err := c.router.Send(ctx, ask, &wire.ExecuteRequest{}, nil); err == nil && reply.Outcome == wire.Committed {
 			return id.ErrHeld()
 		}
@@ -149,8 +149,8 @@ func (c *Coordinator) AwaitDraft(ctx context.Context, t *Txn, session uint64, id
 // ends.
 func (t *Txn) reportDDLWait(ctx context.Context, session uint64, id catalog.DraftID) error {
 	for {
-		ask := t.c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor})
-		_, err := t.c.router.Send(ctx, ask, &wire.ExecuteRequest{Txn: wire.Txn{ID: t.id, Born: t.born}, Session: session}, nil)
+		ask := t.c.atDraftAnchor(&plan.Inquire{Txn: plan.TxnID(id), Primary: catalog.DraftPrimaryVShard})
+		_, err := t.c.router.Send(ctx, ask, &wire.ExecuteRequest{Txn: wire.Txn{ID: t.id, StartTime: t.born}, Session: session}, nil)
 		if errors.Is(err, dberr.DeadlockDetected) {
 			return err
 		}

@@ -23,7 +23,7 @@ const settleGrace = 2 * time.Second
 // lost, it asks the shard for the outcome. If the shard has not executed the request, it guarantees
 // that it never will, and the request is sent again.
 func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []value.Value, sink func(*value.Batch) error) (int64, error) {
-	if s := x.s.Settled; s != nil {
+	if s := x.s.Resolved; s != nil {
 		return s.replay(sink)
 	}
 	key := x.s.Key
@@ -39,7 +39,7 @@ func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []va
 		reply, err := x.t.c.router.Send(ctx, p, req, rows.all())
 		if err != nil && uncertain(err) {
 			op := &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence}
-			if reply, err = x.t.c.SettleAt(ctx, p, op, rows.remaining); err != nil {
+			if reply, err = x.t.c.ResolveOutcomeAt(ctx, p, op, rows.remaining); err != nil {
 				return 0, err
 			}
 			if reply.Outcome != wire.Committed {
@@ -58,9 +58,9 @@ func (x *Stmt) writeSingleShard(ctx context.Context, p *router.Part, params []va
 	}
 }
 
-// Stands reports whether the statement's write has already committed, even if delivering its rows
+// Committed reports whether the statement's write has already committed, even if delivering its rows
 // fails.
-func (x *Stmt) Stands() bool { return x.stands }
+func (x *Stmt) Committed() bool { return x.stands }
 
 // uncertain reports whether a write that failed with err may have been executed, or may still be. A
 // plain context error is not uncertain, because it originates on the caller's side.
@@ -76,9 +76,9 @@ func uncertain(err error) bool {
 	return e.Code.Safety() == dberr.Unknown
 }
 
-// SettleAt asks the shard of p for the outcome of a statement. It calls rows to get a sink for each
-// response. Any error is a StatementCompletionUnknown.
-func (c *Coordinator) SettleAt(ctx context.Context, p *router.Part, op *plan.Settle, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
+// ResolveOutcomeAt asks the shard of p for the outcome of a statement. It calls rows to get a sink
+// for each response. Any error is a StatementCompletionUnknown.
+func (c *Coordinator) ResolveOutcomeAt(ctx context.Context, p *router.Part, op *plan.Settle, rows func() func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	ctx, cancel := withGracePeriod(ctx, settleGrace)
 	defer cancel()
 	ask := router.Part{Shard: p.Shard, VShard: p.VShard, Op: op}
@@ -149,17 +149,17 @@ func (r *resumed) remaining() func(*value.Batch) error {
 	}
 }
 
-// Settled is the outcome of a statement that an earlier attempt executed.
-type Settled struct {
+// ResolvedOutcome is the outcome of a statement that an earlier attempt executed.
+type ResolvedOutcome struct {
 	Affected int64
 	rows     []*value.Batch
 }
 
 // HasRows reports whether the RETURNING rows were stored with the outcome.
-func (s *Settled) HasRows() bool { return len(s.rows) > 0 }
+func (s *ResolvedOutcome) HasRows() bool { return len(s.rows) > 0 }
 
 // replay replays the stored outcome as the response to the statement's only write.
-func (s *Settled) replay(sink func(*value.Batch) error) (int64, error) {
+func (s *ResolvedOutcome) replay(sink func(*value.Batch) error) (int64, error) {
 	rows := s.rows
 	s.rows = nil
 	for _, b := range rows {
@@ -173,14 +173,14 @@ func (s *Settled) replay(sink func(*value.Batch) error) (int64, error) {
 	return s.Affected, nil
 }
 
-// Settle resolves the attempts at a statement that preceded k, on any gateway. It returns nil if
-// none of them was executed, in which case none ever will be. It asks all shards, because any of
-// them may hold the outcome.
-func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled, error) {
+// ResolveOutcome resolves the attempts at a statement that preceded k, on any gateway. It returns
+// nil if none of them was executed, in which case none ever will be. It asks all shards, because
+// any of them may hold the outcome.
+func (c *Coordinator) ResolveOutcome(ctx context.Context, k wire.Idempotency) (*ResolvedOutcome, error) {
 	op := &plan.Settle{Session: k.Session, First: k.First(), Last: k.Sequence - 1}
 	var mu sync.Mutex
 	var wg panics.WaitGroup
-	var found *Settled
+	var found *ResolvedOutcome
 	var err error
 	for _, d := range c.catalog.Current().Shards() {
 		wg.Go(func() {
@@ -201,7 +201,7 @@ func (c *Coordinator) Settle(ctx context.Context, k wire.Idempotency) (*Settled,
 			case e != nil:
 				err = errors.Join(err, e)
 			case reply.Outcome == wire.Committed:
-				found = &Settled{Affected: reply.Affected, rows: rows}
+				found = &ResolvedOutcome{Affected: reply.Affected, rows: rows}
 			}
 		})
 	}
@@ -230,7 +230,7 @@ func (c *Coordinator) sendIdempotent(ctx context.Context, p *router.Part, k wire
 			unknown = true
 		case unknown && dberr.CodeOf(err) == dberr.LeaderTimeout:
 			return nil, errUnknown(err)
-		case !unknown || !router.Patience(err) && ctx.Err() == nil:
+		case !unknown || !router.IsRetryable(err) && ctx.Err() == nil:
 			return reply, err
 		}
 		if !backoff.Sleep(ctx, backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond)) {

@@ -62,18 +62,18 @@ func (x *Stmt) commitBundles(ctx context.Context, parts []router.Part, rows int6
 		p := &parts[i]
 		req := withOp(x.request(nil), p.Op)
 		if req.Txn = t.enlist(p); i > 0 {
-			req.Prepare = &plan.Prepare{Txn: t.id, Anchor: req.Txn.Anchor, Statements: 1}
+			req.Prepare = &plan.Prepare{Txn: t.id, Primary: req.Txn.Primary, Statements: 1}
 		}
 		reply, err := t.c.router.Try(ctx, &p.Shard, req, nil) // Do not retry, because other shards are prepared and waiting.
 		if err == nil {
 			t.mu.Lock()
 			defer t.mu.Unlock()
-			*t.shards[p.Shard.ID] = participant{shard: p.Shard, statements: 1, vshards: reply.VShards, prepareRecords: reply.Marks}
+			*t.shards[p.Shard.ID] = participant{shard: p.Shard, statements: 1, vshards: reply.VShards, prepareRecords: reply.PreparedVShards}
 		}
 		return err
 	})
 	if cmp.Or(errs...) == nil {
-		t.Under(x.s.Key, rows)
+		t.SetIdempotencyKey(x.s.Key, rows)
 		err := t.Commit(ctx)
 		x.stands = err == nil
 		return err
@@ -185,7 +185,7 @@ func (k *rowKeys) add(c *expr.Ctx, r *plan.Row) (n uint32, ok bool) {
 	var row index.Row
 	row.Set(vals, r.VShard, r.Key)
 	for _, x := range k.unique {
-		vshard, key, has, err := x.Claim(c, &row)
+		vshard, key, has, err := x.UniqueKey(c, &row)
 		if err != nil {
 			return 0, false
 		}

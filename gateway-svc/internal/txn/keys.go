@@ -10,11 +10,11 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// SettleKeys enforces the unique keys and foreign keys that a statement has changed. It repeats
+// EnforceKeys enforces the unique keys and foreign keys that a statement has changed. It repeats
 // until nothing is left to do, because cascaded deletes and updates change further keys. It must
 // run before the client gets the first row. After that, the client may close the statement, which
 // cancels ctx, and the rows that it has seen must still be written.
-func (x *Stmt) SettleKeys(ctx context.Context) error { return x.settleKeys(ctx, false) }
+func (x *Stmt) EnforceKeys(ctx context.Context) error { return x.settleKeys(ctx, false) }
 
 // constraintWork is the remaining foreign key work of a statement. Referential actions run first and
 // checks last, so that the checks see the rows in their final state.
@@ -28,7 +28,7 @@ type constraintWork struct {
 	ts       uint64        // fetched after all parents that lost keys were locked; 0 if not fetched yet
 }
 
-// settleKeys implements SettleKeys. If goesOn is set, the statement is not finished, so references
+// settleKeys implements EnforceKeys. If goesOn is set, the statement is not finished, so references
 // to missing rows of the same table are checked later.
 func (x *Stmt) settleKeys(ctx context.Context, goesOn bool) (err error) {
 	defer panics.Recover(&err) // Finish must still end the statement.

@@ -161,7 +161,7 @@ func (x *Stmt) read(ctx context.Context, p *router.Part, ts uint64, params []val
 	req.Txn = x.reader(p.Shard.ID)
 	if req.Txn.ID != (plan.TxnID{}) {
 		_, err := x.t.c.router.Try(ctx, &p.Shard, withOp(req, p.Op), sink)
-		if err != nil && router.Patience(err) {
+		if err != nil && router.IsRetryable(err) {
 			return lost(err)
 		}
 		return unanswered(err)
@@ -186,7 +186,7 @@ func (x *Stmt) reader(shard uint32) wire.Txn {
 // readAnew reads a part whose shard was split from the successors of that shard.
 func (x *Stmt) readAnew(ctx context.Context, p *router.Part, ts uint64, params []value.Value, sink func(*value.Batch) error) (err error) {
 	defer panics.Recover(&err)
-	for _, p := range router.Anew(x.t.c.catalog.Current(), p) {
+	for _, p := range router.PartsAfterSplit(x.t.c.catalog.Current(), p) {
 		if err := x.read(ctx, &p, ts, params, sink); err != nil {
 			return err
 		}

@@ -9,20 +9,20 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Mark is a savepoint. It records how many statements each shard had executed, and the state of
+// Savepoint records how many statements each shard had executed, and the state of
 // deferred constraints.
-type Mark struct {
+type Savepoint struct {
 	statements map[uint32]uint32
 	deferrals
 	changes int // number of catalog changes
 }
 
-// Mark sets a savepoint. While there is one, a failed statement does not abort the transaction, so
-// that RollbackTo is possible. The caller must call Unmark later.
-func (t *Txn) Mark() *Mark {
+// Savepoint sets a savepoint. While there is one, a failed statement does not abort the
+// transaction, so that RollbackTo is possible. The caller must call ReleaseSavepoint later.
+func (t *Txn) Savepoint() *Savepoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m := &Mark{make(map[uint32]uint32, len(t.shards)), t.deferrals, t.changes}
+	m := &Savepoint{make(map[uint32]uint32, len(t.shards)), t.deferrals, t.changes}
 	for id, x := range t.shards {
 		m.statements[id] = x.statements
 	}
@@ -30,15 +30,15 @@ func (t *Txn) Mark() *Mark {
 	return m
 }
 
-// MarkLike sets a savepoint that replaces one from an earlier transaction.
-func (t *Txn) MarkLike(old *Mark) *Mark {
-	m := t.Mark()
+// SavepointLike sets a savepoint that replaces one from an earlier transaction.
+func (t *Txn) SavepointLike(old *Savepoint) *Savepoint {
+	m := t.Savepoint()
 	m.constraints = old.constraints
 	return m
 }
 
-// Unmark forgets a savepoint.
-func (t *Txn) Unmark() {
+// ReleaseSavepoint forgets a savepoint.
+func (t *Txn) ReleaseSavepoint() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.savepoints--
@@ -46,7 +46,7 @@ func (t *Txn) Unmark() {
 
 // RollbackTo undoes the writes since the savepoint, even after a failed statement. Locks remain
 // until the end of the transaction.
-func (t *Txn) RollbackTo(ctx context.Context, m *Mark) error {
+func (t *Txn) RollbackTo(ctx context.Context, m *Savepoint) error {
 	type undo struct {
 		x    *participant
 		keep uint32

@@ -20,7 +20,7 @@ import (
 // timestamp must be known before the outcome is. It then validates the reads at that timestamp, and
 // asks the primary shard, parts[0], to record the commit.
 func (t *Txn) commitSerial(ctx context.Context, parts []*participant, reads []pastRead) error {
-	op := &plan.Decide{Txn: t.id, Anchor: t.primaryVShard, Affected: t.affected}
+	op := &plan.Decide{Txn: t.id, Primary: t.primaryVShard, Affected: t.affected}
 	err := t.prepare(ctx, parts)
 	if err == nil {
 		op.Commit, err = t.validate(ctx, reads)

@@ -28,7 +28,7 @@ type Statement struct {
 	// Snapshot is the catalog that the statement was planned with.
 	Snapshot *catalog.Snapshot
 	Shape    physical.Shape
-	By       wire.Authority
+	By       wire.Principal
 	TimeZone string
 	// Now is the transaction's time in microseconds since 2000-01-01 UTC.
 	Now         int64
@@ -37,11 +37,11 @@ type Statement struct {
 	// Key is the idempotency key of the client's statement, or nil. Each evaluation uses the next
 	// sequence number.
 	Key *wire.Idempotency
-	// Settled is the outcome of an earlier attempt. If it is set, it is replayed as the response.
-	Settled *Settled
-	// Ahead is set if the statement reads before its client asks for the rows, and neither writes
+	// Resolved is the outcome of an earlier attempt. If it is set, it is replayed as the response.
+	Resolved *ResolvedOutcome
+	// ReadAhead is set if the statement reads before its client asks for the rows, and neither writes
 	// nor locks. Its errors do not fail the transaction.
-	Ahead bool
+	ReadAhead bool
 	// C and Memory are the statement's evaluation context and memory budget. Referential actions use
 	// them.
 	C      *expr.Ctx
@@ -151,7 +151,7 @@ func (x *Stmt) at(ctx context.Context, parts int) (uint64, error) {
 
 func (x *Stmt) request(params []value.Value) *wire.ExecuteRequest {
 	by := x.s.By
-	by.Upkeep = by.Upkeep || x.settling.Load()
+	by.Enforcement = by.Enforcement || x.settling.Load()
 	return &wire.ExecuteRequest{
 		Params: params, TimeZone: x.s.TimeZone, Now: x.s.Now, LockTimeoutMS: x.s.LockTimeout.Milliseconds(),
 		Session: x.t.session.Load(), By: by,
@@ -183,7 +183,7 @@ func (x *Stmt) locked(ctx context.Context, p *router.Part, req *wire.ExecuteRequ
 				continue
 			}
 		}
-		if err != nil && router.Patience(err) {
+		if err != nil && router.IsRetryable(err) {
 			err = lost(err)
 		}
 		return reply, unanswered(err)
@@ -211,7 +211,7 @@ func (x *Stmt) Write(ctx context.Context, r *physical.Request, sink func(*value.
 	about := r.Op.About()
 	only = only && (x.t.level != Serializable || needsNoValidation(&about))
 	unique := x.changesSharedKeys(&about)
-	if only && len(parts) == 1 && !(unique && about.Write != nil) || x.s.Settled != nil {
+	if only && len(parts) == 1 && !(unique && about.Write != nil) || x.s.Resolved != nil {
 		n, err := x.writeSingleShard(ctx, &parts[0], r.Params, sink)
 		if !errors.Is(err, dberr.Spreads) {
 			return n, err
@@ -320,16 +320,16 @@ func (x *Stmt) Finish(ctx context.Context, affected int64, err error) error {
 	x.halt()
 	x.t.c.unpinTimestamp(x)
 	if err == nil {
-		err = x.SettleKeys(ctx)
+		err = x.EnforceKeys(ctx)
 	}
 	if err = x.t.explainUniqueViolation(ctx, err); x.t.auto {
 		if err != nil {
 			return errors.Join(err, x.t.Rollback(ctx))
 		}
-		x.t.Under(x.s.Key, affected)
+		x.t.SetIdempotencyKey(x.s.Key, affected)
 		return x.t.Commit(ctx)
 	}
-	if err == nil || x.s.Ahead && leavesTxnIntact(err) {
+	if err == nil || x.s.ReadAhead && leavesTxnIntact(err) {
 		return err
 	}
 	x.t.mu.Lock()

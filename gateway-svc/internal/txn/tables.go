@@ -14,12 +14,12 @@ type Tables interface {
 	UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error
 	// AsOwner runs do with the table's owner as the current user. It fails if the owner lacks the
 	// required privileges.
-	AsOwner(c *catalog.Collection, needs []plan.Need, do func() error) error
+	AsOwner(c *catalog.Collection, needs []plan.RequiredPrivilege, do func() error) error
 }
 
 // asOwner runs do as the table's owner. do evaluates expressions that the owner wrote, which must
 // not run with the privileges of the statement's user.
-func (x *Stmt) asOwner(c *catalog.Collection, needs []plan.Need, do func() error) error {
+func (x *Stmt) asOwner(c *catalog.Collection, needs []plan.RequiredPrivilege, do func() error) error {
 	if x.s.Tables == nil {
 		return do()
 	}

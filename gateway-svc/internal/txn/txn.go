@@ -63,8 +63,9 @@ type Txn struct {
 	affected int64             // row count that is stored with the outcome
 }
 
-// Under sets the idempotency key of the commit, and the row count to store with its outcome.
-func (t *Txn) Under(k *wire.Idempotency, affected int64) { t.key, t.affected = k, affected }
+// SetIdempotencyKey sets the idempotency key of the commit, and the row count to store with its
+// outcome.
+func (t *Txn) SetIdempotencyKey(k *wire.Idempotency, affected int64) { t.key, t.affected = k, affected }
 
 func (t *Txn) commitKey() wire.Idempotency {
 	if t.key == nil {
@@ -108,10 +109,10 @@ func (c *Coordinator) AutoSerializable() *Txn {
 }
 
 // upkeep returns the authorization for requests that the transaction makes between its statements.
-func (t *Txn) upkeep() wire.Authority {
+func (t *Txn) upkeep() wire.Principal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return wire.Authority{User: t.user, Upkeep: true}
+	return wire.Principal{User: t.user, Enforcement: true}
 }
 
 // Failed reports whether a statement of the block has failed, so that the transaction can only be
@@ -164,7 +165,7 @@ func (t *Txn) enlist(p *router.Part) wire.Txn {
 		x = &participant{shard: p.Shard}
 		t.shards[p.Shard.ID] = x
 	}
-	return wire.Txn{ID: t.id, Anchor: t.primaryVShard, Statement: x.statements + 1, Snapshot: t.snapshot, Born: t.born}
+	return wire.Txn{ID: t.id, Primary: t.primaryVShard, Statement: x.statements + 1, Snapshot: t.snapshot, StartTime: t.born}
 }
 
 // Snapshot returns the timestamp that the transaction reads at. It is 0 before the first statement,
@@ -201,7 +202,7 @@ func (t *Txn) reader(shard uint32) wire.Txn {
 	if x == nil || x.statements == 0 {
 		return wire.Txn{Snapshot: t.snapshot}
 	}
-	return wire.Txn{ID: t.id, Anchor: t.primaryVShard, Statement: x.statements, Snapshot: t.snapshot, Born: t.born}
+	return wire.Txn{ID: t.id, Primary: t.primaryVShard, Statement: x.statements, Snapshot: t.snapshot, StartTime: t.born}
 }
 
 // written returns the number of the transaction's statements that each shard has executed.

@@ -12,7 +12,7 @@ import (
 )
 
 // claims collects the changes that a statement's writes have made to one table's unique keys and
-// foreign keys, until SettleKeys processes them. The changes of an UPDATE all wait until it ends,
+// foreign keys, until EnforceKeys processes them. The changes of an UPDATE all wait until it ends,
 // because one row's old key may be another row's new key.
 type claims struct {
 	table plan.Table

@@ -10,14 +10,14 @@ import (
 )
 
 // RegisterRecovery adds the recovery check to a gRPC server.
-func RegisterRecovery(r grpc.ServiceRegistrar, leader rpcclient.Steward) {
+func RegisterRecovery(r grpc.ServiceRegistrar, leader rpcclient.SecurityAdmin) {
 	membershipv1.RegisterRecoveryServiceServer(r, &recoveryServer{leader: leader})
 }
 
 type recoveryServer struct {
 	membershipv1.UnimplementedRecoveryServiceServer
 
-	leader rpcclient.Steward
+	leader rpcclient.SecurityAdmin
 }
 
 // Check runs the recovery check in all processes.

@@ -19,9 +19,9 @@ import (
 type Cluster interface {
 	// Watch sends the catalog's snapshot, then each later one.
 	Watch(ctx context.Context, f func(*catalog.Snapshot) error) error
-	// Confides reports whether the holder of a certificate may receive the catalog's secrets. A
-	// gateway may request them on behalf of a superuser.
-	Confides(peer *x509.Certificate, superuser string) (bool, error)
+	// MayReceiveSecrets reports whether the holder of a certificate may receive the catalog's
+	// secrets. A gateway may request them on behalf of a superuser.
+	MayReceiveSecrets(peer *x509.Certificate, superuser string) (bool, error)
 	// Admit authenticates a join request. peer is the connection's certificate, or nil if none was
 	// presented. Admit returns the node to register and a function that builds the response after
 	// the registration.
@@ -89,7 +89,7 @@ var errOnce = dberr.New(dberr.CannotConnectNow, "secrets are sent once")
 
 // Watch streams the catalog: first a full snapshot, then only the changes.
 func (s *Server) Watch(r *membershipv1.WatchRequest, stream grpc.ServerStreamingServer[membershipv1.WatchResponse]) error {
-	secrets, err := s.cluster.Confides(s.certificate(stream.Context()), r.SecretsFor)
+	secrets, err := s.cluster.MayReceiveSecrets(s.certificate(stream.Context()), r.SecretsFor)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (s *Server) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 	if err != nil {
 		return nil, err
 	}
-	return &membershipv1.JoinResponse{Cluster: reply.Cluster, Certificate: reply.Certificate, Authorities: reply.Authorities}, nil
+	return &membershipv1.JoinResponse{Cluster: reply.Cluster, Certificate: reply.Certificate, Authorities: reply.CAs}, nil
 }
 
 // forwardedKey is the metadata key that marks a call as forwarded to the leader. Such a call is not

@@ -20,7 +20,7 @@ func actions(s *catalog.Snapshot, course []catalog.Record) (all []string) {
 	n := &names{before: s, after: b.Snapshot(s.Version)}
 	at := map[string]int{} // index into all, by object name
 	for i, r := range course {
-		if last[r.Place()] != i || r.Kind == catalog.Holds.Name() || r.Kind == catalog.Drafts.Name() {
+		if last[r.Place()] != i || r.Kind == catalog.RecordLocks.Name() || r.Kind == catalog.Drafts.Name() {
 			continue
 		}
 		was, is := n.of(s.Now(&r)), n.of(r)

@@ -82,7 +82,7 @@ func DraftEnded(s *metagroup.State, now time.Time, id catalog.DraftID, mark int,
 	return Append(s, now, e)
 }
 
-// Newest returns audit entries, the newest first. It implements rpcclient.Steward.AuditLog.
+// Newest returns audit entries, the newest first. It implements rpcclient.SecurityAdmin.AuditLog.
 func Newest(s *metagroup.State, limit int) []*audit.Entry {
 	x := s.AuditExtent()
 	if limit <= 0 { // Return every stored entry, even those outside the extent.

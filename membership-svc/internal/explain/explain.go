@@ -24,8 +24,8 @@ type Facts struct {
 	Replication, StorageNodes int
 	// ReplaceAfter is the setting of the same name in membership.Config.
 	ReplaceAfter time.Duration
-	// AuthorityEnds is when the CA certificate expires. It is zero if there is no CA.
-	AuthorityEnds time.Time
+	// CAExpiry is when the CA certificate expires. It is zero if there is no CA.
+	CAExpiry time.Time
 }
 
 // Node is a process.
@@ -34,9 +34,9 @@ type Node struct {
 	Liveness rpcclient.Liveness
 	// Seen is what the leader's failure detector knows about the process.
 	Seen rpcclient.Seen
-	// Silent and Draining are how long the process has been unresponsive and draining. They are 0 if
-	// it is not.
-	Silent, Draining time.Duration
+	// Unresponsive and Draining are how long the process has been unresponsive and draining. They are
+	// 0 if it is not.
+	Unresponsive, Draining time.Duration
 	// Process is the response from its control interface. It is nil if the call failed with Err.
 	Process *rpcclient.ProcessStatus
 	Err     error
@@ -96,7 +96,7 @@ func (x *finder) node(n *Node) {
 	if n.State == catalog.Left {
 		return
 	}
-	if n.Liveness == rpcclient.Dead || n.Liveness == rpcclient.Unknown && n.Silent > 0 && n.Process == nil {
+	if n.Liveness == rpcclient.Dead || n.Liveness == rpcclient.Unknown && n.Unresponsive > 0 && n.Process == nil {
 		x.deadNode(n, subject)
 		return
 	}
@@ -158,8 +158,8 @@ func (x *finder) notReady(p *rpcclient.ProcessStatus) (problem, advice string) {
 }
 
 func (x *finder) deadNode(n *Node, subject string) {
-	since := "for " + n.Silent.Round(time.Second).String()
-	if n.Silent == 0 {
+	since := "for " + n.Unresponsive.Round(time.Second).String()
+	if n.Unresponsive == 0 {
 		since = "since a moment ago"
 	}
 	what := "it has been unresponsive " + since
@@ -318,7 +318,7 @@ func (x *finder) cluster() {
 		x.add(rpcclient.SeverityCritical, "cluster", fmt.Sprintf("there are no shards: they are created when %d storage processes have joined, and %d have joined so far", x.f.StorageNodes, joined),
 			"Start storage processes.")
 	}
-	if end := x.f.AuthorityEnds; !end.IsZero() && end.Sub(x.f.Now) < authorityEnds {
+	if end := x.f.CAExpiry; !end.IsZero() && end.Sub(x.f.Now) < authorityEnds {
 		x.add(rpcclient.SeverityWarning, "cluster", "the CA certificate expires at "+end.UTC().Format(time.RFC3339),
 			"Replace the CA. This takes three steps and no downtime; see docs/operate/certificates.md.")
 	}

@@ -20,7 +20,7 @@ func process() *rpcclient.ProcessStatus {
 // healthy returns the facts of a cluster without problems.
 func healthy() *Facts {
 	f := &Facts{
-		Now: now, Replication: 3, StorageNodes: 3, ReplaceAfter: time.Hour, AuthorityEnds: now.AddDate(5, 0, 0),
+		Now: now, Replication: 3, StorageNodes: 3, ReplaceAfter: time.Hour, CAExpiry: now.AddDate(5, 0, 0),
 		Members: []rpcclient.MemberStatus{{Node: "m1", Voter: true, Leader: true}, {Node: "m2", Voter: true}, {Node: "m3", Voter: true}},
 	}
 	for _, name := range []string{"m1", "m2", "m3", "s1", "s2", "s3", "g1", "f1"} {
@@ -51,7 +51,7 @@ func (f *Facts) node(name string) *Node {
 
 func (f *Facts) kill(name string) {
 	n := f.node(name)
-	n.Liveness, n.Process, n.Silent, n.Err = rpcclient.Dead, nil, 3*time.Minute, errors.New("refused")
+	n.Liveness, n.Process, n.Unresponsive, n.Err = rpcclient.Dead, nil, 3*time.Minute, errors.New("refused")
 }
 
 func TestWhatIsWrongIsSaid(t *testing.T) {
@@ -111,7 +111,7 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 		{"a clock is off", func(f *Facts) { f.node("s1").Process.Offset = -2 * time.Second }, []string{"warning|node s1|its clock differs from the metadata leader's by -2s"}},
 		{"a clock offset is uncertain", func(f *Facts) { f.node("s1").Process.Offset, f.node("s1").Process.Uncertain = time.Second, time.Second }, nil},
 		{"a certificate expires soon", func(f *Facts) { f.node("s1").Process.CertificateEnds = now.Add(time.Hour) }, []string{"warning|node s1|its certificate expires at 2030-01-01T01:00:00Z"}},
-		{"the CA expires soon", func(f *Facts) { f.AuthorityEnds = now.Add(time.Hour) }, []string{"warning|cluster|the CA certificate expires"}},
+		{"the CA expires soon", func(f *Facts) { f.CAExpiry = now.Add(time.Hour) }, []string{"warning|cluster|the CA certificate expires"}},
 		{"a process is being decommissioned", func(f *Facts) { f.node("s1").Decommissioning = true }, []string{"notice|node s1|still has 2 replicas"}},
 		{"a process is decommissioned", func(f *Facts) { f.node("s1").Decommissioning, f.Shards = true, catalogShards("s2", "s3", "g1") }, []string{"notice|node s1|lower NODEDB_STORAGE by one"}},
 		{"a process was decommissioned and stopped", func(f *Facts) {

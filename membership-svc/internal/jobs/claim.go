@@ -106,7 +106,7 @@ func (c *claimer) read(ctx context.Context, sh catalog.Shard, op plan.Op) (p por
 			pk := c.rows.key(vals)
 			p.rows, p.last = p.rows+1, pk.Key
 			row.Set(vals[c.rows.first:], pk.VShard, pk.Key)
-			vshard, k, ok, err := c.index.Claim(ec, &row)
+			vshard, k, ok, err := c.index.UniqueKey(ec, &row)
 			if err != nil {
 				return err
 			}

@@ -96,7 +96,7 @@ func (e *Engine) newTargetVersion(ctx context.Context, j *metagroup.Job, w *sche
 		if now := s.Jobs[j.ID]; now == nil || now.Step != j.Step || now.Undo != j.Undo {
 			return nil, errElsewhere // Another member has advanced the job.
 		}
-		return w.Anew(s), nil
+		return w.BeginAttempt(s), nil
 	})
 	if err != nil {
 		return nil, err
@@ -287,7 +287,7 @@ func (c *copier) flush(ctx context.Context, buf *buffer) error {
 		node, err := replica(&buf.shard, hint, attempt)
 		if err == nil {
 			_, err = c.e.deps.Storage(node).Execute(ctx, &wire.ExecuteRequest{
-				Shard: buf.shard.ID, Epoch: buf.shard.Epoch, Op: op, TimeoutMS: requestTimeoutMS, Idempotency: key, By: wire.Authority{Job: true},
+				Shard: buf.shard.ID, Epoch: buf.shard.Epoch, Op: op, TimeoutMS: requestTimeoutMS, Idempotency: key, By: wire.Principal{Job: true},
 			}, nil)
 		}
 		de, _ := dberr.As(err)

@@ -18,13 +18,13 @@ import (
 // it is asked about one that is no longer being renewed.
 func (e *Engine) resolveDraft(ctx context.Context, id catalog.DraftID) {
 	for pause := (retryDelay{}); ctx.Err() == nil; pause.wait(ctx) {
-		sh := e.deps.Group.State().Catalog.ShardOf(catalog.DraftAnchor)
+		sh := e.deps.Group.State().Catalog.ShardOf(catalog.DraftPrimaryVShard)
 		if sh == nil {
 			continue
 		}
 		var reply *wire.ExecuteReply
 		err := panics.Catch(func() (err error) {
-			reply, err = e.executeWithReply(ctx, *sh, &plan.Inquire{Txn: plan.TxnID(id), Anchor: catalog.DraftAnchor, Wait: true}, 0, nil, nil)
+			reply, err = e.executeWithReply(ctx, *sh, &plan.Inquire{Txn: plan.TxnID(id), Primary: catalog.DraftPrimaryVShard, Wait: true}, 0, nil, nil)
 			return err
 		})
 		if err != nil {
@@ -51,7 +51,7 @@ func (e *Engine) updateCancelingJobs(ctx context.Context, edit func(*metagroup.S
 		state, err := e.deps.Group.Update(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := edit(s)
 			if errors.As(err, &busy) { // The job cannot end during this update.
-				e.run(busy.Job).cancel(&canceledError{catalog.ErrGivenUp})
+				e.run(busy.Job).cancel(&canceledError{catalog.ErrDraftAborted})
 			}
 			return records, err
 		})

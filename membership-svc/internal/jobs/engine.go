@@ -42,7 +42,7 @@ type Deps struct {
 type Engine struct {
 	deps  Deps
 	wake  chan struct{}
-	lanes *idempotency.Lanes // idempotency keys for inserts
+	lanes *idempotency.Pool // idempotency keys for inserts
 
 	mu   sync.Mutex // guards runs and halted
 	runs map[uint64]*run
@@ -82,8 +82,8 @@ func New(deps Deps) *Engine {
 	return &Engine{deps: deps, lanes: idempotency.New(), wake: make(chan struct{}, 1), runs: map[uint64]*run{}, halted: make(chan struct{})}
 }
 
-// Lanes returns the number of inserts of copied rows that are in flight.
-func (e *Engine) Lanes() int64 { return e.lanes.Taken() }
+// InsertsInFlight returns the number of inserts of copied rows that are in flight.
+func (e *Engine) InsertsInFlight() int64 { return e.lanes.Taken() }
 
 // Wake makes Run check again whether this member is the leader.
 func (e *Engine) Wake() {
@@ -208,7 +208,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 	case c.Revert != nil:
 		return e.updateCancelingJobs(ctx, func(s *metagroup.State) ([]metagroup.Record, error) {
 			records, err := schema.Revert(s, c.Revert)
-			return append(records, auditlog.DraftEnded(s, e.deps.Now(), c.Revert.Draft, c.Revert.Mark, false)...), err
+			return append(records, auditlog.DraftEnded(s, e.deps.Now(), c.Revert.Draft, c.Revert.Savepoint, false)...), err
 		})
 	}
 	var state *metagroup.State
@@ -231,7 +231,7 @@ func (e *Engine) Change(ctx context.Context, c *catalog.Change) (version uint64,
 			if len(started.Records) == 0 {
 				return nil, nil
 			}
-			return append(started.Records, auditlog.Began(s, e.deps.Now(), c, started.Course(s), started.Undoable())...), nil
+			return append(started.Records, auditlog.Began(s, e.deps.Now(), c, started.PlannedRecords(s), started.Undoable())...), nil
 		})
 		if draft, held := catalog.HeldBy(err); held && c.Drafted == nil {
 			if _, err := e.awaitDraftEnd(ctx, draft); err != nil {

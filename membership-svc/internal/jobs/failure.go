@@ -112,8 +112,8 @@ func (e *Engine) checkHalted(id uint64) (<-chan struct{}, error) {
 	return e.halted, nil
 }
 
-// Trouble returns an error that describes the oldest halted job, or nil if no job is halted.
-func (e *Engine) Trouble() error {
+// HaltedError returns an error that describes the oldest halted job, or nil if no job is halted.
+func (e *Engine) HaltedError() error {
 	e.mu.Lock()
 	ids := slices.Sorted(maps.Keys(e.runs))
 	e.mu.Unlock()

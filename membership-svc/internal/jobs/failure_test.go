@@ -119,8 +119,8 @@ func TestPanicHaltsAnIrreversibleJob(t *testing.T) {
 	if _, err := e.Change(t.Context(), dropFirstIndex(w.table("t"))); !panics.Is(err) {
 		t.Fatalf("got %v, want the panic as an error", err)
 	}
-	if jobs := e.List(w.fsm.State()); len(jobs) != 1 || jobs[0].State != "halted" || jobs[0].Table != "public.t" || e.Trouble() == nil {
-		t.Fatalf("got jobs %+v and trouble %v, want one halted job", jobs, e.Trouble())
+	if jobs := e.List(w.fsm.State()); len(jobs) != 1 || jobs[0].State != "halted" || jobs[0].Table != "public.t" || e.HaltedError() == nil {
+		t.Fatalf("got jobs %+v and trouble %v, want one halted job", jobs, e.HaltedError())
 	}
 	stop()
 
@@ -156,8 +156,8 @@ func TestCancelRemovesAHaltedJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.awaitNoJobs()
-	if after := w.table("t"); after == nil || after.ID != before.ID || e.Trouble() != nil {
-		t.Errorf("got table %+v and trouble %v, want the original table and no trouble", after, e.Trouble())
+	if after := w.table("t"); after == nil || after.ID != before.ID || e.HaltedError() != nil {
+		t.Errorf("got table %+v and trouble %v, want the original table and no trouble", after, e.HaltedError())
 	}
 }
 

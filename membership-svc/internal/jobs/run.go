@@ -154,7 +154,7 @@ func (e *Engine) executeStep(ctx context.Context, r *run, j *metagroup.Job, step
 		}()
 	}
 	ctx = context.WithValue(ctx, jobKey{}, j)
-	err := e.raiseFloors(ctx, step.Floor)
+	err := e.raiseFloors(ctx, step.RaiseMinVersion)
 	for _, w := range step.Work {
 		if err == nil {
 			err = e.work(ctx, j, w)
@@ -189,7 +189,7 @@ func (e *Engine) advance(ctx context.Context, j *metagroup.Job, steps []schema.S
 		if step.Final && !steps[j.Step-1].Final && !j.Undo {
 			records = append(records, auditlog.JobEnded(s, e.deps.Now(), j.ID, audit.Done)...)
 		}
-		if j.Step+1 == len(steps) && len(step.Floor) == 0 && len(step.Work) == 0 && !step.Complete {
+		if j.Step+1 == len(steps) && len(step.RaiseMinVersion) == 0 && len(step.Work) == 0 && !step.Complete {
 			return append(records, metagroup.EndJob(j.ID)), nil
 		}
 		next := *now

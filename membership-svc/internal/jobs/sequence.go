@@ -76,7 +76,7 @@ func (*sequenceAllocator) Last() (int64, error) { return 0, errNoSession }
 // Set always fails, because a job must not set a sequence.
 func (*sequenceAllocator) Set(context.Context, uint32, int64, bool) error { return errNoSession }
 
-// Standing always fails, because a job supports only nextval().
-func (*sequenceAllocator) Standing(context.Context, uint32) (int64, bool, error) {
+// LastAllocated always fails, because a job supports only nextval().
+func (*sequenceAllocator) LastAllocated(context.Context, uint32) (int64, bool, error) {
 	return 0, false, errNoSession
 }

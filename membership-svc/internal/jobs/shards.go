@@ -115,7 +115,7 @@ func (e *Engine) executeWithReply(ctx context.Context, sh catalog.Shard, op plan
 			}
 			var reply *wire.ExecuteReply
 			reply, err = e.deps.Storage(node).Execute(ctx, &wire.ExecuteRequest{
-				Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, ReadTS: readTS, TimeoutMS: requestTimeoutMS, By: wire.Authority{Job: true},
+				Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, ReadTS: readTS, TimeoutMS: requestTimeoutMS, By: wire.Principal{Job: true},
 			}, sink)
 			if err == nil {
 				return reply, nil

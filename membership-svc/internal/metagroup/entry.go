@@ -49,9 +49,9 @@ type Cluster struct {
 	Shards       int `json:"shards,omitempty"`
 	Replication  int `json:"replication,omitempty"`
 	StorageNodes int `json:"storage_nodes,omitempty"`
-	// Rights is true if the cluster was created by a release with privileges, or if its existing
+	// HasPrivileges is true if the cluster was created by a release with privileges, or if its existing
 	// users have since been granted theirs.
-	Rights bool `json:"rights,omitempty"`
+	HasPrivileges bool `json:"rights,omitempty"`
 	// Tokens holds join tokens, in addition to those in the members' certificate directories.
 	Tokens []Token `json:"tokens,omitempty"`
 }

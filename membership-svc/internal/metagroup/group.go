@@ -11,9 +11,9 @@ import (
 	"nodedb.internal/services/cluster/raftgroup"
 )
 
-// Agreement is the part of a Raft group that Group needs. The function Raft adapts a
+// Consensus is the part of a Raft group that Group needs. The function Raft adapts a
 // *raftgroup.Group to it.
-type Agreement interface {
+type Consensus interface {
 	// Propose commits an entry and returns the state machine's result for it.
 	Propose(ctx context.Context, data []byte) (any, error)
 	// Confirm returns nil if this member was the leader at some moment after the call began.
@@ -23,8 +23,8 @@ type Agreement interface {
 	Leadership() (leading bool, term uint64, leader string)
 }
 
-// Raft adapts a Raft group to the Agreement interface.
-func Raft(g *raftgroup.Group) Agreement { return overRaft{g} }
+// Raft adapts a Raft group to the Consensus interface.
+func Raft(g *raftgroup.Group) Consensus { return overRaft{g} }
 
 type overRaft struct{ g *raftgroup.Group }
 
@@ -43,7 +43,7 @@ func (r overRaft) Leadership() (bool, uint64, string) {
 // Group changes the state through Raft consensus. It is safe for concurrent use.
 type Group struct {
 	fsm *FSM
-	via Agreement
+	via Consensus
 	now func() time.Time
 	// turn serializes updates. It holds a token while an entry with records is built and committed.
 	// It is a channel so that waiting for it can be canceled.
@@ -54,7 +54,7 @@ type Group struct {
 
 // New returns a Group for a state machine to which via's entries are applied. now supplies the time
 // of each entry.
-func New(fsm *FSM, via Agreement, now func() time.Time) *Group {
+func New(fsm *FSM, via Consensus, now func() time.Time) *Group {
 	return &Group{fsm: fsm, via: via, now: now, turn: make(chan struct{}, 1)}
 }
 

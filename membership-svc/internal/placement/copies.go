@@ -14,14 +14,14 @@ const (
 	copyStallTimeout = 3 * time.Minute
 	// avoidFor is how long a node receives no new replicas after a copy to it has stalled.
 	avoidFor = 10 * time.Minute
-	// lookEvery limits the time that counts between two calls of Look, so that a pause of this
+	// lookEvery limits the time that counts between two calls of FindStalled, so that a pause of this
 	// process is not mistaken for stalled copies.
 	lookEvery = 10 * time.Second
 )
 
-// Copies tracks the progress of replica copies as observed by one leader. It is safe for concurrent
-// use.
-type Copies struct {
+// CopyTracker tracks the progress of replica copies as observed by one leader. It is safe for
+// concurrent use.
+type CopyTracker struct {
 	mu      sync.Mutex // guards the fields below
 	looked  time.Time
 	shards  map[uint32]*copying
@@ -37,13 +37,13 @@ type copying struct {
 }
 
 // NewCopies returns an empty tracker.
-func NewCopies() *Copies {
-	return &Copies{shards: map[uint32]*copying{}, avoided: map[string]time.Duration{}}
+func NewCopies() *CopyTracker {
+	return &CopyTracker{shards: map[uint32]*copying{}, avoided: map[string]time.Duration{}}
 }
 
-// Saw records the progress of a shard's copy on a node: the applied log index and the number of
-// Raft snapshot bytes received.
-func (c *Copies) Saw(shard uint32, node string, applied, copied uint64) {
+// RecordProgress records the progress of a shard's copy on a node: the applied log index and the
+// number of Raft snapshot bytes received.
+func (c *CopyTracker) RecordProgress(shard uint32, node string, applied, copied uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x := c.shards[shard]
@@ -59,9 +59,9 @@ func (c *Copies) Saw(shard uint32, node string, applied, copied uint64) {
 	}
 }
 
-// Look returns the shards whose copies have stalled, and the nodes that should therefore receive no
-// new replicas.
-func (c *Copies) Look(shards []catalog.Shard, now time.Time) (stuck map[uint32]bool, avoid map[string]bool) {
+// FindStalled returns the shards whose copies have stalled, and the nodes that should therefore
+// receive no new replicas.
+func (c *CopyTracker) FindStalled(shards []catalog.Shard, now time.Time) (stuck map[uint32]bool, avoid map[string]bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	passed := min(now.Sub(c.looked), lookEvery)

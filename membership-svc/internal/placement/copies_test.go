@@ -11,7 +11,7 @@ import (
 // intake simulates a cluster in which copies take time, and stall on some nodes.
 type intake struct {
 	*world
-	copies *Copies
+	copies *CopyTracker
 	now    time.Time
 	// took returns the progress of a copy after the given time, and whether the copy is complete.
 	took  func(shard uint32, node string, after time.Duration) (copied uint64, done bool)
@@ -35,7 +35,7 @@ func newIntake(g Goal, has, joined int, took func(shard uint32, node string, aft
 func (x *intake) run(d time.Duration) {
 	for end := x.now.Add(d); x.now.Before(end); x.now = x.now.Add(5 * time.Second) {
 		v := x.view()
-		v.Stuck, v.Avoid = x.copies.Look(x.shards, x.now)
+		v.Stuck, v.Avoid = x.copies.FindStalled(x.shards, x.now)
 		for _, s := range Next(v) {
 			switch s.Do {
 			case Begin:
@@ -44,7 +44,7 @@ func (x *intake) run(d time.Duration) {
 				x.taken[s.Node]++
 			case Finish:
 				copied, done := x.took(s.Shard, s.Node, x.now.Sub(x.begun[s.Shard]))
-				x.copies.Saw(s.Shard, s.Node, 0, copied)
+				x.copies.RecordProgress(s.Shard, s.Node, 0, copied)
 				if !done {
 					continue
 				}

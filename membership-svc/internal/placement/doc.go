@@ -15,7 +15,7 @@
 // If a learner dies before its promotion, the move is abandoned: the learner is removed from the
 // group and then from the catalog, and the leaving replica stays. A learner that makes no progress
 // for minutes, for example because its disk is full, is also abandoned once another node can take
-// the replica. Its node then receives no replicas for a while. Copies tracks such learners.
+// the replica. Its node then receives no replicas for a while. CopyTracker tracks such learners.
 //
 // While a shard is being split, Shard.Split holds the IDs of the new shards. They replace it in the
 // shard map once they have its rows.

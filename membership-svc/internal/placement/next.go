@@ -26,7 +26,7 @@ type View struct {
 	// enough for its replicas to be replaced.
 	Down, Gone func(node string) bool
 	// Stuck holds the shards whose copies have stalled, and Avoid holds the nodes that receive no
-	// replicas for that reason (see Copies). Both may be nil.
+	// replicas for that reason (see CopyTracker). Both may be nil.
 	Stuck map[uint32]bool
 	Avoid map[string]bool
 }

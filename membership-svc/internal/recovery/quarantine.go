@@ -29,7 +29,7 @@ func Quarantine(s *metagroup.State, now time.Time) (records []metagroup.Record, 
 	var e audit.Event
 	for _, r := range catalog.Changes(nil, committed) {
 		dangling := r.Dangling(there)
-		if len(dangling) == 0 || !r.GrantsAccess() || catalog.Holds.Get(s.Catalog, r.Place()) != nil {
+		if len(dangling) == 0 || !r.GrantsAccess() || catalog.RecordLocks.Get(s.Catalog, r.Place()) != nil {
 			continue
 		}
 		value, err := json.Marshal(r.Public().Value)

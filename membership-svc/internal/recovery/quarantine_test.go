@@ -17,7 +17,7 @@ func TestWhatDanglesIsQuarantinedAndOpensNothing(t *testing.T) {
 		return catalog.ACLs.Put(&catalog.ACL{Object: o, Grants: grants})
 	}
 	grant := func(to, by catalog.ID) catalog.Grant {
-		return catalog.Grant{Grantee: to, Grantor: by, Privileges: catalog.SelectRight}
+		return catalog.Grant{Grantee: to, Grantor: by, Privileges: catalog.SelectPrivilege}
 	}
 	for name, x := range map[string]struct {
 		catalog.Record
@@ -70,7 +70,7 @@ func TestWhatADraftHoldsIsNotJudged(t *testing.T) {
 	s, _ := sound()
 	r, id := catalog.Memberships.Put(&catalog.Membership{Member: 16399, Role: catalog.FirstUser}), catalog.DraftID{1}
 	s = s.After([]catalog.Record{
-		r, catalog.Drafts.Put(&catalog.Draft{ID: id}), catalog.Holds.Put(&catalog.Hold{Draft: id, Before: []catalog.Before{{Change: 1, Record: r}}}),
+		r, catalog.Drafts.Put(&catalog.Draft{ID: id}), catalog.RecordLocks.Put(&catalog.RecordLock{Draft: id, Before: []catalog.Before{{Change: 1, Record: r}}}),
 	})
 	if records, _, err := Quarantine(s, time.Now()); records != nil || err != nil {
 		t.Errorf("got %v, %v", records, err)

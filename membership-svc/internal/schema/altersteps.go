@@ -28,14 +28,14 @@ func alterSteps(j *metagroup.Job) []Step {
 					addColumn(n, actions[i].AddColumn, catalog.WriteOnly)
 				}
 			}
-		}), Floor: floor})
+		}), RaiseMinVersion: floor})
 	}
 	if rows := rowsToCheck(j); rows != nil {
 		steps = append(steps, Step{Name: "validating", Publish: publish(id, func(n *catalog.Collection) {
 			for i := range actions {
 				enforceForNewRows(n, &actions[i])
 			}
-		}), Floor: floor, Work: []Work{rows}})
+		}), RaiseMinVersion: floor, Work: []Work{rows}})
 	}
 	for i := range actions {
 		if k := before.ForeignKeyNamed(actions[i].ValidateForeignKey); k != nil {
@@ -71,12 +71,12 @@ func alterSteps(j *metagroup.Job) []Step {
 			})
 			n.ForeignKeys = slices.DeleteFunc(n.ForeignKeys, func(k catalog.ForeignKey) bool { return constraintName(after, k.ID) == nil })
 			indexState(n, indexes, catalog.WriteOnly)
-		}), Floor: floor, Final: true})
+		}), RaiseMinVersion: floor, Final: true})
 	}
 	if len(indexes) > 0 {
 		steps = append(steps, Step{Name: "delete_only", Publish: publish(id, func(n *catalog.Collection) {
 			indexState(n, indexes, catalog.DeleteOnly)
-		}), Floor: floor, Final: true})
+		}), RaiseMinVersion: floor, Final: true})
 	}
 	drops := j.Change.AlterCollection.Drops
 	done := publish(id, func(n *catalog.Collection) {
@@ -90,7 +90,7 @@ func alterSteps(j *metagroup.Job) []Step {
 			records = append(records, publish(seq, func(n *catalog.Collection) { n.Life = catalog.Dropping })(s)...)
 		}
 		return records
-	}, Floor: append(floor, drops...), Complete: true, Final: true})
+	}, RaiseMinVersion: append(floor, drops...), Complete: true, Final: true})
 	if len(indexes) > 0 {
 		steps = append(steps, Step{Name: "remove the entries", Publish: nothing, Work: removeEntries(before, indexes), Final: true})
 	}
@@ -189,7 +189,7 @@ func undoAlter(j *metagroup.Job) []Step {
 			}
 			return records
 		},
-		Floor: []catalog.ID{id}, Complete: true, Final: true,
+		RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
 	}}
 }
 

@@ -191,7 +191,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 		{"a key and a name", alter(h, catalog.Action{AddPrimaryKey: &catalog.AddPrimaryKey{Columns: []uint32{1}}}, catalog.Action{RenameTo: "other"}), dberr.FeatureNotSupported, ""},
 
 		{"a user without name", &catalog.Change{PutUser: &catalog.PutUser{}}, dberr.InvalidName, ""},
-		{"a statement of nobody", asRoot(catalog.RightsChange{DropRoles: []string{"u"}}), dberr.InsufficientPrivilege, ""},
+		{"a statement of nobody", asRoot(catalog.PrivilegeChange{DropRoles: []string{"u"}}), dberr.InsufficientPrivilege, ""},
 		{"a setting out of range", &catalog.Change{PutSetting: &catalog.PutSetting{Name: GCWindow, Value: "1s"}}, dberr.InvalidParameterValue, `invalid value for parameter "gc_window": "1s"`},
 		{"a setting that is no duration", &catalog.Change{PutSetting: &catalog.PutSetting{Name: GCWindow, Value: "x"}}, dberr.InvalidParameterValue, ""},
 		{"a comment on no column", &catalog.Change{Comment: &catalog.Comment{Collection: c.ID, Column: 9}}, dberr.SchemaChanged, ""},

@@ -34,7 +34,7 @@ func Begin(s *metagroup.State, c *catalog.Change, now time.Time) (*Started, erro
 	}
 	own := in.Draft.ID
 	if in.Begun && catalog.Drafts.Get(s.Catalog, own.Key()) == nil {
-		return nil, catalog.ErrGivenUp
+		return nil, catalog.ErrDraftAborted
 	}
 	for _, d := range catalog.Drafts.All(s.Catalog) {
 		if d.ID != own && depends(s, in.Change, d, now) {
@@ -59,23 +59,23 @@ func depends(s *metagroup.State, c *catalog.Change, d *catalog.Draft, now time.T
 		if err != nil {
 			return nil, err.Error()
 		}
-		return started.Course(&state), ""
+		return started.PlannedRecords(&state), ""
 	}
 	records, failure := outcome(s.Catalog)
 	for i := range records {
-		if h := catalog.Holds.Get(s.Catalog, records[i].Place()); h != nil && h.Draft == d.ID || usesHeld(s.Catalog, records[i], d.ID) {
+		if h := catalog.RecordLocks.Get(s.Catalog, records[i].Place()); h != nil && h.Draft == d.ID || usesHeld(s.Catalog, records[i], d.ID) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(append([]int{0}, d.Marks...), func(mark int) bool {
-		r, f := outcome(s.Catalog.Back(d.ID, mark))
+	return slices.ContainsFunc(append([]int{0}, d.Savepoints...), func(mark int) bool {
+		r, f := outcome(s.Catalog.RolledBackTo(d.ID, mark))
 		return f != failure || !reflect.DeepEqual(r, records)
 	})
 }
 
-// Course returns the records that a change will have put in the catalog when it is complete,
+// PlannedRecords returns the records that a change will have put in the catalog when it is complete,
 // including those of intermediate steps.
-func (st *Started) Course(s *metagroup.State) []metagroup.Record {
+func (st *Started) PlannedRecords(s *metagroup.State) []metagroup.Record {
 	after := s.After(st.Records)
 	all := changesOf(s, after)
 	for _, id := range st.Jobs {
@@ -107,11 +107,11 @@ func changesOf(from, to *metagroup.State) []metagroup.Record {
 // draft adds the change to a transaction's uncommitted DDL, and locks every record that the change
 // and its jobs will touch.
 func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
-	if in.Number < 1 || len(in.Draft.Marks) > maxMarks {
+	if in.Number < 1 || len(in.Draft.Savepoints) > maxMarks {
 		return dberr.New(dberr.ProgramLimitExceeded, "the transaction has more than %d savepoints between schema changes", maxMarks)
 	}
-	holds := map[string]*catalog.Hold{}
-	for _, r := range st.Course(s) {
+	holds := map[string]*catalog.RecordLock{}
+	for _, r := range st.PlannedRecords(s) {
 		if holds[r.Place()] == nil {
 			holds[r.Place()] = lockRecord(s.Catalog, in, &r)
 		}
@@ -130,10 +130,10 @@ func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 	}
 	st.Records = append(st.Records, catalog.Drafts.Put(&in.Draft))
 	for _, place := range slices.Sorted(maps.Keys(holds)) {
-		st.Records = append(st.Records, catalog.Holds.Put(holds[place]))
+		st.Records = append(st.Records, catalog.RecordLocks.Put(holds[place]))
 	}
 	size := 0
-	for _, h := range s.After(st.Records).Catalog.HoldsOf(in.Draft.ID) {
+	for _, h := range s.After(st.Records).Catalog.RecordLocksOf(in.Draft.ID) {
 		size += h.Bytes + endBytes + endBytes/4*len(h.Indexes)
 	}
 	if size > maxHeld {
@@ -145,15 +145,15 @@ func (st *Started) draft(s *metagroup.State, in *catalog.Drafted) error {
 
 // lockRecord returns the lock on a record that is about to change. The lock keeps the earlier values that
 // a rollback to each savepoint needs.
-func lockRecord(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.Hold {
-	h := &catalog.Hold{Draft: in.Draft.ID, Indexes: map[catalog.ID]catalog.ID{}}
+func lockRecord(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *catalog.RecordLock {
+	h := &catalog.RecordLock{Draft: in.Draft.ID, Indexes: map[catalog.ID]catalog.ID{}}
 	all := []catalog.Before{{Change: in.Number, Record: s.Now(r)}}
-	if old := catalog.Holds.Get(s, r.Place()); old != nil {
+	if old := catalog.RecordLocks.Get(s, r.Place()); old != nil {
 		all, h.Bytes = slices.Concat(old.Before, all), old.Bytes
 		maps.Copy(h.Indexes, old.Indexes)
 	}
 	for i, b := range all {
-		if i == 0 || slices.ContainsFunc(in.Draft.Marks, func(m int) bool { return all[i-1].Change <= m && m < b.Change }) {
+		if i == 0 || slices.ContainsFunc(in.Draft.Savepoints, func(m int) bool { return all[i-1].Change <= m && m < b.Change }) {
 			h.Before = append(h.Before, b)
 		}
 	}
@@ -162,7 +162,7 @@ func lockRecord(s *catalog.Snapshot, in *catalog.Drafted, r *catalog.Record) *ca
 }
 
 // trackLockedValue updates a lock's size and its set of indexes for one value that the record takes.
-func trackLockedValue(h *catalog.Hold, r catalog.Record) {
+func trackLockedValue(h *catalog.RecordLock, r catalog.Record) {
 	b, _ := json.Marshal(r) // A failure is reported when the entry is encoded.
 	h.Bytes = max(h.Bytes, len(b))
 	if c, ok := r.Value.(*catalog.Collection); ok {

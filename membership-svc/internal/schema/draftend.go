@@ -14,8 +14,8 @@ import (
 
 // Revert returns the records that roll a draft back to a savepoint. The draft keeps its locks.
 func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, err error) {
-	for _, h := range s.Catalog.HoldsOf(x.Draft) {
-		if r := h.At(x.Mark); r != nil {
+	for _, h := range s.Catalog.RecordLocksOf(x.Draft) {
+		if r := h.At(x.Savepoint); r != nil {
 			records = append(records, restored(s.Catalog, r))
 		}
 	}
@@ -26,7 +26,7 @@ func Revert(s *metagroup.State, x *catalog.Revert) (records []metagroup.Record, 
 // no longer needed. commit is the transaction's commit timestamp, or 0 if it aborted.
 func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) ([]metagroup.Record, error) {
 	b := &changeBuilder{s: s, counters: s.Counters, created: now.UnixMicro()}
-	for _, h := range s.Catalog.HoldsOf(id) {
+	for _, h := range s.Catalog.RecordLocksOf(id) {
 		r := restored(s.Catalog, h.At(0))
 		if commit != 0 {
 			r = committed(s.Catalog, h.At(0), commit)
@@ -35,7 +35,7 @@ func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) (
 		if isCollection || commit == 0 { // Other records have their committed value already, and may be large.
 			b.put(r)
 		}
-		if b.put(catalog.Holds.Drop(h.Key())); isCollection {
+		if b.put(catalog.RecordLocks.Drop(h.Key())); isCollection {
 			b.sweep(c, h.Indexes)
 		}
 	}
@@ -113,7 +113,7 @@ func (b *changeBuilder) startSweep(left *catalog.Collection) {
 // sweepSteps returns the steps of a cleanup job. They first raise the minimum schema version, which
 // waits until the transaction's intents are resolved.
 func sweepSteps(j *metagroup.Job) []Step {
-	steps := []Step{{Name: "remove the entries", Publish: nothing, Floor: []catalog.ID{j.Collection}, Complete: true, Final: true}}
+	steps := []Step{{Name: "remove the entries", Publish: nothing, RaiseMinVersion: []catalog.ID{j.Collection}, Complete: true, Final: true}}
 	for _, x := range j.Before.Indexes {
 		steps[0].Work = append(steps[0].Work, &RemoveEntries{j.Collection, x.ID, x.Keys})
 	}

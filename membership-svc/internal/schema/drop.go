@@ -67,9 +67,9 @@ func (b *changeBuilder) forEachCollection(ids []catalog.ID, f func(c *catalog.Co
 func dropSteps(j *metagroup.Job) []Step {
 	id := j.Collection
 	return append([]Step{{
-		Name:    "drop the name",
-		Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Dropping }),
-		Floor:   []catalog.ID{id}, Complete: true, Final: true,
+		Name:            "drop the name",
+		Publish:         publish(id, func(n *catalog.Collection) { n.Life = catalog.Dropping }),
+		RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
 	}}, removeSteps(id)...)
 }
 
@@ -112,7 +112,7 @@ func emptySteps(j *metagroup.Job) []Step {
 	return append([]Step{
 		{
 			Name: "close", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
-			Floor: []catalog.ID{id}, Work: restart, Final: true,
+			RaiseMinVersion: []catalog.ID{id}, Work: restart, Final: true,
 		},
 		{Name: "replace", PublishAt: replace(id, j.Target), Complete: true, Final: true},
 	}, removeSteps(id)...)

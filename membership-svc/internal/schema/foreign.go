@@ -107,10 +107,10 @@ func adoptDescriptor(n, planned *catalog.Collection) {
 func createTableSteps(j *metagroup.Job) []Step {
 	id, to := j.Collection, parents(j.Collection, j.Before.ForeignKeys)
 	return []Step{
-		{Name: "referenced", Publish: refer(id, j.Before.ForeignKeys, func(*catalog.Collection) {}), Floor: append(to, id)},
+		{Name: "referenced", Publish: refer(id, j.Before.ForeignKeys, func(*catalog.Collection) {}), RaiseMinVersion: append(to, id)},
 		{
 			Name: "open", Publish: publish(id, func(n *catalog.Collection) { n.Closed = false }),
-			Floor: []catalog.ID{id}, Complete: true, Final: true,
+			RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
 		},
 	}
 }
@@ -146,7 +146,7 @@ func foreignSteps(j *metagroup.Job) []Step {
 	added := k
 	added.NotValid = true
 	open := Step{
-		Name: "open", Floor: []catalog.ID{id},
+		Name: "open", RaiseMinVersion: []catalog.ID{id},
 		Publish: publish(id, func(n *catalog.Collection) { n.Closed = false }),
 	}
 	if !k.NotValid {
@@ -154,7 +154,7 @@ func foreignSteps(j *metagroup.Job) []Step {
 	}
 	return []Step{
 		{
-			Name: "referenced", Floor: append(to, id),
+			Name: "referenced", RaiseMinVersion: append(to, id),
 			Publish: refer(id, []catalog.ForeignKey{k}, func(n *catalog.Collection) {
 				n.ForeignKeys, n.Closed = append(slices.Clone(n.ForeignKeys), added), true
 			}),
@@ -178,7 +178,7 @@ func foreignSteps(j *metagroup.Job) []Step {
 func undoForeign(j *metagroup.Job) []Step {
 	id, k := j.Collection, addedForeignKey(j.Change.AlterCollection)
 	return []Step{{
-		Name: "as before", Floor: []catalog.ID{id}, Complete: true, Final: true,
+		Name: "as before", RaiseMinVersion: []catalog.ID{id}, Complete: true, Final: true,
 		Publish: publish(id, func(n *catalog.Collection) {
 			n.Closed = false
 			n.ForeignKeys = slices.DeleteFunc(slices.Clone(n.ForeignKeys), func(o catalog.ForeignKey) bool { return o.ID == k.ID })

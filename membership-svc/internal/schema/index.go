@@ -58,11 +58,11 @@ func createIndexSteps(j *metagroup.Job) []Step {
 		fill = append(fill, &ClaimKeys{id, ix.ID})
 	}
 	return []Step{
-		{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), Floor: floor},
-		{Name: "write_only", Publish: withIndex(id, ix, catalog.WriteOnly), Floor: floor},
-		{Name: "backfilling", Publish: withIndex(id, ix, catalog.Backfilling), Floor: floor, Work: fill},
+		{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), RaiseMinVersion: floor},
+		{Name: "write_only", Publish: withIndex(id, ix, catalog.WriteOnly), RaiseMinVersion: floor},
+		{Name: "backfilling", Publish: withIndex(id, ix, catalog.Backfilling), RaiseMinVersion: floor, Work: fill},
 		{
-			Name: "public", Floor: floor, Complete: true, Final: true,
+			Name: "public", RaiseMinVersion: floor, Complete: true, Final: true,
 			PublishAt: func(s *metagroup.State, ts uint64) []metagroup.Record {
 				return publish(id, func(n *catalog.Collection) {
 					setIndex(n, ix, catalog.Public)
@@ -79,14 +79,14 @@ func undoCreateIndex(j *metagroup.Job) []Step {
 	id, ix := j.Collection, j.Change.CreateIndex.Index
 	floor := []catalog.ID{id}
 	steps := []Step{
-		{Name: "gone", Floor: floor, Complete: true, Final: true, Publish: publish(id, func(n *catalog.Collection) {
+		{Name: "gone", RaiseMinVersion: floor, Complete: true, Final: true, Publish: publish(id, func(n *catalog.Collection) {
 			setIndex(n, ix, "")
 			n.Closed = false
 		})},
 	}
 	if j.UndoFrom > 1 || ix.Unique {
 		steps = append([]Step{
-			{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), Floor: floor, Final: true},
+			{Name: "delete_only", Publish: withIndex(id, ix, catalog.DeleteOnly), RaiseMinVersion: floor, Final: true},
 		}, steps...)
 		steps = append(steps, Step{
 			Name: "remove the entries", Publish: nothing, Work: []Work{&RemoveEntries{id, ix.ID, ix.Keys}}, Final: true,
@@ -162,9 +162,9 @@ func dropIndexesOf(id catalog.ID, before *catalog.Collection, indexes []catalog.
 		})
 	}
 	return []Step{
-		{Name: "write_only", Publish: all(catalog.WriteOnly), Floor: floor, Final: true},
-		{Name: "delete_only", Publish: all(catalog.DeleteOnly), Floor: floor, Final: true},
-		{Name: "gone", Publish: all(""), Floor: floor, Complete: true, Final: true},
+		{Name: "write_only", Publish: all(catalog.WriteOnly), RaiseMinVersion: floor, Final: true},
+		{Name: "delete_only", Publish: all(catalog.DeleteOnly), RaiseMinVersion: floor, Final: true},
+		{Name: "gone", Publish: all(""), RaiseMinVersion: floor, Complete: true, Final: true},
 		{Name: "remove the entries", Publish: nothing, Work: removeEntries(before, indexes), Final: true},
 	}
 }

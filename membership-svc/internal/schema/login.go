@@ -88,7 +88,7 @@ func (b *changeBuilder) checkSuperuserCanLogIn() error {
 	}
 	after, now := edit.Snapshot(b.s.Catalog.Version), time.UnixMicro(b.created)
 	restoring, _ := after.Setting(backup.RestoreSetting) // A restore adds the login records one at a time.
-	if restoring == "" && !security.WayIn(after, now) && security.WayIn(b.s.Catalog, now) {
+	if restoring == "" && !security.SuperuserCanLogIn(after, now) && security.SuperuserCanLogIn(b.s.Catalog, now) {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "this change would leave no superuser able to log in with a password").
 			WithHint("Allow another superuser to log in with a password first.")
 	}

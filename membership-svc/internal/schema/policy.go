@@ -59,7 +59,7 @@ func (b *changeBuilder) definePolicy(n *catalog.Collection, p *catalog.Policy) e
 	case policyAt(n, p.ID) < 0:
 		return errSchemaChanged("a policy of table %q no longer exists", n.Name)
 	}
-	if !slices.Contains([]catalog.Privileges{0, catalog.SelectRight, catalog.InsertRight, catalog.UpdateRight, catalog.DeleteRight}, p.Command) ||
+	if !slices.Contains([]catalog.Privileges{0, catalog.SelectPrivilege, catalog.InsertPrivilege, catalog.UpdatePrivilege, catalog.DeletePrivilege}, p.Command) ||
 		len(p.Roles) == 0 || len(p.Roles) > maxPolicyRoles {
 		return dberr.New(dberr.InvalidObjectDefinition, "policy %q needs one command, and 1 to %d roles", p.Name, maxPolicyRoles)
 	}

@@ -24,7 +24,7 @@ func TestWhatHidesRowsRaisesTheFloor(t *testing.T) {
 			t.Fatalf("action %d: got %+v, %v, want a job", i, started, err)
 		}
 		steps, err := Steps(s.After(started.Records).Jobs[started.Jobs[0]])
-		if err != nil || !slices.ContainsFunc(steps, func(st Step) bool { return st.Complete && slices.Contains(st.Floor, c.ID) }) {
+		if err != nil || !slices.ContainsFunc(steps, func(st Step) bool { return st.Complete && slices.Contains(st.RaiseMinVersion, c.ID) }) {
 			t.Errorf("action %d: got %+v, %v, want a step that raises the minimum schema version", i, steps, err)
 		}
 		s = finish(t, s, alter(c, action()))

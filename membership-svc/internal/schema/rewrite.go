@@ -171,7 +171,7 @@ func rewriteSteps(j *metagroup.Job) []Step {
 	id, target := j.Collection, j.Target
 	steps := []Step{{
 		Name: "copying", Publish: publish(id, func(n *catalog.Collection) { n.Life = catalog.Rewriting }),
-		Floor: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j), converted(j)}},
+		RaiseMinVersion: []catalog.ID{id}, Work: []Work{&CopyRows{id, target, added(j), converted(j)}},
 	}}
 	if rows := rowsToCheck(j); rows != nil { // The copy itself rejects NULLs.
 		steps[0].Work = append(steps[0].Work, &CheckRows{Collection: target, Checks: rows.Checks})
@@ -180,12 +180,12 @@ func rewriteSteps(j *metagroup.Job) []Step {
 		// This is a separate step so that rows with unique-key entries are never copied again, which
 		// could give them different keys.
 		steps = append(steps, Step{Name: "claiming", Publish: publish(target, func(*catalog.Collection) {}),
-			Floor: []catalog.ID{target}, Work: []Work{&ClaimKeys{target, 0}},
+			RaiseMinVersion: []catalog.ID{target}, Work: []Work{&ClaimKeys{target, 0}},
 		})
 	}
 	drops := j.Change.AlterCollection.Drops
 	steps = append(steps, Step{
-		Name: "replace", PublishAt: replace(id, target, drops...), Floor: append([]catalog.ID{id, target}, drops...), Complete: true, Final: true,
+		Name: "replace", PublishAt: replace(id, target, drops...), RaiseMinVersion: append([]catalog.ID{id, target}, drops...), Complete: true, Final: true,
 	})
 	for _, seq := range drops {
 		steps = append(steps, removeSteps(seq)...)
@@ -248,7 +248,7 @@ func undoRewrite(j *metagroup.Job) []Step {
 		}
 		return records
 	}
-	steps := []Step{{Name: "as before", Publish: back, Floor: append([]catalog.ID{id}, gone...), Complete: true, Final: true}}
+	steps := []Step{{Name: "as before", Publish: back, RaiseMinVersion: append([]catalog.ID{id}, gone...), Complete: true, Final: true}}
 	for _, c := range gone {
 		steps = append(steps, removeSteps(c)...)
 	}

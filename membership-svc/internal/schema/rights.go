@@ -10,8 +10,8 @@ import (
 )
 
 // rights executes a statement that changes roles or privileges.
-func (b *changeBuilder) rights(x *catalog.RightsChange) error {
-	if c := b.s.Cluster; c != nil && !c.Rights { // The upgrade would mistake a new role for an existing user.
+func (b *changeBuilder) rights(x *catalog.PrivilegeChange) error {
+	if c := b.s.Cluster; c != nil && !c.HasPrivileges { // The upgrade would mistake a new role for an existing user.
 		return dberr.New(dberr.CannotConnectNow, "the upgrade has not yet granted privileges to the existing users")
 	}
 	out, err := grant.Apply(b.s.Catalog, x, b.id)
@@ -49,7 +49,7 @@ func (b *changeBuilder) checkNoPendingOwnerChange(role string) error {
 
 // withACLs returns records together with the ACL changes that they imply.
 func withACLs(s *metagroup.State, records []metagroup.Record) []metagroup.Record {
-	return append(records, grant.Along(s.Catalog, s.After(records).Catalog, records)...)
+	return append(records, grant.ImpliedChanges(s.Catalog, s.After(records).Catalog, records)...)
 }
 
 // checkOwnersNotDropped rejects an owner that uncommitted DDL has dropped or renamed, which makes the change

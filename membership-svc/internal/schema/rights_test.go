@@ -19,15 +19,15 @@ func withRoles(t *testing.T) (*metagroup.State, *catalog.Collection) {
 	return s, c
 }
 
-func asRoot(c catalog.RightsChange) *catalog.Change {
+func asRoot(c catalog.PrivilegeChange) *catalog.Change {
 	c.As = "root"
 	return &catalog.Change{Rights: &c}
 }
 
 func TestTheLastSuperuserThatCanLogInStays(t *testing.T) {
 	s, _ := withRoles(t)
-	s = finish(t, s, asRoot(catalog.RightsChange{AlterRole: &catalog.AlterRole{Name: "root", Options: catalog.RoleOptions{Login: new(false)}}}))
-	for name, c := range map[string]catalog.RightsChange{
+	s = finish(t, s, asRoot(catalog.PrivilegeChange{AlterRole: &catalog.AlterRole{Name: "root", Options: catalog.RoleOptions{Login: new(false)}}}))
+	for name, c := range map[string]catalog.PrivilegeChange{
 		"dropped":      {DropRoles: []string{"u", "admin"}},
 		"no superuser": {AlterRole: &catalog.AlterRole{Name: "admin", Options: catalog.RoleOptions{Superuser: new(false)}}},
 		"no login":     {AlterRole: &catalog.AlterRole{Name: "admin", Options: catalog.RoleOptions{Login: new(false)}}},
@@ -40,9 +40,9 @@ func TestTheLastSuperuserThatCanLogInStays(t *testing.T) {
 
 func TestACLsGoWithTheirObjects(t *testing.T) {
 	s, c := withRoles(t)
-	s = finish(t, s, asRoot(catalog.RightsChange{Grant: &catalog.GrantPrivileges{
+	s = finish(t, s, asRoot(catalog.PrivilegeChange{Grant: &catalog.GrantPrivileges{
 		Granting: catalog.Granting{All: true, Grantees: []string{"u"}},
-		Objects:  []catalog.Object{c.Object()}, Columns: map[string]catalog.Privileges{c.Columns[0].Name: catalog.SelectRight},
+		Objects:  []catalog.Object{c.Object()}, Columns: map[string]catalog.Privileges{c.Columns[0].Name: catalog.SelectPrivilege},
 	}}))
 	s = finish(t, s, &catalog.Change{EmptyCollections: &catalog.EmptyCollections{IDs: []catalog.ID{c.ID}}})
 	if got := len(catalog.ACLs.All(s.Catalog)); got != 2 {
@@ -58,18 +58,18 @@ func TestACLsGoWithTheirObjects(t *testing.T) {
 func TestChangesWaitForDraftedRoles(t *testing.T) {
 	s, c := withRoles(t)
 	draft := catalog.Draft{ID: catalog.DraftID{1}}
-	started, err := Begin(s, &catalog.Change{Drafted: &catalog.Drafted{Draft: draft, Number: 1, Change: asRoot(catalog.RightsChange{DropRoles: []string{"u"}})}}, time.Now())
+	started, err := Begin(s, &catalog.Change{Drafted: &catalog.Drafted{Draft: draft, Number: 1, Change: asRoot(catalog.PrivilegeChange{DropRoles: []string{"u"}})}}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	s = s.After(started.Records)
 	for name, change := range map[string]*catalog.Change{
-		"a grant": asRoot(catalog.RightsChange{Grant: &catalog.GrantPrivileges{
+		"a grant": asRoot(catalog.PrivilegeChange{Grant: &catalog.GrantPrivileges{
 			Granting: catalog.Granting{All: true, Grantees: []string{"u"}}, Objects: []catalog.Object{c.Object()},
 		}}),
-		"a membership": asRoot(catalog.RightsChange{GrantRoles: &catalog.GrantRoles{Roles: []string{"u"}, Members: []string{"admin"}}}),
+		"a membership": asRoot(catalog.PrivilegeChange{GrantRoles: &catalog.GrantRoles{Roles: []string{"u"}, Members: []string{"admin"}}}),
 		"its schema":   {CreateSchema: &catalog.CreateSchema{Schema: catalog.Schema{Name: "s", Owner: "u"}}},
-		"its name":     asRoot(catalog.RightsChange{CreateRole: &catalog.CreateRole{Name: "u"}}),
+		"its name":     asRoot(catalog.PrivilegeChange{CreateRole: &catalog.CreateRole{Name: "u"}}),
 	} {
 		_, err := Begin(s, change, time.Now())
 		if by, _ := catalog.HeldBy(err); by != draft.ID {

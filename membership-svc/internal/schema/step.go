@@ -15,9 +15,9 @@ type Step struct {
 	// PublishAt replaces Publish in a step that needs a timestamp. ts is greater than that of every
 	// write of the earlier steps.
 	PublishAt func(s *metagroup.State, ts uint64) []metagroup.Record
-	// Floor lists the collections whose current version becomes their minimum schema version.
-	Floor []catalog.ID
-	Work  []Work
+	// RaiseMinVersion lists the collections whose current version becomes their minimum schema version.
+	RaiseMinVersion []catalog.ID
+	Work            []Work
 	// Complete is true if the client gets its response once this step is done.
 	Complete bool
 	// Final is true if the job cannot be rolled back once this step is published.
@@ -76,8 +76,8 @@ type RestartSequences struct {
 	Gateway    string
 }
 
-// Anew returns the records that begin an attempt by publishing a new version of Target.
-func (w *CopyRows) Anew(s *metagroup.State) []metagroup.Record {
+// BeginAttempt returns the records that begin an attempt by publishing a new version of Target.
+func (w *CopyRows) BeginAttempt(s *metagroup.State) []metagroup.Record {
 	return publish(w.Target, func(*catalog.Collection) {})(s)
 }
 

@@ -192,7 +192,7 @@ func usesHeld(s *catalog.Snapshot, r catalog.Record, draft catalog.DraftID) bool
 		if t == nil || t.Form == catalog.Enum || seen[t.ID] {
 			continue
 		}
-		if h := catalog.Holds.Get(s, new(catalog.Types.Put(t)).Place()); h != nil && h.Draft == draft {
+		if h := catalog.RecordLocks.Get(s, new(catalog.Types.Put(t)).Place()); h != nil && h.Draft == draft {
 			return true
 		}
 		seen[t.ID], uses = true, append(uses, usertype.ByType(t)...)

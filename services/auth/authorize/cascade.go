@@ -17,7 +17,7 @@ import (
 // CASCADE from an object that it depends on.
 
 // cachedDroppable caches the result of f for an object, because many views may depend on the same one.
-func (j *Judge) cachedDroppable(o catalog.Object, f func() bool) bool {
+func (j *Authorizer) cachedDroppable(o catalog.Object, f func() bool) bool {
 	if _, known := j.droppable[o]; !known {
 		if j.droppable == nil {
 			j.droppable = map[catalog.Object]bool{}
@@ -28,7 +28,7 @@ func (j *Judge) cachedDroppable(o catalog.Object, f func() bool) bool {
 	return j.droppable[o]
 }
 
-func (j *Judge) collectionDroppable(c *catalog.Collection) bool {
+func (j *Authorizer) collectionDroppable(c *catalog.Collection) bool {
 	return c != nil && j.cachedDroppable(c.Object(), func() bool {
 		// A session may drop its temporary objects, whichever role created them.
 		return j.MayDrop(c.Owner, c.Schema, "", "") == nil || c.Schema == j.by.Temp || c.View != nil && (j.queryDroppable(c.View) || j.usesDroppableType(c, (*usertype.Use).Whole))
@@ -36,7 +36,7 @@ func (j *Judge) collectionDroppable(c *catalog.Collection) bool {
 }
 
 // queryDroppable reports whether a stored query depends on a droppable collection, column or function.
-func (j *Judge) queryDroppable(v *catalog.View) bool {
+func (j *Authorizer) queryDroppable(v *catalog.View) bool {
 	for _, s := range v.Sources {
 		if of := j.snap.Collection(s.ID); j.collectionDroppable(of) || of != nil && j.columnDroppable(of, s.Columns...) {
 			return true
@@ -46,7 +46,7 @@ func (j *Judge) queryDroppable(v *catalog.View) bool {
 	return slices.ContainsFunc(words, j.functionDroppable)
 }
 
-func (j *Judge) typeDroppable(id catalog.ID) bool {
+func (j *Authorizer) typeDroppable(id catalog.ID) bool {
 	t := catalog.Types.Get(j.snap, id.Key())
 	return t != nil && j.cachedDroppable(t.Object(), func() bool {
 		return j.MayDrop(t.Owner, t.Schema, "", "") == nil ||
@@ -55,18 +55,18 @@ func (j *Judge) typeDroppable(id catalog.ID) bool {
 }
 
 // usesDroppableType reports whether a part of a collection that part selects uses a droppable type.
-func (j *Judge) usesDroppableType(c *catalog.Collection, part func(*usertype.Use) bool) bool {
+func (j *Authorizer) usesDroppableType(c *catalog.Collection, part func(*usertype.Use) bool) bool {
 	return slices.ContainsFunc(usertype.By(c), func(u usertype.Use) bool { return part(&u) && j.typeDroppable(u.Of) })
 }
 
-func (j *Judge) functionDroppable(name string) bool {
+func (j *Authorizer) functionDroppable(name string) bool {
 	of := extension.Of(name)
 	return of != nil && j.dropExtension(catalog.Extensions.Get(j.snap, of.Name)) == nil
 }
 
 // exprDroppable reports whether a stored expression depends on a droppable function, sequence or type.
 // stored may be nil.
-func (j *Judge) exprDroppable(stored *catalog.Expr) (goes bool) {
+func (j *Authorizer) exprDroppable(stored *catalog.Expr) (goes bool) {
 	e := decoded(stored)
 	if e == nil {
 		return false
@@ -96,7 +96,7 @@ func decoded(stored *catalog.Expr) expr.Expr {
 }
 
 // columnDroppable reports whether any of the columns is droppable.
-func (j *Judge) columnDroppable(c *catalog.Collection, ids ...uint32) bool {
+func (j *Authorizer) columnDroppable(c *catalog.Collection, ids ...uint32) bool {
 	return slices.ContainsFunc(ids, func(id uint32) bool {
 		col := c.Column(id)
 		if col == nil {
@@ -107,7 +107,7 @@ func (j *Judge) columnDroppable(c *catalog.Collection, ids ...uint32) bool {
 	})
 }
 
-func (j *Judge) checkDroppable(c *catalog.Collection, k *catalog.Check) bool {
+func (j *Authorizer) checkDroppable(c *catalog.Collection, k *catalog.Check) bool {
 	var over []uint32
 	if e := decoded(&k.Expr); e != nil {
 		expr.Columns(e, func(x *expr.Column) { over = append(over, uint32(x.Index)) })
@@ -115,13 +115,13 @@ func (j *Judge) checkDroppable(c *catalog.Collection, k *catalog.Check) bool {
 	return j.exprDroppable(&k.Expr) || j.columnDroppable(c, over...)
 }
 
-func (j *Judge) indexDroppable(c *catalog.Collection, x *catalog.Index) bool {
+func (j *Authorizer) indexDroppable(c *catalog.Collection, x *catalog.Index) bool {
 	return j.collectionDroppable(c) || j.exprDroppable(x.Where) || slices.ContainsFunc(x.Parts, func(p catalog.IndexPart) bool { return j.exprDroppable(p.Expr) })
 }
 
 // isCascadedAction reports whether an action on another owner's collection is a consequence of a change that
 // the client may make to its own objects.
-func (j *Judge) isCascadedAction(c *catalog.Collection, a *catalog.Action) bool {
+func (j *Authorizer) isCascadedAction(c *catalog.Collection, a *catalog.Action) bool {
 	switch {
 	case a.DropColumn != 0:
 		return j.columnDroppable(c, a.DropColumn)
@@ -150,14 +150,14 @@ func (j *Judge) isCascadedAction(c *catalog.Collection, a *catalog.Action) bool 
 }
 
 // validatesOwnDomain reports whether a check validates a domain that the client owns and the table uses.
-func (j *Judge) validatesOwnDomain(c *catalog.Collection, k *catalog.Check) bool {
+func (j *Authorizer) validatesOwnDomain(c *catalog.Collection, k *catalog.Check) bool {
 	t := catalog.Types.Get(j.snap, k.Domain.Key())
 	return t != nil && t.Form == catalog.Domain && j.ownsType(t) == nil &&
 		slices.ContainsFunc(usertype.Columns(j.snap, t.ID), func(col usertype.Column) bool { return col.Table.ID == c.ID })
 }
 
 // onlyDropsDroppableParts reports whether t differs from old only by the removal of droppable fields and checks.
-func (j *Judge) onlyDropsDroppableParts(old, t *catalog.Type) bool {
+func (j *Authorizer) onlyDropsDroppableParts(old, t *catalog.Type) bool {
 	was, now, left := old.AsTable(), t.AsTable(), old.Clone()
 	left.Columns = slices.DeleteFunc(left.Columns, func(c catalog.Column) bool { return now.ColumnNamed(c.Name) == nil && j.columnDroppable(was, c.ID) })
 	for i := range left.Columns {

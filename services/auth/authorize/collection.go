@@ -9,14 +9,14 @@ import (
 )
 
 // withCollection calls f with a collection's descriptor, or fails if the collection no longer exists.
-func (j *Judge) withCollection(id catalog.ID, f func(*catalog.Collection) error) error {
+func (j *Authorizer) withCollection(id catalog.ID, f func(*catalog.Collection) error) error {
 	if c := j.snap.Collection(id); c != nil {
 		return f(c)
 	}
 	return errGone
 }
 
-func (j *Judge) each(ids []catalog.ID, f func(*catalog.Collection) error) error {
+func (j *Authorizer) each(ids []catalog.ID, f func(*catalog.Collection) error) error {
 	for _, id := range ids {
 		if err := j.withCollection(id, f); err != nil {
 			return err
@@ -26,10 +26,10 @@ func (j *Judge) each(ids []catalog.ID, f func(*catalog.Collection) error) error 
 }
 
 // Owns returns an error unless the client has the privileges of the collection's owner.
-func (j *Judge) Owns(c *catalog.Collection) error { return j.MustOwn(c.Owner, c.Kind(), c.Name) }
+func (j *Authorizer) Owns(c *catalog.Collection) error { return j.MustOwn(c.Owner, c.Kind(), c.Name) }
 
-// Needs returns an error unless the client has at least one of the privileges on a collection.
-func (j *Judge) Needs(some catalog.Privileges, c *catalog.Collection) error {
+// RequireAny returns an error unless the client has at least one of the privileges on a collection.
+func (j *Authorizer) RequireAny(some catalog.Privileges, c *catalog.Collection) error {
 	if j.has(some, c.Object(), c.Owner) {
 		return nil
 	}
@@ -37,14 +37,14 @@ func (j *Judge) Needs(some catalog.Privileges, c *catalog.Collection) error {
 }
 
 // MayIndex returns an error unless the client may create an index on a collection.
-func (j *Judge) MayIndex(c *catalog.Collection) error {
+func (j *Authorizer) MayIndex(c *catalog.Collection) error {
 	return cmp.Or(j.Owns(c), j.MayCreateIn(c.Schema))
 }
 
 // MayTruncate returns an error unless the client may truncate a table and, if restart is true,
 // restart its sequences.
-func (j *Judge) MayTruncate(c *catalog.Collection, restart bool) error {
-	if err := j.Needs(catalog.TruncateRight, c); err != nil || !restart {
+func (j *Authorizer) MayTruncate(c *catalog.Collection, restart bool) error {
+	if err := j.RequireAny(catalog.TruncatePrivilege, c); err != nil || !restart {
 		return err
 	}
 	for _, s := range j.snap.Collections() {
@@ -55,7 +55,7 @@ func (j *Judge) MayTruncate(c *catalog.Collection, restart bool) error {
 	return nil
 }
 
-func (j *Judge) createCollection(c *catalog.Collection) error {
+func (j *Authorizer) createCollection(c *catalog.Collection) error {
 	owner, err := j.forOwner(c.Owner)
 	if err != nil {
 		return err
@@ -70,28 +70,28 @@ func (j *Judge) createCollection(c *catalog.Collection) error {
 }
 
 // mayRefer requires REFERENCES on the parent table of a foreign key, or on each referenced column.
-func (j *Judge) mayRefer(k *catalog.ForeignKey) error {
+func (j *Authorizer) mayRefer(k *catalog.ForeignKey) error {
 	return j.withCollection(k.Parent, func(parent *catalog.Collection) error {
 		lacks := func(column uint32) bool {
 			o := parent.Object()
 			o.Column = column
-			return !j.has(catalog.ReferencesRight, o, parent.Owner)
+			return !j.has(catalog.ReferencesPrivilege, o, parent.Owner)
 		}
 		if columns := k.ParentColumns(parent); len(columns) > 0 && !slices.ContainsFunc(columns, lacks) {
 			return nil
 		}
-		return j.Needs(catalog.ReferencesRight, parent)
+		return j.RequireAny(catalog.ReferencesPrivilege, parent)
 	})
 }
 
-func (j *Judge) dropCollection(c *catalog.Collection) error {
+func (j *Authorizer) dropCollection(c *catalog.Collection) error {
 	if j.collectionDroppable(c) {
 		return nil
 	}
 	return j.Owns(c)
 }
 
-func (j *Judge) dropIndexes(ids []catalog.ID) error {
+func (j *Authorizer) dropIndexes(ids []catalog.ID) error {
 	all := j.snap.AllCollections()
 	for _, id := range ids {
 		at := slices.IndexFunc(all, func(c *catalog.Collection) bool { return c.Index(id) != nil })
@@ -105,7 +105,7 @@ func (j *Judge) dropIndexes(ids []catalog.ID) error {
 	return nil
 }
 
-func (j *Judge) alterCollection(c *catalog.Collection, actions []catalog.Action) error {
+func (j *Authorizer) alterCollection(c *catalog.Collection, actions []catalog.Action) error {
 	others := j.Owns(c)
 	if len(actions) == 0 {
 		return others
@@ -122,7 +122,7 @@ func (j *Judge) alterCollection(c *catalog.Collection, actions []catalog.Action)
 }
 
 // action checks the privileges that an action requires in addition to ownership of the collection.
-func (j *Judge) action(c *catalog.Collection, a *catalog.Action) error {
+func (j *Authorizer) action(c *catalog.Collection, a *catalog.Action) error {
 	switch {
 	case a.SetOwner != "" && a.SetOwner != c.Owner:
 		return j.giveTo(a.SetOwner, c.Schema)
@@ -140,7 +140,7 @@ func (j *Judge) action(c *catalog.Collection, a *catalog.Action) error {
 	return nil
 }
 
-func (j *Judge) addColumn(c *catalog.Collection, col *catalog.Column) error {
+func (j *Authorizer) addColumn(c *catalog.Collection, col *catalog.Column) error {
 	err := cmp.Or(j.mayUse(*col), j.mayFill(col.Fill))
 	switch {
 	case col.New != nil:
@@ -153,7 +153,7 @@ func (j *Judge) addColumn(c *catalog.Collection, col *catalog.Column) error {
 
 // mayFill authorizes an expression that a job will evaluate, because a job checks no privileges
 // itself. The only privileged function that a job can call is nextval().
-func (j *Judge) mayFill(f *catalog.Fill) error {
+func (j *Authorizer) mayFill(f *catalog.Fill) error {
 	if f == nil {
 		return nil
 	}
@@ -175,8 +175,10 @@ func (j *Judge) mayFill(f *catalog.Fill) error {
 	return err
 }
 
-func (j *Judge) mayUseSequence(id catalog.ID) error {
-	return j.withCollection(id, func(s *catalog.Collection) error { return j.Needs(catalog.UsageRight|catalog.UpdateRight, s) })
+func (j *Authorizer) mayUseSequence(id catalog.ID) error {
+	return j.withCollection(id, func(s *catalog.Collection) error {
+		return j.RequireAny(catalog.UsagePrivilege|catalog.UpdatePrivilege, s)
+	})
 }
 
 // called returns the name of a call's function.

@@ -7,8 +7,8 @@
 //
 // DROP ... CASCADE arrives as several changes, some of which affect objects of other owners. A
 // client may therefore remove anything that depends on an object that it may drop. The planner uses
-// the same Judge to check that the client owns the objects that the statement names.
+// the same Authorizer to check that the client owns the objects that the statement names.
 //
-// This package does not check whether a change is valid. A Judge must be used by one goroutine at a
-// time.
+// This package does not check whether a change is valid. An Authorizer must be used by one
+// goroutine at a time.
 package authorize

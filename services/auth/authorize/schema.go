@@ -6,40 +6,40 @@ import (
 	"nodedb.internal/services/sql/expr/extension"
 )
 
-func (j *Judge) onDatabase(p catalog.Privileges) bool {
+func (j *Authorizer) onDatabase(p catalog.Privileges) bool {
 	return j.has(p, catalog.Database, j.snap.DatabaseOwner())
 }
 
 // MayCreateIn returns an error unless the client may create objects in a schema.
-func (j *Judge) MayCreateIn(schema string) error {
+func (j *Authorizer) MayCreateIn(schema string) error {
 	switch s := j.snap.SchemaNamed(schema); {
 	case j.superuser():
 	case catalog.IsTemp(schema) && schema == j.by.Temp:
-		if !j.onDatabase(catalog.TemporaryRight) {
+		if !j.onDatabase(catalog.TemporaryPrivilege) {
 			return denied("permission denied to create temporary tables in database \"%s\"", j.by.Database)
 		}
 	case s == nil:
 		return dberr.New(dberr.InvalidSchemaName, "schema \"%s\" does not exist", schema)
-	case !j.has(catalog.CreateRight, s.Object(), s.Owner):
+	case !j.has(catalog.CreatePrivilege, s.Object(), s.Owner):
 		return denied("permission denied for schema %s", schema)
 	}
 	return nil
 }
 
 // MayCreateSchema returns an error unless the client may create a schema with the given owner.
-func (j *Judge) MayCreateSchema(owner string) error {
-	if !j.onDatabase(catalog.CreateRight) {
+func (j *Authorizer) MayCreateSchema(owner string) error {
+	if !j.onDatabase(catalog.CreatePrivilege) {
 		return j.errDatabase()
 	}
 	_, err := j.forOwner(owner)
 	return err
 }
 
-func (j *Judge) errDatabase() error {
+func (j *Authorizer) errDatabase() error {
 	return denied("permission denied for database %s", j.by.Database)
 }
 
-func (j *Judge) createSchema(s *catalog.Schema) error {
+func (j *Authorizer) createSchema(s *catalog.Schema) error {
 	switch {
 	case !catalog.IsTemp(s.Name):
 		return j.MayCreateSchema(s.Owner)
@@ -49,7 +49,7 @@ func (j *Judge) createSchema(s *catalog.Schema) error {
 	return j.MayCreateIn(s.Name)
 }
 
-func (j *Judge) alterSchema(x *catalog.AlterSchema) error {
+func (j *Authorizer) alterSchema(x *catalog.AlterSchema) error {
 	s := j.snap.SchemaNamed(x.Name)
 	if s == nil {
 		return errGone
@@ -66,14 +66,14 @@ func (j *Judge) alterSchema(x *catalog.AlterSchema) error {
 	switch {
 	case catalog.IsTemp(x.RenameTo):
 		return errSuperuser
-	case (given || x.RenameTo != "") && !j.onDatabase(catalog.CreateRight):
+	case (given || x.RenameTo != "") && !j.onDatabase(catalog.CreatePrivilege):
 		return j.errDatabase()
 	}
 	return nil
 }
 
 // MayDropSchema returns an error unless the client may drop a schema and its contents.
-func (j *Judge) MayDropSchema(name string) error {
+func (j *Authorizer) MayDropSchema(name string) error {
 	switch s := j.snap.SchemaNamed(name); {
 	case s == nil:
 		return errGone
@@ -85,14 +85,14 @@ func (j *Judge) MayDropSchema(name string) error {
 }
 
 // MayDrop returns an error unless the client owns an object or its schema.
-func (j *Judge) MayDrop(owner, schema, kind, name string) error {
+func (j *Authorizer) MayDrop(owner, schema, kind, name string) error {
 	if j.MayDropSchema(schema) == nil {
 		return nil
 	}
 	return j.MustOwn(owner, kind, name)
 }
 
-func (j *Judge) putExtension(e *catalog.Extension) error {
+func (j *Authorizer) putExtension(e *catalog.Extension) error {
 	if old := catalog.Extensions.Get(j.snap, e.Name); old != nil {
 		if e.Owner != old.Owner || e.Schema != old.Schema {
 			return errSuperuser
@@ -103,21 +103,21 @@ func (j *Judge) putExtension(e *catalog.Extension) error {
 	switch known := extension.Named(e.Name); {
 	case known == nil || !known.Trusted:
 		return refused.WithHint("Must be superuser to create this extension.")
-	case !j.onDatabase(catalog.CreateRight):
+	case !j.onDatabase(catalog.CreatePrivilege):
 		return refused.WithHint("Must have CREATE privilege on current database to create this extension.")
 	}
 	_, err := j.forOwner(e.Owner)
 	return err
 }
 
-func (j *Judge) dropExtension(e *catalog.Extension) error {
+func (j *Authorizer) dropExtension(e *catalog.Extension) error {
 	if e == nil {
 		return errGone
 	}
 	return j.MayDrop(e.Owner, e.Schema, "extension", e.Name)
 }
 
-func (j *Judge) putSetting(name string) error {
+func (j *Authorizer) putSetting(name string) error {
 	if name == catalog.DatabaseComment {
 		return j.MustOwn(j.snap.DatabaseOwner(), "database", j.by.Database)
 	}

@@ -9,21 +9,21 @@ import (
 )
 
 // mayUse requires USAGE on the types of the columns.
-func (j *Judge) mayUse(columns ...catalog.Column) error {
+func (j *Authorizer) mayUse(columns ...catalog.Column) error {
 	for i := range columns {
 		id, _ := catalog.ElemOID(columns[i].TypeOID())
-		if t := catalog.Types.Get(j.snap, id.Key()); t != nil && !j.has(catalog.UsageRight, t.Object(), t.Owner) {
+		if t := catalog.Types.Get(j.snap, id.Key()); t != nil && !j.has(catalog.UsagePrivilege, t.Object(), t.Owner) {
 			return denied("permission denied for type %s", expr.QuoteIdent(t.Name))
 		}
 	}
 	return nil
 }
 
-func (j *Judge) ownsType(t *catalog.Type) error {
+func (j *Authorizer) ownsType(t *catalog.Type) error {
 	return j.MustOwn(t.Owner, "type", expr.QuoteIdent(t.Name))
 }
 
-func (j *Judge) putType(t *catalog.Type) error {
+func (j *Authorizer) putType(t *catalog.Type) error {
 	old := catalog.Types.Get(j.snap, t.ID.Key())
 	switch {
 	case t.ID == 0:
@@ -52,7 +52,7 @@ func (j *Judge) putType(t *catalog.Type) error {
 	})...))
 }
 
-func (j *Judge) dropType(t *catalog.Type) error {
+func (j *Authorizer) dropType(t *catalog.Type) error {
 	switch {
 	case t == nil:
 		return errGone

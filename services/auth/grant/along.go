@@ -7,10 +7,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Along returns the ACL changes that follow when records turn catalog before into after. New
+// ImpliedChanges returns the ACL changes that follow when records turn catalog before into after. New
 // objects get their default privileges, a new owner replaces the old one in ACLs, and ACLs are
 // dropped with their objects and columns. It omits ACLs that records already sets.
-func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []catalog.Record) {
+func ImpliedChanges(before, after *catalog.Snapshot, records []catalog.Record) (more []catalog.Record) {
 	was, now := touched(before, records), touched(after, records)
 	for o, t := range now {
 		if was[o] != nil {
@@ -33,7 +33,7 @@ func Along(before, after *catalog.Snapshot, records []catalog.Record) (more []ca
 
 // updateACLs returns the ACL changes for an object that existed before. now is nil if the object was
 // dropped.
-func updateACLs(before, after *catalog.Snapshot, was, now *Thing) (more []catalog.Record) {
+func updateACLs(before, after *catalog.Snapshot, was, now *Securable) (more []catalog.Record) {
 	for _, part := range was.Parts() {
 		switch acl := catalog.ACLs.Get(after, part.Key()); {
 		case acl == nil:
@@ -48,8 +48,8 @@ func updateACLs(before, after *catalog.Snapshot, was, now *Thing) (more []catalo
 }
 
 // touched returns the objects that catalog s has under the keys of the records.
-func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Thing {
-	all := map[catalog.Object]*Thing{}
+func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*Securable {
+	all := map[catalog.Object]*Securable{}
 	for i := range records {
 		if t := thingAt(s, &records[i]); t != nil {
 			all[t.Object] = t
@@ -58,7 +58,7 @@ func touched(s *catalog.Snapshot, records []catalog.Record) map[catalog.Object]*
 	return all
 }
 
-func thingAt(s *catalog.Snapshot, r *catalog.Record) *Thing {
+func thingAt(s *catalog.Snapshot, r *catalog.Record) *Securable {
 	if r.Kind == catalog.Settings.Name() && r.Key == catalog.DatabaseOwnerSetting {
 		return ofDatabase(s)
 	}

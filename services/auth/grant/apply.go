@@ -11,7 +11,7 @@ import (
 
 // Outcome is the result of a statement.
 type Outcome struct {
-	// Records does not yet include the ACL changes that Along adds.
+	// Records does not yet include the ACL changes that ImpliedChanges adds.
 	Records []catalog.Record
 	Notices []Notice
 }
@@ -26,7 +26,7 @@ type Notice struct {
 const maxNotices = 1000
 
 // Apply executes a statement against a catalog. newID allocates the ID of a new role.
-func Apply(over *catalog.Snapshot, c *catalog.RightsChange, newID func() catalog.ID) (*Outcome, error) {
+func Apply(over *catalog.Snapshot, c *catalog.PrivilegeChange, newID func() catalog.ID) (*Outcome, error) {
 	e := &edit{snap: over, session: c.Session, database: c.Database}
 	u := over.User(c.As)
 	if u == nil {
@@ -43,7 +43,7 @@ func Apply(over *catalog.Snapshot, c *catalog.RightsChange, newID func() catalog
 	return &Outcome{Records: records, Notices: e.notices}, nil
 }
 
-func (e *edit) run(c *catalog.RightsChange, newID func() catalog.ID) error {
+func (e *edit) run(c *catalog.PrivilegeChange, newID func() catalog.ID) error {
 	switch {
 	case c.CreateRole != nil:
 		return e.createRole(c.CreateRole, newID)

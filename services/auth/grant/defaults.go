@@ -89,7 +89,7 @@ func builtIn(d catalog.DefaultACL) []catalog.Grant {
 
 // firstACL returns the ACL that default privileges give to a new object, or nil if the built-in
 // defaults apply.
-func firstACL(s *catalog.Snapshot, t *Thing) *catalog.ACL {
+func firstACL(s *catalog.Snapshot, t *Securable) *catalog.ACL {
 	owner := s.User(t.Owner)
 	if owner == nil {
 		return nil

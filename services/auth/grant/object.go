@@ -8,8 +8,8 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Thing is an object that has privileges, together with its name and owner.
-type Thing struct {
+// Securable is an object that has privileges, together with its name and owner.
+type Securable struct {
 	catalog.Object
 	Schema, Name, Owner string
 	// Collection is set for a table or a sequence.
@@ -17,21 +17,21 @@ type Thing struct {
 }
 
 // ofEntity returns nil for an entity that has no privileges.
-func ofEntity(e catalog.Entity) *Thing {
+func ofEntity(e catalog.Entity) *Securable {
 	if e.Object == (catalog.Object{}) {
 		return nil
 	}
-	return &Thing{Object: e.Object, Schema: e.Schema, Name: e.Name, Owner: e.Owner, Collection: e.Collection}
+	return &Securable{Object: e.Object, Schema: e.Schema, Name: e.Name, Owner: e.Owner, Collection: e.Collection}
 }
 
-func ofDatabase(s *catalog.Snapshot) *Thing {
-	return &Thing{Object: catalog.Database, Owner: s.DatabaseOwner()}
+func ofDatabase(s *catalog.Snapshot) *Securable {
+	return &Securable{Object: catalog.Database, Owner: s.DatabaseOwner()}
 }
 
-// Things returns all objects, sorted by ID. It includes only those functions that have an ACL. The
-// database's Name is empty.
-func Things(s *catalog.Snapshot) []*Thing {
-	all := []*Thing{ofDatabase(s)}
+// Securables returns all objects, sorted by ID. It includes only those functions that have an ACL.
+// The database's Name is empty.
+func Securables(s *catalog.Snapshot) []*Securable {
+	all := []*Securable{ofDatabase(s)}
 	for _, e := range s.Entities() {
 		if t := ofEntity(e); t != nil {
 			all = append(all, t)
@@ -42,31 +42,31 @@ func Things(s *catalog.Snapshot) []*Thing {
 			all = append(all, f)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *Thing) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(all, func(a, b *Securable) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
-func (e *edit) things() []*Thing {
-	all := Things(e.snap)
-	all[slices.IndexFunc(all, func(t *Thing) bool { return t.Object == catalog.Database })].Name = e.database
+func (e *edit) things() []*Securable {
+	all := Securables(e.snap)
+	all[slices.IndexFunc(all, func(t *Securable) bool { return t.Object == catalog.Database })].Name = e.database
 	return all
 }
 
 // function returns the built-in function that o identifies, or nil if there is none.
-func function(o catalog.Object) *Thing {
+func function(o catalog.Object) *Securable {
 	if o.Kind != catalog.FunctionObject {
 		return nil
 	}
 	for _, f := range expr.Functions() {
 		if catalog.ID(f.ID) == o.ID {
-			return &Thing{Object: o, Name: f.Name}
+			return &Securable{Object: o, Name: f.Name}
 		}
 	}
 	return nil
 }
 
 // Parts returns the object and its columns.
-func (t *Thing) Parts() []catalog.Object {
+func (t *Securable) Parts() []catalog.Object {
 	parts := []catalog.Object{t.Object}
 	for i := 0; t.Collection != nil && i < len(t.Collection.Columns); i++ {
 		parts = append(parts, t.column(t.Collection.Columns[i].ID))
@@ -74,12 +74,12 @@ func (t *Thing) Parts() []catalog.Object {
 	return parts
 }
 
-func (t *Thing) column(id uint32) catalog.Object {
+func (t *Securable) column(id uint32) catalog.Object {
 	return catalog.Object{Kind: t.Kind, ID: t.ID, Column: id}
 }
 
 // describe formats one of Parts for the detail of an error.
-func (t *Thing) describe(part catalog.Object) string {
+func (t *Securable) describe(part catalog.Object) string {
 	kind, name := string(t.Kind), expr.QuoteIdent(t.Name)
 	if t.Collection != nil {
 		kind = t.Collection.Kind()

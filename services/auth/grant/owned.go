@@ -125,7 +125,7 @@ func (e *edit) mayReassign(from *catalog.User) error {
 		return errNoCreateDB
 	}
 	has, _ := e.me.Granted(e.snap.Grants(catalog.Database, owner))
-	if (has|e.me.OnAll(catalog.DatabaseObject))&catalog.CreateRight == 0 &&
+	if (has|e.me.OnAll(catalog.DatabaseObject))&catalog.CreatePrivilege == 0 &&
 		slices.ContainsFunc(e.snap.Schemas(), func(s *catalog.Schema) bool { return s.Owner == from.Name }) {
 		return denied("permission denied for database %s", e.database)
 	}

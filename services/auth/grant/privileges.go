@@ -29,7 +29,7 @@ func (e *edit) grant(x *catalog.GrantPrivileges) error {
 	if err != nil {
 		return err
 	}
-	known := map[catalog.Object]*Thing{}
+	known := map[catalog.Object]*Securable{}
 	for _, t := range e.things() {
 		known[t.Object] = t
 	}
@@ -49,7 +49,7 @@ func (e *edit) grant(x *catalog.GrantPrivileges) error {
 }
 
 // grantOn changes the ACLs of an object and of its columns.
-func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.ID) error {
+func (e *edit) grantOn(t *Securable, x *catalog.GrantPrivileges, grantees []catalog.ID) error {
 	all, _ := t.Kind.Privileges()
 	whole := x.Privileges
 	switch alien := whole &^ all; {
@@ -83,10 +83,10 @@ func (e *edit) grantOn(t *Thing, x *catalog.GrantPrivileges, grantees []catalog.
 		if x.Revoke && catalog.ACLs.Get(e.snap, part.Key()) != nil { // A REVOKE on a table also applies to its columns.
 			wanted |= whole
 		}
-		if wanted &= catalog.ColumnRights; wanted == 0 {
+		if wanted &= catalog.ColumnPrivileges; wanted == 0 {
 			continue
 		}
-		if err := g.changeACL(part, wanted, wanted == catalog.ColumnRights); err != nil {
+		if err := g.changeACL(part, wanted, wanted == catalog.ColumnPrivileges); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ type granting struct {
 	*edit
 	x        *catalog.Granting
 	grantees []catalog.ID
-	of       *Thing
+	of       *Securable
 	above    []catalog.Grant // grants on the whole object at the start of the statement
 }
 
@@ -109,7 +109,7 @@ func (g *granting) changeACL(part catalog.Object, wanted catalog.Privileges, all
 	known, _ := part.Kind.Privileges()
 	seen, what := old, fmt.Sprintf("\"%s\"", g.of.Name)
 	if part.Column != 0 {
-		known, seen = catalog.ColumnRights, slices.Concat(g.above, old)
+		known, seen = catalog.ColumnPrivileges, slices.Concat(g.above, old)
 		what = fmt.Sprintf("column \"%s\" of relation %s", g.of.Collection.Column(part.Column).Name, what)
 	}
 	grantor, can := g.list(seen, owner).grantor(g.me, part.Kind, wanted)

@@ -50,7 +50,7 @@ type Account struct {
 }
 
 // Account resolves a user name. A role takes precedence over an API key.
-func (r *Rights) Account(name string) Account {
+func (r *Snapshot) Account(name string) Account {
 	a := Account{Name: name, Method: catalog.ByPassword, Role: r.roles[name]}
 	if key, ok := strings.CutPrefix(name, KeyUser); ok && a.Role == nil {
 		a.Method = catalog.ByKey
@@ -77,7 +77,7 @@ func expired(until *int64, now time.Time) bool {
 // Verifier returns the SCRAM verifier of an account. For an account without one, it returns a decoy
 // that no password matches. Like a real salt, the decoy's salt is the same at every frontend and
 // after a restart. It is derived from the oldest role's verifier, which clients do not know.
-func (r *Rights) Verifier(a *Account) Verifier {
+func (r *Snapshot) Verifier(a *Account) Verifier {
 	if v, ok := ParseVerifier(a.SCRAM); ok {
 		return v
 	}

@@ -16,7 +16,7 @@ func loadDenied(store *catalog.Snapshot) map[catalog.Denied]*catalog.Denial {
 }
 
 // DeniedUser returns an error if the role is on the deny list.
-func (r *Rights) DeniedUser(role *Role) error {
+func (r *Snapshot) DeniedUser(role *Role) error {
 	if role != nil && r.denied[catalog.Denied{Role: role.ID}] != nil {
 		return refusal("role \"%s\" is denied access", role.Name)
 	}
@@ -24,7 +24,7 @@ func (r *Rights) DeniedUser(role *Role) error {
 }
 
 // DeniedAddress returns an error if the address is in a network on the deny list.
-func (r *Rights) DeniedAddress(a netip.Addr) error {
+func (r *Snapshot) DeniedAddress(a netip.Addr) error {
 	for bits := a.BitLen(); bits >= 0 && len(r.denied) > 0 && a.IsValid(); bits-- {
 		if network, _ := a.Prefix(bits); r.denied[catalog.Denied{Network: network}] != nil {
 			return refusal("host \"%s\" is denied access", a)

@@ -45,7 +45,7 @@ func NamesOfMethods(m catalog.Methods) (names []string) {
 // Methods returns the methods with which a user may log in from an origin, or the reason for
 // rejection. The result does not reveal whether the user exists, unless a rule names one of the
 // user's groups.
-func (r *Rights) Methods(user string, o Origin) (catalog.Methods, error) {
+func (r *Snapshot) Methods(user string, o Origin) (catalog.Methods, error) {
 	methods, err := r.methods(user, o)
 	if o.Rescues(r.roles[user]) {
 		return methods | catalog.ByPassword, nil
@@ -53,7 +53,7 @@ func (r *Rights) Methods(user string, o Origin) (catalog.Methods, error) {
 	return methods, err
 }
 
-func (r *Rights) methods(user string, o Origin) (catalog.Methods, error) {
+func (r *Snapshot) methods(user string, o Origin) (catalog.Methods, error) {
 	if err := r.DeniedAddress(o.Addr); err != nil {
 		return 0, err
 	}
@@ -74,7 +74,7 @@ func (r *Rights) methods(user string, o Origin) (catalog.Methods, error) {
 }
 
 // Allows returns an error unless a user may log in from an origin with the given method.
-func (r *Rights) Allows(user string, o Origin, by catalog.Methods) error {
+func (r *Snapshot) Allows(user string, o Origin, by catalog.Methods) error {
 	methods, err := r.Methods(user, o)
 	if err == nil && methods&by == 0 {
 		err = o.refusal("pg_hba.conf rejects connection", user).
@@ -92,7 +92,7 @@ func (o Origin) refusal(what, user string) *dberr.Error {
 		WithHint("A superuser can list the rules with SHOW LOGIN RULES.")
 }
 
-func (r *Rights) ruleMatches(rule *catalog.LoginRule, user string, o Origin) bool {
+func (r *Snapshot) ruleMatches(rule *catalog.LoginRule, user string, o Origin) bool {
 	if rule.TLS != nil && *rule.TLS != o.TLS ||
 		len(rule.From) > 0 && !slices.ContainsFunc(rule.From, func(p netip.Prefix) bool { return p.Contains(o.Addr) }) {
 		return false
@@ -108,8 +108,8 @@ func (r *Rights) ruleMatches(rule *catalog.LoginRule, user string, o Origin) boo
 }
 
 // Admit returns an error unless an authenticated client may open a session.
-func (r *Rights) Admit(l *Login, now time.Time) error {
-	if err := r.Standing(l, now); err != nil {
+func (r *Snapshot) Admit(l *Login, now time.Time) error {
+	if err := r.CheckAccess(l, now); err != nil {
 		return err
 	}
 	role := r.Known(l.Role.Name, l.Role.ID)
@@ -119,17 +119,17 @@ func (r *Rights) Admit(l *Login, now time.Time) error {
 	switch {
 	case role.NoLogin:
 		return refusal("role \"%s\" is not permitted to log in", role.Name)
-	case r.Privileges(role, catalog.Database, "")&catalog.ConnectRight == 0:
+	case r.Privileges(role, catalog.Database, "")&catalog.ConnectPrivilege == 0:
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied for database \"%s\"", l.Database).
 			WithDetail("User does not have CONNECT privilege.")
 	}
 	return nil
 }
 
-// Standing returns an error if the existing sessions of a login must be terminated. As in
+// CheckAccess returns an error if the existing sessions of a login must be terminated. As in
 // PostgreSQL, sessions survive changes of the role's name, password, NOLOGIN and CONNECT, and of
 // the login rules.
-func (r *Rights) Standing(l *Login, now time.Time) error {
+func (r *Snapshot) CheckAccess(l *Login, now time.Time) error {
 	role := r.Known(l.Role.Name, l.Role.ID)
 	if role == nil {
 		return refusal("role \"%s\" does not exist", l.Role.Name)
@@ -151,11 +151,11 @@ func (r *Rights) Standing(l *Login, now time.Time) error {
 	return r.DeniedAddress(l.Addr)
 }
 
-// WayIn reports whether the catalog lets some superuser log in with a password from some address.
-// Other methods do not count, because an API key cannot be displayed again and the rest depend on
-// frontend settings.
-func WayIn(store *catalog.Snapshot, now time.Time) bool {
-	r := &Rights{roles: loadRoles(store), denied: loadDenied(store), credentials: loadCredentials(store)}
+// SuperuserCanLogIn reports whether the catalog lets some superuser log in with a password from
+// some address. Other methods do not count, because an API key cannot be displayed again and the
+// rest depend on frontend settings.
+func SuperuserCanLogIn(store *catalog.Snapshot, now time.Time) bool {
+	r := &Snapshot{roles: loadRoles(store), denied: loadDenied(store), credentials: loadCredentials(store)}
 	// Try the first addresses of each network that a rule names.
 	from := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), netip.AddrFrom4([4]byte{192, 0, 2, 1})}
 	for _, rule := range store.Rules().Rules {
@@ -177,11 +177,11 @@ func WayIn(store *catalog.Snapshot, now time.Time) bool {
 
 // Open reports whether a user may log in from an address with one of the methods, with or without
 // TLS.
-func (r *Rights) Open(user string, addr netip.Addr, by catalog.Methods) bool {
+func (r *Snapshot) Open(user string, addr netip.Addr, by catalog.Methods) bool {
 	return r.Allows(user, Origin{Addr: addr, TLS: true}, by) == nil || r.Allows(user, Origin{Addr: addr}, by) == nil
 }
 
-// WithRules returns Rights for evaluating other login rules. They are valid for no other purpose.
-func (r *Rights) WithRules(rules []catalog.LoginRule) *Rights {
-	return &Rights{roles: r.roles, denied: r.denied, credentials: map[string]*Credential{"": {Rules: rules}}}
+// WithRules returns a Snapshot for evaluating other login rules. It is valid for no other purpose.
+func (r *Snapshot) WithRules(rules []catalog.LoginRule) *Snapshot {
+	return &Snapshot{roles: r.roles, denied: r.denied, credentials: map[string]*Credential{"": {Rules: rules}}}
 }

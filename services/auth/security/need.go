@@ -10,11 +10,11 @@ import (
 )
 
 // Version returns the schema version of the catalog from which r was built.
-func (r *Rights) Version() uint64 { return r.from.Schema }
+func (r *Snapshot) Version() uint64 { return r.from.Schema }
 
-// Unmet returns the first required privilege of a statement that a role lacks, or nil if it has
-// them all. It does not allocate.
-func (r *Rights) Unmet(snap *catalog.Snapshot, role *Role, needs []plan.Need) *plan.Need {
+// FirstMissing returns the first required privilege of a statement that a role lacks, or nil if it
+// has them all. It does not allocate.
+func (r *Snapshot) FirstMissing(snap *catalog.Snapshot, role *Role, needs []plan.RequiredPrivilege) *plan.RequiredPrivilege {
 	for i := range needs {
 		n, as := &needs[i], role
 		if n.As != "" && role != nil {
@@ -27,7 +27,7 @@ func (r *Rights) Unmet(snap *catalog.Snapshot, role *Role, needs []plan.Need) *p
 	return nil
 }
 
-func (r *Rights) meets(snap *catalog.Snapshot, role *Role, n *plan.Need) bool {
+func (r *Snapshot) meets(snap *catalog.Snapshot, role *Role, n *plan.RequiredPrivilege) bool {
 	switch {
 	case role == nil || role.Superuser:
 		return role != nil
@@ -55,14 +55,14 @@ func (r *Rights) meets(snap *catalog.Snapshot, role *Role, n *plan.Need) bool {
 	return false
 }
 
-// Concerns reports whether a role owns a relation or has any privilege on it or on one of its
+// HasAnyPrivilege reports whether a role owns a relation or has any privilege on it or on one of its
 // columns.
-func (r *Rights) Concerns(snap *catalog.Snapshot, role *Role, c *catalog.Collection) bool {
-	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.Need{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
+func (r *Snapshot) HasAnyPrivilege(snap *catalog.Snapshot, role *Role, c *catalog.Collection) bool {
+	return r.Owns(role, c.Owner) || r.meets(snap, role, &plan.RequiredPrivilege{Table: plan.Table{ID: c.ID}, Privileges: ^catalog.Privileges(0), AnyColumn: true})
 }
 
 // OnColumn returns the privileges that were granted to a role on the column itself.
-func (r *Rights) OnColumn(role *Role, c *catalog.Collection, column uint32) catalog.Privileges {
+func (r *Snapshot) OnColumn(role *Role, c *catalog.Collection, column uint32) catalog.Privileges {
 	o := c.Object()
 	o.Column = column
 	return r.Privileges(role, o, c.Owner)
@@ -70,13 +70,13 @@ func (r *Rights) OnColumn(role *Role, c *catalog.Collection, column uint32) cata
 
 // MayUse reports whether a role may look up names in a schema. System schemas are open to all
 // roles, and only its own session can reach a temporary schema.
-func (r *Rights) MayUse(snap *catalog.Snapshot, role *Role, schema string) bool {
+func (r *Snapshot) MayUse(snap *catalog.Snapshot, role *Role, schema string) bool {
 	s := snap.SchemaNamed(schema)
-	return s == nil || catalog.IsTemp(schema) || r.Privileges(role, s.Object(), s.Owner)&catalog.UsageRight != 0
+	return s == nil || catalog.IsTemp(schema) || r.Privileges(role, s.Object(), s.Owner)&catalog.UsagePrivilege != 0
 }
 
 // Refusal returns the error for a missing privilege.
-func Refusal(snap *catalog.Snapshot, n *plan.Need) *dberr.Error {
+func Refusal(snap *catalog.Snapshot, n *plan.RequiredPrivilege) *dberr.Error {
 	kind, name := "schema", n.Schema
 	if n.Function != 0 {
 		kind, name = "function", n.Function.Key()

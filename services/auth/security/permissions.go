@@ -12,7 +12,7 @@ func loadPermissions(store *catalog.Snapshot) map[catalog.Object]*catalog.ACL {
 
 // ownerID returns the ID of the owner that a descriptor names. An unknown name means the first
 // superuser.
-func (r *Rights) ownerID(owner string) catalog.ID {
+func (r *Snapshot) ownerID(owner string) catalog.ID {
 	if o := r.roles[owner]; o != nil {
 		return o.ID
 	}
@@ -20,13 +20,13 @@ func (r *Rights) ownerID(owner string) catalog.ID {
 }
 
 // Owns reports whether a role has the privileges of an object's owner.
-func (r *Rights) Owns(role *Role, owner string) bool {
+func (r *Snapshot) Owns(role *Role, owner string) bool {
 	return role.Inherits(r.ownerID(owner)) || role.Inherits(catalog.OwnAllObjects)
 }
 
 // Privileges returns a role's privileges on an object. For a column, the result does not include
 // the privileges granted on its table.
-func (r *Rights) Privileges(role *Role, o catalog.Object, owner string) catalog.Privileges {
+func (r *Snapshot) Privileges(role *Role, o catalog.Object, owner string) catalog.Privileges {
 	if role == nil {
 		return 0
 	}
@@ -46,7 +46,7 @@ func (r *Rights) Privileges(role *Role, o catalog.Object, owner string) catalog.
 }
 
 // Grantable returns the privileges on an object for which a role has the grant option.
-func (r *Rights) Grantable(role *Role, o catalog.Object, owner string) (grantable catalog.Privileges) {
+func (r *Snapshot) Grantable(role *Role, o catalog.Object, owner string) (grantable catalog.Privileges) {
 	if role.Inherits(r.ownerOf(o, owner)) || role.OwnsAll(o.Kind) {
 		grantable, _ = o.Kind.Privileges()
 	} else if acl := r.permissions[o]; acl != nil {
@@ -55,7 +55,7 @@ func (r *Rights) Grantable(role *Role, o catalog.Object, owner string) (grantabl
 	return grantable
 }
 
-func (r *Rights) ownerOf(o catalog.Object, owner string) catalog.ID {
+func (r *Snapshot) ownerOf(o catalog.Object, owner string) catalog.ID {
 	if o.Kind == catalog.DatabaseObject {
 		return catalog.DatabaseOwner
 	}
@@ -84,13 +84,13 @@ func (o *Role) OnAll(k catalog.ObjectKind) (has catalog.Privileges) {
 		return all
 	}
 	if o.Inherits(catalog.ReadAllData) {
-		has |= catalog.SelectRight
+		has |= catalog.SelectPrivilege
 	}
 	if o.Inherits(catalog.WriteAllData) {
-		has |= catalog.InsertRight | catalog.UpdateRight | catalog.DeleteRight
+		has |= catalog.InsertPrivilege | catalog.UpdatePrivilege | catalog.DeletePrivilege
 	}
 	if has != 0 && k == catalog.SchemaObject {
-		return catalog.UsageRight
+		return catalog.UsagePrivilege
 	}
 	return has & all
 }

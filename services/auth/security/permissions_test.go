@@ -7,28 +7,28 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// crowd returns Rights in which a user is a member of 100 roles, and a table whose ACL grants to
+// crowd returns a Snapshot in which a user is a member of 100 roles, and a table whose ACL grants to
 // 100 other roles and, last, to one of the user's roles.
-func crowd() (*Rights, catalog.Object) {
+func crowd() (*Snapshot, catalog.Object) {
 	const n = 100
 	table := catalog.Object{Kind: catalog.TableObject, ID: 50_000}
 	acl, b := &catalog.ACL{Object: table}, catalog.Edit(nil).PutUser(&catalog.User{ID: 20_000, Name: "ada"})
 	for i := range catalog.ID(2 * n) {
 		id := catalog.FirstID + i
 		if b.PutUser(&catalog.User{ID: id, Name: fmt.Sprint("r", i)}); i%2 == 0 {
-			acl.Grants = append(acl.Grants, catalog.Grant{Grantee: id, Privileges: catalog.DeleteRight})
+			acl.Grants = append(acl.Grants, catalog.Grant{Grantee: id, Privileges: catalog.DeletePrivilege})
 		} else {
 			b.Put(catalog.Memberships.Put(&catalog.Membership{Member: 20_000, Role: id}))
 		}
 	}
-	acl.Grants = append(acl.Grants, catalog.Grant{Grantee: catalog.FirstID + 2*n - 1, Privileges: catalog.SelectRight})
+	acl.Grants = append(acl.Grants, catalog.Grant{Grantee: catalog.FirstID + 2*n - 1, Privileges: catalog.SelectPrivilege})
 	return NewRegistries().For(b.Put(catalog.ACLs.Put(acl)).Snapshot(1)), table
 }
 
 func TestACheckAllocatesNothing(t *testing.T) {
 	rights, table := crowd()
 	var got catalog.Privileges
-	if n := testing.AllocsPerRun(100, func() { got = rights.Privileges(rights.Role("ada"), table, "r0") }); n != 0 || got != catalog.SelectRight {
+	if n := testing.AllocsPerRun(100, func() { got = rights.Privileges(rights.Role("ada"), table, "r0") }); n != 0 || got != catalog.SelectPrivilege {
 		t.Errorf("got %v with %v allocations, want SELECT with none", got.Names(), n)
 	}
 }
@@ -42,12 +42,12 @@ func BenchmarkPrivileges(b *testing.B) {
 }
 
 func TestPredefinedRoles(t *testing.T) {
-	const write = catalog.InsertRight | catalog.UpdateRight | catalog.DeleteRight
+	const write = catalog.InsertPrivilege | catalog.UpdatePrivilege | catalog.DeletePrivilege
 	all := func(k catalog.ObjectKind) catalog.Privileges { p, _ := k.Privileges(); return p }
 	for role, want := range map[catalog.ID]map[catalog.ObjectKind]catalog.Privileges{
 		catalog.Monitor:      {},
-		catalog.ReadAllData:  {catalog.TableObject: catalog.SelectRight, catalog.SequenceObject: catalog.SelectRight, catalog.SchemaObject: catalog.UsageRight},
-		catalog.WriteAllData: {catalog.TableObject: write, catalog.SequenceObject: catalog.UpdateRight, catalog.SchemaObject: catalog.UsageRight},
+		catalog.ReadAllData:  {catalog.TableObject: catalog.SelectPrivilege, catalog.SequenceObject: catalog.SelectPrivilege, catalog.SchemaObject: catalog.UsagePrivilege},
+		catalog.WriteAllData: {catalog.TableObject: write, catalog.SequenceObject: catalog.UpdatePrivilege, catalog.SchemaObject: catalog.UsagePrivilege},
 		catalog.OwnAllObjects: {
 			catalog.TableObject: all(catalog.TableObject), catalog.SequenceObject: all(catalog.SequenceObject),
 			catalog.SchemaObject: all(catalog.SchemaObject), catalog.DatabaseObject: all(catalog.DatabaseObject),

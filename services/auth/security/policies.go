@@ -36,7 +36,7 @@ func loadPolicies(store *catalog.Snapshot) map[catalog.ID]*Policies {
 //
 // If the registry has no entry for this version of the table, the descriptor c is used. That is
 // safe because a plan is made for one version, and shards reject it if that version is outdated.
-func (r *Rights) Policies(role *Role, c *catalog.Collection) (all []catalog.Policy, binding bool) {
+func (r *Snapshot) Policies(role *Role, c *catalog.Collection) (all []catalog.Policy, binding bool) {
 	if !c.RowSecurity || role != nil && (role.Superuser || role.BypassRLS) {
 		return nil, false
 	}
@@ -52,8 +52,9 @@ func AppliesTo(p *catalog.Policy, role *Role) bool {
 	return slices.ContainsFunc(p.Roles, role.Inherits)
 }
 
-// Choice returns a digest of the policies of a table that bind a role, for plan.Need.Policies.
-func (r *Rights) Choice(role *Role, c *catalog.Collection) uint64 {
+// PolicyDigest returns a digest of the policies of a table that bind a role, for
+// plan.RequiredPrivilege.Policies.
+func (r *Snapshot) PolicyDigest(role *Role, c *catalog.Collection) uint64 {
 	all, binding := r.Policies(role, c)
 	if !binding {
 		return 0
@@ -67,16 +68,16 @@ func (r *Rights) Choice(role *Role, c *catalog.Collection) uint64 {
 	return max(digest, 1)
 }
 
-// Mischosen returns the first required privilege of a statement that was planned with different
-// policies than those that apply to the role, or to the view's owner. It returns nil if there is
-// none, and does not allocate.
-func (r *Rights) Mischosen(snap *catalog.Snapshot, role *Role, needs []plan.Need) *plan.Need {
+// FirstPolicyMismatch returns the first required privilege of a statement that was planned with
+// different policies than those that apply to the role, or to the view's owner. It returns nil if
+// there is none, and does not allocate.
+func (r *Snapshot) FirstPolicyMismatch(snap *catalog.Snapshot, role *Role, needs []plan.RequiredPrivilege) *plan.RequiredPrivilege {
 	for i := range needs {
 		n, as := &needs[i], role
 		if n.As != "" {
 			as = r.Role(n.As)
 		}
-		if c := snap.Collection(n.Table.ID); c != nil && r.Choice(as, c) != n.Policies {
+		if c := snap.Collection(n.Table.ID); c != nil && r.PolicyDigest(as, c) != n.Policies {
 			return n
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Rights is an immutable snapshot of all registries.
-type Rights struct {
+// Snapshot is an immutable snapshot of all registries.
+type Snapshot struct {
 	from        *catalog.Snapshot
 	roles       map[string]*Role
 	permissions map[catalog.Object]*catalog.ACL
@@ -35,36 +35,36 @@ type Registries struct {
 
 	all     []registry
 	mu      sync.Mutex // serializes updates of now
-	now     atomic.Pointer[Rights]
-	drafted atomic.Pointer[Rights] // caches the last result for a transaction with uncommitted DDL
+	now     atomic.Pointer[Snapshot]
+	drafted atomic.Pointer[Snapshot] // caches the last result for a transaction with uncommitted DDL
 }
 
 // NewRegistries returns empty registries, which allow nothing.
 func NewRegistries() *Registries {
 	rs := &Registries{}
-	rs.Roles = register(rs, "roles", loadRoles, func(r *Rights) *map[string]*Role { return &r.roles }).
+	rs.Roles = register(rs, "roles", loadRoles, func(r *Snapshot) *map[string]*Role { return &r.roles }).
 		of(catalog.Users, catalog.Memberships)
 	rs.Roles.update = addRoles
-	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Rights) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
+	rs.Permissions = register(rs, "permissions", loadPermissions, func(r *Snapshot) *map[catalog.Object]*catalog.ACL { return &r.permissions }).
 		of(catalog.ACLs)
-	rs.Policies = register(rs, "policies", loadPolicies, func(r *Rights) *map[catalog.ID]*Policies { return &r.policies }).
+	rs.Policies = register(rs, "policies", loadPolicies, func(r *Snapshot) *map[catalog.ID]*Policies { return &r.policies }).
 		of(catalog.Collections)
-	rs.Keys = register(rs, "API keys", loadKeys, func(r *Rights) *map[string]*Key { return &r.keys }).
+	rs.Keys = register(rs, "API keys", loadKeys, func(r *Snapshot) *map[string]*Key { return &r.keys }).
 		of(catalog.APIKeys, catalog.Users)
-	rs.Denied = register(rs, "deny list", loadDenied, func(r *Rights) *map[catalog.Denied]*catalog.Denial { return &r.denied }).
+	rs.Denied = register(rs, "deny list", loadDenied, func(r *Snapshot) *map[catalog.Denied]*catalog.Denial { return &r.denied }).
 		of(catalog.Denials)
-	rs.Credentials = register(rs, "credentials", loadCredentials, func(r *Rights) *map[string]*Credential { return &r.credentials }).
+	rs.Credentials = register(rs, "credentials", loadCredentials, func(r *Snapshot) *map[string]*Credential { return &r.credentials }).
 		of(catalog.Users, catalog.LoginRules)
-	rs.Retention = register(rs, "retention policies", loadRetention, func(r *Rights) *map[catalog.ID]catalog.RetentionPolicy { return &r.retention }).
+	rs.Retention = register(rs, "retention policies", loadRetention, func(r *Snapshot) *map[catalog.ID]catalog.RetentionPolicy { return &r.retention }).
 		of(catalog.Collections)
-	rs.now.Store(rs.load(new(Rights), new(catalog.Snapshot)))
+	rs.now.Store(rs.load(new(Snapshot), new(catalog.Snapshot)))
 	return rs
 }
 
-// For returns the Rights for a statement that uses a catalog snapshot. These are the newest
-// committed Rights, and never older than the snapshot. If the snapshot includes a transaction's own
-// uncommitted changes, they are built from exactly that snapshot.
-func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
+// For returns the Snapshot for a statement that uses a catalog snapshot. It is the newest
+// committed Snapshot, and never older than snap. If snap includes a transaction's own uncommitted
+// changes, the result is built from exactly snap.
+func (rs *Registries) For(snap *catalog.Snapshot) *Snapshot {
 	if snap.Viewer() != "" {
 		r := rs.drafted.Load()
 		if r == nil || r.from != snap {
@@ -84,8 +84,8 @@ func (rs *Registries) For(snap *catalog.Snapshot) *Rights {
 	return rs.now.Load()
 }
 
-// load builds the Rights for a catalog snapshot. Unchanged registries are shared with old.
-func (rs *Registries) load(old *Rights, store *catalog.Snapshot) *Rights {
+// load builds the Snapshot for a catalog snapshot. Unchanged registries are shared with old.
+func (rs *Registries) load(old *Snapshot, store *catalog.Snapshot) *Snapshot {
 	r := *old
 	r.from = store
 	anew := old.from == nil || old.from.DatabaseOwner() != store.DatabaseOwner() // This setting implies a membership.
@@ -114,7 +114,7 @@ func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 	} else if have.from.Schema > store.Schema { // A member's own state may be ahead of its process's catalog.
 		store = have.from
 	}
-	want := rs.load(new(Rights), store)
+	want := rs.load(new(Snapshot), store)
 	for _, one := range rs.all {
 		found = append(found, one.compare(have, want)...)
 	}
@@ -130,27 +130,27 @@ func (rs *Registries) Repair(newest func() *catalog.Snapshot) (found []Drift) {
 // registry is a Registry of any type.
 type registry interface {
 	concerns(from, to *catalog.Snapshot) bool
-	fill(r *Rights, store *catalog.Snapshot)
-	tryUpdate(r, old *Rights, store *catalog.Snapshot) bool
-	compare(have, want *Rights) []Drift
+	fill(r *Snapshot, store *catalog.Snapshot)
+	tryUpdate(r, old *Snapshot, store *catalog.Snapshot) bool
+	compare(have, want *Snapshot) []Drift
 }
 
-// Registry is one part of Rights, built from the catalog. Its keys must not be secrets, and values
-// built from equal records must be equal under reflect.DeepEqual.
+// Registry is one part of a Snapshot, built from the catalog. Its keys must not be secrets, and
+// values built from equal records must be equal under reflect.DeepEqual.
 type Registry[K comparable, V any] struct {
 	Name string
 
 	in      *Registries
 	kinds   []kind // record kinds that load reads; nil means any
 	load    func(*catalog.Snapshot) map[K]V
-	entries func(*Rights) *map[K]V
+	entries func(*Snapshot) *map[K]V
 	// update is an optional shortcut that derives the result of load from earlier rights, where it can.
-	update func(old *Rights, store *catalog.Snapshot) (map[K]V, bool)
+	update func(old *Snapshot, store *catalog.Snapshot) (map[K]V, bool)
 }
 
 type kind interface{ Name() string }
 
-func register[K comparable, V any](rs *Registries, name string, load func(*catalog.Snapshot) map[K]V, entries func(*Rights) *map[K]V) *Registry[K, V] {
+func register[K comparable, V any](rs *Registries, name string, load func(*catalog.Snapshot) map[K]V, entries func(*Snapshot) *map[K]V) *Registry[K, V] {
 	g := &Registry[K, V]{Name: name, in: rs, load: load, entries: entries}
 	rs.all = append(rs.all, g)
 	return g
@@ -167,9 +167,9 @@ func (g *Registry[K, V]) concerns(from, to *catalog.Snapshot) bool {
 	return g.kinds == nil || slices.ContainsFunc(g.kinds, func(k kind) bool { return catalog.Changed(from, to, k.Name()) })
 }
 
-func (g *Registry[K, V]) fill(r *Rights, store *catalog.Snapshot) { *g.entries(r) = g.load(store) }
+func (g *Registry[K, V]) fill(r *Snapshot, store *catalog.Snapshot) { *g.entries(r) = g.load(store) }
 
-func (g *Registry[K, V]) tryUpdate(r, old *Rights, store *catalog.Snapshot) bool {
+func (g *Registry[K, V]) tryUpdate(r, old *Snapshot, store *catalog.Snapshot) bool {
 	if g.update == nil {
 		return false
 	}
@@ -180,7 +180,7 @@ func (g *Registry[K, V]) tryUpdate(r, old *Rights, store *catalog.Snapshot) bool
 	return ok
 }
 
-func (g *Registry[K, V]) compare(have, want *Rights) (found []Drift) {
+func (g *Registry[K, V]) compare(have, want *Snapshot) (found []Drift) {
 	had, wanted := *g.entries(have), *g.entries(want)
 	for key, w := range wanted {
 		if h, ok := had[key]; !ok {

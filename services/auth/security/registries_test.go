@@ -19,7 +19,7 @@ func withAll(n int) *catalog.Snapshot {
 		id, name := catalog.FirstID+10*i, fmt.Sprint("r", i)
 		table := &catalog.Collection{ID: id + 1, Version: 1, Name: name, Owner: name, RowSecurity: true, Retention: &catalog.RetentionPolicy{DropAfter: 60}}
 		b.PutUser(&catalog.User{ID: id, Name: name, SCRAM: "verifier"}).PutCollection(table)
-		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: id, Privileges: catalog.SelectRight}}}))
+		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: table.Object(), Grants: []catalog.Grant{{Grantee: id, Privileges: catalog.SelectPrivilege}}}))
 		b.Put(catalog.APIKeys.Put(&catalog.APIKey{Name: name, Role: id}))
 		b.Put(catalog.Denials.Put(&catalog.Denial{Denied: catalog.Denied{Role: id}}))
 	}

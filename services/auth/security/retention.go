@@ -19,4 +19,4 @@ func loadRetention(store *catalog.Snapshot) map[catalog.ID]catalog.RetentionPoli
 }
 
 // WithRetention returns the IDs of the collections that have an active retention policy, in ascending order.
-func (r *Rights) WithRetention() []catalog.ID { return slices.Sorted(maps.Keys(r.retention)) }
+func (r *Snapshot) WithRetention() []catalog.ID { return slices.Sorted(maps.Keys(r.retention)) }

@@ -19,11 +19,11 @@ type Role struct {
 }
 
 // Role returns a role by name, nil if there is none.
-func (r *Rights) Role(name string) *Role { return r.roles[name] }
+func (r *Snapshot) Role(name string) *Role { return r.roles[name] }
 
 // Known returns the role that once had this name and ID. The role may have been renamed since, and
 // another may now have the name. If id is 0, it returns the role that currently has the name.
-func (r *Rights) Known(name string, id catalog.ID) *Role {
+func (r *Snapshot) Known(name string, id catalog.ID) *Role {
 	if o := r.roles[name]; id == 0 || o != nil && o.ID == id {
 		return o
 	}
@@ -120,7 +120,7 @@ func loadRoles(store *catalog.Snapshot) map[string]*Role {
 
 // addRoles returns the roles of store if they differ from those of old only by new roles without
 // memberships, which is the effect of a plain CREATE ROLE. It shares the existing entries with old.
-func addRoles(old *Rights, store *catalog.Snapshot) (roles map[string]*Role, ok bool) {
+func addRoles(old *Snapshot, store *catalog.Snapshot) (roles map[string]*Role, ok bool) {
 	if catalog.Changed(old.from, store, catalog.Memberships.Name()) {
 		return nil, false
 	}

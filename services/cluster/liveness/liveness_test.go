@@ -54,24 +54,24 @@ func TestDrainingIsAChange(t *testing.T) {
 	s := tr.Subscribe()
 	defer s.Close()
 	drain := Event{Member: "a", Epoch: 1, Counter: 1, To: Alive, By: "a", Draining: true}
-	tr.Tell(drain)
+	tr.Record(drain)
 	drain.From = Alive
 	if e, ok := next(t, s); !ok || e != drain {
 		t.Errorf("got %+v, want %+v", e, drain)
 	}
-	tr.Tell(drain)
+	tr.Record(drain)
 	if e, ok := next(t, s); ok {
 		t.Errorf("what was known is told: %+v", e)
 	}
 	back := drain
 	back.Draining = false
-	tr.Tell(back)
-	tr.Tell(drain)
+	tr.Record(back)
+	tr.Record(drain)
 	if e, ok := next(t, s); ok {
 		t.Errorf("what was taken back is told: %+v", e)
 	}
-	tr.Tell(back)
-	tr.Tell(Event{Member: "a", Epoch: 1, To: Dead, By: "me", Confirmations: 2})
+	tr.Record(back)
+	tr.Record(Event{Member: "a", Epoch: 1, To: Dead, By: "me", Confirmations: 2})
 	if e, ok := next(t, s); !ok || e.From != Alive || e.To != Dead || e.Confirmations != 2 {
 		t.Errorf("got %+v", e)
 	}

@@ -52,12 +52,12 @@ type memberState struct {
 
 // Put records a member's state, as reported by the process named in by.
 func (t *Tracker) Put(member string, epoch uint64, state State, by string) {
-	t.Tell(Event{Member: member, Epoch: epoch, To: state, By: by})
+	t.Record(Event{Member: member, Epoch: epoch, To: state, By: by})
 }
 
-// Tell records the state in e and ignores e.From. It discards an event for an older epoch than the
+// Record stores the state in e and ignores e.From. It discards an event for an older epoch than the
 // last one recorded, because the member has restarted since then.
-func (t *Tracker) Tell(e Event) {
+func (t *Tracker) Record(e Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.members[e.Member]

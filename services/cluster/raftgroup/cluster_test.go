@@ -91,7 +91,7 @@ func (m *replica) stop(t testing.TB) {
 func (m *replica) lead(t testing.TB) uint64 {
 	t.Helper()
 	for range 40 {
-		if !m.group.Sole() { // a sole voter campaigns by itself and would lose leadership
+		if !m.group.IsOnlyVoter() { // a sole voter campaigns by itself and would lose leadership
 			m.group.trans.Campaign()
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -114,7 +114,7 @@ func (s *sim) start(name string, disk *testkit.Disk, fsms []*ledger) {
 	s.wires.Serve(name, n.net.Handle)
 	s.tasks.Go(func() {
 		s.wires.Beats(s.ctx, name, func(other string, since time.Time) {
-			n.net.Observe(raftnet.Beat{Node: other, Silent: !since.IsZero(), Since: since})
+			n.net.Observe(raftnet.PeerEvent{Node: other, Unresponsive: !since.IsZero(), Since: since})
 		})
 	})
 	for id := uint64(1); id <= uint64(s.groups); id++ {
@@ -339,7 +339,7 @@ func TestAlarmOfAMinorityChangesNothing(t *testing.T) {
 			t.Errorf("terms went from %v to %v", before, after)
 		}
 		// Now only the node heartbeats are lost, or a failure is reported by mistake.
-		s.nodes["n3"].net.Observe(raftnet.Beat{Node: "n1", Silent: true, Since: time.Now().Add(-time.Second)})
+		s.nodes["n3"].net.Observe(raftnet.PeerEvent{Node: "n1", Unresponsive: true, Since: time.Now().Add(-time.Second)})
 		time.Sleep(5 * time.Second)
 		if after := s.terms(); !slices.Equal(before, after) {
 			t.Errorf("a false alarm: terms went from %v to %v", before, after)

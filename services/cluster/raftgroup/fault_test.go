@@ -415,7 +415,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 					t.Errorf("group %d: got %+v, want three voters that keep up", g+1, r)
 				}
 			}
-			if len(st.Replicas) != 3 || s.nodes["n1"].groups[g].Sole() {
+			if len(st.Replicas) != 3 || s.nodes["n1"].groups[g].IsOnlyVoter() {
 				t.Errorf("group %d: got %d replicas, want 3", g+1, len(st.Replicas))
 			}
 		}
@@ -434,7 +434,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if !next.Sole() {
+			if !next.IsOnlyVoter() {
 				t.Errorf("group %d: n2 is not the only voter", g+1)
 			}
 			if err := next.Confirm(t.Context()); err != nil {

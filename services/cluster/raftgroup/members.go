@@ -157,7 +157,7 @@ func (g *Group) Successor(ctx context.Context, node string) (string, error) {
 	}
 	// Check the target first, because writes are blocked until raft abandons a failed transfer,
 	// which takes seconds.
-	if !g.trans.Answers(ctx, node) {
+	if !g.trans.PeerResponds(ctx, node) {
 		return "", dberr.New(dberr.ObjectNotInPrerequisiteState, "the replica on %s does not respond for group %d", node, g.cfg.ID)
 	}
 	if !g.catchesUp(ctx, node) {

@@ -39,7 +39,7 @@ func TestMembersComeGoAndLead(t *testing.T) {
 			}
 		}
 	}
-	if want := []Member{{"n1", true}, {"n2", false}, {"n3", false}}; !slices.Equal(g.Members(), want) || !g.Sole() {
+	if want := []Member{{"n1", true}, {"n2", false}, {"n3", false}}; !slices.Equal(g.Members(), want) || !g.IsOnlyVoter() {
 		t.Errorf("got %v, want %v", g.Members(), want)
 	}
 	await(t, "the learners have caught up", func() bool {
@@ -85,7 +85,7 @@ func TestMembersComeGoAndLead(t *testing.T) {
 		}
 	}
 	propose(t, g, 3)
-	if want := []Member{{"n2", true}}; !slices.Equal(g.Members(), want) || !g.Sole() {
+	if want := []Member{{"n2", true}}; !slices.Equal(g.Members(), want) || !g.IsOnlyVoter() {
 		t.Errorf("got %v, want %v", g.Members(), want)
 	}
 	for _, m := range all {

@@ -14,8 +14,8 @@ type peer struct{ g *Group }
 // CurrentTerm implements raftnet.Member.
 func (m peer) CurrentTerm() uint64 { return m.g.raft.CurrentTerm() }
 
-// Leads implements raftnet.Member.
-func (m peer) Leads() bool {
+// IsLeader implements raftnet.Member.
+func (m peer) IsLeader() bool {
 	leading, _ := m.g.Leadership()
 	return leading
 }

@@ -23,7 +23,7 @@ type quicNode struct {
 
 func quicNodes(t *testing.T, names ...string) []*quicNode {
 	t.Helper()
-	ca := pkitest.Authority(t)
+	ca := pkitest.CA(t)
 	var mu sync.Mutex
 	addrs := map[string]string{}
 	resolve := func(node string) string { mu.Lock(); defer mu.Unlock(); return addrs[node] }
@@ -48,7 +48,7 @@ func quicNodes(t *testing.T, names ...string) []*quicNode {
 		all = append(all, n)
 	}
 	for _, n := range all {
-		n.endpoint.Keep(names)
+		n.endpoint.KeepConnected(names)
 	}
 	return all
 }
@@ -56,7 +56,7 @@ func quicNodes(t *testing.T, names ...string) []*quicNode {
 // watch reports unresponsive peers to the network.
 func (n *quicNode) watch() {
 	ctx, cancel := context.WithCancel(context.Background())
-	pulses := n.endpoint.Pulses(500 * time.Millisecond)
+	pulses := n.endpoint.WatchPeers(500 * time.Millisecond)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -65,7 +65,7 @@ func (n *quicNode) watch() {
 			if err != nil {
 				return
 			}
-			n.net.Observe(raftnet.Beat{Node: p.Node, Silent: p.Silent > 0, Since: time.Now().Add(-p.Silent)})
+			n.net.Observe(raftnet.PeerEvent{Node: p.Node, Unresponsive: p.Unresponsive > 0, Since: time.Now().Add(-p.Unresponsive)})
 		}
 	}()
 	n.stop = func() {

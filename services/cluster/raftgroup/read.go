@@ -47,9 +47,9 @@ func (g *Group) Confirm(ctx context.Context) error {
 	return g.machine.await(ctx, commit, g.cfg.Log, g.raft.CommitIndex)
 }
 
-// Leads is like Confirm, but does not wait for the state machine. It is for callers that already
-// know which entries are committed.
-func (g *Group) Leads(ctx context.Context) error {
+// ConfirmLeadership is like Confirm, but does not wait for the state machine. It is for callers
+// that already know which entries are committed.
+func (g *Group) ConfirmLeadership(ctx context.Context) error {
 	_, err := g.confirm(ctx)
 	return err
 }

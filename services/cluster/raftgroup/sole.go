@@ -1,4 +1,4 @@
 package raftgroup
 
-// Sole reports whether this member is the group's only voter.
-func (g *Group) Sole() bool { return g.sole() }
+// IsOnlyVoter reports whether this member is the group's only voter.
+func (g *Group) IsOnlyVoter() bool { return g.sole() }

@@ -38,9 +38,9 @@ type peerBatcher struct {
 	asked  time.Time           // guarded by mu; start of the in-flight request, or zero
 }
 
-// beat is one group's part of a RaftBeats.
+// beat is one group's part of a RaftHeartbeats.
 type beat struct {
-	wire.RaftBeat
+	wire.RaftGroupHeartbeat
 	done func(*wire.RaftAppended, error) // called once, must not block
 }
 
@@ -60,7 +60,7 @@ func (t *Transport) heartbeatWithin(every time.Duration, peer string, a *raft.Ap
 		err error
 	}
 	done := make(chan result, 1)
-	b := &beat{RaftBeat: wire.RaftBeat{Group: t.id, Term: a.Term}, done: func(m *wire.RaftAppended, err error) { done <- result{m, err} }}
+	b := &beat{RaftGroupHeartbeat: wire.RaftGroupHeartbeat{Group: t.id, Term: a.Term}, done: func(m *wire.RaftAppended, err error) { done <- result{m, err} }}
 	t.net.batcherFor(peer).add(b, false, every)
 	select {
 	case x := <-done:
@@ -87,7 +87,7 @@ func (t *Transport) Announce() {
 		t.announcing.Store(false)
 		term := m.CurrentTerm() // read the term before checking leadership
 		switch {
-		case t.ctx.Err() != nil || !m.Leads():
+		case t.ctx.Err() != nil || !m.IsLeader():
 		case m.Committed() > index:
 			t.Announce()
 		default:
@@ -106,8 +106,8 @@ func (t *Transport) sendCommitIndex(term, index uint64) {
 			continue
 		}
 		t.net.batcherFor(peer).add(&beat{
-			RaftBeat: wire.RaftBeat{Group: t.id, Term: term, PrevIndex: index, PrevTerm: term, Commit: index},
-			done:     func(*wire.RaftAppended, error) {},
+			RaftGroupHeartbeat: wire.RaftGroupHeartbeat{Group: t.id, Term: term, PrevIndex: index, PrevTerm: term, Commit: index},
+			done:               func(*wire.RaftAppended, error) {},
 		}, true, quietAfter/2)
 	}
 }
@@ -155,9 +155,9 @@ func fail(bs []*beat, err error) {
 }
 
 func (l *peerBatcher) send(bs []*beat, idle bool) {
-	m := wire.RaftBeats{Idle: idle, Beats: make([]wire.RaftBeat, len(bs))}
+	m := wire.RaftHeartbeats{Idle: idle, Heartbeats: make([]wire.RaftGroupHeartbeat, len(bs))}
 	for i, b := range bs {
-		m.Beats[i] = b.RaftBeat
+		m.Heartbeats[i] = b.RaftGroupHeartbeat
 	}
 	timeout := beatTimeout
 	if idle {
@@ -166,7 +166,7 @@ func (l *peerBatcher) send(bs []*beat, idle bool) {
 	body, err := l.net.call(l.net.ctx, timeout, l.peer, wire.RaftHeartbeat, m.Append(nil))
 	var answers []wire.RaftAppended
 	if err == nil {
-		answers, err = wire.DecodeRaftAnswers(body)
+		answers, err = wire.DecodeRaftResponses(body)
 	}
 	if err == nil && len(answers) != len(bs) {
 		err = dberr.New(dberr.ProtocolViolation, "%d answers to %d beats", len(answers), len(bs))
@@ -187,13 +187,13 @@ func (l *peerBatcher) send(bs []*beat, idle bool) {
 // receiveBeats responds for each group. Heartbeats bypass raft's main loop, so they do not wait for
 // the disk. Idle messages go through the loop.
 func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byte, error) {
-	m, err := wire.DecodeRaftBeats(body)
+	m, err := wire.DecodeRaftHeartbeats(body)
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]wire.RaftAppended, len(m.Beats))
+	answers := make([]wire.RaftAppended, len(m.Heartbeats))
 	var wg sync.WaitGroup
-	for i, b := range m.Beats {
+	for i, b := range m.Heartbeats {
 		answers[i].Unknown = true
 		t, err := n.group(b.Group)
 		if err != nil {
@@ -215,7 +215,7 @@ func (n view) receiveBeats(ctx context.Context, peer string, body []byte) ([]byt
 		})
 	}
 	wg.Wait()
-	return wire.AppendRaftAnswers(nil, answers), nil
+	return wire.AppendRaftResponses(nil, answers), nil
 }
 
 // handleHeartbeat lets raft handle a heartbeat outside its main loop.
@@ -248,7 +248,7 @@ func (l *peerBatcher) ask(group uint64, r *round) {
 		l.asking = l.net.spawn(l.askAll)
 		if !l.asking {
 			delete(l.asks, group)
-			go r.answer(wire.RaftStand{}, false)
+			go r.answer(wire.RaftConfirmation{}, false)
 		}
 	}
 }
@@ -291,13 +291,13 @@ func (l *peerBatcher) askOnce(asks map[uint64][]*round) {
 			groups = append(groups, g)
 		}
 	}
-	stands := map[uint64]wire.RaftStand{}
+	stands := map[uint64]wire.RaftConfirmation{}
 	if len(groups) > 0 {
 		l.net.cfg.Metrics.asks.Inc()
 		body, err := l.net.call(l.net.ctx, confirmTimeout, l.peer, wire.RaftConfirm, wire.AppendRaftNumbers(nil, groups))
 		if err == nil {
-			var ss []wire.RaftStand
-			if ss, err = wire.DecodeRaftStands(body); err == nil && len(ss) == len(groups) {
+			var ss []wire.RaftConfirmation
+			if ss, err = wire.DecodeRaftConfirmations(body); err == nil && len(ss) == len(groups) {
 				for i, g := range groups {
 					stands[g] = ss[i]
 				}

@@ -187,7 +187,7 @@ func (r *round) askSpare() {
 }
 
 // answer counts a voter's response. The argument ok is false if the voter did not respond.
-func (r *round) answer(s wire.RaftStand, ok bool) {
+func (r *round) answer(s wire.RaftConfirmation, ok bool) {
 	r.mu.Lock()
 	r.open--
 	if ok && s.Term == r.term && (s.Committed > 0 || r.leader == "") {
@@ -251,13 +251,13 @@ func (t *Transport) Stored(last uint64) {
 	})
 }
 
-// Answers reports whether another member of the group responds to a status request.
-func (t *Transport) Answers(ctx context.Context, node string) bool {
+// PeerResponds reports whether another member of the group responds to a status request.
+func (t *Transport) PeerResponds(ctx context.Context, node string) bool {
 	body, err := t.net.call(ctx, reportTimeout, node, wire.RaftConfirm, wire.AppendRaftNumbers(nil, []uint64{t.id}))
 	if err != nil {
 		return false
 	}
-	s, err := wire.DecodeRaftStands(body)
+	s, err := wire.DecodeRaftConfirmations(body)
 	return err == nil && len(s) == 1 && s[0].Term > 0
 }
 
@@ -268,7 +268,7 @@ func (n view) reportTerms(peer string, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer := make([]wire.RaftStand, len(groups))
+	answer := make([]wire.RaftConfirmation, len(groups))
 	for i, g := range groups {
 		t, err := n.group(g)
 		if err != nil || t.Member() == nil {
@@ -276,11 +276,11 @@ func (n view) reportTerms(peer string, body []byte) ([]byte, error) {
 		}
 		m := t.Member()
 		answer[i].Term = m.CurrentTerm()
-		if m.Leads() && n.quorum(m.Voters(), peer) {
+		if m.IsLeader() && n.quorum(m.Voters(), peer) {
 			answer[i].Committed = m.Committed()
 		}
 	}
-	return wire.AppendRaftStands(nil, answer), nil
+	return wire.AppendRaftConfirmations(nil, answer), nil
 }
 
 // quorum reports whether this process and peer form a quorum, as two of at most three voters. A

@@ -36,20 +36,20 @@ const (
 	ownPause = 300 * time.Millisecond
 )
 
-// Beat reports that a process has become unresponsive or is responding again. It comes from the
+// PeerEvent reports that a process has become unresponsive or is responding again. It comes from the
 // component that exchanges heartbeats with all processes.
-type Beat struct {
-	Node   string
-	Silent bool
-	// Since is the time of the last heartbeat, if Silent is set.
+type PeerEvent struct {
+	Node         string
+	Unresponsive bool
+	// Since is the time of the last heartbeat, if Unresponsive is set.
 	Since time.Time
 }
 
-// Observe records a Beat. It does not block.
-func (n *Network) Observe(b Beat) {
+// Observe records a PeerEvent. It does not block.
+func (n *Network) Observe(b PeerEvent) {
 	d := n.detector
 	d.mu.Lock()
-	if b.Silent {
+	if b.Unresponsive {
 		d.silent[b.Node] = b.Since
 	} else {
 		delete(d.silent, b.Node)
@@ -197,7 +197,7 @@ func (d *detector) checkGroup(t *Transport, now time.Time, silent map[string]tim
 		t.stepDown()
 		return
 	}
-	if m != nil && m.Leads() {
+	if m != nil && m.IsLeader() {
 		d.contactLostFollowers(t, m, now, reports)
 	}
 	if m == nil || !d.isLeaderless(t.id, m, now, silent, reports) {

@@ -216,8 +216,8 @@ func (n view) handle(ctx context.Context, peer string, m wire.Method, body []byt
 		return n.receive(ctx, peer, body)
 	case wire.RaftSendChunk:
 		return n.receiveChunk(ctx, peer, body)
-	case wire.RaftAskVote, wire.RaftAskPreVote:
-		return n.vote(ctx, peer, m == wire.RaftAskPreVote, body)
+	case wire.RaftRequestVote, wire.RaftRequestPreVote:
+		return n.vote(ctx, peer, m == wire.RaftRequestPreVote, body)
 	case wire.RaftTimeoutNow:
 		return n.timeoutNow(ctx, peer, body)
 	case wire.RaftHeartbeat:

@@ -135,7 +135,7 @@ func (p *pipeline) idleBeat(f *appending) error {
 	}
 	a := f.args
 	b := &beat{
-		RaftBeat: wire.RaftBeat{Group: p.t.id, Term: a.Term, PrevIndex: a.PrevLogEntry, PrevTerm: a.PrevLogTerm, Commit: min(a.LeaderCommitIndex, a.PrevLogEntry)},
+		RaftGroupHeartbeat: wire.RaftGroupHeartbeat{Group: p.t.id, Term: a.Term, PrevIndex: a.PrevLogEntry, PrevTerm: a.PrevLogTerm, Commit: min(a.LeaderCommitIndex, a.PrevLogEntry)},
 		done: func(m *wire.RaftAppended, err error) {
 			if err == nil {
 				fill(f.resp, m)

@@ -495,10 +495,10 @@ func TestStorageHasNoSayInTheMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	for m, body := range map[wire.Method][]byte{
-		wire.RaftAskVote:    (&wire.RaftVote{Group: Metadata, Term: 9}).Append(nil),
-		wire.RaftAskPreVote: (&wire.RaftVote{Group: Metadata, Term: 9}).Append(nil),
-		wire.RaftTimeoutNow: wire.AppendNumber(nil, Metadata),
-		wire.RaftOffer:      (&wire.RaftInstall{Group: Metadata, Term: 9}).Append(nil),
+		wire.RaftRequestVote:    (&wire.RaftVote{Group: Metadata, Term: 9}).Append(nil),
+		wire.RaftRequestPreVote: (&wire.RaftVote{Group: Metadata, Term: 9}).Append(nil),
+		wire.RaftTimeoutNow:     wire.AppendNumber(nil, Metadata),
+		wire.RaftOffer:          (&wire.RaftInstall{Group: Metadata, Term: 9}).Append(nil),
 	} {
 		if _, err := p.a.HandleShards(t.Context(), "x", m, body, nil); !errors.Is(err, dberr.InsufficientPrivilege) {
 			t.Errorf("method %d: got %v", m, err)
@@ -545,7 +545,7 @@ func FuzzHandle(f *testing.F) {
 	f.Cleanup(func() { t.Leave(); n.Close() })
 	f.Add(uint8(0), (&wire.RaftAppend{Group: 1, Term: 1, Entries: []wire.RaftEntry{{Index: 1}}}).Append(nil))
 	f.Add(uint8(1), (&wire.RaftChunk{Transfer: 1, Size: 2, Data: []byte("a")}).Append(nil))
-	f.Add(uint8(5), (&wire.RaftBeats{Beats: []wire.RaftBeat{{Group: 1}}}).Append(nil))
+	f.Add(uint8(5), (&wire.RaftHeartbeats{Heartbeats: []wire.RaftGroupHeartbeat{{Group: 1}}}).Append(nil))
 	f.Add(uint8(6), wire.AppendRaftNumbers(nil, []uint64{1}))
 	f.Add(uint8(7), (&wire.RaftInstall{Group: 1, Size: 3}).Append(nil))
 	f.Add(uint8(8), wire.AppendRaftNumbers(nil, []uint64{1, 2}))

@@ -17,8 +17,8 @@ import (
 type Member interface {
 	// CurrentTerm returns the member's term.
 	CurrentTerm() uint64
-	// Leads reports whether the member is the leader and has committed an entry of its term.
-	Leads() bool
+	// IsLeader reports whether the member is the leader and has committed an entry of its term.
+	IsLeader() bool
 	// Committed returns the member's commit index. It covers at least every write that the member
 	// has acknowledged.
 	Committed() uint64
@@ -187,7 +187,7 @@ func (t *Transport) SetHeartbeatHandler(f func(raft.RPC)) { t.beat.Store(&f) }
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, a *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	v, err := t.ask(id, wire.RaftAskVote, &wire.RaftVote{
+	v, err := t.ask(id, wire.RaftRequestVote, &wire.RaftVote{
 		Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm, Handover: a.LeadershipTransfer,
 	})
 	if err == nil {
@@ -198,7 +198,7 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, a *raft.
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, a *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	v, err := t.ask(id, wire.RaftAskPreVote, &wire.RaftVote{Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm})
+	v, err := t.ask(id, wire.RaftRequestPreVote, &wire.RaftVote{Group: t.id, Term: a.Term, LastIndex: a.LastLogIndex, LastTerm: a.LastLogTerm})
 	if err == nil {
 		r.Term, r.Granted = v.Term, v.Granted
 	}

@@ -97,7 +97,7 @@ func dial(t *testing.T, s *Server, creds credentials.TransportCredentials) *grpc
 	return conn
 }
 
-func keys(t *testing.T, a *pki.Authority, role pki.Role, node string) *pki.Keyring {
+func keys(t *testing.T, a *pki.CA, role pki.Role, node string) *pki.Keyring {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -108,7 +108,7 @@ func keys(t *testing.T, a *pki.Authority, role pki.Role, node string) *pki.Keyri
 		t.Fatal(err)
 	}
 	k := pki.NewKeyring(nil)
-	if err := k.Install(&pki.Credentials{Key: key, Leaf: leaf, Authorities: certificates(a)}); err != nil {
+	if err := k.Install(&pki.Credentials{Key: key, Leaf: leaf, CAs: certificates(a)}); err != nil {
 		t.Fatal(err)
 	}
 	return k
@@ -299,16 +299,16 @@ func TestEveryCodeHasAStatus(t *testing.T) {
 	}
 }
 
-func authority(t *testing.T) *pki.Authority {
+func authority(t *testing.T) *pki.CA {
 	t.Helper()
-	a, err := pki.NewAuthority("prod", time.Now())
+	a, err := pki.NewCA("prod", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func certificates(authorities ...*pki.Authority) []*x509.Certificate {
+func certificates(authorities ...*pki.CA) []*x509.Certificate {
 	var all []*x509.Certificate
 	for _, a := range authorities {
 		all = append(all, a.Certificate())

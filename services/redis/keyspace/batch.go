@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// This file defines the encoding of batches and their responses. A batch contains one Turn (a
-// segment of a client's pipeline) for each of several clients of the same user, and the response
-// contains one Outcome for each Turn:
+// This file defines the encoding of batches and their responses. A batch contains one Segment of
+// the pipeline for each of several clients of the same user, and the response
+// contains one Outcome for each Segment:
 //
 //	batch    = {flags(1) length(4) command...}
 //	command  = uvarint(count) {uvarint(length) argument}...
@@ -18,11 +18,11 @@ import (
 // Numbers are big-endian. The first argument is the command's name. The replies are the RESP bytes
 // that are sent to the client.
 
-// Turn is a pipeline segment: consecutive commands of one client, which are executed in order.
+// Segment is a part of a pipeline: consecutive commands of one client, which are executed in order.
 //
 // A segment consists of units. A unit is a group of commands that executes atomically and has one
 // reply: either a single command, or all commands between MULTI and EXEC.
-type Turn struct {
+type Segment struct {
 	Flags    Flags
 	Commands []byte
 }
@@ -36,20 +36,20 @@ const (
 	// Atomic marks an EXEC: all commands form one unit with one reply, and none of them blocks. Any
 	// Unchanged commands come first. Without this flag, each command is its own unit.
 	Atomic
-	// Permit allows a large reply to a unit that is sent unbatched. The listener sets it while the
-	// client holds one of its few large-reply slots.
-	Permit
+	// AllowLargeReply allows a large reply to a unit that is sent unbatched. The listener sets it
+	// while the client holds one of its few large-reply slots.
+	AllowLargeReply
 )
 
-// Brief is the reply size, in bytes, at which a unit needs the Permit flag. For an unbatched unit
-// the shard applies a lower threshold.
-const Brief = 4 << 20
+// LargeReplyBytes is the reply size, in bytes, at which a unit needs the AllowLargeReply flag. For
+// an unbatched unit the shard applies a lower threshold.
+const LargeReplyBytes = 4 << 20
 
 // Internal commands, which listeners and gateways send but clients cannot.
 const (
-	// Mark KEY returns the key's version, an integer that changes whenever the key does. It
+	// KeyVersion KEY returns the key's version, an integer that changes whenever the key does. It
 	// implements WATCH.
-	Mark = "nodedb.mark"
+	KeyVersion = "nodedb.mark"
 	// Unchanged KEY MARK has no reply of its own. If the key's version is no longer MARK, the reply
 	// to the whole segment is null.
 	Unchanged = "nodedb.unchanged"
@@ -60,9 +60,9 @@ const (
 	// each piece is sent with the object.Extent of the preceding pieces, and has no effect if the
 	// key already contains it.
 	Restore = "nodedb.restore"
-	// Census returns an array of two integers: the number of keys, and the number of keys with an
+	// CountKeys returns an array of two integers: the number of keys, and the number of keys with an
 	// expiry time.
-	Census = "nodedb.census"
+	CountKeys = "nodedb.census"
 )
 
 // Outcome is the result of executing a pipeline segment.
@@ -85,19 +85,19 @@ type Stop uint8
 const (
 	// Finished means that all commands were executed.
 	Finished Stop = iota
-	// Again means that the remaining commands must be sent in another batch.
-	Again
-	// Alone means that the next unit has to wait for something. It must be sent unbatched, in a
-	// request with plan.KeyspaceRun.Alone set.
-	Alone
+	// Resend means that the remaining commands must be sent in another batch.
+	Resend
+	// SendUnbatched means that the next unit has to wait for something. It must be sent unbatched, in a
+	// request with plan.KeyspaceRun.Unbatched set.
+	SendUnbatched
 	// Blocked means that the next command is a blocking command that found no data. See
 	// plan.KeyspaceAwait.
 	Blocked
 	// Locks means that the next unit needs keys that are locked or belong to another shard. The
 	// gateway executes the unit as a transaction, so listeners never see this value.
 	Locks
-	// Long means that the next unit has a large reply. It must be sent unbatched, with the Permit
-	// flag.
+	// Long means that the next unit has a large reply. It must be sent unbatched, with the
+	// AllowLargeReply flag.
 	Long
 )
 
@@ -131,17 +131,17 @@ func NextCommand(b []byte, args [][]byte) (_ [][]byte, rest []byte, err error) {
 }
 
 // Append appends the segment to a batch.
-func (t Turn) Append(dst []byte) []byte {
+func (t Segment) Append(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(append(dst, byte(t.Flags)), uint32(len(t.Commands))), t.Commands...)
 }
 
-// NextTurn decodes the first pipeline segment of a batch.
-func NextTurn(b []byte) (t Turn, rest []byte, err error) {
+// NextSegment decodes the first pipeline segment of a batch.
+func NextSegment(b []byte) (t Segment, rest []byte, err error) {
 	if len(b) < 5 || int64(binary.BigEndian.Uint32(b[1:])) > int64(len(b)-5) {
 		return t, nil, ErrMalformed
 	}
 	end := 5 + int(binary.BigEndian.Uint32(b[1:]))
-	return Turn{Flags(b[0]), b[5:end:end]}, b[end:], nil
+	return Segment{Flags(b[0]), b[5:end:end]}, b[end:], nil
 }
 
 // OutcomeHead is the size of the header that precedes the replies in an encoded outcome.
@@ -165,19 +165,19 @@ func (o Outcome) Close(dst []byte, at int) []byte {
 	return dst
 }
 
-// Regather is how long a shared write batch waits for a gateway or a leader. After that the batch
-// is deferred with PutOff, so that the listener can drop the commands of clients that have
+// RebatchAfter is how long a shared write batch waits for a gateway or a leader. After that the batch
+// is deferred with DeferredResponse, so that the listener can drop the commands of clients that have
 // disconnected. In a spread keyspace the same timeout applies to every batch for a shard, and the
-// affected clients are then told to send their commands unbatched (Alone).
-const Regather = time.Second
+// affected clients are then told to send their commands unbatched (SendUnbatched).
+const RebatchAfter = time.Second
 
-// PutOff returns the response for a batch that was not started and must be sent again.
-func PutOff(batch []byte) (answer []byte, err error) {
+// DeferredResponse returns the response for a batch that was not started and must be sent again.
+func DeferredResponse(batch []byte) (answer []byte, err error) {
 	for len(batch) > 0 {
-		if _, batch, err = NextTurn(batch); err != nil {
+		if _, batch, err = NextSegment(batch); err != nil {
 			return nil, err
 		}
-		answer = Outcome{Stop: Again}.Append(answer)
+		answer = Outcome{Stop: Resend}.Append(answer)
 	}
 	return answer, nil
 }

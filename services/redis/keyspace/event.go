@@ -62,8 +62,8 @@ func (e Events) String() string {
 	return string(s)
 }
 
-// Tell publishes a keyspace event if its class is enabled in e.
-func (e Events) Tell(c *catalog.Collection, class Events, event string, key []byte, publish func(Message) int) {
+// Publish publishes a keyspace event if its class is enabled in e.
+func (e Events) Publish(c *catalog.Collection, class Events, event string, key []byte, publish func(Message) int) {
 	if e&class == 0 {
 		return
 	}

@@ -10,20 +10,20 @@ func Match[P, S string | []byte](pattern P, s S) bool {
 	return fits
 }
 
-// Effort counts the steps spent matching patterns against one channel name. Each pattern gets two
-// steps per byte of the name for free.
-type Effort int
+// MatchBudget counts the steps spent matching patterns against one channel name. Each pattern gets
+// two steps per byte of the name for free.
+type MatchBudget int
 
-// Concerns reports whether a channel matches a subscription pattern. Every message is compared with
+// Matches reports whether a channel matches a subscription pattern. Every message is compared with
 // every pattern, so matching is abandoned for a pattern that takes too many steps, and for all
 // remaining patterns once the total is too high. In those cases may is true and sure is false.
-func (e *Effort) Concerns(pattern string, channel []byte) (may, sure bool) {
+func (e *MatchBudget) Matches(pattern string, channel []byte) (may, sure bool) {
 	if *e > 1<<20 {
 		return true, false
 	}
 	most := 8<<10 + 2*len(channel)
 	fits, steps := MatchWithin(pattern, channel, most)
-	*e += Effort(max(steps-2*len(channel), 0))
+	*e += MatchBudget(max(steps-2*len(channel), 0))
 	return fits || steps > most, steps <= most
 }
 

@@ -11,8 +11,8 @@ import (
 
 // Admission decides which processes may join a cluster, and signs their certificates.
 type Admission struct {
-	// Authority returns the signing CA, or nil if there is none yet.
-	Authority func() *Authority
+	// CA returns the signing CA, or nil if there is none yet.
+	CA func() *CA
 	// Tokens returns the join tokens that are currently valid.
 	Tokens func() []Token
 	// Issued reports whether a token that is not in Tokens is valid. If Issued is nil, no such token
@@ -148,7 +148,7 @@ func (g *Grant) Sign() ([]byte, error) {
 	if g.request == nil {
 		return nil, nil
 	}
-	authority := g.admission.Authority()
+	authority := g.admission.CA()
 	if authority == nil {
 		return nil, dberr.New(dberr.CannotConnectNow, "this membership process does not have the CA key")
 	}
@@ -167,14 +167,14 @@ func (g *Grant) Sign() ([]byte, error) {
 	return cert.Raw, nil
 }
 
-// Authorities returns the trusted CA certificates in DER form.
-func (g *Grant) Authorities() [][]byte {
+// CAs returns the trusted CA certificates in DER form.
+func (g *Grant) CAs() [][]byte {
 	var all [][]byte
 	if trusted := g.admission.Trusted; trusted != nil {
 		for _, cert := range trusted() {
 			all = append(all, cert.Raw)
 		}
-	} else if a := g.admission.Authority(); a != nil {
+	} else if a := g.admission.CA(); a != nil {
 		all = append(all, a.cert.Raw)
 	}
 	return all

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-func f509(authorities ...*Authority) []*x509.Certificate {
+func f509(authorities ...*CA) []*x509.Certificate {
 	var certs []*x509.Certificate
 	for _, a := range authorities {
 		certs = append(certs, a.Certificate())
@@ -21,7 +21,7 @@ func f509(authorities ...*Authority) []*x509.Certificate {
 func TestAdmission(t *testing.T) {
 	a := authority(t, "prod")
 	token := NewToken(a)
-	adm := &Admission{Authority: func() *Authority { return a }, Tokens: func() []Token { return []Token{NewToken(a), token} }}
+	adm := &Admission{CA: func() *CA { return a }, Tokens: func() []Token { return []Token{NewToken(a), token} }}
 	key, err := NewKey()
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestAdmission(t *testing.T) {
 	if err != nil || leaf.VerifyHostname("storage-1") != nil {
 		t.Errorf("got %v, %v", leaf, err)
 	}
-	keyring(t, &Credentials{Key: key, Leaf: leaf, Authorities: f509(a)})
+	keyring(t, &Credentials{Key: key, Leaf: leaf, CAs: f509(a)})
 
 	// Later it uses that certificate to check in and to renew.
 	g, err = adm.Admit(Application{Peer: leaf, Token: "ignored", Role: Storage, Node: "s1"})
@@ -101,7 +101,7 @@ func TestAdmission(t *testing.T) {
 		}
 	}
 
-	keyless := &Admission{Authority: func() *Authority { return nil }, Tokens: adm.Tokens}
+	keyless := &Admission{CA: func() *CA { return nil }, Tokens: adm.Tokens}
 	g, err = keyless.Admit(Application{Peer: leaf, Role: Storage, Node: "s1", Request: request(id)})
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestAdmission(t *testing.T) {
 	if _, err := g.Sign(); !errors.Is(err, dberr.CannotConnectNow) {
 		t.Errorf("without an authority's key: %v", err)
 	}
-	late := &Admission{Authority: adm.Authority, Tokens: adm.Tokens, Now: func() time.Time { return time.Now().Add(2 * AuthorityLifetime) }}
+	late := &Admission{CA: adm.CA, Tokens: adm.Tokens, Now: func() time.Time { return time.Now().Add(2 * CALifetime) }}
 	g, err = late.Admit(Application{Peer: leaf, Role: Storage, Node: "s1", Request: request(id)})
 	if err != nil {
 		t.Fatal(err)

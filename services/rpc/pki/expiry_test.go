@@ -25,7 +25,7 @@ func TestEndsAreWatched(t *testing.T) {
 			t.Fatal(err)
 		}
 		left := gather(t, k)
-		if left["process"] != ProcessLifetime.Seconds() || left["authority"] != AuthorityLifetime.Seconds() {
+		if left["process"] != ProcessLifetime.Seconds() || left["authority"] != CALifetime.Seconds() {
 			t.Errorf("seconds left: %v", left)
 		}
 		log := new(locked)

@@ -23,12 +23,12 @@ import (
 
 // The files in a cluster's directory of certificates.
 const (
-	AuthorityCertFile = "ca.crt"     // trusted CAs in PEM; the first that matches ca.key signs
-	AuthorityKeyFile  = "ca.key"     // for membership processes only
-	TokenFile         = "join-token" // one token per line
-	NamesFile         = "names"      // names added to every process certificate, one per line
-	AdminCertFile     = "admin.crt"
-	AdminKeyFile      = "admin.key"
+	CACertFile    = "ca.crt"     // trusted CAs in PEM; the first that matches ca.key signs
+	CAKeyFile     = "ca.key"     // for membership processes only
+	TokenFile     = "join-token" // one token per line
+	NamesFile     = "names"      // names added to every process certificate, one per line
+	AdminCertFile = "admin.crt"
+	AdminKeyFile  = "admin.key"
 )
 
 // These are the files in a process's own directory. The certificate file also holds the CAs, so
@@ -159,7 +159,7 @@ func Load(cert, key, authorities string) (*Credentials, error) {
 	if c.Key, err = readKey(key); err != nil {
 		return nil, err
 	}
-	if c.Authorities, err = ReadCertificates(authorities); err != nil {
+	if c.CAs, err = ReadCertificates(authorities); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -168,7 +168,7 @@ func Load(cert, key, authorities string) (*Credentials, error) {
 // LoadAdmin reads an admin's credentials from a cluster's directory of
 // certificates.
 func LoadAdmin(dir string) (*Credentials, error) {
-	return Load(filepath.Join(dir, AdminCertFile), filepath.Join(dir, AdminKeyFile), filepath.Join(dir, AuthorityCertFile))
+	return Load(filepath.Join(dir, AdminCertFile), filepath.Join(dir, AdminKeyFile), filepath.Join(dir, CACertFile))
 }
 
 // Own is a process's own directory of certificates.
@@ -227,19 +227,19 @@ func (o Own) Load() (*Credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Credentials{Key: key, Leaf: certs[0], Authorities: certs[1:]}, nil
+	return &Credentials{Key: key, Leaf: certs[0], CAs: certs[1:]}, nil
 }
 
 // Save stores a certificate for the process's key, and the authorities to trust.
 func (o Own) Save(c *Credentials) error {
-	b := EncodeCertificates(append([]*x509.Certificate{c.Leaf}, c.Authorities...)...)
+	b := EncodeCertificates(append([]*x509.Certificate{c.Leaf}, c.CAs...)...)
 	return atomicfile.Write(filepath.Join(o.Dir, processCertFile), b, 0o600)
 }
 
 // Ensure issues credentials for a process that can read the CA's key. It reuses the stored
 // certificate if the current CA signed it, it has all the names, and it is not due for renewal.
 func (o Own) Ensure(f *Files, node string, role Role, names Names, now time.Time) (*Credentials, error) {
-	id := Identity{Cluster: f.Authority.Cluster(), Role: role, Node: node}
+	id := Identity{Cluster: f.CA.Cluster(), Role: role, Node: node}
 	names = names.With(f.Names)
 	key, err := o.Key()
 	if err != nil {
@@ -258,16 +258,16 @@ func (o Own) Ensure(f *Files, node string, role Role, names Names, now time.Time
 			return nil, fmt.Errorf("the certificate in %s belongs to %v, this process is %v", o.Dir, was, id)
 		}
 		has := Names{DNS: c.Leaf.DNSNames, IPs: c.Leaf.IPAddresses}
-		if c.Leaf.CheckSignatureFrom(f.Authority.cert) == nil && now.Before(RenewAt(c.Leaf)) && len(has.With(names).Strings()) == len(has.Strings()) {
-			if !sameCertificates(c.Authorities, f.Trusted) {
-				c.Authorities = f.Trusted
+		if c.Leaf.CheckSignatureFrom(f.CA.cert) == nil && now.Before(RenewAt(c.Leaf)) && len(has.With(names).Strings()) == len(has.Strings()) {
+			if !sameCertificates(c.CAs, f.Trusted) {
+				c.CAs = f.Trusted
 				return c, o.Save(c)
 			}
 			return c, nil
 		}
 	}
-	c = &Credentials{Key: key, Authorities: f.Trusted}
-	if c.Leaf, err = f.Authority.Issue(id, key.Public(), names, ProcessLifetime, now); err != nil {
+	c = &Credentials{Key: key, CAs: f.Trusted}
+	if c.Leaf, err = f.CA.Issue(id, key.Public(), names, ProcessLifetime, now); err != nil {
 		return nil, err
 	}
 	return c, o.Save(c)
@@ -280,7 +280,7 @@ func sameCertificates(a, b []*x509.Certificate) bool {
 // Files is a cluster's directory of certificates, as a membership process uses
 // it.
 type Files struct {
-	Authority *Authority
+	CA *CA
 	// Trusted lists all CAs with the signing CA first, so that a recipient of the list notices when
 	// the signing CA changes.
 	Trusted []*x509.Certificate
@@ -290,25 +290,25 @@ type Files struct {
 
 // LoadFiles reads a cluster's certificate directory, except for the admin's files.
 func LoadFiles(dir string) (*Files, error) {
-	key, err := readKey(filepath.Join(dir, AuthorityKeyFile))
+	key, err := readKey(filepath.Join(dir, CAKeyFile))
 	if err != nil {
 		return nil, err
 	}
 	f := &Files{}
-	if f.Trusted, err = ReadCertificates(filepath.Join(dir, AuthorityCertFile)); err != nil {
+	if f.Trusted, err = ReadCertificates(filepath.Join(dir, CACertFile)); err != nil {
 		return nil, err
 	}
 	if len(f.Trusted) > maxAuthorities {
-		return nil, fmt.Errorf("%s: more than %d authorities", filepath.Join(dir, AuthorityCertFile), maxAuthorities)
+		return nil, fmt.Errorf("%s: more than %d authorities", filepath.Join(dir, CACertFile), maxAuthorities)
 	}
 	i := slices.IndexFunc(f.Trusted, func(c *x509.Certificate) bool { return KeyID(c.PublicKey) == KeyID(key.Public()) })
 	if i < 0 {
-		return nil, fmt.Errorf("%s: none of the authorities in %s has this key", filepath.Join(dir, AuthorityKeyFile), AuthorityCertFile)
+		return nil, fmt.Errorf("%s: none of the authorities in %s has this key", filepath.Join(dir, CAKeyFile), CACertFile)
 	}
-	if f.Authority, err = AuthorityOf(f.Trusted[i], key); err != nil {
+	if f.CA, err = CAOf(f.Trusted[i], key); err != nil {
 		return nil, err
 	}
-	f.Trusted = slices.Insert(slices.Delete(f.Trusted, i, i+1), 0, f.Authority.cert)
+	f.Trusted = slices.Insert(slices.Delete(f.Trusted, i, i+1), 0, f.CA.cert)
 	if f.Tokens, err = LoadTokens(filepath.Join(dir, TokenFile)); err != nil {
 		return nil, err
 	}
@@ -361,7 +361,7 @@ var ErrExists = errors.New("there are certificates already")
 // certificate. The given names will be added to every process certificate. If any of the files
 // exists, InitFiles changes nothing and returns ErrExists.
 func InitFiles(dir, cluster string, names Names, now time.Time) error {
-	for _, name := range []string{AuthorityCertFile, AuthorityKeyFile, TokenFile, NamesFile, AdminCertFile, AdminKeyFile} {
+	for _, name := range []string{CACertFile, CAKeyFile, TokenFile, NamesFile, AdminCertFile, AdminKeyFile} {
 		if there, err := exists(filepath.Join(dir, name)); err != nil {
 			return err
 		} else if there {
@@ -374,7 +374,7 @@ func InitFiles(dir, cluster string, names Names, now time.Time) error {
 // EnsureFiles is an idempotent InitFiles that also completes an interrupted run. It reports whether
 // it wrote anything.
 func EnsureFiles(dir, cluster string, names Names, now time.Time) (bool, error) {
-	there, err := exists(filepath.Join(dir, AuthorityCertFile)) // written last
+	there, err := exists(filepath.Join(dir, CACertFile)) // written last
 	if there || err != nil {
 		return false, err
 	}
@@ -401,7 +401,7 @@ func writeFiles(dir, cluster string, names Names, now time.Time) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	caKey, err := readKey(filepath.Join(dir, AuthorityKeyFile))
+	caKey, err := readKey(filepath.Join(dir, CAKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		caKey, err = NewKey()
 	}
@@ -416,7 +416,7 @@ func writeFiles(dir, cluster string, names Names, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if err := writeAsOwner(dir, AuthorityKeyFile, caPEM, 0o600); err != nil {
+	if err := writeAsOwner(dir, CAKeyFile, caPEM, 0o600); err != nil {
 		return err
 	}
 	if _, err := issueAdmin(dir, a, "admin", now); err != nil {
@@ -429,7 +429,7 @@ func writeFiles(dir, cluster string, names Names, now time.Time) error {
 	}{
 		{NamesFile, []byte(strings.Join(append(names.Strings(), ""), "\n")), 0o644},
 		{TokenFile, []byte(NewToken(a).Text() + "\n"), 0o600},
-		{AuthorityCertFile, EncodeCertificates(a.cert), 0o644},
+		{CACertFile, EncodeCertificates(a.cert), 0o644},
 	} {
 		if err := writeAsOwner(dir, f.name, f.content, f.mode); err != nil {
 			return err
@@ -441,18 +441,18 @@ func writeFiles(dir, cluster string, names Names, now time.Time) error {
 // IssueAdmin creates or renews an admin certificate in a cluster's certificate directory, and
 // returns its expiry time.
 func IssueAdmin(dir, name string, now time.Time) (time.Time, error) {
-	if name+".crt" == AuthorityCertFile {
+	if name+".crt" == CACertFile {
 		return time.Time{}, errors.New("an admin cannot be called ca")
 	}
 	f, err := LoadFiles(dir)
 	if err != nil {
 		return time.Time{}, err
 	}
-	return issueAdmin(dir, f.Authority, name, now)
+	return issueAdmin(dir, f.CA, name, now)
 }
 
 // issueAdmin writes an admin certificate, reusing the admin's key if it exists.
-func issueAdmin(dir string, a *Authority, name string, now time.Time) (time.Time, error) {
+func issueAdmin(dir string, a *CA, name string, now time.Time) (time.Time, error) {
 	key, err := readKey(filepath.Join(dir, name+".key"))
 	if errors.Is(err, fs.ErrNotExist) {
 		key, err = NewKey()

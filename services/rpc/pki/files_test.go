@@ -19,7 +19,7 @@ func TestDirectoryOfCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, mode := range map[string]os.FileMode{
-		AuthorityCertFile: 0o644, AuthorityKeyFile: 0o600, TokenFile: 0o600, NamesFile: 0o644, AdminCertFile: 0o644, AdminKeyFile: 0o600,
+		CACertFile: 0o644, CAKeyFile: 0o600, TokenFile: 0o600, NamesFile: 0o644, AdminCertFile: 0o644, AdminKeyFile: 0o600,
 	} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode().Perm() != mode {
 			t.Errorf("%s: %v, %v; want mode %v", name, info, err, mode)
@@ -29,7 +29,7 @@ func TestDirectoryOfCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Authority.Cluster() != "prod" || len(f.Trusted) != 1 || len(f.Tokens) != 1 || f.Tokens[0].Authority != FingerprintOf(f.Authority.Certificate()) {
+	if f.CA.Cluster() != "prod" || len(f.Trusted) != 1 || len(f.Tokens) != 1 || f.Tokens[0].CA != FingerprintOf(f.CA.Certificate()) {
 		t.Errorf("got %+v", f)
 	}
 	if got := strings.Join(f.Names.Strings(), " "); got != "db.example.com" {
@@ -57,11 +57,11 @@ func TestDirectoryOfCertificates(t *testing.T) {
 	}
 
 	// An interrupted run is completed with the existing key.
-	key, err := os.ReadFile(filepath.Join(dir, AuthorityKeyFile))
+	key, err := os.ReadFile(filepath.Join(dir, CAKeyFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{AuthorityCertFile, TokenFile} {
+	for _, name := range []string{CACertFile, TokenFile} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func TestDirectoryOfCertificates(t *testing.T) {
 	if wrote, err := EnsureFiles(dir, "prod", names, time.Now()); !wrote || err != nil {
 		t.Errorf("got %v, %v", wrote, err)
 	}
-	if again, _ := os.ReadFile(filepath.Join(dir, AuthorityKeyFile)); string(again) != string(key) {
+	if again, _ := os.ReadFile(filepath.Join(dir, CAKeyFile)); string(again) != string(key) {
 		t.Error("the authority's key was overwritten")
 	}
 	if _, err := LoadFiles(dir); err != nil {
@@ -99,10 +99,10 @@ func content(t *testing.T, dir string) string {
 
 func TestDamagedFilesAreNamed(t *testing.T) {
 	for _, c := range []struct{ file, content, want string }{
-		{AuthorityKeyFile, "", "ca.key"},
-		{AuthorityKeyFile, "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n", "ca.key"},
-		{AuthorityCertFile, "", "ca.crt"},
-		{AuthorityCertFile, strings.Repeat("x", maxFile+1), "too long"},
+		{CAKeyFile, "", "ca.key"},
+		{CAKeyFile, "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n", "ca.key"},
+		{CACertFile, "", "ca.crt"},
+		{CACertFile, strings.Repeat("x", maxFile+1), "too long"},
 		{TokenFile, "hunter2\n", "join-token"},
 		{NamesFile, "*.example.com\n", "names"},
 	} {
@@ -124,7 +124,7 @@ func TestDamagedFilesAreNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Rename(filepath.Join(other, AuthorityKeyFile), filepath.Join(dir, AuthorityKeyFile)); err != nil {
+	if err := os.Rename(filepath.Join(other, CAKeyFile), filepath.Join(dir, CAKeyFile)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := LoadFiles(dir); err == nil || !strings.Contains(err.Error(), "none of the authorities") {
@@ -141,7 +141,7 @@ func TestSeveralAuthoritiesAndTokens(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{AuthorityCertFile, TokenFile} {
+	for _, name := range []string{CACertFile, TokenFile} {
 		a, err := os.ReadFile(filepath.Join(next, name))
 		if err != nil {
 			t.Fatal(err)
@@ -158,7 +158,7 @@ func TestSeveralAuthoritiesAndTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(f.Trusted) != 2 || len(f.Tokens) != 2 || FingerprintOf(f.Authority.Certificate()) != FingerprintOf(f.Trusted[0]) {
+	if len(f.Trusted) != 2 || len(f.Tokens) != 2 || FingerprintOf(f.CA.Certificate()) != FingerprintOf(f.Trusted[0]) {
 		t.Errorf("%d authorities, %d tokens", len(f.Trusted), len(f.Tokens))
 	}
 }
@@ -181,12 +181,12 @@ func TestProcessKeepsItsKeyAndCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Credentials{Key: key, Leaf: leaf, Authorities: f509(a, authority(t, "prod"))}
+	c := &Credentials{Key: key, Leaf: leaf, CAs: f509(a, authority(t, "prod"))}
 	if err := own.Save(c); err != nil {
 		t.Fatal(err)
 	}
 	got, err := own.Load()
-	if err != nil || !got.Leaf.Equal(leaf) || len(got.Authorities) != 2 || NewKeyring(nil).Install(got) != nil {
+	if err != nil || !got.Leaf.Equal(leaf) || len(got.CAs) != 2 || NewKeyring(nil).Install(got) != nil {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for _, name := range []string{processKeyFile, processCertFile} {

@@ -15,8 +15,8 @@ import (
 type Credentials struct {
 	Key  crypto.Signer
 	Leaf *x509.Certificate
-	// Authorities are trusted; one of them signed Leaf.
-	Authorities []*x509.Certificate
+	// CAs are trusted; one of them signed Leaf.
+	CAs []*x509.Certificate
 }
 
 // maxAuthorities is the maximum number of CAs that are trusted at once.
@@ -68,11 +68,11 @@ func (k *Keyring) Install(c *Credentials) error {
 
 // validateCredentials checks credentials.
 func validateCredentials(c *Credentials, now time.Time) (*validatedCredentials, error) {
-	if n := len(c.Authorities); n == 0 || n > maxAuthorities {
+	if n := len(c.CAs); n == 0 || n > maxAuthorities {
 		return nil, fmt.Errorf("%d authorities, want 1 to %d", n, maxAuthorities)
 	}
-	h := &validatedCredentials{Credentials: c, pool: x509.NewCertPool(), first: c.Authorities[0]}
-	for _, a := range c.Authorities {
+	h := &validatedCredentials{Credentials: c, pool: x509.NewCertPool(), first: c.CAs[0]}
+	for _, a := range c.CAs {
 		if !a.IsCA {
 			return nil, fmt.Errorf("certificate %s is listed as a CA but is not a CA certificate", a.Subject.CommonName)
 		}
@@ -247,8 +247,8 @@ func JoinClient(t Token, now func() time.Time, protocols ...string) *tls.Config 
 				return errors.New("the server shows no certificate")
 			}
 			last := s.PeerCertificates[len(s.PeerCertificates)-1]
-			if got := FingerprintOf(last); got != t.Authority {
-				return &WrongClusterError{Want: t.Authority, Got: got}
+			if got := FingerprintOf(last); got != t.CA {
+				return &WrongClusterError{Want: t.CA, Got: got}
 			}
 			roots := x509.NewCertPool()
 			roots.AddCert(last)

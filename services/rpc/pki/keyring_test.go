@@ -170,7 +170,7 @@ func TestWhoIsRefused(t *testing.T) {
 
 // issueWithout returns a certificate without a NodeDB identity, like one signed with external
 // tools.
-func issueWithout(t *testing.T, a *Authority) tls.Certificate {
+func issueWithout(t *testing.T, a *CA) tls.Certificate {
 	t.Helper()
 	key, err := NewKey()
 	if err != nil {
@@ -256,11 +256,11 @@ func TestWhatIsNotInstalled(t *testing.T) {
 	mixed := *credentials(t, a, id)
 	mixed.Key = was.Key
 	untrusted := *credentials(t, a, id)
-	untrusted.Authorities = []*x509.Certificate{authority(t, "prod").Certificate()}
+	untrusted.CAs = []*x509.Certificate{authority(t, "prod").Certificate()}
 	leafAsAuthority := *credentials(t, a, id)
-	leafAsAuthority.Authorities = append(leafAsAuthority.Authorities, was.Leaf)
+	leafAsAuthority.CAs = append(leafAsAuthority.CAs, was.Leaf)
 	none := *credentials(t, a, id)
-	none.Authorities = nil
+	none.CAs = nil
 	for name, c := range map[string]*Credentials{
 		"another's key":                 &mixed,
 		"of no authority it trusts":     &untrusted,

@@ -15,9 +15,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func authority(t testing.TB, cluster string) *Authority {
+func authority(t testing.TB, cluster string) *CA {
 	t.Helper()
-	a, err := NewAuthority(cluster, time.Now())
+	a, err := NewCA(cluster, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func authority(t testing.TB, cluster string) *Authority {
 }
 
 // credentials returns a process's credentials, signed by a, that also trust the CAs in trust.
-func credentials(t testing.TB, a *Authority, id Identity, trust ...*Authority) *Credentials {
+func credentials(t testing.TB, a *CA, id Identity, trust ...*CA) *Credentials {
 	t.Helper()
 	key, err := NewKey()
 	if err != nil {
@@ -37,7 +37,7 @@ func credentials(t testing.TB, a *Authority, id Identity, trust ...*Authority) *
 	}
 	c := &Credentials{Key: key, Leaf: leaf}
 	for _, x := range append(trust, a) {
-		c.Authorities = append(c.Authorities, x.Certificate())
+		c.CAs = append(c.CAs, x.Certificate())
 	}
 	return c
 }
@@ -117,11 +117,11 @@ func TestCertificatesNameTheirOwner(t *testing.T) {
 		t.Error("an admin's certificate is a client's and not a server's")
 	}
 	// A certificate expires no later than its CA.
-	late := now.Add(AuthorityLifetime - 30*time.Minute)
+	late := now.Add(CALifetime - 30*time.Minute)
 	if cert, err := a.Issue(id, key.Public(), names, time.Hour, late); err != nil || cert.NotAfter.After(a.Certificate().NotAfter) {
 		t.Errorf("a certificate outlives its authority: %v", err)
 	}
-	if _, err := a.Issue(id, key.Public(), names, time.Hour, now.Add(AuthorityLifetime)); err == nil {
+	if _, err := a.Issue(id, key.Public(), names, time.Hour, now.Add(CALifetime)); err == nil {
 		t.Error("an authority that has ended signs")
 	}
 }
@@ -158,14 +158,14 @@ func TestWhatIsNotIssued(t *testing.T) {
 			t.Errorf("%s: a certificate is issued", name)
 		}
 	}
-	if _, err := NewAuthority("Prod", time.Now()); err == nil {
+	if _, err := NewCA("Prod", time.Now()); err == nil {
 		t.Error("an authority of a cluster without a proper name")
 	}
 	leaf := credentials(t, a, good)
-	if _, err := AuthorityOf(leaf.Leaf, leaf.Key); err == nil {
+	if _, err := CAOf(leaf.Leaf, leaf.Key); err == nil {
 		t.Error("a process's certificate makes an authority")
 	}
-	if _, err := AuthorityOf(a.Certificate(), key); err == nil {
+	if _, err := CAOf(a.Certificate(), key); err == nil {
 		t.Error("an authority with another's key")
 	}
 }
@@ -257,7 +257,7 @@ func TestTokensAreChecked(t *testing.T) {
 	a := authority(t, "prod")
 	want := NewToken(a)
 	got, err := ParseToken(want.Text())
-	if err != nil || !got.Equal(want) || got.Cluster != "prod" || got.Authority != FingerprintOf(a.Certificate()) {
+	if err != nil || !got.Equal(want) || got.Cluster != "prod" || got.CA != FingerprintOf(a.Certificate()) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	if strings.ContainsAny(want.Text(), " \t\n\"'$\\") || len(want.Text()) > maxToken {

@@ -31,15 +31,15 @@ const (
 
 // Token allows its holder to join a cluster. The zero Token is invalid.
 type Token struct {
-	Cluster   string
-	Authority Fingerprint
-	roles     string // admitted roles joined by "+"; empty means all Joiners
-	secret    [secretBytes]byte
+	Cluster string
+	CA      Fingerprint
+	roles   string // admitted roles joined by "+"; empty means all Joiners
+	secret  [secretBytes]byte
 }
 
 // NewToken generates a token for the cluster of a CA.
-func NewToken(a *Authority) Token {
-	t := Token{Cluster: a.Cluster(), Authority: FingerprintOf(a.Certificate())}
+func NewToken(a *CA) Token {
+	t := Token{Cluster: a.Cluster(), CA: FingerprintOf(a.Certificate())}
 	rand.Read(t.secret[:])
 	return t
 }
@@ -80,13 +80,13 @@ func (t Token) Roles() (names []string) {
 
 // String returns the token without its secret; see Text.
 func (t Token) String() string {
-	return "join token of cluster " + t.Cluster + ", authority " + t.Authority.String()
+	return "join token of cluster " + t.Cluster + ", authority " + t.CA.String()
 }
 
 // Text returns the complete token, which must be kept secret.
 func (t Token) Text() string {
 	enc := base64.RawURLEncoding
-	parts := []string{tokenV1, t.Cluster, enc.EncodeToString(t.Authority[:]), enc.EncodeToString(t.secret[:])}
+	parts := []string{tokenV1, t.Cluster, enc.EncodeToString(t.CA[:]), enc.EncodeToString(t.secret[:])}
 	if t.roles != "" {
 		parts = append([]string{tokenV2, t.roles}, parts[1:]...)
 	}
@@ -125,7 +125,7 @@ func ParseToken(s string) (Token, error) {
 	if err := validateCluster(t.Cluster); err != nil {
 		return Token{}, fmt.Errorf("join token: cluster: %w", err)
 	}
-	if !decodeExactly(t.Authority[:], parts[2]) || !decodeExactly(t.secret[:], parts[3]) {
+	if !decodeExactly(t.CA[:], parts[2]) || !decodeExactly(t.secret[:], parts[3]) {
 		return Token{}, errors.New("join token: it was not copied whole")
 	}
 	return t, nil
@@ -143,5 +143,5 @@ func decodeExactly(dst []byte, s string) bool {
 
 // Equal compares two tokens, using a constant-time comparison for the secret.
 func (t Token) Equal(o Token) bool {
-	return t.Cluster == o.Cluster && t.Authority == o.Authority && t.roles == o.roles && subtle.ConstantTimeCompare(t.secret[:], o.secret[:]) == 1
+	return t.Cluster == o.Cluster && t.CA == o.CA && t.roles == o.roles && subtle.ConstantTimeCompare(t.secret[:], o.secret[:]) == 1
 }

@@ -48,7 +48,7 @@ type Watch func(ctx context.Context, f func(*catalog.Snapshot) error) error
 // NewCluster returns the Directory of the process named node. The process hosts the services in
 // roles, which it finds in own. It reads the other nodes from f. If the process is not a member of
 // the metadata group, or was removed, it gets the catalog from watch. A caller that uses Gateway
-// must also run KeepSessions, because gateways end sessions whose lease is not renewed.
+// must also run RenewSessions, because gateways end sessions whose lease is not renewed.
 func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *catalog.Follower, watch Watch) *Cluster {
 	c := &Cluster{
 		node: node, own: own, hosts: map[catalog.Role]bool{}, dialer: d, catalog: f, watch: watch,
@@ -62,8 +62,9 @@ func NewCluster(node string, roles []catalog.Role, own Directory, d Dialer, f *c
 	return c
 }
 
-// Lanes returns the number of in-flight gateway requests that have an idempotency key.
-func (c *Cluster) Lanes() int64 { return c.gateways.lanes.Taken() }
+// KeyedRequestsInFlight returns the number of in-flight gateway requests that have an idempotency
+// key.
+func (c *Cluster) KeyedRequestsInFlight() int64 { return c.gateways.lanes.Taken() }
 
 // Membership returns a client that finds the metadata group's leader.
 func (c *Cluster) Membership() Membership { return c.members }
@@ -148,8 +149,8 @@ func (c *Cluster) Gateway() Gateway {
 	return c.gateways
 }
 
-// KeepSessions renews this frontend's session leases at the gateways until ctx ends.
-func (c *Cluster) KeepSessions(ctx context.Context) error {
+// RenewSessions renews this frontend's session leases at the gateways until ctx ends.
+func (c *Cluster) RenewSessions(ctx context.Context) error {
 	c.gateways.renewLeases(ctx)
 	return nil
 }
@@ -159,7 +160,7 @@ const announceFor = time.Second
 
 // Announce tells the connected gateways which shards this node leads. A gateway that misses the
 // announcement finds the leader with its next request.
-func (c *Cluster) Announce(ctx context.Context, l *wire.Leads) {
+func (c *Cluster) Announce(ctx context.Context, l *wire.Leaderships) {
 	ctx, cancel := context.WithTimeout(ctx, announceFor)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -171,7 +172,7 @@ func (c *Cluster) Announce(ctx context.Context, l *wire.Leads) {
 				r.Learn(l)
 			}
 		case c.dialer.Connected(n.Name):
-			wg.Go(func() { _, _ = c.dialer.Conn(n.Name).Call(ctx, wire.GatewayLeads, l.Append(nil), nil) })
+			wg.Go(func() { _, _ = c.dialer.Conn(n.Name).Call(ctx, wire.GatewayLeaderships, l.Append(nil), nil) })
 		}
 	}
 	wg.Wait()

@@ -99,7 +99,7 @@ func (e *echo) Execute(_ context.Context, req *GatewayRequest, sink Sink) (*Resu
 	if e.declined = strings.Contains(strings.ToLower(req.SQL), "setval(") && req.Expected != wire.AnyEffect; e.declined {
 		return &Result{Unexpected: true, TxnStatus: Idle}, nil
 	}
-	visit := req.Session.Visit
+	visit := req.Session.Generation
 	if v, ok := e.open[req.Session.ID]; ok && v != visit {
 		delete(e.open, req.Session.ID)
 	}
@@ -467,22 +467,22 @@ func TestFindingTheLeader(t *testing.T) {
 // router is a fake gateway that records the shard leaders that are reported to it.
 type router struct {
 	Gateway
-	learned chan *wire.Leads
+	learned chan *wire.Leaderships
 }
 
-func (r router) Learn(l *wire.Leads) { r.learned <- l }
+func (r router) Learn(l *wire.Leaderships) { r.learned <- l }
 
 // Leadership announcements reach all connected gateways and no other nodes.
 func TestAnnounce(t *testing.T) {
-	g := router{learned: make(chan *wire.Leads, 3)}
+	g := router{learned: make(chan *wire.Leaderships, 3)}
 	n := &network{nodes: map[string]*remote{"g1": {Server: Server{Gateway: g}}, "g2": {Server: Server{Gateway: g}}, "s1": {}}}
 	c := n.cluster(catalog.Node{Name: "g1", Role: catalog.RoleGateway}, catalog.Node{Name: "g2", Role: catalog.RoleGateway},
 		catalog.Node{Name: "g3", Role: catalog.RoleGateway}, catalog.Node{Name: "s1", Role: catalog.RoleStorage})
-	c.Announce(t.Context(), &wire.Leads{Node: "me", Shards: []wire.Lead{{Shard: 1, Term: 2}}})
+	c.Announce(t.Context(), &wire.Leaderships{Node: "me", Shards: []wire.Leadership{{Shard: 1, Term: 2}}})
 	close(g.learned)
 	heard := 0
 	for l := range g.learned {
-		if heard++; l.Node != "me" || len(l.Shards) != 1 || l.Shards[0] != (wire.Lead{Shard: 1, Term: 2}) {
+		if heard++; l.Node != "me" || len(l.Shards) != 1 || l.Shards[0] != (wire.Leadership{Shard: 1, Term: 2}) {
 			t.Errorf("got %+v", l)
 		}
 	}

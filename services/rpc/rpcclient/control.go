@@ -112,10 +112,10 @@ type JoinRequest struct {
 // JoinReply is the response to a JoinRequest.
 type JoinReply struct {
 	Cluster string
-	// Certificate is the requested certificate, and Authorities lists the trusted CAs. Both are in
+	// Certificate is the requested certificate, and CAs lists the trusted CAs. Both are in
 	// DER form.
 	Certificate []byte
-	Authorities [][]byte
+	CAs         [][]byte
 }
 
 // Join enters a process into the list of processes, or brings its entry up to
@@ -129,7 +129,7 @@ func (c *Control) Join(ctx context.Context, r JoinRequest) (*JoinReply, error) {
 	if err != nil {
 		return nil, FromStatus(err)
 	}
-	return &JoinReply{Cluster: reply.Cluster, Certificate: reply.Certificate, Authorities: reply.Authorities}, nil
+	return &JoinReply{Cluster: reply.Cluster, Certificate: reply.Certificate, CAs: reply.Authorities}, nil
 }
 
 // Liveness is the state of a process according to the failure detector.

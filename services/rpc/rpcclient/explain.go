@@ -97,8 +97,8 @@ type ProcessStatus struct {
 	CertificateEnds time.Time
 }
 
-// AskProcess returns the status of the process at the other end of conn.
-func AskProcess(ctx context.Context, conn grpc.ClientConnInterface) (*ProcessStatus, error) {
+// QueryProcess returns the status of the process at the other end of conn.
+func QueryProcess(ctx context.Context, conn grpc.ClientConnInterface) (*ProcessStatus, error) {
 	var p peer.Peer
 	asked := clock.Now()
 	r, err := lifecyclev1.NewLifecycleServiceClient(conn).Get(ctx, &lifecyclev1.GetRequest{}, grpc.Peer(&p))

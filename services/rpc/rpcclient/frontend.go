@@ -15,20 +15,20 @@ type Frontend interface {
 	// Interrupt cancels or terminates a session, and reports whether a session with that PID exists.
 	Interrupt(ctx context.Context, req *wire.Interruption) (found bool, err error)
 	// Post delivers notifications to the sessions. It is idempotent.
-	Post(ctx context.Context, p *wire.Post) error
+	Post(ctx context.Context, p *wire.NotifyBatch) error
 }
 
-// Tallier is a Gateway that reports its statement statistics to other gateways.
-type Tallier interface {
-	Tallies(ctx context.Context) (wire.Tallies, error)
-	ResetTallies(ctx context.Context, f *wire.TallyFilter) error
+// StatsReporter is a Gateway that reports its statement statistics to other gateways.
+type StatsReporter interface {
+	StatementStats(ctx context.Context) (wire.StatementStatsList, error)
+	ResetStatementStats(ctx context.Context, f *wire.StatsFilter) error
 }
 
 // NewFrontend returns the frontend at the other end of c.
 func NewFrontend(c Conn) Frontend { return frontendClient{c} }
 
-// NewTallier returns the gateway at the other end of c.
-func NewTallier(c Conn) Tallier { return tallierClient{c} }
+// NewStatsReporter returns the gateway at the other end of c.
+func NewStatsReporter(c Conn) StatsReporter { return tallierClient{c} }
 
 type frontendClient struct{ conn Conn }
 
@@ -45,19 +45,19 @@ func (f frontendClient) Interrupt(ctx context.Context, req *wire.Interruption) (
 	return n > 0, err
 }
 
-func (f frontendClient) Post(ctx context.Context, p *wire.Post) error {
+func (f frontendClient) Post(ctx context.Context, p *wire.NotifyBatch) error {
 	_, err := f.conn.Call(ctx, wire.FrontendPost, p.Append(nil), nil)
 	return err
 }
 
 type tallierClient struct{ conn Conn }
 
-func (t tallierClient) Tallies(ctx context.Context) (wire.Tallies, error) {
-	return takeList(ctx, t.conn, wire.GatewayTallies, wire.DecodeTallies)
+func (t tallierClient) StatementStats(ctx context.Context) (wire.StatementStatsList, error) {
+	return takeList(ctx, t.conn, wire.GatewayStatementStats, wire.DecodeStatementStatsList)
 }
 
-func (t tallierClient) ResetTallies(ctx context.Context, f *wire.TallyFilter) error {
-	_, err := t.conn.Call(ctx, wire.GatewayResetTallies, f.Append(nil), nil)
+func (t tallierClient) ResetStatementStats(ctx context.Context, f *wire.StatsFilter) error {
+	_, err := t.conn.Call(ctx, wire.GatewayResetStatementStats, f.Append(nil), nil)
 	return err
 }
 
@@ -78,7 +78,7 @@ func (s *Server) frontend(ctx context.Context, m wire.Method, body []byte, part 
 		}
 		return wire.AppendNumber(nil, 1), nil
 	}
-	p, err := wire.DecodePost(body)
+	p, err := wire.DecodeNotifyBatch(body)
 	if err != nil {
 		return nil, err
 	}
@@ -86,18 +86,18 @@ func (s *Server) frontend(ctx context.Context, m wire.Method, body []byte, part 
 }
 
 func (s *Server) serveStatistics(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
-	t, ok := s.Gateway.(Tallier)
+	t, ok := s.Gateway.(StatsReporter)
 	if !ok {
 		return nil, notHere("gateway")
 	}
-	if m == wire.GatewayTallies {
-		return sendList(ctx, t.Tallies, wire.Tallies.Append, part)
+	if m == wire.GatewayStatementStats {
+		return sendList(ctx, t.StatementStats, wire.StatementStatsList.Append, part)
 	}
-	f, err := wire.DecodeTallyFilter(body)
+	f, err := wire.DecodeStatsFilter(body)
 	if err != nil {
 		return nil, err
 	}
-	return wire.AppendEmpty(nil), t.ResetTallies(ctx, f)
+	return wire.AppendEmpty(nil), t.ResetStatementStats(ctx, f)
 }
 
 // listPart is the number of list elements per response part.

@@ -47,14 +47,15 @@ var ErrEnough = errors.New("the client wants no more rows")
 // Router is a Gateway that finds the leaders of shards.
 type Router interface {
 	// Learn records which shards a storage process leads.
-	Learn(l *wire.Leads)
+	Learn(l *wire.Leaderships)
 }
 
-// Keeper is a Gateway that holds leases for the sessions of other processes.
-type Keeper interface {
-	// Keep renews the leases of a frontend's sessions. Frontends call it every KeepEvery. The
-	// gateway ends a remote session (see IsRemote) whose lease is not renewed.
-	Keep(ids []SessionID)
+// SessionRenewer is a Gateway that holds leases for the sessions of other processes.
+type SessionRenewer interface {
+	// RenewSessions renews the leases of a frontend's sessions. Frontends call it every
+	// SessionRenewInterval. The gateway ends a remote session (see IsRemote) whose lease is not
+	// renewed.
+	RenewSessions(ids []SessionID)
 }
 
 type remoteKey struct{}
@@ -94,18 +95,18 @@ type (
 	Description       = wire.Description
 	Column            = wire.Column
 	PreparedStatement = wire.PreparedStatement
-	Kept              = wire.Kept
-	KeptStatement     = wire.KeptStatement
-	KeptCursor        = wire.KeptCursor
+	SessionObjects    = wire.SessionObjects
+	StatementInfo     = wire.StatementInfo
+	CursorInfo        = wire.CursorInfo
 	TxnStatus         = wire.TxnStatus
-	Block             = wire.Block
+	TxnBlock          = wire.TxnBlock
 	Result            = wire.Result
 	StatementSpan     = wire.StatementSpan
 	CopyIn            = wire.CopyIn
 	CopyDataRequest   = wire.CopyDataRequest
 	Notice            = wire.Notice
 	SessionAction     = wire.SessionAction
-	Drawn             = wire.Drawn
+	SequenceValue     = wire.SequenceValue
 	Cursor            = wire.Cursor
 	Fetch             = wire.Fetch
 )

@@ -27,7 +27,7 @@ type gateways struct {
 	sessions map[SessionID]*binding
 	visits   uint64         // guarded by mu; the last binding's generation number
 	load     map[string]int // calls under way, by node
-	lanes    *idempotency.Lanes
+	lanes    *idempotency.Pool
 	catalog  atomic.Uint64 // the newest version that any gateway has answered with
 	down     map[string]time.Time
 }
@@ -37,7 +37,7 @@ var _ Gateway = (*gateways)(nil)
 // binding ties a session to the gateway that holds its state.
 type binding struct {
 	node   string
-	number uint64 // generation number, sent as Session.Visit
+	number uint64 // generation number, sent as Session.Generation
 	uses   int    // calls under way
 	open   bool   // a block or a COPY is open there
 }
@@ -157,15 +157,15 @@ func (g *gateways) markUnreachable(id SessionID, v *binding, gone bool) {
 	}
 }
 
-// KeepEvery is how often a frontend renews its sessions' leases at their gateways.
-const KeepEvery = time.Second
+// SessionRenewInterval is how often a frontend renews its sessions' leases at their gateways.
+const SessionRenewInterval = time.Second
 
 // renewLeases renews session leases until ctx ends. A gateway ends the sessions that are no longer renewed
 // because this process has died or considers the gateway dead.
 func (g *gateways) renewLeases(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(clock.Until(KeepEvery)):
+		case <-time.After(clock.Until(SessionRenewInterval)):
 		case <-ctx.Done():
 			return
 		}
@@ -175,12 +175,12 @@ func (g *gateways) renewLeases(ctx context.Context) {
 			at[v.node] = append(at[v.node], id)
 		}
 		g.mu.Unlock()
-		call, cancel := context.WithTimeout(ctx, KeepEvery)
+		call, cancel := context.WithTimeout(ctx, SessionRenewInterval)
 		var wg sync.WaitGroup
 		for node, ids := range at {
 			wg.Go(func() {
 				for part := range slices.Chunk(ids, wire.MaxSessionIDs) {
-					_, _ = g.c.dialer.Conn(node).Call(call, wire.GatewayKeep, part.Append(nil), nil)
+					_, _ = g.c.dialer.Conn(node).Call(call, wire.GatewayRenewSessions, part.Append(nil), nil)
 				}
 			})
 		}
@@ -221,7 +221,7 @@ func (g *gateways) search(ctx context.Context, s *Session, more func() bool, f f
 		v, err := g.enter(s.ID, tried)
 		if err == nil {
 			visiting := *s
-			visiting.Visit = v.number
+			visiting.Generation = v.number
 			a := attempt{session: &visiting, open: open}
 			err = f(ctx, g.at(v.node), &a)
 			if err == nil || a.called {

@@ -188,7 +188,7 @@ func (j *Joiner) joinAt(ctx context.Context, addr string, key crypto.Signer, cer
 		return j.accept(reply, key, cluster)
 	}
 	// A membership process signs its own certificate with the CA's key.
-	if !j.Role.Hosts(pki.Membership) && !sameAuthorities(j.Keys.Credentials().Authorities, reply.Authorities) {
+	if !j.Role.Hosts(pki.Membership) && !sameAuthorities(j.Keys.Credentials().CAs, reply.CAs) {
 		// The CAs have changed. Request a certificate from the current CA together with the new list.
 		return j.joinAt(ctx, addr, key, true)
 	}
@@ -224,12 +224,12 @@ func (j *Joiner) accept(reply *JoinReply, key crypto.Signer, cluster string) err
 	if c.Leaf, err = x509.ParseCertificate(reply.Certificate); err != nil {
 		return fmt.Errorf("the certificate in the answer: %w", err)
 	}
-	for _, der := range reply.Authorities {
+	for _, der := range reply.CAs {
 		a, err := x509.ParseCertificate(der)
 		if err != nil {
 			return fmt.Errorf("an authority in the answer: %w", err)
 		}
-		c.Authorities = append(c.Authorities, a)
+		c.CAs = append(c.CAs, a)
 	}
 	id, err := pki.IdentityOf(c.Leaf)
 	if err != nil || id != (pki.Identity{Cluster: cluster, Role: j.Role, Node: j.Node}) {

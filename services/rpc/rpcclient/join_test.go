@@ -37,7 +37,7 @@ type member struct {
 	addr      string
 
 	mu        sync.Mutex // guards all below
-	authority *pki.Authority
+	authority *pki.CA
 	trusted   []*x509.Certificate
 	names     map[string]string
 	seen      []*membershipv1.JoinRequest
@@ -65,7 +65,7 @@ func (m *member) Join(ctx context.Context, r *membershipv1.JoinRequest) (*member
 	}
 	m.names[r.Node] = g.Key
 	m.seen = append(m.seen, r)
-	resp := &membershipv1.JoinResponse{Cluster: g.Identity.Cluster, Authorities: g.Authorities()}
+	resp := &membershipv1.JoinResponse{Cluster: g.Identity.Cluster, Authorities: g.CAs()}
 	resp.Certificate, err = g.Sign()
 	return resp, err
 }
@@ -83,14 +83,14 @@ func (m *member) joins() int {
 }
 
 // start runs a membership process of an authority.
-func start(t *testing.T, a *pki.Authority, trust ...*pki.Authority) *member {
+func start(t *testing.T, a *pki.CA, trust ...*pki.CA) *member {
 	t.Helper()
 	m := &member{token: pki.NewToken(a), names: map[string]string{}, keys: pki.NewKeyring(nil)}
-	m.change(t, a, append([]*pki.Authority{a}, trust...)...)
+	m.change(t, a, append([]*pki.CA{a}, trust...)...)
 	m.admission = &pki.Admission{
-		Authority: func() *pki.Authority { return m.authority },
-		Tokens:    func() []pki.Token { return []pki.Token{m.token} },
-		Trusted:   func() []*x509.Certificate { return m.trusted },
+		CA:      func() *pki.CA { return m.authority },
+		Tokens:  func() []pki.Token { return []pki.Token{m.token} },
+		Trusted: func() []*x509.Certificate { return m.trusted },
 	}
 	seq := lifecycle.NewSequencer(nil)
 	s := control.New(control.Config{Addr: "127.0.0.1:0", Keys: m.keys}, control.Probes{Startup: seq.Snapshot, Draining: func() bool { return false }})
@@ -112,7 +112,7 @@ func start(t *testing.T, a *pki.Authority, trust ...*pki.Authority) *member {
 }
 
 // change replaces the authority that signs, and those that are trusted.
-func (m *member) change(t *testing.T, signer *pki.Authority, trusted ...*pki.Authority) {
+func (m *member) change(t *testing.T, signer *pki.CA, trusted ...*pki.CA) {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -124,19 +124,19 @@ func (m *member) change(t *testing.T, signer *pki.Authority, trusted ...*pki.Aut
 	}
 	c := &pki.Credentials{Key: key, Leaf: leaf}
 	for _, a := range trusted {
-		c.Authorities = append(c.Authorities, a.Certificate())
+		c.CAs = append(c.CAs, a.Certificate())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.authority, m.trusted = signer, c.Authorities
+	m.authority, m.trusted = signer, c.CAs
 	if err := m.keys.Install(c); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func authority(t *testing.T, cluster string) *pki.Authority {
+func authority(t *testing.T, cluster string) *pki.CA {
 	t.Helper()
-	a, err := pki.NewAuthority(cluster, time.Now())
+	a, err := pki.NewCA(cluster, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -374,14 +374,14 @@ func TestCertificateIsRenewed(t *testing.T) {
 		t.Error(err)
 	}
 	fresh := j.Keys.Credentials()
-	if fresh.Leaf.Equal(old.Leaf) || pki.KeyID(fresh.Leaf.PublicKey) != pki.KeyID(old.Leaf.PublicKey) || len(fresh.Authorities) != 2 {
+	if fresh.Leaf.Equal(old.Leaf) || pki.KeyID(fresh.Leaf.PublicKey) != pki.KeyID(old.Leaf.PublicKey) || len(fresh.CAs) != 2 {
 		t.Errorf("renewed: other key or no second authority")
 	}
 	if r := m.last(); r.Token != "" {
 		t.Error("the token is needed for a renewal")
 	}
 	stored, err := j.Own.Load()
-	if err != nil || !slices.ContainsFunc(stored.Authorities, next.Certificate().Equal) {
+	if err != nil || !slices.ContainsFunc(stored.CAs, next.Certificate().Equal) {
 		t.Errorf("what was kept: %v", err)
 	}
 	if m.joins() < 2 {
@@ -401,14 +401,14 @@ func TestAuthoritiesAreFollowed(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- j.KeepCertificate(ctx) }()
-	follows := func(signer *pki.Authority, trusted ...*pki.Authority) {
+	follows := func(signer *pki.CA, trusted ...*pki.CA) {
 		t.Helper()
 		log.forget()
 		m.change(t, signer, trusted...)
 		log.await(t, "certificate renewed")
 		c := j.Keys.Credentials()
-		if err := c.Leaf.CheckSignatureFrom(signer.Certificate()); err != nil || len(c.Authorities) != len(trusted) {
-			t.Errorf("%d authorities, %v", len(c.Authorities), err)
+		if err := c.Leaf.CheckSignatureFrom(signer.Certificate()); err != nil || len(c.CAs) != len(trusted) {
+			t.Errorf("%d authorities, %v", len(c.CAs), err)
 		}
 	}
 	follows(before, before, after)
@@ -434,7 +434,7 @@ func TestCertificateThatHasEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := j.Own.Save(&pki.Credentials{Key: key, Leaf: ended, Authorities: []*x509.Certificate{m.authority.Certificate()}}); err != nil {
+	if err := j.Own.Save(&pki.Credentials{Key: key, Leaf: ended, CAs: []*x509.Certificate{m.authority.Certificate()}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.Join(bounded(t)); err != nil {
@@ -444,7 +444,7 @@ func TestCertificateThatHasEnded(t *testing.T) {
 		t.Error("no new certificate")
 	}
 	without, _ := joiner(dir, "", m.addr)
-	if err := without.Own.Save(&pki.Credentials{Key: key, Leaf: ended, Authorities: []*x509.Certificate{m.authority.Certificate()}}); err != nil {
+	if err := without.Own.Save(&pki.Credentials{Key: key, Leaf: ended, CAs: []*x509.Certificate{m.authority.Certificate()}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := without.Join(bounded(t)); err == nil || !strings.Contains(err.Error(), "no join token") {

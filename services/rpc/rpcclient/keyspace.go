@@ -37,11 +37,11 @@ func (p pieces) join(last []byte) []byte { return bytes.Join(append(p, last), ni
 
 // sendAhead streams as much of op's response as does not fit into one frame, and returns the rest.
 func sendAhead(op plan.Op, answer []byte, part func([]byte) error) (rest []byte, err error) {
-	for ; err == nil && len(answer) > wire.AnswerPiece; answer = answer[wire.AnswerPiece:] {
+	for ; err == nil && len(answer) > wire.ResponseChunkBytes; answer = answer[wire.ResponseChunkBytes:] {
 		if part == nil {
 			err = dberr.New(dberr.ProtocolViolation, "the caller does not accept a streamed response")
 		} else {
-			err = part(answer[:wire.AnswerPiece])
+			err = part(answer[:wire.ResponseChunkBytes])
 		}
 	}
 	if err != nil && op.About().Class == plan.Writes { // hide err's code, which may claim that nothing was executed
@@ -78,9 +78,9 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 	var anybody Session
 	binary.BigEndian.PutUint64(anybody.ID[:], rand.Uint64())
 	run, _ := req.Op.(*plan.KeyspaceRun)
-	began, shared, putOff := time.Now(), keyed && run != nil && !run.Alone, false
+	began, shared, putOff := time.Now(), keyed && run != nil && !run.Unbatched, false
 	more := func() bool {
-		putOff = shared && !r.Idempotency.Tried() && time.Since(began) > keyspace.Regather
+		putOff = shared && !r.Idempotency.Tried() && time.Since(began) > keyspace.RebatchAfter
 		return !putOff && time.Since(began) < gatewaySearch
 	}
 	err = g.search(ctx, &anybody, more, func(ctx context.Context, gw Gateway, a *attempt) error {
@@ -91,7 +91,7 @@ func (g *gateways) Keyspace(ctx context.Context, req *KeyspaceRequest) (answer [
 		return a.recordResult(nil, err)
 	})
 	if putOff {
-		answer, err = keyspace.PutOff(run.Batch)
+		answer, err = keyspace.DeferredResponse(run.Batch)
 	}
 	if err != nil && keyed && (r.Idempotency.Tried() || ctx.Err() != nil) {
 		err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "no gateway could report the outcome of the command")

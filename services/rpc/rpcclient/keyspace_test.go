@@ -15,7 +15,7 @@ import (
 type wordy struct{ Gateway }
 
 func (wordy) Keyspace(context.Context, *KeyspaceRequest) ([]byte, error) {
-	return make([]byte, wire.AnswerPiece+1), nil
+	return make([]byte, wire.ResponseChunkBytes+1), nil
 }
 
 func TestABatchWhoseAnswerCannotBeSentWasBegun(t *testing.T) {
@@ -29,9 +29,9 @@ func TestABatchWhoseAnswerCannotBeSentWasBegun(t *testing.T) {
 func TestASharedBatchWithoutAGatewayIsPutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, c := gatewaysOf()
-		op, began := &plan.KeyspaceRun{Batch: keyspace.Turn{}.Append(nil), Writes: true}, time.Now()
+		op, began := &plan.KeyspaceRun{Batch: keyspace.Segment{}.Append(nil), Writes: true}, time.Now()
 		answer, err := c.Gateway().Keyspace(t.Context(), &KeyspaceRequest{Op: op})
-		if o, _, _ := keyspace.NextOutcome(answer); o.Stop != keyspace.Again || time.Since(began) > 2*keyspace.Regather || c.Lanes() != 0 {
+		if o, _, _ := keyspace.NextOutcome(answer); o.Stop != keyspace.Resend || time.Since(began) > 2*keyspace.RebatchAfter || c.KeyedRequestsInFlight() != 0 {
 			t.Errorf("got %+v, %v after %v", o, err, time.Since(began))
 		}
 	})

@@ -42,12 +42,12 @@ func (s *Server) Serve(ctx context.Context, m wire.Method, body []byte, part fun
 		wire.MembershipAuditLog, wire.MembershipAudit, wire.MembershipJobs, wire.MembershipCancelJob:
 		return s.serveAdmin(ctx, m, body, part)
 	case wire.GatewayDescribe, wire.GatewayExecute, wire.GatewayCopyData, wire.GatewayEnd, wire.GatewayClose, wire.GatewayCancel,
-		wire.GatewayLeads, wire.GatewayKeep:
+		wire.GatewayLeaderships, wire.GatewayRenewSessions:
 		if s.Gateway == nil {
 			return nil, notHere("gateway")
 		}
 		return s.gateway(ctx, m, body, part)
-	case wire.GatewayTallies, wire.GatewayResetTallies:
+	case wire.GatewayStatementStats, wire.GatewayResetStatementStats:
 		return s.serveStatistics(ctx, m, body, part)
 	case wire.FrontendSessions, wire.FrontendInterrupt, wire.FrontendPost:
 		return s.frontend(ctx, m, body, part)
@@ -78,7 +78,7 @@ func (s *Server) storage(ctx context.Context, m wire.Method, body []byte, part f
 	if err != nil {
 		return nil, err
 	}
-	if len(reply.Data) > wire.AnswerPiece {
+	if len(reply.Data) > wire.ResponseChunkBytes {
 		if reply.Data, err = sendAhead(req.Op, reply.Data, part); err != nil {
 			return nil, err
 		}
@@ -230,8 +230,8 @@ func (s *Server) gateway(ctx context.Context, m wire.Method, body []byte, part f
 			return nil, err
 		}
 		return result(s.Gateway.End(ctx, req.Session, req.Commit))
-	case wire.GatewayLeads:
-		leads, err := wire.DecodeLeads(body)
+	case wire.GatewayLeaderships:
+		leads, err := wire.DecodeLeaderships(body)
 		if err != nil {
 			return nil, err
 		}
@@ -239,13 +239,13 @@ func (s *Server) gateway(ctx context.Context, m wire.Method, body []byte, part f
 			r.Learn(leads)
 		}
 		return wire.AppendEmpty(nil), nil
-	case wire.GatewayKeep:
+	case wire.GatewayRenewSessions:
 		ids, err := wire.DecodeSessionIDs(body)
 		if err != nil {
 			return nil, err
 		}
-		if k, ok := s.Gateway.(Keeper); ok {
-			k.Keep(ids)
+		if k, ok := s.Gateway.(SessionRenewer); ok {
+			k.RenewSessions(ids)
 		}
 		return wire.AppendEmpty(nil), nil
 	}

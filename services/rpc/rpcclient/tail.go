@@ -30,12 +30,12 @@ func (t *tail) part(b []byte) error {
 	return nil
 }
 
-func (t *tail) answer(b []byte) []byte { return wire.AppendAnswer(nil, t.held, b) }
+func (t *tail) answer(b []byte) []byte { return wire.AppendResponse(nil, t.held, b) }
 
 // takeTail passes the parts that arrived with a final response to take, until take rejects one, and
 // returns the response itself.
 func takeTail(b []byte, take func([]byte) error) (answer []byte, refused, err error) {
-	parts, answer, err := wire.DecodeAnswer(b)
+	parts, answer, err := wire.DecodeResponse(b)
 	for _, p := range parts {
 		if refused == nil {
 			refused = take(p)

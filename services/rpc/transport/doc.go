@@ -10,8 +10,8 @@
 // one dialed. Package mux multiplexes the requests of both over three of its streams. The fourth
 // stream, control, belongs to this package and carries these frames:
 //
-//	Hello  first, from each end: a wire.Greeting
-//	Beat   every 100 ms, from the end whose name sorts first; see Config.Beats
+//	Hello      first, from each end: a wire.Greeting
+//	Heartbeat  every 100 ms, from the end whose name sorts first; see Config.AlwaysHeartbeat
 //
 // If Config.Datagram is set, the connection also carries datagrams. They may be lost, and they do
 // not wait in the streams' queues.

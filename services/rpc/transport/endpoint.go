@@ -56,19 +56,19 @@ type Config struct {
 	// directions. It is called by one goroutine per connection and may keep b.
 	Datagram func(from Peer, b []byte)
 
-	MaxRequests  int           // limit on concurrent ordinary requests from all peers; 0 is 4096
-	DialTimeout  time.Duration // 0 is 1 s
-	Grace        time.Duration // see mux.Config; 0 is 2 s
-	BeatInterval time.Duration // 0 is 100 ms
-	// Beats reports whether heartbeats are always exchanged with peers of a role. If it is nil, that
-	// applies to all roles. Other peers exchange heartbeats, and can become unresponsive, only while
-	// a request is in flight.
-	Beats func(role string) bool
+	MaxRequests       int           // limit on concurrent ordinary requests from all peers; 0 is 4096
+	DialTimeout       time.Duration // 0 is 1 s
+	Grace             time.Duration // see mux.Config; 0 is 2 s
+	HeartbeatInterval time.Duration // 0 is 100 ms
+	// AlwaysHeartbeat reports whether heartbeats are always exchanged with peers of a role. If it is
+	// nil, that applies to all roles. Other peers exchange heartbeats, and can become unresponsive,
+	// only while a request is in flight.
+	AlwaysHeartbeat func(role string) bool
 	// A peer that is unresponsive for Suspect (default 500 ms) gets no new ordinary requests. After
-	// GiveUp (default 700 ms) its connection is closed, and its in-flight requests have an unknown
-	// outcome. A peer that is not a storage process gets twice as long, because no other process can
-	// take over its work without first resolving that outcome.
-	Suspect, GiveUp time.Duration
+	// DisconnectAfter (default 700 ms) its connection is closed, and its in-flight requests have an
+	// unknown outcome. A peer that is not a storage process gets twice as long, because no other
+	// process can take over its work without first resolving that outcome.
+	Suspect, DisconnectAfter time.Duration
 
 	NoYield bool // see mux.Config
 }
@@ -81,14 +81,14 @@ func (c Config) withDefaults() Config {
 	}
 	or(&c.DialTimeout, time.Second)
 	or(&c.Grace, 2*time.Second)
-	or(&c.BeatInterval, 100*time.Millisecond)
+	or(&c.HeartbeatInterval, 100*time.Millisecond)
 	or(&c.Suspect, 500*time.Millisecond)
-	or(&c.GiveUp, 700*time.Millisecond)
+	or(&c.DisconnectAfter, 700*time.Millisecond)
 	if c.MaxRequests == 0 {
 		c.MaxRequests = 4096
 	}
-	if c.Beats == nil {
-		c.Beats = func(string) bool { return true }
+	if c.AlwaysHeartbeat == nil {
+		c.AlwaysHeartbeat = func(string) bool { return true }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -119,7 +119,7 @@ type Endpoint struct {
 	closed bool
 	peers  map[string]*peer
 	kept   map[string]bool
-	subs   map[*Pulses]struct{}
+	subs   map[*PeerEvents]struct{}
 }
 
 // errClosing ends sessions when the endpoint closes.
@@ -144,7 +144,7 @@ func Listen(cfg Config) (*Endpoint, error) {
 		cfg: cfg, udp: udp, gate: mux.NewGate(cfg.MaxRequests),
 		quic:   &quic.Transport{Conn: socket.Packets(udp), StatelessResetKey: &key},
 		places: make(chan struct{}, 64),
-		peers:  map[string]*peer{}, kept: map[string]bool{}, subs: map[*Pulses]struct{}{},
+		peers:  map[string]*peer{}, kept: map[string]bool{}, subs: map[*PeerEvents]struct{}{},
 	}
 	e.self.e = e
 	e.ctx, e.cancel = context.WithCancel(context.Background())
@@ -183,9 +183,9 @@ func (e *Endpoint) Conn(node string) rpcclient.Conn {
 	return &nodeConn{e, node}
 }
 
-// Keep replaces the set of nodes to which the endpoint stays connected, so that it notices when
-// they become unresponsive. Other nodes are connected only while they are in use.
-func (e *Endpoint) Keep(nodes []string) {
+// KeepConnected replaces the set of nodes to which the endpoint stays connected, so that it notices
+// when they become unresponsive. Other nodes are connected only while they are in use.
+func (e *Endpoint) KeepConnected(nodes []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	clear(e.kept)

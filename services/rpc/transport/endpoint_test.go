@@ -20,7 +20,7 @@ import (
 )
 
 // credentials returns the credentials of a storage process, signed by ca.
-func credentials(t testing.TB, ca *pki.Authority, node string) Credentials {
+func credentials(t testing.TB, ca *pki.CA, node string) Credentials {
 	t.Helper()
 	keys := pkitest.Keys(t, ca, node)
 	return Credentials{
@@ -39,14 +39,14 @@ func credentials(t testing.TB, ca *pki.Authority, node string) Credentials {
 // mesh is a set of endpoints that find each other.
 type mesh struct {
 	t  testing.TB
-	ca *pki.Authority
+	ca *pki.CA
 
 	mu    sync.Mutex // guards addrs
 	addrs map[string]string
 }
 
 func newMesh(t testing.TB) *mesh {
-	return &mesh{t: t, ca: pkitest.Authority(t), addrs: map[string]string{}}
+	return &mesh{t: t, ca: pkitest.CA(t), addrs: map[string]string{}}
 }
 
 func (m *mesh) resolve(node string) string {
@@ -65,7 +65,7 @@ func (m *mesh) move(node, addr string) {
 func (m *mesh) start(node string, with ...func(*Config)) *Endpoint {
 	m.t.Helper()
 	cfg := Config{Addr: "127.0.0.1:0", Node: node, Role: "storage", Epoch: 1, Credentials: credentials(m.t, m.ca, node), Resolve: m.resolve,
-		DialTimeout: 5 * time.Second, Suspect: time.Minute, GiveUp: time.Minute}
+		DialTimeout: 5 * time.Second, Suspect: time.Minute, DisconnectAfter: time.Minute}
 	for _, f := range with {
 		f(&cfg)
 	}
@@ -285,7 +285,7 @@ func TestDrainAndClose(t *testing.T) {
 	if _, err := a.Conn("n2").Call(t.Context(), wire.StorageExecute, nil, nil); !errors.Is(err, dberr.Draining) {
 		t.Errorf("an ordinary request: %v", err)
 	}
-	if _, err := a.Conn("n2").Call(t.Context(), wire.RaftAskVote, nil, nil); err != nil {
+	if _, err := a.Conn("n2").Call(t.Context(), wire.RaftRequestVote, nil, nil); err != nil {
 		t.Errorf("a vote: %v", err)
 	}
 	if _, err := b.Conn("n1").Call(t.Context(), wire.StorageExecute, nil, nil); err != nil {
@@ -340,20 +340,20 @@ func TestCloseLosesNoAnswer(t *testing.T) {
 
 func TestSilenceIsToldAndTakenBack(t *testing.T) {
 	m := newMesh(t)
-	quick := func(c *Config) { c.BeatInterval, c.GiveUp = 50*time.Millisecond, 500*time.Millisecond }
+	quick := func(c *Config) { c.HeartbeatInterval, c.DisconnectAfter = 50*time.Millisecond, 500*time.Millisecond }
 	a, b := m.start("n1", quick), m.start("n2", quick)
 	const after = 300 * time.Millisecond
-	pulses := a.Pulses(after)
+	pulses := a.WatchPeers(after)
 	defer pulses.Close()
-	a.Keep([]string{"n1", "n2"})
+	a.KeepConnected([]string{"n1", "n2"})
 	until(t, "a kept connection is made", func() bool { return a.links("n2") == 1 })
 	addr := m.resolve("n2")
 	b.vanish()
 	// On a busy machine there may be a false alarm before.
-	wait := func(ok func(Pulse) bool) {
+	wait := func(ok func(PeerEvent) bool) {
 		for {
 			p, err := pulses.Next(t.Context())
-			if err != nil || p.Node != "n2" || p.Silent > 0 && p.Silent <= after {
+			if err != nil || p.Node != "n2" || p.Unresponsive > 0 && p.Unresponsive <= after {
 				t.Fatalf("got %+v, %v", p, err)
 			}
 			if ok(p) {
@@ -361,13 +361,13 @@ func TestSilenceIsToldAndTakenBack(t *testing.T) {
 			}
 		}
 	}
-	wait(func(p Pulse) bool { return p.Silent > 0 && p.Epoch == 1 })
+	wait(func(p PeerEvent) bool { return p.Unresponsive > 0 && p.Epoch == 1 })
 	until(t, "the connection is given up", func() bool {
-		d, ok := a.Silence("n2")
+		d, ok := a.UnresponsiveFor("n2")
 		return a.links("n2") == 0 && ok && d > after
 	})
 	m.start("n2", quick, func(c *Config) { c.Addr, c.Epoch = addr, 2 })
-	wait(func(p Pulse) bool { return p == Pulse{Node: "n2", Epoch: 2} })
+	wait(func(p PeerEvent) bool { return p == PeerEvent{Node: "n2", Epoch: 2} })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for {
@@ -385,10 +385,10 @@ func TestAPauseOfOnesOwnIsNobodysSilence(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.vanish()
-	pulses := a.Pulses(time.Second)
+	pulses := a.WatchPeers(time.Second)
 	defer pulses.Close()
 	p := a.peer("n2")
-	check := func(at time.Time, paused bool) { a.check(p, at, paused, []*Pulses{pulses}, nil) }
+	check := func(at time.Time, paused bool) { a.check(p, at, paused, []*PeerEvents{pulses}, nil) }
 	now := time.Now()
 	check(now.Add(time.Hour), true)
 	check(now.Add(time.Hour+900*time.Millisecond), false)
@@ -398,7 +398,7 @@ func TestAPauseOfOnesOwnIsNobodysSilence(t *testing.T) {
 	}
 	pulses.mu.Unlock()
 	check(now.Add(time.Hour+1100*time.Millisecond), false)
-	if e, err := pulses.Next(t.Context()); err != nil || e.Silent != 1100*time.Millisecond {
+	if e, err := pulses.Next(t.Context()); err != nil || e.Unresponsive != 1100*time.Millisecond {
 		t.Errorf("then: %+v, %v; want a silence of 1.1 s", e, err)
 	}
 	check(now.Add(2*time.Hour), true)
@@ -411,7 +411,7 @@ func TestAPauseOfOnesOwnIsNobodysSilence(t *testing.T) {
 
 func TestASuspectGetsNoOrdinaryRequests(t *testing.T) {
 	m := newMesh(t)
-	a, b := m.start("n1", func(c *Config) { c.Suspect = time.Nanosecond }), m.start("n2", func(c *Config) { c.BeatInterval = time.Hour })
+	a, b := m.start("n1", func(c *Config) { c.Suspect = time.Nanosecond }), m.start("n2", func(c *Config) { c.HeartbeatInterval = time.Hour })
 	if _, err := b.Conn("n1").Call(t.Context(), wire.StorageExecute, nil, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -436,7 +436,7 @@ func TestCertificatesAreReplacedWithoutALoss(t *testing.T) {
 	if _, err := b.Conn("n1").Call(t.Context(), wire.StorageExecute, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	strange := credentials(t, pkitest.Authority(t), "n1")
+	strange := credentials(t, pkitest.CA(t), "n1")
 	current.Store(&strange)
 	if _, err := b.Conn("n1").Call(t.Context(), wire.StorageExecute, nil, nil); err != nil {
 		t.Errorf("the open connection: %v", err)
@@ -452,8 +452,8 @@ func TestCertificatesAreReplacedWithoutALoss(t *testing.T) {
 func TestCutConnections(t *testing.T) {
 	m := newMesh(t)
 	a, b := m.start("n1"), m.start("n2")
-	a.Keep([]string{"n2"})
-	b.Keep([]string{"n1"})
+	a.KeepConnected([]string{"n2"})
+	b.KeepConnected([]string{"n1"})
 	var mu sync.Mutex // guards ran
 	ran := map[string]int{}
 	for _, e := range []*Endpoint{a, b} {
@@ -563,8 +563,8 @@ func TestNobodyWaitsForWhoIsAway(t *testing.T) {
 func TestWhoOwesNothingIsNotSilent(t *testing.T) {
 	m := newMesh(t)
 	seldom := func(c *Config) {
-		c.BeatInterval, c.Suspect, c.GiveUp = 20*time.Millisecond, 300*time.Millisecond, 500*time.Millisecond
-		c.Beats = func(string) bool { return false }
+		c.HeartbeatInterval, c.Suspect, c.DisconnectAfter = 20*time.Millisecond, 300*time.Millisecond, 500*time.Millisecond
+		c.AlwaysHeartbeat = func(string) bool { return false }
 	}
 	a, b := m.start("n1", seldom), m.start("n2", seldom)
 	answer := make(chan struct{})
@@ -586,13 +586,13 @@ func TestWhoOwesNothingIsNotSilent(t *testing.T) {
 	}
 	until(t, "a peer with a request in flight sends heartbeats", func() bool { return b.gate.Running() == 1 && a.links("n2") == 1 })
 	first := heard()
-	until(t, "again and again", func() bool { return heard().Sub(first) > a.cfg.GiveUp })
+	until(t, "again and again", func() bool { return heard().Sub(first) > a.cfg.DisconnectAfter })
 	close(answer)
 	if err := <-asked; err != nil {
 		t.Fatal(err)
 	}
 	last := heard()
-	until(t, "there is silence", func() bool { return time.Since(last) > 2*a.cfg.GiveUp })
+	until(t, "there is silence", func() bool { return time.Since(last) > 2*a.cfg.DisconnectAfter })
 	if !a.Connected("n2") || a.links("n2") != 1 {
 		t.Error("an idle peer was disconnected")
 	}

@@ -25,30 +25,30 @@ const stallLimit = 15 * time.Second
 // forgetAfter is how long the state of an unused peer is kept.
 const forgetAfter = 10 * time.Minute
 
-// Pulse reports that a node became unresponsive or is responding again.
-type Pulse struct {
-	Node   string
-	Epoch  uint64        // the node's last known boot epoch
-	Silent time.Duration // 0 if the node is responding again
+// PeerEvent reports that a node became unresponsive or is responding again.
+type PeerEvent struct {
+	Node         string
+	Epoch        uint64        // the node's last known boot epoch
+	Unresponsive time.Duration // 0 if the node is responding again
 }
 
-// Pulses is a subscription that delivers events in order. It holds at most one event per node, so a
-// later event replaces an undelivered one. It is safe for concurrent use.
-type Pulses struct {
+// PeerEvents is a subscription that delivers events in order. It holds at most one event per node,
+// so a later event replaces an undelivered one. It is safe for concurrent use.
+type PeerEvents struct {
 	e     *Endpoint
 	after time.Duration
 
 	mu      sync.Mutex // guards the fields below
-	pending map[string]Pulse
+	pending map[string]PeerEvent
 	order   []string
 	more    chan struct{} // has a capacity of one
 }
 
-// Pulses subscribes to nodes that are unresponsive for longer than after, and to their recovery.
-// Only nodes that have been connected are reported (see Keep). Time during which this process was
-// paused does not count.
-func (e *Endpoint) Pulses(after time.Duration) *Pulses {
-	s := &Pulses{e: e, after: after, pending: map[string]Pulse{}, more: make(chan struct{}, 1)}
+// WatchPeers subscribes to nodes that are unresponsive for longer than after, and to their recovery.
+// Only nodes that have been connected are reported (see KeepConnected). Time during which this
+// process was paused does not count.
+func (e *Endpoint) WatchPeers(after time.Duration) *PeerEvents {
+	s := &PeerEvents{e: e, after: after, pending: map[string]PeerEvent{}, more: make(chan struct{}, 1)}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.subs[s] = struct{}{}
@@ -56,7 +56,7 @@ func (e *Endpoint) Pulses(after time.Duration) *Pulses {
 }
 
 // Next returns the next event. It waits until there is one or ctx ends.
-func (s *Pulses) Next(ctx context.Context) (Pulse, error) {
+func (s *PeerEvents) Next(ctx context.Context) (PeerEvent, error) {
 	for {
 		s.mu.Lock()
 		if len(s.order) > 0 {
@@ -70,15 +70,15 @@ func (s *Pulses) Next(ctx context.Context) (Pulse, error) {
 		select {
 		case <-s.more:
 		case <-ctx.Done():
-			return Pulse{}, context.Cause(ctx)
+			return PeerEvent{}, context.Cause(ctx)
 		case <-s.e.ctx.Done():
-			return Pulse{}, errClosing
+			return PeerEvent{}, errClosing
 		}
 	}
 }
 
 // Close ends the subscription.
-func (s *Pulses) Close() {
+func (s *PeerEvents) Close() {
 	s.e.mu.Lock()
 	delete(s.e.subs, s)
 	s.e.mu.Unlock()
@@ -89,7 +89,7 @@ func (s *Pulses) Close() {
 	}
 }
 
-func (s *Pulses) put(p Pulse) {
+func (s *PeerEvents) put(p PeerEvent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, waits := s.pending[p.Node]; waits {
@@ -118,9 +118,9 @@ func (e *Endpoint) Connected(node string) bool {
 	return connected && silent < e.cfg.Suspect
 }
 
-// Silence returns how long a node has been unresponsive, or false if nothing was ever received from
-// it.
-func (e *Endpoint) Silence(node string) (time.Duration, bool) {
+// UnresponsiveFor returns how long a node has been unresponsive, or false if nothing was ever
+// received from it.
+func (e *Endpoint) UnresponsiveFor(node string) (time.Duration, bool) {
 	e.mu.Lock()
 	p := e.peers[node]
 	e.mu.Unlock()
@@ -154,7 +154,7 @@ func (e *Endpoint) readHeartbeats(l *link, r *bufio.Reader) {
 			return
 		}
 		h, err := wire.DecodeHeader(head[:])
-		if err != nil || h.Type != wire.Beat || h.Length > 0 {
+		if err != nil || h.Type != wire.Heartbeat || h.Length > 0 {
 			l.session.Close(fmt.Errorf("%w: a frame of type %d and %d bytes on the control stream", errBroken, h.Type, h.Length))
 			return
 		}
@@ -166,8 +166,8 @@ func (e *Endpoint) readHeartbeats(l *link, r *bufio.Reader) {
 
 // heartbeatLoop periodically sends heartbeats and checks for unresponsive peers.
 func (e *Endpoint) heartbeatLoop() {
-	frame := wire.Header{Type: wire.Beat}.Append(nil)
-	tick := time.NewTimer(clock.Until(e.cfg.BeatInterval))
+	frame := wire.Header{Type: wire.Heartbeat}.Append(nil)
+	tick := time.NewTimer(clock.Until(e.cfg.HeartbeatInterval))
 	defer tick.Stop()
 	last := time.Now()
 	for {
@@ -176,12 +176,12 @@ func (e *Endpoint) heartbeatLoop() {
 		case <-e.ctx.Done():
 			return
 		}
-		tick.Reset(clock.Until(e.cfg.BeatInterval))
+		tick.Reset(clock.Until(e.cfg.HeartbeatInterval))
 		now := time.Now()
-		paused := now.Sub(last) > 3*e.cfg.BeatInterval
+		paused := now.Sub(last) > 3*e.cfg.HeartbeatInterval
 		last = now
 		e.mu.Lock()
-		subs := make([]*Pulses, 0, len(e.subs))
+		subs := make([]*PeerEvents, 0, len(e.subs))
 		for s := range e.subs {
 			subs = append(subs, s)
 		}
@@ -212,7 +212,7 @@ func (p *peer) recordTraffic(now time.Time) {
 func (p *peer) isIdle() bool {
 	waiting := len(p.links) == 0
 	for _, l := range p.links {
-		if p.e.cfg.Beats(l.peer.Role) {
+		if p.e.cfg.AlwaysHeartbeat(l.peer.Role) {
 			return false
 		}
 		waiting = waiting || l.session.InFlight() > 0
@@ -221,7 +221,7 @@ func (p *peer) isIdle() bool {
 }
 
 // check does the periodic heartbeat work for one peer.
-func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, frame []byte) {
+func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*PeerEvents, frame []byte) {
 	e.mu.Lock()
 	kept := e.kept[p.node]
 	e.mu.Unlock()
@@ -237,10 +237,10 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 		case !silence && silent > s.after:
 			p.told[s] = now
 			e.counters.silences.Add(1)
-			s.put(Pulse{p.node, p.epoch, silent})
+			s.put(PeerEvent{p.node, p.epoch, silent})
 		case silence && p.heard.After(told):
 			delete(p.told, s)
-			s.put(Pulse{Node: p.node, Epoch: p.epoch})
+			s.put(PeerEvent{Node: p.node, Epoch: p.epoch})
 		}
 	}
 	if kept && !p.dialing && p.current() == nil {
@@ -250,13 +250,13 @@ func (e *Endpoint) check(p *peer, now time.Time, paused bool, subs []*Pulses, fr
 	idle := len(links) == 0 && !p.dialing && !kept && len(p.told) == 0
 	p.mu.Unlock()
 	for _, l := range links {
-		giveUp := e.cfg.GiveUp
+		giveUp := e.cfg.DisconnectAfter
 		if l.peer.Role != string(catalog.RoleStorage) {
 			giveUp *= 2
 		}
 		// Only one side of a pair sends heartbeats. The other side's QUIC acknowledgement proves its
 		// liveness equally well.
-		if e.cfg.Beats(l.peer.Role) && e.cfg.Node < l.peer.Node || l.session.Running() > 0 {
+		if e.cfg.AlwaysHeartbeat(l.peer.Role) && e.cfg.Node < l.peer.Node || l.session.Running() > 0 {
 			// If the stream is full, drop the heartbeat.
 			_ = l.control.TryWriteAll(frame)
 		}

@@ -116,12 +116,12 @@ func TestBreachesEndTheConnection(t *testing.T) {
 		"a greeting of 1 GiB": func(l *rawLink) {
 			l.all[controlStream].Write(wire.Header{Length: 1 << 30, Type: wire.Hello}.Append(nil))
 		},
-		"a beat for a greeting": func(l *rawLink) { l.all[controlStream].Write(wire.Header{Type: wire.Beat}.Append(nil)) },
+		"a beat for a greeting": func(l *rawLink) { l.all[controlStream].Write(wire.Header{Type: wire.Heartbeat}.Append(nil)) },
 		"two greetings":         func(l *rawLink) { l.greet(t, 1); l.greet(t, 1) },
 		"requests over control": func(l *rawLink) { l.greet(t, 1); l.all[controlStream].Write(rawRequest(1)) },
 		"a beat with a body": func(l *rawLink) {
 			l.greet(t, 1)
-			l.all[controlStream].Write(wire.Header{Length: 5, Type: wire.Beat}.Append(nil))
+			l.all[controlStream].Write(wire.Header{Length: 5, Type: wire.Heartbeat}.Append(nil))
 		},
 		"garbage over small":      func(l *rawLink) { l.greet(t, 1); l.all[smallStream].Write(bytes.Repeat([]byte("x"), 100)) },
 		"a stream that is closed": func(l *rawLink) { l.greet(t, 1); l.all[bulkStream].Close() },

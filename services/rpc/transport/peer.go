@@ -33,11 +33,11 @@ type peer struct {
 	// failed is the error of the last dial or link, and is nil before the first dial. While it is
 	// set, calls fail without waiting for a dial.
 	failed  error
-	retry   time.Time             // earliest time of the next dial
-	redials int                   // dials that have failed in a row
-	heard   time.Time             // when a packet was last received; zero if never
-	resumed time.Time             // when this process ran again after a pause of its own
-	told    map[*Pulses]time.Time // when each subscriber was told that the node is unresponsive
+	retry   time.Time                 // earliest time of the next dial
+	redials int                       // dials that have failed in a row
+	heard   time.Time                 // when a packet was last received; zero if never
+	resumed time.Time                 // when this process ran again after a pause of its own
+	told    map[*PeerEvents]time.Time // when each subscriber was told that the node is unresponsive
 }
 
 const (
@@ -49,7 +49,7 @@ const (
 var errStopping = errors.New("the process there is about to stop")
 
 func newPeer(e *Endpoint, node string) *peer {
-	return &peer{e: e, node: node, changed: make(chan struct{}), told: map[*Pulses]time.Time{}}
+	return &peer{e: e, node: node, changed: make(chan struct{}), told: map[*PeerEvents]time.Time{}}
 }
 
 // session returns the newest usable session, or dials. A call to a node that has disconnected or
@@ -78,7 +78,7 @@ func (p *peer) session(ctx context.Context) (*mux.Session, error) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, mux.GivenUp(ctx)
+			return nil, mux.CanceledError(ctx)
 		}
 	}
 }

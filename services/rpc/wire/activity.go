@@ -5,8 +5,8 @@ type Activity struct {
 	PID                         int32
 	User, Database, Application string
 	RemoteAddr                  string
-	// Frontend is the node that holds the session, and Door is the protocol that the client used.
-	Frontend, Door string
+	// Frontend is the node that holds the session, and Protocol is the protocol that the client used.
+	Frontend, Protocol string
 	// Active is true while Query is running. Otherwise Query is the last statement, and Status is
 	// the transaction status after it.
 	Active bool
@@ -43,9 +43,9 @@ func DecodeInterruption(b []byte) (*Interruption, error) {
 	return i, unmarshal(b, i)
 }
 
-// Tally holds the statistics of one user's statements that differ only in their constants. The
-// struct is encoded directly.
-type Tally struct {
+// StatementStats holds the statistics of one user's statements that differ only in their constants.
+// The struct is encoded directly.
+type StatementStats struct {
 	User        string
 	ID          int64
 	Query       string
@@ -55,28 +55,30 @@ type Tally struct {
 	Total, Min, Max, Squares float64
 }
 
-// Tallies is a list of statement statistics.
-type Tallies []Tally
+// StatementStatsList is a list of statement statistics.
+type StatementStatsList []StatementStats
 
 // Append appends the list's encoding.
-func (t Tallies) Append(dst []byte) []byte { return appendFlat(dst, t) }
+func (t StatementStatsList) Append(dst []byte) []byte { return appendFlat(dst, t) }
 
-// DecodeTallies decodes the output of Append.
-func DecodeTallies(b []byte) (Tallies, error) { return decodeFlat[Tally](b) }
+// DecodeStatementStatsList decodes the output of Append.
+func DecodeStatementStatsList(b []byte) (StatementStatsList, error) {
+	return decodeFlat[StatementStats](b)
+}
 
-// TallyFilter selects statement statistics. A zero field matches everything. The struct is encoded
+// StatsFilter selects statement statistics. A zero field matches everything. The struct is encoded
 // directly.
-type TallyFilter struct {
+type StatsFilter struct {
 	User string
 	ID   int64
 }
 
 // Append appends the filter's encoding.
-func (f *TallyFilter) Append(dst []byte) []byte { return marshal(dst, f) }
+func (f *StatsFilter) Append(dst []byte) []byte { return marshal(dst, f) }
 
-// DecodeTallyFilter decodes the output of Append.
-func DecodeTallyFilter(b []byte) (*TallyFilter, error) {
-	f := new(TallyFilter)
+// DecodeStatsFilter decodes the output of Append.
+func DecodeStatsFilter(b []byte) (*StatsFilter, error) {
+	f := new(StatsFilter)
 	return f, unmarshal(b, f)
 }
 

@@ -5,10 +5,10 @@ import "encoding/binary"
 // MaxTail is the maximum number of parts that are sent together with a final response.
 const MaxTail = 4
 
-// AppendAnswer appends a final response together with the last parts of its stream, which saves a
+// AppendResponse appends a final response together with the last parts of its stream, which saves a
 // round trip per part. The encoding is the number of parts, each part preceded by its length, and
 // the response.
-func AppendAnswer(dst []byte, parts [][]byte, answer []byte) []byte {
+func AppendResponse(dst []byte, parts [][]byte, answer []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(parts)))
 	for _, p := range parts {
 		dst = binary.AppendUvarint(dst, uint64(len(p)))
@@ -17,8 +17,8 @@ func AppendAnswer(dst []byte, parts [][]byte, answer []byte) []byte {
 	return append(dst, answer...)
 }
 
-// DecodeAnswer decodes the output of AppendAnswer. The results alias b.
-func DecodeAnswer(b []byte) (parts [][]byte, answer []byte, err error) {
+// DecodeResponse decodes the output of AppendResponse. The results alias b.
+func DecodeResponse(b []byte) (parts [][]byte, answer []byte, err error) {
 	number := func(most int) int {
 		u, n := binary.Uvarint(b)
 		if n <= 0 || u > uint64(most) {

@@ -42,7 +42,7 @@ type ExecuteRequest struct {
 	// as at ReadTS, ignoring the transaction's own writes.
 	Unchanged bool
 
-	By Authority
+	By Principal
 }
 
 // ReadPart is one of the shards that are read together.
@@ -68,15 +68,15 @@ const MaxTimeoutMS = 5 * 60 * 1000
 // Txn is the transaction that an operation belongs to. The zero Txn is
 // autocommit.
 type Txn struct {
-	ID     plan.TxnID
-	Anchor uint16
+	ID      plan.TxnID
+	Primary uint16
 	// Statement counts the transaction's successful writes and locking reads at this shard. Such a
 	// statement carries the next number, and any other read carries the last number.
 	Statement uint32
 	// Snapshot is REPEATABLE READ's timestamp; 0 at READ COMMITTED.
 	Snapshot uint64
-	// Born orders transactions by age. The youngest transaction in a deadlock is aborted.
-	Born int64
+	// StartTime orders transactions by age. The youngest transaction in a deadlock is aborted.
+	StartTime int64
 }
 
 // ExecuteReply ends an execution; its rows were streamed before it.
@@ -87,10 +87,10 @@ type ExecuteReply struct {
 	CommitTS uint64
 	// Outcome of Decide, Inquire and Commit.
 	Outcome Outcome
-	// MinCommit is the result of Prepare, and Marks lists the vshards in which it wrote prepare
-	// records.
-	MinCommit uint64
-	Marks     []uint16
+	// MinCommit is the result of Prepare, and PreparedVShards lists the vshards in which it wrote
+	// prepare records.
+	MinCommit       uint64
+	PreparedVShards []uint16
 	// Applied is the log index that the response is based on.
 	Applied uint64
 	// Term of the leader that answered.
@@ -98,8 +98,8 @@ type ExecuteReply struct {
 	// VShards lists the vshards that this write statement touched for the first time in its
 	// transaction.
 	VShards []uint16
-	// Data is a raw byte response. A message holds at most AnswerPiece bytes of it, and the earlier
-	// bytes are streamed as parts.
+	// Data is a raw byte response. A message holds at most ResponseChunkBytes bytes of it, and the
+	// earlier bytes are streamed as parts.
 	Data []byte
 }
 

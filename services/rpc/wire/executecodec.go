@@ -8,37 +8,37 @@ import (
 )
 
 type executeRequestForm struct {
-	Shard         uint32
-	Epoch         uint64
-	Kind          uint8
-	Op            []byte
-	Params        []byte
-	TimeZone      string
-	Now           int64
-	Txn           []byte
-	Anchor        uint16
-	Statement     uint32
-	Snapshot      uint64
-	Born          int64
-	ReadTS        uint64
-	TimeoutMS     int64
-	Prepare       []byte
-	Session       []byte
-	Sequence      uint64
-	Request       uint64
-	Trace         []byte
-	LockTimeoutMS int64
-	Together      []byte
-	Waiter        uint64
-	Unchanged     bool
-	User          string
-	Needs         []byte
-	Catalog       uint64
-	Draft         []byte
-	Upkeep        bool
-	Job           bool
-	Login         string
-	Lent          bool
+	Shard              uint32
+	Epoch              uint64
+	Kind               uint8
+	Op                 []byte
+	Params             []byte
+	TimeZone           string
+	Now                int64
+	Txn                []byte
+	Primary            uint16
+	Statement          uint32
+	Snapshot           uint64
+	StartTime          int64
+	ReadTS             uint64
+	TimeoutMS          int64
+	Prepare            []byte
+	Session            []byte
+	Sequence           uint64
+	Request            uint64
+	Trace              []byte
+	LockTimeoutMS      int64
+	Together           []byte
+	Waiter             uint64
+	Unchanged          bool
+	User               string
+	RequiredPrivileges []byte
+	Catalog            uint64
+	Draft              []byte
+	Enforcement        bool
+	Job                bool
+	Login              string
+	TemporaryRole      bool
 }
 
 // Append appends the request's encoding.
@@ -46,13 +46,13 @@ func (r *ExecuteRequest) Append(dst []byte) []byte {
 	f := executeRequestForm{
 		Shard: r.Shard, Epoch: r.Epoch, Kind: uint8(r.Op.Kind()), Op: AppendOp(nil, r.Op),
 		Params: packValues(r.Params), TimeZone: r.TimeZone, Now: r.Now,
-		Txn: packID(r.Txn.ID), Anchor: r.Txn.Anchor, Statement: r.Txn.Statement, Snapshot: r.Txn.Snapshot, Born: r.Txn.Born,
+		Txn: packID(r.Txn.ID), Primary: r.Txn.Primary, Statement: r.Txn.Statement, Snapshot: r.Txn.Snapshot, StartTime: r.Txn.StartTime,
 		ReadTS: r.ReadTS, TimeoutMS: r.TimeoutMS,
 		Session: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
 		Request: r.Request, Trace: packID(r.Trace), LockTimeoutMS: r.LockTimeoutMS,
 		Together: pack(r.Together, appendReadPart), Waiter: r.Session, Unchanged: r.Unchanged,
-		User: r.By.User, Needs: pack(r.By.Needs, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Upkeep: r.By.Upkeep, Job: r.By.Job,
-		Login: r.By.Login, Lent: r.By.Lent,
+		User: r.By.User, RequiredPrivileges: pack(r.By.RequiredPrivileges, appendNeed), Catalog: r.By.Catalog, Draft: packID(r.By.Draft), Enforcement: r.By.Enforcement, Job: r.By.Job,
+		Login: r.By.Login, TemporaryRole: r.By.TemporaryRole,
 	}
 	if r.Prepare != nil {
 		f.Prepare = AppendOp(nil, r.Prepare)
@@ -71,14 +71,14 @@ func DecodeExecuteRequest(b []byte) (*ExecuteRequest, error) {
 	field(&f, op, err)
 	r := &ExecuteRequest{
 		Shard: w.Shard, Epoch: w.Epoch, Op: op, Params: f.values(w.Params), TimeZone: w.TimeZone, Now: w.Now,
-		Txn:    Txn{ID: f.id(w.Txn), Anchor: w.Anchor, Statement: w.Statement, Snapshot: w.Snapshot, Born: w.Born},
+		Txn:    Txn{ID: f.id(w.Txn), Primary: w.Primary, Statement: w.Statement, Snapshot: w.Snapshot, StartTime: w.StartTime},
 		ReadTS: w.ReadTS, TimeoutMS: w.TimeoutMS,
 		Idempotency: Idempotency{Session: f.id(w.Session), Sequence: w.Sequence},
 		Request:     w.Request, Trace: f.id(w.Trace), LockTimeoutMS: w.LockTimeoutMS,
 		Together: f.readParts(w.Together), Session: w.Waiter, Unchanged: w.Unchanged,
-		By: Authority{
-			User: w.User, Needs: f.needList(w.Needs), Login: w.Login, Lent: w.Lent,
-			Catalog: w.Catalog, Draft: f.id(w.Draft), Upkeep: w.Upkeep, Job: w.Job,
+		By: Principal{
+			User: w.User, RequiredPrivileges: f.needList(w.RequiredPrivileges), Login: w.Login, TemporaryRole: w.TemporaryRole,
+			Catalog: w.Catalog, Draft: f.id(w.Draft), Enforcement: w.Enforcement, Job: w.Job,
 		},
 	}
 	if len(w.Prepare) > 0 {
@@ -115,22 +115,22 @@ func (f *fields) readParts(p []byte) []ReadPart {
 }
 
 type executeReplyForm struct {
-	Affected  int64
-	CommitTS  uint64
-	Outcome   uint8
-	MinCommit uint64
-	Marks     []byte
-	Applied   uint64
-	Term      uint64
-	VShards   []byte
-	Data      []byte
+	Affected        int64
+	CommitTS        uint64
+	Outcome         uint8
+	MinCommit       uint64
+	PreparedVShards []byte
+	Applied         uint64
+	Term            uint64
+	VShards         []byte
+	Data            []byte
 }
 
 // Append appends the reply's encoding.
 func (r *ExecuteReply) Append(dst []byte) []byte {
 	return marshal(dst, &executeReplyForm{
 		Affected: r.Affected, CommitTS: r.CommitTS, Outcome: uint8(r.Outcome), MinCommit: r.MinCommit,
-		Marks: packUint16s(r.Marks), Applied: r.Applied, Term: r.Term, VShards: packUint16s(r.VShards), Data: r.Data,
+		PreparedVShards: packUint16s(r.PreparedVShards), Applied: r.Applied, Term: r.Term, VShards: packUint16s(r.VShards), Data: r.Data,
 	})
 }
 
@@ -143,7 +143,7 @@ func DecodeExecuteReply(b []byte) (*ExecuteReply, error) {
 	var f fields
 	r := &ExecuteReply{
 		Affected: w.Affected, CommitTS: w.CommitTS, Outcome: Outcome(w.Outcome), MinCommit: w.MinCommit,
-		Marks: f.uint16s(w.Marks), Applied: w.Applied, Term: w.Term, VShards: f.uint16s(w.VShards), Data: w.Data,
+		PreparedVShards: f.uint16s(w.PreparedVShards), Applied: w.Applied, Term: w.Term, VShards: f.uint16s(w.VShards), Data: w.Data,
 	}
 	if f.err == nil && r.Outcome > UnknownOutcome {
 		return nil, malformed("unknown outcome %d", r.Outcome)

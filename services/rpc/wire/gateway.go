@@ -25,21 +25,22 @@ type Session struct {
 	Failed bool
 	// Block is the transaction block that the frontend knows to be open. A gateway without that
 	// block must reject the request, because the gateway that had it has failed.
-	Block Block
-	// Visit is the generation number of the session's gateway binding. It increases each time the
+	Block TxnBlock
+	// Generation numbers the session's gateway binding. It increases each time the
 	// session binds to a gateway, and is 0 for a gateway in the same process. A binding lasts while
 	// the session has state at the gateway. A gateway discards the state of an earlier generation
 	// before it does anything else for the session, and rejects late requests of that generation.
-	Visit uint64
+	Generation uint64
 	// Changes lists the settings changed in the open block, as reported by the last Result. If the
 	// block's gateway has failed, the next gateway undoes them.
 	Changes []SettingChange
-	// Drawn holds the session's currval() for each sequence. The last element is also lastval().
-	Drawn []Drawn
+	// SequenceValues holds the session's currval() for each sequence. The last element is also
+	// lastval().
+	SequenceValues []SequenceValue
 }
 
-// Drawn is the last value that a session allocated from a sequence.
-type Drawn struct {
+// SequenceValue is the last value that a session allocated from a sequence.
+type SequenceValue struct {
 	Sequence uint32
 	Value    int64
 }
@@ -52,14 +53,14 @@ type SettingChange struct {
 	Before, After *string
 }
 
-// Block is a session's transaction block.
-type Block uint8
+// TxnBlock is a session's transaction block.
+type TxnBlock uint8
 
 // The blocks.
 const (
-	NoBlock       Block = iota
-	ExplicitBlock       // from BEGIN on
-	ImplicitBlock       // of several statements before Sync, or of a script
+	NoBlock       TxnBlock = iota
+	ExplicitBlock          // from BEGIN on
+	ImplicitBlock          // of several statements before Sync, or of a script
 )
 
 // GatewayRequest is a request to execute one statement.
@@ -86,18 +87,19 @@ type GatewayRequest struct {
 	// Prepared is the prepared statement that an EXECUTE refers to, and is nil for other statements.
 	// The frontend sets it when it repeats the request (see Result.NeedsPrepared).
 	Prepared *PreparedStatement
-	// Kept is set when the frontend repeats a request that needs it (see Result.NeedsKept).
-	Kept *Kept
+	// SessionObjects is set when the frontend repeats a request that needs it (see
+	// Result.NeedsSessionObjects).
+	SessionObjects *SessionObjects
 	// Idempotency is the key of the statement, or of the transaction that it commits. A retried
 	// request returns the earlier outcome, and is executed only if there was none.
 	Idempotency Idempotency
 	// Catalog is the newest schema version that the frontend has seen. The gateway waits until it
 	// has that version too.
 	Catalog uint64
-	// Locks lists the session's advisory locks. If Tend is lock.Renew or lock.Release, the gateway
+	// Locks lists the session's advisory locks. If LockVerb is lock.Renew or lock.Release, the gateway
 	// applies that verb to them and runs no statement.
-	Locks []lock.Claim
-	Tend  lock.Verb
+	Locks    []lock.Request
+	LockVerb lock.Verb
 	// Expected is the effect that the sender will assume if it gets no response (see
 	// Result.Unexpected).
 	Expected Effect
@@ -148,15 +150,15 @@ type PreparedStatement struct {
 	FromSQL    bool // by PREPARE
 }
 
-// Kept lists the prepared statements and cursors of a session, which its frontend stores, for
-// pg_prepared_statements and pg_cursors.
-type Kept struct {
-	Statements []KeptStatement
-	Cursors    []KeptCursor
+// SessionObjects lists the prepared statements and cursors of a session, which its frontend stores,
+// for pg_prepared_statements and pg_cursors.
+type SessionObjects struct {
+	Statements []StatementInfo
+	Cursors    []CursorInfo
 }
 
-// KeptStatement is a prepared statement.
-type KeptStatement struct {
+// StatementInfo is a prepared statement.
+type StatementInfo struct {
 	Name string
 	// Text is the text that the client sent, including the PREPARE keyword if it was used.
 	Text    string
@@ -166,8 +168,8 @@ type KeptStatement struct {
 	Runs    uint64
 }
 
-// KeptCursor is a cursor or a portal of the protocol.
-type KeptCursor struct {
+// CursorInfo is a cursor or a portal of the protocol.
+type CursorInfo struct {
 	Name, Text   string
 	Hold, Binary bool
 	Since        int64 // microseconds since 1970
@@ -202,10 +204,10 @@ type Result struct {
 	Unset    []string
 	// Changes lists all settings changed in the currently open block.
 	Changes []SettingChange
-	// Drew is set if Drawn replaces the session's sequence values. This applies even if the
-	// statement failed.
-	Drew  bool
-	Drawn []Drawn
+	// SequencesChanged is set if SequenceValues replaces the session's sequence values. This applies
+	// even if the statement failed.
+	SequencesChanged bool
+	SequenceValues   []SequenceValue
 	// Statements is set if the text holds several statements. Nothing was run in that case.
 	Statements []StatementSpan
 	// CopyIn: the statement is COPY FROM STDIN and waits for CopyData.
@@ -215,14 +217,14 @@ type Result struct {
 	// NeedsPrepared names the prepared statement that an EXECUTE refers to. The caller must repeat
 	// the request with that statement.
 	NeedsPrepared string
-	// NeedsKept is set if the statement reads the frontend's prepared statements or cursors. The
-	// caller must repeat the request with Kept.
-	NeedsKept bool
+	// NeedsSessionObjects is set if the statement reads the frontend's prepared statements or
+	// cursors. The caller must repeat the request with SessionObjects.
+	NeedsSessionObjects bool
 	// Catalog is the version of the catalog that last changed the schema, as far as the
 	// gateway knows.
 	Catalog uint64
 	// Locks lists the session's locks whose Count has changed, even if the statement failed.
-	Locks []lock.Claim
+	Locks []lock.Request
 	// Unexpected is set if the statement's effect exceeds GatewayRequest.Expected. Nothing was run
 	// in that case.
 	Unexpected bool

@@ -12,13 +12,13 @@ type gatewayForm struct {
 	Implicit   bool // of End: commit; of CopyDataRequest: Done
 	Prepared   []byte
 	Data       []byte // of GatewayRequest: Formats, a byte each
-	SessionID  []byte // of GatewayRequest: Kept
+	SessionID  []byte // of GatewayRequest: SessionObjects
 	Key        []byte // of Idempotency: the session
 	Sequence   uint64
 	Catalog    uint64
 	Operation  []byte
 	Locks      []byte
-	Tend       uint8
+	LockVerb   uint8
 	Arguments  string
 	Expected   uint8
 	Own        bool
@@ -50,7 +50,7 @@ func (r *GatewayRequest) Append(dst []byte) []byte {
 		Session: packSession(r.Session), SQL: r.SQL, ParamTypes: packUint32s(r.ParamTypes),
 		Params: packValues(r.Params), Arguments: r.Arguments, Implicit: r.Implicit, Prepared: packPrepared(r.Prepared),
 		Data: packFormats(r.Formats), Key: packID(r.Idempotency.Session), Sequence: r.Idempotency.Sequence,
-		Catalog: r.Catalog, SessionID: packKept(r.Kept), Locks: PackClaims(r.Locks), Tend: uint8(r.Tend), Operation: packOperation(r.Operation),
+		Catalog: r.Catalog, SessionID: packKept(r.SessionObjects), Locks: PackLockRequests(r.Locks), LockVerb: uint8(r.LockVerb), Operation: packOperation(r.Operation),
 		Expected: uint8(r.Expected), Own: r.Own,
 	})
 }
@@ -65,7 +65,7 @@ func DecodeGatewayRequest(b []byte) (*GatewayRequest, error) {
 		Session: f.session(w.Session), SQL: w.SQL, ParamTypes: f.uint32s(w.ParamTypes),
 		Params: f.values(w.Params), Arguments: w.Arguments, Implicit: w.Implicit, Prepared: f.prepared(w.Prepared),
 		Formats: unpackFormats(w.Data), Idempotency: f.key(w), Catalog: w.Catalog, Own: w.Own,
-		Kept: f.kept(w.SessionID), Locks: f.claims(w.Locks), Tend: lock.Verb(w.Tend), Operation: f.operation(w.Operation),
+		SessionObjects: f.kept(w.SessionID), Locks: f.claims(w.Locks), LockVerb: lock.Verb(w.LockVerb), Operation: f.operation(w.Operation),
 		Expected: Effect(w.Expected),
 	}
 	return r, f.needs(r.Session)

@@ -32,15 +32,15 @@ type FrameType uint8
 
 // The frame types. Never renumber.
 const (
-	Request  FrameType = 1
-	Response FrameType = 2 // with FlagMore: a part of the answer, more follow
-	Failure  FrameType = 3 // the answer is an error
-	Cancel   FrameType = 4 // the caller cancels; the body is an error with the reason
-	GoAway   FrameType = 5 // the sender takes no more requests on this connection
-	Credit   FrameType = 6 // the caller took a part; the next may be sent
-	Hello    FrameType = 7 // the first frame of the control stream
-	Beat     FrameType = 8 // heartbeat
-	Waits    FrameType = 9 // the request is blocked and has released its capacity
+	Request   FrameType = 1
+	Response  FrameType = 2 // with FlagMore: a part of the answer, more follow
+	Failure   FrameType = 3 // the answer is an error
+	Cancel    FrameType = 4 // the caller cancels; the body is an error with the reason
+	GoAway    FrameType = 5 // the sender takes no more requests on this connection
+	Credit    FrameType = 6 // the caller took a part; the next may be sent
+	Hello     FrameType = 7 // the first frame of the control stream
+	Heartbeat FrameType = 8 // shows that the sender is alive
+	Waits     FrameType = 9 // the request is blocked and has released its capacity
 )
 
 // The flags of a frame.
@@ -78,7 +78,7 @@ const (
 	MembershipTimestamps Method = 18
 	MembershipHorizon    Method = 19
 
-	// These are the methods of rpcclient.Steward.
+	// These are the methods of rpcclient.SecurityAdmin.
 	MembershipJobs       Method = 22
 	MembershipCancelJob  Method = 23
 	MembershipVersion    Method = 24
@@ -89,36 +89,36 @@ const (
 	MembershipAuditLog   Method = 29
 	MembershipAudit      Method = 30
 
-	GatewayDescribe Method = 32
-	GatewayExecute  Method = 33
-	GatewayCopyData Method = 34
-	GatewayEnd      Method = 35
-	GatewayClose    Method = 36
-	GatewayCancel   Method = 37
-	GatewayLeads    Method = 38 // Leads
-	GatewayKeep     Method = 39 // SessionIDs; the answer is empty
-	GatewayKeyspace Method = 40 // KeyspaceRequest; the answer is bytes, in parts if they are many
+	GatewayDescribe      Method = 32
+	GatewayExecute       Method = 33
+	GatewayCopyData      Method = 34
+	GatewayEnd           Method = 35
+	GatewayClose         Method = 36
+	GatewayCancel        Method = 37
+	GatewayLeaderships   Method = 38 // Leaderships
+	GatewayRenewSessions Method = 39 // SessionIDs; the answer is empty
+	GatewayKeyspace      Method = 40 // KeyspaceRequest; the answer is bytes, in parts if they are many
 
-	RaftSend       Method = 48 // RaftAppend
-	RaftSendChunk  Method = 49 // RaftChunk
-	RaftAskVote    Method = 50 // RaftVote
-	RaftAskPreVote Method = 51 // RaftVote
-	RaftTimeoutNow Method = 52 // AppendNumber: the group
-	RaftHeartbeat  Method = 53 // RaftBeats
-	RaftConfirm    Method = 54 // AppendRaftNumbers: the groups
-	RaftOffer      Method = 55 // RaftInstall
-	RaftFetch      Method = 56 // AppendRaftNumbers: the group and the offer; the answer streams
-	RaftReport     Method = 57 // RaftOrphans
+	RaftSend           Method = 48 // RaftAppend
+	RaftSendChunk      Method = 49 // RaftChunk
+	RaftRequestVote    Method = 50 // RaftVote
+	RaftRequestPreVote Method = 51 // RaftVote
+	RaftTimeoutNow     Method = 52 // AppendNumber: the group
+	RaftHeartbeat      Method = 53 // RaftHeartbeats
+	RaftConfirm        Method = 54 // AppendRaftNumbers: the groups
+	RaftOffer          Method = 55 // RaftInstall
+	RaftFetch          Method = 56 // AppendRaftNumbers: the group and the offer; the answer streams
+	RaftReport         Method = 57 // RaftOrphans
 
 	SwimSend     Method = 64 // SwimMessage; the answer is empty
 	CatalogSeen  Method = 65 // AppendNumber: a version; answered when the process has it
 	ProcessCheck Method = 70 // the recovery check; the answer is rpcclient.Repairs as JSON
 
-	FrontendSessions    Method = 80 // empty; the answer streams Activities
-	FrontendInterrupt   Method = 81 // Interruption; the answer is a number: 1 if the session is there
-	FrontendPost        Method = 82 // Post; the answer is empty
-	GatewayTallies      Method = 83 // empty; the answer streams Tallies
-	GatewayResetTallies Method = 84 // TallyFilter; the answer is empty
+	FrontendSessions           Method = 80 // empty; the answer streams Activities
+	FrontendInterrupt          Method = 81 // Interruption; the answer is a number: 1 if the session is there
+	FrontendPost               Method = 82 // NotifyBatch; the answer is empty
+	GatewayStatementStats      Method = 83 // empty; the answer streams StatementStatsList
+	GatewayResetStatementStats Method = 84 // StatsFilter; the answer is empty
 )
 
 // Class says which capacity of a connection a request uses.
@@ -136,8 +136,8 @@ const (
 // Class returns the class of requests of that method.
 func (m Method) Class() Class {
 	switch m {
-	case StorageReserved, StorageShard, RaftAskVote, RaftAskPreVote, RaftTimeoutNow, RaftHeartbeat, RaftConfirm, SwimSend,
-		GatewayLeads, GatewayKeep, GatewayClose, GatewayCancel, CatalogSeen, MembershipVersion, FrontendPost:
+	case StorageReserved, StorageShard, RaftRequestVote, RaftRequestPreVote, RaftTimeoutNow, RaftHeartbeat, RaftConfirm, SwimSend,
+		GatewayLeaderships, GatewayRenewSessions, GatewayClose, GatewayCancel, CatalogSeen, MembershipVersion, FrontendPost:
 		return Reserved
 	case RaftSend, RaftSendChunk, RaftOffer, RaftReport:
 		return Raft

@@ -20,8 +20,8 @@ type KeyspaceRequest struct {
 	Idempotency Idempotency
 }
 
-// AnswerPiece is how much of the answer of an operation on a keyspace travels in one frame.
-const AnswerPiece = 1 << 20
+// ResponseChunkBytes is how much of the answer of an operation on a keyspace travels in one frame.
+const ResponseChunkBytes = 1 << 20
 
 type keyspaceRequestForm struct {
 	Kind     uint8
@@ -57,11 +57,11 @@ const maxWait = time.Minute
 // keyspaceOps are the forms of operations on keyspaces.
 var keyspaceOps = map[plan.Kind]opForm{
 	plan.KindKeyspaceRun: in(func(op *plan.KeyspaceRun) runForm {
-		return runForm{uint32(op.Table.ID), op.Table.Version, op.Batch, uint16(op.Rights), op.Writes, op.Alone, op.First, op.Last}
+		return runForm{uint32(op.Table.ID), op.Table.Version, op.Batch, uint16(op.Privileges), op.Writes, op.Unbatched, op.First, op.Last}
 	}, func(w *runForm) (*plan.KeyspaceRun, error) {
 		return &plan.KeyspaceRun{
-			Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Batch: w.Batch, Rights: catalog.Privileges(w.Rights),
-			Writes: w.Writes, Alone: w.Alone, First: w.First, Last: w.Last,
+			Table: plan.Table{ID: catalog.ID(w.Table), Version: w.Version}, Batch: w.Batch, Privileges: catalog.Privileges(w.Privileges),
+			Writes: w.Writes, Unbatched: w.Unbatched, First: w.First, Last: w.Last,
 		}, nil
 	}),
 	plan.KindKeyspaceAwait: in(func(op *plan.KeyspaceAwait) awaitForm {
@@ -113,9 +113,9 @@ type runForm struct {
 	Table       uint32
 	Version     uint32
 	Batch       []byte
-	Rights      uint16
+	Privileges  uint16
 	Writes      bool
-	Alone       bool
+	Unbatched   bool
 	First, Last uint16
 }
 

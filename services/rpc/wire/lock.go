@@ -16,34 +16,34 @@ func (id SessionID) Short() uint64 {
 // lockOps are the forms of operations on locks.
 var lockOps = map[plan.Kind]opForm{
 	plan.KindLocking: in(func(op *plan.Locking) lockingForm {
-		return lockingForm{uint8(op.Verb), PackClaims(op.Claims), pack(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.Born}
+		return lockingForm{uint8(op.Verb), PackLockRequests(op.Requests), pack(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.StartTime}
 	}, func(w *lockingForm) (*plan.Locking, error) {
 		var f fields
 		ids, err := unpack(w.IDs, 1, (*reader).Uvarint)
 		op := &plan.Locking{
-			Verb: lock.Verb(w.Verb), Claims: f.claims(w.Claims), IDs: field(&f, ids, err),
-			Wait: time.Duration(w.Wait), Txn: f.id(w.Txn), Born: w.Born,
+			Verb: lock.Verb(w.Verb), Requests: f.claims(w.Claims), IDs: field(&f, ids, err),
+			Wait: time.Duration(w.Wait), Txn: f.id(w.Txn), StartTime: w.StartTime,
 		}
 		one := op.Verb == lock.Acquire || op.Verb == lock.Try || op.Verb == lock.Watch
-		if f.err == nil && (op.Verb < lock.Acquire || op.Verb > lock.List || one && len(op.Claims) != 1) {
-			return nil, malformed("verb %d with %d claims", op.Verb, len(op.Claims))
+		if f.err == nil && (op.Verb < lock.Acquire || op.Verb > lock.List || one && len(op.Requests) != 1) {
+			return nil, malformed("verb %d with %d claims", op.Verb, len(op.Requests))
 		}
 		return op, f.err
 	}),
 }
 
 type lockingForm struct {
-	Verb   uint8
-	Claims []byte
-	IDs    []byte
-	Wait   int64
-	Txn    []byte
-	Born   int64
+	Verb      uint8
+	Claims    []byte
+	IDs       []byte
+	Wait      int64
+	Txn       []byte
+	StartTime int64
 }
 
-// PackClaims encodes lock requests for transmission and storage.
-func PackClaims(claims []lock.Claim) []byte {
-	return pack(claims, func(dst []byte, c lock.Claim) []byte {
+// PackLockRequests encodes lock requests for transmission and storage.
+func PackLockRequests(claims []lock.Request) []byte {
+	return pack(claims, func(dst []byte, c lock.Request) []byte {
 		for _, n := range [...]uint64{c.ID, uint64(c.Key.Space), c.Key.Number, uint64(c.Mode), c.Session, uint64(uint32(c.PID)), c.Count} {
 			dst = binary.AppendUvarint(dst, n)
 		}
@@ -51,10 +51,10 @@ func PackClaims(claims []lock.Claim) []byte {
 	})
 }
 
-// UnpackClaims decodes the output of PackClaims.
-func UnpackClaims(p []byte) ([]lock.Claim, error) {
-	return unpack(p, 10, func(r *reader) lock.Claim {
-		return lock.Claim{
+// UnpackLockRequests decodes the output of PackLockRequests.
+func UnpackLockRequests(p []byte) ([]lock.Request, error) {
+	return unpack(p, 10, func(r *reader) lock.Request {
+		return lock.Request{
 			ID: r.Uvarint(), Key: lock.Key{Space: lock.Space(r.UpTo(uint64(lock.Gateway))), Number: r.Uvarint()},
 			Mode: lock.Mode(r.UpTo(uint64(lock.AccessExclusive))), Session: r.Uvarint(), PID: int32(r.UpTo(1<<32 - 1)),
 			Count: r.Uvarint(), Implicit: r.bool(), Volatile: r.bool(), Waits: r.Varint(),
@@ -62,7 +62,7 @@ func UnpackClaims(p []byte) ([]lock.Claim, error) {
 	})
 }
 
-func (f *fields) claims(p []byte) []lock.Claim {
-	claims, err := UnpackClaims(p)
+func (f *fields) claims(p []byte) []lock.Request {
+	claims, err := UnpackLockRequests(p)
 	return field(f, claims, err)
 }

@@ -9,28 +9,28 @@ import (
 // txnOps are the forms of operations on transactions.
 var txnOps = map[plan.Kind]opForm{
 	plan.KindPrepare: in(func(op *plan.Prepare) txnForm {
-		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Statements: op.Statements}
+		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Statements: op.Statements}
 	}, func(w *txnForm) (*plan.Prepare, error) {
 		id, err := w.id()
-		return &plan.Prepare{Txn: id, Anchor: w.Anchor, Statements: w.Statements}, err
+		return &plan.Prepare{Txn: id, Primary: w.Primary, Statements: w.Statements}, err
 	}),
 	plan.KindDecide: in(func(op *plan.Decide) txnForm {
-		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Commit: op.Commit, Participants: packUint16s(op.Participants), Affected: op.Affected}
+		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Commit: op.Commit, Participants: packUint16s(op.Participants), Affected: op.Affected}
 	}, func(w *txnForm) (*plan.Decide, error) {
 		var f fields
-		return &plan.Decide{Txn: f.id(w.Txn), Anchor: w.Anchor, Commit: w.Commit, Participants: f.uint16s(w.Participants), Affected: w.Affected}, f.err
+		return &plan.Decide{Txn: f.id(w.Txn), Primary: w.Primary, Commit: w.Commit, Participants: f.uint16s(w.Participants), Affected: w.Affected}, f.err
 	}),
 	plan.KindCommit: in(func(op *plan.Commit) txnForm {
-		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Statements: op.Statements, Affected: op.Affected, Participants: packUint16s(op.Participants)}
+		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Statements: op.Statements, Affected: op.Affected, Participants: packUint16s(op.Participants)}
 	}, func(w *txnForm) (*plan.Commit, error) {
 		var f fields
-		return &plan.Commit{Txn: f.id(w.Txn), Anchor: w.Anchor, Statements: w.Statements, Affected: w.Affected, Participants: f.uint16s(w.Participants)}, f.err
+		return &plan.Commit{Txn: f.id(w.Txn), Primary: w.Primary, Statements: w.Statements, Affected: w.Affected, Participants: f.uint16s(w.Participants)}, f.err
 	}),
 	plan.KindInquire: in(func(op *plan.Inquire) txnForm {
-		return txnForm{Txn: packID(op.Txn), Anchor: op.Anchor, Wait: op.Wait}
+		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Wait: op.Wait}
 	}, func(w *txnForm) (*plan.Inquire, error) {
 		id, err := w.id()
-		return &plan.Inquire{Txn: id, Anchor: w.Anchor, Wait: w.Wait}, err
+		return &plan.Inquire{Txn: id, Primary: w.Primary, Wait: w.Wait}, err
 	}),
 	plan.KindRelease: in(func(op *plan.Release) txnForm {
 		return txnForm{Txn: packID(op.Txn), Statements: op.From}
@@ -67,7 +67,7 @@ var txnOps = map[plan.Kind]opForm{
 // txnForm is the form of Prepare, Decide, Commit, Inquire, Release and Cancel.
 type txnForm struct {
 	Txn          []byte
-	Anchor       uint16
+	Primary      uint16
 	Statements   uint32 // of Release: From
 	Commit       uint64 // of Cancel: Request
 	Participants []byte
@@ -96,15 +96,15 @@ func (r *reader) txnID() (id plan.TxnID) {
 }
 
 func appendOutcome(dst []byte, o plan.Outcome) []byte {
-	dst = binary.AppendUvarint(appendTxnID(dst, o.Txn), uint64(o.Anchor))
+	dst = binary.AppendUvarint(appendTxnID(dst, o.Txn), uint64(o.Primary))
 	dst = binary.AppendUvarint(dst, o.Commit)
-	return appendList(dst, o.Marks, func(dst []byte, m uint16) []byte { return binary.AppendUvarint(dst, uint64(m)) })
+	return appendList(dst, o.PreparedVShards, func(dst []byte, m uint16) []byte { return binary.AppendUvarint(dst, uint64(m)) })
 }
 
 func (r *reader) outcome() plan.Outcome {
 	return plan.Outcome{
-		Txn: r.txnID(), Anchor: uint16(r.UpTo(1<<16 - 1)), Commit: r.Uvarint(),
-		Marks: list(r, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) }),
+		Txn: r.txnID(), Primary: uint16(r.UpTo(1<<16 - 1)), Commit: r.Uvarint(),
+		PreparedVShards: list(r, 1, func(r *reader) uint16 { return uint16(r.UpTo(1<<16 - 1)) }),
 	}
 }
 

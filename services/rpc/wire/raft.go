@@ -161,7 +161,7 @@ func DecodeRaftChunk(b []byte) (*RaftChunk, error) {
 	return &RaftChunk{w.Transfer, w.Size, w.Offset, w.Data}, nil
 }
 
-// RaftVote requests a vote (RaftAskVote) or a pre-vote (RaftAskPreVote).
+// RaftVote requests a vote (RaftRequestVote) or a pre-vote (RaftRequestPreVote).
 type RaftVote struct {
 	Group, Term         uint64
 	LastIndex, LastTerm uint64
@@ -211,28 +211,28 @@ func DecodeRaftVoted(b []byte) (*RaftVoted, error) {
 	return &RaftVoted{w.Term, w.Granted}, nil
 }
 
-// RaftBeats carries the heartbeats of many groups that the sender leads. If Idle is set, it instead
-// carries appends without entries, which report each group's commit index.
-type RaftBeats struct {
-	Idle  bool
-	Beats []RaftBeat
+// RaftHeartbeats carries the heartbeats of many groups that the sender leads. If Idle is set, it
+// instead carries appends without entries, which report each group's commit index.
+type RaftHeartbeats struct {
+	Idle       bool
+	Heartbeats []RaftGroupHeartbeat
 }
 
-// RaftBeat is the message of one group. The last three fields are as in RaftAppend, and are 0 in a
-// heartbeat.
-type RaftBeat struct {
+// RaftGroupHeartbeat is the message of one group. The last three fields are as in RaftAppend, and
+// are 0 in a heartbeat.
+type RaftGroupHeartbeat struct {
 	Group, Term                 uint64
 	PrevIndex, PrevTerm, Commit uint64
 }
 
 type raftBeatsForm struct {
-	Idle  bool
-	Beats []byte
+	Idle       bool
+	Heartbeats []byte
 }
 
 // Append appends the message's encoding.
-func (m *RaftBeats) Append(dst []byte) []byte {
-	return marshal(dst, &raftBeatsForm{m.Idle, pack(m.Beats, func(dst []byte, b RaftBeat) []byte {
+func (m *RaftHeartbeats) Append(dst []byte) []byte {
+	return marshal(dst, &raftBeatsForm{m.Idle, pack(m.Heartbeats, func(dst []byte, b RaftGroupHeartbeat) []byte {
 		for _, u := range []uint64{b.Group, b.Term, b.PrevIndex, b.PrevTerm, b.Commit} {
 			dst = binary.AppendUvarint(dst, u)
 		}
@@ -240,25 +240,25 @@ func (m *RaftBeats) Append(dst []byte) []byte {
 	})})
 }
 
-// DecodeRaftBeats decodes the output of Append.
-func DecodeRaftBeats(b []byte) (*RaftBeats, error) {
+// DecodeRaftHeartbeats decodes the output of Append.
+func DecodeRaftHeartbeats(b []byte) (*RaftHeartbeats, error) {
 	var w raftBeatsForm
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	beats, err := unpack(w.Beats, 5, func(r *reader) RaftBeat {
-		return RaftBeat{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
+	beats, err := unpack(w.Heartbeats, 5, func(r *reader) RaftGroupHeartbeat {
+		return RaftGroupHeartbeat{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
 	})
 	if err == nil && len(beats) > MaxRaftGroups {
 		err = malformed("beats of %d groups", len(beats))
 	}
-	return &RaftBeats{w.Idle, beats}, err
+	return &RaftHeartbeats{w.Idle, beats}, err
 }
 
 type listOfForm struct{ List []byte }
 
-// AppendRaftAnswers appends the form of the answers to RaftBeats, in its order.
-func AppendRaftAnswers(dst []byte, as []RaftAppended) []byte {
+// AppendRaftResponses appends the form of the answers to RaftHeartbeats, in its order.
+func AppendRaftResponses(dst []byte, as []RaftAppended) []byte {
 	return marshal(dst, &listOfForm{pack(as, func(dst []byte, a RaftAppended) []byte {
 		dst = binary.AppendUvarint(dst, a.Term)
 		dst = binary.AppendUvarint(dst, a.LastIndex)
@@ -266,8 +266,8 @@ func AppendRaftAnswers(dst []byte, as []RaftAppended) []byte {
 	})})
 }
 
-// DecodeRaftAnswers decodes the output of AppendRaftAnswers.
-func DecodeRaftAnswers(b []byte) ([]RaftAppended, error) {
+// DecodeRaftResponses decodes the output of AppendRaftResponses.
+func DecodeRaftResponses(b []byte) ([]RaftAppended, error) {
 	var w listOfForm
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
@@ -275,28 +275,28 @@ func DecodeRaftAnswers(b []byte) ([]RaftAppended, error) {
 	return unpack(w.List, 3, func(r *reader) RaftAppended { return raftAppended(r.Uvarint(), r.Uvarint(), r.Byte()) })
 }
 
-// RaftStand is a member's response for one group of a RaftConfirm request.
-type RaftStand struct {
+// RaftConfirmation is a member's response for one group of a RaftConfirm request.
+type RaftConfirmation struct {
 	Term uint64 // 0 if the process is not a member
 	// Committed is the leader's commit index. It is 0 if the member is not the leader, or if the
 	// leader and the requester do not form a quorum.
 	Committed uint64
 }
 
-// AppendRaftStands appends the form of the answers to a RaftConfirm, in its order.
-func AppendRaftStands(dst []byte, ss []RaftStand) []byte {
-	return marshal(dst, &listOfForm{pack(ss, func(dst []byte, s RaftStand) []byte {
+// AppendRaftConfirmations appends the form of the answers to a RaftConfirm, in its order.
+func AppendRaftConfirmations(dst []byte, ss []RaftConfirmation) []byte {
+	return marshal(dst, &listOfForm{pack(ss, func(dst []byte, s RaftConfirmation) []byte {
 		return binary.AppendUvarint(binary.AppendUvarint(dst, s.Term), s.Committed)
 	})})
 }
 
-// DecodeRaftStands decodes the output of AppendRaftStands.
-func DecodeRaftStands(b []byte) ([]RaftStand, error) {
+// DecodeRaftConfirmations decodes the output of AppendRaftConfirmations.
+func DecodeRaftConfirmations(b []byte) ([]RaftConfirmation, error) {
 	var w listOfForm
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	ss, err := unpack(w.List, 2, func(r *reader) RaftStand { return RaftStand{r.Uvarint(), r.Uvarint()} })
+	ss, err := unpack(w.List, 2, func(r *reader) RaftConfirmation { return RaftConfirmation{r.Uvarint(), r.Uvarint()} })
 	if err == nil && len(ss) > MaxRaftGroups {
 		err = malformed("%d groups", len(ss))
 	}

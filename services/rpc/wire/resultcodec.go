@@ -56,25 +56,25 @@ func (f *fields) columns(p []byte) []Column {
 }
 
 type resultForm struct {
-	Tag           string
-	Empty         bool
-	Err           []byte
-	TxnStatus     uint8
-	ImplicitOpen  bool
-	Notices       []byte
-	Settings      []byte
-	Unset         []byte
-	Changes       []byte
-	Statements    []byte
-	CopyIn        []byte
-	Session       []byte
-	NeedsPrepared string
-	Catalog       uint64
-	NeedsKept     bool
-	Drew          bool
-	Drawn         []byte
-	Locks         []byte
-	Unexpected    bool
+	Tag                 string
+	Empty               bool
+	Err                 []byte
+	TxnStatus           uint8
+	ImplicitOpen        bool
+	Notices             []byte
+	Settings            []byte
+	Unset               []byte
+	Changes             []byte
+	Statements          []byte
+	CopyIn              []byte
+	Session             []byte
+	NeedsPrepared       string
+	Catalog             uint64
+	NeedsSessionObjects bool
+	SequencesChanged    bool
+	SequenceValues      []byte
+	Locks               []byte
+	Unexpected          bool
 }
 
 // Append appends the result's encoding. encodeErr appends the form of Result.Err:
@@ -88,8 +88,8 @@ func (r *Result) Append(dst []byte, encodeErr func([]byte, error) []byte) []byte
 			return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Start)), uint64(s.End))
 		}),
 		Session:       pack(r.Session, func(dst []byte, a SessionAction) []byte { return appendBytes(dst, appendAction(nil, &a)) }),
-		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsKept: r.NeedsKept, Drew: r.Drew, Drawn: packDrawn(r.Drawn),
-		Locks: PackClaims(r.Locks), Unexpected: r.Unexpected,
+		NeedsPrepared: r.NeedsPrepared, Catalog: r.Catalog, NeedsSessionObjects: r.NeedsSessionObjects, SequencesChanged: r.SequencesChanged, SequenceValues: packDrawn(r.SequenceValues),
+		Locks: PackLockRequests(r.Locks), Unexpected: r.Unexpected,
 	}
 	if r.Err != nil {
 		f.Err = encodeErr(nil, r.Err)
@@ -110,7 +110,7 @@ func DecodeResult(b []byte, decodeErr func([]byte) error) (*Result, error) {
 	r := &Result{
 		Tag: w.Tag, Empty: w.Empty, TxnStatus: TxnStatus(w.TxnStatus), ImplicitOpen: w.ImplicitOpen,
 		Settings: f.settings(w.Settings), Unset: f.strings(w.Unset), Changes: f.changes(w.Changes), NeedsPrepared: w.NeedsPrepared, Catalog: w.Catalog,
-		NeedsKept: w.NeedsKept, Drew: w.Drew, Drawn: f.drawn(w.Drawn), Locks: f.claims(w.Locks), Unexpected: w.Unexpected,
+		NeedsSessionObjects: w.NeedsSessionObjects, SequencesChanged: w.SequencesChanged, SequenceValues: f.drawn(w.SequenceValues), Locks: f.claims(w.Locks), Unexpected: w.Unexpected,
 	}
 	notices, err := unpackForms(w.Notices, decodeNotice)
 	r.Notices = field(&f, notices, err)

@@ -74,13 +74,13 @@ func samples() []sample {
 			Shard: 4, Epoch: 7, Op: &plan.PointGet{Source: plain, Keys: keys},
 			Params:   []value.Value{value.NewInt(value.Int8, 1<<40), {}, value.NewText("päram")},
 			TimeZone: "Europe/Berlin", Now: 848_123_456_789_000,
-			Txn:    Txn{ID: txn, Anchor: 1023, Statement: 3, Snapshot: 1 << 50, Born: -4},
-			ReadTS: 1 << 51, TimeoutMS: 30_000, Prepare: &plan.Prepare{Txn: txn, Anchor: 5, Statements: 3},
+			Txn:    Txn{ID: txn, Primary: 1023, Statement: 3, Snapshot: 1 << 50, StartTime: -4},
+			ReadTS: 1 << 51, TimeoutMS: 30_000, Prepare: &plan.Prepare{Txn: txn, Primary: 5, Statements: 3},
 			Idempotency: Idempotency{Session: [16]byte{7}, Sequence: 99},
 			Request:     1234, Trace: [16]byte{8}, LockTimeoutMS: 50,
 		}},
 		{"execute-reply", &ExecuteReply{
-			Affected: 3, CommitTS: 1 << 52, Outcome: UnknownOutcome, MinCommit: 12, Marks: []uint16{1, 1023},
+			Affected: 3, CommitTS: 1 << 52, Outcome: UnknownOutcome, MinCommit: 12, PreparedVShards: []uint16{1, 1023},
 			Applied: 88, Term: 5, VShards: []uint16{0, 9},
 		}},
 		{"execute-reply-empty", &ExecuteReply{}},
@@ -97,8 +97,8 @@ func samples() []sample {
 		{"execute-request-together", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, ReadTS: 9, Together: []ReadPart{
 			{Shard: 1, Epoch: 1 << 40, Last: 511}, {Shard: 7, Epoch: 2, First: 512, Last: 1023, Statement: 3},
 		}}},
-		{"execute-request-authority", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, By: Authority{
-			User: "ada", Login: "eve", Lent: true, Catalog: 12, Draft: [16]byte{3}, Upkeep: true, Job: true, Needs: []plan.Need{
+		{"execute-request-authority", &ExecuteRequest{Shard: 1, Op: &plan.Scan{Source: plain}, By: Principal{
+			User: "ada", Login: "eve", TemporaryRole: true, Catalog: 12, Draft: [16]byte{3}, Enforcement: true, Job: true, RequiredPrivileges: []plan.RequiredPrivilege{
 				{As: "bob", Privileges: 2, Table: table, Columns: []uint32{1, 300}, AnyColumn: true, Policies: 1<<63 | 5}, {Privileges: 256, Schema: "app"}, {Privileges: 128, Function: 65},
 			},
 		}}},
@@ -110,13 +110,13 @@ func samples() []sample {
 		{"op-point-delete", request(&plan.PointDelete{Source: plain, Keys: keys, Returning: returning})},
 		{"op-bulk-delete", request(&plan.BulkDelete{Source: source, Access: plan.Access{Span: span}, Returning: returning})},
 		{"op-truncate", request(&plan.Truncate{Table: table})},
-		{"op-statistics", request(&plan.Statistics{Table: table, Effort: plan.Glance, Have: 7})},
+		{"op-statistics", request(&plan.Statistics{Table: table, Effort: plan.QuickSample, Have: 7})},
 		{"op-size", request(&plan.Size{Collection: 16390, Index: 16391})},
 		{"activities", Activities{{1001, "ada", "nodedb", "psql", "[::1]:5", "f1", "pgwire", true, Open, "SELECT 1", 1, 2, 3, 4}}},
 		{"interruption", &Interruption{PID: 1001, Terminate: true, User: "ada"}},
-		{"tallies", Tallies{{"ada", -7, "SELECT $1", 2, 3, 1.5, 0.5, 1, 0.125}}},
-		{"tally-filter", &TallyFilter{User: "ada", ID: -7}},
-		{"post", &Post{9, []Letter{{Number: 1, Notifications: []Notification{{1001, "a", ""}}}, {Number: 2, Kind: LetterCommitted, Of: 1}}}},
+		{"tallies", StatementStatsList{{"ada", -7, "SELECT $1", 2, 3, 1.5, 0.5, 1, 0.125}}},
+		{"tally-filter", &StatsFilter{User: "ada", ID: -7}},
+		{"post", &NotifyBatch{9, []NotifyMessage{{Number: 1, Notifications: []Notification{{1001, "a", ""}}}, {Number: 2, Kind: NotifyCommitted, Of: 1}}}},
 		{"op-backfill-index", request(&plan.BackfillIndex{Table: table, Index: 16400, After: []byte("k"), Rows: 512})},
 		{"op-backfill-keys", request(&plan.BackfillKeys{Table: table, At: 1 << 40, Keys: plan.OwnedKeys{
 			{Index: 16400, VShard: 9, Key: []byte("k"), To: plan.OwnerOf(1023, []byte("b"))},
@@ -134,8 +134,8 @@ func samples() []sample {
 		{"op-draw-values", request(&plan.DrawValues{Table: table, Gateway: "gateway-1", Count: 32})},
 		{"op-read-sequence", request(&plan.ReadSequence{Table: table, Gateway: "gateway-1"})},
 		{"op-set-sequence", request(&plan.SetSequence{Table: table, Gateway: "gateway-1", Last: -1 << 40, Called: true, Keep: true})},
-		{"op-return-values", request(&plan.ReturnValues{Table: table, Rest: sequence.Rest{Stamp: 1 << 40, Last: 7, Called: true}})},
-		{"op-keyspace-run", request(&plan.KeyspaceRun{Table: table, Batch: []byte("b"), Rights: 3, Writes: true, Alone: true, First: 1, Last: 2})},
+		{"op-return-values", request(&plan.ReturnValues{Table: table, Unused: sequence.Unused{Stamp: 1 << 40, Last: 7, Called: true}})},
+		{"op-keyspace-run", request(&plan.KeyspaceRun{Table: table, Batch: []byte("b"), Privileges: 3, Writes: true, Unbatched: true, First: 1, Last: 2})},
 		{"op-keyspace-await", request(&plan.KeyspaceAwait{Table: table, Command: []byte("c"), Since: 7, Wait: 9, First: 1, Last: 2})},
 		{"op-keyspace-get", request(&plan.KeyspaceGet{Table: table, Keys: keys})},
 		{"op-keyspace-scan", request(&plan.KeyspaceScan{Table: table, After: []byte("k"), Bare: true})},
@@ -153,18 +153,18 @@ func samples() []sample {
 		{"op-series-scan", request(&plan.SeriesScan{Source: source, SeriesSelection: plan.SeriesSelection{Policy: cond, Tags: cond, From: -1, To: 2}, CountBlocks: true})},
 		{"op-series-delete", request(&plan.SeriesDelete{Source: source, SeriesSelection: plan.SeriesSelection{To: 2}, Expire: true})},
 		{"op-kv-scan", request(&plan.KVScan{Table: table, After: []byte("k")})},
-		{"op-prepare", request(&plan.Prepare{Txn: txn, Anchor: 6, Statements: 2})},
-		{"op-decide", request(&plan.Decide{Txn: txn, Anchor: 6, Commit: 1 << 53, Participants: []uint16{6, 700}, Affected: 2})},
-		{"op-resolve", request(&plan.Resolve{Outcomes: []plan.Outcome{{Txn: txn, Anchor: 6, Commit: 9, Marks: []uint16{6}}, {Txn: txn}}})},
+		{"op-prepare", request(&plan.Prepare{Txn: txn, Primary: 6, Statements: 2})},
+		{"op-decide", request(&plan.Decide{Txn: txn, Primary: 6, Commit: 1 << 53, Participants: []uint16{6, 700}, Affected: 2})},
+		{"op-resolve", request(&plan.Resolve{Outcomes: []plan.Outcome{{Txn: txn, Primary: 6, Commit: 9, PreparedVShards: []uint16{6}}, {Txn: txn}}})},
 		{"op-renew", request(&plan.Renew{Txns: []plan.TxnID{txn, {}}})},
 		{"op-cancel", request(&plan.Cancel{Request: 17})},
-		{"op-commit", request(&plan.Commit{Txn: txn, Anchor: 6, Statements: 4, Affected: 5})},
-		{"op-commit-many", request(&plan.Commit{Txn: txn, Anchor: 6, Statements: 4, Participants: []uint16{300, 1023}})},
+		{"op-commit", request(&plan.Commit{Txn: txn, Primary: 6, Statements: 4, Affected: 5})},
+		{"op-commit-many", request(&plan.Commit{Txn: txn, Primary: 6, Statements: 4, Participants: []uint16{300, 1023}})},
 		{"op-bundle", request(&plan.Bundle{Ops: []plan.Op{&plan.PointGet{Source: plain, Keys: keys}, &plan.PointGet{Source: plain, Keys: keys[:1]}}, Keys: 2})},
-		{"op-resolve-lazy", request(&plan.Resolve{Outcomes: []plan.Outcome{{Txn: txn, Commit: 9, Marks: []uint16{3}}}, Lazy: true})},
-		{"op-inquire", request(&plan.Inquire{Txn: txn, Anchor: 6, Wait: true})},
+		{"op-resolve-lazy", request(&plan.Resolve{Outcomes: []plan.Outcome{{Txn: txn, Commit: 9, PreparedVShards: []uint16{3}}}, Lazy: true})},
+		{"op-inquire", request(&plan.Inquire{Txn: txn, Primary: 6, Wait: true})},
 		{"op-floor", request(&plan.Floor{Collection: 16390, Version: 12})},
-		{"op-locking", request(&plan.Locking{Verb: lock.Acquire, IDs: []uint64{7}, Wait: 5, Txn: plan.TxnID{1}, Born: 2, Claims: []lock.Claim{
+		{"op-locking", request(&plan.Locking{Verb: lock.Acquire, IDs: []uint64{7}, Wait: 5, Txn: plan.TxnID{1}, StartTime: 2, Requests: []lock.Request{
 			{ID: 1 << 63, Key: lock.Key{Space: lock.Pair, Number: 3}, Mode: lock.Share, Session: 4, PID: 5, Implicit: true, Waits: 6, Count: 7},
 		}})},
 		{"op-settle", request(&plan.Settle{Session: [16]byte{7}, First: 1 << 32, Last: 1<<32 + 1<<16 - 1})},
@@ -190,9 +190,9 @@ func samples() []sample {
 		}}},
 		{"gateway-request-own", &GatewayRequest{Session: session, SQL: "SELECT 1", Own: true}},
 		{"gateway-request-arguments", &GatewayRequest{Session: session, SQL: "SELECT $1", Arguments: "[1]"}},
-		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", Kept: &Kept{
-			Statements: []KeptStatement{{Name: "p", Text: "SELECT $1", Params: []uint32{23}, FromSQL: true, Since: 1 << 50, Runs: 3}, {}},
-			Cursors:    []KeptCursor{{Name: "c", Text: "SELECT 1", Hold: true, Binary: true, Since: 1 << 50}, {}},
+		{"gateway-request-kept", &GatewayRequest{Session: session, SQL: "TABLE pg_cursors", SessionObjects: &SessionObjects{
+			Statements: []StatementInfo{{Name: "p", Text: "SELECT $1", Params: []uint32{23}, FromSQL: true, Since: 1 << 50, Runs: 3}, {}},
+			Cursors:    []CursorInfo{{Name: "c", Text: "SELECT 1", Hold: true, Binary: true, Since: 1 << 50}, {}},
 		}}},
 		{"describe-request", &DescribeRequest{Session: session, SQL: "SELECT 1", ParamTypes: []uint32{25}, Prepared: prepared}},
 		{"copy-data-request", &CopyDataRequest{Session: session, Data: []byte("1\t2\n"), Done: true, Fail: "no more"}},
@@ -217,9 +217,9 @@ func samples() []sample {
 		}},
 		{"gateway-request-expected", &GatewayRequest{Session: &Session{ID: SessionID{9}}, SQL: "SELECT", Expected: NoEffect}},
 		{"result-unexpected", &Result{TxnStatus: Idle, Unexpected: true}},
-		{"result-needs-kept", &Result{TxnStatus: Open, NeedsKept: true}},
-		{"result-drew", &Result{Tag: "SELECT 1", TxnStatus: Idle, Drew: true, Drawn: []Drawn{{16400, -1 << 40}, {1 << 31, 7}}}},
-		{"end-request-drawn", &EndRequest{Session: &Session{ID: SessionID{9}, User: "ada", Drawn: []Drawn{{16400, 1}}}}},
+		{"result-needs-kept", &Result{TxnStatus: Open, NeedsSessionObjects: true}},
+		{"result-drew", &Result{Tag: "SELECT 1", TxnStatus: Idle, SequencesChanged: true, SequenceValues: []SequenceValue{{16400, -1 << 40}, {1 << 31, 7}}}},
+		{"end-request-drawn", &EndRequest{Session: &Session{ID: SessionID{9}, User: "ada", SequenceValues: []SequenceValue{{16400, 1}}}}},
 		{"result-plain", &Result{Tag: "SELECT 1", TxnStatus: Idle}},
 		{"part-columns", &Part{Kind: PartColumns, Columns: columns}},
 		{"part-no-column", &Part{Kind: PartColumns, Columns: []Column{}}},
@@ -242,7 +242,7 @@ func samples() []sample {
 		{"raft-chunk", &RaftChunk{Transfer: 9, Size: 1 << 21, Offset: 1 << 20, Data: []byte("piece")}},
 		{"raft-vote", &RaftVote{Group: 3, Term: 8, LastIndex: 101, LastTerm: 7, Handover: true}},
 		{"raft-voted", &RaftVoted{Term: 8, Granted: true}},
-		{"raft-beats", &RaftBeats{Idle: true, Beats: []RaftBeat{{3, 8, 101, 7, 100}, {4, 1, 0, 0, 0}}}},
+		{"raft-beats", &RaftHeartbeats{Idle: true, Heartbeats: []RaftGroupHeartbeat{{3, 8, 101, 7, 100}, {4, 1, 0, 0, 0}}}},
 		{"raft-answers", raftAnswers{{Term: 8, LastIndex: 101, Success: true}, {Unknown: true}}},
 		{"raft-numbers", raftNumbers{3, 4, 1 << 63}},
 		{"raft-stands", raftStands{{Term: 8, Committed: 101}, {Term: 7}, {}}},
@@ -260,12 +260,12 @@ func samples() []sample {
 		}},
 		{"shard-status-empty", &ShardStatus{}},
 		{"lock-waits", &LockWaits{Node: "n1", Waits: []LockWait{
-			{Number: 3, Txn: txn, Born: -5, On: []LockTarget{{txn, true}, {plan.TxnID{9}, false}}}, {Number: 4},
+			{Number: 3, Txn: txn, StartTime: -5, On: []LockTarget{{txn, true}, {plan.TxnID{9}, false}}}, {Number: 4},
 		}}},
 		{"lock-victims", LockVictims{3, 1 << 40}},
-		{"visit", &EndRequest{Session: &Session{ID: SessionID{9}, User: "ada", Visit: 1 << 40}}},
+		{"visit", &EndRequest{Session: &Session{ID: SessionID{9}, User: "ada", Generation: 1 << 40}}},
 		{"session-ids", SessionIDs{{9, 15: 1}, {10}}},
-		{"leads", &Leads{Node: "n1", Shards: []Lead{{1, 2}, {1 << 30, 1 << 40}}}},
+		{"leads", &Leaderships{Node: "n1", Shards: []Leadership{{1, 2}, {1 << 30, 1 << 40}}}},
 		{"swim-ping", &SwimMessage{Kind: SwimPing, Sequence: 7, Updates: []SwimUpdate{
 			{Contact: &SwimContact{Member: "n1", Role: "storage", Addr: "10.0.0.1:7501", Draining: true}, State: SwimAlive, Incarnation: Incarnation{3, 1}},
 			{Contact: &SwimContact{Member: "n2"}, State: SwimSuspect, Incarnation: Incarnation{1 << 40, 300}, By: "n3"},
@@ -283,7 +283,7 @@ func samples() []sample {
 		{"greeting", &Greeting{Epoch: 1 << 40}},
 		{"header-request", Header{Length: MaxChunk + 4, Type: Request, Flags: FlagDeadline | FlagChunk, Method: StorageReserved, Request: 5<<16 | 3}},
 		{"header-goaway", Header{Type: GoAway, Flags: FlagDrain | FlagMore}},
-		{"header-beat", Header{Type: Beat}},
+		{"header-beat", Header{Type: Heartbeat}},
 		{"header", Header{Length: 4 << 20, Type: Failure, Flags: 0, Method: GatewayEnd, Request: 1 << 63}},
 	}
 	return all
@@ -293,7 +293,7 @@ type (
 	number      uint64
 	raftAnswers []RaftAppended
 	raftNumbers []uint64
-	raftStands  []RaftStand
+	raftStands  []RaftConfirmation
 )
 
 // encode serializes a message according to its type. The function decode reverses it.
@@ -314,11 +314,11 @@ func encode(m any) []byte {
 	case interface{ Append([]byte) []byte }:
 		return m.Append(nil)
 	case raftAnswers:
-		return AppendRaftAnswers(nil, m)
+		return AppendRaftResponses(nil, m)
 	case raftNumbers:
 		return AppendRaftNumbers(nil, m)
 	case raftStands:
-		return AppendRaftStands(nil, m)
+		return AppendRaftConfirmations(nil, m)
 	}
 	panic("no encoder")
 }
@@ -376,8 +376,8 @@ func decode(like any, b []byte) (any, error) {
 		return DecodeLockVictims(b)
 	case SessionIDs:
 		return DecodeSessionIDs(b)
-	case *Leads:
-		return DecodeLeads(b)
+	case *Leaderships:
+		return DecodeLeaderships(b)
 	case *SwimMessage:
 		return DecodeSwimMessage(b)
 	case *RaftAppend:
@@ -390,8 +390,8 @@ func decode(like any, b []byte) (any, error) {
 		return DecodeRaftVote(b)
 	case *RaftVoted:
 		return DecodeRaftVoted(b)
-	case *RaftBeats:
-		return DecodeRaftBeats(b)
+	case *RaftHeartbeats:
+		return DecodeRaftHeartbeats(b)
 	case *RaftInstall:
 		return DecodeRaftInstall(b)
 	case *RaftPiece:
@@ -401,13 +401,13 @@ func decode(like any, b []byte) (any, error) {
 	case *RaftOrphans:
 		return DecodeRaftOrphans(b)
 	case raftAnswers:
-		as, err := DecodeRaftAnswers(b)
+		as, err := DecodeRaftResponses(b)
 		return raftAnswers(as), err
 	case raftNumbers:
 		us, err := DecodeRaftNumbers(b)
 		return raftNumbers(us), err
 	case raftStands:
-		ss, err := DecodeRaftStands(b)
+		ss, err := DecodeRaftConfirmations(b)
 		return raftStands(ss), err
 	case Header:
 		return DecodeHeader(b)
@@ -417,12 +417,12 @@ func decode(like any, b []byte) (any, error) {
 		return DecodeActivities(b)
 	case *Interruption:
 		return DecodeInterruption(b)
-	case Tallies:
-		return DecodeTallies(b)
-	case *TallyFilter:
-		return DecodeTallyFilter(b)
-	case *Post:
-		return DecodePost(b)
+	case StatementStatsList:
+		return DecodeStatementStatsList(b)
+	case *StatsFilter:
+		return DecodeStatsFilter(b)
+	case *NotifyBatch:
+		return DecodeNotifyBatch(b)
 	}
 	panic("no decoder")
 }

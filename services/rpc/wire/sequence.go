@@ -31,10 +31,10 @@ var sequenceOps = map[plan.Kind]opForm{
 	}),
 	plan.KindReturnValues: in(func(op *plan.ReturnValues) sequenceForm {
 		f := packSequence(op.Table, "")
-		f.Number, f.Called, f.Stamp = op.Rest.Last, op.Rest.Called, op.Rest.Stamp
+		f.Number, f.Called, f.Stamp = op.Unused.Last, op.Unused.Called, op.Unused.Stamp
 		return f
 	}, func(w *sequenceForm) (*plan.ReturnValues, error) {
-		return &plan.ReturnValues{Table: w.table(), Rest: sequence.Rest{Stamp: w.Stamp, Last: w.Number, Called: w.Called}}, nil
+		return &plan.ReturnValues{Table: w.table(), Unused: sequence.Unused{Stamp: w.Stamp, Last: w.Number, Called: w.Called}}, nil
 	}),
 }
 

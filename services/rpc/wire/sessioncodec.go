@@ -7,18 +7,18 @@ import (
 )
 
 type sessionForm struct {
-	ID         []byte
-	User       string
-	Database   string
-	PID        int32
-	RemoteAddr string
-	Settings   []byte
-	Failed     bool
-	Block      uint8
-	Changes    []byte
-	Visit      uint64
-	Drawn      []byte
-	UserID     uint32
+	ID             []byte
+	User           string
+	Database       string
+	PID            int32
+	RemoteAddr     string
+	Settings       []byte
+	Failed         bool
+	Block          uint8
+	Changes        []byte
+	Generation     uint64
+	SequenceValues []byte
+	UserID         uint32
 }
 
 func packSession(s *Session) []byte {
@@ -28,7 +28,7 @@ func packSession(s *Session) []byte {
 	return marshal(nil, &sessionForm{
 		ID: packID(s.ID), User: s.User, Database: s.Database, PID: s.PID, RemoteAddr: s.RemoteAddr,
 		Settings: packSettings(s.Settings), Failed: s.Failed, Block: uint8(s.Block), Changes: packChanges(s.Changes),
-		Visit: s.Visit, Drawn: packDrawn(s.Drawn), UserID: s.UserID,
+		Generation: s.Generation, SequenceValues: packDrawn(s.SequenceValues), UserID: s.UserID,
 	})
 }
 
@@ -45,19 +45,21 @@ func (f *fields) session(p []byte) *Session {
 	}
 	return &Session{
 		ID: f.id(w.ID), User: w.User, Database: w.Database, PID: w.PID, RemoteAddr: w.RemoteAddr,
-		Settings: f.settings(w.Settings), Failed: w.Failed, Block: Block(w.Block), Changes: f.changes(w.Changes),
-		Visit: w.Visit, Drawn: f.drawn(w.Drawn), UserID: w.UserID,
+		Settings: f.settings(w.Settings), Failed: w.Failed, Block: TxnBlock(w.Block), Changes: f.changes(w.Changes),
+		Generation: w.Generation, SequenceValues: f.drawn(w.SequenceValues), UserID: w.UserID,
 	}
 }
 
-func packDrawn(all []Drawn) []byte {
-	return pack(all, func(dst []byte, d Drawn) []byte {
+func packDrawn(all []SequenceValue) []byte {
+	return pack(all, func(dst []byte, d SequenceValue) []byte {
 		return binary.AppendVarint(binary.AppendUvarint(dst, uint64(d.Sequence)), d.Value)
 	})
 }
 
-func (f *fields) drawn(p []byte) []Drawn {
-	all, err := unpack(p, 2, func(r *reader) Drawn { return Drawn{Sequence: uint32(r.UpTo(1<<32 - 1)), Value: r.Varint()} })
+func (f *fields) drawn(p []byte) []SequenceValue {
+	all, err := unpack(p, 2, func(r *reader) SequenceValue {
+		return SequenceValue{Sequence: uint32(r.UpTo(1<<32 - 1)), Value: r.Varint()}
+	})
 	return field(f, all, err)
 }
 
@@ -135,38 +137,38 @@ func (f *fields) prepared(p []byte) *PreparedStatement {
 
 type keptForm struct{ Statements, Cursors []byte }
 
-func packKept(k *Kept) []byte {
+func packKept(k *SessionObjects) []byte {
 	if k == nil {
 		return nil
 	}
 	return marshal(nil, &keptForm{
-		Statements: pack(k.Statements, func(dst []byte, s KeptStatement) []byte {
+		Statements: pack(k.Statements, func(dst []byte, s StatementInfo) []byte {
 			dst = appendBytes(appendString(appendString(dst, s.Name), s.Text), packUint32s(s.Params))
 			return binary.AppendUvarint(binary.AppendVarint(appendBool(dst, s.FromSQL), s.Since), s.Runs)
 		}),
-		Cursors: pack(k.Cursors, func(dst []byte, c KeptCursor) []byte {
+		Cursors: pack(k.Cursors, func(dst []byte, c CursorInfo) []byte {
 			dst = appendString(appendString(dst, c.Name), c.Text)
 			return binary.AppendVarint(appendBool(appendBool(dst, c.Hold), c.Binary), c.Since)
 		}),
 	})
 }
 
-func (f *fields) kept(p []byte) *Kept {
+func (f *fields) kept(p []byte) *SessionObjects {
 	if len(p) == 0 {
 		return nil
 	}
 	var w keptForm
 	if err := unmarshal(p, &w); err != nil {
-		return field[*Kept](f, nil, err)
+		return field[*SessionObjects](f, nil, err)
 	}
-	statements, err := unpack(w.Statements, 6, func(r *reader) KeptStatement {
-		return KeptStatement{
+	statements, err := unpack(w.Statements, 6, func(r *reader) StatementInfo {
+		return StatementInfo{
 			Name: r.string(), Text: r.string(), Params: f.uint32s(r.Bytes()), FromSQL: r.bool(), Since: r.Varint(), Runs: r.Uvarint(),
 		}
 	})
 	field(f, statements, err)
-	cursors, err := unpack(w.Cursors, 5, func(r *reader) KeptCursor {
-		return KeptCursor{Name: r.string(), Text: r.string(), Hold: r.bool(), Binary: r.bool(), Since: r.Varint()}
+	cursors, err := unpack(w.Cursors, 5, func(r *reader) CursorInfo {
+		return CursorInfo{Name: r.string(), Text: r.string(), Hold: r.bool(), Binary: r.bool(), Since: r.Varint()}
 	})
-	return &Kept{Statements: statements, Cursors: field(f, cursors, err)}
+	return &SessionObjects{Statements: statements, Cursors: field(f, cursors, err)}
 }

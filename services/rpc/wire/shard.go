@@ -143,10 +143,10 @@ func DecodeShardStatus(b []byte) (*ShardStatus, error) {
 
 // LockWait is a transaction's wait for a row lock.
 type LockWait struct {
-	Number uint64 // names the wait at its process
-	Txn    plan.TxnID
-	Born   int64
-	On     []LockTarget
+	Number    uint64 // names the wait at its process
+	Txn       plan.TxnID
+	StartTime int64
+	On        []LockTarget
 	// Session identifies the transaction's session, or is 0 if it has none.
 	Session uint64
 }
@@ -175,7 +175,7 @@ func (m *LockWaits) Append(dst []byte) []byte {
 	return marshal(dst, &lockWaitsForm{m.Node, pack(m.Waits, func(dst []byte, w LockWait) []byte {
 		dst = binary.AppendUvarint(dst, w.Number)
 		dst = append(dst, w.Txn[:]...)
-		dst = binary.AppendVarint(dst, w.Born)
+		dst = binary.AppendVarint(dst, w.StartTime)
 		return appendList(dst, w.On, func(dst []byte, t LockTarget) []byte {
 			return append(append(dst, t.Txn[:]...), boolByte(t.Holds))
 		})
@@ -189,7 +189,7 @@ func DecodeLockWaits(b []byte) (*LockWaits, error) {
 		return nil, err
 	}
 	waits, err := unpack(w.Waits, 19, func(r *reader) LockWait {
-		return LockWait{Number: r.Uvarint(), Txn: r.txnID(), Born: r.Varint(), On: list(r, 17, func(r *reader) LockTarget {
+		return LockWait{Number: r.Uvarint(), Txn: r.txnID(), StartTime: r.Varint(), On: list(r, 17, func(r *reader) LockTarget {
 			return LockTarget{Txn: r.txnID(), Holds: r.bool()}
 		})}
 	})
@@ -233,14 +233,14 @@ func DecodeLockVictims(b []byte) (LockVictims, error) {
 	return unpack(w.Numbers, 1, (*reader).Uvarint)
 }
 
-// Leads says which shards a storage process leads.
-type Leads struct {
+// Leaderships says which shards a storage process leads.
+type Leaderships struct {
 	Node   string
-	Shards []Lead
+	Shards []Leadership
 }
 
-// Lead names a shard and the term in which the sender leads it.
-type Lead struct {
+// Leadership names a shard and the term in which the sender leads it.
+type Leadership struct {
 	Shard uint32
 	Term  uint64
 }
@@ -251,21 +251,21 @@ type leadsForm struct {
 }
 
 // Append appends the message's encoding.
-func (m *Leads) Append(dst []byte) []byte {
-	return marshal(dst, &leadsForm{m.Node, pack(m.Shards, func(dst []byte, l Lead) []byte {
+func (m *Leaderships) Append(dst []byte) []byte {
+	return marshal(dst, &leadsForm{m.Node, pack(m.Shards, func(dst []byte, l Leadership) []byte {
 		return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Shard)), l.Term)
 	})})
 }
 
-// DecodeLeads decodes the output of Append.
-func DecodeLeads(b []byte) (*Leads, error) {
+// DecodeLeaderships decodes the output of Append.
+func DecodeLeaderships(b []byte) (*Leaderships, error) {
 	var w leadsForm
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	shards, err := unpack(w.Shards, 2, func(r *reader) Lead { return Lead{uint32(r.Uvarint()), r.Uvarint()} })
+	shards, err := unpack(w.Shards, 2, func(r *reader) Leadership { return Leadership{uint32(r.Uvarint()), r.Uvarint()} })
 	if err != nil {
 		return nil, err
 	}
-	return &Leads{Node: w.Node, Shards: shards}, nil
+	return &Leaderships{Node: w.Node, Shards: shards}, nil
 }

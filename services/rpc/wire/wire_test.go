@@ -214,8 +214,8 @@ func TestRaftMessagesAreChecked(t *testing.T) {
 		"a huge transfer":        second(DecodeRaftChunk((&RaftChunk{Size: MaxRaftTransfer + 1, Data: []byte("a")}).Append(nil))),
 		"a snapshot of -1 byte":  second(DecodeRaftInstall((&RaftInstall{Size: -1}).Append(nil))),
 		"too many groups":        second(DecodeRaftNumbers(AppendRaftNumbers(nil, many))),
-		"too many stands":        second(DecodeRaftStands(AppendRaftStands(nil, make([]RaftStand, MaxRaftGroups+1)))),
-		"too many beats":         second(DecodeRaftBeats((&RaftBeats{Beats: make([]RaftBeat, MaxRaftGroups+1)}).Append(nil))),
+		"too many stands":        second(DecodeRaftConfirmations(AppendRaftConfirmations(nil, make([]RaftConfirmation, MaxRaftGroups+1)))),
+		"too many beats":         second(DecodeRaftHeartbeats((&RaftHeartbeats{Heartbeats: make([]RaftGroupHeartbeat, MaxRaftGroups+1)}).Append(nil))),
 		"too many orphans":       second(DecodeRaftOrphans((&RaftOrphans{Groups: make([]RaftOrphan, MaxRaftGroups+1)}).Append(nil))),
 	} {
 		if !errors.Is(err, dberr.ProtocolViolation) {

@@ -75,8 +75,8 @@ type Object struct {
 	// owns the restore.
 	Restorer string `json:"restorer,omitempty"`
 
-	// Standing is the position of a sequence that has been used. No row at Time has a later value.
-	Standing *Standing `json:"standing,omitempty"`
+	// Position is the position of a sequence that has been used. No row at Time has a later value.
+	Position *SequencePosition `json:"standing,omitempty"`
 	// Names maps the IDs of other collections in Collection or Record to their names. A restore
 	// replaces each ID with the collection's new one.
 	Names map[catalog.ID]Name `json:"names,omitempty"`

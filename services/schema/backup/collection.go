@@ -16,15 +16,15 @@ type Name struct {
 // NameOf returns a collection's name.
 func NameOf(c *catalog.Collection) Name { return Name{c.Schema, c.Name} }
 
-// Standing is the position of a sequence that has been used, with the same meaning as in
+// SequencePosition is the position of a sequence that has been used, with the same meaning as in
 // sequence.State.
-type Standing struct {
+type SequencePosition struct {
 	Last   int64 `json:"last"`
 	Called bool  `json:"called"`
 }
 
 // Before reports whether a sequence advances from s to t without cycling.
-func (s Standing) Before(o *sequence.Options, t Standing) bool {
+func (s SequencePosition) Before(o *sequence.Options, t SequencePosition) bool {
 	if s.Last == t.Last {
 		return t.Called && !s.Called
 	}

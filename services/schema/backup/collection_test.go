@@ -17,15 +17,15 @@ func TestStandingComesBefore(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		o    *sequence.Options
-		s, t Standing
+		s, t SequencePosition
 		want bool
 	}{
-		{"further up", up, Standing{5, true}, Standing{10, false}, true},
-		{"set back", up, Standing{10, false}, Standing{5, true}, false},
-		{"drawn since", up, Standing{5, false}, Standing{5, true}, true},
-		{"the same", up, Standing{5, true}, Standing{5, true}, false},
-		{"further down", down, Standing{-1, true}, Standing{-9, true}, true},
-		{"back up", down, Standing{-9, true}, Standing{-1, true}, false},
+		{"further up", up, SequencePosition{5, true}, SequencePosition{10, false}, true},
+		{"set back", up, SequencePosition{10, false}, SequencePosition{5, true}, false},
+		{"drawn since", up, SequencePosition{5, false}, SequencePosition{5, true}, true},
+		{"the same", up, SequencePosition{5, true}, SequencePosition{5, true}, false},
+		{"further down", down, SequencePosition{-1, true}, SequencePosition{-9, true}, true},
+		{"back up", down, SequencePosition{-9, true}, SequencePosition{-1, true}, false},
 	} {
 		if got := c.s.Before(c.o, c.t); got != c.want {
 			t.Errorf("%s: got %v", c.name, got)

@@ -7,22 +7,22 @@ type Privileges uint16
 
 // The privileges.
 const (
-	InsertRight Privileges = 1 << iota
-	SelectRight
-	UpdateRight
-	DeleteRight
-	TruncateRight
-	ReferencesRight
-	TriggerRight
-	ExecuteRight
-	UsageRight
-	CreateRight
-	TemporaryRight
-	ConnectRight
+	InsertPrivilege Privileges = 1 << iota
+	SelectPrivilege
+	UpdatePrivilege
+	DeletePrivilege
+	TruncatePrivilege
+	ReferencesPrivilege
+	TriggerPrivilege
+	ExecutePrivilege
+	UsagePrivilege
+	CreatePrivilege
+	TemporaryPrivilege
+	ConnectPrivilege
 )
 
-// ColumnRights is the set of privileges that can be granted on a column.
-const ColumnRights = InsertRight | SelectRight | UpdateRight | ReferencesRight
+// ColumnPrivileges is the set of privileges that can be granted on a column.
+const ColumnPrivileges = InsertPrivilege | SelectPrivilege | UpdatePrivilege | ReferencesPrivilege
 
 // privilegeNames are in the order of the bits.
 var privilegeNames = [...]string{
@@ -32,7 +32,7 @@ var privilegeNames = [...]string{
 // PrivilegeNamed returns the privilege with the given upper-case SQL name, or 0 if there is none.
 func PrivilegeNamed(name string) Privileges {
 	if name == "TEMP" {
-		return TemporaryRight
+		return TemporaryPrivilege
 	}
 	if i := slices.Index(privilegeNames[:], name); i >= 0 {
 		return 1 << i
@@ -68,17 +68,17 @@ const (
 func (k ObjectKind) Privileges() (all, public Privileges) {
 	switch k {
 	case TableObject:
-		return InsertRight | SelectRight | UpdateRight | DeleteRight | TruncateRight | ReferencesRight | TriggerRight, 0
+		return InsertPrivilege | SelectPrivilege | UpdatePrivilege | DeletePrivilege | TruncatePrivilege | ReferencesPrivilege | TriggerPrivilege, 0
 	case SequenceObject:
-		return UsageRight | SelectRight | UpdateRight, 0
+		return UsagePrivilege | SelectPrivilege | UpdatePrivilege, 0
 	case SchemaObject:
-		return UsageRight | CreateRight, 0
+		return UsagePrivilege | CreatePrivilege, 0
 	case TypeObject:
-		return UsageRight, UsageRight
+		return UsagePrivilege, UsagePrivilege
 	case FunctionObject:
-		return ExecuteRight, ExecuteRight
+		return ExecutePrivilege, ExecutePrivilege
 	case DatabaseObject:
-		return CreateRight | TemporaryRight | ConnectRight, TemporaryRight | ConnectRight
+		return CreatePrivilege | TemporaryPrivilege | ConnectPrivilege, TemporaryPrivilege | ConnectPrivilege
 	}
 	return 0, 0
 }
@@ -145,7 +145,7 @@ func (o Object) FirstPrivileges() (owner, public Privileges) {
 	case o.Column != 0:
 		return 0, 0
 	case o == Object{Kind: SchemaObject, ID: publicID}:
-		return owner, UsageRight
+		return owner, UsagePrivilege
 	case o == Object{Kind: FunctionObject, ID: resetStatementsID}:
 		return owner, 0
 	}

@@ -13,7 +13,7 @@ func FuzzParseACLRecord(f *testing.F) {
 	for _, acl := range []*ACL{
 		{Object: Database, Grants: []Grant{{}}},
 		{Object: Object{Kind: TableObject, ID: FirstID, Column: 3}, Grants: []Grant{
-			{Grantee: math.MaxUint32, Grantor: FirstUser, Privileges: SelectRight | UpdateRight, Grantable: SelectRight},
+			{Grantee: math.MaxUint32, Grantor: FirstUser, Privileges: SelectPrivilege | UpdatePrivilege, Grantable: SelectPrivilege},
 			{Grantee: FirstID, Grantor: FirstUser, Privileges: math.MaxUint16},
 		}},
 	} {

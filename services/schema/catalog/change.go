@@ -18,7 +18,7 @@ type Change struct {
 	CreateSchema     *CreateSchema     `json:"create_schema,omitempty"`
 	AlterSchema      *AlterSchema      `json:"alter_schema,omitempty"`
 	PutUser          *PutUser          `json:"put_user,omitempty"`
-	Rights           *RightsChange     `json:"rights,omitempty"`
+	Rights           *PrivilegeChange  `json:"rights,omitempty"`
 	PutSetting       *PutSetting       `json:"put_setting,omitempty"`
 	Comment          *Comment          `json:"comment,omitempty"`
 	AuditTable       *AuditTable       `json:"audit_table,omitempty"`

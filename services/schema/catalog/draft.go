@@ -8,15 +8,15 @@ import (
 )
 
 // DDL in a transaction changes catalog records in place, where storage can find them. A Draft
-// record shows that the transaction has not ended. A Hold locks each changed record and keeps its
-// earlier value, which other transactions see.
+// record shows that the transaction has not ended. A RecordLock locks each changed record and keeps
+// its earlier value, which other transactions see.
 var (
-	Drafts = define(Kind[Draft]{name: "draft", key: func(d *Draft) string { return d.ID.Key() }})
-	Holds  = define(Kind[Hold]{name: "hold", key: (*Hold).Key, public: (*Hold).public})
+	Drafts      = define(Kind[Draft]{name: "draft", key: func(d *Draft) string { return d.ID.Key() }})
+	RecordLocks = define(Kind[RecordLock]{name: "hold", key: (*RecordLock).Key, public: (*RecordLock).public})
 )
 
-// DraftAnchor is the vshard that holds the commit record of every transaction with a draft.
-const DraftAnchor uint16 = 0
+// DraftPrimaryVShard is the vshard that holds the commit record of every transaction with a draft.
+const DraftPrimaryVShard uint16 = 0
 
 // DraftID is the ID of a draft's transaction. The zero value means no draft.
 type DraftID [16]byte
@@ -27,12 +27,12 @@ func (id DraftID) Key() string { return hex.EncodeToString(id[:]) }
 // Draft represents the uncommitted DDL of a transaction. Its changes are numbered from 1. A mark
 // identifies a savepoint by the number of the last change before it.
 type Draft struct {
-	ID    DraftID `json:"id"`
-	Marks []int   `json:"marks,omitempty"` // savepoints that it can roll back to, in addition to 0
+	ID         DraftID `json:"id"`
+	Savepoints []int   `json:"marks,omitempty"` // savepoints that it can roll back to, in addition to 0
 }
 
-// Hold is a draft's lock on one catalog record.
-type Hold struct {
+// RecordLock is a draft's lock on one catalog record.
+type RecordLock struct {
 	Draft DraftID `json:"draft"`
 	// Before holds earlier values of the record, in the order of the changes. The first is the
 	// committed value.
@@ -50,7 +50,7 @@ type Before struct {
 }
 
 // Key returns the key of the hold's own record.
-func (h *Hold) Key() string {
+func (h *RecordLock) Key() string {
 	if len(h.Before) == 0 {
 		return ""
 	}
@@ -58,7 +58,7 @@ func (h *Hold) Key() string {
 }
 
 // At returns the record as it was at a savepoint, or nil if it has not changed since.
-func (h *Hold) At(mark int) *Record {
+func (h *RecordLock) At(mark int) *Record {
 	for i := range h.Before {
 		if h.Before[i].Change > mark {
 			return &h.Before[i].Record
@@ -67,7 +67,7 @@ func (h *Hold) At(mark int) *Record {
 	return nil
 }
 
-// Place returns the record's kind and key as one string, which is also the key of a Hold on it.
+// Place returns the record's kind and key as one string, which is also the key of a RecordLock on it.
 func (r *Record) Place() string { return r.Kind + " " + r.Key }
 
 // Now returns the record that the snapshot has under the kind and key of r.
@@ -75,15 +75,15 @@ func (s *Snapshot) Now(r *Record) Record {
 	return Record{Kind: r.Kind, Key: r.Key, Value: s.tables[r.Kind].get(r.Key)}
 }
 
-// HoldsOf returns the holds of a draft.
-func (s *Snapshot) HoldsOf(id DraftID) []*Hold {
-	return slices.DeleteFunc(Holds.All(s), func(h *Hold) bool { return h.Draft != id })
+// RecordLocksOf returns the record locks of a draft.
+func (s *Snapshot) RecordLocksOf(id DraftID) []*RecordLock {
+	return slices.DeleteFunc(RecordLocks.All(s), func(h *RecordLock) bool { return h.Draft != id })
 }
 
-// Back returns the catalog as it would be if a draft were rolled back to a savepoint.
-func (s *Snapshot) Back(id DraftID, mark int) *Snapshot {
+// RolledBackTo returns the catalog as it would be if a draft were rolled back to a savepoint.
+func (s *Snapshot) RolledBackTo(id DraftID, mark int) *Snapshot {
 	b := Edit(s)
-	for _, h := range s.HoldsOf(id) {
+	for _, h := range s.RecordLocksOf(id) {
 		if r := h.At(mark); r != nil {
 			b.set(*r)
 		}
@@ -122,12 +122,12 @@ type Client struct {
 
 // Revert rolls back the changes that a draft made after a savepoint.
 type Revert struct {
-	Draft DraftID `json:"draft"`
-	Mark  int     `json:"mark"`
+	Draft     DraftID `json:"draft"`
+	Savepoint int     `json:"mark"`
 }
 
-// ErrGivenUp is returned to a transaction whose draft has been aborted.
-var ErrGivenUp = dberr.New(dberr.SerializationFailure, "could not serialize access: the transaction's schema changes were rolled back").
+// ErrDraftAborted is returned to a transaction whose draft has been aborted.
+var ErrDraftAborted = dberr.New(dberr.SerializationFailure, "could not serialize access: the transaction's schema changes were rolled back").
 	WithDetail("Its gateway was unresponsive for too long.")
 
 const heldMessage = "could not serialize access: another transaction is changing the schema"

@@ -40,8 +40,8 @@ const (
 	KeyOrder
 	// Lookups means that a join may read rows repeatedly, for one batch of keys at a time.
 	Lookups
-	// Figures means that shards count and sample rows for the planner's statistics.
-	Figures
+	// Statistics means that shards count and sample rows for the planner's statistics.
+	Statistics
 	// Widens means that a column can be added without rewriting the existing rows.
 	Widens
 )
@@ -51,16 +51,16 @@ type engineRow struct {
 	traits Trait
 	word   string // see Word
 	noun   string // see Noun
-	mark   string // see Collection.Mark
+	mark   string // see Collection.DumpMarker
 	rules  engineRules
 }
 
 // engines lists the engines that store rows. Sequences and views are other kinds of relations.
 var engines = [...]engineRow{
-	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Figures | Widens, noun: "document"},
-	{engine: KeyValue, traits: KeyOrder | Figures, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
+	{engine: Document, traits: Versions | Scans | Updates | Indexes | Constraints | Reshapes | RowLocks | KeyOrder | Lookups | Statistics | Widens, noun: "document"},
+	{engine: KeyValue, traits: KeyOrder | Statistics, word: "key_value", noun: "key-value", mark: "nodedb_key_value", rules: keyValueRules},
 	{engine: Keyspace, traits: RowLocks | Lookups, word: "keyspace", noun: "keyspace", mark: "nodedb_keyspace", rules: keyspaceRules},
-	{engine: TimeSeries, traits: Scans | Figures | Widens, word: "timeseries", noun: "time-series", mark: "nodedb_timeseries", rules: seriesRules},
+	{engine: TimeSeries, traits: Scans | Statistics | Widens, word: "timeseries", noun: "time-series", mark: "nodedb_timeseries", rules: seriesRules},
 }
 
 // noEngine is the entry for any Engine that is not in engines.

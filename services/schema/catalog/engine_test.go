@@ -44,8 +44,8 @@ func TestAMarkGivesBackWhatItWasMadeOf(t *testing.T) {
 		if ok {
 			want = name
 		}
-		if got := c.SetMark(name); got != ok || c.Mark() != want {
-			t.Errorf("SetMark(%q) = %v and leaves %q, want %v and %q", name, got, c.Mark(), ok, want)
+		if got := c.SetDumpMarker(name); got != ok || c.DumpMarker() != want {
+			t.Errorf("SetMark(%q) = %v and leaves %q, want %v and %q", name, got, c.DumpMarker(), ok, want)
 		}
 	}
 }

@@ -8,7 +8,7 @@ type engineRules struct {
 	checkAction     func(c *Collection, a *Action) error
 	// checkFeature is called for the engine's own collections.
 	checkFeature func(c *Collection, f Feature) error
-	// formatOptions returns the options of c as a suffix of its Mark. parseOptions applies such a
+	// formatOptions returns the options of c as a suffix of its DumpMarker. parseOptions applies such a
 	// suffix, which may be empty, and returns false without changing c if it is malformed.
 	formatOptions func(c *Collection) string
 	parseOptions  func(c *Collection, suffix string) bool

@@ -92,7 +92,8 @@ func checkKeyspaceAction(c *Collection, a *Action) error {
 	return refuseOnKeyspace(c, FeatureColumnChanges)
 }
 
-// The Mark of a keyspace may continue with spreadMark, and then with eventsMark and the event letters.
+// The DumpMarker of a keyspace may continue with spreadMark, and then with eventsMark and the event
+// letters.
 const (
 	spreadMark = "_spread"
 	eventsMark = "_events_"

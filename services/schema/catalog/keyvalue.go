@@ -7,7 +7,7 @@ import (
 
 var keyValueRules = engineRules{formatOptions: formatTTL, parseOptions: parseTTL}
 
-// ttlMark precedes the time to live, in seconds, in the Mark of a key-value collection.
+// ttlMark precedes the time to live, in seconds, in the DumpMarker of a key-value collection.
 const ttlMark = "_ttl_"
 
 func formatTTL(c *Collection) string {

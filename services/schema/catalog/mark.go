@@ -6,11 +6,11 @@ import (
 
 const schemalessMark = "nodedb_schemaless"
 
-// Mark returns the dump marker of a collection, or "" for a plain table. The marker is exposed as
-// the name of a check constraint which says that the key is not NULL. PostgreSQL tools keep it in
-// dumps, and PostgreSQL accepts it. NodeDB recreates the same kind of collection from a CREATE
-// TABLE that contains it.
-func (c *Collection) Mark() string {
+// DumpMarker returns the dump marker of a collection, or "" for a plain table. The marker is
+// exposed as the name of a check constraint which says that the key is not NULL. PostgreSQL tools
+// keep it in dumps, and PostgreSQL accepts it. NodeDB recreates the same kind of collection from a
+// CREATE TABLE that contains it.
+func (c *Collection) DumpMarker() string {
 	if c.Schemaless {
 		return schemalessMark
 	}
@@ -21,9 +21,9 @@ func (c *Collection) Mark() string {
 	return r.mark + r.rules.formatOptions(c)
 }
 
-// SetMark applies a dump marker to a table that is being defined. It returns false if name is not a
-// marker.
-func (c *Collection) SetMark(name string) bool {
+// SetDumpMarker applies a dump marker to a table that is being defined. It returns false if name is
+// not a marker.
+func (c *Collection) SetDumpMarker(name string) bool {
 	if name == schemalessMark {
 		c.Schemaless = true
 		return true

@@ -33,7 +33,7 @@ func (u *User) public() *User {
 	return &n
 }
 
-func (h *Hold) public() *Hold {
+func (h *RecordLock) public() *RecordLock {
 	n := *h
 	n.Before = slices.Clone(h.Before)
 	for i := range n.Before {

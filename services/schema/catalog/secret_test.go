@@ -12,7 +12,7 @@ func TestSecretsAreWithheld(t *testing.T) {
 	first := Edit(nil).PutUser(old).PutUser(&User{ID: 21, Name: "group"}).Snapshot(1)
 	draft := &Draft{ID: DraftID{1}}
 	second := Edit(first).PutUser(now).Put(Drafts.Put(draft)).
-		Put(Holds.Put(&Hold{Draft: draft.ID, Before: []Before{{Change: 1, Record: Users.Put(old)}}})).Snapshot(2)
+		Put(RecordLocks.Put(&RecordLock{Draft: draft.ID, Before: []Before{{Change: 1, Record: Users.Put(old)}}})).Snapshot(2)
 	for _, public := range []bool{false, true} {
 		to, from := Sender{Public: public}, Receiver{}
 		for _, s := range []*Snapshot{first, second} {

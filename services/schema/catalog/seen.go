@@ -56,8 +56,8 @@ func (s *Snapshot) seenBy(id DraftID) *Snapshot {
 			in.others = append(in.others, d.ID)
 		}
 	}
-	for _, h := range Holds.unsorted(s) {
-		if b.set(Holds.Drop(h.Key())); h.Draft == id {
+	for _, h := range RecordLocks.unsorted(s) {
+		if b.set(RecordLocks.Drop(h.Key())); h.Draft == id {
 			continue
 		}
 		r := *h.At(0)

@@ -188,7 +188,7 @@ func checkSeriesPolicy(c *Collection, p *Policy) error {
 	return nil
 }
 
-// seriesMarkOptions is the end of the Mark of a time-series collection.
+// seriesMarkOptions is the end of the DumpMarker of a time-series collection.
 const seriesMarkOptions = "_slice_%d_max_%d"
 
 func formatSeriesOptions(c *Collection) string {

@@ -205,10 +205,10 @@ func (x *Index) Entry(dst []byte, c *expr.Ctx, r *Row) (key, val []byte, err err
 	return key, val, nil
 }
 
-// Claim returns a row's key in a unique index, and the vshard of its unique-key entry. ok is false
-// if the row needs no entry, because the predicate excludes it or because a part is NULL and NULLs
-// are distinct.
-func (x *Index) Claim(c *expr.Ctx, r *Row) (vshard uint16, key []byte, ok bool, err error) {
+// UniqueKey returns a row's key in a unique index, and the vshard of its unique-key entry. ok is
+// false if the row needs no entry, because the predicate excludes it or because a part is NULL and
+// NULLs are distinct.
+func (x *Index) UniqueKey(c *expr.Ctx, r *Row) (vshard uint16, key []byte, ok bool, err error) {
 	vals, ok, err := x.Parts(c, r)
 	if err != nil || !ok {
 		return 0, nil, false, err

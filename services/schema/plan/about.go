@@ -19,8 +19,9 @@ const (
 	// Ends is for operations that renew, commit or abort transactions. They are never rejected,
 	// because other transactions wait for their locks.
 	Ends
-	// Asks is for operations that request a transaction's outcome, and may have to wait for it.
-	Asks
+	// AwaitsOutcome is for operations that request a transaction's outcome, and may have to wait for
+	// it.
+	AwaitsOutcome
 )
 
 // About describes an operation, so that the code that routes, admits or prepares it does not need
@@ -28,14 +29,14 @@ const (
 type About struct {
 	Class Class
 	Table Table // zero if the operation concerns no table
-	// Needs is the set of privileges on Table of which the requester must have at least one. An Open
-	// operation requires none, because a gateway sends it for all of its sessions and checks
+	// RequiresAny is the set of privileges on Table of which the requester must have at least one. An
+	// Open operation requires none, because a gateway sends it for all of its sessions and checks
 	// privileges before a session gets any result. Apart from these, gateways may send only the
 	// operations that end transactions or ask about them.
-	Needs catalog.Privileges
-	Open  bool
-	// NeedsAll is the set of privileges that the requester must all have.
-	NeedsAll catalog.Privileges
+	RequiresAny catalog.Privileges
+	Open        bool
+	// RequiresAll is the set of privileges that the requester must all have.
+	RequiresAll catalog.Privileges
 	// Engine is the only engine that supports the operation. If it is empty, any engine that stores
 	// rows does.
 	Engine catalog.Engine
@@ -62,19 +63,19 @@ type About struct {
 
 // read returns the About of a read from this source.
 func (s *Source) read() About {
-	a := About{Class: Reads, Table: s.Table, Needs: toRead, Source: s}
+	a := About{Class: Reads, Table: s.Table, RequiresAny: toRead, Source: s}
 	if s.Lock != NoLock {
-		a.Class, a.Needs = Locks, toLock
+		a.Class, a.RequiresAny = Locks, toLock
 	}
 	return a
 }
 
 func (w *Write) about() About {
-	return About{Class: Writes, Table: w.Table, Needs: toInsert, Write: w, Returning: w.Returning}
+	return About{Class: Writes, Table: w.Table, RequiresAny: toInsert, Write: w, Returning: w.Returning}
 }
 
 func (u *Update) about() About {
-	return About{Class: Writes, Table: u.Source.Table, Needs: catalog.UpdateRight, Source: &u.Source, Update: u, Returning: u.Returning}
+	return About{Class: Writes, Table: u.Source.Table, RequiresAny: catalog.UpdatePrivilege, Source: &u.Source, Update: u, Returning: u.Returning}
 }
 
 // naming adds the keys of rows.

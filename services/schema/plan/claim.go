@@ -50,7 +50,7 @@ func OwnerOf(vshard uint16, key []byte) Owner {
 func (o Owner) Row() Key { return Key{VShard: uint16(o[0])<<8 | uint16(o[1]), Key: o[2:]} }
 
 func (*Claim) Kind() Kind         { return KindClaim }
-func (o *Claim) About() About     { return About{Class: Writes, Table: o.Table, Needs: toWrite} }
+func (o *Claim) About() About     { return About{Class: Writes, Table: o.Table, RequiresAny: toWrite} }
 func (o *Claim) Items() Items     { return &o.Keys }
 func (o *Claim) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
 

@@ -220,13 +220,13 @@ func (o *BatchInsert) About() About { return o.Write.about() }
 func (o *PointUpdate) About() About { return o.Update.about().naming(o.Keys) }
 func (o *BulkUpdate) About() About  { return o.Update.about().scanning(o.Access) }
 func (o *PointDelete) About() About {
-	return About{Class: Removes, Table: o.Source.Table, Needs: toDelete, Source: &o.Source, Returning: o.Returning}.naming(o.Keys)
+	return About{Class: Removes, Table: o.Source.Table, RequiresAny: toDelete, Source: &o.Source, Returning: o.Returning}.naming(o.Keys)
 }
 func (o *BulkDelete) About() About {
-	return About{Class: Removes, Table: o.Source.Table, Needs: toDelete, Source: &o.Source, Returning: o.Returning}.scanning(o.Access)
+	return About{Class: Removes, Table: o.Source.Table, RequiresAny: toDelete, Source: &o.Source, Returning: o.Returning}.scanning(o.Access)
 }
 func (o *Truncate) About() About {
-	return About{Class: Removes, Table: o.Table, Needs: catalog.TruncateRight, Source: &Source{Table: o.Table}}.scanning(Access{})
+	return About{Class: Removes, Table: o.Table, RequiresAny: catalog.TruncatePrivilege, Source: &Source{Table: o.Table}}.scanning(Access{})
 }
 func (o *BackfillIndex) About() About {
 	return About{Class: Maintains, Table: o.Table}.scanning(accessAfter(o.After))

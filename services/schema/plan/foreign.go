@@ -16,7 +16,7 @@ type Owners struct {
 }
 
 func (*Owners) Kind() Kind         { return KindOwners }
-func (o *Owners) About() About     { return About{Class: Reads, Table: o.Table, Needs: toRead} }
+func (o *Owners) About() About     { return About{Class: Reads, Table: o.Table, RequiresAny: toRead} }
 func (o *Owners) Items() Items     { return &o.Keys }
 func (o *Owners) Only(is []int) Op { c := *o; c.Keys = pick(o.Keys, is); return &c }
 

@@ -12,13 +12,14 @@ import (
 type KeyspaceRun struct {
 	Table Table
 	Batch []byte
-	// Rights is the set of the user's privileges on Table. The request's Needs lists each of them.
-	Rights catalog.Privileges
+	// Privileges is the set of the user's privileges on Table. The request's RequiredPrivileges lists
+	// each of them.
+	Privileges catalog.Privileges
 	// Writes is true if the batch has commands that must not execute twice. Otherwise it is a read.
 	Writes bool
-	// Alone is true if the batch is a single atomic command group, which may wait for the resources
+	// Unbatched is true if the batch is a single atomic command group, which may wait for the resources
 	// that it needs.
-	Alone bool
+	Unbatched bool
 	// First and Last are the shard's vshards.
 	First, Last uint16
 }
@@ -39,8 +40,8 @@ type KeyspaceAwait struct {
 //
 //	key bytea, piece bytea, number int8 (from 0), mark int8, now int8
 //
-// mark is the value that keyspace.Mark would return, and now is the shard's clock in milliseconds
-// since 1970.
+// mark is the value that keyspace.KeyVersion would return, and now is the shard's clock in
+// milliseconds since 1970.
 type KeyspaceGet struct {
 	Table Table
 	Keys  Keys
@@ -118,12 +119,12 @@ func (*KeyspaceStore) Kind() Kind { return KindKeyspaceStore }
 func (*Feed) Kind() Kind          { return KindFeed }
 
 func aboutKeyspace(c Class, t Table, needs catalog.Privileges) About {
-	return About{Class: c, Table: t, Needs: needs, Engine: catalog.Keyspace, AtLeader: true}
+	return About{Class: c, Table: t, RequiresAny: needs, Engine: catalog.Keyspace, AtLeader: true}
 }
 
 func (o *KeyspaceRun) About() About {
 	a := aboutKeyspace(Reads, o.Table, toRead|toWrite)
-	if a.NeedsAll = o.Rights; o.Writes {
+	if a.RequiresAll = o.Privileges; o.Writes {
 		a.Class = Writes
 	}
 	return a
@@ -145,7 +146,7 @@ func (o *KeyspaceStore) About() About {
 
 // About requires no privilege, because a frontend sends the operation for all of its clients and
 // checks itself which client may receive which message.
-func (o *Feed) About() About { return About{Class: Asks, Engine: catalog.Keyspace} }
+func (o *Feed) About() About { return About{Class: AwaitsOutcome, Engine: catalog.Keyspace} }
 
 func (o *KeyspaceGet) Items() Items   { return &o.Keys }
 func (o *KeyspaceLend) Items() Items  { return &o.Keys }

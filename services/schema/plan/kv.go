@@ -37,21 +37,21 @@ func (*KVDelete) Kind() Kind { return KindKVDelete }
 func (*KVScan) Kind() Kind   { return KindKVScan }
 
 func (o *KVGet) About() About {
-	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue, Few: true}
+	return About{Class: Reads, Table: o.Table, RequiresAny: toRead, Engine: catalog.KeyValue, Few: true}
 }
 func (o *KVPut) About() About {
-	a := About{Class: Writes, Table: o.Table, Needs: toInsert, Engine: catalog.KeyValue}
+	a := About{Class: Writes, Table: o.Table, RequiresAny: toInsert, Engine: catalog.KeyValue}
 	if o.NX && o.XX { // it only locks the key
-		a.Needs = toWrite
+		a.RequiresAny = toWrite
 	}
 	return a
 }
 
 func (o *KVDelete) About() About {
-	return About{Class: Removes, Table: o.Table, Needs: toDelete, Engine: catalog.KeyValue}
+	return About{Class: Removes, Table: o.Table, RequiresAny: toDelete, Engine: catalog.KeyValue}
 }
 func (o *KVScan) About() About {
-	return About{Class: Reads, Table: o.Table, Needs: toRead, Engine: catalog.KeyValue}.scanning(accessAfter(o.After))
+	return About{Class: Reads, Table: o.Table, RequiresAny: toRead, Engine: catalog.KeyValue}.scanning(accessAfter(o.After))
 }
 
 func (o *KVGet) Items() Items    { return &o.Key }

@@ -5,11 +5,11 @@ import "nodedb.internal/services/schema/catalog"
 // TxnID identifies one attempt of a transaction. The zero ID means no transaction.
 type TxnID [16]byte
 
-// Prepare asks a participant to make the transaction's buffered writes durable as intents. Anchor
+// Prepare asks a participant to make the transaction's buffered writes durable as intents. Primary
 // is the vshard of the primary shard, which holds the commit record.
 type Prepare struct {
 	Txn        TxnID
-	Anchor     uint16
+	Primary    uint16
 	Statements uint32 // how many write statements this shard must have seen
 }
 
@@ -17,7 +17,7 @@ type Prepare struct {
 // Commit is 0. The first recorded outcome wins and is returned.
 type Decide struct {
 	Txn          TxnID
-	Anchor       uint16
+	Primary      uint16
 	Commit       uint64
 	Participants []uint16 // every vshard with a prepare record
 	Affected     int64    // result to remember for a statement with an idempotency key
@@ -34,17 +34,17 @@ type Resolve struct {
 
 // Outcome is how a transaction ended.
 type Outcome struct {
-	Txn    TxnID
-	Anchor uint16
-	Commit uint64   // 0: aborted
-	Marks  []uint16 // the participant's vshards
+	Txn             TxnID
+	Primary         uint16
+	Commit          uint64   // 0: aborted
+	PreparedVShards []uint16 // the participant's vshards
 }
 
 // Commit commits a transaction at its primary shard, which needs no Prepare: one log entry holds
 // both its writes and the commit record. It is sent after all other shards have prepared.
 type Commit struct {
 	Txn          TxnID
-	Anchor       uint16
+	Primary      uint16
 	Statements   uint32
 	Affected     int64    // result to remember for a statement with an idempotency key
 	Participants []uint16 // every vshard with a prepare record
@@ -56,9 +56,9 @@ type Commit struct {
 // A request that names another transaction only registers that this other transaction is waiting
 // for Txn, for as long as the request lasts. A response to it reports a deadlock.
 type Inquire struct {
-	Txn    TxnID
-	Anchor uint16
-	Wait   bool
+	Txn     TxnID
+	Primary uint16
+	Wait    bool
 }
 
 // Settle resolves the unknown outcome of a statement with an idempotency key, after its response
@@ -108,7 +108,7 @@ func (*Resolve) About() About { return About{Class: Ends} }
 func (*Commit) About() About  { return About{Class: Ends} }
 func (*Renew) About() About   { return About{Class: Ends} }
 func (*Release) About() About { return About{Class: Ends} }
-func (*Inquire) About() About { return About{Class: Asks} }
-func (*Settle) About() About  { return About{Class: Asks} }
+func (*Inquire) About() About { return About{Class: AwaitsOutcome} }
+func (*Settle) About() About  { return About{Class: AwaitsOutcome} }
 func (*Cancel) About() About  { return About{Class: Maintains} }
 func (*Floor) About() About   { return About{Class: Maintains} }

@@ -2,9 +2,9 @@ package plan
 
 import "nodedb.internal/services/schema/catalog"
 
-// Need is a privilege that a statement requires. It applies to exactly one of Table, Schema and
-// Function.
-type Need struct {
+// RequiredPrivilege is a privilege that a statement requires. It applies to exactly one of Table,
+// Schema and Function.
+type RequiredPrivilege struct {
 	// As is the role that must have the privilege, namely a view's owner. If it is empty, the role
 	// that runs the statement must have it.
 	As string
@@ -25,17 +25,17 @@ type Need struct {
 	Function catalog.ID
 }
 
-// These are the privilege sets for row access in About.Needs. An UPDATE or DELETE reads the rows
-// that it changes, and an UPDATE moves a row to a new key by deleting and inserting it.
+// These are the privilege sets for row access in About.RequiresAny. An UPDATE or DELETE reads the
+// rows that it changes, and an UPDATE moves a row to a new key by deleting and inserting it.
 const (
-	toRead   = catalog.SelectRight | toLock
-	toLock   = catalog.UpdateRight | catalog.DeleteRight
-	toInsert = catalog.InsertRight | catalog.UpdateRight
-	toDelete = catalog.DeleteRight | catalog.UpdateRight
-	toWrite  = toInsert | toDelete | catalog.TruncateRight
+	toRead   = catalog.SelectPrivilege | toLock
+	toLock   = catalog.UpdatePrivilege | catalog.DeletePrivilege
+	toInsert = catalog.InsertPrivilege | catalog.UpdatePrivilege
+	toDelete = catalog.DeletePrivilege | catalog.UpdatePrivilege
+	toWrite  = toInsert | toDelete | catalog.TruncatePrivilege
 )
 
-// Serves reports whether this privilege permits an operation.
-func (n *Need) Serves(a *About) bool {
-	return n.Table.ID == a.Table.ID && a.Needs != 0 && (n.Privileges == 0 || n.Privileges&a.Needs != 0)
+// Permits reports whether this privilege permits an operation.
+func (n *RequiredPrivilege) Permits(a *About) bool {
+	return n.Table.ID == a.Table.ID && a.RequiresAny != 0 && (n.Privileges == 0 || n.Privileges&a.RequiresAny != 0)
 }

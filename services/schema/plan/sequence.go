@@ -34,8 +34,8 @@ type SetSequence struct {
 
 // ReturnValues gives back the unused part of the most recently allocated range.
 type ReturnValues struct {
-	Table Table
-	Rest  sequence.Rest
+	Table  Table
+	Unused sequence.Unused
 }
 
 // SequenceVShard is where a sequence is kept.

@@ -54,15 +54,15 @@ func (*SeriesScan) Kind() Kind   { return KindSeriesScan }
 func (*SeriesDelete) Kind() Kind { return KindSeriesDelete }
 
 func (o *Ingest) About() About {
-	return About{Class: Writes, Table: o.Table, Needs: catalog.InsertRight, Engine: catalog.TimeSeries}
+	return About{Class: Writes, Table: o.Table, RequiresAny: catalog.InsertPrivilege, Engine: catalog.TimeSeries}
 }
 
 func (o *SeriesScan) About() About {
-	return About{Class: Reads, Table: o.Source.Table, Needs: toRead, Engine: catalog.TimeSeries, AtLeader: true}
+	return About{Class: Reads, Table: o.Source.Table, RequiresAny: toRead, Engine: catalog.TimeSeries, AtLeader: true}
 }
 
 func (o *SeriesDelete) About() About {
-	return About{Class: Removes, Table: o.Source.Table, Needs: catalog.DeleteRight | catalog.TruncateRight, Engine: catalog.TimeSeries}
+	return About{Class: Removes, Table: o.Source.Table, RequiresAny: catalog.DeletePrivilege | catalog.TruncatePrivilege, Engine: catalog.TimeSeries}
 }
 
 // Items returns the series of the batch, because all rows of a series belong to one vshard.

@@ -13,10 +13,10 @@ type Statistics struct {
 type Effort uint8
 
 const (
-	// AsKept takes a quick sample only if the shard knows that its statistics are far off.
-	AsKept Effort = iota
-	// Glance always takes a quick sample, because the requester has written many rows.
-	Glance
+	// SampleIfStale takes a quick sample only if the shard knows that its statistics are far off.
+	SampleIfStale Effort = iota
+	// QuickSample always takes a quick sample, because the requester has written many rows.
+	QuickSample
 	// Analyze takes a full sample.
 	Analyze
 )

@@ -23,9 +23,9 @@ type Range struct {
 	Epoch, Stamp uint64 // copied from the State after the allocation
 }
 
-// Rest is the position that a sequence is reset to when the unused part of its newest range is
+// Unused is the position that a sequence is reset to when the unused part of its newest range is
 // returned.
-type Rest struct {
+type Unused struct {
 	Stamp  uint64 // the Stamp of the range
 	Last   int64  // as in State
 	Called bool
@@ -40,9 +40,9 @@ func (r *Range) Cut(n int64) Range {
 	return front
 }
 
-// Draw allocates up to count values. It returns fewer if the sequence ends or wraps around, and
+// Allocate reserves up to count values. It returns fewer if the sequence ends or wraps around, and
 // none if it is exhausted. A count of zero only reads the epoch and leaves the State unchanged.
-func (s State) Draw(o *Options, count int64) (State, Range) {
+func (s State) Allocate(o *Options, count int64) (State, Range) {
 	none := Range{Epoch: s.Epoch, Stamp: s.Stamp}
 	first, ok := s.withStart(o).Last, true
 	if s.Called {
@@ -60,16 +60,16 @@ func (s State) Draw(o *Options, count int64) (State, Range) {
 // Behind returns how many values must be allocated from s to move past every value that t has
 // allocated.
 func (s State) Behind(o *Options, t State) int64 {
-	_, next := s.Draw(o, 1)
+	_, next := s.Allocate(o, 1)
 	if !t.Called || next.Count == 0 || o.steps(next.First) < o.steps(t.Last) {
 		return 0
 	}
 	return int64(min(o.steps(next.First)-o.steps(t.Last), math.MaxInt64-1)) + 1
 }
 
-// GiveBack returns the unused part of the newest range to the sequence. If the State has changed
+// ReturnUnused returns the unused part of the newest range to the sequence. If the State has changed
 // since that range was allocated, it stays unchanged and the values become a gap.
-func (s State) GiveBack(r Rest) State {
+func (s State) ReturnUnused(r Unused) State {
 	if r.Stamp != s.Stamp {
 		return s
 	}

@@ -44,7 +44,7 @@ func TestDraw(t *testing.T) {
 		for i, n := range c.draws {
 			before := s
 			var r Range
-			s, r = s.Draw(&c.o, n)
+			s, r = s.Allocate(&c.o, n)
 			if got := values(r); !slices.Equal(got, c.want[i]) {
 				t.Errorf("%s: draw %d got %d, want %d", c.name, i, got, c.want[i])
 			}
@@ -59,18 +59,18 @@ func TestDraw(t *testing.T) {
 // Returning a range twice has no further effect.
 func TestGiveBack(t *testing.T) {
 	o := ascending()
-	s, a := State{}.Draw(&o, 10)
-	s, b := s.Draw(&o, 10)
-	if got := s.GiveBack(Rest{Stamp: a.Stamp, Last: 3, Called: true}); got != s {
+	s, a := State{}.Allocate(&o, 10)
+	s, b := s.Allocate(&o, 10)
+	if got := s.ReturnUnused(Unused{Stamp: a.Stamp, Last: 3, Called: true}); got != s {
 		t.Errorf("an older range was returned to the sequence: %+v", got)
 	}
-	rest := Rest{Stamp: b.Stamp, Last: 13, Called: true}
-	s = s.GiveBack(rest)
-	s, c := s.Draw(&o, 2)
+	rest := Unused{Stamp: b.Stamp, Last: 13, Called: true}
+	s = s.ReturnUnused(rest)
+	s, c := s.Allocate(&o, 2)
 	if got := values(c); !slices.Equal(got, []int64{14, 15}) {
 		t.Errorf("after 13 came %d", got)
 	}
-	if got := s.GiveBack(rest); got != s {
+	if got := s.ReturnUnused(rest); got != s {
 		t.Errorf("a range was returned twice: %+v", got)
 	}
 }
@@ -79,7 +79,7 @@ func TestGiveBack(t *testing.T) {
 func TestNewEpochs(t *testing.T) {
 	o := ascending()
 	o.Start = 5
-	used, _ := State{}.Draw(&o, 3)
+	used, _ := State{}.Allocate(&o, 3)
 	fives := o
 	fives.Start, fives.Increment = 50, 5
 	for _, c := range []struct {
@@ -93,7 +93,7 @@ func TestNewEpochs(t *testing.T) {
 		{"other options", used.Alter(&o), 12},
 		{"other options before the first value", State{}.Alter(&o), 5},
 	} {
-		s, r := c.s.Draw(&fives, 1)
+		s, r := c.s.Allocate(&fives, 1)
 		if r.First != c.want || r.Epoch != 1 || s.Stamp != c.s.Stamp+1 {
 			t.Errorf("%s: got %+v, want %d", c.name, r, c.want)
 		}
@@ -134,8 +134,8 @@ func TestBehind(t *testing.T) {
 		o := &Options{Start: 1, Increment: step, Min: -100, Max: 100}
 		for mine := range int64(4) {
 			for theirs := range int64(4) {
-				s, _ := State{}.Draw(o, mine)
-				other, _ := State{}.Draw(o, theirs)
+				s, _ := State{}.Allocate(o, mine)
+				other, _ := State{}.Allocate(o, theirs)
 				if got, want := s.Behind(o, other), max(theirs-mine, 0); got != want {
 					t.Errorf("by %d, %d values against %d: got %d, want %d", step, mine, theirs, got, want)
 				}

@@ -9,10 +9,10 @@ import (
 	"nodedb.internal/services/rpc/pki"
 )
 
-// Authority returns a new CA for the processes of one test.
-func Authority(t testing.TB) *pki.Authority {
+// CA returns a new CA for the processes of one test.
+func CA(t testing.TB) *pki.CA {
 	t.Helper()
-	ca, err := pki.NewAuthority("test", time.Now())
+	ca, err := pki.NewCA("test", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func Authority(t testing.TB) *pki.Authority {
 }
 
 // Keys returns the keyring of a storage process, with a certificate signed by ca.
-func Keys(t testing.TB, ca *pki.Authority, node string) *pki.Keyring {
+func Keys(t testing.TB, ca *pki.CA, node string) *pki.Keyring {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -32,7 +32,7 @@ func Keys(t testing.TB, ca *pki.Authority, node string) *pki.Keyring {
 		t.Fatal(err)
 	}
 	keys := pki.NewKeyring(nil)
-	if err := keys.Install(&pki.Credentials{Key: key, Leaf: leaf, Authorities: []*x509.Certificate{ca.Certificate()}}); err != nil {
+	if err := keys.Install(&pki.Credentials{Key: key, Leaf: leaf, CAs: []*x509.Certificate{ca.Certificate()}}); err != nil {
 		t.Fatal(err)
 	}
 	return keys

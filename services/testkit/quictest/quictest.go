@@ -12,7 +12,7 @@ import (
 )
 
 // Credentials returns the credentials of a storage process, with a certificate signed by ca.
-func Credentials(t testing.TB, ca *pki.Authority, node string) transport.Credentials {
+func Credentials(t testing.TB, ca *pki.CA, node string) transport.Credentials {
 	t.Helper()
 	keys := pkitest.Keys(t, ca, node)
 	return transport.Credentials{

@@ -43,7 +43,7 @@ type API struct {
 	interrupted func() error
 
 	leaders leaders
-	board   *locktable.Board
+	board   *locktable.WaitCollector
 	whole   atomic.Bool // see Opened
 
 	mu     sync.RWMutex // guards shards and closed
@@ -59,7 +59,7 @@ var (
 // New returns an API without shards that runs at most max requests at once. Requests that wait for
 // row locks do not count, so that they cannot crowd out the lock holders.
 func New(node string, d rpcclient.Directory, c *catalog.Follower, max int) *API {
-	a := &API{node: node, directory: d, catalog: c, max: int64(max), board: locktable.NewBoard(), shards: map[uint32]*shard.Shard{}}
+	a := &API{node: node, directory: d, catalog: c, max: int64(max), board: locktable.NewWaitCollector(), shards: map[uint32]*shard.Shard{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.interrupted = func() error {
 		if a.ctx.Err() != nil {
@@ -239,5 +239,5 @@ func errDraining() error {
 // that other requests wait for.
 func isExemptFromLimit(op plan.Op) bool {
 	c := op.About().Class
-	return c == plan.Ends || c == plan.Asks
+	return c == plan.Ends || c == plan.AwaitsOutcome
 }

@@ -129,7 +129,7 @@ func (c *cluster) open(name string, fs vfs.FS) (*replica, error) {
 	r.tasks.Go(func() { _ = r.api.FindDeadlocks(ctx, detector) })
 	r.tasks.Go(func() {
 		c.wires.Beats(ctx, name, func(other string, since time.Time) {
-			r.net.Observe(raftnet.Beat{Node: other, Silent: !since.IsZero(), Since: since})
+			r.net.Observe(raftnet.PeerEvent{Node: other, Unresponsive: !since.IsZero(), Since: since})
 		})
 	})
 	for _, d := range c.shards {
@@ -137,7 +137,7 @@ func (c *cluster) open(name string, fs vfs.FS) (*replica, error) {
 			Node: name, Epoch: d.Epoch, First: d.First, Last: d.Last, Voters: d.Replicas, Network: r.net,
 			DB: r.state, Log: r.log.Group(uint64(d.ID)), Oracle: c.oracle, Peers: r.api, Catalog: follower,
 			Tables: tables, Detector: detector, Logger: quiet, Metrics: c.metrics, Fatal: fatal, Config: cfg, Space: c.room,
-			Surveys: shard.NewTurn(),
+			SampleThrottle: shard.NewSampleThrottle(),
 		})
 		if err != nil {
 			return nil, err

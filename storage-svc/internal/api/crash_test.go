@@ -231,7 +231,7 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 		byShard[d.ID] = append(byShard[d.ID], r)
 	}
 	tx := begin(id)
-	tx.Anchor = home.First
+	tx.Primary = home.First
 	var marks, shards []uint16
 	defer func() {
 		if err != nil && !errors.Is(err, errTakenBack) {
@@ -271,23 +271,23 @@ func (n *node) rewrite(i int, wide bool, seq int64) (err error) {
 		return errTakenBack
 	}
 	if !wide {
-		_, _, err := n.do(home.First, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+		_, _, err := n.do(home.First, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 		return err
 	}
 	for _, v := range shards {
-		r, _, err := n.do(v, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+		r, _, err := n.do(v, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 		if err != nil {
 			return err
 		}
-		marks = append(marks, r.Marks...)
+		marks = append(marks, r.PreparedVShards...)
 	}
 	c, _ := n.oracle.Fetch(context.Background())
-	reply, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c, Participants: marks})
+	reply, _, err := n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: c, Participants: marks})
 	if err != nil {
 		return err
 	}
 	for _, v := range shards {
-		n.do(v, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: tx.ID, Anchor: tx.Anchor, Commit: reply.CommitTS, Marks: marks}}})
+		n.do(v, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: tx.ID, Primary: tx.Primary, Commit: reply.CommitTS, PreparedVShards: marks}}})
 	}
 	return nil
 }

@@ -31,11 +31,11 @@ func (n *node) leftover() (keys []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	for _, s := range n.api.Shards() {
-		if err := s.AwaitAreas(ctx); err != nil {
+		if err := s.AwaitSpillAreas(ctx); err != nil {
 			n.t.Fatal(err)
 		}
-		lower := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.ID(), mvcc.SysArea))
-		upper := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.ID(), mvcc.SysEarly+1))
+		lower := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.ID(), mvcc.SysSpillArea))
+		upper := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.ID(), mvcc.SysSpilled+1))
 		it, err := n.state.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 		if err != nil {
 			n.t.Fatal(err)
@@ -194,13 +194,13 @@ func (p *player) sees(tx *largeTxn, d uint32, first uint16) error {
 
 // play runs one transaction to a random end.
 func (p *player) play() error {
-	tx := &largeTxn{txn: wire.Txn{ID: txnID(), Born: time.Now().UnixMicro()}, shards: map[uint32][]map[int64]int64{}}
+	tx := &largeTxn{txn: wire.Txn{ID: txnID(), StartTime: time.Now().UnixMicro()}, shards: map[uint32][]map[int64]int64{}}
 	shards := p.catalog.Current().Shards()
 	if p.rng.IntN(2) == 0 {
 		k := p.rng.IntN(len(shards))
 		shards = shards[k : k+1]
 	}
-	tx.txn.Anchor = shards[0].First
+	tx.txn.Primary = shards[0].First
 	for range 1 + p.rng.IntN(12) {
 		d := shards[p.rng.IntN(len(shards))]
 		if err := p.statement(tx, d.ID, d.First); err != nil {
@@ -244,7 +244,7 @@ func (p *player) end(tx *largeTxn) error {
 	}
 	if len(ids) == 1 && how < 6 {
 		d := ids[0]
-		if _, _, err := p.do(first[d], &plan.Commit{Txn: tx.txn.ID, Anchor: first[d], Statements: uint32(len(tx.shards[d]) - 1)}); err != nil {
+		if _, _, err := p.do(first[d], &plan.Commit{Txn: tx.txn.ID, Primary: first[d], Statements: uint32(len(tx.shards[d]) - 1)}); err != nil {
 			return err
 		}
 		p.committed(tx, ids)
@@ -252,11 +252,11 @@ func (p *player) end(tx *largeTxn) error {
 	}
 	var marks []uint16
 	for _, d := range ids {
-		r, _, err := p.do(first[d], &plan.Prepare{Txn: tx.txn.ID, Anchor: tx.txn.Anchor, Statements: uint32(len(tx.shards[d]) - 1)})
+		r, _, err := p.do(first[d], &plan.Prepare{Txn: tx.txn.ID, Primary: tx.txn.Primary, Statements: uint32(len(tx.shards[d]) - 1)})
 		if err != nil {
 			return err
 		}
-		marks = append(marks, r.Marks...)
+		marks = append(marks, r.PreparedVShards...)
 	}
 	if p.rng.IntN(4) == 0 { // Intents must survive a restart.
 		if err := p.again(); err != nil {
@@ -267,7 +267,7 @@ func (p *player) end(tx *largeTxn) error {
 	if p.rng.IntN(4) > 0 {
 		commit, _ = p.oracle.Fetch(context.Background())
 	}
-	if _, _, err := p.do(tx.txn.Anchor, &plan.Decide{Txn: tx.txn.ID, Anchor: tx.txn.Anchor, Commit: commit, Participants: marks}); err != nil {
+	if _, _, err := p.do(tx.txn.Primary, &plan.Decide{Txn: tx.txn.ID, Primary: tx.txn.Primary, Commit: commit, Participants: marks}); err != nil {
 		return err
 	}
 	if commit != 0 {
@@ -376,13 +376,13 @@ func TestLocksOfEarlyWrites(t *testing.T) {
 	// A waiting statement continues when the transaction ends, and sees its write.
 	waiter := begin(1)
 	done := n.queued(waiter, 1)
-	if _, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := n.do(home, &plan.Commit{Txn: waiter.ID, Anchor: waiter.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(home, &plan.Commit{Txn: waiter.ID, Primary: waiter.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if v, _ := n.get(1); v != 2 {
@@ -439,7 +439,7 @@ func TestLocksBehindASavepointOfEarlyWrites(t *testing.T) {
 	if err := n.add(ids[1], 1, short); err != nil {
 		t.Fatalf("a row whose update was rolled back: %v", err)
 	}
-	if _, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if left := n.leftover(); len(left) > 0 {
@@ -500,7 +500,7 @@ func TestReadersBesideAMove(t *testing.T) {
 		}
 		done := make(chan error, 1)
 		go func() {
-			_, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+			_, _, err := n.do(home, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 			done <- err
 		}()
 		for ended := false; !ended; {

@@ -75,10 +75,10 @@ func TestReadsAtAFollower(t *testing.T) {
 	if v, err := read(); v != 20 || err != nil {
 		t.Errorf("during a transaction that has written: got %d, %v", v, err)
 	}
-	do(&plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+	do(&plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 	wantCode(dberr.NotLeader)
 	commit, _ := c.oracle.Fetch(t.Context())
-	do(&plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit})
+	do(&plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: commit})
 	if v, err := patiently(); v != 21 || err != nil {
 		t.Errorf("after its end: got %d, %v, want 21", v, err)
 	}

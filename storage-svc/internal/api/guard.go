@@ -45,7 +45,7 @@ func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 		return nil
 	case by.Job || a.Class == plan.Maintains:
 		return dberr.New(dberr.InsufficientPrivilege, "only the membership service may request operation %d", op.Kind())
-	case by.User == "" && (a.Open || a.Class == plan.Ends || a.Class == plan.Asks):
+	case by.User == "" && (a.Open || a.Class == plan.Ends || a.Class == plan.AwaitsOutcome):
 		return nil
 	default:
 		return g.allow(ctx, by, &a)
@@ -54,10 +54,10 @@ func (g Guarded) admit(ctx context.Context, req *wire.ExecuteRequest) error {
 
 // admitBundle authorizes each operation of a bundle. Unique-key entries and locks on parent rows
 // count as constraint maintenance for the new rows.
-func (g Guarded) admitBundle(ctx context.Context, by *wire.Authority, b *plan.Bundle) error {
+func (g Guarded) admitBundle(ctx context.Context, by *wire.Principal, b *plan.Bundle) error {
 	for _, op := range b.Ops {
 		part, a := *by, op.About()
-		part.Upkeep = by.Upkeep || op.Kind() == plan.KindClaim || a.Class == plan.Locks
+		part.Enforcement = by.Enforcement || op.Kind() == plan.KindClaim || a.Class == plan.Locks
 		if err := g.allow(ctx, &part, &a); err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (g Guarded) admitBundle(ctx context.Context, by *wire.Authority, b *plan.Bu
 	return nil
 }
 
-func (g Guarded) allow(ctx context.Context, by *wire.Authority, a *plan.About) error {
+func (g Guarded) allow(ctx context.Context, by *wire.Principal, a *plan.About) error {
 	if by.User == "" {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: the request names no role")
 	}
@@ -82,34 +82,34 @@ func (g Guarded) allow(ctx context.Context, by *wire.Authority, a *plan.About) e
 	return g.authorize(snap, by, a)
 }
 
-func (g Guarded) authorize(all *catalog.Snapshot, by *wire.Authority, a *plan.About) error {
+func (g Guarded) authorize(all *catalog.Snapshot, by *wire.Principal, a *plan.About) error {
 	snap := all.SeenBy(by.Draft)
 	rights := g.Registries.For(snap)
 	role := rights.Role(by.User)
 	login := role
 	if by.Login != "" {
-		if login = rights.Role(by.Login); role != nil && !by.Lent && !login.MemberOf(role.ID) {
+		if login = rights.Role(by.Login); role != nil && !by.TemporaryRole && !login.MemberOf(role.ID) {
 			return dberr.New(dberr.InsufficientPrivilege, "permission denied: the session may no longer use role \"%s\"", by.User)
 		}
 	}
-	if err := rights.DeniedUser(login); err != nil && !by.Upkeep {
+	if err := rights.DeniedUser(login); err != nil && !by.Enforcement {
 		return err
 	}
-	unmet := rights.Unmet(snap, role, by.Needs)
+	unmet := rights.FirstMissing(snap, role, by.RequiredPrivileges)
 	switch {
 	case unmet != nil:
-	case (role == nil || !role.Superuser) && a.NeedsAll&^wholeTablePrivileges(by.Needs, a.Table) != 0:
-		unmet = &plan.Need{Table: a.Table, Privileges: a.NeedsAll}
-	case a.Open || by.Upkeep && a.Needs != 0:
+	case (role == nil || !role.Superuser) && a.RequiresAll&^wholeTablePrivileges(by.RequiredPrivileges, a.Table) != 0:
+		unmet = &plan.RequiredPrivilege{Table: a.Table, Privileges: a.RequiresAll}
+	case a.Open || by.Enforcement && a.RequiresAny != 0:
 		return nil
-	case (role == nil || !role.Superuser) && !slices.ContainsFunc(by.Needs, func(n plan.Need) bool { return n.Serves(a) }):
-		unmet = &plan.Need{Table: a.Table, Privileges: catalog.SelectRight}
-	case rights.Mischosen(snap, role, by.Needs) == nil:
+	case (role == nil || !role.Superuser) && !slices.ContainsFunc(by.RequiredPrivileges, func(n plan.RequiredPrivilege) bool { return n.Permits(a) }):
+		unmet = &plan.RequiredPrivilege{Table: a.Table, Privileges: catalog.SelectPrivilege}
+	case rights.FirstPolicyMismatch(snap, role, by.RequiredPrivileges) == nil:
 		return nil
 	}
 	switch {
 	case by.Draft != (catalog.DraftID{}) && snap.Viewer() == "":
-		return catalog.ErrGivenUp
+		return catalog.ErrDraftAborted
 	case unmet == nil:
 		return dberr.New(dberr.SchemaChanged, "could not serialize access: the applicable row-level security policies have changed")
 	}
@@ -120,7 +120,7 @@ func (g Guarded) authorize(all *catalog.Snapshot, by *wire.Authority, a *plan.Ab
 }
 
 // wholeTablePrivileges returns the privileges that the statement requires individually and on the whole table.
-func wholeTablePrivileges(needs []plan.Need, t plan.Table) (all catalog.Privileges) {
+func wholeTablePrivileges(needs []plan.RequiredPrivilege, t plan.Table) (all catalog.Privileges) {
 	for _, n := range needs {
 		if n.Table.ID == t.ID && n.As == "" && n.Columns == nil && !n.AnyColumn && n.Privileges&(n.Privileges-1) == 0 {
 			all |= n.Privileges

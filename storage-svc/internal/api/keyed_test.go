@@ -94,7 +94,7 @@ func TestASettledStatementComesTooLate(t *testing.T) {
 	go func() { waiting <- n.add(1, 100, under(k)) }()
 	n.wantSettled(1, k, wire.Aborted, 0)
 	k2 := k.Evaluation()
-	if _, _, err := n.do(key(1).VShard, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(key(1).VShard, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	wantCode(t, <-waiting, dberr.TooOld)
@@ -166,10 +166,10 @@ func TestKeyedCommits(t *testing.T) {
 		if err := n.add(a, 1, in(tx)); err != nil {
 			return err
 		}
-		commit := &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1, Affected: 7}
-		_, _, err := n.do(tx.Anchor, commit, under(k))
+		commit := &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1, Affected: 7}
+		_, _, err := n.do(tx.Primary, commit, under(k))
 		if err == nil {
-			_, _, err = n.do(tx.Anchor, commit, under(k)) // The commit record supplies the outcome.
+			_, _, err = n.do(tx.Primary, commit, under(k)) // The commit record supplies the outcome.
 		}
 		return err
 	}
@@ -179,7 +179,7 @@ func TestKeyedCommits(t *testing.T) {
 			if err := n.add(id, 1, in(tx)); err != nil {
 				t.Fatal(err)
 			}
-			if _, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+			if _, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -187,12 +187,12 @@ func TestKeyedCommits(t *testing.T) {
 		var reply *wire.ExecuteReply
 		for range 2 {
 			var err error
-			reply, _, err = n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c, Affected: 8}, under(k))
+			reply, _, err = n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: c, Affected: 8}, under(k))
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		o := plan.Outcome{Txn: tx.ID, Anchor: tx.Anchor, Commit: reply.CommitTS, Marks: []uint16{key(b).VShard}}
+		o := plan.Outcome{Txn: tx.ID, Primary: tx.Primary, Commit: reply.CommitTS, PreparedVShards: []uint16{key(b).VShard}}
 		if _, _, err := n.do(key(b).VShard, &plan.Resolve{Outcomes: []plan.Outcome{o}}); err != nil {
 			t.Fatal(err)
 		}

@@ -26,10 +26,10 @@ func BenchmarkKeyspaceRun(b *testing.B) {
 	sink := func(*value.Batch) error { return nil }
 	for _, command := range [][]string{{"set", "k", "v"}, {"get", "k"}} {
 		b.Run(command[0], func(b *testing.B) {
-			turn := keyspace.Turn{Commands: keyspace.AppendCommand(nil, command...)}
+			turn := keyspace.Segment{Commands: keyspace.AppendCommand(nil, command...)}
 			req := &wire.ExecuteRequest{Shard: home.ID, Epoch: home.Epoch, Op: &plan.KeyspaceRun{
 				Table: plan.Table{ID: c.ID, Version: c.Version}, Batch: turn.Append(nil),
-				Rights: ^catalog.Privileges(0), Writes: command[0] == "set", Last: home.Last,
+				Privileges: ^catalog.Privileges(0), Writes: command[0] == "set", Last: home.Last,
 			}}
 			b.ReportAllocs()
 			for b.Loop() {

@@ -78,7 +78,7 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 	}
 	n.putKV("stays", "v", 0, when(second))
 	n.putKV("again", "new", 0, when(3*second))
-	tx := wire.Txn{ID: txnID(), Anchor: cacheKey("locked").VShard, Statement: 1}
+	tx := wire.Txn{ID: txnID(), Primary: cacheKey("locked").VShard, Statement: 1}
 	n.putKV("locked", "new", 0, in(tx), when(3*second))
 	for _, s := range n.api.Shards() {
 		if err := s.Collect(t.Context(), uint64(4*second)*tso.Step); err != nil {
@@ -102,7 +102,7 @@ func TestExpiredKeysAreRemoved(t *testing.T) {
 			t.Errorf("%s is stored: %v, want %v", k, got, want)
 		}
 	}
-	if _, _, err := n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	for k, want := range map[string]string{"gone": "", "again": "new", "locked": "new", "stays": "v"} {
@@ -120,7 +120,7 @@ func TestTransactionsOverKeys(t *testing.T) {
 	n.catalog.Put(catalog.Edit(n.catalog.Current()).PutCollection(cache()).Snapshot(3))
 	k := cacheKey("k")
 	n.putKV("k", "a", 0)
-	tx := wire.Txn{ID: txnID(), Anchor: k.VShard, Statement: 1}
+	tx := wire.Txn{ID: txnID(), Primary: k.VShard, Statement: 1}
 	n.putKV("k", "b", 0, in(tx))
 	if in, out := n.getKV("k", in(tx)), n.getKV("k"); in != "b" || out != "a" {
 		t.Fatalf("within %q, without %q", in, out)
@@ -135,11 +135,11 @@ func TestTransactionsOverKeys(t *testing.T) {
 	if _, _, err := n.do(k.VShard, &plan.KVDelete{Table: cacheTable, Key: k}, in(tx)); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := n.do(k.VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(k.VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	commit, _ := n.oracle.Fetch(t.Context())
-	if _, _, err := n.do(k.VShard, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit}); err != nil {
+	if _, _, err := n.do(k.VShard, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: commit}); err != nil {
 		t.Fatal(err)
 	}
 	if got := n.getKV("k"); got != "" {
@@ -188,7 +188,7 @@ func TestAKeyStaysLockedWhenRowsAreWrittenOut(t *testing.T) {
 	defer n.stop()
 	n.catalog.Put(catalog.Edit(n.catalog.Current()).PutCollection(cache()).Snapshot(3))
 	k := cacheKey("k")
-	txn := wire.Txn{ID: plan.TxnID{1}, Anchor: k.VShard, Statement: 1}
+	txn := wire.Txn{ID: plan.TxnID{1}, Primary: k.VShard, Statement: 1}
 	n.putKV("k", "mine", 0, in(txn))
 	for id := int64(0); txn.Statement < 4; id++ {
 		if r, snap := row(id, 0, "x"), n.catalog.Current(); snap.ShardOf(r.VShard) == snap.ShardOf(k.VShard) {

@@ -57,7 +57,7 @@ func TestWritesLargerThanALogEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		prepared, _, err := n.do(home, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+		prepared, _, err := n.do(home, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,10 +66,10 @@ func TestWritesLargerThanALogEntry(t *testing.T) {
 		}
 	}
 	commit, _ := o.Fetch(t.Context())
-	if _, _, err := n.do(home, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit}); err != nil {
+	if _, _, err := n.do(home, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: commit}); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := n.do(home, &plan.Commit{Txn: other.ID, Anchor: other.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(home, &plan.Commit{Txn: other.ID, Primary: other.Primary, Statements: 1}); err != nil {
 		t.Fatalf("a transaction concurrent with the large ones: %v", err)
 	}
 	n.abandon() // Unflushed writes must be replayed from the log.

@@ -139,7 +139,7 @@ func TestReadersOfIntents(t *testing.T) {
 		t.Fatal(err)
 	}
 	k := key(1)
-	if _, _, err := n.do(k.VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+	if _, _, err := n.do(k.VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if v, _ := n.get(1, at(before)); v != 10 {
@@ -155,7 +155,7 @@ func TestReadersOfIntents(t *testing.T) {
 		seen <- v
 	}()
 	c, _ := n.oracle.Fetch(context.Background()) // This is above the reader's timestamp, so the reader must not see it.
-	if _, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c, Participants: []uint16{k.VShard}}); err != nil {
+	if _, _, err := n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: c, Participants: []uint16{k.VShard}}); err != nil {
 		t.Fatal(err)
 	}
 	if v := <-seen; v != 10 {
@@ -169,7 +169,7 @@ func TestReadersOfIntents(t *testing.T) {
 // A statement that uses a descriptor below the minimum schema version is rejected, and so is the
 // commit of a transaction that has used one.
 func TestFloors(t *testing.T) {
-	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { c.FloorAfter = 10 * time.Millisecond })
+	n := start(t, vfs.NewMem(), &oracle{}, func(c *shard.Config) { c.SchemaChangeWait = 10 * time.Millisecond })
 	defer n.stop()
 	if err := n.insert(1, 1); err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestFloors(t *testing.T) {
 	}
 	n.everywhere(&plan.Floor{Collection: 20000, Version: 2})
 	wantCode(t, n.insert(3, 1), dberr.SchemaChanged)
-	_, _, err := n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+	_, _, err := n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 	wantCode(t, err, dberr.SchemaChanged)
 }
 
@@ -204,13 +204,13 @@ func TestAFloorEndsWhatWasAbandoned(t *testing.T) {
 		if err := n.add(id, 1, in(tx)); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+		if _, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	n.everywhere(&plan.Floor{Collection: 20000, Version: 2})
 	commit, _ := n.oracle.Fetch(t.Context())
-	reply, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit})
+	reply, _, err := n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: commit})
 	if err != nil || reply.Outcome != wire.Aborted {
 		t.Errorf("a transaction below the minimum schema version was still undecided: %+v, %v", reply, err)
 	}
@@ -258,7 +258,7 @@ func TestATableThatIsBuiltIsEmptiedOnceAVersion(t *testing.T) {
 		t.Errorf("%d rows are left", got)
 	}
 	wantCode(t, insert(table, 30), dberr.SchemaChanged)
-	_, _, err := n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+	_, _, err := n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 	wantCode(t, err, dberr.SchemaChanged)
 
 	if err := insert(second, 1); err != nil {

@@ -40,16 +40,16 @@ func TestNoOrphanWhenTheParentsLeaderIsKilled(t *testing.T) {
 	lock.Source.Lock = plan.ForKeyShare
 	prepared, open, anchored := begin(child), begin(child), begin(parent)
 	marks := must(parent, &plan.Bundle{Ops: []plan.Op{lock}}, in(prepared), func(r *wire.ExecuteRequest) {
-		r.Prepare = &plan.Prepare{Txn: prepared.ID, Anchor: prepared.Anchor, Statements: 1}
-	}).Marks
+		r.Prepare = &plan.Prepare{Txn: prepared.ID, Primary: prepared.Primary, Statements: 1}
+	}).PreparedVShards
 	must(parent, lock, in(open))
 	must(parent, lock, in(anchored))
 
 	c.crash("n1")
 	c.elect(1, "n3")
 	for _, op := range []plan.Op{
-		&plan.Prepare{Txn: open.ID, Anchor: open.Anchor, Statements: 1},
-		&plan.Commit{Txn: anchored.ID, Anchor: anchored.Anchor, Statements: 1, Participants: []uint16{key(child).VShard}},
+		&plan.Prepare{Txn: open.ID, Primary: open.Primary, Statements: 1},
+		&plan.Commit{Txn: anchored.ID, Primary: anchored.Primary, Statements: 1, Participants: []uint16{key(child).VShard}},
 	} {
 		_, _, err := cl.do(key(parent).VShard, op, true)
 		wantCode(t, err, dberr.SerializationFailure)
@@ -59,7 +59,7 @@ func TestNoOrphanWhenTheParentsLeaderIsKilled(t *testing.T) {
 	wantCode(t, err, dberr.LockNotAvailable)
 
 	must(child, upsert(child, parent), in(prepared))
-	commit := must(child, &plan.Commit{Txn: prepared.ID, Anchor: prepared.Anchor, Statements: 1, Participants: marks})
+	commit := must(child, &plan.Commit{Txn: prepared.ID, Primary: prepared.Primary, Statements: 1, Participants: marks})
 	if gone := must(parent, remove); commit.Outcome != wire.Committed || gone.CommitTS <= commit.CommitTS {
 		t.Errorf("the child came at %d, its parent went at %d", commit.CommitTS, gone.CommitTS)
 	}
@@ -77,7 +77,7 @@ func TestKeyShareDoesNotHideALockThatWasWrittenOut(t *testing.T) {
 		if _, _, err := cl.do(0, op, true, in(txn)); err != nil {
 			t.Fatalf("%T: %v", op, err)
 		}
-		if err := c.shard(1, "n1").AwaitAreas(t.Context()); err != nil { // Wait until the write is spilled.
+		if err := c.shard(1, "n1").AwaitSpillAreas(t.Context()); err != nil { // Wait until the write is spilled.
 			t.Fatal(err)
 		}
 	}
@@ -111,7 +111,7 @@ func TestKeyShareDoesNotHideALockThatWasWrittenOut(t *testing.T) {
 
 	must(lock(2, plan.ForKeyShare), child)
 	for _, txn := range []wire.Txn{large, child} {
-		must(&plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: txn.Statement}, wire.Txn{})
+		must(&plan.Prepare{Txn: txn.ID, Primary: txn.Primary, Statements: txn.Statement}, wire.Txn{})
 	}
 	c.crash("n1")
 	c.elect(1, "n2")

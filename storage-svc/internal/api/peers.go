@@ -24,7 +24,7 @@ const (
 
 // Inquire asks the leader of a transaction's primary shard for the outcome.
 func (a *API) Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bool) (wire.Outcome, uint64, error) {
-	reply, err := a.sendToLeader(ctx, anchor, &plan.Inquire{Txn: id, Anchor: anchor, Wait: wait})
+	reply, err := a.sendToLeader(ctx, anchor, &plan.Inquire{Txn: id, Primary: anchor, Wait: wait})
 	if err != nil {
 		return wire.NoOutcome, 0, err
 	}
@@ -33,10 +33,10 @@ func (a *API) Inquire(ctx context.Context, anchor uint16, id plan.TxnID, wait bo
 
 // Resolve sends an outcome to the leader of the shard that holds its first prepare record.
 func (a *API) Resolve(ctx context.Context, o plan.Outcome) error {
-	if len(o.Marks) == 0 {
+	if len(o.PreparedVShards) == 0 {
 		return nil
 	}
-	_, err := a.sendToLeader(ctx, o.Marks[0], &plan.Resolve{Outcomes: []plan.Outcome{o}})
+	_, err := a.sendToLeader(ctx, o.PreparedVShards[0], &plan.Resolve{Outcomes: []plan.Outcome{o}})
 	return err
 }
 

@@ -52,7 +52,7 @@ func (a *API) Shard(ctx context.Context, req *wire.ShardRequest) (*wire.ShardSta
 	case wire.ShardRemove:
 		err = g.Remove(ctx, req.Node)
 	case wire.ShardTransfer:
-		err = s.Transfer(ctx, req.Node, shard.Patience)
+		err = s.Transfer(ctx, req.Node, shard.TransferGrace)
 	case wire.ShardSplit:
 		err = splitFor(ctx, s, req.Split)
 	default:

@@ -220,7 +220,7 @@ func (cl *client) transfer(from, to, amount int64) error {
 	tx := begin(from)
 	marks := []uint16{key(from).VShard, key(to).VShard}
 	abort := func(cause error) error {
-		reply, _, err := cl.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor}, true)
+		reply, _, err := cl.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary}, true)
 		if err != nil {
 			return err
 		}
@@ -252,14 +252,14 @@ func (cl *client) transfer(from, to, amount int64) error {
 	}
 	var all []uint16
 	for _, v := range marks {
-		reply, _, err := cl.do(v, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: statements}, true)
+		reply, _, err := cl.do(v, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: statements}, true)
 		if err != nil {
 			return abort(err)
 		}
-		all = append(all, reply.Marks...)
+		all = append(all, reply.PreparedVShards...)
 	}
 	commit, _ := cl.c.oracle.Fetch(context.Background())
-	reply, _, err := cl.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit, Participants: all}, true)
+	reply, _, err := cl.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: commit, Participants: all}, true)
 	if err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (cl *client) transfer(from, to, amount int64) error {
 
 func (cl *client) resolve(tx wire.Txn, commit uint64, marks []uint16) {
 	for _, v := range marks {
-		cl.do(v, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit, Marks: []uint16{v}}}}, true)
+		cl.do(v, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: tx.ID, Primary: tx.Primary, Commit: commit, PreparedVShards: []uint16{v}}}}, true)
 	}
 }
 
@@ -398,7 +398,7 @@ func TestDeadlockOverProcesses(t *testing.T) {
 		return err
 	}
 	old, young := begin(a), begin(b)
-	old.Born, young.Born = 1, 2
+	old.StartTime, young.StartTime = 1, 2
 	if err := errors.Join(lock(old, a), lock(young, b)); err != nil {
 		t.Fatal(err)
 	}

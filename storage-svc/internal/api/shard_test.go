@@ -25,7 +25,7 @@ func txnID() (id plan.TxnID) {
 }
 
 func begin(anchor int64) wire.Txn {
-	return wire.Txn{ID: txnID(), Anchor: key(anchor).VShard, Born: time.Now().UnixMicro(), Statement: 1}
+	return wire.Txn{ID: txnID(), Primary: key(anchor).VShard, StartTime: time.Now().UnixMicro(), Statement: 1}
 }
 
 // elsewhere returns a row that lives in another shard than id.
@@ -138,7 +138,7 @@ func TestTransactionOnOneShard(t *testing.T) {
 	case <-time.After(20 * time.Millisecond):
 	}
 	k := key(1)
-	reply, _, err := n.do(k.VShard, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+	reply, _, err := n.do(k.VShard, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 	if err != nil || reply.Outcome != wire.Committed {
 		t.Fatalf("commit: %v, %v", reply, err)
 	}
@@ -148,7 +148,7 @@ func TestTransactionOnOneShard(t *testing.T) {
 	if v, _ := n.get(1); v != 115 {
 		t.Fatalf("got %d, want 115", v)
 	}
-	again, _, err := n.do(k.VShard, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+	again, _, err := n.do(k.VShard, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 	if err != nil || again.Outcome != wire.Committed || again.CommitTS != reply.CommitTS {
 		t.Fatalf("a repeated COMMIT answers %+v, %v; want the outcome", again, err)
 	}
@@ -176,21 +176,21 @@ func (n *node) transfer(from, to, amount int64) error {
 		if statements[d] == 0 {
 			continue // This shard is already prepared.
 		}
-		reply, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: statements[d]})
+		reply, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: statements[d]})
 		statements[d] = 0
 		if err != nil {
 			n.abort(tx, key(from).VShard, key(to).VShard)
 			return err
 		}
-		marks = append(marks, reply.Marks...)
+		marks = append(marks, reply.PreparedVShards...)
 	}
 	c, _ := n.oracle.Fetch(context.Background())
-	reply, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c, Participants: marks})
+	reply, _, err := n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: c, Participants: marks})
 	if err != nil {
 		return err
 	}
 	for _, id := range []int64{from, to} {
-		o := plan.Outcome{Txn: tx.ID, Anchor: tx.Anchor, Commit: reply.CommitTS, Marks: []uint16{key(id).VShard}}
+		o := plan.Outcome{Txn: tx.ID, Primary: tx.Primary, Commit: reply.CommitTS, PreparedVShards: []uint16{key(id).VShard}}
 		if _, _, err := n.do(key(id).VShard, &plan.Resolve{Outcomes: []plan.Outcome{o}}); err != nil {
 			return err
 		}
@@ -200,10 +200,10 @@ func (n *node) transfer(from, to, amount int64) error {
 
 // abort ends a transaction at the shards of some vshards, as a gateway does.
 func (n *node) abort(tx wire.Txn, vshards ...uint16) {
-	n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor})
+	n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary})
 	for _, v := range vshards {
 		n.do(v, &plan.Release{Txn: tx.ID})
-		n.do(v, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: tx.ID, Anchor: tx.Anchor, Marks: []uint16{v}}}})
+		n.do(v, &plan.Resolve{Outcomes: []plan.Outcome{{Txn: tx.ID, Primary: tx.Primary, PreparedVShards: []uint16{v}}}})
 	}
 }
 
@@ -283,7 +283,7 @@ func TestAbandonedTransactionIsRecovered(t *testing.T) {
 		if err := n.add(id, 1, in(tx)); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+		if _, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -294,7 +294,7 @@ func TestAbandonedTransactionIsRecovered(t *testing.T) {
 		t.Fatalf("got %d, want 11", v)
 	}
 	c, _ := n.oracle.Fetch(context.Background())
-	reply, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c})
+	reply, _, err := n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: c})
 	if err != nil || reply.Outcome != wire.Aborted {
 		t.Fatalf("a late commit is answered %+v, %v; want aborted", reply, err)
 	}
@@ -318,14 +318,14 @@ func TestPreparedTransactionSurvivesARestart(t *testing.T) {
 		if err := n.add(id, 1, in(tx)); err != nil {
 			t.Fatal(err)
 		}
-		r, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+		r, _, err := n.do(key(id).VShard, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
-		marks = append(marks, r.Marks...)
+		marks = append(marks, r.PreparedVShards...)
 	}
 	c, _ := o.Fetch(context.Background())
-	if _, _, err := n.do(tx.Anchor, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: c, Participants: marks}); err != nil {
+	if _, _, err := n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: c, Participants: marks}); err != nil {
 		t.Fatal(err)
 	}
 	n.stop()
@@ -350,7 +350,7 @@ func TestDeadlock(t *testing.T) {
 		}
 	}
 	old, young := begin(a), begin(b)
-	young.Born = old.Born + 1
+	young.StartTime = old.StartTime + 1
 	if err := n.add(a, 1, in(old)); err != nil {
 		t.Fatal(err)
 	}

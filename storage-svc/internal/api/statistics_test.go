@@ -37,12 +37,12 @@ func TestShardsKeepTheirStatistics(t *testing.T) {
 		return sent
 	}
 	about := func(when string) {
-		if ask(plan.AsKept); sum.Rows < 0.8*float64(rows) || sum.Rows > 1.2*float64(rows) {
+		if ask(plan.SampleIfStale); sum.Rows < 0.8*float64(rows) || sum.Rows > 1.2*float64(rows) {
 			t.Errorf("%s: %v rows of %d", when, sum.Rows, rows)
 		}
 	}
 	surveyed := func() bool {
-		ask(plan.AsKept)
+		ask(plan.SampleIfStale)
 		return sum.Whole() && sum.Rows == float64(rows)
 	}
 
@@ -50,7 +50,7 @@ func TestShardsKeepTheirStatistics(t *testing.T) {
 	fill(2000)
 	about("just filled")
 	c.await("a survey follows the glance", surveyed)
-	if fill(2100); ask(plan.AsKept) || ask(plan.Glance) {
+	if fill(2100); ask(plan.SampleIfStale) || ask(plan.QuickSample) {
 		t.Error("few changes make new figures")
 	}
 	fill(2300)

@@ -63,10 +63,10 @@ func TestReleaseBesideAWaitingStatement(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := n.queued(waiter, 1)
-	if _, _, err := n.do(waiter.Anchor, &plan.Release{Txn: waiter.ID}); err != nil {
+	if _, _, err := n.do(waiter.Primary, &plan.Release{Txn: waiter.ID}); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := n.do(holder.Anchor, &plan.Release{Txn: holder.ID}); err != nil {
+	if _, _, err := n.do(holder.Primary, &plan.Release{Txn: holder.ID}); err != nil {
 		t.Fatal(err)
 	}
 	wantCode(t, <-done, dberr.SerializationFailure)
@@ -93,17 +93,17 @@ func TestPrepareBesideARunningStatement(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := n.queued(tx, 1)
-	_, _, err := n.do(tx.Anchor, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor})
+	_, _, err := n.do(tx.Primary, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary})
 	wantCode(t, err, dberr.SerializationFailure)
-	_, _, err = n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor})
+	_, _, err = n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary})
 	wantCode(t, err, dberr.SerializationFailure)
-	if _, _, err := n.do(holder.Anchor, &plan.Release{Txn: holder.ID}); err != nil {
+	if _, _, err := n.do(holder.Primary, &plan.Release{Txn: holder.ID}); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	reply, _, err := n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+	reply, _, err := n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 	if err != nil || reply.Outcome != wire.Committed {
 		t.Fatalf("commit: %v, %v", reply, err)
 	}
@@ -173,7 +173,7 @@ func TestLocksOfPreparedTransactionsSurviveARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tx := range []wire.Txn{updates, references} {
-		if _, _, err := n.do(home, &plan.Prepare{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1}); err != nil {
+		if _, _, err := n.do(home, &plan.Prepare{Txn: tx.ID, Primary: tx.Primary, Statements: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -182,7 +182,7 @@ func TestLocksOfPreparedTransactionsSurviveARestart(t *testing.T) {
 	defer n.stop()
 	decide := func(tx wire.Txn, commit uint64) {
 		t.Helper()
-		if _, _, err := n.do(home, &plan.Decide{Txn: tx.ID, Anchor: tx.Anchor, Commit: commit}); err != nil {
+		if _, _, err := n.do(home, &plan.Decide{Txn: tx.ID, Primary: tx.Primary, Commit: commit}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -216,7 +216,7 @@ func TestTheSameCommitAtTheSameTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		commit := func() {
-			reply, _, err := n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 1})
+			reply, _, err := n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 1})
 			if err != nil || reply.Outcome != wire.Committed {
 				t.Errorf("commit: %+v, %v", reply, err)
 			}
@@ -262,7 +262,7 @@ func TestAnAnswerThatIsNotTakenDoesNotCount(t *testing.T) {
 	add := func(ctx context.Context, id int64, sink func(*value.Batch) error) error {
 		src := source(nil)
 		src.Table.Version = 2
-		d := n.catalog.Current().ShardOf(tx.Anchor)
+		d := n.catalog.Current().ShardOf(tx.Primary)
 		reply, err := n.api.Execute(ctx, &wire.ExecuteRequest{
 			Shard: d.ID, Epoch: d.Epoch, Txn: tx, TimeoutMS: 60_000,
 			Op: &plan.PointUpdate{Update: plan.Update{Source: src, Set: plus(1)}, Keys: []plan.Key{key(id)}},
@@ -294,7 +294,7 @@ func TestAnAnswerThatIsNotTakenDoesNotCount(t *testing.T) {
 	if !heard[key(1).VShard] {
 		t.Errorf("the transaction has written to vshard %d, and heard of %v", key(1).VShard, heard)
 	}
-	if _, _, err := n.do(tx.Anchor, &plan.Commit{Txn: tx.ID, Anchor: tx.Anchor, Statements: 3}); err != nil {
+	if _, _, err := n.do(tx.Primary, &plan.Commit{Txn: tx.ID, Primary: tx.Primary, Statements: 3}); err != nil {
 		t.Fatal(err)
 	}
 	if v, _ := n.get(1); v != 2 {

@@ -153,9 +153,9 @@ type Proposal struct {
 	// ReadUnapplied says that the response reflects earlier proposals that are not applied yet, and
 	// so must wait until they are durable.
 	ReadUnapplied bool
-	// Answer, unless nil, is stored with the idempotency key, for a client that lost the response.
-	Answer []byte
-	// Affected and Rows are stored in the same way. Rows is for a request that has no Answer.
+	// Response, unless nil, is stored with the idempotency key, for a client that lost the response.
+	Response []byte
+	// Affected and Rows are stored in the same way. Rows is for a request that has no Response.
 	Affected int64
 	Rows     *value.Batch
 
@@ -186,7 +186,7 @@ type Write struct {
 type Request interface {
 	// Wire returns the request as it was received.
 	Wire() *wire.ExecuteRequest
-	// Collection returns the descriptor of the operation's table, or nil for class plan.Asks.
+	// Collection returns the descriptor of the operation's table, or nil for class plan.AwaitsOutcome.
 	Collection() *catalog.Collection
 
 	// UseIdempotencyKey makes Propose check and record the request's idempotency key.

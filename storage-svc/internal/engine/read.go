@@ -43,8 +43,8 @@ type Query interface {
 type Depth uint8
 
 const (
-	// Glance is a quick sample, which is fast enough for the planner to wait for.
-	Glance Depth = iota
-	// Survey is a full sample, as taken by ANALYZE.
-	Survey
+	// QuickSample is fast enough for the planner to wait for.
+	QuickSample Depth = iota
+	// FullSample is the sample taken by ANALYZE.
+	FullSample
 )

@@ -11,22 +11,22 @@ import (
 // concurrent use.
 type Announcer struct {
 	node string
-	send func(context.Context, *wire.Leads)
+	send func(context.Context, *wire.Leaderships)
 
 	mu   sync.Mutex
-	news []wire.Lead // guarded by mu
+	news []wire.Leadership // guarded by mu
 	more chan struct{}
 }
 
 // NewAnnouncer returns an Announcer for a node that delivers its announcements by calling send.
-func NewAnnouncer(node string, send func(context.Context, *wire.Leads)) *Announcer {
+func NewAnnouncer(node string, send func(context.Context, *wire.Leaderships)) *Announcer {
 	return &Announcer{node: node, send: send, more: make(chan struct{}, 1)}
 }
 
-// Led queues the announcement that this node leads a shard. It does not block.
-func (a *Announcer) Led(shard uint32, term uint64) {
+// AnnounceLeadership queues the announcement that this node leads a shard. It does not block.
+func (a *Announcer) AnnounceLeadership(shard uint32, term uint64) {
 	a.mu.Lock()
-	a.news = append(a.news, wire.Lead{Shard: shard, Term: term})
+	a.news = append(a.news, wire.Leadership{Shard: shard, Term: term})
 	a.mu.Unlock()
 	select {
 	case a.more <- struct{}{}:
@@ -46,6 +46,6 @@ func (a *Announcer) Run(ctx context.Context) error {
 		news := a.news
 		a.news = nil
 		a.mu.Unlock()
-		a.send(ctx, &wire.Leads{Node: a.node, Shards: news})
+		a.send(ctx, &wire.Leaderships{Node: a.node, Shards: news})
 	}
 }

@@ -85,7 +85,7 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 	patience, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	for _, s := range h.cfg.API.Shards() {
-		if s.Group().Sole() {
+		if s.Group().IsOnlyVoter() {
 			if err := s.WaitReady(ctx); err != nil {
 				return fmt.Errorf("shard %d: %w", s.ID(), err)
 			}
@@ -94,7 +94,7 @@ func (h *Host) AwaitLeaders(ctx context.Context, most time.Duration) error {
 		if !slices.ContainsFunc(h.cfg.Catalog.Current().Shards(), func(d catalog.Shard) bool { return d.ID == s.ID() && h.placed(&d) }) {
 			continue // It was split or moved, so a leader may never contact this replica again.
 		}
-		if err := s.WaitLed(patience); err != nil {
+		if err := s.WaitLeaderKnown(patience); err != nil {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
@@ -400,5 +400,5 @@ func (h *Host) transferLeadership(ctx context.Context, snap *catalog.Snapshot, d
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferDelay)
 	defer cancel()
-	return s.Transfer(ctx, to, shard.Patience)
+	return s.Transfer(ctx, to, shard.TransferGrace)
 }

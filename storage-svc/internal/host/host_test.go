@@ -125,7 +125,7 @@ func (w *world) start(name string, fs vfs.FS) *node {
 	n.deaf = deaf
 	n.ears.Go(func() {
 		w.wires.Beats(ears, name, func(other string, since time.Time) {
-			n.net.Observe(raftnet.Beat{Node: other, Silent: !since.IsZero(), Since: since})
+			n.net.Observe(raftnet.PeerEvent{Node: other, Unresponsive: !since.IsZero(), Since: since})
 		})
 	})
 	return n
@@ -448,7 +448,7 @@ func TestNewShardsDoNotWaitForHandOvers(t *testing.T) {
 	s := n1.shard(1)
 	for statement := uint32(1); !s.Draining(); statement++ {
 		_, err := n1.api.Execute(t.Context(), &wire.ExecuteRequest{
-			Shard: 1, Epoch: 1, TimeoutMS: 10_000, Txn: wire.Txn{ID: plan.TxnID{1}, Anchor: 1, Statement: statement, Born: 1},
+			Shard: 1, Epoch: 1, TimeoutMS: 10_000, Txn: wire.Txn{ID: plan.TxnID{1}, Primary: 1, Statement: statement, StartTime: 1},
 			Op: &plan.KVPut{Table: plan.Table{ID: 20000, Version: 1}, Key: plan.Key{VShard: 1, Key: []byte("k")}, Value: []byte("v")},
 		}, nil)
 		if err != nil {
@@ -482,7 +482,7 @@ func testHandOver(t *testing.T, handOver func(context.Context, *shard.Shard) err
 	}
 	put := func(txn plan.TxnID, statement uint32, born time.Time) error {
 		_, err := all[0].api.Execute(context.Background(), &wire.ExecuteRequest{
-			Shard: 1, Epoch: 1, TimeoutMS: 10_000, Txn: wire.Txn{ID: txn, Anchor: 1, Statement: statement, Born: born.UnixMicro()},
+			Shard: 1, Epoch: 1, TimeoutMS: 10_000, Txn: wire.Txn{ID: txn, Primary: 1, Statement: statement, StartTime: born.UnixMicro()},
 			Op: &plan.KVPut{Table: plan.Table{ID: 20000, Version: 1}, Key: plan.Key{VShard: 1, Key: []byte{txn[0], byte(statement)}}, Value: []byte("v")},
 		}, nil)
 		return err
@@ -512,7 +512,7 @@ func testHandOver(t *testing.T, handOver func(context.Context, *shard.Shard) err
 	}
 	for txn, statements := range map[plan.TxnID]uint32{open: 2, elsewhere: 1} {
 		_, err := all[0].api.Execute(ctx, &wire.ExecuteRequest{
-			Shard: 1, Epoch: 1, TimeoutMS: 10_000, Op: &plan.Commit{Txn: txn, Anchor: 1, Statements: statements},
+			Shard: 1, Epoch: 1, TimeoutMS: 10_000, Op: &plan.Commit{Txn: txn, Primary: 1, Statements: statements},
 		}, nil)
 		if err != nil {
 			t.Error(err)
@@ -551,7 +551,7 @@ func TestLeadStays(t *testing.T) {
 	defer n.close()
 	w.await("n1 leads", func() bool { return n.leads(1) })
 	s := n.shard(1)
-	if err := s.Transfer(context.Background(), "n2", shard.Patience); err == nil {
+	if err := s.Transfer(context.Background(), "n2", shard.TransferGrace); err == nil {
 		t.Error("leadership was transferred to a node without a replica")
 	}
 	if s.Draining() {
@@ -597,12 +597,12 @@ func TestDeposedLeaderKnowsOfNoCommit(t *testing.T) {
 	defer cancel()
 	do := func(n *node, statement uint32, op plan.Op, timeout int64) error {
 		_, err := n.api.Execute(ctx, &wire.ExecuteRequest{
-			Shard: 1, Epoch: 1, TimeoutMS: timeout, Txn: wire.Txn{ID: plan.TxnID{1}, Anchor: 1, Statement: statement}, Op: op,
+			Shard: 1, Epoch: 1, TimeoutMS: timeout, Txn: wire.Txn{ID: plan.TxnID{1}, Primary: 1, Statement: statement}, Op: op,
 		}, nil)
 		return err
 	}
 	put := &plan.KVPut{Table: plan.Table{ID: 20000, Version: 1}, Key: plan.Key{VShard: 1, Key: []byte("k")}, Value: []byte("v")}
-	commit := &plan.Commit{Txn: plan.TxnID{1}, Anchor: 1, Statements: 1}
+	commit := &plan.Commit{Txn: plan.TxnID{1}, Primary: 1, Statements: 1}
 	all[1].again(t, func() error { return do(all[1], 1, put, 10_000) })
 	all[1].again(t, func() error { return do(all[1], 0, commit, 10_000) })
 	if err := do(all[0], 0, commit, 300); err == nil || dberr.CodeOf(err) == dberr.SerializationFailure {

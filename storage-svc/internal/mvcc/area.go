@@ -11,16 +11,16 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Area is a spill area. It holds the writes that one large transaction has moved from memory to the
+// SpillArea holds the writes that one large transaction has moved from memory to the
 // store of a shard before it was decided. An area has its own key range outside the collections, so
 // ordinary reads do not see it and one range delete removes it. The key of a write is
 //
-//	shard(4) 0(4) SysEarly(4) area(4) collection(4) index(4) key 0x00 [version(8) 0x09]
+//	shard(4) 0(4) SysSpilled(4) area(4) collection(4) index(4) key 0x00 [version(8) 0x09]
 //
 // Its value is the row's lock mode (1 byte) followed by the encoded value. The version is the
 // write's sequence number (see Sequence). Several statements may have written the same prefix, and
 // the newest write that was not rolled back is the current one.
-type Area struct {
+type SpillArea struct {
 	Shard, Number uint32
 	// Commit is the commit timestamp of the writes. It is 0 while the transaction is undecided, in
 	// which case the writes count as the reader's own.
@@ -46,45 +46,47 @@ func Sequence(rollbacks, statement uint32) uint64 { return uint64(rollbacks)<<32
 func Statement(seq uint64) uint32 { return uint32(seq) }
 
 // live reports whether a write has not been rolled back.
-func (a *Area) live(seq uint64) bool {
+func (a *SpillArea) live(seq uint64) bool {
 	g := seq >> 32
 	return g >= uint64(len(a.Limits)) || uint32(seq) < a.Limits[g]
 }
 
 // appendKey appends the key of prefix in the area, without its suffix.
-func (a *Area) appendKey(dst, prefix []byte) []byte {
-	dst = AppendSystem(dst, a.Shard, SysEarly)
+func (a *SpillArea) appendKey(dst, prefix []byte) []byte {
+	dst = AppendSystem(dst, a.Shard, SysSpilled)
 	dst = binary.BigEndian.AppendUint32(dst, a.Number)
 	return append(dst, prefix[4:]...)
 }
 
 // AppendWrite appends the key of a write of prefix.
-func (a *Area) AppendWrite(dst, prefix []byte, seq uint64) []byte {
+func (a *SpillArea) AppendWrite(dst, prefix []byte, seq uint64) []byte {
 	dst = append(a.appendKey(dst, prefix), 0)
 	return append(binary.BigEndian.AppendUint64(dst, ^seq), suffixLen)
 }
 
 // Bounds returns the keys that bound the whole area.
-func (a *Area) Bounds() (lower, upper []byte) {
-	lower = binary.BigEndian.AppendUint32(AppendSystem(nil, a.Shard, SysEarly), a.Number)
-	upper = binary.BigEndian.AppendUint32(AppendSystem(nil, a.Shard, SysEarly), a.Number+1)
+func (a *SpillArea) Bounds() (lower, upper []byte) {
+	lower = binary.BigEndian.AppendUint32(AppendSystem(nil, a.Shard, SysSpilled), a.Number)
+	upper = binary.BigEndian.AppendUint32(AppendSystem(nil, a.Shard, SysSpilled), a.Number+1)
 	return AppendBare(nil, lower), AppendBare(nil, upper)
 }
 
 // Contains reports whether the key range [lower, upper) is within the area.
-func (a *Area) Contains(lower, upper []byte) bool {
+func (a *SpillArea) Contains(lower, upper []byte) bool {
 	first, end := a.Bounds()
 	return compare(lower, first) >= 0 && compare(lower, upper) <= 0 && compare(upper, end) <= 0
 }
 
 // prefixOf returns the prefix that a key of the area stands for.
-func (a *Area) prefixOf(dst, key []byte) []byte {
+func (a *SpillArea) prefixOf(dst, key []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, a.Shard)
 	return append(dst, prefixOf(key)[areaHeaderLen:]...)
 }
 
-// AppendEarly appends the value of a spilled write: the row's lock mode followed by val.
-func AppendEarly(dst []byte, mode uint8, val []byte) []byte { return append(append(dst, mode), val...) }
+// AppendSpilled appends the value of a spilled write: the row's lock mode followed by val.
+func AppendSpilled(dst []byte, mode uint8, val []byte) []byte {
+	return append(append(dst, mode), val...)
+}
 
 // earlyValue decodes the value of a spilled write.
 func earlyValue(b []byte) (mode uint8, val []byte, err error) {
@@ -94,17 +96,17 @@ func earlyValue(b []byte) (mode uint8, val []byte, err error) {
 	return b[0], b[1:], CheckValue(b[1:])
 }
 
-// Early describes the spilled writes at one prefix.
-type Early struct {
+// SpilledWrite describes the spilled writes at one prefix.
+type SpilledWrite struct {
 	Version Version
 	Mode    uint8  // the strongest lock mode
 	First   uint64 // the lowest sequence number
 }
 
-// Early returns an area's newest write at a prefix. If all is true, Mode and First cover every
+// SpilledWrite returns an area's newest write at a prefix. If all is true, Mode and First cover every
 // write at the prefix, and otherwise only the newest. The version is valid until the next call on
 // the view.
-func (v *View) Early(a *Area, prefix []byte, all bool) (e Early, ok bool, err error) {
+func (v *View) SpilledWrite(a *SpillArea, prefix []byte, all bool) (e SpilledWrite, ok bool, err error) {
 	if err := v.Pin(); err != nil {
 		return e, false, err
 	}
@@ -139,7 +141,7 @@ func (v *View) Early(a *Area, prefix []byte, all bool) (e Early, ok bool, err er
 }
 
 // version is a write of the area as its reader sees it.
-func (a *Area) version(seq uint64, val []byte) Version {
+func (a *SpillArea) version(seq uint64, val []byte) Version {
 	if a.Commit != 0 {
 		return Version{TS: a.Commit, Value: val}
 	}
@@ -147,7 +149,7 @@ func (a *Area) version(seq uint64, val []byte) Version {
 }
 
 // Over adds areas to the view, on top of the store. At most one of them may be the reader's own.
-func (v *View) Over(areas ...Area) *View {
+func (v *View) Over(areas ...SpillArea) *View {
 	v.areas = append(v.areas, areas...)
 	return v
 }
@@ -155,7 +157,7 @@ func (v *View) Over(areas ...Area) *View {
 // early returns the newest version that any of the areas has at a prefix.
 func (v *View) early(prefix []byte) (top Version, found bool, err error) {
 	for i := range v.areas {
-		e, ok, err := v.Early(&v.areas[i], prefix, false)
+		e, ok, err := v.SpilledWrite(&v.areas[i], prefix, false)
 		switch {
 		case err != nil:
 			return top, false, err
@@ -173,7 +175,7 @@ func (v *View) early(prefix []byte) (top Version, found bool, err error) {
 
 // areaCursor walks the prefixes of an area in a span.
 type areaCursor struct {
-	area    *Area
+	area    *SpillArea
 	iter    *pebble.Iterator
 	reverse bool
 	valid   bool
@@ -184,7 +186,7 @@ type areaCursor struct {
 }
 
 // scanArea opens a cursor over the prefixes in [lower, upper).
-func (v *View) scanArea(a *Area, lower, upper []byte, reverse bool) (*areaCursor, error) {
+func (v *View) scanArea(a *SpillArea, lower, upper []byte, reverse bool) (*areaCursor, error) {
 	it, err := v.iter.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{
 		LowerBound: AppendBare(nil, a.appendKey(nil, lower)), UpperBound: AppendBare(nil, a.appendKey(nil, upper)),
 	}})
@@ -271,7 +273,7 @@ func (c *areaCursor) loadWrite() bool {
 }
 
 // Touches reports whether an area has any write in [lower, upper).
-func (v *View) Touches(a *Area, lower, upper []byte) (bool, error) {
+func (v *View) Touches(a *SpillArea, lower, upper []byte) (bool, error) {
 	if err := v.Pin(); err != nil {
 		return false, err
 	}
@@ -289,7 +291,7 @@ func (v *View) Touches(a *Area, lower, upper []byte) (bool, error) {
 
 // Portion returns the end key of about size bytes of the area, starting at the key lower. last is
 // true if the portion reaches the end of the area.
-func (a *Area) Portion(db pebble.Reader, lower []byte, size int) (upper []byte, last bool, err error) {
+func (a *SpillArea) Portion(db pebble.Reader, lower []byte, size int) (upper []byte, last bool, err error) {
 	_, end := a.Bounds()
 	return Portion(db, lower, end, size)
 }
@@ -323,7 +325,7 @@ func Portion(db pebble.Reader, lower, end []byte, size int) (upper []byte, last 
 
 // Move converts the area's writes in the key range [lower, upper) into row versions and deletes
 // them from the area. db must contain all of the area's writes.
-func (a *Area) Move(db pebble.Reader, b *pebble.Batch, lower, upper []byte) error {
+func (a *SpillArea) Move(db pebble.Reader, b *pebble.Batch, lower, upper []byte) error {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 // areaModel is the model of an area. It records every write in order, including those that were
 // rolled back.
 type areaModel struct {
-	area   Area
+	area   SpillArea
 	writes map[string][]areaWrite
 }
 
@@ -61,7 +61,7 @@ func encoded(val string) []byte {
 
 // filled fills an area with random statements and rollbacks to savepoints.
 func filled(t *testing.T, rng *rand.Rand, db *pebble.DB, number uint32) *areaModel {
-	m := &areaModel{Area{Shard: 1, Number: number, Last: Everything}, map[string][]areaWrite{}}
+	m := &areaModel{SpillArea{Shard: 1, Number: number, Last: Everything}, map[string][]areaWrite{}}
 	rollbacks, statement := uint32(0), uint32(0)
 	for range 30 {
 		if statement > 2 && rng.Intn(5) == 0 {
@@ -82,7 +82,7 @@ func filled(t *testing.T, rng *rand.Rand, db *pebble.DB, number uint32) *areaMod
 			}
 			m.writes[key] = append(ws, areaWrite{seq: seq, val: val})
 			k := m.area.AppendWrite(nil, AppendRow(nil, 1, 9, []byte(key)), seq)
-			if err := db.Set(k, AppendEarly(nil, uint8(rng.Intn(4)), encoded(val)), pebble.NoSync); err != nil {
+			if err := db.Set(k, AppendSpilled(nil, uint8(rng.Intn(4)), encoded(val)), pebble.NoSync); err != nil {
 				t.Fatal(err)
 			}
 		}

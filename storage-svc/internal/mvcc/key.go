@@ -33,7 +33,7 @@
 //
 // Intents are not stored among the versions. They are in the transaction's prepare record (see
 // package shard), and the leader caches them in memory. The intents of a large transaction are in
-// an Area.
+// a SpillArea.
 package mvcc
 
 import (
@@ -62,18 +62,18 @@ const Newest = uint64(math.MaxUint64)
 type System uint32
 
 const (
-	SysApplied System = 1  // no key: the applied position
-	SysFloor   System = 2  // collection(4): the minimum schema version
-	SysRecord  System = 3  // vshard(2) transaction(16): a commit record
-	SysMark    System = 4  // vshard(2) transaction(16): a prepare record with its intents
-	SysOutcome System = 5  // session(16): the last outcome of an idempotency session
-	SysHorizon System = 6  // no key: the timestamp below which reads are rejected
-	SysArea    System = 7  // area(4): the owner and state of a spill area
-	SysEarly   System = 8  // area(4) ...: a spilled write; see Area
-	SysSplit   System = 9  // no key: the progress of the shard's split
-	SysBehind  System = 10 // no key: the first entry whose keyspace writes may be missing
-	SysStamp   System = 11 // no key: the last write stamp that was assigned
-	SysLock    System = 16 // claim(8): a table lock or advisory lock, in the shard of vshard 0
+	SysApplied    System = 1  // no key: the applied position
+	SysMinVersion System = 2  // collection(4): the minimum schema version
+	SysRecord     System = 3  // vshard(2) transaction(16): a commit record
+	SysPrepare    System = 4  // vshard(2) transaction(16): a prepare record with its intents
+	SysOutcome    System = 5  // session(16): the last outcome of an idempotency session
+	SysHorizon    System = 6  // no key: the timestamp below which reads are rejected
+	SysSpillArea  System = 7  // area(4): the owner and state of a spill area
+	SysSpilled    System = 8  // area(4) ...: a spilled write; see SpillArea
+	SysSplit      System = 9  // no key: the progress of the shard's split
+	SysBehind     System = 10 // no key: the first entry whose keyspace writes may be missing
+	SysStamp      System = 11 // no key: the last write stamp that was assigned
+	SysLock       System = 16 // claim(8): a table lock or advisory lock, in the shard of vshard 0
 )
 
 // Only keyspaces have these two indexes. Writes to them are buffered before they reach the store

@@ -15,7 +15,7 @@ type View struct {
 	db     pebble.Reader
 	ts     uint64
 	layers []*Layer
-	areas  []Area
+	areas  []SpillArea
 	iter   *pebble.Iterator // unbounded, for Get
 	key    []byte
 	kept   []byte // a copy of the value of an area's version

@@ -9,13 +9,13 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// area is the leader's record of a spill area (mvcc.Area). When a transaction's write buffer grows
-// large, it is written in portions to an area of its own. The spilled rows also serve as the
+// area is the leader's record of a spill area (mvcc.SpillArea). When a transaction's write buffer
+// grows large, it is written in portions to an area of its own. The spilled rows also serve as the
 // transaction's locks: the lock of such a row is looked up in the area, and is in the lock table
 // only while another transaction wants it.
 //
-// The state of each area is stored under mvcc.SysArea. An open area belongs to a write buffer, and
-// is garbage once that buffer is lost, because the transaction can no longer be prepared. A
+// The state of each area is stored under mvcc.SysSpillArea. An open area belongs to a write buffer,
+// and is garbage once that buffer is lost, because the transaction can no longer be prepared. A
 // prepared area belongs to a prepare record. A committed area counts as row versions at the commit
 // timestamp, and is converted into real versions in the background.
 type area struct {
@@ -69,12 +69,12 @@ func decodeArea(b []byte) (state byte, id plan.TxnID, commit uint64, limits []ui
 }
 
 func areaKey(shard, number uint32) []byte {
-	return binary.BigEndian.AppendUint32(mvcc.AppendSystem(make([]byte, 0, 20), shard, mvcc.SysArea), number)
+	return binary.BigEndian.AppendUint32(mvcc.AppendSystem(make([]byte, 0, 20), shard, mvcc.SysSpillArea), number)
 }
 
 // read returns the area as seen by a reader of the writes up to sequence number last.
-func (a *area) read(shard uint32, last uint64) mvcc.Area {
-	return mvcc.Area{Shard: shard, Number: a.number, Commit: a.commit, Last: last, Limits: a.limits}
+func (a *area) read(shard uint32, last uint64) mvcc.SpillArea {
+	return mvcc.SpillArea{Shard: shard, Number: a.number, Commit: a.commit, Last: last, Limits: a.limits}
 }
 
 // rollBackFrom invalidates the spilled writes of statement from and all later statements.

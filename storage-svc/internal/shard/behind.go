@@ -31,7 +31,7 @@ func (f *fsm) bufferKeyspaceOp(first uint64, kind byte, key, val []byte) (all bo
 	postpones := f.s.cfg.WriteBehind && f.split == nil
 	switch kind {
 	case entry.OpSet, entry.OpDelete:
-		all = postpones && writebehind.Takes(key)
+		all = postpones && writebehind.IsKeyspaceKey(key)
 		postpones = all
 	case entry.OpDeleteRange:
 		if key, val, all, err = writebehind.Clip(key, val); err != nil {
@@ -135,9 +135,9 @@ func (r *replay) entry(e *raft.Log) error {
 
 func (r *replay) op(kind byte, key, val []byte) error {
 	switch {
-	case kind == entry.OpSet && writebehind.Takes(key):
+	case kind == entry.OpSet && writebehind.IsKeyspaceKey(key):
 		return r.batch.Set(key, val, nil)
-	case kind == entry.OpDelete && writebehind.Takes(key):
+	case kind == entry.OpDelete && writebehind.IsKeyspaceKey(key):
 		return r.batch.Delete(key, nil)
 	case kind == entry.OpDeleteRange:
 		lower, upper, _, err := writebehind.Clip(key, val)

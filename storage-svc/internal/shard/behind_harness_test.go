@@ -131,7 +131,7 @@ func (c contents) add(db *state.Store, id uint32) error {
 func (x *site) stored() contents {
 	x.t.Helper()
 	c := contents{}
-	must(x.t, x.behind.Still(patiently(x.t), func() error { return c.add(x.db, x.id) }))
+	must(x.t, x.behind.WhileConsistent(patiently(x.t), func() error { return c.add(x.db, x.id) }))
 	return c
 }
 

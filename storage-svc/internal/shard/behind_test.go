@@ -72,7 +72,7 @@ func (y *story) live(x *site, steps int) []powerCut {
 		case 2, 3:
 			must(y.t, x.db.Flush())
 		case 4, 5, 6: // An entry of an earlier leader epoch is dropped, also on replay.
-			h := entry.Header{Run: state.Run{Term: x.lead.currentRun().Term}, Number: 1, Epoch: 1}
+			h := entry.Header{Run: state.LeaderEpoch{Term: x.lead.currentRun().Term}, Number: 1, Epoch: 1}
 			_, _, err := x.group.Propose(entry.AppendSet(h.Append(nil), storyKey(1, 30000, mvcc.Heads, "late"), mvcc.AppendValue(nil, 0, nil))).Wait(y.t.Context())
 			must(y.t, err)
 		}

@@ -182,7 +182,7 @@ func (c *collector) isStateful(key []byte) bool {
 		d := c.s.opts.Catalog.Current().Collection(id)
 		c.collection, c.stateful = id, d != nil && engines.Stateful(d) != nil
 	}
-	return c.stateful || writebehind.Takes(key) // The catalog may not have a keyspace any more.
+	return c.stateful || writebehind.IsKeyspaceKey(key) // The catalog may not have a keyspace any more.
 }
 
 func (c *collector) portion() (done bool, err error) {

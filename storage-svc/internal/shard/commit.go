@@ -157,7 +157,7 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
-	o, ts, err := s.records.recordOver(&e, op.Txn, op.Anchor)
+	o, ts, err := s.records.recordOver(&e, op.Txn, op.Primary)
 	if err = errors.Join(err, e.close()); err != nil {
 		return nil, nil, nil, err
 	}
@@ -170,6 +170,6 @@ func (ot *openTxns) findCommit(req *wire.ExecuteRequest, op *plan.Commit) (*txn,
 	if tx == nil || tx.Statements != op.Statements || tx.busy > 0 {
 		return nil, nil, nil, nil
 	}
-	tx.anchor = op.Anchor
+	tx.anchor = op.Primary
 	return tx, nil, nil, nil
 }

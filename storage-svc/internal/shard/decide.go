@@ -132,7 +132,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 	s.stamps.learn(fresh)
 	e := eval{s: s}
 	defer func() { err = errors.Join(err, e.close()) }()
-	o, ts, err := rc.recordOver(&e, op.Txn, op.Anchor)
+	o, ts, err := rc.recordOver(&e, op.Txn, op.Primary)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -160,7 +160,7 @@ func (rc *records) tryDecide(req *wire.ExecuteRequest, op *plan.Decide, fresh ui
 		reply.Affected = op.Affected
 		s.outcomes.remember(ent, req.Idempotency, reply, nil)
 	}
-	rc.set(ent, op.Txn, op.Anchor, commit, op.Participants)
+	rc.set(ent, op.Txn, op.Primary, commit, op.Participants)
 	if p != nil {
 		s.prepared.applyOutcome(ent, p, commit)
 	} else if tx := s.txns.byID[op.Txn]; tx != nil {
@@ -193,8 +193,8 @@ func (rc *records) inquire(ctx context.Context, req *wire.ExecuteRequest, op *pl
 			reply.Applied, reply.Term = s.proposer.appliedIndex.Load(), s.proposer.appliedTerm.Load()
 			return reply, nil
 		}
-		if op.Anchor == catalog.DraftAnchor { // Uncommitted DDL lasts as long as its client wants.
-			_ = capacity.GiveBack(ctx) // If this fails, the request keeps its slot while it waits.
+		if op.Primary == catalog.DraftPrimaryVShard { // Uncommitted DDL lasts as long as its client wants.
+			_ = capacity.Release(ctx) // If this fails, the request keeps its slot while it waits.
 		}
 		select {
 		case <-decided:
@@ -212,7 +212,7 @@ func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire
 		return nil, nil, nil, err
 	}
 	e := eval{s: s}
-	o, ts, err := rc.recordOver(&e, op.Txn, op.Anchor)
+	o, ts, err := rc.recordOver(&e, op.Txn, op.Primary)
 	if err = errors.Join(err, e.close()); err != nil {
 		return nil, nil, nil, err
 	}
@@ -221,7 +221,7 @@ func (rc *records) tryInquire(req *wire.ExecuteRequest, op *plan.Inquire) (*wire
 		return reply, s.proposer.whenApplied(e.dep), nil, nil
 	}
 	if _, ok := rc.watchers.asked[op.Txn]; !ok {
-		rc.watchers.asked[op.Txn] = inquiry{op.Anchor, now()}
+		rc.watchers.asked[op.Txn] = inquiry{op.Primary, now()}
 	}
 	if op.Wait {
 		return nil, nil, rc.watchers.wait(op.Txn), nil
@@ -242,7 +242,7 @@ func (rc *records) findAbandoned(t time.Time) []*plan.Decide {
 		}
 		if t.Sub(last) > s.cfg.RecoverAfter {
 			s.metrics.recovered.Inc()
-			aborts = append(aborts, &plan.Decide{Txn: id, Anchor: q.anchor})
+			aborts = append(aborts, &plan.Decide{Txn: id, Primary: q.anchor})
 		}
 	}
 	for id, r := range rc.watchers.renewed {

@@ -11,10 +11,11 @@
 // # Terms
 //
 //   - A leader epoch is a period in which the leader's in-memory state is valid. It ends when
-//     leadership is lost or a proposal fails. The code calls it a run (state.Run), because "epoch"
-//     alone means the version of the shard's placement.
+//     leadership is lost or a proposal fails. A state.LeaderEpoch identifies it. Fields and
+//     variables of that type are named run, because "epoch" alone means the version of the shard's
+//     placement.
 //   - A write buffer holds the uncommitted writes of a transaction in the leader's memory. A large
-//     one is moved to a spill area in the store (mvcc.Area).
+//     one is moved to a spill area in the store (mvcc.SpillArea).
 //   - A prepare record (a mark in the code) durably holds the writes of a prepared transaction,
 //     which are called intents.
 //   - A transaction's primary shard holds its commit record. It is identified by a vshard, called

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// Patience is how long open transactions get to finish before their shard's leadership is
+	// TransferGrace is how long open transactions get to finish before their shard's leadership is
 	// transferred.
-	Patience = 2 * time.Second
+	TransferGrace = 2 * time.Second
 	// transferPause is the delay between attempts to transfer leadership.
 	transferPause = 50 * time.Millisecond
 	// successorTime is how long a former leader waits for another replica to become the leader.
@@ -31,7 +31,7 @@ type drain struct {
 // election may need this replica's vote. It returns at once if this replica is not the leader or is
 // the only voter. Canceling ctx ends the attempt.
 func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
-	if leading, _ := s.group.Leadership(); !leading || s.group.Sole() {
+	if leading, _ := s.group.Leadership(); !leading || s.group.IsOnlyVoter() {
 		return nil
 	}
 	if err := s.drain.awaitEmpty(ctx, patience); err != nil {
@@ -42,7 +42,7 @@ func (s *Shard) HandOver(ctx context.Context, patience time.Duration) error {
 		if leading, _ := s.group.Leadership(); !leading {
 			led, cancel := context.WithTimeout(ctx, successorTime)
 			defer cancel()
-			return s.WaitLed(led)
+			return s.WaitLeaderKnown(led)
 		}
 		select {
 		case <-time.After(transferPause):

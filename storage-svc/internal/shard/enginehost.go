@@ -18,7 +18,7 @@ import (
 type engineHost struct {
 	s      *Shard
 	state  *engineState
-	run    state.Run
+	run    state.LeaderEpoch
 	leader engine.Leader
 	ops    []byte // the buffered writes; the engine serializes access
 	entry  uint64 // the number of the last log entry with such writes; guarded by Shard.mu

@@ -84,7 +84,7 @@ func (r *engineRequest) Propose(p engine.Proposal) error {
 		return err
 	}
 	if r.idempotent && r.req.Idempotency.Given() {
-		s.outcomes.remember(ent, r.req.Idempotency, &wire.ExecuteReply{Affected: p.Affected}, cmp.Or(bytesRow(p.Answer), p.Rows))
+		s.outcomes.remember(ent, r.req.Idempotency, &wire.ExecuteReply{Affected: p.Affected}, cmp.Or(bytesRow(p.Response), p.Rows))
 	}
 	r.cmd, r.wrote = newCommand(), true
 	r.cmd.durable = !p.AwaitApply
@@ -132,7 +132,7 @@ func (r *engineRequest) Confirm(ctx context.Context, err error) error {
 		}
 		return err
 	}
-	if err := s.group.Leads(ctx); err != nil {
+	if err := s.group.ConfirmLeadership(ctx); err != nil {
 		return err
 	}
 	s.mu.Lock()

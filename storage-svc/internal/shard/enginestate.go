@@ -121,7 +121,7 @@ func (e *engineState) start(lostUntil time.Time) *engineHost {
 // execute admits one of the engine's own operations and passes it to the engine.
 func (e *engineState) execute(ctx context.Context, req *wire.ExecuteRequest, a *plan.About, sink func(*value.Batch) error, interrupted func() error) (*wire.ExecuteReply, error) {
 	s, r := e.s, &engineRequest{req: req, table: a.Table, sink: sink, interrupted: interrupted}
-	if a.Class != plan.Asks {
+	if a.Class != plan.AwaitsOutcome {
 		t, err := s.table(ctx, a.Table)
 		if err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 // An oversized entry is split into parts that reassemble into the same operations. If a part is
 // missing or out of order, the entry is discarded.
 func TestPartsOfAnEntry(t *testing.T) {
-	h := entry.Header{Run: state.Run{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 9}
+	h := entry.Header{Run: state.LeaderEpoch{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 9}
 	ops := bytes.Repeat([]byte("0123456789"), 100)
 	data := append(h.Append(nil), ops...)
 	if whole := h.Proposals(data, len(data)); len(whole) != 1 || !bytes.Equal(whole[0], data) {

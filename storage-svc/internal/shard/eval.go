@@ -153,7 +153,7 @@ func (e *eval) own(prefix []byte) (mvcc.Version, bool, error) {
 	if ok || e.tx.area == nil {
 		return v, ok, nil
 	}
-	w, ok, err := e.store().Early(e.tx.wholeArea(), prefix, false)
+	w, ok, err := e.store().SpilledWrite(e.tx.wholeArea(), prefix, false)
 	return w.Version, ok, err
 }
 
@@ -170,7 +170,7 @@ func (e *eval) wrote(tx *txn, prefix []byte) (bool, error) {
 	if _, ok := tx.getInMemory(prefix); ok || tx.area == nil {
 		return ok, nil
 	}
-	_, ok, err := e.secondView().Early(tx.wholeArea(), prefix, false)
+	_, ok, err := e.secondView().SpilledWrite(tx.wholeArea(), prefix, false)
 	return ok, err
 }
 
@@ -182,7 +182,7 @@ func (e *eval) restoreSpilledLock(prefix []byte) error {
 		if a.tx == e.tx {
 			continue
 		}
-		w, ok, err := e.secondView().Early(a.tx.wholeArea(), prefix, true)
+		w, ok, err := e.secondView().SpilledWrite(a.tx.wholeArea(), prefix, true)
 		if err != nil {
 			return err
 		}
@@ -241,7 +241,7 @@ func (e *eval) Wrote(prefix []byte) bool {
 	if v, ok := e.tx.getInMemory(prefix); ok || e.tx.area == nil || e.tx.area.latest < e.tx.Current {
 		return ok && v.TS == e.tx.sequence()
 	}
-	w, ok, err := e.secondView().Early(e.tx.wholeArea(), prefix, false)
+	w, ok, err := e.secondView().SpilledWrite(e.tx.wholeArea(), prefix, false)
 	e.err = errors.Join(e.err, err)
 	return ok && w.Version.TS == e.tx.sequence()
 }

@@ -20,7 +20,8 @@ type floors struct {
 }
 
 // raise raises the minimum schema version of a collection. It applies to everything that follows it
-// in the log. Open transactions that use an older version first get Config.FloorAfter to finish.
+// in the log. Open transactions that use an older version first get Config.SchemaChangeWait to
+// finish.
 //
 // Transactions that prepared earlier may still commit, at a timestamp that is not yet known. raise
 // therefore waits until they are all decided and applied. A read at a timestamp fetched after the
@@ -48,10 +49,10 @@ func (fl *floors) raise(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 }
 
 // awaitOlder waits until no open transaction is left that the new minimum version would abort, or
-// until Config.FloorAfter has passed.
+// until Config.SchemaChangeWait has passed.
 func (fl *floors) awaitOlder(ctx context.Context, op *plan.Floor) error {
 	s := fl.s
-	patience := time.NewTimer(s.cfg.FloorAfter)
+	patience := time.NewTimer(s.cfg.SchemaChangeWait)
 	defer patience.Stop()
 	for {
 		s.mu.Lock()
@@ -78,7 +79,7 @@ func (fl *floors) awaitOlder(ctx context.Context, op *plan.Floor) error {
 // tryRaise queues the new minimum version unless it is already set. It returns the current leader
 // epoch, a command to wait for, and the undecided transactions that may have written to the
 // collection.
-func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.Run, cmd *command, before []*prepared, err error) {
+func (fl *floors) tryRaise(req *wire.ExecuteRequest, op *plan.Floor) (run state.LeaderEpoch, cmd *command, before []*prepared, err error) {
 	s := fl.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +124,7 @@ func (fl *floors) unlockOlder(id catalog.ID) {
 
 // set adds a collection's new minimum version to ent. Caller holds Shard.mu.
 func (fl *floors) set(ent *proposal, id catalog.ID, version uint32) {
-	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, fl.s.id, mvcc.SysFloor), uint32(id))
+	key := binary.BigEndian.AppendUint32(mvcc.AppendSystem(nil, fl.s.id, mvcc.SysMinVersion), uint32(id))
 	fl.s.proposer.setSystem(ent, key, binary.BigEndian.AppendUint32(nil, version))
 	fl.of[id] = version
 }

@@ -73,12 +73,12 @@ var sizes = map[string]int64{"in memory": 1 << 20, "spilled": 1}
 func (s *Shard) prepareRow(t *testing.T, id int64) plan.TxnID {
 	t.Helper()
 	op := insertion(id)
-	txn := wire.Txn{ID: plan.TxnID{byte(id)}, Born: 1, Statement: 1, Anchor: op.Rows[0].VShard}
+	txn := wire.Txn{ID: plan.TxnID{byte(id)}, StartTime: 1, Statement: 1, Primary: op.Rows[0].VShard}
 	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}
 	req := s.lead.internalRequest()
-	req.Op = &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}
+	req.Op = &plan.Prepare{Txn: txn.ID, Primary: txn.Primary, Statements: 1}
 	if _, err := s.Execute(t.Context(), req, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -151,13 +151,13 @@ func TestAFloorWaitsForWhatWasPrepared(t *testing.T) {
 func TestAFloorWaitsForPreparedLocks(t *testing.T) {
 	s, _, j := tried(t, 1<<20)
 	row := insertion(1)
-	txn := wire.Txn{ID: plan.TxnID{1}, Born: 1, Statement: 1, Anchor: row.Rows[0].VShard}
+	txn := wire.Txn{ID: plan.TxnID{1}, StartTime: 1, Statement: 1, Primary: row.Rows[0].VShard}
 	for _, req := range []*wire.ExecuteRequest{
 		{Op: row},
 		{Txn: txn, Op: &plan.PointGet{
-			Source: plan.Source{Table: row.Table, Lock: plan.ForKeyShare}, Keys: []plan.Key{{VShard: txn.Anchor, Key: row.Rows[0].Key}},
+			Source: plan.Source{Table: row.Table, Lock: plan.ForKeyShare}, Keys: []plan.Key{{VShard: txn.Primary, Key: row.Rows[0].Key}},
 		}},
-		{Op: &plan.Prepare{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1}},
+		{Op: &plan.Prepare{Txn: txn.ID, Primary: txn.Primary, Statements: 1}},
 	} {
 		req.Shard, req.Epoch = s.id, s.lead.internalRequest().Epoch
 		if _, err := s.Execute(t.Context(), req, nil); err != nil {
@@ -297,15 +297,15 @@ func TestAFloorWaitsForOlderTransactions(t *testing.T) {
 func testOlder(t *testing.T, patience time.Duration) {
 	s, _ := only(t)
 	s.mu.Lock()
-	s.cfg.FloorAfter = patience
+	s.cfg.SchemaChangeWait = patience
 	s.mu.Unlock()
-	txn := wire.Txn{ID: plan.TxnID{1}, Born: 1}
+	txn := wire.Txn{ID: plan.TxnID{1}, StartTime: 1}
 	insert := func(id int64, version uint32) {
 		t.Helper()
 		op := insertion(id)
 		op.Table.Version = version
 		txn.Statement++
-		txn.Anchor = op.Rows[0].VShard
+		txn.Primary = op.Rows[0].VShard
 		if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -322,7 +322,7 @@ func testOlder(t *testing.T, patience time.Duration) {
 		t.Fatalf("raising the minimum version during an open transaction: got %v", err)
 	}
 	req := s.lead.internalRequest()
-	req.Op = &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 2}
+	req.Op = &plan.Commit{Txn: txn.ID, Primary: txn.Primary, Statements: 2}
 	_, err := s.Execute(t.Context(), req, nil)
 	if patience == 0 {
 		if dberr.CodeOf(err) != dberr.SchemaChanged || !strings.Contains(err.Error(), `table "`) {

@@ -53,14 +53,14 @@ func (st *undecidedState) end() {
 // delete.
 func (rd *reads) trackSystemWrite(kind mvcc.System, key, val []byte, set bool) {
 	switch kind {
-	case mvcc.SysMark, mvcc.SysArea: // Their keys differ in length, so they cannot collide.
+	case mvcc.SysPrepare, mvcc.SysSpillArea: // Their keys differ in length, so they cannot collide.
 		rd.undecided.begin()
 		if set {
 			rd.undecided.open[string(key)] = struct{}{}
 		} else {
 			delete(rd.undecided.open, string(key))
 		}
-	case mvcc.SysFloor:
+	case mvcc.SysMinVersion:
 		rd.undecided.begin()
 		rd.s.floors.applied(catalog.ID(binary.BigEndian.Uint32(key)), binary.BigEndian.Uint32(val))
 	}
@@ -72,7 +72,7 @@ func (rd *reads) loadUndecided() error {
 	rd.undecided.begin()
 	defer rd.undecided.end()
 	rd.undecided.open = map[string]struct{}{}
-	for _, kind := range [...]mvcc.System{mvcc.SysMark, mvcc.SysArea, mvcc.SysFloor} {
+	for _, kind := range [...]mvcc.System{mvcc.SysPrepare, mvcc.SysSpillArea, mvcc.SysMinVersion} {
 		err := rd.s.eachSystem(kind, func(key, val []byte) error {
 			rd.trackSystemWrite(kind, key, val, true)
 			return nil

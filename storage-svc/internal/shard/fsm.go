@@ -34,7 +34,7 @@ type fsm struct {
 // parts collects the parts of a large entry until the last one arrives. Until then, the applied
 // position stays before the first part, so that a restart reads them all again.
 type parts struct {
-	run    state.Run
+	run    state.LeaderEpoch
 	number uint64
 	first  uint64 // the index of part 0
 	next   uint32
@@ -65,7 +65,7 @@ type applied bool
 
 // completion records whether an entry was applied or dropped.
 type completion struct {
-	run    state.Run
+	run    state.LeaderEpoch
 	number uint64
 	ok     bool
 }
@@ -162,7 +162,7 @@ func (f *fsm) flush(b *pebble.Batch) error {
 // apply adds an entry's writes to b. ok is false if the entry is dropped. The parts of a large
 // entry are buffered until the last one arrives.
 func (f *fsm) apply(b *pebble.Batch, e *raft.Log) (ok bool, err error) {
-	if f.s.behind.Crowded() {
+	if f.s.behind.NeedsFlush() {
 		if err := f.flush(b); err != nil {
 			return false, err
 		}

@@ -13,11 +13,11 @@ import (
 
 // Arbitrary bytes are either rejected or decoded into an entry that can be encoded again.
 func FuzzEntry(f *testing.F) {
-	e := entry.Header{Run: state.Run{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 99}.Append(nil)
+	e := entry.Header{Run: state.LeaderEpoch{Term: 3, ID: 1}, Number: 7, Epoch: 1, MaxTS: 99}.Append(nil)
 	f.Add(entry.AppendDelete(entry.AppendSet(e, []byte("key"), []byte("value")), []byte("gone")))
 	f.Add(entry.AppendOutcome(e, [16]byte{1}, []byte("value")))
 	f.Add(entry.AppendDeleteRange(e, []byte("a"), []byte("b")))
-	area := mvcc.Area{Shard: 1, Number: 2}
+	area := mvcc.SpillArea{Shard: 1, Number: 2}
 	lower, upper := area.Bounds()
 	f.Add(entry.AppendMove(e, lower, upper, 2, 77, []uint32{3, 4}))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -81,7 +81,7 @@ func FuzzMark(f *testing.F) {
 // Arbitrary bytes are either rejected or decoded into a move that stays within the area that it
 // names.
 func FuzzMove(f *testing.F) {
-	area := mvcc.Area{Shard: 1, Number: 2}
+	area := mvcc.SpillArea{Shard: 1, Number: 2}
 	lower, upper := area.Bounds()
 	_, key, val, _, err := entry.NextOp(entry.AppendMove(nil, lower, upper, 2, 77, []uint32{3, 4}))
 	if err != nil {
@@ -125,21 +125,21 @@ func FuzzRecord(f *testing.F) {
 
 // An entry is applied only directly after the state that it was evaluated against.
 func TestEntriesFollow(t *testing.T) {
-	at := state.Applied{Run: state.Run{Term: 5, ID: 2}, Number: 3, Epoch: 1}
+	at := state.Applied{Run: state.LeaderEpoch{Term: 5, ID: 2}, Number: 3, Epoch: 1}
 	for name, c := range map[string]struct {
 		h       entry.Header
 		logTerm uint64
 		want    bool
 	}{
-		"the next of the run":                    {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 4, Epoch: 1}, 5, true},
-		"one that was applied":                   {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 3, Epoch: 1}, 5, false},
-		"one after a gap":                        {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 5, Epoch: 1}, 5, false},
-		"the first of the next run":              {entry.Header{Run: state.Run{Term: 5, ID: 3}, Number: 1, Epoch: 1}, 5, true},
-		"the second of the next run":             {entry.Header{Run: state.Run{Term: 5, ID: 3}, Number: 2, Epoch: 1}, 5, false},
-		"the first of an earlier run":            {entry.Header{Run: state.Run{Term: 5, ID: 1}, Number: 1, Epoch: 1}, 5, false},
-		"the first of the next term":             {entry.Header{Run: state.Run{Term: 6, ID: 1}, Number: 1, Epoch: 1}, 6, true},
-		"evaluated in a term, appended in later": {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 4, Epoch: 1}, 6, false},
-		"of another epoch":                       {entry.Header{Run: state.Run{Term: 5, ID: 2}, Number: 4, Epoch: 2}, 5, false},
+		"the next of the run":                    {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 2}, Number: 4, Epoch: 1}, 5, true},
+		"one that was applied":                   {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 2}, Number: 3, Epoch: 1}, 5, false},
+		"one after a gap":                        {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 2}, Number: 5, Epoch: 1}, 5, false},
+		"the first of the next run":              {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 3}, Number: 1, Epoch: 1}, 5, true},
+		"the second of the next run":             {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 3}, Number: 2, Epoch: 1}, 5, false},
+		"the first of an earlier run":            {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 1}, Number: 1, Epoch: 1}, 5, false},
+		"the first of the next term":             {entry.Header{Run: state.LeaderEpoch{Term: 6, ID: 1}, Number: 1, Epoch: 1}, 6, true},
+		"evaluated in a term, appended in later": {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 2}, Number: 4, Epoch: 1}, 6, false},
+		"of another epoch":                       {entry.Header{Run: state.LeaderEpoch{Term: 5, ID: 2}, Number: 4, Epoch: 2}, 5, false},
 	} {
 		if got := c.h.Follows(at, c.logTerm); got != c.want {
 			t.Errorf("%s: follows = %v, want %v", name, got, c.want)

@@ -24,7 +24,7 @@ func (f *fsm) Stream(ctx context.Context, after uint64) (raftgroup.State, error)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(f.s.closing, cancel)()
-	x, err := f.s.db.Export(ctx, f.s.id, f.s.behind.Still)
+	x, err := f.s.db.Export(ctx, f.s.id, f.s.behind.WhileConsistent)
 	if err != nil {
 		return raftgroup.State{}, err
 	}

@@ -19,7 +19,7 @@ type leaderState struct {
 	epoch  uint64
 	term   uint64
 	leader string
-	run    state.Run
+	run    state.LeaderEpoch
 	ready  bool          // This replica is the leader and has loaded its state.
 	ended  bool          // This replica was the leader when the shard was split.
 	news   chan struct{} // closed and replaced when ready or leader changes
@@ -114,7 +114,7 @@ func (ld *leaderState) beginRun(term uint64) error {
 	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
 	defer cancel()
 	run, err := ld.proposeFirstEntry(ctx, term)
-	if err != nil || run == (state.Run{}) {
+	if err != nil || run == (state.LeaderEpoch{}) {
 		return err
 	}
 	loaded, err := ld.load()
@@ -140,8 +140,8 @@ func (ld *leaderState) beginRun(term uint64) error {
 	s.engines.beginRun()
 	s.areas.removeGarbage()
 	ld.notifyChange()
-	if s.opts.Led != nil {
-		s.opts.Led(s.id, term)
+	if s.opts.OnLeadership != nil {
+		s.opts.OnLeadership(s.id, term)
 	}
 	s.log.Debug("became the shard's leader", "shard", s.id, "term", term, "run", ld.run.ID, "prepared", len(s.prepared.byID))
 	return nil
@@ -149,19 +149,19 @@ func (ld *leaderState) beginRun(term uint64) error {
 
 // proposeFirstEntry appends the first entry of a new leader epoch to the log, after those of earlier epochs,
 // and waits until it is applied. It returns the zero Run if another call was faster.
-func (ld *leaderState) proposeFirstEntry(ctx context.Context, term uint64) (state.Run, error) {
+func (ld *leaderState) proposeFirstEntry(ctx context.Context, term uint64) (state.LeaderEpoch, error) {
 	s := ld.s
 	s.proposer.proposing.Lock()
 	s.mu.Lock()
 	if ld.ready || ld.term != term {
 		s.mu.Unlock()
 		s.proposer.proposing.Unlock()
-		return state.Run{}, nil
+		return state.LeaderEpoch{}, nil
 	}
 	if ld.run.Term == term {
 		ld.run.ID++
 	} else {
-		ld.run = state.Run{Term: term, ID: 1}
+		ld.run = state.LeaderEpoch{Term: term, ID: 1}
 	}
 	s.proposer.number = 1
 	run := ld.run
@@ -223,7 +223,7 @@ func (ld *leaderState) check(req *wire.ExecuteRequest) error {
 }
 
 // currentRun returns the current leader epoch, to be passed to confirm after an evaluation.
-func (ld *leaderState) currentRun() state.Run {
+func (ld *leaderState) currentRun() state.LeaderEpoch {
 	ld.s.mu.Lock()
 	defer ld.s.mu.Unlock()
 	return ld.run
@@ -232,7 +232,7 @@ func (ld *leaderState) currentRun() state.Run {
 // confirm verifies with a quorum that this replica was the leader, and therefore had the newest
 // state, when it evaluated something in the given leader epoch. It also fails if the replica has
 // lost and regained leadership since then.
-func (ld *leaderState) confirm(ctx context.Context, run state.Run) error {
+func (ld *leaderState) confirm(ctx context.Context, run state.LeaderEpoch) error {
 	s := ld.s
 	if err := s.group.Confirm(ctx); err != nil {
 		return err

@@ -22,7 +22,7 @@ type loaded struct {
 	areas    map[uint32]*area
 	open     []uint32 // open spill areas, whose write buffers are lost
 	outcomes map[[16]byte]lastOutcome
-	claims   []lock.Claim
+	claims   []lock.Request
 }
 
 // load reads the spill areas, prepare records, minimum schema versions, horizon, granted table
@@ -33,7 +33,7 @@ func (ld *leaderState) load() (*loaded, error) {
 		prepared: map[plan.TxnID]*prepared{}, floors: map[catalog.ID]uint32{}, outcomes: map[[16]byte]lastOutcome{},
 		areas: map[uint32]*area{},
 	}
-	err := s.eachSystem(mvcc.SysArea, func(key, val []byte) error {
+	err := s.eachSystem(mvcc.SysSpillArea, func(key, val []byte) error {
 		if len(key) != 4 {
 			return dberr.New(dberr.DataCorrupted, "spill area has the invalid key %x", key)
 		}
@@ -52,7 +52,7 @@ func (ld *leaderState) load() (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = s.eachSystem(mvcc.SysMark, func(key, val []byte) error {
+	err = s.eachSystem(mvcc.SysPrepare, func(key, val []byte) error {
 		if len(key) != 18 {
 			return dberr.New(dberr.DataCorrupted, "prepare record has the invalid key %x", key)
 		}
@@ -74,7 +74,7 @@ func (ld *leaderState) load() (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = s.eachSystem(mvcc.SysFloor, func(key, val []byte) error {
+	err = s.eachSystem(mvcc.SysMinVersion, func(key, val []byte) error {
 		if len(key) != 4 || len(val) != 4 {
 			return dberr.New(dberr.DataCorrupted, "minimum schema version has an unknown form")
 		}
@@ -153,9 +153,9 @@ func (ld *leaderState) adopt(l *loaded) {
 }
 
 // loadClaims reads the locks that the lock manager has granted.
-func (ld *leaderState) loadClaims() (all []lock.Claim, err error) {
+func (ld *leaderState) loadClaims() (all []lock.Request, err error) {
 	err = ld.s.eachSystem(mvcc.SysLock, func(key, val []byte) error {
-		claims, err := wire.UnpackClaims(val)
+		claims, err := wire.UnpackLockRequests(val)
 		if err != nil {
 			return dberr.Wrap(err, dberr.DataCorrupted, "lock %x has an unknown form", key)
 		}

@@ -38,7 +38,7 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 	}
 	for some := range slices.Chunk(answer, claimsInRow) {
 		b := value.NewBatch([]value.Type{value.Of(value.Bytea)}, 1)
-		b.AppendRow([]value.Value{value.NewString(value.Bytea, string(wire.PackClaims(some)))})
+		b.AppendRow([]value.Value{value.NewString(value.Bytea, string(wire.PackLockRequests(some)))})
 		if err := sink(b); err != nil {
 			return nil, err
 		}
@@ -48,7 +48,7 @@ func (s *Shard) locking(ctx context.Context, req *wire.ExecuteRequest, op *plan.
 
 // execute executes one request to the lock manager. Caller holds Shard.mu, which is released during
 // waits.
-func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Claim, err error) {
+func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op *plan.Locking) (answer []lock.Request, err error) {
 	if err := k.s.lead.check(req); err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op 
 	case lock.Watch:
 		return k.watch(ctx, op)
 	case lock.Impose:
-		for _, c := range op.Claims {
+		for _, c := range op.Requests {
 			if k.grantImmediately(c) == nil {
 				answer = append(answer, c)
 			}
@@ -68,7 +68,7 @@ func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op 
 			if c := k.claims[id]; c != nil {
 				c.sinceRenewal = 0
 			} else {
-				answer = append(answer, lock.Claim{ID: id})
+				answer = append(answer, lock.Request{ID: id})
 			}
 		}
 	case lock.Release:
@@ -80,14 +80,14 @@ func (k *lockManager) execute(ctx context.Context, req *wire.ExecuteRequest, op 
 	case lock.List:
 		for _, c := range k.claims {
 			if c.Key != gateways {
-				answer = append(answer, c.Claim)
+				answer = append(answer, c.Request)
 			}
 		}
 	}
 	return answer, nil
 }
 
-func (k *lockManager) acquire(ctx context.Context, op *plan.Locking) ([]lock.Claim, error) {
+func (k *lockManager) acquire(ctx context.Context, op *plan.Locking) ([]lock.Request, error) {
 	c, err := k.enqueue(op)
 	if err != nil {
 		return nil, err
@@ -99,13 +99,13 @@ func (k *lockManager) acquire(ctx context.Context, op *plan.Locking) ([]lock.Cla
 		return nil, err
 	}
 	if k.claims[c.ID] != c || c.Waits != 0 {
-		return op.Claims, c.refusal
+		return op.Requests, c.refusal
 	}
 	return nil, nil
 }
 
-func (k *lockManager) watch(ctx context.Context, op *plan.Locking) (answer []lock.Claim, err error) {
-	g := k.grantImmediately(lock.Claim{ID: op.Claims[0].ID, Key: gateways})
+func (k *lockManager) watch(ctx context.Context, op *plan.Locking) (answer []lock.Request, err error) {
+	g := k.grantImmediately(lock.Request{ID: op.Requests[0].ID, Key: gateways})
 	g.acknowledged = map[uint64]bool{}
 	for _, number := range op.IDs {
 		if k.announced[number] != nil {
@@ -119,7 +119,7 @@ func (k *lockManager) watch(ctx context.Context, op *plan.Locking) (answer []loc
 		}
 	}
 	for number, c := range k.announced {
-		answer = append(answer, lock.Claim{ID: number, Key: c.Key, Mode: c.Mode, Session: c.Session})
+		answer = append(answer, lock.Request{ID: number, Key: c.Key, Mode: c.Mode, Session: c.Session})
 	}
 	return answer, nil
 }
@@ -136,7 +136,7 @@ func (k *lockManager) await(ctx context.Context, event <-chan struct{}, most tim
 	}
 	k.s.mu.Unlock()
 	if sessions {
-		err = capacity.GiveBack(ctx)
+		err = capacity.Release(ctx)
 	}
 	if err == nil {
 		select {

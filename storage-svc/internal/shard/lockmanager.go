@@ -34,7 +34,7 @@ type lockManager struct {
 type lockQueue struct{ holders, queue []*lockRequest }
 
 type lockRequest struct {
-	lock.Claim
+	lock.Request
 	sinceRenewal time.Duration
 	number       uint64          // its key in announced
 	acknowledged map[uint64]bool // for a gateway's lease, the announcements that it has acknowledged
@@ -49,7 +49,7 @@ type lockRequest struct {
 
 var gateways = lock.Key{Space: lock.Gateway}
 
-func newLockManager(s *Shard, stored []lock.Claim) *lockManager {
+func newLockManager(s *Shard, stored []lock.Request) *lockManager {
 	k := &lockManager{s: s, claims: map[uint64]*lockRequest{}, queues: map[lock.Key]*lockQueue{}, announced: map[uint64]*lockRequest{}, news: make(chan struct{})}
 	for i := range stored {
 		c, l := k.add(stored[i])
@@ -69,8 +69,8 @@ func (k *lockManager) close() {
 }
 
 // add registers a lock request. The caller must add it to the holders or the queue of its key.
-func (k *lockManager) add(of lock.Claim) (*lockRequest, *lockQueue) {
-	c := &lockRequest{Claim: of, decided: make(chan struct{})}
+func (k *lockManager) add(of lock.Request) (*lockRequest, *lockQueue) {
+	c := &lockRequest{Request: of, decided: make(chan struct{})}
 	k.claims[c.ID] = c
 	if c.Announced() {
 		c.number = rand.Uint64()
@@ -95,7 +95,7 @@ func (k *lockManager) addHolder(l *lockQueue, c *lockRequest) {
 
 func (k *lockManager) grant(l *lockQueue, c *lockRequest) {
 	k.addHolder(l, c)
-	k.store(c, wire.PackClaims([]lock.Claim{c.Claim}))
+	k.store(c, wire.PackLockRequests([]lock.Request{c.Request}))
 }
 
 // store writes a granted lock to the log. A nil val deletes it.
@@ -120,15 +120,15 @@ func (k *lockManager) endWait(c *lockRequest) {
 
 // enqueue finds or creates the lock request for an Acquire or a Try.
 func (k *lockManager) enqueue(op *plan.Locking) (*lockRequest, error) {
-	if c := k.claims[op.Claims[0].ID]; c != nil {
+	if c := k.claims[op.Requests[0].ID]; c != nil {
 		c.sinceRenewal = 0
 		return c, nil
 	}
-	if len(k.claims) >= lock.MaxClaims {
+	if len(k.claims) >= lock.MaxRequests {
 		return nil, dberr.New(dberr.OutOfMemory, "out of shared memory").WithDetail("The cluster has %d locks.", len(k.claims))
 	}
-	c, l := k.add(op.Claims[0])
-	c.Waits, c.try, c.txn, c.born = now().UnixMicro(), op.Verb == lock.Try, op.Txn, op.Born
+	c, l := k.add(op.Requests[0])
+	c.Waits, c.try, c.txn, c.born = now().UnixMicro(), op.Verb == lock.Try, op.Txn, op.StartTime
 	if c.txn == (plan.TxnID{}) {
 		binary.BigEndian.PutUint64(c.txn[:], c.ID)
 	}
@@ -139,7 +139,7 @@ func (k *lockManager) enqueue(op *plan.Locking) (*lockRequest, error) {
 
 // grantImmediately grants a lock ahead of all waiting requests. It returns nil if the lock conflicts with a
 // holder.
-func (k *lockManager) grantImmediately(of lock.Claim) *lockRequest {
+func (k *lockManager) grantImmediately(of lock.Request) *lockRequest {
 	if c := k.claims[of.ID]; c != nil {
 		c.sinceRenewal = 0
 		return c
@@ -211,17 +211,17 @@ func (k *lockManager) grantWaiting(key lock.Key) {
 func (l *lockQueue) blockers(c *lockRequest) (on []locktable.Target) {
 	var own []*lockRequest
 	for _, h := range l.holders {
-		if h.Conflicts(&c.Claim) {
+		if h.Conflicts(&c.Request) {
 			on = append(on, locktable.Target{ID: locktable.SessionTarget(h.Session), Holds: true})
 		} else if h.Session == c.Session && (!c.try || h.Mode == c.Mode) {
 			own = append(own, h)
 		}
 	}
 	for _, w := range l.queue {
-		if len(on) > 0 || slices.ContainsFunc(own, func(h *lockRequest) bool { return h.Conflicts(&w.Claim) }) {
+		if len(on) > 0 || slices.ContainsFunc(own, func(h *lockRequest) bool { return h.Conflicts(&w.Request) }) {
 			break
 		}
-		if w.Conflicts(&c.Claim) {
+		if w.Conflicts(&c.Request) {
 			on = append(on, locktable.Target{ID: w.txn})
 		}
 	}
@@ -263,7 +263,7 @@ func (k *lockManager) reportWait(c *lockRequest, on []locktable.Target) {
 		}
 	}
 	d := k.s.opts.Detector
-	if w := c.waiter; w != nil && (len(on) == 0 || w.Born != born) {
+	if w := c.waiter; w != nil && (len(on) == 0 || w.StartTime != born) {
 		d.Done(&w.Wait)
 		c.waiter = nil
 	}
@@ -272,7 +272,7 @@ func (k *lockManager) reportWait(c *lockRequest, on []locktable.Target) {
 	}
 	if c.waiter == nil {
 		c.waiter = &claimWait{shard: k.s, claim: c}
-		c.waiter.Wait = locktable.Wait{Identity: locktable.Identity{ID: c.txn, Born: born, Session: c.Session}, Request: c.waiter}
+		c.waiter.Wait = locktable.Wait{Identity: locktable.Identity{ID: c.txn, StartTime: born, Session: c.Session}, Request: c.waiter}
 	}
 	d.Watch(&c.waiter.Wait, on)
 }
@@ -300,7 +300,7 @@ func (k *lockManager) breakCycle(w *claimWait) {
 	if c.waiter != w {
 		return
 	}
-	if w.Born != queueOnlyBorn {
+	if w.StartTime != queueOnlyBorn {
 		c.refusal = dberr.New(dberr.DeadlockDetected, "deadlock detected").
 			WithDetail("The transaction waited for a lock (%v) in a cycle with others, and is the youngest of them.", c.Mode)
 		k.remove(c)
@@ -326,10 +326,10 @@ func (k *lockManager) expire(passed time.Duration) {
 // isLiveGateway reports whether an expired lease belongs to a gateway that is still alive. Such a gateway
 // keeps serving statements, so LOCK TABLE must wait for it.
 func (k *lockManager) isLiveGateway(c *lockRequest) bool {
-	if o := &k.s.opts; c.Key == gateways && o.Lives != nil {
+	if o := &k.s.opts; c.Key == gateways && o.IsAlive != nil {
 		for _, n := range o.Catalog.Current().Nodes() {
 			if rpcclient.WatchID(n.Name) == c.ID {
-				return o.Lives(n.Name)
+				return o.IsAlive(n.Name)
 			}
 		}
 	}

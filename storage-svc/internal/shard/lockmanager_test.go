@@ -16,13 +16,13 @@ func TestLockTableWaitsForASilentGatewayWhileItLives(t *testing.T) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.lockManager
-	gateway := k.grantImmediately(lock.Claim{ID: rpcclient.WatchID("g"), Key: gateways})
-	c, err := k.enqueue(&plan.Locking{Verb: lock.Acquire, Claims: []lock.Claim{{ID: 1, Mode: lock.AccessExclusive}}})
+	gateway := k.grantImmediately(lock.Request{ID: rpcclient.WatchID("g"), Key: gateways})
+	c, err := k.enqueue(&plan.Locking{Verb: lock.Acquire, Requests: []lock.Request{{ID: 1, Mode: lock.AccessExclusive}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, lives := range []bool{true, false} {
-		gateway.sinceRenewal, s.opts.Lives = lock.Lease, func(string) bool { return lives }
+		gateway.sinceRenewal, s.opts.IsAlive = lock.Lease, func(string) bool { return lives }
 		if k.expire(lock.RenewEvery); (c.Waits != 0) != lives {
 			t.Errorf("the gateway lives: %v; the lock waits: %v", lives, !lives)
 		}

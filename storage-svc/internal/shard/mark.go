@@ -30,7 +30,7 @@ const (
 )
 
 func markKey(shard uint32, vshard uint16, id plan.TxnID) []byte {
-	k := mvcc.AppendSystem(make([]byte, 0, 32), shard, mvcc.SysMark)
+	k := mvcc.AppendSystem(make([]byte, 0, 32), shard, mvcc.SysPrepare)
 	return append(binary.BigEndian.AppendUint16(k, vshard), id[:]...)
 }
 

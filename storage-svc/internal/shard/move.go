@@ -51,7 +51,7 @@ func (ea *spillAreas) moveAll(a *area) error {
 
 // movePart proposes the conversion of one part of an area. It fails if the area's leader epoch has
 // ended, in which case the next leader continues.
-func (ea *spillAreas) movePart(a *area, from *mvcc.Area, upper []byte, last bool) (*command, error) {
+func (ea *spillAreas) movePart(a *area, from *mvcc.SpillArea, upper []byte, last bool) (*command, error) {
 	s := ea.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,9 +85,9 @@ func (ea *spillAreas) moving(coll catalog.ID) <-chan struct{} {
 	return nil
 }
 
-// AwaitAreas waits until the spilled writes of all finished transactions are converted into row
+// AwaitSpillAreas waits until the spilled writes of all finished transactions are converted into row
 // versions or removed.
-func (s *Shard) AwaitAreas(ctx context.Context) error { return s.areas.await(ctx) }
+func (s *Shard) AwaitSpillAreas(ctx context.Context) error { return s.areas.await(ctx) }
 
 func (ea *spillAreas) await(ctx context.Context) error {
 	s := ea.s

@@ -34,7 +34,7 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 		tx.renewed = now()
 		return tx, nil
 	}
-	if !implicit && s.drain.rejects(req.Txn.Born) {
+	if !implicit && s.drain.rejects(req.Txn.StartTime) {
 		return nil, dberr.New(dberr.Draining, "shard %d is about to change its leader", s.id)
 	}
 	if s.prepared.byID[id] != nil {
@@ -45,15 +45,15 @@ func (ot *openTxns) begin(req *wire.ExecuteRequest, implicit bool) (*txn, error)
 	}
 	// Only the primary shard can have a commit record. Other shards skip the lookup, which costs as
 	// much as reading a row.
-	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Anchor); !implicit && (d == nil || d.ID == s.id) {
-		if o, _, err := s.records.record(id, req.Txn.Anchor); err != nil {
+	if d := s.opts.Catalog.Current().ShardOf(req.Txn.Primary); !implicit && (d == nil || d.ID == s.id) {
+		if o, _, err := s.records.record(id, req.Txn.Primary); err != nil {
 			return nil, err
 		} else if o != wire.NoOutcome { // The statement arrived after the transaction ended.
 			return nil, dberr.New(dberr.SerializationFailure, "the transaction has already ended")
 		}
 	}
-	tx := newTxn(s, locktable.Identity{ID: id, Born: req.Txn.Born, Session: req.Session})
-	tx.anchor, tx.snapshot, tx.implicit, tx.renewed = req.Txn.Anchor, req.Txn.Snapshot, implicit, now()
+	tx := newTxn(s, locktable.Identity{ID: id, StartTime: req.Txn.StartTime, Session: req.Session})
+	tx.anchor, tx.snapshot, tx.implicit, tx.renewed = req.Txn.Primary, req.Txn.Snapshot, implicit, now()
 	tx.tables, tx.unversioned = map[catalog.ID]uint32{}, map[catalog.ID]bool{}
 	tx.touched, tx.buffer = map[uint16]struct{}{}, &mvcc.Layer{}
 	ot.byID[id] = tx

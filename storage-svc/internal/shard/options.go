@@ -53,59 +53,60 @@ type Options struct {
 	// Founded is true if a split created the state, so that the log begins after it.
 	Founded bool
 	// Network connects to the other replicas. It is nil if there are none.
-	Network  *raftnet.Network
-	First    uint16 // its first vshard
-	Last     uint16 // its last vshard
-	DB       *state.Store
-	Log      *raftlog.Group
-	Oracle   Oracle
-	Peers    Peers
-	Catalog  Catalog
-	Tables   *engines.Tables
-	Detector *locktable.Detector
-	Runtimes []engines.Runtime // If nil, the shard creates its own, with 1 GiB of memory.
-	Surveys  Turn              // If nil, only ANALYZE takes full samples of tables.
-	Memory   *exec.Pool        // memory for the rows that reads hold; nil is unlimited
-	Space    func() error      // returns a DiskFull error while writes must be rejected
-	Logger   *slog.Logger
-	Metrics  *Metrics
-	Fatal    func(error) // called when the process must end
+	Network        *raftnet.Network
+	First          uint16 // its first vshard
+	Last           uint16 // its last vshard
+	DB             *state.Store
+	Log            *raftlog.Group
+	Oracle         Oracle
+	Peers          Peers
+	Catalog        Catalog
+	Tables         *engines.Tables
+	Detector       *locktable.Detector
+	Runtimes       []engines.Runtime // If nil, the shard creates its own, with 1 GiB of memory.
+	SampleThrottle SampleThrottle    // If nil, only ANALYZE takes full samples of tables.
+	Memory         *exec.Pool        // memory for the rows that reads hold; nil is unlimited
+	Space          func() error      // returns a DiskFull error while writes must be rejected
+	Logger         *slog.Logger
+	Metrics        *Metrics
+	Fatal          func(error) // called when the process must end
 	// Behind is the process's memory budget for write-behind buffers. If it is nil, the shard does
 	// not share a budget.
 	Behind *writebehind.Budget
-	// Lives reports whether a node is not considered dead. It must not block. If it is nil, no node
+	// IsAlive reports whether a node is not considered dead. It must not block. If it is nil, no node
 	// counts as alive.
-	Lives func(node string) bool
-	// Led, unless nil, is called when this replica starts serving as the leader. It must not block.
-	Led    func(shard uint32, term uint64)
-	Config Config
+	IsAlive func(node string) bool
+	// OnLeadership, unless nil, is called when this replica starts serving as the leader. It must not
+	// block.
+	OnLeadership func(shard uint32, term uint64)
+	Config       Config
 }
 
 // Config tunes a shard.
 type Config struct {
-	SnapshotBytes  int64         // log size at which the log is truncated
-	TrailingBytes  int64         // log bytes kept for slow replicas; 0 uses raftgroup's default
-	RenewWithin    time.Duration // A transaction not renewed for this long loses its writes and locks.
-	RecoverAfter   time.Duration // A transaction inquired about and not renewed for this long is aborted.
-	RecordsFor     time.Duration // how long commit records and outcomes are kept
-	FloorAfter     time.Duration // how long a schema change waits for older transactions
-	MaxTransaction int64         // maximum bytes of one transaction in one shard
-	WriteOutAt     int64         // size in bytes above which a write buffer is spilled
-	WorkMem        int64         // bytes that one read may hold in memory
-	WriteBehind    bool          // Keyspace writes are buffered before they reach the store.
+	SnapshotBytes    int64         // log size at which the log is truncated
+	TrailingBytes    int64         // log bytes kept for slow replicas; 0 uses raftgroup's default
+	RenewWithin      time.Duration // A transaction not renewed for this long loses its writes and locks.
+	RecoverAfter     time.Duration // A transaction inquired about and not renewed for this long is aborted.
+	RecordsFor       time.Duration // how long commit records and outcomes are kept
+	SchemaChangeWait time.Duration // how long a schema change waits for older transactions
+	MaxTransaction   int64         // maximum bytes of one transaction in one shard
+	WriteOutAt       int64         // size in bytes above which a write buffer is spilled
+	WorkMem          int64         // bytes that one read may hold in memory
+	WriteBehind      bool          // Keyspace writes are buffered before they reach the store.
 }
 
 // DefaultConfig returns the defaults, whose timeouts are those of the transaction protocol.
 func DefaultConfig() Config {
 	return Config{
-		SnapshotBytes:  64 << 20,
-		RenewWithin:    5 * time.Second,
-		RecoverAfter:   3 * time.Second,
-		RecordsFor:     15 * time.Minute,
-		FloorAfter:     5 * time.Second,
-		MaxTransaction: 1 << 30,
-		WriteOutAt:     1 << 20,
-		WorkMem:        64 << 20,
-		WriteBehind:    true,
+		SnapshotBytes:    64 << 20,
+		RenewWithin:      5 * time.Second,
+		RecoverAfter:     3 * time.Second,
+		RecordsFor:       15 * time.Minute,
+		SchemaChangeWait: 5 * time.Second,
+		MaxTransaction:   1 << 30,
+		WriteOutAt:       1 << 20,
+		WorkMem:          64 << 20,
+		WriteBehind:      true,
 	}
 }

@@ -123,7 +123,7 @@ func (tx *txn) vshards() []uint16 {
 // prepare makes a transaction's writes and locks at this shard durable as intents.
 func (pt *preparedTxns) prepare(ctx context.Context, req *wire.ExecuteRequest, op *plan.Prepare) (*wire.ExecuteReply, error) {
 	s := pt.s
-	if s.group.Sole() { // With replication, the participants do not arrive together.
+	if s.group.IsOnlyVoter() { // With replication, the participants do not arrive together.
 		s.opts.Log.Expect()
 	}
 	for {
@@ -156,7 +156,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 		if !p.applied {
 			cmd = s.proposer.whenAllApplied()
 		}
-		return &wire.ExecuteReply{MinCommit: p.minCommit, Marks: p.vshards}, cmd, false, nil
+		return &wire.ExecuteReply{MinCommit: p.minCommit, PreparedVShards: p.vshards}, cmd, false, nil
 	}
 	tx := s.txns.byID[op.Txn]
 	running := 0 // the number of statements that may be running
@@ -186,7 +186,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	}
 	pt.serial++
 	p := &prepared{
-		id: tx.ID, anchor: op.Anchor, minCommit: minCommit, number: pt.serial,
+		id: tx.ID, anchor: op.Primary, minCommit: minCommit, number: pt.serial,
 		writes: tx.writes(), vshards: tx.vshards(), tx: tx, since: now(),
 	}
 	modes := tx.Modes()
@@ -215,7 +215,7 @@ func (pt *preparedTxns) tryPrepare(req *wire.ExecuteRequest, op *plan.Prepare, f
 	ent.then = append(ent.then, func() { p.applied = true })
 	cmd = newCommand()
 	s.proposer.submit(ent, cmd)
-	return &wire.ExecuteReply{MinCommit: minCommit, Marks: p.vshards}, cmd, false, nil
+	return &wire.ExecuteReply{MinCommit: minCommit, PreparedVShards: p.vshards}, cmd, false, nil
 }
 
 // intentVShard returns the vshard whose prepare record holds an intent. That is the row's vshard, or the

@@ -57,7 +57,7 @@ type proposer struct {
 // proposal is a log entry from the evaluation of its commands until it is applied. Guarded by
 // Shard.mu until it is proposed.
 type proposal struct {
-	run      state.Run
+	run      state.LeaderEpoch
 	number   uint64
 	epoch    uint64 // set when it is proposed
 	minTS    uint64 // lowest timestamp of the writes that readers must wait for, or 0
@@ -347,7 +347,7 @@ func (e *proposal) header() entry.Header {
 
 // proposeSeparately proposes an operation in a separate entry and waits for it. It fails if the leader
 // epoch in which the caller read the state has ended.
-func (pr *proposer) proposeSeparately(ctx context.Context, run state.Run, op func([]byte) []byte) error {
+func (pr *proposer) proposeSeparately(ctx context.Context, run state.LeaderEpoch, op func([]byte) []byte) error {
 	s := pr.s
 	s.mu.Lock()
 	if !s.lead.ready || s.lead.run != run {

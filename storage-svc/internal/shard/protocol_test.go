@@ -132,12 +132,12 @@ func TestCommitTwiceAtOnce(t *testing.T) {
 	s, c := only(t)
 	ctx := context.Background()
 	op := insertion(1)
-	txn := wire.Txn{ID: plan.TxnID{1}, Anchor: op.Rows[0].VShard, Statement: 1, Born: 1}
+	txn := wire.Txn{ID: plan.TxnID{1}, Primary: op.Rows[0].VShard, Statement: 1, StartTime: 1}
 	req := &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}
 	if _, err := s.Execute(ctx, req, nil); err != nil {
 		t.Fatal(err)
 	}
-	tx, _, _, err := s.txns.findCommit(s.lead.internalRequest(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
+	tx, _, _, err := s.txns.findCommit(s.lead.internalRequest(), &plan.Commit{Txn: txn.ID, Primary: txn.Primary, Statements: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ type deaf struct {
 }
 
 func (d deaf) Resolve(_ context.Context, o plan.Outcome) error {
-	if o.Marks[0] == d.vshard {
+	if o.PreparedVShards[0] == d.vshard {
 		return dberr.New(dberr.NoLeader, "nobody leads vshard %d", d.vshard)
 	}
 	return nil
@@ -216,7 +216,7 @@ func TestOneSilentParticipantKeepsOneRecord(t *testing.T) {
 func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 	s, _ := only(t)
 	op := insertion(1)
-	txn := wire.Txn{ID: plan.TxnID{1}, Anchor: op.Rows[0].VShard, Statement: 1, Born: 1}
+	txn := wire.Txn{ID: plan.TxnID{1}, Primary: op.Rows[0].VShard, Statement: 1, StartTime: 1}
 	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestCommitOfABusyShardIsRepeated(t *testing.T) {
 			s.proposer.queued -= waiting
 			s.mu.Unlock()
 		}()
-		_, err := s.txns.commitOp(t.Context(), s.lead.internalRequest(), &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 1})
+		_, err := s.txns.commitOp(t.Context(), s.lead.internalRequest(), &plan.Commit{Txn: txn.ID, Primary: txn.Primary, Statements: 1})
 		return err
 	}
 	if err := commit(2 * maxQueued); dberr.CodeOf(err) != dberr.Overloaded {

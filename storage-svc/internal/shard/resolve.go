@@ -193,7 +193,7 @@ func (pt *preparedTxns) undecided(key string, asked map[*prepared]bool) (ps []*p
 
 // awaitEnd waits until transactions that were prepared in a leader epoch are decided and their
 // outcomes are applied. Their primary shards abort the ones that were abandoned.
-func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.Run, ps []*prepared) error {
+func (pt *preparedTxns) awaitEnd(ctx context.Context, run state.LeaderEpoch, ps []*prepared) error {
 	s := pt.s
 	for len(ps) > 0 {
 		_, asked := pt.fetchOutcomes(ctx, ps, true)

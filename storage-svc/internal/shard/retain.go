@@ -27,7 +27,7 @@ func (rc *records) listExpired(limit uint64) (rs []record, err error) {
 		anchor, id := binary.BigEndian.Uint16(key), plan.TxnID(key[2:])
 		r := record{key: recordKey(rc.s.id, anchor, id)}
 		for _, p := range participants {
-			r.tell = append(r.tell, plan.Outcome{Txn: id, Anchor: anchor, Commit: commit, Marks: []uint16{p}})
+			r.tell = append(r.tell, plan.Outcome{Txn: id, Primary: anchor, Commit: commit, PreparedVShards: []uint16{p}})
 		}
 		rs = append(rs, r)
 		return nil
@@ -81,14 +81,14 @@ func (rc *records) removeExpired(ctx context.Context) error {
 // notifyParticipants sends an outcome to participants, and reports whether all of them have acknowledged it.
 func (rc *records) notifyParticipants(ctx context.Context, os []plan.Outcome, silent map[uint16]bool) bool {
 	for _, o := range os {
-		if silent[o.Marks[0]] {
+		if silent[o.PreparedVShards[0]] {
 			return false
 		}
 		ask, cancel := context.WithTimeout(ctx, time.Second)
 		err := rc.s.opts.Peers.Resolve(ask, o)
 		cancel()
 		if err != nil {
-			silent[o.Marks[0]] = true
+			silent[o.PreparedVShards[0]] = true
 			return false
 		}
 	}

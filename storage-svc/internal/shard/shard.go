@@ -163,9 +163,9 @@ func (s *Shard) WaitReady(ctx context.Context) error {
 	return s.lead.wait(ctx, func() bool { return s.lead.ready })
 }
 
-// WaitLed waits until this replica is a ready leader, another replica is known to be the leader, or
-// the shard has been split.
-func (s *Shard) WaitLed(ctx context.Context) error {
+// WaitLeaderKnown waits until this replica is a ready leader, another replica is known to be the
+// leader, or the shard has been split.
+func (s *Shard) WaitLeaderKnown(ctx context.Context) error {
 	return s.lead.wait(ctx, func() bool {
 		return s.lead.ready || s.lead.ended || s.lead.leader != "" && s.lead.leader != s.opts.Node
 	})

@@ -43,7 +43,7 @@ const (
 )
 
 // wholeArea returns a view of tx's area that includes every write.
-func (tx *txn) wholeArea() *mvcc.Area {
+func (tx *txn) wholeArea() *mvcc.SpillArea {
 	a := tx.area.read(tx.shard.id, mvcc.Everything)
 	return &a
 }
@@ -93,7 +93,7 @@ func (ea *spillAreas) writeOut(tx *txn, ent *proposal) {
 		}
 		before := len(ent.data)
 		ea.key = key.AppendWrite(ea.key[:0], prefix, v.TS)
-		ea.val = mvcc.AppendEarly(ea.val[:0], uint8(mode), v.Value)
+		ea.val = mvcc.AppendSpilled(ea.val[:0], uint8(mode), v.Value)
 		ent.data = entry.AppendSet(ent.data, ea.key, ea.val)
 		s.proposer.countGrowth(ent, before)
 		a.bytes += int64(len(ea.key) + len(ea.val))
@@ -287,7 +287,7 @@ func (ea *spillAreas) removeGarbage() {
 // addRemoval adds the removal of an area to an entry. Caller holds Shard.mu.
 func (ea *spillAreas) addRemoval(ent *proposal, number uint32) {
 	s := ea.s
-	a := mvcc.Area{Shard: s.id, Number: number}
+	a := mvcc.SpillArea{Shard: s.id, Number: number}
 	lower, upper := a.Bounds()
 	s.proposer.deleteRange(ent, lower, upper)
 	s.proposer.setQuiet(ent, areaKey(s.id, number), nil)
@@ -295,7 +295,7 @@ func (ea *spillAreas) addRemoval(ent *proposal, number uint32) {
 
 // committedViews returns the committed areas that a view of the newest state must include. It also returns
 // the last pending entry that commits one of them, or 0 if there is none. Caller holds Shard.mu.
-func (ea *spillAreas) committedViews() (areas []mvcc.Area, entry uint64) {
+func (ea *spillAreas) committedViews() (areas []mvcc.SpillArea, entry uint64) {
 	for _, a := range ea.committed {
 		areas = append(areas, a.read(ea.s.id, mvcc.Everything))
 		entry = max(entry, a.entry)
@@ -315,7 +315,7 @@ func (ea *spillAreas) concerns(a *area, sc *scope) (bool, error) {
 	defer view.Close()
 	all := a.read(ea.s.id, mvcc.Everything)
 	for _, k := range sc.keys {
-		if _, ok, err := view.Early(&all, k, false); err != nil || ok {
+		if _, ok, err := view.SpilledWrite(&all, k, false); err != nil || ok {
 			return ok, err
 		}
 	}

@@ -20,12 +20,12 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	s.mu.Lock()
 	s.cfg.WriteOutAt = 1
 	s.mu.Unlock()
-	txn := wire.Txn{ID: plan.TxnID{1}, Born: 1}
+	txn := wire.Txn{ID: plan.TxnID{1}, StartTime: 1}
 	insert := func(id int64) {
 		t.Helper()
 		op := insertion(id)
 		txn.Statement++
-		txn.Anchor = op.Rows[0].VShard
+		txn.Primary = op.Rows[0].VShard
 		if _, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestNobodySeesAHalfCommittedArea(t *testing.T) {
 	committed := make(chan error, 1)
 	go func() {
 		_, err := s.Execute(ctx, &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch,
-			Op: &plan.Commit{Txn: txn.ID, Anchor: txn.Anchor, Statements: 2}}, nil)
+			Op: &plan.Commit{Txn: txn.ID, Primary: txn.Primary, Statements: 2}}, nil)
 		committed <- err
 	}()
 	rows := make(chan int, 1)
@@ -92,7 +92,7 @@ func TestAreaOfARunThatIsOver(t *testing.T) {
 	s.cfg.WriteOutAt = 1
 	s.mu.Unlock()
 	op := insertion(1)
-	txn := wire.Txn{ID: plan.TxnID{1}, Born: 1, Statement: 1, Anchor: op.Rows[0].VShard}
+	txn := wire.Txn{ID: plan.TxnID{1}, StartTime: 1, Statement: 1, Primary: op.Rows[0].VShard}
 	if _, err := s.Execute(t.Context(), &wire.ExecuteRequest{Shard: s.id, Epoch: s.lead.internalRequest().Epoch, Txn: txn, Op: op}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -84,9 +84,9 @@ func (s *Shard) Split(ctx context.Context, sp catalog.Split) error { return s.sp
 //  2. Each entry.OpCopy copies one range of the existing keys. The old shard keeps serving reads
 //     and writes.
 //
-//  3. The leader drains the shard (cutOver). Open transactions get Patience to finish and are then
-//     aborted. The leader waits until prepared transactions are resolved and committed spill areas
-//     are converted, because neither is copied.
+//  3. The leader drains the shard (cutOver). Open transactions get TransferGrace to finish and are
+//     then aborted. The leader waits until prepared transactions are resolved and committed spill
+//     areas are converted, because neither is copied.
 //
 //  4. entry.OpCut, the cut, gives the new shards their first log position (state.Founding) and
 //     increments the placement epoch. The old shard then rejects every request that was routed by
@@ -114,7 +114,7 @@ func (x *splitter) split(ctx context.Context, sp catalog.Split) error {
 		return dberr.New(dberr.ObjectInUse, "shard %d is being split", s.id)
 	}
 	defer x.busy.Unlock()
-	first := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.id, mvcc.SysFloor))
+	first := mvcc.AppendBare(nil, mvcc.AppendSystem(nil, s.id, mvcc.SysMinVersion))
 	_, end := mvcc.ShardSpan(s.id)
 	begin := func(dst []byte) []byte {
 		begun := progress{Split: sp, next: first}
@@ -158,13 +158,13 @@ func appendSplit(dst []byte, kind byte, key, val []byte) []byte {
 	return dst
 }
 
-// cutOver drains the shard and proposes the cut. Open transactions get Patience to finish, while
+// cutOver drains the shard and proposes the cut. Open transactions get TransferGrace to finish, while
 // newer ones wait for the new shards. cutOver then waits for the undecided transactions. Autocommit
 // statements run here until the cut, and on the new shards after it.
 func (x *splitter) cutOver(ctx context.Context) error {
 	s := x.s
 	defer s.drain.end()
-	if err := s.drain.awaitEmpty(ctx, Patience); err != nil {
+	if err := s.drain.awaitEmpty(ctx, TransferGrace); err != nil {
 		return err
 	}
 	for {

@@ -215,7 +215,7 @@ func (x *splitting) eachChild(key, val []byte, f func(shard uint32) error) error
 		}
 	} else {
 		switch mvcc.System(mvcc.IndexOf(key)) {
-		case mvcc.SysFloor, mvcc.SysOutcome, mvcc.SysHorizon, mvcc.SysStamp:
+		case mvcc.SysMinVersion, mvcc.SysOutcome, mvcc.SysHorizon, mvcc.SysStamp:
 			both = true
 		case mvcc.SysLock: // These belong to vshard 0.
 		case mvcc.SysRecord:

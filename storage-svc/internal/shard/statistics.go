@@ -18,16 +18,16 @@ import (
 // Statistics are computed on request and cached in the leader's memory. They are never written to
 // the store, and a shard that receives no requests computes none. See docs/internals/planner.md.
 
-// Turn throttles background sampling. Among the shards that share it, only one takes a full sample
-// at a time, and sampling runs for at most a twentieth of the time.
-type Turn chan struct{}
+// SampleThrottle throttles background sampling. Among the shards that share it, only one takes a
+// full sample at a time, and sampling runs for at most a twentieth of the time.
+type SampleThrottle chan struct{}
 
-// NewTurn returns a Turn that is free.
-func NewTurn() Turn { return make(Turn, 1) }
+// NewSampleThrottle returns a SampleThrottle that is free.
+func NewSampleThrottle() SampleThrottle { return make(SampleThrottle, 1) }
 
 // runThrottled waits for the turn and runs work, unless ctx ends first. It then keeps the turn for 19 times
 // as long as work took.
-func (t Turn) runThrottled(ctx context.Context, work func()) {
+func (t SampleThrottle) runThrottled(ctx context.Context, work func()) {
 	select {
 	case t <- struct{}{}:
 	case <-ctx.Done():
@@ -89,11 +89,11 @@ func (st *statistics) serve(ctx context.Context, req *wire.ExecuteRequest, op *p
 func (st *statistics) takeQuickSample(ctx context.Context, op *plan.Statistics, f *tableStats) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if op.Effort == plan.AsKept && !f.farOff() {
+	if op.Effort == plan.SampleIfStale && !f.farOff() {
 		return nil
 	}
 	changes := f.changes.Load()
-	sum, err := st.summarize(ctx, op, engine.Glance)
+	sum, err := st.summarize(ctx, op, engine.QuickSample)
 	if err != nil {
 		return err
 	}
@@ -112,11 +112,11 @@ func (st *statistics) takeFullSample(ctx context.Context, op *plan.Statistics, f
 	stamp, changes := f.stamp, f.changes.Load()
 	f.mu.Unlock()
 	// Later quick samples are compared with this one, because it has the same bias.
-	glanced, err := st.summarize(ctx, op, engine.Glance)
+	glanced, err := st.summarize(ctx, op, engine.QuickSample)
 	if err != nil {
 		return err
 	}
-	sum, err := st.summarize(ctx, op, engine.Survey)
+	sum, err := st.summarize(ctx, op, engine.FullSample)
 	if err != nil {
 		return err
 	}
@@ -145,10 +145,10 @@ func (st *statistics) scheduleFullSample(t plan.Table, f *tableStats) bool {
 	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.lead.ready || s.opts.Surveys == nil {
+	if !s.lead.ready || s.opts.SampleThrottle == nil {
 		return false
 	}
-	s.tasks.Go(func() { s.opts.Surveys.runThrottled(s.closing, func() { st.runScheduledSample(t, f) }) })
+	s.tasks.Go(func() { s.opts.SampleThrottle.runThrottled(s.closing, func() { st.runScheduledSample(t, f) }) })
 	return true
 }
 

@@ -45,7 +45,7 @@ func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 	s.mu.Lock()
 	leads := s.lead.ready
 	s.mu.Unlock()
-	if leads || s.WaitLed(ctx) != nil {
+	if leads || s.WaitLeaderKnown(ctx) != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -60,7 +60,7 @@ func confirmAll(ctx context.Context, shards []*Shard, ts uint64) error {
 	errs := make([]error, len(shards)+1)
 	var wg sync.WaitGroup
 	for i, s := range shards {
-		if s.group.Sole() {
+		if s.group.IsOnlyVoter() {
 			errs[i] = s.group.Confirm(ctx)
 		} else {
 			wg.Go(func() { errs[i] = s.group.Confirm(ctx) })

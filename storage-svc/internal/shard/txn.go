@@ -166,7 +166,7 @@ func (tx *txn) rollBackFrom(e *eval, from uint32) error {
 		key := []byte(l.Key())
 		if h.FirstStatement() >= from && tx.area != nil {
 			// An earlier lock on the row may have been shed when the row was spilled.
-			w, ok, err := e.secondView().Early(tx.wholeArea(), key, true)
+			w, ok, err := e.secondView().SpilledWrite(tx.wholeArea(), key, true)
 			if err != nil {
 				return err
 			}

@@ -90,9 +90,9 @@ func closeIf(err error, view *mvcc.View) error {
 
 // own holds the writes of a read's own transaction that the read sees.
 type own struct {
-	layers []*mvcc.Layer // newest first
-	areas  []mvcc.Area   // at most one
-	rests  *command      // completes when the entries that they depend on are applied; may be nil
+	layers []*mvcc.Layer    // newest first
+	areas  []mvcc.SpillArea // at most one
+	rests  *command         // completes when the entries that they depend on are applied; may be nil
 }
 
 // own returns the writes of the request's transaction up to the request's statement. The result
@@ -215,10 +215,10 @@ func (rd *reads) pin(req *wire.ExecuteRequest, table plan.Table, ts uint64, own 
 // captured describes the transactions that affect a read and are prepared, or committed but not
 // fully converted into versions.
 type captured struct {
-	layer  *mvcc.Layer // writes of committed transactions
-	areas  []mvcc.Area // spill areas of committed transactions
-	ask    []*prepared // transactions whose outcome must be fetched first
-	ending uint64      // an entry to wait for, which resolves some of them
+	layer  *mvcc.Layer      // writes of committed transactions
+	areas  []mvcc.SpillArea // spill areas of committed transactions
+	ask    []*prepared      // transactions whose outcome must be fetched first
+	ending uint64           // an entry to wait for, which resolves some of them
 }
 
 // captured finds the transactions that affect a read at ts, or of the newest state if ts is 0.

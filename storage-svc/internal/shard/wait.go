@@ -21,7 +21,7 @@ func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeou
 		defer timer.Stop()
 		expired = timer.C
 	}
-	long := time.NewTimer(capacity.Briefly)
+	long := time.NewTimer(capacity.ReleaseAfter)
 	defer long.Stop()
 	var err error
 	for err == nil {
@@ -29,7 +29,7 @@ func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeou
 		case err := <-w.Granted():
 			return err
 		case <-long.C:
-			err = capacity.GiveBack(ctx)
+			err = capacity.Release(ctx)
 		case <-expired:
 			err = dberr.New(dberr.LockNotAvailable, "canceling statement due to lock timeout")
 		case <-ctx.Done():
@@ -56,7 +56,7 @@ func (ot *openTxns) await(ctx context.Context, w *locktable.Waiter[*txn], timeou
 func (ot *openTxns) waitForTxn(ctx context.Context, req *wire.ExecuteRequest, other plan.TxnID) error {
 	s := ot.s
 	first := newTxn(s, locktable.Identity{ID: other})
-	second := newTxn(s, locktable.Identity{ID: req.Txn.ID, Born: req.Txn.Born, Session: req.Session})
+	second := newTxn(s, locktable.Identity{ID: req.Txn.ID, StartTime: req.Txn.StartTime, Session: req.Session})
 	key := "behind " + string(other[:]) + string(second.ID[:])
 	s.mu.Lock()
 	if err := s.lead.check(req); err != nil {

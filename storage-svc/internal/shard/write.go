@@ -83,7 +83,7 @@ type statement struct {
 	w         engine.Writer
 	result    *engine.Result // w.Result()
 	versioned bool
-	during    state.Run // the leader epoch in which it was evaluated
+	during    state.LeaderEpoch // the leader epoch in which it was evaluated
 	tx        *txn
 	there     []bool // for each target, whether the row exists; see findExistingRows
 	looked    bool   // The field above has been computed.
@@ -245,7 +245,7 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 	if implicit {
 		own := *st.req
 		rand.Read(own.Txn.ID[:])
-		own.Txn.Born = now().UnixMicro()
+		own.Txn.StartTime = now().UnixMicro()
 		st.req = &own
 	}
 	if err := st.enter(implicit); err != nil {
@@ -307,10 +307,10 @@ func (st *statement) run(ctx context.Context) (reply *wire.ExecuteReply, err err
 		return nil, err
 	}
 	reply.Affected = st.result.Affected
-	if len(reply.Marks) == 0 {
+	if len(reply.PreparedVShards) == 0 {
 		reply.VShards = st.vshards()
 	} else {
-		reply.VShards = reply.Marks
+		reply.VShards = reply.PreparedVShards
 	}
 	ended = true
 	return reply, nil

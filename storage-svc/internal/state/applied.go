@@ -6,23 +6,23 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Run identifies a leader epoch: an unbroken sequence of entries that one leader evaluated. Entry n
-// of a run may be applied only after its entry n-1.
-type Run struct {
+// LeaderEpoch identifies a leader epoch: an unbroken sequence of entries that one leader evaluated.
+// Entry n of a leader epoch may be applied only after its entry n-1.
+type LeaderEpoch struct {
 	Term uint64 // the Raft term of the leader
-	ID   uint64 // numbers the runs within that term
+	ID   uint64 // numbers the leader epochs within that term
 }
 
 // After reports whether r began after o.
-func (r Run) After(o Run) bool {
+func (r LeaderEpoch) After(o LeaderEpoch) bool {
 	return r.Term > o.Term || r.Term == o.Term && r.ID > o.ID
 }
 
 // Applied is the applied position of a shard.
 type Applied struct {
 	Index, Term uint64 // of the last applied log entry
-	Run         Run
-	Number      uint64 // that entry's number within its run
+	Run         LeaderEpoch
+	Number      uint64 // that entry's number within its leader epoch
 	Epoch       uint64 // the epoch of the shard's placement
 	MaxTS       uint64 // the highest timestamp that the shard assigned or learned
 }
@@ -56,5 +56,5 @@ func DecodeApplied(b []byte) (Applied, error) {
 		return Applied{}, dberr.New(dberr.DataCorrupted, "applied position has the unknown form %x", b)
 	}
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(b[1+8*i:]) }
-	return Applied{Index: n(0), Term: n(1), Run: Run{n(2), n(3)}, Number: n(4), Epoch: n(5), MaxTS: n(6)}, nil
+	return Applied{Index: n(0), Term: n(1), Run: LeaderEpoch{n(2), n(3)}, Number: n(4), Epoch: n(5), MaxTS: n(6)}, nil
 }

@@ -34,15 +34,15 @@ func Exists(dir string) (bool, error) {
 	return desc.Exists, nil
 }
 
-// Damage describes a corrupt place in a store's files.
-type Damage struct {
+// Corruption describes a corrupt place in a store's files.
+type Corruption struct {
 	File   string
 	Offset int64 // -1 if the file is missing or the offset is unknown
 	Reason string
 }
 
 // String names the place and the reason.
-func (d Damage) String() string {
+func (d Corruption) String() string {
 	if d.Offset < 0 {
 		return fmt.Sprintf("%s: %s", d.File, d.Reason)
 	}
@@ -52,11 +52,11 @@ func (d Damage) String() string {
 // Check reads the whole store in dir without modifying it. The store must not be open. If nothing
 // is corrupt, Check returns the applied position of each shard. A crash may truncate the end of the
 // manifest, so that is tolerated unless closed says that the store was shut down cleanly.
-func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage, error) {
+func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Corruption, error) {
 	desc, err := pebble.Peek(dir, files)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && !desc.Exists:
-		return nil, []Damage{{dir, -1, "the directory contains no state store"}}, nil
+		return nil, []Corruption{{dir, -1, "the directory contains no state store"}}, nil
 	case err != nil:
 		return nil, nil, fmt.Errorf("look at state store %s: %w", dir, err)
 	}
@@ -70,7 +70,7 @@ func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage,
 		db, err = pebble.Open(dir, readOnly(files, tableOf.FindAllStringSubmatch(err.Error(), -1)))
 	}
 	if err != nil {
-		return nil, []Damage{{dir, -1, err.Error()}}, nil
+		return nil, []Corruption{{dir, -1, err.Error()}}, nil
 	}
 	defer db.Close()
 	damage, err := checkTables(db, files, dir)
@@ -78,17 +78,17 @@ func Check(files vfs.FS, dir string, closed bool) (map[uint32]Applied, []Damage,
 		return nil, damage, err
 	}
 	if err := db.CheckLevels(nil); err != nil {
-		return nil, []Damage{{dir, -1, err.Error()}}, nil
+		return nil, []Corruption{{dir, -1, err.Error()}}, nil
 	}
 	s := &Store{DB: db}
 	ids, err := s.Shards()
 	if err != nil {
-		return nil, []Damage{{dir, -1, err.Error()}}, nil
+		return nil, []Corruption{{dir, -1, err.Error()}}, nil
 	}
 	applied := map[uint32]Applied{}
 	for _, id := range ids {
 		if applied[id], err = s.Applied(id); err != nil {
-			damage = append(damage, Damage{dir, -1, fmt.Sprintf("shard %d: %v", id, err)})
+			damage = append(damage, Corruption{dir, -1, fmt.Sprintf("shard %d: %v", id, err)})
 		}
 	}
 	return applied, damage, nil
@@ -114,19 +114,19 @@ func readOnly(files vfs.FS, missing [][]string) *pebble.Options {
 
 const tableSuffix = ".sst"
 
-func found(d *Damage) []Damage {
+func found(d *Corruption) []Corruption {
 	if d == nil {
 		return nil
 	}
-	return []Damage{*d}
+	return []Corruption{*d}
 }
 
 // checkManifest verifies the manifest, which is Pebble's list of tables. Pebble itself would treat
 // an unreadable record as the end of the manifest, and delete the tables listed after it.
-func checkManifest(files vfs.FS, path string, closed bool) (*Damage, error) {
+func checkManifest(files vfs.FS, path string, closed bool) (*Corruption, error) {
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &Damage{path, -1, "the file is missing"}, nil
+		return &Corruption{path, -1, "the file is missing"}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func checkManifest(files vfs.FS, path string, closed bool) (*Damage, error) {
 			if !closed && list.Offset() >= int64(len(content)) && !follows(content[at:]) {
 				return nil, nil // A crash truncated the last record.
 			}
-			return &Damage{path, at, "a record of the manifest is corrupt"}, nil
+			return &Corruption{path, at, "a record of the manifest is corrupt"}, nil
 		}
 	}
 }
@@ -201,7 +201,7 @@ func openError(files vfs.FS, dir string, err error) error {
 }
 
 // checkTables compares every block of every table with its checksum.
-func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Damage, err error) {
+func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Corruption, err error) {
 	levels, err := db.SSTables()
 	if err != nil {
 		return nil, err
@@ -232,10 +232,10 @@ func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Damage, err 
 var blockOf = regexp.MustCompile(`block (\d+)/\d+`)
 
 // checkTable verifies one table. size is the expected file size, or -1 if it is unknown.
-func checkTable(files vfs.FS, path string, size int64) (*Damage, error) {
+func checkTable(files vfs.FS, path string, size int64) (*Corruption, error) {
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &Damage{path, -1, "the file is missing"}, nil
+		return &Corruption{path, -1, "the file is missing"}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -245,7 +245,7 @@ func checkTable(files vfs.FS, path string, size int64) (*Damage, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	if size >= 0 && info.Size() != size {
-		return &Damage{path, min(size, info.Size()), fmt.Sprintf("the file has %d bytes instead of %d", info.Size(), size)}, f.Close()
+		return &Corruption{path, min(size, info.Size()), fmt.Sprintf("the file has %d bytes instead of %d", info.Size(), size)}, f.Close()
 	}
 	source, err := sstable.NewSimpleReadable(f)
 	if err != nil {
@@ -264,7 +264,7 @@ func checkTable(files vfs.FS, path string, size int64) (*Damage, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	// The reader was not given a file number, so its errors name file 000000.
-	d := &Damage{path, max(0, info.Size()-footer), strings.TrimPrefix(err.Error(), "pebble: file 000000: ")}
+	d := &Corruption{path, max(0, info.Size()-footer), strings.TrimPrefix(err.Error(), "pebble: file 000000: ")}
 	if m := blockOf.FindStringSubmatch(d.Reason); m != nil {
 		if d.Offset, err = strconv.ParseInt(m[1], 10, 64); err != nil {
 			return nil, err

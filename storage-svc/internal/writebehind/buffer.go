@@ -50,7 +50,7 @@ type Buffer struct {
 	// filling while it is set.
 	open     bool
 	due      bool // filling must be frozen as soon as possible
-	held     int  // number of running calls of Still
+	held     int  // number of running calls of WhileConsistent
 	ageTimer *time.Timer
 	err      error         // the reason why flushing has stopped
 	changed  chan struct{} // closed at the next state change; nil if there is no waiter
@@ -111,9 +111,9 @@ func (b *Buffer) full() bool {
 	return b.budget.exhausted() || b.filling != nil && len(b.filling.cuts) >= maxCuts
 }
 
-// Crowded reports whether the buffer is open and the caller should call Settle before the next
+// NeedsFlush reports whether the buffer is open and the caller should call Settle before the next
 // entry.
-func (b *Buffer) Crowded() bool { return b.open && (b.full() || b.budget.needsFlush()) }
+func (b *Buffer) NeedsFlush() bool { return b.open && (b.full() || b.budget.needsFlush()) }
 
 // Set buffers a write. A nil value deletes the key. The buffer must be open.
 func (b *Buffer) Set(key, val []byte) {
@@ -194,9 +194,9 @@ func (b *Buffer) Write(ctx context.Context) error {
 	return b.await(ctx, func() bool { return b.written >= begun })
 }
 
-// Still calls look while the store contains exactly the entries that its applied position includes.
-// Entries that write to keyspaces wait until it returns.
-func (b *Buffer) Still(ctx context.Context, look func() error) error {
+// WhileConsistent calls look while the store contains exactly the entries that its applied position
+// includes. Entries that write to keyspaces wait until it returns.
+func (b *Buffer) WhileConsistent(ctx context.Context, look func() error) error {
 	if err := b.Write(ctx); err != nil { // flush most of the data before blocking new entries
 		return err
 	}

@@ -30,5 +30,5 @@
 // # Concurrency
 //
 // Only the goroutine that applies entries may call Begin, Set, DeleteRange, Settle, Open and
-// Crowded. All other methods are safe for concurrent use.
+// NeedsFlush. All other methods are safe for concurrent use.
 package writebehind

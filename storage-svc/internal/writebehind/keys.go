@@ -10,8 +10,8 @@ import (
 // compare is the key order of the store.
 var compare = mvcc.Comparer.Compare
 
-// Takes reports whether a shard's storage key belongs to a keyspace.
-func Takes(key []byte) bool {
+// IsKeyspaceKey reports whether a shard's storage key belongs to a keyspace.
+func IsKeyspaceKey(key []byte) bool {
 	index := mvcc.IndexOf(key)
 	return index == mvcc.Heads || index == mvcc.Elements
 }

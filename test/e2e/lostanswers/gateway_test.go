@@ -33,7 +33,7 @@ func (r *rows) Batch(b *value.Batch) error {
 type frontend struct {
 	t     *testing.T
 	g     rpcclient.Gateway
-	lanes *idempotency.Lanes
+	lanes *idempotency.Pool
 	s     *rpcclient.Session
 }
 

@@ -179,7 +179,7 @@ func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
 	if p == nil {
 		t.Fatal("nothing was prepared")
 	}
-	if o := k.ask(k.snap.ShardOf(p.Anchor), &plan.Inquire{Txn: p.Txn, Anchor: p.Anchor}).Outcome; o != wire.Aborted {
+	if o := k.ask(k.snap.ShardOf(p.Primary), &plan.Inquire{Txn: p.Txn, Primary: p.Primary}).Outcome; o != wire.Aborted {
 		t.Errorf("an inquiry returns outcome %d, want aborted", o)
 	}
 	k.want("", "INSERT INTO users VALUES (%d, %d)", other, mail)
@@ -189,7 +189,7 @@ func TestKeysOfARefusedRowAreFreeAtOnce(t *testing.T) {
 // ask sends an operation directly to a shard.
 func (k *keyed) ask(d *catalog.Shard, op plan.Op) *wire.ExecuteReply {
 	k.t.Helper()
-	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op, By: wire.Authority{User: k.cfg.User}}
+	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op, By: wire.Principal{User: k.cfg.User}}
 	reply, err := rpcclient.NewStorage(*k.conn.Load()).Execute(k.ctx, req, nil)
 	if err != nil {
 		k.t.Fatal(err)

@@ -27,7 +27,7 @@ func (f *frontend) keyspace(name, options string) plan.Table {
 
 // sendBatch sends commands as a separate batch.
 func (f *frontend) sendBatch(t plan.Table, k wire.Idempotency, alone bool, commands []byte) (keyspace.Outcome, error) {
-	op := &plan.KeyspaceRun{Table: t, Batch: keyspace.Turn{Commands: commands}.Append(nil), Writes: true, Alone: alone}
+	op := &plan.KeyspaceRun{Table: t, Batch: keyspace.Segment{Commands: commands}.Append(nil), Writes: true, Unbatched: alone}
 	answer, err := f.g.Keyspace(f.t.Context(), &rpcclient.KeyspaceRequest{Op: op, User: f.s.User, Idempotency: k})
 	if err != nil {
 		return keyspace.Outcome{}, err
@@ -52,7 +52,7 @@ func (f *frontend) pipeline(t plan.Table, lines ...string) string {
 		if err != nil {
 			return err.Error()
 		}
-		rest, replies, alone = rest[o.Done:], append(replies, o.Replies...), o.Stop == keyspace.Alone
+		rest, replies, alone = rest[o.Done:], append(replies, o.Replies...), o.Stop == keyspace.SendUnbatched
 	}
 	return strings.Join(strings.Fields(string(replies)), " ")
 }

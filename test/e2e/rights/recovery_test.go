@@ -32,7 +32,7 @@ func TestRecoveryCheck(t *testing.T) {
 
 	// Corrupt the process's copy of the catalog by adding one grant and removing another.
 	sound := s.env.Catalog().Current()
-	forged := catalog.ACLs.Put(&catalog.ACL{Object: sound.Lookup("public", "t").Object(), Grants: []catalog.Grant{{Privileges: catalog.SelectRight}}})
+	forged := catalog.ACLs.Put(&catalog.ACL{Object: sound.Lookup("public", "t").Object(), Grants: []catalog.Grant{{Privileges: catalog.SelectPrivilege}}})
 	lost := catalog.ACLs.Drop(sound.Lookup("public", "open").Object().Key())
 	drifted := catalog.Edit(sound).Put(forged).Put(lost).Snapshot(sound.Version)
 	rs := s.env.Registries()

@@ -23,7 +23,7 @@ func TestShardsRefuseRetentionByAnOutdatedPolicy(t *testing.T) {
 		admin.must(t, "INSERT INTO cpu VALUES ('2100-01-01', 1)")
 		for _, shard := range s.env.Catalog().Current().Shards() {
 			_, err := s.env.Directory().Storage(shard.Replicas[0]).Execute(t.Context(), &wire.ExecuteRequest{
-				Shard: shard.ID, Epoch: shard.Epoch, TimeoutMS: wire.MaxTimeoutMS, By: wire.Authority{User: old.Owner, Upkeep: true},
+				Shard: shard.ID, Epoch: shard.Epoch, TimeoutMS: wire.MaxTimeoutMS, By: wire.Principal{User: old.Owner, Enforcement: true},
 				Op: &plan.SeriesDelete{
 					Source: plan.Source{Table: plan.Table{ID: old.ID, Version: old.Version}}, Expire: true,
 					SeriesSelection: plan.SeriesSelection{From: math.MinInt64, To: math.MaxInt64},

@@ -29,24 +29,24 @@ type operation struct {
 func operations(t plan.Table) (all []operation) {
 	source, write := plan.Source{Table: t}, plan.Write{Table: t}
 	for privilege, ops := range map[catalog.Privileges][]plan.Op{
-		catalog.SelectRight: {
+		catalog.SelectPrivilege: {
 			&plan.PointGet{Source: source}, &plan.Scan{Source: source}, &plan.RangeScan{Source: source}, &plan.IndexLookup{Source: source},
 			&plan.Expand{Source: source}, &plan.Owners{Table: t}, &plan.KVGet{Table: t}, &plan.KVScan{Table: t},
-			&plan.KeyspaceRun{Table: t, Rights: catalog.SelectRight}, &plan.KeyspaceAwait{Table: t}, &plan.KeyspaceGet{Table: t}, &plan.KeyspaceScan{Table: t},
+			&plan.KeyspaceRun{Table: t, Privileges: catalog.SelectPrivilege}, &plan.KeyspaceAwait{Table: t}, &plan.KeyspaceGet{Table: t}, &plan.KeyspaceScan{Table: t},
 			&plan.SeriesScan{Source: source},
 		},
-		catalog.InsertRight: {
+		catalog.InsertPrivilege: {
 			&plan.PointInsert{Write: write}, &plan.PointUpsert{Write: write}, &plan.BatchInsert{Write: write}, &plan.Claim{Table: t},
 			&plan.KVPut{Table: t}, &plan.Bundle{Ops: []plan.Op{&plan.BatchInsert{Write: write}, &plan.Claim{Table: t}}},
 			&plan.Ingest{Table: t, Rows: &series.Batch{}},
 		},
-		catalog.UpdateRight: {
+		catalog.UpdatePrivilege: {
 			&plan.PointUpdate{Update: plan.Update{Source: source}}, &plan.BulkUpdate{Update: plan.Update{Source: source}},
 			&plan.Scan{Source: plan.Source{Table: t, Lock: plan.ForShare}},
 			&plan.KeyspaceLend{Table: t}, &plan.KeyspaceStore{Table: t},
 		},
-		catalog.DeleteRight:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}, &plan.SeriesDelete{Source: source}},
-		catalog.TruncateRight: {&plan.Truncate{Table: t}},
+		catalog.DeletePrivilege:   {&plan.PointDelete{Source: source}, &plan.BulkDelete{Source: source}, &plan.KVDelete{Table: t}, &plan.SeriesDelete{Source: source}},
+		catalog.TruncatePrivilege: {&plan.Truncate{Table: t}},
 		0: {
 			&plan.Statistics{Table: t}, &plan.Size{}, &plan.Locking{}, &plan.Feed{},
 			&plan.DrawValues{Table: t}, &plan.ReadSequence{Table: t}, &plan.SetSequence{Table: t}, &plan.ReturnValues{Table: t},
@@ -67,7 +67,7 @@ func operations(t plan.Table) (all []operation) {
 
 // admits reports whether storage authorizes a request. The request names a shard that does not
 // exist, so it has no effect.
-func (s *server) admits(ctx context.Context, t *testing.T, op plan.Op, by wire.Authority) bool {
+func (s *server) admits(ctx context.Context, t *testing.T, op plan.Op, by wire.Principal) bool {
 	req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: op, By: by}
 	_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
 	code := dberr.CodeOf(err)
@@ -83,11 +83,11 @@ func (s *server) table(schema, name string) plan.Table {
 }
 
 // withPolicies returns a copy of needs with the policies that currently apply to the user's statement.
-func (s *server) withPolicies(user string, needs ...plan.Need) []plan.Need {
+func (s *server) withPolicies(user string, needs ...plan.RequiredPrivilege) []plan.RequiredPrivilege {
 	snap := s.env.Catalog().Current()
 	rights, needs := security.NewRegistries().For(snap), slices.Clone(needs)
 	for i, n := range needs {
-		needs[i].Policies = rights.Choice(rights.Role(cmp.Or(n.As, user)), snap.Collection(n.Table.ID))
+		needs[i].Policies = rights.PolicyDigest(rights.Role(cmp.Or(n.As, user)), snap.Collection(n.Table.ID))
 	}
 	return needs
 }
@@ -100,34 +100,34 @@ func TestOperations(t *testing.T) {
 	s := matrix(t)
 	table, gateway := s.table("m", "t"), rpcclient.WithoutJobs(bounded(t))
 	for _, o := range operations(table) {
-		expect := func(who string, ctx context.Context, by wire.Authority, want bool) {
+		expect := func(who string, ctx context.Context, by wire.Principal, want bool) {
 			if got := s.admits(ctx, t, o.op, by); got != want {
 				t.Errorf("%T of %s: admitted is %v", o.op, who, got)
 			}
 		}
 		open := o.privilege == 0 && !o.jobs
-		expect("nobody", gateway, wire.Authority{}, open)
-		expect("nobody's upkeep", gateway, wire.Authority{Upkeep: true}, open)
-		expect("a gateway that says it is a job", gateway, wire.Authority{Job: true}, false)
-		expect("membership", bounded(t), wire.Authority{Job: true}, true)
-		expect("a superuser", gateway, wire.Authority{User: "nodedb"}, !o.jobs)
+		expect("nobody", gateway, wire.Principal{}, open)
+		expect("nobody's upkeep", gateway, wire.Principal{Enforcement: true}, open)
+		expect("a gateway that says it is a job", gateway, wire.Principal{Job: true}, false)
+		expect("membership", bounded(t), wire.Principal{Job: true}, true)
+		expect("a superuser", gateway, wire.Principal{User: "nodedb"}, !o.jobs)
 		if o.privilege == 0 {
 			continue
 		}
-		needs := []plan.Need{{Table: table, Privileges: o.privilege}}
+		needs := []plan.RequiredPrivilege{{Table: table, Privileges: o.privilege}}
 		for _, c := range columns {
-			expect(c.user, gateway, wire.Authority{User: c.user, Needs: s.withPolicies(c.user, needs...)}, c.is >= granted)
-			expect(c.user+" without needs", gateway, wire.Authority{User: c.user}, false)
+			expect(c.user, gateway, wire.Principal{User: c.user, RequiredPrivileges: s.withPolicies(c.user, needs...)}, c.is >= granted)
+			expect(c.user+" without needs", gateway, wire.Principal{User: c.user}, false)
 		}
-		for who, by := range map[string]wire.Authority{
-			"a denied user":           {User: denied, Needs: needs},
-			"a role that is not":      {User: "m_nobody", Needs: needs},
-			"no member of his role":   {User: "m_granted", Login: "m_stranger", Needs: needs},
-			"another privilege":       {User: "m_granted", Needs: []plan.Need{{Table: table, Privileges: catalog.TriggerRight}}},
-			"another table":           {User: "m_granted", Needs: []plan.Need{{Table: s.table("m", "plain"), Privileges: o.privilege}}},
-			"a view that is not open": {User: "m_stranger", Needs: []plan.Need{{Table: s.table("m", "shown"), Privileges: o.privilege}, {As: "m_owner", Table: table, Privileges: o.privilege}}},
+		for who, by := range map[string]wire.Principal{
+			"a denied user":           {User: denied, RequiredPrivileges: needs},
+			"a role that is not":      {User: "m_nobody", RequiredPrivileges: needs},
+			"no member of his role":   {User: "m_granted", Login: "m_stranger", RequiredPrivileges: needs},
+			"another privilege":       {User: "m_granted", RequiredPrivileges: []plan.RequiredPrivilege{{Table: table, Privileges: catalog.TriggerPrivilege}}},
+			"another table":           {User: "m_granted", RequiredPrivileges: []plan.RequiredPrivilege{{Table: s.table("m", "plain"), Privileges: o.privilege}}},
+			"a view that is not open": {User: "m_stranger", RequiredPrivileges: []plan.RequiredPrivilege{{Table: s.table("m", "shown"), Privileges: o.privilege}, {As: "m_owner", Table: table, Privileges: o.privilege}}},
 		} {
-			by.Needs = s.withPolicies(by.User, by.Needs...)
+			by.RequiredPrivileges = s.withPolicies(by.User, by.RequiredPrivileges...)
 			expect(who, gateway, by, false)
 		}
 	}
@@ -139,8 +139,8 @@ func TestStorageGoesByTheNewerCatalog(t *testing.T) {
 	admin.must(t, "CREATE ROLE lagging; CREATE TABLE lagged (a int, b int); GRANT SELECT (a) ON lagged TO lagging")
 	table := s.table("public", "lagged")
 	reads := func(version uint64, columns ...uint32) bool {
-		needs := []plan.Need{{Table: table, Privileges: catalog.SelectRight, Columns: columns}}
-		return s.admits(ctx, t, &plan.Scan{Source: plan.Source{Table: table}}, wire.Authority{User: "lagging", Needs: needs, Catalog: version})
+		needs := []plan.RequiredPrivilege{{Table: table, Privileges: catalog.SelectPrivilege, Columns: columns}}
+		return s.admits(ctx, t, &plan.Scan{Source: plan.Source{Table: table}}, wire.Principal{User: "lagging", RequiredPrivileges: needs, Catalog: version})
 	}
 	old := s.env.Catalog().Current().Version
 	if got := fmt.Sprint(reads(old, 1), reads(old, 1, 2)); got != "true false" {
@@ -167,12 +167,12 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 		CREATE ROLE c_user BYPASSRLS IN ROLE c_staff; CREATE TABLE chosen (a int); GRANT SELECT ON chosen TO PUBLIC`)
 	admin.must(t, `ALTER TABLE chosen ENABLE ROW LEVEL SECURITY; CREATE POLICY wide ON chosen TO c_staff USING (true);
 		CREATE POLICY narrow ON chosen AS RESTRICTIVE TO c_temps USING (a = 1); ALTER TABLE chosen OWNER TO c_heir`)
-	planned := func(user, as string) wire.Authority {
-		need := plan.Need{As: as, Table: s.table("public", "chosen"), Privileges: catalog.SelectRight}
-		return wire.Authority{User: user, Needs: s.withPolicies(user, need), Catalog: s.env.Catalog().Current().Version}
+	planned := func(user, as string) wire.Principal {
+		need := plan.RequiredPrivilege{As: as, Table: s.table("public", "chosen"), Privileges: catalog.SelectPrivilege}
+		return wire.Principal{User: user, RequiredPrivileges: s.withPolicies(user, need), Catalog: s.env.Catalog().Current().Version}
 	}
-	answer := func(by wire.Authority) dberr.Code { // NoLeader if it is admitted
-		req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: &plan.Scan{Source: plan.Source{Table: by.Needs[0].Table}}, By: by}
+	answer := func(by wire.Principal) dberr.Code { // NoLeader if it is admitted
+		req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: &plan.Scan{Source: plan.Source{Table: by.RequiredPrivileges[0].Table}}, By: by}
 		_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
 		return dberr.CodeOf(err)
 	}
@@ -196,18 +196,18 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 			t.Errorf("%s: the old plan gets %v, want %v; a new one gets %v", c.change, got, c.want, anew)
 		}
 	}
-	if s.admits(ctx, t, &plan.Scan{Source: plan.Source{Table: s.table("public", "chosen")}}, wire.Authority{User: "c_user"}) {
+	if s.admits(ctx, t, &plan.Scan{Source: plan.Source{Table: s.table("public", "chosen")}}, wire.Principal{User: "c_user"}) {
 		t.Error("a former superuser gets in without needs")
 	}
 
 	by, snap := planned("c_user", ""), s.env.Catalog().Current()
 	rights := security.NewRegistries().For(snap)
-	if n := testing.AllocsPerRun(1000, func() { rights.Mischosen(snap, rights.Role(by.User), by.Needs) }); n != 0 {
+	if n := testing.AllocsPerRun(1000, func() { rights.FirstPolicyMismatch(snap, rights.Role(by.User), by.RequiredPrivileges) }); n != 0 {
 		t.Errorf("the check takes %v allocations", n)
 	}
 
 	// The gateway receives the change before storage does.
-	by.Needs[0].Policies, by.Catalog = 0, by.Catalog+1
+	by.RequiredPrivileges[0].Policies, by.Catalog = 0, by.Catalog+1
 	got := make(chan dberr.Code)
 	go func() { got <- answer(by) }()
 	if admin.must(t, "ALTER ROLE c_user BYPASSRLS"); <-got != dberr.NoLeader {
@@ -220,10 +220,10 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 func TestABatchHasNoMoreRightsThanItsNeeds(t *testing.T) {
 	s := matrix(t)
 	table := s.table("m", "plain")
-	op := &plan.KeyspaceRun{Table: table, Rights: catalog.SelectRight | catalog.DeleteRight}
-	reads, deletes := plan.Need{Table: table, Privileges: catalog.SelectRight}, plan.Need{Table: table, Privileges: catalog.DeleteRight}
-	for _, needs := range [][]plan.Need{{reads}, {{Table: table, Privileges: op.Rights}}, {reads, deletes}} {
-		if got := s.admits(rpcclient.WithoutJobs(bounded(t)), t, op, wire.Authority{User: "m_granted", Needs: needs}); got != (len(needs) == 2) {
+	op := &plan.KeyspaceRun{Table: table, Privileges: catalog.SelectPrivilege | catalog.DeletePrivilege}
+	reads, deletes := plan.RequiredPrivilege{Table: table, Privileges: catalog.SelectPrivilege}, plan.RequiredPrivilege{Table: table, Privileges: catalog.DeletePrivilege}
+	for _, needs := range [][]plan.RequiredPrivilege{{reads}, {{Table: table, Privileges: op.Privileges}}, {reads, deletes}} {
+		if got := s.admits(rpcclient.WithoutJobs(bounded(t)), t, op, wire.Principal{User: "m_granted", RequiredPrivileges: needs}); got != (len(needs) == 2) {
 			t.Errorf("with %+v admitted is %v", needs, got)
 		}
 	}

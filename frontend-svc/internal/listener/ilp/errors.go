@@ -92,7 +92,7 @@ func statusOf(err error) int {
 	if isTemporary(err) {
 		return http.StatusServiceUnavailable
 	}
-	if status := listener.Tell(err).HTTP; influxCodes[status] != "" {
+	if status := listener.ToClientError(err).HTTP; influxCodes[status] != "" {
 		return status
 	}
 	return http.StatusBadRequest
@@ -109,10 +109,10 @@ func (r *request) sendError(err error) {
 			}
 		}
 	}
-	if cut := r.conn.Lost(); cut != listener.ErrQuiet && r.login != nil {
+	if cut := r.conn.Lost(); cut != listener.ErrCloseSilently && r.login != nil {
 		err, body.Rejections = cut, nil
 	}
-	told, status, ln := listener.Tell(err), statusOf(err), r.server.listener
+	told, status, ln := listener.ToClientError(err), statusOf(err), r.server.listener
 	if r.login == nil {
 		ln.Metrics.Refuse(err)
 	} else {

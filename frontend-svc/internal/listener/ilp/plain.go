@@ -46,7 +46,7 @@ type plainConn struct {
 func (s *server) servePlain(conn *listener.Conn) {
 	c := &plainConn{Conn: conn, server: s}
 	c.Run(c.logIn, c.receiveLines, func(err error) error {
-		_, failed := fmt.Fprintf(c, "error: %s\n", listener.Tell(err).Message)
+		_, failed := fmt.Fprintf(c, "error: %s\n", listener.ToClientError(err).Message)
 		return failed
 	})
 	if c.session != nil {

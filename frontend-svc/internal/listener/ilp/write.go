@@ -36,7 +36,7 @@ func (r *request) write(schemaParam string) error {
 		return err
 	}
 	r.session = r.conn.NewSession()
-	if err := r.session.Work(receivingLabel); err != nil {
+	if err := r.session.BeginRequest(receivingLabel); err != nil {
 		return err
 	}
 	body, err := r.openBody()
@@ -52,7 +52,7 @@ func (r *request) write(schemaParam string) error {
 	options := lineprotocol.Options{Precision: precision, Now: clock.Now(), Account: memory.resize}
 	err = lineprotocol.Read(body, options, func(c *lineprotocol.Chunk) error {
 		// If the session has ended, the next Ingest reports that.
-		defer r.session.Work(receivingLabel)
+		defer r.session.BeginRequest(receivingLabel)
 		return r.server.storeChunk(r.Context(), c, ingest, &report)
 	})
 	switch {

@@ -35,7 +35,7 @@ func (c *conn) sendFinalError(err error) error {
 // clientError converts err for the client. It adjusts the retry advice, because what is safe for one
 // statement may not be safe for the whole request.
 func (c *conn) clientError(severity string, err error) *protocol.Error {
-	t := listener.Tell(err)
+	t := listener.ToClientError(err)
 	switch {
 	case t.Safety == dberr.Unknown:
 	case c.out.completed: // an earlier statement of the script may have committed

@@ -68,7 +68,7 @@ func (c *conn) loop() error {
 			if c.out.err != nil || c.Context().Err() != nil {
 				return c.Lost()
 			}
-			if listener.Tell(err).Fatal {
+			if listener.ToClientError(err).Fatal {
 				return err
 			}
 			c.failRequest(c.s.Cause(err))

@@ -67,7 +67,7 @@ func (c *conn) expect(want protocol.Op) error {
 		c.status()
 		c.finishRequest()
 	}
-	return listener.ErrQuiet
+	return listener.ErrCloseSilently
 }
 
 func (c *conn) status() { c.done.Server = new(protocol.Server(c.Listener.Status())) }
@@ -78,7 +78,7 @@ func (c *conn) authenticate() (login *security.Login, err error) {
 		defer cancel()
 		return c.Login(ctx, c.req.User, c.req.Password)
 	}
-	claim, err := c.Claim(c.req.User)
+	claim, err := c.BeginLogin(c.req.User)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ const (
 
 // authenticate authenticates the client as the named user.
 func (c *conn) authenticate(name string) (*security.Login, error) {
-	claim, err := c.Claim(name)
+	claim, err := c.BeginLogin(name)
 	switch {
 	case err != nil:
 		return nil, err
@@ -35,7 +35,7 @@ func (c *conn) authenticate(name string) (*security.Login, error) {
 func (c *conn) askForToken(name string) (*security.Login, error) {
 	c.w.send(&pgproto3.AuthenticationCleartextPassword{})
 	if err := c.w.flush(); err != nil {
-		return nil, listener.ErrQuiet
+		return nil, listener.ErrCloseSilently
 	}
 	body, err := c.receiveAuth()
 	if err != nil {
@@ -48,7 +48,7 @@ func (c *conn) askForToken(name string) (*security.Login, error) {
 	return c.Login(c.ctx, name, m.Password)
 }
 
-func (c *conn) challenge(claim *listener.Claim) (*security.Login, error) {
+func (c *conn) challenge(claim *listener.LoginAttempt) (*security.Login, error) {
 	exchange, err := claim.Challenge()
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (c *conn) challenge(claim *listener.Claim) (*security.Login, error) {
 	}
 	c.w.send(&pgproto3.AuthenticationSASL{AuthMechanisms: mechanisms})
 	if err := c.w.flush(); err != nil {
-		return nil, listener.ErrQuiet
+		return nil, listener.ErrCloseSilently
 	}
 
 	var first pgproto3.SASLInitialResponse
@@ -85,7 +85,7 @@ func (c *conn) challenge(claim *listener.Claim) (*security.Login, error) {
 	}
 	c.w.send(&pgproto3.AuthenticationSASLContinue{Data: []byte(challenge)})
 	if err := c.w.flush(); err != nil {
-		return nil, listener.ErrQuiet
+		return nil, listener.ErrCloseSilently
 	}
 
 	if body, err = c.receiveAuth(); err != nil {

@@ -70,7 +70,7 @@ func (c *conn) receive() (byte, []byte, error) {
 	}
 	if c.flushDue {
 		if err := c.w.flush(); err != nil {
-			return 0, nil, listener.ErrQuiet
+			return 0, nil, listener.ErrCloseSilently
 		}
 		c.flushDue = false
 	}

@@ -69,7 +69,7 @@ func (s *copySource) Next() ([]byte, error) {
 			// Clients send Sync or Flush after Execute, before they learn that the statement is a
 			// COPY.
 		case 'X':
-			s.finish(listener.ErrQuiet)
+			s.finish(listener.ErrCloseSilently)
 		default:
 			s.finish(dberr.New(dberr.ProtocolViolation, "unexpected message type 0x%02X during COPY from stdin", typ))
 		}

@@ -11,7 +11,7 @@ import (
 
 // severity returns FATAL or ERROR.
 func severity(err error) string {
-	if listener.Tell(err).Fatal {
+	if listener.ToClientError(err).Fatal {
 		return "FATAL"
 	}
 	return "ERROR"
@@ -19,7 +19,7 @@ func severity(err error) string {
 
 // sendError appends err as an ErrorResponse.
 func (w *writer) sendError(severity string, err error) {
-	e := listener.Tell(err)
+	e := listener.ToClientError(err)
 	at := w.begin('E')
 	w.field('S', severity)
 	w.field('V', severity)

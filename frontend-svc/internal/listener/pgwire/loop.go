@@ -56,7 +56,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	case 'S':
 		return c.sync()
 	case 'X':
-		return listener.ErrQuiet
+		return listener.ErrCloseSilently
 	case 'F':
 		err := c.finishExtended(dberr.New(dberr.FeatureNotSupported, "fast-path function calls are not supported").
 			WithHint("Call the function in a SELECT."))
@@ -134,7 +134,7 @@ func (c *conn) reportError(err error) error {
 	if c.w.err != nil || c.ctx.Err() != nil {
 		return c.Lost()
 	}
-	if err == listener.ErrQuiet || listener.Tell(err).Fatal {
+	if err == listener.ErrCloseSilently || listener.ToClientError(err).Fatal {
 		return err
 	}
 	c.sendStatementError(c.s.Cause(err))

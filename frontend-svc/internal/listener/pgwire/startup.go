@@ -38,7 +38,7 @@ type startMessage struct {
 }
 
 // readStartup handles encryption requests and returns the startup message that follows them. After a
-// cancel request it returns listener.ErrQuiet, which closes the connection.
+// cancel request it returns listener.ErrCloseSilently, which closes the connection.
 func (c *conn) readStartup() (*startMessage, error) {
 	if err := c.Sniff(); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (c *conn) readStartup() (*startMessage, error) {
 	for {
 		var first [4]byte
 		if _, err := io.ReadFull(c, first[:]); err != nil {
-			return nil, listener.ErrQuiet
+			return nil, listener.ErrCloseSilently
 		}
 		n := binary.BigEndian.Uint32(first[:])
 		if n < 8 || n > maxStart {
@@ -58,12 +58,12 @@ func (c *conn) readStartup() (*startMessage, error) {
 		}
 		body := make([]byte, n-4)
 		if _, err := io.ReadFull(c, body); err != nil {
-			return nil, listener.ErrQuiet
+			return nil, listener.ErrCloseSilently
 		}
 		switch code := binary.BigEndian.Uint32(body); {
 		case code == codeCancel:
 			c.srv.cancelRequest(body)
-			return nil, listener.ErrQuiet
+			return nil, listener.ErrCloseSilently
 		case code == codeSSL && !ssl:
 			ssl = true
 			if c.srv.Certificate == nil {
@@ -95,7 +95,7 @@ func (c *conn) readStartup() (*startMessage, error) {
 // answerEncryptionRequest sends the single byte that answers an encryption request.
 func (c *conn) answerEncryptionRequest(b byte) error {
 	if _, err := c.Write([]byte{b}); err != nil {
-		return listener.ErrQuiet
+		return listener.ErrCloseSilently
 	}
 	return nil
 }

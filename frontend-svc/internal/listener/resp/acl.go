@@ -29,7 +29,7 @@ func (c *conn) whoAmI([][]byte) {
 // otherwise the roles whose privileges the user inherits.
 func (c *conn) users() (all []*security.Role) {
 	c.resolveTarget(&c.db)
-	rights := c.listener.Logins.Rights(c.db.snap)
+	rights := c.listener.Logins.Privileges(c.db.snap)
 	for _, u := range c.db.snap.Users() {
 		if role := rights.Role(u.Name); role != nil && !role.NoLogin && c.db.role.Inherits(role.ID) {
 			all = append(all, role)
@@ -42,7 +42,7 @@ func (c *conn) users() (all []*security.Role) {
 // aclRules describes, in Redis ACL syntax, whether a role may log in and which commands it may run in
 // the selected keyspace.
 func (c *conn) aclRules(role *security.Role) (state, commands string) {
-	rights := c.listener.Logins.Rights(c.db.snap)
+	rights := c.listener.Logins.Privileges(c.db.snap)
 	if state = "on"; rights.DeniedUser(role) != nil {
 		state = "off"
 	}
@@ -52,7 +52,7 @@ func (c *conn) aclRules(role *security.Role) (state, commands string) {
 	} else if c.db.queues != nil {
 		has = privileges(rights, c.db.snap, role, c.db.space)
 	}
-	lacks := commandNames(func(s *command.Spec) bool { return s.Does.Needs()&^has != 0 })
+	lacks := commandNames(func(s *command.Spec) bool { return s.Does.RequiredPrivileges()&^has != 0 })
 	return state, strings.Join(append([]string{"+@all"}, lacks...), " -")
 }
 

@@ -65,9 +65,9 @@ func (d *redisListener) queuesFor(key queueKey) *queueSet {
 //     with the replies and the reason for stopping. The sender stores the outcomes, hands its slot
 //     to the first waiting connection, and wakes the connections in its batch.
 //   - Each connection writes its replies and handles the rest of its segment (executeSegment).
-//     After Again it enters the queue again. After Alone it sends the next unit unbatched, and
-//     after Long it first acquires a large-reply slot. After Blocked it long-polls the shard and
-//     retries the command (block.go).
+//     After Resend it enters the queue again. After SendUnbatched it sends the next unit unbatched,
+//     and after Long it first acquires a large-reply slot. After Blocked it long-polls the shard
+//     and retries the command (block.go).
 //
 // The following invariants hold:
 //
@@ -91,7 +91,7 @@ type queue struct {
 // batchEntry is a pipeline segment that is queued or in flight. From when it is queued until its
 // connection is woken, only the sender of the batch may access it.
 type batchEntry struct {
-	keyspace.Turn
+	keyspace.Segment
 	ctx               context.Context // the client's context
 	to                *target
 	writes, unbatched bool
@@ -215,7 +215,7 @@ func (d *redisListener) sendBatch(ctx context.Context, b *batch) {
 		return
 	}
 	d.batches.Add(1)
-	b.op = plan.KeyspaceRun{Table: to.table(), Batch: buf, Writes: first.writes, Alone: first.unbatched}
+	b.op = plan.KeyspaceRun{Table: to.table(), Batch: buf, Writes: first.writes, Unbatched: first.unbatched}
 	b.req = rpcclient.KeyspaceRequest{Op: &b.op, User: to.role.Name, Catalog: to.snap.Version}
 	b.buf = nil // a canceled request may still be reading the buffer
 	answer, err := d.Gateway.Keyspace(ctx, &b.req)

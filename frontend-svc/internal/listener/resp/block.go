@@ -44,7 +44,7 @@ func (c *conn) block(o keyspace.Outcome) {
 			}
 			return
 		}
-		_, o = c.executeSegment(&c.db, keyspace.Turn{Flags: c.flags(), Commands: retry}, spec.Does&command.Writes != 0)
+		_, o = c.executeSegment(&c.db, keyspace.Segment{Flags: c.flags(), Commands: retry}, spec.Does&command.Writes != 0)
 	}
 }
 

@@ -248,7 +248,7 @@ func (c *conn) clientKill(args [][]byte) {
 	all, refusal := c.clientsToKill(filters)
 	for _, v := range all {
 		if v.s == c.s {
-			c.end(listener.ErrQuiet)
+			c.end(listener.ErrCloseSilently)
 			continue
 		}
 		kill := &wire.Interruption{PID: v.s.PID(), User: c.db.role.Name, Terminate: true}

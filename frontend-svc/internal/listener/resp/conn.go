@@ -108,7 +108,7 @@ func (c *conn) loop(starting bool) error {
 		}
 		c.end(err)
 	}
-	if c.flush(); c.endReason == listener.ErrQuiet && c.s != nil { // the client may have only half-closed the socket
+	if c.flush(); c.endReason == listener.ErrCloseSilently && c.s != nil { // the client may have only half-closed the socket
 		c.spool.await(c.Context(), 0)
 	}
 	return c.endReason
@@ -127,9 +127,9 @@ func (c *conn) receive() error {
 	if c.flush(); c.endReason != nil {
 		return c.endReason
 	}
-	wait := listener.Wait{Until: c.loginBy, Late: listener.ErrQuiet}
+	wait := listener.Wait{Until: c.loginBy, Late: listener.ErrCloseSilently}
 	if c.s != nil {
-		c.s.Rest()
+		c.s.EndRequest()
 		wait = listener.Wait{Idle: !c.txn.open}
 		if timeout, late := c.s.IdleTimeout(); timeout > 0 && c.sub.total == 0 {
 			wait.Until, wait.Late = time.Now().Add(timeout), late
@@ -211,7 +211,7 @@ func (c *conn) dispatchSlow(spec *command.Spec, args [][]byte) {
 	if o == nil && (command.Is(args[0], "post") || command.Is(args[0], "host:")) {
 		c.listener.Logger.Info("received an HTTP request on the Redis port, possibly from a web page; closing the connection", "remote", c.Remote)
 		c.w.Buf, c.segment = nil, nil
-		c.end(listener.ErrQuiet)
+		c.end(listener.ErrCloseSilently)
 		return
 	}
 	if refusal == "" {
@@ -267,7 +267,7 @@ func (c *conn) checkAllowed(o *localCommand, spec *command.Spec) string {
 // ending.
 func (c *conn) beginCommand(name string) bool {
 	if c.s != nil {
-		c.end(c.s.Work(name))
+		c.end(c.s.BeginRequest(name))
 	}
 	return c.endReason == nil
 }

@@ -41,7 +41,7 @@ func (c *conn) failure(err error) string {
 func (c *conn) rejectLogin(err error) string {
 	c.listener.Metrics.Refuse(err)
 	if c.s == nil && (err == error(listener.ErrStopping) || errors.Is(err, dberr.TooManyConnections)) {
-		c.end(listener.ErrQuiet)
+		c.end(listener.ErrCloseSilently)
 	}
 	return errorReply(err)
 }

@@ -275,7 +275,7 @@ func (h *hub) disconnectAll(f *feed, why error) {
 	for kind, topics := range h.topics {
 		for _, clients := range topics {
 			for c := range clients {
-				c.Cut()
+				c.Terminate()
 			}
 		}
 		h.topics[kind] = nil
@@ -347,11 +347,11 @@ func (h *hub) distribute(f *feed, v view, m keyspace.Message) {
 // matchPatterns queues a message for the clients whose patterns match it, and disconnects clients whose
 // patterns are too expensive to match. The caller holds hub.mu.
 func (a *roleSubscriptions) matchPatterns(m *sharedMessage) {
-	var effort keyspace.Effort
+	var effort keyspace.MatchBudget
 	for pattern, clients := range a.patterns {
-		if may, sure := effort.Concerns(pattern, m.Channel); !sure {
+		if may, sure := effort.Matches(pattern, m.Channel); !sure {
 			for c := range clients {
-				c.Cut()
+				c.Terminate()
 			}
 		} else if may {
 			for c := range clients {
@@ -367,7 +367,7 @@ func (a *roleSubscriptions) mayReceive(v view, id catalog.ID) bool {
 	if a.snap != v.snap || a.keyspace != id {
 		role, space := v.rights.Known(a.user.Name, a.user.ID), v.snap.Collection(id)
 		a.snap, a.keyspace = v.snap, id
-		a.may = space == nil || role != nil && privileges(v.rights, v.snap, role, space)&catalog.SelectRight != 0
+		a.may = space == nil || role != nil && privileges(v.rights, v.snap, role, space)&catalog.SelectPrivilege != 0
 	}
 	return a.may
 }
@@ -375,13 +375,13 @@ func (a *roleSubscriptions) mayReceive(v view, id catalog.ID) bool {
 // view is a catalog snapshot with its privileges.
 type view struct {
 	snap   *catalog.Snapshot
-	rights *security.Rights
+	rights *security.Snapshot
 	ended  time.Time // when a newer snapshot replaced it
 }
 
 func (h *hub) view() view {
 	snap := h.listener.Catalog()
-	return view{snap: snap, rights: h.listener.Logins.Rights(snap)}
+	return view{snap: snap, rights: h.listener.Logins.Privileges(snap)}
 }
 
 // catalogHistory holds the current view, and the last view of each recently dropped keyspace, whose messages

@@ -69,7 +69,7 @@ func (c *conn) queueMessage(l delivery) {
 	case c.Context().Err() != nil:
 	case in.bytes.Load()+c.spool.bytes.Load() > maxLag:
 		c.listener.Logger.Info("disconnecting a subscriber that is not reading its messages", "remote", c.Remote)
-		c.Cut()
+		c.Terminate()
 	default:
 		in.bytes.Add(l.size())
 		c.listener.hub.inboxes.count(l.sharedMessage, 1)
@@ -142,7 +142,7 @@ func (d *redisListener) trimInboxes() {
 			return
 		}
 		d.Logger.Info("disconnecting a subscriber because the memory for messages is exhausted", "remote", out.Remote)
-		out.Cut()
+		out.Terminate()
 		out.sub.inbox.close(m, true)
 	}
 }
@@ -163,7 +163,7 @@ func (c *conn) writePayload(b []byte) {
 		c.write(b[:min(len(b), chunk)])
 	}
 	if len(b) > 0 {
-		c.endReason, c.muted, c.skips = listener.ErrQuiet, true, 0 // the client would mistake further output for the rest of the payload
+		c.endReason, c.muted, c.skips = listener.ErrCloseSilently, true, 0 // the client would mistake further output for the rest of the payload
 		return
 	}
 	c.w.Buf = append(c.w.Buf, "\r\n"...)

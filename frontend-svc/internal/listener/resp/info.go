@@ -102,10 +102,10 @@ func memoryInfo(*conn) []any {
 // avg_ttl, which Redis also reports as 0 when it is unknown.
 func (c *conn) keyspaceInfo() (fields []any) {
 	for _, t := range c.databases() {
-		if t.rights&catalog.SelectRight == 0 {
+		if t.rights&catalog.SelectPrivilege == 0 {
 			continue
 		}
-		head, rest, _ := resp.Next(c.executeInternal(t, keyspace.AppendCommand(nil, keyspace.Census), false))
+		head, rest, _ := resp.Next(c.executeInternal(t, keyspace.AppendCommand(nil, keyspace.CountKeys), false))
 		if head.Kind != '*' {
 			break // the other databases would take as long to fail
 		}

@@ -15,7 +15,7 @@ func TestInfoDoesNotWaitUntilKeysAreCounted(t *testing.T) {
 	p, tick := s.connect(t), time.Tick(10*time.Millisecond)
 	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
 		<-tick
-		o := keyspace.Outcome{Stop: keyspace.Alone}
+		o := keyspace.Outcome{Stop: keyspace.SendUnbatched}
 		return o.Close(make([]byte, keyspace.OutcomeHead), 0), nil
 	})
 	began := time.Now()

@@ -7,7 +7,7 @@
 //
 // # Batching
 //
-// The shard commands that a client has sent so far form a pipeline segment (keyspace.Turn).
+// The shard commands that a client has sent so far form a pipeline segment (keyspace.Segment).
 // Segments of the same user and keyspace are sent together in one batch, and their replies come
 // back as RESP bytes that are ready to be written. A command that has to wait for a lock or for
 // data leaves the shared batches. The comment on the type queue in batch.go walks through the steps.

@@ -46,7 +46,7 @@ func TestTurnsThatWaitAreOneBatch(t *testing.T) {
 		if op.Writes {
 			turns := 0
 			for rest := op.Batch; len(rest) > 0; turns++ {
-				_, rest, _ = keyspace.NextTurn(rest)
+				_, rest, _ = keyspace.NextSegment(rest)
 			}
 			arrived <- turns
 			<-pass
@@ -123,13 +123,13 @@ func TestLongRepliesHoldUpNoOthers(t *testing.T) {
 	p.want("GET short", "$-1")
 }
 
-// permitted makes the server answer every request that lacks the Permit flag with Long, and call f
-// for the others.
+// permitted makes the server answer every request that lacks the AllowLargeReply flag with Long,
+// and call f for the others.
 func (s *server) permitted(f func()) {
 	s.intercept(func(op *plan.KeyspaceRun) (answer []byte, _ error) {
 		for rest := op.Batch; len(rest) > 0; {
-			var turn keyspace.Turn
-			if turn, rest, _ = keyspace.NextTurn(rest); op.Alone && turn.Flags&keyspace.Permit != 0 {
+			var turn keyspace.Segment
+			if turn, rest, _ = keyspace.NextSegment(rest); op.Unbatched && turn.Flags&keyspace.AllowLargeReply != 0 {
 				f()
 			} else {
 				answer = keyspace.Outcome{Stop: keyspace.Long}.Append(answer)
@@ -190,11 +190,11 @@ func TestWhatStopsATurn(t *testing.T) {
 		sent           string
 		replies        []string
 	}{
-		{"again", "INCR a;INCR a", []step{{stop: keyspace.Again}}, "2 2", []string{":1", ":2"}},
-		{"alone", "INCR b;INCR b;INCR b", []step{{stop: keyspace.Alone}}, "3 1! 2", []string{":1", ":2", ":3"}},
-		{"alone, and fails", "INCR c;INCR c", []step{{stop: keyspace.Alone}, {err: dberr.New(dberr.LockNotAvailable, "locked")}},
+		{"again", "INCR a;INCR a", []step{{stop: keyspace.Resend}}, "2 2", []string{":1", ":2"}},
+		{"alone", "INCR b;INCR b;INCR b", []step{{stop: keyspace.SendUnbatched}}, "3 1! 2", []string{":1", ":2", ":3"}},
+		{"alone, and fails", "INCR c;INCR c", []step{{stop: keyspace.SendUnbatched}, {err: dberr.New(dberr.LockNotAvailable, "locked")}},
 			"2 1! 1", []string{"-TRYAGAIN locked", ":1"}},
-		{"a transaction is one unit", "MULTI;INCR d;INCR d;EXEC", []step{{stop: keyspace.Alone}},
+		{"a transaction is one unit", "MULTI;INCR d;INCR d;EXEC", []step{{stop: keyspace.SendUnbatched}},
 			"2 2!", []string{"+OK", "+QUEUED", "+QUEUED", "*2 :1 :2"}},
 		{"another version of the keyspace", "INCR e", []step{{err: dberr.New(dberr.SchemaChanged, "old")}, {err: dberr.New(dberr.SchemaChanged, "old")}},
 			"1 1 1", []string{":1"}},
@@ -206,12 +206,12 @@ func TestWhatStopsATurn(t *testing.T) {
 	} {
 		sent := make(chan string, 10)
 		s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) {
-			turn, _, _ := keyspace.NextTurn(op.Batch)
+			turn, _, _ := keyspace.NextSegment(op.Batch)
 			n := 0
 			for rest := turn.Commands; len(rest) > 0; n++ {
 				_, rest, _ = keyspace.NextCommand(rest, nil)
 			}
-			sent <- fmt.Sprint(n, map[bool]string{true: "!"}[op.Alone])
+			sent <- fmt.Sprint(n, map[bool]string{true: "!"}[op.Unbatched])
 			if i := len(sent) - 1; i < len(c.steps) {
 				return keyspace.Outcome{Stop: c.steps[i].stop}.Append(nil), c.steps[i].err
 			}
@@ -321,7 +321,7 @@ func TestNothingIsPoppedForWhoHasLeftWhileThereWasNoLeader(t *testing.T) {
 	s := start(t)
 	p, other := s.connect(t), s.connect(t)
 	other.want("RPUSH q job", ":1")
-	s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) { return keyspace.PutOff(op.Batch) })
+	s.intercept(func(op *plan.KeyspaceRun) ([]byte, error) { return keyspace.DeferredResponse(op.Batch) })
 	p.send("BRPOP q 0")
 	p.Close()
 	began := time.Now()
@@ -340,7 +340,7 @@ func TestWhoHasLeftWhileThereWasNoLeaderDoesNotComeAlone(t *testing.T) {
 		s.intercept(nil)
 		p.Close()
 		<-time.After(pollTime) // simulates waiting for a leader
-		return keyspace.Outcome{Stop: keyspace.Alone}.Append(nil), nil
+		return keyspace.Outcome{Stop: keyspace.SendUnbatched}.Append(nil), nil
 	})
 	io.WriteString(p, "BRPOP q 0\r\n")
 	await(t, "it is gone", func() bool { return s.listener.Sessions() == 1 })
@@ -376,7 +376,7 @@ func TestWhoHasClosedItsSideHasTheCommandsBeforeAPop(t *testing.T) {
 	s.intercept(func(*plan.KeyspaceRun) ([]byte, error) {
 		s.intercept(nil)
 		p.Conn.(*net.TCPConn).CloseWrite()
-		return keyspace.Outcome{Stop: keyspace.Again}.Append(nil), nil
+		return keyspace.Outcome{Stop: keyspace.Resend}.Append(nil), nil
 	})
 	io.WriteString(p, "SET a 1\r\nBRPOP q 0\r\nSET b 1\r\n")
 	p.want("", "+OK", "closed")

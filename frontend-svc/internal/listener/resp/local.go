@@ -191,7 +191,7 @@ func find(spec *command.Spec, args [][]byte) (o *localCommand, refusal string) {
 	case o != nil:
 		return o, ""
 	case spec != nil:
-		return nil, spec.Mistake(args)
+		return nil, spec.UsageError(args)
 	case absent[string(name)] != "":
 		return nil, absent[string(name)]
 	}

@@ -158,7 +158,7 @@ func (c *conn) reset([][]byte) {
 
 func (c *conn) quit([][]byte) {
 	c.w.OK()
-	c.end(listener.ErrQuiet)
+	c.end(listener.ErrCloseSilently)
 }
 
 func (c *conn) ping(args [][]byte) {

@@ -84,7 +84,7 @@ func (c *conn) enqueue(o *localCommand, spec *command.Spec, args [][]byte) {
 	refusal := ""
 	switch {
 	case o == nil:
-		if c.resolveTarget(&c.db) && spec.Does.Needs()&^c.db.rights != 0 {
+		if c.resolveTarget(&c.db) && spec.Does.RequiredPrivileges()&^c.db.rights != 0 {
 			refusal = command.Forbidden(spec.Name)
 		}
 	case o.name == "flushall" && c.db.number >= 0 && !slices.ContainsFunc(c.databases(), func(t *target) bool { return t.keyspaceName != c.db.keyspaceName }):
@@ -128,7 +128,7 @@ func (c *conn) exec([][]byte) {
 			c.w.Error(errAbort + refusal)
 			return
 		}
-		c.executeSegment(&c.db, keyspace.Turn{Flags: c.flags() | keyspace.Atomic, Commands: commands}, writes)
+		c.executeSegment(&c.db, keyspace.Segment{Flags: c.flags() | keyspace.Atomic, Commands: commands}, writes)
 		c.segment = resetBuffer(commands)
 	}
 }
@@ -180,7 +180,7 @@ func (c *conn) recordWatchVersions(keys [][]byte) (refusal string) {
 	var commands []byte
 	size := len(c.txn.watches)
 	for _, key := range keys {
-		commands = keyspace.AppendCommand(commands, []byte(keyspace.Mark), key)
+		commands = keyspace.AppendCommand(commands, []byte(keyspace.KeyVersion), key)
 		size += len(key) + 48
 		if refusal := c.reserveTxnMemory(size); refusal != "" {
 			return refusal
@@ -192,7 +192,7 @@ func (c *conn) recordWatchVersions(keys [][]byte) (refusal string) {
 		switch {
 		case err != nil:
 			return errorReply(keyspace.ErrMalformed)
-		case string(mark.Text) == command.Forbidden(keyspace.Mark):
+		case string(mark.Text) == command.Forbidden(keyspace.KeyVersion):
 			return command.Forbidden("watch")
 		case mark.Kind != ':':
 			return string(mark.Text)

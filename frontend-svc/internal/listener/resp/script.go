@@ -160,7 +160,7 @@ func (c *conn) scriptFlush(args [][]byte) {
 	switch c.resolveTarget(&c.db); {
 	case len(args) > 3 || len(args) == 3 && !command.Is(args[2], "sync") && !command.Is(args[2], "async"):
 		c.w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-	case c.db.rights&catalog.TruncateRight == 0 && !c.superuser():
+	case c.db.rights&catalog.TruncatePrivilege == 0 && !c.superuser():
 		c.w.Error(command.Forbidden("script|flush"))
 	default:
 		s := &c.listener.scripts

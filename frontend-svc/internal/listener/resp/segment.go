@@ -27,7 +27,7 @@ func (c *conn) addCommand(spec *command.Spec, args [][]byte) {
 // flushSegment executes the pending segment and appends its replies to the output.
 func (c *conn) flushSegment() {
 	if len(c.segment) > 0 && c.beginCommand(c.last) {
-		for t := (keyspace.Turn{Flags: c.flags(), Commands: c.segment}); len(t.Commands) > 0 && c.endReason == nil; {
+		for t := (keyspace.Segment{Flags: c.flags(), Commands: c.segment}); len(t.Commands) > 0 && c.endReason == nil; {
 			var o keyspace.Outcome
 			if t.Commands, o = c.executeSegment(&c.db, t, c.writes); o.Stop == keyspace.Blocked {
 				t.Commands = t.Commands[len(firstUnit(t)):]
@@ -46,7 +46,7 @@ func (c *conn) flushSegment() {
 func (c *conn) executeInternal(to *target, commands []byte, writes bool) []byte {
 	w, held := c.w, c.held
 	c.w.Buf, c.held = nil, true
-	c.executeSegment(to, keyspace.Turn{Commands: commands}, writes)
+	c.executeSegment(to, keyspace.Segment{Commands: commands}, writes)
 	replies := c.w.Buf
 	c.w, c.held = w, held
 	return replies
@@ -54,7 +54,7 @@ func (c *conn) executeInternal(to *target, commands []byte, writes bool) []byte 
 
 // executeSegment executes a segment and appends its replies to the output. If a command blocks, it returns
 // the commands from that one on, and the outcome with Stop set to Blocked.
-func (c *conn) executeSegment(to *target, t keyspace.Turn, writes bool) (rest []byte, blocked keyspace.Outcome) {
+func (c *conn) executeSegment(to *target, t keyspace.Segment, writes bool) (rest []byte, blocked keyspace.Outcome) {
 	var stalled time.Time // start of the current period without progress
 	var began time.Time   // set for a segment that writes, which may pop elements
 	if writes {
@@ -69,10 +69,10 @@ func (c *conn) executeSegment(to *target, t keyspace.Turn, writes bool) (rest []
 		}
 		// Do not pop elements for a client that disconnected while waiting. The commands before the
 		// pop still run, because the client may have only half-closed the socket.
-		late := !stalled.IsZero() && stop == keyspace.Again || writes && time.Since(began) > pollTime
+		late := !stalled.IsZero() && stop == keyspace.Resend || writes && time.Since(began) > pollTime
 		if late && c.HungUp() {
 			if before := beforeBlockingPop(t); len(before) < len(t.Commands) {
-				defer c.end(listener.ErrQuiet)
+				defer c.end(listener.ErrCloseSilently)
 				if t.Commands = before; len(before) == 0 {
 					break
 				}
@@ -80,12 +80,12 @@ func (c *conn) executeSegment(to *target, t keyspace.Turn, writes bool) (rest []
 		}
 		// A request with its own deadline is sent unbatched, because one client cannot cancel a
 		// shared batch.
-		sent, alone := t, stop != keyspace.Finished && stop != keyspace.Again || c.requestCtx != nil
+		sent, alone := t, stop != keyspace.Finished && stop != keyspace.Resend || c.requestCtx != nil
 		if alone {
 			sent.Commands = firstUnit(t)
 		}
 		if c.hasReplySlot {
-			sent.Flags |= keyspace.Permit
+			sent.Flags |= keyspace.AllowLargeReply
 		}
 		if err == nil {
 			o, err = c.sendSegment(to, sent, writes, alone)
@@ -119,7 +119,7 @@ func (c *conn) executeSegment(to *target, t keyspace.Turn, writes bool) (rest []
 
 // beforeBlockingPop returns the commands of a segment that precede the first blocking command that
 // writes, such as BLPOP.
-func beforeBlockingPop(t keyspace.Turn) []byte {
+func beforeBlockingPop(t keyspace.Segment) []byte {
 	for rest := t; t.Flags&keyspace.Atomic == 0 && len(rest.Commands) > 0; rest.Commands = rest.Commands[len(firstUnit(rest)):] {
 		if s := specOf(rest.Commands); s != nil && s.Does&command.Blocks != 0 && s.Does&command.Writes != 0 {
 			return t.Commands[:len(t.Commands)-len(rest.Commands)]
@@ -131,12 +131,12 @@ func beforeBlockingPop(t keyspace.Turn) []byte {
 var errStalled = dberr.New(dberr.Busy, "the command could not be started within %v", batchTimeout)
 
 // sendSegment sends a segment once.
-func (c *conn) sendSegment(to *target, t keyspace.Turn, writes, alone bool) (keyspace.Outcome, error) {
+func (c *conn) sendSegment(to *target, t keyspace.Segment, writes, alone bool) (keyspace.Outcome, error) {
 	if err := c.openTarget(to); err != nil {
 		return keyspace.Outcome{}, err
 	}
 	k := &c.request
-	k.Turn, k.ctx, k.to, k.writes, k.unbatched = t, cmp.Or(c.requestCtx, c.Context()), to, writes, alone
+	k.Segment, k.ctx, k.to, k.writes, k.unbatched = t, cmp.Or(c.requestCtx, c.Context()), to, writes, alone
 	if alone {
 		c.listener.sendUnbatched(k)
 	} else {
@@ -180,7 +180,7 @@ func (c *conn) releaseReplySlot() {
 }
 
 // failAll writes an error reply for each unit of a segment.
-func (c *conn) failAll(t keyspace.Turn, err error) {
+func (c *conn) failAll(t keyspace.Segment, err error) {
 	if c.Context().Err() != nil {
 		c.end(c.Lost())
 		return
@@ -193,7 +193,7 @@ func (c *conn) failAll(t keyspace.Turn, err error) {
 }
 
 // firstUnit returns the commands that produce the first reply of a segment.
-func firstUnit(t keyspace.Turn) []byte {
+func firstUnit(t keyspace.Segment) []byte {
 	if t.Flags&keyspace.Atomic != 0 {
 		return t.Commands
 	}

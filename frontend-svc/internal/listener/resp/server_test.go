@@ -153,17 +153,17 @@ func (s *server) run(op *plan.KeyspaceRun) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := &s.call
-	c.Buf, c.DB, c.Rights = make([]byte, 0, 512), s.spaces[op.Table.ID], ^catalog.Privileges(0)
+	c.Buf, c.DB, c.Privileges = make([]byte, 0, 512), s.spaces[op.Table.ID], ^catalog.Privileges(0)
 	for rest := op.Batch; len(rest) > 0; {
-		var t keyspace.Turn
-		t, rest, _ = keyspace.NextTurn(rest)
+		var t keyspace.Segment
+		t, rest, _ = keyspace.NextSegment(rest)
 		at, o := len(c.Buf), keyspace.Outcome{}
 		for c.Buf = append(c.Buf, make([]byte, keyspace.OutcomeHead)...); o.Done < len(t.Commands) && o.Stop == keyspace.Finished; {
-			switch n, err := c.Unit(keyspace.Turn{Flags: t.Flags, Commands: t.Commands[o.Done:]}); {
+			switch n, err := c.RunGroup(keyspace.Segment{Flags: t.Flags, Commands: t.Commands[o.Done:]}); {
 			case err == command.ErrBlocked:
 				o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
 			case o.Done+n < len(t.Commands) && len(c.Buf) > 1<<20:
-				o.Stop, o.Done = keyspace.Again, o.Done+n
+				o.Stop, o.Done = keyspace.Resend, o.Done+n
 			default:
 				o.Done += n
 			}

@@ -180,5 +180,5 @@ func (c *conn) mayReceive(id catalog.ID) bool {
 	if space == nil { // privileges cannot be checked, so the client might miss a message
 		c.end(listener.ErrShutdown)
 	}
-	return role != nil && space != nil && privileges(c.listener.Logins.Rights(snap), snap, role, space)&catalog.SelectRight != 0
+	return role != nil && space != nil && privileges(c.listener.Logins.Privileges(snap), snap, role, space)&catalog.SelectPrivilege != 0
 }

@@ -187,7 +187,7 @@ func TestNothingFollowsHalfAMessage(t *testing.T) {
 	d, client := newServer(t, DefaultConfig()).listener, &recorded{}
 	c := &conn{Conn: d.NewConn(client), listener: d, spool: newSpool(client, &d.spools)}
 	c.Conn.Conn = c.spool
-	c.Cut()
+	c.Terminate()
 	c.writePayload(make([]byte, keptBuffer))
 	c.confirm(keyspace.Channel, "unsubscribe", nil)
 	if c.flush(); client.out.String() != fmt.Sprintf("$%d\r\n", keptBuffer) {

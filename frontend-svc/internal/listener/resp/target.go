@@ -54,7 +54,7 @@ func (c *conn) resolveTarget(t *target) bool {
 	if snap == t.snap {
 		return t.queues != nil
 	}
-	rights := c.listener.Logins.Rights(snap)
+	rights := c.listener.Logins.Privileges(snap)
 	*t = target{keyspaceName: t.keyspaceName, snap: snap, role: rights.Known(c.user.Name, c.user.ID), space: snap.Lookup(t.schema, t.name)}
 	if t.role == nil || t.space == nil || t.space.Engine != catalog.Keyspace {
 		return false
@@ -64,7 +64,7 @@ func (c *conn) resolveTarget(t *target) bool {
 }
 
 // privileges returns what a role may do with a keyspace.
-func privileges(r *security.Rights, snap *catalog.Snapshot, role *security.Role, space *catalog.Collection) catalog.Privileges {
+func privileges(r *security.Snapshot, snap *catalog.Snapshot, role *security.Role, space *catalog.Collection) catalog.Privileges {
 	if !r.MayUse(snap, role, space.Schema) {
 		return 0
 	}
@@ -180,7 +180,7 @@ func (c *conn) parseSelectArg(arg []byte) (t target, refusal string) {
 	switch c.resolveTarget(&t); {
 	case catalog.IsTemp(schema), t.space == nil && !strings.ContainsAny(name, "_abcdefghijklmnopqrstuvwxyz"):
 		return t, errNotInteger
-	case !c.listener.Logins.Rights(t.snap).MayUse(t.snap, t.role, schema):
+	case !c.listener.Logins.Privileges(t.snap).MayUse(t.snap, t.role, schema):
 		return t, "NOPERM permission denied for schema " + schema
 	case t.queues == nil:
 		return t, errorReply(t.missing())
@@ -207,7 +207,7 @@ func (c *conn) flushAll(args [][]byte) {
 	}
 	all := c.databases()
 	for _, t := range all {
-		if t.rights&catalog.TruncateRight == 0 {
+		if t.rights&catalog.TruncatePrivilege == 0 {
 			c.w.Error(command.Forbidden("flushall"))
 			return
 		}

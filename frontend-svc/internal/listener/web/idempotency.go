@@ -69,7 +69,7 @@ func (c *call) runWithRetry(f func() error) error {
 		if err == nil || wait > time.Second {
 			return err
 		}
-		if state := listener.Tell(err).SQLState; state != dberr.SerializationFailure.SQLState() && state != dberr.DeadlockDetected.SQLState() {
+		if state := listener.ToClientError(err).SQLState; state != dberr.SerializationFailure.SQLState() && state != dberr.DeadlockDetected.SQLState() {
 			return err
 		}
 		c.out.b = c.out.b[:0]

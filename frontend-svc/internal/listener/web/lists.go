@@ -102,11 +102,11 @@ func (c *call) listCollections() error {
 	last.Schema, last.Name, _ = strings.Cut(string(text), "\x00")
 	all := []collection{}
 	snap := c.s.listener.Catalog().Committed()
-	rights := c.s.listener.Logins.Rights(snap)
+	rights := c.s.listener.Logins.Privileges(snap)
 	role := rights.Known(c.user.Name, c.user.ID)
 	for _, coll := range snap.Collections() {
 		about := collectionOf(coll)
-		if about.Kind != "" && !catalog.IsTemp(coll.Schema) && about.compare(last) > 0 && rights.Concerns(snap, role, coll) {
+		if about.Kind != "" && !catalog.IsTemp(coll.Schema) && about.compare(last) > 0 && rights.HasAnyPrivilege(snap, role, coll) {
 			all = append(all, about)
 		}
 	}

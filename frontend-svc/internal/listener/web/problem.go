@@ -69,7 +69,7 @@ func truncateMessage(text string) string {
 }
 
 func problemOf(err error, requestID string) *problem {
-	t := listener.Tell(err)
+	t := listener.ToClientError(err)
 	p := &problem{
 		Type: "urn:nodedb:error:" + t.Name, Title: strings.ReplaceAll(t.Name, "_", " "), Status: t.HTTP, Detail: truncateMessage(t.Message),
 		Code: t.Name, SQLState: t.SQLState, Retry: t.Retry(), Position: t.Position, Details: truncateMessage(t.Detail), Advice: t.Hint,
@@ -115,7 +115,7 @@ func (c *call) problem(err error) *problem {
 
 // terminationCause returns the reason if the server has terminated the connection, and nil otherwise.
 func (c *call) terminationCause() error {
-	if err := c.conn.Lost(); err != listener.ErrQuiet {
+	if err := c.conn.Lost(); err != listener.ErrCloseSilently {
 		return err
 	}
 	return nil

@@ -171,12 +171,12 @@ var restoreCodes = map[string]dberr.Code{
 func restorePieces(ctx context.Context, r *engine.Restore, commands []byte) error {
 	c := r.Coll
 	for alone := false; len(commands) > 0 && ctx.Err() == nil; {
-		turn := keyspace.Turn{Commands: commands}
+		turn := keyspace.Segment{Commands: commands}
 		if alone {
 			_, rest, _ := keyspace.NextCommand(commands, nil) // Restore encoded the commands, so they are valid.
 			turn.Commands = commands[:len(commands)-len(rest)]
 		}
-		op := &plan.KeyspaceRun{Table: physical.TableOf(c), Batch: turn.Append(nil), Writes: true, Alone: alone}
+		op := &plan.KeyspaceRun{Table: physical.TableOf(c), Batch: turn.Append(nil), Writes: true, Unbatched: alone}
 		answer, err := r.RunCommands(ctx, op)
 		if err != nil {
 			return err
@@ -192,7 +192,7 @@ func restorePieces(ctx context.Context, r *engine.Restore, commands []byte) erro
 				return dberr.New(code, "a key of keyspace \"%s\" cannot be restored: %s", c.Name, why)
 			}
 		}
-		commands, alone = commands[o.Done:], o.Stop == keyspace.Alone
+		commands, alone = commands[o.Done:], o.Stop == keyspace.SendUnbatched
 	}
 	return ctx.Err()
 }

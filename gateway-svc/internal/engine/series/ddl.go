@@ -58,9 +58,9 @@ func parseMaxSeries(b engine.Binder, o *ast.Option) (int64, error) {
 	return n, nil
 }
 
-// ReadMark gives the columns of a dumped collection their roles. The mark names the time column first,
-// and then the tags.
-func (Engine) ReadMark(c *catalog.Collection, columns []string) bool {
+// ReadDumpMarker gives the columns of a dumped collection their roles. The mark names the time
+// column first, and then the tags.
+func (Engine) ReadDumpMarker(c *catalog.Collection, columns []string) bool {
 	role := catalog.TimeRole
 	for _, name := range columns {
 		c.ColumnNamed(name).SeriesRole, role = role, catalog.TagRole

@@ -34,9 +34,9 @@ type Runner struct {
 // Sequences reads and sets the positions of sequences.
 type Sequences interface {
 	State(ctx context.Context, id catalog.ID) (sequence.State, error)
-	Set(ctx context.Context, by wire.Authority, id catalog.ID, last int64, called bool) error
-	// GiveBack returns the values that this gateway has allocated and not used.
-	GiveBack(ctx context.Context, id catalog.ID) error
+	Set(ctx context.Context, by wire.Principal, id catalog.ID, last int64, called bool) error
+	// ReturnUnused returns the values that this gateway has allocated and not used.
+	ReturnUnused(ctx context.Context, id catalog.ID) error
 }
 
 // Session is the client session in which a statement runs.
@@ -45,8 +45,8 @@ type Session interface {
 	// User returns the current user, and LoginUser the user who logged in.
 	User() string
 	LoginUser() string
-	// Authority is what storage checks the session's requests against.
-	Authority() wire.Authority
+	// Principal is what storage checks the session's requests against.
+	Principal() wire.Principal
 	// Matches reports whether a login denial covers the session's own user or address.
 	Matches(catalog.Denied) bool
 	// Setting returns the value that the client has given to a setting.

@@ -77,7 +77,7 @@ func (x *statement) backupCatalog(ctx context.Context) error {
 			if r.Kind == catalog.Collections.Name() && v.Life == catalog.InUse && !catalog.IsTemp(v.Schema) {
 				o := backup.Object{Collection: withoutPendingChanges(v)}
 				if at := standing[v.ID]; at.Stamp != 0 {
-					o.Standing = &backup.Standing{Last: at.Last, Called: at.Called}
+					o.Position = &backup.SequencePosition{Last: at.Last, Called: at.Called}
 				}
 				objects = append(objects, o)
 			}
@@ -153,7 +153,7 @@ func (x *statement) sequenceStates(ctx context.Context) (map[catalog.ID]sequence
 		g.Go(func() (err error) {
 			defer panics.Recover(&err)
 			var at sequence.State
-			err = x.Sequences.GiveBack(ctx, c.ID) // This reduces the gap in values after a restore.
+			err = x.Sequences.ReturnUnused(ctx, c.ID) // This reduces the gap in values after a restore.
 			if err == nil {
 				at, err = x.Sequences.State(ctx, c.ID)
 			}

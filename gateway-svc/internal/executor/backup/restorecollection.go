@@ -31,10 +31,10 @@ func (x *statement) restoreCollection(ctx context.Context, o *backup.Object, rol
 	}
 	c.Indexes = slices.DeleteFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
 	err = x.session.Apply(ctx, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c, IfNotExists: true}})
-	if err != nil || o.Standing == nil {
+	if err != nil || o.Position == nil {
 		return err
 	}
-	return x.advanceSequence(ctx, c, *o.Standing)
+	return x.advanceSequence(ctx, c, *o.Position)
 }
 
 // restoredID returns the ID that a collection to which o refers has in this cluster.
@@ -52,7 +52,7 @@ func (x *statement) restoredID(ctx context.Context, o *backup.Object, id catalog
 
 // advanceSequence sets a sequence to its value in the backup, unless it has advanced further since it was
 // restored.
-func (x *statement) advanceSequence(ctx context.Context, c *catalog.Collection, to backup.Standing) error {
+func (x *statement) advanceSequence(ctx context.Context, c *catalog.Collection, to backup.SequencePosition) error {
 	c, err := x.restoredCollection(ctx, backup.NameOf(c))
 	if err != nil {
 		return err
@@ -61,10 +61,10 @@ func (x *statement) advanceSequence(ctx context.Context, c *catalog.Collection, 
 		return dberr.New(dberr.WrongObjectType, "\"%s\" is not a sequence", c.Name)
 	}
 	now, err := x.Sequences.State(ctx, c.ID)
-	if err != nil || now.Stamp != 0 && !(backup.Standing{Last: now.Last, Called: now.Called}).Before(c.Sequence, to) {
+	if err != nil || now.Stamp != 0 && !(backup.SequencePosition{Last: now.Last, Called: now.Called}).Before(c.Sequence, to) {
 		return err
 	}
-	return x.Sequences.Set(ctx, wire.Authority{User: x.session.User()}, c.ID, to.Last, to.Called)
+	return x.Sequences.Set(ctx, wire.Principal{User: x.session.User()}, c.ID, to.Last, to.Called)
 }
 
 // completeCollection adds the parts of c that the restored collection still lacks: its owning

@@ -15,7 +15,7 @@ import (
 // carries the name of its object.
 func withNames(snap *catalog.Snapshot, objects []backup.Object) []backup.Object {
 	names := map[catalog.Object]*backup.Name{}
-	for _, t := range grant.Things(snap) {
+	for _, t := range grant.Securables(snap) {
 		if t.Collection != nil {
 			names[t.Object] = &backup.Name{Schema: t.Schema, Name: t.Name}
 		} else if t.Kind == catalog.SchemaObject {

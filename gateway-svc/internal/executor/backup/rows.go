@@ -42,7 +42,7 @@ func (x *statement) backupRows(ctx context.Context) error {
 	if err := x.session.AuditRead(ctx, p.Collection); err != nil {
 		return err
 	}
-	st := txn.Statement{By: x.session.Authority(), Snapshot: x.session.Snapshot(), Shape: physical.Shape{Reads: physical.Many}, Now: now(), AsOf: p.Time}
+	st := txn.Statement{By: x.session.Principal(), Snapshot: x.session.Snapshot(), Shape: physical.Shape{Reads: physical.Many}, Now: now(), AsOf: p.Time}
 	if c != nil && c.Engine.Lacks(catalog.Versions) {
 		st.AsOf = 0
 	}
@@ -91,7 +91,7 @@ func (x *statement) restoreRows(ctx context.Context) error {
 	if err := x.checkRestorer(ctx, to.Restorer); err != nil {
 		return err
 	}
-	snap, by := x.session.Snapshot(), x.session.Authority()
+	snap, by := x.session.Snapshot(), x.session.Principal()
 	c := snap.Lookup(to.Schema, to.Name)
 	if c == nil {
 		return dberr.New(dberr.UndefinedTable, "relation \"%s.%s\" does not exist", to.Schema, to.Name)

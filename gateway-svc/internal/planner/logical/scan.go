@@ -11,7 +11,7 @@ import (
 // RelationUse is one reference to a relation in a statement.
 type RelationUse struct {
 	Relation *catalog.Collection
-	As       string       // see plan.Need.As
+	As       string       // see plan.RequiredPrivilege.As
 	Within   *RelationUse // the view whose definition contains the reference
 }
 

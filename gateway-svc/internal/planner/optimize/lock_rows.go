@@ -258,7 +258,7 @@ func (lo *Lowerer) lowerLock(r *logical.Lock, need logical.ColumnSet) (Lowered, 
 		}
 	}
 	lo.Reads += 2
-	n.Judge, _, err = lo.Compile(logical.Conjunction(conds), in.cols)
+	n.Recheck, _, err = lo.Compile(logical.Conjunction(conds), in.cols)
 	return Lowered{Node: n, cols: in.cols}, err
 }
 

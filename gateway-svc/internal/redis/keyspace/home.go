@@ -16,15 +16,15 @@ import (
 // executeOnHome executes a batch for a keyspace that is not spread.
 func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
 	var until time.Time
-	if op.Writes && !op.Alone {
+	if op.Writes && !op.Unbatched {
 		until = deferDeadline()
 	}
 	if op.Writes && key.Tried() {
 		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
 			return answer, err
 		}
-		if !op.Alone && blocks(op.Batch) { // the batch may be old, and its clients may have disconnected
-			return keyspace.PutOff(op.Batch)
+		if !op.Unbatched && blocks(op.Batch) { // the batch may be old, and its clients may have disconnected
+			return keyspace.DeferredResponse(op.Batch)
 		}
 	}
 	for attempt, waited := 0, 0; ; {
@@ -35,14 +35,14 @@ func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wi
 		answer, err := a.run(ctx, until, d, *op, &key)
 		switch {
 		case err == errDeferred:
-			return keyspace.PutOff(op.Batch)
+			return keyspace.DeferredResponse(op.Batch)
 		case err != nil:
 			if err = a.refreshForRetry(ctx, err, attempt); err != nil {
 				return nil, err
 			}
 			attempt++
 			continue
-		case !op.Alone || !locked(answer):
+		case !op.Unbatched || !locked(answer):
 			return unbatchLocked(answer), nil
 		}
 		if answer, err = a.homeUnit(ctx, op.Batch, &key); !errors.Is(err, error(errSweeps)) {
@@ -63,8 +63,8 @@ func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wi
 func blocks(batch []byte) bool {
 	var r route
 	for len(batch) > 0 {
-		var t keyspace.Turn
-		for t, batch, _ = keyspace.NextTurn(batch); len(t.Commands) > 0; { // the shard rejects malformed input
+		var t keyspace.Segment
+		for t, batch, _ = keyspace.NextSegment(batch); len(t.Commands) > 0; { // the shard rejects malformed input
 			t.Commands, _ = r.next(t.Commands)
 		}
 	}
@@ -73,7 +73,7 @@ func blocks(batch []byte) bool {
 
 // homeUnit executes the unit of an unbatched request as a transaction.
 func (a *access) homeUnit(ctx context.Context, batch []byte, key *wire.Idempotency) ([]byte, error) {
-	t, rest, err := keyspace.NextTurn(batch)
+	t, rest, err := keyspace.NextSegment(batch)
 	if err != nil || len(rest) > 0 {
 		return nil, keyspace.ErrMalformed
 	}
@@ -93,7 +93,7 @@ func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire
 	}
 	p := &router.Part{Shard: *d, VShard: keyspace.Home}
 	answer, err := a.resolveOutcome(ctx, p, &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1})
-	if op.Alone && locked(answer) {
+	if op.Unbatched && locked(answer) {
 		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command's transaction may still be running at another gateway")
 	}
 	return unbatchLocked(answer), err
@@ -105,8 +105,8 @@ func locked(answer []byte) bool {
 	return err == nil && o.Stop == keyspace.Locks && o.Done == 0
 }
 
-// unbatchLocked changes the outcomes that need a transaction from Locks to Alone, so that the other
-// clients of the batch do not wait for the transaction.
+// unbatchLocked changes the outcomes that need a transaction from Locks to SendUnbatched, so that
+// the other clients of the batch do not wait for the transaction.
 func unbatchLocked(answer []byte) []byte {
 	for at := answer; len(at) > 0; {
 		o, rest, err := keyspace.NextOutcome(at)
@@ -114,7 +114,7 @@ func unbatchLocked(answer []byte) []byte {
 			break // the listener detects the error when it decodes the response
 		}
 		if o.Stop == keyspace.Locks {
-			at[0] = byte(keyspace.Alone)
+			at[0] = byte(keyspace.SendUnbatched)
 		}
 		at = rest
 	}

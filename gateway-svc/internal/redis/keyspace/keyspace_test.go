@@ -23,7 +23,7 @@ import (
 )
 
 // turnOf builds a segment from command lines. A line "MULTI" makes it atomic.
-func turnOf(lines ...string) (t keyspace.Turn) {
+func turnOf(lines ...string) (t keyspace.Segment) {
 	for _, line := range lines {
 		if line == "MULTI" {
 			t.Flags |= keyspace.Atomic
@@ -34,8 +34,8 @@ func turnOf(lines ...string) (t keyspace.Turn) {
 	return t
 }
 
-func (s *shards) request(alone bool, turns ...keyspace.Turn) *wire.KeyspaceRequest {
-	op := &plan.KeyspaceRun{Table: plan.Table{ID: s.keyspace.ID}, Writes: true, Alone: alone}
+func (s *shards) request(alone bool, turns ...keyspace.Segment) *wire.KeyspaceRequest {
+	op := &plan.KeyspaceRun{Table: plan.Table{ID: s.keyspace.ID}, Writes: true, Unbatched: alone}
 	for _, t := range turns {
 		op.Batch = t.Append(op.Batch)
 	}
@@ -44,17 +44,17 @@ func (s *shards) request(alone bool, turns ...keyspace.Turn) *wire.KeyspaceReque
 
 // runAsListener executes segments as the listener does, and returns the replies of each. A blocking command
 // times out immediately.
-func (s *shards) runAsListener(t *testing.T, turns ...keyspace.Turn) []string {
+func (s *shards) runAsListener(t *testing.T, turns ...keyspace.Segment) []string {
 	t.Helper()
 	turns, replies := slices.Clone(turns), make([]string, len(turns))
-	send := func(alone bool, turns ...keyspace.Turn) []byte {
+	send := func(alone bool, turns ...keyspace.Segment) []byte {
 		answer, err := s.runner.Do(t.Context(), s.request(alone, turns...))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return answer
 	}
-	for slices.ContainsFunc(turns, func(t keyspace.Turn) bool { return len(t.Commands) > 0 }) {
+	for slices.ContainsFunc(turns, func(t keyspace.Segment) bool { return len(t.Commands) > 0 }) {
 		answer := send(false, turns...)
 		for i := range turns {
 			var o keyspace.Outcome
@@ -64,10 +64,10 @@ func (s *shards) runAsListener(t *testing.T, turns ...keyspace.Turn) []string {
 				if o.Stop == keyspace.Blocked {
 					replies[i], turns[i].Commands = replies[i]+"blocked\r\n", turns[i].Commands[n:]
 				}
-				unit := keyspace.Turn{Flags: turns[i].Flags}
+				unit := keyspace.Segment{Flags: turns[i].Flags}
 				if o.Stop == keyspace.Long {
-					unit.Flags |= keyspace.Permit
-				} else if o.Stop != keyspace.Alone {
+					unit.Flags |= keyspace.AllowLargeReply
+				} else if o.Stop != keyspace.SendUnbatched {
 					break
 				}
 				unit.Commands = turns[i].Commands[:n]
@@ -109,7 +109,7 @@ var templates = []string{
 	"LMOVE L L LEFT RIGHT", "BLPOP L L L 1", "BLMPOP 1 2 L L RIGHT COUNT 2", "BLMOVE L L RIGHT LEFT 1", "SORT L BY G GET G",
 }
 
-func randomTurn(rng *rand.Rand, client int) keyspace.Turn {
+func randomTurn(rng *rand.Rand, client int) keyspace.Segment {
 	var lines []string
 	if rng.IntN(6) == 0 {
 		lines = append(lines, "MULTI")
@@ -132,10 +132,10 @@ func randomTurn(rng *rand.Rand, client int) keyspace.Turn {
 }
 
 // plainly executes a segment against a single in-memory keyspace.
-func plainly(db *command.Scratch, t keyspace.Turn) string {
-	c := command.Call{DB: db, Rights: commandRights}
+func plainly(db *command.Scratch, t keyspace.Segment) string {
+	c := command.Call{DB: db, Privileges: commandRights}
 	for len(t.Commands) > 0 {
-		n, err := c.Unit(t)
+		n, err := c.RunGroup(t)
 		if t.Commands = t.Commands[n:]; err != nil {
 			c.Buf = append(c.Buf, "blocked\r\n"...)
 		}
@@ -154,14 +154,14 @@ func TestAsIfAllKeysWereInOnePlace(t *testing.T) {
 			}
 			s.refuse = func(req *wire.ExecuteRequest) error {
 				// Do not split during a transaction, because these fake shards would commit part of it.
-				if op, ok := req.Op.(*plan.KeyspaceRun); ok && s.stops == 0 && !op.Alone && s.chance(2) {
+				if op, ok := req.Op.(*plan.KeyspaceRun); ok && s.stops == 0 && !op.Unbatched && s.chance(2) {
 					s.split(req.Shard)
 				}
 				return nil
 			}
 			model := &command.Scratch{Keyspace: s.keyspace, Time: clock}
 			for range 40 {
-				turns := []keyspace.Turn{randomTurn(rng, 0), randomTurn(rng, 1), randomTurn(rng, 2)}[:1+rng.IntN(3)]
+				turns := []keyspace.Segment{randomTurn(rng, 0), randomTurn(rng, 1), randomTurn(rng, 2)}[:1+rng.IntN(3)]
 				for i, got := range s.runAsListener(t, turns...) {
 					if want := plainly(model, turns[i]); got != want {
 						t.Fatalf("%q:\n got %q\nwant %q", turns[i].Commands, got, want)
@@ -206,7 +206,7 @@ func TestSweeps(t *testing.T) {
 	}
 	same("SCAN", scanned)
 	for _, c := range []struct{ commands, want string }{
-		{keyspace.Census, "*2\r\n:60\r\n:1\r\n"},
+		{keyspace.CountKeys, "*2\r\n:60\r\n:1\r\n"},
 		{"SCAN x", "-ERR invalid cursor\r\n"},
 		{"MULTI,DEL k1,DBSIZE", "-ERR DBSIZE is not supported within MULTI or a script of a spread keyspace, so nothing was done\r\n"},
 		{"DBSIZE,FLUSHDB,RANDOMKEY,SET k v,RANDOMKEY", ":60\r\n+OK\r\n$-1\r\n+OK\r\n$1\r\nk\r\n"},
@@ -312,7 +312,7 @@ func TestAShardWithoutALeaderHoldsUpNoOthers(t *testing.T) {
 					answer, err := s.runner.Do(t.Context(), req)
 					o, rest, _ := keyspace.NextOutcome(answer)
 					other, _, _ := keyspace.NextOutcome(rest)
-					if got := firstWords(string(o.Replies)); got != want || o.Done == 0 && o.Stop != keyspace.Alone || other.Done == 0 {
+					if got := firstWords(string(o.Replies)); got != want || o.Done == 0 && o.Stop != keyspace.SendUnbatched || other.Done == 0 {
 						t.Errorf("batch %d: got %q, stop %d, %v; want %q", i, got, o.Stop, err, want)
 					}
 					if took := time.Since(began); took > 10*time.Second || i > 0 && took > 0 {
@@ -387,10 +387,10 @@ func TestRights(t *testing.T) {
 	keys := s.apart()
 	s.change(func(b *catalog.Builder) {
 		b.PutUser(&catalog.User{ID: catalog.FirstID + 2, Name: "reader"}).PutUser(&catalog.User{ID: catalog.FirstID + 3, Name: "stranger"})
-		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: s.keyspace.Object(), Grants: []catalog.Grant{{Grantee: catalog.FirstID + 2, Privileges: catalog.SelectRight}}}))
+		b.Put(catalog.ACLs.Put(&catalog.ACL{Object: s.keyspace.Object(), Grants: []catalog.Grant{{Grantee: catalog.FirstID + 2, Privileges: catalog.SelectPrivilege}}}))
 	})
 	s.refuse = func(req *wire.ExecuteRequest) error {
-		if by := req.By; req.Op.About().Needs != 0 && (by.User != "reader" || len(by.Needs) != 1 || by.Needs[0].Privileges != catalog.SelectRight) {
+		if by := req.By; req.Op.About().RequiresAny != 0 && (by.User != "reader" || len(by.RequiredPrivileges) != 1 || by.RequiredPrivileges[0].Privileges != catalog.SelectPrivilege) {
 			t.Errorf("storage is asked by %+v", by)
 		}
 		return nil
@@ -446,11 +446,11 @@ func TestMessagesOfATransaction(t *testing.T) {
 }
 
 func TestASharedBatchWithoutALeaderIsPutOff(t *testing.T) {
-	for spread, want := range map[bool]keyspace.Stop{false: keyspace.Again, true: keyspace.Alone} {
+	for spread, want := range map[bool]keyspace.Stop{false: keyspace.Resend, true: keyspace.SendUnbatched} {
 		synctest.Test(t, func(t *testing.T) {
 			s, began := newShards(t, 1, spread), time.Now()
 			s.refuse = func(*wire.ExecuteRequest) error {
-				if time.Since(began) > 2*keyspace.Regather {
+				if time.Since(began) > 2*keyspace.RebatchAfter {
 					return nil
 				}
 				return dberr.New(dberr.NoLeader, "none")
@@ -469,9 +469,9 @@ func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
 		spread, tried bool
 		outage        time.Duration
 	}{
-		"the leader dies":      {outage: 2 * keyspace.Regather},
-		"of a spread keyspace": {spread: true, outage: 2 * keyspace.Regather},
-		"gateway and leader":   {tried: true, outage: 2 * keyspace.Regather},
+		"the leader dies":      {outage: 2 * keyspace.RebatchAfter},
+		"of a spread keyspace": {spread: true, outage: 2 * keyspace.RebatchAfter},
+		"gateway and leader":   {tried: true, outage: 2 * keyspace.RebatchAfter},
 		"the gateway dies":     {tried: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -502,7 +502,7 @@ func TestASharedBatchThatWasNotDoneLongAgoIsPutOff(t *testing.T) {
 }
 
 // longValues stores a key in each shard whose name and value are each too long for a reply without
-// the Permit flag.
+// the AllowLargeReply flag.
 func (s *shards) longValues(t *testing.T) (keys []string) {
 	for _, tag := range s.apart() {
 		keys = append(keys, "{"+tag+"}"+strings.Repeat("k", 1000))
@@ -541,7 +541,7 @@ func TestShardsAreNotAskedBeyondTheLongestReply(t *testing.T) {
 	// A gap before a write cannot be deferred.
 	s.replied = 0
 	gap := turnOf("GET "+keys[0], "SET "+s.apart()[1]+" v")
-	answer, err := s.runner.Do(t.Context(), s.request(false, slices.Repeat([]keyspace.Turn{gap}, 10)...))
+	answer, err := s.runner.Do(t.Context(), s.request(false, slices.Repeat([]keyspace.Segment{gap}, 10)...))
 	if err != nil || len(answer) < 1000 || s.replied > 2*s.runner.maxReply {
 		t.Errorf("gaps: got %d bytes, %v, for which shards have made %d", len(answer), err, s.replied)
 	}
@@ -556,11 +556,11 @@ func TestTransactionsShareTheMemoryOfQueries(t *testing.T) {
 		t.Errorf("got %q, and %d bytes stay in use", got, s.runner.memory.Used())
 	}
 	s.say(t, "DEL "+keys[0], "SETRANGE "+keys[0]+" 500000 x")
-	eval := func(body string) keyspace.Turn {
-		return keyspace.Turn{Commands: keyspace.AppendCommand(nil, "EVAL", body, "2", keys[0], keys[1])}
+	eval := func(body string) keyspace.Segment {
+		return keyspace.Segment{Commands: keyspace.AppendCommand(nil, "EVAL", body, "2", keys[0], keys[1])}
 	}
 	for name, c := range map[string]struct {
-		turn keyspace.Turn
+		turn keyspace.Segment
 		want string
 	}{
 		"a modest script":   {eval("return #string.rep('x', 2e5)"), ":200000"},

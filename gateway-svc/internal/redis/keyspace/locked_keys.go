@@ -93,7 +93,7 @@ func (l *lockedKeys) fetch(key []byte) (*object.Object, int64, error) {
 	if f == nil {
 		return nil, 0, errRow
 	}
-	return f.Object, f.Mark, nil
+	return f.Object, f.Version, nil
 }
 
 // lockAndFetch locks and fetches keys at one shard, and returns that shard's time.
@@ -130,7 +130,7 @@ func (l *lockedKeys) addPiece(key, piece string, number, mark int64) error {
 		}
 		return errRow
 	}
-	f := &command.Fetched{Mark: mark}
+	f := &command.Fetched{Version: mark}
 	if l.Keys[strings.Clone(key)] = f; piece == "" {
 		return nil
 	}
@@ -201,6 +201,6 @@ func (l *lockedKeys) charge() error {
 // Only shards know the full set of keys and the subscriptions, so the following methods fail.
 
 func (l *lockedKeys) Scan(uint32, int, func([]byte, object.Kind)) uint32 { l.err = errSweeps; return 0 }
-func (l *lockedKeys) Census() (keys, expiring int64)                     { l.err = errSweeps; return 0, 0 }
+func (l *lockedKeys) CountKeys() (keys, expiring int64)                  { l.err = errSweeps; return 0, 0 }
 func (l *lockedKeys) Flush()                                             { l.err = errSweeps }
 func (l *lockedKeys) Subscriptions(func(keyspace.Subscription) bool)     { l.err = errSweeps }

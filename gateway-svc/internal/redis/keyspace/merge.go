@@ -76,7 +76,7 @@ func (b *batch) merge(r *route, replies [][]byte) []byte {
 		return replies[0]
 	case "dbsize":
 		w.Int(sum(replies))
-	case keyspace.Census:
+	case keyspace.CountKeys:
 		w.Array(2)
 		w.Int(sum(column(replies, 0)))
 		w.Int(sum(column(replies, 1)))

@@ -36,7 +36,7 @@ type route struct {
 }
 
 // find computes the route of the first unit of a segment.
-func (r *route) find(a *access, t keyspace.Turn) (err error) {
+func (r *route) find(a *access, t keyspace.Segment) (err error) {
 	*r = route{args: r.args, keys: r.keys}
 	atomic, several := t.Flags&keyspace.Atomic != 0, false
 	for rest := t.Commands; len(rest) > 0 && (atomic || r.size == 0); r.size = len(t.Commands) - len(rest) {

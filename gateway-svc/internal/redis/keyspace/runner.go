@@ -33,14 +33,14 @@ type Runner struct {
 	missed     chan struct{} // signals Run that pub/sub messages were lost
 	leaderless leaderless
 
-	brief, maxReply int // keyspace.Brief and keyspace.MaxReply
+	brief, maxReply int // keyspace.LargeReplyBytes and keyspace.MaxReply
 }
 
 // New returns a Runner whose transactions allocate from the given memory pool.
 func New(c *txn.Coordinator, f *catalog.Follower, r *security.Registries, memory *exec.Pool) *Runner {
 	return &Runner{
 		txns: c, catalog: f, registries: r, memory: memory, missed: make(chan struct{}, 1),
-		brief: keyspace.Brief, maxReply: keyspace.MaxReply,
+		brief: keyspace.LargeReplyBytes, maxReply: keyspace.MaxReply,
 	}
 }
 
@@ -49,7 +49,7 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
 		a := access{Runner: r, user: req.User, table: op.Table}
-		return a.executeBatch(ctx, op, req.Idempotency, !op.Alone)
+		return a.executeBatch(ctx, op, req.Idempotency, !op.Unbatched)
 	case *plan.KeyspaceAwait:
 		a := access{Runner: r, user: req.User, table: op.Table}
 		if err := a.authorize(); err != nil {
@@ -103,11 +103,11 @@ type access struct {
 	snap     *catalog.Snapshot
 	keyspace *catalog.Collection
 	rights   catalog.Privileges
-	by       wire.Authority
+	by       wire.Principal
 }
 
 // commandRights are all privileges that any command can require.
-const commandRights = catalog.SelectRight | catalog.InsertRight | catalog.UpdateRight | catalog.DeleteRight | catalog.TruncateRight
+const commandRights = catalog.SelectPrivilege | catalog.InsertPrivilege | catalog.UpdatePrivilege | catalog.DeletePrivilege | catalog.TruncatePrivilege
 
 // authorize resolves the keyspace and the user's privileges in the latest catalog. It fails if the user
 // may not run any command.
@@ -123,21 +123,21 @@ func (a *access) authorize() error {
 	case c == nil || c.Life == catalog.Dropping:
 		return errGone
 	case !rights.MayUse(snap, role, c.Schema):
-		return security.Refusal(snap, &plan.Need{Schema: c.Schema, Privileges: catalog.UsageRight})
+		return security.Refusal(snap, &plan.RequiredPrivilege{Schema: c.Schema, Privileges: catalog.UsagePrivilege})
 	}
 	table := plan.Table{ID: c.ID, Version: c.Version}
 	has := rights.Privileges(role, c.Object(), c.Owner) & commandRights
 	if has == 0 {
-		return security.Refusal(snap, &plan.Need{Table: table, Privileges: commandRights})
+		return security.Refusal(snap, &plan.RequiredPrivilege{Table: table, Privileges: commandRights})
 	}
 	if err := c.RequireKeyspace(); err != nil {
 		return err
 	}
 	a.snap, a.keyspace, a.table, a.rights = snap, c, table, has
-	if a.by = (wire.Authority{User: role.Name, Catalog: max(rights.Version(), snap.Schema)}); !role.Superuser {
-		a.by.Needs = make([]plan.Need, 0, 5)
+	if a.by = (wire.Principal{User: role.Name, Catalog: max(rights.Version(), snap.Schema)}); !role.Superuser {
+		a.by.RequiredPrivileges = make([]plan.RequiredPrivilege, 0, 5)
 		for ; has != 0; has &= has - 1 {
-			a.by.Needs = append(a.by.Needs, plan.Need{Table: table, Privileges: has & -has})
+			a.by.RequiredPrivileges = append(a.by.RequiredPrivileges, plan.RequiredPrivilege{Table: table, Privileges: has & -has})
 		}
 	}
 	return nil

@@ -39,7 +39,7 @@ func isOutcomeUnknown(err error) bool {
 // exchangeWithRetry is like exchange for an idempotent operation, which it retries. It never returns an
 // unknown-outcome error, because a frontend would interpret ConnectionFailure as a failure of this
 // gateway.
-func (r *Runner) exchangeWithRetry(ctx context.Context, until time.Time, p *router.Part, by *wire.Authority) ([]byte, int64, error) {
+func (r *Runner) exchangeWithRetry(ctx context.Context, until time.Time, p *router.Part, by *wire.Principal) ([]byte, int64, error) {
 	for attempt := 0; ; attempt++ {
 		answer, affected, err := r.exchange(ctx, until, p, &wire.ExecuteRequest{By: *by})
 		if deadlineExpired(until, err) || isOutcomeUnknown(err) && passed(until) {
@@ -59,15 +59,15 @@ func (r *Runner) exchangeWithRetry(ctx context.Context, until time.Time, p *rout
 // that time and returns errDeferred.
 func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) (_ []byte, err error) {
 	defer func() { a.leaderless.note(d, err) }()
-	op.Table, op.Rights, op.First, op.Last = a.table, a.rights, d.First, d.Last
+	op.Table, op.Privileges, op.First, op.Last = a.table, a.rights, d.First, d.Last
 	p := &router.Part{Shard: *d, VShard: d.First, Op: &op}
 	if !op.Writes {
 		answer, _, err := a.exchangeWithRetry(ctx, until, p, &a.by)
 		return answer, err
 	}
 	if !key.Given() && !a.txns.Lossless() {
-		own := a.txns.Lanes().Take()
-		defer func() { a.txns.Lanes().Free(own) }()
+		own := a.txns.IdempotencyPool().Take()
+		defer func() { a.txns.IdempotencyPool().Free(own) }()
 		key = &own
 	}
 	for attempt := 0; ; attempt++ {
@@ -104,13 +104,13 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 }
 
 // deferDeadline returns the deadline after which a batch that is sent now is deferred.
-func deferDeadline() time.Time { return time.Now().Add(keyspace.Regather) }
+func deferDeadline() time.Time { return time.Now().Add(keyspace.RebatchAfter) }
 
 func passed(until time.Time) bool { return !until.IsZero() && time.Now().After(until) }
 
 // deadlineExpired reports whether an exchange failed only because its deadline passed.
 func deadlineExpired(until time.Time, err error) bool {
-	return !until.IsZero() && err != nil && router.Patience(err) && !outdated(err)
+	return !until.IsZero() && err != nil && router.IsRetryable(err) && !outdated(err)
 }
 
 // uncertain reports whether a write that failed with err may have been executed, or may still be.
@@ -128,7 +128,7 @@ func (a *access) resolveOutcome(ctx context.Context, p *router.Part, op *plan.Se
 		defer cancel()
 	}
 	var remembered pieces
-	reply, err := a.txns.SettleAt(ctx, p, op, func() func(*value.Batch) error {
+	reply, err := a.txns.ResolveOutcomeAt(ctx, p, op, func() func(*value.Batch) error {
 		remembered.bytes = nil
 		return remembered.take
 	})

@@ -113,7 +113,7 @@ func (s *shards) Execute(_ context.Context, req *wire.ExecuteRequest, sink func(
 	if k := req.Idempotency; k.Given() && s.outcomes[k.Session].sequence >= k.Sequence {
 		return nil, dberr.New(dberr.TooOld, "settled")
 	}
-	reply := &wire.ExecuteReply{Outcome: wire.Committed, VShards: []uint16{all[i].First}, Marks: []uint16{all[i].First}}
+	reply := &wire.ExecuteReply{Outcome: wire.Committed, VShards: []uint16{all[i].First}, PreparedVShards: []uint16{all[i].First}}
 	switch op := req.Op.(type) {
 	case *plan.KeyspaceRun:
 		if s.chance(s.losses) {
@@ -172,16 +172,16 @@ func row(values ...value.Value) *value.Batch {
 
 func (s *shards) run(op *plan.KeyspaceRun) (answer []byte) {
 	for rest := op.Batch; len(rest) > 0; {
-		var t keyspace.Turn
+		var t keyspace.Segment
 		var o keyspace.Outcome
-		for t, rest, _ = keyspace.NextTurn(rest); o.Stop == keyspace.Finished && o.Done < len(t.Commands); {
+		for t, rest, _ = keyspace.NextSegment(rest); o.Stop == keyspace.Finished && o.Done < len(t.Commands); {
 			if s.chance(s.stops) && !slices.Equal(op.Batch, askTime) {
-				stops := []keyspace.Stop{keyspace.Locks, keyspace.Again, keyspace.Alone}
-				if o.Stop = stops[s.rng.IntN(len(stops))]; op.Alone {
+				stops := []keyspace.Stop{keyspace.Locks, keyspace.Resend, keyspace.SendUnbatched}
+				if o.Stop = stops[s.rng.IntN(len(stops))]; op.Unbatched {
 					o.Stop = keyspace.Locks
 				}
 			} else {
-				s.unit(op, keyspace.Turn{Flags: t.Flags, Commands: t.Commands[o.Done:]}, &o)
+				s.unit(op, keyspace.Segment{Flags: t.Flags, Commands: t.Commands[o.Done:]}, &o)
 			}
 		}
 		answer = o.Append(answer)
@@ -190,7 +190,7 @@ func (s *shards) run(op *plan.KeyspaceRun) (answer []byte) {
 }
 
 // unit executes the first unit of a segment and adds the result to an outcome.
-func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Turn, o *keyspace.Outcome) {
+func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Segment, o *keyspace.Outcome) {
 	db := &stepwise{command.Scratch{Keyspace: s.keyspace, Time: clock, Keys: map[string]*command.Fetched{}}}
 	own := func(key []byte) bool {
 		v := keyspace.VShard(s.keyspace, key)
@@ -207,20 +207,20 @@ func (s *shards) unit(op *plan.KeyspaceRun, t keyspace.Turn, o *keyspace.Outcome
 		}
 		return nil, 0, nil
 	}
-	c := command.Call{DB: db, Rights: op.Rights, Spread: s.keyspace.Spread}
-	if (t.Flags&keyspace.Permit == 0 || !op.Alone) && !slices.Equal(op.Batch, askTime) {
-		c.Brief = s.runner.brief
+	c := command.Call{DB: db, Privileges: op.Privileges, Spread: s.keyspace.Spread}
+	if (t.Flags&keyspace.AllowLargeReply == 0 || !op.Unbatched) && !slices.Equal(op.Batch, askTime) {
+		c.ReplyLimit = s.runner.brief
 	}
-	n, err := c.Unit(t)
+	n, err := c.RunGroup(t)
 	s.replied += len(c.Buf)
 	switch err {
 	case nil:
 		o.Done, o.Replies = o.Done+n, append(o.Replies, c.Buf...)
 	case command.ErrBlocked:
 		o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
-	case command.ErrNotBrief:
-		if o.Stop = keyspace.Long; t.Flags&keyspace.Permit != 0 {
-			o.Stop = keyspace.Alone
+	case command.ErrReplyTooLarge:
+		if o.Stop = keyspace.Long; t.Flags&keyspace.AllowLargeReply != 0 {
+			o.Stop = keyspace.SendUnbatched
 		}
 		return
 	default:

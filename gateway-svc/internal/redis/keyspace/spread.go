@@ -34,8 +34,8 @@ type batch struct {
 
 // segment is one client's pipeline segment within a batch.
 type segment struct {
-	keyspace.Turn
-	outcome keyspace.Outcome // progress so far, without replies; Stop is Again until it is known
+	keyspace.Segment
+	outcome keyspace.Outcome // progress so far, without replies; Stop is Resend until it is known
 	replies [][]byte         // one for each unit
 	pieces  []piece          // the pieces of the current round
 }
@@ -64,7 +64,7 @@ const (
 func (a *access) executeSpread(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
 	var turns []*segment
 	for rest := op.Batch; len(rest) > 0; {
-		t, more, err := keyspace.NextTurn(rest)
+		t, more, err := keyspace.NextSegment(rest)
 		if err != nil {
 			return nil, err
 		}
@@ -72,9 +72,9 @@ func (a *access) executeSpread(ctx context.Context, op *plan.KeyspaceRun) ([]byt
 	}
 	b := &batch{access: *a, writes: op.Writes, replied: new(atomic.Int64), long: new(sync.Mutex)}
 	switch {
-	case op.Alone && len(turns) != 1:
+	case op.Unbatched && len(turns) != 1:
 		return nil, keyspace.ErrMalformed
-	case op.Alone:
+	case op.Unbatched:
 		b.executeUnbatched(ctx, turns[0])
 	default:
 		b.executeShared(ctx, turns)
@@ -91,24 +91,24 @@ func (a *access) executeSpread(ctx context.Context, op *plan.KeyspaceRun) ([]byt
 	return answer, nil
 }
 
-func newSegment(t keyspace.Turn) *segment {
+func newSegment(t keyspace.Segment) *segment {
 	if len(t.Commands) == 0 && t.Flags&keyspace.Atomic == 0 {
-		return &segment{Turn: t}
+		return &segment{Segment: t}
 	}
-	return &segment{Turn: t, outcome: keyspace.Outcome{Stop: keyspace.Again}}
+	return &segment{Segment: t, outcome: keyspace.Outcome{Stop: keyspace.Resend}}
 }
 
 // remaining returns the commands that were not executed yet.
-func (t *segment) remaining() keyspace.Turn {
-	return keyspace.Turn{Flags: t.Flags, Commands: t.Commands[t.outcome.Done:]}
+func (t *segment) remaining() keyspace.Segment {
+	return keyspace.Segment{Flags: t.Flags, Commands: t.Commands[t.outcome.Done:]}
 }
 
-func (t *segment) isPending() bool { return t.outcome.Stop == keyspace.Again }
+func (t *segment) isPending() bool { return t.outcome.Stop == keyspace.Resend }
 
 // recordReply records the reply to the segment's next unit, which ends at offset end.
 func (b *batch) recordReply(t *segment, end int, reply []byte) {
 	b.replied.Add(int64(len(reply)))
-	t.replies, t.outcome = append(t.replies, reply), keyspace.Outcome{Stop: keyspace.Again, Done: end}
+	t.replies, t.outcome = append(t.replies, reply), keyspace.Outcome{Stop: keyspace.Resend, Done: end}
 	if end == len(t.Commands) {
 		t.outcome.Stop = keyspace.Finished
 	}
@@ -210,7 +210,7 @@ func (b *batch) planRound(t *segment, r *route) {
 			}
 		default:
 			if len(t.pieces) == 0 {
-				t.outcome.Stop = keyspace.Alone
+				t.outcome.Stop = keyspace.SendUnbatched
 			}
 			return
 		}
@@ -249,12 +249,12 @@ func (b *batch) send(ctx context.Context, s *share) error {
 		for _, p := range pieces {
 			commands = append(commands, p.command...)
 		}
-		op.Batch = keyspace.Turn{Flags: s.flags[i], Commands: commands}.Append(op.Batch)
+		op.Batch = keyspace.Segment{Flags: s.flags[i], Commands: commands}.Append(op.Batch)
 	}
 	answer, err := b.run(ctx, deferDeadline(), s.shard, op, new(wire.Idempotency))
 	if err == errDeferred {
 		for _, pieces := range s.turns {
-			pieces[0].stop = &keyspace.Outcome{Stop: keyspace.Alone}
+			pieces[0].stop = &keyspace.Outcome{Stop: keyspace.SendUnbatched}
 		}
 		return nil
 	}
@@ -339,7 +339,7 @@ func (t *segment) gaps() (gaps []*piece) {
 // fillGaps stops at the first piece that is deferred or has a large reply, and sets its stop field. It
 // returns the number of bytes that it added to b.replied.
 func (b *batch) fillGaps(ctx context.Context, flags keyspace.Flags, gaps []*piece, owed bool) (added int64) {
-	all := keyspace.Turn{Flags: flags}
+	all := keyspace.Segment{Flags: flags}
 	for _, p := range gaps {
 		all.Commands = append(all.Commands, p.command...)
 	}
@@ -359,13 +359,13 @@ func (b *batch) fillGaps(ctx context.Context, flags keyspace.Flags, gaps []*piec
 			b.runRound(ctx, []*segment{t})
 		default:
 			b.executeUnbatched(ctx, t)
-			putOff = t.outcome.Stop == keyspace.Alone
+			putOff = t.outcome.Stop == keyspace.SendUnbatched
 		}
 		switch idle++; {
 		case len(t.replies) > before:
 			idle, since = 0, time.Now()
 		case putOff && !owed:
-			gaps[before].stop, gaps = &keyspace.Outcome{Stop: keyspace.Alone}, gaps[:before]
+			gaps[before].stop, gaps = &keyspace.Outcome{Stop: keyspace.SendUnbatched}, gaps[:before]
 		case putOff && (b.shared && time.Since(since) > electionTimeout || ctx.Err() != nil):
 			err = errDeferred
 		case idle > maxConflictRetries:
@@ -387,13 +387,14 @@ func (b *batch) fillGaps(ctx context.Context, flags keyspace.Flags, gaps []*piec
 
 var errLongPipeline = dberr.New(dberr.ProgramLimitExceeded, "the replies of the pipeline are too long; this command was not executed")
 
-// executeLargeReply executes the next unit of a segment with the Permit flag, for a large reply that cannot go
-// back to the listener for a slot. It does nothing if the batch's replies already exceed the limit.
+// executeLargeReply executes the next unit of a segment with the AllowLargeReply flag, for a large
+// reply that cannot go back to the listener for a slot. It does nothing if the batch's replies
+// already exceed the limit.
 func (b *batch) executeLargeReply(ctx context.Context, t *segment) {
 	b.long.Lock()
 	defer b.long.Unlock()
 	if flags := t.Flags; b.replied.Load() <= int64(b.maxReply) {
-		t.Flags |= keyspace.Permit
+		t.Flags |= keyspace.AllowLargeReply
 		b.executeUnbatched(ctx, t)
 		t.Flags = flags
 	}
@@ -427,9 +428,9 @@ func (b *batch) collectReplies(t *segment) {
 func (t *segment) recordStop(why *keyspace.Outcome) {
 	switch {
 	case why == nil || why.Stop == keyspace.Finished:
-		t.outcome.Stop = keyspace.Again
+		t.outcome.Stop = keyspace.Resend
 	case why.Stop == keyspace.Locks:
-		t.outcome.Stop = keyspace.Alone
+		t.outcome.Stop = keyspace.SendUnbatched
 	default:
 		t.outcome.Stop, t.outcome.Retry, t.outcome.Timeout = why.Stop, why.Retry, why.Timeout
 	}

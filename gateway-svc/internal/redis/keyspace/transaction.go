@@ -27,12 +27,12 @@ var errKeptLocked = dberr.New(dberr.LockNotAvailable, "keys of the keyspace are 
 
 // transact executes the first unit of a segment as a transaction. The idempotency key may be empty.
 // Otherwise it is advanced to an unused evaluation.
-func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempotency) (keyspace.Outcome, error) {
+func (a *access) transact(ctx context.Context, t keyspace.Segment, key *wire.Idempotency) (keyspace.Outcome, error) {
 	keys, n, err := declared(t)
 	if err != nil {
 		return keyspace.Outcome{}, err
 	}
-	unit, named := keyspace.Turn{Flags: t.Flags, Commands: t.Commands[:n]}, len(keys)
+	unit, named := keyspace.Segment{Flags: t.Flags, Commands: t.Commands[:n]}, len(keys)
 	for attempt, contest := 0, 0; ; {
 		l := newLockedKeys(ctx, a)
 		o, err := l.execute(unit, keys, key)
@@ -44,10 +44,10 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 		switch code := dberr.CodeOf(err); {
 		case err == nil:
 			if o.Stop == keyspace.Finished && n < len(t.Commands) {
-				o.Stop = keyspace.Again
+				o.Stop = keyspace.Resend
 			}
 			return o, nil
-		case errors.Is(err, command.ErrNotBrief):
+		case errors.Is(err, command.ErrReplyTooLarge):
 			return keyspace.Outcome{Stop: keyspace.Long}, nil
 		case (code == dberr.DeadlockDetected || code == dberr.SerializationFailure) && contest < maxConflictRetries:
 			contest++
@@ -66,7 +66,7 @@ func (a *access) transact(ctx context.Context, t keyspace.Turn, key *wire.Idempo
 
 // declared returns the keys that the first unit of a segment declares, and the unit's length in
 // bytes.
-func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
+func declared(t keyspace.Segment) (keys [][]byte, n int, err error) {
 	var args [][]byte
 	for rest := t.Commands; len(rest) > 0 && (n == 0 || t.Flags&keyspace.Atomic != 0); n = len(t.Commands) - len(rest) {
 		if args, rest, err = keyspace.NextCommand(rest, args[:0]); err != nil {
@@ -80,7 +80,7 @@ func declared(t keyspace.Turn) (keys [][]byte, n int, err error) {
 }
 
 // execute makes one attempt to execute a unit.
-func (l *lockedKeys) execute(unit keyspace.Turn, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
+func (l *lockedKeys) execute(unit keyspace.Segment, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
 	s := txn.Statement{Snapshot: l.a.snap, By: l.a.by, Shape: physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}}
 	if key.Given() {
 		s.Key, *key = new(*key), key.Evaluation()
@@ -108,7 +108,7 @@ func (l *lockedKeys) execute(unit keyspace.Turn, keys [][]byte, key *wire.Idempo
 }
 
 // evaluate locks the known keys and runs the unit.
-func (l *lockedKeys) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Outcome, err error) {
+func (l *lockedKeys) evaluate(unit keyspace.Segment, keys [][]byte) (o keyspace.Outcome, err error) {
 	defer panics.Recover(&err) // Otherwise the transaction's locks would be renewed for ever.
 	if err = l.lockAll(keys); err == nil && l.Time == 0 {
 		l.Time, err = l.a.now(l.ctx)
@@ -116,15 +116,15 @@ func (l *lockedKeys) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Out
 	if err != nil {
 		return o, err
 	}
-	c := command.Call{DB: l, Rights: l.a.rights, Spread: l.Keyspace.Spread}
-	c.Afford = func(script int) bool { return l.afford(script + len(c.Buf)) }
-	if unit.Flags&keyspace.Permit == 0 {
-		c.Brief = l.a.brief
+	c := command.Call{DB: l, Privileges: l.a.rights, Spread: l.Keyspace.Spread}
+	c.AllowMemory = func(script int) bool { return l.afford(script + len(c.Buf)) }
+	if unit.Flags&keyspace.AllowLargeReply == 0 {
+		c.ReplyLimit = l.a.brief
 	}
-	if o.Done, err = c.Unit(unit); errors.Is(err, command.ErrBlocked) {
+	if o.Done, err = c.RunGroup(unit); errors.Is(err, command.ErrBlocked) {
 		return keyspace.Outcome{Stop: keyspace.Blocked, Retry: c.Retry, Timeout: c.Timeout}, nil
 	}
-	if o.Replies = c.Buf; err == nil && !c.Afford(0) {
+	if o.Replies = c.Buf; err == nil && !c.AllowMemory(0) {
 		err = l.err
 	}
 	return o, err
@@ -132,7 +132,7 @@ func (l *lockedKeys) evaluate(unit keyspace.Turn, keys [][]byte) (o keyspace.Out
 
 // store writes the modified keys and reports whether there were any.
 func (l *lockedKeys) store() (bool, error) {
-	if l.a.rights&(catalog.UpdateRight|catalog.DeleteRight) == 0 {
+	if l.a.rights&(catalog.UpdatePrivilege|catalog.DeletePrivilege) == 0 {
 		return false, nil // the only possible changes are expirations, which the shards handle
 	}
 	var rows plan.Rows
@@ -202,7 +202,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 }
 
-var askTime = keyspace.Turn{Commands: keyspace.AppendCommand(nil, "time")}.Append(nil)
+var askTime = keyspace.Segment{Commands: keyspace.AppendCommand(nil, "time")}.Append(nil)
 
 // now reads a shard's clock, in Unix milliseconds, for a unit that has not locked any keys.
 func (a *access) now(ctx context.Context) (int64, error) {

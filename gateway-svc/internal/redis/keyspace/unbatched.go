@@ -37,7 +37,7 @@ func (b *batch) executeUnbatched(ctx context.Context, t *segment) {
 }
 
 // executeRoute executes a unit according to its route, and routes it again if a shard was split.
-func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
+func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Segment) (o keyspace.Outcome, err error) {
 	switch r.strategy {
 	case echoed:
 		return keyspace.Outcome{Replies: r.args[1]}, nil
@@ -56,7 +56,7 @@ func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Turn) 
 	}
 	switch o, err = b.sendUnbatched(ctx, deferDeadline(), r, r.shard, unit); {
 	case err == errDeferred: // nothing was executed, and only the listener knows whether the client is still connected
-		return keyspace.Outcome{Stop: keyspace.Alone}, nil
+		return keyspace.Outcome{Stop: keyspace.SendUnbatched}, nil
 	case err == nil && o.Stop == keyspace.Locks:
 		return b.transact(ctx, unit, new(wire.Idempotency))
 	case err == nil:
@@ -71,8 +71,8 @@ func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Turn) 
 	return b.executeRoute(ctx, r, unit)
 }
 
-func (b *batch) sendUnbatched(ctx context.Context, until time.Time, r *route, d *catalog.Shard, unit keyspace.Turn) (keyspace.Outcome, error) {
-	op := plan.KeyspaceRun{Batch: unit.Append(nil), Writes: b.writes && r.does&command.Writes != 0, Alone: true}
+func (b *batch) sendUnbatched(ctx context.Context, until time.Time, r *route, d *catalog.Shard, unit keyspace.Segment) (keyspace.Outcome, error) {
+	op := plan.KeyspaceRun{Batch: unit.Append(nil), Writes: b.writes && r.does&command.Writes != 0, Unbatched: true}
 	answer, err := b.run(ctx, until, d, op, new(wire.Idempotency))
 	if err != nil {
 		return keyspace.Outcome{}, err
@@ -85,10 +85,10 @@ func (b *batch) sendUnbatched(ctx context.Context, until time.Time, r *route, d 
 }
 
 // askEach calls f to execute each of the n per-shard parts of a unit. f returns the size of the
-// reply. With the Permit flag the replies may be large, so the parts run sequentially and stop once
-// the total exceeds maxReply.
+// reply. With the AllowLargeReply flag the replies may be large, so the parts run sequentially and
+// stop once the total exceeds maxReply.
 func (b *batch) askEach(flags keyspace.Flags, n int, f func(i int) int) {
-	if flags&keyspace.Permit == 0 {
+	if flags&keyspace.AllowLargeReply == 0 {
 		each(n, func(i int) { f(i) })
 		return
 	}
@@ -115,10 +115,10 @@ func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) keysp
 
 // keyByKey pops from the first key that has data. If a key receives data after it was tried, the
 // result is the same as if the data had arrived slightly later.
-func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o keyspace.Outcome, err error) {
+func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Segment) (o keyspace.Outcome, err error) {
 	var one route
 	for _, key := range r.keys {
-		try := keyspace.Turn{Flags: unit.Flags, Commands: r.withKey(key)}
+		try := keyspace.Segment{Flags: unit.Flags, Commands: r.withKey(key)}
 		if err = one.find(&b.access, try); err == nil {
 			o, err = b.executeRoute(ctx, &one, try)
 		}
@@ -131,8 +131,8 @@ func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Turn) (o k
 }
 
 // sweep executes a unit on all shards in a range of vshards and returns their replies. A reply is
-// nil if it needs the Permit flag.
-func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, last uint16) [][]byte {
+// nil if it needs the AllowLargeReply flag.
+func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Segment, first, last uint16) [][]byte {
 	shards := slices.DeleteFunc(slices.Clone(b.snap.Shards()), func(d catalog.Shard) bool { return d.First < first || d.Last > last })
 	if len(shards) == 0 {
 		return [][]byte{failure(dberr.New(dberr.NoLeader, "no shard owns vshard %d", first))}
@@ -149,7 +149,7 @@ func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Turn, first, 
 }
 
 // sweepAt returns the reply of one shard, or the replies of the shards that it was split into.
-func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Turn, d *catalog.Shard) [][]byte {
+func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Segment, d *catalog.Shard) [][]byte {
 	for waited := range maxConflictRetries {
 		o, err := b.sendUnbatched(ctx, time.Time{}, r, d, unit)
 		switch {

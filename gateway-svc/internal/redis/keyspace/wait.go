@@ -23,7 +23,7 @@ func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err er
 	if err != nil {
 		return nil, err
 	}
-	answer, _, err = r.exchangeWithRetry(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Authority{})
+	answer, _, err = r.exchangeWithRetry(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.Principal{})
 	return answer, err
 }
 

@@ -241,7 +241,7 @@ func (d *Detector) publishEvent(e swim.Event) {
 		d.Forget(name)
 		return
 	}
-	d.Tell(liveness.Event{
+	d.Record(liveness.Event{
 		Member: name, Epoch: e.Incarnation.Epoch, Counter: e.Incarnation.Counter, To: states[e.To], By: e.By,
 		Confirmations: e.Confirmations, Draining: e.Contact.Draining,
 	})

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // cluster is processes that find each other.
 type cluster struct {
 	t  *testing.T
-	ca *pki.Authority
+	ca *pki.CA
 
 	mu    sync.Mutex // guards addrs
 	addrs map[string]string
@@ -41,7 +41,7 @@ type process struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	return &cluster{t: t, ca: pkitest.Authority(t), addrs: map[string]string{}}
+	return &cluster{t: t, ca: pkitest.CA(t), addrs: map[string]string{}}
 }
 
 func (c *cluster) resolve(node string) string {

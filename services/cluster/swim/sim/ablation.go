@@ -64,8 +64,8 @@ func Variants() []Variant {
 	}
 }
 
-// Tally summarizes the runs of one variant.
-type Tally struct {
+// VariantStats summarizes the runs of one variant.
+type VariantStats struct {
 	Variant string
 	// FalsePositives counts Dead events about healthy members. Healthy counts those that also
 	// occurred at a healthy member.
@@ -79,10 +79,10 @@ type Tally struct {
 }
 
 // Compare runs the experiment for each variant. It calls done, if not nil, after each run.
-func Compare(s Slow, variants []Variant, done func()) ([]Tally, error) {
-	var all []Tally
+func Compare(s Slow, variants []Variant, done func()) ([]VariantStats, error) {
+	var all []VariantStats
 	for _, v := range variants {
-		t := Tally{Variant: v.Name}
+		t := VariantStats{Variant: v.Name}
 		var first, full []time.Duration
 		seed := s.Seed
 		for _, paused := range s.Paused {

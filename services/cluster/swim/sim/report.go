@@ -35,7 +35,7 @@ type Healed struct {
 type Comparison struct {
 	Mode    string
 	Paused  []int
-	Tallies []Tally // SWIM's first
+	Tallies []VariantStats // SWIM's first
 }
 
 // Options select the experiments that Measure runs.
@@ -226,11 +226,13 @@ func (r *Report) SVG(out io.Writer) error {
 	const left, width, bar, gap, top = 190, 460, 11, 12, 56
 	bars := []struct {
 		name, color string
-		of          func(t Tally) float64
+		of          func(t VariantStats) float64
 	}{
-		{"false positives", "#c0392b", func(t Tally) float64 { return float64(t.FalsePositives) / cmp.Or(float64(base.FalsePositives), 1) }},
-		{"messages", "#2e86c1", func(t Tally) float64 { return float64(t.Messages) / float64(base.Messages) }},
-		{"first detection", "#27ae60", func(t Tally) float64 { return float64(t.First) / float64(base.First) }},
+		{"false positives", "#c0392b", func(t VariantStats) float64 {
+			return float64(t.FalsePositives) / cmp.Or(float64(base.FalsePositives), 1)
+		}},
+		{"messages", "#2e86c1", func(t VariantStats) float64 { return float64(t.Messages) / float64(base.Messages) }},
+		{"first detection", "#27ae60", func(t VariantStats) float64 { return float64(t.First) / float64(base.First) }},
 	}
 	each := len(bars)*bar + gap
 	most := 1.0

@@ -19,21 +19,21 @@ import (
 type Call struct {
 	resp.Writer
 	DB DB
-	// Rights are the user's privileges on the keyspace.
-	Rights catalog.Privileges
+	// Privileges are the user's privileges on the keyspace.
+	Privileges catalog.Privileges
 	// Spread is set for a spread keyspace, of which DB contains only some keys.
 	Spread bool
 	// Args holds the command name and its arguments. They are valid until the command ends and must
 	// not be modified.
 	Args [][]byte
 
-	// Brief, if not 0, is the reply size at which a unit fails with ErrNotBrief.
-	Brief int
-	// Afford, if not nil, is the script.Afford callback for scripts. When it returns false, DB.Err
-	// must return the reason.
-	Afford func(bytes int) bool
-	// Took is set when a command has removed the data that it returned.
-	Took bool
+	// ReplyLimit, if not 0, is the reply size at which a unit fails with ErrReplyTooLarge.
+	ReplyLimit int
+	// AllowMemory, if not nil, is the script.AllowMemory callback for scripts. When it returns false,
+	// DB.Err must return the reason.
+	AllowMemory func(bytes int) bool
+	// RemovedData is set when a command has removed the data that it returned.
+	RemovedData bool
 	// Retry and Timeout are set when a command blocks. See keyspace.Outcome.
 	Retry   []byte
 	Timeout time.Duration

@@ -32,14 +32,14 @@ type DB interface {
 	Space() error
 	// Largest returns the Items.Size above which an object may not grow.
 	Largest() int64
-	// Mark returns the key's version, which changes whenever the key does.
-	Mark(key []byte) int64
+	// KeyVersion returns the key's version, which changes whenever the key does.
+	KeyVersion(key []byte) int64
 
 	// Scan visits roughly count keys or more, in keyspace.Hash order, starting at the hash cursor.
 	// It returns the next cursor, or 0 at the end. visit must not use the DB.
 	Scan(cursor uint32, count int, visit func(key []byte, k object.Kind)) uint32
-	// Census returns the number of keys, and the number of keys with an expiry time.
-	Census() (keys, expiring int64)
+	// CountKeys returns the number of keys, and the number of keys with an expiry time.
+	CountKeys() (keys, expiring int64)
 	// Flush removes all keys.
 	Flush()
 

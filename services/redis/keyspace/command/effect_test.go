@@ -25,7 +25,7 @@ type caller struct {
 
 func newCaller(lines ...string) *caller {
 	c := &caller{db: command.Scratch{Keyspace: &catalog.Collection{Name: "k"}, Time: time.Now().UnixMilli()}}
-	c.DB, c.Rights = &c.db, ^catalog.Privileges(0)
+	c.DB, c.Privileges = &c.db, ^catalog.Privileges(0)
 	for _, line := range lines {
 		c.say(line)
 	}
@@ -35,7 +35,7 @@ func newCaller(lines ...string) *caller {
 // send returns the reply with spaces in place of line endings, or the unit's error.
 func (c *caller) send(args ...string) string {
 	c.Buf = c.Buf[:0]
-	if _, err := c.Unit(keyspace.Turn{Commands: keyspace.AppendCommand(nil, args...)}); err != nil {
+	if _, err := c.RunGroup(keyspace.Segment{Commands: keyspace.AppendCommand(nil, args...)}); err != nil {
 		return err.Error()
 	}
 	return strings.TrimSpace(strings.ReplaceAll(string(c.Buf), "\r\n", " "))
@@ -108,7 +108,7 @@ func TestChangesAreDeclared(t *testing.T) {
 }
 
 func TestOptionsNeedRights(t *testing.T) {
-	const writer = catalog.InsertRight | catalog.UpdateRight
+	const writer = catalog.InsertPrivilege | catalog.UpdatePrivilege
 	for _, tt := range []struct {
 		line    string
 		rights  catalog.Privileges
@@ -116,16 +116,16 @@ func TestOptionsNeedRights(t *testing.T) {
 	}{
 		{"SET s v", writer, false},
 		{"SET s v GET", writer, true},
-		{"SET s v GET", writer | catalog.SelectRight, false},
+		{"SET s v GET", writer | catalog.SelectPrivilege, false},
 		{"INCR n", writer, true},
-		{"LPOP l", catalog.DeleteRight, true},
-		{"COPY s t", writer | catalog.SelectRight, false},
-		{"COPY s l REPLACE", writer | catalog.SelectRight, true},
-		{"RENAME s t", writer | catalog.SelectRight, true},
-		{"SORT_RO l", catalog.SelectRight, false},
+		{"LPOP l", catalog.DeletePrivilege, true},
+		{"COPY s t", writer | catalog.SelectPrivilege, false},
+		{"COPY s l REPLACE", writer | catalog.SelectPrivilege, true},
+		{"RENAME s t", writer | catalog.SelectPrivilege, true},
+		{"SORT_RO l", catalog.SelectPrivilege, false},
 	} {
 		c := newCaller("SET s secret", "RPUSH l 1")
-		c.Rights = tt.rights
+		c.Privileges = tt.rights
 		if got := c.say(tt.line); strings.HasPrefix(got, "-NOPERM") != tt.refused {
 			t.Errorf("%s with %v: %s", tt.line, tt.rights, got)
 		}
@@ -220,10 +220,10 @@ func TestHotCommandsAllocateNothing(t *testing.T) {
 	c := newCaller()
 	c.DB = &oneString{DB: c.DB}
 	for _, line := range []string{"SET k 1000", "SET k 1000 XX EX 60 GET", "GET k", "INCR k", "DECRBY k 7", "MGET k k", "EXPIRE k 60"} {
-		turn := keyspace.Turn{Commands: keyspace.AppendCommand(nil, strings.Fields(line)...)}
+		turn := keyspace.Segment{Commands: keyspace.AppendCommand(nil, strings.Fields(line)...)}
 		allocations := testing.AllocsPerRun(100, func() {
 			c.Buf = c.Buf[:0]
-			if _, err := c.Unit(turn); err != nil || c.Buf[0] == '-' {
+			if _, err := c.RunGroup(turn); err != nil || c.Buf[0] == '-' {
 				t.Fatalf("%s: %s, %v", line, c.Buf, err)
 			}
 		})

@@ -9,11 +9,11 @@ import (
 
 func init() {
 	register("internal", []Spec{
-		{Name: keyspace.Mark, Arity: 2, Does: Internal | Reads, Keys: oneKey, Run: func(c *Call) { c.Int(c.DB.Mark(c.Args[1])) }},
+		{Name: keyspace.KeyVersion, Arity: 2, Does: Internal | Reads, Keys: oneKey, Run: func(c *Call) { c.Int(c.DB.KeyVersion(c.Args[1])) }},
 		{Name: keyspace.Unchanged, Arity: 3, Does: Internal, Keys: oneKey, Run: func(c *Call) { c.Error(errSyntax) }}, // see Call.atomic
 		{Name: keyspace.Echo, Arity: 2, Does: Internal, Run: func(c *Call) { c.Buf = append(c.Buf, c.Args[1]...) }},
 		{Name: keyspace.Restore, Arity: -3, Does: Internal | Grows, Keys: oneKey, Run: restore},
-		{Name: keyspace.Census, Arity: 1, Does: Internal | Reads | Sweeps, Run: census},
+		{Name: keyspace.CountKeys, Arity: 1, Does: Internal | Reads | Sweeps, Run: census},
 	})
 }
 
@@ -36,7 +36,7 @@ func restore(c *Call) {
 	case o == nil && before == 0:
 		var first object.Object
 		if first, err = object.Decode(piece); err == nil && first.Items != nil && first.Items.Empty() {
-			err = object.ErrDamaged
+			err = object.ErrCorrupt
 		} else if err == nil {
 			c.DB.Put(key, first)
 		}
@@ -57,7 +57,7 @@ func restore(c *Call) {
 }
 
 func census(c *Call) {
-	keys, expiring := c.DB.Census()
+	keys, expiring := c.DB.CountKeys()
 	c.Array(2)
 	c.Int(keys)
 	c.Int(expiring)

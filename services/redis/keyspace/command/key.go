@@ -119,7 +119,7 @@ func copyKey(c *Call) {
 			return
 		}
 	}
-	if replace && !c.requirePrivileges(catalog.DeleteRight) {
+	if replace && !c.requirePrivileges(catalog.DeletePrivilege) {
 		return
 	}
 	if bytes.Equal(from, to) {
@@ -207,7 +207,7 @@ func randomKey(c *Call) {
 }
 
 func dbsize(c *Call) {
-	keys, _ := c.DB.Census()
+	keys, _ := c.DB.CountKeys()
 	c.Int(keys)
 }
 

@@ -70,8 +70,8 @@ func TestWhatTakesLongIsEnded(t *testing.T) {
 			t.Errorf("behind %.30s: %s", line, got)
 		}
 	}
-	exec := keyspace.Turn{Flags: keyspace.Atomic, Commands: bytes.Repeat(keyspace.AppendCommand(nil, "HGETALL", "h"), 1000)}
-	if _, err := c.Unit(exec); err == nil || !strings.HasPrefix(err.Error(), late) {
+	exec := keyspace.Segment{Flags: keyspace.Atomic, Commands: bytes.Repeat(keyspace.AppendCommand(nil, "HGETALL", "h"), 1000)}
+	if _, err := c.RunGroup(exec); err == nil || !strings.HasPrefix(err.Error(), late) {
 		t.Errorf("EXEC: %v", err)
 	}
 }

@@ -21,14 +21,14 @@ import (
 type scratchTarget struct{ db command.Scratch }
 
 func (s *scratchTarget) do(v3 bool, commands [][]string) ([]byte, error) {
-	c, turn := command.Call{DB: &s.db, Rights: ^catalog.Privileges(0)}, keyspace.Turn{}
+	c, turn := command.Call{DB: &s.db, Privileges: ^catalog.Privileges(0)}, keyspace.Segment{}
 	if v3 {
 		turn.Flags = keyspace.V3
 	}
 	for _, args := range commands {
 		s.db.Time, turn.Commands = time.Now().UnixMilli(), keyspace.AppendCommand(turn.Commands[:0], args...)
 		var undone command.Undone
-		switch _, err := c.Unit(turn); {
+		switch _, err := c.RunGroup(turn); {
 		case errors.Is(err, command.ErrBlocked): // no other client writes, so the command would time out
 			c.NullArray()
 		case errors.As(err, &undone):

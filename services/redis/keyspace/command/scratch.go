@@ -31,31 +31,31 @@ type Scratch struct {
 // Fetched is a key of a Scratch.
 type Fetched struct {
 	Object  *object.Object // nil if the key does not exist
-	Mark    int64
+	Version int64
 	Changed bool
 }
 
 var _ DB = (*Scratch)(nil)
 
-func (s *Scratch) Err() error            { return s.err }
-func (s *Scratch) Now() int64            { return s.Time }
-func (s *Scratch) Expect(key []byte)     { s.key(key) }
-func (s *Scratch) Space() error          { return nil }
-func (s *Scratch) Largest() int64        { return math.MaxInt64 }
-func (s *Scratch) Mark(key []byte) int64 { return s.key(key).Mark }
+func (s *Scratch) Err() error                  { return s.err }
+func (s *Scratch) Now() int64                  { return s.Time }
+func (s *Scratch) Expect(key []byte)           { s.key(key) }
+func (s *Scratch) Space() error                { return nil }
+func (s *Scratch) Largest() int64              { return math.MaxInt64 }
+func (s *Scratch) KeyVersion(key []byte) int64 { return s.key(key).Version }
 
 func (s *Scratch) Get(key []byte) *object.Object { return s.key(key).Object }
 func (s *Scratch) Changed(key []byte)            { s.key(key).change() }
 
 func (s *Scratch) Subscriptions(func(keyspace.Subscription) bool) {}
 
-func (f *Fetched) change() { f.Changed, f.Mark = true, f.Mark+1 }
+func (f *Fetched) change() { f.Changed, f.Version = true, f.Version+1 }
 
 func (s *Scratch) key(key []byte) *Fetched {
 	f := s.Keys[string(key)]
 	if f == nil {
 		if f = new(Fetched); s.Fetch != nil && s.err == nil {
-			f.Object, f.Mark, s.err = s.Fetch(key)
+			f.Object, f.Version, s.err = s.Fetch(key)
 		}
 		if s.Keys == nil {
 			s.Keys = map[string]*Fetched{}
@@ -101,7 +101,7 @@ func (s *Scratch) Scan(cursor uint32, _ int, visit func(key []byte, k object.Kin
 	return 0
 }
 
-func (s *Scratch) Census() (keys, expiring int64) {
+func (s *Scratch) CountKeys() (keys, expiring int64) {
 	for key := range s.Keys {
 		if o := s.Get([]byte(key)); o != nil {
 			keys, expiring = keys+1, expiring+min(o.Expires, 1)
@@ -118,7 +118,7 @@ func (s *Scratch) Flush() {
 
 func (s *Scratch) Notify(class keyspace.Events, event string, key []byte) {
 	events, _ := keyspace.ParseEvents(s.Keyspace.Events)
-	events.Tell(s.Keyspace, class, event, key, s.Publish)
+	events.Publish(s.Keyspace, class, event, key, s.Publish)
 }
 
 func (s *Scratch) Publish(m keyspace.Message) int {

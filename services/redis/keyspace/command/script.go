@@ -44,7 +44,7 @@ func eval(c *Call) {
 		c.Error(refusal)
 		return
 	}
-	if c.Afford != nil { // on a gateway many scripts run concurrently, and Check limits concurrent parsing
+	if c.AllowMemory != nil { // on a gateway many scripts run concurrently, and Check limits concurrent parsing
 		if err := script.Check(c.Args[1]); err != nil {
 			c.Error(err.Error())
 			return
@@ -61,7 +61,7 @@ func eval(c *Call) {
 		return
 	}
 	s := scripted{call: c, readOnly: readOnly || p.NoWrites}
-	if err := p.Run(&c.Writer, s.do, c.Afford, c.Args[3:3+n], c.Args[3+n:], c.pace.elapsed()); err != nil && !errors.Is(err, script.ErrStopped) {
+	if err := p.Run(&c.Writer, s.do, c.AllowMemory, c.Args[3:3+n], c.Args[3+n:], c.pace.elapsed()); err != nil && !errors.Is(err, script.ErrStopped) {
 		c.Undo(err.Error())
 	}
 }

@@ -53,28 +53,28 @@ func TestScriptsAgainstRedis(t *testing.T) {
 }
 
 func runScript(c *command.Call, body string) error {
-	_, err := c.Unit(keyspace.Turn{Commands: keyspace.AppendCommand(nil, "EVAL", body, "0")})
+	_, err := c.RunGroup(keyspace.Segment{Commands: keyspace.AppendCommand(nil, "EVAL", body, "0")})
 	return err
 }
 
 func TestAScriptEndsAtAKeyThatCannotBeHad(t *testing.T) {
 	locked := errors.New("locked")
 	db := &command.Scratch{Keyspace: new(catalog.Collection), Fetch: func([]byte) (*object.Object, int64, error) { return nil, 0, locked }}
-	err := runScript(&command.Call{DB: db, Rights: ^catalog.Privileges(0)}, "pcall(redis.pcall, 'get', 'a') redis.call('get', 'b')")
+	err := runScript(&command.Call{DB: db, Privileges: ^catalog.Privileges(0)}, "pcall(redis.pcall, 'get', 'a') redis.call('get', 'b')")
 	if !errors.Is(err, locked) || len(db.Keys) != 1 {
 		t.Errorf("got %v and the keys %v, want %v and one key", err, db.Keys, locked)
 	}
 }
 
 func TestAScriptHasTheRightsOfItsUser(t *testing.T) {
-	c := &command.Call{DB: &command.Scratch{Keyspace: new(catalog.Collection)}, Rights: catalog.SelectRight}
+	c := &command.Call{DB: &command.Scratch{Keyspace: new(catalog.Collection)}, Privileges: catalog.SelectPrivilege}
 	if err := runScript(c, "return redis.call('set', 'a', 1)"); err != nil || !strings.HasPrefix(string(c.Buf), "-NOPERM") {
 		t.Errorf("got %q, %v; want NOPERM", c.Buf, err)
 	}
 }
 
 func TestAScriptBeyondALimitIsUndone(t *testing.T) {
-	c := &command.Call{DB: &command.Scratch{Keyspace: new(catalog.Collection)}, Rights: ^catalog.Privileges(0)}
+	c := &command.Call{DB: &command.Scratch{Keyspace: new(catalog.Collection)}, Privileges: ^catalog.Privileges(0)}
 	if err := runScript(c, "pcall(string.rep, 'a', 1e9)"); !errors.As(err, new(command.Undone)) {
 		t.Errorf("got %q, %v; want it undone", c.Buf, err)
 	}

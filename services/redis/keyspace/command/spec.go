@@ -66,22 +66,22 @@ const (
 	Writes = Grows | Alters | Removes | Flushes | Publishes | Scripted
 )
 
-// Needs returns the privileges on the keyspace that the effects require.
-func (e Effect) Needs() (p catalog.Privileges) {
+// RequiredPrivileges returns the privileges on the keyspace that the effects require.
+func (e Effect) RequiredPrivileges() (p catalog.Privileges) {
 	if e&Reads != 0 {
-		p |= catalog.SelectRight
+		p |= catalog.SelectPrivilege
 	}
 	if e&(Grows|Publishes) != 0 {
-		p |= catalog.InsertRight
+		p |= catalog.InsertPrivilege
 	}
 	if e&(Grows|Alters) != 0 {
-		p |= catalog.UpdateRight
+		p |= catalog.UpdatePrivilege
 	}
 	if e&Removes != 0 {
-		p |= catalog.DeleteRight
+		p |= catalog.DeletePrivilege
 	}
 	if e&Flushes != 0 {
-		p |= catalog.TruncateRight
+		p |= catalog.TruncatePrivilege
 	}
 	return p
 }
@@ -117,9 +117,9 @@ func counted(at int) func([][]byte) [][]byte {
 // Fits reports whether n is a valid number of arguments for the command.
 func (s *Spec) Fits(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s.Arity }
 
-// Mistake returns the error reply for a wrong number of arguments or an unknown subcommand, and ""
+// UsageError returns the error reply for a wrong number of arguments or an unknown subcommand, and ""
 // otherwise. Such a command is not queued inside MULTI.
-func (s *Spec) Mistake(args [][]byte) string {
+func (s *Spec) UsageError(args [][]byte) string {
 	if !s.Fits(len(args)) {
 		return WrongArity(s.Name)
 	}

@@ -33,7 +33,7 @@ const (
 // requireEffects checks the privileges and space for additional effects on a key, which only some forms of
 // the command have.
 func (c *Call) requireEffects(e Effect, key []byte) bool {
-	return c.requirePrivileges(e.Needs()) && (e&Grows == 0 || c.hasSpace() && c.mayGrow(c.DB.Get(key)))
+	return c.requirePrivileges(e.RequiredPrivileges()) && (e&Grows == 0 || c.hasSpace() && c.mayGrow(c.DB.Get(key)))
 }
 
 // parseIDPart parses one half of an ID, as leniently as C's strtoull.

@@ -23,7 +23,7 @@ type desk struct {
 
 func newDesk(commands ...string) *desk {
 	d := &desk{Scratch: Scratch{Keyspace: new(catalog.Collection), Time: 1000}}
-	d.call = Call{DB: d, Rights: ^catalog.Privileges(0)}
+	d.call = Call{DB: d, Privileges: ^catalog.Privileges(0)}
 	for _, line := range commands {
 		d.do(line)
 	}
@@ -40,7 +40,7 @@ func (d *desk) Space() error {
 // do returns the reply with spaces between its lines, or the unit's error.
 func (d *desk) do(line string) string {
 	d.call.Buf = d.call.Buf[:0]
-	if _, err := d.call.Unit(keyspace.Turn{Commands: keyspace.AppendCommand(nil, strings.Fields(line)...)}); err != nil {
+	if _, err := d.call.RunGroup(keyspace.Segment{Commands: keyspace.AppendCommand(nil, strings.Fields(line)...)}); err != nil {
 		return err.Error()
 	}
 	return strings.Join(strings.Fields(string(d.call.Buf)), " ")
@@ -65,8 +65,8 @@ func TestReadersAndPoppersWait(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			d := newDesk("XADD x 1-1 a b", "XGROUP CREATE x g $")
-			mark := d.Mark([]byte("x"))
-			if got := d.do(tc.waits); got != ErrBlocked.Error() || d.Mark([]byte("x")) != mark {
+			mark := d.KeyVersion([]byte("x"))
+			if got := d.do(tc.waits); got != ErrBlocked.Error() || d.KeyVersion([]byte("x")) != mark {
 				t.Fatalf("got %q, or the stream was changed", got)
 			}
 			w, err := NewWaiting(slices.Clone(d.call.Retry))
@@ -119,14 +119,14 @@ func TestOptionsOfStreamsAndScoresNeedTheirPrivileges(t *testing.T) {
 		without          catalog.Privileges
 		allowed, refused string
 	}{
-		{catalog.SelectRight, "ZADD z 1 a", "ZADD z INCR 0 a"},
-		{catalog.DeleteRight, "XADD k * a b", "XADD k MAXLEN 0 * a b"},
-		{catalog.DeleteRight, "XGROUP CREATE k h 0", "XGROUP DESTROY k g"},
-		{catalog.InsertRight, "XGROUP SETID k g 0", "XGROUP CREATE y g 0 MKSTREAM"},
-		{catalog.UpdateRight, "XREAD STREAMS k 0", "XREADGROUP GROUP g ann STREAMS k >"},
+		{catalog.SelectPrivilege, "ZADD z 1 a", "ZADD z INCR 0 a"},
+		{catalog.DeletePrivilege, "XADD k * a b", "XADD k MAXLEN 0 * a b"},
+		{catalog.DeletePrivilege, "XGROUP CREATE k h 0", "XGROUP DESTROY k g"},
+		{catalog.InsertPrivilege, "XGROUP SETID k g 0", "XGROUP CREATE y g 0 MKSTREAM"},
+		{catalog.UpdatePrivilege, "XREAD STREAMS k 0", "XREADGROUP GROUP g ann STREAMS k >"},
 	} {
 		d := deskOf(object.KindStream)
-		d.call.Rights &^= tc.without
+		d.call.Privileges &^= tc.without
 		if a, r := d.do(tc.allowed), d.do(tc.refused); a[0] == '-' || !strings.HasPrefix(r, "-NOPERM") {
 			t.Errorf("%s: %q; %s: %q", tc.allowed, a, tc.refused, r)
 		}

@@ -98,7 +98,7 @@ func (c *Call) lengthen(key []byte, o *object.Object, length int) *object.Object
 
 // requirePrivileges checks privileges that an option requires in addition to the command's Effect.
 func (c *Call) requirePrivileges(rights catalog.Privileges) (ok bool) {
-	if ok = rights&^c.Rights == 0; !ok {
+	if ok = rights&^c.Privileges == 0; !ok {
 		c.Error(Forbidden(c.spec.Name))
 	}
 	return ok
@@ -144,7 +144,7 @@ func setString(c *Call) {
 	if ok && opt.time != 0 {
 		expires, ok = c.expiry(opt.time, opt.clock, 1)
 	}
-	if !ok || opt.get && !(c.requirePrivileges(catalog.SelectRight) && c.writeString(c.read(key))) {
+	if !ok || opt.get && !(c.requirePrivileges(catalog.SelectPrivilege) && c.writeString(c.read(key))) {
 		return
 	}
 	if opt.nx || opt.xx || opt.otherwise {

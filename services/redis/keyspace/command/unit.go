@@ -19,19 +19,19 @@ func (u Undone) Error() string { return string(u) }
 // Call.Timeout. Its changes are kept.
 var ErrBlocked = errors.New("the command waits for a key")
 
-// ErrNotBrief is the error of a unit whose reply is longer than Call.Brief. All its changes must be
-// rolled back.
-var ErrNotBrief = errors.New("the reply is long")
+// ErrReplyTooLarge is the error of a unit whose reply is longer than Call.ReplyLimit. All its
+// changes must be rolled back.
+var ErrReplyTooLarge = errors.New("the reply is long")
 
 var errLongReply = Undone(fmt.Sprintf("ERR the reply would be longer than %d MiB, so nothing was done: request less data", keyspace.MaxReply>>20))
 
-// Unit executes the first unit of a pipeline segment, appends its reply to c.Buf, and returns the
-// unit's length in bytes. If it fails, it writes no reply and returns ErrBlocked, ErrNotBrief, an
-// Undone, DB.Err or keyspace.ErrMalformed.
-func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
+// RunGroup executes the first atomic command group (unit) of a pipeline segment, appends its reply
+// to c.Buf, and returns the unit's length in bytes. If it fails, it writes no reply and returns
+// ErrBlocked, ErrReplyTooLarge, an Undone, DB.Err or keyspace.ErrMalformed.
+func (c *Call) RunGroup(t keyspace.Segment) (n int, err error) {
 	before := len(c.Buf)
 	c.V3, c.atOnce, c.stopped = t.Flags&keyspace.V3 != 0, false, nil
-	c.Limit, c.Left = before+cmp.Or(c.Brief, keyspace.MaxReply), 0
+	c.Limit, c.Left = before+cmp.Or(c.ReplyLimit, keyspace.MaxReply), 0
 	if c.pace = (pace{}); t.Flags&keyspace.Atomic != 0 {
 		n, err = len(t.Commands), c.atomic(t.Commands)
 	} else if rest, e := c.next(t.Commands); e != nil {
@@ -45,8 +45,8 @@ func (c *Call) Unit(t keyspace.Turn) (n int, err error) {
 		err = c.DB.Err()
 	case c.stopped != nil:
 		err = c.stopped
-	case c.Full() && c.Brief > 0 && c.Left < 2*keyspace.MaxReply:
-		err = ErrNotBrief
+	case c.Full() && c.ReplyLimit > 0 && c.Left < 2*keyspace.MaxReply:
+		err = ErrReplyTooLarge
 	case c.Full():
 		err = errLongReply
 	default:
@@ -107,7 +107,7 @@ func (c *Call) atomic(commands []byte) (err error) {
 			continue
 		}
 		mark, _ := parseInt(c.Args[2])
-		commands, changed = rest, changed || c.DB.Mark(c.Args[1]) != mark
+		commands, changed = rest, changed || c.DB.KeyVersion(c.Args[1]) != mark
 	}
 	if changed {
 		c.NullArray()
@@ -127,10 +127,10 @@ func (c *Call) run() {
 	case s == nil:
 		c.Error(Unknown(c.Args))
 		return
-	case s.Mistake(c.Args) != "":
-		c.Error(s.Mistake(c.Args))
+	case s.UsageError(c.Args) != "":
+		c.Error(s.UsageError(c.Args))
 		return
-	case s.Does.Needs()&^c.Rights != 0:
+	case s.Does.RequiredPrivileges()&^c.Privileges != 0:
 		c.Error(Forbidden(s.Name))
 		return
 	case c.Spread && c.atOnce && (s.Does&Sweeps != 0 || s.Name == "pubsub"): // only a gateway can query all shards
@@ -147,7 +147,7 @@ func (c *Call) run() {
 	if s.Does&Grows != 0 && !onlyReads && !c.hasSpace() {
 		return
 	}
-	c.Took = c.Took || s.Does&(Reads|Removes) == Reads|Removes
+	c.RemovedData = c.RemovedData || s.Does&(Reads|Removes) == Reads|Removes
 	s.Run(c)
 }
 

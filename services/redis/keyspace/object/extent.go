@@ -20,7 +20,7 @@ func Extent(piece []byte) (int64, error) {
 	for ; len(rest) > 0; fields++ {
 		n, w := binary.Uvarint(rest)
 		if w <= 0 || n > uint64(len(rest)-w) {
-			return 0, ErrDamaged
+			return 0, ErrCorrupt
 		}
 		rest = rest[w+int(n):]
 	}

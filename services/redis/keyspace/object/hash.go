@@ -41,7 +41,7 @@ func (h *Hash) Each(yield func(name, value []byte) bool) {
 func (h *Hash) Add(name, value []byte) error {
 	i, added := h.fields.Put(name)
 	if !added {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	h.set(i, name, value)
 	return nil

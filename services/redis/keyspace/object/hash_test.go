@@ -66,8 +66,8 @@ func TestHashIsAMap(t *testing.T) {
 
 func TestHashRefusesAFieldTwice(t *testing.T) {
 	piece := AppendElement(AppendElement([]byte{byte(KindHash), 0}, []byte("f"), nil), []byte("f"), nil)
-	if _, err := Decode(piece); !errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v, want %v", err, ErrDamaged)
+	if _, err := Decode(piece); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("got %v, want %v", err, ErrCorrupt)
 	}
 }
 

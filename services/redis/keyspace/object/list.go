@@ -70,11 +70,11 @@ func (l *List) Each(yield func(name, value []byte) bool) {
 // Add implements Items.
 func (l *List) Add(name, value []byte) error {
 	if len(name) != 8 {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	position := binary.BigEndian.Uint64(name)
 	if !isPosition(position) || l.length > 0 && position <= l.entry(l.length-1).position {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	l.insert(l.length, position, value)
 	return nil

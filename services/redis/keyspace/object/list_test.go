@@ -162,7 +162,7 @@ func TestListRefusesDamagedElements(t *testing.T) {
 		for _, name := range names {
 			err = l.Add([]byte(name), nil)
 		}
-		if !errors.Is(err, ErrDamaged) || l.Len() != len(names)-1 {
+		if !errors.Is(err, ErrCorrupt) || l.Len() != len(names)-1 {
 			t.Errorf("%q: %v, and %d values", names, err, l.Len())
 		}
 	}

@@ -63,7 +63,7 @@ type Items interface {
 	// Each yields the elements. The slices are valid only until yield returns.
 	Each(yield func(name, value []byte) bool)
 	// Add restores an element. Elements must be added in the order of Each or in name order. It
-	// returns ErrDamaged for an element that Each could not have produced.
+	// returns ErrCorrupt for an element that Each could not have produced.
 	Add(name, value []byte) error
 	// Follow sets the Journal that receives all later element changes, including those made by Add.
 	// A nil Journal stops the reporting.
@@ -82,8 +82,8 @@ type followed struct{ journal Journal }
 // Follow implements Items.
 func (f *followed) Follow(j Journal) { f.journal = j }
 
-// ErrDamaged is returned for a corrupt dump or element.
-var ErrDamaged error = dberr.New(dberr.DataCorrupted, "the value of a key has an unknown format")
+// ErrCorrupt is returned for a corrupt dump or element.
+var ErrCorrupt error = dberr.New(dberr.DataCorrupted, "the value of a key has an unknown format")
 
 // New returns an empty Items of the given kind, or nil for a string.
 func New(k Kind) Items {
@@ -154,11 +154,11 @@ func (o *Object) Pieces(size int) (pieces [][]byte) {
 // Head decodes the header of a dump piece.
 func Head(piece []byte) (k Kind, expires int64, rest []byte, err error) {
 	if len(piece) == 0 || Kind(piece[0]) >= kinds {
-		return 0, 0, nil, ErrDamaged
+		return 0, 0, nil, ErrCorrupt
 	}
 	expires, n := binary.Varint(piece[1:])
 	if n <= 0 || expires < 0 {
-		return 0, 0, nil, ErrDamaged
+		return 0, 0, nil, ErrCorrupt
 	}
 	return Kind(piece[0]), expires, piece[1+n:], nil
 }
@@ -178,7 +178,7 @@ func (o *Object) Extend(piece []byte) error {
 	k, _, rest, err := Head(piece)
 	switch {
 	case err != nil || k != o.Kind():
-		return ErrDamaged
+		return ErrCorrupt
 	case k == KindString:
 		o.Bytes = append(o.Bytes, rest...)
 		return nil
@@ -188,7 +188,7 @@ func (o *Object) Extend(piece []byte) error {
 		for i := range element {
 			n, w := binary.Uvarint(rest)
 			if w <= 0 || n > uint64(len(rest)-w) {
-				return ErrDamaged
+				return ErrCorrupt
 			}
 			element[i], rest = rest[w:w+int(n)], rest[w+int(n):]
 		}

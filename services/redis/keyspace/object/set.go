@@ -109,7 +109,7 @@ func (s *Set) Each(yield func(name, value []byte) bool) {
 
 func (s *Set) Add(name, value []byte) error {
 	if len(value) > 0 || !s.Insert(name) {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }

@@ -315,7 +315,7 @@ func (s *Stream) Add(name, value []byte) error {
 		ok = g != nil && g.addPending(rest, value)
 	}
 	if !ok {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	return nil
 }

@@ -120,11 +120,11 @@ func (z *ZSet) Each(yield func(name, value []byte) bool) {
 
 func (z *ZSet) Add(name, value []byte) error {
 	if len(value) != 8 || z.scores.Find(name) >= 0 {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	score := math.Float64frombits(binary.BigEndian.Uint64(value))
 	if math.IsNaN(score) {
-		return ErrDamaged
+		return ErrCorrupt
 	}
 	z.Set(name, score)
 	return nil

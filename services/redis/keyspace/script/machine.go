@@ -15,7 +15,7 @@ type limits struct {
 	// memory limits the bytes that the script can reach. Garbage may use the same amount again, and
 	// a single string may use half.
 	memory int
-	afford Afford
+	afford AllowMemory
 }
 
 var usualLimits = limits{time: 5 * time.Second, memory: 128 << 20}

@@ -140,11 +140,11 @@ func (p *Program) shebang(body []byte) ([]byte, error) {
 // Run. It must not retain the arguments. Returning false stops the script immediately.
 type Do func(args [][]byte) bool
 
-// Afford is called periodically, and before each large allocation, with the script's memory use in
-// bytes. Returning false stops the script immediately.
-type Afford func(bytes int) bool
+// AllowMemory is called periodically, and before each large allocation, with the script's memory
+// use in bytes. Returning false stops the script immediately.
+type AllowMemory func(bytes int) bool
 
-// ErrStopped means that Do or Afford stopped the script.
+// ErrStopped means that Do or AllowMemory stopped the script.
 var ErrStopped = errors.New("the script was stopped")
 
 var machines = sync.Pool{New: func() any { return new(machine) }}
@@ -153,7 +153,7 @@ var machines = sync.Pool{New: func() any { return new(machine) }}
 // If Run itself returns an error, the output is incomplete and the script's changes must be rolled
 // back. That error is ErrStopped, or the reply that names the exceeded limit. spent is the part of
 // the time limit that earlier commands of the same EXEC have used. afford may be nil.
-func (p *Program) Run(w *resp.Writer, do Do, afford Afford, keys, argv [][]byte, spent time.Duration) error {
+func (p *Program) Run(w *resp.Writer, do Do, afford AllowMemory, keys, argv [][]byte, spent time.Duration) error {
 	l := usualLimits
 	l.spent, l.afford = spent, afford
 	return p.run(w, do, keys, argv, l)

@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// Briefly is how long a waiting request keeps its capacity. Most waits are shorter, and releasing
-// capacity costs a message to each process that the request came through.
-const Briefly = 20 * time.Millisecond
+// ReleaseAfter is how long a waiting request keeps its capacity. Most waits are shorter, and
+// releasing capacity costs a message to each process that the request came through.
+const ReleaseAfter = 20 * time.Millisecond
 
 // Key is the context key of a request's Holder.
 type Key struct{}
 
 // Holder represents the capacity that a request occupies. It is safe for concurrent use.
 type Holder interface {
-	// GiveBack releases the capacity permanently, so the work that the request does after its wait
+	// Release frees the capacity permanently, so the work that the request does after its wait
 	// is not counted. An error means that too many requests are already waiting, and this one must
 	// not wait.
-	GiveBack() error
+	Release() error
 }
 
-// GiveBack releases the capacity of the request in ctx, in this process and in the processes that
+// Release frees the capacity of the request in ctx, in this process and in the processes that
 // the request came through. It is harmless to call it again, or after the request has ended.
-func GiveBack(ctx context.Context) error {
+func Release(ctx context.Context) error {
 	if h, ok := ctx.Value(Key{}).(Holder); ok {
-		return h.GiveBack()
+		return h.Release()
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 		s.abandonCall(c)
 	}
 	if ctx.Err() != nil {
-		return nil, GivenUp(ctx)
+		return nil, CanceledError(ctx)
 	}
 	return nil, s.notSent()
 }
@@ -76,7 +76,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 // acquire takes a slot of a class.
 func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) {
 	if ctx.Err() != nil {
-		return nil, GivenUp(ctx)
+		return nil, CanceledError(ctx)
 	}
 	select {
 	case s.taken[class] <- struct{}{}:
@@ -84,7 +84,7 @@ func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) 
 		select {
 		case s.taken[class] <- struct{}{}:
 		case <-ctx.Done():
-			return nil, GivenUp(ctx)
+			return nil, CanceledError(ctx)
 		case <-s.dead:
 			return nil, s.notSent()
 		case <-s.gone:
@@ -159,7 +159,7 @@ func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, 
 				if !s.orphan(c) {
 					continue
 				}
-				return nil, GivenUp(ctx)
+				return nil, CanceledError(ctx)
 			}
 			late = time.NewTimer(s.cfg.Grace)
 			defer late.Stop()
@@ -212,11 +212,11 @@ func Failed(ctx context.Context, body []byte) error {
 	if ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return GivenUp(ctx)
+	return CanceledError(ctx)
 }
 
-// GivenUp is the error of a call that did nothing because ctx ended.
-func GivenUp(ctx context.Context) error {
+// CanceledError is the error of a call that did nothing because ctx ended.
+func CanceledError(ctx context.Context) error {
 	code := dberr.QueryCanceled
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		code = dberr.StatementTimeout

@@ -101,7 +101,7 @@ func TestBreachesEndTheSession(t *testing.T) {
 		"a frame of 4 MiB":                    (wire.Header{Length: wire.MaxMessage, Type: wire.Request, Method: m}).Append(nil),
 		"a part of 64 MiB":                    (wire.Header{Length: wire.MaxPart, Type: wire.Response, Flags: wire.FlagMore, Method: m}).Append(nil),
 		"an unknown type":                     frame(77, 0, m, 0, nil),
-		"a beat":                              frame(wire.Beat, 0, 0, 0, nil),
+		"a beat":                              frame(wire.Heartbeat, 0, 0, 0, nil),
 		"a slot out of range":                 frame(wire.Request, 0, m, slotMask, nil),
 		"an ordinary request elsewhere":       frame(wire.Request, 0, m, uint64(slots[wire.Ordinary]), nil),
 		"a reserved request elsewhere":        frame(wire.Request, 0, wire.StorageReserved, 0, nil),
@@ -405,7 +405,7 @@ func FuzzSession(f *testing.F) {
 	f.Add(frame(wire.Response, wire.FlagMore, m, 1<<16, []byte("x")), frame(wire.Response, wire.FlagMore|wire.FlagChunk, m, 1<<16, []byte("x")))
 	f.Add(frame(wire.Failure, 0, m, 1<<16, []byte("x")), frame(wire.Cancel, 0, m, 1<<16, nil))
 	f.Add(frame(wire.Request, wire.FlagDeadline, m, 3, []byte{0, 0, 0, 0, 9}), frame(wire.Cancel, wire.FlagMore, m, 3, nil))
-	f.Add(append(frame(wire.Request, wire.FlagChunk, m, 2, nil), frame(wire.Cancel, 0, m, 2, nil)...), frame(wire.Beat, 0, 0, 0, nil))
+	f.Add(append(frame(wire.Request, wire.FlagChunk, m, 2, nil), frame(wire.Cancel, 0, m, 2, nil)...), frame(wire.Heartbeat, 0, 0, 0, nil))
 	f.Fuzz(func(t *testing.T, small, bulk []byte) {
 		closed := make(chan struct{})
 		stream := func(b []byte) Stream { return &scripted{bytes.NewReader(b), closed} }

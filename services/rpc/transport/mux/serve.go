@@ -310,7 +310,7 @@ func (j *job) sendPart(p []byte) error {
 	if err := s.send(j, h, p); err != nil {
 		return dberr.Wrap(err, dberr.ConnectionFailure, "the caller's connection ended")
 	}
-	long := time.NewTimer(capacity.Briefly)
+	long := time.NewTimer(capacity.ReleaseAfter)
 	defer long.Stop()
 	for {
 		select {
@@ -319,7 +319,7 @@ func (j *job) sendPart(p []byte) error {
 		case <-j.ctx.Done():
 			return j.ctx.Err()
 		case <-long.C: // a client that fetches slowly must not block other requests
-			if err := j.ctx.GiveBack(); err != nil {
+			if err := j.ctx.Release(); err != nil {
 				return err
 			}
 		}

@@ -91,12 +91,12 @@ func (s *Session) handleWaits(f *frames, h wire.Header) error {
 	<-s.taken[c.class]
 	// If too many requests are blocked already, the incoming request keeps its capacity. Releasing
 	// the call's capacity is what matters.
-	_ = capacity.GiveBack(ctx)
+	_ = capacity.Release(ctx)
 	return nil
 }
 
-// GiveBack implements capacity.Holder.
-func (c *requestContext) GiveBack() error {
+// Release implements capacity.Holder.
+func (c *requestContext) Release() error {
 	s, r := c.session, c.request
 	if s == nil {
 		return nil

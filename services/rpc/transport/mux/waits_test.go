@@ -22,7 +22,7 @@ func (l *locked) serve(ctx context.Context, _ wire.Method, body []byte, _ func([
 	if string(body) != "wait" {
 		return body, nil
 	}
-	if err := capacity.GiveBack(ctx); err != nil {
+	if err := capacity.Release(ctx); err != nil {
 		return nil, err
 	}
 	<-l.release
@@ -153,10 +153,10 @@ func TestCapacityIsGivenBackOnce(t *testing.T) {
 	var last context.Context
 	a, b, _ := pair(t, Config{}, Config{Handler: func(ctx context.Context, _ wire.Method, _ []byte, _ func([]byte) error) ([]byte, error) {
 		if last != nil {
-			_ = capacity.GiveBack(last)
+			_ = capacity.Release(last)
 		}
 		last = ctx
-		return nil, errors.Join(capacity.GiveBack(ctx), capacity.GiveBack(ctx))
+		return nil, errors.Join(capacity.Release(ctx), capacity.Release(ctx))
 	}})
 	for range 100 {
 		if _, err := a.Call(t.Context(), wire.StorageExecute, nil, nil); err != nil {

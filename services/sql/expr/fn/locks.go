@@ -16,5 +16,5 @@ type Locks interface {
 	Unlock(ctx context.Context, k lock.Key, m lock.Mode) (bool, error)
 	UnlockAll(ctx context.Context) error
 	// AllLocks returns the advisory locks and table locks of all sessions.
-	AllLocks(ctx context.Context) ([]lock.Claim, error)
+	AllLocks(ctx context.Context) ([]lock.Request, error)
 }

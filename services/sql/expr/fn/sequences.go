@@ -15,9 +15,9 @@ type Sequences interface {
 	// Set implements setval. If called is true, v counts as already used. Otherwise v is the next
 	// value.
 	Set(ctx context.Context, oid uint32, v int64, called bool) error
-	// Standing returns the last value allocated by any session. ok is false if none has been
+	// LastAllocated returns the last value allocated by any session. ok is false if none has been
 	// allocated yet.
-	Standing(ctx context.Context, oid uint32) (v int64, ok bool, err error)
+	LastAllocated(ctx context.Context, oid uint32) (v int64, ok bool, err error)
 }
 
 // SequenceCatalog is implemented by a Catalog that knows sequences.

@@ -44,7 +44,7 @@ func sequenceLastValue(c *fn.Ctx, seq value.Value) (value.Value, error) {
 	if c.Sequences == nil {
 		return null, fn.ErrNoSession("pg_sequence_last_value()")
 	}
-	v, ok, err := c.Sequences.Standing(c.Context, uint32(seq.Int()))
+	v, ok, err := c.Sequences.LastAllocated(c.Context, uint32(seq.Int()))
 	if err != nil || !ok {
 		return null, err
 	}

@@ -26,7 +26,7 @@ func (w *writer) reportUniqueKeys(x *index.Index, before, after bool, pk []byte,
 	var had, has bool
 	var err error
 	if before {
-		from.VShard, from.Key, had, err = x.Claim(w.ctx, &w.before)
+		from.VShard, from.Key, had, err = x.UniqueKey(w.ctx, &w.before)
 		if isDataException(err) { // As in updateIndexEntries, the row has no key then.
 			had, err = false, nil
 		}
@@ -35,7 +35,7 @@ func (w *writer) reportUniqueKeys(x *index.Index, before, after bool, pk []byte,
 		}
 	}
 	if after && x.Desc.Claimed() {
-		if to.VShard, to.Key, has, err = x.Claim(w.ctx, &w.after); err != nil {
+		if to.VShard, to.Key, has, err = x.UniqueKey(w.ctx, &w.after); err != nil {
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func (w *writer) conflicts(id catalog.ID, r *plan.Row, v mvcc.Version) (bool, er
 			return nil, false, err
 		}
 		w.before.Set(vals, r.VShard, r.Key)
-		_, k, ok, err := x.Claim(w.ctx, &w.before)
+		_, k, ok, err := x.UniqueKey(w.ctx, &w.before)
 		return k, ok, err
 	}
 	has, there, err := key(v.Payload())

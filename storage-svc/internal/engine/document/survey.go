@@ -24,9 +24,9 @@ type effort struct {
 
 var efforts = [...]effort{
 	// A table of 500 rows is read completely. Each doubling of its size adds about 250 rows.
-	engine.Glance: {width: 16, stretch: 16, sample: 256},
+	engine.QuickSample: {width: 16, stretch: 16, sample: 256},
 	// A table of 250,000 rows is read completely. Each doubling of its size adds about 130,000 rows.
-	engine.Survey: {width: 512, stretch: 256, sample: 2048},
+	engine.FullSample: {width: 512, stretch: 256, sample: 2048},
 }
 
 const (

@@ -56,12 +56,12 @@ func TestSummarize(t *testing.T) {
 		"text":        func(i int) []byte { return fmt.Appendf(nil, "user%d", i) },
 	} {
 		table, view := filled(t, key)
-		for d, factor := range map[engine.Depth]float64{engine.Glance: 2, engine.Survey: 1.1} {
+		for d, factor := range map[engine.Depth]float64{engine.QuickSample: 2, engine.FullSample: 1.1} {
 			sum, err := table.Summarize(t.Context(), view, 1, d)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if sum.Whole() != (d == engine.Survey) || d == engine.Survey && sum.Rows != surveyed {
+			if sum.Whole() != (d == engine.FullSample) || d == engine.FullSample && sum.Rows != surveyed {
 				t.Errorf("%s, %v: %v rows, all read: %v", name, d, sum.Rows, sum.Whole())
 			}
 			got := stats.Merge([]*stats.Summary{sum}, 1)
@@ -79,7 +79,7 @@ func TestSummarize(t *testing.T) {
 
 func BenchmarkSummarize(b *testing.B) {
 	table, view := filled(b, func(i int) []byte { return intKey(i) })
-	for name, d := range map[string]engine.Depth{"glance": engine.Glance, "survey": engine.Survey} {
+	for name, d := range map[string]engine.Depth{"glance": engine.QuickSample, "survey": engine.FullSample} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

@@ -94,7 +94,7 @@ func (t *table) Space() error {
 
 func (t *table) Largest() int64 { return t.st.memory.largest }
 
-func (t *table) Mark(key []byte) int64 {
+func (t *table) KeyVersion(key []byte) int64 {
 	if s := t.find(key); s != nil {
 		return s.version
 	}
@@ -103,7 +103,7 @@ func (t *table) Mark(key []byte) int64 {
 
 func (t *table) Notify(class keyspace.Events, event string, key []byte) {
 	if t.events&class != 0 {
-		t.events.Tell(t.desc, class, event, key, t.Publish)
+		t.events.Publish(t.desc, class, event, key, t.Publish)
 	}
 }
 

@@ -3,11 +3,11 @@
 // (services/redis/keyspace/command), and writes the changed bytes to the Raft log. Followers only
 // store those bytes.
 //
-//	Store    a shard's keyspaces during one leader epoch      store.go run.go tend.go stall.go
+//	Store    a shard's keyspaces during one leader epoch      store.go run.go maintenance.go stall.go
 //	table    one keyspace: its slots, and the command.DB      table.go slots.go db.go sweep.go prefetch.go
 //	         loading from and writing to Pebble               layout.go load.go walk.go
 //	         eviction and expiry                              evict.go wheel.go
-//	         keys locked by transactions; SQL and backups     lend.go read.go
+//	         keys locked by transactions; SQL and backups     locked.go read.go
 //	         clients that are blocked on keys                 waiters.go
 //	hub      pub/sub feeds and subscriptions of frontends     hub.go
 //	leader   the Store as the shard sees it (engine.Leader)   leader.go

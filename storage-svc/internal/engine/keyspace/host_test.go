@@ -223,8 +223,8 @@ func (h *testHost) commit(key string, dump []byte) {
 }
 
 // turn builds a segment from commands with space-separated arguments.
-func turn(flags keyspace.Flags, commands ...string) keyspace.Turn {
-	t := keyspace.Turn{Flags: flags}
+func turn(flags keyspace.Flags, commands ...string) keyspace.Segment {
+	t := keyspace.Segment{Flags: flags}
 	for _, c := range commands {
 		t.Commands = keyspace.AppendCommand(t.Commands, strings.Split(c, " ")...)
 	}
@@ -234,9 +234,9 @@ func turn(flags keyspace.Flags, commands ...string) keyspace.Turn {
 const allRights = ^catalog.Privileges(0)
 
 // run sends a batch once.
-func (h *testHost) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.Outcome) {
+func (h *testHost) run(alone bool, turns ...keyspace.Segment) (outcomes []keyspace.Outcome) {
 	h.t.Helper()
-	op := &plan.KeyspaceRun{Rights: allRights, Alone: alone, Last: catalog.VShards - 1}
+	op := &plan.KeyspaceRun{Privileges: allRights, Unbatched: alone, Last: catalog.VShards - 1}
 	for _, t := range turns {
 		op.Batch = t.Append(op.Batch)
 	}
@@ -253,7 +253,7 @@ func (h *testHost) run(alone bool, turns ...keyspace.Turn) (outcomes []keyspace.
 // do returns the reply to a command, with spaces in place of line endings.
 func (h *testHost) do(format string, args ...any) string {
 	h.t.Helper()
-	o := h.run(true, turn(keyspace.Permit, fmt.Sprintf(format, args...)))[0]
+	o := h.run(true, turn(keyspace.AllowLargeReply, fmt.Sprintf(format, args...)))[0]
 	return strings.TrimSpace(strings.ReplaceAll(string(o.Replies), "\r\n", " "))
 }
 
@@ -289,7 +289,7 @@ func (h *testHost) borrow(limit int64, names ...string) (rows []*value.Batch, er
 	for _, name := range names {
 		h.locks[string(h.head(name))] = true
 	}
-	err = h.store.Lend(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Propose, into(&rows))
+	err = h.store.FetchLocked(h.t.Context(), h.desc, &plan.KeyspaceLend{Keys: named(names...), Limit: limit}, nil, h.Propose, into(&rows))
 	return rows, err
 }
 

@@ -68,9 +68,9 @@ func (f *feed) audience(m keyspace.Message) int {
 		return f.topics[keyspace.ShardChannel][string(m.Channel)]
 	}
 	n := f.topics[keyspace.Channel][string(m.Channel)]
-	var effort keyspace.Effort
+	var effort keyspace.MatchBudget
 	for pattern, clients := range f.topics[keyspace.Pattern] {
-		if may, _ := effort.Concerns(pattern, m.Channel); may {
+		if may, _ := effort.Matches(pattern, m.Channel); may {
 			n += clients
 		}
 	}

@@ -39,7 +39,7 @@ func (l layout) head(dst, key []byte) []byte {
 func keyOf(prefix []byte) (hash uint32, key []byte, err error) {
 	at := mvcc.UserKey(prefix)
 	if len(at) < 4 {
-		return 0, nil, object.ErrDamaged
+		return 0, nil, object.ErrCorrupt
 	}
 	return binary.BigEndian.Uint32(at), at[4:], nil
 }
@@ -86,14 +86,14 @@ func decodeHead(val []byte) (h head, err error) {
 	if len(payload) > 0 && payload[0] == largeMark {
 		var n int
 		if h.size, n = binary.Uvarint(payload[1:]); n <= 0 {
-			return h, object.ErrDamaged
+			return h, object.ErrCorrupt
 		}
 		payload = payload[1+n:]
 	} else {
 		h.dump = payload
 	}
 	if h.kind, h.expires, _, err = object.Head(payload); err == nil && h.dump == nil && h.kind == object.KindString {
-		err = object.ErrDamaged
+		err = object.ErrCorrupt
 	}
 	return h, err
 }

@@ -43,7 +43,7 @@ func (s starter) Start(ctx context.Context, e engine.Epoch) engine.Leader {
 	ctx, stop := context.WithCancel(ctx)
 	home := e.FirstVShard == keyspace.Home
 	l := &leader{store: NewStore(ctx, e.Shard, home, e.Host, s.memory), stop: stop}
-	e.Go(l.store.Tend)
+	e.Go(l.store.RunMaintenance)
 	if !home && !e.LostUntil.IsZero() {
 		l.store.Lost(e.LostUntil)
 	}
@@ -229,7 +229,7 @@ func (l *leader) readLocked(ctx context.Context, r engine.Request, op *plan.Keys
 	}
 	l.requireLocks(r, op.Keys)
 	sent := false
-	err = l.store.Lend(ctx, r.Collection(), op, own, r.Propose, func(batches []*value.Batch) error {
+	err = l.store.FetchLocked(ctx, r.Collection(), op, own, r.Propose, func(batches []*value.Batch) error {
 		sent = sent || len(batches) > 0
 		return sendConfirmed(ctx, r, batches, nil)
 	})
@@ -253,7 +253,7 @@ func (l *leader) write(ctx context.Context, r engine.Request, op *plan.KeyspaceS
 		keys[i].Key = row.Key
 	}
 	l.requireLocks(r, keys)
-	if err := l.store.Storing(ctx, r.Collection(), keys, r.Propose); err != nil {
+	if err := l.store.BeforeWrite(ctx, r.Collection(), keys, r.Propose); err != nil {
 		return nil, r.Fail(err)
 	}
 	return r.Write(ctx)

@@ -182,7 +182,7 @@ func (l layout) readElements(ctx context.Context, host engine.Host, key string, 
 	case ctx.Err() != nil:
 		return nil, engine.ErrStopped
 	case err == nil && items.Empty():
-		err = object.ErrDamaged
+		err = object.ErrCorrupt
 	}
 	if err != nil {
 		return nil, l.corruptKeyError(key, err)
@@ -201,7 +201,7 @@ func each(it *pebble.Iterator, f func(prefix, val []byte) (more bool, err error)
 		}
 		prefix, _, ok := mvcc.Parse(it.Key())
 		if !ok {
-			return object.ErrDamaged
+			return object.ErrCorrupt
 		}
 		if more, err = f(prefix, val); err != nil {
 			return err

@@ -157,7 +157,7 @@ func (x *trial) command() string {
 }
 
 func (x *trial) batch() {
-	var turns []keyspace.Turn
+	var turns []keyspace.Segment
 	for range 1 + x.rand.IntN(3) {
 		turns = append(turns, turn(keyspace.Flags(x.rand.IntN(4)), x.command(), x.command(), x.command()))
 	}
@@ -168,8 +168,8 @@ func (x *trial) batch() {
 
 // compare executes on the model the part of a segment that the Store executed, except for units
 // that ran out of memory.
-func (x *trial) compare(t keyspace.Turn, o keyspace.Outcome) {
-	c := command.Call{DB: x.model, Rights: allRights}
+func (x *trial) compare(t keyspace.Segment, o keyspace.Outcome) {
+	c := command.Call{DB: x.model, Privileges: allRights}
 	for t.Commands = t.Commands[:o.Done]; len(t.Commands) > 0; {
 		if bytes.HasPrefix(o.Replies[min(len(c.Buf), len(o.Replies)):], []byte("-"+errVolume)) {
 			c.Error(string(errVolume))
@@ -178,7 +178,7 @@ func (x *trial) compare(t keyspace.Turn, o keyspace.Outcome) {
 			}
 			continue
 		}
-		n, err := c.Unit(t)
+		n, err := c.RunGroup(t)
 		must(x.t, err)
 		t.Commands = t.Commands[n:]
 	}
@@ -294,8 +294,8 @@ func (x *trial) object() object.Object {
 	default:
 		fill = "rpush k e " + strings.Repeat("e", hugeBytes)
 	}
-	c := command.Call{DB: &command.Scratch{Keyspace: x.desc}, Rights: allRights}
-	_, err := c.Unit(turn(0, fill))
+	c := command.Call{DB: &command.Scratch{Keyspace: x.desc}, Privileges: allRights}
+	_, err := c.RunGroup(turn(0, fill))
 	must(x.t, err)
 	return *c.DB.Get([]byte("k"))
 }
@@ -303,7 +303,7 @@ func (x *trial) object() object.Object {
 // watch checks that a modified key has a new version.
 func (x *trial) watch() {
 	for _, k := range slices.Sorted(maps.Keys(x.marks))[:min(3, len(x.marks))] {
-		if was := x.marks[k]; !x.held[k] && was[1] != x.model.Mark([]byte(k)) && x.do("%s %s", keyspace.Mark, k) == fmt.Sprint(":", was[0]) {
+		if was := x.marks[k]; !x.held[k] && was[1] != x.model.KeyVersion([]byte(k)) && x.do("%s %s", keyspace.KeyVersion, k) == fmt.Sprint(":", was[0]) {
 			x.t.Fatalf("key %q has changed, and its mark has not", k)
 		}
 		delete(x.marks, k)
@@ -311,9 +311,9 @@ func (x *trial) watch() {
 	for range 3 {
 		var mark int64
 		k := x.key()
-		_, err := fmt.Sscanf(x.do("%s %s", keyspace.Mark, k), ":%d", &mark)
+		_, err := fmt.Sscanf(x.do("%s %s", keyspace.KeyVersion, k), ":%d", &mark)
 		must(x.t, err)
-		x.marks[k] = [2]int64{mark, x.model.Mark([]byte(k))}
+		x.marks[k] = [2]int64{mark, x.model.KeyVersion([]byte(k))}
 	}
 }
 
@@ -351,8 +351,8 @@ func (x *trial) sweep() {
 		x.t.Fatalf("SCAN finds %q and a read %q, want %q", scanned, read, want)
 	}
 	if len(x.held) == 0 { // otherwise a locked key may have expired but still be counted
-		keys, expiring := x.model.Census()
-		x.expect(keyspace.Census, fmt.Sprintf("*2 :%d :%d", keys, expiring))
+		keys, expiring := x.model.CountKeys()
+		x.expect(keyspace.CountKeys, fmt.Sprintf("*2 :%d :%d", keys, expiring))
 	}
 }
 
@@ -364,7 +364,7 @@ func (x *trial) finish() {
 	clear(x.held)
 	x.model.Time = x.clock.Add(10_000)
 	x.tendAll()
-	keys, _ := x.model.Census()
+	keys, _ := x.model.CountKeys()
 	if heads := x.stored(mvcc.Heads); heads != int(keys) {
 		x.t.Errorf("%d heads are stored, want %d", heads, keys)
 	}

@@ -63,7 +63,7 @@ func (b *batch) await(ctx context.Context, st *Store, c *catalog.Collection, err
 	case errUndecided, errLocks: // the transaction may be about to end
 		b.asked = true
 		return st.host.AwaitPrepared(ctx, c.ID)
-	case command.ErrNotBrief:
+	case command.ErrReplyTooLarge:
 		select {
 		case st.long <- struct{}{}:
 			b.long, b.replyBuf = true, make([]byte, min(b.expected, keyspace.MaxReply))
@@ -110,15 +110,15 @@ func (b *batch) run(t *table) error {
 	if b.op.Writes {
 		ratio = &st.ratios[1]
 	}
-	c.DB, c.Rights, c.Took, c.Buf = t, b.op.Rights, false, make([]byte, 0, min(int(*ratio*float64(len(b.op.Batch))), 64<<10)+32)
-	if c.Spread, c.Brief = t.desc.Spread, keyspace.Brief; b.long {
-		c.Brief, c.Buf = 0, b.replyBuf[:0]
+	c.DB, c.Privileges, c.RemovedData, c.Buf = t, b.op.Privileges, false, make([]byte, 0, min(int(*ratio*float64(len(b.op.Batch))), 64<<10)+32)
+	if c.Spread, c.ReplyLimit = t.desc.Spread, keyspace.LargeReplyBytes; b.long {
+		c.ReplyLimit, c.Buf = 0, b.replyBuf[:0]
 	}
 	defer c.Release()
 	for i, rest := 0, b.op.Batch; len(rest) > 0; i++ {
-		var turn keyspace.Turn
+		var turn keyspace.Segment
 		var err error
-		if turn, rest, err = keyspace.NextTurn(rest); err != nil {
+		if turn, rest, err = keyspace.NextSegment(rest); err != nil {
 			return err
 		}
 		at := len(c.Buf)
@@ -130,18 +130,18 @@ func (b *batch) run(t *table) error {
 		c.Buf = o.Close(c.Buf, at)
 	}
 	b.answer, *ratio = c.Buf, max(float64(len(c.Buf))/float64(len(b.op.Batch)+1), *ratio*0.9)
-	if len(c.Buf) <= rememberedBytes || c.Took && len(c.Buf) <= rememberedTaken {
+	if len(c.Buf) <= rememberedBytes || c.RemovedData && len(c.Buf) <= rememberedTaken {
 		st.answer = c.Buf
 	}
 	return nil
 }
 
 // runSegment executes as much as possible of the batch's segment i.
-func (b *batch) runSegment(t *table, i int, turn keyspace.Turn) (o keyspace.Outcome, err error) {
+func (b *batch) runSegment(t *table, i int, turn keyspace.Segment) (o keyspace.Outcome, err error) {
 	st := t.st
 	c, commands := &st.call, turn.Commands
-	if b.op.Alone && turn.Flags&keyspace.Permit == 0 { // shared batches are few, but every client may send an unbatched request
-		c.Brief = turnReplies
+	if b.op.Unbatched && turn.Flags&keyspace.AllowLargeReply == 0 { // shared batches are few, but every client may send an unbatched request
+		c.ReplyLimit = turnReplies
 	}
 	for begin, fetched := len(c.Buf), 0; o.Stop == keyspace.Finished && o.Done < len(commands); {
 		var n int
@@ -154,7 +154,7 @@ func (b *batch) runSegment(t *table, i int, turn keyspace.Turn) (o keyspace.Outc
 			n, err = b.cut.length, b.cut.err
 		case b.cut != nil && (i > b.cut.turn || i == b.cut.turn && o.Done > b.cut.at),
 			len(c.Buf)-begin > turnReplies || len(c.Buf) > batchReplies || st.volume > batchVolume || b.cut == nil && st.now-b.began > batchMillis:
-			o.Stop = keyspace.Again
+			o.Stop = keyspace.Resend
 			continue
 		default:
 			if o.Done >= fetched {
@@ -162,7 +162,7 @@ func (b *batch) runSegment(t *table, i int, turn keyspace.Turn) (o keyspace.Outc
 			}
 			changes := st.changes
 			st.err, st.peeked, turn.Commands = nil, false, commands[o.Done:]
-			if n, err = c.Unit(turn); err == nil {
+			if n, err = c.RunGroup(turn); err == nil {
 				o.Done += n
 				continue
 			}
@@ -182,19 +182,19 @@ func (b *batch) runSegment(t *table, i int, turn keyspace.Turn) (o keyspace.Outc
 func (b *batch) stop(c *command.Call, o *keyspace.Outcome, flags keyspace.Flags, n int, err error) error {
 	var undone command.Undone
 	_, waits := err.(notYet)
-	switch waits = waits || err == errUndecided || err == command.ErrNotBrief; {
+	switch waits = waits || err == errUndecided || err == command.ErrReplyTooLarge; {
 	case err == command.ErrBlocked:
 		o.Stop, o.Retry, o.Timeout = keyspace.Blocked, c.Retry, c.Timeout
 	case errors.As(err, &undone):
 		c.Error(string(undone))
 		o.Done += n
-	case err == command.ErrNotBrief && flags&keyspace.Permit == 0:
+	case err == command.ErrReplyTooLarge && flags&keyspace.AllowLargeReply == 0:
 		o.Stop = keyspace.Long
-	case b.op.Alone && (waits || err == errLocks && !b.asked):
-		b.cut, b.expected = nil, keyspace.Brief+c.Left
+	case b.op.Unbatched && (waits || err == errLocks && !b.asked):
+		b.cut, b.expected = nil, keyspace.LargeReplyBytes+c.Left
 		return err
 	case waits:
-		o.Stop = keyspace.Alone
+		o.Stop = keyspace.SendUnbatched
 	case err == errLocks:
 		o.Stop = keyspace.Locks
 	default:

@@ -30,7 +30,7 @@ type Store struct {
 	// long is held by the one unit that may produce a large reply. Such units run one at a time, so
 	// other requests wait for at most one of them.
 	long chan struct{}
-	wake chan struct{} // see Tend
+	wake chan struct{} // see RunMaintenance
 	// applied is the latest version whose changes are applied.
 	applied atomic.Int64
 
@@ -75,7 +75,8 @@ type stepState struct {
 	patient     bool   // huge objects are loaded within the step
 }
 
-// NewStore returns the Store for a leader epoch that ends with ctx. The caller must then run Tend.
+// NewStore returns the Store for a leader epoch that ends with ctx. The caller must then run
+// RunMaintenance.
 func NewStore(ctx context.Context, shard uint32, home bool, host engine.Host, memory *Memory) *Store {
 	st := &Store{
 		shard: shard, host: host, memory: memory, ctx: ctx, wake: make(chan struct{}, 1),
@@ -153,7 +154,7 @@ func (t *table) propose(propose Propose) error {
 			t.write(s)
 		}
 	}
-	p := engine.Proposal{ReadUnapplied: st.inFlight(st.readVersion), AwaitApply: len(st.messages) > 0, Answer: st.answer}
+	p := engine.Proposal{ReadUnapplied: st.inFlight(st.readVersion), AwaitApply: len(st.messages) > 0, Response: st.answer}
 	if version, messages := st.version, st.messages; len(st.dirty) > 0 || st.wrote || p.AwaitApply {
 		p.Applied = func() {
 			st.applied.Store(version)

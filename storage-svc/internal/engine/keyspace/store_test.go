@@ -54,7 +54,7 @@ func TestOthersGoOnWhileAHugeObjectIsLoaded(t *testing.T) {
 	h.end()
 	h.begin()
 	o := h.run(false, turn(0, "set a 1", "lpop l", "set a 2"), turn(0, "get a"))
-	if o[0].Stop != keyspace.Alone || string(o[0].Replies) != "+OK\r\n" || string(o[1].Replies) != "$1\r\n1\r\n" {
+	if o[0].Stop != keyspace.SendUnbatched || string(o[0].Replies) != "+OK\r\n" || string(o[1].Replies) != "$1\r\n1\r\n" {
 		t.Errorf("got %+v, want the first turn to stop at the list", o)
 	}
 	h.expect("lpop l", "$1 e")
@@ -290,7 +290,7 @@ func TestWhatStaysPackedStopsGrowing(t *testing.T) {
 func TestOthersGoOnWhileAHugeHeadIsDecoded(t *testing.T) {
 	h := newTestHost(t, 1<<30)
 	h.storeSet("s", hugeBytes/6)
-	if o := h.run(false, turn(0, "srem s 0"), turn(0, "set a 1")); o[0].Stop != keyspace.Alone || o[1].Stop != keyspace.Finished {
+	if o := h.run(false, turn(0, "srem s 0"), turn(0, "set a 1")); o[0].Stop != keyspace.SendUnbatched || o[1].Stop != keyspace.Finished {
 		t.Errorf("got %+v, want the first turn to stop at the set", o)
 	}
 	h.expect("srem s 0", ":1")
@@ -304,7 +304,7 @@ func TestKeysAreReadAsTheirRowsAreTaken(t *testing.T) {
 	for name, read := range map[string]func(Yield) error{
 		"get": func(y Yield) error { return h.store.Get(t.Context(), h.desc, keys, nil, h.Propose, y) },
 		"lend": func(y Yield) error {
-			return h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: keys}, nil, h.Propose, y)
+			return h.store.FetchLocked(t.Context(), h.desc, &plan.KeyspaceLend{Keys: keys}, nil, h.Propose, y)
 		},
 	} {
 		for _, refusal := range []error{nil, errors.New("too much")} {
@@ -383,7 +383,7 @@ func TestALendWithoutItsLockChangesNothing(t *testing.T) {
 		go h.store.Await(t.Context(), h.desc, op)
 		synctest.Wait()
 		lost := errors.New("the lock has gone")
-		if err := h.store.Lend(t.Context(), h.desc, &plan.KeyspaceLend{Keys: named("s")}, nil, func(engine.Proposal) error { return lost }, nil); err != lost {
+		if err := h.store.FetchLocked(t.Context(), h.desc, &plan.KeyspaceLend{Keys: named("s")}, nil, func(engine.Proposal) error { return lost }, nil); err != lost {
 			t.Fatal(err)
 		}
 		h.do("xadd s * f v")
@@ -397,16 +397,16 @@ func TestWatchSeesATransactionThatWritesTheSame(t *testing.T) {
 	h, keys := newTestHost(t, 1<<20), plan.Keys{{Key: []byte("a")}}
 	h.do("set a 1")
 	for _, writes := range []bool{false, true} {
-		before := h.do("%s a", keyspace.Mark)
+		before := h.do("%s a", keyspace.KeyVersion)
 		rows, err := h.borrow(0, "a")
 		must(t, err)
 		var dump []byte
 		if writes {
 			dump = []byte(rows[0].Cols[1].At(0).Str())
-			must(t, h.store.Storing(t.Context(), h.desc, keys, h.Propose))
+			must(t, h.store.BeforeWrite(t.Context(), h.desc, keys, h.Propose))
 		}
 		h.commit("a", dump)
-		if changed := h.do("%s a", keyspace.Mark) != before; changed != writes {
+		if changed := h.do("%s a", keyspace.KeyVersion) != before; changed != writes {
 			t.Errorf("the transaction writes: %v; the mark has changed: %v", writes, changed)
 		}
 	}
@@ -419,7 +419,7 @@ func TestWhoSweepsWaitsForTransactionsByHimself(t *testing.T) {
 	must(t, err)
 	for _, command := range []string{"keys *", "dbsize", "flushdb"} {
 		h.undecided = true
-		if o := h.run(false, turn(0, command), turn(0, "set b 1")); o[0].Stop != keyspace.Alone || o[1].Stop != keyspace.Finished {
+		if o := h.run(false, turn(0, command), turn(0, "set b 1")); o[0].Stop != keyspace.SendUnbatched || o[1].Stop != keyspace.Finished {
 			t.Errorf("%s: got %+v, want it to leave the batch", command, o)
 		}
 		if reply := h.do("%s", command); h.undecided || reply == "" {
@@ -437,12 +437,12 @@ func TestABatchEndsWhenItHasTakenLongOrLoadedMuch(t *testing.T) {
 	}
 	h.end()
 	h.begin()
-	if o := h.run(false, turn(0, reads...))[0]; o.Stop != keyspace.Again {
+	if o := h.run(false, turn(0, reads...))[0]; o.Stop != keyspace.Resend {
 		t.Errorf("24 MB are loaded by one batch")
 	}
 	h.store.tasks.Wait()
 	h.tick = batchMillis + 1
-	if o := h.run(false, turn(0, "ping", "ping"))[0]; o.Stop != keyspace.Again || o.Done == 0 {
+	if o := h.run(false, turn(0, "ping", "ping"))[0]; o.Stop != keyspace.Resend || o.Done == 0 {
 		t.Errorf("got %+v, want one slow command to be the batch's last", o)
 	}
 }

@@ -111,7 +111,7 @@ func (t *table) Scan(cursor uint32, count int, visit func(key []byte, k object.K
 	return uint32(at)
 }
 
-func (t *table) Census() (keys, expiring int64) {
+func (t *table) CountKeys() (keys, expiring int64) {
 	switch {
 	case t.counted:
 	case t.walk.err != nil:

@@ -64,9 +64,9 @@ func (st *Store) Await(ctx context.Context, c *catalog.Collection, op *plan.Keys
 // park waits up to most for an event. If the wait is not brief, it releases the request's admission
 // capacity.
 func park(ctx context.Context, event <-chan struct{}, most time.Duration) (happened bool, err error) {
-	timer := time.NewTimer(min(most, capacity.Briefly))
+	timer := time.NewTimer(min(most, capacity.ReleaseAfter))
 	defer timer.Stop()
-	for brief := most > capacity.Briefly; ; brief = false {
+	for brief := most > capacity.ReleaseAfter; ; brief = false {
 		select {
 		case <-event:
 			return true, nil
@@ -77,10 +77,10 @@ func park(ctx context.Context, event <-chan struct{}, most time.Duration) (happe
 		if !brief {
 			return false, nil
 		}
-		if err := capacity.GiveBack(ctx); err != nil {
+		if err := capacity.Release(ctx); err != nil {
 			return false, err
 		}
-		timer.Reset(most - capacity.Briefly)
+		timer.Reset(most - capacity.ReleaseAfter)
 	}
 }
 

@@ -160,7 +160,7 @@ func (t *table) endWalk(w *walk, keys, expiring int64, err error) {
 	defer t.st.mu.Unlock()
 	switch {
 	case t.walk != w || t.ctx.Err() != nil: // the table was flushed or dropped
-	case err != nil: // keep the walk, so that Census reports the error
+	case err != nil: // keep the walk, so that CountKeys reports the error
 		w.err, t.warming = err, false
 	case w.first:
 		t.keys, t.expiring, t.counted = t.keys+keys, t.expiring+expiring, true

@@ -58,7 +58,7 @@ func (w *writer) move(tx engine.Tx, change func(s sequence.State) sequence.State
 
 func (w *writer) draw(tx engine.Tx, op *plan.DrawValues) error {
 	return w.move(tx, func(s sequence.State) sequence.State {
-		s, r := s.Draw(w.table.Desc().Sequence, op.Count)
+		s, r := s.Allocate(w.table.Desc().Sequence, op.Count)
 		w.result.Rows = value.NewBatch([]value.Type{int8, int8, int8, int8, int8}, 1)
 		w.result.Rows.AppendRow([]value.Value{number(r.First), number(r.Step), number(r.Count), number(int64(r.Epoch)), number(int64(r.Stamp))})
 		return s
@@ -75,5 +75,5 @@ func (w *writer) set(tx engine.Tx, op *plan.SetSequence) error {
 }
 
 func (w *writer) giveBack(tx engine.Tx, op *plan.ReturnValues) error {
-	return w.move(tx, func(s sequence.State) sequence.State { return s.GiveBack(op.Rest) })
+	return w.move(tx, func(s sequence.State) sequence.State { return s.ReturnUnused(op.Unused) })
 }

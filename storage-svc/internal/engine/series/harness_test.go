@@ -188,7 +188,9 @@ func keyed(k wire.Idempotency) option { return func(r *wire.ExecuteRequest) { r.
 
 // in makes a write the given statement of a transaction, or lets a read see up to that statement.
 func in(txn byte, statement uint32) option {
-	return func(r *wire.ExecuteRequest) { r.Txn = wire.Txn{ID: plan.TxnID{txn}, Born: 1, Statement: statement} }
+	return func(r *wire.ExecuteRequest) {
+		r.Txn = wire.Txn{ID: plan.TxnID{txn}, StartTime: 1, Statement: statement}
+	}
 }
 
 // execute sends an operation to every shard, or the series of an ingest to their shards, and adds up the responses.

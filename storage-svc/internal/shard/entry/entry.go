@@ -52,7 +52,7 @@ const (
 
 // Header is the header of an entry.
 type Header struct {
-	Run    state.Run
+	Run    state.LeaderEpoch
 	Number uint64
 	Epoch  uint64
 	MaxTS  uint64
@@ -106,7 +106,7 @@ func DecodeHeader(data []byte) (Header, []byte, error) {
 		return Header{}, nil, dberr.New(dberr.DataCorrupted, "entry of %d bytes is too short", len(data))
 	}
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(data[1+8*i:]) }
-	h := Header{Run: state.Run{Term: n(0), ID: n(1)}, Number: n(2), Epoch: n(3), MaxTS: n(4)}
+	h := Header{Run: state.LeaderEpoch{Term: n(0), ID: n(1)}, Number: n(2), Epoch: n(3), MaxTS: n(4)}
 	switch data[0] {
 	case entryVersion:
 		return h, data[HeaderLen:], nil
@@ -153,12 +153,12 @@ func AppendMove(dst, lower, upper []byte, number uint32, commit uint64, limits [
 
 // DecodeMove decodes a move. It returns the area, with all its writes visible, and the upper bound
 // of the range to convert.
-func DecodeMove(shard uint32, lower, val []byte) (a mvcc.Area, upper []byte, err error) {
+func DecodeMove(shard uint32, lower, val []byte) (a mvcc.SpillArea, upper []byte, err error) {
 	bad := dberr.New(dberr.DataCorrupted, "entry has a move of an unknown form")
 	if len(val) < 12 {
 		return a, nil, bad
 	}
-	a = mvcc.Area{Shard: shard, Number: binary.BigEndian.Uint32(val), Commit: binary.BigEndian.Uint64(val[4:]), Last: mvcc.Everything}
+	a = mvcc.SpillArea{Shard: shard, Number: binary.BigEndian.Uint32(val), Commit: binary.BigEndian.Uint64(val[4:]), Last: mvcc.Everything}
 	upper, val, err = NextBytes(val[12:])
 	if err != nil || len(val)%4 != 0 || a.Commit == 0 || !a.Contains(lower, upper) {
 		return a, nil, bad

@@ -190,8 +190,8 @@ func (d *Detector) cycle(start plan.TxnID) *edge {
 			continue
 		}
 		a := s.e.waiter
-		if youngest == nil || a.Born > youngest.waiter.Born ||
-			a.Born == youngest.waiter.Born && string(a.ID[:]) > string(youngest.waiter.ID[:]) {
+		if youngest == nil || a.StartTime > youngest.waiter.StartTime ||
+			a.StartTime == youngest.waiter.StartTime && string(a.ID[:]) > string(youngest.waiter.ID[:]) {
 			youngest = s.e
 		}
 	}

@@ -27,7 +27,7 @@ func stateOf(w *waiter) string {
 func want(t *testing.T, w *waiter, state string) {
 	t.Helper()
 	if got := stateOf(w); got != state {
-		t.Errorf("the wait of %d: %s, want %s", w.owner.Born, got, state)
+		t.Errorf("the wait of %d: %s, want %s", w.owner.StartTime, got, state)
 	}
 }
 

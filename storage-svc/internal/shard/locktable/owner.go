@@ -9,8 +9,8 @@ import (
 // Identity is what the deadlock detector knows of a transaction.
 type Identity struct {
 	ID plan.TxnID
-	// Born orders transactions by age. The youngest transaction in a deadlock is aborted.
-	Born int64
+	// StartTime orders transactions by age. The youngest transaction in a deadlock is aborted.
+	StartTime int64
 	// Session is 0 for a transaction that belongs to no session.
 	Session uint64
 }

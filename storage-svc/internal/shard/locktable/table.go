@@ -2,7 +2,7 @@
 //
 // A Table grants PostgreSQL's four row lock modes to Owners, and queues the requests that conflict.
 // It reports every queued request to the process's Detector, which aborts the youngest transaction of
-// each cycle. A Board finds the cycles that span processes.
+// each cycle. A WaitCollector finds the cycles that span processes.
 //
 // Locks exist only in memory. The shard decides when they are taken and released, and rebuilds those of
 // prepared transactions after a change of leader.

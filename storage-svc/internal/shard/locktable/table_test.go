@@ -22,7 +22,9 @@ func errLost() error { return errors.New("the transaction is lost") }
 func newTable(d *Detector) *lockTable { return New[struct{}](new(sync.Mutex), d, errLost) }
 
 // begin returns a transaction with the given start time.
-func begin(born int64) *txn { return &txn{Identity: Identity{ID: plan.TxnID{byte(born)}, Born: born}} }
+func begin(born int64) *txn {
+	return &txn{Identity: Identity{ID: plan.TxnID{byte(born)}, StartTime: born}}
+}
 
 // visit returns the same transaction at another shard.
 func visit(tx *txn) *txn { return &txn{Identity: tx.Identity} }

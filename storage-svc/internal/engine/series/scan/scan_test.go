@@ -314,7 +314,7 @@ func TestSummarize(t *testing.T) {
 	f.write([]row{{0, today + 25*hour, make([]value.Value, 10)}})
 	s := f.open()
 	defer func() { check(t, s.View.Close()) }()
-	for _, depth := range []engine.Depth{engine.Glance, engine.Survey} {
+	for _, depth := range []engine.Depth{engine.QuickSample, engine.FullSample} {
 		table := stats.Merge([]*stats.Summary{must(Summarize(t.Context(), s, f.desc, f.series, depth))}, 1)
 		hosts, regions := table.Column(hostAt+1), table.Column(regionAt+1)
 		if math.Abs(table.Rows-(12*720+1)) > 1 || math.Abs(hosts.Distinct-12) > 2 || math.Abs(regions.Nulls-1.0/3) > 0.1 {
@@ -330,7 +330,7 @@ func TestSummarizeExtrapolatesFromASample(t *testing.T) {
 	summarize := func() *stats.Table {
 		s := f.open()
 		defer func() { check(t, s.View.Close()) }()
-		return stats.Merge([]*stats.Summary{must(Summarize(t.Context(), s, f.desc, f.series, engine.Glance))}, 1)
+		return stats.Merge([]*stats.Summary{must(Summarize(t.Context(), s, f.desc, f.series, engine.QuickSample))}, 1)
 	}
 	if rows := summarize().Rows; rows != 0 {
 		t.Errorf("an empty collection has %.0f rows", rows)

@@ -19,8 +19,8 @@ import (
 type sampleSize struct{ series, slices, rows int }
 
 var sampleSizes = [...]sampleSize{
-	engine.Glance: {series: 2048, slices: 4, rows: 256},
-	engine.Survey: {series: 32768, slices: 64, rows: 4096},
+	engine.QuickSample: {series: 2048, slices: 4, rows: 256},
+	engine.FullSample:  {series: 32768, slices: 64, rows: 4096},
 }
 
 // Summarize computes the statistics of a collection's rows in one shard. All lists its series in

@@ -9,10 +9,10 @@ import (
 	"slices"
 )
 
-// Deal distributes a cluster's certificate directory into one subdirectory of to per role.
+// Distribute copies a cluster's certificate directory into one subdirectory of to per role.
 // Membership gets the CA and all join tokens. Every other role gets a token that admits only that
 // role. Missing tokens are generated and added to the cluster's join-token file.
-func Deal(dir, to string) error {
+func Distribute(dir, to string) error {
 	f, err := LoadFiles(dir)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func Deal(dir, to string) error {
 		}
 	}
 	// Write the CA certificates before the key, because members reject a key that matches no CA.
-	for _, name := range []string{AuthorityCertFile, AuthorityKeyFile, NamesFile, TokenFile} {
+	for _, name := range []string{CACertFile, CAKeyFile, NamesFile, TokenFile} {
 		content, err := readFile(filepath.Join(dir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the names file is optional
 			return err
@@ -43,11 +43,11 @@ func Deal(dir, to string) error {
 
 // tokenFor returns the signing CA's token for one role, and generates it if there is none.
 func tokenFor(dir string, f *Files, r Role) (Token, error) {
-	fresh, err := NewToken(f.Authority).For(string(r))
+	fresh, err := NewToken(f.CA).For(string(r))
 	if err != nil {
 		return Token{}, err
 	}
-	if i := slices.IndexFunc(f.Tokens, func(t Token) bool { return t.roles == fresh.roles && t.Authority == fresh.Authority }); i >= 0 {
+	if i := slices.IndexFunc(f.Tokens, func(t Token) bool { return t.roles == fresh.roles && t.CA == fresh.CA }); i >= 0 {
 		return f.Tokens[i], nil
 	}
 	lines, err := readFile(filepath.Join(dir, TokenFile))

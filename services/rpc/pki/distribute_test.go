@@ -18,7 +18,7 @@ func TestEachKindIsDealtWhatItNeeds(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // at each start
-		if err := Deal(dir, to); err != nil {
+		if err := Distribute(dir, to); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -29,7 +29,7 @@ func TestEachKindIsDealtWhatItNeeds(t *testing.T) {
 			t.Errorf("%s has %v, %v; want %v", r, entries, err, want)
 		}
 	}
-	has(Membership, AuthorityCertFile, AuthorityKeyFile, TokenFile, NamesFile)
+	has(Membership, CACertFile, CAKeyFile, TokenFile, NamesFile)
 	members, err := LoadFiles(filepath.Join(to, string(Membership)))
 	if err != nil || len(members.Tokens) != 4 || !members.Tokens[0].Equal(before.Tokens[0]) {
 		t.Fatalf("members have %v, %v; want the first token, and one for each kind", members, err)

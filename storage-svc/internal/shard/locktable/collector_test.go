@@ -11,10 +11,10 @@ import (
 func TestBoardFindsDeadlocksOverProcesses(t *testing.T) {
 	old, young, other := plan.TxnID{1}, plan.TxnID{2}, plan.TxnID{3}
 	wait := func(number uint64, txn plan.TxnID, born int64, on plan.TxnID) wire.LockWait {
-		return wire.LockWait{Number: number, Txn: txn, Born: born, On: []wire.LockTarget{{Txn: on, Holds: true}}}
+		return wire.LockWait{Number: number, Txn: txn, StartTime: born, On: []wire.LockTarget{{Txn: on, Holds: true}}}
 	}
 	start := time.Now()
-	b := NewBoard()
+	b := NewWaitCollector()
 	if v := b.Report(&wire.LockWaits{Node: "n1", Waits: []wire.LockWait{wait(1, old, 10, young)}}, start); v != nil {
 		t.Errorf("one wait: got victims %v", v)
 	}

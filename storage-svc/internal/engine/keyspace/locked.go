@@ -20,9 +20,9 @@ import (
 // that finds a lent slot checks whether the lock is still held, and reloads the head once it is
 // not.
 
-// Lend yields the rows for keys that a transaction has locked, and marks them as lent. own holds
-// the transaction's uncommitted writes.
-func (st *Store) Lend(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceLend, own Own, propose Propose, yield Yield) error {
+// FetchLocked yields the rows for keys that a transaction has locked, and marks them as lent. own
+// holds the transaction's uncommitted writes.
+func (st *Store) FetchLocked(ctx context.Context, c *catalog.Collection, op *plan.KeyspaceLend, own Own, propose Propose, yield Yield) error {
 	left := cmp.Or(op.Limit, math.MaxInt64)
 	return st.readKeys(ctx, c, op.Keys, propose, yield, func(t *table, key []byte, out *rows) {
 		s := t.lookup(key)
@@ -113,9 +113,9 @@ func (t *table) pack(s *slot) uint64 {
 	return digestOf(st.val)
 }
 
-// Storing must be called before a transaction writes keys, which must be lent. The keys then count
-// as changed for WATCH, whatever is written.
-func (st *Store) Storing(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose) error {
+// BeforeWrite must be called before a transaction writes keys, which must be lent. The keys then
+// count as changed for WATCH, whatever is written.
+func (st *Store) BeforeWrite(ctx context.Context, c *catalog.Collection, keys plan.Keys, propose Propose) error {
 	return st.step(ctx, c, propose, func(t *table) error {
 		for _, k := range keys {
 			s := t.slots.get(keyspace.Hash(c, k.Key), k.Key)
@@ -194,8 +194,8 @@ func (t *table) takeBack(s *slot) {
 // them are resolved.
 var errUndecided = errors.New("the command has to wait for transactions")
 
-// checkNoPrepared fails the unit if a prepared transaction is unresolved, because its client may already
-// have seen it commit.
+// checkNoPrepared fails the unit if a prepared transaction is unresolved, because its client may
+// already have seen it commit.
 func (t *table) checkNoPrepared() bool {
 	if st := t.st; len(t.lent) > 0 && !st.awaited && st.host.Undecided(t.desc.ID, false) {
 		t.fail(errUndecided)

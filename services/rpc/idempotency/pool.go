@@ -3,7 +3,7 @@
 //
 // Each key belongs to an idempotency session, called a lane in this package. A session runs one
 // statement at a time, and shards remember the outcome of its last statement. Sessions are reused,
-// so a process has about as many as its peak number of concurrent statements. Lanes is safe for
+// so a process has about as many as its peak number of concurrent statements. A Pool is safe for
 // concurrent use.
 package idempotency
 
@@ -15,8 +15,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Lanes is the pool of idempotency sessions of one process.
-type Lanes struct {
+// Pool holds the idempotency sessions of one process.
+type Pool struct {
 	mu      sync.Mutex
 	process [14]byte // random prefix of every session ID
 	made    int
@@ -25,14 +25,14 @@ type Lanes struct {
 }
 
 // New returns a pool whose session IDs are unique to this process.
-func New() *Lanes {
-	l := new(Lanes)
+func New() *Pool {
+	l := new(Pool)
 	rand.Read(l.process[:])
 	return l
 }
 
 // Take reserves an idle session and returns the key for its next statement.
-func (l *Lanes) Take() wire.Idempotency {
+func (l *Pool) Take() wire.Idempotency {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.taken++
@@ -54,7 +54,7 @@ func (l *Lanes) Take() wire.Idempotency {
 
 // Free returns a session to the pool. The caller must not ask for the outcome of k or any earlier
 // key afterwards.
-func (l *Lanes) Free(k wire.Idempotency) {
+func (l *Pool) Free(k wire.Idempotency) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.taken--
@@ -62,7 +62,7 @@ func (l *Lanes) Free(k wire.Idempotency) {
 }
 
 // Taken returns the number of sessions in use.
-func (l *Lanes) Taken() int64 {
+func (l *Pool) Taken() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return int64(l.taken)

@@ -38,26 +38,26 @@ type Notification struct {
 // Size estimates the notification's memory in bytes, which is an upper bound on its encoded size.
 func (n Notification) Size() int { return 40 + len(n.Channel) + len(n.Payload) }
 
-// Post carries notification messages from a gateway to a frontend (see
-// docs/internals/notifications.md). A Post without messages is a heartbeat.
-type Post struct {
+// NotifyBatch carries notification messages from a gateway to a frontend (see
+// docs/internals/notifications.md). A NotifyBatch without messages is a heartbeat.
+type NotifyBatch struct {
 	// Sender identifies the gateway and changes with each restart.
-	Sender  uint64
-	Letters []Letter
+	Sender   uint64
+	Messages []NotifyMessage
 }
 
-// Letter is a message about the notifications of one transaction.
-type Letter struct {
+// NotifyMessage is a message about the notifications of one transaction.
+type NotifyMessage struct {
 	// Number increases with each message of a sender, which allows duplicates to be detected.
 	Number uint64
-	Kind   LetterKind
+	Kind   NotifyKind
 	// Of is the number of the announcement that an outcome belongs to.
 	Of            uint64
 	Notifications []Notification
 }
 
 // Size estimates the message's memory in bytes, which is an upper bound on its encoded size.
-func (l *Letter) Size() int {
+func (l *NotifyMessage) Size() int {
 	size := 48
 	for _, n := range l.Notifications {
 		size += n.Size()
@@ -65,16 +65,16 @@ func (l *Letter) Size() int {
 	return size
 }
 
-// LetterKind is the type of a message between notifiers. Never renumber the kinds.
-type LetterKind uint8
+// NotifyKind is the type of a message between notifiers. Never renumber the kinds.
+type NotifyKind uint8
 
 // The kinds of letters.
 const (
-	LetterAnnounced LetterKind = iota // a transaction with these notifications is about to commit
-	LetterCommitted
-	LetterAborted
-	LetterInDoubt // the transaction's outcome is unknown
-	LetterMissed  // letters up to this one were dropped
+	NotifyAnnounced NotifyKind = iota // a transaction with these notifications is about to commit
+	NotifyCommitted
+	NotifyAborted
+	NotifyInDoubt // the transaction's outcome is unknown
+	NotifyMissed  // messages up to this one were dropped
 )
 
 type postForm struct {
@@ -83,8 +83,8 @@ type postForm struct {
 }
 
 // Append appends the post's encoding.
-func (p *Post) Append(dst []byte) []byte {
-	return marshal(dst, &postForm{p.Sender, pack(p.Letters, func(dst []byte, l Letter) []byte {
+func (p *NotifyBatch) Append(dst []byte) []byte {
+	return marshal(dst, &postForm{p.Sender, pack(p.Messages, func(dst []byte, l NotifyMessage) []byte {
 		dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, l.Number), byte(l.Kind)), l.Of)
 		return appendList(dst, l.Notifications, func(dst []byte, n Notification) []byte {
 			return appendString(appendString(binary.AppendVarint(dst, int64(n.PID)), n.Channel), n.Payload)
@@ -92,16 +92,16 @@ func (p *Post) Append(dst []byte) []byte {
 	})})
 }
 
-// DecodePost decodes the output of Append.
-func DecodePost(b []byte) (*Post, error) {
+// DecodeNotifyBatch decodes the output of Append.
+func DecodeNotifyBatch(b []byte) (*NotifyBatch, error) {
 	var w postForm
 	if err := unmarshal(b, &w); err != nil {
 		return nil, err
 	}
-	letters, err := unpack(w.Letters, 4, func(r *reader) Letter {
-		return Letter{r.Uvarint(), LetterKind(r.UpTo(uint64(LetterMissed))), r.Uvarint(), list(r, 4, func(r *reader) Notification {
+	letters, err := unpack(w.Letters, 4, func(r *reader) NotifyMessage {
+		return NotifyMessage{r.Uvarint(), NotifyKind(r.UpTo(uint64(NotifyMissed))), r.Uvarint(), list(r, 4, func(r *reader) Notification {
 			return Notification{int32(r.Varint()), r.string(), r.string()}
 		})}
 	})
-	return &Post{w.Sender, letters}, err
+	return &NotifyBatch{w.Sender, letters}, err
 }

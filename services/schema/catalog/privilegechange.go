@@ -1,9 +1,9 @@
 package catalog
 
-// RightsChange is a statement about roles or privileges, as the client requested it. Package grant
+// PrivilegeChange is a statement about roles or privileges, as the client requested it. Package grant
 // authorizes it and computes its effect. Roles are identified by name. Exactly one of the fields
 // after Database is set.
-type RightsChange struct {
+type PrivilegeChange struct {
 	As       string `json:"as"`                 // the current user
 	Session  string `json:"session,omitempty"`  // the session's user
 	Database string `json:"database,omitempty"` // database name for messages

@@ -2,7 +2,7 @@
 // one user that differ only in their constants are counted together. The package stores no
 // constants and writes nothing to disk.
 //
-// A Book is safe for concurrent use.
+// A Collector is safe for concurrent use.
 package stmtstats
 
 import (
@@ -20,24 +20,24 @@ import (
 )
 
 const (
-	pages, pageLines = 16, 320 // A Book holds pages * pageLines statements.
+	pages, pageLines = 16, 320 // A Collector holds pages * pageLines statements.
 	textBytes        = 2048    // maximum stored length of a statement
 	knownBytes       = 8192    // maximum length of a text whose fingerprint is cached
 )
 
-// Book holds the statistics of all statements. The zero Book is empty.
-type Book struct {
+// Collector holds the statistics of all statements. The zero Collector is empty.
+type Collector struct {
 	pages [pages]page
 	known [512]atomic.Pointer[known]
 }
 
 type page struct {
 	mu    sync.Mutex
-	lines map[wire.TallyFilter]*line // guarded by mu
+	lines map[wire.StatsFilter]*line // guarded by mu
 }
 
 type line struct {
-	wire.Tally
+	wire.StatementStats
 	use float64 // call count, in which older calls have less weight
 }
 
@@ -50,7 +50,7 @@ var seed = maphash.MakeSeed()
 
 // fingerprint returns the fingerprint of a text. It caches the result for prepared statements,
 // which are likely to recur.
-func (b *Book) fingerprint(text string, prepared bool) int64 {
+func (b *Collector) fingerprint(text string, prepared bool) int64 {
 	if !prepared || len(text) > knownBytes {
 		return sql.Fingerprint(text)
 	}
@@ -64,40 +64,40 @@ func (b *Book) fingerprint(text string, prepared bool) int64 {
 }
 
 // Count records a successful statement. prepared is true if it has parameters.
-func (b *Book) Count(user, text string, prepared bool, took time.Duration, rows int64) {
-	k := wire.TallyFilter{User: user, ID: b.fingerprint(text, prepared)}
+func (b *Collector) Count(user, text string, prepared bool, took time.Duration, rows int64) {
+	k := wire.StatsFilter{User: user, ID: b.fingerprint(text, prepared)}
 	p := &b.pages[uint64(k.ID)>>32%pages]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.lines[k]
 	if l == nil {
 		p.makeRoom()
-		l = &line{Tally: wire.Tally{User: user, ID: k.ID, Query: sql.Normalize(text, textBytes)}}
+		l = &line{StatementStats: wire.StatementStats{User: user, ID: k.ID, Query: sql.Normalize(text, textBytes)}}
 		p.lines[k] = l
 	}
 	ms := float64(took) / float64(time.Millisecond)
-	add(&l.Tally, &wire.Tally{Calls: 1, Rows: rows, Total: ms, Min: ms, Max: ms})
+	add(&l.StatementStats, &wire.StatementStats{Calls: 1, Rows: rows, Total: ms, Min: ms, Max: ms})
 	l.use++
 }
 
 // makeRoom evicts the least used tenth of a full page.
 func (p *page) makeRoom() {
 	if p.lines == nil {
-		p.lines = map[wire.TallyFilter]*line{}
+		p.lines = map[wire.StatsFilter]*line{}
 	}
 	if len(p.lines) < pageLines {
 		return
 	}
 	for i, l := range slices.SortedFunc(maps.Values(p.lines), func(a, b *line) int { return cmp.Compare(a.use, b.use) }) {
 		if l.use *= 0.95; i < pageLines/10 {
-			delete(p.lines, wire.TallyFilter{User: l.User, ID: l.ID})
+			delete(p.lines, wire.StatsFilter{User: l.User, ID: l.ID})
 		}
 	}
 }
 
 // add adds b to a. It combines the sums of squares as in Chan, Golub and LeVeque (1979), "Updating
 // formulae and a pairwise algorithm for computing sample variances".
-func add(a, b *wire.Tally) {
+func add(a, b *wire.StatementStats) {
 	if a.Calls == 0 {
 		a.Min = b.Min
 	} else {
@@ -110,12 +110,12 @@ func add(a, b *wire.Tally) {
 }
 
 // All returns the statistics of all statements.
-func (b *Book) All() (all wire.Tallies) {
+func (b *Collector) All() (all wire.StatementStatsList) {
 	for i := range b.pages {
 		p := &b.pages[i]
 		p.mu.Lock()
 		for _, l := range p.lines {
-			all = append(all, l.Tally)
+			all = append(all, l.StatementStats)
 		}
 		p.mu.Unlock()
 	}
@@ -123,11 +123,11 @@ func (b *Book) All() (all wire.Tallies) {
 }
 
 // Reset deletes the statistics that match f.
-func (b *Book) Reset(f *wire.TallyFilter) {
+func (b *Collector) Reset(f *wire.StatsFilter) {
 	for i := range b.pages {
 		p := &b.pages[i]
 		p.mu.Lock()
-		maps.DeleteFunc(p.lines, func(k wire.TallyFilter, _ *line) bool {
+		maps.DeleteFunc(p.lines, func(k wire.StatsFilter, _ *line) bool {
 			return cmp.Or(f.User, k.User) == k.User && cmp.Or(f.ID, k.ID) == k.ID
 		})
 		p.mu.Unlock()
@@ -135,10 +135,10 @@ func (b *Book) Reset(f *wire.TallyFilter) {
 }
 
 // Merge combines the statistics of several gateways into one list.
-func Merge(lists []wire.Tallies) (all wire.Tallies) {
-	at := map[wire.TallyFilter]int{}
+func Merge(lists []wire.StatementStatsList) (all wire.StatementStatsList) {
+	at := map[wire.StatsFilter]int{}
 	for _, t := range slices.Concat(lists...) {
-		k := wire.TallyFilter{User: t.User, ID: t.ID}
+		k := wire.StatsFilter{User: t.User, ID: t.ID}
 		if i, ok := at[k]; ok {
 			add(&all[i], &t)
 		} else {

@@ -16,7 +16,7 @@ const (
 	tendSoon  = 25 * time.Millisecond
 )
 
-// scheduleMaintenance schedules the next round of Tend early.
+// scheduleMaintenance schedules the next round of RunMaintenance early.
 func (st *Store) scheduleMaintenance() {
 	select {
 	case st.wake <- struct{}{}:
@@ -24,9 +24,9 @@ func (st *Store) scheduleMaintenance() {
 	}
 }
 
-// Tend runs background maintenance (eviction, expiry and message forwarding) until the leader epoch
-// ends, and then releases the Store's resources.
-func (st *Store) Tend() {
+// RunMaintenance runs background maintenance (eviction, expiry and message forwarding) until the
+// leader epoch ends, and then releases the Store's resources.
+func (st *Store) RunMaintenance() {
 	defer st.close()
 	st.tasks.Go(st.drainOutbox)
 	for st.ctx.Err() == nil {

@@ -8,28 +8,28 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Judge authorizes the changes of one client against one catalog snapshot.
-type Judge struct {
+// Authorizer authorizes the changes of one client against one catalog snapshot.
+type Authorizer struct {
 	snap      *catalog.Snapshot
-	rights    *security.Rights
+	rights    *security.Snapshot
 	by        catalog.Client
 	role      *security.Role // nil if the client's role does not exist
 	droppable map[catalog.Object]bool
 }
 
-// New returns the Judge for a client. snap is the catalog as the client's transaction sees it.
-func New(snap *catalog.Snapshot, rights *security.Rights, by catalog.Client) *Judge {
-	return &Judge{snap: snap, rights: rights, by: by, role: rights.Role(by.User)}
+// New returns the Authorizer for a client. snap is the catalog as the client's transaction sees it.
+func New(snap *catalog.Snapshot, rights *security.Snapshot, by catalog.Client) *Authorizer {
+	return &Authorizer{snap: snap, rights: rights, by: by, role: rights.Role(by.User)}
 }
 
-// Trusting returns a Judge that allows everything.
-func Trusting(snap *catalog.Snapshot) *Judge {
-	return &Judge{snap: snap, role: &security.Role{User: catalog.User{Superuser: true}}}
+// Trusting returns an Authorizer that allows everything.
+func Trusting(snap *catalog.Snapshot) *Authorizer {
+	return &Authorizer{snap: snap, role: &security.Role{User: catalog.User{Superuser: true}}}
 }
 
 // Change returns InsufficientPrivilege unless the client may make a change. It returns
 // SchemaChanged if the affected object no longer exists.
-func (j *Judge) Change(c *catalog.Change) error {
+func (j *Authorizer) Change(c *catalog.Change) error {
 	switch {
 	case j.superuser():
 		return j.checkNewOwnersExist(c)
@@ -66,10 +66,10 @@ func (j *Judge) Change(c *catalog.Change) error {
 	return errSuperuser
 }
 
-// checkNewOwnersExist rejects a new owner that was dropped after the change was planned, because the next
-// role with that name would own the object. For clients other than superusers, forOwner performs
-// this check.
-func (j *Judge) checkNewOwnersExist(c *catalog.Change) error {
+// checkNewOwnersExist rejects a new owner that was dropped after the change was planned, because
+// the next role with that name would own the object. For clients other than superusers, forOwner
+// performs this check.
+func (j *Authorizer) checkNewOwnersExist(c *catalog.Change) error {
 	var heirs []string
 	switch {
 	case c.AlterCollection != nil:
@@ -96,7 +96,7 @@ func (j *Judge) checkNewOwnersExist(c *catalog.Change) error {
 }
 
 // record authorizes a change that directly puts or drops a record.
-func (j *Judge) record(r *catalog.Record) error {
+func (j *Authorizer) record(r *catalog.Record) error {
 	switch v := r.Value.(type) {
 	case *catalog.Type:
 		return j.putType(v)
@@ -126,11 +126,11 @@ func denied(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InsufficientPrivilege, format, args...)
 }
 
-func (j *Judge) superuser() bool { return j.role != nil && j.role.Superuser }
+func (j *Authorizer) superuser() bool { return j.role != nil && j.role.Superuser }
 
 // MustOwn returns an error unless the client has the privileges of an object's owner. kind and name
 // describe the object in the error.
-func (j *Judge) MustOwn(owner, kind, name string) error {
+func (j *Authorizer) MustOwn(owner, kind, name string) error {
 	if j.superuser() || j.rights.Owns(j.role, owner) {
 		return nil
 	}
@@ -138,13 +138,13 @@ func (j *Judge) MustOwn(owner, kind, name string) error {
 }
 
 // has reports whether the client has at least one of the privileges.
-func (j *Judge) has(some catalog.Privileges, o catalog.Object, owner string) bool {
+func (j *Authorizer) has(some catalog.Privileges, o catalog.Object, owner string) bool {
 	return j.superuser() || j.rights.Privileges(j.role, o, owner)&some != 0
 }
 
-// forOwner returns the Judge for the role that will own an object. The client must be a member of that
-// role, so that it could regain the object with SET ROLE.
-func (j *Judge) forOwner(owner string) (*Judge, error) {
+// forOwner returns the Authorizer for the role that will own an object. The client must be a member
+// of that role, so that it could regain the object with SET ROLE.
+func (j *Authorizer) forOwner(owner string) (*Authorizer, error) {
 	if j.superuser() {
 		return j, nil
 	}
@@ -152,11 +152,11 @@ func (j *Judge) forOwner(owner string) (*Judge, error) {
 	if to == nil || !j.role.MemberOf(to.ID) {
 		return nil, denied("must be member of role \"%s\"", owner)
 	}
-	return &Judge{snap: j.snap, rights: j.rights, by: j.by, role: to}, nil
+	return &Authorizer{snap: j.snap, rights: j.rights, by: j.by, role: to}, nil
 }
 
 // giveTo authorizes OWNER TO for an object in a schema.
-func (j *Judge) giveTo(owner, schema string) error {
+func (j *Authorizer) giveTo(owner, schema string) error {
 	to, err := j.forOwner(owner)
 	if err != nil {
 		return err

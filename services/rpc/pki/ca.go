@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// AuthorityLifetime is how long a CA certificate is valid.
-	AuthorityLifetime = 10 * 365 * 24 * time.Hour
+	// CALifetime is how long a CA certificate is valid.
+	CALifetime = 10 * 365 * 24 * time.Hour
 	// ProcessLifetime is how long a process certificate is valid. The certificate is renewed after
 	// two thirds of that time.
 	ProcessLifetime = 90 * 24 * time.Hour
@@ -28,15 +28,15 @@ const (
 	skew = 5 * time.Minute
 )
 
-// Authority is the certificate authority (CA) of one cluster.
-type Authority struct {
+// CA is the certificate authority of one cluster.
+type CA struct {
 	cluster string
 	cert    *x509.Certificate
 	key     crypto.Signer
 }
 
-// NewAuthority generates a CA for a cluster.
-func NewAuthority(cluster string, now time.Time) (*Authority, error) {
+// NewCA generates a CA for a cluster.
+func NewCA(cluster string, now time.Time) (*CA, error) {
 	key, err := NewKey()
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	return newAuthority(cluster, key, now)
 }
 
-func newAuthority(cluster string, key crypto.Signer, now time.Time) (*Authority, error) {
+func newAuthority(cluster string, key crypto.Signer, now time.Time) (*CA, error) {
 	if err := validateCluster(cluster); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
@@ -52,7 +52,7 @@ func newAuthority(cluster string, key crypto.Signer, now time.Time) (*Authority,
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: "NodeDB cluster " + cluster, Organization: []string{organization}, OrganizationalUnit: []string{cluster}},
 		NotBefore:             now.Add(-skew),
-		NotAfter:              now.Add(AuthorityLifetime),
+		NotAfter:              now.Add(CALifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
@@ -66,13 +66,13 @@ func newAuthority(cluster string, key crypto.Signer, now time.Time) (*Authority,
 	if err != nil {
 		return nil, err
 	}
-	return AuthorityOf(cert, key)
+	return CAOf(cert, key)
 }
 
 const organization = "NodeDB"
 
-// AuthorityOf returns the authority with that certificate and key.
-func AuthorityOf(cert *x509.Certificate, key crypto.Signer) (*Authority, error) {
+// CAOf returns the CA with that certificate and key.
+func CAOf(cert *x509.Certificate, key crypto.Signer) (*CA, error) {
 	if !cert.IsCA || len(cert.Subject.OrganizationalUnit) != 1 {
 		return nil, errors.New("the certificate is not a cluster CA certificate")
 	}
@@ -83,18 +83,18 @@ func AuthorityOf(cert *x509.Certificate, key crypto.Signer) (*Authority, error) 
 	if KeyID(cert.PublicKey) != KeyID(key.Public()) {
 		return nil, errors.New("the CA certificate and key do not match")
 	}
-	return &Authority{cluster: cluster, cert: cert, key: key}, nil
+	return &CA{cluster: cluster, cert: cert, key: key}, nil
 }
 
 // Cluster is the name of the cluster.
-func (a *Authority) Cluster() string { return a.cluster }
+func (a *CA) Cluster() string { return a.cluster }
 
 // Certificate returns the CA's own certificate.
-func (a *Authority) Certificate() *x509.Certificate { return a.cert }
+func (a *CA) Certificate() *x509.Certificate { return a.cert }
 
 // Issue signs a certificate for key, with the given identity and additional DNS names and
 // addresses. The certificate expires after lifetime or with the CA, whichever is earlier.
-func (a *Authority) Issue(id Identity, key crypto.PublicKey, names Names, lifetime time.Duration, now time.Time) (*x509.Certificate, error) {
+func (a *CA) Issue(id Identity, key crypto.PublicKey, names Names, lifetime time.Duration, now time.Time) (*x509.Certificate, error) {
 	if err := id.Validate(); err != nil {
 		return nil, err
 	}

@@ -8,28 +8,28 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// Authority says on whose behalf a storage request is made. The zero value names no user.
-type Authority struct {
-	// User runs the statement, and Needs lists the privileges that it requires. A superuser's own
-	// requirements are omitted.
-	User  string
-	Needs []plan.Need
+// Principal says on whose behalf a storage request is made. The zero value names no user.
+type Principal struct {
+	// User runs the statement, and RequiredPrivileges lists the privileges that it requires. A
+	// superuser's own requirements are omitted.
+	User               string
+	RequiredPrivileges []plan.RequiredPrivilege
 	// Login is the role that logged in, if it differs from User. It must be a member of User, unless
-	// Lent says that the gateway granted it that role for this statement.
-	Login string
-	Lent  bool
+	// TemporaryRole says that the gateway granted it that role for this statement.
+	Login         string
+	TemporaryRole bool
 	// Catalog is the catalog version against which the gateway checked the privileges, including the
 	// uncommitted DDL in Draft.
 	Catalog uint64
 	Draft   catalog.DraftID
-	// Upkeep is set if the operation enforces a constraint or isolation on behalf of the table's
+	// Enforcement is set if the operation enforces a constraint or isolation on behalf of the table's
 	// owner.
-	Upkeep bool
+	Enforcement bool
 	// Job is set if membership makes the request for a schema change.
 	Job bool
 }
 
-func appendNeed(dst []byte, n plan.Need) []byte {
+func appendNeed(dst []byte, n plan.RequiredPrivilege) []byte {
 	for _, u := range [...]uint64{uint64(n.Privileges), uint64(n.Table.ID), uint64(n.Table.Version), uint64(n.Function), n.Policies} {
 		dst = binary.AppendUvarint(dst, u)
 	}
@@ -37,10 +37,10 @@ func appendNeed(dst []byte, n plan.Need) []byte {
 	return appendString(appendString(appendBool(dst, n.AnyColumn), n.As), n.Schema)
 }
 
-func (f *fields) needList(p []byte) []plan.Need {
+func (f *fields) needList(p []byte) []plan.RequiredPrivilege {
 	number := func(r *reader) uint32 { return uint32(r.UpTo(math.MaxUint32)) }
-	needs, err := unpack(p, 9, func(r *reader) plan.Need {
-		return plan.Need{
+	needs, err := unpack(p, 9, func(r *reader) plan.RequiredPrivilege {
+		return plan.RequiredPrivilege{
 			Privileges: catalog.Privileges(r.UpTo(math.MaxUint16)),
 			Table:      plan.Table{ID: catalog.ID(number(r)), Version: number(r)}, Function: catalog.ID(number(r)),
 			Policies: r.UpTo(math.MaxUint64), Columns: list(r, 1, number), AnyColumn: r.bool(), As: r.string(), Schema: r.string(),

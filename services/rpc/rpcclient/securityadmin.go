@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Steward is the security and administration API of the metadata group's leader. It checks that all
-// processes have the current privileges, keeps the audit log, and manages schema jobs. Other
-// members fail with NotLeader. Calls are rare and are encoded as JSON.
-type Steward interface {
+// SecurityAdmin is the security and administration API of the metadata group's leader. It checks
+// that all processes have the current privileges, keeps the audit log, and manages schema jobs.
+// Other members fail with NotLeader. Calls are rare and are encoded as JSON.
+type SecurityAdmin interface {
 	// Version returns the newest catalog version as of some moment after the call began.
 	Version(ctx context.Context) (uint64, error)
 	// Digest returns the digest of the newest catalog. If doubt is set, the leader first compares
@@ -90,8 +90,8 @@ type Quarantined struct {
 	Value   json.RawMessage `json:"value"`
 }
 
-// NewSteward returns the Steward at the other end of c.
-func NewSteward(c Conn) Steward { return adminClient{c} }
+// NewSecurityAdmin returns the SecurityAdmin at the other end of c.
+func NewSecurityAdmin(c Conn) SecurityAdmin { return adminClient{c} }
 
 type adminClient struct{ conn Conn }
 
@@ -136,7 +136,7 @@ func (s adminClient) CancelSchemaJob(ctx context.Context, id uint64) error {
 // maxJSON limits the size of a response. It is large enough for a full audit log.
 const maxJSON = 4 * audit.MaxBytes
 
-// CallJSON makes a call that AnswerJSON answers.
+// CallJSON makes a call that RespondJSON answers.
 func CallJSON[Out any](ctx context.Context, c Conn, m wire.Method, in any) (out Out, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -156,8 +156,8 @@ func CallJSON[Out any](ctx context.Context, c Conn, m wire.Method, in any) (out 
 	return out, nil
 }
 
-// AnswerJSON serves a JSON call with f. It streams a large response in parts.
-func AnswerJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (Out, error)) ([]byte, error) {
+// RespondJSON serves a JSON call with f. It streams a large response in parts.
+func RespondJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (Out, error)) ([]byte, error) {
 	var in In
 	if err := json.Unmarshal(body, &in); err != nil || part == nil {
 		return nil, dberr.New(dberr.ProtocolViolation, "the request is malformed, or the caller does not accept a streamed response")
@@ -174,29 +174,29 @@ func AnswerJSON[In, Out any](body []byte, part func([]byte) error, f func(In) (O
 }
 
 func (s *Server) serveAdmin(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
-	st, ok := s.Membership.(Steward)
+	st, ok := s.Membership.(SecurityAdmin)
 	if !ok {
 		return nil, notHere("membership")
 	}
 	switch m {
 	case wire.MembershipVersion:
-		return AnswerJSON(body, part, func(struct{}) (uint64, error) { return st.Version(ctx) })
+		return RespondJSON(body, part, func(struct{}) (uint64, error) { return st.Version(ctx) })
 	case wire.MembershipDigest:
-		return AnswerJSON(body, part, func(doubt bool) (Digest, error) { return st.Digest(ctx, doubt) })
+		return RespondJSON(body, part, func(doubt bool) (Digest, error) { return st.Digest(ctx, doubt) })
 	case wire.MembershipConfirm:
-		return AnswerJSON(body, part, func(version uint64) ([]string, error) { return st.Confirm(ctx, version) })
+		return RespondJSON(body, part, func(version uint64) ([]string, error) { return st.Confirm(ctx, version) })
 	case wire.MembershipCheck:
-		return AnswerJSON(body, part, func(struct{}) ([]Repair, error) { return st.CheckAll(ctx) })
+		return RespondJSON(body, part, func(struct{}) ([]Repair, error) { return st.CheckAll(ctx) })
 	case wire.MembershipQuarantine:
-		return AnswerJSON(body, part, func(struct{}) ([]*Quarantined, error) { return st.Quarantine(ctx) })
+		return RespondJSON(body, part, func(struct{}) ([]*Quarantined, error) { return st.Quarantine(ctx) })
 	case wire.MembershipJobs:
-		return AnswerJSON(body, part, func(struct{}) ([]SchemaJob, error) { return st.SchemaJobs(ctx) })
+		return RespondJSON(body, part, func(struct{}) ([]SchemaJob, error) { return st.SchemaJobs(ctx) })
 	case wire.MembershipCancelJob:
-		return AnswerJSON(body, part, func(id uint64) (none struct{}, _ error) { return none, st.CancelSchemaJob(ctx, id) })
+		return RespondJSON(body, part, func(id uint64) (none struct{}, _ error) { return none, st.CancelSchemaJob(ctx, id) })
 	case wire.MembershipAuditLog:
-		return AnswerJSON(body, part, func(limit int) ([]*audit.Entry, error) { return st.AuditLog(ctx, limit) })
+		return RespondJSON(body, part, func(limit int) ([]*audit.Entry, error) { return st.AuditLog(ctx, limit) })
 	}
-	return AnswerJSON(body, part, func(e audit.Event) (none struct{}, _ error) { return none, st.Audit(ctx, e) })
+	return RespondJSON(body, part, func(e audit.Event) (none struct{}, _ error) { return none, st.Audit(ctx, e) })
 }
 
 // Leader returns a connection to the current leader of the metadata group. It uses own if this

@@ -13,10 +13,10 @@ import (
 
 // This file detects deadlocks that span processes. Each process finds cycles within its own shards
 // immediately. It also repeatedly reports the waits that have lasted for reportAfter to one
-// designated process. The Board of that process searches all reports for cycles and responds with
-// the victims. See docs/internals/decisions/006.
+// designated process. The WaitCollector of that process searches all reports for cycles and
+// responds with the victims. See docs/internals/decisions/006.
 const (
-	// reportAfter is how long a wait must last before it is reported to the Board.
+	// reportAfter is how long a wait must last before it is reported to the WaitCollector.
 	reportAfter = 50 * time.Millisecond
 	// WaitsAgain is the pause between two reports.
 	WaitsAgain = 100 * time.Millisecond
@@ -41,7 +41,7 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 				others = true
 				continue
 			}
-			w := wire.LockWait{Number: e.number, Txn: id, Born: e.waiter.Born, Session: e.waiter.Session}
+			w := wire.LockWait{Number: e.number, Txn: id, StartTime: e.waiter.StartTime, Session: e.waiter.Session}
 			for _, on := range e.on[:min(len(e.on), wire.MaxWaitTargets)] {
 				w.On = append(w.On, wire.LockTarget{Txn: on.ID, Holds: on.Holds})
 			}
@@ -51,8 +51,8 @@ func (d *Detector) Waits(t time.Time) (waits []wire.LockWait, others bool) {
 	return waits, others
 }
 
-// Refuse aborts the waits of this process that the Board has chosen as victims, unless they have
-// already ended.
+// Refuse aborts the waits of this process that the WaitCollector has chosen as victims, unless they
+// have already ended.
 func (d *Detector) Refuse(victims wire.LockVictims) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -65,8 +65,8 @@ func (d *Detector) Refuse(victims wire.LockVictims) {
 	}
 }
 
-// Board collects the waits that processes report. It is safe for concurrent use.
-type Board struct {
+// WaitCollector collects the waits that processes report. It is safe for concurrent use.
+type WaitCollector struct {
 	mu      sync.Mutex
 	reports map[string]waitReport // guarded by mu, by node
 }
@@ -76,13 +76,13 @@ type waitReport struct {
 	waits []wire.LockWait
 }
 
-// NewBoard returns an empty Board.
-func NewBoard() *Board { return &Board{reports: map[string]waitReport{}} }
+// NewWaitCollector returns an empty WaitCollector.
+func NewWaitCollector() *WaitCollector { return &WaitCollector{reports: map[string]waitReport{}} }
 
 // Report replaces the waits of a process and returns those of them that must be aborted. The choice
 // of victims does not depend on which process reports. Other processes learn of their victims when
 // they next report.
-func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
+func (b *WaitCollector) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(m.Waits) == 0 {
@@ -98,7 +98,7 @@ func (b *Board) Report(m *wire.LockWaits, t time.Time) wire.LockVictims {
 			continue
 		}
 		for _, w := range r.waits {
-			e := &edge{waiter: &Wait{Identity: Identity{ID: w.Txn, Born: w.Born, Session: w.Session}}, number: w.Number}
+			e := &edge{waiter: &Wait{Identity: Identity{ID: w.Txn, StartTime: w.StartTime, Session: w.Session}}, number: w.Number}
 			for _, on := range w.On {
 				e.on = append(e.on, Target{on.Txn, on.Holds})
 			}
