@@ -35,6 +35,14 @@ func TestDefinitions(t *testing.T) {
 	}
 }
 
+func TestThePointSizeIsLimited(t *testing.T) {
+	s := start(t).sql(t)
+	s.do(`CREATE TIMESERIES notes (time timestamptz, a text, b text)`,
+		`INSERT INTO notes SELECT now() + g * interval '1 s', repeat('a', 1100000), 'b' FROM generate_series(1, 3) g`)
+	s.want(`INSERT INTO notes VALUES (now(), repeat('a', 1100000), repeat('b', 1100000))`, "54000")
+	s.want(`SELECT count(*) FROM notes`, "3")
+}
+
 func TestRefusals(t *testing.T) {
 	s := start(t).sql(t)
 	s.do(createCPU, `CREATE TABLE hosts (name text PRIMARY KEY)`, `CREATE DOMAIN positive AS int8 CHECK (VALUE > 0)`)

@@ -320,7 +320,7 @@ components:
       properties:
         schema: {type: string}
         name: {type: string}
-        kind: {enum: [table, document, key_value, keyspace]}
+        kind: {enum: [table, document, key_value, keyspace, timeseries]}
         key: *strings
     Problem:
       type: object

@@ -6,6 +6,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/physical"
 	"nodedb.internal/services/base/clock"
 	"nodedb.internal/services/base/dberr"
+	"nodedb.internal/services/rpc/wire"
 	"nodedb.internal/services/schema/catalog"
 	"nodedb.internal/services/schema/plan"
 	"nodedb.internal/services/sql/exec"
@@ -87,7 +88,11 @@ func (w *batchWriter) add(rows *value.Batch) error {
 	}
 	b, times := w.batch, rows.Cols[w.n.time].Fixed()
 	oldest := m.Coll.OldestRetained(clock.Now())
+	large := rows.Bytes() > wire.MaxIngestBytes
 	for row := range rows.N {
+		if large && w.textBytes(rows, row) > wire.MaxIngestBytes {
+			return w.x.AtInputRow(row, dberr.New(dberr.ProgramLimitExceeded, "a row of \"%s\" is larger than %d bytes", m.Coll.Name, wire.MaxIngestBytes))
+		}
 		nanos, ok := series.FromSQL(times[row])
 		if !ok {
 			return w.x.AtInputRow(row, dberr.New(dberr.DatetimeFieldOverflow, "time is out of range for time-series collection \"%s\"", m.Coll.Name).
@@ -106,6 +111,16 @@ func (w *batchWriter) add(rows *value.Batch) error {
 		b.Fields[i].AppendVec(&rows.Cols[at])
 	}
 	return nil
+}
+
+// textBytes returns the size of a row's text fields. All other columns have small limits of their own.
+func (w *batchWriter) textBytes(rows *value.Batch, row int) (size int) {
+	for _, at := range w.n.fields {
+		if col := &rows.Cols[at]; !col.Type.Kind.IsFixed() {
+			size += len(col.At(row).Str())
+		}
+	}
+	return size
 }
 
 // findSeries returns the position of a row's series in the batch, and adds the series if it is new.
