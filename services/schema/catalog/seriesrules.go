@@ -56,6 +56,10 @@ func checkSeries(c *Collection) error {
 		}
 		return nil
 	}
+	errNoTime := dberr.New(dberr.InvalidTableDefinition, "time-series collection \"%s\" needs a time column of type timestamptz", c.Name)
+	if c.TimeColumn() == nil { // Otherwise a column of type timestamp would be reported as a bad field.
+		return errNoTime
+	}
 	times := 0
 	for i := range c.Columns {
 		if err := checkSeriesColumn(c, &c.Columns[i]); err != nil {
@@ -69,7 +73,7 @@ func checkSeries(c *Collection) error {
 	case IsTemp(c.Schema):
 		return dberr.New(dberr.FeatureNotSupported, "temporary time-series collections are not supported")
 	case times != 1 || c.Schemaless || c.View != nil || c.Series == nil:
-		return dberr.New(dberr.InvalidTableDefinition, "time-series collection \"%s\" needs a time column of type timestamptz", c.Name)
+		return errNoTime
 	case len(c.Columns) > MaxSeriesColumns:
 		return errSeriesColumns()
 	case !c.HiddenKey && len(c.PrimaryKey) > 0 || len(c.PartitionBy) > 0:

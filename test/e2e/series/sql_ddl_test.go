@@ -47,7 +47,7 @@ func TestRefusals(t *testing.T) {
 	s := start(t).sql(t)
 	s.do(createCPU, `CREATE TABLE hosts (name text PRIMARY KEY)`, `CREATE DOMAIN positive AS int8 CHECK (VALUE > 0)`)
 	for state, statements := range map[string][]string{
-		"42P16": {`CREATE TIMESERIES x`, `CREATE TIMESERIES x (v float8)`, `CREATE TIMESERIES x (time timestamptz(0))`},
+		"42P16": {`CREATE TIMESERIES x`, `CREATE TIMESERIES x (v float8)`, `CREATE TIMESERIES x (time timestamp)`, `CREATE TIMESERIES x (time timestamptz(0))`},
 		"22023": {
 			`CREATE TIMESERIES x (time timestamptz) WITH (slice = '1 second')`, `CREATE TIMESERIES x (time timestamptz) WITH (slice = '2 years')`,
 			`CREATE TIMESERIES x (time timestamptz) WITH (max_series = 0)`, `CREATE TIMESERIES x (time timestamptz) WITH (ttl = 5)`,
