@@ -40,7 +40,7 @@ func (e remoteError) Unwrap() error { return e.cause }
 func adviseStart(err error, dir string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return &advised{err, "Another process is using this address, perhaps a NodeDB server that is still running. Choose other addresses with --listen and --metrics (empty: disabled). " +
+		return &advised{err, "Another process is using this address, perhaps a NodeDB server that is still running. Choose other addresses with --pg-addr and --metrics (empty: disabled). " +
 			"A server on port 6432 also uses 6433, 6480, 6381 and 8086, unless you set --native-addr, --http-addr, --resp-addr and --ilp-addr."}
 	case errors.Is(err, process.ErrLocked):
 		return err // The error already contains advice.

@@ -37,7 +37,7 @@ func startCommand() *cobra.Command {
 			"Every setting is also an environment variable (--log-level is NODEDB_LOG_LEVEL) and a key\n" +
 			"of the file that --config names.",
 		Example: "  nodedb start\n" +
-			"  nodedb start --data /var/lib/nodedb --listen 127.0.0.1:5432\n" +
+			"  nodedb start --data /var/lib/nodedb --pg-addr 127.0.0.1:5432\n" +
 			"  nodedb start --cluster --advertise db1.example.com\n" +
 			"  nodedb start --join db1.example.com:7400\n" +
 			"  NODEDB_LOG_LEVEL=info NODEDB_LOG_FORMAT=json nodedb start --config nodedb.yaml",

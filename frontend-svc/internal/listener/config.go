@@ -102,5 +102,6 @@ func (c *Config) Configure(p Protocol, set *config.Set) {
 
 // ConfigureMessageTimeout registers MessageTimeout, for a protocol that reads with Receive.
 func (c *Config) ConfigureMessageTimeout(p Protocol, set *config.Set) {
+	set.StartGroup(p.Clients)
 	set.Duration(&c.MessageTimeout, p.Prefix+"-message-timeout", "how long a client may stall in the middle of a message; 0: no limit")
 }

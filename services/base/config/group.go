@@ -2,6 +2,7 @@ package config
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
@@ -17,7 +18,7 @@ type Group struct {
 
 // StartGroup puts the settings that are registered after this call under a title in the
 // help. Using a title again adds to its group.
-func (s *Set) StartGroup(title string) { s.group = title }
+func (s *Set) StartGroup(title string) { s.group = strings.ToUpper(title[:1]) + title[1:] }
 
 // register adds the setting that was just defined to the current group.
 func (s *Set) register(name string) { SetGroup(s.flags.Lookup(name), s.group) }
