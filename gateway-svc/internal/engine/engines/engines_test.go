@@ -14,6 +14,7 @@ func TestInterfacesAgreeWithTraits(t *testing.T) {
 		_, scans := e.(engine.Scanner)
 		_, locks := e.(engine.Locker)
 		_, deletes := e.(engine.Deleter)
+		_, selects := e.(engine.Selector)
 		if !name.Known() || Of(&catalog.Collection{Engine: name}) != e {
 			t.Errorf("engine %s is unknown to the catalog, or registered twice", name)
 		}
@@ -23,8 +24,8 @@ func TestInterfacesAgreeWithTraits(t *testing.T) {
 		if want := scans && name.Has(catalog.RowLocks); locks != want {
 			t.Errorf("engine %s implements Locker: %v, want %v", name, locks, want)
 		}
-		if !deletes && !name.Has(catalog.RowLocks) {
-			t.Errorf("engine %s has neither a Deleter nor the trait RowLocks", name)
+		if !deletes && !selects && !name.Has(catalog.RowLocks) {
+			t.Errorf("engine %s has no way to delete rows: it needs a Deleter, a Selector or the trait RowLocks", name)
 		}
 	}
 }
