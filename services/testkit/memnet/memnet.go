@@ -37,7 +37,7 @@ type Net struct {
 	mu       sync.Mutex
 	rng      *rand.Rand            // guarded by mu
 	handlers map[string]Handler    // guarded by mu
-	cut      map[[2]string]bool    // guarded by mu: from, to
+	cut      map[[2]string]bool    // guarded by mu; keyed by {from, to}
 	loss     float64               // guarded by mu
 	min, max time.Duration         // guarded by mu
 	hook     func(Leg) (lost bool) // guarded by mu
@@ -167,7 +167,7 @@ func (n *Net) Calls(m wire.Method) int {
 	return n.calls[m]
 }
 
-// From returns the network as one process sees it.
+// From returns the network as seen by the named process.
 func (n *Net) From(node string) *Node { return &Node{n, node} }
 
 // Node is one process's view of the network. It provides connections to the other processes.
