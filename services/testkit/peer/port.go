@@ -18,7 +18,7 @@ const (
 
 var ports struct {
 	mu   sync.Mutex
-	next int            // guarded by mu: the block to try next
+	next int            // guarded by mu; the block of ports to try next
 	free []int          // guarded by mu; reserved ports that no test is using
 	held []net.Listener // guarded by mu; the first port of each reserved block
 }
