@@ -46,7 +46,7 @@ func (s step) eventsMayDiffer() bool {
 // difference describes a mismatch between Redis and the target.
 type difference struct {
 	step      int    // index in the history at which it appeared
-	about     string // a command's name, or "events"
+	about     string // a command name, or "events"
 	command   command
 	want, got string
 }
