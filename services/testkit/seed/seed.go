@@ -45,7 +45,7 @@ func Each(t testing.TB, seeds ...uint64) iter.Seq[uint64] {
 	}
 	return func(yield func(uint64) bool) {
 		var last uint64
-		defer func() { // also after t.Fatal
+		defer func() { // this also runs after t.Fatal
 			if t.Failed() {
 				t.Log(Repeat(t, last))
 			}
