@@ -13,7 +13,7 @@ import (
 // Dimensions of the chart, in pixels.
 const (
 	chartWidth  = 760
-	chartLabels = 210 // the column of names
+	chartLabels = 210 // width of the column of benchmark names
 	chartRow    = 22
 	chartBar    = 14
 	chartTop    = 46

@@ -199,7 +199,7 @@ func connectAsFrontend(o *owner, c *cluster.Cluster) (*rpcclient.Cluster, error)
 	return rpcclient.NewCluster(node, nil, nil, e, &f, nil), nil
 }
 
-// sized is a Sink that keeps the length of the last value.
+// sized is a Sink that records the length of the last value it received.
 type sized int
 
 // Columns implements rpcclient.Sink.

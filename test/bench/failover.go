@@ -104,7 +104,7 @@ func startWriters() (*writing, error) {
 	return w, nil
 }
 
-// round writes all keys of a writer.
+// round writes each of writer i's keys once.
 func (w *writing) round(c client, i int) error {
 	for k := i; k < keysOfWriters; k += writers {
 		s := span{from: time.Now()}

@@ -12,7 +12,7 @@ type fixture struct {
 	start func(o *owner) error
 	// owner owns the running resources. It is nil while the fixture is stopped.
 	owner *owner
-	err   error // why it did not start
+	err   error // the reason why the fixture failed to start
 }
 
 // begin starts the fixture in a new directory below parent, unless it has already started or
@@ -33,7 +33,7 @@ func (f *fixture) begin(parent string) error {
 	return err
 }
 
-// end stops what begin has started.
+// end stops everything that begin started.
 func (f *fixture) end() {
 	if f != nil && f.owner != nil {
 		f.owner.end()
@@ -50,7 +50,7 @@ type owner struct {
 	failed     bool
 }
 
-// failure is what Fatal panics with.
+// failure is the value with which Fatal panics.
 type failure string
 
 func newOwner(parent string) (*owner, error) {

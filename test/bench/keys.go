@@ -67,7 +67,8 @@ var byKeys = map[string]string{
 		AND z16.id = z11.next AND z5.id = 5 AND z17.id = z18.next`,
 }
 
-// shop is customers and their orders in NodeDB and in PostgreSQL, with one client each.
+// shop is a fixture with the same customers and orders in NodeDB and in PostgreSQL, and one client
+// for each server.
 type shop struct {
 	fixture
 	ours, reference *pgx.Conn
@@ -101,7 +102,7 @@ func (s *shop) open(o *owner) error {
 	return nil
 }
 
-// fillShop fills a server and connects to it.
+// fillShop loads the shop's schema and data into a server and returns a connection to it.
 func fillShop(o *owner, s *server) (*pgx.Conn, error) {
 	sql := slices.Clone(shopSchema)
 	for i := 1; i <= 18; i++ {

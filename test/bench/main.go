@@ -22,7 +22,7 @@ import (
 	"strings"
 )
 
-// Benchmark compares one thing with its reference.
+// Benchmark compares one measurement of NodeDB with a reference measurement.
 type Benchmark struct {
 	Name string
 	// Unit is the unit of both results, such as "op/s".
@@ -72,7 +72,7 @@ type Result struct {
 	Reference float64 `json:"reference"`
 	Against   string  `json:"against"`
 	Ratio     float64 `json:"ratio"`
-	Spread    float64 `json:"spread"` // of the ratio: (highest - lowest) / median
+	Spread    float64 `json:"spread"` // (highest ratio - lowest ratio) / median ratio
 	AtLeast   float64 `json:"atLeast,omitempty"`
 	AtMost    float64 `json:"atMost,omitempty"`
 	CPU

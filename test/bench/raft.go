@@ -92,7 +92,7 @@ func logRound(l *raftlog.Log, next []uint64) float64 {
 	return float64(n.Load()) / time.Since(began).Seconds()
 }
 
-// validation measures how fast Open's scan reads a log of 128 MiB.
+// validation measures how fast Open scans a 128 MiB log.
 func validation(dir string) (Run, error) {
 	dir = filepath.Join(dir, "log")
 	l, err := raftlog.Open(dir, raftlog.Options{})
@@ -273,8 +273,8 @@ func (c *replicas) stop() {
 	}
 }
 
-// drive proposes commands of 200 bytes for a round and returns how many were
-// applied, and how many syncs the first node made for them.
+// drive proposes 200-byte commands for one round. It returns the number of commands applied, the
+// number of syncs that the first node made for them, and the elapsed time.
 func (c *replicas) drive(l load) (ops float64, syncs float64, took time.Duration) {
 	var wg sync.WaitGroup
 	var n atomic.Int64

@@ -30,10 +30,10 @@ type keyServer struct {
 	pids           []int
 }
 
-// redisPair is NodeDB's binary and Redis, both durable, on one disk.
+// redisPair is a fixture that runs NodeDB and Redis on the same disk, both with durable writes.
 type redisPair struct {
 	fixture
-	sides [2]*keyServer // ours, and the reference
+	sides [2]*keyServer // NodeDB, then Redis
 }
 
 // redisLoad is a command for redis-benchmark to send.
@@ -41,7 +41,7 @@ type redisLoad struct {
 	command []string
 	// before, if set, prepares the server for n executions of the command.
 	before func(s *keyServer, n int) error
-	// The bounds without a pipeline and with one.
+	// single and piped are the benchmark's bounds without and with pipelining.
 	single, piped float64
 }
 
@@ -173,7 +173,8 @@ func (s *keyServer) dial() (*redisdiff.Conn, error) {
 	return redisdiff.Dial(s.addr, []string{"AUTH", s.password})
 }
 
-// send sends a pipeline and returns the text of the last reply. An error reply is an error.
+// send sends commands as one pipeline and returns the text of the last reply. It returns an error
+// reply as an error.
 func send(c *redisdiff.Conn, commands ...[]string) (string, error) {
 	rest, err := c.Do(false, commands)
 	var t resp.Token
@@ -220,7 +221,7 @@ func (s *keyServer) bulk(n int, first []string, item func(args []string, i int) 
 	return err
 }
 
-// redisKey names the i-th key as redis-benchmark does.
+// redisKey returns the name that redis-benchmark uses for the i-th key.
 func redisKey(i int) string { return fmt.Sprintf("key:%012d", i) }
 
 // valueOf returns the value that fill gives the i-th key. It compresses about as well as random hex

@@ -24,13 +24,13 @@ var (
 
 const largeValue = 100 // bytes
 
-// large is one process with more keys than it has memory for.
+// large is a fixture with one NodeDB process whose keys do not fit in its memory.
 type large struct {
 	fixture
 	keyServer
 	dir, metrics string
 	process      *server
-	empty        float64 // resident MB before it had keys
+	empty        float64 // resident memory in MB before any key was loaded
 }
 
 func init() {

@@ -75,7 +75,8 @@ func scaleRun(op operation) func(string) (Run, error) {
 	}
 }
 
-// idleClusterRun measures the share of a core that the processes of a role use together.
+// idleClusterRun measures the total CPU usage, as a fraction of one core, of an idle cluster's
+// processes with the given role.
 func idleClusterRun(role string) func(string) (Run, error) {
 	const span = 8 * time.Second
 	return func(string) (Run, error) {

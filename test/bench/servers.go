@@ -27,7 +27,7 @@ type server struct {
 	stop func()
 }
 
-// pair is NodeDB's binary and PostgreSQL 15, both durable, on one disk.
+// pair holds a NodeDB server and a PostgreSQL 15 server on the same disk, both with durable writes.
 type pair struct{ ours, reference *server }
 
 func (p *pair) stop() {
@@ -38,7 +38,7 @@ func (p *pair) stop() {
 	}
 }
 
-// startPair starts both in directories of their own.
+// startPair starts NodeDB and PostgreSQL, each in its own directory.
 func startPair(dir string) (*pair, error) {
 	if _, err := pgProgram("pgbench"); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func startPair(dir string) (*pair, error) {
 	return p, nil
 }
 
-// pgProgram finds a program of PostgreSQL.
+// pgProgram returns the path of a PostgreSQL program.
 func pgProgram(name string) (string, error) {
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
 		sort.Strings(found)
@@ -209,7 +209,7 @@ func unprivileged(dir string) (*syscall.SysProcAttr, error) {
 	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
 }
 
-// psql runs statements.
+// psql runs statements on the server with psql.
 func (s *server) psql(sql ...string) error {
 	psql, err := pgProgram("psql")
 	if err != nil {
@@ -227,7 +227,7 @@ func (s *server) psql(sql ...string) error {
 	return nil
 }
 
-// runPgbench returns what pgbench prints.
+// runPgbench runs pgbench and returns its output.
 func (s *server) runPgbench(args ...string) ([]byte, error) {
 	bin, err := pgProgram("pgbench")
 	if err != nil {

@@ -47,14 +47,14 @@ func init() {
 	)
 }
 
-// schema fills both databases.
+// schema holds the statements that create and fill the tables in both databases.
 var schema = []string{
 	`CREATE TABLE ins (id bigint PRIMARY KEY, v bigint, s text)`,
 	`CREATE TABLE rows (id int PRIMARY KEY, v bigint NOT NULL, filler text)`,
 	`INSERT INTO rows SELECT g, 0, repeat('x', 80) FROM generate_series(1, 20000) g`,
 }
 
-// script writes one of the scripts to a file.
+// script writes the named script to a file in dir and returns its path.
 func script(dir, name string) (string, error) {
 	path := filepath.Join(dir, name+".sql")
 	return path, os.WriteFile(path, []byte(scripts[name]), 0o644)
@@ -88,7 +88,7 @@ func sqlRun(name string, clients int, mode string) func(string) (Run, error) {
 	}
 }
 
-// commits compares transactions that commit in two shards with those in one.
+// commits compares transactions that commit on two shards with transactions that commit on one.
 func commits(dir string) (Run, error) {
 	if _, err := pgProgram("pgbench"); err != nil {
 		return Run{}, err
@@ -121,8 +121,7 @@ func commits(dir string) (Run, error) {
 	return Run{Round: round, Stop: s.stop}, nil
 }
 
-// readyRun measures the time from the start of the binary on an empty directory
-// to its readiness.
+// readyRun measures how long the binary takes to become ready when it starts on an empty directory.
 func readyRun(dir string) (Run, error) {
 	if _, err := cluster.Binary(); err != nil {
 		return Run{}, err
@@ -152,7 +151,8 @@ func idleRun(measure func(pid int) (ours, reference float64, err error)) func(st
 	}
 }
 
-// idleCPU is the share of a core that a process uses for two seconds.
+// idleCPU measures the fraction of one core that a process uses over two seconds. The second result
+// is the reference value.
 func idleCPU(pid int) (float64, float64, error) {
 	const span = 2 * time.Second
 	before, err := cpuOf(pid)
@@ -186,7 +186,8 @@ func cpuOfAll(pids []int) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// residentMB is the resident memory of a process.
+// residentMB returns the resident memory of a process in MB. The second result is the reference
+// value.
 func residentMB(pid int) (float64, float64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {

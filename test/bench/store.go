@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The keys and values of stores under load.
+// These constants describe the keys and values that the store benchmarks use.
 const (
 	storeKeys = 10_000
 	valueSize = 256
@@ -59,10 +59,10 @@ func (s *store) connected(n int) ([]client, error) {
 	return s.clients[:n], nil
 }
 
-// keyOf names the i-th key.
+// keyOf returns the name of the i-th key.
 func keyOf(i int) string { return fmt.Sprintf("key-%08d", i) }
 
-// fill puts all keys.
+// fill writes every key to the store.
 func (s *store) fill() error {
 	clients, err := s.connected(16)
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *store) fill() error {
 	return nil
 }
 
-// operation is what clients do.
+// operation is the kind of request that clients send to a store.
 type operation string
 
 const (
@@ -144,7 +144,7 @@ func (s *store) load(op operation, n int, lasts time.Duration) (loadResult, erro
 	return loadResult{rate: ops / took.Seconds(), client: us(clientAfter - client), server: us(serverAfter - server)}, err
 }
 
-// used returns the processor time that this process and the store's have used.
+// used returns the CPU time that this process and the store's processes have used so far.
 func (s *store) used() (client, server time.Duration, err error) {
 	if client, err = cpuTime(); err != nil {
 		return 0, 0, err

@@ -22,9 +22,9 @@ const (
 	listName = "memberlist, same settings"
 	// herdSize is the number of members of each implementation. Each member is a process.
 	herdSize = 16
-	// herdTimeout is how long members may take to agree.
+	// herdTimeout is how long the members may take to agree on each other's state.
 	herdTimeout = 2 * time.Minute
-	// idleTime is how long the members' traffic is counted in a round.
+	// idleTime is how long each round measures the members' traffic.
 	idleTime = 15 * time.Second
 )
 
@@ -37,7 +37,7 @@ const quietEnv = "NODEDB_BENCH_QUIET"
 var herds struct {
 	idle, fated struct {
 		fixture
-		both [2]*herd // ours, and the reference
+		both [2]*herd // NodeDB's members, then the reference's
 	}
 }
 

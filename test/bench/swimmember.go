@@ -242,7 +242,8 @@ type countingNetwork struct {
 	datagrams, datagramBytes, streams, streamBytes atomic.Uint64
 }
 
-// sealBytes is what encryption adds to a datagram: a version, a nonce and a tag.
+// sealBytes is the number of bytes that encryption adds to a datagram: a version, a nonce and a
+// tag.
 const sealBytes = 1 + 12 + 16
 
 func (c *countingNetwork) sent() traffic {

@@ -32,7 +32,7 @@ import (
 // transport and the certificate directory.
 const serveEnv = "NODEDB_BENCH_SERVE"
 
-// remote is a server in a process of its own, and the connection to it.
+// remote is a connection to a server that runs in a separate process.
 type remote struct {
 	call   func(ctx context.Context, body []byte) ([]byte, error)
 	theirs func(ctx context.Context) ([]byte, error) // fetches the server's usage
@@ -40,7 +40,7 @@ type remote struct {
 	stop   func()
 }
 
-// usage is what a process has used so far.
+// usage holds the resources that a process has used so far.
 type usage struct {
 	cpu     time.Duration
 	packets uint64 // sent
@@ -93,7 +93,7 @@ func (u usage) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, u.allocs)
 }
 
-// usage is what both processes have used.
+// usage returns the resources that the client and server processes have used so far.
 func (r *remote) usage() (usage, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -126,7 +126,7 @@ func answerTo(body []byte) ([]byte, error) {
 	return answers[:min(int(binary.LittleEndian.Uint32(body)), len(answers))], nil
 }
 
-// startRemote starts a server of that kind and connects to it.
+// startRemote starts a server of the given kind and connects to it.
 func startRemote(dir, kind string) (*remote, error) {
 	dir = filepath.Join(dir, kind)
 	ca, err := pki.NewCA("bench", time.Now())
@@ -222,7 +222,7 @@ func serveTransport(spec string) error {
 	return err
 }
 
-// openEndpoint opens an endpoint for both ends of a benchmark.
+// openEndpoint opens a transport endpoint. Both the client and the server of a benchmark use it.
 func openEndpoint(kind, node string, keys *pki.Keyring, server string) (*transport.Endpoint, error) {
 	cfg := endpointConfig(node, keys, func(string) string { return server })
 	cfg.NoYield = kind == "quic-no-yield"
@@ -244,7 +244,7 @@ func endpointConfig(node string, keys *pki.Keyring, resolve func(string) string)
 	}
 }
 
-// usageMethod asks a server for its usage.
+// usageMethod is the method with which the client requests a server's resource usage.
 const usageMethod = wire.GatewayDescribe
 
 // handler returns the request handler for framed transports. If e is not nil, its packets are
@@ -369,7 +369,7 @@ func (s tcpStream) TryWrite(p []byte) (bool, error) {
 	return err == nil, err
 }
 
-// idleStream carries nothing.
+// idleStream is a stream that transfers no data.
 type idleStream struct{ closed chan struct{} }
 
 func (s *idleStream) Read([]byte) (int, error)        { <-s.closed; return 0, io.EOF }
