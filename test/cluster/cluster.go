@@ -81,7 +81,7 @@ type Cluster struct {
 
 	mu        sync.Mutex // guards processes and cuts
 	processes []*Process
-	cuts      map[[2]string]bool // from, to
+	cuts      map[[2]string]bool // keyed by {from, to}
 }
 
 // Start starts a cluster and waits until it is ready. The cluster stops when the test ends.
@@ -173,7 +173,7 @@ func (c *Cluster) Of(role string) (ps []*Process) {
 	return ps
 }
 
-// Named returns the process of that name.
+// Named returns the process with the given name.
 func (c *Cluster) Named(name string) *Process {
 	for _, p := range c.All() {
 		if p.Name == name {

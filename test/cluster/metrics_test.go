@@ -163,7 +163,7 @@ func TestQueuesEmpty(t *testing.T) {
 		"pg_sessions", "pg_statements", "pg_portals", "pg_row_bytes", "gateway_sessions", "gateway_transactions", "gateway_row_bytes",
 		"storage_transactions",
 	}
-	// The cursor's statement reads ahead until everything is full.
+	// The cursor's statement reads ahead, so wait until none of the queues in full is empty.
 	for some := false; !some; {
 		now := lengths()
 		some = !slices.ContainsFunc(full, func(q string) bool { return now[q] == "0" || now[q] == "" })

@@ -13,7 +13,7 @@ import (
 // Database is a database that a test runs statements on.
 type Database struct {
 	dsn      string
-	embedded *embedded.DB // nil: a cluster
+	embedded *embedded.DB // nil if the database is a cluster
 }
 
 // The values of NODEDB_TEST_CLUSTER, which selects how test databases are run. If it is not set,
@@ -21,7 +21,7 @@ type Database struct {
 const (
 	processes  = "processes"
 	containers = "containers"
-	nodes      = "nodes" // processes with all services
+	nodes      = "nodes" // every process runs all services
 )
 
 // mode returns the value of NODEDB_TEST_CLUSTER.

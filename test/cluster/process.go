@@ -39,7 +39,7 @@ func (c *Cluster) must(args ...string) string {
 	return string(out)
 }
 
-// Nodedb runs a command of the binary and returns what it printed.
+// Nodedb runs a nodedb command and returns its combined output.
 func (c *Cluster) Nodedb(args ...string) (string, error) {
 	out, err := exec.Command(c.bin, args...).CombinedOutput()
 	return string(out), err

@@ -32,7 +32,7 @@ type roller struct {
 	steps    []timed // timings of the current load phase
 }
 
-// timed is when a client's step began and how long it took.
+// timed records when a client's step began and how long it took.
 type timed struct {
 	begin time.Time
 	took  time.Duration
@@ -194,7 +194,7 @@ func formatLatencies(steps []timed) string {
 	return fmt.Sprintf("%d steps, p50 %v, p99 %v, p99.9 %v, the longest %v", len(steps), at(0.5), at(0.99), at(0.999), at(1))
 }
 
-// restart is one process that was stopped and started again.
+// restart records one restart of a process.
 type restart struct {
 	name                  string
 	begin, stopped, ready time.Time

@@ -19,7 +19,7 @@ type Run struct {
 	cmd       *exec.Cmd
 	container string        // the container's name; empty for a plain process
 	ready     chan struct{} // closed when the program reports that it is ready
-	done      chan struct{} // closed when it has ended
+	done      chan struct{} // closed when the program has exited
 	err       error         // the exit error; set before done is closed
 }
 

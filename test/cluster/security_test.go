@@ -117,7 +117,8 @@ func TestWhoIsLetIn(t *testing.T) {
 		}
 	}
 
-	// A name belongs to the key that it was registered with.
+	// A node name is bound to the key that it was registered with, so a certificate with the same
+	// name and another key is rejected.
 	taken := issue(t, c.certs, pki.Membership, "membership-1")
 	for _, p := range c.All() {
 		err := health(t, p.Control(), genericClientTLS(t, c.certs, taken))
