@@ -81,7 +81,7 @@ func TestDamagedStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := s.dial()
 			if _, err := c.Write(b); err != nil {
-				return // closed already
+				return // the connection is already closed
 			}
 			if name == "TLS hello without" || name == "first message damage" { // the server may wait for more
 				c.(*net.TCPConn).CloseWrite()

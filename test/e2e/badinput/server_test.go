@@ -30,7 +30,8 @@ const waitTimeout = 90 * time.Second
 // cache, the memory for long messages, and the working memory of a few statements.
 const memoryLimit = 1 << 30
 
-// serve is set in the process that a test starts as its server.
+// serve is the environment variable that is set in the child process that a test starts as its
+// server.
 const serve = "NODEDB_TEST_BADINPUT_SERVE"
 
 func TestMain(m *testing.M) {
@@ -57,7 +58,7 @@ func run() error {
 	return db.Stop(ctx)
 }
 
-// server is a database in a process of its own.
+// server is a database that runs in a separate process.
 type server struct {
 	t   *testing.T
 	dsn string
@@ -237,7 +238,7 @@ func messageWithLength(kind byte, n uint32, body string) []byte {
 	return append(binary.BigEndian.AppendUint32(b, n), body...)
 }
 
-// state returns the SQLSTATE of err; "" if it has none.
+// state returns the SQLSTATE of err, or "" if it has none.
 func state(err error) string {
 	var e *pgconn.PgError
 	if errors.As(err, &e) {
