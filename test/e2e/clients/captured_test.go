@@ -132,7 +132,8 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// readGaps reads lines "client number: what it lacks"; # begins a comment.
+// readGaps reads a file of known gaps. Each line has the form "client number: what is missing", and
+// # starts a comment.
 func readGaps(t *testing.T, path string) map[string]string {
 	f, err := os.Open(path)
 	if err != nil {

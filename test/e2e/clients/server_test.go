@@ -35,8 +35,8 @@ var (
 	copiesIn  = regexp.MustCompile(`(?is)^\s*copy\b.*\bfrom\s+stdin`)
 )
 
-// run runs a statement as a client would: with the extended protocol if it has
-// parameters, feeding one row to COPY.
+// run executes a statement as a client would. It uses the extended protocol if the statement has
+// parameters, and sends one row to a COPY.
 func run(ctx context.Context, c *pgconn.PgConn, sql string) ([]*pgconn.Result, error) {
 	switch {
 	case copiesIn.MatchString(sql):
@@ -57,7 +57,7 @@ func run(ctx context.Context, c *pgconn.PgConn, sql string) ([]*pgconn.Result, e
 	return c.Exec(ctx, sql).ReadAll()
 }
 
-// sample is a value of a type, as text.
+// sample returns an example value of the given type, in text format.
 func sample(oid uint32) string {
 	switch oid {
 	case 16:
@@ -68,7 +68,7 @@ func sample(oid uint32) string {
 	return "text"
 }
 
-// copyData is one row for a COPY FROM STDIN.
+// copyData returns one row of input for a COPY FROM STDIN statement.
 func copyData(sql string) []byte {
 	switch {
 	case strings.Contains(strings.ToLower(sql), "binary"):
@@ -83,7 +83,7 @@ func copyData(sql string) []byte {
 	return []byte("name\n")
 }
 
-// table formats the rows of results.
+// table formats the rows of the results as text.
 func table(rs []*pgconn.Result) string {
 	var b strings.Builder
 	for _, r := range rs {
