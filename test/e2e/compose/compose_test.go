@@ -22,7 +22,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// waitTimeout is how long containers may take, on a busy machine.
+// waitTimeout is how long the tests wait for containers. It allows for a busy machine.
 const waitTimeout = 3 * time.Minute
 
 // project runs compose on the repository's compose.yaml, under a project name that belongs to the
@@ -298,7 +298,7 @@ func (p *project) checkCertificateFiles() {
 	}
 }
 
-// storage returns the node in the storage container of that number.
+// storage returns the node that runs in the storage container with the given number.
 func (p *project) storage(number int) string {
 	p.t.Helper()
 	nodes, err := dial(p.t, p.root).Nodes(p.t.Context())
@@ -394,7 +394,7 @@ func (p *project) restartAtNewAddresses() time.Time {
 	return began
 }
 
-// psql runs the README's psql.
+// psql runs the psql command from the README.
 func (p *project) psql() {
 	p.t.Helper()
 	for _, args := range p.readme("psql") {

@@ -46,7 +46,7 @@ func (p *project) checkPrometheus(n int) {
 	}
 }
 
-// query returns the number that a query yields, 0 if it yields nothing.
+// query returns the result of a Prometheus query as a number, or 0 if the result is empty.
 func query(url string) (any, error) {
 	resp, err := http.Get(url)
 	if err != nil {
