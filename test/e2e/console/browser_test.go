@@ -136,7 +136,7 @@ func (b *browser) see(selector, text string) {
 	b.with(selector, text, "")
 }
 
-// use presses a button or follows a link, by keyboard.
+// use presses a button or follows a link with the keyboard.
 func (b *browser) use(selector, text string) {
 	b.t.Helper()
 	b.with(selector, text, "e.focus()")

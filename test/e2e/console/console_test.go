@@ -27,7 +27,7 @@ CREATE COLLECTION carts TYPE KEY_VALUE (key text PRIMARY KEY, value text);
 INSERT INTO carts VALUES ('k', 'apples');
 CREATE USER "<u>x</u>" PASSWORD 'sesame'`
 
-// visit is a browser and a client of the same database.
+// visit holds a browser and a client that are connected to the same database.
 type visit struct {
 	*browser
 	db   *embedded.DB
