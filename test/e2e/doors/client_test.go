@@ -40,7 +40,7 @@ func open(t *testing.T, url string, statements ...string) *client.Pool {
 	return p
 }
 
-// one returns the first value of a statement.
+// one executes a statement and returns the first value of its result.
 func one(t *testing.T, p *client.Pool, text string, args ...any) any {
 	t.Helper()
 	res, err := p.Execute(bounded(t), text, args...)

@@ -112,7 +112,7 @@ func (c *conn) must(t *testing.T, text string, params ...any) string {
 	return fmt.Sprint(a.Rows)
 }
 
-// awaitQueue waits until a queue has that length.
+// awaitQueue waits until a queue has the given length.
 func (s *server) awaitQueue(t *testing.T, queue string, length int) {
 	t.Helper()
 	line := fmt.Sprintf("nodedb_queue_length{queue=%q} %d\n", queue, length)
