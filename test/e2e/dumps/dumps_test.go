@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// run runs a program of PostgreSQL's, and returns its output and its warnings.
+// run runs a PostgreSQL program and returns its output and its warnings.
 func run(t *testing.T, input, program, dsn string, args ...string) (out, warnings string) {
 	t.Helper()
 	if program != "psql" {
@@ -70,7 +70,7 @@ func copyDatabase(t *testing.T, from, to, format string) string {
 
 func nodedb(t *testing.T) string { return cluster.Open(t, embedded.Config{Shards: 2}).DSN() }
 
-// same reports the lines that only one of two texts has.
+// same compares two texts and reports the lines that appear in only one of them.
 func same(t *testing.T, got, want string) {
 	t.Helper()
 	if got == want {

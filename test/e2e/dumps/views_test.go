@@ -7,7 +7,8 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// Views mean the same after a dump, which restores them with an empty search_path.
+// Views keep their meaning after a dump and restore, although the restore runs with an empty
+// search_path.
 func TestViews(t *testing.T) {
 	const look = `
 		SELECT format('SELECT %L, to_json(v)::text FROM %1$s v ORDER BY 2', oid::regclass) FROM pg_class
