@@ -139,7 +139,7 @@ func (x *session) start(ctx context.Context, sql string) {
 	go func() { x.done <- show(x.c.PgConn().Exec(ctx, sql).ReadAll()) }()
 }
 
-// show prints a result: rows in order, the tag, or an error's code.
+// show formats a result as its rows in order, its command tag, or its error code.
 func show(rs []*pgconn.Result, err error) string {
 	var e *pgconn.PgError
 	if errors.As(err, &e) {
