@@ -40,7 +40,7 @@ func start(t *testing.T) node {
 	return node{db}
 }
 
-// session is a connection for SQL.
+// session is a SQL connection.
 type session struct {
 	t    *testing.T
 	conn *pgconn.PgConn
