@@ -43,7 +43,7 @@ func newFrontend(t *testing.T, n *net, session byte) *frontend {
 	}}
 }
 
-// ask returns the command tag, or the error's name, and the rows.
+// ask executes a statement. It returns the command tag or the name of the error, and the rows.
 func (f *frontend) ask(k wire.Idempotency, sql string) (string, []string) {
 	f.t.Helper()
 	var r rows

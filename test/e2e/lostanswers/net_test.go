@@ -22,7 +22,7 @@ import (
 
 // net intercepts the calls between the services of a process.
 type net struct {
-	conn     atomic.Pointer[rpcclient.Conn] // without faults
+	conn     atomic.Pointer[rpcclient.Conn] // the underlying connection, without injected faults
 	lossy    atomic.Bool
 	late     sync.WaitGroup
 	steering atomic.Pointer[steering]
@@ -105,7 +105,7 @@ func (c conn) Call(ctx context.Context, m wire.Method, body []byte, part func([]
 	return b, err
 }
 
-// start starts all services with a net between them.
+// start starts all services, with a net that intercepts the calls between them.
 func start(t *testing.T) (*net, *pgx.ConnConfig) {
 	t.Helper()
 	n := &net{seed: seed.Of(t, 1)}

@@ -50,9 +50,9 @@ func TestSmallReads(t *testing.T) {
 	read(byIndex, "[15 16 17]", 1)
 	read(`SELECT id FROM t ORDER BY id DESC LIMIT 3`, "[2000 1999 1998]", 1)
 	read(`SELECT sum(id) FROM t WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8)`, "[36]", 1)
-	read(`SELECT count(*) FROM t WHERE id > 10`, "[1990]", 4) // known to be large
+	read(`SELECT count(*) FROM t WHERE id > 10`, "[1990]", 4) // the scan is known to be large
 	read(`SELECT count(*) FROM t WHERE id > (SELECT 10)`, "[1990]", 1+4)
-	read(`SELECT count(*) FROM t a WHERE id = 0 AND NOT EXISTS (SELECT FROM t b WHERE b.k + 1 = a.k)`, "[0]", 1) // b is not needed
+	read(`SELECT count(*) FROM t a WHERE id = 0 AND NOT EXISTS (SELECT FROM t b WHERE b.k + 1 = a.k)`, "[0]", 1) // b does not have to be read
 	for _, level := range []string{"READ COMMITTED", "REPEATABLE READ"} {
 		run(`BEGIN ISOLATION LEVEL ` + level)
 		run(`UPDATE t SET k = 5 WHERE id = 100; DELETE FROM t WHERE id = 16; UPDATE t SET k = k WHERE id = 100`)
