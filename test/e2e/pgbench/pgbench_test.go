@@ -20,7 +20,7 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// clients is how many connections a run has.
+// clients is the number of connections in each pgbench run.
 const clients = 10
 
 // TestPgbench initialises the tables and runs every script in every protocol.
