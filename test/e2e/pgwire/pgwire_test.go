@@ -19,8 +19,8 @@ func TestPostgres(t *testing.T) {
 	run(t, peer.StartPostgres(t, "fsync=off").Addr, "")
 }
 
-// run plays all scripts against the server at addr. Commands: connect [name],
-// use name, send [until=Type] [ready=n].
+// run executes all scripts against the server at addr. The scripts use the commands "connect
+// [name]", "use name" and "send [until=Type] [ready=n]".
 func run(t *testing.T, addr, password string) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		conns := map[string]*pgscript.Conn{}
@@ -58,8 +58,9 @@ func run(t *testing.T, addr, password string) {
 	})
 }
 
-// comparable drops what may differ: the words of hints and details, contexts other than the
-// place in the data of a COPY, and whether a plan whose columns changed is noticed at Bind or at Execute.
+// comparable removes the parts of a transcript that may differ between servers: the wording of
+// hints and details, error contexts other than the position in COPY data, and whether a change to a
+// plan's columns is reported at Bind or at Execute.
 func comparable(s string) string {
 	s = strings.ReplaceAll(s, "BindComplete\nError ERROR 0A000 cached plan", "Error ERROR 0A000 cached plan")
 	lines := strings.Split(s, "\n")
