@@ -18,7 +18,7 @@ type session struct {
 	conn *pgx.Conn
 }
 
-// ask returns the first column of a statement's rows, as lines.
+// ask executes a statement and returns the first column of its result, one row per line.
 func (s session) ask(sql string, args ...any) string {
 	s.Helper()
 	rows, _ := s.conn.Query(s.Context(), sql, append([]any{pgx.QueryResultFormats{pgx.TextFormatCode}}, args...)...)
