@@ -61,7 +61,7 @@ func need(t *testing.T, patterns ...string) {
 	}
 }
 
-// url names db1, so that clients have to select it.
+// url returns a URL for database 1, so that clients have to select a database.
 func (s *server) url() string { return fmt.Sprintf("redis://%s:%s@%s/1", user, password, s.addr) }
 
 // runProgram runs a program in a copy of its folder, with REDIS_URL set for a new database.

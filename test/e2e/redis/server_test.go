@@ -101,7 +101,7 @@ func (s *server) stop(t *testing.T) {
 	}
 }
 
-// dial logs in as the first user, and selects a keyspace; "" is db0.
+// dial logs in as the first user and selects a keyspace. An empty keyspace means db0.
 func (s *server) dial(t *testing.T, keyspace string) *redisdiff.Conn {
 	t.Helper()
 	c, err := redisdiff.Dial(s.addr, []string{"AUTH", user, password}, []string{"SELECT", cmp.Or(keyspace, "0")})

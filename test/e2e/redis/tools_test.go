@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/testkit/peer"
 )
 
-// tool runs redis-cli or redis-benchmark, and returns all that it has printed.
+// tool runs redis-cli or redis-benchmark and returns all of its output.
 func (s *server) tool(t *testing.T, program, input string, args ...string) string {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(s.addr)
