@@ -81,7 +81,7 @@ func (s *server) whoAt(t *testing.T, door, user, secret string) string {
 	return who
 }
 
-// answerOfHTTP has the fields that these tests look at.
+// answerOfHTTP holds the fields of an HTTP response that these tests check.
 type answerOfHTTP struct{ User, Token, SQLState, Detail string }
 
 // ask sends a GET, or a POST if there is a body. header holds alternating names and values.

@@ -33,7 +33,7 @@ var columns = []struct {
 	is   privilegeLevel
 }{{"m_owner", owner}, {"m_granted", unlimited}, {"m_policy", granted}, {"m_stranger", anybody}}
 
-// denied has all privileges, and is on the deny list.
+// denied is a role that has all privileges but is on the deny list.
 const denied = "m_denied"
 
 const matrixObjects = `
@@ -190,7 +190,7 @@ var statements = map[string]map[string]privilegeLevel{
 	"Grant":      {"GRANT SELECT ON m.t TO m_group": granted}, // without the grant option it only warns and grants nothing
 }
 
-// declared returns what a pattern finds in the source files of a package.
+// declared returns the matches of a pattern in the source files of a package.
 func declared(t *testing.T, dir, pattern string) (names []string) {
 	files, _ := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
 	for _, file := range files {

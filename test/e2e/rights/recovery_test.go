@@ -42,7 +42,7 @@ func TestRecoveryCheck(t *testing.T) {
 	finds("record "+forged.Place()+" the leader does not have it repaired", "record "+lost.Place()+" it was missing repaired", "registry permissions")
 	admin.must(t, "CREATE TABLE later (a int)") // catalog updates still arrive
 
-	// Registries lose their entries.
+	// Simulate registries that have lost their entries.
 	bare := catalog.Edit(nil).PutUser(sound.User("nodedb")).Snapshot(1)
 	finds() // this also brings the registries up to date
 	for _, install := range []func(*catalog.Snapshot){

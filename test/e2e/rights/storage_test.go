@@ -171,7 +171,7 @@ func TestStorageChecksTheChoiceOfPolicies(t *testing.T) {
 		need := plan.RequiredPrivilege{As: as, Table: s.table("public", "chosen"), Privileges: catalog.SelectPrivilege}
 		return wire.Principal{User: user, RequiredPrivileges: s.withPolicies(user, need), Catalog: s.env.Catalog().Current().Version}
 	}
-	answer := func(by wire.Principal) dberr.Code { // NoLeader if it is admitted
+	answer := func(by wire.Principal) dberr.Code { // returns NoLeader if the request is authorized
 		req := &wire.ExecuteRequest{Shard: math.MaxUint32, Op: &plan.Scan{Source: plan.Source{Table: by.RequiredPrivileges[0].Table}}, By: by}
 		_, err := s.env.Directory().Storage(s.env.Node()).Execute(ctx, req, nil)
 		return dberr.CodeOf(err)
