@@ -115,7 +115,7 @@ func TestCursorsThatWaitAreClosed(t *testing.T) {
 	exec(t, b, "UPDATE t SET v = v + 1") // no locks are left
 }
 
-// executeOne asks for the first row of a query, as drivers with a fetch size do.
+// executeOne requests only the first row of a query, as drivers with a fetch size do.
 func executeOne(ctx context.Context, c *pgconn.PgConn, sql string) error {
 	f := c.Frontend()
 	f.SendParse(&pgproto3.Parse{Query: sql})

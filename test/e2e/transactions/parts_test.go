@@ -34,7 +34,7 @@ func TestPipelinesOfPartsAreOneBlock(t *testing.T) {
 	}
 }
 
-// pipeline runs statements in one implicit block, and asks for one row of each.
+// pipeline runs statements in one implicit transaction block and requests one row from each.
 func pipeline(ctx context.Context, c *pgconn.PgConn, statements ...string) error {
 	f := c.Frontend()
 	for _, sql := range statements {

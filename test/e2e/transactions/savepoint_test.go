@@ -45,7 +45,7 @@ func TestSavepoints(t *testing.T) {
 	do("SELECT 1", "25P02")
 	do("ROLLBACK TO b", "")
 	sum("SELECT count(*) FROM t", 41)
-	sum("SELECT count(*) FROM t WHERE v = 7", 2) // by the index
+	sum("SELECT count(*) FROM t WHERE v = 7", 2) // this query uses the index
 	do("INSERT INTO t VALUES (90, 9)", "")
 	do("ROLLBACK TO a", "")
 	sum("SELECT sum(v) FROM t", 40)

@@ -48,7 +48,7 @@ func number(t *testing.T, q interface {
 	return n
 }
 
-// code is the SQLSTATE of an error, "" if there is none.
+// code returns the SQLSTATE of an error, or "" if there is none.
 func code(err error) string {
 	var e *pgconn.PgError
 	if errors.As(err, &e) {
@@ -241,7 +241,7 @@ func TestIsolation(t *testing.T) {
 	}
 	rr.Rollback(ctx)
 
-	// A transaction sees its own writes, others do not.
+	// A transaction sees its own writes, but other transactions do not see them.
 	tx := begin(b, pgx.ReadCommitted)
 	if _, err := tx.Exec(ctx, "INSERT INTO t VALUES (100, 7)"); err != nil {
 		t.Fatal(err)
@@ -295,7 +295,7 @@ func TestStatementDoesNotSeeItself(t *testing.T) {
 	}
 }
 
-// A statement that fails on one shard leaves nothing on the others.
+// A statement that fails on one shard leaves no changes on the other shards.
 func TestStatementIsAtomic(t *testing.T) {
 	db := start(t)
 	c := connect(t, db)
