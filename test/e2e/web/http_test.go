@@ -183,7 +183,7 @@ func TestOneRoleCannotTakeAllMessageMemory(t *testing.T) {
 	s.want(200, "POST query", queryOf("SELECT 1")+padding)
 }
 
-// stall sends a request without its body.
+// stall sends the headers of a request but not its body.
 func (s *server) stall() net.Conn {
 	c, err := net.Dial("tcp", s.addr)
 	must(s.t, err)

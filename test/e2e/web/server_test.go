@@ -16,14 +16,14 @@ import (
 
 const password = "secret"
 
-// server is a frontend, as the first user sees it.
+// server is a frontend that the tests access as the first user.
 type server struct {
 	t    *testing.T
 	addr string
 	stop func()
 }
 
-// start runs a database in a directory, with flags of its frontend.
+// start starts a database in dir and passes flags to its frontend.
 func start(t *testing.T, dir string, flags ...string) *server {
 	t.Helper()
 	services := embedded.New(embedded.Config{Listen: "127.0.0.1:0", Password: password})

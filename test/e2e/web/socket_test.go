@@ -23,7 +23,8 @@ func (s *server) dial() *socket {
 	return &socket{s.t, c}
 }
 
-// send sends "method params"; the params of "raw" are the whole message.
+// send sends a request that is written as "method params". If the method is "raw", params is sent
+// as the whole message.
 func (s *socket) send(line string) {
 	method, text, _ := strings.Cut(line, " ")
 	if method != "raw" {
