@@ -78,7 +78,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 		path := paths[i%len(paths)]
 		offset := rng.Int64N(sizes[path])
 		if i%3 == 0 {
-			offset = rng.Int64N(min(sizes[path], 200_000)) // where the data is
+			offset = rng.Int64N(min(sizes[path], 200_000)) // stay in the part that holds data
 		}
 		flip(t, path, offset)
 		s := launch(t, dir, addr, "--log-segment", "1MiB")

@@ -28,7 +28,7 @@ type ledger struct {
 	mu      sync.Mutex
 	acked   map[int64]int64 // writer -> last acknowledged sequence number
 	begun   map[int64]int64
-	batches map[string]bool // COPY batches: acknowledged or only begun
+	batches map[string]bool // COPY batches that were begun; true once acknowledged
 	tables  map[string]string
 }
 
@@ -248,7 +248,7 @@ func (l *ledger) ddl(ctx context.Context, p *pgxpool.Pool, name string, rng *ran
 	return nil
 }
 
-// check compares the database with what clients know.
+// check compares the contents of the database with the clients' ledger.
 func check(t *testing.T, s *server, l *ledger, round int) {
 	t.Helper()
 	p := s.pool(2)

@@ -73,7 +73,7 @@ func (s *server) pool(n int32) *pgxpool.Pool {
 	return p
 }
 
-// one runs a query that yields one value.
+// one runs a query that returns a single value, and returns that value.
 func one[T any](t testing.TB, p *pgxpool.Pool, sql string, args ...any) (v T) {
 	t.Helper()
 	if err := p.QueryRow(context.Background(), sql, args...).Scan(&v); err != nil {
