@@ -44,7 +44,7 @@ func (bank) clients() (fs []func(context.Context, *client) error) {
 			})
 		})
 	}
-	// One statement in autocommit.
+	// This client uses a single autocommit statement.
 	fs = append(fs, func(ctx context.Context, c *client) error {
 		from := 1 + c.rng.IntN(bankAccounts)
 		_, _, err := c.do(ctx, "UPDATE bank SET balance = balance + CASE WHEN id = $1 THEN -1 ELSE 1 END WHERE id IN ($1, $2)", from, 1+from%bankAccounts)

@@ -88,7 +88,7 @@ func (w *causality) clients() []func(context.Context, *client) error {
 			}
 			return w.checkOrder("one statement", got.num(0, 0), got.num(0, 1))
 		},
-		func(ctx context.Context, c *client) error { // a snapshot, the first row before the second
+		func(ctx context.Context, c *client) error { // reads both rows in one snapshot, first row first
 			if err := w.choose(ctx, c); err != nil {
 				return err
 			}
@@ -108,7 +108,7 @@ func (w *causality) clients() []func(context.Context, *client) error {
 			}
 			return w.checkOrder("a snapshot", v[0], v[1])
 		},
-		func(ctx context.Context, c *client) error { // two statements, the second row before the first
+		func(ctx context.Context, c *client) error { // reads in two statements, second row first
 			if err := w.choose(ctx, c); err != nil {
 				return err
 			}

@@ -54,7 +54,7 @@ func TestHistoriesUnderFaultsOfKeyspaces(t *testing.T) {
 	for round := range length.Setting(t, "NODEDB_TEST_KEYSPACE_FAULTS", length.Of(1, 1, 5)) {
 		for i, target := range keyspaceTargets {
 			some := faults
-			if !length.Soak() && (i > 0 || length.Sample()) { // the seed chooses one
+			if !length.Soak() && (i > 0 || length.Sample()) { // the seed chooses a single fault
 				some = faults[(random+uint64(round+i))%uint64(len(faults)):][:1]
 			}
 			for _, f := range some {

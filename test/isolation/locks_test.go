@@ -64,7 +64,7 @@ func (l locker) awaitBlocked(other locker) {
 	}
 }
 
-// Every mode conflicts with the same modes and statements as in PostgreSQL.
+// Each lock mode conflicts with the same modes and statements as it does in PostgreSQL.
 func TestLockModes(t *testing.T) {
 	var locks []string
 	for mode := range strings.SplitSeq("ACCESS SHARE,ROW SHARE,ROW EXCLUSIVE,SHARE UPDATE EXCLUSIVE,SHARE,SHARE ROW EXCLUSIVE,EXCLUSIVE,ACCESS EXCLUSIVE", ",") {
@@ -128,7 +128,7 @@ func TestLocksUnderFaults(t *testing.T) {
 	if os.Getenv("NODEDB_TEST_TRANSPORT") != "" {
 		t.Skip("processes encode their messages in any case")
 	}
-	t.Parallel() // it mostly waits for a lease
+	t.Parallel() // the test mostly waits for a lease
 	c := cluster.Start(t, cluster.Config{Members: 1, Gateways: 2, Frontends: 2, Shards: 1})
 	a, b := newLocker(t, c.DSN()), newLocker(t, rotateHosts(c.DSN(), 1))
 	a.do("SELECT pg_advisory_lock(1)", "")

@@ -258,7 +258,7 @@ func anyOf(conns []*conn, limit time.Duration) (ended, bool) {
 }
 
 func anyOfUntil(conns []*conn, limit <-chan time.Time) (ended, bool) {
-	// At most three sessions, and idle ones have nothing in their channel.
+	// There are at most three sessions. An idle session gets a nil channel, which is never ready.
 	var ch [3]chan answer
 	for i, c := range conns {
 		if c.busy {
@@ -290,7 +290,7 @@ func abortAll(ctx context.Context, conns []*conn) error {
 			select {
 			case <-c.done:
 				c.busy = false
-			case <-time.After(20 * time.Millisecond): // a cancellation may come too early
+			case <-time.After(20 * time.Millisecond): // retry, because the cancellation may have come too early
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/test/cluster"
 )
 
-// Workers that take jobs from a table get each job once, and none of them ever
-// waits for another.
+// Workers that take jobs from a table get each job exactly once, and no worker ever waits for
+// another.
 func TestQueueOfJobs(t *testing.T) {
 	const workers, jobs = 8, 200
 	dsn := cluster.Open(t, embedded.Config{Shards: 4}).DSN()

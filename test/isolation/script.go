@@ -56,7 +56,7 @@ type step struct {
 	ends bool // the step finishes on its own, through a timeout
 }
 
-// replace returns s with every ":name" replaced.
+// replace returns a copy of s in which each placeholder ":"+old is replaced by new.
 func (s *script) replace(old, new string) *script {
 	c := *s
 	sub := func(in []string) []string {
@@ -87,7 +87,7 @@ func parseFile(path string) ([]*script, error) {
 	defer f.Close()
 	var all []*script
 	var s *script
-	var with [][2]string // name, alternatives
+	var with [][2]string // pairs of a name and its alternatives
 	var into *[]string
 	end := func() {
 		if s == nil {

@@ -20,7 +20,7 @@ type skew struct {
 }
 
 const (
-	skewGroups  = 2 // the first one gets no new rows
+	skewGroups  = 2 // the first group gets no new rows
 	skewClients = 3
 )
 

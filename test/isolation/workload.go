@@ -34,7 +34,7 @@ type history struct {
 	plant   bool
 	done    atomic.Int64 // finished operations
 	stats   clientStats
-	stalled func(sql string, args []any) // see client
+	stalled func(sql string, args []any) // see client.stalled
 
 	mu     sync.Mutex
 	failed map[string]error
