@@ -22,7 +22,7 @@ var (
 type outcome byte
 
 const (
-	refused outcome = iota // or never sent
+	refused outcome = iota // rejected, or never sent
 	unknown
 	done
 )

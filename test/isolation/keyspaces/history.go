@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// The keyspaces of a history.
+// These are the keyspaces that a history uses.
 const (
 	plain  = "0"
 	spread = "wide"
@@ -45,7 +45,7 @@ type workload interface {
 	check(c *client) error
 }
 
-// work is a workload in a keyspace.
+// work is a workload together with the keyspace that it runs in.
 type work struct {
 	name, space string
 	workload

@@ -163,7 +163,8 @@ func linearizable(ops []porcupine.Operation) error {
 	}
 }
 
-// historyPrefix returns the first n operations as they are known when the next one begins.
+// historyPrefix returns the first n operations, with only the results that are known when the next
+// operation begins.
 func historyPrefix(ops []porcupine.Operation, n int) (known []porcupine.Operation) {
 	for _, op := range ops[:n] {
 		if a := op.Input.(access); n < len(ops) && op.Return >= ops[n].Call {
