@@ -60,7 +60,7 @@ func (s *shard) tryCommit(tx *txn, epoch uint64, others []int, k key, id int, fr
 		if tx.implicit {
 			return nil, nil, false, false, errNotLeader
 		}
-		// Another Commit of the same transaction may have come first.
+		// Another Commit request for the same transaction may have been handled first.
 		if rec, dep := s.record(tx.id); rec != nil {
 			return &reply{commit: rec.commit, aborted: rec.commit == 0}, s.whenApplied(dep), false, false, nil
 		}

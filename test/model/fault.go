@@ -165,7 +165,7 @@ func (m *Model) crashOracle() {
 	m.meta.elect((i + m.rng.IntN(2)) % len(m.meta.reps))
 }
 
-// oracleOutage leaves the oracle without a quorum.
+// oracleOutage makes the timestamp oracle lose its quorum for a while.
 func (m *Model) oracleOutage() {
 	m.meta.outage = m.now + max(m.mix.apart, m.between(10*ms, 300*ms))
 	if m.chance(600) { // the worst case: a new leader cannot fetch its first timestamp

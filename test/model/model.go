@@ -172,7 +172,7 @@ func (m *Model) replicasCaughtUp() bool {
 	return true
 }
 
-// checkFinalState checks that nothing is left undecided, and that replicas agree.
+// checkFinalState checks that no transaction is left undecided and that the replicas agree.
 func (m *Model) checkFinalState() {
 	if m.left > 0 {
 		m.violate("%d clients still wait", m.left)

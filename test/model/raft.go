@@ -15,7 +15,7 @@ type group struct {
 }
 
 type logEntry struct {
-	at    int // index, from 1
+	at    int // log index, starting at 1
 	term  uint64
 	entry *entry // nil for Raft's no-op entry
 }
@@ -44,7 +44,7 @@ type replica struct {
 	i    int
 	host *host
 
-	// On disk.
+	// These fields are stored on disk.
 	term     uint64
 	vote     int // the vote cast in the current term
 	base     int // the log starts after this index
@@ -53,7 +53,7 @@ type replica struct {
 	synced   int    // entries after this index may be lost in a crash
 	disk     *state // the state at the last flush; later entries are replayed from the log
 
-	// Lost in a crash.
+	// These fields are lost in a crash.
 	role            role
 	leader          int // the known leader, if any
 	votes           int // votes received as a candidate
@@ -247,7 +247,7 @@ func (r *replica) follow(term uint64, whom int) {
 	}
 }
 
-// append appends an entry to the log of a leader.
+// append appends an entry to the leader's log.
 func (r *replica) append(e *entry) *logEntry {
 	le := &logEntry{at: r.last() + 1, term: r.term, entry: e}
 	r.log = append(r.log, le)

@@ -7,12 +7,12 @@ type Rule int
 const (
 	None Rule = iota
 
-	// The oracle.
+	// Rules of the timestamp oracle.
 	OracleAboveBound    // issues timestamps at or above the persisted bound
 	OracleStartsAtClock // a new leader starts at its clock, not above the bound
 	FetchUnconfirmed    // a deposed leader issues timestamps
 
-	// A shard's timestamps.
+	// Rules for the timestamps of a shard.
 	FetchBeforeRequest    // uses a timestamp that was fetched before the request arrived
 	AssignBelowMaxRead    // assigns a timestamp that is not above maxRead
 	AssignAboveIssued     // assigns a timestamp that the oracle has yet to issue
@@ -60,12 +60,12 @@ const (
 	InstalledWithoutAreas
 	InstalledWithoutRun
 
-	// Prepare, Commit and Decide.
+	// Rules for Prepare, Commit and Decide.
 	OverlayNotWhole         // statement numbers are not compared
 	SnapshotIgnored         // REPEATABLE READ overwrites versions newer than its snapshot
 	MinCommitBelowMaxRead   // minCommit is not above maxRead
 	PrepareSeesMaxReadFirst // a Prepare reads maxRead, but becomes visible only later
-	LastOutcomeWins         // a Decide replaces the record
+	LastOutcomeWins         // a Decide overwrites an existing transaction record
 	AbortNotRecorded        // an abort leaves no record for inquiries or for a late Commit
 	PresumedAbort           // an inquiry about an undecided transaction reports an abort
 	CommitUnconfirmed       // a deposed leader without the write buffer reports that nothing committed
@@ -85,7 +85,7 @@ const (
 	BundleKeepsID // an abandoned attempt is retried with the same transaction ID
 
 	// Intents.
-	NewestOverlooksIntents  // a read of the newest overlooks intents (tikv#8589)
+	NewestOverlooksIntents  // a read of the newest state ignores intents (tikv#8589)
 	NewestMixes             // an intent that turns out to be committed is overlaid on the older view
 	DecidedIntentOverlooked // a decided intent that is not yet a version is overlooked
 	InquireUnconfirmed      // a deposed primary shard leader reports that nothing is decided
@@ -107,14 +107,14 @@ const (
 	RenewalIgnored    // recovery aborts a transaction that was renewed
 	NeverRecovered    // abandoned intents are never resolved
 	ForgetsUntold     // a record is deleted before its participants have the outcome
-	HorizonPassesMark // the horizon passes a minCommit
-	ReadsBelowHorizon // a read below the horizon is served
+	HorizonPassesMark // the GC horizon advances past a minCommit
+	ReadsBelowHorizon // a read below the GC horizon is served
 
 	// Statements with an idempotency key.
 	KeyNotChecked         // a statement whose key already has an outcome is evaluated
 	KeyOutsideLatch       // the key is checked before the evaluation, not atomically with it
 	CommitIgnoresKey      // a Commit with participants executes although its key has an outcome
-	OutcomeNotRemembered  // the outcome is not in the entry
+	OutcomeNotRemembered  // the outcome is not stored in the log entry
 	OutcomesOfADroppedRun // a leader's cached outcomes survive the end of its leader epoch
 	SettleUnconfirmed     // an outcome reported by a deposed leader is trusted
 	SettleNotRecorded     // a statement reported as not executed is not rejected afterwards

@@ -31,12 +31,12 @@ type mark struct {
 // intent is an undecided write, or only a lock.
 type intent struct {
 	key string
-	val []int // nil: a lock
+	val []int // nil if the intent is only a lock
 }
 
 // record is the transaction record on the primary shard, which holds the outcome.
 type record struct {
-	commit       uint64 // 0: aborted
+	commit       uint64 // 0 if the transaction aborted
 	at           uint64 // the timestamp from which its age is measured
 	participants []int
 }
@@ -50,11 +50,11 @@ type outcome struct {
 	id      int // the ID that the evaluation appended
 }
 
-// write is one key of an entry.
+// write is an entry's change to one key.
 type write struct {
 	key string
 	ts  uint64
-	val any // []int, *mark, *record, *outcome, or nil: deleted
+	val any // []int, *mark, *record or *outcome; nil deletes the key
 }
 
 // entry is a log entry. It holds the writes of several commands from their evaluation until it is

@@ -10,7 +10,7 @@ type stmt struct {
 	epoch    uint64
 	id       int // the ID to append, of the transaction or of the evaluation
 	keys     []string
-	txn      int // 0: autocommit
+	txn      int // 0 for autocommit
 	number   int // the statement's sequence number on this shard
 	anchor   int
 	snapshot uint64
