@@ -53,7 +53,8 @@ func TestReleasedBackupsAreRestored(t *testing.T) {
 	})
 }
 
-// The processes of a released cluster start again, at other addresses.
+// The processes of a cluster that a released version created can start again at different
+// addresses.
 func TestReleasedClustersStart(t *testing.T) {
 	forEachArchive(t, func(name string) bool { return name == processes }, func(t *testing.T, dir, questions, want string) {
 		c := cluster.Start(t, cluster.Config{Members: 3, Storage: 3, Direct: true, Data: dir})
