@@ -22,7 +22,7 @@ import (
 	"nodedb.internal/storage-svc/storage"
 )
 
-// cluster is membership and storage in one process, without SQL.
+// cluster runs the membership and storage services in one process, without the SQL layer.
 type cluster struct {
 	t *testing.T
 	p *process.Process
@@ -200,7 +200,7 @@ func TestSchemaChangesOverRealShards(t *testing.T) {
 		t.Errorf("a write by the old version: got %v, want SchemaChanged", err)
 	}
 
-	// ADD COLUMN with a default, SET NOT NULL, ADD CHECK.
+	// Test ADD COLUMN with a default, SET NOT NULL and ADD CHECK.
 	col := catalog.Column{Name: "c", Type: value.Of(value.Int4), NotNull: true,
 		Missing: value.AppendTuple(nil, []uint32{1}, []value.Value{value.NewInt(value.Int4, 42)})}
 	notNull := &expr.IsNull{X: &expr.Column{Index: 2, Typ: value.Of(value.Int4)}, Negate: true}
@@ -381,7 +381,7 @@ func TestTruncateIsNotWorkPerRow(t *testing.T) {
 		if now == nil || now.ID == old.ID || len(now.Indexes) != 1 || now.PrimaryKeyName != old.PrimaryKeyName {
 			t.Fatalf("got %+v", now)
 		}
-		if err := c.m.Watch(t.Context(), func(s *catalog.Snapshot) error { // until the old rows are removed
+		if err := c.m.Watch(t.Context(), func(s *catalog.Snapshot) error { // wait until the old rows are removed
 			if s.Collection(old.ID) == nil {
 				return errSeen
 			}

@@ -30,7 +30,7 @@ type slow struct {
 	aborted   atomic.Int64
 }
 
-// ask sends an operation to the shard of a vshard.
+// ask sends an operation to the shard that owns a vshard.
 func (c *cluster) ask(vshard uint16, op plan.Op, txn wire.Txn) (*wire.ExecuteReply, error) {
 	sh := c.snapshot(0).ShardOf(vshard)
 	return c.d.Storage("n1").Execute(c.t.Context(), &wire.ExecuteRequest{Shard: sh.ID, Epoch: sh.Epoch, Op: op, Txn: txn, TimeoutMS: 30_000, By: wire.Principal{Job: true}}, nil)
