@@ -158,7 +158,7 @@ func (c *Client) sendExecute(s *Statement, m Mode) {
 	c.f.Send(e)
 }
 
-// parameter returns the format and bytes in which p is sent.
+// parameter returns the format code and the bytes with which p is sent.
 func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 	if p.Null {
 		return 0, nil, nil
@@ -178,7 +178,7 @@ func (c *Client) parameter(p Param, oid uint32, m Mode) (int16, []byte, error) {
 	return 1, b, nil
 }
 
-// receive reads up to ReadyForQuery.
+// receive reads messages until ReadyForQuery arrives.
 func (c *Client) receive(o *Outcome, s *Statement, m Mode) error {
 	synced := m == Simple || !fetchesInSteps(s, m) && s.CopyIn == nil
 	var r Result

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Difference is what Compare found.
+// Difference describes the differences that Compare found.
 type Difference struct {
 	Kinds []string // what differs: rows, order, fields, tag, sqlstate, position, notices, ...
 	Words bool     // only the wording of a message differs, which is not a failure
@@ -102,7 +102,7 @@ func compareNotices(d *Difference, want, got []Message) {
 	}
 }
 
-// recordType is the OID of record.
+// recordType is the OID of the record pseudo-type.
 const recordType = 2249
 
 func sameType(a, b uint32) bool { return a == b || a >= userTypes && b >= userTypes }

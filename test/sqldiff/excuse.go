@@ -16,7 +16,7 @@ type Excuse struct {
 	Used    int
 }
 
-// unsupported is the SQLSTATE that can be excused.
+// unsupported is the SQLSTATE feature_not_supported, which an excuse can cover.
 const unsupported = "0A000"
 
 // ReadExcuses reads a file of "pattern => reason" lines. Lines that begin with # are comments.

@@ -94,7 +94,7 @@ func rejectsRow(o *Outcome) bool {
 	return o.Err != nil && slices.Contains([]string{"22", "23", "44", "55"}, o.Err.Code[:2])
 }
 
-// compare reports whether all plans of q give PostgreSQL's answer.
+// compare reports whether every plan for q returns the same result as PostgreSQL.
 func (h *joinHunt) compare(i uint64, q *Node, m Mode, params []Param) bool {
 	s := &Statement{File: "joins", Line: int(i), SQL: q.String(), Params: params}
 	want := h.run(h.p.Want, s, m)

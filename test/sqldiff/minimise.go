@@ -37,7 +37,7 @@ func smaller(n *Node) []*Node {
 	return out
 }
 
-// walk calls f for every part below n until it returns false.
+// walk calls f for every descendant of n, and stops when f returns false.
 func walk(n *Node, f func(p **Node) bool) bool {
 	for i := range n.Parts {
 		if !f(&n.Parts[i]) || !walk(n.Parts[i], f) {

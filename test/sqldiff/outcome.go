@@ -15,10 +15,10 @@ type Outcome struct {
 	Lost     error // the connection broke
 }
 
-// Result is the answer to one of the commands of a statement.
+// Result is the response to one of the commands in a statement.
 type Result struct {
 	Fields []Field
-	Rows   [][][]byte // nil is NULL
+	Rows   [][][]byte // a nil value is NULL
 	Tag    string
 	Copy   []byte // what COPY TO STDOUT sent
 }
@@ -61,7 +61,7 @@ func (m *Message) String() string {
 	return s
 }
 
-// maxRowsShown limits what String prints of a result.
+// maxRowsShown is the maximum number of rows that String prints for a result.
 const maxRowsShown = 12
 
 func (o *Outcome) String() string {

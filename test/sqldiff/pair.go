@@ -75,7 +75,7 @@ type Report struct {
 	Compared, Equal, Excused, Different, Words int
 }
 
-// Add adds the counts of q.
+// Add adds the counts of q to r.
 func (r *Report) Add(q Report) {
 	r.Compared += q.Compared
 	r.Equal += q.Equal

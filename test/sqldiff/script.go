@@ -25,7 +25,7 @@ type Statement struct {
 	Line   int
 	SQL    string
 	Params []Param
-	CopyIn []byte // nil: no data follows
+	CopyIn []byte // nil if no COPY data follows
 	Ties   bool
 	Clean  bool
 	Only   bool // simple protocol only

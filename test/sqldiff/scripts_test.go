@@ -14,7 +14,7 @@ import (
 
 var record = flag.Bool("record", false, "record PostgreSQL's answers to the scripts in testdata/recorded")
 
-// maxFailures is how many differences of a script are printed.
+// maxFailures is the maximum number of differences that are printed for a script.
 const maxFailures = 200
 
 // checksViewsOnConflict is the first server_version_num of PostgreSQL 15 in which ON CONFLICT DO UPDATE
