@@ -12,7 +12,8 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// bufferSize is the memory that a connection keeps for each direction.
+// bufferSize is the size of the buffer that a connection keeps for reading, and of the one for
+// writing.
 const bufferSize = 32 << 10
 
 // After it has canceled a request, the client waits at most cancelTimeout for the server to close

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/client/protocol"
 )
 
-// maxPrepared is how many statements a connection keeps prepared.
+// maxPrepared is the maximum number of statements that a connection keeps prepared.
 const maxPrepared = 512
 
 // statement is a prepared statement of the session.
