@@ -95,7 +95,8 @@ func (c *codec) object(m message) {
 	}
 }
 
-// at reports whether the value of a field is to be read or written now.
+// at reports whether the named field must be read or written now. When encoding, set says whether
+// the field has a value to write.
 func (c *codec) at(name string, set bool) bool {
 	return (set && !c.reading || string(c.key) == name) && c.enter(name)
 }

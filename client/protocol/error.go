@@ -27,7 +27,7 @@ type Error struct {
 	Cause error
 }
 
-// Error returns message and SQLSTATE.
+// Error returns the message and the SQLSTATE.
 func (e *Error) Error() string { return e.Message + " (SQLSTATE " + e.SQLState + ")" }
 
 // Unwrap returns the cause.

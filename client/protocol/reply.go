@@ -1,25 +1,25 @@
 package protocol
 
-// maxList bounds the lists of a reply.
+// maxList is the maximum length of a list in a reply.
 const maxList = 65_535
 
 // Reply is the body of every reply except Row.
 type Reply struct {
 	// Error is the failure of a request in Done, or the content of a Notice.
 	Error *Error
-	// Transaction is "open", "failed" or empty, in Done.
+	// Transaction is set in a Done reply. It is "open", "failed", or empty outside a transaction.
 	Transaction string
 
 	Columns []Column // in Columns, and in the Done for Prepare
 	Params  []Column // in the Done for Prepare; parameters have no names
-	Tag     string   // in Complete
+	Tag     string   // set in a Complete reply
 	// Outcomes has one element for each operation.
 	Outcomes []Outcome
 
 	SCRAM string
 	PID   int // the new session, or the session that sent a notification
 
-	Channel, Payload string // in Notify
+	Channel, Payload string // set in a Notify reply
 
 	Server *Server // in the Done for Status
 
@@ -64,7 +64,7 @@ type Outcome struct {
 	Found bool
 	// Documents holds the documents that were read, or the new versions of those that were written.
 	Documents []Document
-	// Next is the cursor of a list's next page; empty on the last one.
+	// Next is the cursor for the next page of a List operation. It is empty on the last page.
 	Next string
 }
 

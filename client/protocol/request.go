@@ -4,7 +4,7 @@ package protocol
 const (
 	MaxParams  = 65_535
 	MaxBatch   = 1000
-	maxStrings = 256 // parts of a key, ETags, settings
+	maxStrings = 256 // limit on key parts, ETags and settings
 )
 
 // Request is the body of every request. The opcode determines which fields are used.
