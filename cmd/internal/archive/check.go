@@ -13,7 +13,7 @@ import (
 
 // Damage describes a file in a store that is missing or corrupt.
 type Damage struct {
-	Err     error    // names the file
+	Err     error    // the message includes the file name
 	Backups []string // the affected backups, in order
 	Tables  []string // the affected tables, in order; empty for a manifest
 }

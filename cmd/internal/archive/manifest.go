@@ -36,7 +36,7 @@ type Manifest struct {
 	Tables    []*Table        `json:"tables"`
 }
 
-// Table is a collection with its rows.
+// Table describes a collection in a backup, together with its rows.
 type Table struct {
 	Collection *catalog.Collection `json:"collection"`
 	Chunks     []Chunk             `json:"chunks,omitempty"`

@@ -18,7 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// bucket is a Store in a bucket, under a prefix.
+// bucket is a Store that keeps its files under a prefix in an S3 bucket.
 type bucket struct {
 	client       *minio.Client
 	name, prefix string

@@ -42,7 +42,7 @@ func Connect(ctx context.Context, dsn string) (*Server, error) {
 	return s, err
 }
 
-// Another returns a Server for the same cluster.
+// Another returns a new Server for the same cluster, which uses its own connection.
 func (s *Server) Another() *Server { return &Server{config: s.config} }
 
 // Close closes the connection.
