@@ -33,7 +33,7 @@ func (s Server) String() string { return s.Addr }
 var errAddress = errors.New("want HOST:PORT, or redis://USER:PASSWORD@HOST:PORT/DATABASE (rediss:// for TLS) " +
 	"with special characters written as %XX")
 
-// ParseServer reads host:port, or a redis:// or rediss:// URL.
+// ParseServer parses host:port, or a redis:// or rediss:// URL.
 func ParseServer(address string, usualPort int) (Server, error) {
 	if !strings.Contains(address, "://") {
 		address = "redis://" + address
