@@ -19,7 +19,7 @@ const (
 	JSON    Format = "json"
 )
 
-// ParseFormat checks a format's name.
+// ParseFormat returns the Format with the given name, or an error if there is none.
 func ParseFormat(s string) (Format, error) {
 	switch f := Format(s); f {
 	case Aligned, CSV, JSON:

@@ -41,7 +41,7 @@ func (s *Shell) Interactive(ctx context.Context) error {
 	}
 }
 
-// line runs what the user has entered.
+// line executes the input that the user has entered, and reports whether the shell should exit.
 func (s *Shell) line(ctx context.Context, line string) (quit bool) {
 	if s.conn.IsClosed() {
 		if !s.reconnect(ctx) {

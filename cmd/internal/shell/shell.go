@@ -29,8 +29,8 @@ type Shell struct {
 // cancelWait is how long a canceled statement may take to end before the connection is closed.
 const cancelWait = 10 * time.Second
 
-// Connect opens the connection; dsn is a URL or a string of keywords. Results go
-// to out, notices and errors to errs.
+// Connect opens a connection. dsn is a URL or a keyword/value string. The shell writes results to
+// out, and notices and errors to errs.
 func Connect(ctx context.Context, dsn string, format Format, out, errs io.Writer) (*Shell, error) {
 	config, err := pgconn.ParseConfig(dsn)
 	if err != nil {
@@ -192,7 +192,7 @@ func (s *Shell) tag(tag string) {
 	}
 }
 
-// statementError is a statement that failed.
+// statementError is the error of a failed statement, together with the statement's text.
 type statementError struct {
 	sql   string
 	cause error

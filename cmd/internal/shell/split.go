@@ -94,7 +94,7 @@ func skipDollar(s string, i int) int {
 		end++
 	}
 	if end >= len(s) || s[end] != '$' || end > i+1 && s[i+1] >= '0' && s[i+1] <= '9' {
-		return i + 1 // a parameter, or a lone dollar
+		return i + 1 // a parameter such as $1, or a lone dollar sign
 	}
 	tag := s[i : end+1]
 	if close := strings.Index(s[end+1:], tag); close >= 0 {
@@ -130,7 +130,7 @@ func skipComment(s string, i int) int {
 	return len(s)
 }
 
-// blank reports whether s holds nothing but space and comments.
+// blank reports whether s contains only whitespace and comments.
 func blank(s string) bool { return leadingBlankLen(s) == len(s) }
 
 // leadingBlankLen returns the length of the whitespace and comments at the start of s.
