@@ -117,7 +117,7 @@ func (o *operator) action(use, short, example string, f func(context.Context, *c
 	}
 }
 
-// call connects and calls f.
+// call connects to the cluster and calls f with the control client.
 func (o *operator) call(cmd *cobra.Command, f func(context.Context, *cobra.Command, *rpcclient.Control) error) error {
 	if _, _, err := net.SplitHostPort(o.addr); err != nil {
 		return &process.UsageError{Cause: fmt.Errorf("--addr %q: want host:port", o.addr)}

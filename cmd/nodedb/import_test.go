@@ -67,7 +67,7 @@ func TestImportOfARedis(t *testing.T) {
 	imports(0, "Copied 3 keys of 2 databases, ", "2 keys, ")
 	has("GET a; LRANGE jobs 0 -1", "$1 1 *2 $1 x $1 y")
 
-	// A second run replaces keys, and removes none.
+	// A second import replaces existing keys, but does not remove any.
 	theirs("SELECT 0; DEL a; LPOP jobs; RPUSH jobs z")
 	imports(0, "Copied 1 keys of 1 databases, ", "; database 0\n", "--db", "0")
 	has("GET a; LRANGE jobs 0 -1", "$1 1 *2 $1 y $1 z")

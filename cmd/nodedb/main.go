@@ -39,7 +39,7 @@ func main() {
 	process.Exit("nodedb", err)
 }
 
-// defaultDir is where `start` keeps its data, and where the other commands look.
+// defaultDir is the default data directory of `start` and of the other commands.
 const defaultDir = "./nodedb-data"
 
 // dataDir returns the default data directory for commands that do not start a server. Like the

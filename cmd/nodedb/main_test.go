@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// command returns nodedb with these arguments, in an environment without
-// settings.
+// command returns a command that runs nodedb with these arguments, in an environment that contains
+// no NodeDB settings.
 func command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	exe, err := os.Executable()

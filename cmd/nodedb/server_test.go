@@ -126,7 +126,8 @@ func TestSQLPrintsWhatTheServerYields(t *testing.T) {
 	in.stop(t)
 }
 
-// TestAlignedOutputEqualsPsqls prints the same results with psql.
+// TestAlignedOutputEqualsPsqls checks that the aligned format matches what psql prints for the same
+// results.
 func TestAlignedOutputEqualsPsqls(t *testing.T) {
 	psql := peer.Find(t, "psql")
 	dir := t.TempDir()

@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/process"
 )
 
-// target is the database that a command talks to.
+// target identifies the database that a command connects to.
 type target struct{ url, host, dir string }
 
 func (t *target) register(f *pflag.FlagSet) {

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/base/config"
 )
 
-// prefix is what the environment variables of settings begin with.
+// prefix is the prefix of all environment variables that hold settings.
 const prefix = "NODEDB_"
 
 // others lists the variables that have no flag. The code reads them by name, or compose.yaml uses
