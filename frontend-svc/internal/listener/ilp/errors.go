@@ -52,7 +52,7 @@ type statusError struct {
 	status int
 }
 
-// Unwrap returns the error itself.
+// Unwrap returns the underlying error.
 func (e *statusError) Unwrap() error { return e.error }
 
 func refuse(status int, message string) error {
