@@ -80,7 +80,8 @@ func (s *copySource) Next() ([]byte, error) {
 	return nil, s.last
 }
 
-// message returns the message that was read ahead, or the next one.
+// message returns the message that was read ahead, if there is one, and otherwise reads the next
+// message.
 func (s *copySource) message() (byte, []byte, error) {
 	if typ := s.c.out.next; typ != 0 {
 		s.c.out.next = 0

@@ -82,7 +82,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// A COPY that waits for its client can be canceled too.
+// A COPY that is waiting for data from its client can also be canceled.
 func TestCancelCopy(t *testing.T) {
 	r := start(t, nil, nil)
 	nc := r.dial(t)

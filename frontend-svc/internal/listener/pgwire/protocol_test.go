@@ -72,7 +72,7 @@ func gatewayLog(r *rig) string {
 	return b.String()
 }
 
-// script is a connection that is driven message by message.
+// script is a connection on which a test sends and receives individual protocol messages.
 type script = pgscript.Conn
 
 // dialScript connects and authenticates as user, adding params to the startup message. The

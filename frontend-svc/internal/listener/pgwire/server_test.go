@@ -62,7 +62,7 @@ type rig struct {
 	stop     func() // drains the server and waits until it has stopped
 }
 
-// start runs a server. change may alter its settings; cert may be nil.
+// start starts a server. change may modify its settings, and cert may be nil.
 func start(t testing.TB, cert *tls.Certificate, change func(*listener.Config)) *rig {
 	t.Helper()
 	cfg := listener.DefaultConfig()
