@@ -280,7 +280,7 @@ func (c *conn) clientReply(args [][]byte) {
 		c.w.Error(errSyntax)
 	case !off:
 		c.flush()
-		c.muted, c.skips = true, 2 // this command, and the next
+		c.muted, c.skips = true, 2 // skip the replies to this command and the next
 	}
 }
 

@@ -73,7 +73,7 @@ func TestMemoryGrowsWithWhatHasCome(t *testing.T) {
 func TestAWholePipelineIsWrittenBeforeAnythingIsRead(t *testing.T) {
 	s := start(t)
 	p, echo := s.connect(t), multibulk("ECHO", strings.Repeat("e", 10_000))
-	const n = 3000 // far more than sockets hold
+	const n = 3000 // far more than the socket buffers hold
 	if _, err := p.Write(bytes.Repeat(echo, n)); err != nil {
 		t.Fatal(err)
 	}

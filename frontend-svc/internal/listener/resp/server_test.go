@@ -194,7 +194,7 @@ func receive[T any](t testing.TB, from <-chan T) (v T) {
 	return v
 }
 
-// peer is a client.
+// peer is a test client.
 type peer struct {
 	net.Conn
 	t      testing.TB
@@ -225,7 +225,7 @@ func (p *peer) send(commands string) {
 	}
 }
 
-// next returns a reply in one line, or "closed".
+// next returns the next reply formatted as one line, or "closed" if the connection has ended.
 func (p *peer) next() string {
 	for {
 		reply, rest, err := resp.Cut(p.unread)

@@ -111,7 +111,7 @@ func TestThePatternsOfARoleShareTheirSteps(t *testing.T) {
 }
 
 func TestSubscribersShareALongMessage(t *testing.T) {
-	const size = 12 << 20 // more than a socket holds
+	const size = 12 << 20 // more than a socket buffer holds
 	s := start(t, func(c *Config) { c.ReplyMemory = 4 << 20 })
 	var peers []*peer
 	for range 4 {

@@ -63,7 +63,7 @@ func (c *conn) resolveTarget(t *target) bool {
 	return true
 }
 
-// privileges returns what a role may do with a keyspace.
+// privileges returns the privileges that a role has on a keyspace.
 func privileges(r *security.Snapshot, snap *catalog.Snapshot, role *security.Role, space *catalog.Collection) catalog.Privileges {
 	if !r.MayUse(snap, role, space.Schema) {
 		return 0
@@ -128,7 +128,8 @@ func (c *conn) createDatabase(t *target) error {
 		return dberr.New(dberr.InsufficientPrivilege, "database %d does not exist, and this user may not create it", t.number).
 			WithHint("As a superuser, in SQL: %s; GRANT ALL ON %s TO %s.", create, t.sql(), t.role.Name)
 	}
-	// Another frontend may have been creating it at the same time.
+	// Wait briefly even after an error, because another frontend may have created the keyspace
+	// concurrently.
 	wait := batchTimeout
 	if err != nil {
 		wait = pollTime
