@@ -116,7 +116,7 @@ func strict(text []byte) *json.Decoder {
 // use up memory.
 type list[T any] []T
 
-// UnmarshalJSON reads the elements.
+// UnmarshalJSON decodes the elements of a JSON array.
 func (l *list[T]) UnmarshalJSON(text []byte) error {
 	if text[0] != '[' {
 		return json.Unmarshal(text, (*[]T)(l))

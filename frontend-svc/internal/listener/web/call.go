@@ -43,7 +43,7 @@ func (s *server) handler(serve func(*call) error) http.HandlerFunc {
 		c.header["Content-Security-Policy"] = dataPolicy
 		c.header["X-Content-Type-Options"] = noSniff
 		c.header["Cache-Control"] = noStore
-		if r.ContentLength != 0 { // also for a body that net/http only discards
+		if r.ContentLength != 0 { // even if net/http only discards the body
 			c.readUntil(time.Now().Add(s.cfg.StartTimeout))
 		}
 		err := s.checkHost(r)

@@ -40,7 +40,7 @@ type results struct {
 	full      bool
 }
 
-// Columns begins a result.
+// Columns starts a result set with the given columns.
 func (r *results) Columns(cols []rpcclient.Column) error {
 	if r.described = true; r.flush != nil {
 		r.out.raw("{").columns(cols).raw("}\n")
@@ -126,7 +126,7 @@ func (r *results) row(b *value.Batch, i int) (err error) {
 	return nil
 }
 
-// Complete ends a result.
+// Complete ends a statement's result with its command tag.
 func (r *results) Complete(tag string) error {
 	switch {
 	case r.overflows():
