@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Formatted is an Output whose client may want columns in binary.
+// Formatted is an Output whose client may request columns in binary format.
 type Formatted interface {
 	// InBinary reports whether a column of the current result is sent in binary.
 	InBinary(column int) bool

@@ -128,7 +128,7 @@ func errNotAtomic(sql string) error {
 	return dberr.New(dberr.InvalidTransactionState, "%s is not allowed in a request that runs as one transaction", what)
 }
 
-// documents is the Output of an operation.
+// documents is the Output that collects the result of a document operation.
 type documents struct {
 	Discard
 	Outcome

@@ -21,7 +21,7 @@ func (s *Session) Query(ctx context.Context, sql, params string, out Output) err
 	return s.script(ctx, sql, nil, arguments(params), out)
 }
 
-// QueryPrepared is Query for a prepared statement.
+// QueryPrepared is like Query, but executes a prepared statement.
 func (s *Session) QueryPrepared(ctx context.Context, name, params string, out Output) error {
 	p, err := s.preparedForExecute(name)
 	if err != nil {

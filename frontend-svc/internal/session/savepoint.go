@@ -88,7 +88,7 @@ func rollbackTo(sql string) (name string, ok bool) {
 // declaresBinary reports whether a DECLARE statement declares a BINARY cursor.
 func declaresBinary(sql string) bool {
 	_, sql = sqlword.Next(sql) // DECLARE
-	_, sql = sqlword.Next(sql) // the name
+	_, sql = sqlword.Next(sql) // skip the name
 	for {
 		switch w, rest := sqlword.Next(sql); w {
 		case "binary":

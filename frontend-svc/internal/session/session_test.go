@@ -98,7 +98,8 @@ func (s *Session) mustBind(t *testing.T, portal, sql string) *Portal {
 	return p
 }
 
-// A suspended portal keeps the gateway from producing more than the read-ahead.
+// While a portal is suspended, the gateway must not produce more rows than the read-ahead limit
+// allows.
 func TestBackPressure(t *testing.T) {
 	gw := fakegateway.New()
 	gw.BatchRows = 10
