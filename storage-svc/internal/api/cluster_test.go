@@ -50,10 +50,10 @@ type cluster struct {
 	space    atomic.Pointer[func() error]
 
 	mu    sync.Mutex
-	nodes map[string]*replica // guarded by mu; nil while it is down
+	nodes map[string]*replica // guarded by mu; nil for a node that is down
 	disks map[string]*testkit.Disk
-	life  map[string]int     // guarded by mu: incarnations
-	cut   map[[2]string]bool // guarded by mu: from, to
+	life  map[string]int     // guarded by mu; the incarnation of each node
+	cut   map[[2]string]bool // guarded by mu; blocked links as {from, to}
 	seed  uint64             // guarded by mu
 }
 
@@ -68,7 +68,7 @@ type replica struct {
 	net   *raftnet.Network
 }
 
-// newCluster starts nodes with shards that have a replica on each.
+// newCluster starts the named nodes. Each shard has a replica on every node.
 func newCluster(t testing.TB, shards int, tune func(*shard.Config), names ...string) *cluster {
 	t.Helper()
 	c := &cluster{
@@ -89,7 +89,7 @@ func newCluster(t testing.TB, shards int, tune func(*shard.Config), names ...str
 	return c
 }
 
-// start runs a node on its disk.
+// start starts a node from the data on its disk.
 func (c *cluster) start(name string) *replica {
 	c.t.Helper()
 	r, err := c.open(name, c.disks[name].FS())
@@ -186,7 +186,7 @@ func (r *replica) abandon() {
 	r.net.Close()
 }
 
-// stop ends all nodes.
+// stop stops all nodes.
 func (c *cluster) stop() {
 	for _, n := range c.names {
 		c.mu.Lock()
@@ -233,7 +233,7 @@ func (c *cluster) kick(id uint32, name string) {
 	_, _ = r.net.Handle(ctx, name, wire.RaftTimeoutNow, wire.AppendNumber(nil, uint64(id)), nil)
 }
 
-// shard returns a node's replica of a shard, nil while it is down.
+// shard returns a node's replica of a shard, or nil while the node is down.
 func (c *cluster) shard(id uint32, name string) *shard.Shard {
 	r := c.node(name)
 	if r == nil {
@@ -260,7 +260,7 @@ func (c *cluster) leader(id uint32) string {
 	return name
 }
 
-// elect makes a node lead a shard, and waits until it serves.
+// elect makes a node the leader of a shard, and waits until it serves requests.
 func (c *cluster) elect(id uint32, name string) {
 	c.t.Helper()
 	deadline := time.Now().Add(5 * time.Minute)

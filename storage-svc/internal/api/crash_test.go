@@ -176,7 +176,7 @@ func crashRun(t *testing.T, seed uint64, ops, points int, skip func(testkit.Op) 
 			}
 		})
 	}
-	for i, wide := range []bool{false, true} { // transactions larger than an entry
+	for i, wide := range []bool{false, true} { // these transactions are larger than a log entry
 		wg.Go(func() {
 			h := large[i]
 			for seq := int64(1); running(); seq++ {
@@ -444,7 +444,7 @@ func (p *crashPoint) verify(t *testing.T, hs []*history, o *oracle) (err error) 
 	return nil
 }
 
-// crashes is how many crash points to try.
+// crashes returns the number of crash points to test.
 func crashes(t *testing.T) int {
 	return length.Setting(t, "NODEDB_TEST_CRASHES", length.Of(60, 60, 10_000))
 }

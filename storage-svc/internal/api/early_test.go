@@ -69,7 +69,7 @@ type player struct {
 
 const playRows = 40
 
-// of returns the rows of a shard.
+// of returns those of the given rows that belong to a shard.
 func (p *player) of(shard uint32, rows map[int64]int64) map[int64]int64 {
 	m := map[int64]int64{}
 	for id, v := range rows {
@@ -390,7 +390,7 @@ func TestLocksOfEarlyWrites(t *testing.T) {
 	}
 }
 
-// insertAt inserts a row into the shard of a vshard.
+// insertAt inserts a row into the shard that owns a vshard.
 func (n *node) insertAt(vshard uint16, id int64) error {
 	for n.catalog.Current().ShardOf(key(id).VShard) != n.catalog.Current().ShardOf(vshard) {
 		id++

@@ -49,8 +49,8 @@ func (o *oracle) Fetch(context.Context) (uint64, error) {
 	return o.last.Add(tso.Step), nil
 }
 
-// accounts is the table of the tests: id int8 primary key, v int8, s text, with
-// an index on v, and another one, on v and s, that is being built.
+// accounts returns the test table, with the columns id int8 primary key, v int8 and s text. It has
+// an index on v, and an index on (v, s) that is still being built.
 func accounts() *catalog.Collection { return accountsWith(catalog.Backfilling) }
 
 func accountsWith(second catalog.State) *catalog.Collection {
@@ -74,7 +74,7 @@ func accountsWith(second catalog.State) *catalog.Collection {
 
 const shardCount = 4
 
-// start opens the node's shards and waits until they lead.
+// start opens the node's shards and waits until each replica is the leader.
 func start(t testing.TB, fs vfs.FS, o *oracle, tune func(*shard.Config)) *node {
 	t.Helper()
 	n, err := open(t, fs, o, tune)
@@ -154,7 +154,7 @@ func row(id, v int64, s string) plan.Row {
 
 var table = plan.Table{ID: 20000, Version: 1}
 
-// source reads all columns.
+// source returns a plan.Source that reads all columns of the test table.
 func source(filter expr.Expr) plan.Source {
 	return plan.Source{Table: table, Columns: []uint32{1, 2, 3},
 		Types: []value.Type{value.Of(value.Int8), value.Of(value.Int8), value.Of(value.Text)}, Filter: filter}
@@ -171,7 +171,7 @@ func plus(n int64) []plan.Assign {
 	}}}}
 }
 
-// do sends op to the shard of a vshard.
+// do sends op to the shard that owns a vshard.
 func (n *node) do(vshard uint16, op plan.Op, more ...func(*wire.ExecuteRequest)) (*wire.ExecuteReply, [][]value.Value, error) {
 	d := n.catalog.Current().ShardOf(vshard)
 	req := &wire.ExecuteRequest{Shard: d.ID, Epoch: d.Epoch, Op: op, TimeoutMS: 60_000}
@@ -220,7 +220,7 @@ func (n *node) insert(id, v int64) error {
 	return err
 }
 
-// add adds to v of a row.
+// add increments column v of a row by the given amount.
 func (n *node) add(id, by int64, more ...func(*wire.ExecuteRequest)) error {
 	k := key(id)
 	_, _, err := n.do(k.VShard, &plan.PointUpdate{Update: plan.Update{Source: source(nil), Set: plus(by)}, Keys: []plan.Key{k}}, more...)

@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// cache is a key-value collection.
+// cache returns the descriptor of a key-value collection.
 func cache() *catalog.Collection {
 	return &catalog.Collection{
 		ID: 20100, Version: 1, Schema: "public", Name: "cache", Engine: catalog.KeyValue,

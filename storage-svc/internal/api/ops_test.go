@@ -98,8 +98,8 @@ func TestBulkWrites(t *testing.T) {
 	}
 }
 
-// At REPEATABLE READ a row that changed after the snapshot cannot be written, and
-// is not seen.
+// At REPEATABLE READ, a transaction does not see a change that was made after its snapshot, and
+// cannot write the changed row.
 func TestRepeatableRead(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -125,8 +125,8 @@ func TestReadInTheFutureIsRefused(t *testing.T) {
 	wantCode(t, err, dberr.InvalidParameterValue)
 }
 
-// A prepared write is invisible below its minCommit, and a read above it waits
-// for the decision (tikv#8589).
+// A read below the minCommit of a prepared write does not see that write. A read above it waits for
+// the transaction's outcome (tikv#8589).
 func TestReadersOfIntents(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()

@@ -84,7 +84,7 @@ func TestCheckerSeesPlantedFaults(t *testing.T) {
 	if linearizable([]porcupine.Operation{write(0, 1, 0, 10), read(1, 0, 11, 12)}) {
 		t.Error("a stale read was not noticed")
 	}
-	// A write that is applied again after another one.
+	// This history has a write that is applied a second time, after a later write.
 	if linearizable([]porcupine.Operation{write(0, 1, 0, 10), write(0, 2, 11, 20), read(1, 1, 21, 22)}) {
 		t.Error("a double apply was not noticed")
 	}
@@ -276,7 +276,7 @@ func (cl *client) resolve(tx wire.Txn, commit uint64, marks []uint16) {
 	}
 }
 
-// sums reads all transfer rows at one timestamp, again and again.
+// sums repeatedly reads all transfer rows at a single timestamp.
 func (w *workload) sums() {
 	cl := &client{c: w.c}
 	for w.running() {

@@ -17,7 +17,7 @@ import (
 
 var numbers = plan.Table{ID: 20200, Version: 1}
 
-// sequenceNode is a node with a sequence that counts from 1.
+// sequenceNode starts a node with a sequence that counts from 1.
 func sequenceNode(t *testing.T, disk vfs.FS) *node {
 	n := start(t, disk, &oracle{}, patient)
 	n.catalog.Put(catalog.Edit(n.catalog.Current()).PutCollection(&catalog.Collection{

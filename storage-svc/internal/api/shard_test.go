@@ -28,7 +28,7 @@ func begin(anchor int64) wire.Txn {
 	return wire.Txn{ID: txnID(), Primary: key(anchor).VShard, StartTime: time.Now().UnixMicro(), Statement: 1}
 }
 
-// elsewhere returns a row that lives in another shard than id.
+// elsewhere returns the ID of a row that is stored in a different shard than row id.
 func (n *node) elsewhere(id int64) int64 {
 	snap := n.catalog.Current()
 	home := snap.ShardOf(key(id).VShard).ID
@@ -88,7 +88,7 @@ func TestRowsSurviveARestart(t *testing.T) {
 	}
 }
 
-// Many writers of one row share entries, and none of their additions is lost.
+// Concurrent updates of one row share log entries, and no increment is lost.
 func TestAHotRowKeepsEveryAddition(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
@@ -198,7 +198,7 @@ func (n *node) transfer(from, to, amount int64) error {
 	return nil
 }
 
-// abort ends a transaction at the shards of some vshards, as a gateway does.
+// abort aborts a transaction at the shards that own the given vshards, as a gateway does.
 func (n *node) abort(tx wire.Txn, vshards ...uint16) {
 	n.do(tx.Primary, &plan.Decide{Txn: tx.ID, Primary: tx.Primary})
 	for _, v := range vshards {
@@ -207,8 +207,8 @@ func (n *node) abort(tx wire.Txn, vshards ...uint16) {
 	}
 }
 
-// Transfers between shards run against readers at one timestamp: every reader
-// sees the same total.
+// Transfers between shards run concurrently with readers that each use one timestamp. Every reader
+// must see the same total.
 func TestTransfersKeepTheSum(t *testing.T) {
 	n := start(t, vfs.NewMem(), &oracle{}, nil)
 	defer n.stop()
