@@ -143,7 +143,7 @@ func (w *writer) backfillKey(tx engine.Tx, op *plan.BackfillKeys, k *plan.OwnedK
 	return nil
 }
 
-// appendResult adds a row of one value to what the operation returns.
+// appendResult appends a single-column row to the operation's result.
 func (w *writer) appendResult(v value.Value) {
 	if w.result.Rows == nil {
 		w.result.Rows = value.NewBatch([]value.Type{value.Of(value.Bytea)}, 0)

@@ -30,7 +30,7 @@ func (t *Table) differ(columns []uint32, a, b []value.Value) bool {
 	return false
 }
 
-// key encodes some columns of a row, and counts their NULLs.
+// key encodes the given columns of a row as a key, and counts how many of them are NULL.
 func (t *Table) key(columns []uint32, row []value.Value) (key []byte, nulls int) {
 	for _, id := range columns {
 		v := row[t.position(id)]

@@ -26,7 +26,7 @@ type reader struct {
 
 	shards []engine.Shard
 	small  int            // rows to examine before failing with Spreads; 0 is unlimited
-	walk   *engine.Walker // for a scan
+	walk   *engine.Walker // set only for a scan
 	keys   []plan.Key     // keys that remain to be read
 	looked int            // rows examined so far
 	batch  int            // rows to examine for the next batch
@@ -69,7 +69,7 @@ func (t *Table) Reader(op plan.Op, c *expr.Ctx, now int64) (engine.Reader, error
 	return r, err
 }
 
-// Open returns the rows of shards as if they were one.
+// Open returns an operator that reads the rows of all given shards as if they were one shard.
 func (r *reader) Open(shards []engine.Shard, small int, budget *exec.Budget) (_ exec.Operator, err error) {
 	r.shards, r.small, r.batch = shards, small, exec.BatchRows
 	if r.small == 0 && (r.about.Access.Index != 0 || r.src.Limit > 0 && r.src.Filter != nil) {

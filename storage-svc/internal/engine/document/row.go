@@ -15,7 +15,7 @@ import (
 // layout maps stored rows to the columns that an operation's expressions see.
 type layout struct {
 	table   *Table
-	ids     []uint32 // without RowID
+	ids     []uint32 // column IDs, excluding RowID
 	types   []value.Type
 	missing []value.Value
 	hidden  bool // the first column is the hidden key
@@ -48,7 +48,7 @@ func (t *Table) newLayout(ids []uint32, types []value.Type) (*layout, error) {
 	return l, nil
 }
 
-// layoutOf is newLayout with the columns' own types.
+// layoutOf is like newLayout, but uses the types that the columns have in the table.
 func (t *Table) layoutOf(ids []uint32) (*layout, error) {
 	types := make([]value.Type, len(ids))
 	for i, id := range ids {
@@ -61,7 +61,7 @@ func (t *Table) layoutOf(ids []uint32) (*layout, error) {
 	return t.newLayout(ids, types)
 }
 
-// row appends the values of one row to dst[:0]; they alias the arguments.
+// row appends the values of one row to dst[:0]. The values share memory with the arguments.
 func (l *layout) row(dst []value.Value, prefix []byte, v mvcc.Version) ([]value.Value, error) {
 	dst = dst[:0]
 	if l.hidden {

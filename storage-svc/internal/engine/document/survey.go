@@ -110,7 +110,8 @@ func (s *sampler) stretch(k keyRange, rows int) (next []byte, err error) {
 	return nil, c.Err()
 }
 
-// halve appends the halves of a range that begins with a row.
+// halve splits a range, whose lower bound is a row, into two halves and appends them to dst. A
+// range with only one row is appended unchanged.
 func (s *sampler) halve(dst []keyRange, k keyRange) ([]keyRange, error) {
 	c, err := s.view.Scan(k.lower, k.upper, true)
 	if err != nil {
@@ -124,7 +125,8 @@ func (s *sampler) halve(dst []keyRange, k keyRange) ([]keyRange, error) {
 	return append(dst, k), errors.Join(c.Err(), c.Close())
 }
 
-// middle returns a key about half way between two: above low, and not above high.
+// middle returns a key about halfway between low and high. The key is greater than low and not
+// greater than high.
 func middle(low, high []byte) []byte {
 	same := 0
 	for same < len(low) && low[same] == high[same] {

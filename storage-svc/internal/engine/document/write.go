@@ -35,7 +35,7 @@ type writer struct {
 	index  *index.Index   // the index through which the rows are found, or nil
 	span   engine.Span    // the scanned span of index
 	rows   [][]byte       // the prefixes passed to SetRows
-	at     []uint16       // their vshards
+	at     []uint16       // the vshard of each row
 	own    []mvcc.Version // their versions, if only one transaction writes them
 	lock   plan.LockMode
 	wait   plan.LockWait
@@ -56,7 +56,7 @@ type setter struct {
 type check struct {
 	name   string
 	expr   *exec.Compiled
-	column int // NOT NULL: position in Table.ids
+	column int // for NOT NULL, the position in Table.ids
 }
 
 var _ engine.RowWriter = (*writer)(nil)
@@ -182,7 +182,7 @@ func (t *Table) newSetter(set []plan.Assign, checks []plan.RowCheck) (*setter, e
 	return s, nil
 }
 
-// Targets returns how many rows or keys the operation names.
+// Targets returns the number of rows or keys that the operation specifies.
 func (w *writer) Targets() int {
 	switch op := w.op.(type) {
 	case *plan.Claim:
@@ -204,7 +204,8 @@ func (w *writer) SetRows(prefixes [][]byte, vshards []uint16, own []mvcc.Version
 // Result returns the result of the targets evaluated so far.
 func (w *writer) Result() *engine.Result { return &w.result }
 
-// Do evaluates target i. After an error of Tx.Lock it may be called again.
+// Do evaluates target i. It may be called again for the same target after Tx.Lock has returned an
+// error.
 func (w *writer) Do(tx engine.Tx, i int) error {
 	switch op := w.op.(type) {
 	case *plan.Claim:

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// memory is a Tx over a map, in which every lock is free.
+// memory is a Tx that stores its data in a map and grants every lock immediately.
 type memory struct {
 	vals     map[string][]byte
 	wrote    map[string]bool
@@ -246,8 +246,8 @@ func TestEntriesFollowRows(t *testing.T) {
 	}
 }
 
-// A row from before a column was added has its default until it is written; an
-// explicit NULL stays one.
+// A row that was written before a column was added has the column's default until it is written
+// again. An explicit NULL stays NULL.
 func TestAddedColumns(t *testing.T) {
 	table := newItems(t)
 	m := newMemory()
@@ -331,7 +331,7 @@ func TestWritesOverYoungerRows(t *testing.T) {
 	}
 }
 
-// One statement does not update a row twice by ON CONFLICT.
+// ON CONFLICT must not update the same row twice within one statement.
 func TestConflictWithinOneStatement(t *testing.T) {
 	table := newItems(t)
 	m := newMemory()
