@@ -42,7 +42,7 @@ type tableKey struct {
 // maxTables limits the cache, which is cleared when it is full.
 const maxTables = 4096
 
-// Of returns the Table of a descriptor.
+// Of returns the Table for a collection descriptor.
 func (ts *Tables) Of(c *catalog.Collection) (engine.Table, error) {
 	k := tableKey{c.ID, c.Version}
 	ts.mu.Lock()
