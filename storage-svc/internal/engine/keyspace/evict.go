@@ -16,7 +16,7 @@ func NewMemory(bytes int64) *Memory {
 	return &Memory{bytes: bytes, largest: max(bytes/4, 16<<20), least: 128 << 20}
 }
 
-// Used returns the bytes of the keys and objects in memory.
+// Used returns the number of bytes that keys and objects occupy in memory.
 func (m *Memory) Used() int64 { return m.used.Load() }
 
 // limit returns the memory available for live data. It is half the budget, because Go's collector

@@ -209,7 +209,7 @@ func (x *trial) dump(key string) []byte {
 	return nil
 }
 
-// same compares rows with the model.
+// same checks that the rows match the model, and returns their keys.
 func (x *trial) same(batches []*value.Batch) (keys []string) {
 	for _, b := range batches {
 		for i := range b.N {

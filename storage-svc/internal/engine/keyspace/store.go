@@ -48,7 +48,7 @@ type Store struct {
 	key, val []byte // scratch buffers for writes
 	// ratios estimates the size of a response relative to its batch, for reads and for writes.
 	ratios  [2]float64
-	fetched byte // see slots.fetch
+	fetched byte // see slots.touchBuckets
 }
 
 // stepState is the state of the current step.

@@ -52,7 +52,7 @@ func (t *table) list(from uint32, count int) (keys []listed, end uint64, err err
 	return slices.DeleteFunc(keys, func(k listed) bool { return uint64(k.hash) >= end }), end, nil
 }
 
-// listStored is list for the keys that have no slot.
+// listStored is like list, but returns only the keys that have no slot.
 func (t *table) listStored(from uint32, count int) (keys []listed, end uint64, err error) {
 	if err := t.flushIfNeeded(); err != nil {
 		return nil, 0, err

@@ -114,7 +114,7 @@ func (t *table) recount(s *slot) {
 	add(s.flags, 1)
 }
 
-// versionOf returns the version of a key without a slot.
+// versionOf returns the version of a key that has no slot.
 func (t *table) versionOf(hash uint32) int64 { return max(t.floor, t.gone[hash%uint32(len(t.gone))]) }
 
 // add creates a slot for a key that does not exist.

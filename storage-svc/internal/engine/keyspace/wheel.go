@@ -14,7 +14,7 @@ import (
 // expiry index on disk would double the writes of a cache workload.
 type wheel struct {
 	due     map[uint32][]string
-	next    uint32 // the first second that may have keys
+	next    uint32 // the earliest second in which keys may be due
 	horizon uint32
 	bytes   int64
 }
