@@ -1,5 +1,5 @@
-// Package kv is the engine of key-value collections. A key has one value, without older versions, and
-// may have a time of expiry. SQL sees the keys whose values are tuples as rows.
+// Package kv is the storage engine for key-value collections. Each key has one value, with no older
+// versions, and may have an expiry time. SQL sees a key as a row if its value is a tuple.
 package kv
 
 import (

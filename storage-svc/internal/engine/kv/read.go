@@ -34,7 +34,7 @@ func (g *get) Next(_ context.Context, s engine.Shard) (*value.Batch, error) {
 	return b, nil
 }
 
-// scan reads keys in their order.
+// scan reads a range of keys in key order.
 type scan struct {
 	coll  catalog.ID
 	now   int64

@@ -35,7 +35,7 @@ func (w *writer) Do(tx engine.Tx, _ int) error {
 	return dberr.New(dberr.Internal, "operation %T is not a write", w.op)
 }
 
-// put sets a key's value, unless NX or XX says otherwise.
+// put sets a key's value, unless the NX or XX condition prevents it.
 func (w *writer) put(tx engine.Tx, op *plan.KVPut) error {
 	prefix := mvcc.AppendRow(nil, w.shard, w.coll, op.Key.Key)
 	if err := tx.Lock(prefix, plan.ForUpdate); err != nil {
