@@ -106,7 +106,8 @@ type Host interface {
 type Store interface {
 	// Applied returns a copy of the value at a key, or nil.
 	Applied(key []byte) ([]byte, error)
-	// Iterate sees at least what was applied before the last WriteBehind.
+	// Iterate returns an iterator that sees at least the writes that were applied before the last
+	// call of WriteBehind.
 	Iterate(lower, upper []byte) (*pebble.Iterator, error)
 	// WriteBehind flushes the applied writes that are still buffered.
 	WriteBehind(ctx context.Context) error

@@ -12,11 +12,11 @@ import (
 type Shard struct {
 	ID          uint32
 	View        *mvcc.View
-	Span        Span   // for a scan
+	Span        Span   // set only for a scan
 	First, Last uint16 // for a read by key, the vshards to look up in this shard
 }
 
-// Reader runs one read of the rows that its operation names or scans.
+// Reader executes one read operation, which either looks up specific rows or scans a range.
 type Reader interface {
 	// Open reads several shards as if they were one. It fails with Spreads after examining more than
 	// small rows, unless small is 0. The caller must call Close even after an error, and before it

@@ -154,7 +154,7 @@ func (w *Walker) Count(top int64) {
 	}
 }
 
-// begin moves all cursors to the next part.
+// begin moves all cursors to the next part of the span.
 func (w *Walker) begin() error {
 	parts, i := w.span.Parts, w.begun
 	if w.span.Reverse {

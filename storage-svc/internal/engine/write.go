@@ -6,8 +6,7 @@ import (
 	"nodedb.internal/storage-svc/internal/mvcc"
 )
 
-// Tx is the transaction, or the single statement, on whose behalf a write is
-// evaluated.
+// Tx is the transaction in which a write is evaluated. It may consist of a single statement.
 type Tx interface {
 	// Lock acquires a row lock. An error ends the evaluation of the target. The shard may evaluate
 	// the same target again once the lock is granted.
@@ -33,16 +32,17 @@ type Tx interface {
 	Snapshot() uint64
 	// Horizon is the timestamp up to which tombstones may have been removed.
 	Horizon() uint64
-	// KeyShares is how many KEY SHARE locks the transaction has taken.
+	// KeyShares returns the number of KEY SHARE locks that the transaction has taken.
 	KeyShares() int
 }
 
 // Writer evaluates one write operation, one target (a row or key) at a time. It may be called under
 // the shard's mutex and must not block.
 type Writer interface {
-	// Targets returns how many rows or keys the operation names.
+	// Targets returns the number of rows or keys that the operation specifies.
 	Targets() int
-	// Do evaluates target i. After an error of Tx.Lock it may be called again.
+	// Do evaluates target i. It may be called again for the same target after Tx.Lock has returned
+	// an error.
 	Do(tx Tx, i int) error
 	// Result returns the Result that the Writer updates as it evaluates targets.
 	Result() *Result
