@@ -259,7 +259,7 @@ func (h *Host) remove(ctx context.Context, d *catalog.Shard, s *shard.Shard) err
 	return h.discard(ctx, d.ID, s)
 }
 
-// closeFor is how long a replica may take to stop.
+// closeFor is the timeout for closing a replica.
 const closeFor = 10 * time.Second
 
 // closeReplica waits until a replica has stopped, even if ctx ends, because its log and store are

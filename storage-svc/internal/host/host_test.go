@@ -86,7 +86,7 @@ func (down) Execute(context.Context, *wire.ExecuteRequest, func(*value.Batch) er
 	return nil, dberr.New(dberr.CannotConnectNow, "it is down")
 }
 
-// start runs a node on its disk.
+// start starts a node from the data on its disk.
 func (w *world) start(name string, fs vfs.FS) *node {
 	w.t.Helper()
 	n := &node{w: w, name: name, fs: fs, done: make(chan error, 1)}
@@ -159,7 +159,7 @@ func (w *world) await(what string, ok func() bool) {
 	w.t.Fatalf("never happened: %s", what)
 }
 
-// lead makes a node lead a shard.
+// lead makes a node the leader of a shard.
 func (w *world) lead(n *node, id uint32) {
 	w.t.Helper()
 	w.await(n.name+" leads", func() bool {
@@ -193,7 +193,7 @@ func (w *world) place(f func(*catalog.Shard)) {
 	w.catalog.Put(catalog.Edit(old).SetShards(shards).Snapshot(old.Version + 1))
 }
 
-// write puts rows at a shard's leader.
+// write writes rows through the shard's leader.
 func (w *world) write(n *node, from, to int64) {
 	w.t.Helper()
 	for i := from; i < to; i++ {
@@ -354,7 +354,7 @@ func TestStatesWithoutALogAreRemoved(t *testing.T) {
 	splitting := at(4, 0, 512, catalog.VShards-1, "n2")
 	splitting.Split = &catalog.Split{At: 700, Lower: 5, Upper: 6}
 	w.catalog.Put(catalog.Edit(w.catalog.Current()).SetShards([]catalog.Shard{
-		at(2, 1, 0, 255, "n1"), at(3, 1, 256, 511, "n2"), splitting, // 1 was split
+		at(2, 1, 0, 255, "n1"), at(3, 1, 256, 511, "n2"), splitting, // shard 1 was split
 	}).Snapshot(3))
 
 	fs := vfs.NewMem()
