@@ -51,14 +51,15 @@ func (a *SpillArea) live(seq uint64) bool {
 	return g >= uint64(len(a.Limits)) || uint32(seq) < a.Limits[g]
 }
 
-// appendKey appends the key of prefix in the area, without its suffix.
+// appendKey appends the key under which the spill area stores prefix, without the key's suffix.
 func (a *SpillArea) appendKey(dst, prefix []byte) []byte {
 	dst = AppendSystem(dst, a.Shard, SysSpilled)
 	dst = binary.BigEndian.AppendUint32(dst, a.Number)
 	return append(dst, prefix[4:]...)
 }
 
-// AppendWrite appends the key of a write of prefix.
+// AppendWrite appends the key under which the spill area stores the write of prefix with sequence
+// number seq.
 func (a *SpillArea) AppendWrite(dst, prefix []byte, seq uint64) []byte {
 	dst = append(a.appendKey(dst, prefix), 0)
 	return append(binary.BigEndian.AppendUint64(dst, ^seq), suffixLen)
@@ -77,7 +78,7 @@ func (a *SpillArea) Contains(lower, upper []byte) bool {
 	return compare(lower, first) >= 0 && compare(lower, upper) <= 0 && compare(upper, end) <= 0
 }
 
-// prefixOf returns the prefix that a key of the area stands for.
+// prefixOf converts a key of the spill area back to the prefix that was written.
 func (a *SpillArea) prefixOf(dst, key []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, a.Shard)
 	return append(dst, prefixOf(key)[areaHeaderLen:]...)
@@ -140,7 +141,8 @@ func (v *View) SpilledWrite(a *SpillArea, prefix []byte, all bool) (e SpilledWri
 	return e, ok, v.iter.Error()
 }
 
-// version is a write of the area as its reader sees it.
+// version converts a write in the spill area to a Version. If the area is committed, the version
+// has the commit timestamp. Otherwise it is the reader's own write.
 func (a *SpillArea) version(seq uint64, val []byte) Version {
 	if a.Commit != 0 {
 		return Version{TS: a.Commit, Value: val}
@@ -173,7 +175,7 @@ func (v *View) early(prefix []byte) (top Version, found bool, err error) {
 	return top, found, nil
 }
 
-// areaCursor walks the prefixes of an area in a span.
+// areaCursor iterates over the prefixes that a spill area has within a span.
 type areaCursor struct {
 	area    *SpillArea
 	iter    *pebble.Iterator

@@ -20,7 +20,7 @@ type areaModel struct {
 
 type areaWrite struct {
 	seq  uint64
-	val  string // empty: tombstone
+	val  string // empty for a tombstone
 	dead bool
 }
 
@@ -189,7 +189,7 @@ func TestAreasAgreeWithModel(t *testing.T) {
 	}
 }
 
-// lastOf chooses the sequence that the reader sees up to.
+// lastOf randomly chooses the last sequence number that the reader sees.
 func (m *areaModel) lastOf(rng *rand.Rand) uint64 {
 	if rng.Intn(2) == 0 {
 		return Everything
@@ -198,7 +198,7 @@ func (m *areaModel) lastOf(rng *rand.Rand) uint64 {
 	return Sequence(g, uint32(rng.Intn(20)))
 }
 
-// compareView compares reads of 22 keys, and scans both ways, with a model.
+// compareView checks point reads of 22 keys, and scans in both directions, against a model.
 func compareView(view *View, want func(key string) string) error {
 	var keys []string
 	for i := range 22 {

@@ -142,7 +142,7 @@ func (c *Cursor) first() {
 	}
 }
 
-// advance leaves the current stored prefix.
+// advance moves past the current stored prefix.
 func (c *Cursor) advance() {
 	if c.reverse {
 		c.backward(c.iter.Valid())

@@ -57,8 +57,8 @@ const (
 // Newest is the timestamp of a view that sees every version.
 const Newest = uint64(math.MaxUint64)
 
-// System names the kinds of keys in collection 0, where the kind takes the place
-// of the index.
+// System is the kind of a system key. System keys are stored in collection 0, with the kind in
+// place of the index ID.
 type System uint32
 
 const (
@@ -83,7 +83,8 @@ const (
 	Elements catalog.ID = math.MaxUint32 - 1
 )
 
-// KeyspaceBounds returns the bounds, as keys, of these two indexes of a collection.
+// KeyspaceBounds returns the range of full keys that covers the Heads and Elements indexes of a
+// collection.
 func KeyspaceBounds(shard uint32, coll catalog.ID) (lower, upper []byte) {
 	const n = headerLen + 1
 	b := append(AppendHeader(make([]byte, 0, 2*n), shard, coll, Heads), 0)
@@ -98,14 +99,14 @@ func ShardSpan(shard uint32) (lower, upper []byte) {
 	return append(lower, 0), append(upper, 0)
 }
 
-// AppendHeader begins the key of an index.
+// AppendHeader appends the header with which all keys of an index begin.
 func AppendHeader(dst []byte, shard uint32, coll, index catalog.ID) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, shard)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(coll))
 	return binary.BigEndian.AppendUint32(dst, uint32(index))
 }
 
-// AppendSystem begins a key of collection 0.
+// AppendSystem appends the header of a system key, which belongs to collection 0.
 func AppendSystem(dst []byte, shard uint32, kind System) []byte {
 	return AppendHeader(dst, shard, 0, catalog.ID(kind))
 }
@@ -115,8 +116,8 @@ func AppendRow(dst []byte, shard uint32, coll catalog.ID, pk []byte) []byte {
 	return append(AppendHeader(slices.Grow(dst, headerLen+len(pk)), shard, coll, 0), pk...)
 }
 
-// IndexSpan returns the bounds of the prefixes of an index that lie in [lower,
-// upper); an empty upper is the index's end.
+// IndexSpan returns the prefix bounds for the range [lower, upper) of an index. An empty upper
+// means the end of the index.
 func IndexSpan(shard uint32, coll, index catalog.ID, lower, upper []byte) (lo, hi []byte) {
 	lo = append(AppendHeader(make([]byte, 0, headerLen+len(lower)), shard, coll, index), lower...)
 	if len(upper) == 0 {
@@ -136,7 +137,7 @@ func AppendVersion(dst, prefix []byte, ts uint64) []byte {
 // that sorts before all versions of prefix.
 func AppendBare(dst, prefix []byte) []byte { return append(append(dst, prefix...), 0) }
 
-// UserKey returns what follows the header of a prefix.
+// UserKey returns the part of a prefix that follows the header.
 func UserKey(prefix []byte) []byte { return prefix[headerLen:] }
 
 // tableOf returns the header of a prefix without its shard.
@@ -187,8 +188,8 @@ var Comparer = func() *pebble.Comparer {
 	c.AbbreviatedKey = func(key []byte) uint64 {
 		return pebble.DefaultComparer.AbbreviatedKey(key[:split(key)])
 	}
-	// a is a key without a version: its last byte is 0, and so is that of the
-	// key that follows it.
+	// The argument a is a key without a version, so its last byte is 0. Its successor must also end
+	// in 0.
 	c.ImmediateSuccessor = func(dst, a []byte) []byte { return append(append(dst, a...), 0) }
 	// Shortened separators would need a valid suffix length, which is not worth the effort.
 	c.Separator = func(dst, a, b []byte) []byte { return append(dst, a...) }
@@ -196,7 +197,7 @@ var Comparer = func() *pebble.Comparer {
 	return c.EnsureDefaults()
 }()
 
-// Value flags.
+// These flags are stored in the first byte of a value.
 const (
 	flagTombstone = 1 << 0
 	flagExpiry    = 1 << 1
@@ -231,7 +232,7 @@ func AppendTombstone(dst []byte, vshard uint16) []byte {
 	return append(dst, flagTombstone, byte(vshard>>8), byte(vshard))
 }
 
-// OfShard reports whether a key lies within a shard.
+// OfShard reports whether a key belongs to a shard.
 func OfShard(key []byte, shard uint32) bool {
 	return len(key) >= headerLen && binary.BigEndian.Uint32(key) == shard
 }

@@ -118,7 +118,7 @@ func (l *Layer) Bytes() int {
 	return l.bytes
 }
 
-// Each calls f for every version, in no order. f must not change the layer.
+// Each calls f for every version, in unspecified order. f must not modify the layer.
 func (l *Layer) Each(f func(prefix string, v Version)) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -129,7 +129,7 @@ func (l *Layer) Each(f func(prefix string, v Version)) {
 	}
 }
 
-// item is a version of a layer with its prefix, for ordered walks.
+// item pairs a version in a layer with its prefix, for iteration in key order.
 type item struct {
 	prefix  []byte
 	version Version

@@ -6,14 +6,14 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Version is what a view sees at a prefix.
+// Version is the version of a prefix that a view sees.
 type Version struct {
 	// TS is the timestamp of the version, or 0 in an unversioned collection.
 	TS uint64
 	// Value is the encoded value, or nil if the prefix was never written. It is valid until the view
 	// is closed.
 	Value []byte
-	// Number is the entry that wrote a pending version, 0 for an applied one.
+	// Number identifies the log entry that wrote a pending version. It is 0 for an applied version.
 	Number uint64
 	// Own is true if the reading transaction wrote the version.
 	Own bool

@@ -56,7 +56,7 @@ func (v *View) Pin() error {
 	return nil
 }
 
-// GetSystem returns the value of a key of collection 0, nil if there is none.
+// GetSystem returns the value of a system key, or nil if the key does not exist.
 func (v *View) GetSystem(key []byte) ([]byte, error) {
 	for _, l := range v.layers {
 		if x, ok := l.Get(key); ok {
@@ -69,7 +69,7 @@ func (v *View) GetSystem(key []byte) ([]byte, error) {
 	return GetSystem(v.db, key)
 }
 
-// GetSystem reads a key of collection 0 from the store, nil if there is none.
+// GetSystem reads a system key from the store. It returns nil if the key does not exist.
 func GetSystem(db pebble.Reader, key []byte) ([]byte, error) {
 	val, closer, err := db.Get(AppendBare(nil, key))
 	if errors.Is(err, pebble.ErrNotFound) {

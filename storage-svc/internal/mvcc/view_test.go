@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A view must agree with a model that keeps every version in a map, at every
-// timestamp, forwards and backwards, over layers.
+// A view over layers must agree with a model that keeps every version in a map. The test compares
+// them at every timestamp, scanning in both directions.
 func TestViewAgreesWithModel(t *testing.T) {
 	for seed := range int64(60) {
 		rng := rand.New(rand.NewSource(seed))
@@ -21,7 +21,7 @@ func TestViewAgreesWithModel(t *testing.T) {
 		}
 		type ver struct {
 			ts  uint64
-			val string // empty: tombstone
+			val string // empty for a tombstone
 		}
 		model := map[string][]ver{}
 		write := func(key string, ts uint64, val string) Version {
