@@ -36,7 +36,7 @@ type area struct {
 	removed chan struct{}
 }
 
-// The states of an area, as stored.
+// These are the stored states of a spill area.
 const (
 	areaOpen      = 1
 	areaPrepared  = 2

@@ -191,7 +191,8 @@ func (y *story) next(dst []byte, id uint32) []byte {
 	return dst
 }
 
-// span returns the bounds of some objects, of a keyspace, or of a collection.
+// span returns the bounds of a random range, which covers a few objects, a whole keyspace or a
+// whole collection.
 func (y *story) span(id uint32, coll, index catalog.ID, object int) (lower, upper []byte) {
 	switch y.rng.IntN(12) {
 	case 0:

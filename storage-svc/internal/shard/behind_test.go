@@ -23,7 +23,7 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// alone starts shard 1 as the only voter, and waits until it leads.
+// alone starts shard 1 with a single voter, and waits until that replica is the leader.
 func alone(t *testing.T, disk *testkit.Disk, tune func(*Options)) *site {
 	t.Helper()
 	x := openSite(t, disk, 1, nil, tune)

@@ -257,7 +257,7 @@ func (e *eval) Snapshot() uint64 {
 // Horizon returns the shard's garbage collection horizon.
 func (e *eval) Horizon() uint64 { return e.s.cleaner.horizon }
 
-// KeyShares returns how many KEY SHARE locks the transaction has taken.
+// KeyShares returns the number of KEY SHARE locks that the transaction has taken.
 func (e *eval) KeyShares() int {
 	if e.tx == nil {
 		return 0

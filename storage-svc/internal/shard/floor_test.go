@@ -109,7 +109,7 @@ func (s *Shard) rowsAt(t *testing.T, ts uint64) (n int) {
 	return n
 }
 
-// alter makes version 2 of the table known.
+// alter publishes version 2 of the table in the shard's catalog.
 func (s *Shard) alter() {
 	f := s.opts.Catalog.(*catalog.Follower)
 	next := *f.Current().Collection(20000)

@@ -121,7 +121,7 @@ func (ot *openTxns) tryRelease(req *wire.ExecuteRequest, op *plan.Release) (repl
 	return s.reply(), nil, nil
 }
 
-// renew keeps transactions alive.
+// renew keeps open transactions from expiring.
 func (ot *openTxns) renew(req *wire.ExecuteRequest, op *plan.Renew) (*wire.ExecuteReply, error) {
 	s := ot.s
 	s.mu.Lock()

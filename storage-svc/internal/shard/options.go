@@ -36,7 +36,7 @@ type Peers interface {
 
 // Catalog provides the collection descriptors.
 type Catalog interface {
-	// Current returns the newest snapshot that is known here.
+	// Current returns the newest catalog snapshot that this node has.
 	Current() *catalog.Snapshot
 	// Newer waits for a snapshot that is newer than version.
 	Newer(ctx context.Context, version uint64) (*catalog.Snapshot, error)
@@ -54,7 +54,7 @@ type Options struct {
 	Founded bool
 	// Network connects to the other replicas. It is nil if there are none.
 	Network        *raftnet.Network
-	First          uint16 // its first vshard
+	First          uint16 // the shard's first vshard
 	Last           uint16 // its last vshard
 	DB             *state.Store
 	Log            *raftlog.Group
@@ -69,7 +69,7 @@ type Options struct {
 	Space          func() error      // returns a DiskFull error while writes must be rejected
 	Logger         *slog.Logger
 	Metrics        *Metrics
-	Fatal          func(error) // called when the process must end
+	Fatal          func(error) // called when the process must exit
 	// Behind is the process's memory budget for write-behind buffers. If it is nil, the shard does
 	// not share a budget.
 	Behind *writebehind.Budget
@@ -82,7 +82,7 @@ type Options struct {
 	Config       Config
 }
 
-// Config tunes a shard.
+// Config holds the tuning parameters of a shard.
 type Config struct {
 	SnapshotBytes    int64         // log size at which the log is truncated
 	TrailingBytes    int64         // log bytes kept for slow replicas; 0 uses raftgroup's default

@@ -67,7 +67,7 @@ type proposal struct {
 	cmds     []*command
 	then     []func() // called under Shard.mu once the entry is applied
 	closed   bool     // The entry accepts no more commands.
-	lingers  bool     // see proposer.linger
+	lingers  bool     // see proposer.proposeSoon
 	answered int      // commands acknowledged before the entry was applied
 	parts    int      // parts for which Raft has not returned a result
 	orphan   bool     // Its leader epoch ended while it was in flight.
@@ -138,8 +138,8 @@ func (pr *proposer) setQuiet(e *proposal, prefix, val []byte) {
 	pr.countGrowth(e, before)
 }
 
-// set adds a versioned or unversioned write of a collection to e. ts is the
-// commit timestamp. Caller holds Shard.mu.
+// set adds a versioned or unversioned write of a collection's key to e. ts is the commit timestamp.
+// Caller holds Shard.mu.
 func (pr *proposer) set(e *proposal, prefix, val []byte, ts uint64, versioned bool) {
 	if mvcc.Shared(val) {
 		pr.setStamped(e, prefix, val)
@@ -160,7 +160,7 @@ func (pr *proposer) set(e *proposal, prefix, val []byte, ts uint64, versioned bo
 	pr.addPending(e, prefix, v)
 }
 
-// setSystem adds a write of a system key to e; nil deletes. Caller holds Shard.mu.
+// setSystem adds a write of a system key to e. A nil val deletes the key. Caller holds Shard.mu.
 func (pr *proposer) setSystem(e *proposal, prefix, val []byte) {
 	pr.key = mvcc.AppendBare(pr.key[:0], prefix)
 	v := mvcc.Version{Number: e.number}
@@ -176,7 +176,7 @@ func (pr *proposer) setSystem(e *proposal, prefix, val []byte) {
 	pr.addPending(e, prefix, v)
 }
 
-// deleteRange adds the removal of the keys from lower up to upper to e. Caller holds Shard.mu.
+// deleteRange adds a deletion of the keys in [lower, upper) to e. Caller holds Shard.mu.
 func (pr *proposer) deleteRange(e *proposal, lower, upper []byte) {
 	before := len(e.data)
 	e.data = entry.AppendDeleteRange(e.data, lower, upper)

@@ -80,7 +80,7 @@ func (rd *reads) read(ctx context.Context, req *wire.ExecuteRequest, sink func(*
 // scope describes the keys that a read will access, which determines the intents that affect it.
 type scope struct {
 	coll catalog.ID
-	span engine.Span // for a scan
+	span engine.Span // set only for a scan
 	keys [][]byte    // prefixes, for a read by key
 	// confirmed is true if a quorum has confirmed leadership since the read's timestamp was issued.
 	confirmed bool

@@ -209,7 +209,7 @@ func (s *Shard) errAltered(id catalog.ID) error {
 	return dberr.New(dberr.SchemaChanged, "could not serialize access: a table was altered or dropped")
 }
 
-// env returns the environment of a request's expressions.
+// env returns the context in which a request's expressions are evaluated.
 func (s *Shard) env(ctx context.Context, req *wire.ExecuteRequest) *expr.Ctx {
 	c := &expr.Ctx{Context: ctx, Params: req.Params, Types: s.opts.Catalog.Current()}
 	if req.TimeZone != "" {

@@ -284,7 +284,7 @@ func (ea *spillAreas) removeGarbage() {
 	}
 }
 
-// addRemoval adds the removal of an area to an entry. Caller holds Shard.mu.
+// addRemoval adds the deletion of a spill area to a log entry. Caller holds Shard.mu.
 func (ea *spillAreas) addRemoval(ent *proposal, number uint32) {
 	s := ea.s
 	a := mvcc.SpillArea{Shard: s.id, Number: number}

@@ -58,7 +58,7 @@ func (s *Shard) AwaitLeader(ctx context.Context, err error) error {
 	return e
 }
 
-// Queued returns the bytes of writes that wait to be proposed.
+// Queued returns the size in bytes of the writes that are waiting to be proposed.
 func (s *Shard) Queued() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 // chunk is the number of rows that a statement evaluates before it releases the mutex.
 const chunk = 256
 
-// evalNamedRows evaluates the rows or keys that the operation names.
+// evalNamedRows evaluates the operation on the rows or keys that it specifies.
 func (st *statement) evalNamedRows(ctx context.Context) error {
 	if st.tx.snapshot != 0 {
 		if err := st.findExistingRows(ctx); err != nil {

@@ -16,7 +16,7 @@ type timestamps struct {
 	issued  uint64 // the highest timestamp known to be issued
 }
 
-// learn notes that the oracle has issued ts.
+// learn records that the timestamp oracle has issued ts.
 func (t *timestamps) learn(ts uint64) { t.issued = max(t.issued, ts) }
 
 // use ensures that later writes get timestamps above ts.

@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/storage-svc/internal/state"
 )
 
-// write evaluates an operation that writes or locks.
+// write executes an operation that writes or locks rows.
 func (s *Shard) write(ctx context.Context, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
 	st, err := s.statement(ctx, req, req.Op)
 	if err != nil {
