@@ -18,7 +18,7 @@ import (
 const (
 	// reportAfter is how long a wait must last before it is reported to the WaitCollector.
 	reportAfter = 50 * time.Millisecond
-	// WaitsAgain is the pause between two reports.
+	// WaitsAgain is the interval between two reports of lock waits.
 	WaitsAgain = 100 * time.Millisecond
 	// reportTTL is how long a report stays valid if it is not repeated.
 	reportTTL = time.Second

@@ -27,7 +27,7 @@ type Detector struct {
 	refusing sync.WaitGroup
 }
 
-// edge is one wait.
+// edge is one wait in the wait-for graph.
 type edge struct {
 	waiter *Wait
 	on     []Target
@@ -95,7 +95,7 @@ func SessionTarget(session uint64) (id plan.TxnID) {
 	return id
 }
 
-// add notes a new wait. Caller holds d.mu.
+// add records a new wait. Caller holds d.mu.
 func (d *Detector) add(e *edge) {
 	tx := e.waiter
 	if d.waits[tx.ID] = append(d.waits[tx.ID], e); tx.Session != 0 {
@@ -114,7 +114,7 @@ func (d *Detector) search(id plan.TxnID) {
 	}
 }
 
-// abortVictim makes a wait's transaction a victim. Caller holds d.mu.
+// abortVictim marks the waiting transaction of e as a deadlock victim. Caller holds d.mu.
 func (d *Detector) abortVictim(e *edge) {
 	d.victims[e.waiter.ID] = e.waiter
 	d.refusing.Go(e.waiter.Request.Abort) // Abort locks a shard's mutex, which may not be the caller's.

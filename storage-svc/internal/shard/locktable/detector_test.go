@@ -60,7 +60,7 @@ func TestOneVictimOfTwoWhoWantMore(t *testing.T) {
 	}
 }
 
-// One wait closes two cycles at once. Each has its victim.
+// If one wait closes two cycles at once, the detector chooses a victim for each cycle.
 func TestAVictimForEachCycle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := newTable(NewDetector())
@@ -93,7 +93,7 @@ func TestASparedVictimCountsAgain(t *testing.T) {
 		locks.Acquire(a, []byte("row"), plan.ForUpdate)
 		there.Acquire(bThere, []byte("other"), plan.ForUpdate)
 		wa := there.Enqueue(visit(a), "other", plan.ForUpdate)
-		// So do b and c.
+		// b and c also wait for each other.
 		there.Acquire(cThere, []byte("third"), plan.ForUpdate)
 		locks.mu.Lock()
 		wb := locks.Enqueue(b, "row", plan.ForUpdate)

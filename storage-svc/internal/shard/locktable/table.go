@@ -75,7 +75,8 @@ func (w *Waiter[T]) Abort() {
 	}
 }
 
-// conflict is PostgreSQL's table of row-level locks (section 13.3.2).
+// conflict reports whether two row-level lock modes conflict, as specified in section 13.3.2 of the
+// PostgreSQL manual.
 func conflict(a, b plan.LockMode) bool {
 	if a > b {
 		a, b = b, a
