@@ -16,7 +16,7 @@ import (
 // growth is how much memory is allocated for a block ahead of the bytes that have arrived.
 const growth = 1 << 20
 
-// Reader reads and checks a stream.
+// Reader reads and verifies a snapshot stream.
 type Reader struct {
 	r    *bufio.Reader
 	head Header
