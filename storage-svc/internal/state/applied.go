@@ -13,7 +13,7 @@ type LeaderEpoch struct {
 	ID   uint64 // numbers the leader epochs within that term
 }
 
-// After reports whether r began after o.
+// After reports whether leader epoch r began after o.
 func (r LeaderEpoch) After(o LeaderEpoch) bool {
 	return r.Term > o.Term || r.Term == o.Term && r.ID > o.ID
 }
@@ -37,11 +37,11 @@ func Founding(epoch, maxTS uint64) Applied {
 // Founded reports whether a is a position that Founding returns.
 func (a Applied) Founded() bool { return a == Founding(a.Epoch, a.MaxTS) && a.Epoch != 0 }
 
-// appliedVersion is the first byte of the encoded form: eight-byte big-endian
-// numbers in the order of the struct follow.
+// appliedVersion is the first byte of an encoded Applied. The fields follow in declaration order,
+// each as an eight-byte big-endian number.
 const appliedVersion = 1
 
-// Append encodes a.
+// Append appends the encoding of a to dst.
 func (a Applied) Append(dst []byte) []byte {
 	dst = append(dst, appliedVersion)
 	for _, n := range [...]uint64{a.Index, a.Term, a.Run.Term, a.Run.ID, a.Number, a.Epoch, a.MaxTS} {

@@ -14,7 +14,7 @@ import (
 // position, and only while there are such writes.
 type Behind struct {
 	First  uint64  // the index of that entry, or of its first part
-	Before Applied // the position before it
+	Before Applied // the applied position before that entry
 }
 
 func behindKey(shard uint32) []byte {

@@ -41,7 +41,7 @@ type Corruption struct {
 	Reason string
 }
 
-// String names the place and the reason.
+// String describes the location and the cause of the corruption.
 func (d Corruption) String() string {
 	if d.Offset < 0 {
 		return fmt.Sprintf("%s: %s", d.File, d.Reason)
@@ -200,7 +200,7 @@ func openError(files vfs.FS, dir string, err error) error {
 	return fmt.Errorf("open state store %s: %w", dir, err)
 }
 
-// checkTables compares every block of every table with its checksum.
+// checkTables verifies the checksum of every block in every SSTable.
 func checkTables(db *pebble.DB, files vfs.FS, dir string) (damage []Corruption, err error) {
 	levels, err := db.SSTables()
 	if err != nil {

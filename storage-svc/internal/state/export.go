@@ -162,12 +162,12 @@ func (s *Store) checkFreeSpace(bytes uint64) error {
 	return nil
 }
 
-// exportReader reads the header, then the file.
+// exportReader reads a snapshot's header, followed by the contents of its spool file.
 type exportReader struct {
 	mu    sync.Mutex // guards the fields below
 	head  []byte
 	file  vfs.File
-	err   error // why it ended
+	err   error // why reading has ended
 	done  func() error
 	watch *time.Timer
 }

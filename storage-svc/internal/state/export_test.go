@@ -27,7 +27,8 @@ func openStore(t testing.TB, fs vfs.FS) *Store {
 	return s
 }
 
-// put writes the rows [from, to) of a shard with a value, and its position.
+// put writes the rows [from, to) of a shard with the given value, and stores the shard's applied
+// position.
 func put(t testing.TB, s *Store, shard uint32, from, to int, val string, index uint64) {
 	t.Helper()
 	b := s.NewBatch()
@@ -48,7 +49,7 @@ func put(t testing.TB, s *Store, shard uint32, from, to int, val string, index u
 	}
 }
 
-// dump returns everything that a shard has.
+// dump returns all keys and values of a shard.
 func dump(t testing.TB, s *Store, shard uint32) map[string]string {
 	t.Helper()
 	lower, upper := mvcc.ShardSpan(shard)
@@ -147,7 +148,7 @@ func TestImportIsAtomicUnderCrashes(t *testing.T) {
 	if err := from.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// prepare makes a store with an old state, a part of which is flushed.
+	// prepare creates a store that holds an old state, part of which is flushed.
 	prepare := func(disk *testkit.Disk) (*Store, map[string]string) {
 		s := openStore(t, disk.FS())
 		put(t, s, 2, 100, 600, "old and flushed", 20)
@@ -289,7 +290,7 @@ func TestOneCopyAtATime(t *testing.T) {
 	export(t, s, 2)
 }
 
-// FuzzVerify: no input makes it panic or allocate more than about its size.
+// FuzzVerify checks that no input causes a panic, or allocations much larger than the input.
 func FuzzVerify(f *testing.F) {
 	s := openStore(f, vfs.NewMem())
 	defer s.Close()

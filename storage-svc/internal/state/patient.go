@@ -27,7 +27,7 @@ func (f *patientFS) refused() {
 	f.full.Store(&now)
 }
 
-// Create implements vfs.FS. Every flush and compaction begins with it.
+// Create implements vfs.FS. Every flush and compaction starts by calling it.
 func (f *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if at := f.full.Load(); at != nil {
 		time.Sleep(retryDelay - time.Since(*at))

@@ -28,11 +28,11 @@ import (
 // spoolSuffix is appended to the store's directory name to name the directory for snapshot files.
 const spoolSuffix = ".copies"
 
-// Options tune a Store.
+// Options holds the settings of a Store.
 type Options struct {
 	FS         vfs.FS // nil means the operating system's filesystem
-	CacheBytes int64  // 0: 256 MiB
-	MemTable   uint64 // 0: 32 MiB
+	CacheBytes int64  // 0 means 256 MiB
+	MemTable   uint64 // 0 means 32 MiB
 	Logger     *slog.Logger
 	// Reserve returns the bytes of disk space that snapshots must leave free. If it is nil, there is
 	// no reserve.
@@ -42,7 +42,7 @@ type Options struct {
 	Fatal func(error)
 }
 
-// Store is the state of all shards of a process.
+// Store holds the state of all shards in a process.
 type Store struct {
 	*pebble.DB
 	cache *pebble.Cache
@@ -153,7 +153,7 @@ func (s *Store) Use() bool {
 // Done must be called after each Use that returned true.
 func (s *Store) Done() { s.using.RUnlock() }
 
-// Close flushes, so that the next start has nothing to replay, and closes.
+// Close flushes and closes the store. Flushing leaves nothing to replay at the next start.
 func (s *Store) Close() error {
 	s.using.Lock()
 	s.closed = true
@@ -171,14 +171,15 @@ func (s *Store) Abandon() error {
 	return err
 }
 
-// Applied returns the position that a shard has applied; the zero Applied if it
-// has nothing.
+// Applied returns the log position that a shard has applied. It returns the zero Applied if the
+// shard has no state.
 func (s *Store) Applied(shard uint32) (Applied, error) {
 	a, _, err := positionsIn(s.DB, shard, false)
 	return a, err
 }
 
-// Durable returns the position of a shard that survives a crash without the help of the log.
+// Durable returns the applied position that a shard would have after a crash, before it replays the
+// log.
 func (s *Store) Durable(shard uint32) (Applied, error) {
 	a, b, err := positionsIn(s.DB, shard, true)
 	if b != nil && b.Before.Index < a.Index {
