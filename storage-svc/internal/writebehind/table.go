@@ -28,7 +28,7 @@ type table struct {
 	slots  []uint64 // length is a power of two; at most half full
 	keys   int
 	chunks [][]byte
-	tail   int   // the chunk that takes small records, 0 if there is none
+	tail   int   // the chunk for small records, or 0 if there is none
 	cuts   []cut // sorted and non-overlapping
 	era    uint32
 	size   int64 // memory used, including the memory needed for sorting
@@ -73,7 +73,7 @@ func (r record) era() uint32 { return binary.LittleEndian.Uint32(r) }
 func (r record) key() []byte { return r[recordHead:][:binary.LittleEndian.Uint32(r[4:])] }
 func (r record) room() int   { return int(binary.LittleEndian.Uint32(r[8:])) }
 
-// value returns nil for a delete.
+// value returns the record's value, or nil if the record is a delete.
 func (r record) value() []byte {
 	n := binary.LittleEndian.Uint32(r[12:])
 	if n == deleted {
