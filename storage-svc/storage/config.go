@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/storage-svc/internal/shard"
 )
 
-// Config tunes a storage process.
+// Config holds the settings of the storage service.
 type Config struct {
 	CacheBytes    config.Size   // size of the store's block cache
 	KeyMemory     config.Size   // memory for keyspaces; 0 is a quarter of the available memory

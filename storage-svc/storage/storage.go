@@ -85,7 +85,7 @@ var (
 // New returns the service, to be run by a process.
 func New(cfg Config) *Service { return &Service{cfg: cfg, first: make(chan struct{})} }
 
-// Name is "storage-svc".
+// Name returns "storage-svc".
 func (s *Service) Name() string { return "storage-svc" }
 
 // Configure registers the settings.
