@@ -25,7 +25,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Config has the service's settings.
+// Config holds the settings of the gateway service.
 type Config struct{ API executor.Config }
 
 // DefaultConfig returns the defaults.
@@ -39,7 +39,7 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Gateway is the service.
+// Gateway is the gateway service, which plans and executes statements.
 type Gateway struct {
 	cfg     Config
 	catalog *catalog.Follower
@@ -122,7 +122,7 @@ func (g *Gateway) Build(env *process.Env) error {
 	env.Drain(lifecycle.DrainingControlPlane, "sequences", numbers.Cache.Stop)
 	env.Go(lifecycle.RegistryWarmup, "invalidator", func(ctx context.Context) error { return plans.EvictStale(ctx, g.catalog) })
 	env.Go(lifecycle.RegistryWarmup, "statistics", figures.Run)
-	// Transactions are renewed until the last client is gone.
+	// The coordinator keeps renewing transactions until the last client has disconnected.
 	env.Go(lifecycle.RegistryWarmup, "transactions", coordinator.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	env.Go(lifecycle.RegistryWarmup, "locks", held.Run, process.StopIn(lifecycle.DrainingControlPlane))
 	env.Go(lifecycle.RegistryWarmup, "lost messages", server.Warn, process.StopIn(lifecycle.DrainingControlPlane))
