@@ -25,7 +25,8 @@ type Options struct {
 	Header        bool
 	// HeaderMatch requires the names in the header to match the columns.
 	HeaderMatch bool
-	// ForceQuote, ForceNotNull and ForceNull name columns; ForceQuoteAll is *.
+	// ForceQuote, ForceNotNull and ForceNull list the columns that these options name. ForceQuoteAll
+	// is set for FORCE_QUOTE *.
 	ForceQuote, ForceNotNull, ForceNull []string
 	ForceQuoteAll                       bool
 	// Charset is the encoding of the data. If it is nil, Complete sets it to the client's encoding.

@@ -36,7 +36,7 @@ type Reader struct {
 	ended   bool   // the end marker was read
 	fields  []Field
 	arena   []byte
-	// notNull and null are the columns of FORCE_NOT_NULL and FORCE_NULL.
+	// notNull and null mark the columns named by FORCE_NOT_NULL and FORCE_NULL.
 	notNull, null []bool
 }
 
@@ -134,7 +134,7 @@ func bad(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.BadCopyFileFormat, format, args...)
 }
 
-// nextLine finds the line that begins at at.
+// nextLine finds the line that begins at the given offset in the buffer.
 func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, err error) {
 	if r.scan < at {
 		r.scan = at
@@ -279,7 +279,7 @@ func (r *Reader) oneLine(line []byte, row func([]Field) error) error {
 	return r.place(err)
 }
 
-// Missing is the error for a row that ends before column i.
+// Missing returns the error for a row that ends before column i.
 func (r *Reader) Missing(i int) error {
 	return r.place(bad("missing data for column \"%s\"", r.columns[i]))
 }
@@ -440,7 +440,7 @@ func (r *Reader) csvFields(line []byte) error {
 	}
 }
 
-// signature begins the binary format.
+// signature is the first bytes of a file in the binary format.
 const signature = "PGCOPY\n\377\r\n\x00"
 
 // binary parses the buffered data in the binary format.

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Writer writes rows.
+// Writer encodes rows in one of the COPY formats.
 type Writer struct {
 	o     Options
 	quote []bool // columns that are always quoted
