@@ -92,7 +92,7 @@ func firstKey(ctx context.Context, c *catalog.Collection, shards []keyrow.Pieces
 	return first, nil
 }
 
-// key sends the pieces of a shard's next key.
+// key sends all pieces of the next key of a shard.
 func (s *keySender) key(ctx context.Context, from *keyrow.Pieces) error {
 	for before, more := int64(0), true; more; {
 		p, err := from.Peek(ctx)

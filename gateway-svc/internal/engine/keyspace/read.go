@@ -43,14 +43,14 @@ type read struct {
 	Access physical.Access // ByKey or AllRows
 	// Lock locks the keys that Access names, even those that do not exist.
 	Lock bool
-	// Columns are the columns returned, by ID.
+	// Columns holds the IDs of the columns that the node returns.
 	Columns []uint32
 	Out     []value.Type
 }
 
 var _ physical.Node = (*read)(nil)
 
-// Types are the columns returned.
+// Types returns the types of the output columns.
 func (n *read) Types() []value.Type { return n.Out }
 
 // Explain describes the node.
