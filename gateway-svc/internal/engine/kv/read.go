@@ -33,14 +33,14 @@ func (Engine) PlanList(c *catalog.Collection, columns []uint32, types []value.Ty
 type get struct {
 	Coll   *catalog.Collection
 	Access physical.Access
-	// Columns are the columns returned, by ID.
+	// Columns holds the IDs of the columns that the node returns.
 	Columns []uint32
 	Out     []value.Type
 }
 
 var _ physical.Node = (*get)(nil)
 
-// Types are the columns returned.
+// Types returns the types of the output columns.
 func (r *get) Types() []value.Type { return r.Out }
 
 // Explain describes the node.
@@ -91,7 +91,7 @@ type list struct {
 	Out     []value.Type
 }
 
-// Types are the columns returned.
+// Types returns the types of the output columns.
 func (n *list) Types() []value.Type { return n.Out }
 
 // Explain describes the node.
