@@ -109,7 +109,7 @@ func (h *harness) client(name string) *client {
 	return k
 }
 
-// printer is a Sink that prints.
+// printer is a Sink that formats results as text.
 type printer struct{ strings.Builder }
 
 func (p *printer) Columns(cols []rpcclient.Column) error {
@@ -211,9 +211,12 @@ func (k *client) result(p *printer, res *rpcclient.Result) {
 	fmt.Fprintf(p, "%s [%c%s]\n", tag, res.TxnStatus, implicit)
 }
 
-// TestScripts plays the scripts of testdata. Commands: exec [session] [implicit]
-// [failed], describe [session], end [session] [rollback], close [session],
-// sessions.
+// TestScripts runs the scripts in testdata. A script can use these commands:
+//   - exec [session] [implicit] [failed]
+//   - describe [session]
+//   - end [session] [rollback]
+//   - close [session]
+//   - sessions
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		h := newHarness(t)

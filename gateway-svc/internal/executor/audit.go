@@ -178,7 +178,7 @@ func (k keyTables) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) err
 type auditTrail struct {
 	id    string
 	g     *Gateway
-	steps int // guarded by its block's mu
+	steps int // guarded by the mu of the transaction block
 }
 
 // nextStep returns the trail of the statement's transaction and the statement's step number in it.

@@ -127,7 +127,7 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	return nil
 }
 
-// insert runs the insert of a COPY.
+// insert runs the INSERT plan that stores the rows of COPY FROM.
 func (x *execution) insert(ctx context.Context, c *copyIn, s *ast.Copy, p *physical.Prepared) {
 	defer close(c.done)
 	inner := &execution{
@@ -165,7 +165,7 @@ func (c *copyIn) Next(ctx context.Context, b *value.Batch) error {
 // Places returns the input positions of the rows that Next returned last.
 func (c *copyIn) Places() physical.Places { return c.taken }
 
-// CopyData feeds rows to the COPY FROM STDIN of the session.
+// CopyData passes data from the client to the session's running COPY FROM STDIN.
 func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) (*rpcclient.Result, error) {
 	s, err := g.enter(ctx, req.Session)
 	if err != nil {
@@ -266,7 +266,7 @@ func (x *execution) appendCopyRow(ctx context.Context, c *copyIn, fields []copyf
 	return nil
 }
 
-// flush hands the rows gathered so far to the insert.
+// flush passes the buffered rows to the goroutine that inserts them.
 func (c *copyIn) flush(ctx context.Context) error {
 	if c.batch.N == 0 {
 		return nil
@@ -295,7 +295,7 @@ func releaseCapacityWhileWaiting(ctx context.Context) (done func() bool) {
 	}).Stop
 }
 
-// field reads a field as a value of the column's type.
+// field parses a field as a value of the column's type.
 func (c *copyIn) field(t value.Type, data []byte) (v value.Value, err error) {
 	if c.binary && t.Kind.Textual() {
 		if data, err = c.charset.Text(data); err != nil {

@@ -36,7 +36,8 @@ func (b *block) restart(s *catalog.Snapshot, tables []*catalog.Collection) error
 	return nil
 }
 
-// countFrom gives the block a new counter for a sequence.
+// countFrom gives the transaction block a new counter for a sequence, starting from the given
+// state.
 func (b *block) countFrom(id catalog.ID, at sequence.State) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

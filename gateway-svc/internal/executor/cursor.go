@@ -131,7 +131,7 @@ func (x *execution) deallocate(s *ast.Deallocate) error {
 	return x.setTag("DEALLOCATE")
 }
 
-// declare runs DECLARE: the frontend runs the query as a portal.
+// declare runs DECLARE. The frontend then runs the cursor's query as a portal.
 func (x *execution) declare(s *ast.DeclareCursor) error {
 	switch {
 	case x.block == nil && !s.Hold:

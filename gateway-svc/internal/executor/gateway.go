@@ -32,7 +32,7 @@ import (
 
 // Config has the Gateway's tunables.
 type Config struct {
-	// Plans is how many plans are cached.
+	// Plans is the maximum number of cached plans.
 	Plans int
 	// OpenSessions limits the sessions that have a transaction block open.
 	OpenSessions int
@@ -448,18 +448,18 @@ func (x *execution) enterBlock() error {
 // Learn implements rpcclient.Router.
 func (g *Gateway) Learn(l *wire.Leaderships) { g.deps.Coordinator.Router().Learn(l) }
 
-// Cancel stops what the session is running now.
+// Cancel cancels the statements that the session is running.
 func (g *Gateway) Cancel(_ context.Context, id rpcclient.SessionID) error {
 	g.open.cancel(id)
 	return nil
 }
 
-// Close forgets the session; an open transaction is rolled back.
+// Close removes the session and rolls back its open transaction, if any.
 func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
 	return g.end(ctx, g.open.drop(id))
 }
 
-// End ends the implicit block of a session.
+// End commits or rolls back the implicit transaction block of a session.
 func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
 	s, err := g.enter(ctx, session)
 	if err != nil {

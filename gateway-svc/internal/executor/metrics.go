@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// Metrics counts what the Gateway does.
+// Metrics holds the Prometheus metrics of the Gateway.
 type Metrics struct {
 	statements *prometheus.CounterVec
 	failures   *prometheus.CounterVec

@@ -58,7 +58,7 @@ func (x *execution) formats() []int16 {
 	return nil
 }
 
-// inBinary reports whether a column is wanted in binary.
+// inBinary reports whether the client has requested the binary format for column i.
 func inBinary(formats []int16, i int) bool {
 	switch {
 	case len(formats) == 1:

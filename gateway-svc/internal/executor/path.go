@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// NamedPath returns the schemas that search_path names, whether they exist or not, without those
-// that the current user may not use.
+// NamedPath returns the schemas listed in search_path, including those that do not exist. It omits
+// the schemas that the current user may not use.
 func (v *sessionView) NamedPath() []string {
 	path := []string{}
 	v.eachNamed(func(name string) {
@@ -84,7 +84,7 @@ func (v *sessionView) collections() []*catalog.Collection {
 	return slices.DeleteFunc(v.snap.Collections(), func(c *catalog.Collection) bool { return v.isOtherTempSchema(c.Schema) })
 }
 
-// TempSchema returns the name of the session's temporary schema, empty while there is none.
+// TempSchema returns the name of the session's temporary schema, or "" if the session has none.
 func (v *sessionView) TempSchema() string {
 	if s := v.snap.TempSchema(v.x.req.Session.ID); s != nil {
 		return s.Name

@@ -328,7 +328,7 @@ func (x *execution) describe(cols []rpcclient.Column) error {
 	return x.sink.Columns(cols)
 }
 
-// rows returns the function that hands batches to the sink.
+// rows returns a function that sends batches of result rows to the sink.
 func (x *execution) rows(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
 	names := newNameResolver(cols, x.formats(), c)
 	if x.req.Operation != nil {

@@ -37,7 +37,7 @@ func (v *sessionView) joins() (writtenOrder bool, lookupKeys int32) {
 	return v.get("join_collapse_limit") == "1", int32(n)
 }
 
-// paramTypes returns the types that a client gave by OID.
+// paramTypes resolves the parameter types that the client has specified as OIDs.
 func (v *sessionView) paramTypes(oids []uint32) ([]value.Type, error) {
 	if len(oids) == 0 {
 		return nil, nil
@@ -140,7 +140,7 @@ func cloneValues(vals []value.Value) []value.Value {
 	return own
 }
 
-// plan plans a statement for the view's snapshot.
+// plan plans a statement against the view's catalog snapshot.
 func (v *sessionView) plan(ctx context.Context, text string, stmt ast.Stmt, types []value.Type) (*physical.Prepared, error) {
 	p, _, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
 	return p, err

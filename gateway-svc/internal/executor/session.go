@@ -337,7 +337,7 @@ type block struct {
 	raised   *notify.Pending
 	trail    *auditTrail // nil if the block has no data access entries in the audit log
 	cursor   string      // the query of the last DECLARE
-	over     bool        // the session is gone
+	over     bool        // the session has ended
 }
 
 // beginOptions are the transaction modes of a block.
@@ -438,7 +438,7 @@ func (s *session) status(err error) (rpcclient.TxnStatus, bool) {
 	return rpcclient.Open, s.block.implicit
 }
 
-// transaction returns the block's transaction, and begins it the first time.
+// transaction returns the block's transaction, which it begins on the first call.
 func (b *block) transaction(c *txn.Coordinator) *txn.Txn {
 	b.mu.Lock()
 	defer b.mu.Unlock()

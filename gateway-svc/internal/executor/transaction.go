@@ -49,7 +49,7 @@ func (x *execution) warn(code dberr.Code, message string) {
 	})
 }
 
-// begin begins a block, or makes an implicit one explicit.
+// begin starts a transaction block, or turns an implicit block into an explicit one.
 func (x *execution) begin(b *block, t *ast.Transaction) error {
 	x.res.Tag = "BEGIN"
 	if t.Start {

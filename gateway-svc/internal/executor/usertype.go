@@ -47,7 +47,7 @@ func (t *statementTypes) Label(v value.Value) (string, bool) {
 	return "", false
 }
 
-// shownTypes names types as a session would write them.
+// shownTypes formats type names as the session would write them in SQL.
 type shownTypes struct {
 	*catalog.Snapshot
 	objects expr.Catalog

@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sessionView is the session as one statement sees it, and the settings that the
-// statement changes. It belongs to the statement's goroutine.
+// sessionView holds the session's state as one statement sees it, together with the settings that
+// the statement changes. Only the statement's goroutine may use it.
 type sessionView struct {
 	x       *execution
 	snap    *catalog.Snapshot
@@ -34,7 +34,7 @@ type sessionView struct {
 
 var _ expr.Session = (*sessionView)(nil)
 
-// settingChange is a setting that changed in a block.
+// settingChange records a change to a setting within a transaction block.
 type settingChange struct {
 	name  string
 	old   *string // nil if the setting had its default
@@ -58,7 +58,7 @@ func (v *sessionView) settings() settings.View {
 	return settings.View{Session: v.current, Cluster: v.snap.Settings()}
 }
 
-// get returns a setting's value; name is in lower case.
+// get returns the value of a setting. The name must be in lower case.
 func (v *sessionView) get(name string) string {
 	s, _ := v.settings().Get(name)
 	return s
