@@ -143,7 +143,7 @@ func sameEpoch(a, b sequence.State) bool { return a.Epoch == b.Epoch }
 // sequenceStates returns the state of all sequences, except those that were dropped in the meantime.
 func (x *statement) sequenceStates(ctx context.Context) (map[catalog.ID]sequence.State, error) {
 	all := map[catalog.ID]sequence.State{}
-	var mu sync.Mutex // guards all
+	var mu sync.Mutex // guards the variable all
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(sequencesAtOnce)
 	for _, c := range x.session.Snapshot().Collections() {
