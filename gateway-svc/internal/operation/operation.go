@@ -40,7 +40,7 @@ type Statement struct {
 	rest    *catalog.Column // column that holds the remaining fields of a schemaless document
 	doc     value.Node
 	limit   int
-	key     []string     // the first parameters
+	key     []string     // values of the first parameters, which hold the key
 	args    []value.Node // the remaining parameters
 	locks   bool         // it reads a row and then writes it, and byKey must lock the key
 }

@@ -54,7 +54,7 @@ func (s *Statement) text() (_ string, err error) {
 	return w.insert(values), nil
 }
 
-// keyed returns the columns of the key, and their parameters.
+// keyed returns the names of the key columns and the parameters that hold their values.
 func (w *writer) keyed() (names, params []string) {
 	for i, at := range w.keyAt {
 		names, params = append(names, w.names[at]), append(params, "$"+strconv.Itoa(i+1))
@@ -145,7 +145,7 @@ func (w *writer) values() ([]string, error) {
 	return values, nil
 }
 
-// merged returns the expression for a column with an object patched into it.
+// merged returns the SQL expression that merges a patch object into a column.
 func merged(column string, t value.Type, patch string) string {
 	switch t.Kind {
 	case value.JSON, value.JSONB:
