@@ -125,7 +125,7 @@ func (o *Objects) readACLItem(s string) (g catalog.Grant, err error) {
 	return g, err
 }
 
-// cutACLName returns the name that s begins with, and the rest.
+// cutACLName splits s into the role name at its start and the remaining text.
 func cutACLName(s string) (name, rest string) {
 	s = strings.TrimSpace(s)
 	var b strings.Builder

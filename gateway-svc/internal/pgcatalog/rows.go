@@ -10,9 +10,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// constants has PostgreSQL 15's rows for what is the same in every database. A
-// line "@ table column..." begins a table; each line after it is a row in COPY's
-// text format.
+// constants holds the catalog rows of PostgreSQL 15 that are the same in every database. A line "@
+// table column..." begins a table. Each following line is a row in COPY's text format.
 //
 //go:embed data/rows.txt
 var constants string

@@ -34,8 +34,8 @@ const (
 	information = "information_schema"
 )
 
-// definitions has a line for each table: schema.name, OID, relkind, and its
-// columns as name=type, with ! where it is NOT NULL.
+// definitions has one line per table, which gives its schema.name, OID, relkind and columns. A
+// column is written as name=type, and ! marks it as NOT NULL.
 //
 //go:embed data/tables.txt
 var definitions string

@@ -13,7 +13,7 @@ import (
 // source generates rows of a table.
 type source func(m *rowGenerator) error
 
-// table is one table or view.
+// table is one system table or system view.
 type table struct {
 	of           *Schema
 	id           catalog.ID
