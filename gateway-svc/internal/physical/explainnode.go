@@ -30,7 +30,7 @@ func (n *Explain) Types() []value.Type { return []value.Type{n.JSONType} }
 // Explain describes the node.
 func (n *Explain) Explain(*Explainer) *ExplainNode { return &ExplainNode{Name: "explain"} }
 
-// Open describes the plan.
+// Open returns an operator that produces the output of EXPLAIN.
 func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	e := &Explainer{Prepared: n.Plan, Execution: x, costs: n.Costs, timing: n.Timing}
 	begin := time.Now()

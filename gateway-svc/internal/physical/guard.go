@@ -15,7 +15,7 @@ type Guard struct {
 	Exact bool
 }
 
-// GuardsHold reports whether all guards hold.
+// GuardsHold reports whether params satisfy all of the plan's guards.
 func (p *Prepared) GuardsHold(params []value.Value) bool { return p.holds(params, true) }
 
 // ExactGuardsHold reports whether the plan returns correct rows for params, that is, whether its

@@ -97,7 +97,7 @@ func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	return h, nil
 }
 
-// operator returns the operator without its right side.
+// operator returns the hash join operator. The caller must set its right input.
 func (j *HashJoin) operator(x *Execution, left exec.Operator) *exec.HashJoin {
 	return &exec.HashJoin{
 		Left: left, Kind: j.Kind, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, On: j.On, Single: j.Single, NotIn: j.NotIn,

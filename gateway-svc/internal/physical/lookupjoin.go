@@ -56,7 +56,8 @@ func (j *LookupJoin) Open(ctx context.Context, x *Execution) (exec.Operator, err
 	return l, err
 }
 
-// Explain describes the node, with the right side as it is expected to be read.
+// Explain describes the node. It shows the right input with the access method that the join is
+// expected to use.
 func (j *LookupJoin) Explain(e *Explainer) *ExplainNode {
 	if j.ByHash {
 		return j.HashJoin.Explain(e).Add("lookups", "if the left side is small")

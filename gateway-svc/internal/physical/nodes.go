@@ -266,7 +266,7 @@ func (n *SetOp) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 // Open creates the operator. The first reader of a CTE starts its query.
 func (n *CTERead) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if n.Lazy {
-		ctx = x.whole // the CTE outlives a subquery that is its first reader
+		ctx = x.whole // the CTE may outlive the subquery that reads it first
 	}
 	if x.ctes[n.Number] == nil {
 		in, err := x.Open(ctx, x.prepared.CTEs[n.Number])

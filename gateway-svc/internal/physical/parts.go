@@ -79,7 +79,7 @@ func (n *Parts) Types() []value.Type {
 	return n.Main.Types()
 }
 
-// Explain describes the node. Its other parts are shown among the CTEs.
+// Explain describes the node. The statement's other parts are listed with the CTEs.
 func (n *Parts) Explain(e *Explainer) *ExplainNode {
 	if n.Main == nil {
 		return &ExplainNode{Name: "merge"}

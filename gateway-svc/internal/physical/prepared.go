@@ -82,7 +82,7 @@ type Prepared struct {
 	Slots int
 	// Guards describe the parameter values for which the plan was made.
 	Guards []Guard
-	// Estimates are filled in by the planner unless the map is nil.
+	// Estimates receives the planner's estimate for each node. If the map is nil, none are recorded.
 	Estimates map[Node]Estimate
 }
 
@@ -146,7 +146,7 @@ type Subplan struct {
 	Correlated bool
 }
 
-// Node is a part of a plan. Nodes are immutable.
+// Node is an operator in a physical plan. Nodes are immutable.
 type Node interface {
 	// Types returns the types of the node's output columns.
 	Types() []value.Type
@@ -161,8 +161,8 @@ type Node interface {
 type Execution struct {
 	C      *expr.Ctx
 	Remote Remote
-	// Snapshot is the catalog that the plan was made with or a later one with the
-	// same versions of the plan's tables.
+	// Snapshot is the catalog snapshot that the plan was built from, or a later one in which the
+	// plan's tables have the same versions.
 	Snapshot *catalog.Snapshot
 	Memory   *exec.Budget
 	// Input yields the rows of COPY FROM.

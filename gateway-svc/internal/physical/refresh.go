@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/sql/exec"
 )
 
-// Refresh empties or fills a materialized view, which its statement has locked.
+// Refresh empties or fills a materialized view. The statement must already have locked the view.
 type Refresh struct{ Node }
 
 // Open creates the operator. Rows are written as they arrive, which is safe because a view's query
