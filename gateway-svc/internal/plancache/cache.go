@@ -62,7 +62,7 @@ type item struct {
 // size returns the estimated memory of the item, in bytes.
 func (it *item) size() int { return len(it.key.SQL) + it.entry.planSize*max(1, len(it.entry.guarded)) }
 
-// New returns a cache for limit plans.
+// New returns a cache that holds at most limit plans.
 func New(limit int) *Cache {
 	return &Cache{
 		limit: max(1, limit), seed: maphash.MakeSeed(), entries: map[Key]*list.Element{}, order: list.New(),
@@ -165,7 +165,7 @@ func (c *Cache) Len() int {
 	return len(c.entries)
 }
 
-// Stats returns the counts so far.
+// Stats returns the cache's current counters.
 func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

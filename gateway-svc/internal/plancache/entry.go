@@ -35,7 +35,7 @@ type guarded struct {
 	rows float64 // sum of the estimated rows of the plan's nodes
 }
 
-// NewEntry returns an entry for a plan that was made with snap.
+// NewEntry returns a cache entry for a plan that was built from the catalog snapshot snap.
 func NewEntry(p *physical.Prepared, snap *catalog.Snapshot, basis ...statcache.Basis) *Entry {
 	e := &Entry{Plan: p, Basis: basis, types: snap.TypesStamp()}
 	e.valid.Store(snap.Version)
