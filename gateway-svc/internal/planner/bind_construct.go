@@ -137,7 +137,7 @@ func withOperand(volatile, body expr.Expr) expr.Expr {
 	return expr.WithOperand(volatile, body)
 }
 
-// nullIf becomes CASE WHEN l = r THEN NULL ELSE l END.
+// nullIf binds NULLIF(l, r) as CASE WHEN l = r THEN NULL ELSE l END.
 func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
 	l, err := b.expr(s, e.L)
 	if err != nil {

@@ -60,7 +60,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 			return nil, err
 		}
 		if _, param := x.(*expr.Param); !param {
-			// A parameter may get its type from another use.
+			// A parameter is left untyped, because another use of it may determine its type.
 			x = b.inferParamType(x, textType)
 		}
 		return &expr.IsNull{X: x, Negate: e.Not}, nil

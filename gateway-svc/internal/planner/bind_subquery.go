@@ -212,7 +212,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 	if slices.ContainsFunc(ls[:len(ls)-1], expr.IsVolatile) || slices.ContainsFunc(rs[:len(rs)-1], expr.IsVolatile) {
 		return b.compareVolatileFields(op, ls, rs, offset)
 	}
-	// (a, b) < (c, d) is a < c OR a = c AND b < d.
+	// For example, (a, b) < (c, d) expands to a < c OR (a = c AND b < d).
 	var ors []expr.Expr
 	for i := range ls {
 		eqs, err := all("=", i)
@@ -373,7 +373,7 @@ func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 	return &expr.Quantified{X: x, Op: res.Func.ID, Array: a, All: e.All, Pos: b.position(e.Pos())}, nil
 }
 
-// anySubquery binds left op ANY|ALL (query); IN is = ANY.
+// anySubquery binds left op ANY (query) or left op ALL (query). IN is treated as = ANY.
 func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Select, offset int, all, negate bool) (expr.Expr, error) {
 	r, correlated, class, err := b.bindNestedQuery(s, q)
 	if err != nil {

@@ -74,7 +74,7 @@ type binder struct {
 	as      string
 	within  *logical.RelationUse
 	inViews int
-	// security becomes Prepared.Security.
+	// security collects the value of Prepared.Security while the statement is bound.
 	security      physical.Security
 	inPolicies    []catalog.ID // the tables whose policies are being bound
 	policyChanges []policyChange
@@ -353,7 +353,7 @@ func (b *binder) lookupRelation(n *ast.Name) (*catalog.Collection, physical.Virt
 		}
 		return c, nil, schema, nil
 	}
-	// pg_catalog is searched first unless the path names it.
+	// pg_catalog is searched first, unless search_path lists it explicitly.
 	if b.Virtual != nil && !contains(b.SearchPath, "pg_catalog") {
 		if v := b.Virtual.VirtualTable("pg_catalog", n.Name); v != nil {
 			return nil, v, "pg_catalog", nil

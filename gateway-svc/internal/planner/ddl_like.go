@@ -130,7 +130,7 @@ func (b *binder) likeColumn(l *likeClause, old catalog.Column) catalog.Column {
 	return col
 }
 
-// typedLike returns a column with the name and the type of another one.
+// typedLike returns a new column with the same name and type as old.
 func typedLike(old *catalog.Column) catalog.Column {
 	return catalog.Column{Name: old.Name, Type: old.Type, Domain: old.Domain, Collation: old.Collation, State: catalog.Public}
 }

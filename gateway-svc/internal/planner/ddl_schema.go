@@ -22,7 +22,7 @@ func (b *binder) resolveRole(name string) (string, error) {
 	return name, nil
 }
 
-// planCreateSchema plans CREATE SCHEMA without its elements.
+// planCreateSchema plans CREATE SCHEMA, but not the statements nested in it.
 func (b *binder) planCreateSchema(p *physical.Prepared, q *ast.CreateSchema) error {
 	p.Command, p.Changes = "CREATE SCHEMA", []*catalog.Change{}
 	owner, err := b.resolveRole(q.Authorization)

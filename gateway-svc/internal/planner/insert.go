@@ -145,8 +145,7 @@ func (b *binder) insertColumns(ins *insertion) error {
 	return nil
 }
 
-// insertSource binds the rows of an INSERT with a query, VALUES or DEFAULT
-// VALUES.
+// insertSource binds the source of an INSERT's rows, which is a query, VALUES or DEFAULT VALUES.
 func (b *binder) insertSource(s *scope, ins *insertion) error {
 	q := ins.stmt
 	if q.Query == nil {

@@ -83,7 +83,7 @@ func whenNumber(i int) expr.Expr {
 	return &expr.Const{Value: value.NewInt(value.Int4, int64(i)), Typ: int4Type}
 }
 
-// mergeJoin binds target, source and ON.
+// mergeJoin binds the target, the source and the ON condition of MERGE.
 func (b *binder) mergeJoin(q *ast.Merge) (*mergeState, error) {
 	if q.With != nil && q.With.Recursive {
 		return nil, b.errorf(-1, dberr.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")

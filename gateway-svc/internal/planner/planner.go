@@ -32,7 +32,7 @@ type Context struct {
 	User       string // the current user
 	Privileges *security.Snapshot
 	Database   string
-	// SessionUser and Setting are needed by statements about roles.
+	// SessionUser and Setting are used to plan statements that manage roles.
 	SessionUser string
 	Setting     func(name string) string
 

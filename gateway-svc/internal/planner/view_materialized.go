@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Materialize plans CREATE MATERIALIZED VIEW without its rows.
+// Materialize plans the creation of a materialized view, but not the query that fills it.
 func Materialize(c *Context, text string, q *ast.CreateTableAs) (*physical.Prepared, error) {
 	b, p := newBinder(c, text), &physical.Prepared{}
 	if err := b.planMaterialized(p, q); err != nil {
