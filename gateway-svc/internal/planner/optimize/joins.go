@@ -116,7 +116,7 @@ func (s *search) firstStep(i int) (st step, ok bool) {
 	return step{Joined: joinorder.Joined{Set: joinorder.Of(i), Rows: e.Rows, Cost: e.Total()}, trips: e.Trips}, ok
 }
 
-// manyRows keeps the estimates of large products finite.
+// manyRows caps row estimates, so that the estimates of large cross products stay finite.
 const manyRows = 1e30
 
 // step returns the cheapest way to join item i to the items in to.

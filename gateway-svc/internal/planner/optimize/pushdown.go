@@ -24,7 +24,7 @@ type OpenRead struct {
 	Columns Layout
 	// out holds the columns to return, as expressions over Columns.
 	out []outCol
-	// GatewayConds holds conditions that shards cannot evaluate, over column IDs.
+	// GatewayConds holds the conditions that shards cannot evaluate. They refer to columns by ID.
 	GatewayConds []expr.Expr
 	// Selection has the conditions that an engine.Selector takes over. It is nil for other engines.
 	Selection *engine.Selection
@@ -35,7 +35,7 @@ type OpenRead struct {
 
 type outCol struct {
 	id int
-	x  expr.Expr // lowered, over Source.Columns
+	x  expr.Expr // lowered; refers to positions in Source.Columns
 }
 
 // CanPushDown reports whether shards can evaluate the lowered expression e. dynamic reports whether
@@ -448,7 +448,7 @@ func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
 		}
 	default:
 		if len(project) == 0 && len(r.Source.Columns) > 0 {
-			// An empty list would mean all columns.
+			// An empty projection would return all columns, so project a dummy constant instead.
 			plain = false
 			cols, project = Layout{-1}, []expr.Expr{&expr.Const{Typ: value.Of(value.Bool)}}
 		}
