@@ -23,7 +23,7 @@ const (
 // route describes where the first unit of a segment is executed. A route can be reused.
 type route struct {
 	strategy strategy
-	size     int // of the unit, in bytes
+	size     int // size of the unit in bytes
 	does     command.Effect
 	shard    *catalog.Shard // the destination for oneShard
 	// undeclaredKeys is set if the unit may access keys that it does not declare.

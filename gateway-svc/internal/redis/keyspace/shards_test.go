@@ -36,7 +36,7 @@ type shards struct {
 	refuse        func(*wire.ExecuteRequest) error // if not nil, may reject a request
 	replied       int                              // bytes
 	dumps         map[string][]byte
-	lent          int // bytes of dumps
+	lent          int // total size of the dumps fetched, in bytes
 	stored        map[plan.TxnID]plan.Rows
 	outcomes      map[[16]byte]remembered
 }
