@@ -18,7 +18,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Router finds shard leaders.
+// Router sends each request to the leader of its shard.
 type Router struct {
 	// LeaderTimeout is how long Send retries while it finds no leader. Zero means no limit.
 	// It must not change after the first request.
@@ -38,7 +38,7 @@ type hint struct {
 	term uint64
 }
 
-// New returns a Router over the nodes of a directory.
+// New returns a Router that reaches nodes through the given directory.
 func New(d rpcclient.Directory, c *catalog.Follower) *Router {
 	return &Router{directory: d, catalog: c, hints: map[uint32]hint{}}
 }

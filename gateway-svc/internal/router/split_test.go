@@ -85,7 +85,7 @@ func TestSplitOfScans(t *testing.T) {
 	}
 }
 
-// A hint of an older term does not replace a newer one.
+// A leader hint from an older term must not replace one from a newer term.
 func TestHintsKeepTheNewestLeader(t *testing.T) {
 	r := New(nil, &catalog.Follower{})
 	d := &catalog.Shard{ID: 1, Replicas: []string{"n1", "n2", "n3"}}
