@@ -16,7 +16,7 @@ const (
 
 // held is a gateway's cached state for one sequence.
 type held struct {
-	now, ahead Range     // ahead is used when now is empty
+	now, ahead Range     // ahead takes over when now is exhausted
 	epoch      uint64    // newest known epoch, to which both ranges belong
 	sent       time.Time // send time of the last request that confirmed the epoch
 	size       int64     // size of the last range

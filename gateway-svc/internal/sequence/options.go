@@ -54,7 +54,8 @@ func (c Change) Alter(o Options, last int64) (Options, int64, error) {
 	return c.apply(o, false, last)
 }
 
-// apply does what init_params does in PostgreSQL's commands/sequence.c.
+// apply applies the change to a sequence's options. It corresponds to init_params in PostgreSQL's
+// commands/sequence.c.
 func (c Change) apply(o Options, created bool, last int64) (Options, int64, error) {
 	fail := func(format string, args ...any) (Options, int64, error) {
 		return Options{}, 0, dberr.New(dberr.InvalidParameterValue, format, args...)

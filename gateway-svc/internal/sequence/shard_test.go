@@ -67,7 +67,7 @@ func (c client) ReturnUnused(ctx context.Context, id catalog.ID, rest Unused) er
 	return c.net()
 }
 
-// setval does what a gateway and storage do for setval.
+// setval simulates the steps that a gateway and storage perform for setval.
 func (c client) setval(cache *Cache, last int64, called bool) error {
 	if err := c.net(); err != nil {
 		return err
