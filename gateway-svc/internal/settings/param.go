@@ -8,13 +8,13 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Param is one parameter.
+// Param describes one configuration parameter.
 type Param struct {
 	Name    string // PostgreSQL's spelling
 	Default string
 	// Short is the description in SHOW ALL.
 	Short string
-	// check returns the value in its canonical form.
+	// check validates a value and returns its canonical form.
 	check func(p *Param, v string) (string, error)
 	// amend replaces check for a parameter whose new value may specify only the parts of the current
 	// value that change.
@@ -49,7 +49,7 @@ func All() []*Param {
 	return all
 }
 
-// List reports whether SET takes several values, separated by commas.
+// List reports whether SET accepts a comma-separated list of values for the parameter.
 func (p *Param) List() bool { return p.list }
 
 // Custom reports whether name is a custom parameter, which contains a dot and accepts any value.
