@@ -51,7 +51,7 @@ type PartitionOf struct {
 	Bounds  []Expr // all bounds in one list, because NodeDB does not support such partitions
 }
 
-// ColumnDef defines a column. Type is nil in PARTITION OF and OF lists.
+// ColumnDef defines a column. Type is nil in the column lists of PARTITION OF and OF type.
 type ColumnDef struct {
 	At
 	Name        string
@@ -230,7 +230,7 @@ type CreateExtension struct {
 
 func (*CreateExtension) stmt() {}
 
-// CreateSchema is CREATE SCHEMA; Elements are the statements within.
+// CreateSchema is CREATE SCHEMA. Elements holds the statements nested in it.
 type CreateSchema struct {
 	At
 	Name          string // if empty, the schema is named after the role
@@ -377,8 +377,8 @@ type AlterSchema struct {
 
 func (*AlterSchema) stmt() {}
 
-// TableAs returns the CREATE TABLE AS that a statement is, or that a SELECT INTO means; nil for
-// other statements.
+// TableAs returns stmt if it is CREATE TABLE AS, or the equivalent CREATE TABLE AS if it is SELECT
+// INTO. It returns nil for other statements.
 func TableAs(stmt Stmt) *CreateTableAs {
 	switch s := stmt.(type) {
 	case *CreateTableAs:

@@ -11,7 +11,7 @@ type ColumnTarget struct {
 	Path []PathStep
 }
 
-// PathStep is .Field or a subscript.
+// PathStep is a field selection (.Field) or a subscript.
 type PathStep struct {
 	Field string
 	Index *SubscriptIndex
@@ -26,8 +26,8 @@ const (
 	OverridingSystem
 )
 
-// Insert is INSERT and, with Upsert, UPSERT. Its rows come from Query (which may
-// be VALUES), from Documents, or, with neither, DEFAULT VALUES.
+// Insert is INSERT, or UPSERT if Upsert is set. Its rows come from Query, which may be VALUES, or
+// from Documents. If neither is set, the statement has DEFAULT VALUES.
 type Insert struct {
 	At
 	With       *With

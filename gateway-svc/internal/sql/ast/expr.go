@@ -1,6 +1,6 @@
 package ast
 
-// ColumnRef is a name in an expression, of one to four parts, or `*`, `t.*`.
+// ColumnRef is a name of one to four parts in an expression, or a wildcard such as * or t.*.
 type ColumnRef struct {
 	At
 	Parts []string
@@ -20,7 +20,7 @@ const (
 	HexLiteral                 // X'1F': Text holds the digits
 )
 
-// Literal is a constant. A minus before a number is part of it.
+// Literal is a constant. A minus sign before a number is part of the literal.
 type Literal struct {
 	At
 	Kind LiteralKind
@@ -29,7 +29,7 @@ type Literal struct {
 	Text string
 }
 
-// Param is $Number.
+// Param is a parameter reference, such as $1.
 type Param struct {
 	At
 	Number int
@@ -42,19 +42,19 @@ type OpName struct {
 
 // Unary is a prefix operator.
 type Unary struct {
-	At // of the operator
+	At // position of the operator
 	OpName
 	X Expr
 }
 
 // Binary is an infix operator.
 type Binary struct {
-	At // of the operator
+	At // position of the operator
 	OpName
 	L, R Expr
 }
 
-// And and Or hold two or more operands; chains are flat.
+// And and Or hold two or more operands. A chain such as a AND b AND c is a single node.
 type (
 	And struct {
 		At
@@ -101,7 +101,8 @@ type IsDistinct struct {
 	Not  bool
 }
 
-// IsNormalized is X IS [NOT] [form] NORMALIZED; Form is empty or NFC, ...
+// IsNormalized is X IS [NOT] [form] NORMALIZED. Form is a Unicode normal form such as NFC, or
+// empty.
 type IsNormalized struct {
 	At
 	X    Expr
@@ -143,10 +144,10 @@ type In struct {
 	Not   bool
 }
 
-// Quantified is X op ANY|ALL (Array) or (Query). LIKE ANY has the operator ~~,
-// NOT LIKE !~~, ILIKE ~~*, NOT ILIKE !~~*.
+// Quantified is X op ANY|ALL (Array) or X op ANY|ALL (Query). LIKE is represented by the operator
+// ~~, NOT LIKE by !~~, ILIKE by ~~* and NOT ILIKE by !~~*.
 type Quantified struct {
-	At // of the operator
+	At // position of the operator
 	OpName
 	X     Expr
 	All   bool
@@ -299,7 +300,7 @@ type (
 	}
 )
 
-// Subscript is X[i][j] or with slices X[l:u]; adjacent brackets are one node.
+// Subscript is X[i][j], or a slice such as X[l:u]. Adjacent brackets form a single node.
 type Subscript struct {
 	At
 	X     Expr

@@ -12,9 +12,9 @@ const (
 	Except
 )
 
-// Select is a query: SELECT, VALUES (Values is set), or a set operation (Op,
-// Left and Right). TABLE t is SELECT * FROM t. With, OrderBy, Limit, Offset and
-// Locking apply to each of them.
+// Select is a query. It is a SELECT, a VALUES list if Values is set, or a set operation if Op, Left
+// and Right are set. TABLE t is represented as SELECT * FROM t. With, OrderBy, Limit, Offset and
+// Locking apply to all of these forms.
 type Select struct {
 	At
 	With *With
@@ -23,7 +23,7 @@ type Select struct {
 	DistinctOn []Expr
 	Targets    []Target
 	Into       *Into
-	From       []TableExpr // a list is a cross join
+	From       []TableExpr // several items mean a cross join
 	AsOf       Expr        // AS OF SYSTEM TIME; may be nil
 	Where      Expr
 	GroupBy    []GroupItem
@@ -89,8 +89,8 @@ type SortItem struct {
 	Nulls NullsOrder
 }
 
-// NullsOrder is where NULLs go; NullsDefault is last when ascending, first when
-// descending.
+// NullsOrder says where NULLs sort. With NullsDefault, they come last in ascending order and first
+// in descending order.
 type NullsOrder uint8
 
 const (
@@ -133,7 +133,7 @@ type With struct {
 	CTEs      []CTE
 }
 
-// Materialize is CTE's [NOT] MATERIALIZED.
+// Materialize is the [NOT] MATERIALIZED option of a CTE.
 type Materialize uint8
 
 const (
@@ -142,7 +142,7 @@ const (
 	MaterializeNever
 )
 
-// CTE is one query of a WITH; Stmt is *Select, *Insert, *Update, *Delete.
+// CTE is one statement of a WITH clause, such as a *Select, *Insert, *Update or *Delete.
 type CTE struct {
 	At
 	Name        string
@@ -224,8 +224,8 @@ type FuncTable struct {
 	Defs       []ColumnDef // AS (a int, b text): Name and Type are set
 }
 
-// FuncItem is one function of a FuncTable: a *Func, or what the grammar allows
-// in its place (*Coalesce, *SQLValue, ...).
+// FuncItem is one function of a FuncTable. It holds a *Func, or a function-like expression such as
+// *Coalesce or *SQLValue.
 type FuncItem struct {
 	Func Expr
 	Defs []ColumnDef

@@ -62,10 +62,13 @@ const (
 	SetLocal
 )
 
-// SetVar is SET name TO value. Names are in lower case: SET TIME ZONE is
-// "timezone", SET NAMES "client_encoding", SET SCHEMA "search_path", SET ROLE
-// "role", SET SESSION AUTHORIZATION "session_authorization", SET XML OPTION
-// "xmloption".
+// SetVar is SET name TO value. Names are in lower case. The special forms of SET use these names:
+//   - SET TIME ZONE: "timezone"
+//   - SET NAMES: "client_encoding"
+//   - SET SCHEMA: "search_path"
+//   - SET ROLE: "role"
+//   - SET SESSION AUTHORIZATION: "session_authorization"
+//   - SET XML OPTION: "xmloption"
 type SetVar struct {
 	At
 	Scope   SetScope
@@ -75,8 +78,8 @@ type SetVar struct {
 	FromNow bool   // FROM CURRENT
 }
 
-// SetTransaction is SET [LOCAL] TRANSACTION, or SET SESSION CHARACTERISTICS AS
-// TRANSACTION with Session set.
+// SetTransaction is SET [LOCAL] TRANSACTION or, if Session is set, SET SESSION CHARACTERISTICS AS
+// TRANSACTION.
 type SetTransaction struct {
 	At
 	Session  bool
@@ -127,7 +130,8 @@ type Reset struct {
 	All  bool
 }
 
-// Explain is EXPLAIN. ANALYZE and VERBOSE before the statement are Options too.
+// Explain is EXPLAIN. The keywords ANALYZE and VERBOSE are stored in Options even if they are
+// written without parentheses.
 type Explain struct {
 	At
 	Options []Option
@@ -295,7 +299,7 @@ type DropRole struct {
 	IfExists bool
 }
 
-// Grant is GRANT or, with Revoke, REVOKE of privileges on objects.
+// Grant is a GRANT of privileges on objects, or a REVOKE if Revoke is set.
 type Grant struct {
 	At
 	Revoke      bool
@@ -316,7 +320,7 @@ type Privilege struct {
 	Columns []string
 }
 
-// GrantRole is GRANT or, with Revoke, REVOKE of roles.
+// GrantRole is a GRANT of roles, or a REVOKE if Revoke is set.
 type GrantRole struct {
 	At
 	Revoke      bool

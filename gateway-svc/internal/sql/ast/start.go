@@ -1,7 +1,7 @@
 package ast
 
-// Start returns the byte offset at which an expression begins, operands to the
-// left of its operator included.
+// Start returns the byte offset at which an expression begins, including any operands to the left
+// of its operator.
 func Start(x Expr) At {
 	for x != nil {
 		at := At(x.Pos())
