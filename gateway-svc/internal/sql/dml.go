@@ -304,7 +304,7 @@ func (p *parser) truncate() ast.Stmt {
 	return s
 }
 
-// relations reads a list of relation_exprs.
+// relations reads a list of tables (relation_expr_list in PostgreSQL's grammar).
 func (p *parser) relations() []ast.Table {
 	list := []ast.Table{p.relation()}
 	for p.accept(',') {

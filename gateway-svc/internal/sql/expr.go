@@ -27,7 +27,7 @@ const (
 	precCast
 )
 
-// expr reads an a_expr.
+// expr reads a general expression (a_expr in PostgreSQL's grammar).
 func (p *parser) expr() ast.Expr { return p.exprAt(precNone, false) }
 
 // bExpr reads a b_expr: an expression without AND, OR, NOT, IN, LIKE and BETWEEN, and without most
@@ -57,7 +57,7 @@ func (p *parser) exprAt(min int, restricted bool) ast.Expr {
 	return left
 }
 
-// prefix reads a prefix operator with its operand, or a primary.
+// prefix reads a prefix operator with its operand, or a primary expression.
 func (p *parser) prefix(restricted bool) ast.Expr {
 	at := p.here()
 	switch p.k {

@@ -188,7 +188,7 @@ func (p *parser) parenTable() (*ast.Select, ast.TableExpr) {
 	p.next()
 	if a := p.alias(); a.Name != "" {
 		if j.Alias.Name != "" {
-			// The inner parentheses had an alias of their own.
+			// The join already has an alias from the inner parentheses, so wrap it to keep both.
 			j = &ast.Join{At: j.At, Kind: ast.CrossJoin, Left: j}
 		}
 		j.Alias = a
@@ -337,7 +337,7 @@ func (p *parser) elementDefs() []ast.ColumnDef {
 	}
 }
 
-// relation reads a relation_expr: [ONLY] name [*].
+// relation reads [ONLY] name [*] (relation_expr in PostgreSQL's grammar).
 func (p *parser) relation() ast.Table {
 	t := ast.Table{At: p.here()}
 	if p.accept(kwOnly) {

@@ -471,9 +471,9 @@ type keywordClass uint8
 
 const (
 	unreserved keywordClass = iota // anywhere
-	colName                        // columns and tables, not functions or types
-	typeFunc                       // functions and types, not columns or tables
-	reserved                       // labels only
+	colName                        // may name columns and tables, but not functions or types
+	typeFunc                       // may name functions and types, but not columns or tables
+	reserved                       // may only be used as a column label
 )
 
 type keywordInfo struct {

@@ -7,7 +7,7 @@ func (p *parser) stringLiteral() ast.Expr {
 	return &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Text: p.str()}
 }
 
-// wordOrString reads opt_boolean_or_string: a word or a string.
+// wordOrString reads a word or a string (opt_boolean_or_string in PostgreSQL's grammar).
 func (p *parser) wordOrString() ast.Expr {
 	at := p.here()
 	switch {
@@ -74,7 +74,8 @@ func (p *parser) relOptions() []ast.Option {
 	return list
 }
 
-// definitionArg reads a def_arg: any word, an operator, a number or a string.
+// definitionArg reads any word, an operator, a number or a string (def_arg in PostgreSQL's
+// grammar).
 func (p *parser) definitionArg() ast.Expr {
 	at := p.here()
 	switch {

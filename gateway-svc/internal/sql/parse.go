@@ -22,7 +22,8 @@ type parser struct {
 	i     int
 	k     kind // the kind of toks[i]
 	depth int
-	// label is the depth of the expression that a bare column label may follow.
+	// label is the nesting depth of the select list item being parsed, which a column label without
+	// AS may follow. It is -1 outside a select list.
 	label int
 	// bare is the depth of the function call that cannot have FILTER or OVER.
 	bare int
@@ -52,8 +53,7 @@ func (p *parser) free() {
 	}
 }
 
-// Parse parses a text of any number of statements, separated by semicolons.
-// Empty statements are left out.
+// Parse parses any number of statements, separated by semicolons. It omits empty statements.
 func Parse(text string) ([]ast.Spanned, error) {
 	var all []ast.Spanned
 	if err := ParseEach(text, nil, func(s ast.Spanned) { all = append(all, s) }); err != nil {
@@ -296,7 +296,7 @@ func (p *parser) consume() string {
 	return s
 }
 
-// colID reads a ColId.
+// colID reads a word that may name a column or a table (ColId in PostgreSQL's grammar).
 func (p *parser) colID() string {
 	if !p.k.isColID() {
 		p.unexpected()
@@ -305,7 +305,7 @@ func (p *parser) colID() string {
 	return p.consume()
 }
 
-// colLabel reads a ColLabel: any word.
+// colLabel reads an identifier or any keyword (ColLabel in PostgreSQL's grammar).
 func (p *parser) colLabel() string {
 	if !p.k.isLabel() {
 		p.unexpected()
@@ -314,7 +314,8 @@ func (p *parser) colLabel() string {
 	return p.consume()
 }
 
-// nonReserved reads a NonReservedWord.
+// nonReserved reads an identifier or a keyword that is not reserved (NonReservedWord in
+// PostgreSQL's grammar).
 func (p *parser) nonReserved() string {
 	if !p.k.isNonReserved() {
 		p.unexpected()
@@ -357,7 +358,7 @@ func (p *parser) optColumnList() []string {
 	return p.columnList()
 }
 
-// name reads a qualified_name: a relation.
+// name reads the possibly qualified name of a relation (qualified_name in PostgreSQL's grammar).
 func (p *parser) name() ast.Name {
 	n := ast.Name{At: p.here()}
 	n.Name = p.colID()

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// Messages and positions are PostgreSQL 15's; TestAgainstPostgres checks more of
-// them with a real server.
+// The expected messages and positions are those of PostgreSQL 15. TestAgainstPostgres checks more
+// cases against a real server.
 func TestErrors(t *testing.T) {
 	for _, c := range [...]struct {
 		text, message string

@@ -5,7 +5,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// primary reads a c_expr.
+// primary reads a primary expression, such as a literal, a column or a call (c_expr in PostgreSQL's
+// grammar).
 func (p *parser) primary() ast.Expr {
 	t := p.tok()
 	at := ast.At(t.start)
@@ -56,7 +57,7 @@ func (p *parser) primary() ast.Expr {
 	return nil
 }
 
-// keywordExpr reads a primary that begins with a keyword.
+// keywordExpr reads a primary expression that begins with a keyword.
 func (p *parser) keywordExpr(at ast.At) ast.Expr {
 	k := p.k
 	switch k {

@@ -73,7 +73,7 @@ func (p *parser) sqlFunction(at ast.At) (ast.Expr, bool) {
 	return x, true
 }
 
-// extract reads the inside of EXTRACT.
+// extract reads the arguments of EXTRACT.
 func (p *parser) extract(at ast.At) ast.Expr {
 	field := &ast.Literal{At: p.here(), Kind: ast.StringLiteral}
 	switch {
@@ -88,7 +88,7 @@ func (p *parser) extract(at ast.At) ast.Expr {
 	return sqlCall(at, "extract", ast.ExtractCall, field, p.expr())
 }
 
-// overlay reads the inside of OVERLAY, in SQL's form or as a plain call.
+// overlay reads the arguments of OVERLAY, in the SQL standard's syntax or as a plain call.
 func (p *parser) overlay(at ast.At) ast.Expr {
 	if p.k == ')' {
 		return sqlCall(at, "overlay", ast.PlainCall)
@@ -110,7 +110,7 @@ func (p *parser) overlay(at ast.At) ast.Expr {
 	return f
 }
 
-// substring reads the inside of SUBSTRING, in SQL's forms or as a plain call.
+// substring reads the arguments of SUBSTRING, in the SQL standard's syntax or as a plain call.
 func (p *parser) substring(at ast.At) ast.Expr {
 	if p.k == ')' {
 		return sqlCall(at, "substring", ast.PlainCall)
@@ -151,7 +151,7 @@ func (p *parser) substring(at ast.At) ast.Expr {
 	return f
 }
 
-// trim reads the inside of TRIM.
+// trim reads the arguments of TRIM.
 func (p *parser) trim(at ast.At) ast.Expr {
 	name := "btrim"
 	switch p.k {
@@ -176,7 +176,7 @@ func (p *parser) trim(at ast.At) ast.Expr {
 	return sqlCall(at, name, ast.TrimCall, args...)
 }
 
-// xml reads the inside of an XML expression.
+// xml reads the arguments of an XML expression.
 func (p *parser) xml(at ast.At, k kind) ast.Expr {
 	x := &ast.XML{At: at, Name: keywords[k-firstKeyword].word}
 	labelled := func() {

@@ -26,7 +26,7 @@ func (p *parser) queryContinues() bool {
 	return false
 }
 
-// query reads a SelectStmt.
+// query reads a complete query (SelectStmt in PostgreSQL's grammar).
 func (p *parser) query() *ast.Select {
 	if !p.enter() {
 		p.leave()
@@ -249,7 +249,8 @@ func (p *parser) setLimit(q *ast.Select, x ast.Expr, at ast.At) {
 	q.Limit = x
 }
 
-// fetchCount reads FETCH FIRST's number: a signed constant or a c_expr.
+// fetchCount reads the row count of FETCH FIRST, which is a signed constant or a primary
+// expression.
 func (p *parser) fetchCount() ast.Expr {
 	if p.k == '+' || p.k == '-' {
 		at, minus := p.here(), p.k == '-'

@@ -242,7 +242,8 @@ func (p *parser) varName() string {
 	return strings.ToLower(name)
 }
 
-// roleOrString reads NonReservedWord_or_Sconst.
+// roleOrString reads a non-reserved word or a string (NonReservedWord_or_Sconst in PostgreSQL's
+// grammar).
 func (p *parser) roleOrString() ast.Expr {
 	if p.k == tString {
 		return p.stringLiteral()

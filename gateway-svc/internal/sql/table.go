@@ -306,7 +306,7 @@ func (p *parser) constraintAttribute(d *ast.ColumnDef) bool {
 	return true
 }
 
-// columnConstraint reads one ColConstraintElem.
+// columnConstraint reads one column constraint (ColConstraintElem in PostgreSQL's grammar).
 func (p *parser) columnConstraint(c *ast.Constraint) bool {
 	switch p.k {
 	case kwNot:

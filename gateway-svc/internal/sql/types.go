@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// typeName reads a Typename, arrays included.
+// typeName reads a type name, which may be an array type (Typename in PostgreSQL's grammar).
 func (p *parser) typeName() *ast.TypeName {
 	at := p.here()
 	setOf := p.accept(kwSetof)
@@ -33,7 +33,7 @@ func (p *parser) typeName() *ast.TypeName {
 	return t
 }
 
-// simpleType reads a SimpleTypename.
+// simpleType reads a type name without array bounds (SimpleTypename in PostgreSQL's grammar).
 func (p *parser) simpleType() *ast.TypeName {
 	if p.k == kwInterval {
 		t := builtin("interval")
@@ -193,7 +193,7 @@ func (p *parser) characterType(t *ast.TypeName) *ast.TypeName {
 	return t
 }
 
-// precision reads the rest of (n).
+// precision reads a precision such as (3), after its opening parenthesis.
 func (p *parser) precision() []ast.Expr {
 	if p.k != tInt {
 		p.unexpected()
