@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// statement writes a statement that a CTE may hold.
+// statement writes any statement that is allowed in a CTE.
 func (f *formatter) statement(s ast.Stmt) {
 	switch s := s.(type) {
 	case *ast.Select:

@@ -316,7 +316,7 @@ func (f *formatter) document(x *ast.Document) {
 	f.add("}")
 }
 
-// call writes a call, in the syntax that it was written in.
+// call writes a function call in its original syntax.
 func (f *formatter) call(x *ast.Func) {
 	a := x.Args
 	switch {

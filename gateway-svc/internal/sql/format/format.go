@@ -68,7 +68,7 @@ func (f *formatter) exprs(list []ast.Expr) {
 	}
 }
 
-// operand writes x, in parentheses unless it is a primary.
+// operand writes x, in parentheses unless it is a primary expression.
 func (f *formatter) operand(x ast.Expr) {
 	switch x := x.(type) {
 	case *ast.ColumnRef, *ast.Param, *ast.Subquery, *ast.ArrayCtor, *ast.Case, *ast.Coalesce, *ast.MinMax, *ast.NullIf, *ast.Grouping, *ast.SQLValue,
