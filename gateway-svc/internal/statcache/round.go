@@ -62,7 +62,7 @@ func (t *table) endRound() {
 	t.round = nil
 }
 
-// begin starts a round in the background. Caller holds c.mu.
+// begin starts a round of statistics collection in the background. The caller holds c.mu.
 func (c *Cache) begin(id catalog.ID, t *table, e plan.Effort) {
 	if c.ctx.Err() != nil {
 		return
