@@ -128,7 +128,8 @@ func (s *constraintWork) update(ctx context.Context, l removedKeys, a *physical.
 	})
 }
 
-// checkLoss fails if a row refers to a lost key, unless an update has given that to another row.
+// checkLoss fails if a child row refers to a removed key, unless an update has given that key to
+// another parent row.
 func (s *constraintWork) checkLoss(ctx context.Context, l removedKeys) (err error) {
 	if l.rows != nil {
 		if l.keys, err = s.x.lockParents(ctx, l.link, l.keys); err != nil {

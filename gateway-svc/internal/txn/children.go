@@ -150,8 +150,8 @@ func (l link) childValues(keys [][]byte) (all [][]value.Value, err error) {
 	return all, nil
 }
 
-// index returns an index of the child that begins with the foreign key's columns, which may be
-// its primary key; nil if there is none.
+// index returns an index of the child table that begins with the foreign key's columns, or nil if
+// there is none. The index may be the primary key.
 func (l link) index(ts uint64) *catalog.Index {
 	n := len(l.Key.Columns)
 	for i := range n {

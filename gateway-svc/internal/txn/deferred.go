@@ -32,7 +32,8 @@ type deferrals struct {
 	// constraints holds the modes from SET CONSTRAINTS, where true means deferred. The key 0 stands
 	// for ALL.
 	constraints map[catalog.ID]bool
-	// unclaimed are the changes to keys of deferred unique indexes, in order.
+	// unclaimed holds the changes to the keys of deferred unique indexes, in the order in which they
+	// were made.
 	unclaimed []unclaimed
 }
 

@@ -15,7 +15,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// link is a foreign key with both its tables. Its keys are encoded with the parent's types.
+// link is a foreign key together with its child and parent tables. Its keys are encoded with the
+// types of the parent's columns.
 type link struct {
 	catalog.Reference
 	parent *catalog.Collection

@@ -150,7 +150,8 @@ func (t *Txn) toValidate() (reads []pastRead) {
 		if c := t.c.catalog.Current().Collection(id); c != nil {
 			src.Table.Version = c.Version
 		}
-		// Columns and indexes of an earlier version may be gone.
+		// If the table's version has changed, the columns and indexes that were scanned may no longer
+		// exist, so the whole table is validated.
 		if r.whole || len(r.scans) > 0 && src.Table.Version != r.version {
 			reads = append(reads, pastRead{op: &plan.Scan{Source: src}})
 			continue

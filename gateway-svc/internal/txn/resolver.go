@@ -40,7 +40,8 @@ func newResolver(r *router.Router, log *slog.Logger) *resolver {
 	return x
 }
 
-// add sends an outcome to a shard, now or with the next message.
+// add queues an outcome for a shard, and starts a goroutine to send it unless one is running. It
+// drops the outcome if the queue is full.
 func (x *resolver) add(shard uint32, o plan.Outcome) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -25,12 +25,12 @@ import (
 
 // Statement holds the properties of one statement that a Txn needs.
 type Statement struct {
-	// Snapshot is the catalog that the statement was planned with.
+	// Snapshot is the catalog snapshot that the statement was planned with.
 	Snapshot *catalog.Snapshot
 	Shape    physical.Shape
 	By       wire.Principal
 	TimeZone string
-	// Now is the transaction's time in microseconds since 2000-01-01 UTC.
+	// Now is the transaction's timestamp in microseconds since 2000-01-01 UTC.
 	Now         int64
 	LockTimeout time.Duration // 0 means no limit
 	AsOf        uint64        // timestamp to read at; 0 means now
@@ -46,13 +46,13 @@ type Statement struct {
 	// them.
 	C      *expr.Ctx
 	Memory *exec.Budget
-	// Session is wire.ExecuteRequest.Session. Tables may be nil.
+	// Session identifies the statement's session, and is sent as wire.ExecuteRequest.Session. Tables
+	// may be nil.
 	Session uint64
 	Tables  Tables
 }
 
-// Stmt runs one statement's requests at the shards. It is the statement's
-// physical.Remote.
+// Stmt executes one statement's requests on the shards. It implements physical.Remote.
 type Stmt struct {
 	t      *Txn
 	s      Statement
@@ -121,7 +121,7 @@ func (t *Txn) takeSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// choose fixes the timestamp that the statement's reads see.
+// choose sets the timestamp at which the statement reads.
 func (x *Stmt) choose(ts uint64) {
 	x.readTS, x.chosen = ts, true
 	x.t.c.pinTimestamp(x, ts)

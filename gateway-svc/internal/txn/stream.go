@@ -22,7 +22,7 @@ type stream struct {
 }
 
 const (
-	// ahead is how many batches each shard may be ahead of the reader.
+	// ahead is the number of batches that each shard may produce before the reader consumes them.
 	ahead = 2
 	// aheadBytes limits the bytes that are buffered for the reader of a stream. With only a limit on
 	// the number of batches, slow readers could hold a few large ones per shard.

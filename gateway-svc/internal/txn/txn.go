@@ -31,10 +31,10 @@ var levels = []string{"read committed", "repeatable read", "serializable"}
 // String returns the level as it is spelled in settings.
 func (l Level) String() string { return levels[l] }
 
-// LevelOf returns the level that a setting means.
+// LevelOf returns the isolation level that the value of a setting names.
 func LevelOf(setting string) Level { return Level(max(0, slices.Index(levels, setting))) }
 
-// Txn is a transaction block, or one statement in autocommit.
+// Txn is the transaction of a transaction block, or of a single statement in autocommit mode.
 type Txn struct {
 	c        *Coordinator
 	id       plan.TxnID
@@ -74,11 +74,11 @@ func (t *Txn) commitKey() wire.Idempotency {
 	return *t.key
 }
 
-// participant is a shard that has seen write statements of the transaction.
+// participant is a shard that has received write statements of the transaction.
 type participant struct {
 	shard          catalog.Shard
 	statements     uint32
-	vshards        []uint16 // written or locked
+	vshards        []uint16 // vshards in which rows were written or locked
 	prepareRecords []uint16 // vshards of its prepare records, once it has prepared
 }
 
