@@ -32,7 +32,7 @@ func Writable(snap *catalog.Snapshot, c *catalog.Collection, column uint32) bool
 	return c != nil && c.Kind() == "table"
 }
 
-// Updatable reports whether some column of a view can be written.
+// Updatable reports whether at least one column of a view is updatable.
 func Updatable(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	return slices.ContainsFunc(c.Columns, func(col catalog.Column) bool { return Writable(snap, c, col.ID) })
 }
