@@ -36,7 +36,7 @@ func (c *conn) failure(err error) string {
 	return errorReply(err)
 }
 
-// rejectLogin is like failure for a rejected connection or login. It also closes a connection without
+// rejectLogin is like recordFailure for a rejected connection or login. It also closes a connection without
 // a session if the listener is full or stopping.
 func (c *conn) rejectLogin(err error) string {
 	c.listener.Metrics.Refuse(err)

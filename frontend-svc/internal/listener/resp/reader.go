@@ -144,7 +144,7 @@ func length(b []byte) (number int64, n int, ok bool) {
 
 const blanks = " \t\r\n\v\f"
 
-// inline is like multibulk for an inline command, as typed by a person. It removes quotes in place.
+// inline is like parseMultibulk for an inline command, as typed by a person. It removes quotes in place.
 func (r *reader) inline(b []byte) (int, error) {
 	end := bytes.IndexByte(b[:min(len(b), maxLine)], '\n')
 	switch {
