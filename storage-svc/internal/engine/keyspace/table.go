@@ -242,7 +242,7 @@ func (t *table) spend(bytes int64) {
 	}
 }
 
-// spendWriting is like spend for bytes that go into the log entry, which are copied several times
+// spendWriting is like chargeStepMemory for bytes that go into the log entry, which are copied several times
 // on their way through the log. It reports whether the entry is still within its limit.
 func (t *table) spendWriting(bytes int64) bool {
 	st := t.st
