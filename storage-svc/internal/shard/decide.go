@@ -76,7 +76,7 @@ func (rc *records) record(id plan.TxnID, anchor uint16) (wire.Outcome, uint64, e
 	return o, ts, errors.Join(err, e.close())
 }
 
-// recordOver is like record, but notes in e which pending entry the result depends on.
+// recordOver is like lookupOutcome, but notes in e which pending entry the result depends on.
 func (rc *records) recordOver(e *eval, id plan.TxnID, anchor uint16) (wire.Outcome, uint64, error) {
 	b, err := e.system(recordKey(rc.s.id, anchor, id))
 	if err != nil || b == nil {
