@@ -132,7 +132,7 @@ func (e *Engine) Run(ctx context.Context) error {
 					e.mu.Lock()
 					delete(e.runs, r.id)
 					e.mu.Unlock()
-					e.Wake() // the job is still there if leadership was lost
+					e.Wake() // the job remains in the catalog if leadership was lost
 				})
 			}
 		}

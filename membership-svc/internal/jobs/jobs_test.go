@@ -251,7 +251,7 @@ func TestACrashAtAnyStepLeavesNothingHalfDone(t *testing.T) {
 					break
 				}
 			}
-			for seed := 1000; seed < 1020; seed++ { // without a crash
+			for seed := 1000; seed < 1020; seed++ { // These attempts run without a crash.
 				if _, err := attempt(t, s, seed, nil); err != nil {
 					t.Fatalf("seed %d: %v", seed, err)
 				}

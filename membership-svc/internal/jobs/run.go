@@ -252,7 +252,7 @@ const (
 	lastPause  = 2 * time.Second
 )
 
-// wait waits twice as long as the last time, or until ctx is done.
+// wait sleeps for twice as long as the previous call did, up to lastPause, or until ctx is done.
 func (d *retryDelay) wait(ctx context.Context) {
 	backoff.Sleep(ctx, backoff.Delay(d.attempts, firstPause, lastPause))
 	d.attempts++

@@ -263,8 +263,8 @@ func conditionSource(c *catalog.Collection, cond expr.Expr) (plan.Source, error)
 	return src, nil
 }
 
-// anyRow reports whether a condition holds for a row in any shard. Each request looks
-// at a bounded number of rows, so that none runs out of time.
+// anyRow reports whether a condition holds for a row in any shard. Each request examines a bounded
+// number of rows, so that it does not time out.
 func (e *Engine) anyRow(ctx context.Context, c *catalog.Collection, cond expr.Expr, ts uint64) (bool, error) {
 	src, err := conditionSource(c, cond)
 	if err != nil {
