@@ -40,7 +40,8 @@ type Counters struct {
 	NextJob uint64     `json:"next_job"`
 }
 
-// Cluster is written at bootstrap; afterwards only its tokens change.
+// Cluster is the record that describes the cluster. It is written at bootstrap, and afterwards only
+// its tokens change.
 type Cluster struct {
 	ID      string `json:"id"`
 	Created int64  `json:"created"` // microseconds since 1970

@@ -330,7 +330,7 @@ func TestAFileThatCannotBeWrittenStopsTheReplica(t *testing.T) {
 func TestDamageIsFound(t *testing.T) {
 	dir := t.TempDir()
 	f := mustOpen(t, dir)
-	want := [][]byte{bytesOf(t, f.State())} // by index
+	want := [][]byte{bytesOf(t, f.State())} // the encoded state at each log index
 	for i := range 20 {
 		e := &Entry{Expect: f.State().Revision, Bound: uint64(i), Records: []Record{
 			catalog.Collections.Put(collection(catalog.ID(16384+10*i), 1)), catalog.Nodes.Put(&catalog.Node{Name: "n1"}),

@@ -34,7 +34,7 @@ type Job struct {
 	UndoFrom int `json:"undo_from,omitempty"`
 	// Failure is the error that caused the rollback.
 	Failure *Failure `json:"failure,omitempty"`
-	// Progress of the current step's work, by shard.
+	// Progress records how far each shard has got with the work of the current step.
 	Progress map[uint32]Progress `json:"progress,omitempty"`
 	Created  int64               `json:"created"` // microseconds since 1970
 }
@@ -67,7 +67,7 @@ func Fail(err error) *Failure {
 	}
 }
 
-// Err returns the failure as an error again.
+// Err converts the stored failure back into an error.
 func (f *Failure) Err() error {
 	return &dberr.Error{
 		Code: dberr.Parse(f.Code), Message: f.Message, Detail: f.Detail, Hint: f.Hint,

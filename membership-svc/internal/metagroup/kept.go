@@ -15,10 +15,10 @@ var (
 	Quarantine   = catalog.NewKind("quarantine", func(q *rpcclient.Quarantined) string { return NumberKey(q.Number) })
 )
 
-// NumberKey returns a key that sorts as the number does.
+// NumberKey formats n as a key whose lexical order matches numeric order.
 func NumberKey(n uint64) string { return fmt.Sprintf("%020d", n) }
 
-// AuditExtent says which entries the audit log has.
+// AuditExtent describes the range of entries that the audit log contains.
 type AuditExtent struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`

@@ -21,7 +21,7 @@ const pageSize = 4096
 
 const (
 	pageHeader = 16
-	elemSize   = 16 // of an element of a branch or leaf page
+	elemSize   = 16 // bytes per element of a branch or leaf page
 
 	branchPage   = 0x01
 	leafPage     = 0x02

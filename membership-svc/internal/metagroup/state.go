@@ -96,7 +96,7 @@ type totals struct {
 	Index    uint64 `json:"index"` // of the last applied entry
 	Term     uint64 `json:"term"`
 	Revision uint64 `json:"revision"`
-	Version  uint64 `json:"version"` // of the catalog
+	Version  uint64 `json:"version"` // the catalog's version
 	Schema   uint64 `json:"schema"`
 	Bound    uint64 `json:"bound"`
 	// Count is the number of records. It detects a page that has lost its last records, which would

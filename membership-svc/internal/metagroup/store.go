@@ -181,7 +181,7 @@ func readRecords(tx *bbolt.Tx) (t totals, records []Record, err error) {
 	return t, records, err
 }
 
-// checksumOf returns what a stored value adds to totals.Sum.
+// checksumOf returns the amount that a stored value contributes to totals.Sum.
 func checksumOf(v []byte) uint64 {
 	if len(v) < 4 {
 		return 0
@@ -198,7 +198,7 @@ func seal(bucket, key, payload []byte) []byte {
 	return v
 }
 
-// open checks a stored value and returns its payload.
+// open verifies the checksum of a stored value and returns its payload.
 func open(bucket, key, v []byte) ([]byte, error) {
 	if len(v) < 5 || binary.LittleEndian.Uint32(v) != sum(bucket, key, v[4:]) {
 		return nil, fmt.Errorf("record %s/%x: its checksum does not match", bucket, key)
@@ -216,7 +216,7 @@ func sum(bucket, key, rest []byte) uint32 {
 	return crc32.Update(c, castagnoli, rest)
 }
 
-// read returns what the file holds now.
+// read returns the state and totals that are currently stored in the file.
 func (s *store) read() (state *State, t totals, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		state, t, err = s.readIn(tx)
@@ -252,7 +252,7 @@ func (s *store) position(context.Context) (index, term uint64, err error) {
 	return index, term, err
 }
 
-// write makes the changes from one state to the next durable, together with the position.
+// write durably stores the differences between two states, together with the log index and term.
 func (s *store) write(index, term uint64, from, to *State) error {
 	return s.update(func(tx *bbolt.Tx, sum *uint64) error { return put(tx, sum, index, term, from, to) })
 }
@@ -275,7 +275,7 @@ func isDiskFull(err error) bool {
 	return ok && op.Op == "write" && dberr.NoSpace(err)
 }
 
-// replace writes a whole state over whatever the file holds.
+// replace replaces the contents of the file with a complete state.
 func (s *store) replace(index, term uint64, state *State) error {
 	return s.update(func(tx *bbolt.Tx, sum *uint64) error {
 		*sum = 0
