@@ -28,7 +28,7 @@ type cluster struct {
 
 	// The remaining fields inject bugs.
 	confirmsBlindly bool // Confirm always succeeds
-	forgetsBound    bool // a new leader begins at 0
+	forgetsBound    bool // a new leader starts with a bound of 0
 	raisesAlone     bool // RaiseBound commits nothing
 }
 
