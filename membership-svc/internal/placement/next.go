@@ -141,7 +141,7 @@ func (p *plan) continueMove(sh *catalog.Shard) {
 	}
 }
 
-// needsLearner reports whether a shard needs the replica that it is about to get.
+// needsLearner reports whether a shard still needs the replica that is being added to it.
 func (p *plan) needsLearner(sh *catalog.Shard) bool {
 	return len(sh.Replicas) < p.Goal.Replication || sh.Leaving != "" && p.unfit(sh.Leaving)
 }

@@ -8,7 +8,7 @@ import (
 
 // Goal holds the placement settings from the cluster's first start.
 type Goal struct {
-	// Shards is how many shards the first map has.
+	// Shards is the number of shards in the initial shard map.
 	Shards int
 	// Replication is how many replicas a shard should have.
 	Replication int
