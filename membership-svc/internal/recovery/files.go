@@ -22,7 +22,7 @@ const MarkerSuffix = ".exists"
 // new catalog on top of the old one's rows.
 type Files struct {
 	Marker  string // a file outside Log's directory that records that a log exists
-	Log     string // a directory
+	Log     string // the directory of the log
 	Catalog string // in the same directory as Log
 	// Certificates is the directory that holds the process's key. It matters only in a cluster.
 	Certificates string

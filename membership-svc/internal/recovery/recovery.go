@@ -38,14 +38,14 @@ func CheckNode(s *metagroup.State, name string, starts uint64) string {
 	return ""
 }
 
-// Report is what a check found.
+// Report holds the findings of a check.
 type Report struct {
 	// Fatal lists the problems that make the catalog unusable. Dangling lists references to missing
 	// objects.
 	Fatal, Dangling []string
 }
 
-// Err returns the fatal findings as one error, nil without any.
+// Err combines the fatal findings into one error. It returns nil if there are none.
 func (r *Report) Err() error {
 	if len(r.Fatal) == 0 {
 		return nil
