@@ -131,7 +131,7 @@ func (b *changeBuilder) start(j *metagroup.Job) error {
 	return nil
 }
 
-// current returns a collection that is in use and that no job works on.
+// current returns a collection, provided that it is in use and has no running job.
 func (b *changeBuilder) current(id catalog.ID) (*catalog.Collection, error) {
 	if j := b.s.JobOf(id); j != nil {
 		return nil, &BusyError{Job: j.ID}

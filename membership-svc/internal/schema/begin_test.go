@@ -59,8 +59,8 @@ func overB(b uint32) catalog.Expr {
 	return catalog.Expr{Bound: expr.Append(nil, &expr.IsNull{X: &expr.Column{Index: int(b), Typ: value.Of(value.Int4)}})}
 }
 
-// fixture has table t with key (a), index t_b_idx over b and check t_check over b,
-// and table h without a key.
+// fixture returns a state with two tables. Table t has the primary key (a), and the index t_b_idx
+// and the check t_check on column b. Table h has no primary key.
 func fixture(t *testing.T) (*metagroup.State, *catalog.Collection, *catalog.Collection) {
 	t.Helper()
 	s := &metagroup.State{Catalog: catalog.Edit(nil).Snapshot(1), Jobs: map[uint64]*metagroup.Job{}, Counters: metagroup.Counters{NextID: catalog.FirstID, NextJob: 1}}

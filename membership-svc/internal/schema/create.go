@@ -148,7 +148,7 @@ func checkType(column string, t value.Type) error {
 	return nil
 }
 
-// defineKey checks the primary key, or gives the collection a hidden one.
+// defineKey validates the primary key, or adds a hidden key if the collection has none.
 func (b *changeBuilder) defineKey(c *catalog.Collection) error {
 	if c.HiddenKey || len(c.PrimaryKey) == 0 {
 		if len(c.PartitionBy) > 0 {

@@ -42,7 +42,7 @@ func End(s *metagroup.State, id catalog.DraftID, commit uint64, now time.Time) (
 	return append(b.Records, catalog.Drafts.Drop(id.Key()), metagroup.IDs.Put(&b.counters)), checkNoJobs(s, id)
 }
 
-// checkNoJobs returns a *BusyError while a draft has a job.
+// checkNoJobs returns a *BusyError if a job that belongs to the draft is still running.
 func checkNoJobs(s *metagroup.State, id catalog.DraftID) error {
 	for _, j := range s.Jobs {
 		if j.Draft == id {

@@ -14,7 +14,7 @@ import (
 // new version, which becomes their minimum schema version, before the referencing table accepts
 // writes.
 
-// defineForeignKey checks a foreign key of c, and gives it its ID.
+// defineForeignKey validates a foreign key of c and assigns its ID.
 func (b *changeBuilder) defineForeignKey(c *catalog.Collection, k *catalog.ForeignKey) error {
 	if err := checkName("constraint", k.Name); err != nil {
 		return err
@@ -125,7 +125,7 @@ func addedForeignKey(x *catalog.AlterCollection) *catalog.ForeignKey {
 	return nil
 }
 
-// addForeignKey begins ADD FOREIGN KEY.
+// addForeignKey starts the schema change for ADD FOREIGN KEY.
 func (b *changeBuilder) addForeignKey(c *catalog.Collection, x *catalog.AlterCollection) error {
 	if len(x.Actions) != 1 {
 		return dberr.New(dberr.InvalidParameterValue, "adding a foreign key cannot be combined with other ALTER actions")

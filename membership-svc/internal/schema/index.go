@@ -27,8 +27,8 @@ func (b *changeBuilder) createIndex(x *catalog.CreateIndex) error {
 	})
 }
 
-// withIndex returns a Publish that puts the index in a state; an empty state
-// removes it.
+// withIndex returns a Publish function that sets the state of an index. An empty state removes the
+// index.
 func withIndex(id catalog.ID, index catalog.Index, state catalog.State) func(*metagroup.State) []metagroup.Record {
 	return publish(id, func(n *catalog.Collection) { setIndex(n, index, state) })
 }

@@ -44,7 +44,7 @@ func taken(s *metagroup.State, schema, name string) bool {
 	return false
 }
 
-// relationName checks a new relation's name.
+// relationName validates the name of a new relation.
 func relationName(s *metagroup.State, schema, name string) error {
 	if err := checkName("relation", name); err != nil {
 		return err
@@ -77,7 +77,7 @@ func chooseColumnName(table, column, suffix string, taken func(string) bool) str
 	}
 }
 
-// cutRunes returns at most n bytes of s, whole characters only.
+// cutRunes truncates s to at most n bytes without splitting a character.
 func cutRunes(s string, n int) string {
 	for n > 0 && n < len(s) && !utf8.RuneStart(s[n]) {
 		n--

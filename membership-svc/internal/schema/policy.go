@@ -46,7 +46,7 @@ func (b *changeBuilder) preparePolicies(n *catalog.Collection, a *catalog.Action
 	return nil
 }
 
-// definePolicy checks a policy for n, and gives a new one its ID.
+// definePolicy validates a policy of collection n, and assigns an ID if the policy is new.
 func (b *changeBuilder) definePolicy(n *catalog.Collection, p *catalog.Policy) error {
 	if err := checkName("policy", p.Name); err != nil {
 		return err

@@ -10,7 +10,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// withRoles is the fixture with the superusers root and admin, and the user u.
+// withRoles returns the fixture, extended with the superusers root and admin and the ordinary user
+// u.
 func withRoles(t *testing.T) (*metagroup.State, *catalog.Collection) {
 	s, c, _ := fixture(t)
 	for _, u := range []catalog.User{{Name: "root", Superuser: true}, {Name: "admin", Superuser: true}, {Name: "u"}} {

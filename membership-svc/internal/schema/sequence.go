@@ -153,7 +153,7 @@ func usesSequence(col *catalog.Column, id catalog.ID) bool {
 	return found
 }
 
-// prepareIdentity checks SET IDENTITY, and creates the sequence of a new one.
+// prepareIdentity validates SET IDENTITY, and creates the sequence for a new identity column.
 func (b *changeBuilder) prepareIdentity(n *catalog.Collection, a *catalog.Action) error {
 	x := *a.SetIdentity
 	a.SetIdentity = &x

@@ -36,11 +36,11 @@ func (st *Step) Records(s *metagroup.State, ts uint64) []metagroup.Record {
 // implements it. Every task can safely be repeated from the beginning.
 type Work interface{ work() }
 
-// Backfill adds the entries of an index for rows written before it.
+// Backfill builds index entries for the rows that were written before the index existed.
 type Backfill struct{ Collection, Index catalog.ID }
 
-// CheckRows fails if a row has NULL in one of NotNull, or if one of Checks is
-// false for it.
+// CheckRows fails if any row has NULL in a column listed in NotNull, or violates a constraint
+// listed in Checks.
 type CheckRows struct {
 	Collection catalog.ID
 	NotNull    []uint32

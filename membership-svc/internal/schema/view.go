@@ -76,7 +76,7 @@ func (b *changeBuilder) prepareView(n *catalog.Collection, a *catalog.Action) er
 	return nil
 }
 
-// viewing returns the views that use a column, and its name.
+// viewing returns the views that use a column, and the column's name.
 func (b *changeBuilder) viewing(c *catalog.Collection, column uint32) ([]*catalog.Collection, string) {
 	if col := c.Column(column); col != nil {
 		return b.s.Catalog.Viewing(c.ID, column), col.Name
@@ -109,7 +109,7 @@ func (b *changeBuilder) dependents(ids ...catalog.ID) (lines []string) {
 	return lines
 }
 
-// maxReported is how many dependent objects an error names.
+// maxReported is the maximum number of dependent objects that an error lists.
 const maxReported = 100
 
 func stillUsed(what string, lines []string) error {
