@@ -75,7 +75,8 @@ const pageSize = 4096
 // pageOf matches the page number in an error about a corrupt catalog file.
 var pageOf = regexp.MustCompile(`page (\d+)`)
 
-// pageIn returns the offset of the first page that a message names, -1 without one.
+// pageIn returns the file offset of the first page that a message mentions, or -1 if it mentions
+// none.
 func pageIn(message string) int64 {
 	m := pageOf.FindStringSubmatch(message)
 	if m == nil {

@@ -91,7 +91,7 @@ func (s *Service) Status() rpcclient.ClusterStatus {
 	return st
 }
 
-// Members returns the members of the metadata group, as this one knows them.
+// Members returns the members of the metadata group, as seen by this member.
 func (s *Service) Members() []rpcclient.MemberStatus {
 	if s.checkReady() != nil {
 		return nil
@@ -186,7 +186,7 @@ func (s *Service) AddMember(ctx context.Context, node string) error {
 	return s.raft.Promote(ctx, node)
 }
 
-// RemoveMember takes a process out of the metadata group.
+// RemoveMember removes a process from the metadata group.
 func (s *Service) RemoveMember(ctx context.Context, node string) error {
 	if err := s.leading(); err != nil {
 		return err

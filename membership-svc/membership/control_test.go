@@ -117,7 +117,7 @@ func (g *group) change(c *catalog.Change) uint64 {
 	}
 }
 
-// follower returns a member that does not lead.
+// follower returns a member that is not the leader.
 func (g *group) follower() *member {
 	g.t.Helper()
 	lead := g.leader()

@@ -13,8 +13,7 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// controls are connections to the control interfaces of other processes, by
-// address.
+// controls caches connections to the control interfaces of other processes, keyed by address.
 type controls struct {
 	mu     sync.Mutex // guards the fields below
 	conns  map[string]*grpc.ClientConn

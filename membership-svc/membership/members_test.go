@@ -40,7 +40,7 @@ type member struct {
 	name string
 	p    *process.Process
 	net  *raftnet.Network
-	// catalog is what the process's other services see.
+	// catalog provides the snapshots that the process's other services see.
 	catalog *catalog.Follower
 }
 
@@ -105,7 +105,7 @@ func (g *group) start(name string) *member {
 	return m
 }
 
-// storageOf returns how the members of a group reach storage.
+// storageOf returns the function through which the members of a group reach storage nodes.
 func storageOf(g *group, env *process.Env) func(string) rpcclient.Storage {
 	if g.directory == nil {
 		return nil
@@ -113,7 +113,7 @@ func storageOf(g *group, env *process.Env) func(string) rpcclient.Storage {
 	return g.directory(env).Storage
 }
 
-// register asks every member, as a process would.
+// register sends a registration request to the members, as a starting process would.
 func (g *group) register(ctx context.Context, self catalog.Node) error {
 	err := errors.New("nobody is there")
 	for _, m := range g.all() {
@@ -199,7 +199,7 @@ func TestThreeMembersAreReadyAndOneLeads(t *testing.T) {
 				err = call()
 			}
 			if err == nil || errors.Is(err, dberr.DuplicateTable) {
-				continue // it leads
+				continue // this member is the leader
 			}
 			if e, ok := dberr.As(err); !ok || e.Code != dberr.NotLeader || e.Leader == m.name || g.members[e.Leader] == nil || e.LeaderTerm == 0 {
 				t.Errorf("%s of %s: got %#v, want NotLeader with a leader hint", what, m.name, err)

@@ -90,12 +90,12 @@ func (r *leaderTerm) end() {
 type movers struct {
 	wg      sync.WaitGroup
 	ended   chan struct{} // signals that a step has ended; capacity 1
-	moving  *atomic.Int64 // the length of running
+	moving  *atomic.Int64 // the number of entries in running
 	mu      sync.Mutex    // guards running
 	running map[uint32]bool
 }
 
-// begin reserves a shard; it reports false if it is being moved already.
+// begin reserves a shard. It returns false if the shard is already being moved.
 func (m *movers) begin(shard uint32) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -128,7 +128,7 @@ func learnersToPromote(members []rpcclient.MemberStatus, able func(node string) 
 	return learners[:missing]
 }
 
-// promoteTime is how long a learner may take to catch up and get its vote.
+// promoteTime is how long a learner may take to catch up and become a voter.
 const promoteTime = 10 * time.Second
 
 // promote promotes the learners that learnersToPromote selects.

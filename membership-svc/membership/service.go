@@ -36,8 +36,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Directory is the service's directory within the data directory; the log is in
-// LogDirectory within it.
+// Directory is the service's subdirectory of the data directory. The Raft log is stored in its
+// subdirectory LogDirectory.
 const (
 	Directory    = "meta"
 	LogDirectory = "log"
@@ -53,7 +53,7 @@ const LogGroup = 1
 // snapshotBytes is the size of the log at which it is truncated.
 const snapshotBytes = 4 << 20
 
-// segmentSize is the size of the log's segments: entries are few and small.
+// segmentSize is the size of a log segment. It is small because the entries are few and short.
 const segmentSize = 4 << 20
 
 // Service is the membership service.
@@ -88,7 +88,7 @@ type Service struct {
 	wal    *raftlog.Log
 	fsm    *metagroup.FSM
 	raft   *raftgroup.Group
-	stopUp func() // ends the subscription to raft's leadership
+	stopUp func() // unsubscribes from leadership changes
 	gone   bool   // shutdown has begun, so nothing may be opened
 
 	// These fields are set before ready is closed, and never change afterwards.
@@ -357,7 +357,7 @@ func (s *Service) closeLog() error {
 	return wal.Close()
 }
 
-// register adds the service's metrics; they read 0 until the service is ready.
+// register registers the service's metrics. They report 0 until the service is ready.
 func (s *Service) register(r prometheus.Registerer) {
 	gauge := func(name, help string, f func() float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

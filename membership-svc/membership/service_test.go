@@ -315,7 +315,7 @@ func TestACatalogIsMadeAgainFromItsLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Every start raises the epoch of the process, and with it the version.
+	// Every start increments the process's epoch, which also increments the catalog version.
 	content := func() ([]byte, error) {
 		return catalog.Edit(snapshot(t, m, v)).DropNode("n1").Snapshot(0).Append(nil)
 	}

@@ -61,7 +61,7 @@ func (s *Service) callShardLeader(ctx context.Context, sh *catalog.Shard, req wi
 // maxConcurrentLookups is the number of status requests that run concurrently.
 const maxConcurrentLookups = 16
 
-// Shards returns the shard map, and the leaders that the replicas name.
+// Shards returns the shard map, together with the leaders that the replicas report.
 func (s *Service) Shards(ctx context.Context) []rpcclient.ShardStatus {
 	if s.checkReady() != nil {
 		return nil

@@ -106,7 +106,7 @@ func TestJoinTokens(t *testing.T) {
 		}
 	}
 
-	// A token for one gateway.
+	// A token can be restricted to a single gateway, but not to the membership role.
 	if _, _, err := createBy(rpcclient.TokenRequest{Lifetime: time.Hour, Roles: []string{"membership"}}); !errors.Is(err, dberr.InvalidParameterValue) {
 		t.Errorf("a token for members: %v", err)
 	}
