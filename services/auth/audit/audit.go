@@ -20,18 +20,18 @@ import (
 
 // These are the cluster settings of the audit log.
 const (
-	// DataSetting is the catalog.AuditLevel of all tables.
+	// DataSetting names the setting that holds the catalog.AuditLevel for all tables.
 	DataSetting = "audit_data"
-	// KeepSetting is how many entries are kept.
+	// KeepSetting names the setting that holds the number of entries to retain.
 	KeepSetting = "audit_keep"
 )
 
-// Limits of the log.
+// These are the limits of the audit log.
 const (
 	DefaultKeep, MinKeep, MaxKeep = 50_000, 100, 500_000
 	// MaxBytes limits the total size of the Text of all entries.
 	MaxBytes = 64 << 20
-	// MaxStatement is about how many bytes of a statement are kept.
+	// MaxStatement is the approximate number of bytes of a statement that are recorded.
 	MaxStatement = 1024
 
 	maxActions = 32
@@ -62,7 +62,7 @@ type Event struct {
 // Outcome says whether an event took effect.
 type Outcome string
 
-// The outcomes.
+// These are the possible outcomes of an event.
 const (
 	Done       Outcome = "done"
 	RolledBack Outcome = "rolled back"
@@ -70,9 +70,9 @@ const (
 	Read       Outcome = "read"
 )
 
-// Entry is an event at its place in the chain.
+// Entry is an event together with its position in the hash chain.
 type Entry struct {
-	Number uint64 `json:"number"` // from 1
+	Number uint64 `json:"number"` // starts at 1
 	// First is the oldest entry that the log retained when this one was written. It lets a verifier
 	// distinguish retention from tampering.
 	First    uint64 `json:"first"`
@@ -121,7 +121,8 @@ type Outcomes struct {
 	jobs map[uint64]Outcome
 }
 
-// Of returns the outcome of the next older event; an ending has none.
+// Of returns the outcome of an event. The caller must pass the events from newest to oldest. An
+// event that only records the end of earlier events has no outcome.
 func (o *Outcomes) Of(e Event) Outcome {
 	if o.txns == nil {
 		o.txns, o.jobs = map[string][]Event{}, map[uint64]Outcome{}

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// chain returns the entries from first to last of a log whose n-th text is text(n).
+// chain returns the entries numbered first to last of a log in which entry n has the text text(n).
 func chain(first, last uint64, text func(n uint64) string) (log []*Entry) {
 	var hash string
 	for n := uint64(1); n <= last; n++ {
