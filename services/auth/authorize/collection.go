@@ -181,7 +181,7 @@ func (j *Authorizer) mayUseSequence(id catalog.ID) error {
 	})
 }
 
-// called returns the name of a call's function.
+// called returns the name of the function that c calls.
 func called(c *expr.Call) string {
 	if f := expr.Lookup(c.Func); f != nil {
 		return f.Name
