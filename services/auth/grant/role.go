@@ -98,7 +98,7 @@ func (e *edit) freeName(name string) error {
 	return nil
 }
 
-// altered returns a copy of a role that a statement is to change.
+// altered returns a copy of a role for the statement to modify.
 func (e *edit) altered(name string) (*catalog.User, error) {
 	if strings.HasPrefix(name, reservedPrefix) && catalog.Users.Get(e.snap, name) == nil {
 		return nil, errReserved(name).WithDetail("Cannot alter reserved roles.")
@@ -167,7 +167,7 @@ func (e *edit) renameRole(x *catalog.RenameRole) error {
 
 // These are the limits on a role's comment and settings.
 const (
-	maxText     = 8 << 10 // bytes of its comment, and of each setting
+	maxText     = 8 << 10 // bytes in the comment, and in each setting
 	maxSettings = 64
 )
 
