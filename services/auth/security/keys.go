@@ -11,7 +11,8 @@ import (
 const (
 	// KeyUser, followed by an API key's name, is the user name for logging in with that key.
 	KeyUser = "key."
-	// KeyPrefix begins every key. Its name, an underscore and keyRandom characters follow.
+	// KeyPrefix starts every API key. It is followed by the key's name, an underscore and keyRandom
+	// random characters.
 	KeyPrefix = "ndb_"
 
 	keyRandom  = 26 // base32 characters, which hold 130 bits

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Origin is how a client is connected.
+// Origin describes how a client is connected.
 type Origin struct {
 	Addr     netip.Addr // see Address
 	TLS      bool

@@ -77,7 +77,8 @@ func (o *Role) OwnsAll(k catalog.ObjectKind) bool {
 	return o.Inherits(catalog.OwnAllObjects) && (o.Superuser || k != catalog.FunctionObject && k != catalog.DatabaseObject)
 }
 
-// OnAll returns the privileges that the role has on every object of a kind, whatever its ACL says.
+// OnAll returns the privileges that the role has on every object of a kind, regardless of the
+// object's ACL.
 func (o *Role) OnAll(k catalog.ObjectKind) (has catalog.Privileges) {
 	all, _ := k.Privileges()
 	if o.OwnsAll(k) || k == catalog.DatabaseObject && o.Inherits(catalog.OwnAllObjects) {

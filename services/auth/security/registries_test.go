@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// withAll returns a catalog in which each registry has n entries more.
+// withAll returns a catalog in which each registry has n additional entries.
 func withAll(n int) *catalog.Snapshot {
 	b := catalog.Edit(nil)
 	for i := range catalog.ID(n) {

@@ -57,7 +57,7 @@ func contains(sorted []catalog.ID, id catalog.ID) bool {
 	return found
 }
 
-// Hierarchy has the roles of a catalog, and the memberships between them.
+// Hierarchy holds the roles of a catalog and the memberships between them.
 type Hierarchy struct {
 	users map[catalog.ID]*catalog.User
 	above map[catalog.ID][]*catalog.User

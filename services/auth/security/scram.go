@@ -62,7 +62,7 @@ type Verifier struct {
 	Salt, StoredKey, ServerKey []byte
 }
 
-// ParseVerifier reads PostgreSQL's stored form of a password.
+// ParseVerifier parses a SCRAM password verifier in the format that PostgreSQL stores.
 func ParseVerifier(s string) (v Verifier, ok bool) {
 	rest, ok := strings.CutPrefix(s, "SCRAM-SHA-256$")
 	head, keys, _ := strings.Cut(rest, "$")

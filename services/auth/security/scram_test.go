@@ -8,7 +8,7 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// The example of RFC 7677: user "user", password "pencil".
+// This test uses the example from RFC 7677, with the user "user" and the password "pencil".
 func TestVerifierOfTheRFC(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	got, err := scramVerifier("pencil", salt, 4096)
