@@ -144,7 +144,7 @@ func findBit(b []byte, from, to int, bit byte) int {
 	return from
 }
 
-// bitposSpan returns the bits of b that BITPOS looks at.
+// bitposSpan returns the range of bits in b that BITPOS searches.
 func (c *Call) bitposSpan(b []byte) (from, to int, ok bool) {
 	first, last, unit := int64(0), int64(-1), int64(8)
 	if ok = len(c.Args) <= 6; !ok {

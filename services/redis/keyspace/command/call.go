@@ -82,7 +82,8 @@ func upToZero(arg []byte) []byte {
 	return arg
 }
 
-// WrongArity returns the error reply for too few or too many arguments. A subcommand is "xgroup|create".
+// WrongArity returns the error reply for too few or too many arguments. The name of a subcommand
+// has the form "xgroup|create".
 func WrongArity(name string) string {
 	return "ERR wrong number of arguments for '" + name + "' command"
 }

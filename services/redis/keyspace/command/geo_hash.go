@@ -23,7 +23,7 @@ const (
 // geoPoint is a location in degrees.
 type geoPoint struct{ lon, lat float64 }
 
-// geoCell is column x and row y of a grid that has 2^depth of each.
+// geoCell is the cell in column x and row y of a grid with 2^depth columns and 2^depth rows.
 type geoCell struct {
 	x, y  uint32
 	depth int
@@ -38,7 +38,7 @@ func (p geoPoint) cell(depth int, pole float64) geoCell {
 func (p geoPoint) score() float64 { return float64(p.cell(geoDepth, maxLat).bits()) }
 
 func (c geoCell) bits() (bits uint64) {
-	for i := range c.depth + 1 { // the grid's far edges have an index of their own
+	for i := range c.depth + 1 { // one extra bit, for points on the grid's far edges
 		bits |= uint64(c.y>>i&1)<<(2*i) | uint64(c.x>>i&1)<<(2*i+1)
 	}
 	return bits
@@ -62,7 +62,7 @@ func (c geoCell) corners() (low, high geoPoint) {
 	return geoPoint{edge(c.x, maxLon), edge(c.y, maxLat)}, geoPoint{edge(c.x+1, maxLon), edge(c.y+1, maxLat)}
 }
 
-// geoPointOf returns the middle of a score's cell.
+// geoPointOf returns the centre of the cell that a score encodes.
 func geoPointOf(score float64) geoPoint {
 	bits := uint64(score)
 	low, high := geoCell{evenBits(bits >> 1), evenBits(bits), geoDepth}.corners()
@@ -123,7 +123,7 @@ func (a *geoArea) has(p geoPoint) (distance float64, within bool) {
 // bounds returns the south-west and north-east corners of the area's bounding box.
 func (a *geoArea) bounds() (low, high geoPoint) {
 	lat := a.north / earthRadius / radian
-	widest := a.centre.lat + lat // in degrees: the edge that is nearer to its pole
+	widest := a.centre.lat + lat // the latitude of the edge nearer to the pole, in degrees
 	if a.centre.lat < 0 {
 		widest = a.centre.lat - lat
 	}

@@ -87,7 +87,7 @@ func (s sketch) denseAt(i int) byte {
 	return value & 63
 }
 
-// raiseDense is raise for a dense sketch.
+// raiseDense increases register i of a dense sketch to least, and reports whether it changed.
 func (s sketch) raiseDense(i int, least byte) bool {
 	old := s.denseAt(i)
 	if old >= least {
@@ -243,7 +243,8 @@ func (r *sketchRegisters) estimate() int64 {
 	return math.MaxInt64
 }
 
-// ertlSigma is x + the sum of x^(2^k) 2^(k-1) for k from 1 on.
+// ertlSigma computes the function sigma of Ertl's paper: x plus the sum of x^(2^k) * 2^(k-1) for
+// all k >= 1.
 func ertlSigma(x float64) float64 {
 	if x == 1 {
 		return math.Inf(1)
@@ -256,7 +257,8 @@ func ertlSigma(x float64) float64 {
 	return sum
 }
 
-// ertlTau is a third of 1 - x - the sum of (1 - x^(2^-k))^2 2^-k for k from 1 on.
+// ertlTau computes the function tau of Ertl's paper: (1 - x - S) / 3, where S is the sum of (1 -
+// x^(2^-k))^2 * 2^-k for all k >= 1.
 func ertlTau(x float64) float64 {
 	if x == 0 || x == 1 {
 		return 0

@@ -85,7 +85,8 @@ func TestEveryCommandIsCompared(t *testing.T) {
 	}
 }
 
-// askRedis returns the strings and numbers of a reply; nil for an error.
+// askRedis sends a command to Redis and returns the strings and numbers in the reply. It returns
+// nil for an error reply.
 func askRedis(t *testing.T, c *redisdiff.Conn, args ...string) (texts []string) {
 	b, err := c.Do(false, [][]string{args})
 	for err == nil && len(b) > 0 && b[0] != '-' {
@@ -100,7 +101,8 @@ func askRedis(t *testing.T, c *redisdiff.Conn, args ...string) (texts []string) 
 	return texts
 }
 
-// Commands are routed and locked by the keys that their specs name.
+// The specs must match those of Redis, because they determine the keys by which commands are routed
+// and locked.
 func TestSpecsAreThoseOfRedis(t *testing.T) {
 	redis, err := redisdiff.Dial(peer.Redis(t))
 	if err != nil {

@@ -28,7 +28,7 @@ type Scratch struct {
 	err error
 }
 
-// Fetched is a key of a Scratch.
+// Fetched holds the state of one key in a Scratch.
 type Fetched struct {
 	Object  *object.Object // nil if the key does not exist
 	Version int64

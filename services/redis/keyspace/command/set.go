@@ -61,7 +61,7 @@ func (c *Call) storeMembers(key []byte, members object.Items, class keyspace.Eve
 // noSet represents a missing key. It is never modified.
 var noSet = new(object.Set)
 
-// setOf returns the set of a key, or noSet.
+// setOf returns the set stored at a key, or noSet if the key does not exist.
 func (c *Call) setOf(key []byte) (*object.Set, bool) {
 	s, ok := items[*object.Set](c, key)
 	return cmp.Or(s, noSet), ok
@@ -255,7 +255,7 @@ func setUnion(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	}
 }
 
-// setInter yields no member twice.
+// setInter yields each member of the intersection of sets once.
 func setInter(c *Call, sets []*object.Set) iter.Seq[[]byte] {
 	slices.SortStableFunc(sets, func(a, b *object.Set) int { return a.Len() - b.Len() })
 	return func(yield func([]byte) bool) {

@@ -36,7 +36,7 @@ func (c *Call) groupName(name []byte) bool {
 	return len(name) <= object.MaxGroupName
 }
 
-// streamGroup returns the stream and the group of arguments 1 and 2.
+// streamGroup returns the stream named by argument 1 and the consumer group named by argument 2.
 func (c *Call) streamGroup() (s *object.Stream, g *object.Group, ok bool) {
 	if s, ok = items[*object.Stream](c, c.Args[1]); s != nil {
 		g = s.Group(c.Args[2])

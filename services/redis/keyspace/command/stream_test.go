@@ -37,7 +37,8 @@ func (d *desk) Space() error {
 	return nil
 }
 
-// do returns the reply with spaces between its lines, or the unit's error.
+// do runs a command and returns its reply with the lines joined by spaces, or the error that ended
+// it.
 func (d *desk) do(line string) string {
 	d.call.Buf = d.call.Buf[:0]
 	if _, err := d.call.RunGroup(keyspace.Segment{Commands: keyspace.AppendCommand(nil, strings.Fields(line)...)}); err != nil {

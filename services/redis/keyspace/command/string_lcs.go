@@ -109,7 +109,7 @@ type commonRun struct {
 // 1974).
 func commonRuns(a, b []byte) (runs []commonRun) {
 	table := make([]uint16, len(a)*len(b))
-	longest := func(i, j int) uint16 { // of a[:i+1] and b[:j+1]
+	longest := func(i, j int) uint16 { // the LCS length of a[:i+1] and b[:j+1]
 		if i < 0 || j < 0 {
 			return 0
 		}

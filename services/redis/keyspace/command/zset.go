@@ -42,7 +42,7 @@ func init() {
 // noZSet represents a missing key. It is never modified.
 var noZSet = new(object.ZSet)
 
-// zsetOf returns the sorted set of a key, or noZSet.
+// zsetOf returns the sorted set stored at a key, or noZSet if the key does not exist.
 func (c *Call) zsetOf(key []byte) (*object.ZSet, bool) {
 	z, ok := items[*object.ZSet](c, key)
 	return cmp.Or(z, noZSet), ok
