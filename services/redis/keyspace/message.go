@@ -49,7 +49,7 @@ type Topic struct {
 // format and must never be renumbered.
 type TopicKind uint8
 
-// The kinds of topics.
+// These are the kinds of topics.
 const (
 	Channel TopicKind = iota
 	Pattern
