@@ -17,7 +17,7 @@ func (h *Hash) Empty() bool   { return h.Len() == 0 }
 func (h *Hash) Elements() int { return h.Len() }
 func (h *Hash) Size() int     { return int(unsafe.Sizeof(*h)) + h.fields.Size() + h.values }
 
-// Len counts the fields. A nil Hash has none.
+// Len returns the number of fields, or 0 if h is nil.
 func (h *Hash) Len() int {
 	if h == nil {
 		return 0
@@ -50,7 +50,7 @@ func (h *Hash) Add(name, value []byte) error {
 // At returns the field and value at index i.
 func (h *Hash) At(i int) (field, value string) { return h.fields.Name(i), *h.fields.Value(i) }
 
-// Get returns the value of a field. A nil Hash has none.
+// Get returns the value of a field. A nil Hash is treated as empty.
 func (h *Hash) Get(field []byte) (value string, found bool) {
 	if h != nil {
 		if i := h.fields.Find(field); i >= 0 {
@@ -88,7 +88,7 @@ func (h *Hash) Delete(field []byte) bool {
 	return true
 }
 
-// Scan is Dict.Scan.
+// Scan visits the fields incrementally, as Dict.Scan does.
 func (h *Hash) Scan(cursor uint64, count int, visit func(i int)) uint64 {
 	return h.fields.Scan(cursor, count, visit)
 }

@@ -30,10 +30,10 @@ type listEntry struct {
 	value    string
 }
 
-// End is an end of a list.
+// End identifies the left or right end of a list.
 type End bool
 
-// The ends.
+// These are the two ends of a list.
 const (
 	Left  End = false
 	Right End = true
@@ -48,7 +48,7 @@ func (l *List) Empty() bool   { return l.length == 0 }
 func (l *List) Elements() int { return l.length }
 func (l *List) Size() int     { return int(unsafe.Sizeof(*l)) + l.size }
 
-// Len counts the values. A nil List has none.
+// Len returns the number of values, or 0 if l is nil.
 func (l *List) Len() int {
 	if l == nil {
 		return 0
@@ -174,7 +174,7 @@ func (l *List) end(at End) *listChunk {
 	return l.last
 }
 
-// away returns the neighbour that is further from an end.
+// away returns the neighbouring chunk in the direction away from the given end.
 func (c *listChunk) away(from End) *listChunk {
 	if from == Left {
 		return c.next

@@ -19,7 +19,7 @@ import (
 // Kind is the type of an object. The values are stored and must never be renumbered.
 type Kind uint8
 
-// The kinds.
+// These are the kinds of objects.
 const (
 	KindString Kind = iota
 	KindList
@@ -102,7 +102,7 @@ func New(k Kind) Items {
 	return nil
 }
 
-// Append appends the object's dump, in one piece.
+// Append appends the object's serialized form as a single piece.
 func (o *Object) Append(dst []byte) []byte {
 	dst = o.appendHead(dst)
 	if o.Items == nil {
@@ -125,7 +125,7 @@ func appendElements(dst []byte, items Items) []byte {
 	return dst
 }
 
-// AppendElement appends an element to a piece.
+// AppendElement appends an element to a piece of a serialized object.
 func AppendElement(dst, name, value []byte) []byte {
 	dst = append(binary.AppendUvarint(dst, uint64(len(name))), name...)
 	return append(binary.AppendUvarint(dst, uint64(len(value))), value...)
@@ -173,7 +173,7 @@ func Decode(piece []byte) (Object, error) {
 	return o, o.Extend(piece)
 }
 
-// Extend adds a further piece of the object's dump.
+// Extend adds the elements from a further piece of the object's serialized form.
 func (o *Object) Extend(piece []byte) error {
 	k, _, rest, err := Head(piece)
 	switch {

@@ -91,7 +91,7 @@ func (s *Set) Members(yield func([]byte) bool) {
 	}
 }
 
-// Scan is Dict.Scan.
+// Scan visits the members incrementally, as Dict.Scan does.
 func (s *Set) Scan(cursor uint64, count int, visit func(member []byte)) uint64 {
 	if !s.Integers() {
 		return s.dict.Scan(cursor, count, func(i int) { visit(s.At(i)) })

@@ -33,7 +33,7 @@ type Stream struct {
 	scratch []byte // buffer for journal elements
 }
 
-// The first byte of an element's name.
+// The first byte of an element's name identifies the kind of element.
 const (
 	headElement     = 'a'
 	entryElement    = 'e'
@@ -51,7 +51,7 @@ const (
 	pendingSize     = 72
 )
 
-// StreamID names an entry.
+// StreamID identifies an entry of a stream.
 type StreamID struct{ MS, Seq uint64 }
 
 // MaxStreamID is the largest possible ID.
@@ -67,7 +67,7 @@ func (id StreamID) Compare(other StreamID) int {
 	return cmp.Compare(id.Seq, other.Seq)
 }
 
-// Less tells whether id comes before other.
+// Less reports whether id comes before other.
 func (id StreamID) Less(other StreamID) bool { return id.Compare(other) < 0 }
 
 // IsZero reports whether id is 0-0, which no entry can have.
@@ -81,7 +81,7 @@ func (id StreamID) Next() StreamID {
 	return id
 }
 
-// Previous undoes Next.
+// Previous returns the ID immediately before id. It is the inverse of Next.
 func (id StreamID) Previous() StreamID {
 	if id.Seq--; id.Seq == math.MaxUint64 {
 		id.MS--
@@ -190,7 +190,7 @@ func (s *Stream) push(e StreamEntry) {
 	}
 }
 
-// Remove removes the entry of a rank.
+// Remove removes the entry at the given rank.
 func (s *Stream) Remove(rank int) {
 	e := s.entries.remove(rank)
 	s.size -= streamEntrySize + len(e.fields)
@@ -200,7 +200,8 @@ func (s *Stream) Remove(rank int) {
 	}
 }
 
-// Find returns the entry of an ID, and the rank that it has or would have.
+// Find returns the entry with the given ID and its rank. If there is no such entry, rank is where
+// it would be inserted.
 func (s *Stream) Find(id StreamID) (e StreamEntry, rank int, found bool) {
 	return s.entries.find(func(e StreamEntry) int { return e.ID.Compare(id) })
 }
@@ -210,10 +211,10 @@ func (s *Stream) After(id StreamID) int {
 	return s.entries.search(func(e StreamEntry) bool { return id.Less(e.ID) })
 }
 
-// At returns the entry of a rank.
+// At returns the entry at the given rank.
 func (s *Stream) At(rank int) StreamEntry { return s.entries.at(rank) }
 
-// First returns the ID of the first entry; 0-0 if there is none.
+// First returns the ID of the first entry, or 0-0 if the stream is empty.
 func (s *Stream) First() StreamID {
 	if s.Len() == 0 {
 		return StreamID{}

@@ -43,16 +43,17 @@ type Pending struct {
 	Deliveries int64
 }
 
-// PendingList is the pending entries of a group or a consumer, in the order of their IDs.
+// PendingList holds the pending entries of a group or a consumer, ordered by ID.
 type PendingList struct{ pending tree[*Pending] }
 
 // Len counts the pending entries.
 func (l *PendingList) Len() int { return l.pending.len }
 
-// At returns the pending entry of a rank.
+// At returns the pending entry at the given rank.
 func (l *PendingList) At(rank int) *Pending { return l.pending.at(rank) }
 
-// Find returns the pending entry of an ID or nil, and the rank that it has or would have.
+// Find returns the pending entry with the given ID and its rank. If there is no such entry, it
+// returns nil and the rank at which it would be inserted.
 func (l *PendingList) Find(id StreamID) (*Pending, int) {
 	p, rank, _ := l.pending.find(func(p *Pending) int { return p.ID.Compare(id) })
 	return p, rank
@@ -85,7 +86,7 @@ func (s *Stream) findGroup(name string) (*Group, int) {
 	return g, rank
 }
 
-// Group returns the group of a name; nil if there is none.
+// Group returns the group with the given name, or nil if there is none.
 func (s *Stream) Group(name []byte) *Group {
 	g, _ := s.findGroup(string(name))
 	return g
@@ -136,7 +137,7 @@ func (g *Group) findConsumer(name string) (*Consumer, int) {
 	return c, rank
 }
 
-// Consumer returns the consumer of a name; nil if there is none.
+// Consumer returns the consumer with the given name, or nil if there is none.
 func (g *Group) Consumer(name []byte) *Consumer {
 	c, _ := g.findConsumer(string(name))
 	return c
@@ -205,7 +206,7 @@ func (g *Group) appendValue(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(g.Last.append(dst), uint64(g.Read))
 }
 
-// appendPrefix begins the name of an element that belongs to the group.
+// appendPrefix appends the prefix of the name of an element that belongs to the group.
 func (g *Group) appendPrefix(dst []byte, letter byte) []byte {
 	return append(binary.BigEndian.AppendUint16(append(dst, letter), uint16(len(g.Name))), g.Name...)
 }

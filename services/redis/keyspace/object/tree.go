@@ -46,7 +46,8 @@ func (t *tree[T]) search(reached func(T) bool) (rank int) {
 	}
 }
 
-// find returns the item that compares as 0, and the rank that it has or would have.
+// find returns the item for which compare returns 0, and its rank. If there is no such item, rank
+// is where it would be inserted.
 func (t *tree[T]) find(compare func(T) int) (item T, rank int, found bool) {
 	if rank = t.search(func(x T) bool { return compare(x) >= 0 }); rank < t.len {
 		if x := t.at(rank); compare(x) == 0 {

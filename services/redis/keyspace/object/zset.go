@@ -16,7 +16,7 @@ type ZSet struct {
 	value  [8]byte // buffer for the journal
 }
 
-// Scored is a member of a ZSet.
+// Scored is a member of a ZSet together with its score.
 type Scored struct {
 	Member string
 	Score  float64
@@ -62,7 +62,7 @@ func (z *ZSet) rank(s Scored) int {
 // all later members.
 func (z *ZSet) Search(reached func(Scored) bool) int { return z.order.search(reached) }
 
-// At returns the member of a rank.
+// At returns the member at the given rank.
 func (z *ZSet) At(rank int) Scored { return z.order.at(rank) }
 
 // Range yields the members with ranks in [from, to). The set must not be modified during the
@@ -88,7 +88,7 @@ func (z *ZSet) Set(member []byte, score float64) {
 	}
 }
 
-// Remove removes the member of a rank, and returns it.
+// Remove removes and returns the member at the given rank.
 func (z *ZSet) Remove(rank int) Scored {
 	s := z.order.remove(rank)
 	z.scores.Remove(z.scores.Find(s.Bytes()))
