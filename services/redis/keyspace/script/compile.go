@@ -67,12 +67,12 @@ const (
 	tailCalls
 )
 
-// compiler compiles one function. It panics with a *parse.Error.
+// compiler compiles one function. It reports errors by panicking with a *parse.Error.
 type compiler struct {
 	*proto
 	outer   *compiler
 	visible []*variable
-	around  int // variables of outer functions
+	around  int // the number of variables in enclosing functions
 	loops   int
 	// nesting is the depth of the current syntax node, and floor is the depth of the function's
 	// node.
@@ -131,7 +131,8 @@ func refuse(at ast.PositionHolder, text string) {
 	panic(&parse.Error{Pos: ast.Position{Line: at.Line()}, Message: text})
 }
 
-// descend begins a node, and ascend ends it.
+// descend enters a syntax node and enforces the nesting limit. It must be paired with a call of
+// ascend.
 func (c *compiler) descend(at ast.PositionHolder) {
 	if c.nesting++; c.nesting > maxNesting {
 		refuse(at, "chunk has too many syntax levels")

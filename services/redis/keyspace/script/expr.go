@@ -9,7 +9,7 @@ import (
 // reallocate the stack.
 type expr func(*machine) value
 
-// pusher pushes any number of values.
+// pusher is compiled code that pushes any number of values onto the stack.
 type pusher func(*machine)
 
 func constant(v value) expr { return func(*machine) value { return v } }
@@ -294,7 +294,8 @@ func (c *compiler) length(e *ast.UnaryLenOpExpr) expr {
 	}
 }
 
-// constructor compiles {...}. Its fields are evaluated onto the stack, a key before its value.
+// constructor compiles a table constructor, {...}. Its fields are evaluated onto the stack, each
+// key before its value.
 func (c *compiler) constructor(e *ast.TableExpr) expr {
 	var all []ast.Expr
 	var keyed []bool

@@ -120,7 +120,8 @@ func (m *machine) indexes(t *table) (last, count int, ok bool) {
 	return last, count, true
 }
 
-// The bytes that JSON writes as a backslash and a letter, and those letters.
+// escaped lists the bytes that JSON writes as a backslash and a letter, and escapes lists the
+// corresponding letters.
 const escaped, escapes = "\"\\/\b\f\n\r\t", `"\/bfnrt`
 
 func (m *machine) appendJSONString(buf []byte, s string) []byte {

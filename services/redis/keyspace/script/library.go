@@ -66,7 +66,7 @@ func (c call) arg(i int) value {
 	return nil
 }
 
-// check raises an error about an argument unless ok.
+// check raises an error about argument i if ok is false.
 func (c call) check(ok bool, i int, why string) {
 	switch {
 	case ok:

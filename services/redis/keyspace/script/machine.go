@@ -20,7 +20,7 @@ type limits struct {
 
 var usualLimits = limits{time: 5 * time.Second, memory: 128 << 20}
 
-// Limits whose errors a script can catch.
+// A script that exceeds one of these limits gets an error that it can catch.
 const (
 	maxDepth   = 200_000 // Go stack frames of 100 to 300 bytes; see proto.height
 	maxNatives = 200     // nested calls of library functions
@@ -198,7 +198,7 @@ type census struct {
 	epoch uint32
 	size  int
 	todo  []value
-	seen  map[unsafe.Pointer]bool // long strings, and chunks
+	seen  map[unsafe.Pointer]bool // long strings and chunks that were already counted
 }
 
 func (c *census) once(p unsafe.Pointer, size int) {
@@ -379,7 +379,8 @@ func (m *machine) protect(at int) (e *thrown) {
 	return nil
 }
 
-// throw raises an error; line is 0 in libraries.
+// throw raises a Lua error. Library functions pass 0 for line, which selects the line of the
+// nearest caller.
 func (m *machine) throw(v value, line int) {
 	for i := len(m.callers) - 1; i >= 0 && line == 0; i-- {
 		line = m.callers[i]
@@ -396,7 +397,7 @@ func (m *machine) failAt(line int, text string) {
 	m.throw(text, line)
 }
 
-// fail raises the error of a library function.
+// fail raises an error from a library function.
 func (m *machine) fail(format string, args ...any) {
 	m.failAt(m.callers[len(m.callers)-1], fmt.Sprintf(format, args...))
 }

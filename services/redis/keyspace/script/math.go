@@ -80,7 +80,7 @@ func random(c call) {
 	c.push(math.Floor(r*float64(high-low+1)) + float64(low))
 }
 
-// bitLibrary is LuaBitOp (bitop.luajit.org/api.html).
+// bitLibrary returns the functions of the LuaBitOp library (bitop.luajit.org/api.html).
 func bitLibrary() fields {
 	all := fields{"tohex": toHex}
 	for name, f := range map[string]func(uint32) uint32{

@@ -123,7 +123,7 @@ func calculate(op byte, a, b float64) float64 {
 
 func power(a, b float64) float64 {
 	if a == 10 && b == math.Trunc(b) && math.Abs(b) < 32 {
-		return math.Pow10(int(b)) // Pow rounds more than once
+		return math.Pow10(int(b)) // math.Pow would round more than once
 	}
 	return math.Pow(a, b)
 }
@@ -163,7 +163,7 @@ func (m *machine) equal(a, b value, line int) bool {
 	return result
 }
 
-// less is < or, with orEqual, <=.
+// less evaluates a < b, or a <= b if orEqual is set.
 func (m *machine) less(a, b value, orEqual bool, line int) bool {
 	switch x := a.(type) {
 	case float64:

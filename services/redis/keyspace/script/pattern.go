@@ -145,7 +145,8 @@ func (p *matcher) balanced(i int, pair string) int {
 	return -1
 }
 
-// frontier matches between a byte that is not in the set at j and one that is.
+// frontier implements the %f pattern item. It matches the position between a byte that is not in
+// the set at pattern[j] and a byte that is.
 func (p *matcher) frontier(i, j int) (_, end int) {
 	if !strings.HasPrefix(p.pattern[j:], "[") {
 		p.fail("missing '[' after '%%f' in pattern")

@@ -40,7 +40,8 @@ const longScript = 8 << 10
 
 var checking sync.Mutex
 
-// Check compiles a script. The text of its error is the error reply.
+// Check compiles a script to validate it. The text of the returned error is the error reply for the
+// client.
 func Check(body []byte) error {
 	if len(body) > longScript {
 		checking.Lock()

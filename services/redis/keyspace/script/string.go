@@ -112,7 +112,7 @@ func format(c call) {
 // directive is a conversion specification of C's printf.
 type directive struct {
 	flags            string
-	width, precision int // -1: no precision
+	width, precision int // precision is -1 if none was given
 	verb             byte
 }
 

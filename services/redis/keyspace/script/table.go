@@ -8,7 +8,7 @@ type table struct {
 	array   []value
 	entries []entry
 	index   map[value]int // index into entries, built above fewEntries
-	gone    int           // entries whose value is nil
+	gone    int           // the number of entries whose value is nil
 	meta    *table
 	frozen  bool
 	mark    uint32 // see machine.measure

@@ -143,7 +143,7 @@ func asString(v value) (string, bool) {
 	return "", false
 }
 
-// describe is tostring without metamethods.
+// describe converts a value to a string as tostring does, but ignores metamethods.
 func describe(v value) string {
 	switch v := v.(type) {
 	case nil:
