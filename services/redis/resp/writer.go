@@ -68,7 +68,7 @@ func (w *Writer) Flag(b bool) {
 	}
 }
 
-// Bool writes a boolean, which is a Flag in RESP2.
+// Bool writes a boolean. In RESP2 it writes the integer 1 or 0.
 func (w *Writer) Bool(b bool) {
 	switch {
 	case !w.V3:
@@ -91,7 +91,7 @@ func bulk[S string | []byte](w *Writer, s S) {
 // Bulk writes a binary-safe bulk string.
 func (w *Writer) Bulk(b []byte) { bulk(w, b) }
 
-// String is Bulk for a string.
+// String writes s as a bulk string.
 func (w *Writer) String(s string) { bulk(w, s) }
 
 // Verbatim writes a verbatim string. format has three letters, for example "txt".
@@ -143,10 +143,10 @@ func (w *Writer) null(v2 string) {
 	w.Buf = append(w.Buf, v2...)
 }
 
-// Array begins an array of n replies.
+// Array writes the header of an array of n replies.
 func (w *Writer) Array(n int) { w.Buf = appendHead(w.Buf, '*', int64(n)) }
 
-// Map begins n pairs, which are a flat array in RESP2.
+// Map writes the header of a map of n pairs. In RESP2 the map is a flat array.
 func (w *Writer) Map(n int) { w.aggregate('%', n, 2*n) }
 
 // Set begins an unordered set of n replies.
