@@ -63,11 +63,11 @@ func SameFormat(program, cluster int) error {
 type Object struct {
 	// Time is the timestamp of the catalog that the other objects describe.
 	Time       uint64              `json:"time,omitempty"`
-	Format     int                 `json:"format,omitempty"` // with Time: the cluster's catalog.Format
+	Format     int                 `json:"format,omitempty"` // the cluster's catalog.Format, set together with Time
 	Collection *catalog.Collection `json:"collection,omitempty"`
 	User       *catalog.User       `json:"user,omitempty"`
 	Setting    *catalog.PutSetting `json:"setting,omitempty"`
-	Record     *catalog.Record     `json:"record,omitempty"` // for all other kinds
+	Record     *catalog.Record     `json:"record,omitempty"` // an object of any other kind
 	// On names the object that a Record refers to, if that object gets a new ID in a restore. It is
 	// a collection or, if Name is empty, a schema.
 	On *Name `json:"on,omitempty"`
@@ -143,7 +143,7 @@ func AppendRow(dst, row []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(row))), row...)
 }
 
-// NextRow returns the first row of rows, and what follows it.
+// NextRow splits rows into the first row and the remaining bytes.
 func NextRow(rows []byte) (row, rest []byte, err error) {
 	n, w := binary.Uvarint(rows)
 	if w <= 0 || n > uint64(len(rows)-w) {
