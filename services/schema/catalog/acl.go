@@ -5,7 +5,7 @@ import "slices"
 // Privileges is a set of privileges. The bits match PostgreSQL's and are stored.
 type Privileges uint16
 
-// The privileges.
+// These are the privileges that can be granted.
 const (
 	InsertPrivilege Privileges = 1 << iota
 	SelectPrivilege
@@ -24,7 +24,7 @@ const (
 // ColumnPrivileges is the set of privileges that can be granted on a column.
 const ColumnPrivileges = InsertPrivilege | SelectPrivilege | UpdatePrivilege | ReferencesPrivilege
 
-// privilegeNames are in the order of the bits.
+// privilegeNames lists the names of the privileges in bit order.
 var privilegeNames = [...]string{
 	"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER", "EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT",
 }
@@ -53,7 +53,7 @@ func (p Privileges) Names() (names []string) {
 // ObjectKind is the type of an Object.
 type ObjectKind string
 
-// The kinds of objects. Views and collections of all engines are tables here.
+// These are the kinds of objects. Views and the collections of all engines count as tables.
 const (
 	TableObject    ObjectKind = "table"
 	SequenceObject ObjectKind = "sequence"
@@ -109,10 +109,10 @@ func (c *Collection) Object() Object {
 	return o
 }
 
-// Object names the schema in ACLs.
+// Object returns the object that identifies the schema in ACLs.
 func (s *Schema) Object() Object { return Object{Kind: SchemaObject, ID: s.ID} }
 
-// Object names the type in ACLs.
+// Object returns the object that identifies the type in ACLs.
 func (t *Type) Object() Object { return Object{Kind: TypeObject, ID: t.ID} }
 
 // Grant holds the privileges that one role has granted to another.
@@ -136,7 +136,7 @@ var ACLs = define(Kind[ACL]{
 	references: (*ACL).references, grantsAccess: true, grants: func(a *ACL) *[]Grant { return &a.Grants },
 })
 
-// resetStatementsID is the function pg_stat_statements_reset.
+// resetStatementsID is the ID of the function pg_stat_statements_reset.
 const resetStatementsID ID = 20800
 
 // FirstPrivileges returns the privileges of the owner and of PUBLIC on an object that has no ACL.
@@ -180,7 +180,7 @@ type DefaultACL struct {
 	Grants []Grant    `json:"grants"`
 }
 
-// Key returns the key of its record.
+// Key returns the key of the catalog record that stores d.
 func (d *DefaultACL) Key() string { return d.Role.Key() + " " + d.Schema.Key() + " " + string(d.Kind) }
 
 // DefaultACLs is the record kind of DefaultACL.

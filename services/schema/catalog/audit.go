@@ -13,7 +13,7 @@ const (
 // Covers reports whether a writing or read-only statement is logged at this level.
 func (l AuditLevel) Covers(writes bool) bool { return l == AuditAll || writes && l == AuditWrites }
 
-// AuditTable sets the level of a collection.
+// AuditTable sets the audit level of a collection.
 type AuditTable struct {
 	Collection ID         `json:"collection"`
 	Level      AuditLevel `json:"level,omitempty"`

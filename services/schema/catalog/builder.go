@@ -10,8 +10,8 @@ type Builder struct {
 	names  *draft[[2]string, *Collection] // nil if no name has changed
 }
 
-// Edit begins a snapshot that differs from base; a nil base is the empty
-// catalog. The base stays as it is.
+// Edit returns a builder for a new snapshot that starts as a copy of base. A nil base is the empty
+// catalog. The base is not modified.
 func Edit(base *Snapshot) *Builder {
 	b := &Builder{tables: map[string]*draft[string, any]{}}
 	if base != nil {
@@ -80,8 +80,8 @@ func (b *Builder) Snapshot(version uint64) *Snapshot {
 	return &s
 }
 
-// PutCollection adds or replaces a descriptor. The one that it replaces becomes
-// the previous one, if its version is lower.
+// PutCollection adds or replaces a descriptor. If the replaced descriptor has a lower version, it
+// is kept as the collection's previous descriptor.
 func (b *Builder) PutCollection(c *Collection) *Builder { return b.Put(Collections.Put(c)) }
 
 // DropCollection removes a descriptor and its previous version.

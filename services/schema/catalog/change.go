@@ -44,8 +44,8 @@ type DropCollections struct {
 	IDs []ID `json:"ids"`
 }
 
-// EmptyCollections replaces collections by empty ones with new IDs, which take
-// their names; the rows of the old ones are removed afterwards.
+// EmptyCollections replaces collections with empty ones that have the same names but new IDs. The
+// rows of the old collections are removed afterwards.
 type EmptyCollections struct {
 	IDs     []ID `json:"ids"`
 	Restart bool `json:"restart,omitempty"` // also restart the sequences that they own
@@ -116,8 +116,8 @@ type Action struct {
 	SetOwnedBy *ColumnRef        `json:"set_owned_by,omitempty"` // a zero ColumnRef means OWNED BY NONE
 }
 
-// SetIdentity makes a column an identity column, changes which kind it is, or, with
-// NoIdentity, makes it an ordinary one without a sequence.
+// SetIdentity turns a column into an identity column or changes its kind of identity. With
+// NoIdentity, it turns the column into an ordinary column without a sequence.
 type SetIdentity struct {
 	Column   uint32       `json:"column"`
 	Identity Identity     `json:"identity,omitempty"`
@@ -146,8 +146,8 @@ type SetDefault struct {
 	Default *Expr  `json:"default,omitempty"`
 }
 
-// SetType changes a column's type. Without Using it is FeatureNotSupported unless every stored value
-// stays as it is.
+// SetType changes a column's type. Without Using, it fails with FeatureNotSupported unless the
+// stored values need no conversion.
 type SetType struct {
 	Domain    ID         `json:"domain,omitempty"` // as in Column
 	Column    uint32     `json:"column"`
@@ -164,8 +164,8 @@ type SetType struct {
 	Generated *Expr   `json:"generated,omitempty"`
 }
 
-// AddPrimaryKey gives a table without one a primary key: its rows are copied
-// under a new storage ID.
+// AddPrimaryKey adds a primary key to a table that has none. The table's rows are copied under a
+// new storage ID.
 type AddPrimaryKey struct {
 	Columns []uint32 `json:"columns"`
 	Name    string   `json:"name"`

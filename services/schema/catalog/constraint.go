@@ -1,6 +1,6 @@
 package catalog
 
-// Check is a CHECK constraint: rows for which it is false are refused.
+// Check is a CHECK constraint. A row is rejected if the condition is false for it.
 type Check struct {
 	ID   ID     `json:"id"`
 	Name string `json:"name"`
@@ -16,7 +16,7 @@ type Check struct {
 	Domain ID `json:"domain,omitempty"`
 }
 
-// Valid reports whether all rows obey the check.
+// Valid reports whether all rows are known to satisfy the check.
 func (k *Check) Valid() bool { return !k.NotValid && (k.State == "" || k.State == Public) }
 
 // CheckNamed returns the check of that name, nil if there is none.

@@ -37,8 +37,9 @@ const (
 	Building  Life = "building"  // a replacement that is not yet in use
 )
 
-// Collection describes a table: a strict one with columns, or a schemaless one,
-// whose columns are its key "id" and "doc", a jsonb with all other fields.
+// Collection describes a table, which is either strict or schemaless. A strict table has declared
+// columns. A schemaless table has two columns: the key "id", and "doc", a jsonb value that holds
+// all other fields.
 type Collection struct {
 	ID      ID     `json:"id"`
 	Version uint32 `json:"version"` // incremented by every change
@@ -51,17 +52,17 @@ type Collection struct {
 	// Columns is in order of creation. A column ID is never reused within a collection.
 	Columns    []Column `json:"columns"`
 	NextColumn uint32   `json:"next_column"`
-	// PrimaryKey lists column IDs. Without a primary key it names the hidden
-	// column RowID, which is then not in Columns.
+	// PrimaryKey lists the IDs of the key columns. If the table has no declared primary key, it
+	// contains only the hidden column RowID, which does not appear in Columns.
 	PrimaryKey     []uint32 `json:"primary_key"`
 	PrimaryKeyName string   `json:"primary_key_name,omitempty"`
 	PrimaryKeyID   ID       `json:"primary_key_id,omitempty"` // OID of the key's index
 	HiddenKey      bool     `json:"hidden_key,omitempty"`
-	// The primary key is a constraint and an index: each has a comment.
+	// The primary key is both a constraint and an index, and each can have its own comment.
 	PrimaryKeyComment      string `json:"primary_key_comment,omitempty"`
 	PrimaryKeyIndexComment string `json:"primary_key_index_comment,omitempty"`
-	// PartitionBy lists the key columns that choose the vshard: a prefix or
-	// subset of PrimaryKey; empty means all of it.
+	// PartitionBy lists the key columns that determine a row's vshard. They are a subset of
+	// PrimaryKey. If the list is empty, the whole primary key is used.
 	PartitionBy []uint32 `json:"partition_by,omitempty"`
 	Indexes     []Index  `json:"indexes,omitempty"`
 	Checks      []Check  `json:"checks,omitempty"`
@@ -119,7 +120,7 @@ const RowID uint32 = 0
 
 // Column describes one column. Its position in pg_attribute is its ID.
 type Column struct {
-	ID      uint32     `json:"id"` // from 1
+	ID      uint32     `json:"id"` // starts at 1
 	Name    string     `json:"name"`
 	Type    value.Type `json:"type"`
 	NotNull bool       `json:"not_null,omitempty"`
@@ -162,7 +163,7 @@ type NewSequence struct {
 // has already replaced its stable parts with constants.
 type Fill struct {
 	Bound    []byte `json:"bound"`               // as in Expr
-	TimeZone string `json:"time_zone,omitempty"` // empty is UTC
+	TimeZone string `json:"time_zone,omitempty"` // empty means UTC
 	// Styles holds the session's other settings that affect the text form of values.
 	Styles map[string]string `json:"styles,omitempty"`
 }
@@ -176,9 +177,9 @@ const (
 	ByDefault  Identity = "by_default"
 )
 
-// Expr is a stored expression: the SQL that people see and the bound form
-// (expr.Append) over the collection's columns, where expr.Column.Index is the
-// column's ID.
+// Expr is a stored expression. It holds the SQL text that is shown to users, and the bound form as
+// encoded by expr.Append. In the bound form, expr.Column.Index is the ID of a column of the
+// collection.
 type Expr struct {
 	SQL   string `json:"sql"`
 	Bound []byte `json:"bound"`
@@ -235,19 +236,20 @@ func (x *Index) Claimed() bool { return x.Unique && (x.State == Backfilling || x
 // index.
 func (x *Index) Enforced() bool { return x.Unique && x.State == Public }
 
-// Readable reports whether a read at a timestamp, 0 for now, may use the index.
+// Readable reports whether a read at timestamp at may use the index. A timestamp of 0 means the
+// current time.
 func (x *Index) Readable(at uint64) bool {
 	return x.State == Public && (at == 0 || x.Since <= at)
 }
 
-// IndexPart is one key column of an index: a column, or an expression over the
-// row (a path into a document, too).
+// IndexPart is one key column of an index. It is either a table column or an expression over the
+// row, such as a path into a document.
 type IndexPart struct {
-	Column     uint32     `json:"column,omitempty"` // 0: Expr
+	Column     uint32     `json:"column,omitempty"` // 0 if Expr is set
 	Expr       *Expr      `json:"expr,omitempty"`
 	Type       value.Type `json:"type"`
-	Class      string     `json:"class,omitempty"`     // operator class; empty: the type's default
-	Collation  string     `json:"collation,omitempty"` // empty: the column's
+	Class      string     `json:"class,omitempty"`     // the operator class, or empty for the type's default
+	Collation  string     `json:"collation,omitempty"` // empty for the column's collation
 	Desc       bool       `json:"desc,omitempty"`
 	NullsFirst bool       `json:"nulls_first,omitempty"`
 }
@@ -280,8 +282,8 @@ type Shard struct {
 	Parent uint32 `json:"parent,omitempty"`
 }
 
-// Split is how one shard becomes two new ones, which share its vshards: Lower has
-// those below At, Upper has At and those above.
+// Split describes how a shard is divided into two new shards. Lower gets the vshards below At, and
+// Upper gets the rest.
 type Split struct {
 	At    uint16 `json:"at"`
 	Lower uint32 `json:"lower"`
@@ -345,7 +347,7 @@ func (c *Collection) IsKey(column uint32) bool {
 	return false
 }
 
-// Partition returns the columns that choose the vshard.
+// Partition returns the columns that determine a row's vshard.
 func (c *Collection) Partition() []uint32 {
 	if len(c.PartitionBy) > 0 {
 		return c.PartitionBy

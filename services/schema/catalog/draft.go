@@ -49,7 +49,7 @@ type Before struct {
 	Record Record `json:"record"`
 }
 
-// Key returns the key of the hold's own record.
+// Key returns the key under which the lock itself is stored in the catalog.
 func (h *RecordLock) Key() string {
 	if len(h.Before) == 0 {
 		return ""

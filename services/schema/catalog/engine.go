@@ -13,7 +13,7 @@ const (
 	KeyValue   Engine = "key_value"
 	Keyspace   Engine = "keyspace"
 	TimeSeries Engine = "timeseries"
-	Sequence   Engine = "sequence" // one value, no columns
+	Sequence   Engine = "sequence" // holds one value and has no columns
 	Viewed     Engine = "view"     // no rows of its own
 )
 

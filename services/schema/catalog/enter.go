@@ -23,7 +23,7 @@ func enterCollection(b *Builder, old, new *Collection) {
 	}
 }
 
-// keepPrevious keeps the descriptor before the current one.
+// keepPrevious records the descriptor that preceded a collection's current one.
 func keepPrevious(b *Builder, old, new *Collection) {
 	switch {
 	case old == nil:

@@ -22,7 +22,8 @@ type Label struct {
 // MaxLabels is how many labels an enum may have.
 const MaxLabels = 10_000
 
-// NewLabels spreads the labels of a new enum over the middle half of all places.
+// NewLabels returns the labels of a new enum. Their Place values are spread evenly over the middle
+// half of the uint32 range, which leaves space to add labels anywhere.
 func NewLabels(texts []string) []Label {
 	labels := make([]Label, len(texts))
 	for i, text := range texts {

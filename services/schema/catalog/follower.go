@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Follower keeps a process's newest snapshot. It is safe for concurrent use; its
-// zero value has an empty snapshot.
+// Follower holds the newest catalog snapshot that a process has received. It is safe for concurrent
+// use. The zero value holds an empty snapshot.
 type Follower struct {
 	mu      sync.Mutex
 	current *Snapshot

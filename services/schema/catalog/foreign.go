@@ -91,8 +91,8 @@ func AsWritten[T any](k *ForeignKey, all []T) []T {
 	return out
 }
 
-// Referable returns the columns of a unique index to which foreign keys may refer; nil for
-// other indexes.
+// Referable returns the columns of the index if it is a unique index that foreign keys may
+// reference. Otherwise it returns nil.
 func (x *Index) Referable() (columns []uint32) {
 	if !x.Unique || x.Deferrable || x.Where != nil {
 		return nil
@@ -191,7 +191,7 @@ type Reference struct {
 	Key   *ForeignKey
 }
 
-// NoParent is the error of a row that refers to a key which is not there.
+// NoParent returns the error for a row that references a key that is missing from the parent table.
 func (r Reference) NoParent(parent *Collection, key []value.Value) error {
 	return r.badChild().WithDetail("Key %s is not present in table \"%s\".", r.keyText(r.Child, r.Key.Columns, key), parent.Name)
 }
@@ -213,7 +213,7 @@ func (r Reference) StillReferenced(parent *Collection, key []value.Value) error 
 		On(r.Child.Schema, r.Child.Name).WithConstraint(r.Key.Name)
 }
 
-// keyText is a key as errors show it: (a, b)=(1, 2), with the names of columns of c.
+// keyText formats a key for an error message as (a, b)=(1, 2), using the column names of c.
 func (r Reference) keyText(c *Collection, columns []uint32, key []value.Value) string {
 	var names, texts []string
 	for i, id := range columns {

@@ -63,7 +63,7 @@ func (x *Sender) Append(dst []byte, s *Snapshot) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
-// Receiver reads what a Sender wrote. Its zero value is ready.
+// Receiver decodes the snapshots that a Sender encoded. The zero value is ready to use.
 type Receiver struct{ last *Snapshot }
 
 // Decode returns the snapshot in a document. It shares unchanged data with the previous snapshot. A

@@ -27,7 +27,7 @@ var (
 	Nodes    = define(Kind[Node]{name: "node", key: func(n *Node) string { return n.Name }, placement: true})
 )
 
-// Kind is a kind of records, whose values are *V.
+// Kind describes one kind of catalog record, whose values have type *V.
 type Kind[V any] struct {
 	name string
 	key  func(*V) string // never empty for a valid record

@@ -20,7 +20,7 @@ type APIKey struct {
 	// SCRAM is the key's verifier, in the same form as User.SCRAM.
 	SCRAM   string `json:"scram"`
 	Created int64  `json:"created"`
-	Expires *int64 `json:"expires,omitempty"` // nil: never
+	Expires *int64 `json:"expires,omitempty"` // nil if the key never expires
 }
 
 func (k *APIKey) public() *APIKey {
@@ -29,14 +29,14 @@ func (k *APIKey) public() *APIKey {
 	return &n
 }
 
-// Denied is a role, a key or a network: exactly one field is set.
+// Denied identifies the role, API key or network that is denied access. Exactly one field is set.
 type Denied struct {
 	Role    ID           `json:"role,omitempty"`
 	APIKey  string       `json:"api_key,omitempty"`
 	Network netip.Prefix `json:"network,omitzero"`
 }
 
-// Key returns the key of its Denial.
+// Key returns the key of the Denial record for d.
 func (d Denied) Key() string {
 	switch {
 	case d.Role != 0:
@@ -57,7 +57,7 @@ type Denial struct {
 // Methods is a set of authentication methods. The bits are stored.
 type Methods uint8
 
-// The methods.
+// These are the authentication methods.
 const (
 	ByPassword Methods = 1 << iota
 	ByKey
@@ -75,13 +75,13 @@ type LoginRule struct {
 	// An empty From matches any address. A nil TLS matches connections with and without TLS.
 	From []netip.Prefix `json:"from,omitempty"`
 	TLS  *bool          `json:"tls,omitempty"`
-	// Methods is empty for a rule that rejects.
+	// Methods is empty if the rule rejects the connection.
 	Methods Methods `json:"methods,omitempty"`
 }
 
 // RuleList holds all login rules, sorted by Number. The first matching rule applies.
 type RuleList struct {
-	// Version is one above that of the list which this one replaces.
+	// Version is one greater than the version of the list that this list replaces.
 	Version uint64      `json:"version"`
 	Rules   []LoginRule `json:"rules,omitempty"`
 }

@@ -53,7 +53,7 @@ type Node struct {
 	Number int `json:"number,omitempty"`
 }
 
-// MaxNodeNumber is how many frontends a cluster may have.
+// MaxNodeNumber is the maximum number of frontends in a cluster.
 const MaxNodeNumber = 2000
 
 // MaxNodeName is how long a node's name may be, in bytes.

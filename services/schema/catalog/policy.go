@@ -26,7 +26,8 @@ func (p *Policy) Conditions() []*View {
 	return slices.DeleteFunc([]*View{p.Using, p.Check}, func(v *View) bool { return v == nil })
 }
 
-// Uses reports whether the policy names a collection, and its column unless that is 0.
+// Uses reports whether the policy refers to the given column of a collection. If column is 0, it
+// reports whether the policy refers to the collection at all.
 func (p *Policy) Uses(id ID, column uint32) bool {
 	return p.Using.Uses(id, column) || p.Check.Uses(id, column)
 }

@@ -60,7 +60,7 @@ func (s *Snapshot) User(name string) *User {
 	return nil
 }
 
-// Roles returns the predefined roles, and then Users.
+// Roles returns the predefined roles, followed by the result of Users.
 func (s *Snapshot) Roles() []*User { return slices.Concat(predefined, s.Users()) }
 
 // EachRole yields the same roles as Roles in no particular order, without the cost of sorting them.
@@ -83,7 +83,7 @@ func (s *Snapshot) RoleCount() int {
 	return len(predefined)
 }
 
-// RoleByID returns one of Roles, nil if there is none.
+// RoleByID returns the predefined role or user with the given ID, or nil if there is none.
 func (s *Snapshot) RoleByID(id ID) *User {
 	for u := range s.EachRole {
 		if u.ID == id {

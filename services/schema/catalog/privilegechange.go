@@ -18,7 +18,8 @@ type PrivilegeChange struct {
 	Grant         *GrantPrivileges `json:"grant,omitempty"`
 	Defaults      *AlterDefaults   `json:"defaults,omitempty"`
 	Reassign      *ReassignOwned   `json:"reassign,omitempty"`
-	// Disown is DROP OWNED without the objects: the roles lose privileges and default privileges.
+	// Disown lists the roles that lose their privileges and default privileges, as in DROP OWNED. It
+	// does not drop their objects.
 	Disown []string `json:"disown,omitempty"`
 	// DatabaseOwner names the new owner of the database.
 	DatabaseOwner string `json:"database_owner,omitempty"`
@@ -34,9 +35,9 @@ type RoleOptions struct {
 	Replication *bool `json:"replication,omitempty"`
 	BypassRLS   *bool `json:"bypass_rls,omitempty"`
 
-	SCRAM           *string `json:"scram,omitempty"` // empty: no password
+	SCRAM           *string `json:"scram,omitempty"` // empty removes the password
 	ValidUntil      *int64  `json:"valid_until,omitempty"`
-	ConnectionLimit *int32  `json:"connection_limit,omitempty"` // -1: none
+	ConnectionLimit *int32  `json:"connection_limit,omitempty"` // -1 means no limit
 }
 
 // CreateRole adds a role that is a member of the roles in In. Members and Admins become members of
@@ -49,7 +50,8 @@ type CreateRole struct {
 	Admins  []string    `json:"admins,omitempty"`
 }
 
-// AlterRole changes attributes of a role, and adds Members or, with Drop, removes them.
+// AlterRole changes the attributes of a role. It also adds Members to the role, or removes them if
+// Drop is set.
 type AlterRole struct {
 	Name    string      `json:"name"`
 	Options RoleOptions `json:"options"`
@@ -57,7 +59,7 @@ type AlterRole struct {
 	Drop    bool        `json:"drop,omitempty"`
 }
 
-// RenameRole gives a role another name, wherever it is named.
+// RenameRole renames a role and updates every reference to its name.
 type RenameRole struct {
 	Name string `json:"name"`
 	To   string `json:"to"`
@@ -83,7 +85,7 @@ type GrantRoles struct {
 	Roles   []string `json:"roles"`
 	Members []string `json:"members"`
 	Admin   bool     `json:"admin,omitempty"`   // WITH ADMIN OPTION, ADMIN OPTION FOR
-	Grantor string   `json:"grantor,omitempty"` // empty: the current user
+	Grantor string   `json:"grantor,omitempty"` // empty means the current user
 }
 
 // EverybodyName is the role name that stands for Everybody.
@@ -107,7 +109,8 @@ type GrantPrivileges struct {
 	Columns map[string]Privileges `json:"columns,omitempty"`
 }
 
-// AlterDefaults changes the default privileges of Roles, in Schemas or, without any, everywhere.
+// AlterDefaults changes the default privileges of Roles in Schemas. If Schemas is empty, the change
+// applies to all schemas.
 type AlterDefaults struct {
 	Granting
 	Kind    ObjectKind `json:"kind"`
@@ -115,7 +118,7 @@ type AlterDefaults struct {
 	Schemas []string   `json:"schemas,omitempty"`
 }
 
-// ReassignOwned gives all that some roles own to another.
+// ReassignOwned transfers everything that the roles in From own to another role.
 type ReassignOwned struct {
 	From []string `json:"from"`
 	To   string   `json:"to"`

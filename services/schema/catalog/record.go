@@ -17,7 +17,7 @@ type Record struct {
 	Value any `json:"value,omitempty"`
 }
 
-// UnmarshalJSON reads a record, and refuses one that cannot be in a catalog.
+// UnmarshalJSON decodes a record. It rejects a record that is not valid in a catalog.
 func (r *Record) UnmarshalJSON(b []byte) error {
 	if acl := parseACLRecord(b); acl != nil {
 		*r = ACLs.Put(acl)

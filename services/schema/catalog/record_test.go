@@ -229,7 +229,7 @@ func TestChangesThatDoNotFollowAreRefused(t *testing.T) {
 	}
 }
 
-// many is a catalog of 2,000 tables, and the same after a change of one of them.
+// many returns a catalog of 2,000 tables, and the same catalog after one table has changed.
 func many() (before, after *Snapshot) {
 	b := Edit(nil).SetShards(EvenShards(8, "n1", "n2", "n3"))
 	for i := range ID(2000) {

@@ -6,14 +6,16 @@ type User struct {
 	Name      string `json:"name"`
 	Superuser bool   `json:"superuser,omitempty"`
 	Comment   string `json:"comment,omitempty"`
-	// SCRAM is PostgreSQL's stored form:
+	// SCRAM is the password verifier in the format that PostgreSQL stores:
 	// SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>.
 	SCRAM string `json:"scram,omitempty"`
-	// ValidUntil is when the password expires, as a timestamptz; nil: never.
+	// ValidUntil is the time at which the password expires, as a timestamptz. It is nil if the
+	// password never expires.
 	ValidUntil *int64 `json:"valid_until,omitempty"`
-	// ConnectionLimit is how many sessions the role may have at a frontend; nil: any number.
+	// ConnectionLimit is the maximum number of sessions that the role may have per frontend. It is
+	// nil if there is no limit.
 	ConnectionLimit *int32 `json:"connection_limit,omitempty"`
-	// Settings are the defaults of its sessions, as name=value.
+	// Settings holds the default settings for the role's sessions, each as name=value.
 	Settings []string `json:"settings,omitempty"`
 
 	NoLogin     bool `json:"no_login,omitempty"`
@@ -24,10 +26,10 @@ type User struct {
 	BypassRLS   bool `json:"bypass_rls,omitempty"`
 }
 
-// Everybody stands for all roles where one is named: SQL's PUBLIC.
+// Everybody is the role ID that stands for all roles, like PUBLIC in SQL.
 const Everybody ID = 0
 
-// FirstUser is the superuser that a cluster begins with, as in PostgreSQL.
+// FirstUser is the ID of a cluster's initial superuser. PostgreSQL uses the same ID.
 const FirstUser ID = 10
 
 // Membership makes one role a member of another.
@@ -38,7 +40,7 @@ type Membership struct {
 	Admin   bool `json:"admin,omitempty"` // the member may add and remove others
 }
 
-// Key returns the key of its record.
+// Key returns the key of the catalog record that stores m.
 func (m *Membership) Key() string { return m.Member.Key() + " " + m.Role.Key() }
 
 // Memberships is the record kind of Membership.

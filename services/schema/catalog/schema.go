@@ -12,7 +12,7 @@ import (
 type Schema struct {
 	ID      ID     `json:"id"`
 	Name    string `json:"name"`
-	Owner   string `json:"owner,omitempty"` // empty: the first superuser
+	Owner   string `json:"owner,omitempty"` // empty means the first superuser
 	Comment string `json:"comment,omitempty"`
 	// PID is the PID of a temporary schema's session, which also identifies the session's frontend.
 	PID int32 `json:"pid,omitempty"`
@@ -21,14 +21,14 @@ type Schema struct {
 	Dropped bool `json:"dropped,omitempty"`
 }
 
-// PublicSchema is the schema that a catalog begins with.
+// PublicSchema is the name of the schema that exists in a new catalog.
 const PublicSchema = "public"
 
 const publicID ID = 2200
 
 var public = &Schema{ID: publicID, Name: PublicSchema, Owner: "pg_database_owner", Comment: "standard public schema"}
 
-// DatabaseComment is the Setting that has the comment on the database.
+// DatabaseComment names the Setting that holds the comment on the database.
 const DatabaseComment = "database_comment"
 
 // Extension records that a set of built-in functions is installed in a schema.
@@ -36,7 +36,7 @@ type Extension struct {
 	ID      ID     `json:"id"`
 	Name    string `json:"name"`
 	Schema  string `json:"schema"`
-	Owner   string `json:"owner,omitempty"` // empty: the first superuser
+	Owner   string `json:"owner,omitempty"` // empty means the first superuser
 	Comment string `json:"comment,omitempty"`
 }
 
@@ -57,7 +57,7 @@ func (s *Snapshot) SchemaNamed(name string) *Schema {
 	return nil
 }
 
-// Schemas returns all schemas by name.
+// Schemas returns all schemas, sorted by name.
 func (s *Snapshot) Schemas() []*Schema {
 	all := slices.DeleteFunc(Schemas.unsorted(s), func(n *Schema) bool { return n.Dropped })
 	if s.SchemaNamed(PublicSchema) == public {

@@ -90,7 +90,8 @@ func (s *Snapshot) Viewer() string { return s.sight.viewer }
 // Unseen returns the drafts whose changes the snapshot lacks. The caller must not modify the slice.
 func (s *Snapshot) Unseen() []DraftID { return s.sight.others }
 
-// Held returns the ErrHeld of the draft for which a reader or writer of a collection has to wait.
+// Held returns an error if a reader of the collection, or a writer if writes is set, must wait for
+// another transaction's uncommitted DDL. The error is the result of that draft's ErrHeld.
 func (s *Snapshot) Held(id ID, writes bool) error {
 	if h, ok := s.sight.held[id]; ok && (writes || !h.readable) {
 		return h.by.ErrHeld()

@@ -18,7 +18,7 @@ type Snapshot struct {
 	tables map[string]*table[string, any] // records by kind name and key
 	// The following fields are derived from the records by Kind.enter.
 	names    *table[[2]string, *Collection] // collections in use, by schema and name
-	shards   []Shard                        // by First
+	shards   []Shard                        // sorted by First
 	settings map[string]string
 	// See SeenBy.
 	sights *sync.Map
@@ -37,11 +37,12 @@ func (s *Snapshot) Len() int {
 // Collection returns the current descriptor of a collection in any Life, or nil if there is none.
 func (s *Snapshot) Collection(id ID) *Collection { return Collections.Get(s, id.Key()) }
 
-// Previous returns the descriptor before the current one, nil if there is none.
+// Previous returns the descriptor that preceded a collection's current one, or nil if there is
+// none.
 func (s *Snapshot) Previous(id ID) *Collection { return Previous.Get(s, id.Key()) }
 
-// At returns the descriptor of that version if it is the current one or its
-// predecessor, which are the two that a plan may have been made with.
+// At returns the given version of a collection's descriptor if it is the current or the previous
+// version. A plan can only have been built with one of those two.
 func (s *Snapshot) At(id ID, version uint32) *Collection {
 	if c := s.Collection(id); c != nil && c.Version == version {
 		return c
@@ -52,7 +53,7 @@ func (s *Snapshot) At(id ID, version uint32) *Collection {
 	return nil
 }
 
-// Lookup finds a collection in use by schema and name.
+// Lookup returns the collection with the given schema and name, if it is in use.
 func (s *Snapshot) Lookup(schema, name string) *Collection {
 	return s.names.get([2]string{schema, name})
 }
@@ -61,8 +62,8 @@ func (s *Snapshot) Lookup(schema, name string) *Collection {
 // being replaced, or one of its indexes.
 var ErrRewriting = dberr.New(dberr.SchemaChanged, "the table is being rewritten")
 
-// Rewriting returns ErrRewriting if the collection of that name, or the one with
-// the index of that name, is being replaced: Lookup does not find it then.
+// Rewriting returns ErrRewriting if the named collection, or the collection that owns the named
+// index, is being replaced by a copy. Lookup does not find a collection during that time.
 func (s *Snapshot) Rewriting(schema, name string) error {
 	for _, c := range Collections.unsorted(s) {
 		if c.Life == Rewriting && c.Schema == schema &&
@@ -91,7 +92,7 @@ func (s *Snapshot) Users() []*User { return Users.All(s) }
 // Shards returns the shard map, sorted by vshard. The caller must not modify the slice.
 func (s *Snapshot) Shards() []Shard { return s.shards }
 
-// ShardOf returns the shard that owns a vshard, nil while there is no map.
+// ShardOf returns the shard that owns a vshard, or nil if there is no shard map yet.
 func (s *Snapshot) ShardOf(vshard uint16) *Shard {
 	i := sort.Search(len(s.shards), func(i int) bool { return s.shards[i].Last >= vshard })
 	if i == len(s.shards) || s.shards[i].First > vshard {
@@ -100,8 +101,7 @@ func (s *Snapshot) ShardOf(vshard uint16) *Shard {
 	return &s.shards[i]
 }
 
-// Node returns a process of the cluster by name, nil if none of that name is
-// registered.
+// Node returns the registered process with the given name, or nil if there is none.
 func (s *Snapshot) Node(name string) *Node { return Nodes.Get(s, name) }
 
 // Nodes returns the processes of the cluster, sorted by name.

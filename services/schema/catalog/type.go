@@ -15,19 +15,19 @@ const (
 	Composite Form = "composite"
 )
 
-// Type describes a type that a user has defined, or the rows of a table.
+// Type describes a user-defined type or the row type of a table.
 type Type struct {
 	// ID is the type's OID. Stored values contain it, so a restored type keeps it. The next OID is
 	// that of its array type.
 	ID      ID     `json:"id"`
-	Version uint32 `json:"version"` // raised by every change
+	Version uint32 `json:"version"` // incremented by every change
 	Schema  string `json:"schema"`
 	Name    string `json:"name"`
 	Owner   string `json:"owner"`
 	Comment string `json:"comment,omitempty"`
 	Form    Form   `json:"form"`
 
-	Labels []Label `json:"labels,omitempty"` // of an enum, in order
+	Labels []Label `json:"labels,omitempty"` // an enum's labels, in order
 	// Columns holds the fields of a composite type. A domain has a single column with its base type,
 	// default and NOT NULL, and Checks refers to that column.
 	Columns []Column `json:"columns,omitempty"`
@@ -54,10 +54,11 @@ func (t *Type) Origin() ID { return (t.ID - firstType) / 4 }
 // IsRowType reports whether an OID identifies the row type of a table, or its array type.
 func IsRowType(oid ID) bool { return firstRowType <= oid && oid < firstType }
 
-// ElemOID returns the OID of a user's type, given that or the one of its arrays.
+// ElemOID takes the OID of a user-defined type or of its array type. It returns the OID of the
+// element type, and whether oid was that of the array type.
 func ElemOID(oid ID) (elem ID, array bool) { return oid &^ 1, oid&1 != 0 }
 
-// Relation is the OID that a composite type has in pg_class, 0 for others.
+// Relation returns the OID of a composite type in pg_class, or 0 for any other type.
 func (t *Type) Relation() ID {
 	switch {
 	case t.Form != Composite:
@@ -76,7 +77,7 @@ func (c *Collection) RowTypeID() ID {
 	return firstRowType + 2*c.ID
 }
 
-// RowType describes the rows of c, which may be nil; nil if they have no type.
+// RowType returns the row type of c. It returns nil if c is nil or has no row type.
 func (c *Collection) RowType() *Type {
 	if c.RowTypeID() == 0 {
 		return nil
@@ -92,8 +93,8 @@ func (t *Type) AsTable() *Collection {
 	return &Collection{ID: t.Relation(), Schema: t.Schema, Name: t.Name, Owner: t.Owner, HiddenKey: true, Columns: t.Columns, Checks: t.Checks}
 }
 
-// Column returns Type and Domain of a column of t, or of its arrays. It is false for arrays of a
-// domain over arrays.
+// Column returns a Column whose Type and Domain declare it to be of type t, or an array of t if
+// array is set. ok is false for an array of a domain over an array type.
 func (t *Type) Column(array bool) (c Column, ok bool) {
 	switch t.Form {
 	case Enum:
@@ -127,7 +128,7 @@ func (t *Type) Clone() *Type {
 	return &n
 }
 
-// Type returns the user's type, or the row type, with an OID; nil if there is none.
+// Type returns the user-defined type or row type with the given OID, or nil if there is none.
 func (s *Snapshot) Type(oid ID) *Type {
 	if IsRowType(oid) && oid%2 == 0 {
 		return s.Collection((oid - firstRowType) / 2).RowType()
@@ -135,7 +136,7 @@ func (s *Snapshot) Type(oid ID) *Type {
 	return Types.Get(s, oid.Key())
 }
 
-// TypeNamed finds a user's type or a row type, nil if there is none.
+// TypeNamed returns the user-defined type or row type with the given name, or nil if there is none.
 func (s *Snapshot) TypeNamed(schema, name string) *Type {
 	for _, t := range Types.unsorted(s) {
 		if t.Name == name && t.Schema == schema {
@@ -145,12 +146,12 @@ func (s *Snapshot) TypeNamed(schema, name string) *Type {
 	return s.Lookup(schema, name).RowType()
 }
 
-// TypesStamp is equal among snapshots between which no type has changed.
+// TypesStamp returns a value that is equal for two snapshots if no type has changed between them.
 func (s *Snapshot) TypesStamp() any { return s.tables[Types.name] }
 
 var _ value.Types = (*Snapshot)(nil)
 
-// TypeName returns the bare name of a type, empty if there is none.
+// TypeName returns the unqualified name of a type, or "" if the type does not exist.
 func (s *Snapshot) TypeName(ref uint32) string {
 	if t := s.Type(ID(ref)); t != nil {
 		return t.Name

@@ -2,7 +2,8 @@ package catalog
 
 import "slices"
 
-// View is the query of a view, or of a materialized one, which has rows like a table.
+// View holds the query of a view or a materialized view. A materialized view also stores rows, like
+// a table.
 type View struct {
 	// Query uses the names that objects had when the view was defined. Each FROM item has a unique
 	// alias that qualifies its columns. $n stands for the regclass of Sources[n-1].
@@ -18,13 +19,13 @@ type View struct {
 	// to 0.
 	Fixed string   `json:"fixed,omitempty"`
 	Base  []uint32 `json:"base,omitempty"`
-	// Options are name=value, as in pg_class.
+	// Options holds the view's options as name=value, as in pg_class.reloptions.
 	Options []string `json:"options,omitempty"`
 	// Unpopulated is true for a materialized view WITH NO DATA.
 	Unpopulated bool `json:"unpopulated,omitempty"`
 }
 
-// ViewSource is a place where a view's query names a collection.
+// ViewSource is one reference to a collection in a view's query.
 type ViewSource struct {
 	ID    ID     `json:"id"`
 	Alias string `json:"alias,omitempty"` // empty if it is not a FROM item
@@ -57,7 +58,8 @@ func (c *Collection) Kind() string {
 	return "table"
 }
 
-// Uses reports whether v, which may be nil, names a collection, and its column unless that is 0.
+// Uses reports whether the view refers to the given column of a collection. If column is 0, it
+// reports whether the view refers to the collection at all. v may be nil.
 func (v *View) Uses(id ID, column uint32) bool {
 	return v != nil && slices.ContainsFunc(v.Sources, func(s ViewSource) bool {
 		return s.ID == id && (column == 0 || slices.Contains(s.Columns, column))

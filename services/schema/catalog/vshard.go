@@ -24,8 +24,8 @@ func VShard(id ID, partitionKey []byte) uint16 {
 // HiddenVShard returns the vshard that a hidden row ID embeds.
 func HiddenVShard(rowID int64) uint16 { return uint16(rowID & (VShards - 1)) }
 
-// EvenShards divides the vshards among n shards, 1 to VShards, with IDs from 1.
-// Every shard gets all of replicas.
+// EvenShards divides the vshards evenly among n shards, whose IDs start at 1. n is clamped to the
+// range from 1 to VShards. Every shard gets the same replicas.
 func EvenShards(n int, replicas ...string) []Shard {
 	n = min(max(n, 1), VShards)
 	shards := make([]Shard, n)
@@ -41,8 +41,8 @@ func EvenShards(n int, replicas ...string) []Shard {
 	return shards
 }
 
-// AppendKey appends a row's encoded primary key, made of the values of
-// PrimaryKey's columns in order: each ascending, NULLs last.
+// AppendKey appends a row's encoded primary key. key holds the values of the PrimaryKey columns in
+// order. Each value is encoded to sort ascending, with NULLs last.
 func (c *Collection) AppendKey(dst []byte, key []value.Value) []byte {
 	for _, v := range key {
 		dst = value.AppendKey(dst, v, false, false)
