@@ -1,8 +1,9 @@
-// Package btree is the index that keeps rows in the order of its parts, as
-// PostgreSQL's btree does. It finds rows by the values of leading parts and a range
-// of the next one, and returns them in its order, forwards or backwards.
+// Package btree implements the index that keeps rows ordered by their key columns (parts), as
+// PostgreSQL's btree does. It finds rows by equality on the leading parts and a range on the next
+// part, and returns them in index order, forwards or backwards.
 //
-// An entry's key is the parts (value.AppendKey), followed by the row's place.
+// An entry's key consists of the parts, encoded by value.AppendKey, followed by the row's vshard
+// and primary key.
 package btree
 
 import (
@@ -41,8 +42,8 @@ var classes = []string{
 	"timestamp_ops", "timestamptz_ops", "date_ops", "uuid_ops", "bool_ops", "float8_ops", "jsonb_ops",
 }
 
-// Define refuses types without an order. Options are PostgreSQL's storage
-// parameters, which mean nothing here.
+// Define rejects types that have no ordering. It discards Options, because PostgreSQL's storage
+// parameters have no effect here.
 func (Kind) Define(x *catalog.Index) error {
 	x.Options = nil
 	for i := range x.Parts {
@@ -106,7 +107,7 @@ func (Kind) Entry(dst []byte, x *catalog.Index, r *kind.Row) (key, val []byte) {
 	return r.AppendPlace(dst), r.Key
 }
 
-// Span encodes the range as entries are encoded.
+// Span converts a range of values to a span of encoded entry keys.
 func (Kind) Span(x *catalog.Index, r *kind.Range) (s plan.Span, none bool) {
 	var p []byte
 	for i, v := range r.Equal {
