@@ -17,7 +17,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Of returns the kind of an access method; an empty one is the default.
+// Of returns the index kind that implements an access method. An empty method selects the default
+// kind.
 func Of(method string) (kind.Kind, error) {
 	if method == "" {
 		return Kinds[0], nil
@@ -42,8 +43,8 @@ func Define(x *catalog.Index) error {
 	return k.Define(x)
 }
 
-// Primary returns the primary key as an index: rows are their own entries, in the
-// order of the default kind.
+// Primary describes the primary key as an index of the default kind, in which the rows themselves
+// are the entries.
 func Primary(c *catalog.Collection) *catalog.Index {
 	x := &catalog.Index{ID: c.PrimaryKeyID, Name: c.PrimaryKeyName, State: catalog.Public, Comment: c.PrimaryKeyIndexComment}
 	for _, id := range c.PrimaryKey {
@@ -66,7 +67,7 @@ type Index struct {
 }
 
 type part struct {
-	column int // position in the row; -1: expr
+	column int // the position in the row, or -1 if expr is used
 	expr   exec.Compiled
 }
 
@@ -116,8 +117,8 @@ func compile(e *catalog.Expr) (exec.Compiled, error) {
 	return exec.Compile(x)
 }
 
-// layOut prepares rows for stored expressions, whose column index is the column's
-// ID.
+// layOut prepares the row layout for stored expressions, which address a column by its ID instead
+// of its position.
 func (x *Index) layOut(c *catalog.Collection) {
 	last := uint32(0)
 	for i := range c.Columns {
@@ -138,7 +139,7 @@ func (x *Index) layOut(c *catalog.Collection) {
 type Row struct {
 	vals  []value.Value
 	entry kind.Row
-	byID  value.Batch // vals for stored expressions
+	byID  value.Batch // vals arranged by column ID, for stored expressions
 	laid  bool        // byID is up to date
 	one   []value.Value
 }
@@ -150,7 +151,7 @@ func (r *Row) Set(vals []value.Value, vshard uint16, key []byte) {
 	r.entry.VShard, r.entry.Key = vshard, key
 }
 
-// stored returns the row for the stored expressions of x.
+// stored returns the row in the layout that the stored expressions of x expect.
 func (r *Row) stored(x *Index) *value.Batch {
 	if r.laid || x.columns == nil {
 		return &r.byID
