@@ -35,18 +35,18 @@ type Kind interface {
 type Query struct {
 	// Conds are the conditions on each part of the index.
 	Conds []Conds
-	// Order is the wanted order of rows; nil: any.
+	// Order is the requested row order, or nil if any order will do.
 	Order []Order
 }
 
 // Conds describes the comparisons that a query makes on one part of an index.
 type Conds struct{ Equal, Lower, Upper bool }
 
-// Order is a part that rows are sorted by.
+// Order describes one index part by which rows are sorted.
 type Order struct {
 	Part             int
 	Desc, NullsFirst bool
-	NotNull          bool // there are no NULLs to be put first or last
+	NotNull          bool // the part has no NULLs, so their order is irrelevant
 }
 
 // Access is a way to find rows through an index. Every row that it finds satisfies the conditions
@@ -57,7 +57,7 @@ type Access struct {
 	Reverse      bool // read the entries backwards
 }
 
-// Range has the values of an Access.
+// Range holds the values that an Access searches for.
 type Range struct {
 	Equal []value.Value
 	// Bounded is true if the part after Equal is compared at all, which excludes NULLs. That matters
@@ -66,7 +66,7 @@ type Range struct {
 	Lower, Upper Bound
 }
 
-// Bound is an end of a range. A NULL leaves it open.
+// Bound is one end of a range. A NULL value means that the range is unbounded at that end.
 type Bound struct {
 	Value     value.Value
 	Inclusive bool
@@ -74,7 +74,7 @@ type Bound struct {
 
 // Row is the input from which an entry is built.
 type Row struct {
-	Parts  []value.Value // of the index, in its order
+	Parts  []value.Value // the values of the index's parts, in order
 	VShard uint16
 	Key    []byte // primary key
 }
