@@ -78,7 +78,7 @@ func (u *Update) about() About {
 	return About{Class: Writes, Table: u.Source.Table, RequiresAny: catalog.UpdatePrivilege, Source: &u.Source, Update: u, Returning: u.Returning}
 }
 
-// naming adds the keys of rows.
+// naming returns a copy of a with the keys of the rows that the operation accesses.
 func (a About) naming(keys []Key) About {
 	a.Keys = keys
 	return a

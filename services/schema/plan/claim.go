@@ -33,7 +33,7 @@ func (k *OwnedKeys) At(i int) (uint16, int) {
 // empty Owner means no row.
 type OwnedKey struct {
 	Index    catalog.ID
-	VShard   uint16 // of the key
+	VShard   uint16 // the vshard of the key
 	Key      []byte
 	From, To Owner
 }

@@ -18,22 +18,22 @@ type Key struct {
 	Key    []byte
 }
 
-// Row is a row to write: its key, and the tuple (value.AppendTuple) of all its
-// columns that are not NULL, key columns included.
+// Row is a row to write. It consists of the key and a tuple, encoded by value.AppendTuple, of all
+// columns that are not NULL, including the key columns.
 type Row struct {
 	VShard uint16
 	Key    []byte
 	Tuple  []byte
 }
 
-// PointInsert adds one row; BatchInsert many. A row whose key exists is a
-// UniqueViolation unless Conflict says otherwise.
+// PointInsert inserts one row. If the key already exists, it fails with UniqueViolation, unless
+// Conflict specifies another action.
 type PointInsert struct{ Write }
 
 // PointUpsert writes one row, replacing any row with the same key.
 type PointUpsert struct{ Write }
 
-// BatchInsert adds many rows of this shard.
+// BatchInsert inserts several rows into one shard.
 type BatchInsert struct{ Write }
 
 // Write holds the fields that all insert operations share.
@@ -65,22 +65,23 @@ type Assign struct {
 	Value  expr.Expr
 }
 
-// RowCheck must not be false for the new row; NotNull columns must not be NULL.
-// Expressions see the operation's Columns with the new row's values.
+// RowCheck is a constraint on a new row: either Expr must not be false, or the column NotNull must
+// not be NULL. Expr is evaluated over the operation's Columns, with the values of the new row.
 type RowCheck struct {
 	Name    string
-	Expr    expr.Expr // nil: NotNull
+	Expr    expr.Expr // nil for a NotNull check
 	NotNull uint32
 }
 
-// Returning projects written rows (deleted rows: as they were).
+// Returning projects the rows that an operation wrote. Deleted rows are returned with their old
+// values.
 type Returning struct {
 	Columns []uint32
 	Project []expr.Expr
 }
 
-// Scan reads all rows of the collection in this shard; RangeScan those whose
-// primary key lies in Span; IndexLookup those whose entries of the index lie in
+// These operations read the rows of a collection in one shard. Scan reads all rows. RangeScan reads
+// the rows whose primary key is in Span. IndexLookup reads the rows whose index entries are in
 // Span, in index order.
 type (
 	Scan      struct{ Source Source }
@@ -97,12 +98,12 @@ type (
 	}
 )
 
-// Expand reads the rows of several spans of an index in its order, with Reverse all of
-// them backwards. Source applies to the whole.
+// Expand reads the rows in several spans of an index, in index order, or in reverse order if
+// Reverse is set. Source applies to the combined rows of all spans.
 type Expand struct {
 	Source  Source
-	Index   catalog.ID // 0: primary key
-	Spans   []Span     // ascending, and not overlapping; none finds no row
+	Index   catalog.ID // 0 means the primary key
+	Spans   []Span     // ascending and disjoint; an empty list matches no rows
 	Reverse bool
 	Top     int64 // maximum rows per span after filtering; 0 means all
 }
@@ -116,7 +117,7 @@ type Update struct {
 	Returning *Returning
 }
 
-// PointUpdate updates rows by key; BulkUpdate those that the scan, range or
+// PointUpdate updates rows by key. BulkUpdate updates the rows that a full scan, a key range or an
 // index span finds.
 type (
 	PointUpdate struct {
@@ -129,8 +130,8 @@ type (
 	}
 )
 
-// PointDelete deletes rows by key; BulkDelete those that Access finds and the
-// filter keeps.
+// PointDelete deletes rows by key. BulkDelete deletes the rows that Access finds and that pass the
+// filter.
 type (
 	PointDelete struct {
 		Source    Source
@@ -147,9 +148,9 @@ type (
 // Access says how a bulk write finds its rows: by an index's span, or by a span
 // of the primary key. The zero Access is all rows.
 type Access struct {
-	Index catalog.ID // 0: primary key
+	Index catalog.ID // 0 means the primary key
 	Span  Span
-	// Spans, unless empty, stand in place of Span. They ascend and do not overlap.
+	// Spans is used instead of Span if it is not empty. The spans are ascending and do not overlap.
 	Spans []Span
 }
 
@@ -209,7 +210,7 @@ func (o *IndexLookup) About() About {
 func (o *Expand) About() About {
 	a := o.Source.read().scanning(Access{Index: o.Index, Spans: o.Spans})
 	if len(o.Spans) == 0 {
-		a.Access.Span = Span{Lower: []byte{0}, Upper: []byte{0}} // the zero Span is everything
+		a.Access.Span = Span{Lower: []byte{0}, Upper: []byte{0}} // an empty span, because the zero Span covers all keys
 	}
 	a.Reverse, a.Top = o.Reverse, o.Top
 	return a

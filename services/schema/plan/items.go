@@ -16,7 +16,7 @@ type Items interface {
 	At(i int) (vshard uint16, bytes int)
 }
 
-// Keys are the rows that an operation names.
+// Keys lists the keys of the rows that an operation accesses.
 type Keys []Key
 
 func (k *Keys) Len() int               { return len(*k) }
@@ -28,7 +28,7 @@ type Rows []Row
 func (r *Rows) Len() int               { return len(*r) }
 func (r *Rows) At(i int) (uint16, int) { return (*r)[i].VShard, len((*r)[i].Key) + len((*r)[i].Tuple) }
 
-// A Key is one item.
+// Len returns 1, because a Key is a single item.
 func (k *Key) Len() int             { return 1 }
 func (k *Key) At(int) (uint16, int) { return k.VShard, len(k.Key) }
 

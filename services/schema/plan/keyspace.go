@@ -20,7 +20,7 @@ type KeyspaceRun struct {
 	// Unbatched is true if the batch is a single atomic command group, which may wait for the resources
 	// that it needs.
 	Unbatched bool
-	// First and Last are the shard's vshards.
+	// First and Last are the bounds of the shard's vshard range.
 	First, Last uint16
 }
 

@@ -2,7 +2,8 @@ package plan
 
 import "nodedb.internal/services/schema/catalog"
 
-// KVGet reads the value at a key: one row, one bytea; no row without one.
+// KVGet reads the value at a key. The result is one row with one bytea column, or no row if the key
+// does not exist.
 type KVGet struct {
 	Table Table
 	Key   Key
@@ -18,7 +19,7 @@ type KVPut struct {
 	TTL    int64
 }
 
-// KVDelete removes a key. Affected is 1 if there was one.
+// KVDelete removes a key. Affected is 1 if the key existed.
 type KVDelete struct {
 	Table Table
 	Key   Key
@@ -41,7 +42,7 @@ func (o *KVGet) About() About {
 }
 func (o *KVPut) About() About {
 	a := About{Class: Writes, Table: o.Table, RequiresAny: toInsert, Engine: catalog.KeyValue}
-	if o.NX && o.XX { // it only locks the key
+	if o.NX && o.XX { // with both flags, the operation only locks the key
 		a.RequiresAny = toWrite
 	}
 	return a

@@ -36,7 +36,7 @@ type Resolve struct {
 type Outcome struct {
 	Txn             TxnID
 	Primary         uint16
-	Commit          uint64   // 0: aborted
+	Commit          uint64   // 0 if the transaction aborted
 	PreparedVShards []uint16 // the participant's vshards
 }
 

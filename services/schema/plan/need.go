@@ -12,7 +12,7 @@ type RequiredPrivilege struct {
 	// owner.
 	Privileges catalog.Privileges
 
-	Table Table // or view, or sequence
+	Table Table // the table, view or sequence
 	// Having the privilege on all of Columns is also sufficient. With AnyColumn, having it on any
 	// column of the table is.
 	Columns   []uint32

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Kind is the stable discriminant of an operation on the wire. Never renumber.
+// Kind identifies the type of an operation on the wire. Its values must never be renumbered.
 type Kind uint8
 
 // These are the operation kinds. The value 13 must not be reused.
@@ -83,7 +83,7 @@ type Op interface {
 	About() About
 }
 
-// Table names a collection at the version that the plan was made with.
+// Table identifies a collection and the schema version that the plan was built with.
 type Table struct {
 	ID      catalog.ID
 	Version uint32
@@ -113,14 +113,14 @@ const (
 // output.
 type Source struct {
 	Table Table
-	// Columns are the column IDs, ascending, that the expressions below see as
-	// Column{Index}. catalog.RowID (0) is the hidden key.
+	// Columns lists column IDs in ascending order. In the expressions below, expr.Column.Index is a
+	// position in this list. catalog.RowID (0) is the hidden key.
 	Columns []uint32
-	Types   []value.Type // of Columns
-	Filter  expr.Expr    // nil: all rows
-	Project []expr.Expr  // nil: Columns as they are
-	// OrderBy sorts the shard's rows; with Limit it keeps the first only (top-k).
-	// Keys are expressions over Columns. Results arrive in order.
+	Types   []value.Type // the types of Columns
+	Filter  expr.Expr    // nil keeps all rows
+	Project []expr.Expr  // nil returns Columns unchanged
+	// OrderBy sorts the shard's rows, and the results arrive in that order. With Limit, only the
+	// first rows are kept (top-k). The sort keys are expressions over Columns.
 	OrderBy []expr.SortKey
 	Limit   int64 // the most rows that this shard returns, or 0 for no limit
 	// Sorted lets a read with a Limit stop early. With OrderBy, it is the number of leading sort
@@ -141,5 +141,6 @@ type Aggregate struct {
 	Calls   []expr.AggCall
 }
 
-// Span is a range of encoded keys [Lower, Upper); an empty Upper is the end.
+// Span is the range of encoded keys [Lower, Upper). An empty Upper means that there is no upper
+// bound.
 type Span struct{ Lower, Upper []byte }

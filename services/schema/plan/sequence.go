@@ -38,7 +38,7 @@ type ReturnValues struct {
 	Unused sequence.Unused
 }
 
-// SequenceVShard is where a sequence is kept.
+// SequenceVShard returns the vshard that stores a sequence.
 func SequenceVShard(id catalog.ID) uint16 { return catalog.VShard(id, nil) }
 
 func (*DrawValues) Kind() Kind   { return KindDrawValues }

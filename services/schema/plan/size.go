@@ -2,10 +2,10 @@ package plan
 
 import "nodedb.internal/services/schema/catalog"
 
-// Size returns how many bytes a shard keeps, as one row of an int8: keys and values of all
-// versions, before compression.
+// Size returns the number of bytes that a shard stores, as one row with one int8 column. It counts
+// the keys and values of all versions, before compression.
 type Size struct {
-	// Collection is 0 for all that the shard has; Index is 0 for a collection's rows.
+	// A Collection of 0 selects all data in the shard. An Index of 0 selects the collection's rows.
 	Collection, Index catalog.ID
 }
 
