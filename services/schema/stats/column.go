@@ -9,21 +9,21 @@ import (
 
 // Column holds the statistics of a column. A share is a fraction of all rows of the table.
 type Column struct {
-	Nulls    float64 // a share
-	Distinct float64 // a count, without NULL
+	Nulls    float64 // the fraction of rows that are NULL
+	Distinct float64 // the number of distinct values, excluding NULL
 
 	steps []step  // common values and histogram bounds, ascending
-	other float64 // the share of a value that is not common
+	other float64 // the fraction of rows that have any one uncommon value
 	edge  float64 // assumed share beyond either end of the steps, because keys grow
 }
 
-// step is a value that occurs.
+// step is a value that occurs in the column, together with its position in the distribution.
 type step struct {
 	v            value.Value
-	below, equal float64 // shares; equal is 0 unless the value is common
+	below, equal float64 // fractions of rows; equal is 0 unless the value is common
 }
 
-// Equal returns the share of rows that have v, which is not NULL.
+// Equal returns the estimated fraction of rows whose value equals v. v must not be NULL.
 func (c *Column) Equal(v value.Value) float64 {
 	if c.compares(v) {
 		if i, found := c.find(v); found && c.steps[i].equal > 0 {
@@ -33,7 +33,7 @@ func (c *Column) Equal(v value.Value) float64 {
 	return c.other
 }
 
-// Below returns the share of rows that have less than v, which is not NULL.
+// Below returns the estimated fraction of rows whose value is less than v. v must not be NULL.
 func (c *Column) Below(v value.Value) float64 {
 	all := 1 - c.Nulls
 	if !c.compares(v) {

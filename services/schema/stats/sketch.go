@@ -9,8 +9,8 @@ import (
 // error of about 6%.
 const sketchSize = 256
 
-// sketch counts distinct values by the smallest of their hashes, ascending (Bar-Yossef and
-// others 2002, "Counting distinct elements in a data stream").
+// sketch estimates the number of distinct values from their smallest hashes, which it keeps in
+// ascending order (Bar-Yossef and others 2002, "Counting distinct elements in a data stream").
 type sketch []mark
 
 type mark struct {
@@ -66,7 +66,7 @@ func (s sketch) distinct(rows, seen float64) float64 {
 	}
 	n /= 1 - (1-seen)*once/max(all, 1)
 	if len(s) == sketchSize && once == all && n > 0.8*rows {
-		n = rows // unique, as far as a sketch can tell
+		n = rows // the values appear to be unique
 	}
 	return max(min(n, rows), 1)
 }

@@ -10,7 +10,7 @@ type Table struct {
 	prefixes map[prefix]float64 // number of distinct values of each prefix
 }
 
-// prefix names the first parts of an index.
+// prefix identifies the leading key columns of an index.
 type prefix struct {
 	index catalog.ID
 	parts int
@@ -24,8 +24,8 @@ func (t *Table) Column(id uint32) *Column {
 	return t.columns[id]
 }
 
-// Distinct returns how many different values the first parts of an index have together;
-// 0 if that is unknown, or t is nil. Index 0 is the primary key.
+// Distinct returns the number of distinct combinations of values in the first parts key columns of
+// an index. It returns 0 if the number is unknown or t is nil. Index 0 is the primary key.
 func (t *Table) Distinct(index catalog.ID, parts int) float64 {
 	if t == nil {
 		return 0
