@@ -11,10 +11,10 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// Use is a part of a collection, or of a type, that needs a type. One that has no Column, Check,
-// Index or Policy is the query of a view.
+// Use is a part of a collection or of a type that depends on a user-defined type. A Use without a
+// Column, Check, Index or Policy stands for the query of a view.
 type Use struct {
-	Of    catalog.ID // the type
+	Of    catalog.ID // the type that is used
 	Array bool       // the use is of the type's array type
 
 	Table   *catalog.Collection // for a Type, the result of its AsTable
@@ -26,7 +26,7 @@ type Use struct {
 	Policy  *catalog.Policy
 }
 
-// All returns the uses by types, and by collections that are not being dropped.
+// All returns every use of a type by another type or by a collection that is not being dropped.
 func All(s *catalog.Snapshot) (all []Use) {
 	types := catalog.Types.All(s)
 	if len(types) == 0 {
@@ -48,13 +48,13 @@ func Of(s *catalog.Snapshot, id catalog.ID) []Use {
 	return slices.DeleteFunc(All(s), func(u Use) bool { return u.Of != id })
 }
 
-// Column is a column whose rows have values of a type.
+// Column is a column that stores values of a user-defined type.
 type Column struct {
 	Use
 	Within bool // nested in arrays or composite values
 }
 
-// Ref names the column.
+// Ref returns a reference to the column.
 func (c *Column) Ref() catalog.ColumnRef {
 	return catalog.ColumnRef{Collection: c.Table.ID, Column: c.Column.ID}
 }
