@@ -35,7 +35,7 @@ type Charset struct {
 	controls bool
 }
 
-// UTF8 is what NodeDB stores.
+// UTF8 is the encoding in which NodeDB stores all text.
 var UTF8 = &Charset{name: "UTF8"}
 
 // all maps PostgreSQL's encoding names and aliases, normalized by normalizeName, to encodings.
@@ -248,7 +248,7 @@ func below(b []byte, least byte) bool {
 	return false
 }
 
-// Encode appends UTF-8 text to dst, in the encoding.
+// Encode converts UTF-8 text to the encoding and appends it to dst.
 func (c *Charset) Encode(dst []byte, src string) ([]byte, error) {
 	if c.table == nil {
 		return append(dst, src...), nil
@@ -297,7 +297,7 @@ func errNoEquivalent(char []byte, from, to string) error {
 		"character with byte sequence %s in encoding \"%s\" has no equivalent in encoding \"%s\"", hex(char), from, to)
 }
 
-// hex returns bytes as PostgreSQL's errors name them: 0xe2 0x82.
+// hex formats bytes as PostgreSQL's error messages do, for example 0xe2 0x82.
 func hex(b []byte) string {
 	const digits = "0123456789abcdef"
 	var s strings.Builder
