@@ -39,7 +39,7 @@ type aggCall struct {
 	retainsInput bool
 	// grows is set if the state is splittable but has no fixed size, as for rate and histogram.
 	grows   bool
-	partial int // columns of the partial state
+	partial int // number of columns in the partial state
 }
 
 // measure returns the size of a state that grows, and 0 for all others.

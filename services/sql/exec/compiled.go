@@ -33,7 +33,7 @@ func Compile(e expr.Expr) (Compiled, error) {
 	return c, nil
 }
 
-// CompileAll compiles a list.
+// CompileAll compiles each expression in es.
 func CompileAll(es []expr.Expr) ([]Compiled, error) {
 	if len(es) == 0 {
 		return nil, nil
@@ -49,7 +49,7 @@ func CompileAll(es []expr.Expr) ([]Compiled, error) {
 	return cs, nil
 }
 
-// Types returns the types of a list.
+// Types returns the result types of the compiled expressions.
 func Types(cs []Compiled) []value.Type {
 	ts := make([]value.Type, len(cs))
 	for i := range cs {

@@ -27,7 +27,7 @@ var (
 // null stands for NULL in the rows of tests.
 const null = -1 << 31
 
-// rows makes batches of int4 columns, size rows each.
+// rows returns an operator that yields data as int4 columns, in batches of size rows.
 func rows(size int, cols int, data [][]int) exec.Operator {
 	types := make([]value.Type, cols)
 	for i := range types {
@@ -257,7 +257,8 @@ func TestSortAndTopKAreStable(t *testing.T) {
 	})
 }
 
-// TestTopKDropsWhatCannotWin reads far more rows than it keeps.
+// TestTopKDropsWhatCannotWin checks that a sort with a limit stays within a small memory budget
+// while it reads far more rows than it keeps.
 func TestTopKDropsWhatCannotWin(t *testing.T) {
 	const n = 50_000
 	data := make([][]int, n)
@@ -315,8 +316,8 @@ func TestDistinct(t *testing.T) {
 	})
 }
 
-// TestJoinsAgreeWithAllPairs compares both joins, of each kind, with the
-// definition.
+// TestJoinsAgreeWithAllPairs compares both join algorithms, for each join kind, with a reference
+// that tests all pairs of rows.
 func TestJoinsAgreeWithAllPairs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l, r := table(2).Draw(t, "left"), table(2).Draw(t, "right")
@@ -635,7 +636,7 @@ func BenchmarkFilterProject(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(data)), "ns/row")
 }
 
-// again yields copies of batches.
+// again is an operator that yields copies of stored batches.
 type again struct {
 	batches []*value.Batch
 	at      int

@@ -43,7 +43,7 @@ type frames struct {
 	start, end frameBound
 }
 
-// frameBound is one end of the frames.
+// frameBound is the start or end bound of a window call's frames.
 type frameBound struct {
 	*windowBound
 	offset int // in rows or groups, capped at the partition size

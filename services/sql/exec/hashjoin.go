@@ -221,7 +221,7 @@ func (j *HashJoin) probe(b *value.Batch) (full bool, err error) {
 			}
 		}
 		if j.chain >= 0 && !stop {
-			break // the output is full within a chain
+			break // the output filled up before the end of the chain
 		}
 		o.end(j.Kind, j.hit, int32(j.leftRow))
 		j.leftRow++

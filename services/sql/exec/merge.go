@@ -15,7 +15,7 @@ type Merge struct {
 	Keys   []Key
 	C      *expr.Ctx
 
-	heads []*mergeHead // a heap, smallest first
+	heads []*mergeHead // min-heap of the inputs' current rows
 	begun bool
 	types []value.Type
 }
@@ -25,7 +25,7 @@ type mergeHead struct {
 	number   int
 	in, keys value.Batch
 	row      int
-	size     int // average bytes of a row of in
+	size     int // average row size of in, in bytes
 }
 
 var _ Operator = (*Merge)(nil)

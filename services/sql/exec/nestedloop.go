@@ -34,7 +34,7 @@ type NestedLoop struct {
 	outer     value.Batch
 	left      value.Batch // the kept columns of outer, whose memory it shares
 	leftRow   int
-	inner     Operator // open for leftRow; nil: not yet
+	inner     Operator // inner rows for leftRow; nil if not opened yet
 	right     value.Batch
 	rightRow  int
 	rightBase int // inner rows before the current batch
@@ -267,7 +267,8 @@ type replayReader struct {
 	at int
 }
 
-// Next fills b with a copy: consumers may take columns out of their batches.
+// Next fills b with a copy of the next stored batch, because consumers may take columns out of the
+// batches they receive.
 func (p *replayReader) Next(ctx context.Context, b *value.Batch) error {
 	if err := p.r.load(ctx, p.at+1); err != nil {
 		return err

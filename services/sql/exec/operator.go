@@ -60,8 +60,8 @@ func pickColumns(view, b *value.Batch, keep []int) {
 	}
 }
 
-// Drain reads op to its end and hands each batch that is not empty to f. The
-// batch is reused for the next one.
+// Drain reads op to its end and calls f with each non-empty batch. The batch is reused between
+// calls.
 func Drain(ctx context.Context, op Operator, f func(*value.Batch) error) error {
 	var b value.Batch
 	for {
@@ -114,7 +114,7 @@ type Batches struct {
 	List []*value.Batch
 }
 
-// Next hands the next batch over.
+// Next moves the next batch of the list into b.
 func (l *Batches) Next(_ context.Context, b *value.Batch) error {
 	if len(l.List) == 0 {
 		b.Truncate(0)

@@ -9,9 +9,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Sort reads all of Input and yields it in the order of Keys; equal rows keep
-// their order. With Limit > 0 only the first Limit rows are yielded, and not
-// many more are ever kept (top-k).
+// Sort reads all of Input and yields it in the order of Keys. The sort is stable. If Limit is
+// positive, Sort yields only the first Limit rows and never keeps many more than that in memory
+// (top-k).
 type Sort struct {
 	Input  Operator
 	Keys   []Key
@@ -129,7 +129,7 @@ func (s *Sort) sort() {
 	}
 }
 
-// keepFirst drops all rows but the first Limit, which are then in order.
+// keepFirst sorts the buffered rows and discards all except the first Limit.
 func (s *Sort) keepFirst() {
 	s.sort()
 	var rows, keys value.Batch

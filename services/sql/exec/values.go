@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Values yields rows of expressions that see no input row.
+// Values yields rows computed from expressions that do not refer to an input row.
 type Values struct {
 	Rows  [][]Compiled
 	Types []value.Type

@@ -211,7 +211,7 @@ func (w *Window) chargeExtra(n int) error {
 	return w.Memory.Use(n, "window")
 }
 
-// compute adds the calls' columns to the partition.
+// compute evaluates the window calls and adds their result columns to the partition.
 func (w *Window) compute(ctx context.Context) error {
 	var order value.Batch
 	if err := evalKeys(w.C, w.order, w.orderTypes, &w.rows, &order); err != nil {
