@@ -7,7 +7,7 @@ type AggCall struct {
 	Func     FuncID
 	Args     []Expr // none for count(*)
 	Distinct bool
-	Filter   Expr // nil: every row
+	Filter   Expr // nil if there is no FILTER clause
 	OrderBy  []SortKey
 	Typ      value.Type
 }

@@ -43,14 +43,14 @@ func AggInputs(call *AggCall) []Expr {
 	return in
 }
 
-// Splittable reports whether partial states merge to the whole result, so that
-// shards may aggregate their rows: count, sum, avg, min, max, the boolean and
-// bit aggregates, and the statistics, unless with DISTINCT or ORDER BY. Sums of
-// floats depend on the order of rows, split or not.
+// Splittable reports whether partial states of the call can be merged into the full result, so that
+// each shard can aggregate its own rows. This holds for count, sum, avg, min, max and the boolean,
+// bit and statistical aggregates, unless the call has DISTINCT or ORDER BY. Sums of floats depend
+// on the row order whether or not they are split.
 func Splittable(call *AggCall) bool { return PartialTypes(call) != nil }
 
-// PartialTypes returns the types of AppendPartial's values, nil unless
-// Splittable.
+// PartialTypes returns the types of the values that AppendPartial produces, or nil if the call is
+// not Splittable.
 func PartialTypes(call *AggCall) []value.Type {
 	if call.Distinct || len(call.OrderBy) > 0 {
 		return nil

@@ -41,8 +41,8 @@ const (
 	NameChar    = text.NameChar
 )
 
-// QuoteIdent quotes an identifier where it needs quotes.
+// QuoteIdent quotes an identifier if it needs quotes.
 func QuoteIdent(s string) string { return text.QuoteIdent(s) }
 
-// QuoteLiteral quotes a string as SQL does, with E where it has a backslash.
+// QuoteLiteral quotes s as an SQL string literal, with an E prefix if it contains a backslash.
 func QuoteLiteral(s string) string { return text.QuoteLiteral(s) }

@@ -17,10 +17,10 @@ import (
 // path describes a cast from one type to another.
 type path struct {
 	ctx     CastContext // the weakest context that allows it
-	conv    fn.F1       // nil: As(to.Kind)
-	relabel bool        // the same representation
+	conv    fn.F1       // nil means that As(to.Kind) is enough
+	relabel bool        // both types have the same representation
 	stable  bool        // depends on the session
-	io      bool        // through text
+	io      bool        // converts through the text form
 }
 
 // castPath finds the cast between two types without typmods. It considers pg_cast, element-wise
@@ -58,7 +58,8 @@ func castPath(from, to value.Type) (path, bool) {
 			return path{ctx: p.ctx, stable: p.stable, conv: castVectorElems(e, to.ElemType())}, true
 		}
 	}
-	// The automatic casts through text: assignment to strings, explicit from them.
+	// Casts through the text form exist automatically. They are assignment casts to string types and
+	// explicit casts from string types.
 	switch {
 	case isString(to.Kind):
 		return path{ctx: Assignment, conv: toText(to.Kind), stable: writesEnv(from), io: true}, !isPolymorphic(from)
@@ -93,7 +94,7 @@ func writesEnv(t value.Type) bool {
 	return readsEnv(t)
 }
 
-// castValue casts one value, typmod included.
+// castValue casts one value and applies the target's typmod.
 func castValue(c *Ctx, v value.Value, from, to value.Type, explicit bool) (value.Value, error) {
 	if v.IsNull() {
 		return v, nil

@@ -86,7 +86,7 @@ var castFuncTable = []fn.Def{
 	{1969, "timetz(timetz, int4) timetz", "", typmodOverload},
 }
 
-// castOverload is a cast in function notation.
+// castOverload implements a cast that is written as a function call.
 var castOverload = fn.Typed(func(args []value.Type, ret value.Type) any {
 	f, err := castFn(args[0], ret, true)
 	if err != nil {

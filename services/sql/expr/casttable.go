@@ -33,7 +33,7 @@ func buildCasts() map[castKey]path {
 		m[castKey{from, to}] = path{ctx: ctx, conv: conv, stable: true}
 	}
 
-	// Numbers: widening is implicit.
+	// Widening casts between number types are implicit.
 	ints := []value.Kind{value.Int2, value.Int4, value.Int8}
 	floats := []value.Kind{value.Float4, value.Float8}
 	for i, from := range ints {

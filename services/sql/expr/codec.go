@@ -15,7 +15,7 @@ import (
 // Names and positions are not kept.
 const codecVersion = 1
 
-// maxNodes bounds the nodes of one encoded expression.
+// maxNodes limits the number of nodes in one encoded expression.
 const maxNodes = 1 << 20
 
 const (

@@ -19,7 +19,7 @@ const (
 	Explicit
 )
 
-// CanCast reports whether from converts to to in the context.
+// CanCast reports whether type from can be cast to type to in the given context.
 func CanCast(from, to value.Type, ctx CastContext) bool {
 	from, to = from.Bare(), to.Bare()
 	if from == to || isUnknown(from) || to.Kind == value.Any {
@@ -33,9 +33,9 @@ func CanCast(from, to value.Type, ctx CastContext) bool {
 	return ok && p.ctx <= ctx
 }
 
-// CommonType finds the type that UNION, CASE, VALUES, ARRAY, COALESCE, GREATEST
-// and IN give to inputs of these types (manual section 10.5); what names the
-// construct in the error.
+// CommonType finds the result type that UNION, CASE, VALUES, ARRAY, COALESCE, GREATEST and IN
+// choose for inputs of types ts (PostgreSQL manual, section 10.5). The argument what names the
+// construct in error messages.
 func CommonType(what string, ts []value.Type) (value.Type, error) {
 	if len(ts) == 0 {
 		return value.Of(value.Text), nil

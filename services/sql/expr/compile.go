@@ -16,12 +16,12 @@ func tooDeep() error {
 		WithHint("Expressions may nest %d levels deep.", MaxDepth)
 }
 
-// Func evaluates a compiled expression over one row of a batch; b may be nil
-// where the expression has no Column.
+// Func evaluates a compiled expression over one row of a batch. b may be nil if the expression
+// contains no Column.
 type Func func(c *Ctx, b *value.Batch, row int) (value.Value, error)
 
-// Compile turns e into a closure. The closure is safe for concurrent use, given
-// a Ctx for each goroutine, which must not be nil.
+// Compile turns e into a closure. The closure is safe for concurrent use if each goroutine passes
+// its own non-nil Ctx.
 func Compile(e Expr) (Func, error) {
 	return (&compiler{}).compile(e)
 }
@@ -213,7 +213,8 @@ func (k *compiler) isNull(e *IsNull) (Func, error) {
 			return null, err
 		}
 		if v.Kind() == value.Record {
-			// A row IS NULL when all fields are, IS NOT NULL when none is.
+			// IS NULL is true for a row if all its fields are NULL. IS NOT NULL is true if no field is
+			// NULL.
 			for i := range value.RecordLen(v) {
 				if value.RecordField(v, i).IsNull() == negate {
 					return falseVal, nil

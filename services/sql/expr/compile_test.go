@@ -17,7 +17,7 @@ func textConst(s string) *Const {
 	return &Const{Value: value.NewText(s), Typ: value.Of(value.Text)}
 }
 
-// operator builds l op r, casts included.
+// operator builds the expression l op r, including any implicit casts.
 func operator(t testing.TB, op string, l, r Expr) Expr {
 	t.Helper()
 	res, err := ResolveOperator(op, l.Type(), r.Type())
@@ -40,7 +40,7 @@ func mustCompile(t testing.TB, e Expr) Func {
 	return f
 }
 
-// show is a value as the tests write it.
+// show formats a value in the notation of the test cases.
 func show(v value.Value) string {
 	if v.IsNull() {
 		return "NULL"
@@ -163,8 +163,8 @@ func TestDeepExpressions(t *testing.T) {
 	}
 }
 
-// One compiled expression serves many goroutines, each with its Ctx; the caches
-// of patterns and paths are shared.
+// Many goroutines can run one compiled expression, each with its own Ctx. They share the caches of
+// patterns and paths.
 func TestConcurrentUse(t *testing.T) {
 	s := column(1, "text")
 	e := &And{Args: []Expr{

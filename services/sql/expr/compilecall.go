@@ -207,8 +207,8 @@ func (k *compiler) compare(e *Call, cmp compare.Func) (Func, error) {
 	}, nil
 }
 
-// stripRelabel looks through casts that change no bits (varchar to text, int4
-// to int8), which comparisons need not see.
+// stripRelabel removes casts that do not change the representation (varchar to text, int4 to int8),
+// because they do not affect a comparison.
 func stripRelabel(e Expr) Expr {
 	for {
 		c, ok := e.(*Cast)
@@ -354,7 +354,7 @@ func checkArgs(f *Overload, args []Expr) error {
 	return nil
 }
 
-// represents reports whether values of type t can be read as declared.
+// represents reports whether values of type t can be read as values of the declared type.
 func represents(t, declared value.Type) bool {
 	switch declared.Kind {
 	case t.Kind:

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// hashedFrom is the length from which a constant IN list is looked up by hash.
+// hashedFrom is the minimum length at which a constant IN list is turned into a hash table.
 const hashedFrom = 9
 
 // in compiles X IN (list). If no element matches and the list contains a NULL, the result is NULL.
@@ -108,8 +108,8 @@ func (k *compiler) inConst(e *In, x Func) Func {
 		}
 		has = func(v value.Value) bool { _, ok := set[v.Str()]; return ok }
 	default:
-		// value.Hash agrees with value.Equal for one representation only; float4
-		// and float8 share theirs.
+		// value.Hash is consistent with value.Equal only for values of the same representation.
+		// float4 and float8 have the same representation.
 		test := cmp.Test()
 		set := make(map[uint64][]value.Value, len(list))
 		for _, v := range list {

@@ -13,7 +13,7 @@ package expr
 
 import "nodedb.internal/services/sql/value"
 
-// Expr is a node of a bound expression. The set is closed.
+// Expr is a node of a bound expression. Only types in this package implement it.
 type Expr interface {
 	// Type returns the type of the result.
 	Type() value.Type
@@ -30,7 +30,7 @@ type Const struct {
 type Column struct {
 	Index int
 	Typ   value.Type
-	Name  string // for EXPLAIN only; not compared, not sent
+	Name  string // for EXPLAIN only; neither compared nor encoded
 }
 
 // Param is parameter $Index+1 of the statement.
@@ -54,13 +54,13 @@ type Call struct {
 	Args []Expr
 	Typ  value.Type
 	Pos  int // 1-based character position in the statement, for errors; 0 unknown
-	// Spread says that the last argument is an array whose elements are the
-	// arguments of a function of VARIADIC "any": format(fmt, VARIADIC a).
+	// Spread reports that the last argument is an array whose elements are passed as separate
+	// arguments to a VARIADIC "any" function, as in format(fmt, VARIADIC a).
 	Spread bool
 }
 
-// And, Or and Not follow three-valued logic; And and Or have two or more
-// arguments and stop at the first that decides.
+// And, Or and Not follow three-valued logic. And and Or have two or more arguments, and evaluation
+// stops at the first argument that determines the result.
 type (
 	And struct{ Args []Expr }
 	Or  struct{ Args []Expr }
@@ -106,8 +106,8 @@ type Cast struct {
 	Pos      int
 }
 
-// In is X [NOT] IN (List...); Eq compares X with an element. Elements were cast
-// to one type.
+// In is X [NOT] IN (List...). Eq compares X with an element. All elements have already been cast to
+// the same type.
 type In struct {
 	X      Expr
 	List   []Expr
@@ -177,7 +177,7 @@ type SubscriptIndex struct {
 type SubqueryKind uint8
 
 const (
-	Scalar   SubqueryKind = iota // the value of its only row; NULL without one
+	Scalar   SubqueryKind = iota // the value of the only row, or NULL if there is none
 	Exists                       // whether there is a row
 	InAny                        // Left op ANY (rows)
 	InAll                        // Left op ALL (rows)

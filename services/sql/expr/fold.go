@@ -127,8 +127,8 @@ func castIsStable(x *Cast) bool {
 	return ok && p.stable
 }
 
-// simplify drops the decided arguments of AND and OR, the branches of CASE that
-// cannot be taken, and what follows a constant in COALESCE.
+// simplify removes constant arguments from AND and OR, unreachable branches from CASE, and the
+// arguments that follow a constant in COALESCE.
 func simplify(x Expr) Expr {
 	switch x := x.(type) {
 	case *And:
@@ -246,14 +246,14 @@ func VolatilityOf(e Expr) Volatility {
 	return out
 }
 
-// The operator || of text and anything else, in both orders.
+// These functions implement || between text and any other type, in both operand orders.
 const (
 	textAnyCatID FuncID = 2003
 	anyTextCatID FuncID = 2004
 )
 
-// joinsFixedText reports whether x is text || something whose text form depends on
-// nothing but its value: PostgreSQL inlines the function and sees only the cast.
+// joinsFixedText reports whether x concatenates text with an operand whose text form depends only
+// on its value. PostgreSQL inlines this function, so only the volatility of the cast matters.
 func joinsFixedText(x *Call) bool {
 	var t value.Type
 	switch x.Func {

@@ -76,8 +76,8 @@ func sampleType(t value.Type) (name string, actual value.Type) {
 	return t.Kind.String(), t
 }
 
-// goldenCase is one call and PostgreSQL's answer: text, NULL as "-", or an
-// error as "!SQLSTATE message".
+// goldenCase is one call and PostgreSQL's result. The result is the value's text, "-" for NULL, or
+// "!SQLSTATE message" for an error.
 type goldenCase struct {
 	id     FuncID
 	args   []string // literals, or "NULL"
@@ -159,7 +159,7 @@ func knownDifference(f *Overload, args []string) bool {
 	case "to_char":
 		return f.Args[0].Kind == value.Interval && has("IYY IY I YYY YY Y IDDD", "J") || has("99V99") && has("-2147483648")
 	case "jsonb_set", "jsonb_set_lax", "jsonb_insert", "jsonb_delete_path":
-		return has("{a,b,NULL}") // a NULL that is not reached
+		return has("{a,b,NULL}") // path traversal never reaches the NULL
 	case "round", "trunc":
 		return has("2147483647")
 	}

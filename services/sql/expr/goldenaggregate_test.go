@@ -168,7 +168,8 @@ func (a *aggregateCase) call(t *testing.T) *AggCall {
 	return call
 }
 
-// run aggregates the rows in parts, which are merged if there is more than one.
+// run splits the rows into the given number of parts, aggregates each, and merges the partial
+// states if there is more than one.
 func (a *aggregateCase) run(t *testing.T, parts int) string {
 	call := a.call(t)
 	inputs, err := CompileAll(AggInputs(call))
@@ -276,9 +277,8 @@ func TestGoldenAggregates(t *testing.T) {
 	}
 }
 
-// BuildAgg makes the AggCall of a resolved aggregate. For WITHIN GROUP the args
-// are the direct arguments followed by the sort expressions, of which orderBy
-// gives the directions.
+// BuildAgg builds the AggCall for a resolved aggregate. For WITHIN GROUP, args holds the direct
+// arguments followed by the sort expressions, and orderBy gives the sort directions.
 func (r *Resolution) BuildAgg(args []Expr, distinct bool, orderBy []SortKey, filter Expr, pos int) (*AggCall, error) {
 	e, err := r.Build(args, pos)
 	if err != nil {

@@ -39,8 +39,8 @@ func psqlType(s string) string {
 	return strings.Replace(s, "bpchar(", "char(", 1)
 }
 
-// Each line of casts.txt is a literal of one type cast to another: explicitly,
-// and whether an assignment would do.
+// Each line of casts.txt casts a literal of one type to another type. It records the result of the
+// explicit cast and whether an assignment cast is allowed.
 func TestGoldenCasts(t *testing.T) {
 	type probe struct{ lit, from, to string }
 	var probes []probe

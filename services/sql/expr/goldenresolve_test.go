@@ -65,8 +65,8 @@ func operatorNames() []string {
 	return names
 }
 
-// Each line of operators.txt is an operator and the types of its results, for
-// all pairs of resolveTypes; errors are left out.
+// Each line of operators.txt lists an operator and its result type for all pairs of resolveTypes.
+// Pairs that cause an error are omitted.
 func TestGoldenOperatorTypes(t *testing.T) {
 	type pair struct{ l, r string }
 	var pairs []pair
@@ -90,7 +90,7 @@ func TestGoldenOperatorTypes(t *testing.T) {
 			line := op
 			for i, a := range askPSQL(t, stmts) {
 				if op == "@@" && pairs[i].l != "jsonb" {
-					continue // text search
+					continue // skip the text search operator
 				}
 				if a = psqlAnswer(a); a != "!" {
 					line += "\t" + pairs[i].l + "," + pairs[i].r + "=" + a
@@ -118,7 +118,7 @@ func TestGoldenOperatorTypes(t *testing.T) {
 			if w == "" {
 				w = "!"
 			}
-			// PostgreSQL finds more ambiguities, as it has more types.
+			// PostgreSQL reports more ambiguous operators, because it has more types.
 			if got != w && w != "?" && !(parts[0] == "@@" && p.l != "jsonb") {
 				t.Errorf("%s %s %s: got %s, want %s", p.l, parts[0], p.r, got, w)
 			}

@@ -10,7 +10,7 @@ import (
 type Guard struct {
 	OID          uint32 // of the domain or its array type
 	Schema, Name string
-	Elements     bool // the rules are for each element of an array
+	Elements     bool // the rules apply to each element of an array
 	Rules        []Rule
 }
 
@@ -24,7 +24,7 @@ type Rule struct {
 // Guarded returns the placeholder for VALUE in a Rule.
 func Guarded(t value.Type) Expr { return &Call{Func: guardedFunc, Typ: t} }
 
-// IsGuarded reports whether e is what Guarded returns.
+// IsGuarded reports whether e was built by Guarded.
 func IsGuarded(e Expr) bool {
 	c, ok := e.(*Call)
 	return ok && c.Func == guardedFunc

@@ -9,13 +9,13 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// typeOf is pg_typeof: the static type of its argument.
+// typeOf implements pg_typeof, which returns the static type of its argument.
 var typeOf = fn.Typed(func(args []value.Type, _ value.Type) any {
 	oid := int64(args[0].OID())
 	return func(*Ctx, value.Value) (value.Value, error) { return value.NewInt(value.Regtype, oid), nil }
 })
 
-// formatType is format_type(oid, typmod); both may be NULL.
+// formatType implements format_type(oid, typmod). Either argument may be NULL.
 func formatType(c *Ctx, oid, mod value.Value) (value.Value, error) {
 	if oid.IsNull() {
 		return null, nil
@@ -90,8 +90,9 @@ func visible(k value.Kind) fn.F1 {
 	}
 }
 
-// definition asks the catalog for the text of an object. The first argument is
-// its OID; a number that follows is a column, a boolean asks for pretty text.
+// definition returns a function that fetches the definition of an object from the catalog. Its
+// first argument is the object's OID. A following integer selects a column, and a boolean requests
+// pretty-printing.
 func definition(function string) fn.FN {
 	return func(c *Ctx, args []value.Value) (value.Value, error) {
 		if c.Catalog == nil {
@@ -180,7 +181,7 @@ func NodeTree(text, pretty string) value.Value {
 	return value.NewString(value.PgNodeTree, text)
 }
 
-// getExpr is pg_get_expr.
+// getExpr implements pg_get_expr.
 func getExpr(_ *Ctx, args []value.Value) (value.Value, error) {
 	text, pretty, found := strings.Cut(args[0].Str(), prettyFollows)
 	if found && len(args) > 2 && args[2].Bool() {
@@ -217,7 +218,7 @@ func relationSize(function string) fn.FN {
 	}
 }
 
-// toReg finds an object by name, NULL if there is none.
+// toReg returns a function that looks up an object by name and yields NULL if it does not exist.
 func toReg(k value.Kind) fn.F1 {
 	return func(c *Ctx, name value.Value) (value.Value, error) {
 		v, err := value.Parse(value.Of(k), name.Str(), c.TextEnv())
@@ -263,8 +264,8 @@ func indexProperty(_ *Ctx, _, prop value.Value) (value.Value, error) {
 	return null, nil
 }
 
-// vectorTypeNames is oidvectortypes: the names of types, as a function's arguments
-// are shown.
+// vectorTypeNames implements oidvectortypes, which formats type names like a function's argument
+// list.
 func vectorTypeNames(c *Ctx, v value.Value) (value.Value, error) {
 	var names []string
 	for _, oid := range value.IntVector(v) {

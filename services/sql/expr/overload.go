@@ -16,8 +16,8 @@ type Volatility byte
 
 const (
 	Immutable Volatility = 'i' // depends on its arguments only
-	Stable    Volatility = 's' // the same within one statement: now(), settings
-	Volatile  Volatility = 'v' // anything: random(), nextval
+	Stable    Volatility = 's' // constant within a statement: now(), settings
+	Volatile  Volatility = 'v' // may change on every call: random(), nextval
 )
 
 // The kinds of an Overload, pg_proc.prokind.
@@ -32,12 +32,12 @@ type Overload struct {
 	ID         FuncID
 	Name       string
 	Args       []value.Type // if Variadic, the last is an array type or Any
-	ArgNames   []string     // as many as Args where the function names them, else nil
+	ArgNames   []string     // one per argument, or nil if they are unnamed
 	Defaults   []string     // text form of the defaults of the last len(Defaults) arguments
 	Variadic   bool
 	Ret        value.Type
 	Columns    []SetColumn // for a set-returning function with several columns
-	Strict     bool        // NULL for a NULL argument, without a call
+	Strict     bool        // a NULL argument yields NULL without a call
 	Volatility Volatility
 	// Once is set if calling the function twice would be harmful and no idempotency key can detect
 	// the first call.
@@ -46,10 +46,10 @@ type Overload struct {
 	RetSet bool
 	Direct int // arguments before WITHIN GROUP of an ordered-set aggregate, else -1
 
-	impl any // one of the shapes of package fn
+	impl any // one of the function signatures in package fn
 }
 
-// Operator is a row of pg_operator. The zero Left is a prefix operator.
+// Operator is a row of pg_operator. Left is zero for a prefix operator.
 type Operator struct {
 	ID          uint32
 	Name        string
@@ -123,8 +123,8 @@ func Negate(id FuncID) (FuncID, bool) {
 	return r.opByID[op.Negator].Func, true
 }
 
-// CompareFunc returns the comparison of two values of the types, false if
-// PostgreSQL has none: CompareFunc(EQ, int4, int8) is int48eq.
+// CompareFunc returns the function that compares values of types l and r, or false if PostgreSQL
+// has none. For example, CompareFunc(EQ, int4, int8) is int48eq.
 func CompareFunc(op CompareOp, l, r value.Type) (FuncID, bool) {
 	res, err := ResolveOperator(compareNames[op], l, r)
 	if err != nil {

@@ -38,7 +38,7 @@ func demandVisible(_ *Ctx, args []value.Value) (value.Value, error) {
 	return args[0], nil
 }
 
-// rowSecurityActive is row_security_active, of a relation's name or OID.
+// rowSecurityActive implements row_security_active, which takes a relation's name or OID.
 func rowSecurityActive(c *Ctx, relation value.Value) (_ value.Value, err error) {
 	s, ok := c.Session.(interface{ RowSecurityActive(oid uint32) bool })
 	if !ok || c.Catalog == nil {

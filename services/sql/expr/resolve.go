@@ -22,10 +22,10 @@ type Resolution struct {
 	// Order maps each parameter to the index of its argument, or to -1 if the default applies. It is
 	// nil if all arguments are given in order.
 	Order []int
-	// CastTo is set, and Func nil, where the call is a cast in function
-	// notation: text(x).
+	// CastTo is the target type if the call is a cast in function notation, such as text(x). Func is
+	// nil in that case.
 	CastTo value.Type
-	// Spread marks f(..., VARIADIC array) of a function of VARIADIC "any".
+	// Spread is set for a call f(..., VARIADIC array) of a VARIADIC "any" function.
 	Spread bool
 }
 
@@ -46,9 +46,8 @@ type candidate struct {
 	spread   bool
 }
 
-// ResolveFunc finds the overload of name for arguments of these types by
-// PostgreSQL's rules (manual section 10.3). A literal or parameter whose type
-// is open has kind Unknown.
+// ResolveFunc finds the overload of name for the given argument types, following PostgreSQL's rules
+// (manual section 10.3). A literal or parameter whose type is not yet determined has kind Unknown.
 func ResolveFunc(name string, args []value.Type, shape CallShape) (Resolution, error) {
 	args = bare(args)
 	var cands []candidate
@@ -86,8 +85,8 @@ func ResolveFunc(name string, args []value.Type, shape CallShape) (Resolution, e
 	return best.resolution(args)
 }
 
-// ResolveOperator finds the operator for operands of these types (manual
-// section 10.2). The zero left is a prefix operator.
+// ResolveOperator finds the operator for the given operand types (PostgreSQL manual, section 10.2).
+// left is zero for a prefix operator.
 func ResolveOperator(op string, left, right value.Type) (Resolution, error) {
 	if op == "!=" {
 		op = "<>"
@@ -181,8 +180,8 @@ func castName(name string) (value.Type, bool) {
 	return value.Of(k), true
 }
 
-// castFunction reports whether f(x) may be a cast: one that changes no bits, one
-// through text, or the reading of a literal.
+// castFunction reports whether f(x) may be treated as a cast. That is allowed if the cast keeps the
+// representation, goes through the text form, or parses a literal.
 func castFunction(from, to value.Type) bool {
 	if isUnknown(from) {
 		return true
@@ -240,7 +239,7 @@ func variadicElem(t value.Type) value.Type {
 	return t.ElemType()
 }
 
-// named matches f(1, b => 2).
+// named matches f to a call with named arguments, such as f(1, b => 2).
 func (f *Overload) named(n int, shape CallShape) (candidate, bool) {
 	c := candidate{f: f, packFrom: -1, args: make([]value.Type, n), order: make([]int, len(f.Args))}
 	positional := n - len(shape.Names)
@@ -383,8 +382,9 @@ func narrowCandidates(cands []*candidate, args []value.Type) []*candidate {
 	return cands
 }
 
-// narrowUnknown decides a category for each literal of unknown type: string if
-// any candidate takes one, else the one that all agree on.
+// narrowUnknown chooses a type category for each literal of unknown type. It chooses the string
+// category if any candidate accepts a string, and otherwise the category on which all candidates
+// agree.
 func narrowUnknown(cands []*candidate, args []value.Type) []*candidate {
 	category, preferred := make([]byte, len(args)), make([]bool, len(args))
 	for i, t := range args {
@@ -450,8 +450,8 @@ func (c *candidate) resolution(args []value.Type) (Resolution, error) {
 	return r, err
 }
 
-// Build makes the Call: arguments cast, defaults added, variadic ones packed.
-// Parameters of type Unknown take on the type that they are cast to.
+// Build constructs the Call. It casts the arguments, adds defaults and packs variadic arguments
+// into an array. Parameters of type Unknown take the type to which they are cast.
 func (r *Resolution) Build(args []Expr, pos int) (Expr, error) {
 	if r.Func == nil {
 		return Coerce(args[0], r.CastTo, Explicit, pos)

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// sigTypes reads "int4 unknown text[]".
+// sigTypes parses a list of type names such as "int4 unknown text[]".
 func sigTypes(s string) []value.Type {
 	var ts []value.Type
 	for _, w := range strings.Fields(s) {
@@ -19,7 +19,7 @@ func sigTypes(s string) []value.Type {
 func TestResolveOperator(t *testing.T) {
 	tests := []struct {
 		name, left, op, right string
-		ret                   string // or an error's text
+		ret                   string // result type, or the expected error text
 	}{
 		{"same types", "int4", "+", "int4", "int4pl int4"},
 		{"widths have operators of their own", "int4", "+", "int8", "int48pl int8"},

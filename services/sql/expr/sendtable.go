@@ -11,7 +11,7 @@ func sendBinary(a value.Value) (value.Value, error) {
 	return value.NewString(value.Bytea, string(b)), err
 }
 
-// sendTable has the functions that show the binary format.
+// sendTable lists the functions that return a value's binary format.
 var sendTable = []fn.Def{
 	{324, "json_send(json) bytea", "", sendBinary},
 	{2405, "int2send(int2) bytea", "", sendBinary},

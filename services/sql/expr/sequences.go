@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// serialSequence is pg_get_serial_sequence(table, column).
+// serialSequence implements pg_get_serial_sequence(table, column).
 func serialSequence(c *Ctx, table, column value.Value) (value.Value, error) {
 	k, ok := c.Catalog.(fn.SequenceCatalog)
 	if !ok {
@@ -22,7 +22,7 @@ func serialSequence(c *Ctx, table, column value.Value) (value.Value, error) {
 	return value.NewText(name), nil
 }
 
-// sequenceParameters is pg_sequence_parameters: one row.
+// sequenceParameters implements pg_sequence_parameters, which returns one row.
 func sequenceParameters(c *Ctx, args []value.Value) (Rows, error) {
 	k, ok := c.Catalog.(fn.SequenceCatalog)
 	if !ok {

@@ -31,7 +31,7 @@ func sigType(s string) value.Type {
 // NullDefault is the entry of Overload.Defaults for an argument that defaults to NULL.
 const NullDefault = "NULL"
 
-// newOverload reads a line of a function table.
+// newOverload builds an Overload from an entry of a function table.
 func newOverload(d fn.Def) *Overload {
 	name, rest, ok := strings.Cut(d.Sig, "(")
 	args, ret, ok2 := strings.Cut(rest, ") ")

@@ -11,8 +11,8 @@ import (
 //go:embed unoffered.txt
 var unoffered string
 
-// Unoffered reports whether name is that of a function that PostgreSQL has and
-// this version does not.
+// Unoffered reports whether name is a PostgreSQL function that this version of NodeDB does not
+// implement.
 func Unoffered(name string) bool {
 	return name != "" && !Known(name) && strings.Contains("\n"+unoffered, "\n"+name+"\n")
 }

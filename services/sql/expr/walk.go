@@ -2,7 +2,7 @@ package expr
 
 import "nodedb.internal/services/sql/value"
 
-// Children appends the direct parts of e to dst, in order of evaluation.
+// Children appends the direct subexpressions of e to dst, in evaluation order.
 func Children(dst []Expr, e Expr) []Expr {
 	add := func(es ...Expr) {
 		for _, x := range es {
@@ -59,7 +59,7 @@ func Children(dst []Expr, e Expr) []Expr {
 	return dst
 }
 
-// Walk calls visit for e and, where visit returns true, for its parts.
+// Walk calls visit for e. If visit returns true, Walk continues with the subexpressions of e.
 func Walk(e Expr, visit func(Expr) bool) {
 	if e == nil || !visit(e) {
 		return
@@ -70,8 +70,8 @@ func Walk(e Expr, visit func(Expr) bool) {
 	}
 }
 
-// Rewrite rebuilds e from the bottom up: each node is handed to f after its
-// parts were rewritten. Nodes without a changed part are kept, not copied.
+// Rewrite rebuilds e from the bottom up. It calls f for each node after rewriting the node's
+// children. A node whose children are unchanged is not copied.
 func Rewrite(e Expr, f func(Expr) (Expr, error)) (Expr, error) {
 	if e == nil {
 		return nil, nil
@@ -94,7 +94,7 @@ func Rewrite(e Expr, f func(Expr) (Expr, error)) (Expr, error) {
 	return f(e)
 }
 
-// withChildren returns a copy of e with other parts, in the order of Children.
+// withChildren returns a copy of e whose children are replaced by parts, in the order of Children.
 func withChildren(e Expr, parts []Expr) Expr {
 	next := func(old Expr) Expr {
 		if old == nil {
@@ -189,7 +189,7 @@ func withChildren(e Expr, parts []Expr) Expr {
 	return e
 }
 
-// MapColumns returns e with every Column's index replaced by what f gives.
+// MapColumns returns e with the index of every Column replaced by f(index).
 func MapColumns(e Expr, f func(index int) int) Expr {
 	out, _ := Rewrite(e, func(x Expr) (Expr, error) {
 		if c, ok := x.(*Column); ok {
@@ -212,8 +212,8 @@ func Columns(e Expr, visit func(*Column)) {
 	})
 }
 
-// Relations calls visit with the OID of every relation that e names by a constant, as
-// nextval('s') does once it is stored.
+// Relations calls visit with the OID of every relation that e refers to through a constant, as a
+// stored nextval('s') does.
 func Relations(e Expr, visit func(oid uint32)) {
 	Walk(e, func(x Expr) bool {
 		if c, ok := x.(*Const); ok && c.Typ.Kind == value.Regclass && !c.Value.IsNull() {

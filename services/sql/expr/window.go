@@ -20,8 +20,8 @@ type Frame struct {
 // FrameMode is the unit of a frame's offsets.
 type FrameMode uint8
 
-// Modes of a frame. RANGE counts in values of the only sort key, GROUPS in peers: rows
-// that are equal in order.
+// These are the frame modes. RANGE measures offsets in values of the single sort key. GROUPS
+// measures them in peer groups, which are runs of rows that sort as equal.
 const (
 	FrameRange FrameMode = iota
 	FrameRows
@@ -40,7 +40,7 @@ const (
 	UnboundedFollowing
 )
 
-// FrameExclude is what a frame leaves out around the current row.
+// FrameExclude specifies which rows around the current row are excluded from a frame.
 type FrameExclude uint8
 
 // The options of the EXCLUDE clause.
@@ -51,8 +51,8 @@ const (
 	ExcludeTies
 )
 
-// Bound is one end of a frame. Offset is for the kinds that have one, and the same for
-// all rows.
+// Bound is the start or end of a frame. Offset applies only to the kinds that take an offset, and
+// is the same for all rows.
 type Bound struct {
 	Kind   BoundKind
 	Offset Expr
@@ -61,8 +61,8 @@ type Bound struct {
 	Key, Edge, Negative Expr
 }
 
-// windowTable has the window functions, so that calls resolve; they are
-// evaluated by the operator over the window, not here.
+// windowTable lists the window functions so that calls to them can be resolved. The window operator
+// evaluates them, so they have no implementation here.
 var windowTable = []fn.Def{
 	{3100, "row_number() int8", "w", nil},
 	{3101, "rank() int8", "w", nil},
