@@ -90,7 +90,8 @@ func (s *orderedSet) Final(c *fn.Ctx) (value.Value, error) {
 	return out[0], nil
 }
 
-// fractions reads the direct argument of the percentiles; NaN stands for NULL.
+// fractions reads the direct argument of a percentile aggregate. A NULL fraction is returned as
+// NaN.
 func (s *orderedSet) fractions() (fs []float64, list bool, err error) {
 	if s.name == "mode" {
 		return nil, false, nil
@@ -126,7 +127,8 @@ func (s *orderedSet) mode(order func(a, b value.Value) int) value.Value {
 	return best
 }
 
-// continuous interpolates between the neighbours of the fraction.
+// continuous computes percentile_cont by interpolating between the two values on either side of
+// fraction f.
 func (s *orderedSet) continuous(f float64) (value.Value, error) {
 	at := f * float64(len(s.vals)-1)
 	lo, hi := int(math.Floor(at)), int(math.Ceil(at))

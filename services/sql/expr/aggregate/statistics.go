@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value/numeric"
 )
 
-// numericMoments is count, sum and sum of squares, exactly, for the variance
+// numericMoments keeps the exact count, sum and sum of squares, from which it computes the variance
 // and standard deviation of integers and numerics.
 type numericMoments struct {
 	name    string
@@ -117,7 +117,7 @@ func (a *numericMoments) Final(*fn.Ctx) (value.Value, error) {
 	if err != nil || !root {
 		return v, err
 	}
-	// The root has as many digits as the variance.
+	// The standard deviation has the same scale as the variance.
 	return numeric.SqrtTo(v, value.NumericScale(v))
 }
 func (a *numericMoments) Size() int { return 32 + a.sum.size() + a.sq.size() }

@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value/temporal"
 )
 
-// count counts rows, or those whose argument is not NULL.
+// count counts rows. With an argument, it counts only rows in which the argument is not NULL.
 type count struct {
 	n    int64
 	rows bool
@@ -210,7 +210,7 @@ func (a *sumFloat) Final(*fn.Ctx) (value.Value, error) {
 }
 func (a *sumFloat) Size() int { return 32 }
 
-// sumInterval sums and, with avg, averages intervals.
+// sumInterval sums intervals, or averages them if avg is set.
 type sumInterval struct {
 	sum value.Value
 	n   int64
@@ -278,7 +278,8 @@ func (a *extreme) Merge(p []value.Value) error                   { return a.Add(
 func (a *extreme) Final(*fn.Ctx) (value.Value, error)            { return a.v, nil }
 func (a *extreme) Size() int                                     { return 64 + a.v.Size() }
 
-// fold2 combines integers or booleans by an operation: bit_and, bool_or, ...
+// fold2 combines integers or booleans with a binary operation, for aggregates such as bit_and and
+// bool_or.
 type fold2 struct {
 	v    value.Value
 	kind value.Kind
@@ -322,8 +323,8 @@ func (a *fold2) Merge(p []value.Value) error                   { return a.Add(ni
 func (a *fold2) Final(*fn.Ctx) (value.Value, error)            { return a.v, nil }
 func (a *fold2) Size() int                                     { return 56 }
 
-// moments is count, sum and sum of squared deviations of floats, by the method
-// of Youngs and Cramer, as PostgreSQL keeps them.
+// moments keeps the count, sum and sum of squared deviations of floats. Like PostgreSQL, it uses
+// the Youngs-Cramer algorithm.
 type moments struct {
 	name       string
 	n, sx, sxx float64
