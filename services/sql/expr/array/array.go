@@ -88,7 +88,7 @@ func cardinality(a value.Value) value.Value { return fn.Int4(value.ArrayLen(a)) 
 
 func arrayContained(a, b value.Value) bool { return value.ArrayContains(b, a) }
 
-// sameElem is IS NOT DISTINCT FROM for elements of one type.
+// sameElem implements IS NOT DISTINCT FROM for two elements of the same type.
 func sameElem(order func(a, b value.Value) int, a, b value.Value) bool {
 	if a.IsNull() || b.IsNull() {
 		return a.IsNull() && b.IsNull()
@@ -256,7 +256,8 @@ func unnest(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	return &arrayRows{array: args[0], n: value.ArrayLen(args[0])}, nil
 }
 
-// expandArray is information_schema._pg_expandarray: elements and their numbers.
+// expandArray implements information_schema._pg_expandarray, which returns each element with its
+// position.
 func expandArray(_ *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	return &numberedRows{arrayRows{array: args[0], n: value.ArrayLen(args[0])}}, nil
 }

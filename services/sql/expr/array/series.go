@@ -13,7 +13,7 @@ func errStepZero() error {
 	return dberr.New(dberr.InvalidParameterValue, "step size cannot equal zero")
 }
 
-// intSeries counts from next to stop.
+// intSeries generates the integers from next to stop.
 type intSeries struct {
 	kind             value.Kind
 	next, stop, step int64
@@ -44,7 +44,7 @@ func (s *intSeries) Next(_ *fn.Ctx, dst []value.Value) (bool, error) {
 	return true, nil
 }
 
-// numericSeries counts in numerics.
+// numericSeries generates the numeric values from next to stop.
 type numericSeries struct {
 	next, stop, step value.Value
 	sign             int
@@ -80,7 +80,7 @@ func (s *numericSeries) Next(_ *fn.Ctx, dst []value.Value) (bool, error) {
 	return err == nil, err
 }
 
-// timeSeries steps by an interval.
+// timeSeries generates the timestamps from next to stop, in steps of an interval.
 type timeSeries struct {
 	next, stop, step value.Value
 	sign             int
