@@ -21,7 +21,7 @@ func bitString(kind value.Kind, digits string) value.Value {
 	return v
 }
 
-// eachBit combines two bit strings of one length, bit by bit.
+// eachBit returns a function that combines two bit strings of equal length bit by bit.
 func eachBit(name string, op func(a, b byte) byte) fn.Try2 {
 	return func(a, b value.Value) (value.Value, error) {
 		x, y := []byte(digitsOf(a)), digitsOf(b)
@@ -132,7 +132,7 @@ func FromInt(a, n value.Value) (value.Value, error) {
 	return bitString(value.Bit, string(x)), nil
 }
 
-// ToInt casts to an integer of size bits.
+// ToInt returns the cast from a bit string to an integer of size bits.
 func ToInt(kind value.Kind, size int) fn.F1 {
 	return func(_ *fn.Ctx, a value.Value) (value.Value, error) {
 		n := value.BitLen(a)
