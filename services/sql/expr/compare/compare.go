@@ -28,7 +28,7 @@ const (
 	GE
 )
 
-// Holds reports whether an order satisfies op.
+// Holds reports whether the result of a three-way comparison satisfies op.
 func (op Op) Holds(order int) bool {
 	switch op {
 	case EQ:
@@ -45,7 +45,7 @@ func (op Op) Holds(order int) bool {
 	return order >= 0
 }
 
-// Swapped returns the operator for exchanged operands.
+// Swapped returns the operator that gives the same result when the operands are swapped.
 func (op Op) Swapped() Op {
 	switch op {
 	case LT:
@@ -71,15 +71,15 @@ type Func struct {
 type class uint8
 
 const (
-	ByValue  class = iota // value.Compare: both of one representation
-	ByInt                 // the integers of fixed kinds, across widths
+	ByValue  class = iota // value.Compare, for values of the same representation
+	ByInt                 // fixed kinds as integers, even of different widths
 	ByFloat               // float4 and float8, NaN last
-	ByString              // the bytes of the strings
-	ByBpchar              // the same without trailing blanks
+	ByString              // strings, bytewise
+	ByBpchar              // strings, bytewise, ignoring trailing blanks
 	ByMoment              // date with timestamp, timestamp with timestamptz (see Moment)
 )
 
-// Ordered is the comparison of values that value.Compare orders.
+// Ordered returns the comparison op for values that value.Compare can order.
 func Ordered(op Op) Func { return Func{op, ByValue} }
 
 // order returns the ordering function for the class. ByMoment depends on the session and is handled
@@ -98,7 +98,7 @@ func (as class) order() func(a, b value.Value) int {
 	return value.Compare
 }
 
-// Test returns the comparison of two values that are not NULL.
+// Test returns a function that applies the comparison to two non-NULL values.
 func (k Func) Test() func(a, b value.Value) bool {
 	switch k.As {
 	case ByInt:
@@ -155,7 +155,7 @@ func (k Func) Moment(c *fn.Ctx, a, b value.Value) (value.Value, error) {
 	return value.NewBool(k.Op.Holds(Ints(x.Int(), y.Int()))), nil
 }
 
-// Order returns the btree order of values of a type.
+// Order returns a function that compares values of type t in btree order.
 func Order(t value.Type) func(a, b value.Value) int {
 	switch t.Kind {
 	case value.Float4, value.Float8:
@@ -171,7 +171,7 @@ func Order(t value.Type) func(a, b value.Value) int {
 	return value.Compare
 }
 
-// Ints is the order of integers.
+// Ints is the three-way comparison of two integers.
 func Ints(a, b int64) int {
 	if a < b {
 		return -1
