@@ -38,7 +38,7 @@ func addInterval(sign int) fn.F2 {
 	}
 }
 
-// dateTime is date + time.
+// dateTime implements date + time.
 func dateTime(c *fn.Ctx, d, t value.Value) (value.Value, error) {
 	if t.Kind() == value.TimeTZ {
 		usec, west := value.TimeTZParts(t)
@@ -124,7 +124,8 @@ func makeInterval(_ *fn.Ctx, a []value.Value) (value.Value, error) {
 
 func ageOf(c *fn.Ctx, a, b value.Value) (value.Value, error) { return temporal.Age(a, b, c.Env) }
 
-// ageToday is the age at the beginning of the current day.
+// ageToday implements the one-argument age function, which measures from the start of the current
+// day.
 func ageToday(c *fn.Ctx, a value.Value) (value.Value, error) {
 	t, err := txnTime(c)
 	if err != nil {
@@ -195,7 +196,8 @@ func overlaps(c *fn.Ctx, a []value.Value) (value.Value, error) {
 	return temporal.Overlaps(p[0], p[1], p[2], p[3]), nil
 }
 
-// dateTimeAs is timestamptz(date, time): the wall clock of the session's zone.
+// dateTimeAs implements timestamptz(date, time), which reads its arguments as local time in the
+// session's time zone.
 func dateTimeAs(c *fn.Ctx, d, t value.Value) (value.Value, error) {
 	ts, err := dateTime(c, d, t)
 	if err != nil {
@@ -218,15 +220,16 @@ func toTimestampEpoch(a value.Value) (value.Value, error) {
 		return value.NewInt(value.Timestamptz, value.TimestampNegInfinity), nil
 	}
 	usec := math.RoundToEven((f - unixEpoch) * 1e6)
-	// 4713 BC to 294276.
+	// Valid timestamps range from 4713 BC to the year 294276.
 	if usec < -211_813_488_000_000_000 || usec >= 9_223_371_331_200_000_000 {
 		return null, dberr.New(dberr.DatetimeFieldOverflow, "timestamp out of range: \"%s\"", value.TextOf(a, nil))
 	}
 	return value.NewInt(value.Timestamptz, int64(usec)), nil
 }
 
-// timeBucket is the start of the width-long bucket that v falls in, counted from
-// the Monday 2000-01-03 (whole months from 2000-01-01), or from an origin.
+// timeBucket returns the start of the bucket of the given width that contains v. Unless an origin
+// is given, buckets are aligned to Monday 2000-01-03, or to 2000-01-01 if the width is a number of
+// months.
 func timeBucket(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	width, v := args[0], args[1]
 	kind := v.Kind()
