@@ -26,7 +26,7 @@ var Functions = []fn.Def{
 	{3531, "enum_range(anyenum) anyarray", "sn", fn.Typed(between)},
 }
 
-// Operators are the comparisons.
+// Operators lists the comparison operators for enums.
 var Operators = []fn.Operator{
 	{3516, "=", 3508, 3516, 3517},
 	{3517, "<>", 3509, 3517, 3516},
