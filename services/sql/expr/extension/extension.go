@@ -30,7 +30,7 @@ var All = []*Extension{
 // Functions lists the functions of all extensions.
 var Functions = slices.Concat(cryptoFunctions, uuidFunctions)
 
-// Named returns an extension, nil if there is none.
+// Named returns the extension with the given name, or nil if there is none.
 func Named(name string) *Extension {
 	if i := slices.IndexFunc(All, func(e *Extension) bool { return e.Name == name }); i >= 0 {
 		return All[i]
