@@ -10,8 +10,8 @@ type Aggregate interface {
 	// Add adds one row, given as the values of expr.AggInputs. The caller has already applied
 	// AggCall.Filter. The state may retain the values, but not the args slice.
 	Add(c *Ctx, args []value.Value) error
-	// AppendPartial appends the state as values of PartialTypes; nothing if the
-	// call is not Splittable.
+	// AppendPartial appends the state as values of PartialTypes. It appends nothing if the call is
+	// not Splittable.
 	AppendPartial(dst []value.Value) []value.Value
 	// Merge merges a partial state produced by AppendPartial.
 	Merge(partial []value.Value) error
@@ -27,8 +27,8 @@ type Start func(g Aggregation) Aggregate
 // Aggregation describes an aggregate call to the function that creates its state.
 type Aggregation struct {
 	Name string
-	Args []value.Type // as declared
-	Ret  value.Type   // of this call
+	Args []value.Type // declared argument types
+	Ret  value.Type   // result type of this call
 	Last *value.Value // the last argument if constant; never a sort key
 	Desc bool         // WITHIN GROUP sorts descending
 }
@@ -56,7 +56,7 @@ func (Whole) Merge([]value.Value) error {
 	return dberr.New(dberr.Internal, "aggregate has no partial form")
 }
 
-// Types returns the plain types of kinds.
+// Types returns the type, without a typmod, of each kind.
 func Types(kinds ...value.Kind) []value.Type {
 	ts := make([]value.Type, len(kinds))
 	for i, k := range kinds {

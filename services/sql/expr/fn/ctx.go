@@ -58,8 +58,8 @@ type Session interface {
 
 // Catalog provides information about schema objects, by OID, to SQL functions.
 type Catalog interface {
-	// RegName returns the name of an object for display (regclass and others);
-	// empty if there is none.
+	// RegName returns the display name of an object, for regclass and related types. It returns ""
+	// if the object does not exist.
 	RegName(k value.Kind, oid uint32) string
 	RegOID(k value.Kind, name string) (uint32, error)
 	// Visible implements pg_table_is_visible and related functions.

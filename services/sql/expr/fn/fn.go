@@ -57,8 +57,8 @@ type Def = struct {
 	Impl  any
 }
 
-// Operator is a row of pg_operator: operands and result are those of the
-// function. Commutator and Negator are operators too, 0 if there is none.
+// Operator is a row of pg_operator. Its operand and result types are those of its function.
+// Commutator and Negator are operator IDs, or 0 if there is none.
 type Operator = struct {
 	ID                  uint32
 	Name                string

@@ -15,7 +15,7 @@ type Question struct {
 type Privileges interface {
 	// HasPrivilege returns a boolean, or NULL if an OID does not refer to an object.
 	HasPrivilege(Question) (value.Value, error)
-	// RoleName is empty if there is no such role.
+	// RoleName returns the name of a role, or "" if the role does not exist.
 	RoleName(oid uint32) string
 	DefaultACL(kind byte, owner uint32) (value.Value, error)
 	MakeACLItem(grantee, grantor uint32, privilege string, grantable bool) (value.Value, error)

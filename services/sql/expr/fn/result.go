@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Int4 returns an int4 that is known to fit.
+// Int4 returns n as an int4. The caller guarantees that n is in range.
 func Int4(n int) value.Value { return value.NewInt(value.Int4, int64(n)) }
 
 // Float8 returns a float8.
@@ -22,7 +22,7 @@ func Int(k value.Kind, n int64) (value.Value, error) {
 	return value.NewInt(k, n), nil
 }
 
-// FitsInt reports whether integer kind k holds n.
+// FitsInt reports whether n is in the range of integer kind k.
 func FitsInt(k value.Kind, n int64) bool {
 	switch k {
 	case value.Int2:
@@ -38,7 +38,7 @@ func OutOfRange(k value.Kind) error {
 	return dberr.New(dberr.NumericValueOutOfRange, "%s out of range", value.FormatType(value.Of(k)))
 }
 
-// MaxString bounds the strings that functions build, in bytes.
+// MaxString is the maximum size, in bytes, of a string that a function builds.
 const MaxString = 256 << 20
 
 // ErrTooLong returns the error for a string longer than MaxString.

@@ -14,7 +14,7 @@ type Values struct {
 	i    int
 }
 
-// Next yields the next of Vals.
+// Next yields the next element of Vals.
 func (r *Values) Next(_ *Ctx, dst []value.Value) (bool, error) {
 	if r.i >= len(r.Vals) {
 		return false, nil

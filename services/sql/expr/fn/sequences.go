@@ -22,8 +22,8 @@ type Sequences interface {
 
 // SequenceCatalog is implemented by a Catalog that knows sequences.
 type SequenceCatalog interface {
-	// SerialSequence names the sequence that belongs to a column, with its schema; empty
-	// if there is none.
+	// SerialSequence returns the schema-qualified name of the sequence that a column owns, or "" if
+	// there is none.
 	SerialSequence(table uint32, column string) (string, error)
 	SequenceOptions(oid uint32) (*sequence.Options, error)
 }
