@@ -271,7 +271,7 @@ func (d jsonDoc) elem(i int64) jsonDoc {
 	return found
 }
 
-// path follows keys and, in arrays, numbers.
+// path returns the node at path. Each step is an object key or, in an array, an index.
 func (d jsonDoc) path(path []string) jsonDoc {
 	for _, p := range path {
 		switch d.kind() {

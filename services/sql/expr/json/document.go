@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// FromNode reads a JSON value as one of a type, as jsonb_to_record reads a field.
+// FromNode converts a JSON value to type to, in the way that jsonb_to_record converts a field.
 func FromNode(n value.Node, to value.Type, env *value.Env) (value.Value, error) {
 	if !n.Exists() {
 		return null, nil
@@ -35,7 +35,7 @@ func rowETag(record value.Value) value.Value {
 	return ETag(row)
 }
 
-// jsonbMergePatch applies a patch as RFC 7396 says.
+// jsonbMergePatch applies a JSON merge patch (RFC 7396).
 func jsonbMergePatch(target, patch value.Value) (value.Value, error) {
 	var b value.JSONBuilder
 	merge(&b, value.JSONRoot(target), value.JSONRoot(patch))

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value/jsonb"
 )
 
-// The reading functions serve json and jsonb alike; see jsonDoc.
+// The functions that read documents work on both json and jsonb. See jsonDoc.
 
 func jsonField(_ *fn.Ctx, v, key value.Value) (value.Value, error) {
 	d, err := openJSONDoc(v)
@@ -241,7 +241,7 @@ func jsonKeys(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 	return r, err
 }
 
-// keyText is an object's key from an argument of any scalar type.
+// keyText converts an argument of any scalar type to an object key.
 func keyText(c *fn.Ctx, v value.Value, n int) (string, error) {
 	switch v.Kind() {
 	case value.Null:
@@ -324,8 +324,8 @@ func jsonBuildArray(binary bool) fn.FN {
 	}
 }
 
-// jsonObject makes an object of text: from pairs in one array, or from an array
-// of keys and one of values.
+// jsonObject builds an object with text values, either from one array of key-value pairs or from an
+// array of keys and an array of values.
 func jsonObject(binary bool) fn.FN {
 	return func(c *fn.Ctx, args []value.Value) (value.Value, error) {
 		keys, vals, err := objectPairs(args)
@@ -441,7 +441,7 @@ func arrayToJSON(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	return value.NewString(value.JSON, string(append(b, ']'))), nil
 }
 
-// appendJSON is to_json with NULL as null.
+// appendJSON appends to_json(v) to dst. It writes SQL NULL as JSON null.
 func appendJSON(dst []byte, v value.Value, c *fn.Ctx) ([]byte, error) {
 	if v.IsNull() {
 		return append(dst, "null"...), nil
@@ -449,7 +449,7 @@ func appendJSON(dst []byte, v value.Value, c *fn.Ctx) ([]byte, error) {
 	return value.AppendJSONText(dst, v, c.TextEnv())
 }
 
-// buildJSON adds to_jsonb of v, NULL as null.
+// buildJSON adds to_jsonb(v) to b. It adds SQL NULL as JSON null.
 func buildJSON(b *value.JSONBuilder, v value.Value, c *fn.Ctx) error {
 	if v.IsNull() {
 		b.Null()

@@ -46,7 +46,7 @@ func jsonbAssign(_ *fn.Ctx, args []value.Value) (value.Value, error) {
 	return jsonb.Assign(args[0], path, args[2])
 }
 
-// jsonbSetLax is jsonb_set for a replacement that may be NULL.
+// jsonbSetLax implements jsonb_set_lax, the variant of jsonb_set whose replacement may be NULL.
 func jsonbSetLax(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	if args[0].IsNull() || args[1].IsNull() || args[3].IsNull() {
 		return null, nil

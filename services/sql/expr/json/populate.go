@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// populateRecord is json_populate_record.
+// populateRecord implements json_populate_record.
 func populateRecord(_ []value.Type, to value.Type) any {
 	return func(c *fn.Ctx, args []value.Value) (value.Value, error) {
 		if args[1].IsNull() {
@@ -20,7 +20,7 @@ func populateRecord(_ []value.Type, to value.Type) any {
 	}
 }
 
-// populateRecordset is json_populate_recordset.
+// populateRecordset implements json_populate_recordset.
 func populateRecordset(_ []value.Type, to value.Type) any {
 	return fn.Set(func(c *fn.Ctx, args []value.Value) (fn.Rows, error) {
 		if err := checkRowType(to); err != nil {
