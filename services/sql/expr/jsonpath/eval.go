@@ -21,7 +21,7 @@ const (
 	isUnknownTruth
 )
 
-// maxPathItems bounds what one step of a path may yield.
+// maxPathItems limits the number of items that one step of a path may yield.
 const maxPathItems = 1 << 20
 
 // pathRun evaluates a path over one document. In lax mode, arrays are unwrapped where a single item
@@ -116,7 +116,7 @@ func (s *pathStep) unwraps() bool {
 	return false
 }
 
-// apply appends what accessor s finds in n.
+// apply appends to out the items that accessor s selects from n.
 func (r *pathRun) apply(out []value.Node, s *pathStep, n value.Node, unwrap bool) ([]value.Node, error) {
 	if unwrap && !r.strict && n.Kind() == value.NodeArray && s.unwraps() {
 		var err error
@@ -436,7 +436,7 @@ func unknownUnlessFatal(err error) (truth, error) {
 	return isUnknownTruth, nil
 }
 
-// test evaluates a predicate; errors within are Unknown.
+// test evaluates a predicate. An error inside the predicate makes the result unknown.
 func (r *pathRun) test(s *pathStep, cur value.Node) (truth, error) {
 	switch s.op {
 	case pathAnd, pathOr:

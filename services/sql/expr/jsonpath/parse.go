@@ -14,15 +14,15 @@ import (
 // the step that it is applied to.
 type pathStep struct {
 	op   pathOp
-	name string // key, variable, method, flags of like_regex
+	name string // key, variable or method name, or like_regex flags
 	lit  value.Value
 	x, y *pathStep
 	subs []pathRange // [subscripts]
-	// Levels of .**{from to upto}; -1 is last.
+	// from and upto are the levels in .**{from to upto}. -1 stands for the keyword last.
 	from, upto int
 }
 
-// pathRange is one subscript; to is nil for a single one.
+// pathRange is one array subscript or subscript range. to is nil for a single subscript.
 type pathRange struct{ from, to *pathStep }
 
 type pathOp uint8
@@ -47,7 +47,7 @@ const (
 	pathMod
 	pathPlus
 	pathMinus
-	// Predicates from here on.
+	// All remaining operations are predicates.
 	pathAnd
 	pathOr
 	pathNot
@@ -287,7 +287,8 @@ func (k *pathParser) like(x *pathStep) (*pathStep, error) {
 	return s, err
 }
 
-// pathRegexFlags are those of XQuery: . stops at newlines unless s is given.
+// pathRegexFlags parses XQuery regular expression flags. A dot does not match a newline unless the
+// flag s is given.
 func pathRegexFlags(s string) (regexp.Flags, error) {
 	f := regexp.Flags{Stop: true}
 	for _, c := range s {

@@ -178,8 +178,8 @@ func pathLevel(n int) string {
 
 func quoteJSON(s string) string { return value.TextOf(jsonString(s), nil) }
 
-// ParseText reads the text form of a type; paths are checked here, as package
-// value does not know their syntax.
+// ParseText parses the text form of a value of type to. It validates jsonpath values itself,
+// because package value does not know their syntax.
 func ParseText(to value.Type, s string, env *value.Env) (value.Value, error) {
 	if to.Kind == value.JSONPath {
 		p, err := parseJSONPath(s)
