@@ -44,7 +44,7 @@ func subInt(k value.Kind) fn.Try2 {
 // mulInt64 multiplies; ok is false on overflow.
 func mulInt64(x, y int64) (p int64, ok bool) {
 	hi, lo := bits.Mul64(uint64(x), uint64(y))
-	// The signed high word.
+	// h is the high word of the signed product.
 	h := int64(hi)
 	if x < 0 {
 		h -= y
@@ -100,8 +100,8 @@ func orInt(a, b value.Value) value.Value  { return value.NewInt(a.Kind(), a.Int(
 func xorInt(a, b value.Value) value.Value { return value.NewInt(a.Kind(), a.Int()^b.Int()) }
 func notInt(a value.Value) value.Value    { return value.NewInt(a.Kind(), ^a.Int()) }
 
-// shlInt shifts as the processor does: by the count modulo the width (of an int4
-// for int2), without an overflow.
+// shlInt returns the left shift for integer kind k. The shift count is taken modulo the type's
+// width (32 bits for int2), and overflow is not an error.
 func shlInt(k value.Kind) fn.Pure2 {
 	return func(a, b value.Value) value.Value {
 		n := uint(b.Int())

@@ -85,7 +85,7 @@ func sind(x float64) float64 {
 	return sign * sinQuadrant(x)
 }
 
-// sinQuadrant is the sine of 0 to 90 degrees.
+// sinQuadrant returns the sine of an angle between 0 and 90 degrees.
 func sinQuadrant(x float64) float64 {
 	switch x {
 	case 0:
@@ -95,7 +95,7 @@ func sinQuadrant(x float64) float64 {
 	case 90:
 		return 1
 	}
-	if !(x > 30) { // NaN too
+	if !(x > 30) { // also true for NaN
 		return math.Sin(x*math.Pi/180) / math.Sin(30*math.Pi/180) / 2
 	}
 	return cosQuadrant(90 - x)
@@ -225,7 +225,7 @@ func signFloat(a value.Value) value.Value {
 	case x < 0:
 		return fn.Float8(-1)
 	}
-	return fn.Float8(0) // NaN too
+	return fn.Float8(0) // also for NaN
 }
 
 func signNumeric(a value.Value) value.Value {
@@ -375,7 +375,7 @@ func widthBucketFloat(_ *fn.Ctx, a []value.Value) (value.Value, error) {
 		}
 		r := float64(n) * (x - lo) / (hi - lo)
 		if math.IsInf(r, 0) || math.IsNaN(r) {
-			// Halves keep the differences finite.
+			// Halving the operands keeps the differences finite.
 			r = float64(n) * ((x/2 - lo/2) / (hi/2 - lo/2))
 		}
 		return fn.Int(value.Int4, int64(r)+1)
@@ -412,7 +412,7 @@ func int4Inc(a value.Value) (value.Value, error) {
 	return addInt(a.Kind())(a, value.NewInt(a.Kind(), 1))
 }
 
-// larger returns the greater of two values, or the lesser with want -1.
+// larger returns a function that selects the greater of two values, or the lesser if want is -1.
 func larger(want int) fn.Try2 {
 	return func(a, b value.Value) (value.Value, error) {
 		if compare.Order(a.Type())(a, b)*want >= 0 {
