@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// Flags are the letters of PostgreSQL's flags argument.
+// Flags holds the options that the letters of PostgreSQL's flags argument select.
 type Flags struct {
 	IgnoreCase, Literal, expanded, global bool
 	// Stop is set if . and [^x] do not match a newline. Lines is set if ^ and $ match at line
@@ -214,7 +214,7 @@ func (t *regexTranslator) run() error {
 				t.i++
 			}
 		case '$':
-			// Go's $ is the end of the text without (?m), as is PostgreSQL's.
+			// Without (?m), $ matches only at the end of the text in Go, as it does in PostgreSQL.
 			t.copy(1)
 		case ' ', '\t', '\n', '\r', '\f', '\v':
 			if t.flags.expanded {
@@ -324,8 +324,8 @@ func (t *regexTranslator) hex(c byte) error {
 	return nil
 }
 
-// bracket translates [...], in which PostgreSQL takes a leading ] literally, has
-// collating elements [.x.] and [=x=], and Go wants [ and \ escaped.
+// bracket translates a bracket expression. PostgreSQL treats a leading ] as a literal and supports
+// the collating elements [.x.] and [=x=]. Go requires [ and \ to be escaped.
 func (t *regexTranslator) bracket() error {
 	unbalanced := dberr.New(dberr.InvalidRegularExpression, "invalid regular expression: brackets [] not balanced")
 	for word, to := range map[string]string{"[[:<:]]": `\b`, "[[:>:]]": `\b`} {

@@ -31,7 +31,8 @@ func patternOf(args []value.Value, f int, single string) (*pattern, Flags, error
 	return re, flags, err
 }
 
-// substringRegex is substring(s from pattern): the first group, or the match.
+// substringRegex implements substring(s from pattern). It returns the first group, or the whole
+// match if the pattern has no groups.
 func substringRegex(_ *fn.Ctx, a, p value.Value) (value.Value, error) {
 	re, err := Compile(p.Str(), Flags{})
 	if err != nil {
@@ -51,9 +52,9 @@ func substringRegex(_ *fn.Ctx, a, p value.Value) (value.Value, error) {
 	return value.NewText(a.Str()[m[g]:m[g+1]]), nil
 }
 
-// similarPattern turns the pattern of SIMILAR TO into a regular expression. Two
-// separators, escape and double quote, split it into the three parts of
-// substring(s similar p escape e).
+// similarPattern translates a SIMILAR TO pattern into a regular expression. Two separators, each
+// the escape character followed by a double quote, split the pattern into the three parts that
+// substring(s similar p escape e) uses.
 func similarPattern(p, esc string, hasEsc bool) (string, error) {
 	if !hasEsc {
 		esc = `\`
@@ -146,7 +147,8 @@ func similarToEscape(p, e value.Value) (value.Value, error) {
 	return value.NewText(s), err
 }
 
-// similarEscape is the older form: a NULL escape means backslash.
+// similarEscape implements the older function similar_escape, in which a NULL escape means
+// backslash.
 func similarEscape(_ *fn.Ctx, p, e value.Value) (value.Value, error) {
 	if p.IsNull() {
 		return null, nil
@@ -274,7 +276,7 @@ func regexpReplaceFrom(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	return replaceRegex(c, re, args[0].Str(), args[2].Str(), skip, n)
 }
 
-// groups returns the groups of a match as text[], or the match itself.
+// groups returns the groups of a match as text[], or the whole match if the pattern has no groups.
 func groups(s string, m []int) value.Value {
 	if len(m) > 2 {
 		m = m[2:]
@@ -382,7 +384,7 @@ func regexpCount(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	return fn.Int4(len(all)), err
 }
 
-// nthMatch finds match n at or after the start character; group 0 is the whole.
+// nthMatch finds the nth match at or after the start character. Group 0 is the whole match.
 func nthMatch(c *fn.Ctx, args []value.Value, name string, flagAt, groupAt int) (s string, from, to int, err error) {
 	s = args[0].Str()
 	skip, n, group := 0, 1, 0
@@ -413,7 +415,7 @@ func nthMatch(c *fn.Ctx, args []value.Value, name string, flagAt, groupAt int) (
 		return "", 0, 0, err
 	}
 	if group == 1 && re.NumSubexp() == 0 {
-		group = 0 // a pattern without groups counts as one
+		group = 0 // without groups, group 1 is the whole match
 	}
 	if len(all) < n || 2*group >= len(all[n-1]) || all[n-1][2*group] < 0 {
 		return s, -1, -1, nil

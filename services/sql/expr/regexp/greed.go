@@ -16,7 +16,8 @@ const (
 	shortest
 )
 
-// lexeme cuts Go's syntax into escapes, classes, beginnings of groups, quantifiers and characters.
+// lexeme splits a pattern in Go's syntax into escapes, character classes, group openings,
+// quantifiers and single characters.
 var lexeme = regexp.MustCompile(`(?s)\\[px]\{\w*\}|\\.|\[(?:\[:\w*:\]|\\.|[^]])*\]|\(\??|(?:[*+?]|\{[\d,]+\})\??|.`)
 
 // greedOf returns the greediness of a valid expression. An alternation is greedy. Any other
@@ -24,7 +25,7 @@ var lexeme = regexp.MustCompile(`(?s)\\[px]\{\w*\}|\\.|\[(?:\[:\w*:\]|\\.|[^]])*
 // quantifier is non-greedy. greedOf scans the text because Go's parser merges alternatives.
 func greedOf(text string) (whole greed, lazy bool) {
 	var around []greed // greediness so far of each open group
-	last := undecided  // of the atom that a quantifier would repeat
+	last := undecided  // greediness of the atom that a quantifier would repeat
 	for _, l := range append(lexeme.FindAllString(text, -1), " ") {
 		if strings.IndexByte("*+?{", l[0]) >= 0 {
 			switch {

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/expr/fn"
 )
 
-// pattern is a compiled regular expression. contextual says that it looks at
-// what surrounds a match (^, $, word boundaries).
+// pattern is a compiled regular expression. contextual is set if it depends on the text around a
+// match, through ^, $ or word boundaries.
 type pattern struct {
 	*regexp.Regexp
 	contextual bool
@@ -55,7 +55,7 @@ func newPattern(text string) (*pattern, error) {
 	return p, err
 }
 
-// isContextual looks for assertions in a parsed expression.
+// isContextual reports whether a parsed expression contains an assertion.
 func isContextual(re *syntax.Regexp) bool {
 	switch re.Op {
 	case syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
