@@ -13,7 +13,7 @@ import (
 type Backend interface {
 	// Notify sends a notification when the transaction commits.
 	Notify(channel, payload string) error
-	// Channels are those that the session listens to.
+	// Channels returns the channels on which the session listens.
 	Channels() []string
 	// Interrupt cancels a session's statement or terminates the session. When terminating, it waits
 	// up to wait for the session to end.

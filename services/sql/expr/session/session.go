@@ -101,7 +101,7 @@ func clientEncoding(c *fn.Ctx) (value.Value, error) {
 	return fn.Name("UTF8"), nil
 }
 
-// utf8Encoding is PostgreSQL's number of UTF8.
+// utf8Encoding is PostgreSQL's encoding ID for UTF8.
 const utf8Encoding = 6
 
 func encodingToChar(n value.Value) value.Value {
@@ -190,8 +190,8 @@ func sizePretty(a value.Value) (value.Value, error) {
 	return sizePrettyNumeric(value.NumericFromInt64(a.Int()))
 }
 
-// sizePrettyNumeric shows a size in the unit that leaves less than 10240,
-// rounded half away from zero.
+// sizePrettyNumeric formats a size in the first unit in which it is less than 10240, rounding half
+// away from zero.
 func sizePrettyNumeric(a value.Value) (value.Value, error) {
 	units := []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
 	n := value.NumericAbs(a)
