@@ -50,7 +50,7 @@ func encode(a, how value.Value) (value.Value, error) {
 	case "hex":
 		return value.NewText(hex.EncodeToString([]byte(s))), nil
 	case "base64":
-		// In lines of 76 characters.
+		// The output is wrapped into lines of 76 characters.
 		e := base64.StdEncoding.EncodeToString([]byte(s))
 		var b strings.Builder
 		for len(e) > 76 {

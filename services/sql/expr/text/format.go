@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// QuoteIdent quotes an identifier where it needs quotes.
+// QuoteIdent quotes an identifier if it needs quotes.
 func QuoteIdent(s string) string {
 	safe := s != "" && !isReserved(s)
 	for i := 0; i < len(s) && safe; i++ {
@@ -24,7 +24,7 @@ func QuoteIdent(s string) string {
 
 func isReserved(s string) bool { return reservedWords[s] }
 
-// QuoteLiteral quotes a string as SQL does, with E where it has a backslash.
+// QuoteLiteral quotes s as an SQL string literal, with an E prefix if it contains a backslash.
 func QuoteLiteral(s string) string {
 	q := "'" + strings.ReplaceAll(s, "'", "''") + "'"
 	if strings.Contains(s, `\`) {
@@ -113,7 +113,7 @@ func (f *formatter) number() (n int, ok bool, err error) {
 	return n, ok, nil
 }
 
-// argument returns argument n counted from 1, or the next one for 0.
+// argument returns argument n, counting from 1, or the next argument if n is 0.
 func (f *formatter) argument(n int) (value.Value, error) {
 	if n == 0 {
 		f.next++
@@ -226,8 +226,8 @@ func (f *formatter) write(c byte, v value.Value, width int, minus bool) error {
 	return nil
 }
 
-// stringToArray splits; a NULL separator splits into characters, and pieces
-// equal to the third argument become NULL.
+// stringToArray implements string_to_array. A NULL separator splits the string into characters.
+// Pieces equal to the third argument become NULL.
 func stringToArray(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	pieces, err := splitText(c, args)
 	if err != nil || args[0].IsNull() {

@@ -62,8 +62,8 @@ var keywordClasses = map[byte]string{
 	'T': "reserved (can be function or type name)", 'R': "reserved",
 }
 
-// reservedWords are those that have to be quoted as identifiers: all but the
-// unreserved.
+// reservedWords holds the keywords that must be quoted when used as identifiers, which are all
+// except the unreserved keywords.
 var reservedWords = func() map[string]bool {
 	m := map[string]bool{}
 	for word := range strings.FieldsSeq(keywordList) {
@@ -74,7 +74,7 @@ var reservedWords = func() map[string]bool {
 	return m
 }()
 
-// keywords is pg_get_keywords.
+// keywords implements pg_get_keywords.
 func keywords(*fn.Ctx, []value.Value) (fn.Rows, error) {
 	return &keywordRows{words: strings.Fields(keywordList)}, nil
 }

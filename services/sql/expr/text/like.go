@@ -8,7 +8,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// likeOp is LIKE and its variants: fold for ILIKE, bytes for bytea.
+// likeOp implements LIKE and its variants. fold is set for ILIKE, and bytes is set for bytea
+// operands.
 type likeOp struct{ negate, fold, bytes bool }
 
 func (l likeOp) Match(s, pattern value.Value) (bool, error) {
@@ -19,7 +20,7 @@ func (l likeOp) Match(s, pattern value.Value) (bool, error) {
 	return pred(s.Str())
 }
 
-// Prepare turns a pattern into the cheapest test for it.
+// Prepare compiles a pattern into the cheapest function that matches it.
 func (l likeOp) Prepare(pattern value.Value) (func(s string) (bool, error), error) {
 	p := pattern.Str()
 	if l.fold {
@@ -123,8 +124,7 @@ func like(s, p string, bytes bool) (bool, error) {
 	return j == len(p), nil
 }
 
-// likeEscape rewrites a pattern with another escape character to one with
-// backslash.
+// likeEscape rewrites a pattern with a custom escape character so that it uses backslash instead.
 func likeEscape(pattern, esc value.Value) (value.Value, error) {
 	p, e := pattern.Str(), esc.Str()
 	kind := pattern.Kind()

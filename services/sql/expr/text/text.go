@@ -177,7 +177,7 @@ func SubstringFor(a, from, n value.Value) (value.Value, error) {
 	if length < 0 {
 		return null, dberr.New(dberr.SubstringError, "negative substring length not allowed")
 	}
-	end := start + length // exclusive, from 1
+	end := start + length // exclusive, counting from 1
 	start = max(start, 1)
 	if end <= start {
 		return value.NewString(textOrBytea(a), ""), nil
@@ -337,8 +337,8 @@ func chr(a value.Value) (value.Value, error) {
 
 func startsWith(a, prefix value.Value) bool { return strings.HasPrefix(a.Str(), prefix.Str()) }
 
-// Overlay replaces n characters of a from a position; n is the length of the
-// replacement unless given.
+// Overlay implements overlay, which replaces n characters of a string, starting at a given
+// position. n defaults to the length of the replacement.
 func Overlay(c *fn.Ctx, args []value.Value) (value.Value, error) {
 	a, repl, from := args[0], args[1], args[2]
 	if from.Int() <= 0 {
