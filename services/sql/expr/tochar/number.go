@@ -38,7 +38,7 @@ const (
 	signBack                     // trailing S
 )
 
-// numberToken is a pattern or, with an empty one, literal text.
+// numberToken is one pattern of a template, or literal text if pattern is empty.
 type numberToken struct {
 	pattern string
 	text    string
@@ -219,7 +219,7 @@ func (t *numberTemplate) fractionDigits(v value.Value) int {
 	return max(min(t.post, most-n), 0)
 }
 
-// digits rounds v to the template's places.
+// digits rounds v to the template's number of decimal places and returns its sign and digits.
 func (t *numberTemplate) digits(c *fn.Ctx, v value.Value) (negative bool, whole, frac string, err error) {
 	var s string
 	switch v.Kind() {
@@ -346,7 +346,7 @@ func (t *numberTemplate) romanNumeral(c *fn.Ctx, v value.Value) (value.Value, er
 	return value.NewText(b.String()), nil
 }
 
-// numberWriter lays the digits out over the template.
+// numberWriter writes the digits of a number at the positions that the template specifies.
 type numberWriter struct {
 	t           *numberTemplate
 	pre         int

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value/numeric"
 )
 
-// toNumber reads a number that is laid out as a template says.
+// toNumber implements to_number, which parses a number according to a template.
 func toNumber(_ *fn.Ctx, s, format value.Value) (value.Value, error) {
 	if format.Str() == "" {
 		return null, nil
@@ -69,7 +69,7 @@ func (r *numberReader) peek() byte {
 	return r.s[0]
 }
 
-// drop passes over one character.
+// drop skips one character.
 func (r *numberReader) drop() {
 	_, n := utf8.DecodeRuneInString(r.s)
 	r.s = r.s[n:]

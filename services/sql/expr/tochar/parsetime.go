@@ -21,10 +21,11 @@ type timeParser struct {
 	// minus is set if a minus sign just before s was consumed as a separator that the template does
 	// not have. TZH then uses it as its sign.
 	minus bool
-	// precision is the number of digits that FFn rounds to; 0: all.
+	// precision is the number of digits that FFn rounds to, or 0 for no rounding.
 	precision int
 
-	// A field that is 0 counts as not given. Year, week and yday are ISO's if iso is set.
+	// A field that is 0 was not given. If iso is set, year, week and yday follow ISO 8601 week
+	// numbering.
 	year, month, day, yday, week, weekOfMonth       int
 	weekday, century, julian                        int // weekday 1 is Sunday
 	hour, minute, second, msec, usec, sinceMidnight int
@@ -259,7 +260,7 @@ func (p *timeParser) assign(f *timeField, dst *int, n int) error {
 	return nil
 }
 
-// intField returns where the number of a numeric pattern goes, and its width.
+// intField returns the destination field and the width of a numeric pattern.
 func (p *timeParser) intField(pattern string) (dst *int, width int) {
 	switch pattern {
 	case "HH", "HH12":
@@ -451,12 +452,12 @@ func errFieldRange(s string) error {
 	return dberr.New(dberr.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", s)
 }
 
-// fullYear works out the year; 0 is 1 BC.
+// fullYear computes the complete year from the parsed fields. Year 0 is 1 BC.
 func (p *timeParser) fullYear() int {
 	y := p.year
 	if c := max(p.century, -p.century); c != 0 && (y == 0 || p.yearDigits <= 2) {
 		within := (y+99)%100 + 1
-		if y == 0 && p.bc == (p.century < 0) { // the century's earliest year
+		if y == 0 && p.bc == (p.century < 0) { // use the earliest year of the century
 			within = 1
 		}
 		if y = (c-1)*100 + within; p.century < 0 {
@@ -535,7 +536,7 @@ func (p *timeParser) timestamp(src string) (value.Value, error) {
 	return value.NewInt(value.Timestamp, ts.Int()+usec), nil
 }
 
-// clock works out the time of day in microseconds.
+// clock computes the time of day in microseconds.
 func (p *timeParser) clock(src string) (int64, error) {
 	p.hour = cmp.Or(p.hour, p.sinceMidnight/3600)
 	p.minute = cmp.Or(p.minute, p.sinceMidnight/60%60)

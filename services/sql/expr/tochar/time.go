@@ -11,20 +11,20 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// A template of to_char, to_timestamp and to_date (manual section 9.8) is a list
-// of fields and of the text between them.
+// A template for to_char, to_timestamp or to_date (PostgreSQL manual, section 9.8) is a list of
+// fields and the literal text between them.
 
 // timeField is one part of a template: a pattern such as HH24, or literal text.
 type timeField struct {
-	pattern string // upper case; empty: literal
-	word    string // the pattern as written: its case is that of the output
+	pattern string // upper case; empty for literal text
+	word    string // the pattern as written; determines the output's case
 	literal string
 	quoted  bool // literal text in double quotes
 	fill    bool // FM
 	ordinal string
 }
 
-// timePatterns in an order that finds the longest first.
+// timePatterns is ordered so that a search finds the longest matching pattern first.
 var timePatterns = []string{
 	"SSSSS", "Y,YYY", "MONTH", "SSSS", "YYYY", "IYYY", "HH24", "HH12", "IDDD", "A.D.", "A.M.", "B.C.", "P.M.",
 	"DAY", "DDD", "MON", "YYY", "IYY", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6", "TZH", "TZM",
@@ -122,7 +122,7 @@ type moment struct {
 	zoned         bool
 	days          int // since 2000-01-01
 	hours         int
-	weekday, yday int // 0 is Sunday; from 1
+	weekday, yday int // weekday 0 is Sunday; yday counts from 1
 }
 
 // civilDays counts days from 2000-01-01 to a date of the proleptic calendar.
@@ -147,7 +147,7 @@ func newMoment(c *fn.Ctx, v value.Value) moment {
 		m.Year, m.Month, m.Day = int(months/12), int(months%12), int(days)
 		sec := usec / 1_000_000
 		m.hours, m.Minute, m.Second, m.Microsecond = int(sec/3600), int(sec/60%60), int(sec%60), int(usec%1_000_000)
-		// Months of 30 days stand in for a date.
+		// An interval has no date, so the day of the year assumes months of 30 days.
 		m.yday = (m.Year*12+m.Month)*30 + m.Day
 		return m
 	}
@@ -159,7 +159,8 @@ func newMoment(c *fn.Ctx, v value.Value) moment {
 	return m
 }
 
-// firstMonday is the day on which an ISO year begins: its first week has January 4th.
+// firstMonday returns the first day of an ISO year, which is the Monday of the week that contains
+// January 4.
 func firstMonday(year int) int {
 	jan4 := civilDays(year, 1, 4)
 	return jan4 - ((jan4+5)%7+7)%7
@@ -176,7 +177,8 @@ func (m *moment) isoWeek() (year, week, day int) {
 	}
 }
 
-// shownYear is the year without its sign: 1 BC is year 0 of the calendar.
+// shownYear returns the year as it is displayed, without a sign. Calendar year 0 is displayed as 1
+// (BC).
 func (m *moment) shownYear(y int) int {
 	if !m.interval && y <= 0 {
 		return 1 - y
@@ -385,7 +387,7 @@ func dateOnly(p string) bool {
 	return false
 }
 
-// number returns the number of a pattern and its width.
+// number returns the value and the width of a numeric pattern.
 func (m *moment) number(f *timeField) (n, width int, err error) {
 	if m.interval && dateOnly(f.pattern) {
 		return 0, 0, errIntervalFormat()
