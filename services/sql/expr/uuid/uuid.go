@@ -1,4 +1,4 @@
-// Package uuid makes UUIDs: random ones, and those that ascend with time.
+// Package uuid generates random and time-ordered UUIDs.
 package uuid
 
 import (
@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// genUUID makes a random UUID (version 4).
+// genUUID generates a random UUID (version 4).
 func genUUID(*fn.Ctx) (value.Value, error) {
 	var b [16]byte
 	rand.Read(b[:])
