@@ -1,5 +1,5 @@
-// Package vector has the functions, operators and aggregates of vectors, by pgvector's
-// names.
+// Package vector implements the vector functions, operators and aggregates, under the names that
+// pgvector uses.
 package vector
 
 import (

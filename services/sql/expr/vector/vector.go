@@ -26,7 +26,8 @@ func vectorSum(a, b value.Value, f func(x, y float64) float64) float64 {
 
 func dot(x, y float64) float64 { return x * y }
 
-// distance makes a function of two vectors of equal length.
+// distance wraps f as an SQL function of two vectors, which must have the same number of
+// dimensions.
 func distance(f func(a, b value.Value) float64) fn.Try2 {
 	return func(a, b value.Value) (value.Value, error) {
 		if err := equalLength(a, b); err != nil {
@@ -47,7 +48,7 @@ func l1(a, b value.Value) float64 {
 func innerProduct(a, b value.Value) float64         { return vectorSum(a, b, dot) }
 func negativeInnerProduct(a, b value.Value) float64 { return -vectorSum(a, b, dot) }
 
-// cosineDistance is NaN for a vector of length zero.
+// cosineDistance returns the cosine distance, which is NaN if either vector has zero magnitude.
 func cosineDistance(a, b value.Value) float64 {
 	s := vectorSum(a, b, dot) / math.Sqrt(vectorSum(a, a, dot)*vectorSum(b, b, dot))
 	return 1 - max(min(s, 1), -1)
@@ -90,7 +91,7 @@ func l2Normalize(a value.Value) (value.Value, error) {
 	return newVector(xs)
 }
 
-// vectorAvg averages, or with sum adds up, vectors.
+// vectorAvg averages vectors, or adds them up if sum is set.
 type vectorAvg struct {
 	sum   bool
 	n     float64
@@ -193,7 +194,7 @@ func FromArray(toFloat4 fn.F1) fn.F1 {
 	}
 }
 
-// ToArray casts to real[].
+// ToArray casts a vector to real[].
 func ToArray(_ *fn.Ctx, v value.Value) (value.Value, error) {
 	elems := make([]value.Value, value.VectorLen(v))
 	for i := range elems {
