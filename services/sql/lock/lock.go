@@ -55,7 +55,7 @@ var modes = [...]struct{ conflicts, name string }{
 	{"xxxxxxxx", "AccessExclusive"},
 }
 
-// String is the mode as pg_locks shows it.
+// String returns the name of the mode as pg_locks shows it.
 func (m Mode) String() string { return modes[m].name + "Lock" }
 
 // ModeOf returns the mode named in a LOCK TABLE statement. The default is AccessExclusive.
