@@ -10,7 +10,7 @@ const Lease = time.Second
 // keeps it in memory. It is not safe for concurrent use.
 type Leases struct {
 	before time.Time            // expiry of leases granted by earlier leaders
-	until  map[string]time.Time // by gateway
+	until  map[string]time.Time // lease expiry for each gateway
 }
 
 // NewLeases returns the Leases of a leader whose term began at start.

@@ -16,7 +16,7 @@ type Options struct {
 	Cycle     bool       `json:"cycle,omitempty"`
 }
 
-// after returns the value that follows v; ok is false where the sequence ends.
+// after returns the value that follows v. ok is false if the sequence is exhausted.
 func (o *Options) after(v int64) (next int64, ok bool) {
 	switch {
 	case o.steps(v) > 0:

@@ -81,7 +81,7 @@ func (s State) Set(last int64, called bool) State {
 	return State{Last: last, Called: called, Epoch: s.Epoch + 1, Stamp: s.Stamp + 1}
 }
 
-// Restart is RESTART: the sequence begins again at its START.
+// Restart implements RESTART, which resets the sequence to its START value.
 func (s State) Restart(o *Options) State { return s.Set(o.Start, false) }
 
 // Alter starts a new epoch, which invalidates the ranges allocated under the old options. The
