@@ -28,7 +28,7 @@ const (
 // Dim is a dimension of an array.
 type Dim struct{ Len, Lower int32 }
 
-// elemWidth returns the bytes that a fixed kind takes inside an array.
+// elemWidth returns the size in bytes of an array element of fixed kind k.
 func elemWidth(k Kind) int {
 	switch k {
 	case Bool, Char:
@@ -203,8 +203,8 @@ type arrayView struct {
 	ndim  int
 	n     int
 	dims  string
-	nulls string // empty: no NULLs
-	fixed string // fixed kinds
+	nulls string // null bitmap; empty if there are no NULLs
+	fixed string // element data, for fixed kinds
 	ends  string
 	cells string
 }

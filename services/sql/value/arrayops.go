@@ -181,7 +181,8 @@ func arrayPush(a, elem Value, t Type, front bool) (Value, error) {
 	return NewArrayDims(Of(v.elem), elems, []Dim{{Len: int32(len(elems)), Lower: v.dim(0).Lower}})
 }
 
-// ArrayContains is a @> b: every element of b is in a. NULLs equal nothing.
+// ArrayContains implements a @> b, which is true if every element of b is in a. A NULL element
+// never matches.
 func ArrayContains(a, b Value) bool {
 	x, y := viewArray(a), viewArray(b)
 	has := x.lookup(y.n)
@@ -193,7 +194,7 @@ func ArrayContains(a, b Value) bool {
 	return true
 }
 
-// ArrayOverlaps is a && b: some element is in both.
+// ArrayOverlaps implements a && b, which is true if the arrays have an element in common.
 func ArrayOverlaps(a, b Value) bool {
 	x, y := viewArray(a), viewArray(b)
 	has := x.lookup(y.n)

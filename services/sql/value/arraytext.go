@@ -238,7 +238,7 @@ func (p *arrayParser) word() (text string, quoted bool, err error) {
 		return "", false, p.malformed("Unexpected end of input.")
 	}
 	var b []byte
-	keep := 0 // up to here blanks belong to the element
+	keep := 0 // length of b without unescaped trailing blanks
 	for i := 0; i < len(p.s); i++ {
 		switch c := p.s[i]; c {
 		case ',', '}':

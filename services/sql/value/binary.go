@@ -246,7 +246,7 @@ func (r *binaryReader) array(t Type, depth int) (Value, error) {
 	if ndim == 0 {
 		n = 0
 	}
-	// Every element takes four bytes at least.
+	// Every element takes at least four bytes.
 	if r.truncated() || n > r.Len()/4 {
 		return Value{}, errShortBinary()
 	}

@@ -9,7 +9,7 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// parseBytea reads the hex and the escape form.
+// parseBytea parses a bytea in hex or escape format.
 func parseBytea(s string) (Value, error) {
 	if strings.HasPrefix(s, `\x`) {
 		b, err := parseHex(s[2:])

@@ -17,7 +17,7 @@ import (
 //
 // A cell is read back with the type of its column.
 
-// appendCell appends x, which is not NULL and not of a fixed kind.
+// appendCell appends the cell form of x. x must not be NULL or of a fixed kind.
 func appendCell(dst []byte, x Value) []byte {
 	switch x.kind {
 	case Numeric:

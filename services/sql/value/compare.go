@@ -10,10 +10,9 @@ import (
 	"nodedb.internal/services/sql/value/calendar"
 )
 
-// Compare orders two values of one representation, neither NULL, as PostgreSQL's
-// btree operator classes do with collation C. Values of kinds without an order
-// (json, unknown records) compare by their stored form, so that sorting is at
-// least stable; see Orderable.
+// Compare orders two non-NULL values of the same representation, as PostgreSQL's btree operator
+// classes do with collation C. Values of kinds that have no order (json, unknown records) are
+// compared by their stored form, so that sorting is at least stable. See Orderable.
 func Compare(a, b Value) int {
 	switch a.kind {
 	case Float4, Float8:
@@ -43,7 +42,7 @@ func Compare(a, b Value) int {
 	return strings.Compare(a.s, b.s)
 }
 
-// Equal reports Compare(a, b) == 0, faster where it can.
+// Equal reports whether Compare(a, b) == 0, and is faster for some kinds.
 func Equal(a, b Value) bool {
 	switch a.kind {
 	case Text, Varchar, Name, Bytea, UUID:
@@ -205,9 +204,9 @@ func compareBits(a, b Value) int {
 	return strings.Compare(a.s[:4], b.s[:4])
 }
 
-// compareJSON is PostgreSQL's order of jsonb: null, strings, numbers, booleans,
-// arrays, objects; containers first by their size. At the root an empty array
-// is below everything and a scalar below other arrays.
+// compareJSON implements PostgreSQL's jsonb ordering: null, strings, numbers, booleans, arrays,
+// objects. Containers are compared by size first. At the root, an empty array sorts before
+// everything else, and a scalar sorts before non-empty arrays.
 func compareJSON(a, b Node, root bool) int {
 	ka, kb := a.Kind(), b.Kind()
 	if root {
@@ -250,7 +249,8 @@ func compareJSON(a, b Node, root bool) int {
 	return 0
 }
 
-// rootRank separates empty arrays, scalars, other arrays and objects.
+// rootRank returns the sort rank of a root node. Empty arrays, scalars, other arrays and objects
+// each have their own rank.
 func rootRank(n Node) int {
 	switch n.Kind() {
 	case NodeArray:

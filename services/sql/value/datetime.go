@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value/calendar"
 )
 
-// The infinities of Date, and of Timestamp and Timestamptz.
+// These constants represent infinity for Date, Timestamp and Timestamptz.
 const (
 	DateInfinity         = 1<<31 - 1
 	DateNegInfinity      = -1 << 31
@@ -15,8 +15,8 @@ const (
 	TimestampNegInfinity = -1 << 63
 )
 
-// CivilOf breaks down a finite Date, Time, TimeTZ, Timestamp or Timestamptz, the
-// last in env's zone.
+// CivilOf breaks a finite Date, Time, TimeTZ, Timestamp or Timestamptz down into its fields. A
+// Timestamptz is converted to env's time zone.
 func CivilOf(v Value, env *Env) Civil {
 	var c Civil
 	switch v.kind {
@@ -73,8 +73,8 @@ func FromTime(k Kind, t time.Time) (Value, error) {
 	return Value{}, dberr.New(dberr.CannotCoerce, "cannot convert a time to %s", k)
 }
 
-// ToTime converts a Date, Timestamp or Timestamptz to UTC; false if v is an
-// infinity or of another kind. The first two are read as UTC.
+// ToTime converts a Date, Timestamp or Timestamptz to a time.Time in UTC. A Date or Timestamp is
+// interpreted as UTC. It returns false if v is infinite or of another kind.
 func ToTime(v Value) (time.Time, bool) {
 	usec := v.n
 	switch v.kind {

@@ -9,7 +9,7 @@ import (
 // Env holds the session settings that affect text input and output. A nil *Env means the defaults:
 // UTC, ISO dates with the month first, interval style postgres, shortest floats and hex bytea.
 type Env struct {
-	Zone *time.Location // nil: UTC
+	Zone *time.Location // nil means UTC
 	// ZoneName is the zone as spelled in the setting. If it is empty, Zone's name is used.
 	ZoneName      string
 	DateStyle     timetext.DateStyle

@@ -32,8 +32,8 @@ func intervalSpan(v Value) (days, usec int64) {
 	return days, u - calendar.FloorDiv(u, calendar.UsecPerDay)*calendar.UsecPerDay
 }
 
-// NewTimeTZ returns a time with zone: microseconds since midnight there, and the
-// zone's seconds west of UTC.
+// NewTimeTZ returns a time with time zone, given the microseconds since local midnight and the
+// zone's offset in seconds west of UTC.
 func NewTimeTZ(usec int64, secondsWest int32) Value {
 	var b [4]byte
 	binary.BigEndian.PutUint32(b[:], uint32(secondsWest))

@@ -37,11 +37,11 @@ const jsonEntrySize, jsonEndSize = 16, 4
 
 type jsonFrame struct {
 	object              bool
-	keyed               bool // a key waits for its value
+	keyed               bool // a key has been added but not yet its value
 	ent, end, buf, keys int  // where the container's parts begin
 }
 
-// begin prepares for a value.
+// begin prepares the builder for the next value.
 func (b *JSONBuilder) begin() {
 	if len(b.frames) == 0 {
 		if len(b.buf) > 0 {
@@ -57,7 +57,7 @@ func (b *JSONBuilder) begin() {
 	}
 }
 
-// end records the value that begin prepared for.
+// end finishes the value that was started with begin.
 func (b *JSONBuilder) end(start int) {
 	if b.err != nil {
 		return
@@ -128,7 +128,7 @@ func (b *JSONBuilder) Number(v Value) {
 // Int adds an integer.
 func (b *JSONBuilder) Int(n int64) { b.Number(NumericFromInt64(n)) }
 
-// Node adds a copy of n; an absent one is null.
+// Node adds a copy of n, or a null if n is absent.
 func (b *JSONBuilder) Node(n Node) {
 	if n.b == "" {
 		b.Null()

@@ -35,8 +35,8 @@ func (n Node) AppendText(dst []byte) []byte { return n.appendText(dst, -1) }
 // JSONPretty is jsonb_pretty.
 func JSONPretty(v Value) string { return string(JSONRoot(v).appendText(nil, 0)) }
 
-// appendText appends n; level is the nesting for the indented form, -1 for the
-// flat one.
+// appendText appends the JSON text of n. level is the nesting depth for indented output, or -1 for
+// single-line output.
 func (n Node) appendText(dst []byte, level int) []byte {
 	switch n.Kind() {
 	case NodeNull:

@@ -39,9 +39,9 @@ const (
 	keyEnd    = 0x01 // after 0x00: the end of the string
 )
 
-// AppendKey appends the order-preserving, self-delimiting form of v or NULL. v
-// must have the representation of its column. For types that are not Orderable
-// the order means nothing.
+// AppendKey appends the order-preserving, self-delimiting encoding of v, which may be NULL. v must
+// have the representation of its column. For types that are not Orderable, the order of the
+// encodings is meaningless.
 func AppendKey(dst []byte, v Value, desc, nullsFirst bool) []byte {
 	if v.kind == Null {
 		if nullsFirst {
@@ -194,7 +194,7 @@ func appendKeyString(dst []byte, s string) []byte {
 	}
 }
 
-// Classes of a numeric's key.
+// These constants encode the class of a numeric value in a key.
 const (
 	keyNumNegInf = 1 + iota
 	keyNumNeg
@@ -203,7 +203,7 @@ const (
 	keyNumInf
 	keyNumNaN
 
-	// keyExpBias makes exponents positive in 3 bytes.
+	// keyExpBias is added to an exponent so that it is stored as a positive 3-byte number.
 	keyExpBias = 1 << 22
 )
 

@@ -61,7 +61,7 @@ func (d *keyDecoder) int64() int64   { return int64(d.uint(8) ^ 1<<63) }
 func (d *keyDecoder) fail() Value    { d.bad = true; d.b = nil; return Value{} }
 func (d *keyDecoder) float() float64 { return floatOrdered(d.uint(8)) }
 
-// raw reads n bytes as a string, aliased where it can.
+// raw reads n bytes as a string, without copying them if possible.
 func (d *keyDecoder) raw(n int) string {
 	if len(d.b) < n {
 		d.fail()
@@ -110,7 +110,8 @@ func (d *keyDecoder) str() string {
 	}
 }
 
-// value reads the body of a value of type t; depth is how much nesting is left.
+// value reads the body of a value of type t. depth is the number of nesting levels that are still
+// allowed.
 func (d *keyDecoder) value(t Type, depth int) Value {
 	switch t.Kind {
 	case Float4, Float8:

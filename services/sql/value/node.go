@@ -26,7 +26,7 @@ const (
 	tagArray  = '['
 	tagObject = '{'
 
-	// maxJSONBytes is PostgreSQL's bound of a jsonb container.
+	// maxJSONBytes is PostgreSQL's size limit for a jsonb container.
 	maxJSONBytes = 1<<28 - 1
 )
 
@@ -48,7 +48,7 @@ const (
 	NodeObject
 )
 
-// JSONRoot returns the node of a JSONB.
+// JSONRoot returns the root node of a JSONB value.
 func JSONRoot(v Value) Node {
 	if v.kind != JSONB {
 		return Node{}
@@ -97,13 +97,13 @@ func (n Node) Value() Value {
 // Bool returns the value of a boolean node.
 func (n Node) Bool() bool { return n.b != "" && n.b[0] == tagTrue }
 
-// Number returns the Numeric of a number.
+// Number returns the value of a number node as a Numeric.
 func (n Node) Number() Value { return cellValue(Of(Numeric), n.b[1:]) }
 
-// Str returns a string, not quoted.
+// Str returns the value of a string node, without quotes.
 func (n Node) Str() string { return n.b[1:] }
 
-// Len returns the number of elements or pairs; 0 of scalars.
+// Len returns the number of elements in an array or pairs in an object, or 0 for a scalar.
 func (n Node) Len() int {
 	if !n.IsContainer() {
 		return 0
@@ -120,7 +120,7 @@ func (n Node) span(i, stride, at int) (start, end int) {
 	return start, int(beUint32(n.b[5+i*stride+at:]))
 }
 
-// Elem returns element i of an array, from 0; absent if there is none.
+// Elem returns element i of an array, counting from 0, or an absent node if there is none.
 func (n Node) Elem(i int) Node {
 	if n.Kind() != NodeArray || i < 0 || i >= n.Len() {
 		return Node{}
@@ -164,7 +164,7 @@ func (n Node) Field(key string) Node {
 	return Node{}
 }
 
-// keyLess is jsonb's order of keys.
+// keyLess reports whether key a sorts before key b in a jsonb object.
 func keyLess(a, b string) bool {
 	if len(a) != len(b) {
 		return len(a) < len(b)

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/sql/value/internal/decimal"
 )
 
-// parseInt reads an integer of that many bits.
+// parseInt parses an integer that must fit in the given number of bits.
 func parseInt(k Kind, s string, bits int) (Value, error) {
 	n, err := strconv.ParseInt(s, 10, bits)
 	if err == nil && !strings.Contains(s, "_") {
@@ -94,7 +94,8 @@ func appendFloat(dst []byte, k Kind, f float64, extra int) []byte {
 	return dst
 }
 
-// parseIntVector reads int2vector and oidvector: integers between blanks.
+// parseIntVector parses an int2vector or oidvector, which is a list of integers separated by
+// blanks.
 func parseIntVector(k, elem Kind, s string) (Value, error) {
 	words := strings.Fields(s)
 	for i, w := range words {

@@ -119,7 +119,8 @@ func NumericSign(v Value) int {
 	return 1
 }
 
-// NumericScale returns the digits shown after the point; 0 if v is not finite.
+// NumericScale returns the number of digits displayed after the decimal point, or 0 if v is not
+// finite.
 func NumericScale(v Value) int {
 	switch {
 	case v.s == "":
@@ -167,8 +168,8 @@ func CompareNumeric(a, b Value) int {
 	}
 	ca, cb := NumericCoefficient(a), NumericCoefficient(b)
 	sa, sb := NumericScale(a), NumericScale(b)
-	// The place of the first digit decides between numbers far apart, without
-	// the huge power of ten that aligning them would take.
+	// If the numbers differ in magnitude, the position of the first digit decides. This avoids
+	// computing the huge power of ten that aligning them would require.
 	if ea, eb := decimal.Digits(ca)-sa, decimal.Digits(cb)-sb; ea != eb {
 		return compareInt(int64(ea), int64(eb)) * ra
 	}
@@ -180,8 +181,8 @@ func CompareNumeric(a, b Value) int {
 	return ca.Cmp(cb)
 }
 
-// compareSmall compares small forms of different scale in 128 bits; ok is false
-// if that is not enough.
+// compareSmall compares two small-form numerics with different scales, using 128-bit arithmetic. ok
+// is false if 128 bits are not enough.
 func compareSmall(a, b Value) (c int, ok bool) {
 	if sa, sb := decimal.Sign(a.n), decimal.Sign(b.n); sa != sb || sa == 0 {
 		return compareInt(int64(sa), int64(sb)), true
@@ -205,7 +206,8 @@ func compareSmall(a, b Value) (c int, ok bool) {
 	return 0, true
 }
 
-// numericRank is the sign for finite numbers, and sorts the others around them.
+// numericRank returns the sign of a finite number. For the infinities and NaN it returns ranks that
+// sort them below or above all finite numbers.
 func numericRank(v Value) int {
 	switch v.s {
 	case numNaN:

@@ -10,7 +10,7 @@ import (
 // negative scale rounds to the left of the decimal point.
 func NumericRound(v Value, scale int) (Value, error) { return toScale(v, scale, true) }
 
-// NumericTrunc is NumericRound towards zero.
+// NumericTrunc is like NumericRound, but rounds toward zero.
 func NumericTrunc(v Value, scale int) (Value, error) { return toScale(v, scale, false) }
 
 func toScale(v Value, scale int, round bool) (Value, error) {
@@ -52,7 +52,7 @@ func toScale(v Value, scale int, round bool) (Value, error) {
 	return NumericFromBig(x, scale)
 }
 
-// NumericMinScale returns the digits after the point that v needs.
+// NumericMinScale returns the smallest scale that represents v exactly.
 func NumericMinScale(v Value) int {
 	if !NumericIsFinite(v) {
 		return 0

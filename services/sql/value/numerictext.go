@@ -12,8 +12,9 @@ import (
 	"nodedb.internal/services/sql/value/internal/decimal"
 )
 
-// ParseNumeric reads a numeric as PostgreSQL does: digits with point and
-// exponent, NaN, Infinity, blanks around. The scale is what the text shows.
+// ParseNumeric parses a numeric as PostgreSQL does. It accepts digits with an optional decimal
+// point and exponent, NaN and Infinity, and ignores surrounding blanks. The text determines the
+// scale of the result.
 func ParseNumeric(s string) (Value, error) {
 	t := strings.Trim(s, ascii.Blanks)
 	if v, ok := specialNumeric(t); ok {
@@ -70,7 +71,7 @@ func errSyntax(typ, s string) error {
 	return dberr.New(dberr.InvalidTextRepresentation, "invalid input syntax for type %s: \"%s\"", typ, s)
 }
 
-// splitExponent takes e+12 off the end of a number.
+// splitExponent splits an exponent such as e+12 off the end of a number.
 func splitExponent(s string) (mant string, exp int, ok bool) {
 	i := strings.IndexAny(s, "eE")
 	if i < 0 {
@@ -137,8 +138,8 @@ func appendNumeric(dst []byte, v Value) []byte {
 	return append(dst, digits...)
 }
 
-// NumericFromFloat converts as PostgreSQL casts: 15 significant digits of a
-// Float8, 6 of a Float4.
+// NumericFromFloat converts a float as PostgreSQL's cast does, keeping 15 significant digits of a
+// Float8 and 6 of a Float4.
 func NumericFromFloat(k Kind, f float64) (Value, error) {
 	switch {
 	case math.IsNaN(f):
@@ -173,8 +174,8 @@ func NumericScientific(v Value, places int) (string, error) {
 	return fmt.Sprintf("%se%+03d", appendNumeric(nil, sig), exp), nil
 }
 
-// NumericToFloat converts to the nearest float; an infinity if v is beyond
-// float8's range, which a cast then reports.
+// NumericToFloat converts v to the nearest float. If v is outside the range of float8, it returns
+// an infinity, which a cast reports as an error.
 func NumericToFloat(v Value) float64 {
 	switch v.s {
 	case "":

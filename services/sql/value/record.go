@@ -15,14 +15,14 @@ import (
 const (
 	recordNames = 1
 
-	maxRecordFields = 1664 // PostgreSQL's limit of a row's columns
+	maxRecordFields = 1664 // PostgreSQL's limit on columns per row
 )
 
 // NewRecord returns an anonymous row. fields[i] is NULL or has type types[i].
 func NewRecord(types []Type, fields []Value) Value { return NewNamedRecord(nil, types, fields) }
 
-// NewNamedRecord returns a row whose fields have names, as row_to_json shows
-// them; nil names make an anonymous one.
+// NewNamedRecord returns a row with named fields. row_to_json uses the names as keys. If names is
+// nil, the row is anonymous.
 func NewNamedRecord(names []string, types []Type, fields []Value) Value {
 	size := 3
 	for i := range fields {
@@ -58,7 +58,7 @@ func NewNamedRecord(names []string, types []Type, fields []Value) Value {
 type recordReader struct {
 	s     string
 	named bool
-	n, i  int // fields, and how many were read
+	n, i  int // number of fields, and number read so far
 	name  string
 	typ   Type
 	val   Value
@@ -71,7 +71,7 @@ func readRecord(v Value) recordReader {
 	return recordReader{s: v.s[3:], named: v.s[0]&recordNames != 0, n: int(v.s[1])<<8 | int(v.s[2])}
 }
 
-// next steps to the next field: name, typ and val.
+// next advances to the next field and sets name, typ and val.
 func (r *recordReader) next() bool {
 	if r.i >= r.n {
 		return false
@@ -143,7 +143,7 @@ func checkRecord(s string, depth int) bool {
 // RecordLen returns the number of fields.
 func RecordLen(v Value) int { r := readRecord(v); return r.n }
 
-// RecordField returns field i from 0; NULL if there is none.
+// RecordField returns field i, counting from 0, or NULL if there is none.
 func RecordField(v Value, i int) Value {
 	r := readRecord(v)
 	for r.next() {
@@ -165,7 +165,8 @@ func RecordFieldType(v Value, i int) Type {
 	return Type{}
 }
 
-// RecordFieldName returns the name of field i: f1, f2, ... of an anonymous row.
+// RecordFieldName returns the name of field i. The fields of an anonymous row are named f1, f2 and
+// so on.
 func RecordFieldName(v Value, i int) string {
 	r := readRecord(v)
 	for r.named && r.next() {

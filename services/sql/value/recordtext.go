@@ -43,8 +43,8 @@ func recordNeedsQuotes(s string) bool {
 	return s == ""
 }
 
-// ParseRecord reads a row's text, (1,"a b",), whose fields have these types and,
-// if names is not nil, these names.
+// ParseRecord parses the text form of a row, such as (1,"a b",). The fields get the given types
+// and, if names is not nil, the given names.
 func ParseRecord(names []string, types []Type, s string, env *Env) (Value, error) {
 	malformed := func(detail string) (Value, error) {
 		return Value{}, dberr.New(dberr.InvalidTextRepresentation, "malformed record literal: \"%s\"", s).

@@ -188,7 +188,8 @@ func parseBool(s string) (Value, error) {
 	return Value{}, errSyntax("boolean", s)
 }
 
-// parseChar takes the first byte, or one that appendChar wrote in octal.
+// parseChar parses a "char" value, which is either the first byte of s or an octal escape as
+// written by appendChar.
 func parseChar(s string) Value {
 	v := Value{kind: Char}
 	switch {

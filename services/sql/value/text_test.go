@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/golden"
 )
 
-// typeNamed reads a type as SQL writes it, as far as the golden files need it.
+// typeNamed parses an SQL type name. It supports only the syntax that the golden files use.
 func typeNamed(name string) Type {
 	suffix := ""
 	if base, ok := strings.CutSuffix(name, "[]"); ok {
@@ -156,7 +156,7 @@ func TestAssignmentFitsOrFails(t *testing.T) {
 	}
 }
 
-// textTypes are the types whose text and binary form give back the same value.
+// textTypes lists the types whose values survive a round trip through the text and binary formats.
 var textTypes = []Type{
 	Of(Bool), Of(Int2), Of(Int4), Of(Int8), Of(Float4), Of(Float8), Of(Numeric), Of(Text), Of(Bytea), Of(UUID),
 	Of(JSONB), ArrayOf(Int4), ArrayOf(Text), ArrayOf(Numeric), ArrayOf(JSONB), ArrayOf(Float4), ArrayOf(Bool),
@@ -169,7 +169,7 @@ func TestTextsAndBinariesComeBack(t *testing.T) {
 		typ := rapid.SampledFrom(textTypes).Draw(t, "type")
 		v := genValue(t, typ)
 		same := func(w Value, err error) bool {
-			// NaN has many forms.
+			// NaN has many bit patterns.
 			return err == nil && (w == v || typ.Kind == Float8 || typ.Kind == Float4 || typ.Elem == Float4) && Equal(w, v)
 		}
 		for _, env := range envs {

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// A TID is its text, (block,offset).
+// A TID is stored in its text form, (block,offset).
 
 func parseTID(s string) (Value, error) {
 	t := strings.Trim(s, ascii.Blanks)

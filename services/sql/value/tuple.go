@@ -107,7 +107,7 @@ func DecodeTuple(tuple []byte, ids []uint32, types []Type, dst []Value) error {
 	return nil
 }
 
-// decodeTupleColumn reads one column into dst[j], or steps over it.
+// decodeTupleColumn decodes one column into dst[j] if wanted is set, and skips it otherwise.
 func decodeTupleColumn(s string, class byte, wanted bool, types []Type, dst []Value, j int) (string, error) {
 	switch class {
 	case classNull:

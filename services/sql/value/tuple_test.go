@@ -18,7 +18,7 @@ func TestTuplesComeBack(t *testing.T) {
 			vals[i] = genNullable(t, types[i])
 		}
 		tuple := AppendTuple(nil, ids, vals)
-		// Read some of the columns, and some that are not there.
+		// Read a subset of the columns, together with some that the tuple does not contain.
 		var wantIDs []uint32
 		var wantTypes []Type
 		var want, got []Value
@@ -70,7 +70,7 @@ func FuzzDecodeTuple(f *testing.F) {
 		}
 		for i, v := range dst {
 			if v.IsNull() || types[i].Kind == JSONB || types[i].Kind == Array || types[i].Kind == Record {
-				continue // checked by the checksums of the store
+				continue // the store's checksums protect their contents
 			}
 			AppendText(nil, v, nil)
 			AppendKey(nil, v, false, false)

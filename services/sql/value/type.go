@@ -1,11 +1,11 @@
 package value
 
-// Kind says how a value is represented. Kinds are stored and sent by number:
-// never renumber, only append.
+// Kind identifies how a value is represented. Kinds are stored and sent by number, so never
+// renumber them. Add new kinds at the end.
 type Kind uint8
 
-// The kinds. Fixed kinds keep their value in the integer of a Value, the others
-// in its string; IsFixed tells which.
+// Fixed kinds store their value in the integer field of a Value, and all other kinds store it in
+// the string field. IsFixed tells them apart.
 const (
 	Null               Kind = iota // the type of an untyped NULL
 	Bool                           // 0 or 1
@@ -70,7 +70,7 @@ const (
 // with ==.
 type Type struct {
 	Kind Kind
-	Elem Kind   // of an Array
+	Elem Kind   // element kind, for an Array
 	Mod  int32  // PostgreSQL's typmod + 1, so that 0 means none
 	Ref  uint32 // OID of a user-defined enum or composite type, also for arrays of it
 }
@@ -178,7 +178,7 @@ func (k Kind) IsReg() bool {
 	return false
 }
 
-// Known reports whether the kind is one that this version knows.
+// Known reports whether this version of NodeDB defines the kind.
 func (k Kind) Known() bool { return k < kindCount }
 
 // String returns pg_type.typname.

@@ -13,7 +13,7 @@ import (
 // MaxTimePrecision is the maximum number of fractional digits of a second.
 const MaxTimePrecision = 6
 
-// NumericTypmod returns precision and scale of a numeric with modifier.
+// NumericTypmod returns the precision and scale of a numeric type that has a typmod.
 func NumericTypmod(t Type) (precision, scale int) {
 	m := t.Typmod() - 4
 	scale = int(m & 0x7ff)
@@ -26,10 +26,9 @@ func NumericTypmod(t Type) (precision, scale int) {
 // CharTypmodOf returns the typmod of varchar(n) and char(n).
 func CharTypmodOf(n int) int32 { return int32(n) + 4 }
 
-// ApplyTypmod fits v to t's modifier: varchar(n), char(n), numeric(p,s),
-// timestamp(p), interval fields, bit(n), vector(n), and arrays of them. An
-// explicit cast cuts strings where an assignment fails. v has t's kind or is
-// NULL.
+// ApplyTypmod coerces v to the typmod of t. It handles varchar(n), char(n), numeric(p,s),
+// timestamp(p), interval fields, bit(n), vector(n), and arrays of these. An explicit cast truncates
+// a string that is too long, whereas an assignment fails. v must be NULL or have t's kind.
 func ApplyTypmod(v Value, t Type, explicit bool) (Value, error) {
 	if t.Mod == 0 || v.kind == Null {
 		return v, nil
@@ -85,7 +84,8 @@ func ApplyTypmod(v Value, t Type, explicit bool) (Value, error) {
 	return v, nil
 }
 
-// fitChars fits a string to varchar(n) or char(n). Blanks may always be cut.
+// fitChars coerces a string to varchar(n) or char(n). Trailing blanks may be truncated even in an
+// assignment.
 func fitChars(v Value, t Type, explicit bool) (Value, error) {
 	n := int(t.Typmod()) - 4
 	if len(v.s) > n {

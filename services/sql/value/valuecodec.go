@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// AppendValue appends v with its type, NULL included: the type as far as the
-// value knows it (without modifier), then 8 bytes big endian of a fixed kind, or
-// length(uvarint) and the cell.
+// AppendValue appends v, which may be NULL, together with its type. It writes the type as far as
+// the value records it, without a typmod. A fixed kind follows as 8 big-endian bytes, and any other
+// kind as a uvarint length and the cell.
 func AppendValue(dst []byte, v Value) []byte {
 	dst = AppendType(dst, v.Type())
 	switch {

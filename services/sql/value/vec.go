@@ -5,20 +5,19 @@ import (
 	"unsafe"
 )
 
-// Vec is a column: values of one type, appended in order. Which slice holds the
-// values follows from the type's kind: fix for fixed kinds, off and data for the
-// others (the cell form of cell.go). NULLs have a set bit in nulls and a zero or
-// empty cell.
+// Vec is a column of values of one type, in the order in which they were appended. Fixed kinds are
+// stored in fix. Other kinds are stored in off and data, in the cell form that cell.go describes. A
+// NULL has its bit set in nulls and a zero or empty cell.
 type Vec struct {
 	Type  Type
 	n     int
 	nulls []uint64
 	fix   []int64
-	off   []uint32 // n+1 ends; off[0] is 0
+	off   []uint32 // n+1 cell boundaries in data; off[0] is 0
 	data  []byte
 }
 
-// NewVec returns an empty column of type t with room for n values.
+// NewVec returns an empty column of type t with capacity for n values.
 func NewVec(t Type, n int) Vec {
 	v := Vec{Type: t}
 	if t.Kind.IsFixed() {
@@ -32,7 +31,7 @@ func NewVec(t Type, n int) Vec {
 // Len returns the number of values.
 func (v *Vec) Len() int { return v.n }
 
-// Bytes returns the memory in use, for limits.
+// Bytes returns the memory in use, for enforcing memory limits.
 func (v *Vec) Bytes() int { return 8*len(v.fix) + 4*len(v.off) + len(v.data) + 8*len(v.nulls) }
 
 // IsNull reports whether value i is NULL.
@@ -153,7 +152,7 @@ func NewBatch(types []Type, rows int) *Batch {
 // Len returns the number of rows.
 func (b *Batch) Len() int { return b.N }
 
-// Bytes returns the memory in use, for limits.
+// Bytes returns the memory in use, for enforcing memory limits.
 func (b *Batch) Bytes() int {
 	n := 0
 	for i := range b.Cols {

@@ -12,7 +12,7 @@ import (
 
 // A Vector is stored as a sequence of big-endian float32 values.
 
-// MaxVectorDims is the longest vector, as in pgvector.
+// MaxVectorDims is the maximum number of dimensions of a vector, as in pgvector.
 const MaxVectorDims = 16000
 
 // NewVector returns a Vector.
@@ -40,7 +40,7 @@ func VectorFloats(v Value, dst []float32) []float32 {
 
 func float32frombits(u uint32) float32 { return math.Float32frombits(u) }
 
-// float32bits returns the float32's bits of a Float4's integer.
+// float32bits converts the integer field of a Float4 value to the bits of a float32.
 func float32bits(n int64) uint32 {
 	return math.Float32bits(float32(math.Float64frombits(uint64(n))))
 }
@@ -76,7 +76,7 @@ func errVectorDims() error {
 	return dberr.New(dberr.ProgramLimitExceeded, "vector cannot have more than %d dimensions", MaxVectorDims)
 }
 
-// CheckVector refuses vectors that are empty, too long or not finite.
+// CheckVector rejects vectors that are empty, too long or not finite.
 func CheckVector(v Value) (Value, error) {
 	switch n := VectorLen(v); {
 	case n == 0:
