@@ -14,7 +14,7 @@ const (
 	UsecPerHour = 60 * UsecPerMin
 	UsecPerDay  = 24 * UsecPerHour
 
-	DaysPerMonth  = 30 // where a month must be turned into days
+	DaysPerMonth  = 30 // used when months must be converted to days
 	MonthsPerYear = 12
 )
 
@@ -23,13 +23,13 @@ const (
 	EpochJulian  = 2451545   // Julian day number of 2000-01-01
 	UnixEpoch    = 946684800 // Unix time of 2000-01-01
 	MinDate      = -EpochJulian
-	EndDate      = 2147483494 - EpochJulian // first day that is too late: 5874898-01-01
+	EndDate      = 2147483494 - EpochJulian // first day out of range: 5874898-01-01
 	MinTimestamp = -211813488000000000      // 4714-11-24 BC
 	EndTimestamp = 9223371331200000000      // 294277-01-01
 )
 
-// DaysFromCivil returns the day of a date of the calendar (Hinnant, chrono-
-// compatible low-level date algorithms).
+// DaysFromCivil converts a calendar date to a day number. It follows Howard Hinnant's
+// "chrono-Compatible Low-Level Date Algorithms".
 func DaysFromCivil(y, m, d int) int64 {
 	yy := int64(y)
 	if m <= 2 {
@@ -81,7 +81,7 @@ func ValidJulian(y, m int) bool {
 	return (y > -4713 || y == -4713 && m >= 11) && (y < 5874898 || y == 5874898 && m < 6)
 }
 
-// Weekday returns 0 for Sunday.
+// Weekday returns the day of the week, where 0 is Sunday.
 func Weekday(days int64) int { return int(FloorMod(days+6, 7)) }
 
 // FloorMod returns the remainder of FloorDiv, which is never negative.
@@ -89,7 +89,7 @@ func FloorMod(a, b int64) int64 { return a - FloorDiv(a, b)*b }
 
 // IsoWeek returns the ISO 8601 year and week of a day.
 func IsoWeek(days int64) (year, week int) {
-	// The week belongs to the year that has its Thursday.
+	// An ISO week belongs to the year that contains its Thursday.
 	thursday := days - FloorMod(days+5, 7) + 3
 	year, _, _ = CivilFromDays(thursday)
 	return year, int(thursday-DaysFromCivil(year, 1, 1))/7 + 1
@@ -102,7 +102,7 @@ type Civil struct {
 	Zone                                                string // abbreviation; empty without zone
 }
 
-// UsecOfDay returns the time of day.
+// UsecOfDay returns the time of day in microseconds.
 func (c *Civil) UsecOfDay() int64 {
 	return (int64(c.Hour)*3600+int64(c.Minute)*60+int64(c.Second))*UsecPerSec + int64(c.Microsecond)
 }
@@ -166,13 +166,13 @@ func ToUTC(local int64, zone *time.Location) (ts int64, ok bool) {
 	return ts, ts >= MinTimestamp && ts < EndTimestamp
 }
 
-// ToLocal returns the wall clock that a zone shows at an instant.
+// ToLocal converts an instant to the local time in zone.
 func ToLocal(ts int64, zone *time.Location) int64 {
 	off, _ := OffsetAt(ts, zone)
 	return ts + int64(off)*UsecPerSec
 }
 
-// FloorDiv divides rounding down; b is positive.
+// FloorDiv returns a / b rounded down. b must be positive.
 func FloorDiv(a, b int64) int64 {
 	q := a / b
 	if a%b < 0 {

@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/sql/value/internal/decimal"
 )
 
-// Sum gathers the parts of an interval, checked for overflow.
+// Sum accumulates the parts of an interval and detects overflow.
 type Sum struct {
 	Years, Months, Days, Usec int64
 	Overflow                  bool
@@ -24,7 +24,7 @@ func (p *Sum) Add(to *int64, n int64, wide bool) {
 	*to = sum
 }
 
-// Scaled adds n * unit.
+// Scaled adds n * unit to *to, and sets Overflow if the result is out of range.
 func (p *Sum) Scaled(to *int64, n, unit int64, wide bool) {
 	hi, lo := bits.Mul64(decimal.Magnitude(n), uint64(unit))
 	switch {

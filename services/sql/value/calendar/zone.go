@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-	_ "time/tzdata" // zones must be the same wherever a plan runs
+	_ "time/tzdata" // all nodes must use the same time zone data
 
 	"nodedb.internal/services/base/dberr"
 )
@@ -68,8 +68,8 @@ func findZone(name, key string) *time.Location {
 	return posixZone(name)
 }
 
-// ianaZone loads a zone whose case may be wrong: names are written with capitals
-// after / - and _, or all in capitals.
+// ianaZone loads an IANA zone whose name may be in the wrong case. It tries the usual spellings,
+// which have a capital after each / - and _, or are all capitals.
 func ianaZone(name, key string) *time.Location {
 	for _, n := range []string{zoneSpellings[key], name, titleCase(key), strings.ToUpper(key)} {
 		if n == "" {
@@ -117,7 +117,7 @@ func posixZone(name string) *time.Location {
 	if m[2] != "-" {
 		seconds = -seconds
 	}
-	if m[1] == "" { // an offset alone
+	if m[1] == "" { // only an offset, without a name
 		return time.FixedZone("", seconds)
 	}
 	if m[6] != "" && m[8] == "" {

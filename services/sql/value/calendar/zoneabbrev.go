@@ -68,7 +68,7 @@ var zoneSpellings = map[string]string{
 	"us/samoa": "US/Samoa",
 }
 
-// Summer are the abbreviations of daylight-saving time.
+// Summer is the set of zone abbreviations that denote daylight saving time.
 var Summer = map[string]bool{
 	"acdt": true, "acsst": true, "adt": true, "aedt": true, "aesst": true, "akdt": true,
 	"almst": true, "awsst": true, "azost": true, "bdst": true, "brst": true, "bst": true,
