@@ -1,7 +1,7 @@
 // Package ascii classifies bytes as the C locale does, for parsing values from text.
 package ascii
 
-// Blanks are what isspace() accepts around input.
+// Blanks holds the characters that C's isspace accepts, which may surround an input value.
 const Blanks = " \t\n\v\f\r"
 
 // AllDigits reports whether s contains only digits.
