@@ -14,7 +14,7 @@ import (
 const (
 	MaxScale     = 16383  // digits after the point
 	MaxWhole     = 131072 // digits before the point
-	MaxMagnitude = 61300  // bytes of the longest coefficient
+	MaxMagnitude = 61300  // size in bytes of the longest coefficient
 )
 
 // BaseDigits is the number of decimal digits in one of PostgreSQL's base-10000 digits. Result
@@ -62,7 +62,7 @@ func BigPow10(n int) *big.Int {
 	return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil)
 }
 
-// Digits64 returns the decimal digits of u, 0 for 0.
+// Digits64 returns the number of decimal digits in u, or 0 if u is 0.
 func Digits64(u uint64) int {
 	n := bits.Len64(u) * 1233 >> 12 // log10(2) = 0.30103
 	if n < len(Pow10s) && u >= Pow10s[n] {
@@ -71,7 +71,7 @@ func Digits64(u uint64) int {
 	return n
 }
 
-// Digits returns the decimal digits of |x|, 0 for 0.
+// Digits returns the number of decimal digits in |x|, or 0 if x is 0.
 func Digits(x *big.Int) int {
 	if x.IsUint64() {
 		return Digits64(x.Uint64())

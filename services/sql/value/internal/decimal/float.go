@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// AppendRounded is C's %.*g.
+// AppendRounded appends f with the given number of significant digits, like C's %.*g.
 func AppendRounded(dst []byte, f float64, digits int) []byte {
 	switch {
 	case math.IsNaN(f):
