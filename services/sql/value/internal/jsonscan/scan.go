@@ -11,7 +11,7 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// jsonToken is what the scanner found.
+// jsonToken is the type of a scanned token.
 type jsonToken byte
 
 const (
@@ -268,7 +268,7 @@ func (p *jsonScanner) unexpected(want string) error {
 	return errJSON(`Expected %s, but found "%s".`, want, p.text())
 }
 
-// expect steps over a token that must be there.
+// expect consumes the current token, or returns an error if it is not tok.
 func (p *jsonScanner) expect(tok jsonToken, want string) error {
 	if p.tok != tok {
 		return p.unexpected(want)
@@ -306,7 +306,7 @@ func (noSink) Err() error           { return nil }
 // Check returns an error if s is not valid JSON.
 func Check(s string) error { return parseJSON(s, noSink{}, false) }
 
-// Scan hands the parts of s to sink.
+// Scan parses the JSON text s and passes its parts to sink.
 func Scan(s string, sink Sink) error { return parseJSON(s, sink, true) }
 
 func parseJSON(s string, sink Sink, decode bool) error {
@@ -414,7 +414,7 @@ func (p *jsonScanner) array(sink Sink) error {
 	return p.expect(jsonCloseArray, `"," or "]"`)
 }
 
-// MaxDepth bounds nesting, so that recursion over a document is bounded.
+// MaxDepth limits nesting, which bounds the depth of recursion over a document.
 const MaxDepth = 5000
 
 // ErrDepth returns the error for nesting deeper than MaxDepth.
