@@ -18,7 +18,7 @@ func TestLongDocumentsAreComparedAsSets(t *testing.T) {
 	}
 }
 
-// longJSON is [0, 1, ...], or [[0], [1], ...].
+// longJSON returns the array [0, 1, ...], or [[0], [1], ...] if nested is set.
 func longJSON(t *testing.T, n int64, nested bool) value.Node {
 	t.Helper()
 	var x value.JSONBuilder

@@ -15,8 +15,8 @@ func errJSONOp(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InvalidParameterValue, format, args...)
 }
 
-// Index is v -> i: element i of an array, from the end if negative. A scalar
-// counts as an array of itself.
+// Index implements v -> i. It returns element i of an array, counting from the end if i is
+// negative. A scalar is treated as a one-element array.
 func Index(n value.Node, i int) value.Node {
 	switch n.Kind() {
 	case value.NodeArray:
@@ -33,7 +33,7 @@ func Index(n value.Node, i int) value.Node {
 	return value.Node{}
 }
 
-// GetPath is v #> path; absent if there is nothing.
+// GetPath implements v #> path. It returns an absent node if the path does not exist.
 func GetPath(n value.Node, path []string) value.Node {
 	for _, step := range path {
 		switch n.Kind() {
@@ -152,8 +152,8 @@ func (c *containment) containsAll(a, b value.Node) bool {
 	return true
 }
 
-// Exists is v ? key: a key of an object, a string in an array, or the string
-// itself.
+// Exists implements v ? key. It reports whether key is a key of an object, a string element of an
+// array, or equal to a string scalar.
 func Exists(n value.Node, key string) bool {
 	switch n.Kind() {
 	case value.NodeObject:
@@ -199,7 +199,8 @@ func Concat(a, b value.Value) (value.Value, error) {
 	return out.Done()
 }
 
-// DeleteKeys is v - keys: keys of an object, or strings of an array.
+// DeleteKeys implements v - keys, which removes keys from an object or string elements from an
+// array.
 func DeleteKeys(v value.Value, keys ...string) (value.Value, error) {
 	n := value.JSONRoot(v)
 	drop := func(s string) bool {
@@ -261,7 +262,7 @@ func DeleteIndex(v value.Value, i int) (value.Value, error) {
 	return out.Done()
 }
 
-// StripNulls is jsonb_strip_nulls: without the object fields that are null.
+// StripNulls implements jsonb_strip_nulls, which removes the object fields whose value is null.
 func StripNulls(v value.Value) value.Value {
 	var b value.JSONBuilder
 	stripNulls(&b, value.JSONRoot(v))

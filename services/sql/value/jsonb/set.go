@@ -43,8 +43,8 @@ func Set(v value.Value, path []string, repl value.Value, create bool) (value.Val
 	return editPath(v, path, value.JSONRoot(repl), op, n.Len() == 0 && !create)
 }
 
-// Insert is jsonb_insert: into an array before or after the element at path,
-// or as a new key of an object.
+// Insert implements jsonb_insert. It inserts repl into an array before or after the element at
+// path, or adds it to an object under a new key.
 func Insert(v value.Value, path []string, repl value.Value, after bool) (value.Value, error) {
 	if !value.JSONRoot(v).IsContainer() {
 		return value.Value{}, errJSONOp("cannot set path in scalar")
@@ -184,7 +184,7 @@ func Assign(v value.Value, path []string, repl value.Value) (value.Value, error)
 	return e.out.Done()
 }
 
-// assign copies n with the rest of the path set in it.
+// assign copies n to the output, setting the value at the remainder of the path.
 func (e *pathEditor) assign(n value.Node, level int) error {
 	if level == len(e.path) {
 		e.out.Node(e.repl)
@@ -230,7 +230,7 @@ func (e *pathEditor) assign(n value.Node, level int) error {
 					return err
 				}
 			default:
-				e.out.Node(n.Elem(i)) // null in a gap
+				e.out.Node(n.Elem(i)) // an absent element is written as null
 			}
 		}
 		e.out.End()
