@@ -16,10 +16,10 @@ import (
 const (
 	minSigDigits    = 16   // minimum significant digits of a quotient
 	maxDisplayScale = 1000 // maximum scale chosen for a result such as a quotient
-	maxResultScale  = 2000 // of exp and ln
+	maxResultScale  = 2000 // maximum result scale of exp and ln
 )
 
-// align brings small forms to the larger of their scales.
+// align rescales two small-form numerics to the larger of their scales.
 func align(a, b value.Value) (x, y int64, scale int, ok bool) {
 	m, sa, smallA := value.NumericSmall(&a)
 	n, sb, smallB := value.NumericSmall(&b)
@@ -35,7 +35,7 @@ func align(a, b value.Value) (x, y int64, scale int, ok bool) {
 	return x, y, scale, ok
 }
 
-// alignBig brings finite numbers to the larger of their scales.
+// alignBig rescales two finite numerics to the larger of their scales.
 func alignBig(a, b value.Value) (x, y *big.Int, scale int) {
 	x, y = value.NumericCoefficient(a), value.NumericCoefficient(b)
 	sa, sb := value.NumericScale(a), value.NumericScale(b)
@@ -47,7 +47,7 @@ func alignBig(a, b value.Value) (x, y *big.Int, scale int) {
 	return x, y, max(sa, sb)
 }
 
-// infSign returns the sign of an infinity, 0 of other values.
+// infSign returns the sign of an infinity, or 0 for any other value.
 func infSign(v value.Value) int {
 	switch {
 	case value.NumericIsInf(v, 1):
@@ -107,8 +107,7 @@ func Mul(a, b value.Value) (value.Value, error) {
 	return value.NumericFromBig(x, scale)
 }
 
-// roundBig brings x from one scale to a smaller or larger one, rounding half away
-// from zero. x may be changed.
+// roundBig converts x from one scale to another, rounding half away from zero. It may modify x.
 func roundBig(x *big.Int, from, to int) *big.Int {
 	if to >= from {
 		return x.Mul(x, decimal.BigPow10(to-from))
@@ -206,7 +205,7 @@ func divRound(a, b value.Value, scale int) (value.Value, error) {
 	return value.NumericFromBig(decimal.QuoRound(x, y), scale)
 }
 
-// DivTrunc is div(a, b): the quotient without its fraction.
+// DivTrunc implements div(a, b), the quotient truncated to an integer.
 func DivTrunc(a, b value.Value) (value.Value, error) {
 	if !value.NumericIsFinite(a) || !value.NumericIsFinite(b) {
 		return divSpecial(a, b)
@@ -246,8 +245,7 @@ func Ceil(v value.Value) (value.Value, error) { return toInteger(v, 1) }
 // Floor returns the greatest integer not above v.
 func Floor(v value.Value) (value.Value, error) { return toInteger(v, -1) }
 
-// toInteger truncates, then steps in direction dir if that left it on the other
-// side of v.
+// toInteger rounds v to an integer: up if dir is 1, and down if dir is -1.
 func toInteger(v value.Value, dir int) (value.Value, error) {
 	t, err := value.NumericTrunc(v, 0)
 	if err != nil || !value.NumericIsFinite(v) || value.CompareNumeric(t, v)*dir >= 0 {

@@ -11,8 +11,8 @@ import (
 	"nodedb.internal/services/sql/value/internal/decimal"
 )
 
-// Roots, exponentials and logarithms: computed with guard digits beyond the scale
-// that PostgreSQL 15 chooses, then rounded to it.
+// Roots, exponentials and logarithms are computed with guardDigits more digits than the scale that
+// PostgreSQL 15 chooses, and then rounded to that scale.
 
 const guardDigits = 12
 
@@ -32,7 +32,7 @@ func Sqrt(v value.Value) (value.Value, error) {
 
 // SqrtTo returns the square root of a finite v that is not negative, rounded to a scale.
 func SqrtTo(v value.Value, scale int) (value.Value, error) {
-	// sqrt(c / 10^s) * 10^scale = sqrt(c * 10^(2*scale-s)); two digits more to round.
+	// sqrt(c / 10^s) * 10^scale = sqrt(c * 10^(2*scale-s)). Two more digits are added for rounding.
 	c, shift := value.NumericCoefficient(v), 2*(scale+1)-value.NumericScale(v)
 	if shift >= 0 {
 		c.Mul(c, decimal.BigPow10(shift))
@@ -273,7 +273,7 @@ func powReal(base, exp value.Value) (value.Value, error) {
 		return value.NewNumeric(0, minSigDigits), nil
 	}
 	neg := false
-	if value.NumericSign(base) < 0 { // exp is an integer, though a huge one
+	if value.NumericSign(base) < 0 { // exp is a very large integer here
 		neg, base = isOdd(exp), value.NumericAbs(base)
 	}
 	w := lnWeight(base)
@@ -324,8 +324,8 @@ func powReal(base, exp value.Value) (value.Value, error) {
 	return fromDecimal(x, scale)
 }
 
-// lnWeight estimates the decimal place of the first digit of ln(v), in the way
-// that decides PostgreSQL's result scale.
+// lnWeight estimates the decimal position of the first digit of ln(v). It uses the same estimate as
+// PostgreSQL, because the estimate determines the result scale.
 func lnWeight(v value.Value) int {
 	if value.NumericSign(v) <= 0 {
 		return 0
@@ -339,7 +339,7 @@ func lnWeight(v value.Value) int {
 		_, exp := value.NumericLeadingDigits(x, 1)
 		return exp
 	}
-	// The first two digits in base 10000.
+	// The estimate uses the first two base-10000 digits.
 	w, d := weightOf(v)
 	dw := w * decimal.BaseDigits
 	if lead, exp := value.NumericLeadingDigits(v, 8); significantDigits(v) > exp-dw+1 {
@@ -351,8 +351,8 @@ func lnWeight(v value.Value) int {
 	return int(math.Log10(math.Abs(ln)))
 }
 
-// significantDigits returns the significant digits of a finite v, without zeros at
-// its end.
+// significantDigits returns the number of significant digits in a finite v, not counting trailing
+// zeros.
 func significantDigits(v value.Value) int {
 	c := value.NumericCoefficient(v)
 	s := c.Abs(c).Append(nil, 10)
@@ -362,8 +362,8 @@ func significantDigits(v value.Value) int {
 	return len(s)
 }
 
-// precisionFor returns the significant digits that a result of that decimal
-// weight and scale needs, guards included.
+// precisionFor returns the number of significant digits, including guard digits, needed for a
+// result with the given decimal weight and scale.
 func precisionFor(weight float64, scale int) uint32 {
 	return uint32(max(int(weight)+scale, 0) + guardDigits)
 }
