@@ -132,8 +132,8 @@ func dateToTimestamp(v value.Value) (value.Value, error) {
 	return value.NewInt(value.Timestamp, v.Int()*calendar.UsecPerDay), nil
 }
 
-// ConvertDatetime casts between Date, Time, TimeTZ, Timestamp, Timestamptz and
-// Interval as PostgreSQL does. A time of an infinity is NULL.
+// ConvertDatetime casts between Date, Time, TimeTZ, Timestamp, Timestamptz and Interval as
+// PostgreSQL does. Casting an infinity to a time of day yields NULL.
 func ConvertDatetime(v value.Value, to value.Kind, env *value.Env) (value.Value, error) {
 	kind, at := value.KindAndInt(&v)
 	if kind == to {
@@ -206,7 +206,7 @@ func convertTimestamp(v value.Value, to value.Kind, zone *time.Location) (value.
 	return value.Value{}, dberr.New(dberr.CannotCoerce, "cannot cast type %s to %s", value.FormatType(value.Of(kind)), value.FormatType(value.Of(to)))
 }
 
-// withZone reads a Timestamp in a zone.
+// withZone interprets a Timestamp as local time in zone.
 func withZone(v value.Value, zone *time.Location) (value.Value, error) {
 	if !value.IsFinite(v) {
 		return value.NewInt(value.Timestamptz, v.Int()), nil
@@ -228,8 +228,8 @@ func currentOffset(zone *time.Location, env *value.Env) int {
 	return off
 }
 
-// AtTimeZone is v AT TIME ZONE zone: a Timestamp becomes a Timestamptz and back,
-// Time and TimeTZ become the TimeTZ of that zone.
+// AtTimeZone implements v AT TIME ZONE zone. It converts a Timestamp to a Timestamptz and vice
+// versa. It converts a Time or TimeTZ to a TimeTZ in that zone.
 func AtTimeZone(v value.Value, zone string, env *value.Env) (value.Value, error) {
 	if !value.IsFinite(v) {
 		return atZone(v, time.UTC, env)
@@ -241,8 +241,8 @@ func AtTimeZone(v value.Value, zone string, env *value.Env) (value.Value, error)
 	return atZone(v, loc, env)
 }
 
-// AtTimeZoneISO is AtTimeZone, but a zone that is only an offset counts east of
-// UTC, as in the text of a timestamp.
+// AtTimeZoneISO is like AtTimeZone, but it interprets a bare offset as east of UTC, as in the text
+// of a timestamp.
 func AtTimeZoneISO(v value.Value, zone string, env *value.Env) (value.Value, error) {
 	if zone == "" || zone[0] != '+' && zone[0] != '-' {
 		if zone != "" && ascii.IsDigit(zone[0]) {
@@ -258,7 +258,8 @@ func AtTimeZoneISO(v value.Value, zone string, env *value.Env) (value.Value, err
 	return atZone(v, loc, env)
 }
 
-// AtTimeZoneInterval is AtTimeZone with an interval east of UTC.
+// AtTimeZoneInterval is like AtTimeZone, but the zone is an interval that gives the offset east of
+// UTC.
 func AtTimeZoneInterval(v, zone value.Value, env *value.Env) (value.Value, error) {
 	months, days, usec := value.IntervalParts(zone)
 	if months != 0 || days != 0 {
@@ -321,7 +322,7 @@ func Age(a, b value.Value, env *value.Env) (value.Value, error) {
 		days--
 	}
 	for days < 0 {
-		// The borrowed month is that of the earlier time.
+		// The length of the borrowed month is taken from the earlier timestamp.
 		days += calendar.DaysInMonth(y.Year, y.Month)
 		months--
 	}
@@ -409,8 +410,8 @@ func MakeTimestamp(year, month, day, hour, minute int32, sec float64) (value.Val
 	return value.NewInt(value.Timestamp, ts.Int()+t.Int()), nil
 }
 
-// Overlaps is (s1, e1) OVERLAPS (s2, e2) of one kind, NULLs allowed: a Bool, or
-// NULL.
+// Overlaps implements (s1, e1) OVERLAPS (s2, e2). The arguments must be NULL or of the same kind.
+// The result is a Bool or NULL.
 func Overlaps(s1, e1, s2, e2 value.Value) value.Value {
 	order := func(s, e value.Value) (value.Value, value.Value) {
 		if s.IsNull() || !e.IsNull() && value.Compare(s, e) > 0 {

@@ -50,7 +50,8 @@ func DateTrunc(field string, v value.Value, env *value.Env) (value.Value, error)
 	if ok && v.Kind() == value.Timestamptz {
 		switch unit {
 		case timetext.UnitHour, timetext.UnitMinute, timetext.UnitSecond, timetext.UnitMillisecond, timetext.UnitMicrosecond:
-			// Within the day the offset stays, even where a clock change repeats hours.
+			// Truncating to a unit smaller than a day keeps the UTC offset, even if a clock change
+			// repeats an hour.
 			ts -= int64(c.Offset) * calendar.UsecPerSec
 		default:
 			ts, ok = calendar.ToUTC(ts, env.Location())
@@ -153,8 +154,8 @@ func Extract(field string, v value.Value, env *value.Env) (value.Value, error) {
 	return n, nil
 }
 
-// DatePart is date_part(field, v): a Float8, or NULL. A Date counts as its
-// midnight.
+// DatePart implements date_part(field, v) and returns a Float8 or NULL. A Date is treated as
+// midnight of that day.
 func DatePart(field string, v value.Value, env *value.Env) (value.Value, error) {
 	if v.Kind() == value.Date {
 		var err error
@@ -163,7 +164,7 @@ func DatePart(field string, v value.Value, env *value.Env) (value.Value, error) 
 		}
 	}
 	if v.Kind() == value.Interval && timetext.UnitOf(field) == timetext.UnitEpoch {
-		// PostgreSQL adds up in floats here, in this order.
+		// PostgreSQL adds these terms as floats and in this order.
 		months, days, usec := value.IntervalParts(v)
 		f := float64(usec) / 1e6
 		f += 365.25 * 86400 * float64(months/calendar.MonthsPerYear)
@@ -351,7 +352,7 @@ func extractInterval(unit int, v value.Value) (value.Value, bool) {
 	case timetext.UnitMillennium:
 		return value.NumericFromInt64(p.Year / 1000), true
 	case timetext.UnitEpoch:
-		// Years of 365.25 days, months of 30.
+		// A year counts as 365.25 days and a month as 30 days.
 		_, _, time := value.IntervalParts(v)
 		sec := (p.Year*1461 + p.Month*4*calendar.DaysPerMonth + p.Day*4) * (86400 / 4)
 		s, err := value.NumericRound(value.NumericFromInt64(sec), 6)

@@ -66,7 +66,7 @@ func intervalScale(v value.Value, scale func(float64) float64) (value.Value, err
 	rm, rd := int32(months), int64(int32(days))
 	restDays := roundMicro((months - float64(rm)) * calendar.DaysPerMonth)
 	rest := roundMicro((days - float64(rd) + restDays - float64(int64(restDays))) * secPerDay)
-	// Rounding can make it a whole day, or more.
+	// After rounding, the remainder can be a whole day or more.
 	if math.Abs(rest) >= secPerDay {
 		whole := int64(rest / secPerDay)
 		rd += whole
@@ -85,7 +85,7 @@ func roundMicro(x float64) float64 { return math.RoundToEven(x*1e6) / 1e6 }
 
 func fitsInt32(x float64) bool { return x >= math.MinInt32 && x < math.MaxInt32+1 }
 
-// JustifyHours turns 24 hours into days.
+// JustifyHours converts each full 24 hours to a day.
 func JustifyHours(v value.Value) (value.Value, error) {
 	m, d, u := value.IntervalParts(v)
 	days := int64(d) + u/calendar.UsecPerDay
@@ -94,14 +94,14 @@ func JustifyHours(v value.Value) (value.Value, error) {
 	return checkedInterval(int64(m), days, u)
 }
 
-// JustifyDays turns 30 days into months.
+// JustifyDays converts each full 30 days to a month.
 func JustifyDays(v value.Value) (value.Value, error) {
 	m, d, u := value.IntervalParts(v)
 	months, days := sameSign(int64(m)+int64(d/calendar.DaysPerMonth), int64(d%calendar.DaysPerMonth), calendar.DaysPerMonth)
 	return checkedInterval(months, days, u)
 }
 
-// JustifyInterval does both, and gives all parts one sign.
+// JustifyInterval combines JustifyHours and JustifyDays, and gives all parts the same sign.
 func JustifyInterval(v value.Value) (value.Value, error) {
 	m, d, u := value.IntervalParts(v)
 	months, days := int64(m), int64(d)

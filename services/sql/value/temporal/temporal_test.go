@@ -25,7 +25,7 @@ func TestDateAndTimeArithmeticAgreesWithPostgreSQL(t *testing.T) {
 	})
 }
 
-// datetimeOp runs one case: operation and its arguments.
+// datetimeOp runs one test case, given as an operation name and its arguments.
 func datetimeOp(env *value.Env, op string, c []string) (value.Value, error) {
 	nums := make([]int32, 4)
 	for i := range c {
