@@ -24,7 +24,7 @@ func decodeClock(s string, mmss bool) (hour int64, minute, sec, usec int, f date
 	if !three {
 		var dot bool
 		if ms, frac, dot = strings.Cut(ms, "."); dot {
-			frac, mmss = "."+frac, true // always minutes and seconds
+			frac, mmss = "."+frac, true // with a fraction, the two parts are mm:ss
 		}
 	} else if i := strings.IndexByte(ss, '.'); i >= 0 {
 		ss, frac = ss[:i], ss[i:]
@@ -79,8 +79,8 @@ func fraction(s string) (usec int, ok bool) {
 	return int(math.RoundToEven(f * calendar.UsecPerSec)), true
 }
 
-// decodeOffset reads a zone's offset, +hh, +hhmm or +hh:mm[:ss], and returns
-// seconds west.
+// decodeOffset parses a zone offset of the form +hh, +hhmm or +hh:mm[:ss], and returns it in
+// seconds west of UTC.
 func decodeOffset(s string) (west int, f dateFault) {
 	if s == "" || s[0] != '+' && s[0] != '-' {
 		return 0, dateBadFormat

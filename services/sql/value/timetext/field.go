@@ -67,7 +67,7 @@ func (p *dateParser) zoneName(s string) (int, dateFault) {
 	return hasZone, dateOK
 }
 
-// date reads a date whose parts are separated by anything.
+// date parses a date whose parts may be joined by any separator.
 func (p *dateParser) date(s string) (int, dateFault) {
 	var parts []string
 	for i := 0; i < len(s); {
@@ -88,7 +88,7 @@ func (p *dateParser) date(s string) (int, dateFault) {
 			}
 		}
 		parts = append(parts, s[start:i])
-		i++ // the separator, whatever it is
+		i++ // skip the separator
 	}
 	has, all := p.has, 0
 	for i, w := range parts {
@@ -182,7 +182,7 @@ func (p *dateParser) labelled(s string) (int, dateFault) {
 		p.c.Year = v
 		return hasYear, dateOK
 	case UnitMonth:
-		if p.has&hasMonth != 0 && p.has&hasHour != 0 { // then it means minutes
+		if p.has&hasMonth != 0 && p.has&hasHour != 0 { // after a month and an hour, it means minutes
 			p.c.Minute = v
 			return hasMinute, dateOK
 		}

@@ -16,7 +16,7 @@ func appendTwo(dst []byte, n int) []byte {
 	return strconv.AppendInt(dst, int64(n), 10)
 }
 
-// appendYear appends the year of its era, four digits or more.
+// appendYear appends the year within its era (AD or BC), padded to at least four digits.
 func appendYear(dst []byte, y int) []byte {
 	if y <= 0 {
 		y = 1 - y
@@ -97,7 +97,7 @@ func AppendDate(dst []byte, c *calendar.Civil, style DateStyle, order DateOrder)
 	return appendYear(append(dst, sep), c.Year)
 }
 
-// AppendTimestamp appends date, time and era; with zoned the zone, too.
+// AppendTimestamp appends the date, time and era, and also the zone if zoned is set.
 func AppendTimestamp(dst []byte, c *calendar.Civil, zoned bool, style DateStyle, order DateOrder) []byte {
 	if style == DatePostgres {
 		dst = append(dst, dayNames[calendar.Weekday(calendar.DaysFromCivil(c.Year, c.Month, c.Day))]...)

@@ -12,7 +12,7 @@ type Span struct {
 	Year, Month, Day, Hour, Minute, Second, Usec int64
 }
 
-// SpanOf breaks an interval down.
+// SpanOf breaks an interval down into its fields.
 func SpanOf(months, days int32, usec int64) Span {
 	p := Span{Year: int64(months) / calendar.MonthsPerYear, Month: int64(months) % calendar.MonthsPerYear, Day: int64(days)}
 	p.Hour, usec = usec/calendar.UsecPerHour, usec%calendar.UsecPerHour
@@ -28,7 +28,8 @@ func abs64(n int64) int64 {
 	return n
 }
 
-// appendSeconds appends |seconds| with the fraction; fill writes two digits.
+// appendSeconds appends the absolute value of the seconds, including the fraction. If fill is set,
+// it pads the whole seconds to two digits.
 func (p *Span) appendSeconds(dst []byte, fill bool) []byte {
 	s := abs64(p.Second)
 	if fill {
@@ -96,7 +97,7 @@ func AppendInterval(dst []byte, p Span, style IntervalStyle) []byte {
 	return p.appendSeconds(append(dst, ':'), true)
 }
 
-// appendHours appends two digits or more.
+// appendHours appends h, padded to at least two digits.
 func appendHours(dst []byte, h int64) []byte {
 	if h < 10 {
 		dst = append(dst, '0')

@@ -9,14 +9,15 @@ import (
 	"nodedb.internal/services/sql/value/internal/ascii"
 )
 
-// intervalParser gathers the parts of an interval text, checked for overflow.
+// intervalParser accumulates the parts of an interval while parsing its text, and detects overflow.
 type intervalParser struct {
 	calendar.Sum
 	has int // units seen so far, as 1<<unit
 }
 
-// ParseInterval reads the postgres, SQL standard and ISO 8601 forms to months, days and
-// microseconds. The fields of a typmod decide what a number without unit means.
+// ParseInterval parses an interval in postgres, SQL standard or ISO 8601 format, and returns its
+// months, days and microseconds. The argument fields comes from the typmod and determines the
+// meaning of a number without a unit.
 func ParseInterval(s string, fields int, style IntervalStyle) (int32, int32, int64, error) {
 	var p intervalParser
 	fault := dateBadFormat
@@ -111,7 +112,7 @@ func implicitUnit(fields int) int {
 	return UnitSecond
 }
 
-// decode reads the fields from the right, so that units come before their number.
+// decode parses the fields from right to left, so that it sees each unit before its number.
 func (p *intervalParser) decode(tokens []dateToken, fields int, standard bool) dateFault {
 	negative := standard && tokens[0].s[0] == '-'
 	for _, t := range tokens[1:] {
@@ -251,7 +252,7 @@ func (p *intervalParser) quantity(s string, unit, fields int, negative bool) (ma
 	}
 	next = unit
 	if unit == UnitHour {
-		next = UnitDay // 1 02:03
+		next = UnitDay // a number before hours is days, as in "1 02:03"
 	}
 	return mask, next, dateOK
 }
@@ -351,8 +352,8 @@ func isoNumber(s string) (n int64, frac float64, rest string, f dateFault) {
 	return int64(whole), x - whole, s[i:], dateOK
 }
 
-// isoAlternative reads what follows a number without designator: a date as
-// yyyymmdd or yyyy-mm-dd, a time as hhmmss or hh:mm:ss.
+// isoAlternative parses the ISO 8601 alternative format, which begins with a number that has no
+// unit designator. A date is yyyymmdd or yyyy-mm-dd, and a time is hhmmss or hh:mm:ss.
 func (p *intervalParser) isoAlternative(field, rest string, datePart bool, n int64, frac float64) (string, dateFault) {
 	plain := rest == "" || rest[0] == 'T'
 	size := len(strings.TrimLeft(field, "+-"))

@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/sql/value/calendar"
 )
 
-// The input of dates and times follows PostgreSQL's rules field by field
-// (datetime.c), so that the same texts are understood and refused.
+// Date and time input is parsed field by field with the rules of PostgreSQL's datetime.c, so that
+// NodeDB accepts and rejects the same strings.
 
 // dateFault is the reason why input was rejected.
 type dateFault uint8
@@ -51,13 +51,13 @@ type dateParser struct {
 	has       int // parts seen so far
 	doy       int
 	special   int // resEpoch, resLate or resEarly
-	pending   int // a unit that labels the next field
+	pending   int // unit that applies to the next field
 	textMonth bool
 	twoDigits bool // the year had one or two digits
 	julian    bool
 	bc        bool
 	ampm      int
-	west      int            // seconds west, once hasZone
+	west      int            // seconds west of UTC; valid if hasZone is set
 	zone      *time.Location // a zone whose offset depends on the date
 	badZone   string
 	// abbreviation has a Zone if the text names an abbreviation whose offset depends on the date.
@@ -111,8 +111,8 @@ func (p *dateParser) error(f dateFault, name, s string) error {
 	return dberr.New(dberr.InvalidDatetimeFormat, "invalid input syntax for type %s: \"%s\"", name, s)
 }
 
-// decode reads the fields. A time-only text may have a date too, which then
-// decides the offset of a zone.
+// decode parses the fields. Even time-only input may include a date, which then determines the
+// zone's offset.
 func (p *dateParser) decode(timeOnly bool) dateFault {
 	for i, t := range p.tokens {
 		var got int
@@ -166,7 +166,7 @@ func (p *dateParser) clock(s string) (int, dateFault) {
 	return hasTime, dateOK
 }
 
-// validate checks the parts against each other and applies era and AM/PM.
+// validate checks that the parts are consistent, and applies the era and AM/PM.
 func (p *dateParser) validate() dateFault {
 	if p.special != 0 {
 		return dateOK

@@ -1,5 +1,5 @@
-// Package timetext reads and writes dates, times and intervals in all of PostgreSQL's styles. It
-// works on broken-down times; package value makes Values of them.
+// Package timetext parses and formats dates, times and intervals in all of PostgreSQL's styles. It
+// works on broken-down times, which package value converts to and from Values.
 package timetext
 
 import "time"
@@ -54,7 +54,7 @@ func (s IntervalStyle) String() string {
 	return [...]string{"postgres", "postgres_verbose", "sql_standard", "iso_8601"}[s]
 }
 
-// The bits of an interval's typmod, above its precision.
+// These bits identify the fields of an interval. A typmod stores them above the precision.
 const (
 	IntervalMonth  = 1 << 1
 	IntervalYear   = 1 << 2

@@ -14,7 +14,7 @@ const (
 	fieldSpecial // a sign and letters
 )
 
-// maxDateFields is the most fields that a text may have.
+// maxDateFields is the maximum number of fields in a date or time string.
 const maxDateFields = 25
 
 type dateToken struct {
@@ -132,14 +132,14 @@ const maxTokenLen = 10
 
 func cutToken(s string) string { return s[:min(len(s), maxTokenLen)] }
 
-// Kinds of words in dates.
+// wordKind classifies the words that can appear in a date.
 type wordKind uint8
 
 const (
 	wordIgnore wordKind = iota + 1
 	wordReserved
 	wordMonth
-	wordDay // of the week
+	wordDay // day of the week
 	wordAmPm
 	wordEra
 	wordUnit
@@ -194,7 +194,7 @@ type dateWord struct {
 	val  int
 }
 
-// dateWords are the words in dates and times, cut to maxTokenLen.
+// dateWords holds the words that can appear in dates and times, truncated to maxTokenLen.
 var dateWords = map[string]dateWord{
 	"-infinity": {wordReserved, resEarly}, "infinity": {wordReserved, resLate}, "epoch": {wordReserved, resEpoch}, "now": {wordReserved, resNow},
 	"today": {wordReserved, resToday}, "tomorrow": {wordReserved, resTomorrow},
@@ -219,8 +219,8 @@ var dateWords = map[string]dateWord{
 	"isodow": {wordUnit, UnitISODOW}, "isoyear": {wordUnit, UnitISOYear},
 }
 
-// unitWords are the units of intervals, and the fields of extract and date_trunc,
-// cut to maxTokenLen.
+// unitWords holds the names of interval units and of the fields of extract and date_trunc,
+// truncated to maxTokenLen.
 var unitWords = map[string]int{
 	"c": UnitCentury, "cent": UnitCentury, "centuries": UnitCentury, "century": UnitCentury,
 	"d": UnitDay, "day": UnitDay, "days": UnitDay, "dec": UnitDecade, "decade": UnitDecade,
@@ -239,7 +239,7 @@ var unitWords = map[string]int{
 	"year": UnitYear, "years": UnitYear, "yr": UnitYear, "yrs": UnitYear,
 }
 
-// UnitOf finds the unit that a field's name means in extract and date_trunc.
+// UnitOf returns the unit that a field name denotes in extract and date_trunc.
 func UnitOf(field string) int {
 	f := ascii.Lower(field)
 	if u, ok := unitWords[cutToken(f)]; ok {
