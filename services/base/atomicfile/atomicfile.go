@@ -32,7 +32,7 @@ func Write(path string, content []byte, mode os.FileMode) error {
 	return SyncDir(dir)
 }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir syncs a directory, so that the creation, renaming and removal of its files are durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
