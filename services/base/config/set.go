@@ -162,7 +162,7 @@ func EnvName(name string) string {
 	return "NODEDB_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// suggest names the registered setting that is most like key.
+// suggest returns a hint that names the registered setting most similar to key.
 func (s *Set) suggest(key string) string {
 	var names []string
 	s.flags.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
