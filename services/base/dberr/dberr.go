@@ -95,7 +95,7 @@ func (e *Error) WithContext(format string, args ...any) *Error {
 	return &c
 }
 
-// WithRow returns a copy of e whose detail shows the row that has failed: see Error.Row.
+// WithRow returns a copy of e whose detail shows the failing row. See Error.Row.
 func (e *Error) WithRow(row []string) *Error {
 	const most = 64 // maximum characters per value
 	row = slices.Clone(row)
@@ -122,7 +122,7 @@ func (e *Error) At(position int) *Error {
 	return &c
 }
 
-// On returns a copy of e that names the relation concerned.
+// On returns a copy of e that names the affected table.
 func (e *Error) On(schema, table string) *Error {
 	c := *e
 	c.Schema, c.Table = schema, table
