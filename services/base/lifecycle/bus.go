@@ -47,11 +47,11 @@ type Bus struct {
 	hurry    chan struct{} // closed by Hurry
 	done     chan struct{} // closed when report is complete
 
-	mu     sync.Mutex // guards what follows, and the tasks' own fields
+	mu     sync.Mutex // guards the fields below and the fields of the tasks
 	reason error
 	hasty  bool
-	begun  int  // phases that have begun
-	ended  int  // phases that have ended
+	begun  int  // number of phases that have begun
+	ended  int  // number of phases that have ended
 	left   bool // the OnLeave functions have started
 	leave  []leaver
 	tasks  [drainCount][]*Task
@@ -254,7 +254,7 @@ func (t *Task) End(err error) {
 // phases.
 func (b *Bus) Signal() <-chan struct{} { return b.signal }
 
-// Draining reports whether shutdown has been asked for.
+// Draining reports whether shutdown has been requested.
 func (b *Bus) Draining() bool {
 	select {
 	case <-b.signal:
@@ -311,7 +311,7 @@ func (b *Bus) Hurry() {
 // Done is closed when shutdown is complete.
 func (b *Bus) Done() <-chan struct{} { return b.done }
 
-// Reason returns what Shutdown was called with.
+// Reason returns the error that was passed to Shutdown.
 func (b *Bus) Reason() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

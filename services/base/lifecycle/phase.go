@@ -13,7 +13,7 @@ const (
 	RegistryWarmup              // registries are filled from the catalog
 	SanityCheck                 // catalog and registries agree
 	ShardReplay                 // shards have applied what was committed
-	ClientBind                  // client ports are open; they answer "starting"
+	ClientBind                  // client ports are open but reply that the server is starting
 	WarmPeers                   // connections to other processes are up
 	HealthLoop                  // the failure detector and timers run
 	GatewayEnable               // statements are served

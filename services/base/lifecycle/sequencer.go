@@ -13,7 +13,7 @@ import (
 // ErrDropped is the cause of failure for a gate that was abandoned before it fired.
 var ErrDropped = errors.New("dropped without having fired")
 
-// GateError tells which gate failed startup, and why.
+// GateError reports which gate caused startup to fail, and why.
 type GateError struct {
 	Phase Phase
 	Gate  string
@@ -37,7 +37,7 @@ type Sequencer struct {
 	failed  chan struct{} // closed when failure is set
 	changed func()        // called after a phase passed or startup failed; may be nil
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	current Phase      // the phase in progress; Failed after all phases have passed
 	running bool
 	failure error
@@ -46,7 +46,7 @@ type Sequencer struct {
 
 type phaseState struct {
 	gates   []*gate
-	open    int           // gates that have not fired
+	open    int           // number of gates that have not fired
 	passed  chan struct{} // closed when the phase has passed
 	entered time.Time
 	took    time.Duration
@@ -80,7 +80,7 @@ func NewSequencer(changed func()) *Sequencer {
 	return s
 }
 
-// Start lets phases pass. A second call does nothing.
+// Start allows the sequencer to advance through its phases. A second call does nothing.
 func (s *Sequencer) Start() {
 	s.mu.Lock()
 	if s.running || s.failure != nil {
@@ -102,8 +102,7 @@ type Gate struct {
 	g *gate
 }
 
-// Register adds a gate to a phase. Where the phase has passed already, the gate
-// counts as fired.
+// Register adds a gate to a phase. If the phase has already passed, the gate counts as fired.
 func (s *Sequencer) Register(p Phase, name string) *Gate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +168,8 @@ func (s *Sequencer) Fail(cause error) {
 	s.notify(moved)
 }
 
-// fail is called with mu held; it reports whether anything changed.
+// fail marks startup as failed, and reports whether that changed the state. The caller must hold
+// mu.
 func (s *Sequencer) fail(cause error) bool {
 	if s.failure != nil || s.current == Failed {
 		return false
@@ -179,7 +179,8 @@ func (s *Sequencer) fail(cause error) bool {
 	return true
 }
 
-// advance is called with mu held; it reports whether a phase passed.
+// advance moves past the phases whose gates have all fired, and reports whether any phase passed.
+// The caller must hold mu.
 func (s *Sequencer) advance() bool {
 	moved := false
 	for s.running && s.failure == nil && s.current < Failed && s.phases[s.current].open == 0 {
@@ -202,8 +203,8 @@ func (s *Sequencer) notify(moved bool) {
 	}
 }
 
-// Await returns when p has passed, with the failure if startup failed before
-// that, or with ctx's cause.
+// Await waits until phase p has passed. It returns the startup error if startup fails first, or the
+// cause of ctx if ctx ends first.
 func (s *Sequencer) Await(ctx context.Context, p Phase) error {
 	return s.await(ctx, s.phases[p].passed)
 }
@@ -248,7 +249,7 @@ func (s *Sequencer) Ready() bool { return s.Passed(GatewayEnable) }
 // Done is closed when startup has failed.
 func (s *Sequencer) Done() <-chan struct{} { return s.failed }
 
-// Err returns why startup failed, nil if it has not.
+// Err returns the reason that startup failed, or nil if it has not failed.
 func (s *Sequencer) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

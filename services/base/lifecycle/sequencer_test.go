@@ -28,7 +28,7 @@ func TestPhasesPassInOrderWhenTheirGatesFire(t *testing.T) {
 	if !s.Passed(Boot) || s.Phase() != WALRecovery {
 		t.Fatalf("after Start: phase %v, want WALRecovery", s.Phase())
 	}
-	bind.Fire() // early: its phase waits for those before it
+	bind.Fire() // fired early, so its phase must wait for the earlier phases
 	wal.Fire()
 	wal.Fire()
 	if s.Passed(WALRecovery) {

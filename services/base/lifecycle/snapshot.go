@@ -11,7 +11,7 @@ type Snapshot struct {
 	Phases []PhaseSnapshot `json:"phases"`
 }
 
-// PhaseSnapshot is one phase: "ahead", "open" or "passed".
+// PhaseSnapshot describes one startup phase, whose state is "ahead", "open" or "passed".
 type PhaseSnapshot struct {
 	Phase        string         `json:"phase"`
 	State        string         `json:"state"`
@@ -19,7 +19,7 @@ type PhaseSnapshot struct {
 	Gates        []GateSnapshot `json:"gates,omitempty"`
 }
 
-// GateSnapshot is one gate: "open", "fired" or "failed".
+// GateSnapshot describes one gate, whose state is "open", "fired" or "failed".
 type GateSnapshot struct {
 	Name         string  `json:"name"`
 	State        string  `json:"state"`
