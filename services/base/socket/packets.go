@@ -20,7 +20,7 @@ type packets struct {
 	raw syscall.RawConn
 	v6  bool // an IPv6 socket, which reaches IPv4 through mapped addresses
 	in  batch
-	out sync.Pool // of *message
+	out sync.Pool // holds *message values
 }
 
 // address is a sockaddr_in or a sockaddr_in6.
@@ -41,7 +41,7 @@ type batch struct {
 	senders map[address]*net.UDPAddr
 }
 
-// message is one sendmsg(2).
+// message holds the arguments of one sendmsg(2) call.
 type message struct {
 	header unix.Msghdr
 	buffer unix.Iovec
@@ -138,7 +138,7 @@ func (in *batch) sender(name *address) *net.UDPAddr {
 	return a
 }
 
-// WriteMsgUDP is (*net.UDPConn).WriteMsgUDP.
+// WriteMsgUDP behaves like (*net.UDPConn).WriteMsgUDP.
 func (s *packets) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {
 	m := s.out.Get().(*message)
 	defer s.out.Put(m)

@@ -24,7 +24,7 @@ type stream struct {
 	in, out         []byte // the buffers of the current calls
 	read, written   int
 	failed, refused syscall.Errno
-	hasty           bool // the write is an Offer
+	hasty           bool // set during Offer, whose write must not wait
 	tryRead         func(fd uintptr) bool
 	tryWrite        func(fd uintptr) bool
 }
