@@ -13,7 +13,7 @@ type LogConfig struct {
 	Format string // text, json
 }
 
-// Validate reports unknown names.
+// Validate returns an error if the log level or format is unknown.
 func (c LogConfig) Validate() error {
 	_, err := c.handler(io.Discard)
 	return err

@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/base/lifecycle"
 )
 
-// Probes are what the health endpoints report.
+// Probes supplies the state that the health endpoints report.
 type Probes struct {
 	Startup  func() lifecycle.Snapshot
 	Draining func() bool
@@ -72,7 +72,7 @@ func (s *Server) Profiles() {
 	s.mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 }
 
-// Handle adds a handler; pattern as for http.ServeMux.
+// Handle registers a handler. The pattern has the syntax of http.ServeMux.
 func (s *Server) Handle(pattern string, h http.Handler) { s.mux.Handle(pattern, h) }
 
 // Listen opens the port.
@@ -87,7 +87,7 @@ func (s *Server) Listen() error {
 	return nil
 }
 
-// Addr returns the address that Listen opened; empty before.
+// Addr returns the listening address, or "" if Listen has not been called.
 func (s *Server) Addr() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
