@@ -42,7 +42,7 @@ func NewClient(source Source, oldest func() uint64) *Client {
 // callers forever.
 const fetchTimeout = 10 * time.Second
 
-// maxShared bounds how many callers one fetch serves.
+// maxShared is the maximum number of callers that share one request for timestamps.
 const maxShared = 4096
 
 // Fetch returns a unique timestamp that is greater than all timestamps issued before the call.

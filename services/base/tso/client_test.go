@@ -20,7 +20,7 @@ func (c *counter) Timestamps(_ context.Context, n int, _ uint64) (uint64, error)
 	return c.next.Add(uint64(n)*Step) - uint64(n)*Step + Step, nil
 }
 
-// Every caller gets a timestamp of its own, above what any earlier caller got.
+// Every caller gets a unique timestamp that is greater than those of all earlier callers.
 func TestFetchIsUniqueAndMonotonic(t *testing.T) {
 	src := &counter{}
 	c := NewClient(src, nil)

@@ -6,7 +6,7 @@ import "time"
 // move a write just past a timestamp at which they have served a read.
 const Step = 4096
 
-// epoch is PostgreSQL's: 2000-01-01 UTC, in microseconds since 1970.
+// epoch is PostgreSQL's epoch, 2000-01-01 UTC, in microseconds since 1970.
 const epoch = 946_684_800_000_000
 
 // FromTime returns the first timestamp of t's microsecond, or 0 for times before 2000. It is used
