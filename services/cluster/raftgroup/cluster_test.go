@@ -51,7 +51,7 @@ type replica struct {
 	group *Group
 }
 
-// network connects nodes with each other.
+// network creates the named replicas and connects them to each other.
 func network(t testing.TB, names ...string) []*replica {
 	t.Helper()
 	wires := memnet.New(1)

@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/testkit"
 )
 
-// failing is a log on a disk that can be made to fail.
+// failing is a Raft log on a disk in which the test can inject failures.
 type failing struct {
 	log    *raftlog.Log
 	broken atomic.Bool

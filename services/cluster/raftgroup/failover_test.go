@@ -24,7 +24,7 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 )
 
-// sim is a cluster in virtual time.
+// sim is a simulated cluster that runs in virtual time.
 type sim struct {
 	t      *testing.T
 	names  []string
@@ -44,7 +44,7 @@ type sim struct {
 
 	mu    sync.Mutex
 	nodes map[string]*simNode // guarded by mu; the running nodes
-	acked []map[uint64]bool   // guarded by mu; by group
+	acked []map[uint64]bool   // acknowledged commands by group; guarded by mu
 	next  uint64              // guarded by mu
 }
 

@@ -494,7 +494,7 @@ func TestLongEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimWith(t, 1, func(s *sim) {
 			s.segment = 32 << 20
-			if testing.Short() || length.Sample() { // which makes the longest entries shorter
+			if testing.Short() || length.Sample() { // in these modes the longest entries are shorter
 				s.segment = 8 << 20
 			}
 		}, "n1", "n2", "n3")

@@ -284,7 +284,7 @@ func (g *Group) bootstrap() error {
 // currentTerm is the stable store key under which raft keeps its term.
 var currentTerm = []byte("CurrentTerm")
 
-// firstConfiguration returns raft's encoding of cfg.Voters.
+// firstConfiguration returns the initial configuration, cfg.Voters, in raft's encoding.
 func (g *Group) firstConfiguration() []byte {
 	voters := g.cfg.Voters
 	if len(voters) == 0 {

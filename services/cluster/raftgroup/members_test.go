@@ -13,7 +13,7 @@ func TestMembersComeGoAndLead(t *testing.T) {
 	all := network(t, "n1", "n2", "n3")
 	ctx := context.Background()
 	all[0].start(t, "n1")
-	for _, m := range all[1:] { // wait to be added
+	for _, m := range all[1:] { // these members start empty and wait to be added
 		g, err := Start(Config{ID: 1, Node: m.name, Log: m.log.Group(1), FSM: m.fsm, Network: m.net, Join: true})
 		if err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func TestMembersComeGoAndLead(t *testing.T) {
 	if err := g.Promote(ctx, "n2"); !errors.Is(err, dberr.UndefinedObject) {
 		t.Errorf("promoting a stranger: got %v", err)
 	}
-	for range 2 { // a repetition changes nothing
+	for range 2 { // repeating the call must change nothing
 		for _, n := range []string{"n2", "n3"} {
 			if err := g.AddLearner(ctx, n); err != nil {
 				t.Fatal(err)

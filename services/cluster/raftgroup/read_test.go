@@ -121,7 +121,7 @@ func TestConfirmAsksOthersInTime(t *testing.T) {
 	})
 }
 
-// Readers share rounds.
+// Concurrent readers share one round of leadership confirmation.
 func TestConfirmingReadersShareRounds(t *testing.T) {
 	all := network(t, "n1", "n2", "n3")
 	for _, m := range all {
@@ -182,7 +182,8 @@ func BenchmarkConfirmAlone(b *testing.B) {
 	}
 }
 
-// BenchmarkConfirm is 128 readers of a group of three, over calls in memory.
+// BenchmarkConfirm measures leadership confirmation with 128 readers in a group of three members
+// that communicate in memory.
 func BenchmarkConfirm(b *testing.B) {
 	for _, how := range []string{"rounds", "VerifyLeader"} {
 		b.Run(how, func(b *testing.B) {

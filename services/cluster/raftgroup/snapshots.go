@@ -21,8 +21,8 @@ import (
 	"nodedb.internal/services/cluster/raftlog"
 )
 
-// snapshotKey is the stable key of the newest snapshot's metadata. raft's own
-// keys begin with a capital letter.
+// snapshotKey is the key in the stable store under which the newest snapshot's metadata is kept. It
+// cannot collide with raft's own keys, which begin with a capital letter.
 var snapshotKey = []byte("snapshot")
 
 // snapshotFormat is the newest metadata format that this version can read.
@@ -70,7 +70,8 @@ type State struct {
 // Streamer is an FSM whose state can be sent to a replica that is too far behind to catch up from
 // the log.
 type Streamer interface {
-	// Stream returns the state at an index that is at least after.
+	// Stream returns the FSM's state as of an index that is greater than or equal to the argument
+	// after.
 	Stream(ctx context.Context, after uint64) (State, error)
 }
 
@@ -92,7 +93,7 @@ type snapshots struct {
 	request context.Context // context of the running Snapshot call
 }
 
-// openSnapshots reads the metadata, and finishes what a crash interrupted.
+// openSnapshots reads the snapshot metadata, and completes any work that a crash interrupted.
 func openSnapshots(log *raftlog.Group, fsm FSM) (*snapshots, error) {
 	s := &snapshots{log: log, fsm: fsm, request: context.Background()}
 	b, err := log.Get(snapshotKey)
@@ -152,7 +153,7 @@ func (s *snapshots) newest() *metadata {
 	return s.latest
 }
 
-// save makes m the newest snapshot, durably.
+// save durably records m as the newest snapshot.
 func (s *snapshots) save(m *metadata) error {
 	b, err := json.Marshal(m)
 	if err != nil {
@@ -381,7 +382,7 @@ func (k *sink) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close makes the snapshot the newest one, durably.
+// Close durably records the snapshot as the newest one.
 func (k *sink) Close() error {
 	if k.file != nil {
 		err := k.finish()
@@ -430,7 +431,7 @@ func (k *sink) discard(spool string) error {
 	return fs.Remove(fs.PathJoin(dir, spool))
 }
 
-// finish makes the spool file durable before the metadata names it.
+// finish syncs and closes the spool file, which must be durable before the metadata refers to it.
 func (k *sink) finish() error {
 	if err := errors.Join(k.file.Sync(), k.file.Close()); err != nil {
 		return err

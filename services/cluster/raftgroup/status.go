@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// handOverTime is the longest that HandOver takes.
+// handOverTime is the maximum duration of HandOver.
 const handOverTime = time.Second
 
 // Replica is one member of the group.
@@ -21,7 +21,7 @@ type Replica struct {
 	Contact    time.Time
 }
 
-// Status is the group as this member sees it.
+// Status describes the group as seen by this member.
 type Status struct {
 	Leadership
 	Last, Commit, Applied uint64
