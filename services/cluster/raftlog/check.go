@@ -24,7 +24,7 @@ func Exists(dir string) (bool, error) {
 	return err == nil && !info.IsDir(), err
 }
 
-// Report is what Check found.
+// Report holds the findings of Check.
 type Report struct {
 	Segments []SegmentReport
 	Groups   []GroupReport
@@ -61,7 +61,7 @@ type GroupReport struct {
 	stable map[string][]byte
 }
 
-// Stable returns the value of a stable key, nil if there is none.
+// Stable returns the value of a key in the group's stable store, or nil if the key is not set.
 func (g *GroupReport) Stable(key string) []byte { return g.stable[key] }
 
 // Check reads the log in dir without modifying it, and continues past corruption. It reports the

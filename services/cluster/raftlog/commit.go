@@ -29,11 +29,11 @@ type committer struct {
 
 	active   *segment
 	pos      int64  // offset of the next batch
-	next     uint64 // sequence of the next record
+	next     uint64 // sequence number of the next record
 	cleared  int64  // end of the torn write cleared in active, or 0
 	buf      []byte
 	batch    uint64 // number of the batch that is being gathered
-	recent   int    // groups in the last batch that was written
+	recent   int    // number of groups in the last batch written
 	window   time.Duration
 	watchdog *time.Timer
 	cache    cache
@@ -363,7 +363,8 @@ func (l *Log) writeBatch(records, groups int) error {
 	return nil
 }
 
-// apply makes a durable op visible. Its records begin at pos with sequence seq.
+// apply makes a durable op visible to readers. The op's records begin at offset pos and sequence
+// number seq.
 func (l *Log) apply(o *op, pos int64, seq uint64) {
 	c := &l.commit
 	if o.kind == opCopy {
@@ -438,8 +439,8 @@ func (l *Log) rotate(need int) error {
 	return nil
 }
 
-// spaceNeeded is the size of the data of a segment that begins with the checkpoint ck
-// and must hold need bytes more.
+// spaceNeeded returns the size of the data area that a segment needs to hold the checkpoint ck
+// followed by need more bytes.
 func (l *Log) spaceNeeded(ck []byte, need int) int64 {
 	return int64(len(ck)+need) + int64(len(ck)/l.unit+3)*block
 }

@@ -60,7 +60,7 @@ func recycledLog(t testing.TB, fs vfs.FS) {
 	}
 }
 
-// damaged is a file with one byte changed, for as long as the test looks at it.
+// damaged is a file in which the test temporarily corrupts one byte.
 type damaged struct {
 	t    testing.TB
 	fs   vfs.FS
@@ -118,7 +118,8 @@ func (d *damaged) check(off int, flip byte) {
 	}
 }
 
-// sample returns offsets of the file in steps of that mean size, and all of [from, to).
+// sample returns random file offsets that are on average step bytes apart, plus every offset in
+// [from, to).
 func (d *damaged) sample(rng *rand.Rand, step, from, to int) []int {
 	var offs []int
 	for off := rng.IntN(step); off < len(d.data); off += 1 + rng.IntN(2*step-1) {
@@ -217,7 +218,7 @@ func TestUnfinishedWriteIsCutAndNothingElse(t *testing.T) {
 	fs := vfs.NewMem()
 	l := open(t, fs, 256<<10)
 	fill(t, l, 1, 1, 30, 300)
-	fill(t, l, 1, 31, 1, 9000) // the last batch, of several blocks
+	fill(t, l, 1, 31, 1, 9000) // the last batch, which spans several blocks
 	end, last := l.commit.pos, l.groups[1].content.index.get(31).pos-batchHeader
 	path := l.commit.active.path
 	size := int(l.commit.active.size)
@@ -243,7 +244,7 @@ func TestUnfinishedWriteIsCutAndNothingElse(t *testing.T) {
 	}
 	// No write can have reached this far past the last batch.
 	d.check(size-1, 0x55)
-	// A torn batch is cleared, reported, and gone for good.
+	// Recovery clears and reports a torn batch, and the batch never reappears.
 	d.set(int(last)+5000, d.data[int(last)+5000]^1)
 	l = open(t, fs, 256<<10)
 	if r := l.Recovered(); r == nil || r.File != path || r.Offset != int64(last) {

@@ -24,7 +24,7 @@ type Group struct {
 
 	mu      sync.RWMutex
 	content content // guarded by mu; changed only by the committer
-	writing int     // guarded by mu: stable writes in flight
+	writing int     // number of stable store writes in flight; guarded by mu
 
 	mark uint64 // owned by the committer; the last batch that counted the group
 }
@@ -43,7 +43,7 @@ func (g *Group) Bytes() int64 {
 	return g.content.index.bytes
 }
 
-// Tail returns how many of the group's last entries fit into bytes.
+// Tail returns how many of the group's newest entries fit into the given number of bytes.
 func (g *Group) Tail(bytes int64) uint64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -74,7 +74,7 @@ func (g *Group) LastIndex() (uint64, error) {
 	return g.content.index.last(), nil
 }
 
-// IsMonotonic tells raft that gaps are fine.
+// IsMonotonic returns false to tell raft that the log tolerates gaps in its indexes.
 func (g *Group) IsMonotonic() bool { return false }
 
 // GetLog implements raft.LogStore. It verifies the checksum of an entry that it reads from disk.
@@ -184,7 +184,7 @@ func (g *Group) deletion(first, last uint64) *op {
 	return o
 }
 
-// Drop removes the group's entries and stable keys, durably.
+// Drop durably removes the group's entries and its keys in the stable store.
 func (g *Group) Drop() error {
 	g.mu.RLock()
 	none := g.content.empty() && g.writing == 0

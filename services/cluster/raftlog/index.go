@@ -61,7 +61,8 @@ func (x *index) find(i uint64) int {
 	return sort.Search(len(x.runs), func(k int) bool { return x.runs[k].last() >= i })
 }
 
-// get returns the ref of entry i, or nil. It is valid until the next change.
+// get returns the ref of entry i, or nil if there is none. The pointer is valid until the index
+// next changes.
 func (x *index) get(i uint64) *ref {
 	k := x.find(i)
 	if k == len(x.runs) || x.runs[k].first > i {

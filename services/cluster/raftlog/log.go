@@ -38,7 +38,7 @@ type Log struct {
 	dir    string
 	logger *slog.Logger
 	lock   io.Closer
-	unit   int // limit in bytes of one write, for new segments
+	unit   int // maximum bytes per write in new segments
 	torn   *Recovery
 
 	mu      sync.Mutex
@@ -49,11 +49,11 @@ type Log struct {
 	changed sync.Cond           // uses mu; signals changes of spare, noSpace and failure
 	spare   *segment            // guarded by mu; the prepared next segment
 	want    int64               // guarded by mu; minimum size of the spare
-	noSpace error               // guarded by mu: why there is no spare
+	noSpace error               // why no spare segment is ready; guarded by mu
 	space   Space               // guarded by mu
 	low     atomic.Bool         // space.Low
 	watch   map[int]func(Space) // guarded by mu
-	watched int                 // guarded by mu: the last key of watch
+	watched int                 // the last key assigned in watch; guarded by mu
 
 	wake chan struct{} // signals that ops are queued or the log is closing
 	kick chan struct{} // wakes the segment manager
@@ -310,7 +310,7 @@ func (l *Log) collectPrepFiles() error {
 	return nil
 }
 
-// nextSize is the size of the segment after the newest one.
+// nextSize returns the size of the next segment to be created.
 func (l *Log) nextSize() int64 {
 	size := min(firstSegment, l.opts.SegmentSize)
 	if n := len(l.segs); n > 0 {
@@ -386,10 +386,10 @@ func (l *Log) WatchSpace(f func(Space)) (cancel func()) {
 	}
 }
 
-// Low is Space().Low, for hot paths.
+// Low reports whether disk space is low. It is a cheaper form of Space().Low for hot paths.
 func (l *Log) Low() bool { return l.low.Load() }
 
-// Stats returns counters.
+// Stats returns the log's counters.
 func (l *Log) Stats() Stats {
 	c := &l.counter
 	s := Stats{
@@ -420,7 +420,7 @@ func (l *Log) Err() error {
 // Failed returns a channel that is closed when the log fails. Err returns the cause.
 func (l *Log) Failed() <-chan struct{} { return l.failed }
 
-// FS is the filesystem that the log lives in.
+// FS returns the filesystem in which the log is stored.
 func (l *Log) FS() vfs.FS { return l.fs }
 
 // Dir is the log's directory.

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// model is what a group must contain. It is never changed, only replaced.
+// model is the expected content of a group. It is immutable, so each operation creates a new one.
 type model struct {
 	entries map[uint64]raft.Log
 	stable  map[string]string
@@ -47,7 +47,7 @@ func (m *model) bounds() (first, last uint64) {
 	return first, last
 }
 
-// diff says how a group differs from the model, or nothing.
+// diff describes how a group differs from the model. It returns "" if they agree.
 func (m *model) diff(g *Group) string {
 	first, last := m.bounds()
 	if got, _ := g.FirstIndex(); got != first {
@@ -87,7 +87,7 @@ type actor struct {
 
 	mu      sync.Mutex
 	acked   *model
-	pending *model // after the operation in flight, nil if there is none
+	pending *model // state after the operation in flight, or nil if there is none
 }
 
 // step does one random operation.
@@ -100,13 +100,13 @@ func (a *actor) step() error {
 	switch p := a.rng.IntN(100); {
 	case p < 55:
 		do = a.append(next, last+1)
-	case p < 62 && last > 0: // conflict: cut a suffix, in a new term
+	case p < 62 && last > 0: // conflict: truncate a suffix and start a new term
 		from := first + a.rng.Uint64N(last-first+1)
 		do = a.remove(next, from, last)
 		a.mu.Lock()
 		a.term++
 		a.mu.Unlock()
-	case p < 75 && last > 0: // snapshot: cut a prefix
+	case p < 75 && last > 0: // snapshot: truncate a prefix
 		to := first + a.rng.Uint64N(last-first+1)
 		do = a.remove(next, first, to)
 	case p < 78: // an installed snapshot leaves a gap
@@ -154,7 +154,7 @@ func (a *actor) append(m *model, from uint64) func() error {
 }
 
 func (a *actor) size() int {
-	if a.rng.IntN(5) == 0 { // of several blocks, so that a crash can tear it
+	if a.rng.IntN(5) == 0 { // span several blocks, so that a crash can tear the write
 		return 1 + a.rng.IntN(6000)
 	}
 	return a.rng.IntN(300)
@@ -174,8 +174,8 @@ type trial struct {
 	actors []*actor
 	skip   func(testkit.Op) bool
 	sleepy bool  // one group becomes idle after a while
-	at     int64 // the operation at which the next round crashes; 0 is a random one
-	ops    int64 // of the last round
+	at     int64 // the operation at which the next round crashes; 0 picks one at random
+	ops    int64 // number of operations in the last round
 	seen   coverage
 }
 
@@ -200,8 +200,8 @@ func modelOptions(d *testkit.Disk) Options {
 	return Options{FS: d.FS(), SegmentSize: minSegment, CacheBytes: 8 << 10}
 }
 
-// round opens the log, checks it, works on it and crashes or closes it. The disk
-// of the next round is what the crash left.
+// round opens the log, verifies it, runs random operations, and then crashes or closes it. The next
+// round starts from the disk state that the crash left.
 func (t *trial) round(steps int) error {
 	t.disk.SkipSync(t.skip)
 	var mu sync.Mutex // the crash may come from a goroutine of the log
@@ -264,13 +264,13 @@ func (t *trial) round(steps int) error {
 	return nil
 }
 
-// moment is when the power fails: at the n-th operation of a kind, or some operations
-// later.
+// moment specifies when the simulated power failure happens: at the n-th disk operation of a given
+// kind, or a number of operations after it.
 type moment struct {
-	ops atomic.Int64 // all that there were
+	ops atomic.Int64 // total number of operations seen
 
 	mu    sync.Mutex
-	of    func(testkit.Op) bool // all kinds if nil
+	of    func(testkit.Op) bool // selects the operations to count; nil selects all
 	n     int64                 // guarded by mu
 	delay int64                 // guarded by mu
 }
@@ -292,7 +292,7 @@ func (t *trial) moment(steps int) *moment {
 	return &moment{n: 1 + t.rng.Int64N(int64(6*steps))}
 }
 
-// now reports whether the moment is before op.
+// now counts op and reports whether the power fails just before it.
 func (m *moment) now(op testkit.Op) bool {
 	m.ops.Add(1)
 	m.mu.Lock()
@@ -308,7 +308,7 @@ func (m *moment) now(op testkit.Op) bool {
 	return false
 }
 
-// work runs the actors side by side.
+// work runs the actors concurrently.
 func (t *trial) work(steps int) error {
 	errs := make(chan error, len(t.actors))
 	for i, a := range t.actors {
@@ -335,8 +335,8 @@ func (t *trial) work(steps int) error {
 	return first
 }
 
-// crash clones the disk, and the models as they are at that moment. No actor
-// can begin or end an operation meanwhile.
+// crash clones the disk together with the actors' models at that moment. No actor can begin or end
+// an operation during the copy.
 func (t *trial) crash(percent int) (*testkit.Disk, []*actor) {
 	var copies []*actor
 	for _, a := range t.actors {

@@ -14,7 +14,7 @@ const (
 	opCopy
 )
 
-// op is one write that waits for its batch.
+// op is a queued write that waits to be committed in a batch.
 type op struct {
 	kind    opKind
 	group   *Group
@@ -24,7 +24,7 @@ type op struct {
 
 	entries     []raft.Log  // opEntries
 	parts       []*op       // opEntries: replaces entries if they need several batches
-	first, last uint64      // opDelete, opDrop, and opEntries with parts
+	first, last uint64      // set for opDelete, opDrop, and an opEntries that is split into parts
 	key         string      // opStable
 	val         []byte      // opStable
 	copies      []copied    // opCopy: one per record
@@ -33,7 +33,7 @@ type op struct {
 	done chan error
 }
 
-// copied is an entry that is copied forward.
+// copied is a live entry that is being copied from an old segment to the active one.
 type copied struct {
 	group *Group
 	index uint64

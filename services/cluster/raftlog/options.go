@@ -9,7 +9,7 @@ import (
 
 // Options holds the settings and test hooks of a Log. The zero value is usable.
 type Options struct {
-	// FS is where the log lives; vfs.Default if nil.
+	// FS is the filesystem in which the log is stored. It defaults to vfs.Default.
 	FS vfs.FS
 	// SegmentSize is the size in bytes of a full segment. 0 means 64 MiB, and
 	// less on a small disk. It is rounded to whole blocks.
@@ -63,7 +63,7 @@ type Stats struct {
 	Bytes     uint64        // bytes of batches, padding included
 	Records   uint64        // records in those batches
 	SyncTime  time.Duration // spent in writes and syncs
-	Segments  int           // files that hold data now
+	Segments  int           // number of files that currently hold data
 	DiskBytes int64         // size of those files
 	LiveBytes int64         // bytes of entries that have not been truncated
 	Rewritten uint64        // bytes of entries that were copied forward

@@ -2,7 +2,8 @@ package raftlog
 
 import "fmt"
 
-// writeParts writes entries that are too many for one batch, and completes their op.
+// writeParts writes an op whose entries do not fit into one batch as several batches, and completes
+// the op.
 func (l *Log) writeParts(o *op) {
 	replaces := o.group.content.index.overlaps(o.first, o.last)
 	var err error

@@ -43,14 +43,14 @@ type span struct{ first, last uint64 }
 type record struct {
 	kind     kind
 	group    uint64
-	index    uint64 // entry, copy: index; delete: first
+	index    uint64 // the index of an entry or copy, or the first index of a delete
 	last     uint64 // delete
 	term     uint64
 	original uint64 // copy
 	typ      raft.LogType
 	appended int64
 	ext      []byte
-	data     []byte // entry, copy
+	data     []byte // set for an entry or copy
 	key, val []byte // stable
 	spans    []span // group
 }
@@ -70,7 +70,7 @@ func finish(dst []byte, start int) []byte {
 	return dst
 }
 
-// entrySize is the size in the log of an entry or of its copy.
+// entrySize returns the number of bytes that an entry, or a copy of it, occupies in the log.
 func entrySize(l *raft.Log, header int) int {
 	return align(recordHeader + header + len(l.Extensions) + len(l.Data))
 }

@@ -20,7 +20,7 @@ type replay struct {
 type checkpoint int
 
 const (
-	checkpointNone checkpoint = iota // none in this segment yet
+	checkpointNone checkpoint = iota // no checkpoint has begun in this segment
 	checkpointRuns
 	checkpointDone
 )

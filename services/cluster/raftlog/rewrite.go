@@ -3,7 +3,7 @@ package raftlog
 import "github.com/hashicorp/raft"
 
 const (
-	copyBytes   = 256 << 10 // copied in one batch
+	copyBytes   = 256 << 10 // maximum bytes copied in one batch
 	copyEntries = 4096
 )
 
@@ -68,7 +68,7 @@ func (l *Log) segmentToRewrite() *segment {
 	return l.segs[0]
 }
 
-// collect adds the group's live entries in seg to o, up to a batch.
+// collect adds the group's live entries in seg to o, until o holds a full batch.
 func (g *Group) collect(seg *segment, o *op) {
 	size := 0
 	for i := range o.copies {

@@ -17,7 +17,7 @@ type scan struct {
 	state *state
 	segs  []*segment
 	*replay
-	next    uint64 // sequence that follows the last record
+	next    uint64 // sequence number that follows the last record
 	end     int64  // end of the batches in the last segment
 	torn    *Recovery
 	reports []SegmentReport
@@ -63,8 +63,8 @@ func segmentIDs(fs vfs.FS, dir string) ([]uint64, error) {
 	return ids, nil
 }
 
-// run scans the log. Segment files stay open, for reading and writing if write
-// is set; close closes them.
+// run scans the log. It leaves the segment files open until close is called, and opens them for
+// writing as well if write is set.
 func (s *scan) run(write bool) {
 	s.replay = newReplay()
 	var err error

@@ -18,7 +18,8 @@ const (
 	segmentVersion = 1
 	segmentMagic   = "nodedbrl"
 	headerSize     = 76
-	// minSegment holds a header, a table and some data.
+	// minSegment is the smallest segment size. It has space for a header, a checksum table and some
+	// data.
 	minSegment = 16 * block
 )
 
@@ -26,11 +27,11 @@ const (
 type header struct {
 	id       uint64
 	salt     uint64
-	first    uint64 // sequence of the first record
+	first    uint64 // sequence number of the first record
 	size     int64
 	prevEnd  int64
 	prevZero int64
-	unit     int // limit in bytes of one write
+	unit     int // maximum bytes per write
 	tableCRC uint32
 }
 
@@ -56,7 +57,8 @@ func parseSegmentName(name string) (id uint64, ok bool) {
 	return id, err == nil && segmentName(id) == name
 }
 
-// tableBlocks is the number of blocks of the table of a segment of that size.
+// tableBlocks returns the number of blocks that the checksum table occupies in a segment of the
+// given size.
 func tableBlocks(size int64) int64 {
 	blocks := size/block - 1
 	t := int64(1)
@@ -66,7 +68,7 @@ func tableBlocks(size int64) int64 {
 	return t
 }
 
-// dataStart is where the batches of a segment of that size begin.
+// dataStart returns the offset of the first batch in a segment of the given size.
 func dataStart(size int64) int64 { return (1 + tableBlocks(size)) * block }
 
 func (h *header) encode() []byte {
@@ -146,7 +148,7 @@ var zeros [block]byte
 
 var zeroCRC = checksum(zeros[:])
 
-// zeroTable is the table of a new segment of that size.
+// zeroTable returns the checksum table for a new, zero-filled segment of the given size.
 func zeroTable(size int64) []byte {
 	t := make([]byte, tableBlocks(size)*block)
 	for i := int64(0); i < (size-dataStart(size))/block; i++ {
@@ -174,7 +176,7 @@ func readTable(f vfs.File, size int64) ([]byte, error) {
 	return t, nil
 }
 
-// expected is the table's checksum of the data block at off.
+// expected returns the checksum that the table records for the data block at offset off.
 func (s *segment) expected(off int64) uint32 {
 	return le.Uint32(s.table[(off-dataStart(s.size))/block*4:])
 }

@@ -13,7 +13,7 @@ const (
 	maxBallast  = 256 << 20
 )
 
-// measureSpace compares the free space with the reserve, and keeps the ballast.
+// measureSpace compares the free disk space with the reserve, and maintains the ballast file.
 func (l *Log) measureSpace() {
 	l.mu.Lock()
 	now := Space{Low: l.noSpace != nil, Refused: l.noSpace}

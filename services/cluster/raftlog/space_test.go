@@ -16,7 +16,7 @@ import (
 	"nodedb.internal/services/testkit"
 )
 
-// smallDisk is a disk of 200 MiB that is full while full is set: no file can be created.
+// smallDisk returns a 200 MiB disk on which file creation fails while full is set.
 func smallDisk(full *atomic.Bool) *testkit.Disk {
 	disk := testkit.NewDisk(1)
 	disk.Fault(func(op testkit.Op) error {
@@ -101,7 +101,7 @@ func TestFullDiskIsSurvived(t *testing.T) {
 	}
 }
 
-// tooMany returns entries from index first on that need more than two small segments.
+// tooMany returns entries, starting at index first, that occupy more than two small segments.
 func tooMany(first uint64) []*raft.Log {
 	var logs []*raft.Log
 	for i := range uint64(15) {

@@ -19,7 +19,7 @@ const (
 // state is the content of the state file.
 type state struct {
 	clean  bool
-	active uint64 // a segment that was in use; 0 before the first
+	active uint64 // ID of a segment that has been active; 0 until the first one exists
 	end    int64  // set only if clean
 	next   uint64 // set only if clean
 }
@@ -38,7 +38,7 @@ func (s *state) encode() []byte {
 	return b
 }
 
-// readState returns nil if there is no state file.
+// readState reads the state file. It returns nil if the file does not exist.
 func readState(fs vfs.FS, dir string) (*state, error) {
 	path := fs.PathJoin(dir, stateName)
 	f, err := fs.Open(path)
@@ -117,7 +117,7 @@ func syncDir(fs vfs.FS, dir string) error {
 	return err
 }
 
-// makeDir creates dir durably, with the directories above it that are missing.
+// makeDir durably creates dir and any missing parent directories.
 func makeDir(fs vfs.FS, dir string) error {
 	parents := []string{fs.PathDir(dir)}
 	for {
