@@ -127,7 +127,7 @@ func splitAppend(group uint64, a *raft.AppendEntriesRequest) []*wire.RaftAppend 
 
 func entrySize(e *raft.Log) int { return len(e.Data) + len(e.Extensions) + 48 }
 
-// send sends one message and waits for its answer.
+// send sends one append message and waits for the response.
 func (t *Transport) send(ctx context.Context, peer string, m *wire.RaftAppend) (*wire.RaftAppended, error) {
 	body := m.Append(nil)
 	b, err := t.net.sendBody(ctx, peer, body)
@@ -232,7 +232,7 @@ func (x *transfers) add(peer string, c *wire.RaftChunk) ([]byte, error) {
 	return o.body, nil
 }
 
-// drop forgets a transfer. Caller holds mu.
+// drop discards a transfer. The caller must hold mu.
 func (x *transfers) drop(k transferKey) {
 	x.held -= len(x.open[k].body)
 	delete(x.open, k)
@@ -316,7 +316,7 @@ func answered(resp any, err error) (*wire.RaftAppended, error) {
 	return &wire.RaftAppended{Term: r.Term, LastIndex: r.LastLog, Success: r.Success, NoBackoff: r.NoRetryBackoff}, nil
 }
 
-// streams put the messages of pipelines in order.
+// streams restores the order of pipelined append messages.
 type streams struct {
 	mu sync.Mutex
 	by map[string]*stream // guarded by mu; the newest pipeline of each peer

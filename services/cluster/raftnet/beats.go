@@ -20,7 +20,7 @@ const (
 	// quietAfter is how long a leader waits for new entries to carry its commit index to the
 	// followers before it sends the index separately.
 	quietAfter = 100 * time.Millisecond
-	// idleTimeout is how long a group may take to answer an idle message.
+	// idleTimeout is how long a group may take to respond to an idle message.
 	idleTimeout = time.Second
 )
 

@@ -39,7 +39,7 @@ var ErrNoQuorum = dberr.New(dberr.NoLeader, "too few voters confirm the leader")
 type rounds struct {
 	mu     sync.Mutex
 	next   *round // guarded by mu; the round that new readers join
-	flying bool   // guarded by mu: a round is under way
+	flying bool   // set while a round is in flight; guarded by mu
 }
 
 // round is one leadership confirmation, shared by several readers.
@@ -52,8 +52,8 @@ type round struct {
 	term    uint64
 	leader  string   // set if this member is a follower
 	index   uint64   // guarded by mu until done is closed; the leader's commit index, on a follower
-	missing int      // guarded by mu: voters that must still agree
-	open    int      // guarded by mu: voters that may still answer
+	missing int      // number of confirmations still needed; guarded by mu
+	open    int      // number of voters that may still respond; guarded by mu
 	spare   []string // guarded by mu; voters that have not been asked yet
 	ended   bool     // guarded by mu
 	err     error    // written before done is closed

@@ -27,7 +27,7 @@ const (
 	cutOff         = 1500 * time.Millisecond // without a majority until a leader steps down
 	stepRank       = 300 * time.Millisecond  // between successive candidates
 	electionLasts  = time.Second             // until a vote counts as split; doubles each time
-	reportEvery    = 250 * time.Millisecond  // while there is something to report
+	reportEvery    = 250 * time.Millisecond  // applies only while there is something to report
 	reportLasts    = time.Second             // until a report expires unless it is repeated
 	tickIdle       = 500 * time.Millisecond  // tick interval while all groups have leaders
 	tickBusy       = 20 * time.Millisecond

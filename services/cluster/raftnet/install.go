@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// pieceBytes is the size of a part of a snapshot.
+	// pieceBytes is the size of the pieces in which a snapshot is streamed.
 	pieceBytes = 256 << 10
 	// acceptTimeout is how long a follower may take to start fetching before it counts as
 	// unreachable.
@@ -46,7 +46,7 @@ func muteTimeout(size uint64) time.Duration {
 
 var crcTable = crc64.MakeTable(crc64.ECMA)
 
-// offers are the snapshots that may be fetched from this process.
+// offers holds the snapshots that followers may fetch from this process.
 type offers struct {
 	number atomic.Uint64
 	mu     sync.Mutex
@@ -90,7 +90,7 @@ func (o *offer) alive([]byte) error {
 	return nil
 }
 
-// end is called when the follower has all of a snapshot.
+// end is called when the follower has fetched the whole snapshot.
 func (o *offer) end(size uint64) {
 	if o.speaks.Load() {
 		o.watch.progress(stallTimeout)
@@ -156,7 +156,7 @@ func (n *Network) withdraw(number uint64) {
 	o.mu.Unlock()
 }
 
-// fetch streams an offered snapshot, once.
+// fetch streams an offered snapshot to the follower. Each offer can be fetched only once.
 func (n *Network) fetch(ctx context.Context, peer string, body []byte, part func([]byte) error) ([]byte, error) {
 	us, err := wire.DecodeRaftNumbers(body)
 	if err != nil {

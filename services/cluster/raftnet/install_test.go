@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/testkit/memnet"
 )
 
-// restoring answers snapshots after it has worked on them for a while.
+// restoring is a follower that takes some time to restore a snapshot before it responds.
 type restoring struct {
 	follower
 	takes time.Duration
@@ -32,7 +32,8 @@ func (f *restoring) run(t *Transport) {
 	}
 }
 
-// later returns a channel whose answer reaches to when the work is done.
+// later returns a channel whose response is forwarded to the channel to once the simulated restore
+// has finished.
 func (f *restoring) later(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	now := make(chan raft.RPCResponse, 1)
 	go func() {
@@ -98,7 +99,7 @@ func TestRestoreThatNobodyAwaitsIsNotDisturbed(t *testing.T) {
 		p := newPair(t)
 		f := &restoring{takes: 10 * time.Minute}
 		go f.run(p.tb)
-		p.wires.Hook(func(l memnet.Leg) bool { return l.Method == wire.RaftOffer && l.Answer }) // it seems to be gone
+		p.wires.Hook(func(l memnet.Leg) bool { return l.Method == wire.RaftOffer && l.Answer }) // drop the response, so the follower appears to be down
 		if err := p.install("one"); err == nil {
 			t.Fatal("got an answer that was lost")
 		}

@@ -15,7 +15,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Caller finds the connections to other processes.
+// Caller provides connections to other processes.
 type Caller interface {
 	Conn(node string) rpcclient.Conn
 }
@@ -24,7 +24,7 @@ type Caller interface {
 type Config struct {
 	// Node is the name of this process, under which its peers know it.
 	Node string
-	// Peers reaches the other processes; nil if there are none.
+	// Peers provides connections to the other processes. It is nil if there are none.
 	Peers Caller
 	// Logger receives failover messages. It defaults to slog.Default.
 	Logger *slog.Logger
@@ -41,7 +41,7 @@ const (
 	reportTimeout  = 300 * time.Millisecond
 )
 
-// Network is one process's end of the traffic of all its groups.
+// Network carries the messages of all Raft groups in one process.
 type Network struct {
 	cfg    Config
 	ctx    context.Context
@@ -51,7 +51,7 @@ type Network struct {
 	closed    bool                    // guarded by mu
 	groups    map[uint64]*Transport   // guarded by mu
 	lanes     map[string]*peerBatcher // guarded by mu
-	tasks     sync.WaitGroup          // added to under mu
+	tasks     sync.WaitGroup          // incremented only while mu is held
 	transfers transfers
 	offers    offers
 	incoming  chan struct{} // holds a token while a snapshot is being received
@@ -60,7 +60,7 @@ type Network struct {
 	detector   *detector
 }
 
-// New returns a Network. It has no goroutine while it has no group.
+// New returns a Network. It runs no goroutines while it has no groups.
 func New(cfg Config) *Network {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -132,7 +132,7 @@ func (n *Network) group(id uint64) (*Transport, error) {
 	return nil, dberr.New(dberr.ShardMoved, "raft group %d is not at %s", id, n.cfg.Node)
 }
 
-// all returns the groups that are here now.
+// all returns the transports of the groups that are currently on this network.
 func (n *Network) all() []*Transport {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
@@ -171,7 +171,7 @@ func (n *Network) batcherFor(peer string) *peerBatcher {
 	return l
 }
 
-// call makes one call; it ends after timeout, or with the network.
+// call makes one call to a peer. The call is cancelled after timeout, or when the network closes.
 func (n *Network) call(ctx context.Context, timeout time.Duration, peer string, m wire.Method, body []byte) ([]byte, error) {
 	if n.cfg.Peers == nil {
 		return nil, dberr.New(dberr.CannotConnectNow, "%s has no peers", n.cfg.Node)
@@ -187,7 +187,7 @@ func (n *Network) Handles(m wire.Method) bool { return m >= wire.RaftSend && m <
 // Metadata is the ID of the metadata group. Shard groups have higher IDs.
 const Metadata = 0
 
-// Handle serves a call of a peer, whose name the transport has verified.
+// Handle serves a call from a peer, whose name the transport has already verified.
 func (n *Network) Handle(ctx context.Context, peer string, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 	return view{n, true}.handle(ctx, peer, m, body, part)
 }

@@ -38,8 +38,8 @@ type pipeline struct {
 	id     uint64 // stream ID, owned by raft's replication goroutine
 	ctx    context.Context
 	cancel context.CancelFunc
-	order  chan *appending        // sent, in order
-	ready  chan raft.AppendFuture // answered, in order
+	order  chan *appending        // requests that were sent, in order
+	ready  chan raft.AppendFuture // requests that have a response, in order
 	freed  chan struct{}
 	next   uint64      // next sequence, owned by raft's replication goroutine
 	broken atomic.Bool // a response was lost or reported failure
@@ -49,7 +49,7 @@ type pipeline struct {
 	bytes  int // guarded by mu
 }
 
-// appending is an AppendFuture.
+// appending implements raft.AppendFuture.
 type appending struct {
 	start time.Time
 	args  *raft.AppendEntriesRequest

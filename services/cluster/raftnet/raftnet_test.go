@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// pair is two processes with the group 1.
+// pair is two processes that both host group 1.
 type pair struct {
 	wires  *memnet.Net
 	a, b   *Network
@@ -59,7 +59,7 @@ type follower struct {
 	mu      sync.Mutex
 	entries []uint64 // indexes, in order
 	msgs    []*raft.AppendEntriesRequest
-	refuse  uint64 // the request that holds this entry is refused, and those after it
+	refuse  uint64 // index of the entry whose request, and every later one, is rejected
 	refused bool
 	state   []byte
 }
@@ -112,13 +112,13 @@ func entries(from, n, size int) []*raft.Log {
 	return ls
 }
 
-// Messages of a pipeline that overtake each other reach raft in order.
+// Pipelined messages reach raft in order, even if the network reorders them.
 func TestPipelineKeepsItsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		f := &follower{}
 		go f.run(p.tb)
-		p.wires.Faults(0, 0, 50*time.Millisecond) // each message on its own
+		p.wires.Faults(0, 0, 50*time.Millisecond) // each message is delayed independently
 		pl, err := p.ta.AppendEntriesPipeline("b", "b")
 		if err != nil {
 			t.Fatal(err)
@@ -196,7 +196,7 @@ func TestPipelineEndsAtAGap(t *testing.T) {
 					}
 				}
 				pl.Close()
-				// The next one works.
+				// The next pipeline succeeds.
 				f.mu.Lock()
 				f.refuse, f.refused, f.entries = 0, false, nil
 				f.mu.Unlock()
@@ -320,7 +320,7 @@ func TestLongRequestsAreCut(t *testing.T) {
 				t.Errorf("entry %d differs", i)
 			}
 		}
-		// A refusal in the middle is a refusal.
+		// If a piece in the middle is rejected, the whole request counts as rejected.
 		f.refuse = 30
 		req = &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 21, PrevLogTerm: 2, Entries: entries(22, 20, 300<<10)}
 		if err := p.ta.AppendEntries("b", "b", req, resp); err != nil || resp.Success {
@@ -330,7 +330,7 @@ func TestLongRequestsAreCut(t *testing.T) {
 	})
 }
 
-// Transfers that do not end take bounded memory, and go away.
+// Unfinished transfers use bounded memory and eventually expire.
 func TestUnfinishedTransfersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
@@ -447,7 +447,7 @@ func TestSnapshotsComeOneAtATime(t *testing.T) {
 	})
 }
 
-// Heartbeats of many groups travel together.
+// The heartbeats of many groups are batched into shared messages.
 func TestHeartbeatsTravelTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)

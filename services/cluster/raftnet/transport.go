@@ -36,18 +36,18 @@ type Member interface {
 	Resend()
 	// LastContact returns the time of the last message from a leader.
 	LastContact() time.Time
-	// Last returns where the member's log ends.
+	// Last returns the index and term of the member's last log entry.
 	Last() (index, term uint64)
 }
 
 // Progress is a follower's replication progress, according to its responses.
 type Progress struct {
 	Term    uint64 // the leader term in which it responded
-	Match   uint64 // the follower's log is the leader's up to here
+	Match   uint64 // highest index known to match the leader's log
 	Contact time.Time
 }
 
-// Transport is one group's part of a Network.
+// Transport is the raft transport of one group on a Network.
 type Transport struct {
 	net    *Network
 	id     uint64
@@ -98,7 +98,7 @@ func (t *Transport) Changed() {
 	t.net.detector.triggerTick()
 }
 
-// Member returns what Attach was given, or nil.
+// Member returns the member that was passed to Attach, or nil.
 func (t *Transport) Member() Member {
 	if m := t.member.Load(); m != nil {
 		return *m
@@ -110,7 +110,7 @@ func (t *Transport) Member() Member {
 // shuts down.
 func (t *Transport) Interrupt() { t.cancel() }
 
-// Leave takes the group off the network.
+// Leave removes the group from the network.
 func (t *Transport) Leave() {
 	t.cancel()
 	t.net.mu.Lock()
@@ -152,7 +152,7 @@ func (t *Transport) Campaign() {
 	t.post(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
 }
 
-// stepDown makes this member a follower that knows no leader, in the next term.
+// stepDown moves this member to the next term, as a follower with no known leader.
 func (t *Transport) stepDown() {
 	own := t.net.cfg.Node
 	t.post(&raft.RequestVoteRequest{
@@ -224,8 +224,8 @@ func from(peer string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(peer), Addr: []byte(peer)}
 }
 
-// deliver hands a message to raft and waits for its answer. posted is called
-// when raft has it.
+// deliver passes a message to raft and waits for the response. It calls posted once the message is
+// in raft's queue.
 func (t *Transport) deliver(ctx context.Context, rpc raft.RPC, posted func()) (any, error) {
 	answer := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answer
