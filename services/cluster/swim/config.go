@@ -14,14 +14,14 @@ type Rules struct {
 	Pauses, Patience              bool // specific to this package
 }
 
-// AllRules is everything switched on.
+// AllRules enables every optional part of the protocol.
 var AllRules = Rules{LHAProbe: true, LHASuspicion: true, Buddy: true, Pauses: true, Patience: true}
 
-// Config holds the tunables of a Core. All members should have the same.
+// Config holds the tunable parameters of a Core. All members should use the same values.
 type Config struct {
-	Interval time.Duration // between two probes
-	Timeout  time.Duration // for the Ack to a ping, before helpers are asked
-	Helpers  int           // how many are asked
+	Interval time.Duration // time between two probes
+	Timeout  time.Duration // time to wait for an Ack before requesting indirect probes
+	Helpers  int           // number of members asked to probe indirectly
 
 	GossipInterval time.Duration
 	GossipFanout   int           // members that receive gossip in each GossipInterval
@@ -33,11 +33,11 @@ type Config struct {
 	MaxHealth        int // the worst health score
 
 	SyncInterval time.Duration // between full syncs for up to 32 members; longer for more
-	RejoinMin    time.Duration // first wait until a dead member is tried again
+	RejoinMin    time.Duration // initial delay before a dead member is contacted again
 	RejoinMax    time.Duration // longest such wait
 	Forget       time.Duration // how long dead members outside the roster are remembered
 
-	MaxDatagram int // bytes of a message, unless it is Sync or Synced
+	MaxDatagram int // maximum bytes per message, except for Sync and Synced
 	MaxMembers  int
 
 	Rules Rules
@@ -56,7 +56,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// minDatagram has room for one update of the longest names, and a target.
+// minDatagram is the smallest allowed message size. It fits a target and one update with names of
+// the maximum length.
 const minDatagram = wire.SwimOverhead + 4*(wire.MaxSwimName+2) + wire.MaxSwimAddr + 2 + 1 + 2*9
 
 // Configure registers the settings of the failure detector.

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Event is a change of a member.
+// Event reports a change in a member's state.
 type Event struct {
 	Contact     *wire.SwimContact
 	Incarnation wire.Incarnation
@@ -68,7 +68,7 @@ type Stats struct {
 	Failed uint64 // probes that got no Ack
 }
 
-// Info is what a Core knows of a member.
+// Info is a Core's view of one member.
 type Info struct {
 	Contact     *wire.SwimContact
 	State       State
@@ -86,7 +86,7 @@ type Info struct {
 type member struct {
 	contact *wire.SwimContact
 	inc     wire.Incarnation
-	trouble *trouble // nil while it is Alive
+	trouble *trouble // nil while the member is Alive
 	state   State
 }
 
@@ -115,9 +115,9 @@ type Core struct {
 
 	members []member
 	index   map[string]int32
-	living  int // members that are Alive or Suspect
+	living  int // number of members that are Alive or Suspect
 	order   []int32
-	at      int // the next of order to be probed
+	at      int // position in order of the next member to probe
 
 	stats    Stats
 	sequence uint64
@@ -138,7 +138,7 @@ type Core struct {
 	out Output
 }
 
-// never is later than everything.
+// never is a time that is later than any real deadline.
 const never = time.Duration(1<<63 - 1)
 
 // New returns a member that knows no other members. The boot epoch must be higher than that of any
@@ -193,7 +193,8 @@ func (c *Core) Step(now time.Duration, in Input) Output {
 	return c.out
 }
 
-// Next is when Step should be called with a Tick, unless something happens before.
+// Next returns the time at which Step should be called with a Tick, unless another input arrives
+// first.
 func (c *Core) Next() time.Duration { return c.due }
 
 // Quiet reports whether there are no updates to gossip, or no members to send them to.
@@ -202,7 +203,7 @@ func (c *Core) Quiet() bool { return c.queue.len() == 0 || c.living == 0 }
 // Self returns this member's contact data and incarnation.
 func (c *Core) Self() (*wire.SwimContact, wire.Incarnation) { return c.self, c.inc }
 
-// Health is the local health score: 0 is well, Config.MaxHealth the worst.
+// Health returns the local health score, from 0 (healthy) to Config.MaxHealth (worst).
 func (c *Core) Health() int { return c.health }
 
 // Stats returns the current probe counters.
@@ -216,7 +217,7 @@ func (c *Core) State(name string) State {
 	return Unknown
 }
 
-// Members returns all members but this one, in no order.
+// Members returns all members except this one, in no particular order.
 func (c *Core) Members() []Info {
 	all := make([]Info, len(c.members))
 	for i, m := range c.members {
@@ -229,8 +230,8 @@ func (c *Core) Members() []Info {
 	return all
 }
 
-// Introduce makes the Core know a living member without a message, as if it had
-// been in the cluster for long: for simulations, which start with thousands.
+// Introduce adds a live member without any message exchange, as if it had long been in the cluster.
+// Simulations use it to start with thousands of members.
 func (c *Core) Introduce(contact *wire.SwimContact, inc wire.Incarnation) {
 	if contact.Member != c.self.Member && c.find(contact.Member) == nil {
 		c.add(member{contact: contact, inc: inc, state: Alive})
@@ -285,7 +286,7 @@ func (c *Core) tick(now time.Duration) {
 	}
 }
 
-// next is when something is due.
+// next returns the earliest time at which any timer is due.
 func (c *Core) next() time.Duration {
 	t := min(c.probe.due(), c.nextDead, c.nextSync)
 	for i := range c.relays {
@@ -309,8 +310,8 @@ func (c *Core) find(name string) *member {
 	return nil
 }
 
-// add makes a member known, and puts it at a random place among those that are
-// still to be probed in this round.
+// add adds a member, and inserts it at a random position among the members that remain to be probed
+// in this round.
 func (c *Core) add(m member) *member {
 	i := int32(len(c.members))
 	c.members = append(c.members, m)
@@ -327,7 +328,7 @@ func (c *Core) add(m member) *member {
 // lives reports whether a member in this state is probed.
 func lives(s State) bool { return s == Alive || s == Suspect }
 
-// size is how many members live, this one included.
+// size returns the number of live members, including this one.
 func (c *Core) size() int { return c.living + 1 }
 
 // pick appends up to n random members that satisfy ok to dst.

@@ -8,7 +8,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// FuzzStep hands a Core whatever peers could send it, with time between.
+// FuzzStep feeds a Core arbitrary messages from peers, and advances the time between them.
 func FuzzStep(f *testing.F) {
 	for _, m := range []*wire.SwimMessage{
 		{Kind: wire.SwimPing, Sequence: 1},

@@ -91,8 +91,7 @@ func TestOrderDoesNotMatter(t *testing.T) {
 	}
 }
 
-// newCore returns a core named me of epoch 1 that knows the members given, of
-// epoch 1 too.
+// newCore returns a Core named "me" that knows the given members. All of them have epoch 1.
 func newCore(t *testing.T, cfg Config, members ...string) *Core {
 	t.Helper()
 	c, err := New(cfg, wire.SwimContact{Member: "me", Role: "storage", Addr: "me:1"}, 1, rand.New(rand.NewPCG(1, 2)), 0)
@@ -107,7 +106,7 @@ func newCore(t *testing.T, cfg Config, members ...string) *Core {
 
 func TestSuspicionTimeouts(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.SuspicionMult = 4 // for the figures of the Lifeguard paper's defaults
+	cfg.SuspicionMult = 4 // matches the defaults in the Lifeguard paper
 	for _, x := range []struct {
 		members           int
 		least, one, most_ float64 // seconds: with all, one and no confirmations

@@ -7,14 +7,14 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// maxRelays bounds the pings on behalf of others that are under way.
+// maxRelays limits the number of pings in flight on behalf of other members.
 const maxRelays = 1024
 
-// probe is the ping of this interval.
+// probe is the state of the probe in the current interval.
 type probe struct {
 	target   string
 	sequence uint64
-	ask, end time.Duration // when helpers are asked, when the next probe begins
+	ask, end time.Duration // when indirect probes are requested, and when the next probe begins
 	asked    bool
 	resumed  bool // the timeout was restarted after this member was paused
 	done     bool // answered, or there was no member to probe

@@ -9,17 +9,17 @@ import (
 // queue holds the updates that still have to be gossiped, and only the newest one per member. The
 // least often sent updates go first, and among those the newest.
 type queue struct {
-	levels [][]*news // by how often it was sent
+	levels [][]*news // updates, indexed by how often they have been sent
 	of     map[string]*news
 	held   int     // entries in levels, including replaced ones
-	moved  []*news // scratch of fill
+	moved  []*news // scratch space for fill
 }
 
 type news struct {
 	update   wire.SwimUpdate
 	size     int
 	sent     int
-	replaced bool // by a newer one; it is skipped
+	replaced bool // superseded by a newer update, so it is skipped
 }
 
 func (q *queue) len() int { return len(q.of) }

@@ -40,7 +40,7 @@ func TestNewerNewsReplacesOlder(t *testing.T) {
 	q.put(about("a", 1))
 	q.put(about("b", 1))
 	q.put(about("a", 2))
-	if got := names(q.fill([]wire.SwimUpdate{about("b", 9)}, 1000, 2)); got != "b9 a2 " { // and b loses its turn
+	if got := names(q.fill([]wire.SwimUpdate{about("b", 9)}, 1000, 2)); got != "b9 a2 " { // the queued update about b is skipped
 		t.Errorf("got %q", got)
 	}
 	if got := names(q.fill(nil, 1000, 2)); got != "a2 b1 " && got != "b1 a2 " {

@@ -15,7 +15,7 @@ type lost struct {
 	attempts int           // made so far; they lengthen the backoff
 }
 
-// tries bounds how many of the lost are looked at in one interval.
+// tries limits how many lost members are examined in one interval.
 const tries = 64
 
 func (c *Core) markLost(now time.Duration, name string) {
@@ -25,7 +25,7 @@ func (c *Core) markLost(now time.Duration, name string) {
 	}
 }
 
-// jitter returns 75 to 125 % of d.
+// jitter returns a random duration between 75% and 125% of d.
 func (c *Core) jitter(d time.Duration) time.Duration {
 	return d*3/4 + time.Duration(c.rng.Int64N(int64(d/2)+1))
 }

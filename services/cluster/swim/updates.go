@@ -54,7 +54,7 @@ func (c *Core) aboutSelf(u *wire.SwimUpdate) {
 	switch u.State {
 	case Suspect, Dead:
 		c.adjustHealth(1)
-	case Left: // which is final for that epoch
+	case Left: // leaving is final for that epoch
 		above.Counter = wire.MaxIncarnation
 	}
 	c.announce(above)
@@ -142,7 +142,7 @@ func (c *Core) accuse(now time.Duration, name string) {
 	}
 }
 
-// suspect starts a member's timeout.
+// suspect starts a member's suspicion timeout.
 func (c *Core) suspect(m *member) {
 	t, n := m.trouble, float64(c.size())
 	t.least = time.Duration(float64(c.cfg.SuspicionMult) * max(1, math.Log10(n)) * float64(c.cfg.Interval))
@@ -158,7 +158,8 @@ func (c *Core) suspect(m *member) {
 	c.nextDead = min(c.nextDead, c.deadline(t))
 }
 
-// deadline is when a suspect is declared dead, as far as is known now.
+// deadline returns the time at which a suspect will be declared dead, given the confirmations so
+// far.
 func (c *Core) deadline(t *trouble) time.Duration {
 	d := t.least
 	switch {
@@ -192,7 +193,7 @@ func (c *Core) confirmed(now time.Duration, m *member, by string) {
 	c.queue.put(u)
 }
 
-// tickSuspects declares those dead whose time is up.
+// tickSuspects declares suspects dead once their timeout has expired.
 func (c *Core) tickSuspects(now time.Duration) {
 	c.nextDead = never
 	waiting := c.suspects
