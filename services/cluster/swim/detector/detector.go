@@ -51,7 +51,7 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Detector is a member in real time.
+// Detector runs a SWIM member against the real clock.
 type Detector struct {
 	liveness.Tracker
 	cfg   Config
@@ -69,7 +69,7 @@ type Detector struct {
 	health                                      atomic.Int64
 }
 
-// New returns a member that begins when Run does.
+// New returns a Detector, which does nothing until Run is called.
 func New(cfg Config, net Network) (*Detector, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -90,7 +90,7 @@ func (d *Detector) Datagram(p transport.Peer, b []byte) {
 	}
 }
 
-// Serve answers wire.SwimSend.
+// Serve handles a wire.SwimSend request.
 func (d *Detector) Serve(_ context.Context, p transport.Peer, body []byte) ([]byte, error) {
 	if err := d.enqueueMessage(p.Node, body); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (d *Detector) enqueueMessage(from string, b []byte) error {
 	}
 }
 
-// put hands the member an input that must not be lost; it fails once ctx ends.
+// put queues an input that must not be dropped. It waits for space, and fails if ctx ends first.
 func (d *Detector) put(ctx context.Context, x any) error {
 	select {
 	case d.in <- x:
@@ -132,7 +132,7 @@ func (d *Detector) Roster(ctx context.Context, names []string) error {
 	return d.put(ctx, swim.Roster{Members: names})
 }
 
-// Drain says whether this process is about to stop.
+// Drain sets whether this process announces that it is about to stop.
 func (d *Detector) Drain(ctx context.Context, draining bool) error {
 	return d.put(ctx, swim.Drain{Draining: draining})
 }
@@ -263,7 +263,7 @@ func (d *Detector) send(ctx context.Context, s swim.Send) {
 		return
 	}
 	d.streamed.Add(1)
-	go func() { // Run waits for its slot
+	go func() { // Run waits until this goroutine has released its slot
 		defer func() { <-d.slots }()
 		ctx, cancel := context.WithTimeout(ctx, d.cfg.Swim.Interval)
 		defer cancel()

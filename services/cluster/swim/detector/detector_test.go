@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// cluster is processes that find each other.
+// cluster is a set of test processes that can resolve each other's addresses.
 type cluster struct {
 	t  *testing.T
 	ca *pki.CA
@@ -50,7 +50,7 @@ func (c *cluster) resolve(node string) string {
 	return c.addrs[node]
 }
 
-// fast is a tenth of the usual times.
+// fast returns a configuration whose durations are a tenth of the defaults.
 func fast() swim.Config {
 	c := swim.DefaultConfig()
 	for _, d := range []*time.Duration{&c.Interval, &c.Timeout, &c.GossipInterval, &c.SyncInterval, &c.RejoinMin, &c.RejoinMax} {
@@ -127,8 +127,8 @@ func is(name string, s liveness.State) func(liveness.Event) bool {
 	return func(e liveness.Event) bool { return e.Member == name && e.To == s }
 }
 
-// Three processes find each other, notice that one is gone and that it is back,
-// that it drains and leaves; over real connections.
+// Three processes discover each other over real connections. They detect when one of them fails,
+// returns, drains and leaves.
 func TestMembersOverQUIC(t *testing.T) {
 	c := newCluster(t)
 	a := c.start("a", 1, "a", "b", "c")
