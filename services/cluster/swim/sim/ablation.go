@@ -8,19 +8,19 @@ import (
 	"nodedb.internal/services/cluster/swim"
 )
 
-// Slow describes the Lifeguard experiment: some members are slow, again and again,
-// for two minutes, while one of the others crashes.
+// Slow describes the Lifeguard experiment, in which some members pause repeatedly for two minutes
+// while one of the other members crashes.
 type Slow struct {
 	Members int
 	Mode    Pause
 	Paused  []int           // how many members are slow
-	For     []time.Duration // how long a pause is
-	Between []time.Duration // how long they run between two
-	Seeds   int             // runs of each combination
-	Seed    uint64          // of the first
+	For     []time.Duration // length of a pause
+	Between []time.Duration // running time between two pauses
+	Seeds   int             // number of runs per combination
+	Seed    uint64          // seed of the first run
 }
 
-// PaperSlow is the experiment of the paper's table, with fewer combinations.
+// PaperSlow returns the experiment from the Lifeguard paper's table, with fewer combinations.
 func PaperSlow(mode Pause, seed uint64) Slow {
 	return Slow{
 		Members: 128, Mode: mode,

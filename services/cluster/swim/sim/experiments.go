@@ -12,7 +12,7 @@ func lan(c swim.Config, members int, seed uint64) Config {
 	return Config{Swim: c, Members: members, Seed: seed, LeastDelay: 200 * time.Microsecond, MostDelay: 2 * time.Millisecond}
 }
 
-// plain is SWIM without Lifeguard, so that intervals have one length.
+// plain returns a configuration without Lifeguard, so that all intervals have the same length.
 func plain() swim.Config {
 	c := swim.DefaultConfig()
 	c.Rules = swim.Rules{}
@@ -21,21 +21,22 @@ func plain() swim.Config {
 
 // Share holds the observed and expected rate of failed probes.
 type Share struct {
-	Loss     float64 // of messages
+	Loss     float64 // fraction of messages that are lost
 	Probes   uint64
 	Failed   uint64
-	Expected float64 // the share that should fail
+	Expected float64 // fraction of probes that should fail
 }
 
-// Sigmas is by how many standard deviations the count is off.
+// Sigmas returns the deviation of the count from its expected value, in standard deviations.
 func (s Share) Sigmas() float64 {
 	n := float64(s.Probes)
 	return (float64(s.Failed) - n*s.Expected) / math.Sqrt(n*s.Expected*(1-s.Expected))
 }
 
-// ProbeLoss counts probes of living members that fail because messages are lost.
-// A ping and its Ack must both arrive, q^2, or one of the helpers' four messages,
-// q^4 each: with three helpers (1-q^2)(1-q^4)^3 of them fail.
+// ProbeLoss counts the probes of live members that fail because of message loss. If a message
+// arrives with probability q, a direct probe (ping and Ack) succeeds with probability q^2, and an
+// indirect probe (four messages) with q^4. With three helpers, the fraction that fails is therefore
+// (1-q^2)(1-q^4)^3.
 func ProbeLoss(c swim.Config, loss float64, probes uint64, seed uint64) (Share, error) {
 	c.SuspicionMult = 64 // so that no member is declared dead
 	cfg := lan(c, 32, seed)
@@ -75,11 +76,13 @@ func latency(members int, samples []float64) Latency {
 	return l
 }
 
-// Detection measures how many intervals, which all members begin at the same
-// moments, pass from the crash of a member until another suspects it. crashes
-// members crash at once in each cluster. Expected is the sum over t of the chance
-// that none of n-1 members, each of which has 1 to n-1 others before it in its
-// round, gets there within t intervals: 1.58 for many.
+// Detection measures the number of intervals from the crash of a member until another member
+// suspects it. All members start their intervals at the same moments. The argument crashes is the
+// number of members that crash at once in each cluster.
+//
+// The expected value is the sum over t of the probability that none of the n-1 other members probes
+// the crashed one within t intervals, given its random position in each member's probe order. For
+// large clusters it approaches 1.58.
 func Detection(members, clusters, crashes int, seed uint64) (Latency, error) {
 	var samples []float64
 	for i := range clusters {

@@ -17,7 +17,7 @@ type Report struct {
 	Seed          uint64
 	Probes        []Share
 	Detection     []Latency // intervals until the first suspicion
-	Dissemination []Latency // gossip intervals until all know
+	Dissemination []Latency // gossip intervals until all members have the update
 	Calm          []Quiet
 	Splits        []Healed
 	Slow          []Comparison
@@ -26,31 +26,31 @@ type Report struct {
 // Healed describes how a cluster recovered from a partition.
 type Healed struct {
 	Members int
-	Part    float64       // of the members, cut off from the rest
+	Part    float64       // fraction of the members that is partitioned from the rest
 	Whole   bool          // whether it healed within two minutes
 	After   time.Duration // time from the end of the partition
 }
 
-// Comparison is the Lifeguard experiment with one way to be slow.
+// Comparison holds the results of the Lifeguard experiment for one kind of pause.
 type Comparison struct {
 	Mode    string
 	Paused  []int
-	Tallies []VariantStats // SWIM's first
+	Tallies []VariantStats // plain SWIM comes first
 }
 
 // Options select the experiments that Measure runs.
 type Options struct {
 	Members int
 	Seed    uint64
-	Sizes   []int  // further clusters in which detection and dissemination are measured
-	Probes  uint64 // how many are counted
+	Sizes   []int  // additional cluster sizes for measuring detection and dissemination
+	Probes  uint64 // number of probes to count
 	// Long runs the Lifeguard experiment with all combinations: hours instead of
 	// minutes.
 	Long     bool
 	Progress func(what string) // called when an experiment begins; may be nil
 }
 
-// Least and Most members of a cluster that Measure takes.
+// Least and Most are the smallest and largest cluster sizes that Measure accepts.
 const (
 	Least = 3
 	Most  = 4000
@@ -150,7 +150,7 @@ func Measure(o Options) (*Report, error) {
 	return r, nil
 }
 
-// writer keeps the first error.
+// writer writes lines and remembers the first error.
 type writer struct {
 	w   io.Writer
 	err error
@@ -262,13 +262,13 @@ func (r *Report) SVG(out io.Writer) error {
 	return w.err
 }
 
-// The lines between which a page holds the tables.
+// These marker lines delimit the generated tables in a documentation page.
 const (
 	tablesBegin = "<!-- nodedb swim-sim writes from here -->\n"
 	tablesEnd   = "<!-- to here -->\n"
 )
 
-// Insert returns page with the report's tables in their place.
+// Insert returns page with the text between the markers replaced by the report's tables.
 func (r *Report) Insert(page string) (string, error) {
 	before, rest, ok := strings.Cut(page, tablesBegin)
 	_, after, closed := strings.Cut(rest, tablesEnd)

@@ -14,7 +14,7 @@ import (
 	"nodedb.internal/services/testkit/length"
 )
 
-// soak is whether the long versions run.
+// soak is set if the long versions of the tests should run.
 var soak = length.Soak()
 
 func world(t *testing.T, cfg Config) *World {
@@ -26,7 +26,7 @@ func world(t *testing.T, cfg Config) *World {
 	return w
 }
 
-// eventful is a run with everything in it.
+// eventful runs a simulation that includes every kind of event, and returns a hash of the run.
 func eventful(t *testing.T, seed uint64) []byte {
 	h := sha256.New()
 	cfg := lan(swim.DefaultConfig(), 24, seed)
@@ -85,7 +85,7 @@ func TestProbesFailAsTheyShould(t *testing.T) {
 			t.Errorf("%.0f %% loss: %d of %d probes failed, %.1f sigma off", 100*loss, s.Failed, s.Probes, s.Sigmas())
 		}
 	}
-	// The test notices that one helper is missing.
+	// The test must be sensitive enough to detect one missing helper.
 	wrong := plain()
 	wrong.Helpers = 2
 	if s, err := ProbeLoss(wrong, 0.1, 20_000, 1); err != nil || s.Sigmas() < 3 {
@@ -93,7 +93,7 @@ func TestProbesFailAsTheyShould(t *testing.T) {
 	}
 }
 
-// The first suspicion takes 1.58 intervals, however many members there are.
+// The first suspicion comes after 1.58 intervals on average, regardless of the cluster size.
 func TestDetectionDoesNotDependOnSize(t *testing.T) {
 	for _, x := range []struct{ members, clusters, crashes int }{{32, 600, 1}, {128, 60, 4}, {1000, 1, 25}} {
 		if soak {
@@ -214,7 +214,7 @@ func TestLostMessagesBuryNobody(t *testing.T) {
 	}{{5, 0.1}, {128, 0}, {128, 0.05}, {64, 0.1}} {
 		q, err := Calm(x.members, x.loss, length, 1)
 		t.Logf("%+v", q)
-		// With a tenth lost, now and then the refutation misses a member.
+		// At 10% message loss, a refutation occasionally fails to reach a member.
 		if err != nil || 1000*q.Buried > q.Suspected || x.loss < 0.1 && q.Buried > 0 || x.loss == 0 && q.Suspected > 0 {
 			t.Errorf("%+v, %v", q, err)
 		}
@@ -303,7 +303,7 @@ func TestMembersStartAgain(t *testing.T) {
 	if !w.RunUntil(w.Now()+time.Minute, time.Second, dead(4)) {
 		t.Fatal("a crash is not noticed")
 	}
-	w.SetEpoch(4, 0) // a copy of an old directory
+	w.SetEpoch(4, 0) // as if started from a copy of an old data directory
 	restart("with a lost epoch", 4, 3*time.Second)
 
 	for i := range 16 {
@@ -325,7 +325,7 @@ func TestMembersStartAgain(t *testing.T) {
 func TestChurn(t *testing.T) {
 	w := world(t, lan(swim.DefaultConfig(), 40, 1))
 	roster := []string{w.Name(0), w.Name(1), w.Name(2)}
-	for round := range 10 { // of 30 s; a tenth crashes, and starts again 20 s later
+	for round := range 10 { // in each 30 s round, 10% of the members crash and restart 20 s later
 		for i := range 4 {
 			m := 3 + (round*4+i)%37
 			at := time.Duration(round)*30*time.Second + time.Duration(i)*time.Second

@@ -16,12 +16,12 @@ type Config struct {
 	Swim    swim.Config
 	Members int
 	Seed    uint64
-	Loss    float64 // of each message, 0 to 1; Sync and Synced go over streams, which lose nothing
+	Loss    float64 // probability of losing a message; Sync and Synced use streams and are never lost
 	// Each message takes LeastDelay to MostDelay, evenly distributed.
 	LeastDelay, MostDelay time.Duration
-	// InStep starts the interval of all members at the same moments.
+	// InStep makes all members start their intervals at the same moments.
 	InStep bool
-	// Strangers start without knowing anybody: see World.Introduce.
+	// Strangers makes members start without knowing each other. See World.Introduce.
 	Strangers bool
 	Trace     io.Writer // if not nil, receives a line for each message and event
 }
@@ -32,12 +32,12 @@ type Pause uint8
 const (
 	Running Pause = iota
 	Stopped       // the process does not run
-	Muted         // its messages wait
+	Muted         // the process runs, but its messages are held back
 )
 
 // Counts are the traffic counters of a World.
 type Counts struct {
-	Messages uint64 // sent, by kind or in all
+	Messages uint64 // number of messages sent, of one kind or in total
 	Bytes    uint64 // their encoded size, without QUIC and UDP overhead
 }
 
@@ -45,7 +45,7 @@ type Counts struct {
 type World struct {
 	cfg   Config
 	now   time.Duration
-	rng   *rand.Rand // the network's
+	rng   *rand.Rand // random source of the network
 	seeds *rand.Rand // seeds the members, because PCG gives similar orders for consecutive seeds
 	heap  heap
 	seq   uint64
@@ -56,8 +56,8 @@ type World struct {
 	OnEvent func(member int, e swim.Event)
 	// OnSend, if set, is called for each message that is sent.
 	OnSend func(from, to int, m *wire.SwimMessage)
-	// Link, if set, says how many of the messages from one member to another are
-	// lost; 1 cuts the streams too.
+	// Link, if set, returns the fraction of messages that are lost from one member to another. A
+	// value of 1 also disconnects the streams.
 	Link func(from, to int) float64
 
 	Total  Counts
@@ -70,7 +70,7 @@ type node struct {
 	epoch   uint64
 	up      bool
 	pause   Pause
-	armed   time.Duration // when a tick is in the heap
+	armed   time.Duration // time of the tick that is scheduled in the heap
 	inbox   []envelope
 	outbox  []envelope
 }
@@ -83,8 +83,7 @@ type envelope struct {
 
 const never = time.Duration(1<<63 - 1)
 
-// New makes a cluster at time 0 whose members know each other, unless they are
-// Strangers.
+// New creates a cluster at time 0. Its members know each other unless Config.Strangers is set.
 func New(cfg Config) (*World, error) {
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], cfg.Seed)
@@ -130,22 +129,22 @@ func (w *World) boot(i int) error {
 	return nil
 }
 
-// Now is the time.
+// Now returns the simulated time.
 func (w *World) Now() time.Duration { return w.now }
 
-// Core returns a member's state machine, to look at.
+// Core returns a member's state machine for inspection.
 func (w *World) Core(i int) *swim.Core { return w.nodes[i].core }
 
-// Name returns a member's name; Number is the way back.
+// Name returns the name of member i. Number is its inverse.
 func (w *World) Name(i int) string { return w.nodes[i].contact.Member }
 
-// Number returns which member has a name.
+// Number returns the index of the member with the given name.
 func (w *World) Number(name string) int { return w.index[name] }
 
 // Up reports whether a member runs.
 func (w *World) Up(i int) bool { return w.nodes[i].up }
 
-// At has f run at a time.
+// At schedules f to run at time t.
 func (w *World) At(t time.Duration, f func()) { w.push(item{at: t, call: f}) }
 
 // Run advances the simulation to the given time.
@@ -177,7 +176,7 @@ func (w *World) RunUntil(until, step time.Duration, ok func() bool) bool {
 	return true
 }
 
-// Step hands a member an input now, if it is up.
+// Step passes an input to a member immediately, if the member is running.
 func (w *World) Step(i int, in swim.Input) {
 	n := w.nodes[i]
 	if !n.up {
@@ -253,7 +252,7 @@ func (w *World) deliver(l envelope) {
 	}
 }
 
-// arm puts a member's next tick into the heap, unless an earlier one is there.
+// arm schedules a member's next tick, unless an earlier tick is already scheduled.
 func (w *World) arm(i int) {
 	n := w.nodes[i]
 	if t := n.core.Next(); n.up && n.pause != Stopped && t < n.armed {
@@ -284,8 +283,8 @@ func (w *World) Crash(i int) {
 	n.up, n.inbox, n.outbox = false, nil, nil
 }
 
-// Start starts a member that has crashed or left, with its next epoch, knowing the
-// names of roster only.
+// Start restarts a member that has crashed or left, with its next boot epoch. The member initially
+// knows only the names in roster.
 func (w *World) Start(i int, roster ...string) error {
 	if err := w.boot(i); err != nil {
 		return err
@@ -294,7 +293,7 @@ func (w *World) Start(i int, roster ...string) error {
 	return nil
 }
 
-// Readdress gives a member another address from its next start on.
+// Readdress gives a member a new address, which takes effect at its next start.
 func (w *World) Readdress(i int, addr string) {
 	c := *w.nodes[i].contact
 	c.Addr = addr
@@ -334,8 +333,8 @@ func (w *World) Wake(i int) {
 	w.arm(i)
 }
 
-// item is an entry of the event heap: a function, a message, or else the tick of
-// the member to.
+// item is an entry of the event heap. It is a function call, a message, or otherwise a tick for the
+// member in the field to.
 type item struct {
 	at  time.Duration
 	seq uint64
