@@ -72,7 +72,7 @@ func (cfg *Cluster) ownHost(ctx context.Context, timeout time.Duration) string {
 		dial = (&net.Dialer{Timeout: timeout}).DialContext
 	}
 	for _, addr := range cfg.Join {
-		// Nothing is sent: the kernel says which interface it would use.
+		// Dialing UDP sends nothing. It only makes the kernel choose the interface that it would use.
 		if conn, err := dial(ctx, "udp", addr); err == nil {
 			defer conn.Close()
 			host, _, _ := net.SplitHostPort(conn.LocalAddr().String())

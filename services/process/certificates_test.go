@@ -23,7 +23,7 @@ func initCerts(t *testing.T) string {
 	return dir
 }
 
-// move copies files of a directory of certificates into another.
+// move copies the named files from one certificate directory to another.
 func move(t *testing.T, from, to string, names ...string) {
 	t.Helper()
 	for _, name := range names {

@@ -258,7 +258,7 @@ func (c *checker) follow(ctx context.Context, m rpcclient.Membership, log *slog.
 	}
 }
 
-// CheckServices runs those parts of the recovery check that the process's services have added.
+// CheckServices runs the parts of the recovery check that the process's services have registered.
 func (e *Env) CheckServices(ctx context.Context) ([]rpcclient.Repair, error) {
 	return e.p.checker.ofServices(ctx)
 }

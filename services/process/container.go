@@ -46,7 +46,7 @@ func containerNumber(service string) int {
 	return 0
 }
 
-// containerNumberIn returns the number in a container's names.
+// containerNumberIn extracts a container's number from its names.
 func containerNumberIn(service string, names []string) int {
 	for _, name := range names {
 		if m := numbered.FindStringSubmatch(name); m != nil && m[1] == service {

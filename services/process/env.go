@@ -148,7 +148,7 @@ func (e *Env) Unavailable() error { return e.p.unavailable() }
 // LeaderTimeout is how long a request waits for a shard to have a leader before it fails.
 func (e *Env) LeaderTimeout() time.Duration { return e.p.opts.LeaderTimeout }
 
-// Draining is closed when shutdown is asked for.
+// Draining returns a channel that is closed when shutdown is requested.
 func (e *Env) Draining() <-chan struct{} { return e.p.bus.Signal() }
 
 // Stopping returns the current shutdown phase, or "" before shutdown, and whether a failure caused
@@ -221,7 +221,7 @@ func (e *Env) Register(ctx context.Context, self catalog.Node) error {
 	return j.Join(ctx)
 }
 
-// Spread waits until other processes have the catalog of that version: see
+// Spread waits until the other processes have the given catalog version. See
 // rpcclient.Cluster.Spread.
 func (e *Env) Spread(ctx context.Context, version uint64) {
 	if c := e.p.cluster; c != nil {

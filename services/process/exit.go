@@ -17,7 +17,7 @@ const (
 // UsageError is a mistake in the command line or the settings.
 type UsageError struct{ Cause error }
 
-// Error returns the mistake.
+// Error returns the message of the cause.
 func (e *UsageError) Error() string { return e.Cause.Error() }
 
 // Unwrap returns the cause.

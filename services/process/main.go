@@ -142,7 +142,7 @@ func (c *Settings) open() error {
 	return nil
 }
 
-// Options returns how to run a process with these settings, logging to w.
+// Options returns the options for running a process with these settings. The process logs to w.
 func (c *Settings) Options(name string, w io.Writer) (Options, error) {
 	log, err := telemetry.NewLogger(w, c.Log)
 	if err != nil {
@@ -167,8 +167,8 @@ func Main(name string, services ...Service) {
 	Exit(name, Command(Spec{Name: name, Use: name}, services...).Execute())
 }
 
-// Exit ends the process: with a line on standard error and the error's exit code
-// if there is an error.
+// Exit ends the process. If err is not nil, Exit prints it to standard error and uses its exit
+// code.
 func Exit(name string, err error) {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
@@ -183,7 +183,7 @@ type Spec struct {
 	Short   string
 	Long    string
 	Example string
-	// Settings are the defaults; nil is DefaultSettings.
+	// Settings holds the default settings. If it is nil, DefaultSettings is used.
 	Settings *Settings
 	// Prepare runs after the settings were loaded and before Start; may be nil.
 	Prepare func(*Settings) error

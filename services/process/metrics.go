@@ -6,8 +6,7 @@ import (
 	"nodedb.internal/services/base/product"
 )
 
-// lifecycleCollector turns the state of startup and shutdown into metrics when
-// they are asked for.
+// lifecycleCollector converts the state of startup and shutdown to metrics on each scrape.
 type lifecycleCollector struct {
 	p         *Process
 	phase     *prometheus.Desc
@@ -32,14 +31,14 @@ func registerMetrics(p *Process) {
 	})
 }
 
-// Describe sends the descriptions.
+// Describe implements prometheus.Collector.
 func (c *lifecycleCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.phase, c.seconds, c.openGates, c.draining, c.offenders} {
 		ch <- d
 	}
 }
 
-// Collect sends the present values.
+// Collect implements prometheus.Collector.
 func (c *lifecycleCollector) Collect(ch chan<- prometheus.Metric) {
 	snap := c.p.seq.Snapshot()
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {

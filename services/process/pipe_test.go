@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// mustPipe returns a function that reads the next line that cmd prints; empty at
-// its end.
+// mustPipe returns a function that reads the next line of cmd's output, or returns "" at the end of
+// the output.
 func mustPipe(t *testing.T, cmd *exec.Cmd) func() string {
 	t.Helper()
 	cmd.Stdout = nil

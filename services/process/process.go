@@ -30,8 +30,8 @@ import (
 // Options configures a process. The zero value of each field selects its default.
 type Options struct {
 	Name    string
-	DataDir string // created and locked; empty: none
-	Claim   bool   // take a free directory within DataDir: see ClaimDir
+	DataDir string // directory to create and lock; empty if there is none
+	Claim   bool   // use a free subdirectory of DataDir; see ClaimDir
 	// Role selects the service that the process runs. If it is empty, the process runs all services.
 	Role pki.Role
 	// Node is the process's name in the cluster. It defaults to the name from the previous start. At
@@ -40,16 +40,18 @@ type Options struct {
 	Node string
 	// Cluster makes the process part of a cluster. It is nil for a standalone server.
 	Cluster *Cluster
-	// Metrics is the address of health, metrics and pprof; empty: no server.
+	// Metrics is the address that serves health checks, metrics and pprof. If it is empty, that
+	// server is not started.
 	Metrics string
-	// Scrape is the address of health and metrics without pprof; empty: none.
+	// Scrape is an optional address that serves health checks and metrics, but not pprof.
 	Scrape string
 	// Gate decides which remote clients are served at Metrics and Scrape, and at Control if there
 	// are no certificates.
 	Gate telemetry.Gate
-	// Control is the address of the control interface, gRPC; empty: none.
+	// Control is the address of the gRPC control interface. If it is empty, the interface is not
+	// served.
 	Control string
-	Logger  *slog.Logger // default: silent
+	Logger  *slog.Logger // logs are discarded by default
 	People  bool         // the log goes to a terminal
 	// QueryMemory is the total memory for all queries in bytes. The default is a quarter of the
 	// available memory.
@@ -227,12 +229,12 @@ func (p *Process) lock(number int) (lock *os.File, err error) {
 	return lock, err
 }
 
-// build turns a panic of Build into an error.
+// build calls the service's Build method and converts a panic to an error.
 func build(s Service, env *Env) error {
 	return call(context.Background(), func(context.Context) error { return s.Build(env) })
 }
 
-// abandon undoes a start that failed in Build.
+// abandon cleans up after a startup that failed in Build.
 func (p *Process) abandon(err error) error {
 	p.seq.Fail(err)
 	p.bus.Shutdown(err)
@@ -245,7 +247,7 @@ func (p *Process) env(service string) *Env {
 	return &Env{p: p, service: service, log: p.log.With("service", service)}
 }
 
-// startupContext ends with parent, and when shutdown begins.
+// startupContext returns a context that ends when parent ends or shutdown begins.
 func (p *Process) startupContext(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	go func() {

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// part is a Service made of a function.
+// part adapts a function to the Service interface.
 type part struct {
 	name  string
 	build func(*Env) error

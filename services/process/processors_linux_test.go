@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A limit that changes while the process runs is followed, whether the process has all
+// The process adapts when the processor limit changes at run time, whether it is using all
 // processors or fewer.
 func TestProcessorsFollowTheLimit(t *testing.T) {
 	runtime.LockOSThread()

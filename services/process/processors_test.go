@@ -12,16 +12,16 @@ func TestProcessorsFollowUse(t *testing.T) {
 		want  int
 	}{
 		{0.01, fitLater - 1, 8},
-		{2.9, 1, 4},  // the most that was needed lately
-		{0.1, 19, 4}, // not for long enough
-		{2.4, 1, 4},  // needed again
+		{2.9, 1, 4},  // the recent peak demand
+		{0.1, 19, 4}, // demand has not been low for long enough
+		{2.4, 1, 4},  // demand rises again
 		{0.1, 20, 1},
 		{0.64, 100, 1},
 		{0.66, 1, 2},
-		{1.2, 100, 2}, // fewer would not do
+		{1.2, 100, 2}, // fewer processors would not be enough
 		{1.9, 1, 4},
 		{3.9, 1, 8},
-		{7.9, 100, 8}, // there are no more
+		{7.9, 100, 8}, // no more processors are available
 		{0.7, 20, 1},
 	} {
 		for range step.looks {
@@ -33,8 +33,8 @@ func TestProcessorsFollowUse(t *testing.T) {
 	}
 }
 
-// A process that has the machine to itself gives up processors only when one is enough
-// for nearly all of its time.
+// A process that has the machine to itself releases processors only if one processor is enough
+// nearly all the time.
 func TestProcessorsForOneClient(t *testing.T) {
 	f := forOne(4)
 	for range fitLater {
