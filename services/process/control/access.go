@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/rpc/pki"
 )
 
-// access says who may call a method.
+// access specifies which callers may call a method.
 type access struct {
 	roles []pki.Role
 	// anonymous allows callers without a certificate. The method must authenticate them itself.
@@ -73,8 +73,8 @@ var methods = map[string]access{
 	"/nodedb.membership.v1.ClusterService/RevokeToken":    admins,
 }
 
-// authorize refuses callers that may not call a method. TLS, where the interface
-// runs with it, has verified the certificate if there is one.
+// authorize rejects callers that may not call a method. If the interface uses TLS and the caller
+// presented a certificate, TLS has already verified it.
 func authorize(ctx context.Context, method string, cfg *Config) error {
 	a, known := methods[method]
 	if !known {

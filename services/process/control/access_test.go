@@ -33,7 +33,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// cluster serves Join, and a method that is in no table.
+// cluster is a test service that serves Join and a method that has no entry in the access table.
 type cluster struct {
 	membershipv1.UnimplementedClusterServiceServer
 	join func(context.Context, *membershipv1.JoinRequest) (*membershipv1.JoinResponse, error)
@@ -148,7 +148,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 			registered["/"+name+"/"+m.Name] = true
 		}
 	}
-	// Also those that only some processes serve.
+	// Include the methods that only some processes serve.
 	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {
 		for i := range f.Services().Len() {
 			service := f.Services().Get(i)
@@ -214,8 +214,7 @@ func TestWithoutCertificatesOnlyHealthIsServed(t *testing.T) {
 	}
 }
 
-// A process of another cluster, and a client's certificate for users of the
-// database, do not get in.
+// The server rejects a process of another cluster, and the client certificate of a database user.
 func TestOtherCertificatesAreRefused(t *testing.T) {
 	a, other := authority(t), authority(t)
 	s := server(t, keys(t, a, pki.Storage, "s1"), &cluster{})

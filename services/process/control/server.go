@@ -24,7 +24,7 @@ import (
 	"nodedb.internal/services/rpc/pki"
 )
 
-// Probes are what the server reports.
+// Probes supplies the state that the server reports.
 type Probes struct {
 	Startup  func() lifecycle.Snapshot
 	Draining func() bool
@@ -67,9 +67,9 @@ type Server struct {
 }
 
 const (
-	// maxMessage bounds requests, which are small.
+	// maxMessage limits the size of a request. Legitimate requests are small.
 	maxMessage = 1 << 20
-	// handshakeTimeout is the time for a client to connect.
+	// handshakeTimeout is how long a client may take to connect.
 	handshakeTimeout = 10 * time.Second
 )
 
@@ -106,8 +106,8 @@ func connectionOptions() []grpc.ServerOption {
 // Calls returns the number of calls in progress, including streams.
 func (s *Server) Calls() int64 { return s.calls.Load() }
 
-// Register lets f add services, before Serve is called. Each of their methods
-// needs an entry in the table of methods.
+// Register calls f to add gRPC services, and must be called before Serve. Each method of those
+// services needs an entry in the methods table.
 func (s *Server) Register(f func(grpc.ServiceRegistrar)) { f(s.grpc) }
 
 // Listen opens the port.
@@ -122,7 +122,7 @@ func (s *Server) Listen() error {
 	return nil
 }
 
-// Addr returns the address that Listen opened; empty before.
+// Addr returns the listening address, or "" if Listen has not been called.
 func (s *Server) Addr() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
