@@ -25,7 +25,7 @@ func TestLanesAreUsedAgain(t *testing.T) {
 	}
 }
 
-// No two statements that are under way at the same time have the same key.
+// Concurrent statements never have the same idempotency key.
 func TestLanesAtOnce(t *testing.T) {
 	l := New()
 	var held sync.Map // keys in use
