@@ -24,7 +24,7 @@ const (
 	ProcessLifetime = 90 * 24 * time.Hour
 	// AdminLifetime is how long an admin certificate is valid.
 	AdminLifetime = 2 * 365 * 24 * time.Hour
-	// skew is how far clocks of a cluster may differ.
+	// skew is the maximum tolerated difference between the clocks of a cluster.
 	skew = 5 * time.Minute
 )
 

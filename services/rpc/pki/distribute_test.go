@@ -17,7 +17,7 @@ func TestEachKindIsDealtWhatItNeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // at each start
+	for range 2 { // this runs at every startup
 		if err := Distribute(dir, to); err != nil {
 			t.Fatal(err)
 		}

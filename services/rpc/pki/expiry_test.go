@@ -51,7 +51,7 @@ func TestEndsAreWatched(t *testing.T) {
 	})
 }
 
-// locked is a log that is read while it is written.
+// locked is a log buffer that is safe to read while it is being written.
 type locked struct {
 	mu  sync.Mutex // guards buf
 	buf bytes.Buffer
@@ -69,7 +69,7 @@ func (l *locked) String() string {
 	return l.buf.String()
 }
 
-// gather returns the seconds left by certificate.
+// gather returns the seconds until expiry for each certificate.
 func gather(t *testing.T, k *Keyring) map[string]float64 {
 	t.Helper()
 	r := prometheus.NewRegistry()

@@ -21,7 +21,7 @@ import (
 	"nodedb.internal/services/base/atomicfile"
 )
 
-// The files in a cluster's directory of certificates.
+// These are the names of the files in a cluster's certificate directory.
 const (
 	CACertFile    = "ca.crt"     // trusted CAs in PEM; the first that matches ca.key signs
 	CAKeyFile     = "ca.key"     // for membership processes only
@@ -38,7 +38,7 @@ const (
 	processCertFile = "process.crt"
 )
 
-// maxFile is the length of the longest file that is read, in bytes.
+// maxFile is the maximum size in bytes of a file that this package reads.
 const maxFile = 256 << 10
 
 const (
@@ -123,7 +123,7 @@ func readFile(path string) ([]byte, error) {
 	return b, nil
 }
 
-// ReadCertificates reads a file of certificates, PEM.
+// ReadCertificates reads the certificates in a PEM file.
 func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	b, err := readFile(path)
 	if err != nil {
@@ -148,8 +148,7 @@ func readKey(path string) (crypto.Signer, error) {
 	return key, nil
 }
 
-// Load reads credentials from files: a certificate, its key, and the authorities
-// to trust.
+// Load reads credentials from three files: a certificate, its key, and the trusted CAs.
 func Load(cert, key, authorities string) (*Credentials, error) {
 	leaf, err := ReadCertificates(cert)
 	if err != nil {
@@ -165,13 +164,12 @@ func Load(cert, key, authorities string) (*Credentials, error) {
 	return c, nil
 }
 
-// LoadAdmin reads an admin's credentials from a cluster's directory of
-// certificates.
+// LoadAdmin reads the administrator's credentials from a cluster's certificate directory.
 func LoadAdmin(dir string) (*Credentials, error) {
 	return Load(filepath.Join(dir, AdminCertFile), filepath.Join(dir, AdminKeyFile), filepath.Join(dir, CACertFile))
 }
 
-// Own is a process's own directory of certificates.
+// Own is the directory in which a process keeps its own key and certificate.
 type Own struct{ Dir string }
 
 // Key returns the process's key, and generates it on first use.
@@ -230,7 +228,7 @@ func (o Own) Load() (*Credentials, error) {
 	return &Credentials{Key: key, Leaf: certs[0], CAs: certs[1:]}, nil
 }
 
-// Save stores a certificate for the process's key, and the authorities to trust.
+// Save stores the certificate for the process's key, together with the trusted CAs.
 func (o Own) Save(c *Credentials) error {
 	b := EncodeCertificates(append([]*x509.Certificate{c.Leaf}, c.CAs...)...)
 	return atomicfile.Write(filepath.Join(o.Dir, processCertFile), b, 0o600)
@@ -277,8 +275,7 @@ func sameCertificates(a, b []*x509.Certificate) bool {
 	return slices.EqualFunc(a, b, func(a, b *x509.Certificate) bool { return a.Equal(b) })
 }
 
-// Files is a cluster's directory of certificates, as a membership process uses
-// it.
+// Files holds the contents of a cluster's certificate directory that a membership process uses.
 type Files struct {
 	CA *CA
 	// Trusted lists all CAs with the signing CA first, so that a recipient of the list notices when
@@ -339,7 +336,7 @@ func LoadTokens(path string) ([]Token, error) {
 	return tokens, nil
 }
 
-// readLines returns the lines of a file without empty ones and # comments.
+// readLines returns the lines of a file, skipping empty lines and # comments.
 func readLines(path string) ([]string, error) {
 	b, err := readFile(path)
 	if err != nil {
@@ -374,7 +371,7 @@ func InitFiles(dir, cluster string, names Names, now time.Time) error {
 // EnsureFiles is an idempotent InitFiles that also completes an interrupted run. It reports whether
 // it wrote anything.
 func EnsureFiles(dir, cluster string, names Names, now time.Time) (bool, error) {
-	there, err := exists(filepath.Join(dir, CACertFile)) // written last
+	there, err := exists(filepath.Join(dir, CACertFile)) // this file is written last
 	if there || err != nil {
 		return false, err
 	}

@@ -132,8 +132,7 @@ func TestDamagedFilesAreNamed(t *testing.T) {
 	}
 }
 
-// ca.crt may hold several authorities, and join-token several tokens, while one
-// replaces the other.
+// During a rotation, ca.crt may hold several CAs and join-token may hold several tokens.
 func TestSeveralAuthoritiesAndTokens(t *testing.T) {
 	dir, next := t.TempDir(), t.TempDir()
 	for _, d := range []string{dir, next} {

@@ -26,7 +26,7 @@ const (
 // Roles returns all roles.
 func Roles() []Role { return []Role{Membership, Storage, Gateway, Frontend, All, Admin} }
 
-// Hosts reports whether a process of role r has the service of another role.
+// Hosts reports whether a process with role r runs the given service.
 func (r Role) Hosts(service Role) bool { return r == service || r == All && service != Admin }
 
 // KnowsSecrets reports whether the role receives the catalog with password verifiers and key
@@ -49,11 +49,11 @@ type Identity struct {
 	Node    string
 }
 
-// MaxName is the length of the longest name of a cluster or a node.
+// MaxName is the maximum length of a cluster or node name.
 const MaxName = 63
 
-// ValidateName refuses names that are not 1 to 63 characters of a-z, 0-9, '-',
-// '_' and '.', or begin with one of the last three.
+// ValidateName checks that a name consists of 1 to 63 characters from a-z, 0-9, '-', '_' and '.',
+// and that it begins with a letter or digit.
 func ValidateName(name string) error {
 	if name == "" || len(name) > MaxName {
 		return fmt.Errorf("a name has 1 to %d characters, %.70q has %d", MaxName, name, len(name))
@@ -69,7 +69,8 @@ func ValidateName(name string) error {
 	return nil
 }
 
-// validateCluster also refuses dots, which separate the parts of a token.
+// validateCluster is like ValidateName but also rejects dots, because they separate the parts of a
+// join token.
 func validateCluster(name string) error {
 	if strings.Contains(name, ".") {
 		return fmt.Errorf("name %.70q: a cluster name must not contain dots", name)
@@ -77,7 +78,7 @@ func validateCluster(name string) error {
 	return ValidateName(name)
 }
 
-// Validate refuses identities that no certificate may have.
+// Validate returns an error if the identity is not allowed in a certificate.
 func (i Identity) Validate() error {
 	if err := validateCluster(i.Cluster); err != nil {
 		return fmt.Errorf("cluster: %w", err)

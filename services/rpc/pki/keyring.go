@@ -15,7 +15,7 @@ import (
 type Credentials struct {
 	Key  crypto.Signer
 	Leaf *x509.Certificate
-	// CAs are trusted; one of them signed Leaf.
+	// CAs are the trusted CA certificates. One of them signed Leaf.
 	CAs []*x509.Certificate
 }
 
@@ -29,7 +29,7 @@ var ErrNoCertificate = errors.New("this process has no certificate yet")
 // fail with ErrNoCertificate until Install is called.
 type Keyring struct {
 	now     func() time.Time
-	mu      sync.Mutex // one Install at a time
+	mu      sync.Mutex // serializes calls of Install
 	current atomic.Pointer[validatedCredentials]
 }
 
@@ -128,7 +128,7 @@ type ServerOptions struct {
 	Protocols []string
 }
 
-// Server returns the configuration of a server that talks to the cluster.
+// Server returns the TLS configuration for a server that accepts connections from the cluster.
 func (k *Keyring) Server(o ServerOptions) *tls.Config {
 	base := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -162,8 +162,7 @@ func (k *Keyring) Server(o ServerOptions) *tls.Config {
 	return outer
 }
 
-// Client returns the configuration of a client that talks to one process of the
-// cluster, or to one of several.
+// Client returns the TLS configuration for connecting to a process of the cluster that matches e.
 func (k *Keyring) Client(e Expect, protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -222,8 +221,8 @@ func PeerOf(s tls.ConnectionState) (Identity, bool) {
 	return id, err == nil
 }
 
-// WrongClusterError means that a server has no certificate of the authority that
-// a token names.
+// WrongClusterError means that the server's certificate is not from the CA that the join token
+// names.
 type WrongClusterError struct{ Want, Got Fingerprint }
 
 // Error names both CAs, so that the user can compare them.
@@ -231,8 +230,8 @@ func (e *WrongClusterError) Error() string {
 	return fmt.Sprintf("the server's authority is %v, the token's is %v: it is another cluster, or the token is out of date", e.Got, e.Want)
 }
 
-// JoinClient returns the configuration of a client that has no certificate yet:
-// it talks to a membership process with a certificate of the token's authority.
+// JoinClient returns the TLS configuration for a client that has no certificate yet. It accepts
+// only a membership process whose certificate is from the token's CA.
 func JoinClient(t Token, now func() time.Time, protocols ...string) *tls.Config {
 	if now == nil {
 		now = time.Now

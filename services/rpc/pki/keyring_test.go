@@ -113,7 +113,7 @@ func TestWhoIsRefused(t *testing.T) {
 	g1 := keyring(t, credentials(t, a, Identity{"prod", Gateway, "g1"}))
 	admin := keyring(t, credentials(t, a, Identity{"prod", Admin, "root"}))
 	stranger := keyring(t, credentials(t, other, Identity{"prod", Gateway, "g1"}))
-	// Trusts both, as a process would that belongs to two clusters.
+	// These keyrings trust both CAs, like a process that belongs to two clusters.
 	foreign := keyring(t, credentials(t, elsewhere, Identity{"test", Gateway, "g1"}, a))
 	trusting := keyring(t, credentials(t, a, Identity{"prod", Storage, "s1"}, elsewhere))
 
@@ -136,7 +136,7 @@ func TestWhoIsRefused(t *testing.T) {
 		name   string
 		client *tls.Config
 		server *tls.Config
-		want   string // in one of the errors
+		want   string // text expected in one of the errors
 	}{
 		{"another authority", stranger.Client(Expect{}), s1.Server(everybody), "unknown authority"},
 		{"another authority's server", g1.Client(Expect{}), stranger.Server(everybody), "unknown authority"},

@@ -24,7 +24,7 @@ func LocalNames() Names {
 	return Names{DNS: []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1).To4(), net.IPv6loopback}}
 }
 
-// ParseNames sorts hosts, DNS names or addresses, into Names.
+// ParseNames classifies each host as a DNS name or an IP address, and returns them as Names.
 func ParseNames(hosts ...string) (Names, error) {
 	var n Names
 	for _, h := range hosts {
@@ -49,7 +49,7 @@ func (n *Names) add(host string) {
 	}
 }
 
-// With returns n and o together, each name once.
+// With returns the union of n and o, without duplicates.
 func (n Names) With(o Names) Names {
 	r := Names{DNS: slices.Clone(n.DNS), IPs: slices.Clone(n.IPs)}
 	for _, d := range o.DNS {

@@ -10,7 +10,7 @@ import (
 	"net/url"
 )
 
-// Request asks an authority for a certificate.
+// Request is a request to a CA for a certificate.
 type Request struct {
 	Identity Identity
 	Names    Names
@@ -18,7 +18,7 @@ type Request struct {
 	Key crypto.PublicKey
 }
 
-// MaxRequest is the length of the longest request, in bytes.
+// MaxRequest is the maximum size in bytes of a certificate request.
 const MaxRequest = 16 << 10
 
 // NewRequest returns a certificate request (PKCS #10, DER) signed with key.

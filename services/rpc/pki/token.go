@@ -12,19 +12,19 @@ import (
 	"strings"
 )
 
-// Fingerprint is the SHA-256 of an authority's certificate.
+// Fingerprint is the SHA-256 hash of a CA certificate.
 type Fingerprint [sha256.Size]byte
 
 // FingerprintOf returns a certificate's fingerprint.
 func FingerprintOf(cert *x509.Certificate) Fingerprint { return sha256.Sum256(cert.Raw) }
 
-// String returns the beginning of the fingerprint, for people to compare.
+// String returns a prefix of the fingerprint that is short enough to compare by eye.
 func (f Fingerprint) String() string { return fmt.Sprintf("%x", f[:8]) }
 
 const (
 	tokenPrefix = "nodedb-join-"
 	tokenV1     = tokenPrefix + "1"
-	tokenV2     = tokenPrefix + "2" // names roles
+	tokenV2     = tokenPrefix + "2" // this version lists the admitted roles
 	secretBytes = 24
 	maxToken    = 256
 )
@@ -44,7 +44,7 @@ func NewToken(a *CA) Token {
 	return t
 }
 
-// Joiners returns the roles that can join by a token.
+// Joiners returns the roles that can join with a token.
 func Joiners() []Role { return []Role{Storage, Gateway, Frontend} }
 
 // For returns a token that admits only the given roles, or all Joiners if none are given. The
