@@ -13,14 +13,14 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// NewStorage returns the storage service at the other end of c.
+// NewStorage returns a client for the storage service at the other end of c.
 func NewStorage(c Conn) Storage { return storageClient{c} }
 
 // NewMembership returns a client for the membership service at the other end of c. The client also
 // implements Horizon.
 func NewMembership(c Conn) Membership { return membershipClient{c} }
 
-// NewGateway returns the gateway at the other end of c.
+// NewGateway returns a client for the gateway at the other end of c.
 func NewGateway(c Conn) Gateway { return gatewayClient{c} }
 
 type storageClient struct{ conn Conn }

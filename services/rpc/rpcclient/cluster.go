@@ -42,7 +42,7 @@ type Cluster struct {
 
 var _ Directory = (*Cluster)(nil)
 
-// Watch follows the catalog of some member, as Membership.Watch does.
+// Watch is a function that follows the catalog on any membership process, as Membership.Watch does.
 type Watch func(ctx context.Context, f func(*catalog.Snapshot) error) error
 
 // NewCluster returns the Directory of the process named node. The process hosts the services in
@@ -121,7 +121,7 @@ func (c *Cluster) Here() string {
 	return ""
 }
 
-// Storage returns the storage process of that node.
+// Storage returns a client for the storage service on the given node.
 func (c *Cluster) Storage(node string) Storage {
 	if node == c.node && c.hosts[catalog.RoleStorage] {
 		return c.own.Storage(node)
@@ -178,7 +178,7 @@ func (c *Cluster) Announce(ctx context.Context, l *wire.Leaderships) {
 	wg.Wait()
 }
 
-// spreadFor is how long a process may take to have the newest catalog.
+// spreadFor is how long Spread waits for a process to receive the newest catalog.
 const spreadFor = time.Second
 
 // Spread waits until all gateways and frontends have the given catalog version, so that a client

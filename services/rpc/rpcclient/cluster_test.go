@@ -17,7 +17,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// network is a Dialer of processes that tests take away.
+// network is a Dialer whose processes a test can make unreachable.
 type network struct {
 	mu    sync.Mutex
 	nodes map[string]*remote
@@ -76,12 +76,12 @@ func (n *network) cluster(roles ...catalog.Node) *Cluster {
 	return NewCluster("me", nil, nil, n, &f, nil)
 }
 
-// echo is a gateway that answers with its name, and begins and ends blocks.
+// echo is a fake gateway that responds with its own name, and begins and ends transaction blocks.
 type echo struct {
 	Gateway
 	name string
 	open map[SessionID]uint64 // binding generations with an open block
-	keys map[[16]byte]bool    // of all gateways
+	keys map[[16]byte]bool    // shared by all gateways
 	// declined is set if the gateway did not run the last statement. Only the responses of
 	// statements that ran are lost.
 	declined bool
@@ -222,8 +222,8 @@ func TestSessionsAndGateways(t *testing.T) {
 
 		for sql, want := range map[string]dberr.Code{
 			"SELECT 1":                dberr.SuccessfulCompletion,
-			"SELECT rows":             dberr.SerializationFailure, // some of them may be with the client
-			"INSERT 1":                dberr.SuccessfulCompletion, // another gateway finds out
+			"SELECT rows":             dberr.SerializationFailure, // the client may already have received some rows
+			"INSERT 1":                dberr.SuccessfulCompletion, // another gateway resolves the outcome
 			"CREATE 1":                dberr.StatementCompletionUnknown,
 			"/* a */ SELECT 'setval'": dberr.SuccessfulCompletion,
 			"BEGIN":                   dberr.SuccessfulCompletion,
@@ -276,7 +276,7 @@ func TestSessionsAndGateways(t *testing.T) {
 	})
 }
 
-// Sessions spread over gateways, and none is chosen that does not answer.
+// Sessions are spread over the gateways, and an unresponsive gateway is never chosen.
 func TestSessionsSpread(t *testing.T) {
 	n, c := gatewaysOf("g1", "g2")
 	at := map[string]int{}
@@ -346,8 +346,8 @@ func TestGatewaysCatchUp(t *testing.T) {
 	}
 }
 
-// versioned is a gateway with a version of the catalog; its tag is as long as the
-// number of the version that it was asked for.
+// versioned is a fake gateway with a catalog version. The length of its command tag equals the
+// version that the request asked for.
 type versioned struct {
 	Gateway
 	version uint64
@@ -376,7 +376,7 @@ type member struct {
 	name   string
 	leader *atomic.Pointer[string]
 	next   *uint64
-	lose   error // of the answers to changes
+	lose   error // returned in place of the response to a change
 }
 
 func (m *member) Timestamps(context.Context, int, uint64) (uint64, error) {

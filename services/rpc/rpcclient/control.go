@@ -20,7 +20,7 @@ import (
 // maxSnapshot limits the size of a catalog snapshot that a watch receives.
 const maxSnapshot = 1 << 30
 
-// maxControlMessage bounds an answer of a control interface.
+// maxControlMessage limits the size of a response from a control interface.
 const maxControlMessage = 16 << 20
 
 // DialControl returns a connection to the control interface at addr (host:port). It connects on
@@ -52,7 +52,7 @@ type Control struct {
 	recovery membershipv1.RecoveryServiceClient
 }
 
-// NewControl returns the membership process at the other end of conn.
+// NewControl returns a client for the membership process at the other end of conn.
 func NewControl(conn grpc.ClientConnInterface) *Control {
 	return &Control{
 		cluster: membershipv1.NewClusterServiceClient(conn), catalog: membershipv1.NewCatalogServiceClient(conn),
@@ -60,8 +60,8 @@ func NewControl(conn grpc.ClientConnInterface) *Control {
 	}
 }
 
-// Watch sends the catalog's snapshot to f, then each later one; versions up to
-// from are left out. It returns when ctx ends, f fails, or the connection does.
+// Watch calls f with the current catalog snapshot and then with later ones, skipping versions up to
+// and including from. It returns when ctx ends, f fails, or the connection fails.
 func (c *Control) Watch(ctx context.Context, from uint64, f func(*catalog.Snapshot) error) error {
 	return c.watch(ctx, &membershipv1.WatchRequest{FromVersion: from}, f)
 }
@@ -118,8 +118,7 @@ type JoinReply struct {
 	CAs         [][]byte
 }
 
-// Join enters a process into the list of processes, or brings its entry up to
-// date.
+// Join adds a process to the cluster's list of processes, or updates its entry.
 func (c *Control) Join(ctx context.Context, r JoinRequest) (*JoinReply, error) {
 	reply, err := c.cluster.Join(ctx, &membershipv1.JoinRequest{
 		Token: r.Token, Role: string(r.Node.Role), Node: r.Node.Name, Epoch: r.Node.Epoch, CertificateRequest: r.Request,
@@ -143,7 +142,7 @@ const (
 	Left    Liveness = "left" // announced that it is leaving
 )
 
-// NodeStatus is a process and whether it is alive.
+// NodeStatus describes a process and its liveness.
 type NodeStatus struct {
 	Name      string   `json:"name"`
 	Role      string   `json:"role"`
@@ -214,7 +213,7 @@ type ClusterStatus struct {
 	InitialStorageNodes uint32         `json:"initial_storage_nodes"`
 }
 
-// Status returns how the process sees the cluster.
+// Status returns the cluster's status as seen by the contacted process.
 func (c *Control) Status(ctx context.Context) (*ClusterStatus, error) {
 	r, err := c.cluster.GetStatus(ctx, &membershipv1.GetStatusRequest{})
 	if err != nil {
@@ -278,7 +277,7 @@ func (c *Control) AddMember(ctx context.Context, node string) ([]MemberStatus, e
 	return memberList(r.Members), nil
 }
 
-// RemoveMember takes a process out of the metadata group.
+// RemoveMember removes a process from the metadata group.
 func (c *Control) RemoveMember(ctx context.Context, node string) ([]MemberStatus, error) {
 	r, err := c.cluster.RemoveMember(ctx, &membershipv1.RemoveMemberRequest{Node: node})
 	if err != nil {
@@ -316,8 +315,8 @@ func (c *Control) Decommission(ctx context.Context, node string, cancel bool) (*
 	return &Decommissioning{Replicas: r.Replicas, Leads: r.Leads, Moving: r.Moving, Done: r.Done}, nil
 }
 
-// SplitShard begins to split a shard at a vshard, 0 for its middle, and returns the IDs
-// of the two that it becomes.
+// SplitShard starts splitting a shard at the given vshard, or in the middle if at is 0. It returns
+// the IDs of the two resulting shards.
 func (c *Control) SplitShard(ctx context.Context, shard uint32, at uint16) (lower, upper uint32, err error) {
 	r, err := c.cluster.SplitShard(ctx, &membershipv1.SplitShardRequest{Shard: shard, At: uint32(at)})
 	if err != nil {

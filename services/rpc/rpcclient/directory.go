@@ -4,10 +4,10 @@ package rpcclient
 // life of the process. Each call goes to the process that currently provides the service, and fails
 // with CannotConnectNow if there is none.
 type Directory interface {
-	// Membership is the metadata group's leader.
+	// Membership returns a client for the metadata group's leader.
 	Membership() Membership
-	// Storage is the storage process of that node.
+	// Storage returns a client for the storage service on the given node.
 	Storage(node string) Storage
-	// Gateway is a gateway that is ready.
+	// Gateway returns a client for a gateway that is ready.
 	Gateway() Gateway
 }

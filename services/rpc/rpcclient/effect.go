@@ -5,8 +5,9 @@ import (
 	"nodedb.internal/services/sql/sqlword"
 )
 
-// expected guesses the effect of a request. The gateway, which has parsed and planned the
-// statement, does not run one that has more: a wrong guess costs a round trip, and nothing else.
+// expected guesses the effect of a request. The gateway parses and plans the statement, and
+// declines to run it if its effect is greater than the guess. A wrong guess therefore costs only
+// one round trip.
 func expected(req *GatewayRequest) wire.Effect {
 	var reads, writes, stays, sessionOnly bool
 	if op := req.Operation; op != nil {

@@ -40,7 +40,7 @@ func (s Severity) wire() membershipv1.Severity {
 	return membershipv1.Severity_SEVERITY_UNSPECIFIED
 }
 
-// Finding is one thing that is wrong with a cluster, or will be.
+// Finding describes a current or imminent problem in a cluster.
 type Finding struct {
 	Severity Severity `json:"severity"`
 	// Subject names the affected object, such as "node storage-1", "shard 3" or "cluster".

@@ -24,10 +24,11 @@ type StatsReporter interface {
 	ResetStatementStats(ctx context.Context, f *wire.StatsFilter) error
 }
 
-// NewFrontend returns the frontend at the other end of c.
+// NewFrontend returns a client for the frontend at the other end of c.
 func NewFrontend(c Conn) Frontend { return frontendClient{c} }
 
-// NewStatsReporter returns the gateway at the other end of c.
+// NewStatsReporter returns a client for the statement statistics of the gateway at the other end of
+// c.
 func NewStatsReporter(c Conn) StatsReporter { return tallierClient{c} }
 
 type frontendClient struct{ conn Conn }

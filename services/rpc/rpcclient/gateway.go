@@ -14,9 +14,9 @@ import (
 type Gateway interface {
 	// Describe plans one statement without running it.
 	Describe(ctx context.Context, req *DescribeRequest) (*Description, error)
-	// Execute runs one statement. Column descriptions and rows go to sink, with
-	// back pressure: the next batch is not produced before sink returns. A text
-	// of several statements runs nothing and yields Result.Statements.
+	// Execute runs one statement and passes its column descriptions and rows to sink. It applies
+	// back pressure by not producing the next batch until sink returns. If the text contains several
+	// statements, Execute runs none of them and lists them in Result.Statements.
 	Execute(ctx context.Context, req *GatewayRequest, sink Sink) (*Result, error)
 	// CopyData feeds raw client bytes, split at any position, to the COPY FROM STDIN that Execute
 	// started on the session. Done completes the COPY and returns the command's Result. Fail aborts
@@ -25,7 +25,7 @@ type Gateway interface {
 	// End commits or rolls back the implicit transaction block of a session, at Sync or at the end
 	// of a script.
 	End(ctx context.Context, session *Session, commit bool) (*Result, error)
-	// Close forgets the session; an open transaction is rolled back.
+	// Close discards the session's state and rolls back its open transaction, if any.
 	Close(ctx context.Context, session SessionID) error
 	// Cancel stops what the session is running now.
 	Cancel(ctx context.Context, session SessionID) error
@@ -66,7 +66,7 @@ func Remote(ctx context.Context) context.Context { return context.WithValue(ctx,
 // IsRemote reports whether a request came from another process.
 func IsRemote(ctx context.Context) bool { return ctx.Value(remoteKey{}) != nil }
 
-// Sink takes the rows of one statement.
+// Sink receives the rows of one statement.
 type Sink interface {
 	// Columns is called once, before any batch, if the statement returns rows.
 	Columns(cols []Column) error

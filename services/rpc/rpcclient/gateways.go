@@ -26,9 +26,9 @@ type gateways struct {
 	mu       sync.Mutex
 	sessions map[SessionID]*binding
 	visits   uint64         // guarded by mu; the last binding's generation number
-	load     map[string]int // calls under way, by node
+	load     map[string]int // number of calls in flight, by node
 	lanes    *idempotency.Pool
-	catalog  atomic.Uint64 // the newest version that any gateway has answered with
+	catalog  atomic.Uint64 // the newest catalog version that any gateway has reported
 	down     map[string]time.Time
 }
 
@@ -38,18 +38,18 @@ var _ Gateway = (*gateways)(nil)
 type binding struct {
 	node   string
 	number uint64 // generation number, sent as Session.Generation
-	uses   int    // calls under way
-	open   bool   // a block or a COPY is open there
+	uses   int    // number of calls in flight
+	open   bool   // a transaction block or COPY is open at the gateway
 }
 
 // avoid is how long a gateway is not chosen after it could not be reached.
 const avoid = time.Second
 
-// Waits between the rounds in which no gateway could be reached.
+// These constants control the backoff between rounds in which no gateway could be reached.
 const (
 	gatewayWait    = 2 * time.Millisecond
 	gatewayMaxWait = 100 * time.Millisecond
-	gatewaySearch  = 30 * time.Second // where the caller has no deadline
+	gatewaySearch  = 30 * time.Second // total limit if the caller has no deadline
 )
 
 // enter returns the session's binding, and chooses a gateway if there is none. It chooses a gateway
@@ -75,8 +75,8 @@ func (g *gateways) enter(id SessionID, tried []string) (*binding, error) {
 // seed makes the ranks of gateways differ between processes.
 var seed = maphash.MakeSeed()
 
-// choose returns the less busy of the two gateways that rank first for the
-// session. Caller holds g.mu.
+// choose returns the less busy of the two gateways that rank highest for the session. The caller
+// must hold g.mu.
 func (g *gateways) choose(id SessionID, nodes, tried []string) string {
 	now := time.Now()
 	var first, second candidate
@@ -114,7 +114,7 @@ func (c candidate) before(d candidate) bool {
 	return c.rank > d.rank
 }
 
-// rank is a gateway's rank for a session.
+// rank hashes a session and a gateway to the gateway's rank for that session.
 func rank(id SessionID, node string) uint64 {
 	var h maphash.Hash
 	h.SetSeed(seed)
@@ -199,7 +199,7 @@ type attempt struct {
 	begun bool
 	// repeat is set if the call may be retried elsewhere regardless of its outcome.
 	repeat bool
-	called bool // the gateway itself answered
+	called bool // the response came from the gateway itself
 	open   bool // the session keeps state at the gateway after the call
 }
 

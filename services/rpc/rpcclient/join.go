@@ -27,12 +27,12 @@ import (
 type Joiner struct {
 	// Addrs are the control addresses (host:port) of membership processes. They are tried in order.
 	Addrs []string
-	// Token is needed as long as the process has no certificate; see pki.Token.
+	// Token is the join token, which is required until the process has a certificate. See pki.Token.
 	Token string
 	Role  pki.Role
 	Node  string
 	Epoch uint64
-	// Control and Transport are where others reach the process, host:port.
+	// Control and Transport are the addresses (host:port) at which other processes reach this one.
 	Control, Transport string
 	// State is the state that the process reports. Serving leaves the recorded state unchanged.
 	State catalog.NodeState
@@ -51,7 +51,7 @@ type Joiner struct {
 }
 
 const (
-	// joinCall is the time for one membership process to answer.
+	// joinCall is how long one membership process may take to respond.
 	joinCall = 10 * time.Second
 	// These bound the backoff between rounds through the addresses.
 	firstJoinWait = 100 * time.Millisecond
@@ -151,7 +151,7 @@ func finalJoin(err error) bool {
 	}
 }
 
-// joinAt asks one membership process.
+// joinAt sends a join request to one membership process.
 func (j *Joiner) joinAt(ctx context.Context, addr string, key crypto.Signer, certificate bool) error {
 	ctx, cancel := context.WithTimeout(ctx, joinCall)
 	defer cancel()
@@ -249,7 +249,7 @@ func (j *Joiner) now() time.Time {
 	return time.Now()
 }
 
-// renewAt is when two thirds of the certificate's time have passed.
+// renewAt returns the time at which two thirds of the certificate's lifetime have passed.
 func (j *Joiner) renewAt() time.Time {
 	c := j.Keys.Credentials()
 	if c == nil {

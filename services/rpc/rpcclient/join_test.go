@@ -41,7 +41,7 @@ type member struct {
 	trusted   []*x509.Certificate
 	names     map[string]string
 	seen      []*membershipv1.JoinRequest
-	fails     int // calls that fail before one works
+	fails     int // number of calls that fail before one succeeds
 }
 
 func (m *member) Join(ctx context.Context, r *membershipv1.JoinRequest) (*membershipv1.JoinResponse, error) {
@@ -82,7 +82,7 @@ func (m *member) joins() int {
 	return len(m.seen)
 }
 
-// start runs a membership process of an authority.
+// start runs a membership process that uses the CA a.
 func start(t *testing.T, a *pki.CA, trust ...*pki.CA) *member {
 	t.Helper()
 	m := &member{token: pki.NewToken(a), names: map[string]string{}, keys: pki.NewKeyring(nil)}
@@ -111,7 +111,7 @@ func start(t *testing.T, a *pki.CA, trust ...*pki.CA) *member {
 	return m
 }
 
-// change replaces the authority that signs, and those that are trusted.
+// change replaces the signing CA and the trusted CAs.
 func (m *member) change(t *testing.T, signer *pki.CA, trusted ...*pki.CA) {
 	t.Helper()
 	key, err := pki.NewKey()
@@ -143,7 +143,7 @@ func authority(t *testing.T, cluster string) *pki.CA {
 	return a
 }
 
-// lines is a log that a test can wait for.
+// lines is a log buffer in which a test can wait for text to appear.
 type lines struct {
 	mu    sync.Mutex // guards buf
 	buf   bytes.Buffer
@@ -168,7 +168,7 @@ func (l *lines) forget() {
 	l.buf.Reset()
 }
 
-// await returns when text was logged.
+// await waits until text has been logged.
 func (l *lines) await(t *testing.T, text string) {
 	t.Helper()
 	deadline := time.After(30 * time.Second)
@@ -187,7 +187,7 @@ func (l *lines) await(t *testing.T, text string) {
 	}
 }
 
-// joiner is a start of the process in dir.
+// joiner returns a Joiner and its log, as for a process that starts in dir.
 func joiner(dir, token string, addrs ...string) (*rpcclient.Joiner, *lines) {
 	log := &lines{wrote: make(chan struct{}, 1)}
 	return &rpcclient.Joiner{
@@ -352,11 +352,11 @@ func TestCertificateIsRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := j.Keys.Credentials()
-	// Two thirds of the time have passed for this process.
+	// By this process's clock, two thirds of the certificate's lifetime have passed.
 	late := func() time.Time { return pki.RenewAt(old.Leaf).Add(time.Minute) }
 	j, log := joiner(dir, "", m.addr)
 	j.Now = late
-	// The server's own certificate is good for an hour, and not so late.
+	// The keyring uses the real clock, because the server's certificate is valid for only an hour.
 	j.Keys = pki.NewKeyring(nil)
 	if err := j.Keys.Install(old); err != nil {
 		t.Fatal(err)
@@ -452,7 +452,7 @@ func TestCertificateThatHasEnded(t *testing.T) {
 	}
 }
 
-// keep makes a directory with a copy of one file.
+// keep creates a directory that contains a copy of one file.
 func keep(dir, from, name string) error {
 	b, err := os.ReadFile(filepath.Join(from, name))
 	if err != nil {

@@ -97,8 +97,7 @@ func (m *members) at(node string) Membership {
 	return NewMembership(m.c.dialer.Conn(node))
 }
 
-// candidates returns the members, the likely leader first and the rest in any
-// order.
+// candidates returns the membership nodes, with the likely leader first and the rest in any order.
 func (m *members) candidates() []string {
 	nodes := m.c.nodes(catalog.RoleMembership)
 	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })

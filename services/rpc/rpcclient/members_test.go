@@ -10,7 +10,7 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// slowChange is a leader whose changes take long, as an index of a large table does.
+// slowChange is a leader whose catalog changes take a long time, like indexing a large table.
 type slowChange struct{ Membership }
 
 func (slowChange) Horizon(context.Context) (uint64, error) { return 1, nil }
@@ -51,7 +51,7 @@ func TestALongChange(t *testing.T) {
 
 var errUnanswered = dberr.New(dberr.StatementCompletionUnknown, "no answer")
 
-// stopped is a leader whose process was stopped while its connections stay.
+// stopped is a leader whose process is suspended while its connections stay open.
 type stopped struct{ Membership }
 
 func (stopped) Timestamps(ctx context.Context, _ int, _ uint64) (uint64, error) {
@@ -59,7 +59,7 @@ func (stopped) Timestamps(ctx context.Context, _ int, _ uint64) (uint64, error) 
 	return 0, errUnanswered
 }
 
-// slow is a leader that takes its time.
+// slow is a leader that responds slowly.
 type slow struct{ Membership }
 
 func (slow) Timestamps(ctx context.Context, _ int, _ uint64) (uint64, error) {

@@ -9,8 +9,8 @@ import (
 // Membership is the metadata group, which provides the catalog, the shard map and the timestamp
 // oracle.
 type Membership interface {
-	// Watch sends the catalog's snapshot, then each later one, in order; it may
-	// leave versions out, never the newest. It returns when ctx ends or f fails.
+	// Watch calls f with the current catalog snapshot and then with later ones, in order. It may
+	// skip versions, but never the newest. It returns when ctx ends or f fails.
 	Watch(ctx context.Context, f func(*catalog.Snapshot) error) error
 	// Change applies one catalog change and returns the first version that contains it. It returns
 	// when the change is complete, which for a multi-step change is when the last step is public.

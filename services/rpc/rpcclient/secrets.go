@@ -10,7 +10,8 @@ import (
 
 type publicKey struct{}
 
-// Public marks the call of a process that gets the catalog without secrets.
+// Public marks ctx as belonging to a call from a process that must receive the catalog without
+// secrets.
 func Public(ctx context.Context) context.Context { return context.WithValue(ctx, publicKey{}, true) }
 
 func isPublic(ctx context.Context) bool { return ctx.Value(publicKey{}) != nil }

@@ -32,7 +32,7 @@ type SecurityAdmin interface {
 	// count towards limit, and a limit of 0 returns all entries. If the newest entry is missing, a
 	// placeholder with only its number is returned for it.
 	AuditLog(ctx context.Context, limit int) ([]*audit.Entry, error)
-	// Audit adds an event about rows to the log, durably.
+	// Audit durably adds an event about rows to the audit log.
 	Audit(ctx context.Context, e audit.Event) error
 	// SchemaJobs lists the schema jobs that have not ended, the oldest first.
 	SchemaJobs(ctx context.Context) ([]SchemaJob, error)
@@ -54,14 +54,14 @@ type SchemaJob struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Digest has catalog.Snapshot.Digest of a version, with secrets and without.
+// Digest holds the catalog.Snapshot.Digest of one catalog version, both with and without secrets.
 type Digest struct {
 	Version uint64 `json:"version"`
 	Whole   string `json:"whole"`
 	Public  string `json:"public"`
 }
 
-// Repair is something that the recovery check has found, and what it has done about it.
+// Repair describes a finding of the recovery check and the action that was taken.
 type Repair struct {
 	Node    string `json:"node"`
 	Subject string `json:"subject"`

@@ -134,7 +134,7 @@ func sendBatch(b *value.Batch, prefix []byte, part func([]byte) error) error {
 	}
 }
 
-// slice returns rows [from, to) of b in a batch of their own.
+// slice copies rows [from, to) of b into a new batch.
 func slice(b *value.Batch, from, to int) *value.Batch {
 	out := value.NewBatch(b.Types(), to-from)
 	row := make([]value.Value, 0, len(b.Cols))
@@ -269,7 +269,7 @@ func result(r *Result, err error) ([]byte, error) {
 		return nil, err
 	}
 	if r == nil {
-		r = &Result{} // a piece of COPY that is not the last
+		r = &Result{} // the response to a COPY chunk other than the last
 	}
 	return r.Append(nil, AppendError), nil
 }

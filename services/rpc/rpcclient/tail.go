@@ -2,7 +2,8 @@ package rpcclient
 
 import "nodedb.internal/services/rpc/wire"
 
-// tailBytes is how much of a stream's end may travel with the answer.
+// tailBytes is the maximum size of a stream's last parts that are sent together with the final
+// response.
 const tailBytes = 8 << 10
 
 // tail sends the parts of a stream. It buffers small parts, so that the last ones can be sent

@@ -14,7 +14,7 @@ type JoinToken struct {
 	ID      string    `json:"id"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
-	// Roles are the kinds of processes that it admits.
+	// Roles lists the roles of the processes that the token admits.
 	Roles []string `json:"roles"`
 	// Once is set if the token admits only one process. UsedBy names that process after it has
 	// joined.
@@ -58,7 +58,7 @@ func (c *Control) Tokens(ctx context.Context) ([]JoinToken, error) {
 	return all, nil
 }
 
-// RevokeToken ends a join token.
+// RevokeToken invalidates a join token.
 func (c *Control) RevokeToken(ctx context.Context, id string) error {
 	_, err := c.cluster.RevokeToken(ctx, &membershipv1.RevokeTokenRequest{Id: id})
 	return FromStatus(err)

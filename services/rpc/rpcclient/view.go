@@ -19,14 +19,15 @@ type Seen struct {
 	Node     string   `json:"node"`
 	Role     string   `json:"role"`
 	Liveness Liveness `json:"liveness"`
-	// Epoch and Counter are the incarnation that this is about.
+	// Epoch and Counter identify the member's incarnation that this record refers to.
 	Epoch    uint64 `json:"epoch"`
 	Counter  uint64 `json:"counter"`
 	Draining bool   `json:"draining"`
 	// By names the processes that reported a member as not alive. For a suspect, it lists all that
 	// suspect it.
 	By []string `json:"by,omitempty"`
-	// Confirmations is how many others had agreed with the first of By.
+	// Confirmations is the number of other members that confirmed the suspicion of the first member
+	// in By.
 	Confirmations int `json:"confirmations"`
 }
 
