@@ -24,7 +24,7 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
-// BenchmarkLargeAnswer is an answer of 64 KiB, which travels in chunks.
+// BenchmarkLargeAnswer measures a call with a 64 KiB response, which is sent in chunks.
 func BenchmarkLargeAnswer(b *testing.B) { benchmarkCall(b, 16, 64<<10, false) }
 
 func benchmarkCall(b *testing.B, callers, size int, noYield bool) {

@@ -54,7 +54,7 @@ func (l *link) post() {
 	}
 }
 
-// receive hands datagrams on until the link ends.
+// receive passes incoming datagrams to the callback until the link ends.
 func (l *link) receive(to func(Peer, []byte)) {
 	for {
 		b, err := l.conn.ReceiveDatagram(context.Background())

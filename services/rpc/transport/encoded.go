@@ -23,7 +23,7 @@ var _ rpcclient.Conn = encodedConn{}
 type call struct {
 	method  wire.Method
 	frames  chan []byte
-	credits chan []byte // empty, or a Cancel frame
+	credits chan []byte // each element is empty or a Cancel frame
 }
 
 // Call sends the request, forwards the parts and returns the response. When ctx ends, it cancels
@@ -38,7 +38,7 @@ func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part 
 	x := &call{method: m, frames: make(chan []byte), credits: make(chan []byte, 1)}
 	serverCtx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
-	if t, ok := ctx.Deadline(); ok { // it travels with the request, as over QUIC
+	if t, ok := ctx.Deadline(); ok { // the deadline is sent with the request, as over QUIC
 		var end context.CancelFunc
 		serverCtx, end = context.WithDeadline(serverCtx, t)
 		defer end()
@@ -74,7 +74,7 @@ func (c encodedConn) Call(ctx context.Context, m wire.Method, body []byte, part 
 	return nil, dberr.New(dberr.ConnectionFailure, "the call ended without an answer")
 }
 
-// run is the other end of Call.
+// run is the server side of Call.
 func (c encodedConn) run(ctx context.Context, x *call, request []byte) {
 	defer close(x.frames)
 	answer, err := c.answer(ctx, x, request)
@@ -108,7 +108,7 @@ func (c encodedConn) answer(ctx context.Context, x *call, request []byte) (answe
 	})
 }
 
-// Server returns what the process serves now.
+// Server returns a server for the services that the process currently hosts.
 func (l *Loopback) Server() *rpcclient.Server {
 	s := new(rpcclient.Server)
 	if m := l.membership.Load(); m != nil {
@@ -133,7 +133,7 @@ func (x *call) frame(t wire.FrameType, flags uint8, body []byte) []byte {
 	return append(h.Append(f), body...)
 }
 
-// split checks a frame and returns its parts.
+// split validates a frame and returns its header and body.
 func split(f []byte) (wire.Header, []byte, error) {
 	h, err := wire.DecodeHeader(f)
 	if err != nil {

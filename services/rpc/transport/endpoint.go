@@ -35,7 +35,7 @@ type Handler func(ctx context.Context, p Peer, m wire.Method, body []byte, part 
 // called for each connection, so that certificates can be replaced.
 type Credentials struct {
 	Server, Client func() *tls.Config
-	// Identify reads a verified connection's certificate.
+	// Identify returns the peer's role and name from the certificate of a verified connection.
 	Identify func(tls.ConnectionState) (role, node string, err error)
 }
 
@@ -96,8 +96,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Endpoint is a process's end of all its connections to others: one UDP socket,
-// over which it is dialed and dials. It is safe for concurrent use.
+// Endpoint manages all of a process's connections to other processes. It uses one UDP socket for
+// both incoming and outgoing connections. It is safe for concurrent use.
 type Endpoint struct {
 	cfg      Config
 	udp      *net.UDPConn
@@ -173,9 +173,9 @@ func (e *Endpoint) serve(ctx context.Context, p Peer, m wire.Method, body []byte
 	return (*h)(ctx, p, m, body, part)
 }
 
-// Conn returns the connection to a node. It may be kept for the life of the
-// process: each call uses the connection that there is, or dials. Calls to the
-// process itself do not touch the network.
+// Conn returns the connection to a node. The caller may keep it for the life of the process,
+// because each call uses the existing QUIC connection or dials a new one. Calls to the process
+// itself do not use the network.
 func (e *Endpoint) Conn(node string) rpcclient.Conn {
 	if node == e.cfg.Node {
 		return &e.self

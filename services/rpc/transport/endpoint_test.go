@@ -36,7 +36,7 @@ func credentials(t testing.TB, ca *pki.CA, node string) Credentials {
 	}
 }
 
-// mesh is a set of endpoints that find each other.
+// mesh is a set of endpoints that can resolve each other's addresses.
 type mesh struct {
 	t  testing.TB
 	ca *pki.CA
@@ -85,7 +85,7 @@ func closeEndpoint(t testing.TB, e *Endpoint) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	if err := e.Close(ctx); err != nil && !errors.Is(err, net.ErrClosed) { // it may have vanished
+	if err := e.Close(ctx); err != nil && !errors.Is(err, net.ErrClosed) { // the test may already have closed its socket
 		t.Error(err)
 	}
 }
@@ -150,8 +150,8 @@ func TestPartsOfAllSizesArrive(t *testing.T) {
 	}
 }
 
-// Processes that dial each other at once end up with one connection, and every
-// request is answered.
+// Processes that dial each other simultaneously end up with one connection, and every request gets
+// a response.
 func TestBothDialAtOnce(t *testing.T) {
 	m := newMesh(t)
 	for round := range 3 {
@@ -349,7 +349,7 @@ func TestSilenceIsToldAndTakenBack(t *testing.T) {
 	until(t, "a kept connection is made", func() bool { return a.links("n2") == 1 })
 	addr := m.resolve("n2")
 	b.vanish()
-	// On a busy machine there may be a false alarm before.
+	// On a busy machine, a false alarm may precede the expected event.
 	wait := func(ok func(PeerEvent) bool) {
 		for {
 			p, err := pulses.Next(t.Context())
@@ -513,7 +513,7 @@ func TestCutConnections(t *testing.T) {
 	done := make(chan struct{})
 	go func() { calls.Wait(); close(done) }()
 	for n := 0; ; n++ {
-		// A connection lives until some were answered over it, however slow this machine is.
+		// Keep each connection until some calls have completed over it, however slow the machine is.
 		for range 1 + n%7*3 {
 			select {
 			case <-answered:

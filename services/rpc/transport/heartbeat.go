@@ -19,7 +19,7 @@ import (
 // stopped responding.
 var errBroken = errors.New("connection broken")
 
-// stallLimit is how long a peer may leave a write waiting.
+// stallLimit is how long a write to a peer may be blocked.
 const stallLimit = 15 * time.Second
 
 // forgetAfter is how long the state of an unused peer is kept.

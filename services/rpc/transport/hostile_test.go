@@ -22,7 +22,7 @@ import (
 	"nodedb.internal/services/testkit/pkitest"
 )
 
-// rawLink is a connection to an endpoint in the hands of a test.
+// rawLink is a connection to an endpoint that the test drives directly.
 type rawLink struct {
 	conn *quic.Conn
 	all  [streams]*quic.Stream

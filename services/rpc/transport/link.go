@@ -26,10 +26,11 @@ const (
 	streams
 )
 
-// urgency says which stream goes first when several have something to send.
+// urgency holds the priority of each stream, which decides the order when several have data to
+// send.
 var urgency = [streams]int8{smallStream: 1, bulkStream: 4, snapshotStream: 6, controlStream: 0}
 
-// acceptTimeout is how long a dialer may take for its greeting.
+// acceptTimeout is how long a dialer may take to send its greeting.
 const acceptTimeout = 5 * time.Second
 
 // maxGreeting bounds the first frame of the control stream.
@@ -91,7 +92,7 @@ type link struct {
 	packets uint64      // packets received as of the last check; owned by the heartbeat loop
 }
 
-// stream lets a session write to QUIC.
+// stream adapts a QUIC stream for use by a mux session.
 type stream struct{ *quic.Stream }
 
 // TryWrite implements mux.Stream.
@@ -103,7 +104,7 @@ func (s stream) TryWrite(p []byte) (bool, error) {
 	return err == nil, err
 }
 
-// accept takes connections until the endpoint closes.
+// accept accepts connections until the endpoint closes.
 func (e *Endpoint) accept() {
 	for {
 		conn, err := e.listener.Accept(e.ctx)

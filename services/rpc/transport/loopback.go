@@ -86,8 +86,7 @@ func (l *Loopback) Membership() rpcclient.Membership {
 	return directMembership{l}
 }
 
-// Storage returns the client of the process's storage service, whatever the
-// node's name.
+// Storage returns the client of the process's storage service. It ignores the node name.
 func (l *Loopback) Storage(string) rpcclient.Storage {
 	if l.mode == Encoded {
 		return rpcclient.NewStorage(l.Conn())
@@ -103,7 +102,7 @@ func (l *Loopback) Gateway() rpcclient.Gateway {
 	return directGateway{l}
 }
 
-// encoded is the connection of the process to itself.
+// encoded returns a connection from the process to itself that encodes every message.
 func (l *Loopback) encoded() encodedConn {
 	return encodedConn{func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error) {
 		return l.Server().Serve(ctx, m, body, part)

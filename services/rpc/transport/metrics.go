@@ -15,7 +15,7 @@ type counters struct {
 	dials, dialsFailed, refused, silences atomic.Uint64
 	crowded                               atomic.Uint64 // connections refused because too many were being opened
 
-	mu                                sync.Mutex // guards the packets of connections that ended
+	mu                                sync.Mutex // guards the packet counts of closed connections
 	packetsIn, packetsOut, packetLost uint64
 	packetBytesIn, packetBytesOut     uint64
 }

@@ -27,7 +27,7 @@ type peer struct {
 
 	mu      sync.Mutex // guards the fields below
 	links   []*link    // oldest first
-	epoch   uint64     // of the newest boot seen
+	epoch   uint64     // the newest boot epoch seen from the node
 	changed chan struct{}
 	dialing bool
 	// failed is the error of the last dial or link, and is nil before the first dial. While it is
@@ -36,7 +36,7 @@ type peer struct {
 	retry   time.Time                 // earliest time of the next dial
 	redials int                       // dials that have failed in a row
 	heard   time.Time                 // when a packet was last received; zero if never
-	resumed time.Time                 // when this process ran again after a pause of its own
+	resumed time.Time                 // when this process last resumed after being paused
 	told    map[*PeerEvents]time.Time // when each subscriber was told that the node is unresponsive
 }
 
@@ -104,7 +104,7 @@ func (p *peer) newest() *link {
 // startDial dials, unless the last attempt failed a moment ago. The caller must hold mu.
 func (p *peer) startDial() error {
 	if time.Now().Before(p.retry) {
-		return nil // failed is set
+		return nil // p.failed holds the error of the last dial
 	}
 	p.dialing = p.e.spawn(func() {
 		ctx, cancel := context.WithTimeout(p.e.ctx, p.e.cfg.DialTimeout)
@@ -148,7 +148,8 @@ func (p *peer) checkEpoch(epoch uint64) error {
 	return p.check(epoch)
 }
 
-// check is welcome with mu held.
+// check rejects a connection if its boot epoch is stale or the endpoint is closing. The caller must
+// hold mu.
 func (p *peer) check(epoch uint64) error {
 	if epoch < p.epoch {
 		return fmt.Errorf("stale boot epoch %d of node %s: epoch %d was already seen", epoch, p.node, p.epoch)
@@ -196,7 +197,7 @@ func (p *peer) remove(l *link) {
 	p.signal()
 }
 
-// alive returns the links.
+// alive returns the peer's current links.
 func (p *peer) alive() []*link {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// selfConn is an Endpoint's connection to its own process: frames, as to any other,
-// without a network.
+// selfConn is an Endpoint's connection to its own process. It exchanges frames like any other
+// connection, but does not use the network.
 type selfConn struct{ e *Endpoint }
 
 // Call implements rpcclient.Conn.
