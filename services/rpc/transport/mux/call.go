@@ -21,7 +21,7 @@ type call struct {
 	// arrives.
 	orphaned bool
 	waits    bool            // the request has released its capacity
-	ctx      context.Context // the caller's
+	ctx      context.Context // the caller's context
 	via      *writer         // the stream on which partial arrives
 	partial  []byte
 	dropping bool    // the rest of the current message is discarded
@@ -73,7 +73,7 @@ func (s *Session) Call(ctx context.Context, m wire.Method, body []byte, part fun
 	return nil, s.notSent()
 }
 
-// acquire takes a slot of a class.
+// acquire reserves a call slot of the given class.
 func (s *Session) acquire(ctx context.Context, class wire.Class) (*call, error) {
 	if ctx.Err() != nil {
 		return nil, CanceledError(ctx)
@@ -124,7 +124,7 @@ func (s *Session) release(c *call) {
 	s.vacate(c)
 }
 
-// vacate gives a slot back.
+// vacate returns a slot to the free list.
 func (s *Session) vacate(c *call) {
 	s.callsMu.Lock()
 	s.free[c.class] = append(s.free[c.class], c)
@@ -137,12 +137,12 @@ func (s *Session) vacate(c *call) {
 	s.ended()
 }
 
-// notSent is the error of a request that may be sent again, elsewhere.
+// notSent returns the error for a request that was not sent and can be retried elsewhere.
 func (s *Session) notSent() error {
 	return dberr.Wrap(ErrNotSent, dberr.CannotConnectNow, "the connection is closing")
 }
 
-// await returns the answer.
+// await waits for the response to a call and returns it.
 func (s *Session) await(ctx context.Context, w *writer, c *call, m wire.Method, part func([]byte) error) ([]byte, error) {
 	var partErr error
 	var late *time.Timer
@@ -374,7 +374,7 @@ func (s *Session) drop(f *frames, c *call, h wire.Header) error {
 	return err
 }
 
-// deliver hands a message to the call; callsMu is held. It never waits.
+// deliver passes a message to the call without blocking. The caller must hold callsMu.
 func (c *call) deliver(e event) error {
 	select {
 	case c.events <- e:

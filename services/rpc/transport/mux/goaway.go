@@ -8,21 +8,22 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// errReplaced ends a session whose requests are all answered after a GoAway.
+// errReplaced ends a session after a GoAway, once all its requests have received responses.
 var errReplaced = errors.New("the connection was closed gracefully")
 
 // away tracks the graceful shutdown of a session.
 type away struct {
 	awayMu   sync.Mutex    // guards the fields below
 	gone     chan struct{} // closed when this end stops starting requests
-	leaving  bool          // gone is closed
+	leaving  bool          // set once the channel gone is closed
 	drains   bool          // the peer is draining and rejects ordinary requests
 	n        int           // unanswered requests of this end
 	done     bool          // this end has sent its final GoAway
 	peerDone bool          // the peer has sent its final GoAway
 }
 
-// begin counts a request that is about to be sent, if any may be.
+// begin counts a request that is about to be sent. It fails if the session may not send such a
+// request.
 func (s *Session) begin(class wire.Class) error {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()
@@ -37,7 +38,7 @@ func (s *Session) begin(class wire.Class) error {
 	return nil
 }
 
-// ended counts a request that was answered.
+// ended records that a request is no longer in flight.
 func (s *Session) ended() {
 	s.inFlight.Add(-1)
 	s.awayMu.Lock()
@@ -46,8 +47,8 @@ func (s *Session) ended() {
 	s.awayMu.Unlock()
 }
 
-// GoAway makes the session end when all requests of both ends are answered; new
-// ones are refused with ErrNotSent.
+// GoAway makes the session end once all requests in both directions have received responses. New
+// requests fail with ErrNotSent.
 func (s *Session) GoAway() {
 	s.awayMu.Lock()
 	defer s.awayMu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// rawPeer is the other end of a session, in the hands of a test.
+// rawPeer is the other end of a session, which the test drives directly.
 type rawPeer struct {
 	t           *testing.T
 	small, bulk net.Conn
@@ -136,7 +136,7 @@ func TestARequestOverTwoStreamsIsABreach(t *testing.T) {
 	}
 }
 
-// A slot is taken until its request is answered.
+// A slot stays occupied until the response to its request has been sent.
 func TestASecondRequestInASlotIsABreach(t *testing.T) {
 	entered := make(chan struct{})
 	s, peer := against(t, Config{Handler: func(ctx context.Context, _ wire.Method, _ []byte, _ func([]byte) error) ([]byte, error) {
@@ -236,8 +236,8 @@ func TestACancelStorm(t *testing.T) {
 	}
 }
 
-// A request may be canceled at any moment, also while pieces of it are missing, and
-// is answered once.
+// A request can be canceled at any moment, even before all its chunks have arrived, and gets
+// exactly one response.
 func TestCancelsAtAnyMoment(t *testing.T) {
 	_, peer := against(t, Config{Handler: func(ctx context.Context, _ wire.Method, body []byte, _ func([]byte) error) ([]byte, error) {
 		if len(body) > 0 {
@@ -258,8 +258,8 @@ func TestCancelsAtAnyMoment(t *testing.T) {
 	}
 }
 
-// A peer that sends requests and reads no answer holds a bounded number of
-// goroutines and bytes, and others are served.
+// A peer that sends requests but never reads the responses ties up a bounded number of goroutines
+// and bytes, and other peers are still served.
 func TestAPeerThatNeverReads(t *testing.T) {
 	gate, stats := NewGate(1<<20), new(Stats)
 	big := make([]byte, 1<<20)
@@ -273,7 +273,7 @@ func TestAPeerThatNeverReads(t *testing.T) {
 	}
 	s, peer := against(t, Config{Gate: gate, Stats: stats, Handler: handler}, true)
 	var sent int
-	for n := uint64(0); s.Err() == nil; n++ { // ends when the refusals fill their queue
+	for n := uint64(0); s.Err() == nil; n++ { // ends when the rejections fill their queue
 		body := []byte("please")
 		if _, err := peer.small.Write(frame(wire.Request, 0, wire.StorageExecute, n<<16|n%1024, body)); err != nil {
 			break
@@ -380,7 +380,7 @@ func TestTooManyIncompleteAnswers(t *testing.T) {
 	<-drained
 }
 
-// scripted is a stream whose reader yields bytes and whose writer takes all.
+// scripted is a stream that reads prepared bytes and accepts every write.
 type scripted struct {
 	io.Reader
 	closed chan struct{}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var _ rpcclient.Conn = (*Session)(nil)
 
-// blocking is a stream whose every write may wait.
+// blocking is a stream on which every write may block.
 type blocking struct{ net.Conn }
 
 func (blocking) TryWrite([]byte) (bool, error) { return false, nil }
@@ -216,8 +216,8 @@ func TestEndsOfContexts(t *testing.T) {
 	}
 }
 
-// A server that does not answer is not awaited for ever, and its slot is not used
-// again before it does.
+// The caller does not wait forever for an unresponsive server, and the call's slot is not reused
+// until the server responds.
 func TestCallsThatAreGivenUp(t *testing.T) {
 	entered, release, answered := make(chan struct{}), make(chan struct{}), make(chan struct{}, 1)
 	a, _, _ := pair(t, Config{Grace: time.Millisecond}, Config{Handler: func(_ context.Context, _ wire.Method, _ []byte, part func([]byte) error) ([]byte, error) {
@@ -354,8 +354,8 @@ func TestGoAwayLosesNothing(t *testing.T) {
 	<-b.Done()
 }
 
-// When the connection dies, calls that were sent have an unknown outcome, and
-// requests end.
+// When the connection dies, calls that were already sent have an unknown outcome, and running
+// requests are canceled.
 func TestADeadConnection(t *testing.T) {
 	ended, entered := make(chan error, 1), make(chan struct{})
 	a, b, _ := pair(t, Config{}, Config{Handler: func(ctx context.Context, _ wire.Method, _ []byte, _ func([]byte) error) ([]byte, error) {

@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// request is a slot of the serving end. Its fields are guarded by servedMu.
+// request is a slot on the server side. Its fields are guarded by servedMu.
 type request struct {
 	class    wire.Class
 	state    state
@@ -46,8 +46,8 @@ type job struct {
 	credit   chan error
 	bulk     bool // the response must use the bulk stream
 	ordinary bool
-	waited   bool               // the capacity was given back
-	part     func([]byte) error // sendPart, bound once
+	waited   bool               // the request has released its capacity
+	part     func([]byte) error // caches the method value sendPart
 }
 
 // incoming combines the context and body of a short request in one allocation.
@@ -112,7 +112,7 @@ func (s *Session) request(f *frames, h wire.Header, w *writer) error {
 	return s.start(r, h, ctx, body, w)
 }
 
-// keepRequest stores a request that is not complete yet, unless there are too many.
+// keepRequest buffers an incomplete request, unless that would exceed the buffer limit.
 func (s *Session) keepRequest(r *request, body []byte, more int) {
 	s.servedMu.Lock()
 	defer s.servedMu.Unlock()
@@ -135,7 +135,7 @@ func (s *Session) vacateRequest(r *request) (waited bool) {
 	return waited
 }
 
-// start has a worker run a complete request, or refuses it.
+// start passes a complete request to a worker, or rejects it.
 func (s *Session) start(r *request, h wire.Header, ctx *requestContext, body []byte, w *writer) error {
 	if h.Flags&wire.FlagDeadline != 0 {
 		if len(body) < 4 {
@@ -251,7 +251,7 @@ func (s *Session) worker(j *job) {
 	}
 }
 
-// serve runs a request and sends its answer.
+// serve runs a request and sends its response.
 func (s *Session) serve(j *job) {
 	defer s.finish(j)
 	body, err := s.run(j)
@@ -280,7 +280,8 @@ func (s *Session) run(j *job) (body []byte, err error) {
 	return s.cfg.Handler(j.ctx, j.h.Method, j.body, j.part)
 }
 
-// send sends a message of the answer. Once one went over bulk the rest does too.
+// send sends one message of the response. Once a message has used the bulk stream, all later
+// messages of that response use it too.
 func (s *Session) send(j *job, h wire.Header, body []byte) error {
 	w := s.route(j.r.class, len(body))
 	if j.bulk && w == s.small {

@@ -16,7 +16,7 @@ import (
 // part ends the call. It must not use part after returning. It may keep body.
 type Handler func(ctx context.Context, m wire.Method, body []byte, part func([]byte) error) ([]byte, error)
 
-// Gate bounds the ordinary requests that run in a process at once.
+// Gate limits the number of ordinary requests that run concurrently in a process.
 type Gate struct {
 	limit   int64
 	n       atomic.Int64
@@ -64,7 +64,7 @@ func (g *Gate) Idle(ctx context.Context) error {
 	}
 }
 
-// Running returns how many ordinary requests run.
+// Running returns the number of ordinary requests that are running.
 func (g *Gate) Running() int { return int(g.n.Load()) }
 
 // Config says how a Session behaves. Handler, Gate and Stats are required.
@@ -86,14 +86,13 @@ type Config struct {
 }
 
 const (
-	// BufferLimit is how much incomplete messages of one session may take
-	// together, in each direction.
+	// BufferLimit is the maximum total size of a session's incomplete messages in each direction.
 	BufferLimit = 128 << 20
 	// bulkPending bounds the queue of a stream that carries chunks.
 	bulkPending = 128 << 10
-	// idleWorkers is how many goroutines a session keeps for the next requests.
+	// idleWorkers is the number of idle goroutines that a session keeps for future requests.
 	idleWorkers = 64
-	// spareJobs is how many jobs a session keeps.
+	// spareJobs is the number of job structs that a session keeps for reuse.
 	spareJobs = 256
 	// maxWaiting is how many ordinary requests of a session may be blocked at once. It leaves room
 	// for a gateway's 10,000 client sessions.
@@ -129,7 +128,7 @@ type Session struct {
 
 	once sync.Once
 	dead chan struct{}
-	err  error // why it is dead; set before dead is closed
+	err  error // why the session ended; set before dead is closed
 
 	// These fields hold the state of outgoing calls.
 	callsMu  sync.Mutex // guards calls and their fields, and free
@@ -138,16 +137,16 @@ type Session struct {
 	taken    [wire.Classes]chan struct{} // semaphores for the requests that are not blocked
 	more     int                         // number of slots allocated beyond slotOf
 	inFlight atomic.Int64
-	bufIn    int // bytes of incomplete answers; callsMu
+	bufIn    int // bytes of incomplete responses; guarded by callsMu
 
 	// These fields hold the state of incoming requests.
-	servedMu sync.Mutex // guards requests and their fields, and those below
+	servedMu sync.Mutex // guards requests, their fields, and the fields below
 	requests table[request]
 	bufServe int
-	stopped  bool              // nothing more is started
+	stopped  bool              // no more requests are started
 	running  [wire.Classes]int // handler goroutines, including those sending a response
 	waiting  int               // ordinary requests that are blocked
-	jobs     []*job            // not in use
+	jobs     []*job            // spare jobs for reuse
 	work     chan *job
 	idle     atomic.Int32
 
@@ -184,8 +183,8 @@ func New(streams Streams, cfg Config) *Session {
 	return s
 }
 
-// Close ends the session; err says why. Calls in flight fail, requests are
-// canceled. It does not wait.
+// Close ends the session with the reason err, without waiting. Outgoing calls in flight fail, and
+// incoming requests are canceled.
 func (s *Session) Close(err error) {
 	s.once.Do(func() {
 		if err == nil {
@@ -208,7 +207,7 @@ func (s *Session) Wait() {
 // Done is closed when the session ends.
 func (s *Session) Done() <-chan struct{} { return s.dead }
 
-// Err returns why the session ended; it is nil before.
+// Err returns the reason that the session ended, or nil if it is still open.
 func (s *Session) Err() error {
 	select {
 	case <-s.dead:
@@ -218,10 +217,10 @@ func (s *Session) Err() error {
 	}
 }
 
-// InFlight returns how many requests of this end are not answered.
+// InFlight returns the number of outgoing requests that have no response yet.
 func (s *Session) InFlight() int { return int(s.inFlight.Load()) }
 
-// Running returns how many requests of the other end run.
+// Running returns the number of incoming requests that are running.
 func (s *Session) Running() int {
 	s.servedMu.Lock()
 	defer s.servedMu.Unlock()

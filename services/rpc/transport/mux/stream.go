@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// Stream is one byte stream of a connection. Its owner closes it, upon which
-// reads and writes return.
+// Stream is one byte stream of a connection. When its owner closes it, pending reads and writes
+// return.
 type Stream interface {
 	io.Reader
 	io.Writer
@@ -27,11 +27,11 @@ type Streams struct {
 type Stats struct {
 	FramesIn, FramesOut atomic.Uint64
 	BytesIn, BytesOut   atomic.Uint64
-	Writes              atomic.Uint64 // how many writes the frames took
+	Writes              atomic.Uint64 // number of writes used to send the frames
 	Busy                atomic.Uint64 // requests that were refused
 	Queued              atomic.Int64  // bytes that wait to be written
 	Buffered            atomic.Int64  // bytes of messages that are not complete
-	Served              atomic.Int64  // requests that run here
+	Served              atomic.Int64  // incoming requests that are running
 	Senders             atomic.Int64  // messages that wait for queue space or for their turn
 }
 
@@ -48,7 +48,7 @@ func newFrames(r io.Reader, stats *Stats) *frames {
 	return &frames{bufio.NewReaderSize(r, 64<<10), stats}
 }
 
-// header returns the next frame's header; its body follows.
+// header reads the next frame's header. The caller must then read or skip the body.
 func (f *frames) header() (wire.Header, error) {
 	b, err := f.r.Peek(wire.HeaderSize)
 	if err != nil {
@@ -97,7 +97,7 @@ func grow(n, need int) int {
 	return max(need, 2*n)
 }
 
-// skip drops the body of h.
+// skip reads and discards the body of the frame with header h.
 func (f *frames) skip(h wire.Header) error {
 	_, err := f.r.Discard(int(h.Length))
 	return err

@@ -22,7 +22,7 @@ type table[T any] struct {
 	more  [maxWaiting / pageSlots]*[pageSlots]T
 }
 
-// at returns a slot below allSlots.
+// at returns the element for a slot number, which must be less than allSlots.
 func (t *table[T]) at(slot uint64) *T {
 	if slot < uint64(len(t.first)) {
 		return &t.first[slot]
@@ -35,7 +35,7 @@ func (t *table[T]) at(slot uint64) *T {
 	return &(*page)[slot%pageSlots]
 }
 
-// all yields the slots that there are.
+// all yields every slot that has been allocated.
 func (t *table[T]) all(yield func(*T) bool) {
 	for i := range t.first {
 		if !yield(&t.first[i]) {

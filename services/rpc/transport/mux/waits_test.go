@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/rpc/wire"
 )
 
-// locked answers "wait" when it is released, as a shard does with a statement that waits for
-// a row, and anything else at once.
+// locked is a handler that responds to "wait" only when it is released, like a shard whose
+// statement waits for a row lock. It responds to any other request immediately.
 type locked struct {
 	release chan struct{}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxPending is how many bytes may wait for a stream.
+	// maxPending is the maximum number of bytes queued for a stream.
 	maxPending = 1 << 20
 	// maxForced is the queue limit for senders that must not block. Only a peer that sends without
 	// reading comes close to it.
@@ -20,7 +20,7 @@ const (
 	// maxTurns limits concurrent chunked messages, and therefore the memory that the peer needs to
 	// reassemble them.
 	maxTurns = 16
-	// maxBatch is the most that is written at once.
+	// maxBatch is the maximum number of bytes in one write.
 	maxBatch = 64 << 10
 	// yieldBelow is the batch size below which a flush first yields to other senders.
 	yieldBelow = 1200
@@ -46,7 +46,7 @@ type writer struct {
 
 	mu       sync.Mutex // guards the fields below
 	pending  []byte
-	spare    []byte // memory of the last batch
+	spare    []byte // the last batch's buffer, kept for reuse
 	handed   []byte // a batch that run has to write first
 	flushing bool
 	granted  int // bytes promised to waiters that have not appended yet
@@ -96,7 +96,7 @@ func (w *writer) fits(need int) bool {
 	return len(w.pending)+w.granted == 0 || len(w.pending)+w.granted+need <= w.limit
 }
 
-// waitLocked waits for room. It returns with mu held unless it fails.
+// waitLocked waits for space in the queue. It returns with mu held unless it fails.
 func (w *writer) waitLocked(ctx context.Context, need int) error {
 	x := &waiter{need: need, ready: make(chan struct{})}
 	w.waiters = append(w.waiters, x)
