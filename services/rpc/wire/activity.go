@@ -16,7 +16,7 @@ type Activity struct {
 	Start, TxnStart, QueryStart, Changed int64
 }
 
-// Activities are sessions.
+// Activities lists the activity of client sessions.
 type Activities []Activity
 
 // Append appends the list's encoding.

@@ -5,7 +5,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// bundleForm has each operation as its kind, one byte, and its body.
+// bundleForm encodes each operation as one byte for its kind, followed by its body.
 type bundleForm struct {
 	Ops  []byte
 	Keys uint32

@@ -16,7 +16,7 @@ const maxDepth = 64
 // message allocate a lot of memory.
 var handles = func() (hs [handleCount]*codec.MsgpackHandle) {
 	for i := range hs {
-		h := &codec.MsgpackHandle{WriteExt: true} // else []byte is written as a string
+		h := &codec.MsgpackHandle{WriteExt: true} // otherwise []byte is written as a string
 		h.StructToArray = true
 		h.MaxDepth = maxDepth
 		h.MaxInitLen = max(1024, 1<<i)
@@ -42,8 +42,7 @@ var encoders = sync.Pool{New: func() any {
 
 var decoders [handleCount]sync.Pool
 
-// marshal appends the MessagePack form of form, a pointer to a struct of this
-// package.
+// marshal appends the MessagePack encoding of form, which must point to a struct of this package.
 func marshal(dst []byte, form any) []byte {
 	e := encoders.Get().(*encoder)
 	e.enc.ResetBytes(&e.buf)

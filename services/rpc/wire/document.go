@@ -7,7 +7,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// documentOps are the forms of operations on rows.
+// documentOps holds the codecs of the operations on rows.
 var documentOps = map[plan.Kind]opForm{
 	plan.KindPointGet: in(func(op *plan.PointGet) readForm {
 		return readForm{Source: appendSource(nil, &op.Source), Keys: packKeys(op.Keys)}

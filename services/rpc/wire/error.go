@@ -8,14 +8,14 @@ type Signal uint8
 // The signals. Never renumber.
 const (
 	NoSignal Signal = 0
-	Enough   Signal = 1 // the receiver of rows wants no more
+	Enough   Signal = 1 // the receiver needs no more rows
 	Canceled Signal = 2 // context.Canceled
 	Deadline Signal = 3 // context.DeadlineExceeded
 )
 
 type errorForm struct {
 	Signal     uint8
-	Code       string // by name: see dberr.Parse
+	Code       string // the code's name; see dberr.Parse
 	SQLState   string
 	Message    string
 	Detail     string

@@ -8,7 +8,7 @@ import (
 // ExecuteRequest asks the leader of a shard to execute one operation.
 type ExecuteRequest struct {
 	Shard uint32
-	// Epoch of the shard map entry that the gateway used.
+	// Epoch is the epoch of the shard map entry that the gateway used.
 	Epoch  uint64
 	Op     plan.Op
 	Params []value.Value
@@ -49,7 +49,7 @@ type ExecuteRequest struct {
 type ReadPart struct {
 	Shard       uint32
 	Epoch       uint64
-	First, Last uint16 // its vshards
+	First, Last uint16 // the shard's range of vshards
 	// Statement is Txn.Statement at this shard, or 0 if the transaction has no writes there.
 	Statement uint32
 }
@@ -57,7 +57,7 @@ type ReadPart struct {
 const (
 	// MaxTogether is how many shards one request may read.
 	MaxTogether = 64
-	// SmallRows is how many rows a small read may look at.
+	// SmallRows is the maximum number of rows that a small read may examine.
 	SmallRows = 512
 )
 
@@ -73,19 +73,19 @@ type Txn struct {
 	// Statement counts the transaction's successful writes and locking reads at this shard. Such a
 	// statement carries the next number, and any other read carries the last number.
 	Statement uint32
-	// Snapshot is REPEATABLE READ's timestamp; 0 at READ COMMITTED.
+	// Snapshot is the snapshot timestamp under REPEATABLE READ. It is 0 under READ COMMITTED.
 	Snapshot uint64
 	// StartTime orders transactions by age. The youngest transaction in a deadlock is aborted.
 	StartTime int64
 }
 
-// ExecuteReply ends an execution; its rows were streamed before it.
+// ExecuteReply is the final response to an execution. The rows are streamed before it.
 type ExecuteReply struct {
 	Affected int64
 	// CommitTS is the commit timestamp of the write. For Decide and Inquire it is the transaction's
 	// commit timestamp, or 0 if it aborted.
 	CommitTS uint64
-	// Outcome of Decide, Inquire and Commit.
+	// Outcome is the result of Decide, Inquire and Commit.
 	Outcome Outcome
 	// MinCommit is the result of Prepare, and PreparedVShards lists the vshards in which it wrote
 	// prepare records.
@@ -93,7 +93,7 @@ type ExecuteReply struct {
 	PreparedVShards []uint16
 	// Applied is the log index that the response is based on.
 	Applied uint64
-	// Term of the leader that answered.
+	// Term is the Raft term of the leader that responded.
 	Term uint64
 	// VShards lists the vshards that this write statement touched for the first time in its
 	// transaction.

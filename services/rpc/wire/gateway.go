@@ -16,7 +16,7 @@ type Session struct {
 	Database   string
 	PID        int32 // the backend process ID that was reported to the client
 	RemoteAddr string
-	// Settings that differ from the defaults, by lower-case name.
+	// Settings holds the settings that differ from the defaults, keyed by lower-case name.
 	Settings map[string]string
 	// Failed is set if the frontend itself has rejected a statement since the gateway's last
 	// response, for example because of an invalid parameter or an unknown cursor. An open
@@ -53,14 +53,14 @@ type SettingChange struct {
 	Before, After *string
 }
 
-// TxnBlock is a session's transaction block.
+// TxnBlock is the kind of transaction block that a session is in.
 type TxnBlock uint8
 
-// The blocks.
+// These are the kinds of transaction block.
 const (
 	NoBlock       TxnBlock = iota
-	ExplicitBlock          // from BEGIN on
-	ImplicitBlock          // of several statements before Sync, or of a script
+	ExplicitBlock          // opened by BEGIN
+	ImplicitBlock          // spans several statements before Sync, or a script
 )
 
 // GatewayRequest is a request to execute one statement.
@@ -69,7 +69,7 @@ type GatewayRequest struct {
 	SQL     string
 	// Operation, if set, is the statement to run. SQL is then only the text shown to operators.
 	Operation *Operation
-	// ParamTypes are the OIDs that the client gave at Parse, 0 is undecided.
+	// ParamTypes holds the type OIDs that the client sent in Parse. 0 means unspecified.
 	ParamTypes []uint32
 	// Params have the types that Describe returned. A name for a parameter of a reg* type, such as
 	// regclass, is sent as Text, because only gateways can resolve it.
@@ -108,8 +108,8 @@ type GatewayRequest struct {
 	Own bool
 }
 
-// OwnSchema is where frontends keep the answers to requests with an idempotency key. Only
-// superusers may give a schema that name.
+// OwnSchema is the schema in which frontends store the responses to requests with an idempotency
+// key. Only superusers may give a schema that name.
 const OwnSchema = "nodedb_http"
 
 // DescribeRequest requests the parameter types and result columns of a statement.
@@ -124,8 +124,8 @@ type DescribeRequest struct {
 // Description holds the parameter types and result columns of a statement.
 type Description struct {
 	Params  []value.Type
-	Columns []Column // nil: no rows
-	Empty   bool     // no statement in the text
+	Columns []Column // nil if the statement returns no rows
+	Empty   bool     // set if the text contains no statement
 	// NeedsPrepared names the prepared statement that an EXECUTE refers to. The caller must repeat
 	// the request with that statement.
 	NeedsPrepared string
@@ -138,7 +138,7 @@ type Description struct {
 type Column struct {
 	Name     string
 	Type     value.Type
-	TableOID uint32 // 0: not a column of a table
+	TableOID uint32 // 0 if the column is not from a table
 	Attr     int16
 }
 
@@ -147,7 +147,7 @@ type PreparedStatement struct {
 	Name       string
 	SQL        string
 	ParamTypes []uint32
-	FromSQL    bool // by PREPARE
+	FromSQL    bool // set if created by PREPARE
 }
 
 // SessionObjects lists the prepared statements and cursors of a session, which its frontend stores,
@@ -168,7 +168,7 @@ type StatementInfo struct {
 	Runs    uint64
 }
 
-// CursorInfo is a cursor or a portal of the protocol.
+// CursorInfo describes a SQL cursor or a protocol-level portal.
 type CursorInfo struct {
 	Name, Text   string
 	Hold, Binary bool
@@ -192,10 +192,10 @@ type Result struct {
 	Tag   string
 	Empty bool
 	Err   error
-	// TxnStatus after the statement.
+	// TxnStatus is the transaction status after the statement.
 	TxnStatus TxnStatus
-	// ImplicitOpen: the session's transaction block is an implicit one; the
-	// status shown to the client at Sync is Idle once End was called.
+	// ImplicitOpen is set if the session is in an implicit transaction block. Once End has been
+	// called, the status reported to the client at Sync is Idle.
 	ImplicitOpen bool
 	Notices      []Notice
 	// Settings holds the settings that changed. The frontend stores them and reports those that
@@ -210,7 +210,7 @@ type Result struct {
 	SequenceValues   []SequenceValue
 	// Statements is set if the text holds several statements. Nothing was run in that case.
 	Statements []StatementSpan
-	// CopyIn: the statement is COPY FROM STDIN and waits for CopyData.
+	// CopyIn is set if the statement is COPY FROM STDIN and is waiting for CopyData.
 	CopyIn *CopyIn
 	// Session lists the changes that the frontend must make to its own state.
 	Session []SessionAction
@@ -230,7 +230,7 @@ type Result struct {
 	Unexpected bool
 }
 
-// StatementSpan is one statement of several, in bytes of the text.
+// StatementSpan is the byte range of one statement in a text that contains several.
 type StatementSpan struct{ Start, End int }
 
 // CopyIn describes the data that a COPY FROM STDIN expects.
@@ -268,13 +268,13 @@ type SessionAction struct {
 	CloseAll      bool // CLOSE ALL, end of the transaction
 }
 
-// Cursor is a DECLAREd cursor: the frontend runs SQL as a portal of that name.
+// Cursor is a cursor created by DECLARE. The frontend runs its SQL as a portal with the same name.
 type Cursor struct {
 	Name, SQL string
 	Hold      bool
 }
 
-// Fetch moves a cursor forward: Count rows, -1 is all.
+// Fetch moves a cursor forward by Count rows, or by all remaining rows if Count is -1.
 type Fetch struct {
 	Name  string
 	Count int64

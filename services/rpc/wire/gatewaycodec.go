@@ -6,14 +6,14 @@ import "nodedb.internal/services/sql/lock"
 // CopyDataRequest, and of the requests that name a session only.
 type gatewayForm struct {
 	Session    []byte
-	SQL        string // of CopyDataRequest: Fail
+	SQL        string // holds Fail in a CopyDataRequest
 	ParamTypes []byte
 	Params     []byte
-	Implicit   bool // of End: commit; of CopyDataRequest: Done
+	Implicit   bool // holds commit for End, and Done in a CopyDataRequest
 	Prepared   []byte
-	Data       []byte // of GatewayRequest: Formats, a byte each
+	Data       []byte // holds Formats in a GatewayRequest, one byte each
 	SessionID  []byte // of GatewayRequest: SessionObjects
-	Key        []byte // of Idempotency: the session
+	Key        []byte // holds Idempotency.Session
 	Sequence   uint64
 	Catalog    uint64
 	Operation  []byte
@@ -147,7 +147,7 @@ func DecodeSessionID(b []byte) (SessionID, error) {
 // SessionIDs lists sessions that have state at a gateway.
 type SessionIDs []SessionID
 
-// MaxSessionIDs is how many one message may name.
+// MaxSessionIDs is the maximum number of session IDs in one message.
 const MaxSessionIDs = 8192
 
 type sessionIDsForm struct{ IDs []byte }
@@ -179,7 +179,7 @@ func decodeGateway(b []byte) (*gatewayForm, *fields, error) {
 	return w, new(fields), unmarshal(b, w)
 }
 
-// needs reports the first error, or that a request lacks its session.
+// needs returns the first decoding error, or an error if the request has no session.
 func (f *fields) needs(s *Session) error {
 	if f.err == nil && s == nil {
 		return malformed("a request without its session")

@@ -3,7 +3,7 @@ package wire
 // Greeting is the first message that each end sends on the control stream. It carries no identity,
 // because that is in the certificates.
 type Greeting struct {
-	Epoch uint64 // of the sender's boot
+	Epoch uint64 // the sender's boot epoch
 }
 
 type greetingForm struct{ Epoch uint64 }

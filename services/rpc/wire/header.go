@@ -6,17 +6,17 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// HeaderSize is the size of a frame's header: little endian, u32 length of the
-// body, u8 type, u8 flags, u16 method, u64 request.
+// HeaderSize is the size of a frame header. The header holds, in little-endian order, the body
+// length (u32), type (u8), flags (u8), method (u16) and request (u64).
 const HeaderSize = 16
 
 const (
-	// MaxMessage is the longest body of a request, reply or error.
+	// MaxMessage is the maximum body size of a request, response or error.
 	MaxMessage = 4 << 20
-	// MaxRow is the largest row, its key included: it travels within a message.
+	// MaxRow is the maximum size of a row, including its key. A row must fit into one message.
 	MaxRow = MaxMessage - 64<<10
-	// MaxStatement is the longest body of a request to a gateway: the text of a
-	// statement and its parameters.
+	// MaxStatement is the maximum body size of a request to a gateway, which holds a statement's
+	// text and its parameters.
 	MaxStatement = 32 << 20
 	// MaxPart is the maximum size of one part of a stream, such as a batch of rows or a catalog
 	// snapshot. Senders split batches at a much smaller size, so only a single huge row comes close to
@@ -33,11 +33,11 @@ type FrameType uint8
 // The frame types. Never renumber.
 const (
 	Request   FrameType = 1
-	Response  FrameType = 2 // with FlagMore: a part of the answer, more follow
-	Failure   FrameType = 3 // the answer is an error
+	Response  FrameType = 2 // with FlagMore, one part of a streamed response
+	Failure   FrameType = 3 // the response is an error
 	Cancel    FrameType = 4 // the caller cancels; the body is an error with the reason
 	GoAway    FrameType = 5 // the sender takes no more requests on this connection
-	Credit    FrameType = 6 // the caller took a part; the next may be sent
+	Credit    FrameType = 6 // the caller has consumed a part, so the next may be sent
 	Hello     FrameType = 7 // the first frame of the control stream
 	Heartbeat FrameType = 8 // shows that the sender is alive
 	Waits     FrameType = 9 // the request is blocked and has released its capacity
@@ -50,11 +50,11 @@ const (
 	FlagMore uint8 = 1
 	// FlagChunk means that the body continues in the next frame of the same request.
 	FlagChunk uint8 = 2
-	// FlagDeadline says that a request's body begins with the milliseconds that are
-	// left for it, as a little-endian u32.
+	// FlagDeadline means that a request's body begins with the milliseconds remaining until its
+	// deadline, as a little-endian u32.
 	FlagDeadline uint8 = 4
-	// FlagDrain says that the sender of a GoAway is about to stop: it takes no
-	// ordinary requests, on any connection.
+	// FlagDrain means that the sender of a GoAway is about to stop, and accepts no ordinary requests
+	// on any connection.
 	FlagDrain uint8 = 8
 )
 
@@ -96,8 +96,8 @@ const (
 	GatewayClose         Method = 36
 	GatewayCancel        Method = 37
 	GatewayLeaderships   Method = 38 // Leaderships
-	GatewayRenewSessions Method = 39 // SessionIDs; the answer is empty
-	GatewayKeyspace      Method = 40 // KeyspaceRequest; the answer is bytes, in parts if they are many
+	GatewayRenewSessions Method = 39 // SessionIDs; the response is empty
+	GatewayKeyspace      Method = 40 // KeyspaceRequest; the response is raw bytes, in parts if it is large
 
 	RaftSend           Method = 48 // RaftAppend
 	RaftSendChunk      Method = 49 // RaftChunk
@@ -107,21 +107,21 @@ const (
 	RaftHeartbeat      Method = 53 // RaftHeartbeats
 	RaftConfirm        Method = 54 // AppendRaftNumbers: the groups
 	RaftOffer          Method = 55 // RaftInstall
-	RaftFetch          Method = 56 // AppendRaftNumbers: the group and the offer; the answer streams
+	RaftFetch          Method = 56 // AppendRaftNumbers: the group and the offer; the response is streamed
 	RaftReport         Method = 57 // RaftOrphans
 
-	SwimSend     Method = 64 // SwimMessage; the answer is empty
-	CatalogSeen  Method = 65 // AppendNumber: a version; answered when the process has it
-	ProcessCheck Method = 70 // the recovery check; the answer is rpcclient.Repairs as JSON
+	SwimSend     Method = 64 // SwimMessage; the response is empty
+	CatalogSeen  Method = 65 // AppendNumber: a catalog version; responds once the process has it
+	ProcessCheck Method = 70 // the recovery check; the response is rpcclient.Repairs as JSON
 
-	FrontendSessions           Method = 80 // empty; the answer streams Activities
-	FrontendInterrupt          Method = 81 // Interruption; the answer is a number: 1 if the session is there
-	FrontendPost               Method = 82 // NotifyBatch; the answer is empty
+	FrontendSessions           Method = 80 // empty; the response streams Activities
+	FrontendInterrupt          Method = 81 // Interruption; the response is the number 1 if the session exists
+	FrontendPost               Method = 82 // NotifyBatch; the response is empty
 	GatewayStatementStats      Method = 83 // empty; the answer streams StatementStatsList
-	GatewayResetStatementStats Method = 84 // StatsFilter; the answer is empty
+	GatewayResetStatementStats Method = 84 // StatsFilter; the response is empty
 )
 
-// Class says which capacity of a connection a request uses.
+// Class identifies the pool of a connection's slots that a request uses.
 type Class uint8
 
 // The classes.
@@ -130,7 +130,7 @@ const (
 	Reserved       // requests that must get through when ordinary capacity is exhausted
 	Raft           // replication
 	Snapshot       // Raft snapshot streams
-	Classes        // how many there are
+	Classes        // the number of classes
 )
 
 // Class returns the class of requests of that method.
@@ -155,7 +155,7 @@ func (m Method) Executes() bool {
 	return m == StorageExecute || m == StorageReserved || m == StorageKeyspace
 }
 
-// MaxRequest is the longest body of a request.
+// MaxRequest returns the maximum body size of a request with this method.
 func (m Method) MaxRequest() int {
 	switch m {
 	case GatewayDescribe, GatewayExecute, GatewayCopyData, FrontendPost, GatewayKeyspace, StorageKeyspace:
@@ -181,8 +181,8 @@ func (h Header) Append(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint64(dst, h.Request)
 }
 
-// DecodeHeader reads a header and checks the length that it claims, so that the
-// body may be read.
+// DecodeHeader decodes a header and validates its length field, so that the body can be read
+// safely.
 func DecodeHeader(b []byte) (Header, error) {
 	if len(b) < HeaderSize {
 		return Header{}, malformed("frame header of %d bytes", len(b))
@@ -210,7 +210,7 @@ func DecodeHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// CheckSize refuses a body that no frame of its kind may carry.
+// CheckSize returns an error if body is longer than limit.
 func CheckSize(body []byte, limit int) error {
 	if len(body) > limit {
 		return dberr.New(dberr.ProgramLimitExceeded, "message of %d bytes exceeds the limit of %d", len(body), limit)

@@ -17,10 +17,11 @@ const (
 	tryBits        = 16
 )
 
-// Given reports whether there is a key.
+// Given reports whether the key is set.
 func (k Idempotency) Given() bool { return k.Sequence != 0 }
 
-// First is the lowest number of the statement.
+// First returns the lowest sequence number of the key's statement, with the try and evaluation
+// counters at zero.
 func (k Idempotency) First() uint64 {
 	return k.Sequence &^ (1<<(tryBits+evaluationBits) - 1)
 }
@@ -39,5 +40,5 @@ func (k Idempotency) Try() Idempotency {
 	return Idempotency{k.Session, (k.Sequence>>evaluationBits + 1) << evaluationBits}
 }
 
-// Evaluation returns the key of another evaluation of the same try.
+// Evaluation returns the key with its evaluation counter incremented.
 func (k Idempotency) Evaluation() Idempotency { return Idempotency{k.Session, k.Sequence + 1} }

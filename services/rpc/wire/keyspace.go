@@ -13,14 +13,14 @@ import (
 // plan.Feed. The gateway fills in the fields that depend on privileges and shards.
 type KeyspaceRequest struct {
 	Op   plan.Op
-	User string // none for a Feed
+	User string // empty for a Feed
 	// Catalog is the minimum catalog version that the gateway must have. Idempotency is the key of a
 	// batch that writes.
 	Catalog     uint64
 	Idempotency Idempotency
 }
 
-// ResponseChunkBytes is how much of the answer of an operation on a keyspace travels in one frame.
+// ResponseChunkBytes is the maximum size of one part of the response to a keyspace operation.
 const ResponseChunkBytes = 1 << 20
 
 type keyspaceRequestForm struct {
@@ -51,10 +51,10 @@ func DecodeKeyspaceRequest(b []byte) (*KeyspaceRequest, error) {
 	return r, f.err
 }
 
-// maxWait bounds how long an operation may ask to be held.
+// maxWait limits how long a blocking operation may ask to wait.
 const maxWait = time.Minute
 
-// keyspaceOps are the forms of operations on keyspaces.
+// keyspaceOps holds the codecs of the operations on keyspaces.
 var keyspaceOps = map[plan.Kind]opForm{
 	plan.KindKeyspaceRun: in(func(op *plan.KeyspaceRun) runForm {
 		return runForm{uint32(op.Table.ID), op.Table.Version, op.Batch, uint16(op.Privileges), op.Writes, op.Unbatched, op.First, op.Last}

@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// kvOps are the forms of operations on keys and values.
+// kvOps holds the codecs of the key-value operations.
 var kvOps = map[plan.Kind]opForm{
 	plan.KindKVGet: in(func(op *plan.KVGet) kvForm { return packKV(op.Table, op.Key) },
 		func(w *kvForm) (*plan.KVGet, error) {

@@ -13,7 +13,7 @@ func (id SessionID) Short() uint64 {
 	return binary.BigEndian.Uint64(id[:8]) ^ binary.BigEndian.Uint64(id[8:])
 }
 
-// lockOps are the forms of operations on locks.
+// lockOps holds the codecs of the operations on locks.
 var lockOps = map[plan.Kind]opForm{
 	plan.KindLocking: in(func(op *plan.Locking) lockingForm {
 		return lockingForm{uint8(op.Verb), PackLockRequests(op.Requests), pack(op.IDs, binary.AppendUvarint), int64(op.Wait), packID(op.Txn), op.StartTime}

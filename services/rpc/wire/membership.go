@@ -7,10 +7,10 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// Changes and snapshots of the catalog travel as the JSON of package catalog:
-// they are rare, and people read them in logs.
+// Catalog changes and snapshots are sent in the JSON encoding of package catalog, because they are
+// rare and people read them in logs.
 
-// AppendChange appends the form of a catalog change.
+// AppendChange appends the encoding of a catalog change.
 func AppendChange(dst []byte, c *catalog.Change) ([]byte, error) {
 	b, err := json.Marshal(c)
 	if err != nil {
@@ -46,7 +46,7 @@ type TimestampsRequest struct {
 	Oldest uint64
 }
 
-// MaxTimestamps is the most that one request may ask for.
+// MaxTimestamps is the maximum number of timestamps in one request.
 const MaxTimestamps = 1 << 20
 
 type numbersForm struct {
@@ -71,8 +71,8 @@ func DecodeTimestampsRequest(b []byte) (*TimestampsRequest, error) {
 	return &TimestampsRequest{N: int(w.N), Oldest: w.U}, nil
 }
 
-// AppendNumber appends the form of an answer that is one number: a timestamp, or
-// a version of the catalog.
+// AppendNumber appends the encoding of a message that is a single number, such as a timestamp or a
+// catalog version.
 func AppendNumber(dst []byte, u uint64) []byte { return marshal(dst, &numbersForm{U: u}) }
 
 // DecodeNumber decodes the output of AppendNumber.
@@ -82,5 +82,5 @@ func DecodeNumber(b []byte) (uint64, error) {
 	return w.U, err
 }
 
-// AppendEmpty appends the form of a message that says nothing.
+// AppendEmpty appends the encoding of an empty message.
 func AppendEmpty(dst []byte) []byte { return marshal(dst, &numbersForm{}) }

@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// txnOps are the forms of operations on transactions.
+// txnOps holds the codecs of the operations on transactions.
 var txnOps = map[plan.Kind]opForm{
 	plan.KindPrepare: in(func(op *plan.Prepare) txnForm {
 		return txnForm{Txn: packID(op.Txn), Primary: op.Primary, Statements: op.Statements}
@@ -68,8 +68,8 @@ var txnOps = map[plan.Kind]opForm{
 type txnForm struct {
 	Txn          []byte
 	Primary      uint16
-	Statements   uint32 // of Release: From
-	Commit       uint64 // of Cancel: Request
+	Statements   uint32 // holds From for Release
+	Commit       uint64 // holds Request for Cancel
 	Participants []byte
 	Wait         bool
 	Affected     int64

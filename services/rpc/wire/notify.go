@@ -10,7 +10,7 @@ import (
 // failure. Clients cannot access it, because their setting names are lower case.
 const Listening = "LISTEN"
 
-// Channels returns the names in a value of Listening.
+// Channels returns the channel names in a value of the Listening setting.
 func Channels(setting string) []string {
 	return strings.FieldsFunc(setting, func(r rune) bool { return r == 0 })
 }
@@ -31,7 +31,7 @@ func (s *Session) Channels() []string {
 
 // Notification is what NOTIFY sends.
 type Notification struct {
-	PID              int32 // of the session that sent it
+	PID              int32 // process ID of the sending session
 	Channel, Payload string
 }
 
@@ -68,7 +68,7 @@ func (l *NotifyMessage) Size() int {
 // NotifyKind is the type of a message between notifiers. Never renumber the kinds.
 type NotifyKind uint8
 
-// The kinds of letters.
+// These are the kinds of notifier message.
 const (
 	NotifyAnnounced NotifyKind = iota // a transaction with these notifications is about to commit
 	NotifyCommitted

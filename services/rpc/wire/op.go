@@ -6,14 +6,14 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// opForm is how one kind of operation travels.
+// opForm is the codec for one kind of operation.
 type opForm struct {
 	append func(dst []byte, op plan.Op) []byte
 	decode func(b []byte) (plan.Op, error)
 }
 
-// ops has the form of every operation, by its kind. Each file of operations has a
-// table of its own.
+// ops holds the codec of every operation, indexed by kind. It merges the tables that the individual
+// files declare.
 var ops = func() (all [256]opForm) {
 	for _, table := range []map[plan.Kind]opForm{documentOps, kvOps, keyspaceOps, seriesOps, sequenceOps, txnOps, lockOps} {
 		for k, f := range table {
@@ -41,7 +41,7 @@ func in[F any, O plan.Op](pack func(O) F, unpack func(*F) (O, error)) opForm {
 	}
 }
 
-// AppendOp appends the body of an operation; its Kind travels beside it.
+// AppendOp appends the body of an operation. The operation's Kind is sent separately.
 func AppendOp(dst []byte, op plan.Op) []byte {
 	f := ops[op.Kind()]
 	if f.append == nil {

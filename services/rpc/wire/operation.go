@@ -17,11 +17,11 @@ import (
 // name of a dberr.Code (text) and the reason (text). Its tag ends with the number of points stored.
 type Operation struct {
 	Verb Verb
-	// Schema is empty for the search path.
+	// Schema and Collection name the target. If Schema is empty, the search path is used.
 	Schema, Collection string
-	// Key has the text of each column of the primary key. Insert and List have none.
+	// Key holds the text of each primary key column. It is empty for Insert and List.
 	Key []string
-	// Document is a JSON object; for Patch a merge patch (RFC 7396).
+	// Document is a JSON object. For Patch it is a merge patch (RFC 7396).
 	Document string
 	// IfMatch requires an existing row with one of these ETags. "*" matches any row.
 	IfMatch []string
@@ -43,11 +43,11 @@ type Verb uint8
 // The verbs. They are sent by number.
 const (
 	Get    Verb = iota + 1
-	Put         // the whole row, whether there was one or not
-	Insert      // a new row, whose key is in the document or a default
+	Put         // inserts or replaces the whole row
+	Insert      // inserts a row, whose key comes from the document or a default
 	Patch
 	Delete
-	List   // in the order of keys
+	List   // returns rows in key order
 	Ingest // points of a time series
 )
 

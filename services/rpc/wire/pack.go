@@ -76,7 +76,7 @@ func (r *reader) end() error {
 	return err
 }
 
-// list reads elements; an empty list is nil.
+// list reads a list of elements. It returns nil for an empty list.
 func list[T any](r *reader, least int, one func(*reader) T) []T {
 	n := r.Count(least)
 	if n == 0 {

@@ -85,7 +85,7 @@ func DecodeRaftAppend(b []byte) (*RaftAppend, error) {
 	return &RaftAppend{w.Group, w.Term, w.PrevIndex, w.PrevTerm, w.Commit, w.Stream, w.Sequence, entries}, nil
 }
 
-// RaftAppended answers RaftAppend.
+// RaftAppended is the response to RaftAppend.
 type RaftAppended struct {
 	Term, LastIndex    uint64
 	Success, NoBackoff bool
@@ -134,7 +134,7 @@ func DecodeRaftAppended(b []byte) (*RaftAppended, error) {
 // RaftChunk is a piece of a RaftAppend that is too long for one message. The pieces are sent in order.
 // The response to the last piece is a RaftAppended, and the other responses are empty.
 type RaftChunk struct {
-	Transfer     uint64 // the sender's number for it
+	Transfer     uint64 // transfer ID, assigned by the sender
 	Size, Offset uint64
 	Data         []byte
 }
@@ -283,7 +283,8 @@ type RaftConfirmation struct {
 	Committed uint64
 }
 
-// AppendRaftConfirmations appends the form of the answers to a RaftConfirm, in its order.
+// AppendRaftConfirmations appends the encoding of the responses to a RaftConfirm, in the order of
+// the request.
 func AppendRaftConfirmations(dst []byte, ss []RaftConfirmation) []byte {
 	return marshal(dst, &listOfForm{pack(ss, func(dst []byte, s RaftConfirmation) []byte {
 		return binary.AppendUvarint(binary.AppendUvarint(dst, s.Term), s.Committed)
@@ -303,8 +304,7 @@ func DecodeRaftConfirmations(b []byte) ([]RaftConfirmation, error) {
 	return ss, err
 }
 
-// AppendRaftNumbers appends the form of a list of numbers, such as the groups of a
-// RaftConfirm.
+// AppendRaftNumbers appends the encoding of a list of numbers, such as the groups of a RaftConfirm.
 func AppendRaftNumbers(dst []byte, us []uint64) []byte {
 	return marshal(dst, &listOfForm{pack(us, binary.AppendUvarint)})
 }
@@ -322,11 +322,11 @@ func DecodeRaftNumbers(b []byte) ([]uint64, error) {
 	return us, err
 }
 
-// RaftInstall offers a snapshot to a follower, which fetches it with RaftFetch
-// and answers, with a RaftVoted, when it has it.
+// RaftInstall offers a snapshot to a follower. The follower fetches it with RaftFetch, and responds
+// with a RaftVoted once it has the snapshot.
 type RaftInstall struct {
 	Group, Term         uint64
-	Offer               uint64 // the sender's number for it
+	Offer               uint64 // offer ID, assigned by the sender
 	Version             int64
 	LastIndex, LastTerm uint64
 	Configuration       []byte
@@ -362,7 +362,7 @@ func DecodeRaftInstall(b []byte) (*RaftInstall, error) {
 	return &m, nil
 }
 
-// RaftPiece is a part of the answer to RaftFetch.
+// RaftPiece is one part of the response to RaftFetch.
 type RaftPiece struct {
 	Offset uint64
 	Data   []byte
@@ -387,7 +387,7 @@ func DecodeRaftPiece(b []byte) (*RaftPiece, error) {
 	return &RaftPiece{w.Offset, w.Data}, nil
 }
 
-// RaftFetched ends the answer to RaftFetch: size and CRC-64 (ECMA) of all the
+// RaftFetched ends the response to RaftFetch. It holds the total size and the CRC-64 (ECMA) of all
 // pieces.
 type RaftFetched struct{ Size, CRC uint64 }
 

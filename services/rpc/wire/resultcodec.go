@@ -10,7 +10,7 @@ import (
 type descriptionForm struct {
 	Params        []byte
 	Columns       []byte
-	HasColumns    bool // an empty list of columns yields rows, nil does not
+	HasColumns    bool // distinguishes an empty column list, which yields rows, from nil
 	Empty         bool
 	NeedsPrepared string
 	Cursor        string
@@ -205,7 +205,7 @@ func decodeAction(b []byte) (SessionAction, error) {
 // receives the part. Never renumber the kinds.
 type PartKind uint8
 
-// The parts.
+// These are the kinds of part in a streamed result.
 const (
 	PartColumns     PartKind = 1
 	PartBatch       PartKind = 2
@@ -213,7 +213,7 @@ const (
 	PartCopyOutData PartKind = 4
 )
 
-// Part is one call of the sink.
+// Part is one part of a streamed result. It corresponds to one call of the sink.
 type Part struct {
 	Kind    PartKind
 	Columns []Column
@@ -264,7 +264,7 @@ func DecodePart(b []byte) (*Part, error) {
 	return nil, malformed("part of unknown kind %d", p.Kind)
 }
 
-// DecodeBatch reads a batch that fills b.
+// DecodeBatch decodes a batch that must occupy all of b.
 func DecodeBatch(b []byte) (*value.Batch, error) {
 	batch, rest, err := value.DecodeBatch(b)
 	if err != nil {

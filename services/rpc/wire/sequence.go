@@ -6,7 +6,7 @@ import (
 	"nodedb.internal/services/sql/sequence"
 )
 
-// sequenceOps are the forms of operations on sequences.
+// sequenceOps holds the codecs of the operations on sequences.
 var sequenceOps = map[plan.Kind]opForm{
 	plan.KindDrawValues: in(func(op *plan.DrawValues) sequenceForm {
 		f := packSequence(op.Table, op.Gateway)

@@ -19,7 +19,7 @@ const (
 // ShardAction is the operation of a ShardRequest. Never renumber the actions.
 type ShardAction uint8
 
-// The actions. All but ShardLook need the shard's leader.
+// These are the shard actions. All except ShardLook must be sent to the shard's leader.
 const (
 	ShardLook       ShardAction = 1 // status of this replica, leader or not
 	ShardStatusOf   ShardAction = 2 // status of all replicas
@@ -83,8 +83,8 @@ type ShardStatus struct {
 	Leading  bool // this replica is the leader and is serving
 	Leader   string
 	Term     uint64
-	Applied  uint64 // of this replica
-	Commit   uint64 // as far as this replica knows
+	Applied  uint64 // this replica's applied index
+	Commit   uint64 // the commit index known to this replica
 	Epoch    uint64
 	Replicas []ShardReplica
 	Copied   uint64 // progress, in bytes, of an incoming Raft snapshot
@@ -143,7 +143,7 @@ func DecodeShardStatus(b []byte) (*ShardStatus, error) {
 
 // LockWait is a transaction's wait for a row lock.
 type LockWait struct {
-	Number    uint64 // names the wait at its process
+	Number    uint64 // identifies the wait within its process
 	Txn       plan.TxnID
 	StartTime int64
 	On        []LockTarget
@@ -167,7 +167,7 @@ type LockWaits struct {
 type lockWaitsForm struct {
 	Node     string
 	Waits    []byte
-	Sessions []byte // of each wait
+	Sessions []byte // the session of each wait
 }
 
 // Append appends the message's encoding.

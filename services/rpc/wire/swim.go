@@ -9,8 +9,7 @@ import (
 const (
 	// MaxSwimUpdates is the maximum number of member updates in one message.
 	MaxSwimUpdates = 1 << 14
-	// MaxSwimName is the longest name of a member, in bytes; MaxSwimAddr the longest
-	// address.
+	// MaxSwimName and MaxSwimAddr are the maximum lengths in bytes of a member's name and address.
 	MaxSwimName = 128
 	MaxSwimAddr = 256
 	// MaxIncarnation limits both parts of an incarnation, so that incrementing a received value
@@ -23,11 +22,11 @@ type SwimKind uint8
 
 // The kinds. Never renumber.
 const (
-	SwimPing    SwimKind = 1 // is the receiver alive?
-	SwimPingReq SwimKind = 2 // is Target alive? The receiver pings it
-	SwimAck     SwimKind = 3 // yes, to the ping or the request of that Sequence
+	SwimPing    SwimKind = 1 // probes the receiver
+	SwimPingReq SwimKind = 2 // asks the receiver to probe Target
+	SwimAck     SwimKind = 3 // acknowledges the ping or ping request with the same Sequence
 	SwimNack    SwimKind = 4 // the helper is alive but has no response from Target yet
-	SwimGossip  SwimKind = 5 // updates alone
+	SwimGossip  SwimKind = 5 // carries only updates
 	SwimSync    SwimKind = 6 // the sender's full member list; answered by Synced
 	SwimSynced  SwimKind = 7 // the sender's full member list
 )
@@ -71,8 +70,8 @@ func (i Incarnation) Compare(o Incarnation) int {
 type SwimContact struct {
 	Member   string
 	Role     string
-	Addr     string // host:port of its transport
-	Draining bool   // it is about to stop, and wants no new work
+	Addr     string // host:port of the member's transport
+	Draining bool   // the member is about to stop and accepts no new work
 }
 
 // SwimUpdate is a gossiped update about one member. An update that suspects a member or declares it
@@ -89,7 +88,7 @@ type SwimUpdate struct {
 type SwimMessage struct {
 	Kind     SwimKind
 	Sequence uint64 // pairs Ping and PingReq with Ack and Nack
-	Target   string // of a PingReq
+	Target   string // the member to probe, in a PingReq
 	Updates  []SwimUpdate
 }
 
@@ -134,7 +133,7 @@ func (u *SwimUpdate) Size() int {
 	return n
 }
 
-// SwimOverhead is the most that a message takes beside its Target and Updates.
+// SwimOverhead is the maximum size of a message, excluding its Target and Updates.
 const SwimOverhead = 1 + 1 + 9 + 3 + 5 + 3
 
 func uvarintSize(u uint64) int {
