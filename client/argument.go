@@ -29,8 +29,8 @@ var (
 	errNesting      = fmt.Errorf("the value is nested more than %d levels deep", maxNesting)
 )
 
-// param converts an argument to nil, bool, int64, float64, string or []byte.
-func param(arg any) (any, error) {
+// convertArgument converts an argument to nil, bool, int64, float64, string or []byte.
+func convertArgument(arg any) (any, error) {
 	v, err := driver.DefaultParameterConverter.ConvertValue(arg)
 	_, isValuer := arg.(driver.Valuer)
 	if err != nil && !isValuer {

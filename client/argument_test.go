@@ -20,7 +20,7 @@ func TestArgumentsAreNotBentByJSON(t *testing.T) {
 		`["a"]`:                  []string{"a"},
 		nil:                      [][]byte(nil),
 	} {
-		if got, err := param(arg); got != want || err != nil {
+		if got, err := convertArgument(arg); got != want || err != nil {
 			t.Errorf("%v: got %v, %v, want %v", arg, got, err, want)
 		}
 	}
@@ -68,7 +68,7 @@ func TestArgumentConversion(t *testing.T) {
 		{"nil map", map[string]int(nil), nil},
 		{"replacement character", []string{"\ufffd"}, "[\"\ufffd\"]"},
 	} {
-		if got, err := param(c.arg); err != nil || !reflect.DeepEqual(got, c.want) {
+		if got, err := convertArgument(c.arg); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %#v, %v, want %#v", c.name, got, err, c.want)
 		}
 	}
@@ -86,7 +86,7 @@ func TestArgumentsThatAreRefused(t *testing.T) {
 		"invalid UTF-8 in a field":      struct{ A *string }{new("\xff")},
 		"slice that contains itself":    cycle,
 	} {
-		if got, err := param(arg); err == nil {
+		if got, err := convertArgument(arg); err == nil {
 			t.Errorf("%s: got %#v, want an error", name, got)
 		}
 	}

@@ -70,7 +70,7 @@ func ParseURL(s string) (Config, error) {
 	}
 	cfg.Password, _ = u.User.Password()
 	switch mode := query.Get("tls"); {
-	case mode == "off", mode == "" && !slices.ContainsFunc(cfg.Addrs, remote):
+	case mode == "off", mode == "" && !slices.ContainsFunc(cfg.Addrs, isRemoteAddr):
 	case mode == "", mode == "on", mode == "verify":
 		cfg.TLS = &tls.Config{InsecureSkipVerify: mode != "verify"}
 	default:
@@ -90,11 +90,11 @@ func ParseURL(s string) (Config, error) {
 	return cfg, nil
 }
 
-func remote(addr string) bool {
+func isRemoteAddr(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
 	return host != "localhost" && !net.ParseIP(host).IsLoopback()
 }
 
-func (c *Config) connecting(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *Config) withConnectTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, cmp.Or(c.ConnectTimeout, 10*time.Second))
 }

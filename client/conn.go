@@ -68,11 +68,11 @@ func (c *Conn) Close() error {
 	return c.nc.Close()
 }
 
-// reusable reports whether the connection can be returned to a pool.
-func (c *Conn) reusable() bool { return !c.closed && c.ctx == nil && c.transaction == "" }
+// isReusable reports whether the connection can be returned to a pool.
+func (c *Conn) isReusable() bool { return !c.closed && c.ctx == nil && c.transaction == "" }
 
-// begin starts a request. Until finish is called, the end of ctx interrupts reads and writes.
-func (c *Conn) begin(ctx context.Context, op protocol.Op) error {
+// beginRequest starts a request. Until finish is called, the end of ctx interrupts reads and writes.
+func (c *Conn) beginRequest(ctx context.Context, op protocol.Op) error {
 	switch {
 	case c.closed:
 		return connectionFailure(net.ErrClosed, c.retryAfterNoEffect())
@@ -156,7 +156,7 @@ func (c *Conn) cancelRequest() {
 
 // send writes a request. The caller must then call next until it returns Done or an error.
 func (c *Conn) send(ctx context.Context, op protocol.Op, req protocol.Request) error {
-	if err := c.begin(ctx, op); err != nil {
+	if err := c.beginRequest(ctx, op); err != nil {
 		return err
 	}
 	c.req = req
@@ -166,14 +166,14 @@ func (c *Conn) send(ctx context.Context, op protocol.Op, req protocol.Request) e
 	}
 	if _, err := c.nc.Write(frame); err != nil {
 		defer c.Close()
-		return cmp.Or(c.skip(), err) // A server that closes the connection sends the reason first.
+		return cmp.Or(c.skipReplies(), err) // A server that closes the connection sends the reason first.
 	}
 	c.sent = true
 	return nil
 }
 
-// frame reads one frame. Its body is valid until the next call.
-func (c *Conn) frame() (protocol.Op, []byte, error) {
+// readFrame reads one frame. Its body is valid until the next call.
+func (c *Conn) readFrame() (protocol.Op, []byte, error) {
 	header, err := c.in.Peek(protocol.HeaderSize)
 	if err != nil {
 		return 0, nil, err
@@ -195,7 +195,7 @@ func (c *Conn) frame() (protocol.Op, []byte, error) {
 
 // next reads a reply into c.reply or c.row.
 func (c *Conn) next() (protocol.Op, error) {
-	op, body, err := c.frame()
+	op, body, err := c.readFrame()
 	switch {
 	case err != nil:
 	case op == protocol.Row:
@@ -209,7 +209,7 @@ func (c *Conn) next() (protocol.Op, error) {
 	case op == protocol.Notice && e != nil && c.cfg.OnNotice != nil:
 		c.cfg.OnNotice(e)
 	case op == protocol.Notify:
-		return op, c.notified()
+		return op, c.queueNotification()
 	case op == protocol.Done && e != nil && e.Severity == "FATAL":
 		c.Close()
 		return op, e
@@ -222,8 +222,8 @@ func (c *Conn) next() (protocol.Op, error) {
 	return op, nil
 }
 
-// skip discards replies up to and including Done.
-func (c *Conn) skip() error {
+// skipReplies discards replies up to and including Done.
+func (c *Conn) skipReplies() error {
 	for {
 		if op, err := c.next(); err != nil || op == protocol.Done {
 			return err
@@ -236,5 +236,5 @@ func (c *Conn) call(ctx context.Context, op protocol.Op, req protocol.Request) e
 	if err := c.send(ctx, op, req); err != nil {
 		return err
 	}
-	return c.skip()
+	return c.skipReplies()
 }

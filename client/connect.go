@@ -32,7 +32,7 @@ func Connect(ctx context.Context, cfg Config) (c *Conn, err error) {
 }
 
 func connect(ctx context.Context, cfg *Config, addr string) (*Conn, error) {
-	ctx, cancel := cfg.connecting(ctx)
+	ctx, cancel := cfg.withConnectTimeout(ctx)
 	defer cancel()
 	c, err := dial(ctx, cfg, addr)
 	if err != nil {

@@ -21,7 +21,7 @@ func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
 	if op.Op < protocol.Get || op.Op > protocol.List {
 		return Outcome{}, fmt.Errorf("nodedb: %#x is not a document operation", op.Op)
 	}
-	all, err := r.operate(ctx, op.Op, protocol.Request{Operation: op})
+	all, err := r.runOperations(ctx, op.Op, protocol.Request{Operation: op})
 	if err != nil || len(all) == 0 {
 		return Outcome{}, err
 	}
@@ -30,10 +30,10 @@ func (r requests) Do(ctx context.Context, op Operation) (Outcome, error) {
 
 // Batch runs up to 1000 operations in one transaction, or in the open transaction if there is one.
 func (r requests) Batch(ctx context.Context, ops ...Operation) ([]Outcome, error) {
-	return r.operate(ctx, protocol.Batch, protocol.Request{Batch: ops})
+	return r.runOperations(ctx, protocol.Batch, protocol.Request{Batch: ops})
 }
 
-func (r requests) operate(ctx context.Context, op protocol.Op, req protocol.Request) (all []Outcome, err error) {
+func (r requests) runOperations(ctx context.Context, op protocol.Op, req protocol.Request) (all []Outcome, err error) {
 	err = r.on(ctx, func(c *Conn) error {
 		if err := c.call(ctx, op, req); err != nil {
 			return err
@@ -57,30 +57,30 @@ func (r requests) Get(ctx context.Context, collection, key string, doc any) (eta
 // Put stores doc as JSON under key. If ifMatch is given, a document with one of those ETags must
 // already exist.
 func (r requests) Put(ctx context.Context, collection, key string, doc any, ifMatch ...string) error {
-	return r.write(ctx, Operation{Op: protocol.Put, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, doc)
+	return r.writeDocument(ctx, Operation{Op: protocol.Put, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, doc)
 }
 
 // Patch applies a JSON merge patch (RFC 7396) to the document with the given key, or returns
 // ErrNotFound.
 func (r requests) Patch(ctx context.Context, collection, key string, patch any, ifMatch ...string) error {
-	return r.write(ctx, Operation{Op: protocol.Patch, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, patch)
+	return r.writeDocument(ctx, Operation{Op: protocol.Patch, Collection: collection, Key: []string{key}, IfMatch: ifMatch}, patch)
 }
 
 // Delete removes the document with the given key, or returns ErrNotFound.
 func (r requests) Delete(ctx context.Context, collection, key string, ifMatch ...string) error {
-	return found(r.Do(ctx, Operation{Op: protocol.Delete, Collection: collection, Key: []string{key}, IfMatch: ifMatch}))
+	return requireFound(r.Do(ctx, Operation{Op: protocol.Delete, Collection: collection, Key: []string{key}, IfMatch: ifMatch}))
 }
 
-func (r requests) write(ctx context.Context, op Operation, doc any) error {
+func (r requests) writeDocument(ctx context.Context, op Operation, doc any) error {
 	text, err := marshalJSON(doc)
 	if err != nil {
 		return err
 	}
 	op.Document = string(text)
-	return found(r.Do(ctx, op))
+	return requireFound(r.Do(ctx, op))
 }
 
-func found(o Outcome, err error) error {
+func requireFound(o Outcome, err error) error {
 	if err == nil && !o.Found {
 		return ErrNotFound
 	}

@@ -69,11 +69,11 @@ func (s sqlConn) Ping(ctx context.Context) error { return s.wrapBadConn(s.c.Ping
 
 func (s sqlConn) IsValid() bool {
 	s.c.idleSince = time.Now()
-	return s.c.reusable()
+	return s.c.isReusable()
 }
 
 func (s sqlConn) ResetSession(ctx context.Context) error {
-	if !s.c.alive(ctx) {
+	if !s.c.isAlive(ctx) {
 		return driver.ErrBadConn
 	}
 	return nil
@@ -130,13 +130,13 @@ type sqlTx struct {
 	c   *Conn
 }
 
-func (t sqlTx) Commit() error   { return t.end(t.c.Commit(t.ctx)) }
-func (t sqlTx) Rollback() error { return t.end(t.c.Rollback(t.ctx)) }
+func (t sqlTx) Commit() error   { return t.closeIfStillOpen(t.c.Commit(t.ctx)) }
+func (t sqlTx) Rollback() error { return t.closeIfStillOpen(t.c.Rollback(t.ctx)) }
 
-// end closes the connection if the transaction is still open, for example because its context had
+// closeIfStillOpen closes the connection if the transaction is still open, for example because its context had
 // already ended.
-func (t sqlTx) end(err error) error {
-	if !t.c.reusable() {
+func (t sqlTx) closeIfStillOpen(err error) error {
+	if !t.c.isReusable() {
 		t.c.Close()
 	}
 	return err

@@ -24,7 +24,7 @@ func (s sqlStmt) NumInput() int { return s.params }
 func (sqlStmt) Exec([]driver.Value) (driver.Result, error) { return nil, errors.ErrUnsupported }
 func (sqlStmt) Query([]driver.Value) (driver.Rows, error)  { return nil, errors.ErrUnsupported }
 
-func (s sqlStmt) stream(ctx context.Context, named []driver.NamedValue) (*Rows, error) {
+func (s sqlStmt) startQuery(ctx context.Context, named []driver.NamedValue) (*Rows, error) {
 	args := make([]any, len(named))
 	for i := range named {
 		args[i] = named[i].Value
@@ -34,7 +34,7 @@ func (s sqlStmt) stream(ctx context.Context, named []driver.NamedValue) (*Rows, 
 }
 
 func (s sqlStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	rows, err := s.stream(ctx, args)
+	rows, err := s.startQuery(ctx, args)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (s sqlStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (dri
 }
 
 func (s sqlStmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	rows, err := s.stream(ctx, args)
+	rows, err := s.startQuery(ctx, args)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ type Notification struct {
 // connection stays open if ctx ends.
 func (c *Conn) Notification(ctx context.Context) (Notification, error) {
 	for len(c.notifications) == 0 {
-		if err := c.await(ctx); err != nil {
+		if err := c.readUnsolicitedFrame(ctx); err != nil {
 			return Notification{}, err
 		}
 	}
@@ -30,9 +30,9 @@ func (c *Conn) Notification(ctx context.Context) (Notification, error) {
 	return n, nil
 }
 
-// await reads a frame that is not a reply to a request.
-func (c *Conn) await(ctx context.Context) error {
-	if err := c.begin(ctx, protocol.Notify); err != nil {
+// readUnsolicitedFrame reads a frame that is not a reply to a request.
+func (c *Conn) readUnsolicitedFrame(ctx context.Context) error {
+	if err := c.beginRequest(ctx, protocol.Notify); err != nil {
 		return err
 	}
 	defer c.finish()
@@ -49,7 +49,7 @@ func (c *Conn) await(ctx context.Context) error {
 	return err
 }
 
-func (c *Conn) notified() error {
+func (c *Conn) queueNotification() error {
 	if len(c.notifications) >= maxNotifications {
 		return c.fail(errors.New("too many unread notifications"))
 	}

@@ -96,12 +96,12 @@ func (p *Pool) retry(ctx context.Context, again func(error) bool, f func(*Conn) 
 
 func (p *Pool) acquire(ctx context.Context) (*Conn, error) {
 	for ctx.Err() == nil {
-		switch c, err := p.pop(); {
+		switch c, err := p.popIdleConn(); {
 		case err != nil:
 			return nil, err
 		case c == nil:
 			return Connect(ctx, p.cfg)
-		case c.alive(ctx):
+		case c.isAlive(ctx):
 			return c, nil
 		default:
 			c.Close()
@@ -110,17 +110,17 @@ func (p *Pool) acquire(ctx context.Context) (*Conn, error) {
 	return nil, ctx.Err()
 }
 
-// alive reports whether an idle connection still works.
-func (c *Conn) alive(ctx context.Context) bool {
+// isAlive reports whether an idle connection still works.
+func (c *Conn) isAlive(ctx context.Context) bool {
 	if time.Since(c.idleSince) < trustedFor {
 		return true
 	}
-	ctx, cancel := c.cfg.connecting(ctx)
+	ctx, cancel := c.cfg.withConnectTimeout(ctx)
 	defer cancel()
 	return c.Ping(ctx) == nil
 }
 
-func (p *Pool) pop() (c *Conn, err error) {
+func (p *Pool) popIdleConn() (c *Conn, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -135,7 +135,7 @@ func (p *Pool) pop() (c *Conn, err error) {
 func (p *Pool) release(c *Conn) {
 	c.idleSince = time.Now()
 	p.mu.Lock()
-	keep := c.reusable() && !p.closed
+	keep := c.isReusable() && !p.closed
 	if keep {
 		p.idle = append(p.idle, c)
 	} else if c.closed { // The same failure may have broken the idle connections.

@@ -41,7 +41,7 @@ func (r requests) Ping(ctx context.Context) error {
 // transaction, and Query returns the result of the last one.
 func (r requests) Query(ctx context.Context, sql string, args ...any) (res *Result, err error) {
 	err = r.on(ctx, func(c *Conn) error {
-		res, err = collect(c.Stream(ctx, sql, args...))
+		res, err = collectResult(c.Stream(ctx, sql, args...))
 		return err
 	})
 	return res, err
@@ -51,13 +51,13 @@ func (r requests) Query(ctx context.Context, sql string, args ...any) (res *Resu
 // parameter types are fixed when the statement is prepared. It is prepared again after it fails.
 func (r requests) Execute(ctx context.Context, sql string, args ...any) (res *Result, err error) {
 	err = r.on(ctx, func(c *Conn) error {
-		res, err = collect(c.streamPrepared(ctx, sql, args...))
+		res, err = collectResult(c.streamPrepared(ctx, sql, args...))
 		return err
 	})
 	return res, err
 }
 
-func collect(rows *Rows, err error) (*Result, error) {
+func collectResult(rows *Rows, err error) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}

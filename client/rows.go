@@ -22,13 +22,13 @@ type Rows struct {
 // Stream is like Query, but streams the results of all statements instead of buffering the last
 // one.
 func (c *Conn) Stream(ctx context.Context, sql string, args ...any) (*Rows, error) {
-	return c.stream(ctx, protocol.Query, protocol.Request{SQL: sql}, args)
+	return c.startQuery(ctx, protocol.Query, protocol.Request{SQL: sql}, args)
 }
 
-func (c *Conn) stream(ctx context.Context, op protocol.Op, req protocol.Request, args []any) (_ *Rows, err error) {
+func (c *Conn) startQuery(ctx context.Context, op protocol.Op, req protocol.Request, args []any) (_ *Rows, err error) {
 	req.Text, req.Params = c.cfg.Text, make([]any, len(args))
 	for i, arg := range args {
-		if req.Params[i], err = param(arg); err != nil {
+		if req.Params[i], err = convertArgument(arg); err != nil {
 			return nil, fmt.Errorf("nodedb: $%d: %w", i+1, err)
 		}
 	}
@@ -42,7 +42,7 @@ func (c *Conn) stream(ctx context.Context, op protocol.Op, req protocol.Request,
 	return r, nil
 }
 
-func (r *Rows) read() (op protocol.Op) {
+func (r *Rows) readReply() (op protocol.Op) {
 	switch op, r.err = r.c.next(); {
 	case r.err != nil || op == protocol.Done:
 		r.done, r.within = true, false
@@ -63,7 +63,7 @@ func (r *Rows) Columns() []Column { return r.columns }
 // Next moves to the statement's next row, and reports whether there is one.
 func (r *Rows) Next() bool {
 	for r.within {
-		if r.read() != protocol.Row {
+		if r.readReply() != protocol.Row {
 			continue
 		}
 		if r.row = r.c.row; !r.c.cfg.Text {
@@ -83,10 +83,10 @@ func (r *Rows) Tag() string { return r.tag }
 // NextResult moves to the next statement, and reports whether there is one.
 func (r *Rows) NextResult() bool {
 	for r.within {
-		r.read()
+		r.readReply()
 	}
 	for !r.done {
-		if op := r.read(); op == protocol.Columns || op == protocol.Complete {
+		if op := r.readReply(); op == protocol.Columns || op == protocol.Complete {
 			return true
 		}
 	}
@@ -97,7 +97,7 @@ func (r *Rows) NextResult() bool {
 // instead, cancel its context.
 func (r *Rows) Close() error {
 	for !r.done {
-		r.read()
+		r.readReply()
 	}
 	return r.err
 }

@@ -47,7 +47,7 @@ func (c *Conn) streamPrepared(ctx context.Context, sql string, args ...any) (*Ro
 	if err != nil {
 		return nil, err
 	}
-	rows, err := c.stream(ctx, protocol.Execute, protocol.Request{Name: st.name}, args)
+	rows, err := c.startQuery(ctx, protocol.Execute, protocol.Request{Name: st.name}, args)
 	st.stale = err != nil
 	return rows, err
 }
