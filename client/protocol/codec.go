@@ -29,8 +29,8 @@ type codec struct {
 
 var codecs = sync.Pool{New: func() any { return new(codec) }}
 
-// over encodes or decodes m and returns the codec's final state.
-func (c codec) over(m message) codec {
+// processMessage encodes or decodes m and returns the codec's final state.
+func (c codec) processMessage(m message) codec {
 	p := codecs.Get().(*codec)
 	*p = c
 	p.object(m)
@@ -40,7 +40,7 @@ func (c codec) over(m message) codec {
 }
 
 func encode(dst []byte, op Op, m message) []byte {
-	b := codec{b: Open(dst, op)}.over(m).b
+	b := codec{b: Open(dst, op)}.processMessage(m).b
 	Seal(b[len(dst):])
 	return b
 }
@@ -49,10 +49,10 @@ func decode(body []byte, m message, strict bool) error {
 	if len(body) == 0 {
 		return nil
 	}
-	return codec{b: body, reading: true, strict: strict}.over(m).end()
+	return codec{b: body, reading: true, strict: strict}.processMessage(m).checkEnd()
 }
 
-func (c codec) end() error {
+func (c codec) checkEnd() error {
 	if c.err == nil && len(c.b) > 0 {
 		return errors.New("unexpected bytes after the end of the message")
 	}
@@ -95,13 +95,13 @@ func (c *codec) object(m message) {
 	}
 }
 
-// at reports whether the named field must be read or written now. When encoding, set says whether
+// visitField reports whether the named field must be read or written now. When encoding, set says whether
 // the field has a value to write.
-func (c *codec) at(name string, set bool) bool {
-	return (set && !c.reading || string(c.key) == name) && c.enter(name)
+func (c *codec) visitField(name string, set bool) bool {
+	return (set && !c.reading || string(c.key) == name) && c.beginField(name)
 }
 
-func (c *codec) enter(name string) bool {
+func (c *codec) beginField(name string) bool {
 	if c.reading {
 		c.key = nil
 	} else {
@@ -122,32 +122,32 @@ func scalar[T any](c *codec, p *T, read func([]byte) (T, []byte, error), write f
 func (c *codec) text(p *string) { scalar(c, p, msgp.ReadStringBytes, msgp.AppendString) }
 func (c *codec) value(p *any)   { scalar(c, p, readValue, appendValue) }
 
-func (c *codec) string(name string, p *string) {
-	if c.at(name, *p != "") {
+func (c *codec) stringField(name string, p *string) {
+	if c.visitField(name, *p != "") {
 		c.text(p)
 	}
 }
 
-func (c *codec) int(name string, p *int) {
-	if c.at(name, *p != 0) {
+func (c *codec) intField(name string, p *int) {
+	if c.visitField(name, *p != 0) {
 		scalar(c, p, msgp.ReadIntBytes, msgp.AppendInt)
 	}
 }
 
-func (c *codec) op(name string, p *Op) {
-	if c.at(name, *p != 0) {
+func (c *codec) opField(name string, p *Op) {
+	if c.visitField(name, *p != 0) {
 		scalar(c, (*byte)(p), msgp.ReadByteBytes, msgp.AppendByte)
 	}
 }
 
-func (c *codec) bool(name string, p *bool) {
-	if c.at(name, *p) {
+func (c *codec) boolField(name string, p *bool) {
+	if c.visitField(name, *p) {
 		scalar(c, p, msgp.ReadBoolBytes, msgp.AppendBool)
 	}
 }
 
-// length reads the length of an array, and checks it against the limit and the remaining input.
-func (c *codec) length(most int) int {
+// readArrayLength reads the length of an array, and checks it against the limit and the remaining input.
+func (c *codec) readArrayLength(most int) int {
 	var n uint32
 	switch n, c.b, c.err = msgp.ReadArrayHeaderBytes(c.b); {
 	case n > uint32(most):
@@ -160,12 +160,12 @@ func (c *codec) length(most int) int {
 	return 0
 }
 
-func list[T any](c *codec, name string, p *[]T, most int, each func(*codec, *T)) {
+func listField[T any](c *codec, name string, p *[]T, most int, each func(*codec, *T)) {
 	switch {
-	case !c.at(name, len(*p) > 0):
+	case !c.visitField(name, len(*p) > 0):
 		return
 	case c.reading:
-		*p = make([]T, c.length(most))
+		*p = make([]T, c.readArrayLength(most))
 	default:
 		c.b = msgp.AppendArrayHeader(c.b, uint32(len(*p)))
 	}
@@ -179,12 +179,12 @@ type messageOf[T any] interface {
 	message
 }
 
-func objects[T any, P messageOf[T]](c *codec, name string, p *[]T, most int) {
-	list(c, name, p, most, func(c *codec, m *T) { c.object(P(m)) })
+func objectListField[T any, P messageOf[T]](c *codec, name string, p *[]T, most int) {
+	listField(c, name, p, most, func(c *codec, m *T) { c.object(P(m)) })
 }
 
-func optional[T any, P messageOf[T]](c *codec, name string, p **T) {
-	if c.at(name, *p != nil) {
+func optionalField[T any, P messageOf[T]](c *codec, name string, p **T) {
+	if c.visitField(name, *p != nil) {
 		if c.reading {
 			*p = new(T)
 		}

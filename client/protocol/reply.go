@@ -27,18 +27,18 @@ type Reply struct {
 }
 
 func (r *Reply) fields(c *codec) {
-	optional(c, "error", &r.Error)
-	c.string("transaction", &r.Transaction)
-	objects(c, "columns", &r.Columns, maxList)
-	objects(c, "params", &r.Params, maxList)
-	c.string("tag", &r.Tag)
-	objects(c, "outcomes", &r.Outcomes, MaxBatch)
-	c.string("scram", &r.SCRAM)
-	c.int("pid", &r.PID)
-	c.string("channel", &r.Channel)
-	c.string("payload", &r.Payload)
-	optional(c, "server", &r.Server)
-	optional(c, "ingested", &r.Ingested)
+	optionalField(c, "error", &r.Error)
+	c.stringField("transaction", &r.Transaction)
+	objectListField(c, "columns", &r.Columns, maxList)
+	objectListField(c, "params", &r.Params, maxList)
+	c.stringField("tag", &r.Tag)
+	objectListField(c, "outcomes", &r.Outcomes, MaxBatch)
+	c.stringField("scram", &r.SCRAM)
+	c.intField("pid", &r.PID)
+	c.stringField("channel", &r.Channel)
+	c.stringField("payload", &r.Payload)
+	optionalField(c, "server", &r.Server)
+	optionalField(c, "ingested", &r.Ingested)
 }
 
 // Append appends r as a frame.
@@ -54,8 +54,8 @@ func (r *Reply) Decode(body []byte) error {
 type Column struct{ Name, Type string }
 
 func (k *Column) fields(c *codec) {
-	c.string("name", &k.Name)
-	c.string("type", &k.Type)
+	c.stringField("name", &k.Name)
+	c.stringField("type", &k.Type)
 }
 
 // Outcome is the result of an Operation.
@@ -69,9 +69,9 @@ type Outcome struct {
 }
 
 func (o *Outcome) fields(c *codec) {
-	c.bool("found", &o.Found)
-	objects(c, "documents", &o.Documents, maxList)
-	c.string("next", &o.Next)
+	c.boolField("found", &o.Found)
+	objectListField(c, "documents", &o.Documents, maxList)
+	c.stringField("next", &o.Next)
 }
 
 // Document is a row as a JSON object.
@@ -81,9 +81,9 @@ type Document struct {
 }
 
 func (d *Document) fields(c *codec) {
-	list(c, "key", &d.Key, maxStrings, (*codec).text)
-	c.string("etag", &d.ETag)
-	c.string("document", &d.JSON)
+	listField(c, "key", &d.Key, maxStrings, (*codec).text)
+	c.stringField("etag", &d.ETag)
+	c.stringField("document", &d.JSON)
 }
 
 // Ingested is the outcome of Ingest. Each line that has a point was either stored or rejected.
@@ -94,9 +94,9 @@ type Ingested struct {
 }
 
 func (i *Ingested) fields(c *codec) {
-	c.int("stored", &i.Stored)
-	c.int("rejected", &i.Rejected)
-	objects(c, "rejections", &i.Rejections, maxList)
+	c.intField("stored", &i.Stored)
+	c.intField("rejected", &i.Rejected)
+	objectListField(c, "rejections", &i.Rejections, maxList)
 }
 
 // Rejection is a line that was not stored.
@@ -108,10 +108,10 @@ type Rejection struct {
 }
 
 func (r *Rejection) fields(c *codec) {
-	c.int("line", &r.Line)
-	c.string("code", &r.Code)
-	c.string("sqlstate", &r.SQLState)
-	c.string("message", &r.Message)
+	c.intField("line", &r.Line)
+	c.stringField("code", &r.Code)
+	c.stringField("sqlstate", &r.SQLState)
+	c.stringField("message", &r.Message)
 }
 
 // Server describes the status of a server.
@@ -126,7 +126,7 @@ type Server struct {
 }
 
 func (s *Server) fields(c *codec) {
-	c.string("state", &s.State)
-	c.string("phase", &s.Phase)
-	list(c, "waiting", &s.Waiting, maxList, (*codec).text)
+	c.stringField("state", &s.State)
+	c.stringField("phase", &s.Phase)
+	listField(c, "waiting", &s.Waiting, maxList, (*codec).text)
 }

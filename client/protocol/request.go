@@ -33,22 +33,22 @@ type Request struct {
 }
 
 func (r *Request) fields(c *codec) {
-	c.int("version", &r.Version)
-	c.string("user", &r.User)
-	c.string("database", &r.Database)
-	c.string("password", &r.Password)
-	c.string("scram", &r.SCRAM)
-	objects(c, "settings", &r.Settings, maxStrings)
-	c.string("sql", &r.SQL)
-	c.string("name", &r.Name)
-	list(c, "params", &r.Params, MaxParams, (*codec).value)
-	c.bool("text", &r.Text)
-	c.string("isolation", &r.Isolation)
-	c.bool("read_only", &r.ReadOnly)
+	c.intField("version", &r.Version)
+	c.stringField("user", &r.User)
+	c.stringField("database", &r.Database)
+	c.stringField("password", &r.Password)
+	c.stringField("scram", &r.SCRAM)
+	objectListField(c, "settings", &r.Settings, maxStrings)
+	c.stringField("sql", &r.SQL)
+	c.stringField("name", &r.Name)
+	listField(c, "params", &r.Params, MaxParams, (*codec).value)
+	c.boolField("text", &r.Text)
+	c.stringField("isolation", &r.Isolation)
+	c.boolField("read_only", &r.ReadOnly)
 	r.Operation.fields(c)
-	objects(c, "batch", &r.Batch, MaxBatch)
-	c.string("lines", &r.Lines)
-	c.string("precision", &r.Precision)
+	objectListField(c, "batch", &r.Batch, MaxBatch)
+	c.stringField("lines", &r.Lines)
+	c.stringField("precision", &r.Precision)
 }
 
 // Append appends r as a frame.
@@ -64,8 +64,8 @@ func (r *Request) Decode(body []byte) error {
 type Setting struct{ Name, Value string }
 
 func (s *Setting) fields(c *codec) {
-	c.string("name", &s.Name)
-	c.string("value", &s.Value)
+	c.stringField("name", &s.Name)
+	c.stringField("value", &s.Value)
 }
 
 // Operation reads or changes documents of a collection, rows of a table or entries of a
@@ -89,13 +89,13 @@ type Operation struct {
 }
 
 func (o *Operation) fields(c *codec) {
-	c.op("op", &o.Op)
-	c.string("schema", &o.Schema)
-	c.string("collection", &o.Collection)
-	list(c, "key", &o.Key, maxStrings, (*codec).text)
-	c.string("document", &o.Document)
-	list(c, "if_match", &o.IfMatch, maxStrings, (*codec).text)
-	c.bool("if_absent", &o.IfAbsent)
-	c.string("cursor", &o.Cursor)
-	c.int("limit", &o.Limit)
+	c.opField("op", &o.Op)
+	c.stringField("schema", &o.Schema)
+	c.stringField("collection", &o.Collection)
+	listField(c, "key", &o.Key, maxStrings, (*codec).text)
+	c.stringField("document", &o.Document)
+	listField(c, "if_match", &o.IfMatch, maxStrings, (*codec).text)
+	c.boolField("if_absent", &o.IfAbsent)
+	c.stringField("cursor", &o.Cursor)
+	c.intField("limit", &o.Limit)
 }

@@ -10,11 +10,11 @@ import (
 // []byte. It does not retain body.
 func DecodeRow(body []byte) ([]any, error) {
 	c := codec{b: body, reading: true}
-	row := make([]any, c.length(maxList))
+	row := make([]any, c.readArrayLength(maxList))
 	for i := 0; i < len(row) && c.err == nil; i++ {
 		c.value(&row[i])
 	}
-	return row, c.end()
+	return row, c.checkEnd()
 }
 
 func readValue(b []byte) (any, []byte, error) {
