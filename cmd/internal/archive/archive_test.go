@@ -558,7 +558,7 @@ func TestDamagedBackups(t *testing.T) {
 		t.Fatalf("%+v, %v", again, err)
 	}
 	to := start(t)
-	for _, name := range []string{m.Tables[0].Chunks[0].file(), manifests + "/" + m.Name()} {
+	for _, name := range []string{m.Tables[0].Chunks[0].fileName(), manifests + "/" + m.Name()} {
 		path := store.path(name)
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s: %v, %v", name, info, err)
@@ -578,7 +578,7 @@ func TestDamagedBackups(t *testing.T) {
 			t.Errorf("%s is damaged, and the restore says %v", name, err)
 		}
 	}
-	if err := os.Truncate(store.path(again.Tables[0].Chunks[0].file()), 3); err != nil {
+	if err := os.Truncate(store.path(again.Tables[0].Chunks[0].fileName()), 3); err != nil {
 		t.Fatal(err)
 	}
 	if m, _, err = d.save(t.Context(), store, 16<<10, quiet); err != nil {

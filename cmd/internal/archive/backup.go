@@ -66,7 +66,7 @@ func (b *saver) run(ctx context.Context) (_ *Manifest, err error) {
 	}
 	for attempt := 1; ; attempt++ {
 		if b.m == nil {
-			if err := b.begin(ctx); err != nil {
+			if err := b.beginManifest(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -79,7 +79,7 @@ func (b *saver) run(ctx context.Context) (_ *Manifest, err error) {
 		if !isSnapshotGone(err) {
 			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkpointTimeout)
 			defer cancel()
-			return nil, errors.Join(err, b.save(last))
+			return nil, errors.Join(err, b.saveProgress(last))
 		}
 		if attempt == attempts {
 			return nil, err
@@ -103,7 +103,7 @@ const resumable = 24 * time.Hour
 
 // resume loads the interrupted backup, if it belongs to this cluster and is not too old.
 func (b *saver) resume(ctx context.Context) error {
-	m, err := load(ctx, b.store, unfinished)
+	m, err := loadManifest(ctx, b.store, unfinished)
 	if errors.Is(err, fs.ErrNotExist) || dberr.CodeOf(err) == dberr.DataCorrupted {
 		return nil
 	} else if err != nil {
@@ -113,7 +113,7 @@ func (b *saver) resume(ctx context.Context) error {
 	if complete > 0 || err != nil {
 		return err
 	}
-	objects, err := b.server.catalog(ctx)
+	objects, err := b.server.readCatalog(ctx)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (b *saver) pinTimestamp(ctx context.Context) (release func()) {
 		defer s.Close()
 		for ctx.Err() == nil {
 			// The error is ignored because reading the rows reports the same problem.
-			_ = s.runWithRetry(ctx, "BACKUP ROWS", encode(&at), nil, nil)
+			_ = s.runWithRetry(ctx, "BACKUP ROWS", jsonArgs(&at), nil, nil)
 			select {
 			case <-time.After(holdEvery):
 			case <-ctx.Done():
@@ -164,9 +164,9 @@ func isSnapshotGone(err error) bool {
 	return code == dberr.SnapshotTooOld.SQLState() || code == dberr.ObjectNotInPrerequisiteState.SQLState()
 }
 
-// begin starts a new manifest from the current catalog, which fixes the backup's timestamp.
-func (b *saver) begin(ctx context.Context) error {
-	objects, err := b.server.catalog(ctx)
+// beginManifest starts a new manifest from the current catalog, which fixes the backup's timestamp.
+func (b *saver) beginManifest(ctx context.Context) error {
+	objects, err := b.server.readCatalog(ctx)
 	if err != nil {
 		return err
 	}
@@ -196,10 +196,10 @@ func (b *saver) begin(ctx context.Context) error {
 			return err
 		}
 	}
-	return b.save(ctx)
+	return b.saveProgress(ctx)
 }
 
-func (b *saver) save(ctx context.Context) error {
+func (b *saver) saveProgress(ctx context.Context) error {
 	b.saved = time.Now()
 	return b.m.save(ctx, b.store, unfinished)
 }
@@ -224,7 +224,7 @@ func (b *saver) advanceSequences(ctx context.Context) error {
 	if !slices.ContainsFunc(b.m.Tables, func(t *Table) bool { return t.Collection.Engine.Lacks(catalog.Versions) }) {
 		return nil
 	}
-	objects, err := b.server.catalog(ctx)
+	objects, err := b.server.readCatalog(ctx)
 	if err != nil {
 		return err
 	}
@@ -261,7 +261,7 @@ func (b *saver) backUpTable(ctx context.Context, t *Table) error {
 		if time.Since(b.saved) < b.every {
 			return nil
 		}
-		return b.save(ctx)
+		return b.saveProgress(ctx)
 	}
 	part := backup.Part{Collection: t.Collection.ID, Version: t.Collection.Version, Time: b.m.Time, After: append([]byte(nil), t.After...)}
 	if backup.GrowsDuringBackup(t.Collection) {
@@ -269,7 +269,7 @@ func (b *saver) backUpTable(ctx context.Context, t *Table) error {
 			part.Columns = append(part.Columns, col.ID)
 		}
 	}
-	err := b.server.rows(ctx, part, func(key, row []byte) error {
+	err := b.server.scanRows(ctx, part, func(key, row []byte) error {
 		if c.add(key, row) || key != nil && open != nil {
 			return end(key, key == nil)
 		}

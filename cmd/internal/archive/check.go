@@ -30,10 +30,10 @@ func Check(ctx context.Context, s Store, names []string, report func(Progress)) 
 		} else if err != nil {
 			return nil, err
 		} else {
-			c.add(name, m)
+			c.addManifest(name, m)
 		}
 	}
-	err := c.chunks(ctx, report)
+	err := c.verifyChunks(ctx, report)
 	return c.damage, err
 }
 
@@ -54,7 +54,7 @@ type use struct {
 	backups, tables []string
 }
 
-func (c *checker) add(name string, m *Manifest) {
+func (c *checker) addManifest(name string, m *Manifest) {
 	for _, t := range m.Tables {
 		for _, k := range t.Chunks {
 			u := c.uses[k.Hash]
@@ -72,9 +72,9 @@ func (c *checker) add(name string, m *Manifest) {
 	}
 }
 
-// chunks reads all chunks, several at a time.
-func (c *checker) chunks(ctx context.Context, report func(Progress)) error {
-	z, err := unpacker()
+// verifyChunks reads all chunks, several at a time.
+func (c *checker) verifyChunks(ctx context.Context, report func(Progress)) error {
+	z, err := newDecompressor()
 	if err != nil {
 		return err
 	}

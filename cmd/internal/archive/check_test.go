@@ -42,9 +42,9 @@ func TestCheckNamesDamage(t *testing.T) {
 	var shared, alone []string // chunks of both the first two backups, and of only the first
 	for _, k := range backups[0].Tables[0].Chunks {
 		if slices.Contains(backups[1].Tables[0].Chunks, k) {
-			shared = append(shared, k.file())
+			shared = append(shared, k.fileName())
 		} else {
-			alone = append(alone, k.file())
+			alone = append(alone, k.fileName())
 		}
 	}
 	flipped, missing, cut, own := shared[0], shared[1], shared[2], alone[0]

@@ -23,7 +23,7 @@ const chunkBytes = 4 << 20
 // maxChunk limits the decompressed size of a chunk file. No valid chunk is this large.
 const maxChunk = 64 << 20
 
-func unpacker() (*zstd.Decoder, error) {
+func newDecompressor() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(restorers), zstd.WithDecoderMaxMemory(maxChunk))
 }
 
@@ -56,31 +56,31 @@ func (c *cutter) storeChunk(ctx context.Context, s Store, z *zstd.Encoder) (Chun
 	k := Chunk{Hash: hex.EncodeToString(sum[:]), Rows: c.rows, Bytes: int64(len(c.buf))}
 	defer func() { c.buf, c.rows = c.buf[:0], 0 }()
 	packed := z.EncodeAll(c.buf, nil)
-	if there, err := s.Size(ctx, k.file()); there == int64(len(packed)) || err != nil {
+	if there, err := s.Size(ctx, k.fileName()); there == int64(len(packed)) || err != nil {
 		return k, 0, err
 	}
-	return k, int64(len(packed)), s.Put(ctx, k.file(), packed)
+	return k, int64(len(packed)), s.Put(ctx, k.fileName(), packed)
 }
 
-func (k *Chunk) file() string { return "chunks/" + k.Hash[:2] + "/" + k.Hash }
+func (k *Chunk) fileName() string { return "chunks/" + k.Hash[:2] + "/" + k.Hash }
 
 // read returns the chunk's rows after verifying their checksum.
 func (k *Chunk) read(ctx context.Context, s Store, z *zstd.Decoder) ([]byte, error) {
 	if len(k.Hash) != 2*sha256.Size {
-		return nil, damaged("a manifest", otherSum)
+		return nil, errCorrupt("a manifest", otherSum)
 	}
-	packed, err := s.Get(ctx, k.file())
+	packed, err := s.Get(ctx, k.fileName())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, dberr.New(dberr.DataCorrupted, "%s is missing", k.file()).WithHint(otherBackup)
+		return nil, dberr.New(dberr.DataCorrupted, "%s is missing", k.fileName()).WithHint(otherBackup)
 	} else if err != nil {
 		return nil, err
 	}
 	rows, err := z.DecodeAll(packed, nil)
 	if len(packed) == 0 || errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, damaged(k.file(), "it is truncated")
+		return nil, errCorrupt(k.fileName(), "it is truncated")
 	}
 	if sum := sha256.Sum256(rows); err != nil || hex.EncodeToString(sum[:]) != k.Hash {
-		return nil, damaged(k.file(), otherSum)
+		return nil, errCorrupt(k.fileName(), otherSum)
 	}
 	return rows, nil
 }

@@ -18,7 +18,7 @@ func TestChunksAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pack.Close()
-	unpack, err := unpacker()
+	unpack, err := newDecompressor()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestChunksAreBounded(t *testing.T) {
 		rows := make([]byte, size)
 		sum := sha256.Sum256(rows)
 		k := Chunk{Hash: hex.EncodeToString(sum[:])}
-		if err := s.Put(t.Context(), k.file(), pack.EncodeAll(rows, nil)); err != nil {
+		if err := s.Put(t.Context(), k.fileName(), pack.EncodeAll(rows, nil)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := k.read(t.Context(), s, unpack); dberr.CodeOf(err) != code && !(err == nil && code == dberr.SuccessfulCompletion) {

@@ -86,18 +86,18 @@ func (m *Manifest) save(ctx context.Context, s Store, name string) error {
 	return s.Put(ctx, name, append(append([]byte(hex.EncodeToString(sum[:])), '\n'), b...))
 }
 
-func load(ctx context.Context, s Store, name string) (*Manifest, error) {
+func loadManifest(ctx context.Context, s Store, name string) (*Manifest, error) {
 	b, err := s.Get(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	want, b, _ := bytes.Cut(b, []byte("\n"))
 	if sum := sha256.Sum256(b); hex.EncodeToString(sum[:]) != string(want) {
-		return nil, damaged(name, otherSum)
+		return nil, errCorrupt(name, otherSum)
 	}
 	m := &Manifest{}
 	if err := json.Unmarshal(b, m); err != nil {
-		return nil, damaged(name, otherSum)
+		return nil, errCorrupt(name, otherSum)
 	}
 	if m.Format > format || m.Catalog > catalog.Format {
 		return nil, dberr.New(dberr.FeatureNotSupported, "%s was written by a newer version of NodeDB", name).
@@ -111,7 +111,7 @@ const (
 	otherBackup = "Restore another backup, or this one from a copy."
 )
 
-func damaged(name, how string) error {
+func errCorrupt(name, how string) error {
 	return dberr.New(dberr.DataCorrupted, "%s is corrupt: %s", name, how).WithHint(otherBackup)
 }
 
@@ -141,7 +141,7 @@ func Load(ctx context.Context, s Store, name string) (*Manifest, error) {
 		}
 		name = names[len(names)-1]
 	}
-	m, err := load(ctx, s, manifests+"/"+name)
+	m, err := loadManifest(ctx, s, manifests+"/"+name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is no backup %q", name)
 	}

@@ -49,7 +49,7 @@ func TestProgramsOfOtherVersionsAreRefused(t *testing.T) {
 		if s.config.RuntimeParams[backup.FormatSetting] = format; format == "" {
 			delete(s.config.RuntimeParams, backup.FormatSetting)
 		}
-		if _, err := s.catalog(t.Context()); codeOf(err) != "0A000" || !strings.Contains(err.Error(), want) {
+		if _, err := s.readCatalog(t.Context()); codeOf(err) != "0A000" || !strings.Contains(err.Error(), want) {
 			t.Errorf("format %q: got %v, want that it is of %s", format, err, want)
 		}
 	}

@@ -49,7 +49,7 @@ func Restore(ctx context.Context, s Store, m *Manifest, to *Server, report func(
 
 func (l *loader) run(ctx context.Context) error {
 	l.done, l.saved, l.name = map[int]bool{}, time.Now(), rand.Text()
-	if err := l.begin(ctx); err != nil {
+	if err := l.beginRestore(ctx); err != nil {
 		return err
 	}
 	if err := l.restoreChunks(ctx); takenOver(err) {
@@ -59,12 +59,12 @@ func (l *loader) run(ctx context.Context) error {
 		defer cancel()
 		return errors.Join(err, l.createObjects(last, l.server, l.restoreMarker()))
 	}
-	if err := l.complete(ctx); err != nil {
+	if err := l.addPostLoadConstraints(ctx); err != nil {
 		return err
 	}
 	// Users are restored last, in the same statement that clears the restore marker, because this
 	// changes the password of the user who runs the restore.
-	end := slices.Concat(l.m.Objects, l.m.inheritance(), l.policies())
+	end := slices.Concat(l.m.Objects, l.m.legacyRoleMemberships(), l.policyObjects())
 	for i := range end {
 		if err := l.withNames(&end[i]); err != nil {
 			return err
@@ -72,7 +72,7 @@ func (l *loader) run(ctx context.Context) error {
 	}
 	err := l.createObjects(ctx, l.server, append(end, backup.Object{Setting: &catalog.PutSetting{Name: backup.RestoreSetting}})...)
 	if takenOver(err) { // The statement may also have succeeded and its response been lost.
-		there, failed := l.server.catalog(ctx)
+		there, failed := l.server.readCatalog(ctx)
 		if failed == nil && !slices.ContainsFunc(there, isRestoreMarker) {
 			return nil
 		}
@@ -83,9 +83,9 @@ func (l *loader) run(ctx context.Context) error {
 // withRights is the first catalog.Format that stores privileges.
 const withRights = 4
 
-// inheritance returns the role memberships that preserve the access of users from a backup that
+// legacyRoleMemberships returns the role memberships that preserve the access of users from a backup that
 // predates privileges.
-func (m *Manifest) inheritance() (all []backup.Object) {
+func (m *Manifest) legacyRoleMemberships() (all []backup.Object) {
 	var users []*catalog.User
 	for _, o := range m.Objects {
 		if o.User != nil && m.Catalog < withRights {
@@ -118,10 +118,10 @@ func (l *loader) restoreMarker() backup.Object {
 	}}
 }
 
-// begin checks that the cluster is empty or holds a partial restore of this backup, and creates the
+// beginRestore checks that the cluster is empty or holds a partial restore of this backup, and creates the
 // backup's collections.
-func (l *loader) begin(ctx context.Context) error {
-	there, err := l.server.catalog(ctx)
+func (l *loader) beginRestore(ctx context.Context) error {
+	there, err := l.server.readCatalog(ctx)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (l *loader) begin(ctx context.Context) error {
 			}
 		case o.Collection != nil:
 			of := backup.NameOf(o.Collection)
-			tables[of], l.whole[of] = true, completed(o.Collection)
+			tables[of], l.whole[of] = true, hasPostLoadConstraints(o.Collection)
 		}
 	}
 	if len(tables) == 0 {
@@ -171,9 +171,9 @@ func (l *loader) begin(ctx context.Context) error {
 	return l.createCollections(ctx)
 }
 
-// completed reports whether c has any of the constraints that are added only after all its rows are
+// hasPostLoadConstraints reports whether c has any of the constraints that are added only after all its rows are
 // restored.
-func completed(c *catalog.Collection) bool {
+func hasPostLoadConstraints(c *catalog.Collection) bool {
 	return c.Referenced || len(c.ForeignKeys) > 0 || slices.ContainsFunc(c.Indexes, func(i catalog.Index) bool { return i.Unique })
 }
 
@@ -183,7 +183,7 @@ func (l *loader) createCollections(ctx context.Context) error {
 	l.names = map[catalog.ID]backup.Name{}
 	create := func(o backup.Object) error {
 		l.report(Progress{Table: o.Collection.Name})
-		if err := l.collection(ctx, o); err != nil {
+		if err := l.restoreCollection(ctx, o); err != nil {
 			return err
 		}
 		l.names[o.Collection.ID] = backup.NameOf(o.Collection)
@@ -203,7 +203,7 @@ func (l *loader) createCollections(ctx context.Context) error {
 		if o.Collection.OwnedBy == nil {
 			continue
 		}
-		if err := l.collection(ctx, backup.Object{Collection: o.Collection, Complete: true}); err != nil {
+		if err := l.restoreCollection(ctx, backup.Object{Collection: o.Collection, Complete: true}); err != nil {
 			return err
 		}
 	}
@@ -232,9 +232,9 @@ func sourcesFirst(tables []*Table) (all []*catalog.Collection) {
 	return all
 }
 
-// policies returns the objects that restore the tables' policies. Until they are applied, row
+// policyObjects returns the objects that restore the tables' policies. Until they are applied, row
 // security hides all rows.
-func (l *loader) policies() (all []backup.Object) {
+func (l *loader) policyObjects() (all []backup.Object) {
 	for _, t := range l.m.Tables {
 		if c := t.Collection; len(c.Policies) > 0 {
 			all = append(all, backup.Object{Collection: &catalog.Collection{Schema: c.Schema, Name: c.Name, Policies: c.Policies}, Secure: true})
@@ -243,8 +243,8 @@ func (l *loader) policies() (all []backup.Object) {
 	return all
 }
 
-// collection creates or completes a collection.
-func (l *loader) collection(ctx context.Context, o backup.Object) error {
+// restoreCollection creates or completes a collection.
+func (l *loader) restoreCollection(ctx context.Context, o backup.Object) error {
 	if err := l.withNames(&o); err != nil {
 		return err
 	}
@@ -269,8 +269,8 @@ func (l *loader) withNames(o *backup.Object) error {
 	return err
 }
 
-// complete adds unique indexes and foreign keys to the tables, after all rows are restored.
-func (l *loader) complete(ctx context.Context) error {
+// addPostLoadConstraints adds unique indexes and foreign keys to the tables, after all rows are restored.
+func (l *loader) addPostLoadConstraints(ctx context.Context) error {
 	if err := l.createObjects(ctx, l.server, l.restoreMarker()); err != nil { // A resumed restore must not write rows again.
 		return err
 	}
@@ -284,7 +284,7 @@ func (l *loader) complete(ctx context.Context) error {
 			}
 			l.now.Table = c.Name
 			l.report(l.now)
-			if err := l.collection(ctx, backup.Object{Collection: &c, Complete: true}); err != nil {
+			if err := l.restoreCollection(ctx, backup.Object{Collection: &c, Complete: true}); err != nil {
 				return fmt.Errorf("complete table %s: %w", c.Name, err)
 			}
 		}
@@ -294,7 +294,7 @@ func (l *loader) complete(ctx context.Context) error {
 
 // restoreChunks restores the remaining chunks, several at a time.
 func (l *loader) restoreChunks(ctx context.Context) error {
-	z, err := unpacker()
+	z, err := newDecompressor()
 	if err != nil {
 		return err
 	}
@@ -339,7 +339,7 @@ func (l *loader) restoreChunks(ctx context.Context) error {
 					return fmt.Errorf("restore table %s: %w", t.Collection.Name, err)
 				}
 				l.add(t, &t.Chunks[i])
-				return l.finished(ctx, s, at)
+				return l.markChunkRestored(ctx, s, at)
 			})
 		}
 	}
@@ -369,7 +369,7 @@ func (l *loader) restoreChunk(ctx context.Context, z *zstd.Decoder, s *Server, t
 			}
 			rest, n = next, len(rows)-len(next)
 		}
-		if err := s.write(ctx, to, rows[:n]); err != nil {
+		if err := s.writeRows(ctx, to, rows[:n]); err != nil {
 			return err
 		}
 		rows = rows[n:]
@@ -391,8 +391,8 @@ func (l *loader) markRestored(at int) {
 	}
 }
 
-// finished records that a chunk is restored, and periodically saves the progress in the cluster.
-func (l *loader) finished(ctx context.Context, s *Server, at int) error {
+// markChunkRestored records that a chunk is restored, and periodically saves the progress in the cluster.
+func (l *loader) markChunkRestored(ctx context.Context, s *Server, at int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.markRestored(at)

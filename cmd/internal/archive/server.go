@@ -127,17 +127,17 @@ func codeOf(err error) string {
 	return ""
 }
 
-// encode returns an args function for runWithRetry that yields v as JSON, followed by more.
-func encode(v any, more ...[]byte) func() ([][]byte, error) {
+// jsonArgs returns an args function for runWithRetry that yields v as JSON, followed by more.
+func jsonArgs(v any, more ...[]byte) func() ([][]byte, error) {
 	return func() ([][]byte, error) {
 		b, err := json.Marshal(v)
 		return append([][]byte{b}, more...), err
 	}
 }
 
-// catalog returns the cluster's catalog objects, including one with the timestamp at which they
+// readCatalog returns the cluster's catalog objects, including one with the timestamp at which they
 // were read.
-func (s *Server) catalog(ctx context.Context) (objects []backup.Object, err error) {
+func (s *Server) readCatalog(ctx context.Context) (objects []backup.Object, err error) {
 	none := func() ([][]byte, error) { objects = nil; return nil, nil }
 	err = s.runWithRetry(ctx, "BACKUP CATALOG", none, nil, func(row [][]byte) error {
 		var o backup.Object
@@ -151,13 +151,13 @@ func (s *Server) catalog(ctx context.Context) (objects []backup.Object, err erro
 	return objects, err
 }
 
-// rows calls f for each row of a collection after p.After, in key order.
-func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte) error) error {
+// scanRows calls f for each row of a collection after p.After, in key order.
+func (s *Server) scanRows(ctx context.Context, p backup.Part, f func(key, row []byte) error) error {
 	for {
 		n, before := 0, 0
 		moved := func() bool { m := n > before; before = n; return m }
 		var pieces [][]byte // pieces of a keyspace key whose last piece has not arrived
-		err := s.runWithRetry(ctx, "BACKUP ROWS", func() ([][]byte, error) { pieces = nil; return encode(&p)() }, moved, func(r [][]byte) error {
+		err := s.runWithRetry(ctx, "BACKUP ROWS", func() ([][]byte, error) { pieces = nil; return jsonArgs(&p)() }, moved, func(r [][]byte) error {
 			if r[0] == nil {
 				pieces = append(pieces, bytes.Clone(r[1]))
 				return nil
@@ -179,10 +179,10 @@ func (s *Server) rows(ctx context.Context, p backup.Part, f func(key, row []byte
 
 // createObjects creates catalog objects from a backup.
 func (s *Server) createObjects(ctx context.Context, objects ...backup.Object) error {
-	return s.runWithRetry(ctx, "RESTORE CATALOG", encode(objects), nil, nil)
+	return s.runWithRetry(ctx, "RESTORE CATALOG", jsonArgs(objects), nil, nil)
 }
 
-// write restores rows, each of which is prefixed with its length.
-func (s *Server) write(ctx context.Context, to backup.Target, rows []byte) error {
-	return s.runWithRetry(ctx, "RESTORE ROWS", encode(to, rows), nil, nil)
+// writeRows restores rows, each of which is prefixed with its length.
+func (s *Server) writeRows(ctx context.Context, to backup.Target, rows []byte) error {
+	return s.runWithRetry(ctx, "RESTORE ROWS", jsonArgs(to, rows), nil, nil)
 }

@@ -67,7 +67,7 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 	if err := errors.Join(makeDirectory(fresh), makeDirectory(filepath.Dir(path))); err != nil {
 		return err
 	}
-	d.sweep()
+	d.removeTempFiles()
 	f, err := os.CreateTemp(fresh, "*") // Backups of several clusters may write the same name.
 	if err != nil {
 		return err
@@ -90,8 +90,8 @@ const (
 	abandoned = 24 * time.Hour
 )
 
-// sweep removes the temporary files of backups that were killed.
-func (d directory) sweep() {
+// removeTempFiles removes the temporary files of backups that were killed.
+func (d directory) removeTempFiles() {
 	files, _ := os.ReadDir(d.path(unnamed)) // Cleanup is best effort.
 	for _, f := range files {
 		if info, err := f.Info(); err == nil && time.Since(info.ModTime()) > abandoned {
