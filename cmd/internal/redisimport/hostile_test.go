@@ -20,7 +20,7 @@ func answering(t *testing.T, answer string) *conn {
 func TestTheSourceChoosesNoKeyspace(t *testing.T) {
 	const info = "# Keyspace\r\ndbbilling.invoices:keys=1\r\n"
 	im := &importer{from: answering(t, fmt.Sprintf("$%d\r\n%s\r\n", len(info), info))}
-	if all, err := im.databases(); err == nil || !strings.Contains(err.Error(), "not a number") {
+	if all, err := im.listDatabases(); err == nil || !strings.Contains(err.Error(), "not a number") {
 		t.Errorf("got %q, %v", all, err)
 	}
 }
@@ -28,7 +28,7 @@ func TestTheSourceChoosesNoKeyspace(t *testing.T) {
 func TestAnEndlessReplyIsGivenUp(t *testing.T) {
 	c := answering(t, "*999999999999\r\n"+strings.Repeat(":1\r\n", 100))
 	c.replyBudget = 50 * replySize
-	if _, err := c.read(0); err != errEndless {
+	if _, err := c.readReply(0); err != errEndless {
 		t.Errorf("got %v", err)
 	}
 }

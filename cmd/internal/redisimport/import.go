@@ -80,7 +80,7 @@ func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 	if err != nil {
 		return Counts{}, err
 	}
-	databases, err := im.databases()
+	databases, err := im.listDatabases()
 	if err != nil {
 		return Counts{}, err
 	}
@@ -101,8 +101,8 @@ func Run(ctx context.Context, cfg Config) (_ Counts, err error) {
 	return im.Counts, err
 }
 
-// databases returns the numbers of the databases to copy.
-func (im *importer) databases() (all []string, err error) {
+// listDatabases returns the numbers of the databases to copy.
+func (im *importer) listDatabases() (all []string, err error) {
 	if im.From.Database != "" {
 		return []string{im.From.Database}, nil
 	}
@@ -282,8 +282,8 @@ func (im *importer) copySmall(keys []*key) error {
 	ends := make([]int, len(keys)) // the index in writes after each key's commands
 	for i, k := range keys {
 		if k.err = firstError(replies[2*i : 2*i+2]); k.err == nil {
-			commands := k.replace(replies[2*i], replies[2*i+1].n)
-			if size(commands...) <= 2*pieceBytes {
+			commands := k.replaceCommands(replies[2*i], replies[2*i+1].n)
+			if commandBytes(commands...) <= 2*pieceBytes {
 				writes = append(writes, commands...)
 			} else if k.err = im.copyLarge(k); k.err != nil && !errors.As(k.err, new(refusal)) {
 				return k.err
@@ -304,9 +304,9 @@ func (im *importer) copySmall(keys []*key) error {
 	return nil
 }
 
-// replace returns the commands that replace the key with the contents that were read. It returns
+// replaceCommands returns the commands that replace the key with the contents that were read. It returns
 // nil if the key has vanished.
-func (k *key) replace(contents reply, ttl int64) []command {
+func (k *key) replaceCommands(contents reply, ttl int64) []command {
 	if ttl == noKey || contents.kind != '$' && len(contents.items) == 0 {
 		k.err = errVanished
 		return nil
@@ -315,11 +315,11 @@ func (k *key) replace(contents reply, ttl int64) []command {
 		if ttl == noTTL {
 			return []command{{"SET", k.name, contents.text}}
 		}
-		return []command{{"SET", k.name, contents.text, "PX", lifetime(ttl)}}
+		return []command{{"SET", k.name, contents.text, "PX", formatTTL(ttl)}}
 	}
-	all := []command{{"MULTI"}, {"DEL", k.name}, append(command{k.kind.add, k.name}, k.kind.elements(contents)...)}
+	all := []command{{"MULTI"}, {"DEL", k.name}, append(command{k.kind.add, k.name}, k.kind.elementArgs(contents)...)}
 	if ttl != noTTL {
-		all = append(all, command{"PEXPIRE", k.name, lifetime(ttl)})
+		all = append(all, command{"PEXPIRE", k.name, formatTTL(ttl)})
 	}
 	return append(all, command{"EXEC"})
 }
@@ -330,16 +330,16 @@ const (
 	noKey = -2
 )
 
-// lifetime formats a TTL in milliseconds, rounded up. A relative TTL does not require the two
+// formatTTL formats a TTL in milliseconds, rounded up. A relative TTL does not require the two
 // servers' clocks to agree.
-func lifetime(ttl int64) string { return strconv.FormatInt(ttl+1, 10) }
+func formatTTL(ttl int64) string { return strconv.FormatInt(ttl+1, 10) }
 
 func (im *importer) send(commands []command) ([]reply, error) {
-	im.Bytes += int64(size(commands...))
+	im.Bytes += int64(commandBytes(commands...))
 	return im.to.pipeline(commands)
 }
 
-func size(commands ...command) (bytes int) {
+func commandBytes(commands ...command) (bytes int) {
 	for _, args := range commands {
 		for _, a := range args {
 			bytes += len(a)

@@ -28,8 +28,8 @@ var kinds = map[string]kind{
 	"stream": {length: "XLEN", add: "XADD"},
 }
 
-// elements converts a reply to the arguments of the add command.
-func (k kind) elements(r reply) []string {
+// elementArgs converts a reply to the arguments of the add command.
+func (k kind) elementArgs(r reply) []string {
 	all := r.texts()
 	for i := 0; k.add == "ZADD" && i+1 < len(all); i += 2 {
 		all[i], all[i+1] = all[i+1], all[i]
@@ -88,15 +88,15 @@ func (im *importer) copyLarge(k *key) (err error) {
 	return err
 }
 
-// count returns the number of elements to read at once.
-func (d *stagingKey) count() int64 {
+// pageSize returns the number of elements to read at once.
+func (d *stagingKey) pageSize() int64 {
 	return max(1, min(pieceItems, pieceBytes*d.of.length/max(d.of.bytes, 1)))
 }
 
-// write queues commands. The first command that is sent creates the staging key.
-func (d *stagingKey) write(commands ...command) error {
+// queueCommands queues commands. The first command that is sent creates the staging key.
+func (d *stagingKey) queueCommands(commands ...command) error {
 	for _, args := range commands {
-		bytes := size(args) + 8*len(args)
+		bytes := commandBytes(args) + 8*len(args)
 		if bytes+2*len(d.name)+128 > keyspace.MaxValue {
 			return errTooLarge
 		}
@@ -139,7 +139,7 @@ func (d *stagingKey) finish() error {
 	}
 	expiry := command{"PERSIST", d.name}
 	if ttl.n != noTTL {
-		expiry = command{"PEXPIRE", d.name, lifetime(ttl.n)}
+		expiry = command{"PEXPIRE", d.name, formatTTL(ttl.n)}
 	}
 	replies, err := d.send([]command{{"MULTI"}, expiry, {"RENAME", d.name, d.of.name}, {"EXEC"}})
 	if err != nil {
@@ -155,37 +155,37 @@ func (d *stagingKey) copyString() error {
 	}
 	// The first piece is as large as possible, because each APPEND may rewrite the whole string.
 	first := min(len(r.text), keyspace.MaxValue-pieceBytes)
-	if err = d.write(command{"SET", d.name, r.text[:first]}); err != nil || first == len(r.text) {
+	if err = d.queueCommands(command{"SET", d.name, r.text[:first]}); err != nil || first == len(r.text) {
 		return err
 	}
-	return d.write(command{"APPEND", d.name, r.text[first:]})
+	return d.queueCommands(command{"APPEND", d.name, r.text[first:]})
 }
 
-// add writes elements, split into commands of about pieceBytes each.
-func (d *stagingKey) add(r reply) error {
+// addElements writes elements, split into commands of about pieceBytes each.
+func (d *stagingKey) addElements(r reply) error {
 	args, bytes := command{d.of.kind.add, d.name}, 0
-	for element := range slices.Chunk(d.of.kind.elements(r), d.of.kind.width) {
-		if bytes += size(element); bytes > pieceBytes && len(args) > 2 {
-			if err := d.write(args); err != nil {
+	for element := range slices.Chunk(d.of.kind.elementArgs(r), d.of.kind.width) {
+		if bytes += commandBytes(element); bytes > pieceBytes && len(args) > 2 {
+			if err := d.queueCommands(args); err != nil {
 				return err
 			}
-			args, bytes = command{d.of.kind.add, d.name}, size(element)
+			args, bytes = command{d.of.kind.add, d.name}, commandBytes(element)
 		}
 		args = append(args, element...)
 	}
 	if len(args) == 2 {
 		return nil
 	}
-	return d.write(args)
+	return d.queueCommands(args)
 }
 
 // copyList reads only up to the list's initial length, so that it terminates however fast the list
 // grows.
 func (d *stagingKey) copyList() error {
-	for from := int64(0); from < d.of.length; from += d.count() {
-		r, err := d.from.call("LRANGE", d.of.name, strconv.FormatInt(from, 10), strconv.FormatInt(from+d.count()-1, 10))
+	for from := int64(0); from < d.of.length; from += d.pageSize() {
+		r, err := d.from.call("LRANGE", d.of.name, strconv.FormatInt(from, 10), strconv.FormatInt(from+d.pageSize()-1, 10))
 		if err == nil {
-			err = d.add(r)
+			err = d.addElements(r)
 		}
 		if err != nil {
 			return err
@@ -196,9 +196,9 @@ func (d *stagingKey) copyList() error {
 
 func (d *stagingKey) copyByScan() error {
 	for cursor := "0"; ; {
-		r, err := d.from.call(d.of.kind.scan, d.of.name, cursor, "COUNT", strconv.FormatInt(d.count(), 10))
+		r, err := d.from.call(d.of.kind.scan, d.of.name, cursor, "COUNT", strconv.FormatInt(d.pageSize(), 10))
 		if err == nil {
-			err = d.add(r.at(1))
+			err = d.addElements(r.at(1))
 		}
 		if cursor = r.at(0).text; err != nil || cursor == "0" {
 			return err

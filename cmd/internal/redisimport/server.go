@@ -190,7 +190,7 @@ func (c *conn) pipeline(commands []command) ([]reply, error) {
 	var err error
 	for i := 0; i < len(replies) && err == nil; i++ {
 		c.socket.SetDeadline(time.Now().Add(ioTimeout))
-		replies[i], err = c.read(0)
+		replies[i], err = c.readReply(0)
 	}
 	if err != nil {
 		c.socket.Close()
@@ -213,8 +213,8 @@ var (
 	errEndless = fmt.Errorf("its reply is larger than %d MiB", maxReplies>>20)
 )
 
-// read reads one reply. It converts a string that is too large for a keyspace to an error reply.
-func (c *conn) read(depth int) (r reply, err error) {
+// readReply reads one reply. It converts a string that is too large for a keyspace to an error reply.
+func (c *conn) readReply(depth int) (r reply, err error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil {
 		return r, err
@@ -236,7 +236,7 @@ func (c *conn) read(depth int) (r reply, err error) {
 	case r.kind == '*':
 		for ; n > 0 && err == nil; n-- {
 			var item reply
-			item, err = c.read(depth + 1)
+			item, err = c.readReply(depth + 1)
 			r.items = append(r.items, item)
 		}
 	case n > keyspace.MaxValue:

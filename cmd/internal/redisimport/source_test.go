@@ -57,7 +57,7 @@ func TestInspectSource(t *testing.T) {
 
 func TestSourceWithoutKeyspaceSectionIsNotEmpty(t *testing.T) {
 	im := &importer{from: answering(t, bulkReply())}
-	if all, err := im.databases(); err == nil {
+	if all, err := im.listDatabases(); err == nil {
 		t.Errorf("got the databases %q, want an error", all)
 	}
 }

@@ -45,7 +45,7 @@ func (d *stagingKey) copyStream() error {
 		return err
 	}
 	last := info.field("last-generated-id").text
-	if err := d.write(command{"XGROUP", "CREATE", d.name, "-", "0", "MKSTREAM"}, command{"XGROUP", "DESTROY", d.name, "-"}); err != nil {
+	if err := d.queueCommands(command{"XGROUP", "CREATE", d.name, "-", "0", "MKSTREAM"}, command{"XGROUP", "DESTROY", d.name, "-"}); err != nil {
 		return err
 	}
 	removals, err := d.copyEntries(last, pending)
@@ -56,7 +56,7 @@ func (d *stagingKey) copyStream() error {
 	if added := info.field("entries-added"); added.kind == ':' { // since Redis 7
 		setID = append(setID, "ENTRIESADDED", added.text, "MAXDELETEDID", info.field("max-deleted-entry-id").text)
 	}
-	return d.write(slices.Concat(groups, removals, []command{setID})...)
+	return d.queueCommands(slices.Concat(groups, removals, []command{setID})...)
 }
 
 // readGroups returns the commands that recreate the consumer groups, and the sorted IDs that are
@@ -110,10 +110,10 @@ func (d *stagingKey) copyEntries(last string, pending []entryID) (removals []com
 		if pending = pending[1:]; copied > 0 { // Leading placeholders are removed by XTRIM, which leaves no trace.
 			removals = append(removals, command{"XDEL", d.name, id})
 		}
-		return d.write(command{"XADD", d.name, id, "", ""})
+		return d.queueCommands(command{"XADD", d.name, id, "", ""})
 	}
 	for from, more := (entryID{}), true; more; {
-		page, err := d.from.call("XRANGE", d.of.name, from.String(), last, "COUNT", strconv.FormatInt(d.count(), 10))
+		page, err := d.from.call("XRANGE", d.of.name, from.String(), last, "COUNT", strconv.FormatInt(d.pageSize(), 10))
 		for i := 0; i < len(page.items) && err == nil; i++ {
 			id := parseID(page.items[i].at(0).text)
 			for err == nil && len(pending) > 0 && pending[0].compare(id) < 0 {
@@ -122,7 +122,7 @@ func (d *stagingKey) copyEntries(last string, pending []entryID) (removals []com
 			if len(pending) > 0 && pending[0] == id {
 				pending = pending[1:]
 			}
-			err = cmp.Or(err, d.write(append(command{"XADD", d.name, id.String()}, page.items[i].at(1).texts()...)))
+			err = cmp.Or(err, d.queueCommands(append(command{"XADD", d.name, id.String()}, page.items[i].at(1).texts()...)))
 			from, copied = id.next(), copied+1
 		}
 		if err != nil {
