@@ -86,7 +86,7 @@ func (t *table) writeJSON(w io.Writer) error {
 			}
 			b.Write(names[i])
 			b.WriteByte(':')
-			b.Write(t.columns[i].json(cell))
+			b.Write(t.columns[i].encodeJSON(cell))
 		}
 		b.WriteByte('}')
 	}
@@ -97,7 +97,7 @@ func (t *table) writeJSON(w io.Writer) error {
 	return b.Flush()
 }
 
-func (c column) json(cell []byte) []byte {
+func (c column) encodeJSON(cell []byte) []byte {
 	if cell == nil {
 		return []byte("null")
 	}

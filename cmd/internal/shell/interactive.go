@@ -20,7 +20,7 @@ func (s *Shell) Interactive(ctx context.Context) error {
 	rl := readline.NewShell()
 	rl.Prompt.Primary(func() string { return s.prompt("=") })
 	rl.Prompt.Secondary(func() string { return s.prompt("-") })
-	rl.AcceptMultiline = func(line []rune) bool { return complete(string(line)) }
+	rl.AcceptMultiline = func(line []rune) bool { return isCompleteInput(string(line)) }
 	if file := historyFile(); file != "" {
 		rl.History.AddFromFile("statements", file)
 	}
@@ -35,14 +35,14 @@ func (s *Shell) Interactive(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		if quit := s.line(ctx, line); quit {
+		if quit := s.runLine(ctx, line); quit {
 			return nil
 		}
 	}
 }
 
-// line executes the input that the user has entered, and reports whether the shell should exit.
-func (s *Shell) line(ctx context.Context, line string) (quit bool) {
+// runLine executes the input that the user has entered, and reports whether the shell should exit.
+func (s *Shell) runLine(ctx context.Context, line string) (quit bool) {
 	if s.conn.IsClosed() {
 		if !s.reconnect(ctx) {
 			return false
@@ -54,7 +54,7 @@ func (s *Shell) line(ctx context.Context, line string) (quit bool) {
 		return true
 	}
 	if strings.HasPrefix(text, `\`) {
-		quit, err := s.meta(ctx, text)
+		quit, err := s.runMetaCommand(ctx, text)
 		if err != nil {
 			s.Report(err)
 		}
@@ -66,12 +66,12 @@ func (s *Shell) line(ctx context.Context, line string) (quit bool) {
 	for {
 		stmt, ok := split.next()
 		if !ok {
-			stmt = split.rest()
+			stmt = split.remainingText()
 		}
 		if stmt == "" && !ok {
 			return false
 		}
-		if err := s.statement(ctx, stmt, stdin); err != nil {
+		if err := s.runStatement(ctx, stmt, stdin); err != nil {
 			s.Report(err)
 			return false
 		}
@@ -81,10 +81,10 @@ func (s *Shell) line(ctx context.Context, line string) (quit bool) {
 	}
 }
 
-// complete reports whether Enter should submit the input instead of starting a new line.
-func complete(line string) bool {
+// isCompleteInput reports whether Enter should submit the input instead of starting a new line.
+func isCompleteInput(line string) bool {
 	text := strings.TrimSpace(line)
-	if blank(text) || strings.HasPrefix(text, `\`) {
+	if isBlank(text) || strings.HasPrefix(text, `\`) {
 		return true
 	}
 	switch strings.ToLower(text) {
@@ -92,11 +92,11 @@ func complete(line string) bool {
 		return true
 	}
 	for {
-		end, ok := scan(text)
+		end, ok := findStatementEnd(text)
 		if !ok {
 			return false
 		}
-		if text = text[end+1:]; blank(text) {
+		if text = text[end+1:]; isBlank(text) {
 			return true
 		}
 	}

@@ -37,8 +37,8 @@ FROM pg_catalog.pg_index i JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid
 WHERE i.indrelid = %s::regclass
 ORDER BY i.indisprimary DESC, c.relname`
 
-// meta executes a backslash command.
-func (s *Shell) meta(ctx context.Context, line string) (quit bool, err error) {
+// runMetaCommand executes a backslash command.
+func (s *Shell) runMetaCommand(ctx context.Context, line string) (quit bool, err error) {
 	f := strings.Fields(line)
 	name, arg := f[0], ""
 	if len(f) > 1 {
@@ -63,36 +63,36 @@ func (s *Shell) meta(ctx context.Context, line string) (quit bool, err error) {
 		defer file.Close()
 		return false, s.Run(ctx, file)
 	case `\dt`:
-		return false, s.query(ctx, "List of relations", fmt.Sprintf(listRelations, "'r', 'p'"))
+		return false, s.printQuery(ctx, "List of relations", fmt.Sprintf(listRelations, "'r', 'p'"))
 	case `\di`:
-		return false, s.query(ctx, "List of relations", fmt.Sprintf(listRelations, "'i'"))
+		return false, s.printQuery(ctx, "List of relations", fmt.Sprintf(listRelations, "'i'"))
 	case `\du`:
-		return false, s.query(ctx, "List of roles", `SELECT rolname AS "Role name", CASE WHEN rolsuper THEN 'Superuser' ELSE '' END AS "Attributes" FROM pg_catalog.pg_roles WHERE rolname !~ '^pg_' ORDER BY 1`)
+		return false, s.printQuery(ctx, "List of roles", `SELECT rolname AS "Role name", CASE WHEN rolsuper THEN 'Superuser' ELSE '' END AS "Attributes" FROM pg_catalog.pg_roles WHERE rolname !~ '^pg_' ORDER BY 1`)
 	case `\l`:
-		return false, s.query(ctx, "List of databases", `SELECT datname AS "Name", pg_catalog.pg_get_userbyid(datdba) AS "Owner" FROM pg_catalog.pg_database ORDER BY 1`)
+		return false, s.printQuery(ctx, "List of databases", `SELECT datname AS "Name", pg_catalog.pg_get_userbyid(datdba) AS "Owner" FROM pg_catalog.pg_database ORDER BY 1`)
 	case `\d`:
 		if arg == "" {
-			return false, s.query(ctx, "List of relations", fmt.Sprintf(listRelations, "'r', 'p', 'v', 'i'"))
+			return false, s.printQuery(ctx, "List of relations", fmt.Sprintf(listRelations, "'r', 'p', 'v', 'i'"))
 		}
 		table := "'" + strings.ReplaceAll(arg, "'", "''") + "'"
-		if err := s.query(ctx, fmt.Sprintf("Table %q", arg), fmt.Sprintf(listColumns, table)); err != nil {
+		if err := s.printQuery(ctx, fmt.Sprintf("Table %q", arg), fmt.Sprintf(listColumns, table)); err != nil {
 			return false, err
 		}
-		return false, s.query(ctx, "Indexes", fmt.Sprintf(listIndexes, table))
+		return false, s.printQuery(ctx, "Indexes", fmt.Sprintf(listIndexes, table))
 	default:
 		return false, fmt.Errorf(`invalid command %s; try \? for help`, name)
 	}
 	return false, nil
 }
 
-// query runs sql and prints its result under a title.
-func (s *Shell) query(ctx context.Context, title, sql string) error {
+// printQuery runs sql and prints its result under a title.
+func (s *Shell) printQuery(ctx context.Context, title, sql string) error {
 	if s.format != Aligned {
-		return s.statement(ctx, sql, bufio.NewReader(strings.NewReader("")))
+		return s.runStatement(ctx, sql, bufio.NewReader(strings.NewReader("")))
 	}
 	results := s.conn.Exec(ctx, sql)
 	for results.NextResult() {
-		if err := s.print(results.ResultReader(), title); err != nil {
+		if err := s.printResult(results.ResultReader(), title); err != nil {
 			results.Close()
 			return &statementError{sql: sql, cause: err}
 		}

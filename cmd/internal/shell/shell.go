@@ -40,7 +40,7 @@ func Connect(ctx context.Context, dsn string, format Format, out, errs io.Writer
 		config.RuntimeParams["application_name"] = "nodedb sql"
 	}
 	s := &Shell{config: config, out: out, errs: errs, format: format}
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { s.report(n.Severity, (*pgconn.PgError)(n), "") }
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { s.printServerMessage(n.Severity, (*pgconn.PgError)(n), "") }
 	// Ctrl-C cancels the statement, not the connection.
 	config.BuildContextWatcherHandler = func(c *pgconn.PgConn) ctxwatch.Handler {
 		return &pgconn.CancelRequestContextWatcherHandler{Conn: c, DeadlineDelay: cancelWait}
@@ -64,8 +64,8 @@ func (s *Shell) Run(ctx context.Context, text io.Reader) error {
 		if readErr != nil && readErr != io.EOF {
 			return fmt.Errorf("read statements: %w", readErr)
 		}
-		if trimmed := strings.TrimSpace(line); strings.HasPrefix(trimmed, `\`) && blank(split.buf) {
-			if quit, err := s.meta(ctx, trimmed); quit || err != nil {
+		if trimmed := strings.TrimSpace(line); strings.HasPrefix(trimmed, `\`) && isBlank(split.buf) {
+			if quit, err := s.runMetaCommand(ctx, trimmed); quit || err != nil {
 				return err
 			}
 			line = ""
@@ -76,7 +76,7 @@ func (s *Shell) Run(ctx context.Context, text io.Reader) error {
 			if !ok {
 				break
 			}
-			if err := s.statement(ctx, stmt, in); err != nil {
+			if err := s.runStatement(ctx, stmt, in); err != nil {
 				return err
 			}
 		}
@@ -84,8 +84,8 @@ func (s *Shell) Run(ctx context.Context, text io.Reader) error {
 			break
 		}
 	}
-	if rest := split.rest(); rest != "" {
-		return s.statement(ctx, rest, in)
+	if rest := split.remainingText(); rest != "" {
+		return s.runStatement(ctx, rest, in)
 	}
 	return nil
 }
@@ -93,10 +93,10 @@ func (s *Shell) Run(ctx context.Context, text io.Reader) error {
 // Exec sends text as one query, so several statements in it run in one transaction.
 func (s *Shell) Exec(ctx context.Context, text string) error {
 	if strings.HasPrefix(strings.TrimSpace(text), `\`) {
-		_, err := s.meta(ctx, strings.TrimSpace(text))
+		_, err := s.runMetaCommand(ctx, strings.TrimSpace(text))
 		return err
 	}
-	return s.statement(ctx, text, bufio.NewReader(os.Stdin))
+	return s.runStatement(ctx, text, bufio.NewReader(os.Stdin))
 }
 
 var (
@@ -104,10 +104,10 @@ var (
 	copyOut = regexp.MustCompile(`(?is)^\s*copy\b.*\bto\s+stdout\b`)
 )
 
-// statement runs one statement and prints its results. The data for COPY FROM STDIN is read from
+// runStatement runs one statement and prints its results. The data for COPY FROM STDIN is read from
 // in, up to a line with \. or the end of the input.
-func (s *Shell) statement(ctx context.Context, sql string, in *bufio.Reader) error {
-	if blank(sql) {
+func (s *Shell) runStatement(ctx context.Context, sql string, in *bufio.Reader) error {
+	if isBlank(sql) {
 		return nil
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
@@ -128,7 +128,7 @@ func (s *Shell) run(ctx context.Context, sql string, in *bufio.Reader) error {
 	case copyIn.MatchString(sql[leadingBlankLen(sql):]):
 		tag, err := s.conn.CopyFrom(ctx, &copyReader{in: in}, sql)
 		if err == nil {
-			s.tag(tag.String())
+			s.printTag(tag.String())
 		}
 		return err
 	case copyOut.MatchString(sql[leadingBlankLen(sql):]):
@@ -138,7 +138,7 @@ func (s *Shell) run(ctx context.Context, sql string, in *bufio.Reader) error {
 	results := s.conn.Exec(ctx, sql)
 	for results.NextResult() {
 		r := results.ResultReader()
-		if err := s.print(r, ""); err != nil {
+		if err := s.printResult(r, ""); err != nil {
 			results.Close()
 			return err
 		}
@@ -146,8 +146,8 @@ func (s *Shell) run(ctx context.Context, sql string, in *bufio.Reader) error {
 	return results.Close()
 }
 
-// print prints one result.
-func (s *Shell) print(r *pgconn.ResultReader, title string) error {
+// printResult prints one result.
+func (s *Shell) printResult(r *pgconn.ResultReader, title string) error {
 	var t table
 	for _, f := range r.FieldDescriptions() {
 		t.columns = append(t.columns, column{name: f.Name, oid: f.DataTypeOID})
@@ -167,7 +167,7 @@ func (s *Shell) print(r *pgconn.ResultReader, title string) error {
 		return err
 	}
 	if !rows {
-		s.tag(tag.String())
+		s.printTag(tag.String())
 		return nil
 	}
 	switch s.format {
@@ -180,13 +180,13 @@ func (s *Shell) print(r *pgconn.ResultReader, title string) error {
 		return err
 	}
 	if tag.Insert() || tag.Update() || tag.Delete() { // RETURNING
-		s.tag(tag.String())
+		s.printTag(tag.String())
 	}
 	return nil
 }
 
-// tag prints a command tag, but only in the aligned format, which is meant for people.
-func (s *Shell) tag(tag string) {
+// printTag prints a command tag, but only in the aligned format, which is meant for people.
+func (s *Shell) printTag(tag string) {
 	if s.format == Aligned && tag != "" {
 		fmt.Fprintln(s.out, tag)
 	}
@@ -218,13 +218,13 @@ func (s *Shell) Report(err error) {
 	}
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) {
-		s.report(pg.Severity, pg, sql)
+		s.printServerMessage(pg.Severity, pg, sql)
 		return
 	}
 	fmt.Fprintf(s.errs, "ERROR:  %s\n", Message(err.Error()))
 }
 
-func (s *Shell) report(severity string, e *pgconn.PgError, sql string) {
+func (s *Shell) printServerMessage(severity string, e *pgconn.PgError, sql string) {
 	fmt.Fprintf(s.errs, "%s:  %s\n", Line(severity), Message(e.Message))
 	if e.Position > 0 && sql != "" {
 		line, number, column := lineAt(sql, int(e.Position))
@@ -257,7 +257,7 @@ func lineAt(sql string, position int) (line string, number, column int) {
 	}
 	// Tabs would misalign the caret.
 	clean := func(rs []rune) string { return strings.ReplaceAll(string(rs), "\t", " ") }
-	return clean(runes[start:end]), number, width(clean(runes[start:at]))
+	return clean(runes[start:end]), number, displayWidth(clean(runes[start:at]))
 }
 
 // copyReader reads COPY data up to a line that contains only \.

@@ -217,13 +217,13 @@ func TestMetaCommands(t *testing.T) {
 	if err := sh.Run(t.Context(), strings.NewReader(`\nonsense`)); err == nil || !strings.Contains(err.Error(), `\?`) {
 		t.Errorf("an unknown command: %v", err)
 	}
-	if quit := sh.line(t.Context(), "SELECT 1; SELECT 1;"); quit || strings.Count(out.String(), "---\n 1\n") != 2 {
+	if quit := sh.runLine(t.Context(), "SELECT 1; SELECT 1;"); quit || strings.Count(out.String(), "---\n 1\n") != 2 {
 		t.Errorf("two statements on a line print\n%s", out)
 	}
 	if got := sh.prompt("="); got != "db=# " {
 		t.Errorf("prompt %q, want db=# ", got)
 	}
-	if !sh.line(t.Context(), "quit;") {
+	if !sh.runLine(t.Context(), "quit;") {
 		t.Error("quit does not leave")
 	}
 }

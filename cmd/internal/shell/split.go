@@ -11,7 +11,7 @@ func (s *splitter) add(text string) { s.buf += text }
 
 // next returns the next statement without its semicolon, or false if no statement is complete.
 func (s *splitter) next() (string, bool) {
-	end, ok := scan(s.buf)
+	end, ok := findStatementEnd(s.buf)
 	if !ok {
 		return "", false
 	}
@@ -20,16 +20,16 @@ func (s *splitter) next() (string, bool) {
 	return strings.TrimSpace(stmt[leadingBlankLen(stmt):]), true
 }
 
-// rest returns the unterminated text that remains at the end of the input.
-func (s *splitter) rest() string {
+// remainingText returns the unterminated text that remains at the end of the input.
+func (s *splitter) remainingText() string {
 	rest := s.buf[leadingBlankLen(s.buf):]
 	s.buf = ""
 	return strings.TrimSpace(rest)
 }
 
-// scan returns the position of the first semicolon in s that is outside quotes, comments and
+// findStatementEnd returns the position of the first semicolon in s that is outside quotes, comments and
 // parentheses.
-func scan(s string) (end int, ok bool) {
+func findStatementEnd(s string) (end int, ok bool) {
 	parens := 0
 	for i := 0; i < len(s); {
 		switch c := s[i]; {
@@ -42,7 +42,7 @@ func scan(s string) (end int, ok bool) {
 			parens--
 			i++
 		case c == '\'':
-			i = skipQuoted(s, i, escaped(s, i))
+			i = skipQuoted(s, i, hasEscapePrefix(s, i))
 		case c == '"':
 			i = skipQuoted(s, i, false)
 		case c == '$':
@@ -58,12 +58,12 @@ func scan(s string) (end int, ok bool) {
 	return 0, false
 }
 
-// escaped reports whether the string literal that begins at i has the escape prefix E.
-func escaped(s string, i int) bool {
-	return i > 0 && (s[i-1] == 'e' || s[i-1] == 'E') && (i == 1 || !word(s[i-2]))
+// hasEscapePrefix reports whether the string literal that begins at i has the escape prefix E.
+func hasEscapePrefix(s string, i int) bool {
+	return i > 0 && (s[i-1] == 'e' || s[i-1] == 'E') && (i == 1 || !isWordByte(s[i-2]))
 }
 
-func word(c byte) bool {
+func isWordByte(c byte) bool {
 	return c == '_' || c == '$' || c >= 0x80 || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z'
 }
 
@@ -86,11 +86,11 @@ func skipQuoted(s string, i int, backslash bool) int {
 }
 
 func skipDollar(s string, i int) int {
-	if i > 0 && word(s[i-1]) {
+	if i > 0 && isWordByte(s[i-1]) {
 		return i + 1
 	}
 	end := i + 1
-	for end < len(s) && word(s[end]) && s[end] != '$' {
+	for end < len(s) && isWordByte(s[end]) && s[end] != '$' {
 		end++
 	}
 	if end >= len(s) || s[end] != '$' || end > i+1 && s[i+1] >= '0' && s[i+1] <= '9' {
@@ -130,8 +130,8 @@ func skipComment(s string, i int) int {
 	return len(s)
 }
 
-// blank reports whether s contains only whitespace and comments.
-func blank(s string) bool { return leadingBlankLen(s) == len(s) }
+// isBlank reports whether s contains only whitespace and comments.
+func isBlank(s string) bool { return leadingBlankLen(s) == len(s) }
 
 // leadingBlankLen returns the length of the whitespace and comments at the start of s.
 func leadingBlankLen(s string) int {

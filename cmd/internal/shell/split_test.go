@@ -49,7 +49,7 @@ func TestStatementsAreCutAtTheirSemicolons(t *testing.T) {
 						got = append(got, stmt)
 					}
 				}
-				rest := s.rest()
+				rest := s.remainingText()
 				if !reflect.DeepEqual(got, tc.want) || rest != tc.rest {
 					t.Errorf("got %q, rest %q; want %q, %q", got, rest, tc.want, tc.rest)
 				}
@@ -63,7 +63,7 @@ func TestEnterSendsWhatIsComplete(t *testing.T) {
 		"": true, "SELECT 1;": true, "SELECT 1": false, "SELECT 1; SELECT 2": false, "SELECT 1; -- done": true,
 		`\d t`: true, "SELECT ';": false, "quit": true, "EXIT": true, "-- comment": true,
 	} {
-		if got := complete(line); got != want {
+		if got := isCompleteInput(line); got != want {
 			t.Errorf("complete(%q) = %v, want %v", line, got, want)
 		}
 	}
@@ -82,6 +82,6 @@ func FuzzSplit(f *testing.F) {
 				t.Fatalf("more statements than bytes in %q", text)
 			}
 		}
-		s.rest()
+		s.remainingText()
 	})
 }

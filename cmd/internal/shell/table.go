@@ -35,17 +35,17 @@ func (t *table) writeAligned(w io.Writer, title string) error {
 	widths := make([]int, len(t.columns))
 	names := make([][]string, len(t.columns)) // column, line
 	for i, c := range t.columns {
-		names[i] = visible(c.name)
+		names[i] = printableLines(c.name)
 		for _, line := range names[i] {
-			widths[i] = max(widths[i], width(line))
+			widths[i] = max(widths[i], displayWidth(line))
 		}
 	}
 	for r, row := range t.rows {
 		cells[r] = make([][]string, len(row))
 		for i, cell := range row {
-			cells[r][i] = visible(string(cell))
+			cells[r][i] = printableLines(string(cell))
 			for _, line := range cells[r][i] {
-				widths[i] = max(widths[i], width(line))
+				widths[i] = max(widths[i], displayWidth(line))
 			}
 		}
 	}
@@ -55,7 +55,7 @@ func (t *table) writeAligned(w io.Writer, title string) error {
 		for _, n := range widths {
 			total += n + 2
 		}
-		b.WriteString(strings.Repeat(" ", max(0, (total-width(title))/2)) + title + "\n")
+		b.WriteString(strings.Repeat(" ", max(0, (total-displayWidth(title))/2)) + title + "\n")
 	}
 	if len(t.columns) > 0 {
 		alignNames(&b, names, widths)
@@ -101,7 +101,7 @@ func alignNames(b *strings.Builder, names [][]string, widths []int) {
 			if i > 0 {
 				b.WriteByte('|')
 			}
-			space := widths[i] - width(text)
+			space := widths[i] - displayWidth(text)
 			b.WriteString(" " + strings.Repeat(" ", space/2) + text + strings.Repeat(" ", space-space/2) + mark)
 		}
 		b.WriteByte('\n')
@@ -121,7 +121,7 @@ func (t *table) alignRow(b *strings.Builder, row [][]string, widths []int) {
 			if line < len(cell) {
 				text = cell[line]
 			}
-			space := strings.Repeat(" ", widths[i]-width(text))
+			space := strings.Repeat(" ", widths[i]-displayWidth(text))
 			if i > 0 {
 				b.WriteByte('|')
 			}
@@ -146,18 +146,18 @@ func (t *table) alignRow(b *strings.Builder, row [][]string, widths []int) {
 	}
 }
 
-func width(s string) int { return uniseg.StringWidth(s) }
+func displayWidth(s string) int { return uniseg.StringWidth(s) }
 
 // Line returns s as one line with control characters escaped, so that untrusted text cannot forge
 // further lines or control the terminal.
-func Line(s string) string { return strings.Join(visible(s), `\n`) }
+func Line(s string) string { return strings.Join(printableLines(s), `\n`) }
 
 // Message escapes control characters in s and indents every line after the first, so that those
 // lines cannot be mistaken for separate messages.
-func Message(s string) string { return strings.Join(visible(s), "\n        ") }
+func Message(s string) string { return strings.Join(printableLines(s), "\n        ") }
 
-// visible splits s into lines and escapes control characters that could affect a terminal.
-func visible(s string) []string {
+// printableLines splits s into lines and escapes control characters that could affect a terminal.
+func printableLines(s string) []string {
 	clean := true
 	for i := 0; i < len(s); i++ {
 		if s[i] < ' ' || s[i] == 0x7f || s[i] >= utf8.RuneSelf {
@@ -174,7 +174,7 @@ func visible(s string) []string {
 		for _, r := range line {
 			switch {
 			case r == '\t':
-				b.WriteString(strings.Repeat(" ", 8-width(b.String())%8))
+				b.WriteString(strings.Repeat(" ", 8-displayWidth(b.String())%8))
 			case r == '\r':
 				b.WriteString(`\r`)
 			case r < ' ' || r == 0x7f:
