@@ -24,10 +24,10 @@ func auditCommand() *cobra.Command {
 			"Anyone who can write the server's files can forge a whole new chain. To detect that, store the\n" +
 			"head elsewhere and pass it with --head next time. The log must then continue from that entry.",
 		Example: "  nodedb audit verify >head\n  nodedb audit verify --head \"$(cat head)\"",
-		Args:    usage(cobra.NoArgs),
+		Args:    withUsageExitCode(cobra.NoArgs),
 	}
 	verify.Flags().StringVar(&kept, "head", "", "head printed by an earlier run, as NUMBER:HASH")
-	to.register(verify.Flags())
+	to.registerFlags(verify.Flags())
 	verify.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		var earlier audit.Head
 		if cmd.Flags().Changed("head") {

@@ -37,9 +37,9 @@ func backupCommand() *cobra.Command {
 			"  nodedb backup s3://backups/prod --url postgres://nodedb:secret@db.example:6432/nodedb\n" +
 			"  nodedb backup list /mnt/backups\n" +
 			"  nodedb backup check /mnt/backups",
-		Args: usage(requireOneLocation),
+		Args: withUsageExitCode(requireOneLocation),
 	}
-	from.register(cmd.Flags())
+	from.registerFlags(cmd.Flags())
 	cmd.PersistentFlags().StringVar(&endpoint, "endpoint", "", "URL of the S3-compatible service that hosts the bucket")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return from.withServer(cmd, func(ctx context.Context, s *archive.Server) error {
@@ -47,18 +47,18 @@ func backupCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			m, err := archive.Backup(ctx, store, s, progress(cmd.ErrOrStderr()))
+			m, err := archive.Backup(ctx, store, s, progressPrinter(cmd.ErrOrStderr()))
 			if err != nil {
 				return err
 			}
 			rows, bytes := m.Size()
-			fmt.Fprintf(cmd.OutOrStdout(), "Backup %s has %d tables, %d rows, %s.\n", m.Name(), len(m.Tables), rows, size(bytes))
+			fmt.Fprintf(cmd.OutOrStdout(), "Backup %s has %d tables, %d rows, %s.\n", m.Name(), len(m.Tables), rows, formatBytes(bytes))
 			return nil
 		})
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use: "list DIR|s3://BUCKET/PREFIX", Short: "List the backups in a location, oldest first",
-		Example: "  nodedb backup list /mnt/backups", Args: usage(requireOneLocation),
+		Example: "  nodedb backup list /mnt/backups", Args: withUsageExitCode(requireOneLocation),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			store, err := archive.Open(args[0], endpoint)
 			if err != nil {
@@ -86,11 +86,11 @@ func backupCheckCommand(endpoint *string) *cobra.Command {
 			"and changes nothing. It exits with code 3 if a file is corrupt or missing.",
 		Example: "  nodedb backup check /mnt/backups\n" +
 			"  nodedb backup check s3://backups/prod --name 2026-05-06T07-08-09.123456Z",
-		Args: usage(requireOneLocation),
+		Args: withUsageExitCode(requireOneLocation),
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name of the `BACKUP` to verify (default: all)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx, stop := interruptible(cmd)
+		ctx, stop := interruptibleContext(cmd)
 		defer stop()
 		store, err := archive.Open(args[0], *endpoint)
 		if err != nil {
@@ -104,7 +104,7 @@ func backupCheckCommand(endpoint *string) *cobra.Command {
 				return noBackupError(args[0])
 			}
 		}
-		damage, err := archive.Check(ctx, store, names, progress(cmd.ErrOrStderr()))
+		damage, err := archive.Check(ctx, store, names, progressPrinter(cmd.ErrOrStderr()))
 		if ctx.Err() != nil {
 			return errors.New("interrupted")
 		} else if err != nil {
@@ -134,9 +134,9 @@ func backupCheckCommand(endpoint *string) *cobra.Command {
 	return cmd
 }
 
-// interruptible returns a context that SIGINT and SIGTERM cancel, so that the command can stop
+// interruptibleContext returns a context that SIGINT and SIGTERM cancel, so that the command can stop
 // cleanly.
-func interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
+func interruptibleContext(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
@@ -169,9 +169,9 @@ func restoreCommand() *cobra.Command {
 			locationHelp + connectionHelp,
 		Example: "  nodedb restore /mnt/backups\n" +
 			"  nodedb restore /mnt/backups --name 2026-05-06T07-08-09.123456Z",
-		Args: usage(requireOneLocation),
+		Args: withUsageExitCode(requireOneLocation),
 	}
-	to.register(cmd.Flags())
+	to.registerFlags(cmd.Flags())
 	cmd.Flags().StringVar(&endpoint, "endpoint", "", "URL of the S3-compatible service that hosts the bucket")
 	cmd.Flags().StringVar(&name, "name", "", "name of the `BACKUP` to restore (default: the newest)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -186,7 +186,7 @@ func restoreCommand() *cobra.Command {
 			} else if err != nil {
 				return err
 			}
-			if err := archive.Restore(ctx, store, m, s, progress(cmd.ErrOrStderr())); err != nil {
+			if err := archive.Restore(ctx, store, m, s, progressPrinter(cmd.ErrOrStderr())); err != nil {
 				return err
 			}
 			rows, _ := m.Size()
@@ -199,7 +199,7 @@ func restoreCommand() *cobra.Command {
 
 // withServer connects to the database, calls f, and adds advice to any error.
 func (t *target) withServer(cmd *cobra.Command, f func(context.Context, *archive.Server) error) error {
-	ctx, stop := interruptible(cmd)
+	ctx, stop := interruptibleContext(cmd)
 	defer stop()
 	s, err := archive.Connect(ctx, t.dsn())
 	if err != nil {
@@ -225,19 +225,19 @@ func (t *target) withServer(cmd *cobra.Command, f func(context.Context, *archive
 	return remoteError{err}
 }
 
-// progress returns a callback that periodically prints the progress.
-func progress(out io.Writer) func(archive.Progress) {
+// progressPrinter returns a callback that periodically prints the progress.
+func progressPrinter(out io.Writer) func(archive.Progress) {
 	const every = 5 * time.Second
 	last := time.Now()
 	return func(p archive.Progress) {
 		if time.Since(last) >= every {
 			last = time.Now()
-			fmt.Fprintf(out, "%d rows, %s; table %s\n", p.Rows, size(p.Bytes), shell.Line(p.Table))
+			fmt.Fprintf(out, "%d rows, %s; table %s\n", p.Rows, formatBytes(p.Bytes), shell.Line(p.Table))
 		}
 	}
 }
 
-func size(bytes int64) string {
+func formatBytes(bytes int64) string {
 	for _, unit := range []string{"bytes", "KiB", "MiB"} {
 		if bytes < 10<<10 {
 			return fmt.Sprintf("%d %s", bytes, unit)

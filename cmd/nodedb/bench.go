@@ -47,7 +47,7 @@ func benchSeriesCommand() *cobra.Command {
 		Example: "  nodedb bench series\n" +
 			"  nodedb bench series --hosts 4000 --span 24h --clients 8\n" +
 			"  nodedb bench series --to https://loader:secret@db.example:8086",
-		Args: usage(cobra.NoArgs),
+		Args: withUsageExitCode(cobra.NoArgs),
 	}
 	f := cmd.Flags()
 	f.StringVar(&b.to, "to", "127.0.0.1:8086", "`ADDRESS` of the line protocol port: HOST:PORT, or an http or https URL")
@@ -63,7 +63,7 @@ func benchSeriesCommand() *cobra.Command {
 			return &process.UsageError{Cause: err}
 		}
 		defer server.Client.CloseIdleConnections()
-		ctx, stop := interruptible(cmd)
+		ctx, stop := interruptibleContext(cmd)
 		defer stop()
 		return b.run(ctx, server, cmd.OutOrStdout(), cmd.ErrOrStderr())
 	}
@@ -99,7 +99,7 @@ func (b *seriesBench) prepare() (*hostmetrics.Server, error) {
 	}
 	var given bool
 	if server.Password, given = u.User.Password(); !given {
-		server.Password = password(b.dir)
+		server.Password = findPassword(b.dir)
 	}
 	return server, nil
 }

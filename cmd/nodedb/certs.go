@@ -20,7 +20,7 @@ func certsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs",
 		Short: "Create and show the certificates that authenticate a cluster's processes",
-		Args:  usage(cobra.NoArgs),
+		Args:  withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.AddCommand(certsInitCommand(), certsAdminCommand(), certsTokenCommand(), certsShowCommand())
 	return cmd
@@ -44,7 +44,7 @@ func certsInitCommand() *cobra.Command {
 		Example: "  nodedb certs init --out certs\n" +
 			"  nodedb certs init --out certs --cluster prod --san db.example.com,10.0.0.7\n" +
 			"  grpcurl -cacert certs/ca.crt -cert certs/admin.crt -key certs/admin.key localhost:7400 list",
-		Args: usage(cobra.NoArgs),
+		Args: withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&dir, "out", dir, "directory to create")
 	cmd.Flags().StringVar(&cluster, "cluster", cluster, "name of the cluster: a-z, 0-9, '-', '_'")
@@ -89,7 +89,7 @@ func certsAdminCommand() *cobra.Command {
 		Long: "Create a certificate for a person or a tool, signed by the cluster's CA. The files NAME.crt and\n" +
 			"NAME.key are written to --certs. If NAME.key already exists, the certificate is renewed.",
 		Example: "  nodedb certs admin --certs certs --name alice",
-		Args:    usage(cobra.NoArgs),
+		Args:    withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's certificate directory, which must contain ca.key")
 	cmd.Flags().StringVar(&name, "name", name, "name of the person or tool that the certificate identifies")
@@ -116,7 +116,7 @@ func certsTokenCommand() *cobra.Command {
 		Long: "Print a new join token, which becomes valid when you add it to the file join-token. The file\n" +
 			"can hold several tokens, one per line. Membership processes reload it when it changes.",
 		Example: "  nodedb certs token --certs certs >>certs/join-token",
-		Args:    usage(cobra.NoArgs),
+		Args:    withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&dir, "certs", dir, "the cluster's certificate directory, which must contain ca.key")
 	cmd.Flags().StringSliceVar(&roles, "for", nil, tokenRoles)
@@ -143,7 +143,7 @@ func certsShowCommand() *cobra.Command {
 			"directory, or the subdirectory certs in the data directory of a process.",
 		Example: "  nodedb certs show certs\n" +
 			"  nodedb certs show /var/lib/nodedb/certs",
-		Args: usage(cobra.MaximumNArgs(1)),
+		Args: withUsageExitCode(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := defaultCerts
 			if len(args) > 0 {

@@ -46,63 +46,63 @@ func clusterCommand() *cobra.Command {
 	}
 	f := cmd.PersistentFlags()
 	f.SortFlags = false
-	f.StringVar(&o.addr, "addr", env("NODEDB_ADDR", "localhost:7400"), "control address of a membership process, host:port")
-	f.StringVar(&o.certs, "certs", env("NODEDB_CERTS", ""), "directory with ca.crt, admin.crt and admin.key")
-	f.StringVar(&o.ca, "ca", env("NODEDB_CA", ""), "file with the cluster's CA certificate")
-	f.StringVar(&o.cert, "cert", env("NODEDB_CERT", ""), "file with the client certificate")
-	f.StringVar(&o.key, "key", env("NODEDB_KEY", ""), "file with the private key of --cert")
+	f.StringVar(&o.addr, "addr", envOrDefault("NODEDB_ADDR", "localhost:7400"), "control address of a membership process, host:port")
+	f.StringVar(&o.certs, "certs", envOrDefault("NODEDB_CERTS", ""), "directory with ca.crt, admin.crt and admin.key")
+	f.StringVar(&o.ca, "ca", envOrDefault("NODEDB_CA", ""), "file with the cluster's CA certificate")
+	f.StringVar(&o.cert, "cert", envOrDefault("NODEDB_CERT", ""), "file with the client certificate")
+	f.StringVar(&o.key, "key", envOrDefault("NODEDB_KEY", ""), "file with the private key of --cert")
 	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long to wait for a response")
 	f.BoolVar(&o.json, "json", false, "print JSON")
 
 	member := &cobra.Command{Use: "member", Short: "Add or remove members of the metadata group", Example: "  nodedb cluster member add membership-2"}
 	member.AddCommand(
-		o.action("add NODE", "Add a membership process that has joined the cluster to the metadata group as a voter",
+		o.newActionCommand("add NODE", "Add a membership process that has joined the cluster to the metadata group as a voter",
 			"  nodedb cluster member add membership-2", o.addMember),
-		o.action("remove NODE", "Remove a process from the metadata group, even if it is the leader",
+		o.newActionCommand("remove NODE", "Remove a process from the metadata group, even if it is the leader",
 			"  nodedb cluster member remove membership-3", o.removeMember),
 	)
 	cmd.AddCommand(
-		o.query("status", "Show a summary of the cluster, as seen by the contacted node", o.status),
-		o.query("nodes", "List the processes and their liveness", o.nodes),
-		o.query("shards", "List the shards with their replicas and leaders", o.shards),
-		o.query("members", "Show member liveness and voting status, as seen by the contacted node", o.members),
-		o.query("explain", "Diagnose problems in the cluster and suggest fixes", o.explain),
-		o.query("check", "Run the recovery check in all processes, and list its findings and repairs", o.check),
+		o.newQueryCommand("status", "Show a summary of the cluster, as seen by the contacted node", o.printStatus),
+		o.newQueryCommand("nodes", "List the processes and their liveness", o.printNodes),
+		o.newQueryCommand("shards", "List the shards with their replicas and leaders", o.printShards),
+		o.newQueryCommand("members", "Show member liveness and voting status, as seen by the contacted node", o.fetchAndPrintMembers),
+		o.newQueryCommand("explain", "Diagnose problems in the cluster and suggest fixes", o.explain),
+		o.newQueryCommand("check", "Run the recovery check in all processes, and list its findings and repairs", o.runRecoveryCheck),
 		member,
-		o.action("drain NODE", "Make a process transfer its leaderships, finish running requests and exit",
+		o.newActionCommand("drain NODE", "Make a process transfer its leaderships, finish running requests and exit",
 			"  nodedb cluster drain storage-1", o.drain),
-		o.action("leave NODE", "Remove a permanently stopped process from the node list",
+		o.newActionCommand("leave NODE", "Remove a permanently stopped process from the node list",
 			"  nodedb cluster leave gateway-1", o.leave),
-		o.decommission(),
+		o.newDecommissionCommand(),
 		o.moveReplica(), o.splitShard(),
 		o.transferLeader(),
-		o.token(),
+		o.newTokenCommand(),
 	)
 	return cmd
 }
 
-// env returns the value of an environment variable, or otherwise if it is empty.
-func env(name, otherwise string) string {
+// envOrDefault returns the value of an environment variable, or otherwise if it is empty.
+func envOrDefault(name, otherwise string) string {
 	if v := os.Getenv(name); v != "" {
 		return v
 	}
 	return otherwise
 }
 
-// query returns a subcommand without arguments.
-func (o *operator) query(use, short string, f func(context.Context, *cobra.Command, *rpcclient.Control) error) *cobra.Command {
+// newQueryCommand returns a subcommand without arguments.
+func (o *operator) newQueryCommand(use, short string, f func(context.Context, *cobra.Command, *rpcclient.Control) error) *cobra.Command {
 	return &cobra.Command{
-		Use: use, Short: short, Args: usage(cobra.NoArgs),
+		Use: use, Short: short, Args: withUsageExitCode(cobra.NoArgs),
 		Example: fmt.Sprintf("  nodedb cluster %s\n  nodedb cluster %s --json", use, use),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return o.call(cmd, f) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return o.withControlClient(cmd, f) },
 	}
 }
 
-// action returns a subcommand with one argument, which the second word of use names.
-func (o *operator) action(use, short, example string, f func(context.Context, *cobra.Command, *rpcclient.Control, string) error) *cobra.Command {
+// newActionCommand returns a subcommand with one argument, which the second word of use names.
+func (o *operator) newActionCommand(use, short, example string, f func(context.Context, *cobra.Command, *rpcclient.Control, string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Example: example,
-		Args: usage(func(cmd *cobra.Command, args []string) error {
+		Args: withUsageExitCode(func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				_, what, _ := strings.Cut(use, " ")
 				return fmt.Errorf("want one %s: %s", what, example[2:])
@@ -110,15 +110,15 @@ func (o *operator) action(use, short, example string, f func(context.Context, *c
 			return nil
 		}),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return o.call(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+			return o.withControlClient(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 				return f(ctx, cmd, c, args[0])
 			})
 		},
 	}
 }
 
-// call connects to the cluster and calls f with the control client.
-func (o *operator) call(cmd *cobra.Command, f func(context.Context, *cobra.Command, *rpcclient.Control) error) error {
+// withControlClient connects to the cluster and calls f with the control client.
+func (o *operator) withControlClient(cmd *cobra.Command, f func(context.Context, *cobra.Command, *rpcclient.Control) error) error {
 	if _, _, err := net.SplitHostPort(o.addr); err != nil {
 		return &process.UsageError{Cause: fmt.Errorf("--addr %q: want host:port", o.addr)}
 	}
@@ -137,7 +137,7 @@ func (o *operator) call(cmd *cobra.Command, f func(context.Context, *cobra.Comma
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	return o.advise(f(ctx, cmd, rpcclient.NewControl(conn)))
+	return o.addAdvice(f(ctx, cmd, rpcclient.NewControl(conn)))
 }
 
 func (o *operator) credentials() (credentials.TransportCredentials, error) {
@@ -163,8 +163,8 @@ func (o *operator) credentials() (credentials.TransportCredentials, error) {
 	return credentials.NewTLS(keys.Client(pki.Expect{Roles: []pki.Role{pki.Membership}}, "h2")), nil
 }
 
-// advise adds advice to an error from the control interface.
-func (o *operator) advise(err error) error {
+// addAdvice adds advice to an error from the control interface.
+func (o *operator) addAdvice(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (o *operator) transferLeader() *cobra.Command {
 		Example: "  nodedb cluster transfer-leader\n" +
 			"  nodedb cluster transfer-leader --to membership-2\n" +
 			"  nodedb cluster transfer-leader --shard 3 --to storage-2",
-		Args: usage(cobra.NoArgs),
+		Args: withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&shard, "shard", "", "ID of the shard (default: the metadata group)")
 	cmd.Flags().StringVar(&to, "to", "", "node that should become the leader (default: the most up-to-date replica)")
@@ -204,7 +204,7 @@ func (o *operator) transferLeader() *cobra.Command {
 				return &process.UsageError{Cause: fmt.Errorf("--shard %q: want a number from 1; nodedb cluster shards lists them", shard)}
 			}
 		}
-		return o.call(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+		return o.withControlClient(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 			if err := c.TransferLeader(ctx, uint32(id), to); err != nil {
 				return err
 			}
@@ -212,7 +212,7 @@ func (o *operator) transferLeader() *cobra.Command {
 			if id != 0 {
 				what = fmt.Sprintf("shard %d", id)
 			}
-			return o.done(cmd, "leadership of "+what+" was transferred")
+			return o.printDone(cmd, "leadership of "+what+" was transferred")
 		})
 	}
 	return cmd

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// check runs the recovery check, and fails if anything was left unchecked or unrepaired.
-func (o *operator) check(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+// runRecoveryCheck runs the recovery check, and fails if anything was left unchecked or unrepaired.
+func (o *operator) runRecoveryCheck(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	found, err := c.Check(ctx)
 	if err != nil {
 		return err

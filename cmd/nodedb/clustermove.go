@@ -18,18 +18,18 @@ import (
 // progressEvery is how often a command polls the progress of the operation that it started.
 const progressEvery = 500 * time.Millisecond
 
-func (o *operator) decommission() *cobra.Command {
+func (o *operator) newDecommissionCommand() *cobra.Command {
 	var cancel, detach bool
-	cmd := o.action("decommission NODE", "Move all replicas off a storage process, and wait until it may be stopped",
+	cmd := o.newActionCommand("decommission NODE", "Move all replicas off a storage process, and wait until it may be stopped",
 		"  nodedb cluster decommission storage-5", func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control, node string) error {
 			d, err := c.Decommission(ctx, node, cancel)
 			switch {
 			case err != nil:
 				return err
 			case cancel:
-				return o.done(cmd, node+" can receive replicas again")
+				return o.printDone(cmd, node+" can receive replicas again")
 			}
-			return o.progress(cmd, c, node, d, detach)
+			return o.watchDecommission(cmd, c, node, d, detach)
 		})
 	cmd.Long = "Move all replicas off a storage process, and wait until it may be stopped.\n\n" +
 		"Decommissioning continues if you interrupt the command. Run it again to see the progress.\n" +
@@ -39,8 +39,8 @@ func (o *operator) decommission() *cobra.Command {
 	return cmd
 }
 
-// progress prints the progress of a decommissioning until it is done.
-func (o *operator) progress(cmd *cobra.Command, c *rpcclient.Control, node string, d *rpcclient.Decommissioning, detach bool) error {
+// watchDecommission prints the progress of a decommissioning until it is done.
+func (o *operator) watchDecommission(cmd *cobra.Command, c *rpcclient.Control, node string, d *rpcclient.Decommissioning, detach bool) error {
 	ctx := cmd.Context()
 	if ctx == nil {
 		ctx = context.Background()
@@ -90,7 +90,7 @@ func (o *operator) moveReplica() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "move-replica SHARD --from NODE --to NODE", Short: "Move a replica of a shard to another storage process",
 		Example: "  nodedb cluster move-replica 3 --from storage-1 --to storage-4",
-		Args: usage(func(_ *cobra.Command, args []string) error {
+		Args: withUsageExitCode(func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || from == "" || to == "" {
 				return errors.New("want the number of a shard, --from and --to: nodedb cluster move-replica 3 --from storage-1 --to storage-4")
 			}
@@ -104,11 +104,11 @@ func (o *operator) moveReplica() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return o.call(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+		return o.withControlClient(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 			if err := c.MoveReplica(ctx, id, from, to); err != nil {
 				return err
 			}
-			return o.done(cmd, fmt.Sprintf("the replica of shard %d is moving from %s to %s", id, from, to))
+			return o.printDone(cmd, fmt.Sprintf("the replica of shard %d is moving from %s to %s", id, from, to))
 		})
 	}
 	return cmd
@@ -131,7 +131,7 @@ func (o *operator) splitShard() *cobra.Command {
 			"The new shards start on the same storage processes and are rebalanced later. The shard's rows are\n" +
 			"copied first, so the shard needs twice its disk space until the split finishes.",
 		Example: "  nodedb cluster split-shard 3\n  nodedb cluster split-shard 3 --at 300",
-		Args:    usage(cobra.ExactArgs(1)),
+		Args:    withUsageExitCode(cobra.ExactArgs(1)),
 	}
 	cmd.Flags().Uint16Var(&at, "at", 0, "first vshard of the second half (default: in the middle)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -139,12 +139,12 @@ func (o *operator) splitShard() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return o.call(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+		return o.withControlClient(cmd, func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 			lower, upper, err := c.SplitShard(ctx, id, at)
 			if err != nil {
 				return err
 			}
-			return o.done(cmd, fmt.Sprintf("shard %d is being split into %d and %d", id, lower, upper))
+			return o.printDone(cmd, fmt.Sprintf("shard %d is being split into %d and %d", id, lower, upper))
 		})
 	}
 	return cmd

@@ -26,8 +26,8 @@ func (o *operator) print(cmd *cobra.Command, v any, table func(*tabwriter.Writer
 	return w.Flush()
 }
 
-// done prints the message for a completed action.
-func (o *operator) done(cmd *cobra.Command, what string) error {
+// printDone prints the message for a completed action.
+func (o *operator) printDone(cmd *cobra.Command, what string) error {
 	if o.json {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]string{"done": what})
 	}
@@ -35,9 +35,9 @@ func (o *operator) done(cmd *cobra.Command, what string) error {
 	return err
 }
 
-// row prints one table row. It escapes tabs and line breaks, because names, addresses and reasons
+// printRow prints one table row. It escapes tabs and line breaks, because names, addresses and reasons
 // come from other processes.
-func row(w *tabwriter.Writer, cells ...any) {
+func printRow(w *tabwriter.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {
 			fmt.Fprint(w, "\t")
@@ -47,15 +47,15 @@ func row(w *tabwriter.Writer, cells ...any) {
 	fmt.Fprintln(w)
 }
 
-// or returns s, or a dash if s is empty.
-func or(s string) string {
+// orDash returns s, or a dash if s is empty.
+func orDash(s string) string {
 	if s == "" {
 		return "-"
 	}
 	return s
 }
 
-func (o *operator) status(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+func (o *operator) printStatus(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	st, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -75,11 +75,11 @@ func (o *operator) status(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 			}
 			voters = append(voters, name)
 		}
-		row(w, "asked", st.Node+", "+ready)
-		row(w, "cluster", or(st.ClusterID))
+		printRow(w, "asked", st.Node+", "+ready)
+		printRow(w, "cluster", orDash(st.ClusterID))
 		fmt.Fprintf(w, "catalog\tversion %d, entry %d\n", st.CatalogVersion, st.Applied)
-		row(w, "leader", fmt.Sprintf("%s, term %d", or(st.Leader), st.Term))
-		row(w, "members", or(strings.Join(voters, ", ")))
+		printRow(w, "leader", fmt.Sprintf("%s, term %d", orDash(st.Leader), st.Term))
+		printRow(w, "members", orDash(strings.Join(voters, ", ")))
 		fmt.Fprintf(w, "nodes\t%d\n", st.Nodes)
 		if st.Shards == 0 {
 			fmt.Fprintf(w, "shards\tnone yet: they are created when %d storage processes have joined\n", st.InitialStorageNodes)
@@ -90,7 +90,7 @@ func (o *operator) status(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 	})
 }
 
-func (o *operator) nodes(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+func (o *operator) printNodes(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	nodes, err := c.Nodes(ctx)
 	if err != nil {
 		return err
@@ -112,12 +112,12 @@ func (o *operator) nodes(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 			case n.Decommissioning:
 				state += ", empty"
 			}
-			row(w, n.Name, or(n.Role), alive, state, n.Replicas, n.Leads, or(n.Control), or(n.Transport), n.Epoch, or(n.Version))
+			printRow(w, n.Name, orDash(n.Role), alive, state, n.Replicas, n.Leads, orDash(n.Control), orDash(n.Transport), n.Epoch, orDash(n.Version))
 		}
 	})
 }
 
-func (o *operator) shards(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+func (o *operator) printShards(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	shards, err := c.Shards(ctx)
 	if err != nil {
 		return err
@@ -145,13 +145,13 @@ func (o *operator) shards(ctx context.Context, cmd *cobra.Command, c *rpcclient.
 			if len(s.SplitInto) == 2 {
 				replicas += fmt.Sprintf(", is split into %d and %d", s.SplitInto[0], s.SplitInto[1])
 			}
-			row(w, s.ID, fmt.Sprintf("%d-%d", s.First, s.Last), or(s.Leader), s.Term, replicas)
+			printRow(w, s.ID, fmt.Sprintf("%d-%d", s.First, s.Last), orDash(s.Leader), s.Term, replicas)
 		}
 	})
 }
 
-// members prints the members of the cluster and their roles in the metadata group.
-func (o *operator) members(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+// fetchAndPrintMembers prints the members of the cluster and their roles in the metadata group.
+func (o *operator) fetchAndPrintMembers(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	view, err := c.View(ctx)
 	if err != nil {
 		return err
@@ -184,8 +184,8 @@ func (o *operator) members(ctx context.Context, cmd *cobra.Command, c *rpcclient
 	return o.print(cmd, all, func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "MEMBER\tROLE\tALIVE\tDRAINS\tINCARNATION\tBY\tCONFIRMED\tMETADATA")
 		for _, m := range all.Members {
-			row(w, m.Node, or(m.Role), or(string(m.Liveness)), yes(m.Draining),
-				fmt.Sprintf("%d.%d", m.Epoch, m.Counter), or(strings.Join(m.By, ", ")), m.Confirmations, or(m.Metadata))
+			printRow(w, m.Node, orDash(m.Role), orDash(string(m.Liveness)), formatYesNo(m.Draining),
+				fmt.Sprintf("%d.%d", m.Epoch, m.Counter), orDash(strings.Join(m.By, ", ")), m.Confirmations, orDash(m.Metadata))
 		}
 		fmt.Fprintf(w, "\nAs seen by %s, whose own health score is %d (0 is healthy).\n", shell.Line(all.Node), all.Health)
 	})
@@ -195,12 +195,12 @@ func (o *operator) printMembers(cmd *cobra.Command, members []rpcclient.MemberSt
 	return o.print(cmd, members, func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "MEMBER\tVOTE\tLEADS")
 		for _, m := range members {
-			row(w, m.Node, yes(m.Voter), yes(m.Leader))
+			printRow(w, m.Node, formatYesNo(m.Voter), formatYesNo(m.Leader))
 		}
 	})
 }
 
-func yes(b bool) string {
+func formatYesNo(b bool) string {
 	if b {
 		return "yes"
 	}
@@ -227,14 +227,14 @@ func (o *operator) drain(ctx context.Context, cmd *cobra.Command, c *rpcclient.C
 	if err := c.Drain(ctx, node); err != nil {
 		return err
 	}
-	return o.done(cmd, node+" is draining")
+	return o.printDone(cmd, node+" is draining")
 }
 
 func (o *operator) leave(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control, node string) error {
 	if err := c.Leave(ctx, node); err != nil {
 		return err
 	}
-	return o.done(cmd, node+" was removed from the node list")
+	return o.printDone(cmd, node+" was removed from the node list")
 }
 
 func (o *operator) explain(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
@@ -247,8 +247,8 @@ func (o *operator) explain(ctx context.Context, cmd *cobra.Command, c *rpcclient
 			fmt.Fprintln(w, "Nothing is wrong, as far as the metadata leader can see.")
 		}
 		for _, f := range found {
-			row(w, fmt.Sprintf("%s: %s: %s", f.Severity, f.Subject, f.Problem))
-			row(w, "  "+f.Advice)
+			printRow(w, fmt.Sprintf("%s: %s: %s", f.Severity, f.Subject, f.Problem))
+			printRow(w, "  "+f.Advice)
 		}
 	})
 }

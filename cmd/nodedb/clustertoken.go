@@ -13,19 +13,19 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-func (o *operator) token() *cobra.Command {
+func (o *operator) newTokenCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "token", Short: "Create, list and revoke join tokens",
 		Example: "  NODEDB_JOIN_TOKEN=$(nodedb cluster token create) nodedb storage-svc --join db1.example.com:7400",
 	}
-	list := o.query("list", "List the valid join tokens", o.tokens)
+	list := o.newQueryCommand("list", "List the valid join tokens", o.printTokens)
 	list.Example = "  nodedb cluster token list\n  nodedb cluster token list --json"
-	revoke := o.action("revoke ID", "Revoke a join token; processes that already joined with it are not affected", "  nodedb cluster token revoke 4f1c09d2",
+	revoke := o.newActionCommand("revoke ID", "Revoke a join token; processes that already joined with it are not affected", "  nodedb cluster token revoke 4f1c09d2",
 		func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control, id string) error {
 			if err := c.RevokeToken(ctx, id); err != nil {
 				return err
 			}
-			return o.done(cmd, "join token "+id+" is revoked")
+			return o.printDone(cmd, "join token "+id+" is revoked")
 		})
 	cmd.AddCommand(o.createToken(), list, revoke)
 	return cmd
@@ -35,7 +35,7 @@ const tokenRoles = "roles that may join with the token: storage, gateway, fronte
 
 func (o *operator) createToken() *cobra.Command {
 	req := rpcclient.TokenRequest{Lifetime: 24 * time.Hour}
-	cmd := o.query("create", "Create and print a join token; it cannot be shown again", func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+	cmd := o.newQueryCommand("create", "Create and print a join token; it cannot be shown again", func(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 		t, text, err := c.CreateToken(ctx, req)
 		if err != nil {
 			return err
@@ -56,7 +56,7 @@ func (o *operator) createToken() *cobra.Command {
 	return cmd
 }
 
-func (o *operator) tokens(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
+func (o *operator) printTokens(ctx context.Context, cmd *cobra.Command, c *rpcclient.Control) error {
 	tokens, err := c.Tokens(ctx)
 	if err != nil {
 		return err

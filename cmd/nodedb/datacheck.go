@@ -42,7 +42,7 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 	if err != nil {
 		return nil, err
 	}
-	if hosts(dir, id, pki.Membership, membership.Directory) {
+	if hostsService(dir, id, pki.Membership, membership.Directory) {
 		log := logs[filepath.Join(dir, membership.Directory, membership.LogDirectory)]
 		applied, known, err := membership.Check(dir, id, found)
 		if err != nil {
@@ -53,7 +53,7 @@ func checkData(dir string, logs map[string]*raftlog.Report) (all []damage, err e
 			checkAppliedIndex(log, membership.LogGroup, applied, func(reason string) { found(file, -1, "the catalog and its log are inconsistent: "+reason) })
 		}
 	}
-	if hosts(dir, id, pki.Storage, storage.Directory) {
+	if hostsService(dir, id, pki.Storage, storage.Directory) {
 		log := logs[filepath.Join(dir, storage.Directory, storage.LogDirectory)]
 		applied, err := storage.Check(dir, id != nil && id.Role != "", log != nil && log.Clean, found)
 		if err != nil {
@@ -89,9 +89,9 @@ func checkIdentity(dir string, found func(string, int64, string)) (*process.Iden
 	return nil, nil
 }
 
-// hosts reports whether the data directory should hold data of a service. It decides by the
+// hostsService reports whether the data directory should hold data of a service. It decides by the
 // identity or, if there is none, by the files that exist.
-func hosts(dir string, id *process.Identity, service pki.Role, name string) bool {
+func hostsService(dir string, id *process.Identity, service pki.Role, name string) bool {
 	if id != nil {
 		return id.Role == "" || id.Role.Hosts(service)
 	}
@@ -149,9 +149,9 @@ func printDamage(w io.Writer, dir string, all []damage, asJSON bool) error {
 		}{dir, all})
 	}
 	p := &printer{w: w}
-	p.line("%s:", dir)
+	p.printLine("%s:", dir)
 	for _, d := range all {
-		p.line("  DAMAGED: %v", d)
+		p.printLine("  DAMAGED: %v", d)
 	}
 	return p.err
 }

@@ -30,7 +30,7 @@ func healthCommand() *cobra.Command {
 		Example: "  nodedb health\n" +
 			"  nodedb health --addr 127.0.0.1:7502 --live\n" +
 			"  nodedb health --wait 5m",
-		Args: usage(cobra.NoArgs),
+		Args: withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&addr, "addr", addr, "the process's --metrics address, as host:port")
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "how long to wait for the response")

@@ -20,7 +20,7 @@ func importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import", Short: "Import data from another database",
 		// The error does not quote an unexpected argument, which may be an address with a password.
-		Args: usage(func(_ *cobra.Command, args []string) error {
+		Args: withUsageExitCode(func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return errors.New("want `nodedb import redis ADDRESS`")
 			}
@@ -48,7 +48,7 @@ func importRedisCommand() *cobra.Command {
 			"to NodeDB as user nodedb with the password that `nodedb sql` would use.",
 		Example: "  nodedb import redis 127.0.0.1:6379\n" +
 			"  nodedb import redis rediss://reader:secret@cache.example --db 2 --to redis://app:secret@db.example/sessions",
-		Args: usage(func(_ *cobra.Command, args []string) error {
+		Args: withUsageExitCode(func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return errors.New("want one ADDRESS, that of the Redis server; pass NodeDB's address with --to")
 			}
@@ -83,13 +83,13 @@ func importConfig(from, to, dir string) (cfg redisimport.Config, err error) {
 	}
 	cfg.From.Password = cmp.Or(cfg.From.Password, os.Getenv("REDISCLI_AUTH"))
 	if cfg.To.Password == "" {
-		cfg.To.Password = password(dir)
+		cfg.To.Password = findPassword(dir)
 	}
 	return cfg, nil
 }
 
 func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) error {
-	ctx, stop := interruptible(cmd)
+	ctx, stop := interruptibleContext(cmd)
 	defer stop()
 	cfg.Progress = importProgress(cmd.ErrOrStderr())
 	cfg.Failed = func(database, key string, why error) {
@@ -107,7 +107,7 @@ func importRedis(cmd *cobra.Command, cfg redisimport.Config, allowPartial bool) 
 		return remoteError{err}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Copied %d keys of %d databases, %s; %d were gone before they were read.\n",
-		counts.Keys, counts.Databases, size(counts.Bytes), counts.Vanished)
+		counts.Keys, counts.Databases, formatBytes(counts.Bytes), counts.Vanished)
 	if isPartial && (allowPartial || counts.Failed > 0) {
 		cfg.Warn(part.Error())
 	}
@@ -129,7 +129,7 @@ func importProgress(out io.Writer) func(string, redisimport.Counts) {
 	return func(database string, so redisimport.Counts) {
 		if time.Since(last) >= importProgressEvery {
 			last = time.Now()
-			fmt.Fprintf(out, "%d keys, %s; database %s\n", so.Keys, size(so.Bytes), shell.Line(database))
+			fmt.Fprintf(out, "%d keys, %s; database %s\n", so.Keys, formatBytes(so.Bytes), shell.Line(database))
 		}
 	}
 }

@@ -27,7 +27,7 @@ func logCommand() *cobra.Command {
 			"directory, check only that log. The command changes nothing, and the server must not be running.\n" +
 			"The exit code is 3 if a file is corrupt or missing.",
 		Example: "  nodedb log check ./nodedb-data\n  nodedb log check ./nodedb-data/storage/log --json",
-		Args: usage(func(_ *cobra.Command, args []string) error {
+		Args: withUsageExitCode(func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return errors.New("want one directory: nodedb log check ./nodedb-data")
 			}
@@ -166,27 +166,27 @@ func globEscape(s string) string {
 
 func printReport(w io.Writer, dir string, r *raftlog.Report) error {
 	p := &printer{w: w}
-	p.line("%s: %d segments, %d groups", dir, len(r.Segments), len(r.Groups))
+	p.printLine("%s: %d segments, %d groups", dir, len(r.Segments), len(r.Groups))
 	for _, s := range r.Segments {
-		p.line("  %s  %d of %d bytes, %d batches, %d records, sequence %d to %d, %d bytes live",
+		p.printLine("  %s  %d of %d bytes, %d batches, %d records, sequence %d to %d, %d bytes live",
 			filepath.Base(s.File), s.Used, s.Size, s.Batches, s.Records, s.FirstSeq, s.LastSeq, s.LiveBytes)
 	}
 	for _, g := range r.Groups {
-		p.line("  group %d  entries %d to %d (%d, %d bytes), %d stable keys", g.ID, g.First, g.Last, g.Entries, g.Bytes, g.StableKeys)
+		p.printLine("  group %d  entries %d to %d (%d, %d bytes), %d stable keys", g.ID, g.First, g.Last, g.Entries, g.Bytes, g.StableKeys)
 	}
 	switch {
 	case r.Clean:
-		p.line("  closed cleanly")
+		p.printLine("  closed cleanly")
 	case r.Torn != nil:
-		p.line("  ends with an unfinished write, as after a crash: %s at offset %d, %d bytes; the next start truncates it", r.Torn.File, r.Torn.Offset, r.Torn.Bytes)
+		p.printLine("  ends with an unfinished write, as after a crash: %s at offset %d, %d bytes; the next start truncates it", r.Torn.File, r.Torn.Offset, r.Torn.Bytes)
 	default:
-		p.line("  was not closed cleanly, as after a crash; nothing is missing")
+		p.printLine("  was not closed cleanly, as after a crash; nothing is missing")
 	}
 	for _, d := range r.Damage {
-		p.line("  DAMAGED: %v", d)
+		p.printLine("  DAMAGED: %v", d)
 	}
 	if len(r.Damage) == 0 {
-		p.line("  no damage")
+		p.printLine("  no damage")
 	}
 	return p.err
 }
@@ -197,7 +197,7 @@ type printer struct {
 	err error
 }
 
-func (p *printer) line(format string, args ...any) {
+func (p *printer) printLine(format string, args ...any) {
 	if p.err == nil {
 		_, p.err = fmt.Fprintf(p.w, format+"\n", args...)
 	}

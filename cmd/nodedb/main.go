@@ -31,7 +31,7 @@ import (
 )
 
 func main() {
-	err := adviseUsage(root().Execute())
+	err := adviseUsage(newRootCommand().Execute())
 	var silent silentError
 	if errors.As(err, &silent) { // The error has already been printed.
 		os.Exit(process.ExitCode(err))
@@ -51,7 +51,7 @@ func dataDir() string {
 	return defaultDir
 }
 
-func root() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "nodedb",
 		Short:   "NodeDB: a distributed database for tables, documents, Redis keys and time series",
@@ -106,8 +106,8 @@ func (e silentError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause.
 func (e silentError) Unwrap() error { return e.cause }
 
-// usage wraps an argument validator, so that its errors exit with the code for usage errors.
-func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
+// withUsageExitCode wraps an argument validator, so that its errors exit with the code for usage errors.
+func withUsageExitCode(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
 			return &process.UsageError{Cause: err}

@@ -28,7 +28,7 @@ func passwordCommand() *cobra.Command {
 		Use:     "password",
 		Short:   "Print the superuser password that the first start generated",
 		Example: "  PGPASSWORD=$(nodedb password) psql -h 127.0.0.1 -p 6432 -U nodedb nodedb",
-		Args:    usage(cobra.NoArgs),
+		Args:    withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringVar(&dir, "data", dir, "data directory")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

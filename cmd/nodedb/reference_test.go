@@ -48,7 +48,7 @@ func commandsPage() string {
 			describe(sub)
 		}
 	}
-	for _, cmd := range root().Commands() {
+	for _, cmd := range newRootCommand().Commands() {
 		describe(cmd)
 	}
 	return page
@@ -76,7 +76,7 @@ func settingsPage() string {
 		"Write durations as `500ms` or `1m30s`, and sizes as `64KiB` or `2GB`.\n\n" +
 		"`nodedb start` has all settings. The column Services names the service commands that also have a\n" +
 		"setting, with their default where it differs.\n"
-	commands := root().Commands()
+	commands := newRootCommand().Commands()
 	start := commands[slices.IndexFunc(commands, func(c *cobra.Command) bool { return c.Name() == "start" })]
 	for _, g := range flagGroups(start) {
 		page += "\n## " + g.Title + "\n\n" + reference.Table("Flag", "Default", "Services", "Meaning")

@@ -19,7 +19,7 @@ import (
 // target identifies the database that a command connects to.
 type target struct{ url, host, dir string }
 
-func (t *target) register(f *pflag.FlagSet) {
+func (t *target) registerFlags(f *pflag.FlagSet) {
 	f.StringVar(&t.url, "url", "", "PostgreSQL connection URL or keyword/value string")
 	f.StringVar(&t.host, "addr", "127.0.0.1:6432", "server address as host:port; ignored with --url")
 	f.StringVar(&t.dir, "data", dataDir(), "data directory that contains the password file; ignored with --url")
@@ -29,7 +29,7 @@ func (t *target) dsn() string {
 	if t.url != "" {
 		return t.url
 	}
-	return embedded.DSN(t.host, password(t.dir))
+	return embedded.DSN(t.host, findPassword(t.dir))
 }
 
 func sqlCommand() *cobra.Command {
@@ -48,12 +48,12 @@ func sqlCommand() *cobra.Command {
 			"  nodedb sql -c 'SELECT 1' -o json\n" +
 			"  nodedb sql -f schema.sql\n" +
 			"  nodedb sql --url postgres://nodedb:secret@db.example:6432/nodedb",
-		Args: usage(cobra.NoArgs),
+		Args: withUsageExitCode(cobra.NoArgs),
 	}
 	cmd.Flags().StringArrayVarP(&commands, "command", "c", nil, "run the given SQL and exit; may be repeated")
 	cmd.Flags().StringVarP(&file, "file", "f", "", "run the statements in a file and exit; - means standard input")
 	cmd.Flags().StringVarP(&output, "output", "o", "aligned", "output format: aligned, csv or json")
-	to.register(cmd.Flags())
+	to.registerFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		format, err := shell.ParseFormat(output)
 		if err != nil {
@@ -102,8 +102,8 @@ func runSQL(ctx context.Context, sh *shell.Shell, commands []string, file string
 	return sh.Run(ctx, io.Reader(os.Stdin))
 }
 
-// password returns the password of the user nodedb, or "" if it cannot be found.
-func password(dir string) string {
+// findPassword returns the password of the user nodedb, or "" if it cannot be found.
+func findPassword(dir string) string {
 	for _, name := range []string{"PGPASSWORD", "NODEDB_PASSWORD"} {
 		if p := os.Getenv(name); p != "" {
 			return p

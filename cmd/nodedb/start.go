@@ -49,7 +49,7 @@ func startCommand() *cobra.Command {
 			return nil
 		},
 		Ready: func(_ context.Context, p *process.Process) error {
-			banner(services.Frontend.Addr, settings.DataDir, p.MetricsAddr())
+			printBanner(services.Frontend.Addr, settings.DataDir, p.MetricsAddr())
 			if addr := p.Advertised(); addr != "" {
 				fmt.Printf("  nodedb start --join %s --certs %s\n", addr, shellWord(settings.Cluster.Certs))
 			}
@@ -69,8 +69,8 @@ func startCommand() *cobra.Command {
 	return cmd
 }
 
-// banner prints instructions for connecting to the server.
-func banner(door func(protocol string) net.Addr, dir, metrics string) {
+// printBanner prints instructions for connecting to the server.
+func printBanner(door func(protocol string) net.Addr, dir, metrics string) {
 	host, port, _ := net.SplitHostPort(door("pgwire").String())
 	password := func(variable string) string {
 		file := filepath.Join(dir, "password")

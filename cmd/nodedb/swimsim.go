@@ -29,7 +29,7 @@ func swimSimCommand() *cobra.Command {
 		Example: "  nodedb swim-sim --members 32 --seed 7\n" +
 			"  nodedb swim-sim --members 128 --json > swim.json\n" +
 			"  nodedb swim-sim --docs docs/internals",
-		Args: usage(cobra.NoArgs),
+		Args: withUsageExitCode(cobra.NoArgs),
 	}
 	f := cmd.Flags()
 	f.SortFlags = false

@@ -14,7 +14,7 @@ func versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  usage(cobra.NoArgs),
+		Args:  withUsageExitCode(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), versionLine())
 			return err
@@ -24,11 +24,11 @@ func versionCommand() *cobra.Command {
 
 // versionLine is the output of `nodedb version` and `nodedb --version`.
 func versionLine() string {
-	return fmt.Sprintf("NodeDB %s%s %s %s/%s", product.Version, commit(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("NodeDB %s%s %s %s/%s", product.Version, buildCommit(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// commit returns the commit that the binary was built from, if it is known.
-func commit() string {
+// buildCommit returns the commit that the binary was built from, if it is known.
+func buildCommit() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return ""
