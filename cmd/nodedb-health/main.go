@@ -26,7 +26,7 @@ const stepTimeout = 5
 
 func main() {
 	answer, ready := "usage: nodedb-health [--live]", false
-	if path, ok := endpoint(os.Args[1:]); ok {
+	if path, ok := endpointForArgs(os.Args[1:]); ok {
 		answer, ready = probe(os.Getenv("NODEDB_METRICS"), path)
 	}
 	os.Stdout.WriteString(answer + "\n")
@@ -35,8 +35,8 @@ func main() {
 	}
 }
 
-// endpoint returns the health endpoint that the command's arguments select.
-func endpoint(args []string) (path string, ok bool) {
+// endpointForArgs returns the health endpoint that the command's arguments select.
+func endpointForArgs(args []string) (path string, ok bool) {
 	if len(args) == 0 {
 		return "/readyz", true
 	}
@@ -46,7 +46,7 @@ func endpoint(args []string) (path string, ok bool) {
 // probe requests path from the address in setting or, if that is empty, from the first default
 // address that accepts the connection.
 func probe(setting, path string) (answer string, ready bool) {
-	addrs, ok := addresses(setting)
+	addrs, ok := probeAddresses(setting)
 	if !ok {
 		return "NODEDB_METRICS=" + setting + " is not an IPv4 address and port: use nodedb health", false
 	}
@@ -64,9 +64,9 @@ func probe(setting, path string) (answer string, ready bool) {
 	return "no process is listening for health checks", false
 }
 
-// addresses returns the addresses to probe. A wildcard listen address, such as :7402, means this
+// probeAddresses returns the addresses to probe. A wildcard listen address, such as :7402, means this
 // machine.
-func addresses(setting string) (addrs []netip.AddrPort, ok bool) {
+func probeAddresses(setting string) (addrs []netip.AddrPort, ok bool) {
 	local := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if setting == "" {
 		for _, port := range defaults {

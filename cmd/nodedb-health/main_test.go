@@ -44,7 +44,7 @@ func TestTheProbeSaysWhatTheProcessSays(t *testing.T) {
 
 func TestLiveAsksForStartupOnly(t *testing.T) {
 	for args, want := range map[string]string{"": "/readyz", "--live": "/startupz", "--alive": "", "--live x": ""} {
-		if path, ok := endpoint(strings.Fields(args)); ok != (want != "") || ok && path != want {
+		if path, ok := endpointForArgs(strings.Fields(args)); ok != (want != "") || ok && path != want {
 			t.Errorf("%q: got %q, %v, want %q", args, path, ok, want)
 		}
 	}
