@@ -112,7 +112,7 @@ func Start(cfg Config) (*DB, error) {
 		return nil, errors.Join(err, db.removeTemp())
 	}
 	db.process = p
-	if err := db.ready(); err != nil {
+	if err := db.awaitReady(); err != nil {
 		stopErr := db.Stop(context.Background())
 		if stopErr != nil && !errors.Is(err, stopErr) && !errors.Is(stopErr, err) {
 			err = errors.Join(err, stopErr)
@@ -122,8 +122,8 @@ func Start(cfg Config) (*DB, error) {
 	return db, nil
 }
 
-// ready waits until the database serves statements, and then determines the password.
-func (db *DB) ready() error {
+// awaitReady waits until the database serves statements, and then determines the password.
+func (db *DB) awaitReady() error {
 	ctx := context.Background()
 	if db.cfg.StartTimeout > 0 {
 		var cancel context.CancelFunc
