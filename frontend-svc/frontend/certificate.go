@@ -24,9 +24,9 @@ import (
 // certificate, so clients may have pinned it, and the frontend does not rotate it.
 const certificateLifetime = 10 * 365 * 24 * time.Hour
 
-// certificate returns the TLS certificate for client connections. If none is configured, it uses a
+// loadCertificate returns the TLS certificate for client connections. If none is configured, it uses a
 // self-signed certificate in dir, which it generates at the first start.
-func (c *Config) certificate(dir string, now time.Time) (*tls.Certificate, error) {
+func (c *Config) loadCertificate(dir string, now time.Time) (*tls.Certificate, error) {
 	if !c.TLS {
 		return nil, nil
 	}

@@ -207,11 +207,11 @@ func TestCertificate(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "frontend")
 	cfg := DefaultConfig()
 	now := time.Now()
-	a, err := cfg.certificate(dir, now)
+	a, err := cfg.loadCertificate(dir, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := cfg.certificate(dir, now)
+	b, err := cfg.loadCertificate(dir, now)
 	if err != nil || string(a.Certificate[0]) != string(b.Certificate[0]) {
 		t.Errorf("the second start has another certificate: %v", err)
 	}
@@ -226,15 +226,15 @@ func TestCertificate(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "tls.pem"), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := cfg.certificate(dir, now); err == nil || !strings.Contains(err.Error(), "tls.pem") {
+	if _, err := cfg.loadCertificate(dir, now); err == nil || !strings.Contains(err.Error(), "tls.pem") {
 		t.Errorf("got %v", err)
 	}
 	cfg.TLS = false
-	if c, err := cfg.certificate(dir, now); c != nil || err != nil {
+	if c, err := cfg.loadCertificate(dir, now); c != nil || err != nil {
 		t.Errorf("got %v, %v", c, err)
 	}
 	cfg.TLS, cfg.CertFile, cfg.KeyFile = true, "nosuch", "nosuch"
-	if _, err := cfg.certificate(dir, now); err == nil {
+	if _, err := cfg.loadCertificate(dir, now); err == nil {
 		t.Error("a certificate that is not there is accepted")
 	}
 }

@@ -50,13 +50,13 @@ func (c *Config) listenerSpecs() []listenerSpec {
 	}
 }
 
-// addrs returns the addresses that a listener tries to bind, in order of preference.
+// candidateAddrs returns the addresses that a listener tries to bind, in order of preference.
 //
 // A port that the operator did not ask for must not prevent another process on the same machine
 // from starting. Therefore only the process that uses the default port of the PostgreSQL protocol
 // takes the default ports of the other protocols. A cluster node also leaves the port after that
 // one free, because the next node may use it.
-func (c *Config) addrs(d listenerSpec, clustered bool) []string {
+func (c *Config) candidateAddrs(d listenerSpec, clustered bool) []string {
 	if d.cfg.Addr != listener.Auto {
 		return []string{d.cfg.Addr}
 	}
@@ -119,7 +119,7 @@ func (f *Frontend) buildListeners(env *process.Env) {
 
 // openListeners creates the listeners and opens their sockets.
 func (f *Frontend) openListeners(env *process.Env, specs []listenerSpec) error {
-	cert, err := f.cfg.certificate(filepath.Join(env.DataDir(), "frontend"), time.Now())
+	cert, err := f.cfg.loadCertificate(filepath.Join(env.DataDir(), "frontend"), time.Now())
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (f *Frontend) openListeners(env *process.Env, specs []listenerSpec) error {
 		Lease:       env.Lease(),
 		Catalog:     func() *catalog.Snapshot { return f.catalog.Current().Committed() },
 		Ready:       env.Lifecycle().Ready,
-		Status:      func() listener.Status { return status(env) },
+		Status:      func() listener.Status { return publicStatus(env) },
 		Certificate: cert,
 		Metrics:     env.Metrics(),
 		Logger:      env.Logger(),
@@ -142,7 +142,7 @@ func (f *Frontend) openListeners(env *process.Env, specs []listenerSpec) error {
 		if err != nil {
 			return err
 		}
-		if err := open.Listen(f.cfg.addrs(d, env.Clustered())...); err != nil {
+		if err := open.Listen(f.cfg.candidateAddrs(d, env.Clustered())...); err != nil {
 			return fmt.Errorf("%s socket: %w", d.Name, err)
 		}
 		// Startup may fail before Serve takes ownership of the socket.
@@ -157,9 +157,9 @@ func (f *Frontend) openListeners(env *process.Env, specs []listenerSpec) error {
 	return nil
 }
 
-// status returns the process status that unauthenticated clients may see. It omits the reason for a
+// publicStatus returns the process status that unauthenticated clients may see. It omits the reason for a
 // failed startup, which may contain the names of files and peers.
-func status(env *process.Env) listener.Status {
+func publicStatus(env *process.Env) listener.Status {
 	snap := env.Lifecycle().Snapshot()
 	phase, failed := env.Stopping()
 	switch {

@@ -22,7 +22,7 @@ func TestPortsThatNobodyAskedFor(t *testing.T) {
 	} {
 		cfg := Config{PG: listener.Config{Addr: c.pg}}
 		d := listenerSpec{Protocol: listener.Protocol{Port: c.port}, cfg: &listener.Config{Addr: c.addr}}
-		if got := strings.Join(cfg.addrs(d, c.clustered), " "); got != c.want {
+		if got := strings.Join(cfg.candidateAddrs(d, c.clustered), " "); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}
