@@ -142,7 +142,7 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 	case "":
 		d.Empty = true
 	case "VALUES":
-		d.Params = params(sql, req.ParamTypes)
+		d.Params = paramTypes(sql, req.ParamTypes)
 		d.Columns = valueColumns(rest, d.Params)
 	case "ROWS", "FAILAFTER", "SLEEPAFTER":
 		d.Columns = g.rowColumns()
@@ -162,7 +162,7 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 	return d, nil
 }
 
-func params(sql string, given []uint32) []value.Type {
+func paramTypes(sql string, given []uint32) []value.Type {
 	var ts []value.Type
 	for i := 1; strings.Contains(sql, "$"+strconv.Itoa(i)); i++ {
 		t := value.Of(value.Int4)
@@ -174,7 +174,7 @@ func params(sql string, given []uint32) []value.Type {
 	return ts
 }
 
-func list(s string) []string {
+func parseList(s string) []string {
 	s = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(s), "("), ")")
 	parts := strings.Split(s, ",")
 	for i := range parts {
@@ -185,7 +185,7 @@ func list(s string) []string {
 
 func valueColumns(s string, ps []value.Type) []rpcclient.Column {
 	var cols []rpcclient.Column
-	for i, p := range list(s) {
+	for i, p := range parseList(s) {
 		t := value.Of(value.Int4)
 		switch {
 		case strings.HasPrefix(p, "$"):
@@ -227,7 +227,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	}
 	g.mu.Unlock()
 	if strings.Contains(req.SQL, ";") {
-		if spans := split(req.SQL); len(spans) != 1 {
+		if spans := splitStatements(req.SQL); len(spans) != 1 {
 			return &rpcclient.Result{Statements: spans, TxnStatus: st.status}, nil
 		}
 	}
@@ -249,7 +249,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 		if req.Implicit && st.status == rpcclient.Idle && word != "COMMIT" && word != "ROLLBACK" {
 			st.status, st.implicit = rpcclient.Open, true
 		}
-		res.Err = g.statement(ctx, st, req, word, rest, sink, res)
+		res.Err = g.runStatement(ctx, st, req, word, rest, sink, res)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -334,8 +334,8 @@ func (g *Gateway) Cancel(ctx context.Context, id rpcclient.SessionID) error {
 
 var errCanceled = dberr.New(dberr.QueryCanceled, "canceling statement due to user request")
 
-// split returns the positions of the statements in sql.
-func split(sql string) []rpcclient.StatementSpan {
+// splitStatements returns the positions of the statements in sql.
+func splitStatements(sql string) []rpcclient.StatementSpan {
 	spans := []rpcclient.StatementSpan{}
 	start := 0
 	for start <= len(sql) {

@@ -12,7 +12,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func (g *Gateway) statement(ctx context.Context, st *state, req *rpcclient.GatewayRequest, word, rest string,
+func (g *Gateway) runStatement(ctx context.Context, st *state, req *rpcclient.GatewayRequest, word, rest string,
 	sink rpcclient.Sink, res *rpcclient.Result) error {
 	res.Tag = word
 	act := func(a rpcclient.SessionAction) { res.Session = append(res.Session, a) }
@@ -32,19 +32,19 @@ func (g *Gateway) statement(ctx context.Context, st *state, req *rpcclient.Gatew
 		}
 		st.status, st.implicit = rpcclient.Idle, false
 	case "VALUES":
-		return g.values(req, rest, sink, res)
+		return g.sendValues(req, rest, sink, res)
 	case "ROWS":
 		n, _ := strconv.Atoi(rest)
-		return g.rows(n, sink, res)
+		return g.sendRows(n, sink, res)
 	case "FAILAFTER":
 		n, _ := strconv.Atoi(rest)
-		if err := g.rows(n, sink, res); err != nil {
+		if err := g.sendRows(n, sink, res); err != nil {
 			return err
 		}
 		return dberr.New(dberr.DivisionByZero, "division by zero")
 	case "SLEEPAFTER":
 		n, _ := strconv.Atoi(rest)
-		if err := g.rows(n, sink, res); err != nil {
+		if err := g.sendRows(n, sink, res); err != nil {
 			return err
 		}
 		return g.sleep(ctx, st)
@@ -140,12 +140,12 @@ func (g *Gateway) sleep(ctx context.Context, st *state) error {
 	return dberr.New(dberr.QueryCanceled, "canceled: %v", ctx.Err())
 }
 
-func (g *Gateway) values(req *rpcclient.GatewayRequest, rest string, sink rpcclient.Sink, res *rpcclient.Result) error {
+func (g *Gateway) sendValues(req *rpcclient.GatewayRequest, rest string, sink rpcclient.Sink, res *rpcclient.Result) error {
 	ps := make([]value.Type, len(req.Params))
 	for i, p := range req.Params {
 		ps[i] = p.Type()
 		if p.IsNull() {
-			ps[i] = params("$1", []uint32{at(req.ParamTypes, i)})[0]
+			ps[i] = paramTypes("$1", []uint32{elementOrZero(req.ParamTypes, i)})[0]
 		}
 	}
 	cols := valueColumns(rest, ps)
@@ -154,7 +154,7 @@ func (g *Gateway) values(req *rpcclient.GatewayRequest, rest string, sink rpccli
 	}
 	types := make([]value.Type, len(cols))
 	row := make([]value.Value, len(cols))
-	for i, s := range list(rest) {
+	for i, s := range parseList(rest) {
 		types[i] = cols[i].Type
 		switch {
 		case strings.HasPrefix(s, "$"):
@@ -180,14 +180,14 @@ func (g *Gateway) values(req *rpcclient.GatewayRequest, rest string, sink rpccli
 	return g.sendBatch(sink, b)
 }
 
-func at(s []uint32, i int) uint32 {
+func elementOrZero(s []uint32, i int) uint32 {
 	if i < len(s) {
 		return s[i]
 	}
 	return 0
 }
 
-func (g *Gateway) rows(n int, sink rpcclient.Sink, res *rpcclient.Result) error {
+func (g *Gateway) sendRows(n int, sink rpcclient.Sink, res *rpcclient.Result) error {
 	cols := g.rowColumns()
 	if err := sink.Columns(cols); err != nil {
 		return err
