@@ -117,7 +117,7 @@ func (i *Issuer) User(token string) (string, error) {
 		return "", errors.New("the token is too long")
 	}
 	claims := jwt.MapClaims{}
-	t, err := i.parser.ParseWithClaims(token, claims, i.key)
+	t, err := i.parser.ParseWithClaims(token, claims, i.verificationKey)
 	if err != nil {
 		return "", err
 	}
@@ -133,11 +133,11 @@ func (i *Issuer) User(token string) (string, error) {
 
 var errNoKeys = errors.New("the keys from --jwt-keys cannot be loaded")
 
-// key returns the public key that verifies a token. When the cached keys are due for a refresh, one
+// verificationKey returns the public key that verifies a token. When the cached keys are due for a refresh, one
 // caller reloads them while the others keep using the cache.
-func (i *Issuer) key(t *jwt.Token) (any, error) {
+func (i *Issuer) verificationKey(t *jwt.Token) (any, error) {
 	if keys := i.keys.Load(); keys != nil && time.Since(keys.read) > i.cfg.Refresh && i.mu.TryLock() {
-		i.refresh()
+		i.refreshKeys()
 		i.mu.Unlock()
 	}
 	key, unknown := i.findKey(t)
@@ -146,7 +146,7 @@ func (i *Issuer) key(t *jwt.Token) (any, error) {
 	}
 	i.mu.Lock() // the provider may have added the key since the last load
 	defer i.mu.Unlock()
-	failed := i.refresh()
+	failed := i.refreshKeys()
 	key, err := i.findKey(t)
 	if err != nil {
 		return nil, cmp.Or(failed, err)
@@ -162,8 +162,8 @@ func (i *Issuer) findKey(t *jwt.Token) (any, error) {
 	return keys.Keyfunc.Keyfunc(t)
 }
 
-// refresh reloads the keys, unless the last attempt was very recent. The caller holds i.mu.
-func (i *Issuer) refresh() error {
+// refreshKeys reloads the keys, unless the last attempt was very recent. The caller holds i.mu.
+func (i *Issuer) refreshKeys() error {
 	if time.Since(i.tried) < min(minReloadInterval, i.cfg.Refresh) {
 		return nil
 	}
