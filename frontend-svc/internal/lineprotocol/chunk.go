@@ -89,15 +89,15 @@ type numberedTag struct {
 	value []byte
 }
 
-func (b *builder) reject(line int64, why problem) {
+func (b *builder) rejectLine(line int64, why problem) {
 	if b.Rejected++; len(b.Rejections) < MaxRejections {
 		b.Rejections = append(b.Rejections, Rejection{Line: line, Code: dberr.InvalidTextRepresentation, Reason: why.String()})
 	}
 }
 
-// add appends the scanned line as a row. It checks everything first, because a line that is
+// addLine appends the scanned line as a row. It checks everything first, because a line that is
 // rejected must not add a column or a series. It returns false if the line needs a new chunk.
-func (b *builder) add(s *scanner, line int64) (fits bool, _ problem) {
+func (b *builder) addLine(s *scanner, line int64) (fits bool, _ problem) {
 	ref, known := b.byKey[string(s.key)]
 	newNames := 0
 	if !known {
@@ -212,17 +212,17 @@ func (b *builder) addSeries(s *scanner, ref seriesRef) seriesRef {
 	}
 	var listed bool
 	if ref.position, listed = t.series[series.Tags(b.encodedTags)]; !listed {
-		tags := series.Tags(b.keep(b.encodedTags))
+		tags := series.Tags(b.copyString(b.encodedTags))
 		ref.position = int32(len(t.Points.Series))
 		t.series[tags], t.Points.Series = ref.position, append(t.Points.Series, tags)
 	}
-	b.byKey[b.keep(s.key)] = ref
+	b.byKey[b.copyString(s.key)] = ref
 	b.bytes += entryBytes
 	return ref
 }
 
-// keep returns a copy of text that shares its allocation with other strings of the chunk.
-func (b *builder) keep(text []byte) string {
+// copyString returns a copy of text that shares its allocation with other strings of the chunk.
+func (b *builder) copyString(text []byte) string {
 	if b.text.Cap()-b.text.Len() < len(text) {
 		size := max(len(text), min(2*b.text.Cap(), readBytes), 256)
 		b.text.Reset()

@@ -181,7 +181,7 @@ func (p *Parser) parse() {
 				return
 			}
 		case overlong:
-			p.chunk.reject(p.line, problem{format: "the line is longer than 1 MiB"})
+			p.chunk.rejectLine(p.line, problem{format: "the line is longer than 1 MiB"})
 			p.skipping = true
 		default:
 			return
@@ -218,12 +218,12 @@ func (p *Parser) parseLine(text []byte, final bool) bool {
 	}
 	if result == point {
 		var fits bool
-		if fits, bad = p.chunk.add(&p.scanner, p.line); !fits {
+		if fits, bad = p.chunk.addLine(&p.scanner, p.line); !fits {
 			return false
 		}
 	}
 	if bad.format != "" {
-		p.chunk.reject(p.line, bad)
+		p.chunk.rejectLine(p.line, bad)
 	}
 	p.line++
 	if p.hasStrings {
