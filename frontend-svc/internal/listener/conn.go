@@ -164,7 +164,7 @@ func (c *Conn) sendFinalError(err error, tell func(error) error) {
 	}
 	c.Conn.SetWriteDeadline(time.Now().Add(time.Second))
 	c.writeTimeout = 0
-	if c.Listener.draining() && hasPendingBytes(c.raw) {
+	if c.Listener.isDraining() && hasPendingBytes(c.raw) {
 		c.sendFinalErrorInPipeline(err, tell)
 		return
 	}
@@ -192,7 +192,7 @@ func (c *Conn) discardInput() {
 	}
 	sink := make([]byte, ProgressStep)
 	for end := time.Now().Add(total); left > 0; {
-		c.raw.SetReadDeadline(earlier(end, time.Now().Add(pause)))
+		c.raw.SetReadDeadline(earlierDeadline(end, time.Now().Add(pause)))
 		n, err := c.raw.Read(sink)
 		if err != nil {
 			return
@@ -226,7 +226,7 @@ func (c *Conn) mayHaveUnreadInput(err error) bool {
 	return c.r != nil && c.r.w > c.r.r
 }
 
-func (c *Conn) end() {
+func (c *Conn) cleanUp() {
 	c.cancel()
 	c.Close()
 	if c.r != nil {

@@ -13,7 +13,7 @@ func (d *Listener) Draining() <-chan struct{} { return d.leaving.Done() }
 // listener terminates its remaining connections.
 func (d *Listener) Context() context.Context { return d.cutting }
 
-func (d *Listener) draining() bool { return d.leaving.Err() != nil }
+func (d *Listener) isDraining() bool { return d.leaving.Err() != nil }
 
 // Leave stops admitting clients, and closes each connection as soon as it is outside a transaction.
 // It returns when all registered connections have closed or ctx ends.
@@ -22,7 +22,7 @@ func (d *Listener) Leave(ctx context.Context) {
 	if d.Sessions() == 0 {
 		d.allLeft()
 	}
-	d.eachConn((*Conn).wake)
+	d.eachConn((*Conn).interruptIdleRead)
 	select {
 	case <-d.left:
 	case <-ctx.Done():

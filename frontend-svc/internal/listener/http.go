@@ -49,7 +49,7 @@ func NewHTTPOrPlain(p Protocol, cfg Config, o Options, h http.Handler, plain fun
 			return context.WithValue(c.ctx, connKey{}, c)
 		},
 		ConnState: func(nc net.Conn, state http.ConnState) {
-			if state == http.StateIdle && d.draining() {
+			if state == http.StateIdle && d.isDraining() {
 				nc.Close()
 			}
 		},

@@ -183,7 +183,7 @@ func (d *Listener) Serve(ctx, hard context.Context) error {
 	}
 	stop := context.AfterFunc(ctx, func() { d.ln.Close() })
 	defer stop()
-	err := d.accept(ctx)
+	err := d.acceptLoop(ctx)
 	d.Drain(hard)
 	d.cut()
 	d.eachConn(func(c *Conn) {
@@ -194,7 +194,7 @@ func (d *Listener) Serve(ctx, hard context.Context) error {
 	return err
 }
 
-func (d *Listener) accept(ctx context.Context) error {
+func (d *Listener) acceptLoop(ctx context.Context) error {
 	for failures := 0; ; {
 		nc, err := d.ln.Accept()
 		switch {
@@ -203,7 +203,7 @@ func (d *Listener) accept(ctx context.Context) error {
 			d.admitSocket(nc)
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, net.ErrClosed) && d.draining():
+		case errors.Is(err, net.ErrClosed) && d.isDraining():
 			return nil
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept %s: %w", d.Protocol.Clients, err)
@@ -231,7 +231,7 @@ func (d *Listener) admitSocket(nc net.Conn) {
 	}
 	go func() {
 		defer d.wg.Done()
-		defer c.end()
+		defer c.cleanUp()
 		d.serve(c)
 	}()
 }

@@ -35,7 +35,7 @@ func (c *Conn) BeginLogin(user string) (*LoginAttempt, error) {
 		return nil, dberr.New(dberr.InvalidAuthorization, "an API key cannot be used as the user name").
 			WithHint("Send the key as the password, with the user name %sNAME.", security.KeyUser)
 	}
-	cl, err := c.claim(user)
+	cl, err := c.newLoginAttempt(user)
 	switch {
 	case err != nil:
 		return nil, err
@@ -48,7 +48,7 @@ func (c *Conn) BeginLogin(user string) (*LoginAttempt, error) {
 	return cl, err
 }
 
-func (c *Conn) claim(user string) (*LoginAttempt, error) {
+func (c *Conn) newLoginAttempt(user string) (*LoginAttempt, error) {
 	l := c.Listener.Logins
 	snap := l.catalog()
 	if snap.Version == 0 {
@@ -72,7 +72,7 @@ func (c *Conn) Login(ctx context.Context, user, secret string) (*security.Login,
 		return login, err
 	}
 	if user == "" && issuer.IsToken(secret) {
-		cl, err := c.claim("")
+		cl, err := c.newLoginAttempt("")
 		if err == nil {
 			err = cl.privileges.DeniedAddress(c.addr)
 		}
@@ -110,7 +110,7 @@ func (c *Conn) Trust(user string) (*security.Login, error) {
 	if !cl.Challenges() {
 		return nil, cl.errMethodNotAllowed(catalog.ByPassword)
 	}
-	return cl.admit()
+	return cl.completeLogin()
 }
 
 // ClientKey is Login for a password or an API key. It also returns the SCRAM client key, which the
@@ -181,7 +181,7 @@ func (cl *LoginAttempt) ByCertificate(ctx context.Context) (*security.Login, err
 	case name != cl.login.Name:
 		return nil, cl.rejectLogin(ctx, fmt.Sprintf("the certificate was issued to %.63q", name))
 	}
-	return cl.admit()
+	return cl.completeLogin()
 }
 
 // errMethodNotAllowed returns the error for an authentication method that the login rules do not allow.
@@ -199,7 +199,7 @@ func (cl *LoginAttempt) byJWT(ctx context.Context, token string) (*security.Logi
 	default:
 		cl.login.Account = security.Account{Name: user, Method: catalog.ByJWT, Role: cl.privileges.Role(user)}
 	}
-	return cl.admit()
+	return cl.completeLogin()
 }
 
 func (cl *LoginAttempt) byPassword(ctx context.Context, password string) (_ *security.Login, key []byte, err error) {
@@ -240,7 +240,7 @@ func (cl *LoginAttempt) finishPasswordLogin(ctx context.Context, right bool) (*s
 		}
 		cl.c.proven = l.SCRAM
 	}
-	return cl.admit()
+	return cl.completeLogin()
 }
 
 // rejectLogin logs why authentication failed, waits for the throttling delay, and returns the error for
@@ -266,7 +266,7 @@ func (cl *LoginAttempt) rejectLogin(ctx context.Context, why string) error {
 // whether the credentials were right.
 func (cl *LoginAttempt) delayResponse(ctx context.Context, right bool) error {
 	c, l := cl.c, cl.c.Listener.Logins
-	delay, ok := l.throttle.recordAttempt(network(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
+	delay, ok := l.throttle.recordAttempt(hostPrefix(c.raw.RemoteAddr()), cl.login.Name, right, time.Now())
 	if delay == 0 {
 		return nil
 	}
@@ -285,8 +285,8 @@ func (cl *LoginAttempt) delayResponse(ctx context.Context, right bool) error {
 	}
 }
 
-// admit completes the login of an authenticated client, and checks it against the latest catalog.
-func (cl *LoginAttempt) admit() (*security.Login, error) {
+// completeLogin completes the login of an authenticated client, and checks it against the latest catalog.
+func (cl *LoginAttempt) completeLogin() (*security.Login, error) {
 	l, logins := &cl.login, cl.c.Listener.Logins
 	if l.Role == nil {
 		return nil, dberr.New(dberr.InvalidAuthorization, "role %.63q does not exist", l.Name)

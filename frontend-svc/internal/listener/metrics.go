@@ -65,7 +65,7 @@ func (d *Listener) registerQueueMetrics(r prometheus.Registerer) {
 		}
 	}
 	h := &d.held
-	telemetry.Queue(r, d.Protocol.Prefix+"_connections_starting", count(d.starting), &d.crowded)
+	telemetry.Queue(r, d.Protocol.Prefix+"_connections_starting", count(d.unauthenticatedCount), &d.crowded)
 	telemetry.Queue(r, d.Protocol.Prefix+"_sessions", count(func() int { return d.active }), &d.full)
 	telemetry.Queue(r, d.Protocol.Prefix+"_message_bytes", d.large.Load, &d.tooLarge)
 	telemetry.Queue(r, d.Protocol.Prefix+"_statements", h.Statements.Load, &h.StatementsRefused)

@@ -39,8 +39,8 @@ func newReader(src io.Reader, max int, reserve func(int) bool) *reader {
 	return &reader{src: src, buf: make([]byte, readBuffer), max: max, reserve: reserve}
 }
 
-// ready reports whether the next message is completely buffered, so that next will not block.
-func (r *reader) ready() bool {
+// hasBufferedMessage reports whether the next message is completely buffered, so that next will not block.
+func (r *reader) hasBufferedMessage() bool {
 	if r.w-r.r < 5 {
 		return false
 	}

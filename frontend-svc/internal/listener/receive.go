@@ -32,8 +32,8 @@ type Wait struct {
 
 var errStalled = dberr.New(dberr.ProtocolViolation, "terminating connection because the rest of a message did not arrive in time")
 
-// earlier returns the earlier of two deadlines. The zero time means no deadline.
-func earlier(a, b time.Time) time.Time {
+// earlierDeadline returns the earlier of two deadlines. The zero time means no deadline.
+func earlierDeadline(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
@@ -56,7 +56,7 @@ func (c *Conn) extendMessageDeadline() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.deadline != past { // Otherwise another goroutine is ending this read.
-		c.readUntil(earlier(c.awaiting.Until, c.messageDue))
+		c.readUntil(earlierDeadline(c.awaiting.Until, c.messageDue))
 	}
 }
 
@@ -68,7 +68,7 @@ func (c *Conn) reader() *reader {
 }
 
 // Buffered reports whether the next message has arrived completely.
-func (c *Conn) Buffered() bool { return c.reader().ready() }
+func (c *Conn) Buffered() bool { return c.reader().hasBufferedMessage() }
 
 // Next returns the next message. Use it during the handshake, or when Buffered is true. A message
 // consists of a type byte, a four-byte big-endian length that excludes the type byte, and a body.
@@ -147,13 +147,13 @@ func (c *Conn) beginWait(w Wait) error {
 	switch {
 	case c.stopped != nil:
 		return c.stopped
-	case w.Idle && c.Listener.draining():
+	case w.Idle && c.Listener.isDraining():
 		return ErrShutdown
 	case c.interrupted:
 		c.interrupted = false
 		return ErrInterrupted
 	}
-	c.readUntil(earlier(w.Until, c.messageDue))
+	c.readUntil(earlierDeadline(w.Until, c.messageDue))
 	c.waiting, c.idle = true, w.Idle
 	c.busy.Store(false)
 	return nil
@@ -182,9 +182,9 @@ func (c *Conn) Waiting() (until time.Time, ok bool) {
 	return c.deadline, c.waiting
 }
 
-// wake interrupts the read of a connection that is outside a transaction, so that it notices that
+// interruptIdleRead interrupts the read of a connection that is outside a transaction, so that it notices that
 // the listener is draining.
-func (c *Conn) wake() {
+func (c *Conn) interruptIdleRead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.waiting && c.idle {
@@ -204,12 +204,12 @@ func (c *Conn) Interrupt() {
 
 // Terminate closes the connection with ErrShutdown, even during a statement.
 func (c *Conn) Terminate() {
-	c.stop(ErrShutdown)
+	c.stopReading(ErrShutdown)
 	c.cancel()
 }
 
-// stop interrupts the current read, and makes all further waits for the client fail with why.
-func (c *Conn) stop(why error) {
+// stopReading interrupts the current read, and makes all further waits for the client fail with why.
+func (c *Conn) stopReading(why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped == nil {

@@ -33,7 +33,7 @@ func (c *Conn) NewSessionWith(client session.Client) *session.Session {
 // terminate ends the connection. It closes the socket after a delay, in case a write is blocked on
 // a client that does not read.
 func (c *Conn) terminate(why error) {
-	c.stop(why)
+	c.stopReading(why)
 	c.cancel()
 	time.AfterFunc(3*time.Second, func() { c.raw.Close() })
 }

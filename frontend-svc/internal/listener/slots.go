@@ -8,15 +8,15 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// starting returns the number of unauthenticated connections. The caller holds d.mu.
-func (d *Listener) starting() int { return len(d.conns) - d.active - d.evicted }
+// unauthenticatedCount returns the number of unauthenticated connections. The caller holds d.mu.
+func (d *Listener) unauthenticatedCount() int { return len(d.conns) - d.active - d.evicted }
 
 // reserveStartupSlot gives a new connection a startup slot, and evicts another connection if all slots are taken.
 // It returns false if too many evicted connections have not closed yet.
 func (d *Listener) reserveStartupSlot(c *Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.starting() >= d.Config.MaxConnections {
+	if d.unauthenticatedCount() >= d.Config.MaxConnections {
 		d.crowded.Add(1)
 		if d.evicted >= d.Config.MaxConnections {
 			return false
@@ -24,10 +24,10 @@ func (d *Listener) reserveStartupSlot(c *Conn) bool {
 		out := d.evictionCandidate()
 		out.evicted = true
 		d.evicted++
-		out.stop(ErrTooMany)
+		out.stopReading(ErrTooMany)
 	}
 	d.arrived++
-	c.arrival, c.from = d.arrived, network(c.raw.RemoteAddr())
+	c.arrival, c.from = d.arrived, hostPrefix(c.raw.RemoteAddr())
 	d.conns[c] = struct{}{}
 	d.wg.Add(1)
 	return true
@@ -66,9 +66,9 @@ func (d *Listener) wasEvicted(c *Conn) bool {
 	return c.evicted
 }
 
-// network returns the prefix that identifies a client's host: the whole address for IPv4, and the
+// hostPrefix returns the prefix that identifies a client's host: the whole address for IPv4, and the
 // first 64 bits for IPv6, because a host can choose the other 64 (RFC 4291, section 2.5.4).
-func network(a net.Addr) netip.Prefix {
+func hostPrefix(a net.Addr) netip.Prefix {
 	t, ok := a.(*net.TCPAddr)
 	if !ok {
 		return netip.Prefix{}
@@ -83,7 +83,7 @@ func network(a net.Addr) netip.Prefix {
 func (c *Conn) Admit() error {
 	d := c.Listener
 	switch {
-	case d.draining():
+	case d.isDraining():
 		return ErrStopping
 	case !d.isEnabled():
 		return ErrStarting
@@ -133,7 +133,7 @@ func (c *Conn) reserveSessionSlot(user *security.Role) error {
 	switch {
 	case c.evicted:
 		return ErrTooMany
-	case d.draining(), c.ctx.Err() != nil: // the drain would not wait for it, or its slot would leak
+	case d.isDraining(), c.ctx.Err() != nil: // the drain would not wait for it, or its slot would leak
 		return ErrStopping
 	case d.active >= d.Config.MaxConnections:
 		d.full.Add(1)
@@ -173,7 +173,7 @@ func (d *Listener) removeConn(c *Conn) {
 	if c.evicted {
 		d.evicted--
 	}
-	if d.active == 0 && d.draining() {
+	if d.active == 0 && d.isDraining() {
 		d.allLeft()
 	}
 	d.mu.Unlock()

@@ -24,7 +24,7 @@ func TestLeastLikely(t *testing.T) {
 		s := &Listener{conns: map[*Conn]struct{}{}}
 		for i, k := range c.clients {
 			s.conns[&Conn{
-				arrival: uint64(i), from: network(&net.TCPAddr{IP: net.ParseIP(k.addr)}), sentRequest: k.spoke, registered: k.registered,
+				arrival: uint64(i), from: hostPrefix(&net.TCPAddr{IP: net.ParseIP(k.addr)}), sentRequest: k.spoke, registered: k.registered,
 			}] = struct{}{}
 		}
 		if got := s.evictionCandidate().arrival; got != c.want {

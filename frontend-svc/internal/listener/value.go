@@ -27,7 +27,7 @@ func TextParam(t value.Type, text string, env *value.Env) (value.Value, error) {
 	case value.Text, value.Unknown, value.Null:
 		return value.NewText(text), nil
 	case value.Regclass, value.Regtype, value.Regproc, value.Regnamespace, value.Regrole, value.Regprocedure, value.Regoper:
-		if !digits(text) {
+		if !allDigits(text) {
 			// Only the gateway can resolve object names.
 			return value.NewText(text), nil
 		}
@@ -49,7 +49,7 @@ func isTime(k value.Kind) bool {
 	return false
 }
 
-func digits(b string) bool {
+func allDigits(b string) bool {
 	for _, ch := range b {
 		if ch < '0' || ch > '9' {
 			return false
