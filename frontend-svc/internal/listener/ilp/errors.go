@@ -55,7 +55,7 @@ type statusError struct {
 // Unwrap returns the underlying error.
 func (e *statusError) Unwrap() error { return e.error }
 
-func refuse(status int, message string) error {
+func newStatusError(status int, message string) error {
 	return &statusError{dberr.New(dberr.ProtocolViolation, "%s", message), status}
 }
 

@@ -29,13 +29,13 @@ var (
 )
 
 var routes = map[string]route{
-	"/write":        {post, true, func(r *request) error { return r.write("db") }},
-	"/api/v2/write": {post, true, func(r *request) error { return r.write("bucket") }},
-	"/query":        {[]string{http.MethodGet, http.MethodPost}, true, (*request).query},
+	"/write":        {post, true, func(r *request) error { return r.serveWrite("db") }},
+	"/api/v2/write": {post, true, func(r *request) error { return r.serveWrite("bucket") }},
+	"/query":        {[]string{http.MethodGet, http.MethodPost}, true, (*request).serveQuery},
 	"/api/v2/me":    {get, true, (*request).describeUser},
-	"/ping":         {get, false, (*request).ping},
-	"/health":       {get, false, (*request).health},
-	"/ready":        {get, false, (*request).ready},
+	"/ping":         {get, false, (*request).servePing},
+	"/health":       {get, false, (*request).serveHealth},
+	"/ready":        {get, false, (*request).serveReady},
 }
 
 // request is one HTTP request and its response.
@@ -72,15 +72,15 @@ func (s *server) ServeHTTP(w http.ResponseWriter, httpRequest *http.Request) {
 func (r *request) dispatch() (err error) {
 	route, ok := routes[r.URL.Path]
 	if !ok {
-		return refuse(http.StatusNotFound, "there is no such path; send lines to /write or /api/v2/write")
+		return newStatusError(http.StatusNotFound, "there is no such path; send lines to /write or /api/v2/write")
 	}
 	if !slices.Contains(route.methods, r.Method) {
 		r.w.Header().Set("Allow", strings.Join(route.methods, ", "))
-		return refuse(http.StatusMethodNotAllowed, "this path does not accept that method")
+		return newStatusError(http.StatusMethodNotAllowed, "this path does not accept that method")
 	}
 	// A parameter that is skipped could send the lines to another schema.
 	if r.params, err = url.ParseQuery(r.URL.RawQuery); err != nil {
-		return refuse(http.StatusBadRequest, "the parameters of the URL are not correctly escaped")
+		return newStatusError(http.StatusBadRequest, "the parameters of the URL are not correctly escaped")
 	}
 	if route.needsLogin {
 		if err := r.logIn(); err != nil {
@@ -161,7 +161,7 @@ func (r *request) checkReady() error {
 	return nil
 }
 
-func (r *request) ping() error {
+func (r *request) servePing() error {
 	if err := r.checkReady(); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (r *request) ping() error {
 	return nil
 }
 
-func (r *request) health() error {
+func (r *request) serveHealth() error {
 	status, body := http.StatusOK, map[string]string{"name": "nodedb", "version": product.Version, "status": "pass", "message": "ready for writes"}
 	if err := r.checkReady(); err != nil {
 		status, body["status"], body["message"] = http.StatusServiceUnavailable, "fail", dberr.From(err).Message
@@ -182,7 +182,7 @@ func (r *request) health() error {
 	return nil
 }
 
-func (r *request) ready() error {
+func (r *request) serveReady() error {
 	if err := r.checkReady(); err != nil {
 		return err
 	}

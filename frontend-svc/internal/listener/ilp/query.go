@@ -21,8 +21,8 @@ var (
 	influxQLToSQL = strings.NewReplacer(`\"`, `""`, `\\`, `\`)
 )
 
-// query executes CREATE DATABASE, which is the only supported statement of InfluxQL.
-func (r *request) query() error {
+// serveQuery executes CREATE DATABASE, which is the only supported statement of InfluxQL.
+func (r *request) serveQuery() error {
 	text, err := r.queryText()
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (r *request) queryText() (string, error) {
 	// A statement may end with an unescaped semicolon, as in curl -d 'q=CREATE DATABASE x;'.
 	form, _ := url.ParseQuery(strings.ReplaceAll(string(text), ";", "%3B"))
 	if !form.Has("q") {
-		return "", refuse(http.StatusBadRequest, `the parameter "q" is missing`)
+		return "", newStatusError(http.StatusBadRequest, `the parameter "q" is missing`)
 	}
 	return form.Get("q"), nil
 }

@@ -25,8 +25,8 @@ const maxCompressionRatio = 100
 // receivingLabel is what pg_stat_activity shows while a session waits for more of a body.
 const receivingLabel = "WRITE"
 
-// write stores the lines of the body in the schema that the given URL parameter names.
-func (r *request) write(schemaParam string) error {
+// serveWrite stores the lines of the body in the schema that the given URL parameter names.
+func (r *request) serveWrite(schemaParam string) error {
 	schema := r.params.Get(schemaParam)
 	if schemaParam == "bucket" { // Clients of InfluxDB 1.8 write "database/retention-policy".
 		schema, _, _ = strings.Cut(schema, "/")
@@ -95,7 +95,7 @@ func (r *request) openBody() (*body, error) {
 			return nil, describeReadError(err)
 		}
 	default:
-		return nil, refuse(http.StatusUnsupportedMediaType, "the only supported Content-Encoding is gzip")
+		return nil, newStatusError(http.StatusUnsupportedMediaType, "the only supported Content-Encoding is gzip")
 	}
 	return b, nil
 }
