@@ -14,7 +14,7 @@ var verbs = map[protocol.Op]rpcclient.Verb{
 	protocol.Patch: rpcclient.Patch, protocol.Delete: rpcclient.Delete, protocol.List: rpcclient.List,
 }
 
-func operation(o *protocol.Operation) (rpcclient.Operation, error) {
+func convertOperation(o *protocol.Operation) (rpcclient.Operation, error) {
 	verb, ok := verbs[o.Op]
 	if !ok {
 		return rpcclient.Operation{}, dberr.New(dberr.ProtocolViolation, "unexpected opcode %#02x", o.Op)
@@ -25,8 +25,8 @@ func operation(o *protocol.Operation) (rpcclient.Operation, error) {
 	}, nil
 }
 
-func (c *conn) operate(ctx context.Context) error {
-	op, err := operation(&c.req.Operation)
+func (c *conn) handleOperation(ctx context.Context) error {
+	op, err := convertOperation(&c.req.Operation)
 	if err != nil {
 		return err
 	}
@@ -37,10 +37,10 @@ func (c *conn) operate(ctx context.Context) error {
 	return err
 }
 
-func (c *conn) batch(ctx context.Context) (err error) {
+func (c *conn) handleBatch(ctx context.Context) (err error) {
 	ops := make([]rpcclient.Operation, len(c.req.Batch))
 	for i := range ops {
-		if ops[i], err = operation(&c.req.Batch[i]); err != nil {
+		if ops[i], err = convertOperation(&c.req.Batch[i]); err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/series"
 )
 
-// ingest stores the points of a request in line protocol.
-func (c *conn) ingest(ctx context.Context) error {
+// handleIngest stores the points of a request in line protocol.
+func (c *conn) handleIngest(ctx context.Context) error {
 	if c.s.Status() != rpcclient.Idle {
 		return dberr.New(dberr.ActiveTransaction, "ingestion cannot run inside a transaction block").WithHint("Use INSERT.")
 	}

@@ -30,7 +30,7 @@ func fromJSON(body []byte) ([]byte, error) {
 	}
 	t := transcoder{in: json.NewDecoder(bytes.NewReader(body))}
 	t.in.UseNumber()
-	err := t.value(0)
+	err := t.transcodeValue(0)
 	return t.out, err
 }
 
@@ -40,7 +40,7 @@ type transcoder struct {
 	tokens int
 }
 
-func (t *transcoder) value(depth int) error {
+func (t *transcoder) transcodeValue(depth int) error {
 	if t.tokens++; t.tokens > maxTokens || depth > maxDepth {
 		return protocol.ErrTooLong
 	}
@@ -59,16 +59,16 @@ func (t *transcoder) value(depth int) error {
 			t.out = msgp.AppendString(t.out, string(v))
 		}
 	case json.Delim:
-		return t.container(v, depth)
+		return t.transcodeContainer(v, depth)
 	}
 	return err
 }
 
-func (t *transcoder) container(open json.Delim, depth int) error {
+func (t *transcoder) transcodeContainer(open json.Delim, depth int) error {
 	const array32, map32 = 0xdd, 0xdf
 	at, n := len(t.out), uint32(0)
 	for t.out = append(t.out, array32, 0, 0, 0, 0); t.in.More(); n++ {
-		if err := t.value(depth + 1); err != nil {
+		if err := t.transcodeValue(depth + 1); err != nil {
 			return err
 		}
 	}

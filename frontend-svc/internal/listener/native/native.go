@@ -45,23 +45,23 @@ type conn struct {
 func serve(lc *listener.Conn) {
 	c := &conn{Conn: lc}
 	c.out.c = c
-	c.Run(c.start, c.loop, c.sendFinalError)
+	c.Run(c.startSession, c.serveRequests, c.sendFinalError)
 	if c.s != nil {
 		c.CloseSession(c.s)
 	}
 }
 
-// loop serves requests until the client disconnects or the connection is terminated.
-func (c *conn) loop() error {
+// serveRequests serves requests until the client disconnects or the connection is terminated.
+func (c *conn) serveRequests() error {
 	id := c.s.ID()
 	c.watcher = c.NewCancelWatcher(byte(protocol.Cancel), func() { c.cancelStatement(id) })
 	for {
-		op, body, err := c.receive()
+		op, body, err := c.receiveRequest()
 		if err != nil {
 			return err
 		}
 		c.running = true
-		if err = c.decode(body); err == nil {
+		if err = c.decodeRequest(body); err == nil {
 			err = c.dispatchCancelable(op)
 		}
 		if err != nil {
@@ -96,8 +96,8 @@ func (c *conn) cancelStatement(id rpcclient.SessionID) {
 	}
 }
 
-// receive returns the next request. While it waits, it sends notifications to the client.
-func (c *conn) receive() (protocol.Op, []byte, error) {
+// receiveRequest returns the next request. While it waits, it sends notifications to the client.
+func (c *conn) receiveRequest() (protocol.Op, []byte, error) {
 	wait := listener.Wait{Idle: !c.inBlock}
 	if timeout, late := c.s.IdleTimeout(); timeout > 0 {
 		wait.Until, wait.Late = time.Now().Add(timeout), late
@@ -118,8 +118,8 @@ func (c *conn) receive() (protocol.Op, []byte, error) {
 	}
 }
 
-// decode parses body into c.req, and selects the same encoding for the response.
-func (c *conn) decode(body []byte) (err error) {
+// decodeRequest parses body into c.req, and selects the same encoding for the response.
+func (c *conn) decodeRequest(body []byte) (err error) {
 	if c.out.json = len(body) > 0 && body[0] == '{'; c.out.json {
 		body, err = fromJSON(body)
 	}

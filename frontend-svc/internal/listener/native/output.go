@@ -71,7 +71,7 @@ func (o *output) flush() error {
 	return o.err
 }
 
-func (o *output) describe(cols []rpcclient.Column) []protocol.Column {
+func (o *output) describeColumns(cols []rpcclient.Column) []protocol.Column {
 	o.columns = o.columns[:0]
 	for _, c := range cols {
 		o.columns = append(o.columns, protocol.Column{Name: c.Name, Type: o.c.Listener.TypeName(c.Type)})
@@ -81,7 +81,7 @@ func (o *output) describe(cols []rpcclient.Column) []protocol.Column {
 
 // Columns sends the description of the rows that follow.
 func (o *output) Columns(cols []rpcclient.Column) error {
-	return o.send(protocol.Columns, protocol.Reply{Columns: o.describe(cols)})
+	return o.send(protocol.Columns, protocol.Reply{Columns: o.describeColumns(cols)})
 }
 
 // BinaryColumns is the same as Columns, because this protocol has only one format for values.

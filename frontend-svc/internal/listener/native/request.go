@@ -17,30 +17,30 @@ func (c *conn) dispatch(ctx context.Context, op protocol.Op) error {
 	}
 	switch op {
 	case protocol.Status:
-		c.status()
+		c.handleStatus()
 	case protocol.Ping:
 	case protocol.Cancel: // The watcher has already acted on it.
 	case protocol.Query:
-		return c.query(ctx)
+		return c.handleQuery(ctx)
 	case protocol.Prepare:
-		return c.prepare(ctx)
+		return c.handlePrepare(ctx)
 	case protocol.Execute:
-		return c.execute(ctx, req.Name)
+		return c.executeStatement(ctx, req.Name)
 	case protocol.Forget:
 		c.s.CloseStatement(req.Name)
 	case protocol.Begin:
-		return c.begin(ctx)
+		return c.handleBegin(ctx)
 	case protocol.Commit:
-		return c.commit(ctx)
+		return c.handleCommit(ctx)
 	case protocol.Rollback:
 		return c.s.Script(ctx, "ROLLBACK", &c.out)
 	case protocol.Batch:
-		return c.batch(ctx)
+		return c.handleBatch(ctx)
 	case protocol.Ingest:
-		return c.ingest(ctx)
+		return c.handleIngest(ctx)
 	default:
 		req.Op = op
-		return c.operate(ctx)
+		return c.handleOperation(ctx)
 	}
 	return nil
 }
@@ -54,17 +54,17 @@ func checkText(all ...string) error {
 	return nil
 }
 
-func (c *conn) query(ctx context.Context) error {
+func (c *conn) handleQuery(ctx context.Context) error {
 	if len(c.req.Params) == 0 {
 		return c.s.Script(ctx, c.req.SQL, &c.out)
 	}
 	if err := c.s.Parse(ctx, "", c.req.SQL, nil); err != nil {
 		return err
 	}
-	return c.execute(ctx, "")
+	return c.executeStatement(ctx, "")
 }
 
-func (c *conn) prepare(ctx context.Context) error {
+func (c *conn) handlePrepare(ctx context.Context) error {
 	name := c.req.Name
 	if value.TruncateName(name) != name {
 		return dberr.New(dberr.NameTooLong, "name exceeds the limit of 63 bytes")
@@ -77,14 +77,14 @@ func (c *conn) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.done.Columns = c.out.describe(desc.Columns)
+	c.done.Columns = c.out.describeColumns(desc.Columns)
 	for _, t := range desc.Params {
 		c.done.Params = append(c.done.Params, protocol.Column{Type: c.Listener.TypeName(t)})
 	}
 	return nil
 }
 
-func (c *conn) execute(ctx context.Context, name string) error {
+func (c *conn) executeStatement(ctx context.Context, name string) error {
 	st, desc, err := c.s.Statement(ctx, name)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (c *conn) execute(ctx context.Context, name string) error {
 	}
 	params := make([]value.Value, len(desc.Params))
 	for i, t := range desc.Params {
-		if params[i], err = param(t, c.req.Params[i], c.s.Env()); err != nil {
+		if params[i], err = convertParam(t, c.req.Params[i], c.s.Env()); err != nil {
 			return dberr.From(err).WithContext("parameter $%d", i+1)
 		}
 	}
@@ -106,7 +106,7 @@ func (c *conn) execute(ctx context.Context, name string) error {
 	return c.s.Execute(ctx, portal, 0, false, &c.out)
 }
 
-func (c *conn) begin(ctx context.Context) error {
+func (c *conn) handleBegin(ctx context.Context) error {
 	text := "BEGIN"
 	switch level := c.req.Isolation; level {
 	case "":
@@ -121,9 +121,9 @@ func (c *conn) begin(ctx context.Context) error {
 	return c.s.Script(ctx, text, &c.out)
 }
 
-// commit commits the open transaction. Unlike SQL's COMMIT, it returns an error if the transaction
+// handleCommit commits the open transaction. Unlike SQL's COMMIT, it returns an error if the transaction
 // had failed and was rolled back instead.
-func (c *conn) commit(ctx context.Context) error {
+func (c *conn) handleCommit(ctx context.Context) error {
 	failed := c.s.Status() == rpcclient.Failed
 	err := c.s.Script(ctx, "COMMIT", &c.out)
 	if err == nil && failed {

@@ -11,12 +11,12 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// start performs the handshake, authenticates the client and creates its session.
-func (c *conn) start() error {
+// startSession performs the handshake, authenticates the client and creates its session.
+func (c *conn) startSession() error {
 	if err := c.Sniff(); err != nil {
 		return err
 	}
-	if err := c.expect(protocol.Hello); err != nil {
+	if err := c.expectRequest(protocol.Hello); err != nil {
 		return err
 	}
 	hello := c.req
@@ -50,13 +50,13 @@ func (c *conn) start() error {
 	return nil
 }
 
-// expect reads the next handshake request, which must have the opcode want. It answers any Status
+// expectRequest reads the next handshake request, which must have the opcode want. It answers any Status
 // requests that come first.
-func (c *conn) expect(want protocol.Op) error {
+func (c *conn) expectRequest(want protocol.Op) error {
 	for c.out.flush() == nil {
 		op, body, err := c.Next()
 		if err == nil {
-			err = c.decode(body)
+			err = c.decodeRequest(body)
 		}
 		switch op := protocol.Op(op); {
 		case err != nil, op == want:
@@ -64,13 +64,13 @@ func (c *conn) expect(want protocol.Op) error {
 		case op != protocol.Status:
 			return dberr.New(dberr.InvalidAuthorization, "log in first: opcode %#02x is expected, not %#02x", want, op)
 		}
-		c.status()
+		c.handleStatus()
 		c.finishRequest()
 	}
 	return listener.ErrCloseSilently
 }
 
-func (c *conn) status() { c.done.Server = new(protocol.Server(c.Listener.Status())) }
+func (c *conn) handleStatus() { c.done.Server = new(protocol.Server(c.Listener.Status())) }
 
 func (c *conn) authenticate() (login *security.Login, err error) {
 	if c.req.SCRAM == "" {
@@ -90,7 +90,7 @@ func (c *conn) authenticate() (login *security.Login, err error) {
 		return nil, err
 	}
 	c.finishRequest()
-	if err := c.expect(protocol.Proof); err != nil {
+	if err := c.expectRequest(protocol.Proof); err != nil {
 		return nil, err
 	}
 	login, c.done.SCRAM, err = exchange.Final(c.Context(), c.req.SCRAM)

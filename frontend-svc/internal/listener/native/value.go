@@ -35,8 +35,8 @@ func (o *output) appendValue(dst []byte, v value.Value) []byte {
 	return msgp.AppendStringFromBytes(dst, o.text)
 }
 
-// param converts v to a parameter of type t, as if the client had sent the text form of v.
-func param(t value.Type, v any, env *value.Env) (value.Value, error) {
+// convertParam converts v to a parameter of type t, as if the client had sent the text form of v.
+func convertParam(t value.Type, v any, env *value.Env) (value.Value, error) {
 	var text string
 	switch v := v.(type) {
 	case nil:
