@@ -24,7 +24,7 @@ func (c *conn) authenticate(name string) (*security.Login, error) {
 		return nil, err
 	case claim.Certified():
 	case claim.Challenges():
-		return c.challenge(claim)
+		return c.runChallenge(claim)
 	case claim.Methods&catalog.ByJWT != 0:
 		return c.askForToken(name)
 	}
@@ -48,7 +48,7 @@ func (c *conn) askForToken(name string) (*security.Login, error) {
 	return c.Login(c.ctx, name, m.Password)
 }
 
-func (c *conn) challenge(claim *listener.LoginAttempt) (*security.Login, error) {
+func (c *conn) runChallenge(claim *listener.LoginAttempt) (*security.Login, error) {
 	exchange, err := claim.Challenge()
 	if err != nil {
 		return nil, err

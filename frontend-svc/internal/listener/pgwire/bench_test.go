@@ -113,12 +113,12 @@ func encode(ms ...pgproto3.FrontendMessage) []byte {
 func benchmarkLoop(b *testing.B, gw rpcclient.Gateway, prepare, each []byte) {
 	b.ReportAllocs()
 	first := detached(b, &loopConn{in: prepare, left: 1}, gw)
-	first.loop()
+	first.serveMessages()
 	nc := &loopConn{in: each, left: b.N}
 	c := detached(b, nc, gw)
 	c.s = first.s
 	b.ResetTimer()
-	c.loop()
+	c.serveMessages()
 }
 
 // Each operation is one prepared point SELECT: Bind, Describe, Execute and Sync.
@@ -159,7 +159,7 @@ func BenchmarkRows(b *testing.B) {
 			for b.Loop() {
 				buf = buf[:0]
 				for i := range g.batch.N {
-					buf, _ = r.append(buf, g.batch, i)
+					buf, _ = r.appendDataRow(buf, g.batch, i)
 				}
 			}
 		})

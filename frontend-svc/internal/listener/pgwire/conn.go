@@ -49,7 +49,7 @@ func newConn(s *server, c *listener.Conn) *conn {
 
 // serve runs the connection from the handshake until it closes.
 func (c *conn) serve() {
-	c.Run(c.start, c.loop, func(err error) error {
+	c.Run(c.startSession, c.serveMessages, func(err error) error {
 		c.w.sendError("FATAL", err)
 		return c.w.flush()
 	})

@@ -38,7 +38,7 @@ func (s *copySource) Next() ([]byte, error) {
 	}
 	s.buf = s.buf[:0]
 	for s.last == nil {
-		typ, body, err := s.message()
+		typ, body, err := s.nextMessage()
 		if err != nil {
 			s.finish(err)
 			break
@@ -80,9 +80,9 @@ func (s *copySource) Next() ([]byte, error) {
 	return nil, s.last
 }
 
-// message returns the message that was read ahead, if there is one, and otherwise reads the next
+// nextMessage returns the message that was read ahead, if there is one, and otherwise reads the next
 // message.
-func (s *copySource) message() (byte, []byte, error) {
+func (s *copySource) nextMessage() (byte, []byte, error) {
 	if typ := s.c.out.next; typ != 0 {
 		s.c.out.next = 0
 		return typ, s.c.out.nextBody, nil

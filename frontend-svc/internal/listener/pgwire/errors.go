@@ -21,21 +21,21 @@ func severity(err error) string {
 func (w *writer) sendError(severity string, err error) {
 	e := listener.ToClientError(err)
 	at := w.begin('E')
-	w.field('S', severity)
-	w.field('V', severity)
-	w.field('C', e.SQLState)
-	w.field('M', e.Message)
-	w.field('D', e.Detail)
-	w.field('H', e.Hint)
+	w.writeField('S', severity)
+	w.writeField('V', severity)
+	w.writeField('C', e.SQLState)
+	w.writeField('M', e.Message)
+	w.writeField('D', e.Detail)
+	w.writeField('H', e.Hint)
 	if e.Position > 0 {
-		w.field('P', strconv.Itoa(e.Position))
+		w.writeField('P', strconv.Itoa(e.Position))
 	}
-	w.field('W', e.Context)
-	w.field('s', e.Schema)
-	w.field('t', e.Table)
-	w.field('c', e.Column)
-	w.field('d', e.Type)
-	w.field('n', e.Constraint)
+	w.writeField('W', e.Context)
+	w.writeField('s', e.Schema)
+	w.writeField('t', e.Table)
+	w.writeField('c', e.Column)
+	w.writeField('d', e.Type)
+	w.writeField('n', e.Constraint)
 	w.buf = append(w.buf, 0)
 	w.end(at)
 }
@@ -50,25 +50,25 @@ func (w *writer) sendNotice(n *rpcclient.Notice) {
 		}
 	}
 	at := w.begin('N')
-	w.field('S', n.Severity)
-	w.field('V', n.Severity)
-	w.field('C', code)
-	w.field('M', n.Message)
-	w.field('D', n.Detail)
-	w.field('H', n.Hint)
+	w.writeField('S', n.Severity)
+	w.writeField('V', n.Severity)
+	w.writeField('C', code)
+	w.writeField('M', n.Message)
+	w.writeField('D', n.Detail)
+	w.writeField('H', n.Hint)
 	if n.Position > 0 {
-		w.field('P', strconv.Itoa(n.Position))
+		w.writeField('P', strconv.Itoa(n.Position))
 	}
 	w.buf = append(w.buf, 0)
 	w.end(at)
 }
 
-// field appends a field unless it is empty. It replaces zero bytes, which would terminate the
+// writeField appends a field unless it is empty. It replaces zero bytes, which would terminate the
 // field, and invalid UTF-8, which clients cannot decode.
-func (w *writer) field(typ byte, s string) {
+func (w *writer) writeField(typ byte, s string) {
 	if s == "" {
 		return
 	}
 	w.buf = append(w.buf, typ)
-	w.cstring(strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\ufffd"), "\ufffd"))
+	w.writeCString(strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\ufffd"), "\ufffd"))
 }

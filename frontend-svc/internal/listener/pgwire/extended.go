@@ -61,19 +61,19 @@ func (f *fields) uint32() uint32 {
 	return 0
 }
 
-// end reports whether all fields were present and no bytes remain.
-func (f *fields) end() bool { return !f.bad && len(f.b) == 0 }
+// fullyConsumed reports whether all fields were present and no bytes remain.
+func (f *fields) fullyConsumed() bool { return !f.bad && len(f.b) == 0 }
 
-// name decodes the name of a statement or portal.
-func (c *conn) name(b []byte) (string, error) {
+// decodeName decodes the name of a statement or portal.
+func (c *conn) decodeName(b []byte) (string, error) {
 	if len(b) == 0 {
 		return "", nil
 	}
 	return c.text(b)
 }
 
-// parse handles a Parse message, which prepares a statement.
-func (c *conn) parse(body []byte) error {
+// handleParse handles a Parse message, which prepares a statement.
+func (c *conn) handleParse(body []byte) error {
 	var m pgproto3.Parse
 	if err := m.Decode(body); err != nil {
 		return errFormat
@@ -93,18 +93,18 @@ func (c *conn) parse(body []byte) error {
 	return nil
 }
 
-// bind handles a Bind message, which opens a portal.
-func (c *conn) bind(body []byte) error {
+// handleBind handles a Bind message, which opens a portal.
+func (c *conn) handleBind(body []byte) error {
 	f := fields{b: body}
-	portal, err := c.name(f.cstring())
+	portal, err := c.decodeName(f.cstring())
 	if err != nil {
 		return err
 	}
-	statement, err := c.name(f.cstring())
+	statement, err := c.decodeName(f.cstring())
 	if err != nil {
 		return err
 	}
-	formats := f.formats()
+	formats := f.readFormats()
 	st, desc, err := c.s.Statement(c.ctx, statement)
 	if err != nil {
 		return err
@@ -133,12 +133,12 @@ func (c *conn) bind(body []byte) error {
 		if f.bad {
 			return errFormat
 		}
-		if params[i], err = param(desc.Params[i], formatOf(formats, i), raw, env, cs); err != nil {
+		if params[i], err = decodeParam(desc.Params[i], formatOf(formats, i), raw, env, cs); err != nil {
 			return err
 		}
 	}
-	results := f.formats()
-	if !f.end() {
+	results := f.readFormats()
+	if !f.fullyConsumed() {
 		return errFormat
 	}
 	if len(results) > 1 && len(results) != len(desc.Columns) {
@@ -158,8 +158,8 @@ var (
 	allBinary = []int16{1}
 )
 
-// formats reads a list of format codes. The codes are validated when they are used.
-func (f *fields) formats() []int16 {
+// readFormats reads a list of format codes. The codes are validated when they are used.
+func (f *fields) readFormats() []int16 {
 	n := f.uint16()
 	raw := f.bytes(2 * n)
 	switch {
@@ -181,15 +181,15 @@ func errFormatCode(code int16) error {
 	return dberr.New(dberr.InvalidParameterValue, "unsupported format code: %d", code)
 }
 
-// describe handles a Describe message for a statement or a portal.
-func (c *conn) describe(body []byte) error {
+// handleDescribe handles a Describe message for a statement or a portal.
+func (c *conn) handleDescribe(body []byte) error {
 	f := fields{b: body}
 	what := f.byte()
-	n, err := c.name(f.cstring())
+	n, err := c.decodeName(f.cstring())
 	if err != nil {
 		return err
 	}
-	if !f.end() {
+	if !f.fullyConsumed() {
 		return errFormat
 	}
 	switch what {
@@ -222,18 +222,18 @@ func (c *conn) describeColumns(cols []rpcclient.Column, formats []int16) {
 		c.sendEmpty('n')
 		return
 	}
-	c.w.describe(cols, formats)
+	c.w.writeRowDescription(cols, formats)
 }
 
-// execute handles an Execute message by deferring it until the next message has arrived.
-func (c *conn) execute(body []byte) error {
+// handleExecute handles an Execute message by deferring it until the next message has arrived.
+func (c *conn) handleExecute(body []byte) error {
 	f := fields{b: body}
-	portal, err := c.name(f.cstring())
+	portal, err := c.decodeName(f.cstring())
 	if err != nil {
 		return err
 	}
 	limit := f.uint32()
-	if !f.end() {
+	if !f.fullyConsumed() {
 		return errFormat
 	}
 	if int32(limit) < 0 {
@@ -252,7 +252,7 @@ func (c *conn) runPending(typ byte, body []byte) (used bool, err error) {
 	if err != nil {
 		return false, c.finishExtended(err)
 	}
-	c.out.begin(p.Columns(), p.Formats, false)
+	c.out.resetForMessage(p.Columns(), p.Formats, false)
 	c.out.next, c.out.nextBody = typ, body
 	err = c.s.Execute(c.ctx, p, e.limit, typ != 'S' || c.s.ImplicitOpen(), &c.out)
 	used = c.out.next == 0
@@ -260,15 +260,15 @@ func (c *conn) runPending(typ byte, body []byte) (used bool, err error) {
 	return used, c.finishExtended(err)
 }
 
-// close handles a Close message for a statement or a portal.
-func (c *conn) close(body []byte) error {
+// handleClose handles a Close message for a statement or a portal.
+func (c *conn) handleClose(body []byte) error {
 	f := fields{b: body}
 	what := f.byte()
-	n, err := c.name(f.cstring())
+	n, err := c.decodeName(f.cstring())
 	if err != nil {
 		return err
 	}
-	if !f.end() {
+	if !f.fullyConsumed() {
 		return errFormat
 	}
 	switch what {

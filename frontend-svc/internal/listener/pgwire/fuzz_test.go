@@ -30,7 +30,7 @@ func FuzzMessages(f *testing.F) {
 		}
 		nc := &recordConn{loopConn: loopConn{in: in, left: 1}}
 		c := detached(t, nc, awake{fakegateway.New()})
-		if err := c.Guard(c.loop); err != nil && err != listener.ErrCloseSilently {
+		if err := c.Guard(c.serveMessages); err != nil && err != listener.ErrCloseSilently {
 			c.w.sendError("FATAL", err)
 		}
 		c.w.flush()

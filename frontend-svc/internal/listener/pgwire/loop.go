@@ -9,8 +9,8 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// loop serves messages until the client disconnects or the connection is terminated.
-func (c *conn) loop() error {
+// serveMessages serves messages until the client disconnects or the connection is terminated.
+func (c *conn) serveMessages() error {
 	for {
 		typ, body, err := c.receive()
 		if err != nil {
@@ -40,21 +40,21 @@ func (c *conn) loop() error {
 func (c *conn) dispatch(typ byte, body []byte) error {
 	switch typ {
 	case 'Q':
-		return c.query(body)
+		return c.handleQuery(body)
 	case 'P':
-		return c.finishExtended(c.parse(body))
+		return c.finishExtended(c.handleParse(body))
 	case 'B':
-		return c.finishExtended(c.bind(body))
+		return c.finishExtended(c.handleBind(body))
 	case 'D':
-		return c.finishExtended(c.describe(body))
+		return c.finishExtended(c.handleDescribe(body))
 	case 'E':
-		return c.finishExtended(c.execute(body))
+		return c.finishExtended(c.handleExecute(body))
 	case 'C':
-		return c.finishExtended(c.close(body))
+		return c.finishExtended(c.handleClose(body))
 	case 'H':
 		return c.w.flush()
 	case 'S':
-		return c.sync()
+		return c.handleSync()
 	case 'X':
 		return listener.ErrCloseSilently
 	case 'F':
@@ -63,7 +63,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 		if err != nil {
 			return err
 		}
-		return c.sync()
+		return c.handleSync()
 	case 'c', 'd', 'f':
 		// Ignore COPY messages that were in flight when a COPY failed.
 		return nil
@@ -71,8 +71,8 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	return dberr.New(dberr.ProtocolViolation, "invalid frontend message type %d", typ)
 }
 
-// query handles a Query message, which may contain several statements.
-func (c *conn) query(body []byte) error {
+// handleQuery handles a Query message, which may contain several statements.
+func (c *conn) handleQuery(body []byte) error {
 	err := func() error {
 		var q pgproto3.Query // Decode requires that only the last byte is zero
 		if err := q.Decode(body); err != nil {
@@ -82,7 +82,7 @@ func (c *conn) query(body []byte) error {
 		if err != nil {
 			return err
 		}
-		c.out.begin(nil, nil, true)
+		c.out.resetForMessage(nil, nil, true)
 		return c.s.Script(c.ctx, sql, &c.out)
 	}()
 	if err != nil {
@@ -96,10 +96,10 @@ func (c *conn) query(body []byte) error {
 	return c.flush()
 }
 
-// sync handles a Sync message, which ends the implicit transaction block of the preceding messages.
-func (c *conn) sync() error {
+// handleSync handles a Sync message, which ends the implicit transaction block of the preceding messages.
+func (c *conn) handleSync() error {
 	c.skip = false
-	c.out.begin(nil, nil, false)
+	c.out.resetForMessage(nil, nil, false)
 	if err := c.s.Sync(c.ctx, &c.out); err != nil {
 		if err := c.reportError(err); err != nil {
 			return err
@@ -148,7 +148,7 @@ func (c *conn) sendStatementError(err error) {
 		c.srv.Logger.Error("internal error", "remote", c.Remote, "err", err)
 	}
 	c.w.sendError(severity(err), err)
-	c.out.done()
+	c.out.resetStatement()
 	c.flushDue = true
 }
 
@@ -156,8 +156,8 @@ func (c *conn) sendStatementError(err error) {
 func (c *conn) sendParameterStatus() {
 	for _, p := range c.s.Reports() {
 		at := c.w.begin('S')
-		c.w.cstring(p.Name)
-		c.w.cstring(p.Value)
+		c.w.writeCString(p.Name)
+		c.w.writeCString(p.Value)
 		c.w.end(at)
 	}
 }

@@ -8,8 +8,8 @@ func (c *conn) sendNotifications() {
 	for _, n := range c.s.Notifications() {
 		at := c.w.begin('A')
 		c.w.buf = binary.BigEndian.AppendUint32(c.w.buf, uint32(n.PID))
-		c.w.cstring(n.Channel)
-		c.w.cstring(n.Payload)
+		c.w.writeCString(n.Channel)
+		c.w.writeCString(n.Payload)
 		c.w.end(at)
 		if c.w.flushIfFull() != nil {
 			return

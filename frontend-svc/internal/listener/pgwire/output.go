@@ -37,14 +37,14 @@ var _ session.Output = (*output)(nil)
 
 var errPlanChanged = dberr.New(dberr.FeatureNotSupported, "cached plan must not change result type")
 
-// begin resets the output for a new message. If tell is set, rows are preceded by a RowDescription.
-func (o *output) begin(want []rpcclient.Column, formats []int16, tell bool) {
+// resetForMessage resets the output for a new message. If tell is set, rows are preceded by a RowDescription.
+func (o *output) resetForMessage(want []rpcclient.Column, formats []int16, tell bool) {
 	o.want, o.formats, o.described = want, formats, !tell
-	o.done()
+	o.resetStatement()
 }
 
-// done resets the per-statement state, after success or failure.
-func (o *output) done() {
+// resetStatement resets the per-statement state, after success or failure.
+func (o *output) resetStatement() {
 	o.copying, o.part, o.rows.binary = false, nil, o.rows.binary[:0]
 	if o.source != nil {
 		o.source.finish(io.EOF)
@@ -60,7 +60,7 @@ func (o *output) Columns(cols []rpcclient.Column) error {
 			return errPlanChanged
 		}
 	} else {
-		o.c.w.describe(cols, o.formats)
+		o.c.w.writeRowDescription(cols, o.formats)
 	}
 	return o.rows.reset(cols, o.formats, o.c.s.Env(), o.c.s.Charset())
 }
@@ -74,7 +74,7 @@ func (o *output) Rows(b *value.Batch, from, to int) error {
 	w.ensureBuffer()
 	for i := from; i < to; i++ {
 		var err error
-		if w.buf, err = o.rows.append(w.buf, b, i); err != nil {
+		if w.buf, err = o.rows.appendDataRow(w.buf, b, i); err != nil {
 			return err
 		}
 		if err := w.flushIfFull(); err != nil {
@@ -137,10 +137,10 @@ func (o *output) Complete(tag string) error {
 		o.c.sendEmpty('c')
 	}
 	at := o.c.w.begin('C')
-	o.c.w.cstring(tag)
+	o.c.w.writeCString(tag)
 	o.c.w.end(at)
 	o.c.srv.Metrics.Completed(tag)
-	o.done()
+	o.resetStatement()
 	return nil
 }
 

@@ -7,12 +7,12 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// param decodes a parameter that is not NULL.
-func param(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.Charset) (value.Value, error) {
+// decodeParam decodes a parameter that is not NULL.
+func decodeParam(t value.Type, format int16, raw []byte, env *value.Env, cs *charset.Charset) (value.Value, error) {
 	if format != 0 && format != 1 {
 		return value.Value{}, errFormatCode(format)
 	}
-	if n, ok := integer(t.Kind, format, raw); ok {
+	if n, ok := decodeIntegerFast(t.Kind, format, raw); ok {
 		return value.NewInt(t.Kind, n), nil
 	}
 	if format == 0 || t.Kind.Textual() {
@@ -47,9 +47,9 @@ func errBinaryArray(cs *charset.Charset) error {
 		WithHint("Set client_encoding to UTF8, or use the text format.")
 }
 
-// integer is a fast path for the common forms of an integer. It returns false for anything else,
+// decodeIntegerFast is a fast path for the common forms of an integer. It returns false for anything else,
 // including invalid input, which package value then handles.
-func integer(k value.Kind, format int16, raw []byte) (int64, bool) {
+func decodeIntegerFast(k value.Kind, format int16, raw []byte) (int64, bool) {
 	size := 0
 	switch k {
 	case value.Int2:

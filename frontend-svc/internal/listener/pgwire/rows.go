@@ -63,8 +63,8 @@ func formatOf(formats []int16, i int) int16 {
 	return 0
 }
 
-// append encodes row i of b as a DataRow.
-func (r *rows) append(dst []byte, b *value.Batch, i int) ([]byte, error) {
+// appendDataRow encodes row i of b as a DataRow.
+func (r *rows) appendDataRow(dst []byte, b *value.Batch, i int) ([]byte, error) {
 	start := len(dst)
 	dst = append(dst, 'D', 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(r.binary)))
@@ -128,13 +128,13 @@ func appendBinary(dst []byte, vec *value.Vec, i int) ([]byte, error) {
 	return value.AppendBinary(dst, vec.At(i))
 }
 
-// describe appends a RowDescription.
-func (w *writer) describe(cols []rpcclient.Column, formats []int16) {
+// writeRowDescription appends a RowDescription.
+func (w *writer) writeRowDescription(cols []rpcclient.Column, formats []int16) {
 	at := w.begin('T')
 	w.buf = binary.BigEndian.AppendUint16(w.buf, uint16(len(cols)))
 	for i := range cols {
 		c := &cols[i]
-		w.cstring(c.Name)
+		w.writeCString(c.Name)
 		w.buf = binary.BigEndian.AppendUint32(w.buf, c.TableOID)
 		w.buf = binary.BigEndian.AppendUint16(w.buf, uint16(c.Attr))
 		oid, size := c.Type.OID(), c.Type.Size()
@@ -150,8 +150,8 @@ func (w *writer) describe(cols []rpcclient.Column, formats []int16) {
 	w.end(at)
 }
 
-// cstring appends s, in the client's encoding, and a zero byte.
-func (w *writer) cstring(s string) {
+// writeCString appends s, in the client's encoding, and a zero byte.
+func (w *writer) writeCString(s string) {
 	if w.charset != nil && w.charset().Converts() {
 		w.buf = w.charset().EncodeAll(w.buf, s)
 	} else {

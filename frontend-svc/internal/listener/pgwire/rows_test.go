@@ -35,7 +35,7 @@ func TestRowsDoNotAllocate(t *testing.T) {
 		}
 		buf := make([]byte, 0, 4096)
 		var err error
-		if n := testing.AllocsPerRun(100, func() { _, err = r.append(buf, b, 0) }); n != 0 || err != nil {
+		if n := testing.AllocsPerRun(100, func() { _, err = r.appendDataRow(buf, b, 0) }); n != 0 || err != nil {
 			t.Errorf("format %d: %v allocations per row, %v", format, n, err)
 		}
 	}
@@ -63,7 +63,7 @@ func TestParam(t *testing.T) {
 		{value.Bool, 0, "yes", "t"}, {value.Date, 0, "2020-02-30", "22008"}, {value.Timestamptz, 0, "infinity", "infinity"},
 		{value.Text, 7, "x", "22023"},
 	} {
-		v, err := param(value.Of(c.kind), c.format, []byte(c.raw), env, charset.UTF8)
+		v, err := decodeParam(value.Of(c.kind), c.format, []byte(c.raw), env, charset.UTF8)
 		got := ""
 		if err != nil {
 			got = dberr.CodeOf(err).SQLState()
@@ -74,7 +74,7 @@ func TestParam(t *testing.T) {
 			t.Errorf("%v, format %d, %q: got %s (%v), want %s", c.kind, c.format, c.raw, got, err, c.want)
 		}
 	}
-	if v, err := param(value.Of(value.Timestamptz), 0, []byte("now"), env, charset.UTF8); err != nil || !env.Now.IsZero() {
+	if v, err := decodeParam(value.Of(value.Timestamptz), 0, []byte("now"), env, charset.UTF8); err != nil || !env.Now.IsZero() {
 		t.Errorf("now: got %v, %v", v, err)
 	}
 }

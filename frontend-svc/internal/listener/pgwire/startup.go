@@ -131,8 +131,8 @@ func parseStart(version uint32, b []byte) (*startMessage, error) {
 	return m, nil
 }
 
-// start performs the handshake, authenticates the client and creates its session.
-func (c *conn) start() error {
+// startSession performs the handshake, authenticates the client and creates its session.
+func (c *conn) startSession() error {
 	m, err := c.readStartup()
 	if err != nil {
 		return err
