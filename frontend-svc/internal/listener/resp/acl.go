@@ -25,9 +25,9 @@ func (c *conn) whoAmI([][]byte) {
 	}
 }
 
-// users returns the login roles that the current user can see: all of them for a superuser,
+// visibleUsers returns the login roles that the current user can see: all of them for a superuser,
 // otherwise the roles whose privileges the user inherits.
-func (c *conn) users() (all []*security.Role) {
+func (c *conn) visibleUsers() (all []*security.Role) {
 	c.resolveTarget(&c.db)
 	rights := c.listener.Logins.Privileges(c.db.snap)
 	for _, u := range c.db.snap.Users() {
@@ -58,23 +58,23 @@ func (c *conn) aclRules(role *security.Role) (state, commands string) {
 
 func (c *conn) aclUsers([][]byte) {
 	var names []string
-	for _, role := range c.users() {
+	for _, role := range c.visibleUsers() {
 		names = append(names, role.Name)
 	}
-	c.list(names...)
+	c.writeStringArray(names...)
 }
 
 func (c *conn) aclList([][]byte) {
 	var lines []string
-	for _, role := range c.users() {
+	for _, role := range c.visibleUsers() {
 		state, commands := c.aclRules(role)
 		lines = append(lines, "user "+role.Name+" "+state+" ~* &* "+commands)
 	}
-	c.list(lines...)
+	c.writeStringArray(lines...)
 }
 
 func (c *conn) aclGetUser(args [][]byte) {
-	all := c.users()
+	all := c.visibleUsers()
 	i := slices.IndexFunc(all, func(r *security.Role) bool { return r.Name == c.userNamed(args[2]) })
 	if i < 0 {
 		c.w.Null()
@@ -84,9 +84,9 @@ func (c *conn) aclGetUser(args [][]byte) {
 	c.w.Map(6)
 	c.w.String("flags")
 	c.w.Set(1)
-	c.strings(state, "passwords")
+	c.writeStrings(state, "passwords")
 	c.w.Array(0) // only password verifiers are stored
-	c.strings("commands", commands, "keys", "~*", "channels", "&*", "selectors")
+	c.writeStrings("commands", commands, "keys", "~*", "channels", "&*", "selectors")
 	c.w.Array(0)
 }
 
@@ -98,7 +98,7 @@ func (c *conn) aclCat(args [][]byte) {
 				all[category] = true
 			}
 		}
-		c.list(sortedTrueKeys(all)...)
+		c.writeStringArray(sortedTrueKeys(all)...)
 		return
 	}
 	category := strings.ToLower(truncateArg(args[2]))
@@ -108,6 +108,6 @@ func (c *conn) aclCat(args [][]byte) {
 	case len(names) == 0:
 		c.w.Error("ERR Unknown category '" + truncateArg(args[2]) + "'")
 	default:
-		c.list(names...)
+		c.writeStringArray(names...)
 	}
 }

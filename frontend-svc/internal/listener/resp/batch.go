@@ -121,14 +121,14 @@ func (d *redisListener) sendBatched(t *batchEntry) {
 	} else if t.writes {
 		q = &t.to.queues.writes
 	}
-	if !q.enter(t) && !<-t.wake {
+	if !q.acquireOrEnqueue(t) && !<-t.wake {
 		return
 	}
 	if q.shouldYield() {
 		runtime.Gosched()
 	}
 	b := batches.Get().(*batch)
-	b.entries = q.gather(append(b.entries, t))
+	b.entries = q.gatherWaiting(append(b.entries, t))
 	t.sharedLast = len(b.entries) > 1
 	defer func() { // also runs after a panic, which must end only this connection
 		q.leave()
@@ -149,8 +149,8 @@ func (d *redisListener) sendUnbatched(t *batchEntry) {
 	d.sendBatch(ctx, &batch{entries: []*batchEntry{t}})
 }
 
-// enter returns true if the caller may send a batch now. Otherwise it queues t.
-func (q *queue) enter(t *batchEntry) bool {
+// acquireOrEnqueue returns true if the caller may send a batch now. Otherwise it queues t.
+func (q *queue) acquireOrEnqueue(t *batchEntry) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.inFlight < maxInFlight {
@@ -169,8 +169,8 @@ func (q *queue) shouldYield() bool {
 	return n <= 8 || n%32 == 0
 }
 
-// gather appends waiting segments to a batch that has one segment, as long as they fit.
-func (q *queue) gather(tickets []*batchEntry) []*batchEntry {
+// gatherWaiting appends waiting segments to a batch that has one segment, as long as they fit.
+func (q *queue) gatherWaiting(tickets []*batchEntry) []*batchEntry {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	size := len(tickets[0].Commands)

@@ -22,9 +22,9 @@ const (
 	pollTime  = 200 * time.Millisecond
 )
 
-// block handles a blocking command that found no data. It writes the reply when a retry succeeds or
+// handleBlockedCommand handles a blocking command that found no data. It writes the reply when a retry succeeds or
 // the timeout expires.
-func (c *conn) block(o keyspace.Outcome) {
+func (c *conn) handleBlockedCommand(o keyspace.Outcome) {
 	c.listener.blocked.Add(1)
 	defer c.listener.blocked.Add(-1)
 	since, until := clock.Now().UnixMicro(), time.Time{}
@@ -35,10 +35,10 @@ func (c *conn) block(o keyspace.Outcome) {
 		retry := bytes.Clone(o.Retry) // do not retain the whole batch's response
 		spec := specOf(retry)
 		if spec == nil {
-			c.w.Error(c.failure(keyspace.ErrMalformed))
+			c.w.Error(c.recordFailure(keyspace.ErrMalformed))
 			return
 		}
-		if !c.beginCommand(spec.Name) || !c.await(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
+		if !c.beginCommand(spec.Name) || !c.awaitRetry(&plan.KeyspaceAwait{Table: c.db.table(), Command: retry, Since: since, Wait: awaitTime}, until) {
 			if c.endReason == nil {
 				c.w.NullArray()
 			}
@@ -57,20 +57,20 @@ func specOf(commands []byte) *command.Spec {
 	return command.Lookup(args[0])
 }
 
-// await returns true when the command should be retried, and false on timeout or when the
+// awaitRetry returns true when the command should be retried, and false on timeout or when the
 // connection ends. A second goroutine polls the shard while this one reads from the socket, so that
 // a disconnect is noticed immediately.
-func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
+func (c *conn) awaitRetry(op *plan.KeyspaceAwait, until time.Time) bool {
 	ctx, cancel := context.WithTimeout(c.Context(), batchTimeout)
 	defer cancel()
 	req := &rpcclient.KeyspaceRequest{Op: op, User: c.db.role.Name, Catalog: c.db.snap.Version}
 	go func() {
-		c.Guard(func() error { c.listener.await(ctx, req); return nil })
+		c.Guard(func() error { c.listener.awaitKeys(ctx, req); return nil })
 		cancel()
 		c.Interrupt()
 	}()
 	for ctx.Err() == nil {
-		c.deliver()
+		c.deliverMessages()
 		if c.flush(); c.endReason != nil {
 			return false
 		}
@@ -79,11 +79,11 @@ func (c *conn) await(op *plan.KeyspaceAwait, until time.Time) bool {
 		case context.DeadlineExceeded:
 			return false
 		default:
-			c.end(err)
+			c.setEndReason(err)
 		}
 	}
 	if c.Context().Err() != nil || c.HungUp() {
-		c.end(c.Lost())
+		c.setEndReason(c.Lost())
 	}
 	return c.endReason == nil && (until.IsZero() || time.Now().Before(until))
 }
@@ -110,10 +110,10 @@ func (c *conn) waitForInput(ctx context.Context, until time.Time) error {
 	}
 }
 
-// await returns when a blocked command should be retried, or after awaitTime. It ignores errors,
+// awaitKeys returns when a blocked command should be retried, or after awaitTime. It ignores errors,
 // such as revoked privileges or a deleted consumer group, because the retry reports them to the
 // client.
-func (d *redisListener) await(ctx context.Context, req *rpcclient.KeyspaceRequest) {
+func (d *redisListener) awaitKeys(ctx context.Context, req *rpcclient.KeyspaceRequest) {
 	poll := time.NewTimer(pollTime)
 	defer poll.Stop()
 	select {

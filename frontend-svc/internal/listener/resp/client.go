@@ -43,7 +43,7 @@ type client struct {
 func (c *conn) publishClientInfo() {
 	v := client{
 		s: c.s, user: c.user.ID, addr: c.Remote, local: c.LocalAddr().String(), opened: c.opened, db: c.db.keyspaceName,
-		name: c.about.name, library: c.about.library, version: c.about.version, protocol: c.protocol(),
+		name: c.about.name, library: c.about.library, version: c.about.version, protocol: c.protocolVersion(),
 	}
 	for kind, names := range c.sub.topics {
 		v.topics[kind] = len(names)
@@ -92,7 +92,7 @@ func (c *conn) visibleClients() []client {
 	return all
 }
 
-func (c *conn) superuser() bool {
+func (c *conn) isSuperuser() bool {
 	c.resolveTarget(&c.db)
 	return c.db.role != nil && c.db.role.Superuser
 }
@@ -101,7 +101,7 @@ func isValidClientName(name []byte) bool {
 	return len(name) <= maxName && !bytes.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' })
 }
 
-func (c *conn) rename(name []byte) (refusal string) {
+func (c *conn) setClientName(name []byte) (refusal string) {
 	if !isValidClientName(name) {
 		return "ERR Client names cannot contain spaces, newlines or special characters."
 	}
@@ -112,7 +112,7 @@ func (c *conn) rename(name []byte) (refusal string) {
 }
 
 func (c *conn) setName(args [][]byte) {
-	if refusal := c.rename(args[2]); refusal != "" {
+	if refusal := c.setClientName(args[2]); refusal != "" {
 		c.w.Error(refusal)
 		return
 	}
@@ -165,7 +165,7 @@ func (c *conn) clientList(args [][]byte) {
 	switch {
 	case len(args) == 2:
 	case len(args) == 4 && command.Is(args[2], "type"):
-		all, refusal = c.filter(all, args[2], args[3])
+		all, refusal = c.filterClients(all, args[2], args[3])
 	case len(args) > 3 && command.Is(args[2], "id"):
 		ids := map[int64]bool{}
 		for _, arg := range args[3:] {
@@ -196,8 +196,8 @@ func (c *conn) clientList(args [][]byte) {
 	})
 }
 
-// filter returns the clients whose attribute by equals arg, or an error reply.
-func (c *conn) filter(all []client, by, arg []byte) (_ []client, refusal string) {
+// filterClients returns the clients whose attribute by equals arg, or an error reply.
+func (c *conn) filterClients(all []client, by, arg []byte) (_ []client, refusal string) {
 	var of func(v client) string
 	want := string(arg)
 	switch string(appendLower(nil, by)) {
@@ -232,7 +232,7 @@ func (c *conn) clientsToKill(filters [][]byte) (all []client, refusal string) {
 	for f := range slices.Chunk(filters, 2) {
 		if command.Is(f[0], "skipme") && (command.Is(f[1], "yes") || command.Is(f[1], "no")) {
 			skipMe = command.Is(f[1], "yes")
-		} else if all, refusal = c.filter(all, f[0], f[1]); refusal != "" {
+		} else if all, refusal = c.filterClients(all, f[0], f[1]); refusal != "" {
 			return nil, refusal
 		}
 	}
@@ -248,12 +248,12 @@ func (c *conn) clientKill(args [][]byte) {
 	all, refusal := c.clientsToKill(filters)
 	for _, v := range all {
 		if v.s == c.s {
-			c.end(listener.ErrCloseSilently)
+			c.setEndReason(listener.ErrCloseSilently)
 			continue
 		}
 		kill := &wire.Interruption{PID: v.s.PID(), User: c.db.role.Name, Terminate: true}
 		if _, err := c.listener.Config.Session.Registry.Interrupt(c.Context(), kill); err != nil {
-			refusal = c.failure(err)
+			refusal = c.recordFailure(err)
 		}
 	}
 	switch {

@@ -15,7 +15,7 @@ const eventsSetting = "notify-keyspace-events"
 // settings returns the Redis settings that have a meaningful value in NodeDB.
 func (c *conn) settings() map[string]string {
 	t := &c.db
-	if first := numbered(0); !c.resolveTarget(t) && c.resolveTarget(&first) { // a new database inherits the events of database 0
+	if first := numberedTarget(0); !c.resolveTarget(t) && c.resolveTarget(&first) { // a new database inherits the events of database 0
 		t = &first
 	}
 	var events keyspace.Events
@@ -44,7 +44,7 @@ func (c *conn) configGet(args [][]byte) {
 	}
 	c.w.Map(len(found))
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		c.strings(name, all[name])
+		c.writeStrings(name, all[name])
 	}
 }
 
@@ -77,7 +77,7 @@ func (c *conn) configSet(args [][]byte) {
 	}
 	if events != nil {
 		if err := c.setEvents(*events); err != nil {
-			c.w.Error(c.failure(err))
+			c.w.Error(c.recordFailure(err))
 			return
 		}
 	}
@@ -87,12 +87,12 @@ func (c *conn) configSet(args [][]byte) {
 // setEvents atomically sets the events of all numbered databases and the selected keyspace. It
 // creates database 0 if necessary, because databases created later inherit its events.
 func (c *conn) setEvents(events keyspace.Events) error {
-	if first := numbered(0); events != 0 {
+	if first := numberedTarget(0); events != 0 {
 		if err := c.openTarget(&first); err != nil {
 			return err
 		}
 	}
-	all := c.databases()
+	all := c.existingDatabases()
 	if c.db.number < 0 && c.resolveTarget(&c.db) {
 		all = append(all, &c.db)
 	}

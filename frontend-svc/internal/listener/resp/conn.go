@@ -60,19 +60,19 @@ type conn struct {
 
 func (d *redisListener) serve(lc *listener.Conn) {
 	d.connections.Add(1)
-	c := &conn{Conn: lc, listener: d, spool: newSpool(lc.Conn, &d.spools), db: numbered(0), opened: time.Now()}
+	c := &conn{Conn: lc, listener: d, spool: newSpool(lc.Conn, &d.spools), db: numberedTarget(0), opened: time.Now()}
 	lc.Conn = c.spool
 	c.in = reader{max: int(d.Config.MaxMessage), reserve: c.Reserve}
 	c.loginBy = c.opened.Add(d.Config.StartTimeout)
 	c.request.wake = make(chan bool, 1)
-	c.Run(c.start, func() error { return c.loop(false) }, c.sendFinalError)
+	c.Run(c.startSession, func() error { return c.serveCommands(false) }, c.sendFinalError)
 	c.logOut()
 	c.in.resize(0)
 	c.holdBodies(0)
 }
 
-// start serves a new connection from its first byte until it has a session.
-func (c *conn) start() error {
+// startSession serves a new connection from its first byte until it has a session.
+func (c *conn) startSession() error {
 	c.spool.direct = true
 	if err := c.Sniff(); err != nil {
 		return err
@@ -83,12 +83,12 @@ func (c *conn) start() error {
 			c.listener.Logger.Debug("login by client certificate failed", "remote", c.Remote, "err", err)
 		}
 	}
-	return c.loop(true)
+	return c.serveCommands(true)
 }
 
-// loop serves commands until the connection ends or, if starting is set, until the client has a
+// serveCommands serves commands until the connection ends or, if starting is set, until the client has a
 // session.
-func (c *conn) loop(starting bool) error {
+func (c *conn) serveCommands(starting bool) error {
 	count := uint64(0)
 	defer func() { c.listener.commands.Add(count) }()
 	for c.endReason == nil {
@@ -106,16 +106,16 @@ func (c *conn) loop(starting bool) error {
 		if count = 0; err == nil {
 			err = c.receive()
 		}
-		c.end(err)
+		c.setEndReason(err)
 	}
 	if c.flush(); c.endReason == listener.ErrCloseSilently && c.s != nil { // the client may have only half-closed the socket
-		c.spool.await(c.Context(), 0)
+		c.spool.awaitDrained(c.Context(), 0)
 	}
 	return c.endReason
 }
 
-// end records why the connection ends. Only the first non-nil reason is kept.
-func (c *conn) end(why error) {
+// setEndReason records why the connection ends. Only the first non-nil reason is kept.
+func (c *conn) setEndReason(why error) {
 	if c.endReason == nil {
 		c.endReason = why
 	}
@@ -123,7 +123,7 @@ func (c *conn) end(why error) {
 
 // receive flushes the replies, and waits for more input or a pub/sub message.
 func (c *conn) receive() error {
-	c.deliver()
+	c.deliverMessages()
 	if c.flush(); c.endReason != nil {
 		return c.endReason
 	}
@@ -176,7 +176,7 @@ func (c *conn) read(room []byte, wait listener.Wait) (int, error) {
 // unaccounted buffer by that much. It writes an error if the memory is not available.
 func (c *conn) writeLargeReply(more int, reply func()) {
 	if more = max(more, 0); !c.Reserve(more) {
-		c.w.Error(c.failure(errNoMemory))
+		c.w.Error(c.recordFailure(errNoMemory))
 		return
 	}
 	defer c.Reserve(-more)
@@ -192,7 +192,7 @@ func (c *conn) dispatch(args [][]byte) {
 		spec = nil
 	}
 	// Fast path. No command that the listener handles itself has a key at a fixed position.
-	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.restricted() && !c.s.ReadOnly() {
+	if spec != nil && spec.Keys.First > 0 && spec.Fits(len(args)) && c.s != nil && !c.txn.open && !c.isSubscribedInRESP2() && !c.s.ReadOnly() {
 		c.addCommand(spec, args)
 	} else {
 		c.dispatchSlow(spec, args)
@@ -207,11 +207,11 @@ func (c *conn) dispatch(args [][]byte) {
 
 // dispatchSlow is the slow path of dispatch.
 func (c *conn) dispatchSlow(spec *command.Spec, args [][]byte) {
-	o, refusal := find(spec, args)
+	o, refusal := findLocalCommand(spec, args)
 	if o == nil && (command.Is(args[0], "post") || command.Is(args[0], "host:")) {
 		c.listener.Logger.Info("received an HTTP request on the Redis port, possibly from a web page; closing the connection", "remote", c.Remote)
 		c.w.Buf, c.segment = nil, nil
-		c.end(listener.ErrCloseSilently)
+		c.setEndReason(listener.ErrCloseSilently)
 		return
 	}
 	if refusal == "" {
@@ -220,11 +220,11 @@ func (c *conn) dispatchSlow(spec *command.Spec, args [][]byte) {
 	switch {
 	case refusal != "":
 		c.flushSegment()
-		c.refuse(o, refusal)
+		c.rejectCommand(o, refusal)
 	case c.txn.open && (o == nil || o.is&notQueued == 0):
 		c.enqueue(o, spec, args)
 	case o == nil || o.run == nil:
-		if spec, refusal = c.translate(o, spec, args); refusal != "" {
+		if spec, refusal = c.rewriteEvalSHA(o, spec, args); refusal != "" {
 			c.flushSegment()
 			c.w.Error(refusal)
 		} else if o != nil {
@@ -253,7 +253,7 @@ func (c *conn) checkAllowed(o *localCommand, spec *command.Spec) string {
 			return "NOAUTH Authentication required."
 		}
 	}
-	if c.restricted() && o.is&whileSubscribed == 0 {
+	if c.isSubscribedInRESP2() && o.is&whileSubscribed == 0 {
 		return "ERR Can't execute '" + o.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
 	changes := o.name == "flushall" || o.name == "evalsha" || spec != nil && spec.Does&command.Writes&^command.Publishes != 0
@@ -267,13 +267,13 @@ func (c *conn) checkAllowed(o *localCommand, spec *command.Spec) string {
 // ending.
 func (c *conn) beginCommand(name string) bool {
 	if c.s != nil {
-		c.end(c.s.BeginRequest(name))
+		c.setEndReason(c.s.BeginRequest(name))
 	}
 	return c.endReason == nil
 }
 
-// emit appends replies to the output buffer. Large replies bypass the buffer.
-func (c *conn) emit(replies []byte) {
+// appendReplies appends replies to the output buffer. Large replies bypass the buffer.
+func (c *conn) appendReplies(replies []byte) {
 	if len(c.w.Buf)+len(replies) < keptBuffer || c.held {
 		c.w.Buf = append(c.w.Buf, replies...)
 		return
@@ -304,8 +304,8 @@ func (c *conn) write(b []byte) {
 		defer cancel()
 		ctx, most = late, 0
 	}
-	if err != nil || !c.spool.await(ctx, most) {
-		c.end(c.Lost())
+	if err != nil || !c.spool.awaitDrained(ctx, most) {
+		c.setEndReason(c.Lost())
 	}
 }
 
@@ -328,7 +328,7 @@ func (c *conn) sendFinalError(err error) error {
 	c.flush()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	c.spool.await(ctx, 0)
+	c.spool.awaitDrained(ctx, 0)
 	return ctx.Err()
 }
 

@@ -103,7 +103,7 @@ func (c *conn) commandInfo(args [][]byte) {
 	c.writeLargeReply(extraDescribeBytes(specs), func() {
 		c.w.Array(len(specs))
 		for _, s := range specs {
-			c.describe(s)
+			c.writeCommandInfo(s)
 		}
 	})
 }
@@ -121,7 +121,7 @@ func extraDescribeBytes(specs []*command.Spec) int {
 	return (n - len(described()) - len(localCommands)) * each
 }
 
-func (c *conn) describe(s *command.Spec) {
+func (c *conn) writeCommandInfo(s *command.Spec) {
 	if s == nil {
 		c.w.Null()
 		return
@@ -145,24 +145,24 @@ func (c *conn) describe(s *command.Spec) {
 	subs := subcommands(s)
 	c.w.Array(len(subs))
 	for _, sub := range subs {
-		c.describe(sub)
+		c.writeCommandInfo(sub)
 	}
 }
 
 func (c *conn) commandDocs(args [][]byte) {
 	specs := slices.DeleteFunc(specsNamed(args[2:]), func(s *command.Spec) bool { return s == nil })
-	c.writeLargeReply(extraDescribeBytes(specs), func() { c.document(specs) })
+	c.writeLargeReply(extraDescribeBytes(specs), func() { c.writeCommandDocs(specs) })
 }
 
-func (c *conn) document(specs []*command.Spec) {
+func (c *conn) writeCommandDocs(specs []*command.Spec) {
 	c.w.Map(len(specs))
 	for _, s := range specs {
 		subs := subcommands(s)
 		c.w.String(s.Name)
 		c.w.Map(2 + min(len(subs), 1))
-		if c.strings("summary", s.Summary, "group", s.Group); len(subs) > 0 {
+		if c.writeStrings("summary", s.Summary, "group", s.Group); len(subs) > 0 {
 			c.w.String("subcommands")
-			c.document(subs)
+			c.writeCommandDocs(subs)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func commandNames(keep func(*command.Spec) bool) (names []string) {
 
 func (c *conn) commandList(args [][]byte) {
 	if len(args) == 2 {
-		c.list(commandNames(func(*command.Spec) bool { return true })...)
+		c.writeStringArray(commandNames(func(*command.Spec) bool { return true })...)
 		return
 	}
 	if len(args) != 5 || !command.Is(args[2], "filterby") {
@@ -190,11 +190,11 @@ func (c *conn) commandList(args [][]byte) {
 	}
 	switch arg := strings.ToLower(truncateArg(args[4])); {
 	case command.Is(args[3], "pattern"):
-		c.list(commandNames(func(s *command.Spec) bool { return keyspace.Match(arg, s.Name) })...)
+		c.writeStringArray(commandNames(func(s *command.Spec) bool { return keyspace.Match(arg, s.Name) })...)
 	case command.Is(args[3], "aclcat"):
-		c.list(commandNames(func(s *command.Spec) bool { return slices.Contains(categoriesOf(s), arg) })...)
+		c.writeStringArray(commandNames(func(s *command.Spec) bool { return slices.Contains(categoriesOf(s), arg) })...)
 	case command.Is(args[3], "module"):
-		c.list()
+		c.writeStringArray()
 	default:
 		c.w.Error(errSyntax)
 	}

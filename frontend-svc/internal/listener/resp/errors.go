@@ -27,8 +27,8 @@ func errorReply(err error) string {
 	return resp.Failure(err)
 }
 
-// failure records an error in the metrics and returns its reply.
-func (c *conn) failure(err error) string {
+// recordFailure records an error in the metrics and returns its reply.
+func (c *conn) recordFailure(err error) string {
 	c.listener.Metrics.Failure(err)
 	if errors.Is(err, dberr.Internal) {
 		c.listener.Logger.Error("internal error", "remote", c.Remote, "err", err)
@@ -41,7 +41,7 @@ func (c *conn) failure(err error) string {
 func (c *conn) rejectLogin(err error) string {
 	c.listener.Metrics.Refuse(err)
 	if c.s == nil && (err == error(listener.ErrStopping) || errors.Is(err, dberr.TooManyConnections)) {
-		c.end(listener.ErrCloseSilently)
+		c.setEndReason(listener.ErrCloseSilently)
 	}
 	return errorReply(err)
 }

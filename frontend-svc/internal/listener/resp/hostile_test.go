@@ -274,7 +274,7 @@ func TestARoleLeavesMemoryToOthers(t *testing.T) {
 func TestTheScriptOfADigestCountsAsALongCommand(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxMessage, c.LargeMemory = 1<<20, 1<<20 })
 	load := func(size int) string {
-		d, _ := s.listener.scripts.keep(&s.listener.scripts.loaded, []byte("return 1 --"+strings.Repeat("x", size)))
+		d, _ := s.listener.scripts.compileAndCache(&s.listener.scripts.loaded, []byte("return 1 --"+strings.Repeat("x", size)))
 		return fmt.Sprintf("EVALSHA %x 0", d)
 	}
 	long, short := load(1<<20-100), load(40<<10)

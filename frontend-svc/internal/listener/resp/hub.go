@@ -72,8 +72,8 @@ func (t *topics) drop(name string, c *conn) {
 	}
 }
 
-// with returns the number of topics that there would be after adding names.
-func (t *topics) with(names []string) int {
+// countAfterAdding returns the number of topics that there would be after adding names.
+func (t *topics) countAfterAdding(names []string) int {
 	n := len(*t)
 	for _, name := range names {
 		if (*t)[name] == nil {
@@ -107,9 +107,9 @@ func (h *hub) size() int64 {
 	return int64(h.bytes)
 }
 
-// add subscribes a client to all of the given new topics, or to none. The caller must call
+// addSubscriptions subscribes a client to all of the given new topics, or to none. The caller must call
 // syncSubscriptions afterwards.
-func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
+func (h *hub) addSubscriptions(c *conn, kind keyspace.TopicKind, names []string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	a := cmp.Or(h.roles[c.user.ID], new(roleSubscriptions))
@@ -118,19 +118,19 @@ func (h *hub) add(c *conn, kind keyspace.TopicKind, names []string) error {
 		size += len(name) + topicOverhead
 	}
 	if h.bytes+size > maxTopicBytes || a.bytes+size > listener.RoleShare(maxTopicBytes) ||
-		kind == keyspace.Pattern && (h.topics[kind].with(names) > maxPatterns || a.patterns.with(names) > listener.RoleShare(maxPatterns)) {
+		kind == keyspace.Pattern && (h.topics[kind].countAfterAdding(names) > maxPatterns || a.patterns.countAfterAdding(names) > listener.RoleShare(maxPatterns)) {
 		h.refused.Add(1)
 		return errTopics
 	}
 	for _, name := range names {
-		h.join(c, kind, name)
-		h.changed(kind, name)
+		h.addSubscription(c, kind, name)
+		h.markChanged(kind, name)
 	}
 	return nil
 }
 
-// join adds a subscription and charges it to the client's role. The caller holds h.mu.
-func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
+// addSubscription adds a subscription and charges it to the client's role. The caller holds h.mu.
+func (h *hub) addSubscription(c *conn, kind keyspace.TopicKind, name string) {
 	a := h.roles[c.user.ID]
 	if a == nil {
 		a = &roleSubscriptions{user: c.user}
@@ -143,9 +143,9 @@ func (h *hub) join(c *conn, kind keyspace.TopicKind, name string) {
 	c.sub.among, a.bytes, h.bytes = a, a.bytes+size, h.bytes+size
 }
 
-// leave removes a subscription that is charged to a, and returns false if it does not exist. The
+// removeSubscription removes a subscription that is charged to a, and returns false if it does not exist. The
 // caller holds h.mu.
-func (h *hub) leave(c *conn, a *roleSubscriptions, kind keyspace.TopicKind, name string) bool {
+func (h *hub) removeSubscription(c *conn, a *roleSubscriptions, kind keyspace.TopicKind, name string) bool {
 	if _, ok := h.topics[kind][name][c]; !ok {
 		return false
 	}
@@ -159,8 +159,8 @@ func (h *hub) leave(c *conn, a *roleSubscriptions, kind keyspace.TopicKind, name
 	return true
 }
 
-// move transfers a client's subscriptions to its new role after a login.
-func (h *hub) move(c *conn) {
+// moveToNewRole transfers a client's subscriptions to its new role after a login.
+func (h *hub) moveToNewRole(c *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	from := c.sub.among
@@ -169,27 +169,27 @@ func (h *hub) move(c *conn) {
 	}
 	for kind, names := range c.sub.topics {
 		for name := range names {
-			if h.leave(c, from, keyspace.TopicKind(kind), name) {
-				h.join(c, keyspace.TopicKind(kind), name)
+			if h.removeSubscription(c, from, keyspace.TopicKind(kind), name) {
+				h.addSubscription(c, keyspace.TopicKind(kind), name)
 			}
 		}
 	}
 }
 
-// remove cancels the given subscriptions, ignoring those that the client does not have. The caller
+// removeSubscriptions cancels the given subscriptions, ignoring those that the client does not have. The caller
 // must call syncSubscriptions afterwards.
-func (h *hub) remove(c *conn, kind keyspace.TopicKind, names []string) {
+func (h *hub) removeSubscriptions(c *conn, kind keyspace.TopicKind, names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, name := range names {
-		if h.leave(c, c.sub.among, kind, name) {
-			h.changed(kind, name)
+		if h.removeSubscription(c, c.sub.among, kind, name) {
+			h.markChanged(kind, name)
 		}
 	}
 }
 
-// changed marks a topic for the next syncSubscriptions. The caller holds h.mu.
-func (h *hub) changed(kind keyspace.TopicKind, name string) {
+// markChanged marks a topic for the next syncSubscriptions. The caller holds h.mu.
+func (h *hub) markChanged(kind keyspace.TopicKind, name string) {
 	if h.unsynced == nil {
 		h.unsynced = map[keyspace.Topic]struct{}{}
 	}
@@ -219,7 +219,7 @@ func (h *hub) syncSubscriptions() (err error) {
 	h.mu.Unlock()
 	switch {
 	case unused && f != nil:
-		h.close(f)
+		h.closeFeed(f)
 		return nil
 	case unused:
 		return nil
@@ -257,8 +257,8 @@ func (h *hub) takeUnsynced() (data [][]byte) {
 	return data
 }
 
-// close closes a feed. If the request does not reach the leader, the feed expires there later.
-func (h *hub) close(f *feed) {
+// closeFeed closes a feed. If the request does not reach the leader, the feed expires there later.
+func (h *hub) closeFeed(f *feed) {
 	f.stop()
 	ctx, cancel := context.WithTimeout(h.listener.Context(), time.Second)
 	defer cancel()
@@ -284,7 +284,7 @@ func (h *hub) disconnectAll(f *feed, why error) {
 	h.feed, h.unsynced, h.bytes = nil, nil, 0
 	h.mu.Unlock()
 	h.listener.Logger.Info("disconnecting subscribers because they may have missed messages", "err", why)
-	h.close(f)
+	h.closeFeed(f)
 }
 
 // pollFeed polls the feed and distributes its messages until the feed ends.

@@ -41,8 +41,8 @@ func (l delivery) size() int64 {
 	return int64(len(l.Channel) + len(l.Payload) + len(l.by.Name) + deliveryOverhead)
 }
 
-// count accounts for a delivery of p that was added (n is 1) or removed (n is -1).
-func (m *inboxMemory) count(p *sharedMessage, n int64) {
+// accountDelivery accounts for a delivery of p that was added (n is 1) or removed (n is -1).
+func (m *inboxMemory) accountDelivery(p *sharedMessage, n int64) {
 	size := deliveryOverhead
 	if now := p.refs.Add(n); now == 0 || now == n {
 		size += len(p.Channel) + len(p.Payload)
@@ -72,16 +72,16 @@ func (c *conn) queueMessage(l delivery) {
 		c.Terminate()
 	default:
 		in.bytes.Add(l.size())
-		c.listener.hub.inboxes.count(l.sharedMessage, 1)
+		c.listener.hub.inboxes.accountDelivery(l.sharedMessage, 1)
 		if in.deliveries = append(in.deliveries, l); len(in.deliveries) == 1 {
 			c.Interrupt()
 		}
 	}
 }
 
-// state returns the number of queued messages and the sequence number of the oldest one, or 0 if
+// countAndOldest returns the number of queued messages and the sequence number of the oldest one, or 0 if
 // there is none.
-func (in *inbox) state() (letters int, oldest uint64) {
+func (in *inbox) countAndOldest() (letters int, oldest uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.opened != nil {
@@ -114,11 +114,11 @@ func (in *inbox) close(m *inboxMemory, all bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.opened != nil {
-		m.count(in.opened, -1)
+		m.accountDelivery(in.opened, -1)
 	}
 	if in.opened = nil; all {
 		for _, l := range in.deliveries {
-			m.count(l.sharedMessage, -1)
+			m.accountDelivery(l.sharedMessage, -1)
 		}
 		in.deliveries = nil
 		in.bytes.Store(0)
@@ -133,7 +133,7 @@ func (d *redisListener) trimInboxes() {
 		var first uint64
 		d.mu.Lock()
 		for c := range d.clients {
-			if _, n := c.sub.inbox.state(); n > 0 && (out == nil || n < first) {
+			if _, n := c.sub.inbox.countAndOldest(); n > 0 && (out == nil || n < first) {
 				out, first = c, n
 			}
 		}
@@ -157,7 +157,7 @@ func (c *conn) writePayload(b []byte) {
 	c.w.Buf = append(strconv.AppendInt(append(c.w.Buf, '$'), int64(len(b)), 10), "\r\n"...)
 	all := &c.listener.spools
 	for c.flush(); len(b) > 0 && c.endReason == nil; b = b[min(len(b), chunk):] {
-		if c.Context().Err() != nil || all.bytes.Load() > all.limit/2 && !c.spool.await(c.Context(), 0) {
+		if c.Context().Err() != nil || all.bytes.Load() > all.limit/2 && !c.spool.awaitDrained(c.Context(), 0) {
 			break
 		}
 		c.write(b[:min(len(b), chunk)])

@@ -101,7 +101,7 @@ func memoryInfo(*conn) []any {
 // keyspaceInfo lists the non-empty numbered databases that the user may read. Parsers expect
 // avg_ttl, which Redis also reports as 0 when it is unknown.
 func (c *conn) keyspaceInfo() (fields []any) {
-	for _, t := range c.databases() {
+	for _, t := range c.existingDatabases() {
 		if t.rights&catalog.SelectPrivilege == 0 {
 			continue
 		}

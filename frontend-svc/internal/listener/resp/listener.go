@@ -129,12 +129,12 @@ func newListener(cfg Config, o listener.Options, f *catalog.Follower) (_ *redisL
 		return nil, err
 	}
 	if o.Metrics != nil {
-		d.register(o.Metrics)
+		d.registerMetrics(o.Metrics)
 	}
 	return d, nil
 }
 
-func (d *redisListener) register(r prometheus.Registerer) {
+func (d *redisListener) registerMetrics(r prometheus.Registerer) {
 	counter := func(name, help string, n *atomic.Uint64) {
 		r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(n.Load()) }))
 	}

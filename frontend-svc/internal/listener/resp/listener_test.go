@@ -394,8 +394,8 @@ func TestAUserWhoOnlyReads(t *testing.T) {
 
 func TestScriptsOfEvalLeaveLoadedOnesAlone(t *testing.T) {
 	var s scripts
-	loaded, _ := s.keep(&s.loaded, []byte("return 0"))
-	first, _ := s.keep(&s.seen, []byte("return 1"))
+	loaded, _ := s.compileAndCache(&s.loaded, []byte("return 0"))
+	first, _ := s.compileAndCache(&s.seen, []byte("return 1"))
 	var last digest
 	for i := range scriptMemory>>20 + 1 {
 		last = digest{byte(i)}

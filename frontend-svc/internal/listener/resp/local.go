@@ -49,87 +49,87 @@ func init() {
 	}
 }
 
-func row(name string, arity int, is trait, run func(*conn, [][]byte), summary string) localCommand {
+func newLocalCommand(name string, arity int, is trait, run func(*conn, [][]byte), summary string) localCommand {
 	return localCommand{name: name, arity: arity, is: is, run: run, summary: summary}
 }
 
 var connectionCommands = []localCommand{
-	row("auth", -2, public|notInMulti, (*conn).auth, "Logs in with a password, an API key or a JWT."),
-	row("hello", -1, public|notInMulti, (*conn).hello, "Chooses the protocol, and may log in."),
-	row("reset", 1, public|whileSubscribed|notQueued, (*conn).reset, "Resets the connection to its initial state."),
-	row("quit", -1, public|whileSubscribed|notQueued, (*conn).quit, "Closes the connection."),
-	row("ping", -1, whileSubscribed, (*conn).ping, "Answers PONG, or with its argument."),
-	row("echo", 2, 0, func(c *conn, args [][]byte) { c.w.Bulk(args[1]) }, "Answers with its argument."),
-	row("select", 2, 0, (*conn).selectDB, "Chooses a database by its number, or any keyspace by its name."),
-	row("client", -2, 0, nil, "Inspects and manages connections."),
-	row("client|id", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(int64(c.PID)) }, "Returns the process ID of the session."),
-	row("client|setname", 3, 0, (*conn).setName, "Names the connection."),
-	row("client|getname", 2, 0, (*conn).getName, "Returns the name of the connection."),
-	row("client|setinfo", 4, 0, (*conn).setInfo, "Says which library the client uses."),
-	row("client|info", 2, 0, (*conn).clientInfo, "Describes the connection."),
-	row("client|list", -2, 0, (*conn).clientList, "Describes the connections of this frontend."),
-	row("client|kill", -3, notInMulti, (*conn).clientKill, "Closes connections of this frontend."),
-	row("client|no-evict", 3, 0, (*conn).onOrOff, "Changes nothing."),
-	row("client|reply", 3, notInMulti, (*conn).clientReply, "Turns replies off or on."),
+	newLocalCommand("auth", -2, public|notInMulti, (*conn).auth, "Logs in with a password, an API key or a JWT."),
+	newLocalCommand("hello", -1, public|notInMulti, (*conn).hello, "Chooses the protocol, and may log in."),
+	newLocalCommand("reset", 1, public|whileSubscribed|notQueued, (*conn).reset, "Resets the connection to its initial state."),
+	newLocalCommand("quit", -1, public|whileSubscribed|notQueued, (*conn).quit, "Closes the connection."),
+	newLocalCommand("ping", -1, whileSubscribed, (*conn).ping, "Answers PONG, or with its argument."),
+	newLocalCommand("echo", 2, 0, func(c *conn, args [][]byte) { c.w.Bulk(args[1]) }, "Answers with its argument."),
+	newLocalCommand("select", 2, 0, (*conn).selectDB, "Chooses a database by its number, or any keyspace by its name."),
+	newLocalCommand("client", -2, 0, nil, "Inspects and manages connections."),
+	newLocalCommand("client|id", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(int64(c.PID)) }, "Returns the process ID of the session."),
+	newLocalCommand("client|setname", 3, 0, (*conn).setName, "Names the connection."),
+	newLocalCommand("client|getname", 2, 0, (*conn).getName, "Returns the name of the connection."),
+	newLocalCommand("client|setinfo", 4, 0, (*conn).setInfo, "Says which library the client uses."),
+	newLocalCommand("client|info", 2, 0, (*conn).clientInfo, "Describes the connection."),
+	newLocalCommand("client|list", -2, 0, (*conn).clientList, "Describes the connections of this frontend."),
+	newLocalCommand("client|kill", -3, notInMulti, (*conn).clientKill, "Closes connections of this frontend."),
+	newLocalCommand("client|no-evict", 3, 0, (*conn).onOrOff, "Changes nothing."),
+	newLocalCommand("client|reply", 3, notInMulti, (*conn).clientReply, "Turns replies off or on."),
 }
 
 var transactionCommands = []localCommand{
-	row("multi", 1, notQueued, (*conn).multi, "Begins a transaction."),
-	row("exec", 1, notQueued, (*conn).exec, "Executes the queued commands atomically."),
-	row("discard", 1, notQueued, (*conn).discard, "Discards the queued commands."),
-	row("watch", -2, notQueued, (*conn).watchKeys, "Aborts the next EXEC if one of the keys changes."),
-	row("unwatch", 1, 0, (*conn).unwatch, "Stops watching all keys."),
+	newLocalCommand("multi", 1, notQueued, (*conn).multi, "Begins a transaction."),
+	newLocalCommand("exec", 1, notQueued, (*conn).exec, "Executes the queued commands atomically."),
+	newLocalCommand("discard", 1, notQueued, (*conn).discard, "Discards the queued commands."),
+	newLocalCommand("watch", -2, notQueued, (*conn).watchKeys, "Aborts the next EXEC if one of the keys changes."),
+	newLocalCommand("unwatch", 1, 0, (*conn).unwatch, "Stops watching all keys."),
 }
 
 var pubsubCommands = []localCommand{
-	row("subscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to channels."),
-	row("psubscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to the channels that match patterns."),
-	row("ssubscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to channels of SPUBLISH."),
-	row("unsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends SUBSCRIBE."),
-	row("punsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends PSUBSCRIBE."),
-	row("sunsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends SSUBSCRIBE."),
+	newLocalCommand("subscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to channels."),
+	newLocalCommand("psubscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to the channels that match patterns."),
+	newLocalCommand("ssubscribe", -2, whileSubscribed|notInMulti, (*conn).subscribe, "Listens to channels of SPUBLISH."),
+	newLocalCommand("unsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends SUBSCRIBE."),
+	newLocalCommand("punsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends PSUBSCRIBE."),
+	newLocalCommand("sunsubscribe", -1, whileSubscribed|notInMulti, (*conn).unsubscribe, "Ends SSUBSCRIBE."),
 }
 
 var scriptCommands = []localCommand{
-	row("evalsha", -3, 0, nil, "Runs the script that has a digest."),
-	row("evalsha_ro", -3, 0, nil, "Runs the script that has a digest, and lets it only read."),
-	row("script", -2, 0, nil, "Manages the scripts that this frontend knows."),
-	row("script|load", 3, 0, (*conn).scriptLoad, "Caches a script, and returns its digest."),
-	row("script|exists", -3, 0, (*conn).scriptExists, "Checks which scripts are cached."),
-	row("script|flush", -2, 0, (*conn).scriptFlush, "Removes all cached scripts."),
-	row("script|kill", 2, 0, func(c *conn, _ [][]byte) { c.w.Error("NOTBUSY No scripts in execution right now.") },
+	newLocalCommand("evalsha", -3, 0, nil, "Runs the script that has a digest."),
+	newLocalCommand("evalsha_ro", -3, 0, nil, "Runs the script that has a digest, and lets it only read."),
+	newLocalCommand("script", -2, 0, nil, "Manages the scripts that this frontend knows."),
+	newLocalCommand("script|load", 3, 0, (*conn).scriptLoad, "Caches a script, and returns its digest."),
+	newLocalCommand("script|exists", -3, 0, (*conn).scriptExists, "Checks which scripts are cached."),
+	newLocalCommand("script|flush", -2, 0, (*conn).scriptFlush, "Removes all cached scripts."),
+	newLocalCommand("script|kill", 2, 0, func(c *conn, _ [][]byte) { c.w.Error("NOTBUSY No scripts in execution right now.") },
 		"Does nothing: a script that runs too long is undone."),
 }
 
 func serverCommands() []localCommand {
 	ok := func(c *conn, _ [][]byte) { c.w.OK() }
 	return []localCommand{
-		row("flushall", -1, notInMulti, (*conn).flushAll, "Removes the keys of all numbered databases."),
-		row("info", -1, 0, (*conn).info, "Describes the server."),
-		row("role", 1, 0, (*conn).role, "Always reports the role master."),
-		row("wait", 3, 0, (*conn).wait, "Returns how many more replicas have what was acknowledged."),
-		row("save", 1, 0, ok, "Does nothing: what was acknowledged is on disk."),
-		row("bgsave", -1, 0, ok, "Does nothing: what was acknowledged is on disk."),
-		row("lastsave", 1, 0, (*conn).lastSave, "Returns the time: what was acknowledged is on disk."),
-		row("slowlog", -2, 0, nil, "Is empty: no such log is kept."),
-		row("slowlog|get", -2, 0, func(c *conn, _ [][]byte) { c.w.Array(0) }, "Returns no entries."),
-		row("slowlog|len", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(0) }, "Returns 0."),
-		row("slowlog|reset", 2, 0, ok, "Does nothing."),
-		row("config", -2, 0, nil, "Reads and changes settings."),
-		row("config|get", -3, 0, (*conn).configGet, "Returns the settings that match patterns."),
-		row("config|set", -4, notInMulti, (*conn).configSet, "Sets notify-keyspace-events."),
-		row("command", -1, 0, (*conn).commandInfo, "Describes commands."),
-		row("command|count", 2, 0, func(c *conn, _ [][]byte) { c.w.Count(len(described())) }, "Counts the commands."),
-		row("command|list", -2, 0, (*conn).commandList, "Names the commands."),
-		row("command|info", -2, 0, (*conn).commandInfo, "Returns arity, flags and keys of commands."),
-		row("command|docs", -2, 0, (*conn).commandDocs, "Says what commands do."),
-		row("command|getkeys", -4, 0, (*conn).commandKeys, "Returns the keys among the arguments of a command."),
-		row("acl", -2, 0, nil, "Shows roles and their privileges."),
-		row("acl|whoami", 2, 0, (*conn).whoAmI, "Returns the user's name."),
-		row("acl|users", 2, 0, (*conn).aclUsers, "Names the users."),
-		row("acl|list", 2, 0, (*conn).aclList, "Says what each user may do in this keyspace."),
-		row("acl|getuser", 3, 0, (*conn).aclGetUser, "Says what a user may do in this keyspace."),
-		row("acl|cat", -2, 0, (*conn).aclCat, "Names the categories, or the commands of one."),
+		newLocalCommand("flushall", -1, notInMulti, (*conn).flushAll, "Removes the keys of all numbered databases."),
+		newLocalCommand("info", -1, 0, (*conn).info, "Describes the server."),
+		newLocalCommand("role", 1, 0, (*conn).role, "Always reports the role master."),
+		newLocalCommand("wait", 3, 0, (*conn).wait, "Returns how many more replicas have what was acknowledged."),
+		newLocalCommand("save", 1, 0, ok, "Does nothing: what was acknowledged is on disk."),
+		newLocalCommand("bgsave", -1, 0, ok, "Does nothing: what was acknowledged is on disk."),
+		newLocalCommand("lastsave", 1, 0, (*conn).lastSave, "Returns the time: what was acknowledged is on disk."),
+		newLocalCommand("slowlog", -2, 0, nil, "Is empty: no such log is kept."),
+		newLocalCommand("slowlog|get", -2, 0, func(c *conn, _ [][]byte) { c.w.Array(0) }, "Returns no entries."),
+		newLocalCommand("slowlog|len", 2, 0, func(c *conn, _ [][]byte) { c.w.Int(0) }, "Returns 0."),
+		newLocalCommand("slowlog|reset", 2, 0, ok, "Does nothing."),
+		newLocalCommand("config", -2, 0, nil, "Reads and changes settings."),
+		newLocalCommand("config|get", -3, 0, (*conn).configGet, "Returns the settings that match patterns."),
+		newLocalCommand("config|set", -4, notInMulti, (*conn).configSet, "Sets notify-keyspace-events."),
+		newLocalCommand("command", -1, 0, (*conn).commandInfo, "Describes commands."),
+		newLocalCommand("command|count", 2, 0, func(c *conn, _ [][]byte) { c.w.Count(len(described())) }, "Counts the commands."),
+		newLocalCommand("command|list", -2, 0, (*conn).commandList, "Names the commands."),
+		newLocalCommand("command|info", -2, 0, (*conn).commandInfo, "Returns arity, flags and keys of commands."),
+		newLocalCommand("command|docs", -2, 0, (*conn).commandDocs, "Says what commands do."),
+		newLocalCommand("command|getkeys", -4, 0, (*conn).commandKeys, "Returns the keys among the arguments of a command."),
+		newLocalCommand("acl", -2, 0, nil, "Shows roles and their privileges."),
+		newLocalCommand("acl|whoami", 2, 0, (*conn).whoAmI, "Returns the user's name."),
+		newLocalCommand("acl|users", 2, 0, (*conn).aclUsers, "Names the users."),
+		newLocalCommand("acl|list", 2, 0, (*conn).aclList, "Says what each user may do in this keyspace."),
+		newLocalCommand("acl|getuser", 3, 0, (*conn).aclGetUser, "Says what a user may do in this keyspace."),
+		newLocalCommand("acl|cat", -2, 0, (*conn).aclCat, "Names the categories, or the commands of one."),
 	}
 }
 
@@ -171,9 +171,9 @@ func appendLower(dst, name []byte) []byte {
 	return dst
 }
 
-// find returns the listener's command for args, or nil if args is the shard command spec. It
+// findLocalCommand returns the listener's command for args, or nil if args is the shard command spec. It
 // returns an error reply for an unknown command or a wrong number of arguments.
-func find(spec *command.Spec, args [][]byte) (o *localCommand, refusal string) {
+func findLocalCommand(spec *command.Spec, args [][]byte) (o *localCommand, refusal string) {
 	var buf [64]byte
 	name := appendLower(buf[:0], args[0])
 	if o = localCommands[string(name)]; o != nil && o.subs != nil && len(args) > 1 {
@@ -186,7 +186,7 @@ func find(spec *command.Spec, args [][]byte) (o *localCommand, refusal string) {
 		}
 	}
 	switch {
-	case o != nil && !o.fits(len(args)):
+	case o != nil && !o.acceptsArgCount(len(args)):
 		return o, command.WrongArity(o.name)
 	case o != nil:
 		return o, ""
@@ -198,7 +198,9 @@ func find(spec *command.Spec, args [][]byte) (o *localCommand, refusal string) {
 	return nil, command.Unknown(args)
 }
 
-func (o *localCommand) fits(n int) bool { return n == o.arity || o.arity < 0 && n >= -o.arity }
+func (o *localCommand) acceptsArgCount(n int) bool {
+	return n == o.arity || o.arity < 0 && n >= -o.arity
+}
 
 func (o *localCommand) help(c *conn, _ [][]byte) {
 	c.w.Array(len(o.subs))

@@ -40,7 +40,7 @@ func (c *conn) logIn(user, secret string) error {
 	}
 	c.s, c.user, c.in.loggedIn, c.db.snap = c.NewSession(), login.Role, true, nil
 	if c.sub.total > 0 {
-		c.listener.hub.move(c)
+		c.listener.hub.moveToNewRole(c)
 	}
 	if c.Started(); c.about.name != "" {
 		c.s.Name(c.about.name)
@@ -90,17 +90,17 @@ func (c *conn) hello(args [][]byte) {
 	c.w.V3 = version == 3
 	c.publishClientInfo()
 	c.w.Map(7)
-	c.strings("server", "redis", "version", redisVersion, "proto")
+	c.writeStrings("server", "redis", "version", redisVersion, "proto")
 	c.w.Int(version)
 	c.w.String("id")
 	c.w.Int(int64(c.PID))
-	c.strings("mode", "standalone", "role", "master", "modules")
+	c.writeStrings("mode", "standalone", "role", "master", "modules")
 	c.w.Array(0)
 }
 
 // applyHelloArgs applies the arguments of HELLO, and returns the protocol version or an error reply.
 func (c *conn) applyHelloArgs(args [][]byte) (version int64, refusal string) {
-	if version = c.protocol(); len(args) > 0 {
+	if version = c.protocolVersion(); len(args) > 0 {
 		var ok bool
 		if version, ok = resp.ParseInt(args[0]); !ok {
 			return 0, "ERR Protocol version is not an integer or out of range"
@@ -130,12 +130,12 @@ func (c *conn) applyHelloArgs(args [][]byte) (version int64, refusal string) {
 		return 0, "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> " +
 			"option can be used to authenticate the client and select the RESP protocol version at the same time"
 	case name != nil:
-		refusal = c.rename(name[0])
+		refusal = c.setClientName(name[0])
 	}
 	return version, refusal
 }
 
-func (c *conn) protocol() int64 {
+func (c *conn) protocolVersion() int64 {
 	if c.w.V3 {
 		return 3
 	}
@@ -149,7 +149,7 @@ func (c *conn) reset([][]byte) {
 	}
 	c.logOut()
 	c.unmute()
-	c.db, c.w.V3, c.about.name = numbered(0), false, ""
+	c.db, c.w.V3, c.about.name = numberedTarget(0), false, ""
 	if c.CommonName() != "" {
 		_ = c.logIn("", "") // log in by certificate, as for a new connection
 	}
@@ -158,14 +158,14 @@ func (c *conn) reset([][]byte) {
 
 func (c *conn) quit([][]byte) {
 	c.w.OK()
-	c.end(listener.ErrCloseSilently)
+	c.setEndReason(listener.ErrCloseSilently)
 }
 
 func (c *conn) ping(args [][]byte) {
 	switch {
 	case len(args) > 2:
 		c.w.Error(command.WrongArity("ping"))
-	case c.restricted():
+	case c.isSubscribedInRESP2():
 		c.w.Array(2)
 		c.w.String("pong")
 		c.w.Bulk(append(args, nil)[1])
@@ -176,15 +176,15 @@ func (c *conn) ping(args [][]byte) {
 	}
 }
 
-// strings writes each string as a separate reply.
-func (c *conn) strings(all ...string) {
+// writeStrings writes each string as a separate reply.
+func (c *conn) writeStrings(all ...string) {
 	for _, s := range all {
 		c.w.String(s)
 	}
 }
 
-// list writes the strings as an array.
-func (c *conn) list(all ...string) {
+// writeStringArray writes the strings as an array.
+func (c *conn) writeStringArray(all ...string) {
 	c.w.Array(len(all))
-	c.strings(all...)
+	c.writeStrings(all...)
 }

@@ -26,9 +26,9 @@ type transaction struct {
 
 const errAbort = "EXECABORT Transaction discarded because of: "
 
-// refuse writes the error reply for a command that is rejected before execution. Inside MULTI this
+// rejectCommand writes the error reply for a command that is rejected before execution. Inside MULTI this
 // aborts the transaction.
-func (c *conn) refuse(o *localCommand, reply string) {
+func (c *conn) rejectCommand(o *localCommand, reply string) {
 	switch {
 	case o != nil && o.name == "exec":
 		c.discardAll()
@@ -49,7 +49,7 @@ func (c *conn) reserveTxnMemory(size int) (refusal string) {
 	}
 	if more := size - keptBuffer - c.txn.reserved; more > 0 {
 		if !c.Reserve(more) {
-			return c.failure(errNoMemory)
+			return c.recordFailure(errNoMemory)
 		}
 		c.txn.reserved += more
 	}
@@ -87,7 +87,7 @@ func (c *conn) enqueue(o *localCommand, spec *command.Spec, args [][]byte) {
 		if c.resolveTarget(&c.db) && spec.Does.RequiredPrivileges()&^c.db.rights != 0 {
 			refusal = command.Forbidden(spec.Name)
 		}
-	case o.name == "flushall" && c.db.number >= 0 && !slices.ContainsFunc(c.databases(), func(t *target) bool { return t.keyspaceName != c.db.keyspaceName }):
+	case o.name == "flushall" && c.db.number >= 0 && !slices.ContainsFunc(c.existingDatabases(), func(t *target) bool { return t.keyspaceName != c.db.keyspaceName }):
 		args[0] = []byte("flushdb")
 	case o.name == "select":
 		if t, _ := c.parseSelectArg(args[1]); t.keyspaceName != c.db.keyspaceName {
@@ -101,7 +101,7 @@ func (c *conn) enqueue(o *localCommand, spec *command.Spec, args [][]byte) {
 		refusal = c.reserveTxnMemory(len(c.txn.watches) + len(c.txn.queued))
 	}
 	if refusal != "" {
-		c.refuse(o, refusal)
+		c.rejectCommand(o, refusal)
 		return
 	}
 	c.w.Status("QUEUED")
@@ -123,7 +123,7 @@ func (c *conn) exec([][]byte) {
 	case !watches && len(c.txn.queued) == 0:
 		c.w.Array(0)
 	default:
-		commands, writes, refusal := c.prepare(append(c.segment, c.txn.watches...))
+		commands, writes, refusal := c.appendQueuedCommands(append(c.segment, c.txn.watches...))
 		if refusal != "" {
 			c.w.Error(errAbort + refusal)
 			return
@@ -133,20 +133,20 @@ func (c *conn) exec([][]byte) {
 	}
 }
 
-// prepare appends the queued commands in the form that a shard executes. Commands that the listener
+// appendQueuedCommands appends the queued commands in the form that a shard executes. Commands that the listener
 // handles itself run now, and keyspace.Echo commands with their replies take their places.
-func (c *conn) prepare(commands []byte) (_ []byte, writes bool, refusal string) {
+func (c *conn) appendQueuedCommands(commands []byte) (_ []byte, writes bool, refusal string) {
 	var args [][]byte
 	for rest := c.txn.queued; len(rest) > 0 && refusal == ""; refusal = c.reserveTxnMemory(len(commands)) {
 		args, rest, _ = keyspace.NextCommand(rest, args[:0]) // cannot fail, because enqueue encoded it
 		spec := command.Lookup(args[0])
-		o, _ := find(spec, args)
+		o, _ := findLocalCommand(spec, args)
 		at := len(c.w.Buf)
 		if o != nil && o.run != nil {
 			c.held = true
 			o.run(c, args)
 			c.held = false
-		} else if spec, failed := c.translate(o, spec, args); failed != "" {
+		} else if spec, failed := c.rewriteEvalSHA(o, spec, args); failed != "" {
 			c.w.Error(failed)
 		} else {
 			commands, writes = keyspace.AppendCommand(commands, args...), writes || spec.Does&command.Writes != 0
@@ -197,7 +197,7 @@ func (c *conn) recordWatchVersions(keys [][]byte) (refusal string) {
 		case mark.Kind != ':':
 			return string(mark.Text)
 		case c.db.space == nil: // the keyspace was dropped in the meantime
-			return errorReply(c.db.missing())
+			return errorReply(c.db.resolveError())
 		case len(c.txn.watches) == 0:
 			c.txn.watched, c.txn.in = c.db.keyspaceName, c.db.space.ID
 		}

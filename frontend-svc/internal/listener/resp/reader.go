@@ -51,9 +51,9 @@ func (r *reader) next() (args [][]byte, err error) {
 	for r.r < r.w {
 		b, n := r.buf[r.r:r.w], 0
 		if r.args = r.args[:0]; b[0] == '*' {
-			n, err = r.multibulk(b)
+			n, err = r.parseMultibulk(b)
 		} else {
-			n, err = r.inline(b)
+			n, err = r.parseInline(b)
 		}
 		if n == 0 {
 			break
@@ -68,14 +68,14 @@ func (r *reader) next() (args [][]byte, err error) {
 	return nil, err
 }
 
-// multibulk parses the command at the start of b and returns its length, or 0 if it is incomplete.
-func (r *reader) multibulk(b []byte) (int, error) {
+// parseMultibulk parses the command at the start of b and returns its length, or 0 if it is incomplete.
+func (r *reader) parseMultibulk(b []byte) (int, error) {
 	if r.missing > 0 { // resume, so that validated bytes are not parsed again on every read
-		if err := r.bulks(b, false); err != nil || r.missing > 0 {
+		if err := r.parseBulks(b, false); err != nil || r.missing > 0 {
 			return 0, err
 		}
 	}
-	count, n, ok := length(b)
+	count, n, ok := parseLengthLine(b)
 	switch {
 	case n == 0 && len(b) > maxLine:
 		return 0, protocolError("too big mbulk count string")
@@ -87,18 +87,18 @@ func (r *reader) multibulk(b []byte) (int, error) {
 		return 0, protocolError("unauthenticated multibulk length")
 	}
 	r.checked, r.missing = n, int(max(count, 0))
-	if err := r.bulks(b, true); err != nil || r.missing > 0 {
+	if err := r.parseBulks(b, true); err != nil || r.missing > 0 {
 		return 0, err
 	}
 	return r.checked, nil
 }
 
-// bulks advances over the remaining arguments that were received completely. If keep is set, it
+// parseBulks advances over the remaining arguments that were received completely. If keep is set, it
 // appends them to r.args.
-func (r *reader) bulks(b []byte, keep bool) error {
+func (r *reader) parseBulks(b []byte, keep bool) error {
 	for ; r.missing > 0; r.missing-- {
 		rest := b[r.checked:]
-		size, n, ok := length(rest)
+		size, n, ok := parseLengthLine(rest)
 		switch {
 		case n == 0 && len(rest) > maxLine:
 			return protocolError("too big bulk count string")
@@ -123,9 +123,9 @@ func (r *reader) bulks(b []byte, keep bool) error {
 	return nil
 }
 
-// length parses a line that consists of a type byte and a number. n is the length of the line, or 0
+// parseLengthLine parses a line that consists of a type byte and a number. n is the length of the line, or 0
 // if it is incomplete.
-func length(b []byte) (number int64, n int, ok bool) {
+func parseLengthLine(b []byte) (number int64, n int, ok bool) {
 	if len(b) >= 4 && b[0] != '\r' && b[1]-'1' < 9 { // fast path for one or two digits
 		if b[2] == '\r' {
 			return int64(b[1] - '0'), 4, true
@@ -144,8 +144,8 @@ func length(b []byte) (number int64, n int, ok bool) {
 
 const blanks = " \t\r\n\v\f"
 
-// inline is like parseMultibulk for an inline command, as typed by a person. It removes quotes in place.
-func (r *reader) inline(b []byte) (int, error) {
+// parseInline is like parseMultibulk for an inline command, as typed by a person. It removes quotes in place.
+func (r *reader) parseInline(b []byte) (int, error) {
 	end := bytes.IndexByte(b[:min(len(b), maxLine)], '\n')
 	switch {
 	case end < 0 && len(b) >= maxLine:
@@ -154,7 +154,7 @@ func (r *reader) inline(b []byte) (int, error) {
 		return 0, nil
 	}
 	for line := bytes.TrimLeft(b[:end], blanks); len(line) > 0; line = bytes.TrimLeft(line, blanks) {
-		arg, rest, ok := word(line)
+		arg, rest, ok := parseInlineArg(line)
 		if !ok {
 			return 0, protocolError("unbalanced quotes in request")
 		}
@@ -163,9 +163,9 @@ func (r *reader) inline(b []byte) (int, error) {
 	return end + 1, nil
 }
 
-// word parses the first argument of a line. A quoted section may start in the middle of an
+// parseInlineArg parses the first argument of a line. A quoted section may start in the middle of an
 // argument, and ends the argument.
-func word(line []byte) (arg, rest []byte, ok bool) {
+func parseInlineArg(line []byte) (arg, rest []byte, ok bool) {
 	i := bytes.IndexAny(line, " \t\r\"'")
 	if i < 0 {
 		return line, nil, true

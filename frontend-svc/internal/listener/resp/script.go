@@ -67,8 +67,8 @@ func (s *scripts) get(text []byte) []byte {
 	return s.seen.bodies[d]
 }
 
-// keep adds a script to a cache, or returns an error reply if it does not compile.
-func (s *scripts) keep(on *scriptCache, body []byte) (d digest, refusal string) {
+// compileAndCache adds a script to a cache, or returns an error reply if it does not compile.
+func (s *scripts) compileAndCache(on *scriptCache, body []byte) (d digest, refusal string) {
 	s.mu.RLock()
 	d, known := on.digests[string(body)]
 	s.mu.RUnlock()
@@ -87,13 +87,13 @@ func (s *scripts) keep(on *scriptCache, body []byte) (d digest, refusal string) 
 
 var evalNames = map[string][]byte{"evalsha": []byte("eval"), "evalsha_ro": []byte("eval_ro")}
 
-// translate rewrites EVALSHA in args to EVAL, because shards do not know digests, and caches the
+// rewriteEvalSHA rewrites EVALSHA in args to EVAL, because shards do not know digests, and caches the
 // script of an EVAL. It returns the spec of the resulting command, or an error reply.
-func (c *conn) translate(o *localCommand, spec *command.Spec, args [][]byte) (_ *command.Spec, refusal string) {
+func (c *conn) rewriteEvalSHA(o *localCommand, spec *command.Spec, args [][]byte) (_ *command.Spec, refusal string) {
 	s := &c.listener.scripts
 	if o == nil {
 		if spec.Name == "eval" || spec.Name == "eval_ro" {
-			s.keep(&s.seen, args[1]) // the shard reports compile errors
+			s.compileAndCache(&s.seen, args[1]) // the shard reports compile errors
 		}
 		return spec, ""
 	}
@@ -114,7 +114,7 @@ func (c *conn) addScript(spec *command.Spec, args [][]byte) {
 	}
 	if size > batchBytes || !c.holdBodies(c.bodies+len(args[1])) { // addCommand must not start a new segment
 		if c.flushSegment(); !c.holdBodies(len(args[1])) {
-			c.w.Error(c.failure(errNoMemory))
+			c.w.Error(c.recordFailure(errNoMemory))
 			return
 		}
 	}
@@ -141,7 +141,7 @@ func noScript(args [][]byte) string {
 }
 
 func (c *conn) scriptLoad(args [][]byte) {
-	if d, refusal := c.listener.scripts.keep(&c.listener.scripts.loaded, args[2]); refusal != "" {
+	if d, refusal := c.listener.scripts.compileAndCache(&c.listener.scripts.loaded, args[2]); refusal != "" {
 		c.w.Error(refusal)
 	} else {
 		c.w.String(hex.EncodeToString(d[:]))
@@ -160,7 +160,7 @@ func (c *conn) scriptFlush(args [][]byte) {
 	switch c.resolveTarget(&c.db); {
 	case len(args) > 3 || len(args) == 3 && !command.Is(args[2], "sync") && !command.Is(args[2], "async"):
 		c.w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-	case c.db.rights&catalog.TruncatePrivilege == 0 && !c.superuser():
+	case c.db.rights&catalog.TruncatePrivilege == 0 && !c.isSuperuser():
 		c.w.Error(command.Forbidden("script|flush"))
 	default:
 		s := &c.listener.scripts

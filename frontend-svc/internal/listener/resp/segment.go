@@ -31,7 +31,7 @@ func (c *conn) flushSegment() {
 			var o keyspace.Outcome
 			if t.Commands, o = c.executeSegment(&c.db, t, c.writes); o.Stop == keyspace.Blocked {
 				t.Commands = t.Commands[len(firstUnit(t)):]
-				c.block(o)
+				c.handleBlockedCommand(o)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func (c *conn) executeSegment(to *target, t keyspace.Segment, writes bool) (rest
 		late := !stalled.IsZero() && stop == keyspace.Resend || writes && time.Since(began) > pollTime
 		if late && c.HungUp() {
 			if before := beforeBlockingPop(t); len(before) < len(t.Commands) {
-				defer c.end(listener.ErrCloseSilently)
+				defer c.setEndReason(listener.ErrCloseSilently)
 				if t.Commands = before; len(before) == 0 {
 					break
 				}
@@ -108,7 +108,7 @@ func (c *conn) executeSegment(to *target, t keyspace.Segment, writes bool) (rest
 		}
 		replies := o.Replies
 		o.Replies = nil // do not retain the replies while the client is blocked
-		c.emit(replies)
+		c.appendReplies(replies)
 		c.releaseReplySlot()
 		if t.Commands, stop = t.Commands[o.Done:], o.Stop; stop == keyspace.Blocked {
 			return t.Commands, o
@@ -182,10 +182,10 @@ func (c *conn) releaseReplySlot() {
 // failAll writes an error reply for each unit of a segment.
 func (c *conn) failAll(t keyspace.Segment, err error) {
 	if c.Context().Err() != nil {
-		c.end(c.Lost())
+		c.setEndReason(c.Lost())
 		return
 	}
-	for reply := c.failure(err); len(t.Commands) > 0; t.Commands = t.Commands[len(firstUnit(t)):] {
+	for reply := c.recordFailure(err); len(t.Commands) > 0; t.Commands = t.Commands[len(firstUnit(t)):] {
 		if c.w.Error(reply); len(c.w.Buf) >= keptBuffer {
 			c.flush()
 		}

@@ -84,7 +84,7 @@ func (s *spool) put(b []byte) (kept bool, err error) {
 	if s.err != nil || len(b) == 0 {
 		return false, s.err
 	}
-	s.count(len(b))
+	s.addBytes(len(b))
 	for piece := range slices.Chunk(b, chunk) {
 		if last := len(s.chunks) - 1; last >= 0 && len(s.chunks[last])+len(piece) <= chunk {
 			s.chunks[last] = append(s.chunks[last], piece...)
@@ -94,13 +94,13 @@ func (s *spool) put(b []byte) (kept bool, err error) {
 	}
 	if !s.busy {
 		s.setBusy(true)
-		go s.write()
+		go s.writeLoop()
 	}
 	return true, nil
 }
 
-// count adds n to the buffered bytes. The caller holds s.mu.
-func (s *spool) count(n int) {
+// addBytes adds n to the buffered bytes. The caller holds s.mu.
+func (s *spool) addBytes(n int) {
 	s.bytes.Add(int64(n))
 	s.all.bytes.Add(int64(n))
 }
@@ -119,7 +119,7 @@ func (s *spool) setBusy(busy bool) {
 	}
 }
 
-func (s *spool) write() {
+func (s *spool) writeLoop() {
 	for b := s.nextChunk(0); b != nil; b = s.nextChunk(len(b)) {
 		now := time.Now()
 		if s.since.Store(now.UnixNano()); s.all.timeout > 0 {
@@ -137,7 +137,7 @@ func (s *spool) nextChunk(written int) (b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
-		s.count(-written)
+		s.addBytes(-written)
 	}
 	select {
 	case s.moved <- struct{}{}:
@@ -157,13 +157,13 @@ func (s *spool) nextChunk(written int) (b []byte) {
 func (s *spool) fail(err error) {
 	s.mu.Lock()
 	s.err, s.chunks = err, nil
-	s.count(-int(s.bytes.Load()))
+	s.addBytes(-int(s.bytes.Load()))
 	s.mu.Unlock()
 	s.Conn.Close()
 }
 
-// await waits until no more than most bytes are buffered. It returns false if ctx ends first.
-func (s *spool) await(ctx context.Context, most int64) bool {
+// awaitDrained waits until no more than most bytes are buffered. It returns false if ctx ends first.
+func (s *spool) awaitDrained(ctx context.Context, most int64) bool {
 	for s.bytes.Load() > most {
 		select {
 		case <-s.moved:

@@ -26,9 +26,9 @@ func kindOf(name []byte, verb string) keyspace.TopicKind {
 	return keyspace.TopicKind(slices.Index(prefixes[:], string(appendLower(nil, name[:len(name)-len(verb)]))))
 }
 
-// restricted reports whether the client is subscribed in RESP2, where it cannot distinguish replies
+// isSubscribedInRESP2 reports whether the client is subscribed in RESP2, where it cannot distinguish replies
 // from messages.
-func (c *conn) restricted() bool { return c.sub.total > 0 && !c.w.V3 }
+func (c *conn) isSubscribedInRESP2() bool { return c.sub.total > 0 && !c.w.V3 }
 
 func (c *conn) subscribe(args [][]byte) {
 	kind, longest := kindOf(args[0], "subscribe"), keyspace.MaxKey
@@ -45,17 +45,17 @@ func (c *conn) subscribe(args [][]byte) {
 			fresh[string(name)] = true
 		}
 	}
-	if err := c.listener.hub.add(c, kind, slices.Collect(maps.Keys(fresh))); err != nil {
-		c.w.Error(c.failure(err))
+	if err := c.listener.hub.addSubscriptions(c, kind, slices.Collect(maps.Keys(fresh))); err != nil {
+		c.w.Error(c.recordFailure(err))
 		return
 	}
 	if err := c.listener.hub.syncSubscriptions(); err != nil || c.Context().Err() != nil {
 		if err != nil {
-			c.w.Error(c.failure(batchError(err, false, false)))
+			c.w.Error(c.recordFailure(batchError(err, false, false)))
 		}
-		c.listener.hub.remove(c, kind, slices.Collect(maps.Keys(fresh)))
+		c.listener.hub.removeSubscriptions(c, kind, slices.Collect(maps.Keys(fresh)))
 		_ = c.listener.hub.syncSubscriptions() // an error disconnects the subscribers
-		c.end(c.Lost())
+		c.setEndReason(c.Lost())
 		return
 	}
 	if c.sub.topics[kind] == nil {
@@ -63,7 +63,7 @@ func (c *conn) subscribe(args [][]byte) {
 	}
 	for _, name := range args[1:] {
 		c.sub.topics[kind][string(name)] = true
-		c.confirm(kind, "subscribe", name)
+		c.writeConfirmation(kind, "subscribe", name)
 	}
 	c.publishClientInfo()
 }
@@ -77,22 +77,22 @@ func (c *conn) unsubscribe(args [][]byte) {
 	if len(args) == 1 {
 		names = slices.Sorted(maps.Keys(c.sub.topics[kind]))
 	}
-	c.listener.hub.remove(c, kind, names)
+	c.listener.hub.removeSubscriptions(c, kind, names)
 	_ = c.listener.hub.syncSubscriptions() // an error disconnects the subscribers
-	c.deliver()                            // no message may follow the last confirmation
+	c.deliverMessages()                    // no message may follow the last confirmation
 	for _, name := range names {
 		delete(c.sub.topics[kind], name)
-		c.confirm(kind, "unsubscribe", []byte(name))
+		c.writeConfirmation(kind, "unsubscribe", []byte(name))
 	}
 	if len(names) == 0 {
-		c.confirm(kind, "unsubscribe", nil)
+		c.writeConfirmation(kind, "unsubscribe", nil)
 	}
 	c.publishClientInfo()
 }
 
-// confirm writes a subscription confirmation with the client's current number of topics. SSUBSCRIBE
+// writeConfirmation writes a subscription confirmation with the client's current number of topics. SSUBSCRIBE
 // channels are counted separately.
-func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
+func (c *conn) writeConfirmation(kind keyspace.TopicKind, verb string, name []byte) {
 	t := &c.sub.topics
 	c.sub.total = len(t[keyspace.Channel]) + len(t[keyspace.Pattern]) + len(t[keyspace.ShardChannel])
 	c.w.Push(3)
@@ -111,7 +111,7 @@ func (c *conn) confirm(kind keyspace.TopicKind, verb string, name []byte) {
 // leaveTopics cancels all subscriptions without sending confirmations.
 func (c *conn) leaveTopics() {
 	for kind, names := range c.sub.topics {
-		c.listener.hub.remove(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
+		c.listener.hub.removeSubscriptions(c, keyspace.TopicKind(kind), slices.Collect(maps.Keys(names)))
 	}
 	if c.sub.inbox.close(&c.listener.hub.inboxes, true); c.sub.total > 0 {
 		_ = c.listener.hub.syncSubscriptions() // an error disconnects the subscribers
@@ -121,15 +121,15 @@ func (c *conn) leaveTopics() {
 
 var messageNames = [topicKinds]string{keyspace.Channel: "message", keyspace.Pattern: "pmessage", keyspace.ShardChannel: "smessage"}
 
-// deliver writes the queued messages, skipping those from keyspaces that the user may no longer
+// deliverMessages writes the queued messages, skipping those from keyspaces that the user may no longer
 // read.
-func (c *conn) deliver() {
+func (c *conn) deliverMessages() {
 	in := &c.sub.inbox
 	if in.bytes.Load() == 0 {
 		return
 	}
 	if c.listener.Lease.Check() != nil {
-		c.end(listener.ErrShutdown)
+		c.setEndReason(listener.ErrShutdown)
 	}
 	if c.muted { // CLIENT REPLY suppresses only replies, not messages
 		c.flush()
@@ -141,7 +141,7 @@ func (c *conn) deliver() {
 	}
 	var from catalog.ID
 	hears := false
-	for n, _ := in.state(); n > 0; n-- {
+	for n, _ := in.countAndOldest(); n > 0; n-- {
 		l, ok := in.open()
 		if !ok {
 			break
@@ -150,7 +150,7 @@ func (c *conn) deliver() {
 			from, hears = l.Keyspace, c.mayReceive(l.Keyspace)
 		}
 		if hears && c.endReason == nil {
-			c.message(l)
+			c.writeMessage(l)
 		}
 		in.close(&c.listener.hub.inboxes, false)
 	}
@@ -159,10 +159,10 @@ func (c *conn) deliver() {
 	}
 }
 
-func (c *conn) message(l delivery) {
+func (c *conn) writeMessage(l delivery) {
 	if l.by.Kind == keyspace.Pattern {
 		c.w.Push(4)
-		c.strings(messageNames[l.by.Kind], l.by.Name)
+		c.writeStrings(messageNames[l.by.Kind], l.by.Name)
 	} else {
 		c.w.Push(3)
 		c.w.String(messageNames[l.by.Kind])
@@ -178,7 +178,7 @@ func (c *conn) mayReceive(id catalog.ID) bool {
 	snap, role := c.db.snap, c.db.role
 	space := snap.Collection(id)
 	if space == nil { // privileges cannot be checked, so the client might miss a message
-		c.end(listener.ErrShutdown)
+		c.setEndReason(listener.ErrShutdown)
 	}
 	return role != nil && space != nil && privileges(c.listener.Logins.Privileges(snap), snap, role, space)&catalog.SelectPrivilege != 0
 }

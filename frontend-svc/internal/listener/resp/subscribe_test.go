@@ -189,7 +189,7 @@ func TestNothingFollowsHalfAMessage(t *testing.T) {
 	c.Conn.Conn = c.spool
 	c.Terminate()
 	c.writePayload(make([]byte, keptBuffer))
-	c.confirm(keyspace.Channel, "unsubscribe", nil)
+	c.writeConfirmation(keyspace.Channel, "unsubscribe", nil)
 	if c.flush(); client.out.String() != fmt.Sprintf("$%d\r\n", keptBuffer) {
 		t.Errorf("got %.200q", client.out.String())
 	}

@@ -33,14 +33,14 @@ type target struct {
 	queues *queueSet // nil unless both the keyspace and the user exist
 }
 
-func numbered(n int) target {
+func numberedTarget(n int) target {
 	return target{keyspaceName: keyspaceName{keyspace.Schema, keyspace.Name(n), n}}
 }
 
 func (t *target) table() plan.Table { return plan.Table{ID: t.space.ID, Version: t.space.Version} }
 
-// sql returns the qualified name for use in SQL statements.
-func (p keyspaceName) sql() string {
+// qualifiedName returns the qualified name for use in SQL statements.
+func (p keyspaceName) qualifiedName() string {
 	if p.number >= 0 {
 		return p.schema + "." + p.name
 	}
@@ -87,22 +87,22 @@ func (c *conn) openTarget(t *target) error {
 			return err
 		}
 	}
-	return t.missing()
+	return t.resolveError()
 }
 
-// missing returns the reason why resolveTarget failed, or nil if it succeeded.
-func (t *target) missing() error {
+// resolveError returns the reason why resolveTarget failed, or nil if it succeeded.
+func (t *target) resolveError() error {
 	switch {
 	case t.queues != nil:
 		return nil
 	case t.role == nil:
 		return listener.ErrShutdown
 	case t.space != nil:
-		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is a %s, not a keyspace", t.sql(), t.space.Kind()).
+		return dberr.New(dberr.ObjectNotInPrerequisiteState, "%s is a %s, not a keyspace", t.qualifiedName(), t.space.Kind()).
 			WithHint("Rename it in SQL, or SELECT another database.")
 	}
-	return dberr.New(dberr.UndefinedTable, "keyspace %s does not exist", t.sql()).
-		WithHint("In SQL: CREATE COLLECTION %s TYPE KEYSPACE.", t.sql())
+	return dberr.New(dberr.UndefinedTable, "keyspace %s does not exist", t.qualifiedName()).
+		WithHint("In SQL: CREATE COLLECTION %s TYPE KEYSPACE.", t.qualifiedName())
 }
 
 // createDatabase creates a numbered database as the client's user. The database inherits the keyspace
@@ -117,16 +117,16 @@ func (c *conn) createDatabase(t *target) error {
 	if c.resolveTarget(t); t.space != nil {
 		return nil
 	}
-	create := "CREATE COLLECTION IF NOT EXISTS " + t.sql() + " TYPE KEYSPACE"
+	create := "CREATE COLLECTION IF NOT EXISTS " + t.qualifiedName() + " TYPE KEYSPACE"
 	sql := create
-	if first := numbered(0); c.resolveTarget(&first) && first.space.Events != "" {
+	if first := numberedTarget(0); c.resolveTarget(&first) && first.space.Events != "" {
 		events, _ := keyspace.ParseEvents(first.space.Events)
 		sql += ";" + t.setEvents(events)
 	}
 	err := c.runSQL(sql)
 	if errors.Is(err, dberr.InsufficientPrivilege) {
 		return dberr.New(dberr.InsufficientPrivilege, "database %d does not exist, and this user may not create it", t.number).
-			WithHint("As a superuser, in SQL: %s; GRANT ALL ON %s TO %s.", create, t.sql(), t.role.Name)
+			WithHint("As a superuser, in SQL: %s; GRANT ALL ON %s TO %s.", create, t.qualifiedName(), t.role.Name)
 	}
 	// Wait briefly even after an error, because another frontend may have created the keyspace
 	// concurrently.
@@ -142,7 +142,7 @@ func (c *conn) createDatabase(t *target) error {
 }
 
 func (p keyspaceName) setEvents(e keyspace.Events) string {
-	return fmt.Sprintf("ALTER COLLECTION %s SET (events = '%s')", p.sql(), e)
+	return fmt.Sprintf("ALTER COLLECTION %s SET (events = '%s')", p.qualifiedName(), e)
 }
 
 // runSQL runs statements in the client's session.
@@ -152,10 +152,10 @@ func (c *conn) runSQL(sql string) error {
 	return c.s.Script(ctx, sql, session.Discard{})
 }
 
-// databases returns the numbered databases that exist.
-func (c *conn) databases() (all []*target) {
+// existingDatabases returns the numbered databases that exist.
+func (c *conn) existingDatabases() (all []*target) {
 	for n := range keyspace.Databases {
-		if t := numbered(n); c.resolveTarget(&t) {
+		if t := numberedTarget(n); c.resolveTarget(&t) {
 			all = append(all, &t)
 		}
 	}
@@ -168,7 +168,7 @@ func (c *conn) parseSelectArg(arg []byte) (t target, refusal string) {
 		if n < 0 || n >= keyspace.Databases {
 			return t, "ERR DB index is out of range"
 		}
-		return numbered(int(n)), ""
+		return numberedTarget(int(n)), ""
 	}
 	schema, name, ok := strings.Cut(truncateArg(arg), ".")
 	if !ok {
@@ -176,7 +176,7 @@ func (c *conn) parseSelectArg(arg []byte) (t target, refusal string) {
 	}
 	t.keyspaceName = keyspaceName{schema, name, -1}
 	if n, ok := keyspace.Number(&catalog.Collection{Schema: schema, Name: name}); ok {
-		return numbered(n), ""
+		return numberedTarget(n), ""
 	}
 	switch c.resolveTarget(&t); {
 	case catalog.IsTemp(schema), t.space == nil && !strings.ContainsAny(name, "_abcdefghijklmnopqrstuvwxyz"):
@@ -184,7 +184,7 @@ func (c *conn) parseSelectArg(arg []byte) (t target, refusal string) {
 	case !c.listener.Logins.Privileges(t.snap).MayUse(t.snap, t.role, schema):
 		return t, "NOPERM permission denied for schema " + schema
 	case t.queues == nil:
-		return t, errorReply(t.missing())
+		return t, errorReply(t.resolveError())
 	}
 	return t, ""
 }
@@ -206,7 +206,7 @@ func (c *conn) flushAll(args [][]byte) {
 		c.w.Error(errSyntax)
 		return
 	}
-	all := c.databases()
+	all := c.existingDatabases()
 	for _, t := range all {
 		if t.rights&catalog.TruncatePrivilege == 0 {
 			c.w.Error(command.Forbidden("flushall"))
@@ -215,7 +215,7 @@ func (c *conn) flushAll(args [][]byte) {
 	}
 	for _, t := range all {
 		if reply := c.executeInternal(t, keyspace.AppendCommand(nil, "flushdb"), true); string(reply) != "+OK\r\n" {
-			c.emit(reply)
+			c.appendReplies(reply)
 			return
 		}
 	}
