@@ -38,7 +38,7 @@ func (k *key) UnmarshalJSON(text []byte) error {
 	for i, part := range parts {
 		switch part[0] {
 		case '[', '{', 'n':
-			return malformed("the parts of a key must be strings, numbers or booleans")
+			return errMalformed("the parts of a key must be strings, numbers or booleans")
 		case '"':
 			if err := json.Unmarshal(part, &(*k)[i]); err != nil {
 				return err
@@ -50,7 +50,7 @@ func (k *key) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-func (o *operation) request() rpcclient.Operation {
+func (o *operation) toRPCOperation() rpcclient.Operation {
 	op := rpcclient.Operation{
 		Schema: o.Schema, Collection: o.Collection, Key: o.Key, Document: string(o.Document),
 		IfAbsent: o.IfAbsent, Cursor: o.Cursor, Limit: o.Limit,
@@ -66,14 +66,14 @@ func (o *operation) request() rpcclient.Operation {
 	return op
 }
 
-func (c *call) batch() error {
+func (c *call) serveBatch() error {
 	var b batch
-	if err := c.read(&b); err != nil {
+	if err := c.decodeBody(&b); err != nil {
 		return err
 	}
 	return c.runWithRetry(func() error {
-		defer c.out.raw("}")
-		return c.runBatch(&b, c.out.raw("{"))
+		defer c.out.writeRaw("}")
+		return c.runBatch(&b, c.out.writeRaw("{"))
 	})
 }
 
@@ -82,24 +82,24 @@ func (c *call) batch() error {
 func (c *call) runBatch(b *batch, out *buffer) error {
 	ops := make([]rpcclient.Operation, len(b.Operations))
 	for i := range ops {
-		ops[i] = b.Operations[i].request()
+		ops[i] = b.Operations[i].toRPCOperation()
 	}
 	return c.session().Atomically(c.ctx, func() error {
 		all, err := c.sess.Batch(c.ctx, ops)
 		if err != nil {
 			return &atIndex{error: err, index: len(all)}
 		}
-		out.raw(`"results":[`)
+		out.writeRaw(`"results":[`)
 		for i, o := range all {
 			c.s.listener.Metrics.Completed(counted[ops[i].Verb])
-			out.comma().raw(`{"found":`).raw(strconv.FormatBool(o.Found))
+			out.writeComma().writeRaw(`{"found":`).writeRaw(strconv.FormatBool(o.Found))
 			if ops[i].Verb == rpcclient.List {
-				out.comma().documents(&o)
+				out.writeComma().writeDocuments(&o)
 			} else if len(o.Documents) > 0 {
-				out.comma().document(&o.Documents[0])
+				out.writeComma().writeDocument(&o.Documents[0])
 			}
-			out.raw("}")
+			out.writeRaw("}")
 		}
-		return out.raw("]").account()
+		return out.writeRaw("]").reserveGrowth()
 	})
 }

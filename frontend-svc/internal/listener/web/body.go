@@ -22,11 +22,11 @@ const maxAnonymousBody = 8 << 10
 
 func (c *call) readUntil(t time.Time) { http.NewResponseController(c.w).SetReadDeadline(t) }
 
-// body reads the request's JSON body. It requires a JSON Content-Type, which an HTML form cannot
+// readJSONBody reads the request's JSON body. It requires a JSON Content-Type, which an HTML form cannot
 // send, as a defense against cross-site request forgery.
-func (c *call) body() ([]byte, error) {
+func (c *call) readJSONBody() ([]byte, error) {
 	if kind := c.contentType(); kind != "application/json" && (kind != "application/merge-patch+json" || c.r.Method != http.MethodPatch) {
-		return nil, refusal(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
+		return nil, newStatusError(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 	}
 	return c.readBody()
 }
@@ -46,7 +46,7 @@ func (c *call) readBody() ([]byte, error) {
 	coding := c.r.Header.Get("Content-Encoding")
 	switch {
 	case coding != "" && coding != "gzip":
-		return nil, refusal(http.StatusUnsupportedMediaType, "the only supported Content-Encoding is gzip")
+		return nil, newStatusError(http.StatusUnsupportedMediaType, "the only supported Content-Encoding is gzip")
 	case c.r.ContentLength > int64(limit):
 		return nil, errTooLong(limit)
 	}
@@ -67,31 +67,31 @@ func (c *call) readBody() ([]byte, error) {
 	case typed:
 		return nil, err
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, refusal(http.StatusRequestTimeout, "timed out reading the request body")
+		return nil, newStatusError(http.StatusRequestTimeout, "timed out reading the request body")
 	}
-	return nil, malformed("cannot read the request body: %v", err)
+	return nil, errMalformed("cannot read the request body: %v", err)
 }
 
-// read decodes the body into v.
-func (c *call) read(v any) error {
-	body, err := c.body()
+// decodeBody decodes the body into v.
+func (c *call) decodeBody(v any) error {
+	body, err := c.readJSONBody()
 	if err != nil {
 		return err
 	}
-	return decode(body, v)
+	return decodeStrictJSON(body, v)
 }
 
-// decode parses JSON into v. It rejects unknown fields, because ignoring a misspelled one such as
+// decodeStrictJSON parses JSON into v. It rejects unknown fields, because ignoring a misspelled one such as
 // "transaction" would silently change the request.
-func decode(text []byte, v any) error {
+func decodeStrictJSON(text []byte, v any) error {
 	if !utf8.Valid(text) {
 		return dberr.New(dberr.CharacterNotInRepertoire, "invalid byte sequence for encoding \"UTF8\"")
 	}
-	d := strict(text)
+	d := newStrictDecoder(text)
 	err := d.Decode(v)
 	if err == nil {
 		if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
-			return malformed("unexpected data after the request's JSON")
+			return errMalformed("unexpected data after the request's JSON")
 		}
 		return listener.CheckSurrogates(text)
 	}
@@ -99,14 +99,14 @@ func decode(text []byte, v any) error {
 		return err
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && e.Field != "" {
-		return malformed("field %q of the request cannot be a JSON %.40s", e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Value)
+		return errMalformed("field %q of the request cannot be a JSON %.40s", e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Value)
 	} else if ok {
-		return malformed("the request must be a JSON object")
+		return errMalformed("the request must be a JSON object")
 	}
-	return malformed("the request's JSON is not valid: %.200s", strings.TrimPrefix(err.Error(), "json: "))
+	return errMalformed("the request's JSON is not valid: %.200s", strings.TrimPrefix(err.Error(), "json: "))
 }
 
-func strict(text []byte) *json.Decoder {
+func newStrictDecoder(text []byte) *json.Decoder {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	return d
@@ -121,7 +121,7 @@ func (l *list[T]) UnmarshalJSON(text []byte) error {
 	if text[0] != '[' {
 		return json.Unmarshal(text, (*[]T)(l))
 	}
-	d := strict(text)
+	d := newStrictDecoder(text)
 	_, err := d.Token()
 	for *l = (list[T]{}); err == nil && d.More(); {
 		if len(*l) == session.MaxBatch {

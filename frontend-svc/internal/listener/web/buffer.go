@@ -47,8 +47,8 @@ func (b *buffer) free() {
 
 var errNoMemory = dberr.New(dberr.Busy, "too many large requests and responses are in progress")
 
-// account reserves memory from the listener for the buffer's growth since the last call.
-func (b *buffer) account() error {
+// reserveGrowth reserves memory from the listener for the buffer's growth since the last call.
+func (b *buffer) reserveGrowth() error {
 	if len(b.b) <= smallBuffer+b.held {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (b *buffer) fill(r io.Reader, limit int, progress func()) error {
 		if b.b = b.b[:before+n]; len(b.b) > limit {
 			return errTooLong(limit)
 		}
-		if err := b.account(); err != nil {
+		if err := b.reserveGrowth(); err != nil {
 			return err
 		}
 		switch {
@@ -89,26 +89,26 @@ func errTooLong(limit int) error {
 	return dberr.New(dberr.ProgramLimitExceeded, "the request is longer than %d bytes", limit)
 }
 
-func (b *buffer) raw(s string) *buffer {
+func (b *buffer) writeRaw(s string) *buffer {
 	b.b = append(b.b, s...)
 	return b
 }
 
-func (b *buffer) string(s string) *buffer {
+func (b *buffer) writeString(s string) *buffer {
 	b.b = value.AppendJSONString(b.b, s)
 	return b
 }
 
-// comma appends a comma, unless the next element is the first of its array or object.
-func (b *buffer) comma() *buffer {
+// writeComma appends a comma, unless the next element is the first of its array or object.
+func (b *buffer) writeComma() *buffer {
 	if last := b.b[len(b.b)-1]; last != '[' && last != '{' {
-		b.raw(",")
+		b.writeRaw(",")
 	}
 	return b
 }
 
-// json appends v using encoding/json, for output that is not worth encoding by hand.
-func (b *buffer) json(v any) *buffer {
+// writeJSON appends v using encoding/json, for output that is not worth encoding by hand.
+func (b *buffer) writeJSON(v any) *buffer {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // callers pass only strings and integers, which cannot fail

@@ -56,9 +56,9 @@ func (s *server) handler(serve func(*call) error) http.HandlerFunc {
 		switch {
 		case c.sent:
 		case err != nil:
-			c.fail(err)
+			c.sendError(err)
 		default:
-			c.send(jsonType)
+			c.sendResponse(jsonType)
 		}
 	}
 }
@@ -110,17 +110,17 @@ func (c *call) release() {
 	c.conn.Logout()
 }
 
-// send sends the response. It ignores write errors, whose only consequence is that the connection
+// sendResponse sends the response. It ignores write errors, whose only consequence is that the connection
 // closes.
-func (c *call) send(contentType []string) {
+func (c *call) sendResponse(contentType []string) {
 	if len(c.out.b) == 0 {
 		c.w.WriteHeader(c.status)
 		return
 	}
-	c.out.raw("\n")
+	c.out.writeRaw("\n")
 	c.header["Content-Type"] = contentType
 	if len(c.out.b) >= compressFrom && acceptsGzip(c.r) {
-		z, done := c.compress()
+		z, done := c.newGzipWriter()
 		defer done()
 		c.w.WriteHeader(c.status)
 		z.Write(c.out.b)

@@ -18,30 +18,30 @@ var counted = [...]string{
 	rpcclient.Patch: "UPDATE", rpcclient.Delete: "DELETE",
 }
 
-// document returns the handler for an operation on one document.
-func document(verb rpcclient.Verb) func(*call) error {
+// documentHandler returns the handler for an operation on one document.
+func documentHandler(verb rpcclient.Verb) func(*call) error {
 	return func(c *call) error {
-		op, unless := c.operation(verb), etags(c.r, "If-None-Match", true)
-		op.IfMatch = etags(c.r, "If-Match", false)
+		op, unless := c.newOperation(verb), parseETags(c.r, "If-None-Match", true)
+		op.IfMatch = parseETags(c.r, "If-Match", false)
 		if verb == rpcclient.Get {
-			return c.operate(op, unless)
+			return c.runOperation(op, unless)
 		}
 		if op.IfAbsent = unless != nil; op.IfAbsent && unless[0] != "*" {
 			return dberr.New(dberr.FeatureNotSupported, "If-None-Match must be * in a write request")
 		}
 		if verb != rpcclient.Delete {
-			body, err := c.body()
+			body, err := c.readJSONBody()
 			if err != nil {
 				return err
 			}
 			op.Document = string(body)
 		}
-		return c.runWithRetry(func() error { return c.operate(op, nil) })
+		return c.runWithRetry(func() error { return c.runOperation(op, nil) })
 	}
 }
 
-// operation returns an operation on the collection and key that the URL names.
-func (c *call) operation(verb rpcclient.Verb) *rpcclient.Operation {
+// newOperation returns an operation on the collection and key that the URL names.
+func (c *call) newOperation(verb rpcclient.Verb) *rpcclient.Operation {
 	op := &rpcclient.Operation{Verb: verb, Schema: c.r.URL.Query().Get("schema"), Collection: c.r.PathValue("name")}
 	path := c.r.URL.RawPath // EscapedPath loses %2F if the path also has unescaped special characters
 	if path == "" {
@@ -55,9 +55,9 @@ func (c *call) operation(verb rpcclient.Verb) *rpcclient.Operation {
 	return op
 }
 
-// etags returns the ETags in a header, and at least one if the header is present. Unless weak is
+// parseETags returns the ETags in a header, and at least one if the header is present. Unless weak is
 // set, a weak ETag keeps its W/ prefix and so matches nothing.
-func etags(r *http.Request, header string, weak bool) (tags []string) {
+func parseETags(r *http.Request, header string, weak bool) (tags []string) {
 	for _, line := range r.Header[header] {
 		for tag := range strings.SplitSeq(line, ",") {
 			if tag = strings.TrimSpace(tag); weak {
@@ -69,8 +69,8 @@ func etags(r *http.Request, header string, weak bool) (tags []string) {
 	return tags
 }
 
-// operate runs op and responds with the document, or with 304 if the document's ETag is in known.
-func (c *call) operate(op *rpcclient.Operation, known []string) error {
+// runOperation runs op and responds with the document, or with 304 if the document's ETag is in known.
+func (c *call) runOperation(op *rpcclient.Operation, known []string) error {
 	o, err := c.session().Operate(c.ctx, op)
 	if err != nil {
 		return err
@@ -91,15 +91,15 @@ func (c *call) operate(op *rpcclient.Operation, known []string) error {
 		return nil
 	case op.Verb == rpcclient.Insert || op.IfAbsent:
 		c.status = http.StatusCreated
-		c.header.Set("Location", location(op, d.Key))
+		c.header.Set("Location", documentLocation(op, d.Key))
 	}
-	if c.out.raw(d.JSON); op.Writes() {
+	if c.out.writeRaw(d.JSON); op.Writes() {
 		return nil // the write has taken effect, so a lack of memory must not fail it
 	}
-	return c.out.account()
+	return c.out.reserveGrowth()
 }
 
-func location(op *rpcclient.Operation, key []string) string {
+func documentLocation(op *rpcclient.Operation, key []string) string {
 	parts := append([]string{op.Collection}, key...)
 	for i, part := range parts {
 		if parts[i] = url.PathEscape(part); part == "." || part == ".." {

@@ -71,12 +71,12 @@ func checkQuery(r *http.Request) error {
 	}
 	params, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return malformed("the URL is not valid: %v", err)
+		return errMalformed("the URL is not valid: %v", err)
 	}
 	for name := range params {
 		known := name == "schema" && r.PathValue("name") != "" || r.URL.Path == ingestPath && (name == "schema" || name == "precision")
 		if r.Method != http.MethodGet && r.Method != http.MethodHead && !known {
-			return malformed("unknown query parameter %.40q", name)
+			return errMalformed("unknown query parameter %.40q", name)
 		}
 	}
 	return nil

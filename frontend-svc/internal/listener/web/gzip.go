@@ -27,8 +27,8 @@ func acceptsGzip(r *http.Request) bool {
 	return false
 }
 
-// compress returns a writer that compresses the response, and a function that finishes it.
-func (c *call) compress() (z *gzip.Writer, done func()) {
+// newGzipWriter returns a writer that compresses the response, and a function that finishes it.
+func (c *call) newGzipWriter() (z *gzip.Writer, done func()) {
 	c.header.Set("Content-Encoding", "gzip")
 	c.header.Set("Vary", "Accept-Encoding")
 	z = compressors.Get().(*gzip.Writer)

@@ -200,7 +200,7 @@ func (c *call) replayResponse(row *rpcclient.Operation, request string) error {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", answers, err)
 	case k.Request != request:
-		return refusal(http.StatusUnprocessableEntity, "the Idempotency-Key was used for another request")
+		return newStatusError(http.StatusUnprocessableEntity, "the Idempotency-Key was used for another request")
 	case k.Status/100 != 2: // the row was modified through SQL
 		return dberr.New(dberr.StatementCompletionUnknown, "the stored response for this Idempotency-Key is lost")
 	}
@@ -211,7 +211,7 @@ func (c *call) replayResponse(row *rpcclient.Operation, request string) error {
 	}
 	c.header.Set("Idempotent-Replayed", "true")
 	c.status = k.Status
-	c.out.raw(k.Body)
+	c.out.writeRaw(k.Body)
 	return nil
 }
 

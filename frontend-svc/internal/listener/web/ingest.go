@@ -27,11 +27,11 @@ type rejection struct {
 	Message  string `json:"message"`
 }
 
-// ingest stores the points of a body in line protocol. If some lines are rejected, the status is not
+// serveIngest stores the points of a body in line protocol. If some lines are rejected, the status is not
 // 200, so that a client that ignores the response body does not lose them silently.
-func (c *call) ingest() error {
+func (c *call) serveIngest() error {
 	if c.idempotencyKey() != "" {
-		return malformed("ingestion takes no Idempotency-Key, because repeating a point with a timestamp only overwrites it")
+		return errMalformed("ingestion takes no Idempotency-Key, because repeating a point with a timestamp only overwrites it")
 	}
 	params := c.r.URL.Query()
 	precision, err := lineprotocol.ParsePrecision(params.Get("precision"))
@@ -40,7 +40,7 @@ func (c *call) ingest() error {
 	}
 	// A form of another site can send text/plain, but checkOrigin has refused it.
 	if c.contentType() != "text/plain" {
-		return refusal(http.StatusUnsupportedMediaType, "the Content-Type must be text/plain")
+		return newStatusError(http.StatusUnsupportedMediaType, "the Content-Type must be text/plain")
 	}
 	body, err := c.readBody()
 	if err != nil {
@@ -62,5 +62,5 @@ func (c *call) ingest() error {
 	if out.Rejected > 0 {
 		c.status = http.StatusUnprocessableEntity
 	}
-	return c.out.json(out).account()
+	return c.out.writeJSON(out).reserveGrowth()
 }

@@ -15,8 +15,8 @@ import (
 
 const maxPage = 1000
 
-// page returns the pagination parameters of the request.
-func (c *call) page() (cursor string, limit int, err error) {
+// parsePagination returns the pagination parameters of the request.
+func (c *call) parsePagination() (cursor string, limit int, err error) {
 	q := c.r.URL.Query()
 	if limit, err = strconv.Atoi(cmp.Or(q.Get("limit"), "100")); err != nil || limit < 1 || limit > maxPage {
 		return "", 0, dberr.New(dberr.InvalidParameterValue, "the limit must be between 1 and %d", maxPage)
@@ -25,8 +25,8 @@ func (c *call) page() (cursor string, limit int, err error) {
 }
 
 func (c *call) listDocuments() (err error) {
-	op := c.operation(rpcclient.List)
-	if op.Cursor, op.Limit, err = c.page(); err != nil {
+	op := c.newOperation(rpcclient.List)
+	if op.Cursor, op.Limit, err = c.parsePagination(); err != nil {
 		return err
 	}
 	o, err := c.session().Operate(c.ctx, op)
@@ -34,30 +34,30 @@ func (c *call) listDocuments() (err error) {
 		return err
 	}
 	c.s.listener.Metrics.Completed(counted[op.Verb])
-	return c.out.raw("{").documents(&o).raw("}").account()
+	return c.out.writeRaw("{").writeDocuments(&o).writeRaw("}").reserveGrowth()
 }
 
-func (b *buffer) documents(o *session.Outcome) *buffer {
-	b.raw(`"documents":[`)
+func (b *buffer) writeDocuments(o *session.Outcome) *buffer {
+	b.writeRaw(`"documents":[`)
 	for i := range o.Documents {
-		b.comma().raw("{").document(&o.Documents[i]).raw("}")
+		b.writeComma().writeRaw("{").writeDocument(&o.Documents[i]).writeRaw("}")
 	}
-	return b.raw("]").next(o.Next)
+	return b.writeRaw("]").writeNextCursor(o.Next)
 }
 
-func (b *buffer) document(d *session.Document) *buffer {
-	b.raw(`"key":[`)
+func (b *buffer) writeDocument(d *session.Document) *buffer {
+	b.writeRaw(`"key":[`)
 	for _, part := range d.Key {
-		b.comma().string(part)
+		b.writeComma().writeString(part)
 	}
-	return b.raw(`],"etag":`).string(d.ETag).raw(`,"document":`).raw(d.JSON)
+	return b.writeRaw(`],"etag":`).writeString(d.ETag).writeRaw(`,"document":`).writeRaw(d.JSON)
 }
 
-func (b *buffer) next(cursor string) *buffer {
+func (b *buffer) writeNextCursor(cursor string) *buffer {
 	if cursor == "" {
 		return b
 	}
-	return b.raw(`,"next":`).string(cursor)
+	return b.writeRaw(`,"next":`).writeString(cursor)
 }
 
 type collection struct {
@@ -90,7 +90,7 @@ func collectionOf(c *catalog.Collection) collection {
 }
 
 func (c *call) listCollections() error {
-	cursor, limit, err := c.page()
+	cursor, limit, err := c.parsePagination()
 	if err != nil {
 		return err
 	}
@@ -115,6 +115,6 @@ func (c *call) listCollections() error {
 		all, last = all[:limit], all[limit-1]
 		cursor = base64.RawURLEncoding.EncodeToString([]byte(last.Schema + "\x00" + last.Name))
 	}
-	c.out.raw(`{"collections":`).json(all).next(cursor).raw("}")
+	c.out.writeRaw(`{"collections":`).writeJSON(all).writeNextCursor(cursor).writeRaw("}")
 	return nil
 }

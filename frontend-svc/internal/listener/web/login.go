@@ -23,10 +23,10 @@ func (c *call) authenticate() (*security.Login, error) {
 		if _, key := security.KeyName(token); key || issuer.IsToken(token) {
 			return c.conn.Login(c.ctx, "", token)
 		}
-		return c.resume(token)
+		return c.authenticateToken(token)
 	}
 	if cookie, err := c.r.Cookie(c.cookieName()); err == nil {
-		return c.resume(cookie.Value)
+		return c.authenticateToken(cookie.Value)
 	}
 	if c.conn.CommonName() != "" {
 		return c.conn.Login(c.ctx, "", "")
@@ -34,12 +34,12 @@ func (c *call) authenticate() (*security.Login, error) {
 	return nil, errNoLogin
 }
 
-func (c *call) resume(text string) (*security.Login, error) {
+func (c *call) authenticateToken(text string) (*security.Login, error) {
 	t, ok := readToken(text, clock.Now())
 	if !ok {
 		return nil, errToken
 	}
-	return c.conn.Resume(c.ctx, t.user(), t.proves, errToken)
+	return c.conn.Resume(c.ctx, t.user(), t.matchesAccount, errToken)
 }
 
 // cookieName returns the name of the login cookie. The name includes the port, because browsers
@@ -66,9 +66,9 @@ type identity struct {
 	Token     string    `json:"token,omitempty"`
 }
 
-func (c *call) login() error {
+func (c *call) serveLogin() error {
 	var given credentials
-	if err := c.read(&given); err != nil {
+	if err := c.decodeBody(&given); err != nil {
 		return err
 	}
 	login, key, err := c.conn.ClientKey(c.ctx, given.User, given.Password)
@@ -81,17 +81,17 @@ func (c *call) login() error {
 	} else {
 		id.Token = token
 	}
-	c.out.json(id)
+	c.out.writeJSON(id)
 	return nil
 }
 
-func (c *call) logout() error {
+func (c *call) serveLogout() error {
 	c.setCookie("", -1)
 	c.status = http.StatusNoContent
 	return nil
 }
 
 func (c *call) getSession() error {
-	c.out.json(identity{User: c.user.Name, Superuser: c.user.Superuser})
+	c.out.writeJSON(identity{User: c.user.Name, Superuser: c.user.Superuser})
 	return nil
 }

@@ -54,11 +54,13 @@ type partlyCommitted struct{ error }
 // Unwrap returns the wrapped error.
 func (e partlyCommitted) Unwrap() error { return e.error }
 
-func malformed(format string, args ...any) error {
+func errMalformed(format string, args ...any) error {
 	return dberr.New(dberr.ProtocolViolation, format, args...)
 }
 
-func refusal(status int, message string) error { return &withStatus{malformed("%s", message), status} }
+func newStatusError(status int, message string) error {
+	return &withStatus{errMalformed("%s", message), status}
+}
 
 // truncateMessage truncates a message, which may quote a value of any length.
 func truncateMessage(text string) string {
@@ -89,8 +91,8 @@ func problemOf(err error, requestID string) *problem {
 	return p
 }
 
-// problem counts and logs an error, and converts it for the client.
-func (c *call) problem(err error) *problem {
+// toProblem counts and logs an error, and converts it for the client.
+func (c *call) toProblem(err error) *problem {
 	if code := dberr.CodeOf(err); code == dberr.QueryCanceled || code == dberr.Internal {
 		if cause := cmp.Or(c.terminationCause(), err); errors.As(err, new(partlyCommitted)) {
 			err = partlyCommitted{cause}
@@ -121,9 +123,9 @@ func (c *call) terminationCause() error {
 	return nil
 }
 
-// fail sends an error instead of the response.
-func (c *call) fail(err error) {
-	p := c.problem(err)
+// sendError sends an error instead of the response.
+func (c *call) sendError(err error) {
+	p := c.toProblem(err)
 	for _, name := range responseHeaders {
 		c.header.Del(name)
 	}
@@ -140,6 +142,6 @@ func (c *call) fail(err error) {
 		}
 	}
 	c.status, c.out.b = p.Status, c.out.b[:0]
-	c.out.json(p)
-	c.send([]string{"application/problem+json"})
+	c.out.writeJSON(p)
+	c.sendResponse([]string{"application/problem+json"})
 }

@@ -34,7 +34,7 @@ type shape struct {
 
 func (s shape) check() error {
 	if s.Format != "" && s.Format != "json" && s.Format != "text" {
-		return malformed(`"format" must be "json" or "text"`)
+		return errMalformed(`"format" must be "json" or "text"`)
 	}
 	return nil
 }
@@ -55,14 +55,14 @@ func (s *settings) UnmarshalJSON(text []byte) error {
 // prepare validates the query and applies its settings to the session.
 func (q *query) prepare(ctx context.Context, s *session.Session) error {
 	if (q.Statements == nil) == (q.SQL == nil) || q.SQL == nil && q.Params != nil {
-		return malformed(`a query must have either "sql" or "statements"`)
+		return errMalformed(`a query must have either "sql" or "statements"`)
 	}
 	if err := q.check(); err != nil {
 		return err
 	}
 	for i, st := range q.Statements {
 		if st.SQL == nil {
-			return &atIndex{error: malformed(`a statement needs "sql"`), index: i}
+			return &atIndex{error: errMalformed(`a statement needs "sql"`), index: i}
 		}
 	}
 	for name, v := range q.Settings {
@@ -79,16 +79,16 @@ func (q *query) prepare(ctx context.Context, s *session.Session) error {
 // run executes the statements and writes their results to r.
 func (q *query) run(ctx context.Context, r *results) error {
 	if q.Transaction {
-		return r.s.Atomically(ctx, func() error { return q.each(ctx, r) })
+		return r.s.Atomically(ctx, func() error { return q.runStatements(ctx, r) })
 	}
-	err := q.each(ctx, r)
+	err := q.runStatements(ctx, r)
 	if err != nil && r.committed {
 		return partlyCommitted{err}
 	}
 	return err
 }
 
-func (q *query) each(ctx context.Context, r *results) error {
+func (q *query) runStatements(ctx context.Context, r *results) error {
 	if q.SQL != nil {
 		return r.s.Query(ctx, *q.SQL, string(q.Params), r)
 	}
@@ -100,22 +100,22 @@ func (q *query) each(ctx context.Context, r *results) error {
 	return nil
 }
 
-// collect runs a query and appends the fields of its response to out.
-func (c *call) collect(q *query, out *buffer) error {
+// collectQuery runs a query and appends the fields of its response to out.
+func (c *call) collectQuery(q *query, out *buffer) error {
 	return c.collectResults(q.shape, out, func(r *results) error { return q.run(c.ctx, r) })
 }
 
 func (c *call) collectResults(how shape, out *buffer, run func(*results) error) error {
-	r := &results{shape: how, s: c.session(), out: out.raw(`"results":[`)}
+	r := &results{shape: how, s: c.session(), out: out.writeRaw(`"results":[`)}
 	err := run(r)
-	out.raw("]")
+	out.writeRaw("]")
 	r.appendNotices()
 	return err
 }
 
 func (c *call) readQuery() (*query, error) {
 	q := new(query)
-	if err := c.read(q); err != nil {
+	if err := c.decodeBody(q); err != nil {
 		return nil, err
 	}
 	return q, q.prepare(c.ctx, c.session())
@@ -131,21 +131,21 @@ func (c *call) checkNoOpenTransaction(err error) error {
 		WithHint("Commit or roll back in the same request, or use /v1/ws.")
 }
 
-func (c *call) query() error {
+func (c *call) serveQuery() error {
 	q, err := c.readQuery()
 	if err != nil {
 		return err
 	}
 	q.Transaction = q.Transaction || c.idempotencyKey() != ""
 	return c.checkNoOpenTransaction(c.runIdempotent(func() error {
-		defer c.out.raw("}")
-		return c.collect(q, c.out.raw("{"))
+		defer c.out.writeRaw("}")
+		return c.collectQuery(q, c.out.writeRaw("{"))
 	}))
 }
 
-// stream responds to a query with newline-delimited JSON. An error sets the HTTP status only if no
+// serveStream responds to a query with newline-delimited JSON. An error sets the HTTP status only if no
 // output has been sent yet. Otherwise it becomes the last line.
-func (c *call) stream() error {
+func (c *call) serveStream() error {
 	q, err := c.readQuery()
 	if err != nil {
 		return err
@@ -159,12 +159,12 @@ func (c *call) stream() error {
 		return err
 	}
 	if err != nil {
-		c.out.raw(`{"error":`).json(c.problem(err))
+		c.out.writeRaw(`{"error":`).writeJSON(c.toProblem(err))
 	} else {
-		c.out.raw(`{"done":true`)
+		c.out.writeRaw(`{"done":true`)
 	}
 	r.appendNotices()
-	c.out.raw("}\n")
+	c.out.writeRaw("}\n")
 	c.release()
 	if err = lines.flush(); lines.done != nil {
 		lines.done()
@@ -185,7 +185,7 @@ func (l *lines) flush() error {
 		c.sent = true
 		c.header.Set("Content-Type", "application/x-ndjson")
 		if acceptsGzip(c.r) {
-			l.w, l.done = c.compress()
+			l.w, l.done = c.newGzipWriter()
 		}
 	}
 	_, err := l.w.Write(c.out.b)

@@ -43,9 +43,9 @@ type results struct {
 // Columns starts a result set with the given columns.
 func (r *results) Columns(cols []rpcclient.Column) error {
 	if r.described = true; r.flush != nil {
-		r.out.raw("{").columns(cols).raw("}\n")
+		r.out.writeRaw("{").writeColumns(cols).writeRaw("}\n")
 	} else {
-		r.out.comma().raw("{").columns(cols).raw(`,"rows":[`)
+		r.out.writeComma().writeRaw("{").writeColumns(cols).writeRaw(`,"rows":[`)
 	}
 	return nil
 }
@@ -53,15 +53,15 @@ func (r *results) Columns(cols []rpcclient.Column) error {
 // BinaryColumns is the same as Columns, because JSON has no binary format.
 func (r *results) BinaryColumns(cols []rpcclient.Column) error { return r.Columns(cols) }
 
-func (b *buffer) columns(cols []rpcclient.Column) *buffer {
-	b.raw(`"columns":[`)
+func (b *buffer) writeColumns(cols []rpcclient.Column) *buffer {
+	b.writeRaw(`"columns":[`)
 	for i := range cols {
-		b.comma().raw(`{"name":`).string(cols[i].Name).raw(`,"type":`).typeName(cols[i].Type).raw("}")
+		b.writeComma().writeRaw(`{"name":`).writeString(cols[i].Name).writeRaw(`,"type":`).typeName(cols[i].Type).writeRaw("}")
 	}
-	return b.raw("]")
+	return b.writeRaw("]")
 }
 
-func (b *buffer) typeName(t value.Type) *buffer { return b.string(b.listener.TypeName(t)) }
+func (b *buffer) typeName(t value.Type) *buffer { return b.writeString(b.listener.TypeName(t)) }
 
 // Rows appends rows until it reaches MaxRows or the response is too large.
 func (r *results) Rows(b *value.Batch, from, to int) error {
@@ -70,14 +70,14 @@ func (r *results) Rows(b *value.Batch, from, to int) error {
 			return rpcclient.ErrEnough
 		}
 		if r.rows++; r.flush == nil {
-			r.out.comma()
+			r.out.writeComma()
 		}
-		if err := r.row(b, i); err != nil {
+		if err := r.writeRow(b, i); err != nil {
 			return err
 		}
 		if r.flush != nil {
-			r.out.raw("\n")
-		} else if r.overflows() {
+			r.out.writeRaw("\n")
+		} else if r.checkOverflow() {
 			return rpcclient.ErrEnough
 		}
 		if r.flush != nil && (len(r.out.b) >= smallBuffer || i == to-1) {
@@ -89,12 +89,12 @@ func (r *results) Rows(b *value.Batch, from, to int) error {
 	return nil
 }
 
-func (r *results) overflows() bool {
-	r.full = r.full || len(r.out.b) > int(r.out.listener.Config.MaxMessage) || r.out.account() != nil
+func (r *results) checkOverflow() bool {
+	r.full = r.full || len(r.out.b) > int(r.out.listener.Config.MaxMessage) || r.out.reserveGrowth() != nil
 	return r.full
 }
 
-func (r *results) row(b *value.Batch, i int) (err error) {
+func (r *results) writeRow(b *value.Batch, i int) (err error) {
 	line, env := append(r.out.b, '['), r.s.Env()
 	most := math.MaxInt
 	if r.flush == nil { // a longer response would be rejected, so stop building it
@@ -129,27 +129,27 @@ func (r *results) row(b *value.Batch, i int) (err error) {
 // Complete ends a statement's result with its command tag.
 func (r *results) Complete(tag string) error {
 	switch {
-	case r.overflows():
+	case r.checkOverflow():
 		return r.errFull()
 	case r.flush != nil:
-		r.out.raw("{")
+		r.out.writeRaw("{")
 	case r.described:
-		r.out.raw("],")
+		r.out.writeRaw("],")
 	default:
-		r.out.comma().raw("{")
+		r.out.writeComma().writeRaw("{")
 	}
 	r.out.listener.Metrics.Completed(tag)
 	r.committed = r.committed || tag == "COMMIT" || r.s.Status() == rpcclient.Idle
 	switch command := strings.TrimRight(tag, " 0123456789"); {
 	case r.truncated: // the total number of rows is unknown
-		r.out.raw(`"tag":`).string(command).raw(`,"truncated":true}`)
+		r.out.writeRaw(`"tag":`).writeString(command).writeRaw(`,"truncated":true}`)
 	case command != tag:
-		r.out.raw(`"tag":`).string(tag).raw(`,"count":`).raw(tag[strings.LastIndexByte(tag, ' ')+1:]).raw("}")
+		r.out.writeRaw(`"tag":`).writeString(tag).writeRaw(`,"count":`).writeRaw(tag[strings.LastIndexByte(tag, ' ')+1:]).writeRaw("}")
 	default:
-		r.out.raw(`"tag":`).string(tag).raw("}")
+		r.out.writeRaw(`"tag":`).writeString(tag).writeRaw("}")
 	}
 	r.described, r.rows, r.truncated = false, 0, false
-	if r.flush != nil && len(r.out.raw("\n").b) >= smallBuffer {
+	if r.flush != nil && len(r.out.writeRaw("\n").b) >= smallBuffer {
 		return r.flush()
 	}
 	return nil
@@ -174,6 +174,6 @@ func (r *results) Notice(n *rpcclient.Notice) error {
 
 func (r *results) appendNotices() {
 	if r.notices != nil {
-		r.out.raw(`,"notices":`).json(r.notices)
+		r.out.writeRaw(`,"notices":`).writeJSON(r.notices)
 	}
 }

@@ -35,9 +35,9 @@ type request struct {
 // parse reports whether the text is a valid request. An invalid one always gets an error response,
 // even if it has no ID.
 func (r *request) parse() bool {
-	r.err = decode(r.text.b, r)
+	r.err = decodeStrictJSON(r.text.b, r)
 	if r.err == nil && (r.Version != "2.0" || r.Method == "") {
-		r.err = malformed(`a request must have "jsonrpc": "2.0" and a "method"`)
+		r.err = errMalformed(`a request must have "jsonrpc": "2.0" and a "method"`)
 	}
 	if r.code = rpcDatabase; r.err == nil {
 		return true
@@ -59,7 +59,7 @@ func withParams[P any](f func(*socket, *P, *buffer) error) procedure {
 	return func(s *socket, r *request, out *buffer) error {
 		params := new(P)
 		if r.Params != nil {
-			if err := decode(r.Params, params); err != nil {
+			if err := decodeStrictJSON(r.Params, params); err != nil {
 				r.code = rpcParams
 				return err
 			}
@@ -76,15 +76,15 @@ var procedures = map[string]procedure{
 	"deallocate": withParams((*socket).deallocate),
 	"begin":      withParams((*socket).begin),
 	"commit":     withParams((*socket).commit),
-	"rollback":   withParams(func(s *socket, _ *struct{}, _ *buffer) error { return s.run("ROLLBACK") }),
-	"listen":     withParams(func(s *socket, p *channel, _ *buffer) error { return s.run("LISTEN " + p.quoted()) }),
-	"unlisten":   withParams(func(s *socket, p *channel, _ *buffer) error { return s.run("UNLISTEN " + p.quoted()) }),
+	"rollback":   withParams(func(s *socket, _ *struct{}, _ *buffer) error { return s.runSQL("ROLLBACK") }),
+	"listen":     withParams(func(s *socket, p *channel, _ *buffer) error { return s.runSQL("LISTEN " + p.quoted()) }),
+	"unlisten":   withParams(func(s *socket, p *channel, _ *buffer) error { return s.runSQL("UNLISTEN " + p.quoted()) }),
 	"notify":     withParams((*socket).notifyChannel),
-	"ping":       nothing,
-	"cancel":     nothing, // receive has already canceled the statement
+	"ping":       doNothing,
+	"cancel":     doNothing, // receive has already canceled the statement
 }
 
-func nothing(*socket, *request, *buffer) error { return nil }
+func doNothing(*socket, *request, *buffer) error { return nil }
 
 var transactionStates = map[rpcclient.TxnStatus]string{rpcclient.Idle: "idle", rpcclient.Open: "open", rpcclient.Failed: "failed"}
 
@@ -93,39 +93,39 @@ func (s *socket) handleRequest(r *request) error {
 	defer r.text.free()
 	out := s.newBuffer()
 	defer out.free()
-	head := len(out.raw(`{"jsonrpc":"2.0","id":`).raw(string(r.ID)).b)
+	head := len(out.writeRaw(`{"jsonrpc":"2.0","id":`).writeRaw(string(r.ID)).b)
 	inBlock := s.sess.Status() != rpcclient.Idle
 	switch f := procedures[r.Method]; {
 	case r.err != nil:
 	case f == nil:
-		r.code, r.err = rpcMethod, malformed("unknown method %.40q", r.Method)
+		r.code, r.err = rpcMethod, errMalformed("unknown method %.40q", r.Method)
 	default:
-		r.err = f(s, r, out.raw(`,"result":{`))
+		r.err = f(s, r, out.writeRaw(`,"result":{`))
 	}
 	if r.err == nil {
-		out.comma().raw(`"transaction":`).string(transactionStates[s.sess.Status()])
+		out.writeComma().writeRaw(`"transaction":`).writeString(transactionStates[s.sess.Status()])
 	} else {
 		s.sess.Refuse() // fail the transaction, so that a pipelined commit cannot commit the rest
-		p := s.problem(s.sess.Cause(r.err))
+		p := s.toProblem(s.sess.Cause(r.err))
 		if p.Retry == "request" && (inBlock || s.sess.Status() != rpcclient.Idle) {
 			p.Retry = "transaction"
 		}
 		out.b = out.b[:head]
-		out.raw(`,"error":{"code":`).raw(strconv.Itoa(r.code)).raw(`,"message":`).string(p.Detail).raw(`,"data":`).json(p)
+		out.writeRaw(`,"error":{"code":`).writeRaw(strconv.Itoa(r.code)).writeRaw(`,"message":`).writeString(p.Detail).writeRaw(`,"data":`).writeJSON(p)
 	}
 	if r.ID == nil {
 		return nil
 	}
-	return s.write(out.raw("}}"))
+	return s.write(out.writeRaw("}}"))
 }
 
-func (s *socket) run(sql string) error { return s.sess.Query(s.ctx, sql, "", session.Discard{}) }
+func (s *socket) runSQL(sql string) error { return s.sess.Query(s.ctx, sql, "", session.Discard{}) }
 
 func (s *socket) runQuery(q *query, out *buffer) error {
 	if err := q.prepare(s.ctx, s.sess); err != nil {
 		return err
 	}
-	return s.collect(q, out)
+	return s.collectQuery(q, out)
 }
 
 type named struct {
@@ -139,7 +139,7 @@ type preparation struct {
 
 func (s *socket) prepare(p *preparation, out *buffer) error {
 	if p.Name == "" || value.TruncateName(p.Name) != p.Name {
-		return malformed("a prepared statement needs a name of up to 63 bytes")
+		return errMalformed("a prepared statement needs a name of up to 63 bytes")
 	}
 	if err := value.CheckText(p.Name + p.SQL); err != nil {
 		return err
@@ -151,11 +151,11 @@ func (s *socket) prepare(p *preparation, out *buffer) error {
 	if err != nil {
 		return err
 	}
-	out.raw(`"params":[`)
+	out.writeRaw(`"params":[`)
 	for _, t := range d.Params {
-		out.comma().typeName(t)
+		out.writeComma().typeName(t)
 	}
-	out.raw("],").columns(d.Columns)
+	out.writeRaw("],").writeColumns(d.Columns)
 	return nil
 }
 
@@ -194,7 +194,7 @@ func (s *socket) begin(m *transactionModes, _ *buffer) error {
 	if m.ReadOnly {
 		sql += " READ ONLY"
 	}
-	return s.run(sql)
+	return s.runSQL(sql)
 }
 
 // commit commits the open transaction. It returns an error where SQL's COMMIT would return the tag
@@ -219,6 +219,6 @@ type notification struct {
 }
 
 func (s *socket) notifyChannel(n *notification, _ *buffer) error {
-	params := new(buffer).json([]string{n.Channel, n.Payload})
+	params := new(buffer).writeJSON([]string{n.Channel, n.Payload})
 	return s.sess.Query(s.ctx, "SELECT pg_notify($1, $2)", string(params.b), session.Discard{})
 }

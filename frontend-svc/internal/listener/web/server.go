@@ -97,21 +97,21 @@ type route struct {
 var routes = []route{
 	{"/v1/status", always, methods{"GET": (*call).getStatus}},
 	{"/v1/openapi.json", always, methods{"GET": (*call).getOpenAPI}},
-	{"/v1/login", anybody, methods{"POST": (*call).login}},
-	{"/v1/logout", always, methods{"POST": (*call).logout}},
+	{"/v1/login", anybody, methods{"POST": (*call).serveLogin}},
+	{"/v1/logout", always, methods{"POST": (*call).serveLogout}},
 	{"/v1/session", users, methods{"GET": (*call).getSession}},
 	{"/v1/cluster", users, methods{"GET": (*call).getCluster}},
-	{"/v1/query", users, methods{"POST": (*call).query}},
-	{"/v1/query/stream", users, methods{"POST": (*call).stream}},
-	{"/v1/batch", users, methods{"POST": (*call).batch}},
-	{ingestPath, users, methods{"POST": (*call).ingest}},
+	{"/v1/query", users, methods{"POST": (*call).serveQuery}},
+	{"/v1/query/stream", users, methods{"POST": (*call).serveStream}},
+	{"/v1/batch", users, methods{"POST": (*call).serveBatch}},
+	{ingestPath, users, methods{"POST": (*call).serveIngest}},
 	{"/v1/collections", users, methods{"GET": (*call).listCollections}},
-	{"/v1/collections/{name}", users, methods{"GET": (*call).listDocuments, "POST": document(rpcclient.Insert)}},
+	{"/v1/collections/{name}", users, methods{"GET": (*call).listDocuments, "POST": documentHandler(rpcclient.Insert)}},
 	{"/v1/collections/{name}/{key...}", users, methods{
-		"GET": document(rpcclient.Get), "PUT": document(rpcclient.Put),
-		"PATCH": document(rpcclient.Patch), "DELETE": document(rpcclient.Delete),
+		"GET": documentHandler(rpcclient.Get), "PUT": documentHandler(rpcclient.Put),
+		"PATCH": documentHandler(rpcclient.Patch), "DELETE": documentHandler(rpcclient.Delete),
 	}},
-	{"/v1/ws", users, methods{"GET": (*call).upgrade}},
+	{"/v1/ws", users, methods{"GET": (*call).upgradeToWebSocket}},
 }
 
 // New returns the HTTP listener, which has no socket yet.
@@ -121,7 +121,7 @@ func New(cfg Config, o listener.Options, deps Deps) (_ *listener.Listener, err e
 	for _, r := range routes {
 		mux.Handle(r.path, s.handler(r.serve))
 	}
-	mux.Handle("/", s.handler((*call).console))
+	mux.Handle("/", s.handler((*call).serveConsole))
 	s.listener, err = listener.NewHTTP(Protocol, cfg.Config, o, s.rejectUncleanPaths(mux))
 	return s.listener, err
 }
@@ -136,13 +136,13 @@ func (r route) serve(c *call) error {
 	}
 	if f == nil {
 		c.header.Set("Allow", strings.Join(slices.Sorted(maps.Keys(r.methods)), ", "))
-		return refusal(http.StatusMethodNotAllowed, "the method is not allowed for this path")
+		return newStatusError(http.StatusMethodNotAllowed, "the method is not allowed for this path")
 	}
 	if err := checkQuery(c.r); err != nil {
 		return err
 	}
 	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
-		return malformed("the Idempotency-Key header must not be empty or repeated") // the client relies on the key, so it cannot be ignored
+		return errMalformed("the Idempotency-Key header must not be empty or repeated") // the client relies on the key, so it cannot be ignored
 	}
 	if err := c.admit(r.access); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (r route) serve(c *call) error {
 	return f(c)
 }
 
-func (c *call) console() error {
+func (c *call) serveConsole() error {
 	if c.s.deps.Console == nil || strings.HasPrefix(c.r.URL.Path, "/v1/") || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return dberr.New(dberr.UndefinedObject, "there is no such path").WithHint("/v1/openapi.json lists all paths.")
 	}

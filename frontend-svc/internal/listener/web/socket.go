@@ -32,10 +32,10 @@ type socket struct {
 	stop     context.CancelCauseFunc
 }
 
-func (c *call) upgrade() error {
+func (c *call) upgradeToWebSocket() error {
 	if !strings.EqualFold(c.r.Header.Get("Upgrade"), "websocket") {
 		c.header.Set("Upgrade", "websocket")
-		return refusal(http.StatusUpgradeRequired, "this path requires a WebSocket upgrade")
+		return newStatusError(http.StatusUpgradeRequired, "this path requires a WebSocket upgrade")
 	}
 	c.sent = true
 	ws, err := websocket.Accept(c.w, c.r, nil)
@@ -50,7 +50,7 @@ func (c *call) upgrade() error {
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		defer close(s.requests)
-		s.stop(c.conn.Guard(func() error { return s.receive(id) }))
+		s.stop(c.conn.Guard(func() error { return s.receiveRequests(id) }))
 	})
 	err = c.conn.Guard(s.serve)
 	s.stop(err)
@@ -63,15 +63,15 @@ func (c *call) upgrade() error {
 	return nil
 }
 
-// receive reads requests until the client disconnects or the session ends.
-func (s *socket) receive(id rpcclient.SessionID) error {
+// receiveRequests reads requests until the client disconnects or the session ends.
+func (s *socket) receiveRequests(id rpcclient.SessionID) error {
 	for {
 		_, message, err := s.ws.Reader(context.Background()) // canceling this context would close the socket without an error message
 		if err != nil {
 			return err
 		}
 		r := &request{text: s.newBuffer()}
-		err = s.fill(r.text, message)
+		err = s.readMessage(r.text, message)
 		if err == nil && r.parse() && r.Method == "cancel" {
 			r.err = s.s.listener.Gateway.Cancel(s.ctx, id)
 		}
@@ -87,10 +87,10 @@ func (s *socket) receive(id rpcclient.SessionID) error {
 	}
 }
 
-// fill reads a message that has begun, and ends the socket if the rest stops arriving.
-func (s *socket) fill(b *buffer, message io.Reader) error {
+// readMessage reads a message that has begun, and ends the socket if the rest stops arriving.
+func (s *socket) readMessage(b *buffer, message io.Reader) error {
 	timeout := s.s.cfg.StartTimeout
-	deadline := time.AfterFunc(timeout, func() { s.terminate(malformed("timed out reading the message")) })
+	deadline := time.AfterFunc(timeout, func() { s.terminate(errMalformed("timed out reading the message")) })
 	defer deadline.Stop()
 	return b.fill(message, int(s.s.cfg.MaxMessage), func() { deadline.Reset(timeout) })
 }
@@ -163,7 +163,7 @@ func (s *socket) sendPendingNotifications() error {
 // sendNotification sends a JSON-RPC notification, which is a message that the client did not request.
 func (s *socket) sendNotification(method string, params any) error {
 	s.out.b = s.out.b[:0]
-	return s.write(s.out.raw(`{"jsonrpc":"2.0","method":`).string(method).raw(`,"params":`).json(params).raw("}"))
+	return s.write(s.out.writeRaw(`{"jsonrpc":"2.0","method":`).writeString(method).writeRaw(`,"params":`).writeJSON(params).writeRaw("}"))
 }
 
 // write sends a message. The listener's WriteTimeout applies.
@@ -177,7 +177,7 @@ func (s *socket) close(err error) {
 	if _, typed := dberr.As(err); !typed {
 		return
 	}
-	p, status := s.problem(err), websocket.StatusPolicyViolation
+	p, status := s.toProblem(err), websocket.StatusPolicyViolation
 	switch {
 	case errors.Is(err, dberr.AdminShutdown):
 		status = websocket.StatusServiceRestart

@@ -28,7 +28,7 @@ func (c *call) getStatus() error {
 		c.status = http.StatusServiceUnavailable
 		c.header.Set("Retry-After", "1")
 	}
-	c.out.json(serverStatus{status.State, status.Phase, status.Waiting, product.Version})
+	c.out.writeJSON(serverStatus{status.State, status.Phase, status.Waiting, product.Version})
 	return nil
 }
 
@@ -42,7 +42,7 @@ var openAPI = sync.OnceValues(func() (doc map[string]any, err error) {
 
 func (c *call) getOpenAPI() error {
 	doc, err := openAPI()
-	c.out.json(doc)
+	c.out.writeJSON(doc)
 	return err
 }
 
@@ -51,7 +51,7 @@ func (c *call) getCluster() error {
 		return dberr.New(dberr.InsufficientPrivilege, "must be superuser to view the cluster status")
 	}
 	o, err := c.s.overview.get(c.ctx, c.s.deps.Overview)
-	c.out.json(o)
+	c.out.writeJSON(o)
 	return err
 }
 

@@ -21,12 +21,12 @@ var errToken = dberr.New(dberr.InvalidAuthorization, "the token is invalid or ha
 // password.
 func newToken(a *security.Account, clientKey []byte, expires time.Time) string {
 	claim := append(binary.BigEndian.AppendUint64(nil, uint64(expires.Unix())), a.Name...)
-	return base64.RawURLEncoding.EncodeToString(append(mask(clientKey, a, claim), claim...))
+	return base64.RawURLEncoding.EncodeToString(append(maskKey(clientKey, a, claim), claim...))
 }
 
-// mask XORs key with a signature of the claim. That turns a client key into a proof, and a proof
+// maskKey XORs key with a signature of the claim. That turns a client key into a proof, and a proof
 // back into the client key.
-func mask(key []byte, a *security.Account, claim []byte) []byte {
+func maskKey(key []byte, a *security.Account, claim []byte) []byte {
 	h := hmac.New(sha256.New, binary.BigEndian.AppendUint32([]byte(a.SCRAM), uint32(a.Role.ID)))
 	h.Write(claim)
 	signature := h.Sum(nil)
@@ -51,8 +51,8 @@ func readToken(text string, now time.Time) (t token, ok bool) {
 // user returns the unverified user name in the token.
 func (t token) user() string { return string(t.claim[8:]) }
 
-// proves reports whether the token was created with the account's password or API key.
-func (t token) proves(a *security.Account) bool {
+// matchesAccount reports whether the token was created with the account's password or API key.
+func (t token) matchesAccount(a *security.Account) bool {
 	v, ok := security.ParseVerifier(a.SCRAM)
-	return ok && v.Accepts(mask(t.proof, a, t.claim))
+	return ok && v.Accepts(maskKey(t.proof, a, t.claim))
 }

@@ -34,7 +34,7 @@ func TestTokensEnd(t *testing.T) {
 		"recreated user":           {token, account(8, one), false},
 		"user without a password":  {newToken(bare, key, now.Add(time.Hour)), bare, false},
 	} {
-		if read, ok := readToken(c.token, now); (ok && read.proves(c.user)) != c.good {
+		if read, ok := readToken(c.token, now); (ok && read.matchesAccount(c.user)) != c.good {
 			t.Errorf("%s: want good = %v", name, c.good)
 		}
 	}
