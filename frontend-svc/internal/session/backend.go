@@ -131,8 +131,8 @@ func (b *backend) activity() wire.Activity {
 // truncate returns the complete characters in the first n bytes of s.
 func truncate(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
-// end terminates the session from any goroutine. Only the first reason is kept.
-func (b *backend) end(why *dberr.Error) {
+// terminate terminates the session from any goroutine. Only the first reason is kept.
+func (b *backend) terminate(why *dberr.Error) {
 	if b.ended.CompareAndSwap(nil, why) && b.client.End != nil {
 		b.client.End(why)
 	}
@@ -144,6 +144,6 @@ func (b *backend) checkAccess() {
 		return
 	}
 	if why := b.client.CheckAccess(); why != nil {
-		b.end(why)
+		b.terminate(why)
 	}
 }

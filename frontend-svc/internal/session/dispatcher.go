@@ -69,7 +69,7 @@ func (p *dispatcher) init() {
 func (p *dispatcher) receive(in *wire.NotifyBatch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	from := p.sender(in.Sender)
+	from := p.senderFor(in.Sender)
 	for _, l := range in.Messages {
 		if l.Number <= from.last {
 			continue
@@ -104,8 +104,8 @@ func (p *dispatcher) enqueue(l *announcement) {
 	p.held, p.heldBytes = append(p.held, l), p.heldBytes+l.Size()
 }
 
-// sender returns the state for a gateway, and creates it if necessary.
-func (p *dispatcher) sender(id uint64) *sender {
+// senderFor returns the state for a gateway, and creates it if necessary.
+func (p *dispatcher) senderFor(id uint64) *sender {
 	if s := p.senders[id]; s != nil {
 		return s
 	}
@@ -152,7 +152,7 @@ func (p *dispatcher) deliverDecided() {
 				if l.Kind == wire.NotifyCommitted {
 					p.deliver(b, n)
 				} else {
-					b.end(errInDoubt)
+					b.terminate(errInDoubt)
 				}
 			}
 		}
@@ -168,7 +168,7 @@ func (p *dispatcher) deliver(b *backend, n Notification) {
 	switch has := b.inbox.bytes.Add(int64(n.Size())); {
 	case has > maxInbox, has > smallInbox && p.inboxes > maxInboxes:
 		p.drainInbox(b)
-		b.end(errInboxFull)
+		b.terminate(errInboxFull)
 	case len(b.inbox.waiting) == 1:
 		b.client.Wake()
 	}
@@ -186,7 +186,7 @@ func (p *dispatcher) drainInbox(b *backend) []Notification {
 func (p *dispatcher) terminateListeners() {
 	for _, all := range p.listeners {
 		for b := range all {
-			b.end(errUnreachable)
+			b.terminate(errUnreachable)
 		}
 	}
 }

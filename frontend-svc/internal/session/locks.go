@@ -44,15 +44,15 @@ func (l *lockingGateway) Execute(ctx context.Context, req *rpcclient.GatewayRequ
 		l.applyChanges(res.Locks)
 	}
 	l.checkLocksHeld(false)
-	if err != nil && unanswered(err) && (rpcclient.TakesLocks(req.SQL) || req.Prepared != nil && rpcclient.TakesLocks(req.Prepared.SQL)) {
+	if err != nil && mayHaveRun(err) && (rpcclient.TakesLocks(req.SQL) || req.Prepared != nil && rpcclient.TakesLocks(req.Prepared.SQL)) {
 		l.terminateSession()
 		return nil, rpcclient.ErrLocksLost
 	}
 	return res, err
 }
 
-// unanswered reports whether a failed call may nevertheless have run on a gateway.
-func unanswered(err error) bool {
+// mayHaveRun reports whether a failed call may nevertheless have run on a gateway.
+func mayHaveRun(err error) bool {
 	code := dberr.CodeOf(err)
 	return code == dberr.SerializationFailure || code.Safety() == dberr.Unknown
 }

@@ -158,7 +158,7 @@ func (s *Session) Execute(ctx context.Context, p *Portal, limit uint32, implicit
 		p.failureReported = true
 		return err
 	}
-	return s.finish(ctx, res, out)
+	return s.finishStatement(ctx, res, out)
 }
 
 // buildRequest fills in req for the statement of p.
@@ -299,9 +299,9 @@ func (s *Session) endStream(ctx context.Context, p *Portal, out Output) (*rpccli
 	return res, nil
 }
 
-// declare opens a cursor and waits until its statement has begun to read, so that the cursor sees
+// declareCursor opens a cursor and waits until its statement has begun to read, so that the cursor sees
 // the data as of its DECLARE.
-func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclient.GatewayRequest, out Output) error {
+func (s *Session) declareCursor(ctx context.Context, c *rpcclient.Cursor, req *rpcclient.GatewayRequest, out Output) error {
 	if s.portals[c.Name] != nil {
 		return errCursorExists(c.Name)
 	}
@@ -344,8 +344,8 @@ func (s *Session) declare(ctx context.Context, c *rpcclient.Cursor, req *rpcclie
 	return nil
 }
 
-// fetch moves a cursor forward and returns the number of rows that it moved.
-func (s *Session) fetch(ctx context.Context, f *rpcclient.Fetch, out Output) (int64, error) {
+// fetchFromCursor moves a cursor forward and returns the number of rows that it moved.
+func (s *Session) fetchFromCursor(ctx context.Context, f *rpcclient.Fetch, out Output) (int64, error) {
 	p := s.portals[f.Name]
 	if p == nil || f.Name == "" {
 		return 0, errNoCursor(f.Name)

@@ -18,7 +18,7 @@ func (s *Session) Query(ctx context.Context, sql, params string, out Output) err
 	if err := value.CheckText(sql); err != nil {
 		return err
 	}
-	return s.script(ctx, sql, nil, arguments(params), out)
+	return s.runScript(ctx, sql, nil, normalizeParams(params), out)
 }
 
 // QueryPrepared is like Query, but executes a prepared statement.
@@ -27,10 +27,10 @@ func (s *Session) QueryPrepared(ctx context.Context, name, params string, out Ou
 	if err != nil {
 		return err
 	}
-	return s.script(ctx, p.SQL, p.ParamTypes, arguments(params), out)
+	return s.runScript(ctx, p.SQL, p.ParamTypes, normalizeParams(params), out)
 }
 
-func arguments(params string) string {
+func normalizeParams(params string) string {
 	if params == "null" || params == "[]" {
 		return ""
 	}

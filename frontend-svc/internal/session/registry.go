@@ -106,10 +106,10 @@ func (r *Registry) Interrupt(ctx context.Context, req *wire.Interruption) (bool,
 	}
 	switch {
 	case req.Terminate && b.client.End != nil:
-		b.end(errTerminated)
+		b.terminate(errTerminated)
 		return true, nil
 	case req.Terminate: // the listener finds out at the next statement
-		b.end(errTerminated)
+		b.terminate(errTerminated)
 		r.remove(b)
 		return true, b.gw.Close(ctx, b.id)
 	case b.client.Interrupt != nil:

@@ -47,10 +47,10 @@ func (k *sink) CopyOutData(p []byte) error { return k.recordError(k.out.CopyOutD
 // Script runs one or more statements. Several statements run in one implicit transaction block, and
 // the first error rolls it back and skips the rest.
 func (s *Session) Script(ctx context.Context, sql string, out Output) error {
-	return s.script(ctx, sql, nil, "", out)
+	return s.runScript(ctx, sql, nil, "", out)
 }
 
-func (s *Session) script(ctx context.Context, sql string, types []uint32, arguments string, out Output) error {
+func (s *Session) runScript(ctx context.Context, sql string, types []uint32, arguments string, out Output) error {
 	if err := s.markActive(sql); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *Session) script(ctx context.Context, sql string, types []uint32, argume
 	s.req = rpcclient.GatewayRequest{Session: s.info, SQL: sql, ParamTypes: types, Arguments: arguments, Implicit: s.implicit}
 	res, err := s.run(ctx, &s.req, out)
 	if err == nil && res.Statements == nil {
-		err = s.finish(ctx, res, out)
+		err = s.finishStatement(ctx, res, out)
 	} else if err == nil {
 		err = s.runStatements(ctx, sql, res.Statements, out)
 	}
@@ -100,7 +100,7 @@ func (s *Session) runStatements(ctx context.Context, sql string, spans []rpcclie
 			err = s.endImplicitBlock(ctx, true, out)
 		}
 		if err == nil {
-			err = s.finish(ctx, res, out)
+			err = s.finishStatement(ctx, res, out)
 		}
 		if err != nil {
 			return shiftErrorPosition(err, before)
@@ -170,7 +170,7 @@ func (s *Session) run(ctx context.Context, req *rpcclient.GatewayRequest, out Ou
 	}
 	if err != nil {
 		if s.status == rpcclient.Idle && !s.atomic && beginsTransaction(req.SQL) && noGateway(err) {
-			s.backend.end(errNoGatewayForBegin)
+			s.backend.terminate(errNoGatewayForBegin)
 		}
 		s.noteRequestLost(req.Implicit)
 		return nil, s.timeoutError(ctx, cmp.Or(s.sink.err, err))
@@ -234,8 +234,8 @@ func (s *Session) noteRequestLost(implicit bool) {
 	s.Fail()
 }
 
-// finish performs the session actions of a successful statement, and sends its command tag.
-func (s *Session) finish(ctx context.Context, res *rpcclient.Result, out Output) error {
+// finishStatement performs the session actions of a successful statement, and sends its command tag.
+func (s *Session) finishStatement(ctx context.Context, res *rpcclient.Result, out Output) error {
 	if res.CopyIn != nil {
 		return s.copyIn(ctx, res.CopyIn, out)
 	}
@@ -280,9 +280,9 @@ func (s *Session) applyAction(ctx context.Context, a *rpcclient.SessionAction, r
 		clear(s.statements)
 		s.statementBytes = 0
 	case a.Declare != nil:
-		return "", s.declare(ctx, a.Declare, req, out)
+		return "", s.declareCursor(ctx, a.Declare, req, out)
 	case a.Fetch != nil:
-		n, err := s.fetch(ctx, a.Fetch, out)
+		n, err := s.fetchFromCursor(ctx, a.Fetch, out)
 		if a.Fetch.Move {
 			return fmt.Sprintf("MOVE %d", n), err
 		}

@@ -162,7 +162,7 @@ func New(gw rpcclient.Gateway, c Client, limits Limits) *Session {
 	rand.Read(s.info.ID[:])
 	s.settings.init(c)
 	s.register(c)
-	s.locks.Gateway, s.locks.end = s.gw, s.backend.end
+	s.locks.Gateway, s.locks.end = s.gw, s.backend.terminate
 	s.gw = &s.locks
 	s.applyRoleSettings(c.Settings)
 	return s
@@ -331,7 +331,7 @@ func (s *Session) applyResult(res *rpcclient.Result, out Output) error {
 		s.applySettings(res.Settings, res.Unset)
 	}
 	for i := range res.Notices {
-		if s.settings.shows(&res.Notices[i]) {
+		if s.settings.allowsNotice(&res.Notices[i]) {
 			if err := out.Notice(&res.Notices[i]); err != nil {
 				return err
 			}

@@ -461,7 +461,7 @@ func TestDuration(t *testing.T) {
 		"10ms": 10 * time.Millisecond, "5us": 5 * time.Microsecond, "1h": time.Hour, "1d": 24 * time.Hour,
 		"-1": 0, "x": 0, "1e300": 0,
 	} {
-		if got := duration(text); got != want {
+		if got := parseDuration(text); got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
 		}
 	}

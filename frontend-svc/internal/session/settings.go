@@ -81,7 +81,7 @@ type settings struct {
 // creates a session.
 var unchanged = func() (t settings) {
 	t.changed = slices.Clip(slices.Sorted(maps.Keys(reported)))
-	t.derive()
+	t.recomputeDerived()
 	return t
 }()
 
@@ -121,7 +121,7 @@ func (t *settings) noteChange(name, before string) {
 	if t.get(name) == before {
 		return
 	}
-	t.derive()
+	t.recomputeDerived()
 	if _, ok := reported[name]; !ok {
 		return
 	}
@@ -145,18 +145,18 @@ func (t *settings) takeReports() []Report {
 	return all
 }
 
-// derive recomputes the values that depend on the settings. The gateway has already validated the
+// recomputeDerived recomputes the values that depend on the settings. The gateway has already validated the
 // settings, so a value that cannot be parsed here is ignored.
-func (t *settings) derive() {
+func (t *settings) recomputeDerived() {
 	if env, err := value.NewEnv(t.current); err == nil {
 		t.env = env
 	}
 	if t.charset, _ = charset.Lookup(t.get("client_encoding")); t.charset == nil {
 		t.charset = charset.UTF8
 	}
-	t.statementTimeout = duration(t.get("statement_timeout"))
-	t.idleInTransaction = duration(t.get("idle_in_transaction_session_timeout"))
-	t.idleSession = duration(t.get("idle_session_timeout"))
+	t.statementTimeout = parseDuration(t.get("statement_timeout"))
+	t.idleInTransaction = parseDuration(t.get("idle_in_transaction_session_timeout"))
+	t.idleSession = parseDuration(t.get("idle_session_timeout"))
 	t.readOnly = t.get("default_transaction_read_only") == "on"
 	t.minMessages = severityRank(t.get("client_min_messages"))
 }
@@ -169,8 +169,8 @@ var timeUnits = []struct {
 	{"s", time.Second}, {"h", time.Hour}, {"d", 24 * time.Hour},
 }
 
-// duration parses a time setting whose default unit is milliseconds.
-func duration(v string) time.Duration {
+// parseDuration parses a time setting whose default unit is milliseconds.
+func parseDuration(v string) time.Duration {
 	v = strings.TrimSpace(v)
 	unit := time.Millisecond
 	for _, u := range timeUnits {
@@ -203,7 +203,7 @@ func severityRank(s string) int {
 	return 2
 }
 
-// shows reports whether client_min_messages lets a notice through. INFO is always sent.
-func (t *settings) shows(n *rpcclient.Notice) bool {
+// allowsNotice reports whether client_min_messages lets a notice through. INFO is always sent.
+func (t *settings) allowsNotice(n *rpcclient.Notice) bool {
 	return n.Severity == "INFO" || severityRank(n.Severity) >= t.minMessages
 }

@@ -45,7 +45,7 @@ func (s *Session) Parse(ctx context.Context, name, sql string, types []uint32) e
 
 // Describe returns the parameter types and result columns of a prepared statement.
 func (s *Session) Describe(ctx context.Context, name string) (*rpcclient.Description, error) {
-	st, err := s.statement(ctx, name)
+	st, err := s.describedStatement(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (s *Session) Describe(ctx context.Context, name string) (*rpcclient.Descrip
 
 // Statement returns a prepared statement and its description, for use with Bind.
 func (s *Session) Statement(ctx context.Context, name string) (*Statement, *rpcclient.Description, error) {
-	st, err := s.statement(ctx, name)
+	st, err := s.describedStatement(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -65,9 +65,9 @@ func (s *Session) Statement(ctx context.Context, name string) (*Statement, *rpcc
 // exist.
 func (s *Session) CloseStatement(name string) { s.dropStatement(name) }
 
-// statement looks up a prepared statement, and fetches its description from the gateway if it has
+// describedStatement looks up a prepared statement, and fetches its description from the gateway if it has
 // none yet.
-func (s *Session) statement(ctx context.Context, name string) (*Statement, error) {
+func (s *Session) describedStatement(ctx context.Context, name string) (*Statement, error) {
 	st := s.statements[name]
 	if st == nil {
 		return nil, errNoStatement(name)
@@ -87,7 +87,7 @@ func (s *Session) describe(ctx context.Context, st *Statement) error {
 	desc, err := s.gw.Describe(ctx, req)
 	if err == nil && desc.NeedsPrepared != "" {
 		st.executes = desc.NeedsPrepared
-		if req.Prepared, err = s.prepared(desc.NeedsPrepared); err == nil {
+		if req.Prepared, err = s.lookupPrepared(desc.NeedsPrepared); err == nil {
 			desc, err = s.gw.Describe(ctx, req)
 		}
 	}
@@ -110,8 +110,8 @@ func (s *Session) resolveCursor(d *rpcclient.Description) *rpcclient.Description
 	return &c
 }
 
-// prepared finds the statement that EXECUTE names.
-func (s *Session) prepared(name string) (*rpcclient.PreparedStatement, error) {
+// lookupPrepared finds the statement that EXECUTE names.
+func (s *Session) lookupPrepared(name string) (*rpcclient.PreparedStatement, error) {
 	st := s.statements[name]
 	if st == nil || name == "" {
 		return nil, errNoStatement(name)
@@ -121,7 +121,7 @@ func (s *Session) prepared(name string) (*rpcclient.PreparedStatement, error) {
 
 // preparedForExecute looks up the statement that EXECUTE names, and counts one execution of it.
 func (s *Session) preparedForExecute(name string) (*rpcclient.PreparedStatement, error) {
-	p, err := s.prepared(name)
+	p, err := s.lookupPrepared(name)
 	if err == nil {
 		s.statements[name].runs++
 	}

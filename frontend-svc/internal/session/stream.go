@@ -50,7 +50,7 @@ func startStream(ctx context.Context, limit int, held *Counts, whole bool,
 	go func() {
 		defer close(t.done)
 		defer cancel(nil)
-		t.res, t.err = guarded(func() (*rpcclient.Result, error) { return execute(ctx, t) })
+		t.res, t.err = runRecovering(func() (*rpcclient.Result, error) { return execute(ctx, t) })
 		t.mu.Lock()
 		t.ended = true
 		t.changed.Broadcast()
@@ -59,9 +59,9 @@ func startStream(ctx context.Context, limit int, held *Counts, whole bool,
 	return t
 }
 
-// guarded runs f and converts a panic into an error, so that the panic fails only the statement and
+// runRecovering runs f and converts a panic into an error, so that the panic fails only the statement and
 // not the process.
-func guarded(f func() (*rpcclient.Result, error)) (res *rpcclient.Result, err error) {
+func runRecovering(f func() (*rpcclient.Result, error)) (res *rpcclient.Result, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = dberr.Wrap(fmt.Errorf("panic: %v\n%s", v, debug.Stack()), dberr.Internal, "internal error in a portal's statement")
@@ -83,7 +83,7 @@ func (t *stream) Columns(cols []rpcclient.Column) error {
 
 // Batch queues a copy of b and waits while the queue is full.
 func (t *stream) Batch(b *value.Batch) error {
-	c := clone(b)
+	c := cloneBatch(b)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for t.bytes >= t.limit && !t.closed && !t.whole {
@@ -232,8 +232,8 @@ func (t *stream) wait(ctx context.Context) error {
 	}
 }
 
-// clone copies a batch, because a Sink must not retain the batches that it receives.
-func clone(b *value.Batch) *value.Batch {
+// cloneBatch copies a batch, because a Sink must not retain the batches that it receives.
+func cloneBatch(b *value.Batch) *value.Batch {
 	c := value.NewBatch(b.Types(), b.Len())
 	for i := range b.Cols {
 		for r := range b.N {

@@ -31,7 +31,7 @@ func (r *Registry) DropTemporaries(ctx context.Context, gw rpcclient.Gateway, lo
 	defer wg.Wait()
 	wg.Go(func() { r.followTemporaries(ctx) })
 	for {
-		for some := range slices.Chunk(r.orphans(r.catalog.Current().Committed()), dropsAtOnce) {
+		for some := range slices.Chunk(r.orphanedSchemas(r.catalog.Current().Committed()), dropsAtOnce) {
 			var drops sync.WaitGroup
 			for _, name := range some {
 				drops.Go(func() {
@@ -70,8 +70,8 @@ func (r *Registry) followTemporaries(ctx context.Context) {
 		}
 		for _, s := range snap.Committed().Schemas() {
 			if catalog.IsTemp(s.Name) && next.Committed().SchemaNamed(s.Name) == nil {
-				if b := r.owner(s); b != nil {
-					b.end(errTempLost)
+				if b := r.schemaOwner(s); b != nil {
+					b.terminate(errTempLost)
 				}
 			}
 		}
@@ -79,8 +79,8 @@ func (r *Registry) followTemporaries(ctx context.Context) {
 	}
 }
 
-// owner returns the session that owns a temporary schema, or nil if it is not on this frontend.
-func (r *Registry) owner(s *catalog.Schema) *backend {
+// schemaOwner returns the session that owns a temporary schema, or nil if it is not on this frontend.
+func (r *Registry) schemaOwner(s *catalog.Schema) *backend {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if b := r.byPID[s.PID]; b != nil && catalog.TempName(b.id) == s.Name {
@@ -89,15 +89,15 @@ func (r *Registry) owner(s *catalog.Schema) *backend {
 	return nil
 }
 
-// orphans returns the temporary schemas whose session is not on this frontend and cannot be on
+// orphanedSchemas returns the temporary schemas whose session is not on this frontend and cannot be on
 // another one.
-func (r *Registry) orphans(snap *catalog.Snapshot) (names []string) {
+func (r *Registry) orphanedSchemas(snap *catalog.Snapshot) (names []string) {
 	nodes := snap.Nodes()
 	for _, s := range snap.Schemas() {
 		elsewhere := func(n *catalog.Node) bool {
 			return n.Name != r.node && n.Hosts(catalog.RoleFrontend) && n.State != catalog.Left && int32(n.Number) == s.PID/pids
 		}
-		if catalog.IsTemp(s.Name) && r.owner(s) == nil && !slices.ContainsFunc(nodes, elsewhere) {
+		if catalog.IsTemp(s.Name) && r.schemaOwner(s) == nil && !slices.ContainsFunc(nodes, elsewhere) {
 			names = append(names, s.Name)
 		}
 	}
