@@ -70,11 +70,11 @@ func NewReader(o Options, table string, columns []string, limit int) (*Reader, e
 func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 	if r.ended {
 		if len(p) > 0 && r.o.Format == Binary {
-			return r.place(bad("received copy data after EOF marker"))
+			return r.addErrorPosition(badFormatError("received copy data after EOF marker"))
 		}
 		return nil
 	}
-	wrong := r.decode(p, last)
+	wrong := r.decodeToUTF8(p, last)
 	at := 0
 	defer func() {
 		r.buf = append(r.buf[:0], r.buf[at:]...)
@@ -84,7 +84,7 @@ func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 		}
 	}()
 	if r.o.Format == Binary {
-		return r.binary(&at, last, row)
+		return r.parseBinary(&at, last, row)
 	}
 	for !r.ended {
 		if !r.inLine {
@@ -92,7 +92,7 @@ func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 		}
 		line, next, ok, err := r.nextLine(at, last && wrong == nil)
 		if err != nil {
-			return r.place(err)
+			return r.addErrorPosition(err)
 		}
 		if !ok {
 			break
@@ -104,10 +104,10 @@ func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 		}
 	}
 	if wrong != nil && !r.ended {
-		return r.place(wrong)
+		return r.addErrorPosition(wrong)
 	}
 	if len(r.buf)-at > r.limit {
-		return r.place(dberr.New(dberr.ProgramLimitExceeded, "a row of COPY is longer than %d bytes", r.limit))
+		return r.addErrorPosition(dberr.New(dberr.ProgramLimitExceeded, "a row of COPY is longer than %d bytes", r.limit))
 	}
 	if last && !r.begun && r.o.HeaderMatch {
 		return r.oneLine([]byte{}, row)
@@ -115,8 +115,8 @@ func (r *Reader) Feed(p []byte, last bool, row func([]Field) error) error {
 	return nil
 }
 
-// decode converts the complete characters in p to UTF-8 and appends them to buf.
-func (r *Reader) decode(p []byte, last bool) (err error) {
+// decodeToUTF8 converts the complete characters in p to UTF-8 and appends them to buf.
+func (r *Reader) decodeToUTF8(p []byte, last bool) (err error) {
 	if r.o.Format == Binary {
 		r.buf = append(r.buf, p...)
 		return nil
@@ -130,7 +130,7 @@ func (r *Reader) decode(p []byte, last bool) (err error) {
 	return err
 }
 
-func bad(format string, args ...any) *dberr.Error {
+func badFormatError(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.BadCopyFileFormat, format, args...)
 }
 
@@ -145,7 +145,7 @@ func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, er
 		r.scan = i
 		switch {
 		case b == '\\' && (!csv || i == at):
-			is, wait, err := r.marker(i, last)
+			is, wait, err := r.checkEndMarker(i, last)
 			if err != nil || wait {
 				return nil, 0, false, err
 			}
@@ -161,7 +161,7 @@ func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, er
 			return nil, 0, false, nil
 		}
 		if csv {
-			r.quote(b)
+			r.trackQuoting(b)
 		}
 		if b != '\n' && b != '\r' || r.quoted {
 			continue
@@ -174,7 +174,7 @@ func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, er
 			r.ends = string(r.buf[i:end])
 		}
 		if string(r.buf[i:end]) != r.ends {
-			return nil, 0, false, r.stray(b)
+			return nil, 0, false, r.strayNewlineError(b)
 		}
 		return r.buf[at:i], end, true, nil
 	}
@@ -185,8 +185,8 @@ func (r *Reader) nextLine(at int, last bool) (line []byte, next int, ok bool, er
 	return nil, 0, false, nil
 }
 
-// quote updates the CSV quoting state for one byte, and counts the line breaks inside quotes.
-func (r *Reader) quote(b byte) {
+// trackQuoting updates the CSV quoting state for one byte, and counts the line breaks inside quotes.
+func (r *Reader) trackQuoting(b byte) {
 	escape := b == r.o.Escape && b != r.o.Quote
 	if escape && r.quoted {
 		r.escaped = !r.escaped
@@ -202,10 +202,10 @@ func (r *Reader) quote(b byte) {
 	}
 }
 
-// marker reports whether the backslash at i begins the end-of-data marker \., or whether more input
+// checkEndMarker reports whether the backslash at i begins the end-of-data marker \., or whether more input
 // is needed to decide. In the text format, a backslash followed by a period is always the marker.
 // In CSV, an ordinary line may begin with those characters.
-func (r *Reader) marker(i int, last bool) (is, wait bool, err error) {
+func (r *Reader) checkEndMarker(i int, last bool) (is, wait bool, err error) {
 	rest := r.buf[i+1:]
 	if !last && len(rest) < 1 {
 		return false, true, nil
@@ -218,7 +218,7 @@ func (r *Reader) marker(i int, last bool) (is, wait bool, err error) {
 		return false, true, nil
 	}
 	csv := r.o.Format == CSV
-	differs := bad("end-of-copy marker does not match previous newline style")
+	differs := badFormatError("end-of-copy marker does not match previous newline style")
 	if r.ends == "\r\n" && len(rest) > 0 {
 		if rest[0] == '\n' && !csv {
 			return false, false, differs
@@ -238,11 +238,11 @@ func (r *Reader) marker(i int, last bool) (is, wait bool, err error) {
 	case csv:
 		return false, false, nil
 	}
-	return false, false, bad("end-of-copy marker corrupt")
+	return false, false, badFormatError("end-of-copy marker corrupt")
 }
 
-// stray returns the error for a line terminator that differs from the earlier ones.
-func (r *Reader) stray(b byte) error {
+// strayNewlineError returns the error for a line terminator that differs from the earlier ones.
+func (r *Reader) strayNewlineError(b byte) error {
 	what, escape := "newline", `\n`
 	if b == '\r' {
 		what, escape = "carriage return", `\r`
@@ -272,28 +272,28 @@ func (r *Reader) oneLine(line []byte, row func([]Field) error) error {
 	case header:
 		err = r.matchHeader()
 	case len(r.fields) > len(r.columns):
-		err = bad("extra data after last expected column")
+		err = badFormatError("extra data after last expected column")
 	default:
 		return row(r.fields)
 	}
-	return r.place(err)
+	return r.addErrorPosition(err)
 }
 
 // Missing returns the error for a row that ends before column i.
 func (r *Reader) Missing(i int) error {
-	return r.place(bad("missing data for column \"%s\"", r.columns[i]))
+	return r.addErrorPosition(badFormatError("missing data for column \"%s\"", r.columns[i]))
 }
 
 func (r *Reader) matchHeader() error {
 	if len(r.fields) != len(r.columns) {
-		return bad("wrong number of fields in header line: got %d, expected %d", len(r.fields), len(r.columns))
+		return badFormatError("wrong number of fields in header line: got %d, expected %d", len(r.fields), len(r.columns))
 	}
 	for i, f := range r.fields {
 		switch {
 		case f.Null:
-			return bad("column name mismatch in header line field %d: got null value (\"%s\"), expected \"%s\"", i+1, r.o.Null, r.columns[i])
+			return badFormatError("column name mismatch in header line field %d: got null value (\"%s\"), expected \"%s\"", i+1, r.o.Null, r.columns[i])
 		case string(f.Data) != r.columns[i]:
-			return bad("column name mismatch in header line field %d: got \"%s\", expected \"%s\"", i+1, f.Data, r.columns[i])
+			return badFormatError("column name mismatch in header line field %d: got \"%s\", expected \"%s\"", i+1, f.Data, r.columns[i])
 		}
 	}
 	return nil
@@ -369,9 +369,9 @@ func (r *Reader) unescape(raw []byte) []byte {
 			b = n
 		case 'x':
 			n, k := byte(0), 0
-			for ; k < 2 && i+1 < len(raw) && hex(raw[i+1]) >= 0; k++ {
+			for ; k < 2 && i+1 < len(raw) && hexDigitValue(raw[i+1]) >= 0; k++ {
 				i++
-				n = n<<4 | byte(hex(raw[i]))
+				n = n<<4 | byte(hexDigitValue(raw[i]))
 			}
 			if k > 0 {
 				b = n
@@ -382,7 +382,7 @@ func (r *Reader) unescape(raw []byte) []byte {
 	return r.arena[begin:len(r.arena):len(r.arena)]
 }
 
-func hex(b byte) int {
+func hexDigitValue(b byte) int {
 	switch {
 	case b >= '0' && b <= '9':
 		return int(b - '0')
@@ -422,7 +422,7 @@ func (r *Reader) csvFields(line []byte) error {
 			r.arena = append(r.arena, b)
 		}
 		if inside {
-			return bad("unterminated CSV quoted field")
+			return badFormatError("unterminated CSV quoted field")
 		}
 		data := r.arena[begin:len(r.arena):len(r.arena)]
 		k := len(r.fields)
@@ -443,26 +443,26 @@ func (r *Reader) csvFields(line []byte) error {
 // signature is the first bytes of a file in the binary format.
 const signature = "PGCOPY\n\377\r\n\x00"
 
-// binary parses the buffered data in the binary format.
-func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
+// parseBinary parses the buffered data in the binary format.
+func (r *Reader) parseBinary(at *int, last bool, row func([]Field) error) error {
 	if !r.begun {
 		const head = len(signature) + 8
 		if len(r.buf) < head {
 			if last {
-				return bad("COPY file signature not recognized")
+				return badFormatError("COPY file signature not recognized")
 			}
 			return nil
 		}
 		if string(r.buf[:len(signature)]) != signature {
-			return bad("COPY file signature not recognized")
+			return badFormatError("COPY file signature not recognized")
 		}
 		flags := binary.BigEndian.Uint32(r.buf[len(signature):])
 		if flags>>16 != 0 {
-			return bad("unrecognized critical flags in COPY file header")
+			return badFormatError("unrecognized critical flags in COPY file header")
 		}
 		ext := int(int32(binary.BigEndian.Uint32(r.buf[len(signature)+4:])))
 		if ext < 0 || ext > r.limit {
-			return bad("invalid COPY file header (missing length)")
+			return badFormatError("invalid COPY file header (missing length)")
 		}
 		if len(r.buf) < head+ext {
 			return nil
@@ -482,12 +482,12 @@ func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
 		if n == -1 {
 			r.ended = true
 			if *at += 2; *at < len(r.buf) {
-				return r.place(bad("received copy data after EOF marker"))
+				return r.addErrorPosition(badFormatError("received copy data after EOF marker"))
 			}
 			return nil
 		}
 		if n != len(r.columns) {
-			return r.place(bad("row field count is %d, expected %d", n, len(r.columns)))
+			return r.addErrorPosition(badFormatError("row field count is %d, expected %d", n, len(r.columns)))
 		}
 		r.fields = r.fields[:0]
 		used := 2
@@ -497,7 +497,7 @@ func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
 			}
 			size := int(int32(binary.BigEndian.Uint32(p[used:])))
 			if size < -1 || size > r.limit {
-				return bad("invalid field size").WithContext("%s", r.ContextOf(len(r.fields), nil))
+				return badFormatError("invalid field size").WithContext("%s", r.ContextOf(len(r.fields), nil))
 			}
 			if size == -1 {
 				used += 4
@@ -523,7 +523,7 @@ func (r *Reader) binary(at *int, last bool, row func([]Field) error) error {
 		if *at == len(r.buf) {
 			return nil // The end marker is optional.
 		}
-		return r.place(bad("unexpected EOF in COPY data"))
+		return r.addErrorPosition(badFormatError("unexpected EOF in COPY data"))
 	}
 	if len(r.buf)-*at > r.limit {
 		return dberr.New(dberr.ProgramLimitExceeded, "a row of COPY is longer than %d bytes", r.limit)
@@ -536,11 +536,11 @@ func (r *Reader) Place(err error) error {
 	if !r.inLine {
 		r.line, r.inLine, r.text = r.line+1, true, nil
 	}
-	return r.place(err)
+	return r.addErrorPosition(err)
 }
 
-// place adds the current position to an error, unless it already has a context.
-func (r *Reader) place(err error) error {
+// addErrorPosition adds the current position to an error, unless it already has a context.
+func (r *Reader) addErrorPosition(err error) error {
 	e, ok := dberr.As(err)
 	if !ok || e.Context != "" || r.line == 0 {
 		return err
