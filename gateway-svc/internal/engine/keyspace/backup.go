@@ -66,7 +66,7 @@ func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
 		if first == nil {
 			break
 		}
-		if err := s.key(ctx, first); err != nil {
+		if err := s.sendKey(ctx, first); err != nil {
 			return err
 		}
 	}
@@ -92,8 +92,8 @@ func firstKey(ctx context.Context, c *catalog.Collection, shards []keyrow.Pieces
 	return first, nil
 }
 
-// key sends all pieces of the next key of a shard.
-func (s *keySender) key(ctx context.Context, from *keyrow.Pieces) error {
+// sendKey sends all pieces of the next key of a shard.
+func (s *keySender) sendKey(ctx context.Context, from *keyrow.Pieces) error {
 	for before, more := int64(0), true; more; {
 		p, err := from.Peek(ctx)
 		if err != nil {

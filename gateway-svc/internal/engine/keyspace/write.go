@@ -17,8 +17,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// lend locks and fetches keys, and calls f for each key that exists.
-func lend(ctx context.Context, x *physical.Execution, c *catalog.Collection, keys []plan.Key, whole bool, f func(key string, dump []byte) error) error {
+// lockAndFetchKeys locks and fetches keys, and calls f for each key that exists.
+func lockAndFetchKeys(ctx context.Context, x *physical.Execution, c *catalog.Collection, keys []plan.Key, whole bool, f func(key string, dump []byte) error) error {
 	lent, err := readKeys(ctx, x, &physical.Request{Op: &plan.KeyspaceLend{Table: physical.TableOf(c), Keys: physical.SortKeys(keys)}}, whole)
 	for err == nil {
 		var key string
@@ -33,8 +33,8 @@ func lend(ctx context.Context, x *physical.Execution, c *catalog.Collection, key
 	return err
 }
 
-// store writes keys that lend has locked. The router splits the rows into requests.
-func store(ctx context.Context, x *physical.Execution, c *catalog.Collection, rows []plan.Row) error {
+// writeLockedKeys writes keys that lend has locked. The router splits the rows into requests.
+func writeLockedKeys(ctx context.Context, x *physical.Execution, c *catalog.Collection, rows []plan.Row) error {
 	for some := range slices.Chunk(rows, physical.MaxWriteRows) {
 		if _, err := x.Remote.Write(ctx, &physical.Request{Op: &plan.KeyspaceStore{Table: physical.TableOf(c), Rows: some}}, nil); err != nil {
 			return err
@@ -89,7 +89,7 @@ type origin struct {
 // run converts the input rows to dumps and writes them in batches.
 func (k *keyInserter) run(ctx context.Context, in exec.Operator) error {
 	m := k.n.Maker
-	if err := k.compile(); err != nil {
+	if err := k.compileConflictUpdate(); err != nil {
 		return err
 	}
 	var rows value.Batch
@@ -122,7 +122,7 @@ func (k *keyInserter) run(ctx context.Context, in exec.Operator) error {
 	return k.flush(ctx)
 }
 
-func (k *keyInserter) compile() error {
+func (k *keyInserter) compileConflictUpdate() error {
 	if k.conflict == nil || len(k.conflict.Set) == 0 {
 		return nil
 	}
@@ -153,16 +153,16 @@ func (k *keyInserter) flush(ctx context.Context) error {
 		keys[i] = plan.Key{VShard: r.VShard, Key: r.Key}
 	}
 	there, held := map[string][]byte{}, 0
-	err := lend(ctx, x, m.Coll, keys, k.set != nil, func(key string, dump []byte) error {
+	err := lockAndFetchKeys(ctx, x, m.Coll, keys, k.set != nil, func(key string, dump []byte) error {
 		there[key], held = dump, held+len(dump)
 		return x.Memory.Use(len(dump), "INSERT")
 	})
 	var written []plan.Row
 	for i := 0; err == nil && i < len(k.pending); i++ {
 		r := k.pending[i]
-		if r.Tuple, err = k.settle(i, there[string(r.Key)]); err == nil && r.Tuple != nil {
+		if r.Tuple, err = k.resolveConflict(i, there[string(r.Key)]); err == nil && r.Tuple != nil {
 			there[string(r.Key)], written = r.Tuple, append(written, r)
-			err = k.wrote(r)
+			err = k.recordWrittenRow(r)
 		}
 	}
 	if err != nil {
@@ -170,15 +170,15 @@ func (k *keyInserter) flush(ctx context.Context) error {
 	}
 	written = slices.DeleteFunc(written, func(r plan.Row) bool { return &r.Tuple[0] != &there[string(r.Key)][0] }) // Keep only the last write of each key.
 	k.pending, k.bytes, k.origins = nil, 0, nil
-	return cmp.Or(store(ctx, x, m.Coll, written), x.Memory.Use(-held, "INSERT"))
+	return cmp.Or(writeLockedKeys(ctx, x, m.Coll, written), x.Memory.Use(-held, "INSERT"))
 }
 
 var errUpdatedTwice = dberr.New(dberr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
 	WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 
-// settle returns the dump to store for pending row i, or nil if the row is skipped. old is the
+// resolveConflict returns the dump to store for pending row i, or nil if the row is skipped. old is the
 // current dump of the key, or nil if the key does not exist.
-func (k *keyInserter) settle(i int, old []byte) ([]byte, error) {
+func (k *keyInserter) resolveConflict(i int, old []byte) ([]byte, error) {
 	r := k.pending[i]
 	switch {
 	case old == nil || k.n.Overwrite:
@@ -186,7 +186,7 @@ func (k *keyInserter) settle(i int, old []byte) ([]byte, error) {
 	case k.done[string(r.Key)]:
 		return nil, errUpdatedTwice
 	case k.set != nil:
-		return k.updated(string(r.Key), old, r.Tuple)
+		return k.applyConflictUpdate(string(r.Key), old, r.Tuple)
 	case k.conflict != nil:
 		return nil, nil
 	}
@@ -199,9 +199,9 @@ func (k *keyInserter) settle(i int, old []byte) ([]byte, error) {
 	return nil, e
 }
 
-// updated returns the dump that ON CONFLICT DO UPDATE stores, or nil if its WHERE clause is not
+// applyConflictUpdate returns the dump that ON CONFLICT DO UPDATE stores, or nil if its WHERE clause is not
 // true.
-func (k *keyInserter) updated(key string, old, excluded []byte) ([]byte, error) {
+func (k *keyInserter) applyConflictUpdate(key string, old, excluded []byte) ([]byte, error) {
 	m := k.n.Maker
 	row, err := keyrow.Append(nil, m.IDs, key, old)
 	if err == nil {
@@ -229,9 +229,9 @@ func (k *keyInserter) updated(key string, old, excluded []byte) ([]byte, error) 
 	return keyrow.Dump(row)
 }
 
-// wrote counts a written row. It remembers the key to detect a second update, and the row for
+// recordWrittenRow counts a written row. It remembers the key to detect a second update, and the row for
 // RETURNING.
-func (k *keyInserter) wrote(r plan.Row) error {
+func (k *keyInserter) recordWrittenRow(r plan.Row) error {
 	x, m, key := k.x, k.n.Maker, string(r.Key)
 	x.AddAffected(1)
 	k.n.NoteWritten(x, key)
@@ -344,7 +344,7 @@ func (n *update) storeKeys(ctx context.Context, x *physical.Execution, keys []ch
 		for i := range keys {
 			at[string(keys[i].Key)], named[i] = &keys[i], plan.Key{VShard: keys[i].VShard, Key: keys[i].Key}
 		}
-		err := lend(ctx, x, n.Maker.Coll, named, true, func(key string, dump []byte) (err error) {
+		err := lockAndFetchKeys(ctx, x, n.Maker.Coll, named, true, func(key string, dump []byte) (err error) {
 			at[key].Tuple, err = keyrow.Expiring(dump, at[key].expires)
 			held += len(dump)
 			return cmp.Or(err, x.Memory.Use(len(dump), "UPDATE"))
@@ -365,7 +365,7 @@ func (n *update) storeKeys(ctx context.Context, x *physical.Execution, keys []ch
 		}
 	}
 	x.AddAffected(int64(len(rows)))
-	return cmp.Or(store(ctx, x, n.Maker.Coll, rows), x.Memory.Use(-held, "UPDATE"))
+	return cmp.Or(writeLockedKeys(ctx, x, n.Maker.Coll, rows), x.Memory.Use(-held, "UPDATE"))
 }
 
 // PlanDeleteKeys stores an empty dump for each key that the input has locked.
@@ -384,6 +384,6 @@ func (n *remove) Open(ctx context.Context, x *physical.Execution) (exec.Operator
 			rows[i] = plan.Row{VShard: k.VShard, Key: k.Key}
 		}
 		x.AddAffected(int64(len(rows)))
-		return store(ctx, x, n.Coll, rows)
+		return writeLockedKeys(ctx, x, n.Coll, rows)
 	})
 }
