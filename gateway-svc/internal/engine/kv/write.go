@@ -28,13 +28,13 @@ func (n *insert) Open(ctx context.Context, x *physical.Execution) (exec.Operator
 			if err := n.Maker.Fill(x, b, &rows); err != nil {
 				return err
 			}
-			return n.put(ctx, x, &rows, out)
+			return n.writeRows(ctx, x, &rows, out)
 		})
 	})
 }
 
-// put writes complete rows, and appends them to out if the statement has RETURNING.
-func (n *insert) put(ctx context.Context, x *physical.Execution, rows *value.Batch, out *[]*value.Batch) error {
+// writeRows writes complete rows, and appends them to out if the statement has RETURNING.
+func (n *insert) writeRows(ctx context.Context, x *physical.Execution, rows *value.Batch, out *[]*value.Batch) error {
 	m := n.Maker
 	encoded, err := m.Encode(x, rows, nil, nil)
 	if err != nil {
