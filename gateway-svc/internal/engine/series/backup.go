@@ -40,7 +40,7 @@ func (p position) compare(q position) int {
 	return cmp.Or(cmp.Compare(p.slice, q.slice), cmp.Compare(p.series, q.series), cmp.Compare(p.time, q.time))
 }
 
-func (p position) append(dst []byte) []byte {
+func (p position) appendTo(dst []byte) []byte {
 	for _, n := range [...]int64{p.slice, p.series, p.time} {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(n)^1<<63)
 	}
@@ -56,9 +56,9 @@ func decodePosition(b []byte) position {
 // that has not changed yields the same pieces again, so an incremental backup does not store it twice.
 func (Engine) BackUp(ctx context.Context, b *engine.Backup) error {
 	e := newExport(b)
-	selections, err := e.remaining()
+	selections, err := e.remainingSelections()
 	for i := 0; err == nil && i < len(selections) && e.sent < engine.BackupBytes; i++ {
-		err = e.send(ctx, selections[i])
+		err = e.sendSelection(ctx, selections[i])
 	}
 	return err
 }
@@ -119,9 +119,9 @@ func (e *export) sliceOf(nanos int64) (slice, from, to int64) {
 	return slice, from, to
 }
 
-// remaining returns the selections that cover the points after e.After, in order: the rest of its series
+// remainingSelections returns the selections that cover the points after e.After, in order: the rest of its series
 // in its slice, the later series of that slice, and all later slices.
-func (e *export) remaining() ([]plan.SeriesSelection, error) {
+func (e *export) remainingSelections() ([]plan.SeriesSelection, error) {
 	if len(e.After) == 0 {
 		return []plan.SeriesSelection{{From: math.MinInt64, To: math.MaxInt64}}, nil
 	}
@@ -148,8 +148,8 @@ func compareSeriesID(operator string, id int64) (expr.Expr, error) {
 	return &expr.Call{Func: r.Func.ID, Args: args, Typ: r.Ret}, nil
 }
 
-// send merges the pieces of all shards, until the selection or the response is complete.
-func (e *export) send(ctx context.Context, selection plan.SeriesSelection) error {
+// sendSelection merges the pieces of all shards, until the selection or the response is complete.
+func (e *export) sendSelection(ctx context.Context, selection plan.SeriesSelection) error {
 	streams, err := e.Remote.ReadEach(ctx, &physical.Request{Op: &plan.SeriesScan{Source: e.source, SeriesSelection: selection}, Many: true})
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func (e *export) send(ctx context.Context, selection plan.SeriesSelection) error
 		}
 		r := slices.MinFunc(readers, func(a, b *pieceReader) int { return a.last.compare(b.last) })
 		out.Reset(engine.BackupTypes)
-		out.AppendRow([]value.Value{value.NewString(value.Bytea, string(r.last.append(nil))), value.NewString(value.Bytea, string(r.piece))})
+		out.AppendRow([]value.Value{value.NewString(value.Bytea, string(r.last.appendTo(nil))), value.NewString(value.Bytea, string(r.piece))})
 		e.sent += positionBytes + len(r.piece)
 		if err := e.Send(&out); err != nil {
 			return err
@@ -199,7 +199,7 @@ type pieceReader struct {
 func (r *pieceReader) next(ctx context.Context) error {
 	r.piece = r.piece[:0]
 	for points := 0; points < piecePoints && len(r.piece) < pieceBytes; r.row++ {
-		if more, err := r.fill(ctx); !more {
+		if more, err := r.ensureRow(ctx); !more {
 			return err
 		}
 		if slices.ContainsFunc(r.newTags, func(at int) bool { return !r.rows.Cols[at].IsNull(r.row) }) {
@@ -223,8 +223,8 @@ func (r *pieceReader) next(ctx context.Context) error {
 	return nil
 }
 
-// fill reports whether there is another row, and reads the next batch if necessary.
-func (r *pieceReader) fill(ctx context.Context) (more bool, err error) {
+// ensureRow reports whether there is another row, and reads the next batch if necessary.
+func (r *pieceReader) ensureRow(ctx context.Context) (more bool, err error) {
 	for !r.ended && r.row >= r.rows.N {
 		r.row, err = 0, r.in.Next(ctx, &r.rows)
 		if r.ended = err != nil; r.ended && !errors.Is(err, io.EOF) {
