@@ -9,17 +9,17 @@ import (
 // rankOf returns the number of gateways that take precedence over node for a task. It uses rendezvous
 // hashing, so a gateway that joins or leaves changes the assignment only of its own tasks.
 func rankOf(node string, gateways []string, key taskKey) (rank int) {
-	own := weight(node, key)
+	own := assignmentWeight(node, key)
 	for _, other := range gateways {
-		if weight(other, key) > own {
+		if assignmentWeight(other, key) > own {
 			rank++
 		}
 	}
 	return rank
 }
 
-// weight must be the same in all processes and releases.
-func weight(node string, key taskKey) uint64 {
+// assignmentWeight must be the same in all processes and releases.
+func assignmentWeight(node string, key taskKey) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s", key.kind, key.id, node))
 	return binary.BigEndian.Uint64(sum[:])
 }

@@ -94,7 +94,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	defer running.Wait()
 	var workers map[taskKey]worker
 	for snap := r.deps.Catalog.Current(); ; {
-		workers = r.reconcile(ctx, snap.Committed(), workers, &running)
+		workers = r.reconcileWorkers(ctx, snap.Committed(), workers, &running)
 		var err error
 		if snap, err = r.deps.Catalog.Newer(ctx, snap.Version); err != nil {
 			return nil // ctx has ended
@@ -102,8 +102,8 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 }
 
-// reconcile starts workers for new and changed tasks, stops the outdated ones, and returns the current set.
-func (r *Runner) reconcile(ctx context.Context, snap *catalog.Snapshot, old map[taskKey]worker, running *sync.WaitGroup) map[taskKey]worker {
+// reconcileWorkers starts workers for new and changed tasks, stops the outdated ones, and returns the current set.
+func (r *Runner) reconcileWorkers(ctx context.Context, snap *catalog.Snapshot, old map[taskKey]worker, running *sync.WaitGroup) map[taskKey]worker {
 	current := make(map[taskKey]worker, len(old))
 	for _, source := range r.sources {
 		tasks := source.Tasks(snap)
