@@ -18,7 +18,7 @@ var _ fn.Locks = (*sessionView)(nil)
 func (x *execution) sessionLocks(ctx context.Context) (*locks.Session, error) {
 	r, _ := ctx.Value(runningKey{}).(*running)
 	if r == nil || x.input != nil { // No response would report the change to the frontend.
-		return nil, unsupported("using a session-level advisory lock in this kind of statement")
+		return nil, unsupportedError("using a session-level advisory lock in this kind of statement")
 	}
 	if x.sets = true; r.locks == nil {
 		r.locks = x.g.deps.Locks.Session(x.req.Locks)
@@ -55,7 +55,7 @@ func (v *sessionView) Lock(ctx context.Context, k lock.Key, m lock.Mode, xact, t
 	claim := x.lockRequest(k, m)
 	var s *locks.Session
 	if xact {
-		err = x.g.deps.Locks.Take(ctx, x.holder(), &claim, x.lockWait(try))
+		err = x.g.deps.Locks.Take(ctx, x.lockHolder(), &claim, x.lockWait(try))
 	} else if s, err = x.sessionLocks(ctx); err == nil {
 		err = s.Lock(ctx, &claim, x.lockWait(try))
 	}

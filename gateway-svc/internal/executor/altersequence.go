@@ -18,7 +18,7 @@ import (
 // current value of the sequence.
 func (x *execution) alterSequence(ctx context.Context, s *ast.AlterSequence) error {
 	const command = "ALTER SEQUENCE"
-	c, err := x.view.table(ctx, s.Name)
+	c, err := x.view.resolveTable(ctx, s.Name)
 	if s.IfExists && dberr.CodeOf(err) == dberr.UndefinedTable {
 		x.res.Notices = append(x.res.Notices, rpcclient.Notice{
 			Severity: "NOTICE", SQLState: dberr.SuccessfulCompletion.SQLState(), Message: "relation \"" + s.Name.Name + "\" does not exist, skipping",
@@ -52,7 +52,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 	}
 	p := &physical.Prepared{Command: command}
 	a := &catalog.AlterCollection{ID: c.ID, Version: c.Version}
-	owner, err := change.Owner(func(n *ast.Name) (*catalog.Collection, error) { return x.view.table(ctx, *n) })
+	owner, err := change.Owner(func(n *ast.Name) (*catalog.Collection, error) { return x.view.resolveTable(ctx, *n) })
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (x *execution) setSequence(ctx context.Context, command string, c *catalog.
 			return err
 		}
 	}
-	if err := x.change(ctx, p); err != nil {
+	if err := x.applyPlanChanges(ctx, p); err != nil {
 		return err
 	}
 	switch {

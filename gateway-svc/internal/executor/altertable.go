@@ -22,7 +22,7 @@ func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change)
 		if err := x.forOldRows(ctx, a); err != nil {
 			return err
 		}
-		if err := x.apply(ctx, c); err != nil {
+		if err := x.applyCatalogChanges(ctx, c); err != nil {
 			return err
 		}
 		if a == nil || before.Collection(a.ID) == nil {
@@ -30,7 +30,7 @@ func (x *execution) applyPlanned(ctx context.Context, changes []*catalog.Change)
 		}
 		old := before.Collection(a.ID)
 		if now := x.view.snap.Lookup(old.Schema, old.Name); now != nil { // The table may have been replaced by a copy.
-			redirect(changes[i+1:], old.ID, now.ID)
+			redirectChanges(changes[i+1:], old.ID, now.ID)
 		}
 	}
 	return nil
@@ -62,7 +62,7 @@ func (x *execution) forOldRows(ctx context.Context, a *catalog.AlterCollection) 
 			var e expr.Expr
 			if e, err = x.forJob(ctx, col.Fill); err == nil && expr.VolatilityOf(e) != expr.Volatile {
 				col.Fill = nil
-				col.Missing, err = planner.Missing(x.context(ctx, nil), e)
+				col.Missing, err = planner.Missing(x.evalContext(ctx, nil), e)
 			}
 		}
 	}
@@ -76,10 +76,10 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	if err != nil {
 		return nil, err
 	}
-	if e, err = expr.FoldStable(x.context(ctx, nil), e); err != nil {
+	if e, err = expr.FoldStable(x.evalContext(ctx, nil), e); err != nil {
 		return nil, err
 	}
-	*f = catalog.Fill{Bound: expr.Append(nil, e), TimeZone: x.view.zone(), Styles: map[string]string{}}
+	*f = catalog.Fill{Bound: expr.Append(nil, e), TimeZone: x.view.timeZoneName(), Styles: map[string]string{}}
 	for _, name := range []string{"datestyle", "intervalstyle", "extra_float_digits", "bytea_output"} {
 		if s, ok := x.view.current[name]; ok {
 			f.Styles[name] = s
@@ -98,8 +98,8 @@ func (x *execution) forJob(ctx context.Context, f *catalog.Fill) (expr.Expr, err
 	return e, err
 }
 
-// redirect points the changes at the table to, which has replaced the table from.
-func redirect(changes []*catalog.Change, from, to catalog.ID) {
+// redirectChanges points the changes at the table to, which has replaced the table from.
+func redirectChanges(changes []*catalog.Change, from, to catalog.ID) {
 	follow := func(id *catalog.ID) {
 		if *id == from {
 			*id = to

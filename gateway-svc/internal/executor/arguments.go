@@ -30,7 +30,7 @@ func (x *execution) readArguments(ctx context.Context) error {
 	if list.Kind() != value.NodeArray || list.Len() != len(d.Params) {
 		return dberr.New(dberr.ProtocolViolation, "the statement takes an array of %d parameters", len(d.Params))
 	}
-	env := *x.context(ctx, nil).TextEnv()
+	env := *x.evalContext(ctx, nil).TextEnv()
 	env.Meter, decoded = meter, given.Size()
 	req.Params = make([]value.Value, len(d.Params))
 	for i, t := range d.Params {

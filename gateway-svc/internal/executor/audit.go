@@ -33,7 +33,7 @@ func (x *execution) setAudit(ctx context.Context, s *ast.Audit) error {
 	case s.Level == "":
 		c.PutSetting = &catalog.PutSetting{Name: audit.KeepSetting, Value: strconv.FormatInt(s.Keep, 10)}
 	case s.Table != nil:
-		t, err := x.view.table(ctx, *s.Table)
+		t, err := x.view.resolveTable(ctx, *s.Table)
 		if err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (x *execution) setAudit(ctx context.Context, s *ast.Audit) error {
 		}
 		c = &catalog.Change{AuditTable: &catalog.AuditTable{Collection: t.ID, Level: level}}
 	}
-	if err := x.apply(ctx, c); err != nil {
+	if err := x.applyCatalogChanges(ctx, c); err != nil {
 		return err
 	}
 	return x.setTag("AUDIT")
@@ -117,7 +117,7 @@ func (x *execution) logUse(ctx context.Context, command string, tables []string,
 	if tables == nil {
 		return nil
 	}
-	by := x.client()
+	by := x.catalogClient()
 	e := audit.Event{User: by.User, SessionUser: by.SessionUser, Address: by.Address, Statement: x.auditText(), Reads: !writes}
 	for _, name := range tables {
 		e.Actions = append(e.Actions, strings.ToLower(command)+" "+name)
@@ -146,9 +146,9 @@ func (x *execution) logEnd(ctx context.Context, err error) error {
 	switch {
 	case l.trail == nil:
 	case x.block == nil && !x.refused:
-		l.trail.finish(ctx, err)
+		l.trail.recordCommitOutcome(ctx, err)
 	case x.block != nil && err != nil:
-		err = cmp.Or(l.trail.end(ctx, l.step-1, audit.RolledBack), err) // A retry must not commit under this entry.
+		err = cmp.Or(l.trail.recordOutcomeAfter(ctx, l.step-1, audit.RolledBack), err) // A retry must not commit under this entry.
 	}
 	return err
 }
@@ -196,20 +196,20 @@ func (x *execution) nextStep() (*auditTrail, int) {
 	return b.trail, b.trail.steps
 }
 
-func (t *auditTrail) step() int {
+func (t *auditTrail) currentStep() int {
 	if t == nil {
 		return 0
 	}
 	return t.steps
 }
 
-// finish records the outcome of a commit in the audit log, if the outcome is known.
-func (t *auditTrail) finish(ctx context.Context, err error) {
+// recordCommitOutcome records the outcome of a commit in the audit log, if the outcome is known.
+func (t *auditTrail) recordCommitOutcome(ctx context.Context, err error) {
 	switch code := dberr.CodeOf(err); {
 	case err == nil:
-		_ = t.end(ctx, 0, audit.Done) // On failure, the outcome stays open in the log.
+		_ = t.recordOutcomeAfter(ctx, 0, audit.Done) // On failure, the outcome stays open in the log.
 	case ctx.Err() == nil && code != dberr.Internal && code.Safety() != dberr.Unknown:
-		_ = t.end(ctx, 0, audit.RolledBack)
+		_ = t.recordOutcomeAfter(ctx, 0, audit.RolledBack)
 	}
 }
 
@@ -217,8 +217,8 @@ func (t *auditTrail) finish(ctx context.Context, err error) {
 // audit log.
 const auditOutcomeTimeout = 3 * time.Second
 
-// end records the outcome of all steps after the given one in the audit log.
-func (t *auditTrail) end(ctx context.Context, behind int, how audit.Outcome) error {
+// recordOutcomeAfter records the outcome of all steps after the given one in the audit log.
+func (t *auditTrail) recordOutcomeAfter(ctx context.Context, behind int, how audit.Outcome) error {
 	if t == nil {
 		return nil
 	}

@@ -19,7 +19,7 @@ import (
 // authorize fails unless the current user has the required privileges. It returns the authorization
 // that storage checks again. It does not allocate.
 func (x *execution) authorize(needs []plan.RequiredPrivilege) (wire.Principal, error) {
-	rights, role, snap := x.privileges(), x.role(), x.view.snap
+	rights, role, snap := x.privileges(), x.currentRole(), x.view.snap
 	if n := rights.FirstMissing(snap, role, needs); n != nil {
 		return wire.Principal{}, security.Refusal(snap, n)
 	}
@@ -31,7 +31,7 @@ func (x *execution) authorize(needs []plan.RequiredPrivilege) (wire.Principal, e
 		by.RequiredPrivileges = needs
 	}
 	if snap.Viewer() != "" {
-		by.Draft = x.ongoing().DraftID()
+		by.Draft = x.openTxn().DraftID()
 	}
 	return by, nil
 }
@@ -46,9 +46,9 @@ func (x *execution) authorizePlan(p *physical.Prepared) (err error) {
 	return err
 }
 
-// require fails unless the current user has one required privilege.
-func (x *execution) require(n plan.RequiredPrivilege) error {
-	if x.privileges().FirstMissing(x.view.snap, x.role(), []plan.RequiredPrivilege{n}) != nil {
+// requirePrivilege fails unless the current user has one required privilege.
+func (x *execution) requirePrivilege(n plan.RequiredPrivilege) error {
+	if x.privileges().FirstMissing(x.view.snap, x.currentRole(), []plan.RequiredPrivilege{n}) != nil {
 		return security.Refusal(x.view.snap, &n)
 	}
 	return nil
@@ -58,19 +58,19 @@ func (x *execution) require(n plan.RequiredPrivilege) error {
 // OwnAllObjects also pass, because users of releases without privileges could run the commands that
 // are checked this way.
 func (x *execution) hasPredefinedRole(predefined catalog.ID) bool {
-	role := x.role()
+	role := x.currentRole()
 	return role.Inherits(predefined) || role.Inherits(catalog.OwnAllObjects)
 }
 
 // maySet fails if the setting is reserved for superusers and the current user may not change it.
 func (x *execution) maySet(name string) error {
-	if name = strings.ToLower(name); !grant.MaySet(x.role(), name) {
+	if name = strings.ToLower(name); !grant.MaySet(x.currentRole(), name) {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
 	}
 	return nil
 }
 
-func (x *execution) checkpoint() error {
+func (x *execution) runCheckpoint() error {
 	if !x.hasPredefinedRole(catalog.Checkpoint) {
 		return dberr.New(dberr.InsufficientPrivilege, "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
 	}
@@ -85,7 +85,7 @@ func needOn(c *catalog.Collection, privileges catalog.Privileges) plan.RequiredP
 
 // mayUse reports whether the current user may look up names in a schema.
 func (v *sessionView) mayUse(schema string) bool {
-	return v.x.privileges().MayUse(v.snap, v.x.role(), schema)
+	return v.x.privileges().MayUse(v.snap, v.x.currentRole(), schema)
 }
 
 // mayLock checks that the role as may run LOCK TABLE on a table, or on a view and all relations
@@ -103,10 +103,10 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 		return nil
 	}
 	seen[key] = true
-	err := x.require(n)
+	err := x.requirePrivilege(n)
 	for i := 0; err == nil && c.IsView() && i < len(c.View.Sources); i++ {
 		s := &c.View.Sources[i]
-		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
+		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && isLockable(source) {
 			err = x.mayLock(source, m, viewdef.RunsAs(x.view.snap, c), seen)
 		}
 	}
@@ -115,7 +115,7 @@ func (x *execution) mayLock(c *catalog.Collection, m lock.Mode, as string, seen 
 
 // mayKnow fails if the current user has no privilege on a relation and so may not describe it.
 func (x *execution) mayKnow(c *catalog.Collection) error {
-	if !x.privileges().HasAnyPrivilege(x.view.snap, x.role(), c) {
+	if !x.privileges().HasAnyPrivilege(x.view.snap, x.currentRole(), c) {
 		return security.Refusal(x.view.snap, new(needOn(c, catalog.SelectPrivilege)))
 	}
 	return nil
@@ -132,7 +132,7 @@ func (x *execution) AsOwner(c *catalog.Collection, needs []plan.RequiredPrivileg
 	v, before := &x.view, x.view.as
 	v.as, v.path = viewdef.Owner(v.snap, c), nil
 	defer func() { v.as, v.path = before, nil }()
-	if n := x.privileges().FirstMissing(v.snap, x.role(), needs); n != nil {
+	if n := x.privileges().FirstMissing(v.snap, x.currentRole(), needs); n != nil {
 		return security.Refusal(v.snap, n)
 	}
 	return do()
@@ -145,6 +145,6 @@ func (x *execution) asOwnerInBlock(c *catalog.Collection, do func() error) error
 	b.mu.Lock()
 	changes := len(b.changes)
 	b.mu.Unlock()
-	defer x.view.undo(b, changes)
+	defer x.view.undoSettings(b, changes)
 	return x.AsOwner(c, nil, do)
 }

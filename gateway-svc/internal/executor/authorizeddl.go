@@ -7,8 +7,8 @@ import (
 	"nodedb.internal/services/schema/catalog"
 )
 
-// client identifies the session on whose behalf the statement changes the catalog.
-func (x *execution) client() *catalog.Client {
+// catalogClient identifies the session on whose behalf the statement changes the catalog.
+func (x *execution) catalogClient() *catalog.Client {
 	s := x.req.Session
 	// A session whose role was dropped must not be mistaken for a frontend that cleans up temporary
 	// schemas, which has no user.
@@ -19,7 +19,7 @@ func (x *execution) client() *catalog.Client {
 }
 
 func (x *execution) authorizer() *authorize.Authorizer {
-	return authorize.New(x.view.snap, x.privileges(), *x.client())
+	return authorize.New(x.view.snap, x.privileges(), *x.catalogClient())
 }
 
 // mayChange rejects changes that the membership service would not authorize, before they take locks

@@ -15,8 +15,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// backup authorizes BACKUP or RESTORE and passes it to package backup.
-func (x *execution) backup(ctx context.Context, s *ast.Backup) error {
+// runBackup authorizes BACKUP or RESTORE and passes it to package backup.
+func (x *execution) runBackup(ctx context.Context, s *ast.Backup) error {
 	what := "back up"
 	if s.Restore {
 		what = "restore"
@@ -52,18 +52,18 @@ func (s backupSession) User() string                           { return s.x.view
 func (s backupSession) LoginUser() string                      { return nameOf(s.x.loginRole(s.x.privileges())) }
 func (s backupSession) Matches(d catalog.Denied) bool          { return s.x.matchesDenial(d) }
 func (s backupSession) Setting(name string) string             { return s.x.req.Session.Settings[name] }
-func (s backupSession) Describe(cols []rpcclient.Column) error { return s.x.describe(cols) }
+func (s backupSession) Describe(cols []rpcclient.Column) error { return s.x.sendColumns(cols) }
 func (s backupSession) Send(b *value.Batch) error              { return s.x.sink.Batch(b) }
 func (s backupSession) Warn(message string)                    { s.x.warn(dberr.Warning, message) }
 func (s backupSession) Snapshot() *catalog.Snapshot            { return s.x.view.snap }
 func (s backupSession) UseSnapshot(snap *catalog.Snapshot)     { s.x.view.useSnapshot(snap) }
-func (s backupSession) DraftID() catalog.DraftID               { return s.x.ongoing().DraftID() }
+func (s backupSession) DraftID() catalog.DraftID               { return s.x.openTxn().DraftID() }
 
 func (s backupSession) Principal() wire.Principal {
 	return wire.Principal{User: s.User(), Catalog: s.x.privileges().Version()}
 }
 
-func (s backupSession) ExprContext(ctx context.Context) *expr.Ctx { return s.x.context(ctx, nil) }
+func (s backupSession) ExprContext(ctx context.Context) *expr.Ctx { return s.x.evalContext(ctx, nil) }
 
 func (s backupSession) AuditRead(ctx context.Context, id catalog.ID) error {
 	return s.x.logUse(ctx, "back up", s.x.auditedTables([]plan.Table{{ID: id}}, false), false)
@@ -82,5 +82,5 @@ func (s backupSession) CheckCommittedDDL(ctx context.Context) error {
 }
 
 func (s backupSession) Apply(ctx context.Context, change *catalog.Change) error {
-	return s.x.apply(ctx, change)
+	return s.x.applyCatalogChanges(ctx, change)
 }

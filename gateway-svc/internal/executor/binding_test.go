@@ -61,20 +61,20 @@ func TestBlocksOfEarlierVisitsAreOver(t *testing.T) {
 func TestDroppedSessionsKeepNothing(t *testing.T) {
 	h := newHarness(t)
 	info := &rpcclient.Session{ID: rpcclient.SessionID{1}, User: "root"}
-	s, err := h.g.enter(t.Context(), info)
+	s, err := h.g.enterSession(t.Context(), info)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := h.g.Close(t.Context(), info.ID); err != nil {
 		t.Fatal(err)
 	}
-	ctx, end := s.run(t.Context())
+	ctx, end := s.registerStatement(t.Context())
 	if ctx.Err() == nil || context.Cause(ctx) != error(errClosed) {
 		t.Errorf("a statement of a dropped session: %v", context.Cause(ctx))
 	}
 	end()
 	s.block = &block{}
-	h.g.leave(t.Context(), s)
+	h.g.leaveSession(t.Context(), s)
 	if s.block != nil {
 		t.Error("the dropped session still has its block")
 	}

@@ -18,7 +18,7 @@ func (x *execution) concealValues(err error) error {
 	if told.Row = nil; e.Code == dberr.WithCheckOptionViolation {
 		told.Schema, told.Table = "", ""
 	}
-	if role := x.role(); role != nil && role.Superuser {
+	if role := x.currentRole(); role != nil && role.Superuser {
 		return &told
 	}
 	switch c := x.view.snap.Lookup(e.Schema, e.Table); {
@@ -39,7 +39,7 @@ func (x *execution) concealValues(err error) error {
 func (x *execution) mayRead(c *catalog.Collection, columns ...uint32) bool {
 	n := needOn(c, catalog.SelectPrivilege)
 	n.Columns = columns
-	return x.require(n) == nil && !x.boundBy(c)
+	return x.requirePrivilege(n) == nil && !x.boundBy(c)
 }
 
 // partOfRow formats those values of a row that the user may read or that the statement supplied.

@@ -16,9 +16,9 @@ func (x *execution) setConstraints(ctx context.Context, s *ast.SetConstraints) e
 	}
 	var keys []catalog.ID
 	for _, n := range s.Names {
-		tables := x.view.constrained(n)
+		tables := x.view.tablesWithConstraint(n)
 		for _, c := range tables {
-			if id := deferrable(c, n.Name); id != 0 {
+			if id := deferrableConstraintID(c, n.Name); id != 0 {
 				keys = append(keys, id)
 			} else if s.Deferred {
 				return dberr.New(dberr.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
@@ -32,14 +32,14 @@ func (x *execution) setConstraints(ctx context.Context, s *ast.SetConstraints) e
 		return nil
 	}
 	t := x.txn()
-	t.WaitAtMost(x.view.duration("lock_timeout"))
+	t.WaitAtMost(x.view.durationSetting("lock_timeout"))
 	return t.SetConstraints(ctx, keys, s.Deferred)
 }
 
-// constrained returns the tables that have a constraint named n, from the first schema that
+// tablesWithConstraint returns the tables that have a constraint named n, from the first schema that
 // contains any.
-func (v *sessionView) constrained(n ast.Name) (tables []*catalog.Collection) {
-	for _, schema := range v.searched(n.Schema) {
+func (v *sessionView) tablesWithConstraint(n ast.Name) (tables []*catalog.Collection) {
+	for _, schema := range v.schemasToSearch(n.Schema) {
 		for _, c := range v.snap.Collections() {
 			if c.Schema == schema && c.HasConstraint(n.Name) {
 				tables = append(tables, c)
@@ -52,8 +52,8 @@ func (v *sessionView) constrained(n ast.Name) (tables []*catalog.Collection) {
 	return tables
 }
 
-// deferrable returns the ID of the named constraint, or 0 if it is not deferrable.
-func deferrable(c *catalog.Collection, name string) catalog.ID {
+// deferrableConstraintID returns the ID of the named constraint, or 0 if it is not deferrable.
+func deferrableConstraintID(c *catalog.Collection, name string) catalog.ID {
 	if k := c.ForeignKeyNamed(name); k != nil && k.Deferrable {
 		return k.ID
 	}

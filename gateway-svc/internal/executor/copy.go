@@ -16,8 +16,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// copy runs COPY.
-func (x *execution) copy(ctx context.Context, s *ast.Copy) error {
+// runCopy runs COPY.
+func (x *execution) runCopy(ctx context.Context, s *ast.Copy) error {
 	if s.HasFile {
 		return dberr.New(dberr.FeatureNotSupported, "COPY to or from a file on the server is not supported").
 			WithHint("Use COPY ... FROM STDIN or TO STDOUT, or psql's \\copy for a file on the client.")
@@ -46,13 +46,13 @@ func (x *execution) copyTo(ctx context.Context, s *ast.Copy, o copyformat.Option
 	out := &copySink{x: x, o: o, query: s.Query != nil}
 	inner := &execution{g: x.g, s: x.s, req: x.req, res: x.res, sink: out, text: x.text, view: x.view, block: x.block, meter: x.meter}
 	inner.view.x = inner
-	err := inner.planAndRun(ctx, func() (*physical.Prepared, error) { return inner.view.plan(ctx, x.text, s, nil) }, nil)
+	err := inner.planAndRun(ctx, func() (*physical.Prepared, error) { return inner.view.planStatement(ctx, x.text, s, nil) }, nil)
 	x.view.snap = inner.view.snap
 	if err != nil {
 		_ = out.flush() // Send the rows that precede the error. err takes precedence.
 		return err
 	}
-	if err := out.end(); err != nil && !errors.Is(err, rpcclient.ErrEnough) {
+	if err := out.endCopy(); err != nil && !errors.Is(err, rpcclient.ErrEnough) {
 		return err
 	}
 	return x.setTag("COPY " + strconv.FormatInt(out.rows, 10))
@@ -84,11 +84,11 @@ func (k *copySink) Columns(cols []rpcclient.Column) error {
 			return dberr.New(dberr.InvalidColumnReference, "FORCE_QUOTE column \"%s\" not referenced by COPY", n)
 		}
 	}
-	k.w = copyformat.NewWriter(k.o, names, k.x.view.environment())
+	k.w = copyformat.NewWriter(k.o, names, k.x.view.valueEnv())
 	if err := k.x.sink.CopyOut(len(cols), k.o.Format == copyformat.Binary); err != nil {
 		return err
 	}
-	k.begin()
+	k.beginRow()
 	k.buf = k.w.AppendBegin(k.buf, names)
 	if k.o.Format == copyformat.Binary {
 		return nil // The binary header is sent in the first row's message.
@@ -97,17 +97,17 @@ func (k *copySink) Columns(cols []rpcclient.Column) error {
 		k.buf = k.buf[:0]
 		return nil
 	}
-	return k.finish()
+	return k.finishRow()
 }
 
-// begin starts a row by reserving space for its length.
-func (k *copySink) begin() {
+// beginRow starts a row by reserving space for its length.
+func (k *copySink) beginRow() {
 	k.at = len(k.buf)
 	k.buf = append(k.buf, 0, 0, 0, 0)
 }
 
-// finish converts the row to the COPY's character encoding and fills in its length.
-func (k *copySink) finish() (err error) {
+// finishRow converts the row to the COPY's character encoding and fills in its length.
+func (k *copySink) finishRow() (err error) {
 	row := k.at + 4
 	if k.o.Charset.Converts() && k.o.Format != copyformat.Binary {
 		if k.buf, err = k.o.Charset.Encode(k.buf[:row], string(k.buf[row:])); err != nil {
@@ -123,12 +123,12 @@ func (k *copySink) Batch(b *value.Batch) error {
 	var err error
 	for i := range b.N {
 		if k.rows > 0 || k.o.Format != copyformat.Binary {
-			k.begin()
+			k.beginRow()
 		}
 		if k.buf, err = k.w.AppendRow(k.buf, b, i); err != nil {
 			return err
 		}
-		if err := k.finish(); err != nil {
+		if err := k.finishRow(); err != nil {
 			return err
 		}
 		k.rows++
@@ -150,13 +150,13 @@ func (k *copySink) flush() error {
 	return err
 }
 
-func (k *copySink) end() error {
+func (k *copySink) endCopy() error {
 	if k.o.Format == copyformat.Binary {
 		if k.rows > 0 {
-			k.begin()
+			k.beginRow()
 		}
 		k.buf = k.w.AppendEnd(k.buf)
-		if err := k.finish(); err != nil {
+		if err := k.finishRow(); err != nil {
 			return err
 		}
 	}

@@ -90,7 +90,7 @@ func (x *execution) copyInBatches(ctx context.Context, c *copyIn, s *ast.Copy, f
 // replanCopy plans a running COPY FROM with the current catalog. It fails unless the statement still
 // names the same columns of the same collection.
 func (x *execution) replanCopy(ctx context.Context, s *ast.Copy, columns []rpcclient.Column) (*physical.Prepared, error) {
-	p, err := x.view.plan(ctx, x.text, s, nil)
+	p, err := x.view.planStatement(ctx, x.text, s, nil)
 	same := func(a, b rpcclient.Column) bool { return a.TableOID == b.TableOID && a.Attr == b.Attr }
 	if err == nil && !slices.EqualFunc(p.CopyIn, columns, same) {
 		return nil, dberr.New(dberr.ObjectNotInPrerequisiteState, "relation \"%s\" was truncated, replaced or altered during COPY", s.Table.Name)

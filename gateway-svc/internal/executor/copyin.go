@@ -67,15 +67,15 @@ func (p *places) add(r *copyformat.Reader) {
 	p.rows = append(p.rows, placed{line, len(p.text)})
 }
 
-func (p *places) begin(i int) int {
+func (p *places) rowStart(i int) int {
 	if i == 0 {
 		return 0
 	}
 	return p.rows[i-1].row
 }
 
-func (p *places) Line(i int) string { return string(p.text[p.begin(i):p.rows[i].line]) }
-func (p *places) Row(i int) string  { return string(p.text[p.begin(i):p.rows[i].row]) }
+func (p *places) Line(i int) string { return string(p.text[p.rowStart(i):p.rows[i].line]) }
+func (p *places) Row(i int) string  { return string(p.text[p.rowStart(i):p.rows[i].row]) }
 
 // Limits on the size of a batch of rows.
 const (
@@ -91,7 +91,7 @@ func (c *copyIn) abandon() {
 
 // copyFrom begins COPY FROM STDIN.
 func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Options) error {
-	p, err := x.view.plan(ctx, x.text, s, nil)
+	p, err := x.view.planStatement(ctx, x.text, s, nil)
 	if err != nil {
 		return err
 	}
@@ -107,8 +107,8 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	if err != nil {
 		return err
 	}
-	env := *x.view.environment()
-	env.Now, env.Types = x.context(ctx, nil).TxnTime, x.view.snap
+	env := *x.view.valueEnv()
+	env.Now, env.Types = x.evalContext(ctx, nil).TxnTime, x.view.snap
 	c := &copyIn{
 		plan: p, text: x.text, began: time.Now(),
 		env: &env, types: types, reader: r, binary: o.Format == copyformat.Binary, charset: o.Charset, block: x.block,
@@ -122,13 +122,13 @@ func (x *execution) copyFrom(ctx context.Context, s *ast.Copy, o copyformat.Opti
 	x.s.copy = c
 	// The insert outlives this call.
 	ctx, c.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	go x.insert(ctx, c, s, p)
+	go x.runCopyInsert(ctx, c, s, p)
 	x.res.CopyIn = &rpcclient.CopyIn{Columns: len(names), Binary: c.binary}
 	return nil
 }
 
-// insert runs the INSERT plan that stores the rows of COPY FROM.
-func (x *execution) insert(ctx context.Context, c *copyIn, s *ast.Copy, p *physical.Prepared) {
+// runCopyInsert runs the INSERT plan that stores the rows of COPY FROM.
+func (x *execution) runCopyInsert(ctx context.Context, c *copyIn, s *ast.Copy, p *physical.Prepared) {
 	defer close(c.done)
 	inner := &execution{
 		g: x.g, s: x.s, req: x.req, res: &rpcclient.Result{}, view: x.view, block: c.block, input: c, text: x.text,
@@ -167,12 +167,12 @@ func (c *copyIn) Places() physical.Places { return c.taken }
 
 // CopyData passes data from the client to the session's running COPY FROM STDIN.
 func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) (*rpcclient.Result, error) {
-	s, err := g.enter(ctx, req.Session)
+	s, err := g.enterSession(ctx, req.Session)
 	if err != nil {
 		return rejectRequest(err, req.Session.Block)
 	}
-	defer g.leave(ctx, s)
-	ctx, end := s.run(ctx)
+	defer g.leaveSession(ctx, s)
+	ctx, end := s.registerStatement(ctx)
 	defer end()
 	x := &execution{g: g, s: s, req: &rpcclient.GatewayRequest{Session: req.Session}, res: &rpcclient.Result{}}
 	x.view.init(x)
@@ -180,7 +180,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	c := s.copy
 	s.mu.Unlock()
 	if c == nil {
-		x.close(ctx, dberr.New(dberr.ProtocolViolation, "received COPY data, but no COPY is in progress"))
+		x.completeResult(ctx, dberr.New(dberr.ProtocolViolation, "received COPY data, but no COPY is in progress"))
 		return x.res, nil
 	}
 	x.block, x.plan = c.block, c.plan
@@ -199,7 +199,7 @@ func (g *Gateway) CopyData(ctx context.Context, req *rpcclient.CopyDataRequest) 
 	}
 	s.mu.Unlock()
 	x.res.Tag = c.tag
-	x.close(ctx, err)
+	x.completeResult(ctx, err)
 	x.recordStatement(c.text, time.Since(c.began))
 	return x.res, nil
 }
@@ -245,7 +245,7 @@ func (x *execution) appendCopyRow(ctx context.Context, c *copyIn, fields []copyf
 		case i >= len(fields):
 			err = c.reader.Missing(i)
 		case !fields[i].Null:
-			v, err = c.field(t, fields[i].Data)
+			v, err = c.parseField(t, fields[i].Data)
 		}
 		if err != nil {
 			for k := range i {
@@ -295,8 +295,8 @@ func releaseCapacityWhileWaiting(ctx context.Context) (done func() bool) {
 	}).Stop
 }
 
-// field parses a field as a value of the column's type.
-func (c *copyIn) field(t value.Type, data []byte) (v value.Value, err error) {
+// parseField parses a field as a value of the column's type.
+func (c *copyIn) parseField(t value.Type, data []byte) (v value.Value, err error) {
 	if c.binary && t.Kind.Textual() {
 		if data, err = c.charset.Text(data); err != nil {
 			return v, err

@@ -23,8 +23,8 @@ type counter struct {
 // maxCounters limits the counters of a block, including those that are kept for savepoints.
 const maxCounters = 16384
 
-// restart gives the block new counters for the sequences that the given tables own.
-func (b *block) restart(s *catalog.Snapshot, tables []*catalog.Collection) error {
+// restartSequences gives the block new counters for the sequences that the given tables own.
+func (b *block) restartSequences(s *catalog.Snapshot, tables []*catalog.Collection) error {
 	for _, q := range s.Collections() {
 		if q.OwnedBy == nil || !slices.ContainsFunc(tables, func(c *catalog.Collection) bool { return c.ID == q.OwnedBy.Collection }) {
 			continue

@@ -17,8 +17,8 @@ import (
 func (x *execution) createSchema(ctx context.Context, s *ast.CreateSchema) error {
 	elements := slices.Clone(s.Elements)
 	slices.SortStableFunc(elements, func(a, b ast.Stmt) int { return elementOf(a).turn - elementOf(b).turn })
-	return x.atomically(ctx, func() error {
-		p, err := x.view.plan(ctx, x.text, s, nil)
+	return x.runInTransaction(ctx, func() error {
+		p, err := x.view.planStatement(ctx, x.text, s, nil)
 		if err != nil {
 			return err
 		}
@@ -26,9 +26,9 @@ func (x *execution) createSchema(ctx context.Context, s *ast.CreateSchema) error
 		if err := x.runPlan(ctx, p, nil); err != nil {
 			return err
 		}
-		path := x.view.pointer("search_path")
-		defer x.view.put("search_path", path)
-		x.view.put("search_path", new(sql.QuoteName(made.Name)+", "+x.view.get("search_path")))
+		path := x.view.sessionValue("search_path")
+		defer x.view.storeSetting("search_path", path)
+		x.view.storeSetting("search_path", new(sql.QuoteName(made.Name)+", "+x.view.getSetting("search_path")))
 		for _, e := range elements {
 			if err := x.createIn(ctx, &made, e); err != nil {
 				return err

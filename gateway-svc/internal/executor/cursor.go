@@ -12,9 +12,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// prepare runs PREPARE. It plans the statement now in order to report errors early. The frontend
+// runPrepare runs PREPARE. It plans the statement now in order to report errors early. The frontend
 // stores the text.
-func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
+func (x *execution) runPrepare(ctx context.Context, s *ast.Prepare) error {
 	oids := make([]uint32, len(s.Types))
 	for i, n := range s.Types {
 		t, err := planner.TypeNamed(&planner.Context{Snapshot: x.view.snap, SearchPath: x.view.SearchPath()}, x.text, n)
@@ -28,7 +28,7 @@ func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
 	if err != nil {
 		return err
 	}
-	p, err := x.view.plan(ctx, x.text, s.Stmt, given)
+	p, err := x.view.planStatement(ctx, x.text, s.Stmt, given)
 	if err != nil {
 		return err
 	}
@@ -42,8 +42,8 @@ func (x *execution) prepare(ctx context.Context, s *ast.Prepare) error {
 	return x.setTag("PREPARE")
 }
 
-// execute runs EXECUTE.
-func (x *execution) execute(ctx context.Context, s *ast.Execute) error {
+// runExecute runs EXECUTE.
+func (x *execution) runExecute(ctx context.Context, s *ast.Execute) error {
 	return x.executeBy(ctx, s, x.dispatch)
 }
 
@@ -75,7 +75,7 @@ func (x *execution) executeBy(ctx context.Context, s *ast.Execute, run func(cont
 	if len(p.Params) != len(s.Args) {
 		return wrongCount(s, len(p.Params))
 	}
-	params, err := x.arguments(ctx, s, p.Params)
+	params, err := x.evalArguments(ctx, s, p.Params)
 	if err != nil {
 		return err
 	}
@@ -90,8 +90,8 @@ func wrongCount(s *ast.Execute, want int) error {
 		WithDetail("Expected %d parameters but got %d.", want, len(s.Args))
 }
 
-// arguments evaluates EXECUTE's arguments, each as its parameter's type.
-func (x *execution) arguments(ctx context.Context, s *ast.Execute, types []value.Type) ([]value.Value, error) {
+// evalArguments evaluates EXECUTE's arguments, each as its parameter's type.
+func (x *execution) evalArguments(ctx context.Context, s *ast.Execute, types []value.Type) ([]value.Value, error) {
 	if len(types) == 0 {
 		return nil, nil
 	}
@@ -121,8 +121,8 @@ func (collect) CopyOutData([]byte) error         { return errNoCopy }
 
 var errNoCopy = dberr.New(dberr.FeatureNotSupported, "COPY is not allowed in this context")
 
-// deallocate runs DEALLOCATE.
-func (x *execution) deallocate(s *ast.Deallocate) error {
+// runDeallocate runs DEALLOCATE.
+func (x *execution) runDeallocate(s *ast.Deallocate) error {
 	if s.All {
 		x.res.Session = append(x.res.Session, rpcclient.SessionAction{DeallocateAll: true})
 		return x.setTag("DEALLOCATE ALL")
@@ -131,8 +131,8 @@ func (x *execution) deallocate(s *ast.Deallocate) error {
 	return x.setTag("DEALLOCATE")
 }
 
-// declare runs DECLARE. The frontend then runs the cursor's query as a portal.
-func (x *execution) declare(s *ast.DeclareCursor) error {
+// runDeclare runs DECLARE. The frontend then runs the cursor's query as a portal.
+func (x *execution) runDeclare(s *ast.DeclareCursor) error {
 	switch {
 	case x.block == nil && !s.Hold:
 		return dberr.New(dberr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks")
@@ -179,8 +179,8 @@ type errAhead struct{ error }
 // Unwrap returns the underlying error.
 func (e errAhead) Unwrap() error { return e.error }
 
-// fetch runs FETCH and MOVE. Cursors go forward only.
-func (x *execution) fetch(s *ast.Fetch) error {
+// runFetch runs FETCH and MOVE. Cursors go forward only.
+func (x *execution) runFetch(s *ast.Fetch) error {
 	n := s.Count
 	forward := n >= 0
 	switch s.Direction {

@@ -21,7 +21,7 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 		if err := x.useTables(ctx, p); err != nil {
 			return err
 		}
-		if err := x.change(ctx, p); err != nil {
+		if err := x.applyPlanChanges(ctx, p); err != nil {
 			return err
 		}
 		for _, s := range p.Sequences {
@@ -36,13 +36,13 @@ func (x *execution) changeAll(ctx context.Context, p *physical.Prepared) error {
 		return nil
 	}
 	if len(p.Changes)+len(p.Sequences) > 1 || setsType(p, true) {
-		return x.atomically(ctx, all)
+		return x.runInTransaction(ctx, all)
 	}
 	return all()
 }
 
-// change applies the Changes of a plan and sets the command tag.
-func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
+// applyPlanChanges applies the Changes of a plan and sets the command tag.
+func (x *execution) applyPlanChanges(ctx context.Context, p *physical.Prepared) error {
 	if err := x.applyPlanned(ctx, p.Changes); err != nil {
 		return err
 	}
@@ -51,9 +51,9 @@ func (x *execution) change(ctx context.Context, p *physical.Prepared) error {
 	return nil
 }
 
-// apply changes the catalog and waits until this gateway sees the result. In a transaction block,
+// applyCatalogChanges changes the catalog and waits until this gateway sees the result. In a transaction block,
 // the changes become part of the transaction.
-func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err error) {
+func (x *execution) applyCatalogChanges(ctx context.Context, changes ...*catalog.Change) (err error) {
 	defer func(before *catalog.Snapshot, all []*catalog.Change) {
 		if x.block == nil && err == nil {
 			x.confirmSince(ctx, before, all)
@@ -63,7 +63,7 @@ func (x *execution) apply(ctx context.Context, changes ...*catalog.Change) (err 
 		if c := changes[0]; x.block != nil {
 			err = x.applyUncommitted(ctx, c)
 		} else { // Wait for locks here, because membership has no deadlock detection or lock_timeout.
-			err = x.sendChange(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.client()}})
+			err = x.sendChange(ctx, &catalog.Change{Drafted: &catalog.Drafted{Change: c, By: x.catalogClient()}})
 		}
 		if id, held := catalog.HeldBy(err); held {
 			err = x.awaitNew(ctx, id)

@@ -52,7 +52,7 @@ func (v *sessionView) checkCommittedDDL(ctx context.Context) error {
 // awaitDDL waits until a transaction's uncommitted DDL has ended, and then refreshes the view's
 // catalog snapshot.
 func (v *sessionView) awaitDDL(ctx context.Context, id catalog.DraftID) error {
-	err := v.x.g.deps.Coordinator.AwaitDraft(ctx, v.x.ongoing(), v.x.req.Session.ID.Short(), id, v.duration("lock_timeout"))
+	err := v.x.g.deps.Coordinator.AwaitDraft(ctx, v.x.openTxn(), v.x.req.Session.ID.Short(), id, v.durationSetting("lock_timeout"))
 	v.useSnapshot(v.x.g.deps.Catalog.Current())
 	return err
 }

@@ -17,12 +17,12 @@ func (g *Gateway) Describe(ctx context.Context, req *rpcclient.DescribeRequest) 
 		return nil, dberr.New(dberr.ProgramLimitExceeded, "the statement is %d bytes long, which exceeds the limit of %d bytes",
 			len(req.SQL), g.cfg.Text)
 	}
-	s, err := g.enter(ctx, req.Session)
+	s, err := g.enterSession(ctx, req.Session)
 	if err != nil {
 		return nil, err
 	}
-	defer g.leave(ctx, s)
-	ctx, end := s.run(ctx)
+	defer g.leaveSession(ctx, s)
+	ctx, end := s.registerStatement(ctx)
 	defer end()
 	var d *rpcclient.Description
 	err = panics.Catch(func() (err error) {
@@ -47,17 +47,17 @@ func (g *Gateway) describe(ctx context.Context, s *session, req *rpcclient.Descr
 	defer x.meter.Close()
 	x.view.init(x)
 	if req.Session.Failed {
-		s.fail()
+		s.failBlock()
 	}
 	s.mu.Lock()
-	failed := s.block != nil && s.block.failed()
+	failed := s.block != nil && s.block.hasFailed()
 	x.block = s.block
 	s.mu.Unlock()
 	if err := x.runOnCommitDrop(ctx); err != nil {
 		return nil, err
 	}
 	if !failed {
-		if e := g.deps.Plans.Get(x.view.key(req.SQL, req.ParamTypes), x.view.snap); e != nil {
+		if e := g.deps.Plans.Get(x.view.planCacheKey(req.SQL, req.ParamTypes), x.view.snap); e != nil {
 			return &rpcclient.Description{Params: e.Plan.Params, Columns: e.Plan.Columns}, nil
 		}
 	}

@@ -24,7 +24,7 @@ func (x *execution) runSelect(ctx context.Context, s *ast.Select) error {
 
 func (x *execution) runCreateTableAs(ctx context.Context, s *ast.CreateTableAs) error {
 	if s.Materialized {
-		return x.materialize(ctx, s)
+		return x.createMaterializedView(ctx, s)
 	}
 	return x.tableAs(ctx, s)
 }
@@ -54,9 +54,9 @@ func (x *execution) runCreateSchema(ctx context.Context, s *ast.CreateSchema) er
 	return x.runPlanned(ctx, s)
 }
 
-// truncate runs TRUNCATE. Its plan is not cached, because it differs inside and outside a
+// runTruncate runs TRUNCATE. Its plan is not cached, because it differs inside and outside a
 // transaction block.
-func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
+func (x *execution) runTruncate(ctx context.Context, s *ast.Truncate) error {
 	held := map[catalog.ID]func(){}
 	defer func() {
 		for _, release := range held {
@@ -65,7 +65,7 @@ func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 	}()
 	var p *physical.Prepared
 	err := x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {
-		p, err = x.view.plan(ctx, x.text, s, nil)
+		p, err = x.view.planStatement(ctx, x.text, s, nil)
 		if err == nil && s.RestartIdentity {
 			err = x.suspendRestartedSequences(ctx, p, held)
 		}
@@ -74,7 +74,7 @@ func (x *execution) truncate(ctx context.Context, s *ast.Truncate) error {
 	if err != nil || !s.RestartIdentity || x.block == nil {
 		return err
 	}
-	return x.block.restart(x.view.snap, p.Root.(*physical.Truncate).Colls)
+	return x.block.restartSequences(x.view.snap, p.Root.(*physical.Truncate).Colls)
 }
 
 // requireNoBlock rejects a command that PostgreSQL does not allow in a transaction block, including the
@@ -86,7 +86,7 @@ func (x *execution) requireNoBlock(what string) error {
 	return nil
 }
 
-func unsupported(what string) error {
+func unsupportedError(what string) error {
 	return dberr.New(dberr.FeatureNotSupported, "%s is not supported", what)
 }
 

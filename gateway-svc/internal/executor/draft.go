@@ -37,18 +37,18 @@ func (x *execution) lockAltered(ctx context.Context, p *physical.Prepared) (err 
 	return x.stillPlanned(ctx, p)
 }
 
-// ongoing returns the transaction of the statement's block, or nil if none has begun.
-func (x *execution) ongoing() *txn.Txn {
+// openTxn returns the transaction of the statement's block, or nil if none has begun.
+func (x *execution) openTxn() *txn.Txn {
 	b := x.block
 	if b == nil {
 		x.s.mu.Lock()
 		b = x.s.block
 		x.s.mu.Unlock()
 	}
-	return b.ongoing()
+	return b.openTxn()
 }
 
-func (b *block) ongoing() *txn.Txn {
+func (b *block) openTxn() *txn.Txn {
 	if b == nil {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (x *execution) applyUncommitted(ctx context.Context, c *catalog.Change) err
 	if err != nil {
 		return err
 	}
-	d.Begun, d.By = b.drafted.Load(), x.client()
+	d.Begun, d.By = b.drafted.Load(), x.catalogClient()
 	if err := x.sendTxnChange(ctx, t, &catalog.Change{Drafted: d}); err != nil {
 		return err
 	}
@@ -99,8 +99,8 @@ func (x *execution) sendTxnChange(ctx context.Context, t *txn.Txn, c *catalog.Ch
 	return errors.Join(err, t.Rollback(ctx))
 }
 
-// revert undoes the catalog changes that a block has made since a savepoint.
-func (x *execution) revert(ctx context.Context, b *block, t *txn.Txn, to *txn.Savepoint) error {
+// revertCatalogChanges undoes the catalog changes that a block has made since a savepoint.
+func (x *execution) revertCatalogChanges(ctx context.Context, b *block, t *txn.Txn, to *txn.Savepoint) error {
 	back, before := t.Revert(to), x.view.snap
 	if back == nil {
 		return nil

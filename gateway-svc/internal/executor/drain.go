@@ -12,7 +12,7 @@ import (
 // the remaining work has finished or ctx ends.
 func (g *Gateway) Leave(ctx context.Context) error {
 	g.sessionless.refuse()
-	return cmp.Or(g.open.leaveAll(ctx), g.sessionless.await(ctx))
+	return cmp.Or(g.open.leaveAll(ctx), g.sessionless.waitUntilIdle(ctx))
 }
 
 // sessionlessRequests counts the running requests from other processes that have no session.
@@ -46,8 +46,8 @@ func (v *sessionlessRequests) leave() {
 	}
 }
 
-// await waits until the requests that were admitted before refuse have finished.
-func (v *sessionlessRequests) await(ctx context.Context) error {
+// waitUntilIdle waits until the requests that were admitted before refuse have finished.
+func (v *sessionlessRequests) waitUntilIdle(ctx context.Context) error {
 	v.mu.Lock()
 	if v.count == 0 {
 		v.mu.Unlock()

@@ -58,12 +58,12 @@ func TestAbandonedSessionsEnd(t *testing.T) {
 	}
 	for range keepFor {
 		h.g.RenewSessions([]rpcclient.SessionID{{3}, {4}})
-		if gone := h.g.open.abandoned(); len(gone) > 0 {
+		if gone := h.g.open.findAbandoned(); len(gone) > 0 {
 			t.Fatalf("too early: %v", gone)
 		}
 	}
 	h.g.RenewSessions([]rpcclient.SessionID{{3}})
-	if gone := h.g.open.abandoned(); len(gone) != 1 || gone[0] != (rpcclient.SessionID{2}) {
+	if gone := h.g.open.findAbandoned(); len(gone) != 1 || gone[0] != (rpcclient.SessionID{2}) {
 		t.Errorf("abandoned sessions are %v, want only the second", gone)
 	}
 }

@@ -13,8 +13,8 @@ import (
 // report that it had no effect.
 var errUnexpected = errors.New("the statement has more of an effect than its frontend expects")
 
-// unexpected converts errUnexpected into the Unexpected flag of the result.
-func (x *execution) unexpected(err error) error {
+// flagUnexpected converts errUnexpected into the Unexpected flag of the result.
+func (x *execution) flagUnexpected(err error) error {
 	if x.res.Unexpected = errors.Is(err, errUnexpected); x.res.Unexpected {
 		return nil
 	}
@@ -49,15 +49,15 @@ func transactionEffect(x *execution, stmt ast.Stmt) wire.Effect {
 		return wire.NoEffect
 	case s.Kind != ast.Commit:
 		return x.defaultEffect()
-	case x.s.onlyNotifies() || x.s.restarts():
+	case x.s.onlyNotifies() || x.s.hasRestartedSequences():
 		return wire.AnyEffect
 	}
 	return wire.KeyedEffect
 }
 
-// restarts reports whether the session's block has restarted sequences. They are updated after the
+// hasRestartedSequences reports whether the session's block has restarted sequences. They are updated after the
 // commit, so the commit record does not prove to another gateway that all work is done.
-func (s *session) restarts() bool {
+func (s *session) hasRestartedSequences() bool {
 	s.mu.Lock()
 	b := s.block
 	s.mu.Unlock()

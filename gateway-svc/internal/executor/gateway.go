@@ -175,7 +175,7 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 		return g.maintainSessionLocks(ctx, req), nil
 	}
 	begin := time.Now()
-	s, err := g.enter(ctx, req.Session)
+	s, err := g.enterSession(ctx, req.Session)
 	if err != nil {
 		block := req.Session.Block
 		if req.Idempotency.Tried() { // It is a COMMIT, which ends its block whatever the outcome.
@@ -183,8 +183,8 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 		}
 		return rejectRequest(unknownIfTried(req, err), block)
 	}
-	defer g.leave(ctx, s)
-	ctx, end := s.run(ctx)
+	defer g.leaveSession(ctx, s)
+	ctx, end := s.registerStatement(ctx)
 	defer end()
 	x := &execution{g: g, s: s, req: req, res: &rpcclient.Result{}, sink: sink, text: req.SQL, meter: g.newMeter(ctx)}
 	defer x.meter.Close()
@@ -195,34 +195,36 @@ func (g *Gateway) Execute(ctx context.Context, req *rpcclient.GatewayRequest, si
 	err = unknownIfTried(req, err)
 	x.view.init(x)
 	if err == nil {
-		err = x.unexpected(x.containPanic(ctx, func() error { return x.run(ctx) }))
+		err = x.flagUnexpected(x.containPanic(ctx, func() error { return x.run(ctx) }))
 	}
-	x.close(ctx, err)
+	x.completeResult(ctx, err)
 	took := time.Since(begin)
 	g.took.Add(int64(took))
-	g.deps.Metrics.statement(x.res, took)
+	g.deps.Metrics.observeStatement(x.res, took)
 	x.recordStatement(x.text, took)
 	return x.res, nil
 }
 
-// enter finds or creates the gateway's state for a session. The caller must call leave afterwards.
-func (g *Gateway) enter(ctx context.Context, info *rpcclient.Session) (*session, error) {
+// enterSession finds or creates the gateway's state for a session. The caller must call leave afterwards.
+func (g *Gateway) enterSession(ctx context.Context, info *rpcclient.Session) (*session, error) {
 	if err := g.checkDenyList(info); err != nil {
 		return nil, err
 	}
 	s, left, err := g.open.enter(ctx, info)
 	// Roll back the old transaction first, because the new statement may need the rows that it has
 	// locked.
-	g.rollback(ctx, left)
+	g.rollbackLeftovers(ctx, left)
 	return s, err
 }
 
-func (g *Gateway) leave(ctx context.Context, s *session) { g.rollback(ctx, g.open.leave(s)) }
+func (g *Gateway) leaveSession(ctx context.Context, s *session) {
+	g.rollbackLeftovers(ctx, g.open.leave(s))
+}
 
-// rollback ends the transaction and COPY that a session has left open. If that fails, the shards
+// rollbackLeftovers ends the transaction and COPY that a session has left open. If that fails, the shards
 // abort the transaction because it is no longer renewed.
-func (g *Gateway) rollback(ctx context.Context, left leftovers) {
-	if err := g.end(ctx, left); err != nil {
+func (g *Gateway) rollbackLeftovers(ctx context.Context, left leftovers) {
+	if err := g.rollbackAndUnlock(ctx, left); err != nil {
 		g.log.Warn("cannot roll back the open transaction of an ended session", "error", err)
 	}
 }
@@ -279,7 +281,7 @@ func unknownIfTried(req *rpcclient.GatewayRequest, err error) error {
 }
 
 // RenewSessions records that the frontend of these sessions is still alive.
-func (g *Gateway) RenewSessions(ids []rpcclient.SessionID) { g.open.keep(ids) }
+func (g *Gateway) RenewSessions(ids []rpcclient.SessionID) { g.open.keepAlive(ids) }
 
 // Sweep periodically closes the sessions whose frontend has stopped renewing them, until ctx ends.
 func (g *Gateway) Sweep(ctx context.Context) error {
@@ -290,7 +292,7 @@ func (g *Gateway) Sweep(ctx context.Context) error {
 			return nil
 		}
 		var wg sync.WaitGroup
-		ids := g.open.abandoned()
+		ids := g.open.findAbandoned()
 		if len(ids) > 0 {
 			g.log.Info("closing sessions whose frontend is gone", "sessions", len(ids))
 		}
@@ -305,9 +307,9 @@ func (g *Gateway) Sweep(ctx context.Context) error {
 	}
 }
 
-// close completes the result with the error that the client should see and with the transaction
+// completeResult completes the result with the error that the client should see and with the transaction
 // status.
-func (x *execution) close(ctx context.Context, err error) {
+func (x *execution) completeResult(ctx context.Context, err error) {
 	if err != nil {
 		x.res.Err = x.resolveTypeNames(x.concealValues(explainCancellation(ctx, err)))
 		x.res.Tag = ""
@@ -315,7 +317,7 @@ func (x *execution) close(ctx context.Context, err error) {
 	x.handOverLocks(ctx)
 	x.view.reportSettings()
 	x.res.Catalog = x.g.deps.Catalog.Current().Schema
-	x.res.TxnStatus, x.res.ImplicitOpen = x.s.status(x.res.Err)
+	x.res.TxnStatus, x.res.ImplicitOpen = x.s.statusAfter(x.res.Err)
 	if x.res.TxnStatus == rpcclient.Failed {
 		x.unlockFailed()
 	}
@@ -352,13 +354,13 @@ func explainCancellation(ctx context.Context, err error) error {
 // it.
 func (x *execution) run(ctx context.Context) error {
 	lost := x.s.adoptLostBlock(x.req.Session)
-	if x.req.Idempotency.Tried() && !x.ingests() { // An ingestion resolves its outcome shard by shard.
+	if x.req.Idempotency.Tried() && !x.isIngest() { // An ingestion resolves its outcome shard by shard.
 		if done, err := x.resolveEarlierAttempt(ctx); done || err != nil {
 			return err
 		}
 	}
 	if x.req.Session.Failed {
-		x.s.fail()
+		x.s.failBlock()
 	} else if lost {
 		return x.reportLost(ctx)
 	}
@@ -370,7 +372,7 @@ func (x *execution) run(ctx context.Context) error {
 			len(x.req.SQL), x.g.cfg.Text)
 	}
 	if x.req.Operation != nil {
-		return x.operate(ctx, nil)
+		return x.runOperation(ctx, nil)
 	}
 	if err := x.readArguments(ctx); err != nil {
 		return err
@@ -385,7 +387,7 @@ func (x *execution) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case stmt != nil:
-		return x.statement(ctx, stmt)
+		return x.runParsedStatement(ctx, stmt)
 	default:
 		x.res.Statements, x.res.Empty = spans, spans == nil
 		return nil
@@ -406,25 +408,25 @@ func (x *execution) reportLost(ctx context.Context) error {
 			switch t, _ := all[0].Stmt.(*ast.Transaction); {
 			case t == nil:
 			case t.Kind == ast.Rollback:
-				return x.transaction(ctx, t)
+				return x.runTransactionControl(ctx, t)
 			case t.Kind == ast.Commit:
 				b := x.s.block
 				x.detachBlock(b)
-				x.view.restore(b, false)
+				x.view.finalizeSettings(b, false)
 			}
 		}
 	}
 	return errLost
 }
 
-// statement runs a parsed statement.
-func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
+// runParsedStatement runs a parsed statement.
+func (x *execution) runParsedStatement(ctx context.Context, stmt ast.Stmt) error {
 	h := handlerOf(stmt)
 	if h.effectOf(x, stmt).Exceeds(x.req.Expected) {
 		return errUnexpected
 	}
 	if t, ok := stmt.(*ast.Transaction); ok {
-		return x.transaction(ctx, t)
+		return x.runTransactionControl(ctx, t)
 	}
 	if err := x.enterBlock(); err != nil {
 		return err
@@ -440,7 +442,7 @@ func (x *execution) statement(ctx context.Context, stmt ast.Stmt) error {
 // enterBlock finds the block that the statement runs in. It begins an implicit block if the request asks
 // for one.
 func (x *execution) enterBlock() error {
-	b, err := x.s.current(x.req.Implicit, x.view.beginOptions)
+	b, err := x.s.currentBlock(x.req.Implicit, x.view.beginOptions)
 	x.block = b
 	return err
 }
@@ -456,48 +458,48 @@ func (g *Gateway) Cancel(_ context.Context, id rpcclient.SessionID) error {
 
 // Close removes the session and rolls back its open transaction, if any.
 func (g *Gateway) Close(ctx context.Context, id rpcclient.SessionID) error {
-	return g.end(ctx, g.open.drop(id))
+	return g.rollbackAndUnlock(ctx, g.open.drop(id))
 }
 
 // End commits or rolls back the implicit transaction block of a session.
 func (g *Gateway) End(ctx context.Context, session *rpcclient.Session, commit bool) (*rpcclient.Result, error) {
-	s, err := g.enter(ctx, session)
+	s, err := g.enterSession(ctx, session)
 	if err != nil {
 		return rejectRequest(err, rpcclient.NoBlock) // An implicit block ends here in any case.
 	}
-	defer g.leave(ctx, s)
-	ctx, end := s.run(ctx)
+	defer g.leaveSession(ctx, s)
+	ctx, end := s.registerStatement(ctx)
 	defer end()
 	x := &execution{g: g, s: s, req: &rpcclient.GatewayRequest{Session: session}, res: &rpcclient.Result{}}
 	x.view.init(x)
 	if session.Failed {
-		s.fail()
+		s.failBlock()
 	}
 	if s.adoptLostBlock(session) && commit {
 		err := errLost
-		if failed := x.rollback(ctx, s.block); failed != nil {
+		if failed := x.rollbackBlock(ctx, s.block); failed != nil {
 			err = dberr.From(failed)
 		}
-		x.close(ctx, err)
+		x.completeResult(ctx, err)
 		return x.res, nil
 	}
 	s.mu.Lock()
 	b := s.block
 	if b == nil || !b.implicit {
 		s.mu.Unlock()
-		x.close(ctx, nil)
+		x.completeResult(ctx, nil)
 		return x.res, nil
 	}
 	s.mu.Unlock()
 	switch {
-	case !b.failed() && commit:
-		err = x.containPanic(ctx, func() error { return x.commit(ctx, b) })
+	case !b.hasFailed() && commit:
+		err = x.containPanic(ctx, func() error { return x.commitBlock(ctx, b) })
 	default:
 		undone := b.hasAcknowledgedChanges()
-		if err = x.rollback(ctx, b); err == nil && commit && undone {
+		if err = x.rollbackBlock(ctx, b); err == nil && commit && undone {
 			err = errInFailed // Neither the frontend nor the client knows of the failure yet.
 		}
 	}
-	x.close(ctx, err)
+	x.completeResult(ctx, err)
 	return x.res, nil
 }

@@ -48,7 +48,7 @@ var (
 
 // init fills handlers. A variable initializer cannot do so, because EXECUTE's handler uses the map.
 func init() {
-	for _, h := range statements() {
+	for _, h := range statementHandlers() {
 		handlers[h.nodeType()] = h
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// key returns the statement's idempotency key, or nil if it has none. Each evaluation of the
+// idempotencyKey returns the statement's idempotency key, or nil if it has none. Each evaluation of the
 // statement advances the key's counter.
-func (x *execution) key() *wire.Idempotency {
+func (x *execution) idempotencyKey() *wire.Idempotency {
 	if !x.req.Idempotency.Given() {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (x *execution) resolveEarlierAttempt(ctx context.Context) (done bool, err e
 		return false, err
 	}
 	if x.req.Operation != nil {
-		if err = x.operate(ctx, s); err != nil && dberr.CodeOf(err) != dberr.PreconditionFailed {
+		if err = x.runOperation(ctx, s); err != nil && dberr.CodeOf(err) != dberr.PreconditionFailed {
 			err = dberr.Wrap(err, dberr.StatementCompletionUnknown, "the operation was executed, but its response was lost")
 		}
 		return true, err
@@ -47,17 +47,17 @@ func (x *execution) resolveEarlierAttempt(ctx context.Context) (done bool, err e
 		x.res.Tag = "COMMIT"
 		b := x.s.block
 		x.detachBlock(b)
-		x.view.restore(b, true)
+		x.view.finalizeSettings(b, true)
 		return true, nil
 	}
-	if err := x.replay(ctx, all[0].Stmt, s); err != nil {
+	if err := x.replayOutcome(ctx, all[0].Stmt, s); err != nil {
 		return true, dberr.Wrap(err, dberr.StatementCompletionUnknown, "the statement was executed, but its response was lost")
 	}
 	return true, nil
 }
 
-// replay produces the response to a statement that an earlier attempt executed.
-func (x *execution) replay(ctx context.Context, stmt ast.Stmt, s *txn.ResolvedOutcome) error {
+// replayOutcome produces the response to a statement that an earlier attempt executed.
+func (x *execution) replayOutcome(ctx context.Context, stmt ast.Stmt, s *txn.ResolvedOutcome) error {
 	if err := x.readArguments(ctx); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (x *execution) replayPlan(ctx context.Context, p *physical.Prepared, params
 	case s.Affected > 0 && !s.HasRows() || p.Shape.Parts:
 		return dberr.New(dberr.FeatureNotSupported, "the rows that this statement returned were not stored")
 	}
-	params, err := x.bind(p, params)
+	params, err := x.bindParams(p, params)
 	if err != nil {
 		return err
 	}

@@ -22,9 +22,9 @@ const (
 // privileges returns the privileges of all roles in the statement's catalog snapshot.
 func (x *execution) privileges() *security.Snapshot { return x.g.deps.Registries.For(x.view.snap) }
 
-// role returns the current user. It returns nil, which has no privileges, if that role is no longer
+// currentRole returns the current user. It returns nil, which has no privileges, if that role is no longer
 // valid.
-func (x *execution) role() *security.Role {
+func (x *execution) currentRole() *security.Role {
 	rights := x.privileges()
 	if x.view.as != "" {
 		return rights.Role(x.view.as)
@@ -66,7 +66,7 @@ func nameOf(role *security.Role) string {
 
 // User returns the name of the current user, whose privileges apply. It is empty if that role is no
 // longer valid.
-func (v *sessionView) User() string { return nameOf(v.x.role()) }
+func (v *sessionView) User() string { return nameOf(v.x.currentRole()) }
 
 // SessionUser returns the name of the session user. It is empty if that role is no longer valid.
 func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.privileges())) }
@@ -75,7 +75,7 @@ func (v *sessionView) SessionUser() string { return nameOf(v.x.sessionRole(v.x.p
 func (x *execution) requireRole() error {
 	name, hint := x.view.current[roleSetting], "Run SET ROLE NONE."
 	switch rights := x.privileges(); {
-	case x.role() != nil, x.req.Session.User == "": // A frontend that cleans up temporary schemas has no user.
+	case x.currentRole() != nil, x.req.Session.User == "": // A frontend that cleans up temporary schemas has no user.
 		return nil
 	case x.loginRole(rights) == nil:
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied: role \"%s\" was dropped", x.req.Session.User)
@@ -86,7 +86,7 @@ func (x *execution) requireRole() error {
 }
 
 func (x *execution) requireSuperuser(what string) error {
-	if u := x.role(); u == nil || !u.Superuser {
+	if u := x.currentRole(); u == nil || !u.Superuser {
 		return dberr.New(dberr.InsufficientPrivilege, "permission denied to %s", what)
 	}
 	return nil
@@ -118,16 +118,16 @@ func (x *execution) setIdentity(setting string, user *string, local bool) error 
 	if _, other := v.current[authorizationSetting]; other && setting == roleSetting {
 		user = cmp.Or(user, new(noRole)) // The session's initial role belonged to a different session user.
 	}
-	v.assign(setting, user, local)
+	v.assignSetting(setting, user, local)
 	if user == nil { // The frontend knows the session's initial values.
-		v.assign(roleSetting, nil, local)
-		v.assign(superuserSetting, nil, local)
+		v.assignSetting(roleSetting, nil, local)
+		v.assignSetting(superuserSetting, nil, local)
 		return nil
 	}
 	if setting == authorizationSetting {
-		v.assign(roleSetting, new(noRole), local)
+		v.assignSetting(roleSetting, new(noRole), local)
 	}
 	is, _ := v.Setting(superuserSetting)
-	v.assign(superuserSetting, &is, local)
+	v.assignSetting(superuserSetting, &is, local)
 	return nil
 }

@@ -32,14 +32,14 @@ const ingestAttempts = 50
 // errBindAgain means that the collection has been created or altered for the points.
 var errBindAgain = errors.New("the collection has new columns")
 
-// ingests reports whether the request is the operation Ingest.
-func (x *execution) ingests() bool {
+// isIngest reports whether the request is the operation Ingest.
+func (x *execution) isIngest() bool {
 	return x.req.Operation != nil && x.req.Operation.Verb == rpcclient.Ingest
 }
 
-// ingest runs the operation Ingest. Package ingest matches the points to their collection, and a
+// runIngest runs the operation Ingest. Package ingest matches the points to their collection, and a
 // txn.Delivery stores them exactly once, however often this function or the frontend starts over.
-func (x *execution) ingest(ctx context.Context) error {
+func (x *execution) runIngest(ctx context.Context) error {
 	if err := cmp.Or(x.requireNoBlock("ingestion"), x.requireRole(), x.requireWritable("INGEST")); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (x *execution) ingest(ctx context.Context) error {
 // the catalog and returns errBindAgain.
 func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*ingest.Binding, error) {
 	op := x.req.Operation
-	c, err := x.view.table(ctx, ast.Name{Schema: op.Schema, Name: op.Collection})
+	c, err := x.view.resolveTable(ctx, ast.Name{Schema: op.Schema, Name: op.Collection})
 	if dberr.CodeOf(err) == dberr.UndefinedTable {
 		bound := ingest.Bind(op.Points, nil, math.MinInt64)
 		if ddl := bound.DDL(op.Schema, op.Collection); ddl != "" {
@@ -92,7 +92,7 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 		return nil, err
 	}
 	if ddl := bound.DDL(c.Schema, c.Name); ddl != "" {
-		notOwner := x.require(needOn(c, 0))
+		notOwner := x.requirePrivilege(needOn(c, 0))
 		if notOwner == nil {
 			return nil, cmp.Or(x.addColumns(ctx, c, ddl), errBindAgain)
 		}
@@ -108,7 +108,7 @@ func (x *execution) ingestOnce(ctx context.Context, delivery *txn.Delivery) (*in
 	if err := x.logUse(ctx, p.Command, x.auditedTables(p.Tables, true), true); err != nil {
 		return nil, err
 	}
-	if err := x.deliver(ctx, delivery, c, bound); err != nil {
+	if err := x.deliverRows(ctx, delivery, c, bound); err != nil {
 		x.logged = auditedPlan{} // The outcome stays open in the audit log, because some shards may have stored rows.
 		return nil, err
 	}
@@ -134,13 +134,13 @@ func (x *execution) applyInsertPolicy(ctx context.Context, p *physical.Prepared,
 	}
 	insert, ok := p.Root.(interface{ RowMaker() *physical.RowMaker })
 	if !ok || len(p.Subplans) > 0 {
-		return unsupported("ingestion under a row-level security policy that has a subquery")
+		return unsupportedError("ingestion under a row-level security policy that has a subquery")
 	}
 	m := insert.RowMaker()
 	if m.Policy == nil {
 		return nil
 	}
-	c, values := x.context(ctx, nil), make([]value.Value, len(m.IDs))
+	c, values := x.evalContext(ctx, nil), make([]value.Value, len(m.IDs))
 	var row value.Batch
 	return bound.RejectSeries(func(tags series.Tags) (*dberr.Error, error) {
 		clear(values)
@@ -160,11 +160,11 @@ func (x *execution) applyInsertPolicy(ctx context.Context, p *physical.Prepared,
 	})
 }
 
-// deliver stores the accepted rows, and rejects those of the series that shards refuse.
-func (x *execution) deliver(ctx context.Context, delivery *txn.Delivery, c *catalog.Collection, bound *ingest.Binding) error {
+// deliverRows stores the accepted rows, and rejects those of the series that shards refuse.
+func (x *execution) deliverRows(ctx context.Context, delivery *txn.Delivery, c *catalog.Collection, bound *ingest.Binding) error {
 	refused, err := delivery.Send(ctx, &txn.Shipment{
 		Table: physical.TableOf(c), Batch: &bound.Rows, Rows: bound.Accepted(),
-		Request: wire.ExecuteRequest{By: x.by, Now: micros(clock.Now()), Session: x.req.Session.ID.Short()},
+		Request: wire.ExecuteRequest{By: x.by, Now: microsSinceEpoch(clock.Now()), Session: x.req.Session.ID.Short()},
 	})
 	if err != nil || len(refused) == 0 {
 		return err
@@ -189,7 +189,7 @@ func (x *execution) reportIngested(bound *ingest.Binding) error {
 	if bound.Rejected() == 0 {
 		return nil
 	}
-	if err := x.describe(rejectionColumns); err != nil {
+	if err := x.sendColumns(rejectionColumns); err != nil {
 		return err
 	}
 	types := []value.Type{rejectionColumns[0].Type, rejectionColumns[1].Type, rejectionColumns[2].Type}

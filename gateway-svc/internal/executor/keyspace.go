@@ -28,7 +28,7 @@ func (g *Gateway) Keyspace(ctx context.Context, req *rpcclient.KeyspaceRequest) 
 	}
 	do := g.keyspaces.Do
 	if remote && isLongPoll(req.Op) {
-		do = g.poll
+		do = g.runLongPoll
 	}
 	if req.Op.Kind() == plan.KindKeyspaceRun {
 		defer func(begin time.Time) { g.took.Add(int64(time.Since(begin))) }(time.Now())
@@ -56,9 +56,9 @@ func isLongPoll(op plan.Op) bool {
 	return ok && f.Verb == plan.FeedTake || op.Kind() == plan.KindKeyspaceAwait
 }
 
-// poll runs a long poll. It releases the request's admission capacity, and cancels the poll when
+// runLongPoll runs a long poll. It releases the request's admission capacity, and cancels the poll when
 // the gateway starts draining.
-func (g *Gateway) poll(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
+func (g *Gateway) runLongPoll(ctx context.Context, req *rpcclient.KeyspaceRequest) ([]byte, error) {
 	// A frontend has only one feed, which must not fail because many of its clients are waiting.
 	if err := capacity.Release(ctx); err != nil && req.Op.Kind() != plan.KindFeed {
 		return nil, err

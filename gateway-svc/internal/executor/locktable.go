@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// holder returns the owner of the locks that last until the statement's transaction ends.
-func (x *execution) holder() *locks.Holder {
+// lockHolder returns the owner of the locks that last until the statement's transaction ends.
+func (x *execution) lockHolder() *locks.Holder {
 	if x.block != nil {
 		return &x.block.locks
 	}
@@ -34,7 +34,7 @@ func (x *execution) tableLockRequest(id catalog.ID, m lock.Mode, implicit bool) 
 
 // lockWait returns the options with which the statement waits for a lock.
 func (x *execution) lockWait(nowait bool) locks.WaitOptions {
-	p := locks.WaitOptions{NoWait: nowait, Timeout: x.view.duration("lock_timeout"), StartTime: clock.Now().UnixMicro()}
+	p := locks.WaitOptions{NoWait: nowait, Timeout: x.view.durationSetting("lock_timeout"), StartTime: clock.Now().UnixMicro()}
 	t := x.within
 	if b := x.block; b != nil {
 		b.mu.Lock()
@@ -67,16 +67,16 @@ func (x *execution) lockNamed(ctx context.Context, n ast.Name, m lock.Mode, nowa
 	for locked := catalog.ID(0); ; x.view.useSnapshot(x.g.deps.Catalog.Current()) {
 		// Do not wait for uncommitted DDL in the lookup. Its transaction also holds a table lock, and
 		// NOWAIT applies to that.
-		c, err := x.view.find(n)
+		c, err := x.view.findCollection(n)
 		if err != nil && (c == nil || locked != 0) {
-			if c, err = x.view.table(ctx, n); err != nil {
+			if c, err = x.view.resolveTable(ctx, n); err != nil {
 				return err
 			}
 		}
 		if c.ID == locked {
 			return nil
 		}
-		if !lockable(c) {
+		if !isLockable(c) {
 			return dberr.New(dberr.WrongObjectType, "cannot lock relation \"%s\"", c.Name).
 				WithDetail("This operation is not supported for %ss.", c.Kind())
 		}
@@ -90,28 +90,28 @@ func (x *execution) lockNamed(ctx context.Context, n ast.Name, m lock.Mode, nowa
 	}
 }
 
-func lockable(c *catalog.Collection) bool { return c.Kind() == "table" || c.Kind() == "view" }
+func isLockable(c *catalog.Collection) bool { return c.Kind() == "table" || c.Kind() == "view" }
 
 // lockTable locks a table until the transaction ends. For a view, it also locks all relations that
 // the view reads.
 func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock.Mode, nowait bool) error {
 	building := slices.ContainsFunc(c.Indexes, func(ix catalog.Index) bool { return ix.State == catalog.Backfilling })
-	if t := x.block.ongoing(); building && m > lock.RowShare && !nowait && t != nil && t.Wrote() {
+	if t := x.block.openTxn(); building && m > lock.RowShare && !nowait && t != nil && t.Wrote() {
 		// The index build may be waiting for the block's rows, and that deadlock would not be
 		// detected.
 		return dberr.New(dberr.SerializationFailure, "could not serialize access: an index of table %q is being built", c.Name)
 	}
 	claim := x.tableLockRequest(c.ID, m, false)
-	if x.g.deps.Locks.TryLocal(x.holder(), &claim) {
+	if x.g.deps.Locks.TryLocal(x.lockHolder(), &claim) {
 		return nil
 	}
-	err := x.g.deps.Locks.Take(ctx, x.holder(), &claim, x.lockWait(nowait))
+	err := x.g.deps.Locks.Take(ctx, x.lockHolder(), &claim, x.lockWait(nowait))
 	if err == error(locks.ErrTaken) {
 		return dberr.New(dberr.LockNotAvailable, "could not obtain lock on relation \"%s\"", c.Name)
 	}
 	for i := 0; err == nil && c.IsView() && i < len(c.View.Sources); i++ {
 		s := &c.View.Sources[i]
-		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && lockable(source) {
+		if source := x.view.snap.Collection(s.ID); source != nil && s.Alias != "" && isLockable(source) {
 			err = x.lockTable(ctx, source, m, nowait)
 		}
 	}
@@ -121,7 +121,7 @@ func (x *execution) lockTable(ctx context.Context, c *catalog.Collection, m lock
 // UseTable takes the implicit lock that a statement needs to use a table.
 func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) error {
 	claim := x.tableLockRequest(id, m, true)
-	if x.g.deps.Locks.TryLocal(x.holder(), &claim) {
+	if x.g.deps.Locks.TryLocal(x.lockHolder(), &claim) {
 		return nil
 	}
 	if x.waited = true; x.block != nil { // As in PostgreSQL, the snapshot is taken before the wait.
@@ -129,7 +129,7 @@ func (x *execution) UseTable(ctx context.Context, id catalog.ID, m lock.Mode) er
 			return err
 		}
 	}
-	return x.g.deps.Locks.Take(ctx, x.holder(), new(claim), x.lockWait(false))
+	return x.g.deps.Locks.Take(ctx, x.lockHolder(), new(claim), x.lockWait(false))
 }
 
 // errReplan means that a table of the plan changed while the statement waited for its lock.
@@ -138,7 +138,7 @@ var errReplan = dberr.New(dberr.SchemaChanged, "could not serialize access: a ta
 // useTables takes the table locks of a plan, and checks that the transaction has not lost its
 // earlier locks.
 func (x *execution) useTables(ctx context.Context, p *physical.Prepared) error {
-	err := x.g.deps.Locks.Check(ctx, x.holder())
+	err := x.g.deps.Locks.Check(ctx, x.lockHolder())
 	p.EachLock(x.view.snap, func(id catalog.ID, m lock.Mode) {
 		if err == nil {
 			err = x.UseTable(ctx, id, m)
@@ -205,8 +205,8 @@ func (x *execution) unlockFailed() {
 	x.g.deps.Locks.RollbackTo(&b.locks, to)
 }
 
-// end rolls back what a session has left open, and then releases its locks.
-func (g *Gateway) end(ctx context.Context, left leftovers) error {
+// rollbackAndUnlock rolls back what a session has left open, and then releases its locks.
+func (g *Gateway) rollbackAndUnlock(ctx context.Context, left leftovers) error {
 	if left.block != nil {
 		defer g.deps.Locks.End(&left.block.locks)
 	}

@@ -29,7 +29,7 @@ func (x *execution) mayChangeLogins(command string) error {
 
 // changeLogins stores or deletes a catalog record, and sets the command tag.
 func (x *execution) changeLogins(ctx context.Context, command string, r catalog.Record) error {
-	if err := x.apply(ctx, &catalog.Change{Record: &r}); err != nil {
+	if err := x.applyCatalogChanges(ctx, &catalog.Change{Record: &r}); err != nil {
 		return err
 	}
 	return x.setTag(command)
@@ -78,9 +78,9 @@ func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 		return dberr.New(dberr.DuplicateObject, "role \"%s\" has the name by which the key would log in", user).
 			WithHint("Give the key another name.")
 	}
-	k := &catalog.APIKey{Name: s.Name, Role: role.ID, Created: micros(clock.Now())}
+	k := &catalog.APIKey{Name: s.Name, Role: role.ID, Created: microsSinceEpoch(clock.Now())}
 	if s.Expires != nil {
-		if k.Expires, err = x.expiry(*s.Expires, k.Created); err != nil {
+		if k.Expires, err = x.parseExpiry(*s.Expires, k.Created); err != nil {
 			return err
 		}
 	}
@@ -99,9 +99,9 @@ func (x *execution) createKey(ctx context.Context, s *ast.CreateKey) error {
 	return x.sendTable(t, command)
 }
 
-// expiry parses an expiration time, given either as an interval from now or as a timestamp.
-func (x *execution) expiry(text string, now int64) (*int64, error) {
-	env := x.view.environment()
+// parseExpiry parses an expiration time, given either as an interval from now or as a timestamp.
+func (x *execution) parseExpiry(text string, now int64) (*int64, error) {
+	env := x.view.valueEnv()
 	at, err := value.Parse(value.Of(value.Interval), text, env)
 	if err == nil {
 		at, err = temporal.AddInterval(value.NewInt(value.Timestamptz, now), at, 1, env)
@@ -129,8 +129,8 @@ func (x *execution) dropKey(ctx context.Context, s *ast.DropKey) error {
 	return x.changeLogins(ctx, command, catalog.APIKeys.Drop(s.Name))
 }
 
-// deny runs DENY and ALLOW.
-func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
+// runDenyOrAllow runs DENY and ALLOW.
+func (x *execution) runDenyOrAllow(ctx context.Context, s *ast.Deny) error {
 	command := "DENY"
 	if s.Allow {
 		command = "ALLOW"
@@ -155,7 +155,7 @@ func (x *execution) deny(ctx context.Context, s *ast.Deny) error {
 		return dberr.New(dberr.ObjectNotInPrerequisiteState, "DENY %s would lock this session out", s.What).
 			WithHint("Run it as another superuser, or from another address.")
 	case entry == nil:
-		entry = &catalog.Denial{Denied: who, By: x.view.SessionUser(), Since: micros(clock.Now())}
+		entry = &catalog.Denial{Denied: who, By: x.view.SessionUser(), Since: microsSinceEpoch(clock.Now())}
 	}
 	return x.changeLogins(ctx, command, catalog.Denials.Put(entry))
 }

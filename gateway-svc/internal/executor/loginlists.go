@@ -32,7 +32,7 @@ func (x *execution) showLogins(t *table, what string) error {
 }
 
 func listKeys(t *table, snap *catalog.Snapshot) {
-	names, now := namesOfRoles(snap), micros(clock.Now())
+	names, now := namesOfRoles(snap), microsSinceEpoch(clock.Now())
 	for _, k := range catalog.APIKeys.All(snap) {
 		state := "valid"
 		if catalog.Denials.Get(snap, catalog.Denied{APIKey: k.Name}.Key()) != nil {

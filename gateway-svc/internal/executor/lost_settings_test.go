@@ -70,7 +70,7 @@ func TestSettingsOfALostBlock(t *testing.T) {
 			}
 		})
 	}
-	changes := outcomes([]settingChange{{"a", nil, new(string), true}, {"b", nil, new(string), false}})
+	changes := settingOutcomes([]settingChange{{"a", nil, new(string), true}, {"b", nil, new(string), false}})
 	if len(changes) != 2 || changes[0].After != nil || changes[1].After == nil || changes[1].Before != nil {
 		t.Errorf("got %+v", []wire.SettingChange(changes))
 	}

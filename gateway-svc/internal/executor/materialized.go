@@ -10,9 +10,9 @@ import (
 	"nodedb.internal/services/sql/lock"
 )
 
-// materialize runs CREATE MATERIALIZED VIEW. It creates and fills the view in one transaction.
-func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error {
-	return x.atomically(ctx, func() error {
+// createMaterializedView runs CREATE MATERIALIZED VIEW. It creates and fills the view in one transaction.
+func (x *execution) createMaterializedView(ctx context.Context, s *ast.CreateTableAs) error {
+	return x.runInTransaction(ctx, func() error {
 		var view *physical.Prepared
 		err := x.runUncached(ctx, func(c *planner.Context) (_ *physical.Prepared, err error) {
 			view, err = planner.Materialize(c, x.text, s)
@@ -22,7 +22,7 @@ func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error
 			return err
 		}
 		made := &view.Changes[len(view.Changes)-1].CreateCollection.Collection
-		c, err := x.view.table(ctx, ast.Name{Schema: made.Schema, Name: made.Name})
+		c, err := x.view.resolveTable(ctx, ast.Name{Schema: made.Schema, Name: made.Name})
 		if err != nil {
 			return err
 		}
@@ -30,9 +30,9 @@ func (x *execution) materialize(ctx context.Context, s *ast.CreateTableAs) error
 	})
 }
 
-// refresh runs REFRESH MATERIALIZED VIEW. One transaction deletes the old rows and inserts the new
+// refreshMaterializedView runs REFRESH MATERIALIZED VIEW. One transaction deletes the old rows and inserts the new
 // ones, so concurrent readers see the old rows. The table lock serializes concurrent refreshes.
-func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
+func (x *execution) refreshMaterializedView(ctx context.Context, s *ast.Refresh) error {
 	mode, steps := lock.AccessExclusive, []planner.RefreshStep{planner.Empty, planner.Fill, planner.Populate}
 	if s.Concurrently {
 		mode = lock.Exclusive
@@ -40,9 +40,9 @@ func (x *execution) refresh(ctx context.Context, s *ast.Refresh) error {
 	if s.WithNoData {
 		steps = []planner.RefreshStep{planner.Empty, planner.Depopulate}
 	}
-	return x.atomically(ctx, func() error {
+	return x.runInTransaction(ctx, func() error {
 		for locked := catalog.ID(0); ; x.view.useSnapshot(x.g.deps.Catalog.Current()) {
-			c, err := x.view.table(ctx, s.Name)
+			c, err := x.view.resolveTable(ctx, s.Name)
 			if err == nil {
 				err = x.authorizer().Owns(c)
 			}

@@ -59,7 +59,7 @@ func (g *Gateway) Watch(r prometheus.Registerer) {
 	gauge("plan_cache_misses", "Statements that had to be planned because their plan was not in the plan cache.", func() float64 { return float64(g.deps.Plans.Stats().Misses) })
 }
 
-func (m *Metrics) statement(res *rpcclient.Result, d time.Duration) {
+func (m *Metrics) observeStatement(res *rpcclient.Result, d time.Duration) {
 	m.seconds.Observe(d.Seconds())
 	if res.Err != nil {
 		m.failures.WithLabelValues(dberr.CodeOf(res.Err).SQLState()).Inc()

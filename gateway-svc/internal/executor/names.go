@@ -47,8 +47,8 @@ func (n *nameResolver) keepDefined() {
 	}
 }
 
-// formats returns the format codes in which the rows are sent.
-func (x *execution) formats() []int16 {
+// resultFormats returns the format codes in which the rows are sent.
+func (x *execution) resultFormats() []int16 {
 	switch k, copies := x.sink.(*copySink); {
 	case !copies:
 		return x.req.Formats
@@ -69,8 +69,8 @@ func inBinary(formats []int16, i int) bool {
 	return false
 }
 
-// batch returns b with its columns converted. The result is valid until the next call.
-func (n *nameResolver) batch(b *value.Batch) (_ *value.Batch, err error) {
+// convertBatch returns b with its columns converted. The result is valid until the next call.
+func (n *nameResolver) convertBatch(b *value.Batch) (_ *value.Batch, err error) {
 	if n == nil {
 		return b, nil
 	}
@@ -89,7 +89,7 @@ func (n *nameResolver) batch(b *value.Batch) (_ *value.Batch, err error) {
 		for r := range b.N {
 			v := b.Cols[i].At(r)
 			if !v.IsNull() {
-				if v, err = n.form(v, t, as.Kind); err != nil {
+				if v, err = n.formatValue(v, t, as.Kind); err != nil {
 					return nil, err
 				}
 			}
@@ -99,8 +99,8 @@ func (n *nameResolver) batch(b *value.Batch) (_ *value.Batch, err error) {
 	return &n.out, nil
 }
 
-// form returns the text of v, its binary form, or an Array of both.
-func (n *nameResolver) form(v value.Value, t value.Type, as value.Kind) (value.Value, error) {
+// formatValue returns the text of v, its binary form, or an Array of both.
+func (n *nameResolver) formatValue(v value.Value, t value.Type, as value.Kind) (value.Value, error) {
 	switch {
 	case t.Kind == value.Enum:
 		label, err := value.EnumLabel(v, &n.env)
@@ -112,7 +112,7 @@ func (n *nameResolver) form(v value.Value, t value.Type, as value.Kind) (value.V
 		return value.NewText(value.TextOf(v, &n.env)), nil
 	}
 	forms := []value.Value{value.NewString(value.Bytea, value.TextOf(v, &n.env))}
-	if binary, err := n.form(v, t, value.Bytea); err == nil {
+	if binary, err := n.formatValue(v, t, value.Bytea); err == nil {
 		forms = append(forms, binary)
 	}
 	return value.NewArray(value.Of(value.Bytea), forms), nil

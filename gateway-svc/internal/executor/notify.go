@@ -16,8 +16,8 @@ import (
 // of its statements.
 const maxChannels = 1000
 
-// listen runs LISTEN.
-func (x *execution) listen(s *ast.Listen) error {
+// runListen runs LISTEN.
+func (x *execution) runListen(s *ast.Listen) error {
 	switch channels := wire.Channels(x.view.current[wire.Listening]); {
 	case slices.Contains(channels, s.Channel):
 	case len(channels) >= maxChannels:
@@ -29,8 +29,8 @@ func (x *execution) listen(s *ast.Listen) error {
 	return x.setTag("LISTEN")
 }
 
-// unlisten runs UNLISTEN.
-func (x *execution) unlisten(s *ast.Unlisten) error {
+// runUnlisten runs UNLISTEN.
+func (x *execution) runUnlisten(s *ast.Unlisten) error {
 	channels := wire.Channels(x.view.current[wire.Listening])
 	x.listenTo(slices.DeleteFunc(channels, func(name string) bool { return s.All || name == s.Channel }))
 	return x.setTag("UNLISTEN")
@@ -40,9 +40,9 @@ func (x *execution) listenTo(channels []string) {
 	switch setting, was := strings.Join(channels, "\x00"), x.view.current[wire.Listening]; setting {
 	case was:
 	case "":
-		x.view.assign(wire.Listening, nil, false)
+		x.view.assignSetting(wire.Listening, nil, false)
 	default:
-		x.view.assign(wire.Listening, &setting, false)
+		x.view.assignSetting(wire.Listening, &setting, false)
 	}
 }
 
@@ -56,14 +56,14 @@ func (v *sessionView) Notify(channel, payload string) (err error) {
 	return err
 }
 
-// notify runs NOTIFY.
-func (x *execution) notify(s *ast.Notify) error {
+// runNotify runs NOTIFY.
+func (x *execution) runNotify(s *ast.Notify) error {
 	x.res.Tag = "NOTIFY"
 	return x.dispatchNotifications(x.view.Notify(s.Channel, s.Payload), func(err error) error { return err })
 }
 
-// finish ends a planned statement whose execution returned err.
-func (x *execution) finish(ctx context.Context, remote *txn.Stmt, rows int64, err error) error {
+// finishStatement ends a planned statement whose execution returned err.
+func (x *execution) finishStatement(ctx context.Context, remote *txn.Stmt, rows int64, err error) error {
 	if err == nil && x.raised != nil && x.block == nil { // Do all waiting first: an announcement delays all later notifications.
 		if err = remote.EnforceKeys(ctx); err == nil {
 			err = x.within.Ready(ctx)
@@ -81,7 +81,7 @@ func (x *execution) dispatchNotifications(err error, end func(error) error) erro
 	switch {
 	case raised == nil:
 	case b == nil: // Announce even after an error, because the outcome may be unknown.
-		decide := x.g.announce(raised)
+		decide := x.g.announceNotifications(raised)
 		defer func() { decide(err) }()
 	case err == nil:
 		b.mu.Lock()
@@ -112,12 +112,12 @@ func (g *Gateway) announceBlock(b *block) (decide func(error)) {
 	raised := b.raised
 	b.raised = nil
 	b.mu.Unlock()
-	return g.announce(raised)
+	return g.announceNotifications(raised)
 }
 
-// announce sends the frontends the notifications of a commit that is about to happen. The caller
+// announceNotifications sends the frontends the notifications of a commit that is about to happen. The caller
 // must call decide with the commit's error.
-func (g *Gateway) announce(p *notify.Pending) (decide func(error)) {
+func (g *Gateway) announceNotifications(p *notify.Pending) (decide func(error)) {
 	if len(p.All()) == 0 || g.deps.Notifier == nil {
 		return func(error) {}
 	}

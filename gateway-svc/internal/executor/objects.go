@@ -38,7 +38,7 @@ func objectColumns(s *ast.ShowObjects) []rpcclient.Column {
 func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 	cols := objectColumns(s)
 	if len(cols) == 0 {
-		return unsupported("SHOW " + s.What)
+		return unsupportedError("SHOW " + s.What)
 	}
 	t := newTable(cols...)
 	if _, ok := loginLists[s.What]; ok {
@@ -55,7 +55,7 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 	case "INDEXES":
 		list := x.visibleCollections()
 		if s.On != nil {
-			c, err := x.view.table(ctx, *s.On)
+			c, err := x.view.resolveTable(ctx, *s.On)
 			if err == nil {
 				err = x.mayKnow(c)
 			}
@@ -65,7 +65,7 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 			list = []*catalog.Collection{c}
 		}
 		for _, c := range list {
-			indexes(t, c)
+			addIndexRows(t, c)
 		}
 	case "USERS", "ROLES":
 		for _, u := range snap.Users() {
@@ -73,7 +73,7 @@ func (x *execution) showObjects(ctx context.Context, s *ast.ShowObjects) error {
 		}
 	case "GRANTS":
 		if s.On != nil {
-			return unsupported("SHOW GRANTS ON")
+			return unsupportedError("SHOW GRANTS ON")
 		}
 		if err := x.showGrants(t, s.For); err != nil {
 			return err
@@ -109,7 +109,7 @@ func engineName(c *catalog.Collection) string {
 	return "document strict"
 }
 
-func indexes(t *table, c *catalog.Collection) {
+func addIndexRows(t *table, c *catalog.Collection) {
 	names := func(ids []uint32) string {
 		var all []string
 		for _, id := range ids {
@@ -151,7 +151,7 @@ func enforcesUnique(x *catalog.Index, column uint32) bool {
 
 // describeTable runs DESCRIBE.
 func (x *execution) describeTable(ctx context.Context, s *ast.Describe) error {
-	c, err := x.view.table(ctx, s.Name)
+	c, err := x.view.resolveTable(ctx, s.Name)
 	if err == nil {
 		err = x.mayKnow(c)
 	}

@@ -16,13 +16,13 @@ import (
 // collection.
 var errCollectionAltered = dberr.New(dberr.SchemaChanged, "the collection was altered")
 
-// operate runs the request's operation. If an earlier attempt executed it, settled is the outcome.
-func (x *execution) operate(ctx context.Context, settled *txn.ResolvedOutcome) (err error) {
+// runOperation runs the request's operation. If an earlier attempt executed it, settled is the outcome.
+func (x *execution) runOperation(ctx context.Context, settled *txn.ResolvedOutcome) (err error) {
 	if err := x.enterBlock(); err != nil {
 		return err
 	}
-	if x.ingests() {
-		return x.ingest(ctx)
+	if x.isIngest() {
+		return x.runIngest(ctx)
 	}
 	for range x.g.cfg.Replans + 1 {
 		if err = x.operateOnce(ctx, settled); !errors.Is(err, error(errCollectionAltered)) {
@@ -43,7 +43,7 @@ func withoutPosition(err error) error {
 }
 
 func (x *execution) operateOnce(ctx context.Context, settled *txn.ResolvedOutcome) error {
-	c, err := x.view.table(ctx, ast.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
+	c, err := x.view.resolveTable(ctx, ast.Name{Schema: x.req.Operation.Schema, Name: x.req.Operation.Collection})
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (x *execution) operateOnce(ctx context.Context, settled *txn.ResolvedOutcom
 	if err != nil {
 		return err
 	}
-	env := x.context(ctx, nil).TextEnv()
+	env := x.evalContext(ctx, nil).TextEnv()
 	if params, err = st.Params(p.Params, env); err != nil {
 		return err
 	}

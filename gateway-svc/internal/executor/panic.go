@@ -21,7 +21,7 @@ func (x *execution) containPanic(ctx context.Context, work func() error) error {
 	// The statement's text is not logged, because it may contain a password.
 	panics.Log(x.g.log, statementWork, err, "user", x.req.Session.User)
 	if panics.Is(err) {
-		for _, t := range []*txn.Txn{x.within, x.ongoing()} {
+		for _, t := range []*txn.Txn{x.within, x.openTxn()} {
 			if t != nil {
 				_ = t.Rollback(ctx) // Shards also drop a transaction that is not renewed.
 			}

@@ -23,7 +23,7 @@ func (v *sessionView) NamedPath() []string {
 }
 
 func (v *sessionView) eachNamed(f func(schema string)) {
-	eachName(v.get("search_path"), func(name string) {
+	eachName(v.getSetting("search_path"), func(name string) {
 		if name == "$user" {
 			name = v.User()
 		}
@@ -34,7 +34,7 @@ func (v *sessionView) eachNamed(f func(schema string)) {
 // unusableSchemas returns, as one string, the schemas that NamedPath omits because the user lacks the
 // USAGE privilege.
 func (v *sessionView) unusableSchemas() (names string) {
-	if role := v.x.role(); role != nil && role.Superuser {
+	if role := v.x.currentRole(); role != nil && role.Superuser {
 		return ""
 	}
 	v.eachNamed(func(name string) {
@@ -61,8 +61,8 @@ func (v *sessionView) SearchPath() []string {
 	}
 }
 
-// searched returns the schemas in which a name is looked up. The qualifier may be empty.
-func (v *sessionView) searched(qualifier string) []string {
+// schemasToSearch returns the schemas in which a name is looked up. The qualifier may be empty.
+func (v *sessionView) schemasToSearch(qualifier string) []string {
 	switch {
 	case qualifier == "":
 		return v.SearchPath()

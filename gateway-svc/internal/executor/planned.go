@@ -24,7 +24,7 @@ import (
 
 // runCached runs the request from the plan cache, and reports whether a plan was found.
 func (x *execution) runCached(ctx context.Context) (bool, error) {
-	e := x.g.deps.Plans.Get(x.view.key(x.req.SQL, x.req.ParamTypes), x.view.snap)
+	e := x.g.deps.Plans.Get(x.view.planCacheKey(x.req.SQL, x.req.ParamTypes), x.view.snap)
 	if e == nil {
 		return false, nil
 	}
@@ -55,7 +55,7 @@ func (x *execution) runParameterized(ctx context.Context) (bool, error) {
 		}
 		types[i], params[i] = value.Type{Kind: t}.OID(), value.NewInt(t, n)
 	}
-	cache, k := x.g.deps.Plans, x.view.key(text, types)
+	cache, k := x.g.deps.Plans, x.view.planCacheKey(text, types)
 	e := cache.Get(k, x.view.snap)
 	plan := func() (*physical.Prepared, error) { return x.view.planFrom(ctx, e, text, types, nil, params) }
 	if e == nil {
@@ -185,7 +185,7 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 		x.res.NeedsSessionObjects = true
 		return nil
 	}
-	params, err := x.bind(p, params)
+	params, err := x.bindParams(p, params)
 	if err != nil {
 		return err
 	}
@@ -199,10 +199,10 @@ func (x *execution) runPlan(ctx context.Context, p *physical.Prepared, params []
 // runBoundPlan runs a plan with parameters that are already bound. If an earlier attempt executed the
 // statement, s is its outcome.
 func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, params []value.Value, s *txn.ResolvedOutcome) (err error) {
-	c := x.context(ctx, params)
+	c := x.evalContext(ctx, params)
 	st := txn.Statement{
-		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.zone(), Now: micros(c.TxnTime),
-		LockTimeout: x.view.duration("lock_timeout"), Key: x.key(), Resolved: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
+		Snapshot: x.view.snap, Shape: p.Shape, By: x.by, TimeZone: x.view.timeZoneName(), Now: microsSinceEpoch(c.TxnTime),
+		LockTimeout: x.view.durationSetting("lock_timeout"), Key: x.idempotencyKey(), Resolved: s, Session: x.req.Session.ID.Short(), Tables: keyTables{x},
 		ReadAhead: x.mayRunAhead() && p.Shape.Writes == physical.None && !p.Shape.Locks,
 	}
 	if p.AsOf != nil {
@@ -240,7 +240,7 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 		x.readAt = at
 		return errIndexTooNew
 	}
-	memory := x.g.deps.Memory.Budget(x.view.memory("work_mem"))
+	memory := x.g.deps.Memory.Budget(x.view.memorySetting("work_mem"))
 	defer memory.Close()
 	st.C, st.Memory = c, memory
 	remote, err := t.Statement(ctx, st)
@@ -255,9 +255,9 @@ func (x *execution) runBoundPlan(ctx context.Context, p *physical.Prepared, para
 		err = nil
 	}
 	if err == nil && !remote.Committed() {
-		err = x.g.deps.Locks.Check(ctx, x.holder())
+		err = x.g.deps.Locks.Check(ctx, x.lockHolder())
 	}
-	if err = x.finish(ctx, remote, n, err); err != nil && st.ReadAhead && !t.Failed() {
+	if err = x.finishStatement(ctx, remote, n, err); err != nil && st.ReadAhead && !t.Failed() {
 		return errAhead{err}
 	} else if err != nil {
 		x.block.rollBackToLastSavepoint(ctx)
@@ -299,10 +299,10 @@ func (x *execution) runIntoSink(ctx context.Context, p *physical.Prepared, remot
 	if r, ok := x.sink.(rpcclient.Reader); ok && x.block == nil && p.Shape.Writes == physical.None {
 		r.Reads()
 	}
-	if err := x.describe(p.Columns); err != nil {
+	if err := x.sendColumns(p.Columns); err != nil {
 		return 0, err
 	}
-	rows := x.rows(ctx, p.Columns, run.C)
+	rows := x.rowSender(ctx, p.Columns, run.C)
 	if p.Shape.Writes == physical.None {
 		return p.Run(ctx, run, rows)
 	}
@@ -314,9 +314,9 @@ func (x *execution) runIntoSink(ctx context.Context, p *physical.Prepared, remot
 	})
 }
 
-// describe sends the result columns to the sink. On a retry, it only checks that they are
+// sendColumns sends the result columns to the sink. On a retry, it only checks that they are
 // unchanged.
-func (x *execution) describe(cols []rpcclient.Column) error {
+func (x *execution) sendColumns(cols []rpcclient.Column) error {
 	if x.described {
 		same := slices.EqualFunc(cols, x.columns, func(a, b rpcclient.Column) bool { return a.Name == b.Name && a.Type == b.Type })
 		if !same {
@@ -328,18 +328,18 @@ func (x *execution) describe(cols []rpcclient.Column) error {
 	return x.sink.Columns(cols)
 }
 
-// rows returns a function that sends batches of result rows to the sink.
-func (x *execution) rows(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
-	names := newNameResolver(cols, x.formats(), c)
+// rowSender returns a function that sends batches of result rows to the sink.
+func (x *execution) rowSender(ctx context.Context, cols []rpcclient.Column, c *expr.Ctx) func(*value.Batch) error {
+	names := newNameResolver(cols, x.resultFormats(), c)
 	if x.req.Operation != nil {
 		names.keepDefined()
 	}
 	return func(b *value.Batch) error {
-		b, err := names.batch(b)
+		b, err := names.convertBatch(b)
 		if err != nil {
 			return err
 		}
-		done := x.s.waiting(ctx)
+		done := x.s.markWaiting(ctx)
 		defer done()
 		x.delivered = true
 		err = x.sink.Batch(b)
@@ -390,14 +390,14 @@ func (x *execution) checkReadOnly(p *physical.Prepared) error {
 
 // requireWritable rejects a command or function if the transaction is read-only.
 func (x *execution) requireWritable(command string) error {
-	if x.view.options().readOnly {
+	if x.view.transactionOptions().readOnly {
 		return dberr.New(dberr.ReadOnlyTransaction, "cannot execute %s in a read-only transaction", command)
 	}
 	return nil
 }
 
-// bind checks the number of parameters, and parses those whose types need the catalog.
-func (x *execution) bind(p *physical.Prepared, params []value.Value) ([]value.Value, error) {
+// bindParams checks the number of parameters, and parses those whose types need the catalog.
+func (x *execution) bindParams(p *physical.Prepared, params []value.Value) ([]value.Value, error) {
 	if len(params) == 0 && p.NoParams != nil {
 		return nil, p.NoParams
 	}
@@ -435,11 +435,11 @@ func (x *execution) objects() expr.Catalog {
 	return nil
 }
 
-// context returns the evaluation context for expressions.
-func (x *execution) context(ctx context.Context, params []value.Value) *expr.Ctx {
+// evalContext returns the evaluation context for expressions.
+func (x *execution) evalContext(ctx context.Context, params []value.Value) *expr.Ctx {
 	now := clock.Now()
 	c := &expr.Ctx{
-		Context: ctx, Env: x.view.environment(), Params: params, TxnTime: now, StmtTime: now,
+		Context: ctx, Env: x.view.valueEnv(), Params: params, TxnTime: now, StmtTime: now,
 		Session: &x.view, Catalog: x.objects(), Sequences: sequenceFuncs{x}, Types: x.typesFor(ctx),
 	}
 	if b := x.block; b != nil {
@@ -448,9 +448,9 @@ func (x *execution) context(ctx context.Context, params []value.Value) *expr.Ctx
 	return c
 }
 
-// zone returns the name of the session's time zone for storage requests. The empty string means
+// timeZoneName returns the name of the session's time zone for storage requests. The empty string means
 // UTC.
-func (v *sessionView) zone() string {
+func (v *sessionView) timeZoneName() string {
 	if z := v.current["timezone"]; z != "UTC" {
 		return z
 	}
@@ -460,7 +460,7 @@ func (v *sessionView) zone() string {
 // epoch is the origin of PostgreSQL's timestamps.
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func micros(t time.Time) int64 { return t.Sub(epoch).Microseconds() }
+func microsSinceEpoch(t time.Time) int64 { return t.Sub(epoch).Microseconds() }
 
 // asOf evaluates AS OF SYSTEM TIME, which is either a timestamp or a negative interval from now.
 func asOf(c *expr.Ctx, e *exec.Compiled) (uint64, error) {
@@ -488,13 +488,13 @@ func asOf(c *expr.Ctx, e *exec.Compiled) (uint64, error) {
 	switch v.Type().Kind {
 	case value.Interval:
 		months, days, usec := value.IntervalParts(v)
-		us = micros(c.StmtTime.AddDate(0, int(months), int(days)).Add(time.Duration(usec) * time.Microsecond))
+		us = microsSinceEpoch(c.StmtTime.AddDate(0, int(months), int(days)).Add(time.Duration(usec) * time.Microsecond))
 	case value.Date:
 		us = v.Int() * 24 * time.Hour.Microseconds()
 	default:
 		us = v.Int()
 	}
-	if us <= 0 || us > micros(c.StmtTime) {
+	if us <= 0 || us > microsSinceEpoch(c.StmtTime) {
 		return 0, dberr.New(dberr.InvalidParameterValue, "AS OF SYSTEM TIME must be in the past")
 	}
 	return uint64(us) * tso.Step, nil

@@ -16,11 +16,11 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// key returns the plan cache key for a statement text in this session.
-func (v *sessionView) key(text string, types []uint32) plancache.Key {
-	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.get("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
+// planCacheKey returns the plan cache key for a statement text in this session.
+func (v *sessionView) planCacheKey(text string, types []uint32) plancache.Key {
+	k := plancache.Key{SQL: text, Draft: v.snap.Viewer(), SearchPath: v.getSetting("search_path"), Temp: v.TempSchema(), User: v.User(), Database: v.Database()}
 	k.SkippedSchemas = v.unusableSchemas()
-	k.WrittenOrder, k.LookupKeys = v.joins()
+	k.WrittenOrder, k.LookupKeys = v.joinSettings()
 	if slices.ContainsFunc(types, func(t uint32) bool { return t != 0 }) {
 		b := make([]byte, 0, 4*len(types))
 		for _, t := range types {
@@ -31,10 +31,10 @@ func (v *sessionView) key(text string, types []uint32) plancache.Key {
 	return k
 }
 
-// joins returns the settings that affect join planning.
-func (v *sessionView) joins() (writtenOrder bool, lookupKeys int32) {
-	n, _ := strconv.Atoi(v.get("lookup_join_keys"))
-	return v.get("join_collapse_limit") == "1", int32(n)
+// joinSettings returns the settings that affect join planning.
+func (v *sessionView) joinSettings() (writtenOrder bool, lookupKeys int32) {
+	n, _ := strconv.Atoi(v.getSetting("lookup_join_keys"))
+	return v.getSetting("join_collapse_limit") == "1", int32(n)
 }
 
 // paramTypes resolves the parameter types that the client has specified as OIDs.
@@ -62,7 +62,7 @@ func (v *sessionView) paramTypes(oids []uint32) ([]value.Type, error) {
 // yet. Without parameter values, the plan only describes the statement's parameters and result
 // columns.
 func (v *sessionView) planFor(ctx context.Context, text string, types []uint32, stmt ast.Stmt, params []value.Value) (*physical.Prepared, error) {
-	k := v.key(text, types)
+	k := v.planCacheKey(text, types)
 	return v.planFrom(ctx, v.x.g.deps.Plans.Get(k, v.snap), text, types, stmt, params)
 }
 
@@ -81,7 +81,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 	case params == nil:
 		return e.Plan, nil
 	default:
-		if params, err = v.x.bind(e.Plan, params); err != nil {
+		if params, err = v.x.bindParams(e.Plan, params); err != nil {
 			return nil, err
 		}
 		if p := e.For(params); p != nil && v.samePolicies(p) {
@@ -107,7 +107,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 		}
 		// The plan depends on the parameter values. Plan again with the bound values. The result is
 		// cached as one of several variants.
-		bound, err := v.x.bind(p, params)
+		bound, err := v.x.bindParams(p, params)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +119,7 @@ func (v *sessionView) planFrom(ctx context.Context, e *plancache.Entry, text str
 		return nil, err
 	}
 	_, explains := stmt.(*ast.Explain)
-	switch cache, k, size := v.x.g.deps.Plans, v.key(text, types), v.x.meter.Used(); {
+	switch cache, k, size := v.x.g.deps.Plans, v.planCacheKey(text, types), v.x.meter.Used(); {
 	case p.Root == nil || past || explains: // DDL runs only once, and EXPLAIN must show current estimates.
 	case len(p.Params) == 0 && !known:
 		cache.Offer(k, plancache.NewEntry(p, v.snap, basis...).Sized(size))
@@ -140,8 +140,8 @@ func cloneValues(vals []value.Value) []value.Value {
 	return own
 }
 
-// plan plans a statement against the view's catalog snapshot.
-func (v *sessionView) plan(ctx context.Context, text string, stmt ast.Stmt, types []value.Type) (*physical.Prepared, error) {
+// planStatement plans a statement against the view's catalog snapshot.
+func (v *sessionView) planStatement(ctx context.Context, text string, stmt ast.Stmt, types []value.Type) (*physical.Prepared, error) {
 	p, _, err := v.planBy(ctx, func(c *planner.Context) (*physical.Prepared, error) { return planner.Plan(c, text, stmt, types) })
 	return p, err
 }
@@ -150,25 +150,25 @@ func (v *sessionView) plan(ctx context.Context, text string, stmt ast.Stmt, type
 // f requested arrive in time.
 func (v *sessionView) planBy(ctx context.Context, f func(*planner.Context) (*physical.Prepared, error)) (p *physical.Prepared, _ []statcache.Basis, err error) {
 	figures := &requestedStats{cache: v.x.g.deps.Stats}
-	written, keys := v.joins()
+	written, keys := v.joinSettings()
 	err = v.retryWhileLocked(ctx, func() error {
 		c := &planner.Context{
 			Snapshot: v.snap, Privileges: v.x.privileges(), User: v.User(), Database: v.Database(), Virtual: v.x.g.deps.Virtual, Objects: v.x.objects(),
-			Autocommit: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.table,
+			Autocommit: v.x.block == nil, Rewrite: v.rewrite, ReadAt: v.x.readAt, WrittenOrder: written, LookupKeys: int(keys), Stats: figures.cachedStats,
 			NoRowSecurity: v.noRowSecurity(), Meter: v.x.meter,
 		}
 		v.x.meter.StartPass(0)
-		c.SessionUser, c.Setting = v.SessionUser(), v.get
+		c.SessionUser, c.Setting = v.SessionUser(), v.getSetting
 		c.Env = func() *value.Env {
-			env := *v.environment()
-			if env.Now = v.x.context(ctx, nil).TxnTime; c.Objects != nil {
+			env := *v.valueEnv()
+			if env.Now = v.x.evalContext(ctx, nil).TxnTime; c.Objects != nil {
 				env.RegOID = c.Objects.RegOID
 			}
 			env.Types = v.snap
 			return &env
 		}
 		v.setSearchPath(c)
-		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.newer(ctx, v.x.statisticsDeadline()) {
+		if p, err = f(c); err == nil && len(figures.basis) > 0 && figures.awaitNewer(ctx, v.x.statisticsDeadline()) {
 			v.x.meter.StartPass(0)
 			p, err = f(c)
 		}

@@ -16,11 +16,11 @@ func (x *execution) boundBy(c *catalog.Collection) bool {
 	if c == nil {
 		return false
 	}
-	_, binding := x.privileges().Policies(x.role(), c)
+	_, binding := x.privileges().Policies(x.currentRole(), c)
 	return binding
 }
 
-func (v *sessionView) noRowSecurity() bool { return v.get("row_security") == "off" }
+func (v *sessionView) noRowSecurity() bool { return v.getSetting("row_security") == "off" }
 
 // samePolicies reports whether a cached plan contains the policies that a new plan would.
 func (v *sessionView) samePolicies(p *physical.Prepared) bool {

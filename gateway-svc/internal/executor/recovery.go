@@ -55,12 +55,12 @@ func (x *execution) showQuarantine(ctx context.Context) error {
 // since before. It always waits after a REVOKE, so that the user can repeat the command until every
 // process has confirmed it.
 func (x *execution) confirmSince(ctx context.Context, before *catalog.Snapshot, changes []*catalog.Change) {
-	if slices.ContainsFunc(changes, revokes) || security.Narrows(before.Committed(), x.g.deps.Catalog.Current().Committed()) {
-		x.confirm(ctx)
+	if slices.ContainsFunc(changes, isRevoke) || security.Narrows(before.Committed(), x.g.deps.Catalog.Current().Committed()) {
+		x.awaitCatalogPropagation(ctx)
 	}
 }
 
-func revokes(c *catalog.Change) bool {
+func isRevoke(c *catalog.Change) bool {
 	r := c.Rights
 	return r != nil && (r.Grant != nil && r.Grant.Revoke || r.GrantRoles != nil && r.GrantRoles.Revoke)
 }
@@ -76,13 +76,13 @@ func (x *execution) confirmDraft(ctx context.Context, id catalog.DraftID) {
 	if catalog.Drafts.Get(x.g.deps.Catalog.Current(), id.Key()) != nil {
 		x.warnUnconfirmed("any process")
 	} else {
-		x.confirm(ctx)
+		x.awaitCatalogPropagation(ctx)
 	}
 }
 
-// confirm waits until all processes have this gateway's catalog version, and warns about those that
+// awaitCatalogPropagation waits until all processes have this gateway's catalog version, and warns about those that
 // do not.
-func (x *execution) confirm(ctx context.Context) {
+func (x *execution) awaitCatalogPropagation(ctx context.Context) {
 	if x.g.deps.SecurityAdmin == nil {
 		return
 	}

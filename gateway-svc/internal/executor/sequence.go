@@ -32,9 +32,9 @@ func (s sequenceFuncs) find(oid uint32) (*catalog.Collection, error) {
 	return c, s.x.view.snap.Held(c.ID, true)
 }
 
-// reachable is like find, for callers that change the sequence. It rejects temporary sequences of
+// findModifiable is like find, for callers that change the sequence. It rejects temporary sequences of
 // other sessions, so that an OID gives no more access than a name.
-func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
+func (s sequenceFuncs) findModifiable(oid uint32) (*catalog.Collection, error) {
 	c, err := s.find(oid)
 	if err == nil && s.x.view.isOtherTempSchema(c.Schema) {
 		return nil, dberr.New(dberr.FeatureNotSupported, "cannot access temporary tables of other sessions")
@@ -42,22 +42,22 @@ func (s sequenceFuncs) reachable(oid uint32) (*catalog.Collection, error) {
 	return c, err
 }
 
-// usable finds a sequence and checks that the current user has one of the given privileges on it.
-func (s sequenceFuncs) usable(oid uint32, privileges catalog.Privileges) (*catalog.Collection, error) {
+// findWithPrivilege finds a sequence and checks that the current user has one of the given privileges on it.
+func (s sequenceFuncs) findWithPrivilege(oid uint32, privileges catalog.Privileges) (*catalog.Collection, error) {
 	c, err := s.find(oid)
 	if err != nil {
 		return nil, err
 	}
-	return c, s.x.require(needOn(c, privileges))
+	return c, s.x.requirePrivilege(needOn(c, privileges))
 }
 
 const toDraw, toLook = catalog.UsagePrivilege | catalog.UpdatePrivilege, catalog.UsagePrivilege | catalog.SelectPrivilege
 
 // Next returns the next value of a sequence.
 func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
-	c, err := s.reachable(oid)
+	c, err := s.findModifiable(oid)
 	if err == nil && (s.x.plan == nil || !slices.Contains(s.x.plan.Identities, c.ID)) {
-		err = s.x.require(needOn(c, toDraw))
+		err = s.x.requirePrivilege(needOn(c, toDraw))
 	}
 	if err != nil {
 		return 0, err
@@ -82,9 +82,9 @@ func (s sequenceFuncs) Next(ctx context.Context, oid uint32) (int64, error) {
 	return v[0], nil
 }
 
-// drawn returns a modifiable copy of the session's last sequence values, which is part of the
+// lastValues returns a modifiable copy of the session's last sequence values, which is part of the
 // result.
-func (s sequenceFuncs) drawn() []rpcclient.SequenceValue {
+func (s sequenceFuncs) lastValues() []rpcclient.SequenceValue {
 	if !s.x.res.SequencesChanged {
 		s.x.res.SequencesChanged, s.x.res.SequenceValues = true, slices.Clone(s.x.req.Session.SequenceValues)
 	}
@@ -93,7 +93,7 @@ func (s sequenceFuncs) drawn() []rpcclient.SequenceValue {
 
 // recordValue records a value for currval(). If last is set, lastval() returns it as well.
 func (s sequenceFuncs) recordValue(oid uint32, v int64, last bool) {
-	all := s.drawn()
+	all := s.lastValues()
 	d := rpcclient.SequenceValue{Sequence: oid, Value: v}
 	i := slices.IndexFunc(all, func(d rpcclient.SequenceValue) bool { return d.Sequence == oid })
 	switch {
@@ -122,7 +122,7 @@ func (s sequenceFuncs) sessionValues() []rpcclient.SequenceValue {
 
 // Current implements currval().
 func (s sequenceFuncs) Current(oid uint32) (int64, error) {
-	c, err := s.usable(oid, toLook)
+	c, err := s.findWithPrivilege(oid, toLook)
 	if err != nil {
 		return 0, err
 	}
@@ -141,7 +141,7 @@ func (s sequenceFuncs) Last() (int64, error) {
 		return 0, dberr.New(dberr.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
 	last := all[len(all)-1]
-	if err := s.x.require(needOn(s.x.view.snap.Collection(catalog.ID(last.Sequence)), toLook)); err != nil {
+	if err := s.x.requirePrivilege(needOn(s.x.view.snap.Collection(catalog.ID(last.Sequence)), toLook)); err != nil {
 		return 0, err
 	}
 	return last.Value, nil
@@ -149,7 +149,7 @@ func (s sequenceFuncs) Last() (int64, error) {
 
 // Set implements setval().
 func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool) error {
-	c, err := s.reachable(oid)
+	c, err := s.findModifiable(oid)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (s sequenceFuncs) Set(ctx context.Context, oid uint32, v int64, called bool
 
 // LastAllocated returns the last value that any session has allocated from a sequence.
 func (s sequenceFuncs) LastAllocated(ctx context.Context, oid uint32) (int64, bool, error) {
-	if c, err := s.usable(oid, toLook); err != nil || s.x.view.isOtherTempSchema(c.Schema) {
+	if c, err := s.findWithPrivilege(oid, toLook); err != nil || s.x.view.isOtherTempSchema(c.Schema) {
 		return 0, false, err
 	}
 	return s.Read(ctx, oid)

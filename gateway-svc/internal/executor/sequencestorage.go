@@ -58,7 +58,7 @@ var _ sequence.Allocator = (*SequenceStorage)(nil)
 // values are still valid.
 func (s *SequenceStorage) Allocate(ctx context.Context, id catalog.ID, count int64) (r sequence.Range, err error) {
 	if count == 0 {
-		st, err := s.read(ctx, id, s.Gateway)
+		st, err := s.readState(ctx, id, s.Gateway)
 		return sequence.Range{Epoch: st.Epoch, Stamp: st.Stamp}, err
 	}
 	err = s.send(ctx, wire.Principal{}, id, func(t plan.Table) plan.Op {
@@ -76,10 +76,10 @@ func (s *SequenceStorage) ReturnUnused(ctx context.Context, id catalog.ID, rest 
 
 // State returns the current state of a sequence.
 func (s *SequenceStorage) State(ctx context.Context, id catalog.ID) (state.State, error) {
-	return s.read(ctx, id, "")
+	return s.readState(ctx, id, "")
 }
 
-func (s *SequenceStorage) read(ctx context.Context, id catalog.ID, gateway string) (st state.State, err error) {
+func (s *SequenceStorage) readState(ctx context.Context, id catalog.ID, gateway string) (st state.State, err error) {
 	err = s.send(ctx, wire.Principal{}, id, func(t plan.Table) plan.Op { return &plan.ReadSequence{Table: t, Gateway: gateway} }, func(row []value.Value) {
 		st = state.State{Last: row[0].Int(), Called: row[1].Bool(), Epoch: uint64(row[2].Int()), Stamp: uint64(row[3].Int())}
 	})

@@ -112,8 +112,8 @@ func (g *sessions) leave(s *session) (left leftovers) {
 	return left
 }
 
-// keep records that the frontend of these sessions is still alive.
-func (g *sessions) keep(ids []rpcclient.SessionID) {
+// keepAlive records that the frontend of these sessions is still alive.
+func (g *sessions) keepAlive(ids []rpcclient.SessionID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range ids {
@@ -126,9 +126,9 @@ func (g *sessions) keep(ids []rpcclient.SessionID) {
 // keepFor is the number of sweeps that a session survives without being renewed by its frontend.
 const keepFor = 5
 
-// abandoned returns the sessions that have not been renewed for too long. It counts calls instead
+// findAbandoned returns the sessions that have not been renewed for too long. It counts calls instead
 // of time, so that frontends get a chance to renew after this process has been paused.
-func (g *sessions) abandoned() (ids []rpcclient.SessionID) {
+func (g *sessions) findAbandoned() (ids []rpcclient.SessionID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, s := range g.byID {
@@ -278,9 +278,9 @@ func (g *sessions) queuedCopyBatches() (n int64) {
 	return n
 }
 
-// run registers a statement and returns its context, which Cancel can end, and a function that
+// registerStatement registers a statement and returns its context, which Cancel can end, and a function that
 // unregisters it.
-func (s *session) run(ctx context.Context) (context.Context, func()) {
+func (s *session) registerStatement(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	r := &running{cancel: cancel}
 	s.mu.Lock()
@@ -299,8 +299,8 @@ func (s *session) run(ctx context.Context) (context.Context, func()) {
 
 type runningKey struct{}
 
-// waiting marks a statement as blocked in its Sink until the returned function is called.
-func (s *session) waiting(ctx context.Context) func() {
+// markWaiting marks a statement as blocked in its Sink until the returned function is called.
+func (s *session) markWaiting(ctx context.Context) func() {
 	r, _ := ctx.Value(runningKey{}).(*running)
 	if r == nil {
 		return func() {}
@@ -371,15 +371,15 @@ type savepoint struct {
 	readOnly bool // the block's mode, which both ROLLBACK TO and RELEASE restore
 }
 
-// current returns the block that a statement runs in: the open one, a new implicit one, or nil. It
+// currentBlock returns the block that a statement runs in: the open one, a new implicit one, or nil. It
 // fails if the block has failed.
-func (s *session) current(implicit bool, options func() beginOptions) (*block, error) {
+func (s *session) currentBlock(implicit bool, options func() beginOptions) (*block, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.block == nil && implicit {
 		s.block = &block{implicit: true, began: clock.Now(), options: options()}
 	}
-	if s.block != nil && s.block.failed() {
+	if s.block != nil && s.block.hasFailed() {
 		return nil, errInFailed
 	}
 	return s.block, nil
@@ -409,8 +409,8 @@ var errLost = dberr.New(dberr.SerializationFailure, "the transaction was rolled 
 var errInFailed = dberr.New(dberr.InFailedTransaction,
 	"current transaction is aborted, commands ignored until end of transaction block")
 
-// fail marks the open block as failed.
-func (s *session) fail() {
+// failBlock marks the open block as failed.
+func (s *session) failBlock() {
 	s.mu.Lock()
 	b := s.block
 	s.mu.Unlock()
@@ -421,18 +421,18 @@ func (s *session) fail() {
 	}
 }
 
-// status returns the transaction status after a statement that ended with err, and whether an
+// statusAfter returns the transaction status after a statement that ended with err, and whether an
 // implicit block is open. An error fails the block.
-func (s *session) status(err error) (rpcclient.TxnStatus, bool) {
+func (s *session) statusAfter(err error) (rpcclient.TxnStatus, bool) {
 	if err != nil && !errors.As(err, new(errAhead)) {
-		s.fail()
+		s.failBlock()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.block == nil:
 		return rpcclient.Idle, false
-	case s.block.failed():
+	case s.block.hasFailed():
 		return rpcclient.Failed, s.block.implicit
 	}
 	return rpcclient.Open, s.block.implicit
@@ -443,13 +443,13 @@ func (b *block) transaction(c *txn.Coordinator) *txn.Txn {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.txn == nil {
-		b.begin(c)
+		b.beginTxn(c)
 	}
 	return b.txn
 }
 
-// begin starts the block's transaction. The caller holds b.mu.
-func (b *block) begin(c *txn.Coordinator) {
+// beginTxn starts the block's transaction. The caller holds b.mu.
+func (b *block) beginTxn(c *txn.Coordinator) {
 	readOnly := b.options.readOnly
 	if len(b.saved) > 0 { // A mode that was set after a savepoint does not last.
 		readOnly = b.saved[0].readOnly
@@ -460,7 +460,7 @@ func (b *block) begin(c *txn.Coordinator) {
 	}
 }
 
-func (b *block) failed() bool {
+func (b *block) hasFailed() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.bad
@@ -479,7 +479,7 @@ func (b *block) rollback(ctx context.Context) error {
 	t, trail := b.txn, b.trail
 	b.txn, b.trail = nil, nil
 	b.mu.Unlock()
-	defer trail.end(ctx, 0, audit.RolledBack)
+	defer trail.recordOutcomeAfter(ctx, 0, audit.RolledBack)
 	if t == nil {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// set runs SET.
-func (x *execution) set(s *ast.SetVar) error {
+// runSet runs SET.
+func (x *execution) runSet(s *ast.SetVar) error {
 	x.res.Tag = "SET"
 	local := s.Scope == ast.SetLocal
 	if local && x.block == nil {
@@ -24,7 +24,7 @@ func (x *execution) set(s *ast.SetVar) error {
 		return nil
 	}
 	if s.Default {
-		return x.unset(s.Name, local)
+		return x.resetToDefault(s.Name, local)
 	}
 	if settings.Lookup(s.Name) == nil && !settings.Custom(s.Name) {
 		return settings.Unknown(s.Name)
@@ -40,8 +40,8 @@ func (x *execution) set(s *ast.SetVar) error {
 	return x.view.SetSetting(s.Name, val, local)
 }
 
-// unset resets a setting to its default.
-func (x *execution) unset(name string, local bool) error {
+// resetToDefault resets a setting to its default.
+func (x *execution) resetToDefault(name string, local bool) error {
 	p := settings.Lookup(name)
 	switch {
 	case p == nil && !settings.Custom(name):
@@ -55,7 +55,7 @@ func (x *execution) unset(name string, local bool) error {
 	if err := x.maySet(name); err != nil {
 		return err
 	}
-	x.view.assign(name, nil, local)
+	x.view.assignSetting(name, nil, local)
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (x *execution) setInBlock(name, val string) error {
 func (x *execution) setTransaction(s *ast.SetTransaction) error {
 	x.res.Tag = "SET"
 	if s.Snapshot != "" {
-		return unsupported("SET TRANSACTION SNAPSHOT")
+		return unsupportedError("SET TRANSACTION SNAPSHOT")
 	}
 	if !s.Session {
 		return x.changeModes(s.Modes)
@@ -124,14 +124,14 @@ func (x *execution) changeModes(m ast.TxnModes) error {
 	return b.setOptions(o)
 }
 
-// reset runs RESET.
-func (x *execution) reset(s *ast.Reset) error {
+// runReset runs RESET.
+func (x *execution) runReset(s *ast.Reset) error {
 	x.res.Tag = "RESET"
 	if s.All {
 		x.resetAll()
 		return nil
 	}
-	return x.unset(s.Name, false)
+	return x.resetToDefault(s.Name, false)
 }
 
 func (x *execution) resetAll() {
@@ -140,13 +140,13 @@ func (x *execution) resetAll() {
 			continue
 		}
 		if p := settings.Lookup(name); p == nil || p.Changeable() {
-			x.view.assign(name, nil, false)
+			x.view.assignSetting(name, nil, false)
 		}
 	}
 }
 
-// discard runs DISCARD.
-func (x *execution) discard(ctx context.Context, s *ast.Discard) error {
+// runDiscard runs DISCARD.
+func (x *execution) runDiscard(ctx context.Context, s *ast.Discard) error {
 	if s.What == "ALL" || s.What == "SEQUENCES" {
 		x.res.SequencesChanged, x.res.SequenceValues = true, nil
 	}
@@ -187,8 +187,8 @@ func showColumns(s *ast.Show) []rpcclient.Column {
 	return []rpcclient.Column{textColumn(s.Name)}
 }
 
-// show runs SHOW.
-func (x *execution) show(s *ast.Show) error {
+// runShow runs SHOW.
+func (x *execution) runShow(s *ast.Show) error {
 	t := newTable(showColumns(s)...)
 	if s.All {
 		for _, p := range settings.All() {

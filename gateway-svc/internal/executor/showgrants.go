@@ -21,7 +21,7 @@ func (x *execution) showGrants(t *table, role string) error {
 	for _, u := range snap.Roles() {
 		names[u.ID] = u.Name
 	}
-	meant, err := x.grantees(role)
+	meant, err := x.granteeFilter(role)
 	if err != nil {
 		return err
 	}
@@ -58,15 +58,15 @@ func (x *execution) showGrants(t *table, role string) error {
 	return nil
 }
 
-// grantees returns a predicate for the grantees that SHOW GRANTS FOR name covers.
-func (x *execution) grantees(name string) (func(catalog.ID) bool, error) {
+// granteeFilter returns a predicate for the grantees that SHOW GRANTS FOR name covers.
+func (x *execution) granteeFilter(name string) (func(catalog.ID) bool, error) {
 	var role *security.Role
 	switch name {
 	case "":
 		return func(catalog.ID) bool { return true }, nil
 	case catalog.EverybodyName:
 	case "current_user", "current_role":
-		role = x.role()
+		role = x.currentRole()
 	case "session_user":
 		role = x.sessionRole(x.privileges())
 	default:

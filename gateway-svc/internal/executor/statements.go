@@ -6,9 +6,9 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// statements lists the statements that the executor runs itself, or about which it must know more
+// statementHandlers lists the statements that the executor runs itself, or about which it must know more
 // than their plan says. Most DDL needs only an entry in the planner's table, and gets defaultHandler.
-func statements() []statementHandler {
+func statementHandlers() []statementHandler {
 	return []statementHandler{
 		// Queries and writes. Their plans decide their effect; see effectOfPlan.
 		handler[*ast.Select]{run: (*execution).runSelect, describe: (*execution).describeSelect, effect: selectEffect, takesParams: true},
@@ -17,8 +17,8 @@ func statements() []statementHandler {
 		handler[*ast.Delete]{effect: noEffect, takesParams: true},
 		handler[*ast.Merge]{effect: noEffect, takesParams: true},
 		handler[*ast.Explain]{takesParams: true},
-		handler[*ast.Truncate]{run: (*execution).truncate},
-		handler[*ast.Copy]{run: (*execution).copy},
+		handler[*ast.Truncate]{run: (*execution).runTruncate},
+		handler[*ast.Copy]{run: (*execution).runCopy},
 
 		// Transactions. execution.statement runs BEGIN, COMMIT and the like before it enters a block.
 		handler[*ast.Transaction]{effect: transactionEffect},
@@ -27,41 +27,41 @@ func statements() []statementHandler {
 		handler[*ast.LockTable]{run: (*execution).lockTables},
 
 		// Session settings.
-		handler[*ast.SetVar]{run: withoutContext((*execution).set), effect: noEffect, needsNoRole: true},
-		handler[*ast.Reset]{run: withoutContext((*execution).reset), effect: noEffect, needsNoRole: true},
-		handler[*ast.Discard]{run: (*execution).discard, needsNoRole: true},
-		handler[*ast.Show]{run: withoutContext((*execution).show), columns: showColumns, effect: noEffect, needsNoRole: true},
+		handler[*ast.SetVar]{run: withoutContext((*execution).runSet), effect: noEffect, needsNoRole: true},
+		handler[*ast.Reset]{run: withoutContext((*execution).runReset), effect: noEffect, needsNoRole: true},
+		handler[*ast.Discard]{run: (*execution).runDiscard, needsNoRole: true},
+		handler[*ast.Show]{run: withoutContext((*execution).runShow), columns: showColumns, effect: noEffect, needsNoRole: true},
 
 		// Prepared statements and cursors.
-		handler[*ast.Prepare]{run: (*execution).prepare, effect: noEffect},
-		handler[*ast.Execute]{run: (*execution).execute, describe: (*execution).describeExecute},
-		handler[*ast.Deallocate]{run: withoutContext((*execution).deallocate), effect: noEffect},
-		handler[*ast.DeclareCursor]{run: withoutContext((*execution).declare)},
-		handler[*ast.Fetch]{run: withoutContext((*execution).fetch), describe: (*execution).describeFetch},
+		handler[*ast.Prepare]{run: (*execution).runPrepare, effect: noEffect},
+		handler[*ast.Execute]{run: (*execution).runExecute, describe: (*execution).describeExecute},
+		handler[*ast.Deallocate]{run: withoutContext((*execution).runDeallocate), effect: noEffect},
+		handler[*ast.DeclareCursor]{run: withoutContext((*execution).runDeclare)},
+		handler[*ast.Fetch]{run: withoutContext((*execution).runFetch), describe: (*execution).describeFetch},
 		handler[*ast.CloseCursor]{run: withoutContext((*execution).closeCursor)},
 
 		// Notifications.
-		handler[*ast.Listen]{run: withoutContext((*execution).listen)},
-		handler[*ast.Unlisten]{run: withoutContext((*execution).unlisten)},
-		handler[*ast.Notify]{run: withoutContext((*execution).notify)},
+		handler[*ast.Listen]{run: withoutContext((*execution).runListen)},
+		handler[*ast.Unlisten]{run: withoutContext((*execution).runUnlisten)},
+		handler[*ast.Notify]{run: withoutContext((*execution).runNotify)},
 
 		// DDL that takes more than one plan, or that depends on the transaction block.
 		handler[*ast.CreateIndex]{run: (*execution).runCreateIndex},
 		handler[*ast.Drop]{run: (*execution).runDrop},
 		handler[*ast.CreateSchema]{run: (*execution).runCreateSchema},
 		handler[*ast.CreateTableAs]{run: (*execution).runCreateTableAs, describe: (*execution).describeCreateTableAs},
-		handler[*ast.Refresh]{run: (*execution).refresh},
+		handler[*ast.Refresh]{run: (*execution).refreshMaterializedView},
 		handler[*ast.AlterSequence]{run: (*execution).alterSequence},
 
 		// Inspection and maintenance.
 		handler[*ast.ShowObjects]{run: (*execution).showObjects, columns: objectColumns, effect: noEffect},
 		handler[*ast.Describe]{run: (*execution).describeTable, columns: fixedColumns[*ast.Describe](describeColumns), effect: noEffect},
-		handler[*ast.Vacuum]{run: (*execution).vacuum},
+		handler[*ast.Vacuum]{run: (*execution).runVacuum},
 		handler[*ast.Analyze]{run: func(x *execution, ctx context.Context, s *ast.Analyze) error {
-			return x.analyze(ctx, "ANALYZE", s.Tables)
+			return x.runAnalyze(ctx, "ANALYZE", s.Tables)
 		}},
-		handler[*ast.Checkpoint]{run: func(x *execution, _ context.Context, _ *ast.Checkpoint) error { return x.checkpoint() }},
-		handler[*ast.Backup]{run: (*execution).backup, describe: (*execution).describeBackup},
+		handler[*ast.Checkpoint]{run: func(x *execution, _ context.Context, _ *ast.Checkpoint) error { return x.runCheckpoint() }},
+		handler[*ast.Backup]{run: (*execution).runBackup, describe: (*execution).describeBackup},
 		handler[*ast.CheckCatalog]{
 			run:     func(x *execution, ctx context.Context, _ *ast.CheckCatalog) error { return x.checkCatalog(ctx) },
 			columns: fixedColumns[*ast.CheckCatalog](repairColumns),
@@ -79,13 +79,13 @@ func statements() []statementHandler {
 		handler[*ast.ShowAudit]{run: (*execution).showAudit, columns: auditColumns, effect: noEffect},
 		handler[*ast.CreateKey]{run: (*execution).createKey, columns: fixedColumns[*ast.CreateKey](keyColumns)},
 		handler[*ast.DropKey]{run: (*execution).dropKey},
-		handler[*ast.Deny]{run: (*execution).deny},
+		handler[*ast.Deny]{run: (*execution).runDenyOrAllow},
 		handler[*ast.CreateLoginRule]{run: (*execution).createLoginRule},
 		handler[*ast.DropLoginRule]{run: (*execution).dropLoginRule},
 
 		// Statements that are parsed but not supported.
-		handler[*ast.Unsupported]{run: func(_ *execution, _ context.Context, s *ast.Unsupported) error { return unsupported(s.Name) }},
-		handler[*ast.Do]{run: func(*execution, context.Context, *ast.Do) error { return unsupported("DO") }},
-		handler[*ast.Call]{run: func(*execution, context.Context, *ast.Call) error { return unsupported("CALL") }},
+		handler[*ast.Unsupported]{run: func(_ *execution, _ context.Context, s *ast.Unsupported) error { return unsupportedError(s.Name) }},
+		handler[*ast.Do]{run: func(*execution, context.Context, *ast.Do) error { return unsupportedError("DO") }},
+		handler[*ast.Call]{run: func(*execution, context.Context, *ast.Call) error { return unsupportedError("CALL") }},
 	}
 }

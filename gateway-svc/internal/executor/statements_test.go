@@ -51,7 +51,7 @@ func TestEveryStatementHasAHandlerOrAPlanner(t *testing.T) {
 }
 
 func TestNoStatementHasTwoHandlers(t *testing.T) {
-	if listed := len(statements()); listed != len(handlers) {
+	if listed := len(statementHandlers()); listed != len(handlers) {
 		t.Errorf("the table has %d entries for %d types of node", listed, len(handlers))
 	}
 }

@@ -25,8 +25,8 @@ type requestedStats struct {
 	tables []*stats.Table // parallel to basis
 }
 
-// table returns the statistics that are already cached, so that planning never blocks.
-func (c *requestedStats) table(coll *catalog.Collection) *stats.Table {
+// cachedStats returns the statistics that are already cached, so that planning never blocks.
+func (c *requestedStats) cachedStats(coll *catalog.Collection) *stats.Table {
 	if c.cache == nil || !coll.HasRows() || coll.Engine.Lacks(catalog.Statistics) {
 		return nil
 	}
@@ -38,8 +38,8 @@ func (c *requestedStats) table(coll *catalog.Collection) *stats.Table {
 	return t
 }
 
-// newer waits for the statistics that are being collected, and reports whether any have arrived.
-func (c *requestedStats) newer(ctx context.Context, deadline time.Time) (came bool) {
+// awaitNewer waits for the statistics that are being collected, and reports whether any have arrived.
+func (c *requestedStats) awaitNewer(ctx context.Context, deadline time.Time) (came bool) {
 	for i, old := range c.tables {
 		c.tables[i], c.basis[i] = c.cache.Table(ctx, c.basis[i].ID, deadline)
 		came = came || c.tables[i] != old
@@ -88,13 +88,13 @@ func (x *execution) reportBlockRows(b *block) {
 	}
 }
 
-// vacuum runs VACUUM, which does nothing unless it has the ANALYZE option.
-func (x *execution) vacuum(ctx context.Context, s *ast.Vacuum) error {
+// runVacuum runs VACUUM, which does nothing unless it has the ANALYZE option.
+func (x *execution) runVacuum(ctx context.Context, s *ast.Vacuum) error {
 	if err := x.requireNoBlock("VACUUM"); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(s.Options, func(o ast.Option) bool { return o.Name == "analyze" }) {
-		return x.analyze(ctx, "VACUUM", s.Tables)
+		return x.runAnalyze(ctx, "VACUUM", s.Tables)
 	}
 	if _, err := x.ownedTables(ctx, "VACUUM", s.Tables); err != nil {
 		return err
@@ -102,8 +102,8 @@ func (x *execution) vacuum(ctx context.Context, s *ast.Vacuum) error {
 	return x.setTag("VACUUM")
 }
 
-// analyze runs ANALYZE. It analyzes all columns, even if only some are named.
-func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumTable) error {
+// runAnalyze runs ANALYZE. It analyzes all columns, even if only some are named.
+func (x *execution) runAnalyze(ctx context.Context, tag string, names []ast.VacuumTable) error {
 	tables, err := x.ownedTables(ctx, tag, names)
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func (x *execution) analyze(ctx context.Context, tag string, names []ast.VacuumT
 func (x *execution) ownedTables(ctx context.Context, command string, names []ast.VacuumTable) ([]*catalog.Collection, error) {
 	tables, err := x.namedTables(ctx, names)
 	return slices.DeleteFunc(tables, func(c *catalog.Collection) bool {
-		if x.privileges().Owns(x.role(), c.Owner) {
+		if x.privileges().Owns(x.currentRole(), c.Owner) {
 			return false
 		}
 		if len(names) > 0 || c.HasRows() {
@@ -145,7 +145,7 @@ func (x *execution) namedTables(ctx context.Context, names []ast.VacuumTable) (t
 		return x.view.collections(), nil
 	}
 	for _, t := range names {
-		c, err := x.view.table(ctx, t.Name)
+		c, err := x.view.resolveTable(ctx, t.Name)
 		if dberr.CodeOf(err) == dberr.UndefinedTable && x.isSystemTable(t.Name) {
 			continue // A system table has no stored rows.
 		}

@@ -52,10 +52,10 @@ func (x *execution) recordStatement(text string, took time.Duration) {
 		"query_id", sql.Fingerprint(text), "statement", sql.Redact(text, loggedBytes))
 }
 
-// slow returns log_min_duration_statement as SHOW prints it.
-func (v *sessionView) slow() string {
+// slowLogThreshold returns log_min_duration_statement as SHOW prints it.
+func (v *sessionView) slowLogThreshold() string {
 	if _, own := v.current[slowSetting]; own || v.x.g.cfg.Slow <= 0 {
-		return v.get(slowSetting)
+		return v.getSetting(slowSetting)
 	}
 	return strconv.FormatInt(v.x.g.cfg.Slow.Milliseconds(), 10) + "ms"
 }

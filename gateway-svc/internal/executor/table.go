@@ -11,26 +11,26 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// table resolves a name to a collection.
-func (v *sessionView) table(ctx context.Context, n ast.Name) (c *catalog.Collection, err error) {
+// resolveTable resolves a name to a collection.
+func (v *sessionView) resolveTable(ctx context.Context, n ast.Name) (c *catalog.Collection, err error) {
 	err = v.retryWhileLocked(ctx, func() error {
-		c, err = v.find(n)
+		c, err = v.findCollection(n)
 		return err
 	})
 	return c, err
 }
 
-func (v *sessionView) find(n ast.Name) (*catalog.Collection, error) {
+func (v *sessionView) findCollection(n ast.Name) (*catalog.Collection, error) {
 	full := n.Name
 	if n.Schema != "" {
 		full = n.Schema + "." + n.Name
 	}
 	if n.Schema != "" {
-		if err := v.x.require(plan.RequiredPrivilege{Schema: n.Schema, Privileges: catalog.UsagePrivilege}); err != nil {
+		if err := v.x.requirePrivilege(plan.RequiredPrivilege{Schema: n.Schema, Privileges: catalog.UsagePrivilege}); err != nil {
 			return nil, err
 		}
 	}
-	for _, schema := range v.searched(n.Schema) {
+	for _, schema := range v.schemasToSearch(n.Schema) {
 		if c := v.snap.Lookup(schema, n.Name); c != nil {
 			return c, v.snap.Held(c.ID, false)
 		}
@@ -60,7 +60,7 @@ func (v *sessionView) retryWhileLocked(ctx context.Context, do func() error) err
 		if !errors.Is(err, error(catalog.ErrRewriting)) {
 			return err
 		}
-		if limit := v.duration("lock_timeout"); patience == ctx && limit > 0 {
+		if limit := v.durationSetting("lock_timeout"); patience == ctx && limit > 0 {
 			var cancel context.CancelFunc
 			patience, cancel = context.WithTimeout(ctx, limit)
 			defer cancel()
@@ -78,6 +78,6 @@ func (v *sessionView) retryWhileLocked(ctx context.Context, do func() error) err
 // useSnapshot switches the view to a newer snapshot, hiding the uncommitted DDL of other transactions.
 func (v *sessionView) useSnapshot(s *catalog.Snapshot) {
 	if v.snap, v.path = s.Committed(), nil; v.snap != s {
-		v.snap = s.SeenBy(v.x.ongoing().DraftID())
+		v.snap = s.SeenBy(v.x.openTxn().DraftID())
 	}
 }

@@ -16,7 +16,7 @@ func (x *execution) tableAs(ctx context.Context, s *ast.CreateTableAs) error {
 	if !ok {
 		return x.tableAsPrepared(ctx, *s, s.Query.(*ast.Execute))
 	}
-	return x.atomically(ctx, func() error {
+	return x.runInTransaction(ctx, func() error {
 		var table *physical.Prepared
 		err := x.planAndRun(ctx, func() (_ *physical.Prepared, err error) {
 			table, err = x.planTableAs(ctx, s)
@@ -51,7 +51,7 @@ func (x *execution) describeTableAs(ctx context.Context, s *ast.CreateTableAs) (
 	if err != nil {
 		return nil, err
 	}
-	p, err := x.view.plan(ctx, x.text, query, types)
+	p, err := x.view.planStatement(ctx, x.text, query, types)
 	if err != nil {
 		return nil, err
 	}

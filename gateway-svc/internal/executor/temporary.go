@@ -28,7 +28,7 @@ func (x *execution) tablesWithOnCommit(what catalog.OnCommit) (names []ast.Name)
 	if schema == "" {
 		return nil
 	}
-	if status, _ := x.s.status(nil); status != rpcclient.Idle {
+	if status, _ := x.s.statusAfter(nil); status != rpcclient.Idle {
 		return nil
 	}
 	f := x.g.onCommitTables.Load()

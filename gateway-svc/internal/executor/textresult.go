@@ -32,7 +32,7 @@ func (t *table) add(texts ...string) {
 
 // sendTable sends a table to the sink and sets the command tag.
 func (x *execution) sendTable(t *table, tag string) error {
-	if err := x.describe(t.columns); err != nil {
+	if err := x.sendColumns(t.columns); err != nil {
 		return err
 	}
 	x.res.Tag = tag

@@ -13,12 +13,12 @@ import (
 	"nodedb.internal/services/rpc/rpcclient"
 )
 
-// transaction runs BEGIN, COMMIT and the other transaction control statements.
-func (x *execution) transaction(ctx context.Context, t *ast.Transaction) error {
+// runTransactionControl runs BEGIN, COMMIT and the other transaction control statements.
+func (x *execution) runTransactionControl(ctx context.Context, t *ast.Transaction) error {
 	x.s.mu.Lock()
 	b := x.s.block
 	x.s.mu.Unlock()
-	if b != nil && b.failed() {
+	if b != nil && b.hasFailed() {
 		switch t.Kind {
 		case ast.Commit, ast.Rollback, ast.RollbackTo:
 		default:
@@ -27,15 +27,15 @@ func (x *execution) transaction(ctx context.Context, t *ast.Transaction) error {
 	}
 	switch t.Kind {
 	case ast.Begin:
-		return x.begin(b, t)
+		return x.beginBlock(b, t)
 	case ast.Commit:
-		return x.end(ctx, b, t, true)
+		return x.endBlock(ctx, b, t, true)
 	case ast.Rollback:
-		return x.end(ctx, b, t, false)
+		return x.endBlock(ctx, b, t, false)
 	case ast.Savepoint:
-		return x.savepoint(b, t.Name)
+		return x.createSavepoint(b, t.Name)
 	case ast.Release:
-		return x.release(b, t.Name)
+		return x.releaseSavepoint(b, t.Name)
 	case ast.RollbackTo:
 		return x.rollbackTo(ctx, b, t.Name)
 	}
@@ -49,8 +49,8 @@ func (x *execution) warn(code dberr.Code, message string) {
 	})
 }
 
-// begin starts a transaction block, or turns an implicit block into an explicit one.
-func (x *execution) begin(b *block, t *ast.Transaction) error {
+// beginBlock starts a transaction block, or turns an implicit block into an explicit one.
+func (x *execution) beginBlock(b *block, t *ast.Transaction) error {
 	x.res.Tag = "BEGIN"
 	if t.Start {
 		x.res.Tag = "START TRANSACTION"
@@ -120,8 +120,8 @@ func (b *block) setOptions(o beginOptions) error {
 	return nil
 }
 
-// end runs COMMIT or ROLLBACK.
-func (x *execution) end(ctx context.Context, b *block, t *ast.Transaction, commit bool) error {
+// endBlock runs COMMIT or ROLLBACK.
+func (x *execution) endBlock(ctx context.Context, b *block, t *ast.Transaction, commit bool) error {
 	x.res.Tag = "ROLLBACK"
 	if commit {
 		x.res.Tag = "COMMIT"
@@ -138,11 +138,11 @@ func (x *execution) end(ctx context.Context, b *block, t *ast.Transaction, commi
 	}
 	options := b.options
 	var err error
-	if commit && !b.failed() {
-		err = x.commit(ctx, b)
+	if commit && !b.hasFailed() {
+		err = x.commitBlock(ctx, b)
 	} else {
 		x.res.Tag = "ROLLBACK"
-		err = x.rollback(ctx, b)
+		err = x.rollbackBlock(ctx, b)
 	}
 	if err == nil {
 		err = x.cleanUpAfterBlock(ctx, t.Chain)
@@ -164,13 +164,13 @@ func (x *execution) detachBlock(b *block) {
 	}
 }
 
-// commit commits the block's transaction. The block ends whatever the outcome.
-func (x *execution) commit(ctx context.Context, b *block) (err error) {
-	if t := b.ongoing(); t != nil { // Do all waiting first, before notifications are announced and leases are checked.
-		t.WaitAtMost(x.view.duration("lock_timeout"))
+// commitBlock commits the block's transaction. The block ends whatever the outcome.
+func (x *execution) commitBlock(ctx context.Context, b *block) (err error) {
+	if t := b.openTxn(); t != nil { // Do all waiting first, before notifications are announced and leases are checked.
+		t.WaitAtMost(x.view.durationSetting("lock_timeout"))
 		if err := t.Ready(ctx); err != nil {
 			err = x.concealValues(err) // Do this while the role that the block has set is still in effect.
-			return errors.Join(err, x.rollback(ctx, b))
+			return errors.Join(err, x.rollbackBlock(ctx, b))
 		}
 	}
 	decide := x.g.announceBlock(b)
@@ -178,11 +178,11 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	defer panics.Recover(&err) // Without an error, decide would deliver the notifications.
 	defer x.g.deps.Locks.End(&b.locks)
 	if err := x.g.deps.Locks.Check(ctx, &b.locks); err != nil {
-		return errors.Join(err, x.rollback(ctx, b))
+		return errors.Join(err, x.rollbackBlock(ctx, b))
 	}
 	counters := b.counterStates()
 	if err := errors.Join(x.checkDDLAborted(b), x.advanceSequencesToCounters(ctx, counters)); err != nil {
-		return errors.Join(err, x.rollback(ctx, b))
+		return errors.Join(err, x.rollbackBlock(ctx, b))
 	}
 	x.detachBlock(b)
 	b.mu.Lock()
@@ -192,30 +192,30 @@ func (x *execution) commit(ctx context.Context, b *block) (err error) {
 	if t != nil {
 		narrows := x.commitRemovesAccess(t)
 		defer func() {
-			if trail.finish(ctx, err); narrows && err == nil {
+			if trail.recordCommitOutcome(ctx, err); narrows && err == nil {
 				x.confirmDraft(ctx, t.DraftID())
 			}
 		}()
 		defer x.finalizeDDL(ctx, t)
-		t.SetIdempotencyKey(x.key(), 0)
+		t.SetIdempotencyKey(x.idempotencyKey(), 0)
 		if err := t.Commit(ctx); err != nil {
 			err = x.concealValues(err)
-			x.view.restore(b, false)
+			x.view.finalizeSettings(b, false)
 			return err
 		}
 	}
-	x.view.restore(b, true)
+	x.view.finalizeSettings(b, true)
 	x.publishCounters(ctx, counters)
 	x.reportBlockRows(b)
 	return nil
 }
 
-// rollback ends the block and undoes its writes, settings and locks.
-func (x *execution) rollback(ctx context.Context, b *block) error {
+// rollbackBlock ends the block and undoes its writes, settings and locks.
+func (x *execution) rollbackBlock(ctx context.Context, b *block) error {
 	defer x.g.deps.Locks.End(&b.locks)
 	x.detachBlock(b)
-	x.view.restore(b, false)
-	defer x.finalizeDDL(ctx, b.ongoing())
+	x.view.finalizeSettings(b, false)
+	defer x.finalizeDDL(ctx, b.openTxn())
 	return b.rollback(ctx)
 }
 
@@ -226,19 +226,19 @@ func needBlock(b *block, what string) error {
 	return nil
 }
 
-func (x *execution) savepoint(b *block, name string) error {
+func (x *execution) createSavepoint(b *block, name string) error {
 	if err := needBlock(b, "SAVEPOINT"); err != nil {
 		return err
 	}
 	mark := b.transaction(x.g.deps.Coordinator).Savepoint()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Savepoint(&b.locks), b.trail.step(), b.options.readOnly})
+	b.saved = append(b.saved, savepoint{name, mark, b.wrote, len(b.changes), len(b.counters), len(b.raised.All()), x.g.deps.Locks.Savepoint(&b.locks), b.trail.currentStep(), b.options.readOnly})
 	x.res.Tag = "SAVEPOINT"
 	return nil
 }
 
-func (b *block) find(name string) int {
+func (b *block) findSavepoint(name string) int {
 	for i := len(b.saved) - 1; i >= 0; i-- {
 		if b.saved[i].name == name {
 			return i
@@ -251,13 +251,13 @@ func noSavepoint(name string) error {
 	return dberr.New(dberr.InvalidSavepoint, "savepoint \"%s\" does not exist", name)
 }
 
-func (x *execution) release(b *block, name string) error {
+func (x *execution) releaseSavepoint(b *block, name string) error {
 	if err := needBlock(b, "RELEASE SAVEPOINT"); err != nil {
 		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	i := b.find(name)
+	i := b.findSavepoint(name)
 	if i < 0 {
 		return noSavepoint(name)
 	}
@@ -279,7 +279,7 @@ func (b *block) dropSavepoints(from int) {
 // modes of the old one. The caller holds b.mu.
 func (b *block) restartTransaction(c *txn.Coordinator) {
 	old := b.txn
-	b.begin(c)
+	b.beginTxn(c)
 	for i := range b.saved {
 		b.saved[i].mark = b.txn.SavepointLike(b.saved[i].mark)
 	}
@@ -312,23 +312,23 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 		return err
 	}
 	b.mu.Lock()
-	i := b.find(name)
+	i := b.findSavepoint(name)
 	if i < 0 {
 		b.mu.Unlock()
 		return noSavepoint(name)
 	}
 	b.dropSavepoints(i + 1)
-	to, t, trail, audited := b.saved[i], b.txn, b.trail, b.trail.step()
+	to, t, trail, audited := b.saved[i], b.txn, b.trail, b.trail.currentStep()
 	b.mu.Unlock()
 	if err := t.RollbackTo(ctx, to.mark); err != nil {
 		return err
 	}
 	if audited > to.audited { // Otherwise the audit log would show these statements as committed.
-		if err := trail.end(ctx, to.audited, audit.RolledBack); err != nil {
+		if err := trail.recordOutcomeAfter(ctx, to.audited, audit.RolledBack); err != nil {
 			return err
 		}
 	}
-	if err := x.revert(ctx, b, t, to.mark); err != nil {
+	if err := x.revertCatalogChanges(ctx, b, t, to.mark); err != nil {
 		return err
 	}
 	b.mu.Lock()
@@ -336,7 +336,7 @@ func (x *execution) rollbackTo(ctx context.Context, b *block, name string) error
 	b.raised.Keep(to.raised)
 	b.options.readOnly = to.readOnly
 	b.mu.Unlock()
-	x.view.undo(b, to.changes)
+	x.view.undoSettings(b, to.changes)
 	x.g.deps.Locks.RollbackTo(&b.locks, to.locks)
 	x.res.Tag = "ROLLBACK"
 	return nil

@@ -99,7 +99,7 @@ func isUnparsed(t value.Type, v value.Value) bool {
 
 // readParam parses a parameter that the frontend left unparsed.
 func (x *execution) readParam(t value.Type, v value.Value) (value.Value, error) {
-	env := *x.view.environment()
+	env := *x.view.valueEnv()
 	if o := x.objects(); o != nil {
 		env.RegOID = o.RegOID
 	}

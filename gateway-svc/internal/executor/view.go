@@ -58,40 +58,40 @@ func (v *sessionView) settings() settings.View {
 	return settings.View{Session: v.current, Cluster: v.snap.Settings()}
 }
 
-// get returns the value of a setting. The name must be in lower case.
-func (v *sessionView) get(name string) string {
+// getSetting returns the value of a setting. The name must be in lower case.
+func (v *sessionView) getSetting(name string) string {
 	s, _ := v.settings().Get(name)
 	return s
 }
 
 // charset returns the encoding of the client's text.
 func (v *sessionView) charset() *charset.Charset {
-	if e, _ := charset.Lookup(v.get("client_encoding")); e != nil {
+	if e, _ := charset.Lookup(v.getSetting("client_encoding")); e != nil {
 		return e
 	}
 	return charset.UTF8
 }
 
-func (v *sessionView) duration(name string) time.Duration {
-	d, _ := settings.Duration(v.get(name))
+func (v *sessionView) durationSetting(name string) time.Duration {
+	d, _ := settings.Duration(v.getSetting(name))
 	return d
 }
 
-func (v *sessionView) memory(name string) int64 {
-	kb, _ := settings.Memory(v.get(name))
+func (v *sessionView) memorySetting(name string) int64 {
+	kb, _ := settings.Memory(v.getSetting(name))
 	return kb << 10
 }
 
 // beginOptions returns the default modes of a new block.
 func (v *sessionView) beginOptions() beginOptions {
 	return beginOptions{
-		level: v.defaultLevel(), readOnly: v.get("default_transaction_read_only") == "on",
-		uncommitted: v.get("default_transaction_isolation") == readUncommitted,
+		level: v.defaultLevel(), readOnly: v.getSetting("default_transaction_read_only") == "on",
+		uncommitted: v.getSetting("default_transaction_isolation") == readUncommitted,
 	}
 }
 
 func (v *sessionView) defaultLevel() txn.Level {
-	return txn.LevelOf(v.get("default_transaction_isolation"))
+	return txn.LevelOf(v.getSetting("default_transaction_isolation"))
 }
 
 // Database returns the database's name.
@@ -141,18 +141,18 @@ func (v *sessionView) Setting(name string) (string, bool) {
 	lower := strings.ToLower(name)
 	switch lower {
 	case "transaction_isolation":
-		return v.options().levelName(), true
+		return v.transactionOptions().levelName(), true
 	case "transaction_read_only":
-		if v.options().readOnly {
+		if v.transactionOptions().readOnly {
 			return "on", true
 		}
 		return "off", true
 	case slowSetting:
-		return v.slow(), true
+		return v.slowLogThreshold(), true
 	case authorizationSetting:
 		return v.SessionUser(), true
 	case superuserSetting:
-		if u := v.x.role(); u != nil && u.Superuser {
+		if u := v.x.currentRole(); u != nil && u.Superuser {
 			return "on", true
 		}
 		return "off", true
@@ -160,8 +160,8 @@ func (v *sessionView) Setting(name string) (string, bool) {
 	return v.settings().Show(name)
 }
 
-// options returns the modes of the open block, or the defaults if there is none.
-func (v *sessionView) options() beginOptions {
+// transactionOptions returns the modes of the open block, or the defaults if there is none.
+func (v *sessionView) transactionOptions() beginOptions {
 	v.x.s.mu.Lock()
 	b := v.x.s.block
 	v.x.s.mu.Unlock()
@@ -181,40 +181,40 @@ func (v *sessionView) SetSetting(name, val string, local bool) error {
 	if err := v.x.maySet(name); err != nil {
 		return err
 	}
-	canonical, err := settings.Check(name, v.get(strings.ToLower(name)), val)
+	canonical, err := settings.Check(name, v.getSetting(strings.ToLower(name)), val)
 	if err != nil {
 		return err
 	}
-	v.assign(strings.ToLower(name), &canonical, local)
+	v.assignSetting(strings.ToLower(name), &canonical, local)
 	return nil
 }
 
-// assign changes a setting, or resets it if val is nil. In a block, it records the change so that
+// assignSetting changes a setting, or resets it if val is nil. In a block, it records the change so that
 // it can be undone.
-func (v *sessionView) assign(name string, val *string, local bool) {
+func (v *sessionView) assignSetting(name string, val *string, local bool) {
 	b := v.x.block
 	if _, known := v.settings().Get(name); !known && val != nil && strings.Contains(name, ".") {
-		v.put(name, new("")) // As in PostgreSQL, a custom setting stays defined after its value is undone.
+		v.storeSetting(name, new("")) // As in PostgreSQL, a custom setting stays defined after its value is undone.
 	}
 	if local && b == nil {
 		return // The value would end with the statement.
 	}
 	if b != nil {
 		b.mu.Lock()
-		b.changes = append(b.changes, settingChange{name, v.pointer(name), val, local})
+		b.changes = append(b.changes, settingChange{name, v.sessionValue(name), val, local})
 		b.mu.Unlock()
 	}
-	v.put(name, val)
+	v.storeSetting(name, val)
 }
 
-func (v *sessionView) pointer(name string) *string {
+func (v *sessionView) sessionValue(name string) *string {
 	if s, ok := v.current[name]; ok {
 		return &s
 	}
 	return nil
 }
 
-func (v *sessionView) put(name string, val *string) {
+func (v *sessionView) storeSetting(name string, val *string) {
 	if v.changed == nil {
 		v.changed = map[string]bool{}
 		own := make(map[string]string, len(v.current)+1)
@@ -232,24 +232,24 @@ func (v *sessionView) put(name string, val *string) {
 	v.path, v.env = nil, nil
 }
 
-// restore finalizes the settings that changed in a block. A commit keeps the values of SET but not
+// finalizeSettings finalizes the settings that changed in a block. A commit keeps the values of SET but not
 // of SET LOCAL. A rollback restores the earlier values.
-func (v *sessionView) restore(b *block, committed bool) {
+func (v *sessionView) finalizeSettings(b *block, committed bool) {
 	b.mu.Lock()
 	changes := b.changes
 	b.changes = nil
 	b.mu.Unlock()
-	for _, c := range outcomes(changes) {
+	for _, c := range settingOutcomes(changes) {
 		if committed {
-			v.put(c.Name, c.After)
+			v.storeSetting(c.Name, c.After)
 		} else {
-			v.put(c.Name, c.Before)
+			v.storeSetting(c.Name, c.Before)
 		}
 	}
 }
 
-// outcomes returns the value of each changed setting after a rollback and after a commit.
-func outcomes(changes []settingChange) (all []wire.SettingChange) {
+// settingOutcomes returns the value of each changed setting after a rollback and after a commit.
+func settingOutcomes(changes []settingChange) (all []wire.SettingChange) {
 	at := map[string]int{}
 	for _, c := range changes {
 		i, seen := at[c.name]
@@ -265,14 +265,14 @@ func outcomes(changes []settingChange) (all []wire.SettingChange) {
 	return all
 }
 
-// undo reverts the block's setting changes from the given index on.
-func (v *sessionView) undo(b *block, from int) {
+// undoSettings reverts the block's setting changes from the given index on.
+func (v *sessionView) undoSettings(b *block, from int) {
 	b.mu.Lock()
 	changes := b.changes[from:]
 	b.changes = b.changes[:from:from]
 	b.mu.Unlock()
 	for i := len(changes) - 1; i >= 0; i-- {
-		v.put(changes[i].name, changes[i].old)
+		v.storeSetting(changes[i].name, changes[i].old)
 	}
 }
 
@@ -293,13 +293,13 @@ func (v *sessionView) reportSettings() {
 	v.x.s.mu.Unlock()
 	if b != nil {
 		b.mu.Lock()
-		v.x.res.Changes = outcomes(b.changes)
+		v.x.res.Changes = settingOutcomes(b.changes)
 		b.mu.Unlock()
 	}
 }
 
-// environment returns the settings that affect the text input and output of values.
-func (v *sessionView) environment() *value.Env {
+// valueEnv returns the settings that affect the text input and output of values.
+func (v *sessionView) valueEnv() *value.Env {
 	if v.env == nil {
 		env, err := value.NewEnv(v.current)
 		if err != nil {
