@@ -133,8 +133,8 @@ func Columns(s *ast.Backup) []rpcclient.Column {
 	return catalogColumns
 }
 
-// argument decodes the JSON in the statement's first parameter.
-func (x *statement) argument(to any) error {
+// decodeArgument decodes the JSON in the statement's first parameter.
+func (x *statement) decodeArgument(to any) error {
 	if err := json.Unmarshal([]byte(x.params[0].Str()), to); err != nil {
 		return dberr.Wrap(err, dberr.InvalidParameterValue, "the statement's argument cannot be read")
 	}

@@ -13,7 +13,7 @@ import (
 // restoreCatalog creates catalog objects from a backup.
 func (x *statement) restoreCatalog(ctx context.Context) error {
 	var objects []backup.Object
-	if err := x.argument(&objects); err != nil {
+	if err := x.decodeArgument(&objects); err != nil {
 		return err
 	}
 	roles := restoredRoles{}
@@ -36,7 +36,7 @@ func (x *statement) restoreCatalog(ctx context.Context) error {
 			}
 			continue
 		}
-		if err := x.relocate(ctx, &o, roles); err != nil {
+		if err := x.remapIDs(ctx, &o, roles); err != nil {
 			return err
 		}
 		if err := x.session.Apply(ctx, &catalog.Change{PutSetting: o.Setting, Record: o.Record}); err != nil {

@@ -136,7 +136,7 @@ func (x *statement) restorePolicies(ctx context.Context, c *catalog.Collection, 
 	for _, p := range c.Policies {
 		now, err := x.restoredCollection(ctx, backup.NameOf(c))
 		for i := 0; err == nil && i < len(p.Roles); i++ {
-			p.Roles[i], err = roles.of(p.Roles[i])
+			p.Roles[i], err = roles.localID(p.Roles[i])
 		}
 		if p.ID = 0; err == nil && now.PolicyNamed(p.Name) == nil {
 			err = x.session.Apply(ctx, &catalog.Change{AlterCollection: &catalog.AlterCollection{ID: now.ID, Actions: []catalog.Action{{PutPolicy: &p}}}})

@@ -61,8 +61,8 @@ func keepsID(k catalog.ObjectKind) bool {
 // restoredRoles maps the role IDs in a backup to the IDs in this cluster.
 type restoredRoles map[catalog.ID]catalog.ID
 
-// of returns a role's ID in this cluster. Built-in IDs do not change.
-func (r restoredRoles) of(id catalog.ID) (catalog.ID, error) {
+// localID returns a role's ID in this cluster. Built-in IDs do not change.
+func (r restoredRoles) localID(id catalog.ID) (catalog.ID, error) {
 	if now, ok := r[id]; ok {
 		return now, nil
 	}
@@ -86,8 +86,8 @@ func (x *statement) restoreUser(ctx context.Context, u catalog.User, roles resto
 	return nil
 }
 
-// relocate gives the record of an object the IDs that its roles and other targets have in this cluster.
-func (x *statement) relocate(ctx context.Context, o *backup.Object, roles restoredRoles) (err error) {
+// remapIDs gives the record of an object the IDs that its roles and other targets have in this cluster.
+func (x *statement) remapIDs(ctx context.Context, o *backup.Object, roles restoredRoles) (err error) {
 	if o.Record == nil {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (x *statement) relocate(ctx context.Context, o *backup.Object, roles restor
 		case d.On.Class == catalog.RoleTarget && isACL && ownerless && id == catalog.FirstUser:
 			return id, nil // On an object without an owner, this ID means the first superuser of any cluster.
 		case d.On.Class == catalog.RoleTarget:
-			return roles.of(id)
+			return roles.localID(id)
 		case d.On.Class == catalog.EntityTarget:
 			return x.restoredID(ctx, o, id)
 		case o.On != nil:

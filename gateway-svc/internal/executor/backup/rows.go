@@ -22,14 +22,16 @@ import (
 var errAltered = dberr.New(dberr.ObjectNotInPrerequisiteState, "a table was altered, truncated or dropped while it was backed up").
 	WithHint("Run the backup again. It resumes, and reuses the tables that have not changed.")
 
-// now returns the current time in microseconds since 2000, the epoch of stored timestamps.
-func now() int64 { return clock.Now().Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).Microseconds() }
+// nowMicros returns the current time in microseconds since 2000, the epoch of stored timestamps.
+func nowMicros() int64 {
+	return clock.Now().Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).Microseconds()
+}
 
 // backupRows sends rows of a collection as of the backup's timestamp. Without a collection it only
 // reports that timestamp to the oracle, which keeps its row versions from being collected.
 func (x *statement) backupRows(ctx context.Context) error {
 	var p backup.Part
-	if err := x.argument(&p); err != nil {
+	if err := x.decodeArgument(&p); err != nil {
 		return err
 	}
 	if err := x.session.Describe(rowColumns); err != nil {
@@ -42,7 +44,7 @@ func (x *statement) backupRows(ctx context.Context) error {
 	if err := x.session.AuditRead(ctx, p.Collection); err != nil {
 		return err
 	}
-	st := txn.Statement{By: x.session.Principal(), Snapshot: x.session.Snapshot(), Shape: physical.Shape{Reads: physical.Many}, Now: now(), AsOf: p.Time}
+	st := txn.Statement{By: x.session.Principal(), Snapshot: x.session.Snapshot(), Shape: physical.Shape{Reads: physical.Many}, Now: nowMicros(), AsOf: p.Time}
 	if c != nil && c.Engine.Lacks(catalog.Versions) {
 		st.AsOf = 0
 	}
@@ -85,7 +87,7 @@ func collectionOf(snap *catalog.Snapshot, p *backup.Part) *catalog.Collection {
 // commits separately, and a client that gets an error repeats them all.
 func (x *statement) restoreRows(ctx context.Context) error {
 	var to backup.Target
-	if err := x.argument(&to); err != nil {
+	if err := x.decodeArgument(&to); err != nil {
 		return err
 	}
 	if err := x.checkRestorer(ctx, to.Restorer); err != nil {
@@ -100,7 +102,7 @@ func (x *statement) restoreRows(ctx context.Context) error {
 	writes.SetLimit(engine.RestoreWrites)
 	write := func(op plan.Op) (err error) {
 		defer panics.Recover(&err)
-		remote, err := x.Coordinator.Auto().Statement(ctx, txn.Statement{By: by, Snapshot: snap, Shape: physical.Shape{Writes: physical.One}, Now: now()})
+		remote, err := x.Coordinator.Auto().Statement(ctx, txn.Statement{By: by, Snapshot: snap, Shape: physical.Shape{Writes: physical.One}, Now: nowMicros()})
 		if err != nil {
 			return err
 		}
@@ -108,7 +110,7 @@ func (x *statement) restoreRows(ctx context.Context) error {
 		return remote.Finish(ctx, n, err)
 	}
 	err := engines.Of(c).Restore(ctx, &engine.Restore{
-		Coll: c, Rows: []byte(x.params[1].Str()), Snapshot: snap, Now: now(),
+		Coll: c, Rows: []byte(x.params[1].Str()), Snapshot: snap, Now: nowMicros(),
 		Write: func(op plan.Op) { writes.Go(func() error { return write(op) }) },
 		RunCommands: func(ctx context.Context, op *plan.KeyspaceRun) ([]byte, error) {
 			return x.RunCommands(ctx, by.User, op)
