@@ -61,7 +61,7 @@ func Bind(points *series.Points, c *catalog.Collection, oldest int64) *Binding {
 	}
 	for row, time := range points.Times {
 		if time < oldest {
-			b.reject(row, errExpired)
+			b.rejectRow(row, errExpired)
 		}
 	}
 	b.bindSeries()
@@ -74,8 +74,8 @@ var (
 	errTagsTooLarge = dberr.New(dberr.ProgramLimitExceeded, "the tags of the point take more than %d bytes", series.MaxTagsBytes)
 )
 
-// reject rejects a row. A row keeps its first reason.
-func (b *Binding) reject(row int, reason *dberr.Error) {
+// rejectRow rejects a row. A row keeps its first reason.
+func (b *Binding) rejectRow(row int, reason *dberr.Error) {
 	if b.reasons == nil {
 		b.reasons = make([]*dberr.Error, b.points.Len())
 	}
@@ -90,7 +90,7 @@ func (b *Binding) reject(row int, reason *dberr.Error) {
 func (b *Binding) rejectSeries(seriesOf []int32, reasons []*dberr.Error) {
 	for row, at := range seriesOf {
 		if reasons[at] != nil {
-			b.reject(row, reasons[at])
+			b.rejectRow(row, reasons[at])
 		}
 	}
 }
@@ -224,7 +224,7 @@ func (b *Binding) bindFields() {
 		}
 		values := b.convertField(given, col)
 		if at, repeated := slices.BinarySearch(b.Rows.Columns, col.ID); repeated {
-			b.Rows.Fields[at] = overlay(&b.Rows.Fields[at], &values)
+			b.Rows.Fields[at] = coalesceVectors(&b.Rows.Fields[at], &values)
 		} else {
 			b.Rows.Columns, b.Rows.Fields = slices.Insert(b.Rows.Columns, at, col.ID), slices.Insert(b.Rows.Fields, at, values)
 		}
@@ -248,7 +248,7 @@ func (b *Binding) checkField(name uint32, t value.Type) *dberr.Error {
 func (b *Binding) rejectValues(field *value.Vec, reason *dberr.Error) {
 	for row := range field.Len() {
 		if !field.IsNull(row) {
-			b.reject(row, reason)
+			b.rejectRow(row, reason)
 		}
 	}
 }
@@ -256,13 +256,13 @@ func (b *Binding) rejectValues(field *value.Vec, reason *dberr.Error) {
 func (b *Binding) checkTexts(field *value.Vec, name string) {
 	for row := range field.Len() {
 		if err := value.CheckText(field.At(row).Str()); err != nil {
-			b.reject(row, errText(catalog.FieldRole, name, err))
+			b.rejectRow(row, errText(catalog.FieldRole, name, err))
 		}
 	}
 }
 
-// overlay returns the values of top, and those of bottom where top is NULL.
-func overlay(bottom, top *value.Vec) value.Vec {
+// coalesceVectors returns the values of top, and those of bottom where top is NULL.
+func coalesceVectors(bottom, top *value.Vec) value.Vec {
 	out := value.NewVec(top.Type, top.Len())
 	for row := range top.Len() {
 		if top.IsNull(row) {

@@ -18,13 +18,13 @@ func (b *Binding) convertField(given *value.Vec, col *catalog.Column) value.Vec 
 	var conflict *dberr.Error
 	out := value.NewVec(col.Type, given.Len())
 	for row := range given.Len() {
-		v, exact := convert(given.At(row), col.Type.Kind)
+		v, exact := convertNumber(given.At(row), col.Type.Kind)
 		if !exact {
 			if conflict == nil {
 				conflict = errConflict(col, given.Type)
 			}
 			v = value.Value{}
-			b.reject(row, conflict)
+			b.rejectRow(row, conflict)
 		}
 		out.Append(v)
 	}
@@ -36,8 +36,8 @@ func errConflict(col *catalog.Column, given value.Type) *dberr.Error {
 		col.Name, value.FormatType(col.Type), value.FormatType(given))
 }
 
-// convert returns v as another kind, and whether that is the same value. Only numbers are converted.
-func convert(v value.Value, to value.Kind) (_ value.Value, exact bool) {
+// convertNumber returns v as another kind, and whether that is the same value. Only numbers are converted.
+func convertNumber(v value.Value, to value.Kind) (_ value.Value, exact bool) {
 	switch v.Kind() {
 	case value.Null, to:
 		return v, true

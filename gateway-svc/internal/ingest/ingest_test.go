@@ -71,7 +71,7 @@ func TestOnlyExactConversionsSucceed(t *testing.T) {
 		{value.NewText("1"), value.Int8, ""}, {value.NewBool(true), value.Int8, ""},
 	} {
 		got := ""
-		if v, exact := convert(c.from, c.to); exact {
+		if v, exact := convertNumber(c.from, c.to); exact {
 			got = value.TextOf(v, &value.Env{ExtraFloatDigits: 1})
 		}
 		if got != c.want {

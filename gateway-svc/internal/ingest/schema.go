@@ -78,7 +78,7 @@ func (b *Binding) RejectNewColumns(cause *dberr.Error) {
 		if reasons[c.name] == nil {
 			reasons[c.name] = dberr.New(cause.Code, "cannot add %s %q: %s", roleNames[c.role], c.name, cause.Message)
 		}
-		b.reject(row, reasons[c.name])
+		b.rejectRow(row, reasons[c.name])
 	})
 }
 
@@ -101,7 +101,7 @@ func (b *Binding) planColumns() (added []*catalog.Column) {
 			case col.SeriesRole != c.role:
 				reason = errRole(col, c.role)
 			default:
-				if _, exact := convert(c.value, col.Type.Kind); !exact {
+				if _, exact := convertNumber(c.value, col.Type.Kind); !exact {
 					reason = errConflict(col, c.value.Type())
 				}
 			}
@@ -111,7 +111,7 @@ func (b *Binding) planColumns() (added []*catalog.Column) {
 				delete(byName, col.Name)
 			}
 			added = added[:before]
-			b.reject(row, reason)
+			b.rejectRow(row, reason)
 		}
 	})
 	return added
