@@ -119,9 +119,9 @@ func (c *Client) Request(ctx context.Context, op *plan.Locking) ([]lock.Request,
 }
 
 // Release releases locks, even if their statement was canceled. If that fails, Run retries it.
-func (c *Client) Release(ids []uint64) { c.release(context.Background(), ids) }
+func (c *Client) Release(ids []uint64) { c.releaseLocks(context.Background(), ids) }
 
-func (c *Client) release(ctx context.Context, ids []uint64) {
+func (c *Client) releaseLocks(ctx context.Context, ids []uint64) {
 	if len(ids) == 0 {
 		return
 	}
@@ -146,12 +146,12 @@ func (c *Client) Run(ctx context.Context) error {
 		all, unreleased := slices.Collect(maps.Values(c.leases)), c.unreleased
 		c.unreleased = nil
 		c.mu.Unlock()
-		_ = c.renew(ctx, all, 2*lock.RenewEvery) // Check reports a failure to the affected transactions.
-		c.release(ctx, unreleased)
+		_ = c.renewLeases(ctx, all, 2*lock.RenewEvery) // Check reports a failure to the affected transactions.
+		c.releaseLocks(ctx, unreleased)
 	}
 }
 
-func (c *Client) renew(ctx context.Context, leases []*lease, within time.Duration) error {
+func (c *Client) renewLeases(ctx context.Context, leases []*lease, within time.Duration) error {
 	if len(leases) == 0 {
 		return nil
 	}
@@ -170,12 +170,12 @@ func (c *Client) renew(ctx context.Context, leases []*lease, within time.Duratio
 	if err != nil {
 		return err
 	}
-	c.confirm(granted, gone, sent)
+	c.confirmLeases(granted, gone, sent)
 	return nil
 }
 
-// confirm records that the lock manager has confirmed the leases, and marks those in gone as lost.
-func (c *Client) confirm(leases map[uint64]*lease, gone []lock.Request, sent time.Time) {
+// confirmLeases records that the lock manager has confirmed the leases, and marks those in gone as lost.
+func (c *Client) confirmLeases(leases map[uint64]*lease, gone []lock.Request, sent time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range leases {

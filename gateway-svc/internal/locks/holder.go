@@ -67,15 +67,15 @@ func (c *Client) TryLocal(h *Holder, claim *lock.Request) bool {
 			return true
 		}
 	}
-	if h.ended || !claim.Implicit || c.contested(claim) || !c.informed(claim.Key) {
+	if h.ended || !claim.Implicit || c.isContested(claim) || !c.knowsWantedLocks(claim.Key) {
 		return false
 	}
-	c.add(h, claim)
+	c.addHold(h, claim)
 	return true
 }
 
-// add adds a lock to h. The returned pointer is valid only while the caller holds c.mu.
-func (c *Client) add(h *Holder, claim *lock.Request) *hold {
+// addHold adds a lock to h. The returned pointer is valid only while the caller holds c.mu.
+func (c *Client) addHold(h *Holder, claim *lock.Request) *hold {
 	if len(h.holds) == 0 {
 		h.holds, h.at = h.first[:0], len(c.holders)
 		c.holders = append(c.holders, h)
@@ -85,9 +85,9 @@ func (c *Client) add(h *Holder, claim *lock.Request) *hold {
 	return &h.holds[len(h.holds)-1]
 }
 
-// enlist gives a lock an ID and a lease, so that it can be sent to the lock manager. The caller
+// assignLease gives a lock an ID and a lease, so that it can be sent to the lock manager. The caller
 // holds c.mu.
-func (c *Client) enlist(h *Holder, x *hold) {
+func (c *Client) assignLease(h *Holder, x *hold) {
 	x.ID, x.Volatile = c.newID(h), c.standalone
 	x.lease = &lease{id: x.ID}
 	c.leases[x.ID] = x.lease
@@ -119,7 +119,7 @@ func (c *Client) takeRemote(ctx context.Context, h *Holder, claim *lock.Request,
 	sent, err := c.acquire(ctx, claim, p)
 	c.mu.Lock()
 	if i := slices.IndexFunc(h.holds, is); err != nil {
-		c.drop(h, is)
+		c.dropHolds(h, is)
 	} else if i < 0 {
 		err = errEnded
 	} else {
@@ -143,8 +143,8 @@ func (c *Client) addWaiting(h *Holder, claim *lock.Request) error {
 	case len(h.holds) >= lock.MaxOwned && !claim.Implicit:
 		return ErrTooMany
 	}
-	x := c.add(h, claim)
-	c.enlist(h, x)
+	x := c.addHold(h, claim)
+	c.assignLease(h, x)
 	if x.waits, *claim = true, x.Request; c.standalone && claim.Announced() {
 		c.wanted[claim.Key] = append(c.wanted[claim.Key], *claim)
 	}
@@ -178,9 +178,9 @@ func (c *Client) acquire(ctx context.Context, claim *lock.Request, p WaitOptions
 	}
 }
 
-// drop removes the locks of h that match which, and returns the IDs of those that the lock manager
+// dropHolds removes the locks of h that match which, and returns the IDs of those that the lock manager
 // may know about. The caller holds c.mu.
-func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
+func (c *Client) dropHolds(h *Holder, which func(hold) bool) (ids []uint64) {
 	if len(h.holds) == 0 {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (c *Client) drop(h *Holder, which func(hold) bool) (ids []uint64) {
 		if goes && x.lease != nil {
 			ids = append(ids, x.ID)
 			delete(c.leases, x.ID)
-			c.withdraw(&x.Request)
+			c.withdrawAnnouncement(&x.Request)
 		}
 		return goes
 	})
@@ -210,21 +210,21 @@ func (c *Client) Savepoint(h *Holder) Savepoint {
 // RollbackTo releases the locks that were taken since a savepoint.
 func (c *Client) RollbackTo(h *Holder, to Savepoint) {
 	c.mu.Lock()
-	ids := c.drop(h, func(x hold) bool { return x.mark >= to })
+	ids := c.dropHolds(h, func(x hold) bool { return x.mark >= to })
 	c.mu.Unlock()
 	c.Release(ids)
 }
 
 // End releases all locks of h. h cannot take further locks.
-func (c *Client) End(h *Holder) { c.Release(c.abandon(h)) }
+func (c *Client) End(h *Holder) { c.Release(c.abandonLocks(h)) }
 
-// abandon is like End, but only returns the IDs. Renewing or releasing the locks is left to the
+// abandonLocks is like End, but only returns the IDs. Renewing or releasing the locks is left to the
 // caller or the frontend.
-func (c *Client) abandon(h *Holder) []uint64 {
+func (c *Client) abandonLocks(h *Holder) []uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h.ended = true
-	return c.drop(h, func(hold) bool { return true })
+	return c.dropHolds(h, func(hold) bool { return true })
 }
 
 // maxRenewalAge is the maximum age of a renewal that Check relies on.
@@ -233,8 +233,8 @@ const maxRenewalAge = 2 * lock.RenewEvery
 // Check fails unless h still has all its locks and will keep them for at least lock.Trust.
 func (c *Client) Check(ctx context.Context, h *Holder) error {
 	for h.leased.Load() {
-		stale, lost := c.stale(h)
-		if lost || c.renew(ctx, stale, lock.Lease) != nil {
+		stale, lost := c.staleLeases(h)
+		if lost || c.renewLeases(ctx, stale, lock.Lease) != nil {
 			return errLost
 		}
 		if len(stale) == 0 {
@@ -244,7 +244,7 @@ func (c *Client) Check(ctx context.Context, h *Holder) error {
 	return nil
 }
 
-func (c *Client) stale(h *Holder) (stale []*lease, lost bool) {
+func (c *Client) staleLeases(h *Holder) (stale []*lease, lost bool) {
 	old := time.Now().Add(-maxRenewalAge)
 	c.mu.Lock()
 	defer c.mu.Unlock()

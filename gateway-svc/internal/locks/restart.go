@@ -18,10 +18,10 @@ func (c *Client) newID(h *Holder) uint64 {
 		return rand.Uint64()
 	}
 	c.number++
-	return c.stamp()<<32 | uint64(c.number)
+	return c.processStamp()<<32 | uint64(c.number)
 }
 
-func (c *Client) stamp() uint64 {
+func (c *Client) processStamp() uint64 {
 	id := rpcclient.WatchID(c.node)
 	return uint64(uint32(id) ^ uint32(id>>32))
 }
@@ -37,8 +37,8 @@ func (c *Client) Inherit(ctx context.Context) error {
 	}
 	all, _ := c.Request(ctx, &plan.Locking{Verb: lock.List}) // On failure, they expire at the lock manager.
 	c.mu.Lock()
-	left := slices.DeleteFunc(lock.IDs(all), func(id uint64) bool { return id>>32 != c.stamp() || c.leases[id] != nil })
+	left := slices.DeleteFunc(lock.IDs(all), func(id uint64) bool { return id>>32 != c.processStamp() || c.leases[id] != nil })
 	c.mu.Unlock()
-	c.release(ctx, left)
+	c.releaseLocks(ctx, left)
 	return nil
 }

@@ -69,7 +69,7 @@ func (s *Session) release(from, to int) {
 		s.changed[id] = lock.Request{ID: id}
 	}
 	s.c.mu.Lock()
-	for _, id := range s.c.drop(&s.taken, func(x hold) bool { return s.changed[x.ID].Count == 0 }) {
+	for _, id := range s.c.dropHolds(&s.taken, func(x hold) bool { return s.changed[x.ID].Count == 0 }) {
 		delete(s.changed, id) // The frontend never knew of this lock.
 	}
 	s.c.mu.Unlock()
@@ -78,6 +78,6 @@ func (s *Session) release(from, to int) {
 
 // End returns the locks whose counts have changed. An error means that some of them may be lost.
 func (s *Session) End() ([]lock.Request, error) {
-	defer s.c.abandon(&s.taken)
+	defer s.c.abandonLocks(&s.taken)
 	return slices.Collect(maps.Values(s.changed)), s.c.Check(context.Background(), &s.taken)
 }

@@ -24,10 +24,10 @@ type watch struct {
 // A single failure may be caused by a process pause.
 const unreachableAfter = 2
 
-// informed reports whether c.wanted can be relied on for a table. While the lock manager is
+// knowsWantedLocks reports whether c.wanted can be relied on for a table. While the lock manager is
 // unreachable, tables that have never been locked explicitly stay in service. The caller holds
 // c.mu.
-func (c *Client) informed(table lock.Key) bool {
+func (c *Client) knowsWantedLocks(table lock.Key) bool {
 	w := &c.watch
 	return c.standalone || time.Until(w.until) > 0 || w.failures >= unreachableAfter && !w.ever[table]
 }
@@ -37,7 +37,7 @@ func (c *Client) awaitInformed(ctx context.Context, claim *lock.Request) error {
 	var began time.Time
 	for !c.standalone && claim.Key.Space == lock.Table {
 		c.mu.Lock()
-		informed, tried := c.informed(claim.Key), c.watch.tried
+		informed, tried := c.knowsWantedLocks(claim.Key), c.watch.tried
 		if claim.Announced() { // An explicit lock requires that the lock manager also waits for this gateway.
 			informed = time.Until(c.watch.until) > 0
 		}
@@ -60,13 +60,13 @@ func (c *Client) awaitInformed(ctx context.Context, claim *lock.Request) error {
 	return nil
 }
 
-// contested reports whether an announced explicit lock conflicts with claim. The caller holds c.mu.
-func (c *Client) contested(claim *lock.Request) bool {
+// isContested reports whether an announced explicit lock conflicts with claim. The caller holds c.mu.
+func (c *Client) isContested(claim *lock.Request) bool {
 	return slices.ContainsFunc(c.wanted[claim.Key], func(w lock.Request) bool { return w.Conflicts(claim) })
 }
 
-// withdraw removes a lock that a standalone gateway has announced to itself. The caller holds c.mu.
-func (c *Client) withdraw(claim *lock.Request) {
+// withdrawAnnouncement removes a lock that a standalone gateway has announced to itself. The caller holds c.mu.
+func (c *Client) withdrawAnnouncement(claim *lock.Request) {
 	if !c.standalone || !claim.Announced() {
 		return
 	}
@@ -142,11 +142,11 @@ func (c *Client) registerContested(ctx context.Context) error {
 	for _, h := range c.holders {
 		for i := range h.holds {
 			x := &h.holds[i]
-			if x.waits || x.lease != nil && x.lease.granted || !c.contested(&x.Request) {
+			if x.waits || x.lease != nil && x.lease.granted || !c.isContested(&x.Request) {
 				continue
 			}
 			if x.lease == nil {
-				c.enlist(h, x)
+				c.assignLease(h, x)
 			}
 			op.Requests, leases[x.ID] = append(op.Requests, x.Request), x.lease
 		}
@@ -157,7 +157,7 @@ func (c *Client) registerContested(ctx context.Context) error {
 	}
 	refused, err := c.Request(ctx, op)
 	if err == nil {
-		c.confirm(leases, refused, sent)
+		c.confirmLeases(leases, refused, sent)
 	}
 	// If a lock ended in the meantime, its release may have overtaken the registration. Release it
 	// again.
