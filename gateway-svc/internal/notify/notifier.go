@@ -84,7 +84,7 @@ func (o *Notifier) Waiting() (n int64) {
 // call decide with the commit's error. Both return when all reachable frontends have received the
 // message.
 func (o *Notifier) Announce(all []wire.Notification) (decide func(error)) {
-	number := o.send(wire.NotifyMessage{Notifications: all}, +1)
+	number := o.broadcastMessage(wire.NotifyMessage{Notifications: all}, +1)
 	return func(err error) {
 		outcome := wire.NotifyAborted
 		switch _, typed := dberr.As(err); {
@@ -93,13 +93,13 @@ func (o *Notifier) Announce(all []wire.Notification) (decide func(error)) {
 		case typed && dberr.CodeOf(err).Safety() == dberr.Unknown:
 			outcome = wire.NotifyInDoubt
 		}
-		o.send(wire.NotifyMessage{Kind: outcome, Of: number}, -1)
+		o.broadcastMessage(wire.NotifyMessage{Kind: outcome, Of: number}, -1)
 	}
 }
 
-// send queues a message for all frontends, waits until the reachable ones have received it, and
+// broadcastMessage queues a message for all frontends, waits until the reachable ones have received it, and
 // returns its number.
-func (o *Notifier) send(l wire.NotifyMessage, undecided int) uint64 {
+func (o *Notifier) broadcastMessage(l wire.NotifyMessage, undecided int) uint64 {
 	frontends, size := o.frontends(), l.Size()
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -136,12 +136,12 @@ func (o *Notifier) inFlight(number uint64) bool {
 func (o *Notifier) runRoute(to address, f rpcclient.Frontend, r *route) {
 	for {
 		o.mu.Lock()
-		letters := r.next()
+		letters := r.nextMessages()
 		o.mu.Unlock()
-		err := o.post(f, letters)
+		err := o.sendToFrontend(f, letters)
 		if panics.Is(err) && len(letters) > 0 {
 			// The same messages would panic again, so the frontend only learns that it missed them.
-			err = o.post(f, []wire.NotifyMessage{{Number: letters[len(letters)-1].Number, Kind: wire.NotifyMissed}})
+			err = o.sendToFrontend(f, []wire.NotifyMessage{{Number: letters[len(letters)-1].Number, Kind: wire.NotifyMissed}})
 		}
 		if !o.recordResult(to, r, letters, err) {
 			return
@@ -158,8 +158,8 @@ func (o *Notifier) runRoute(to address, f rpcclient.Frontend, r *route) {
 	}
 }
 
-// post sends messages to a frontend. It returns a panic as an error.
-func (o *Notifier) post(f rpcclient.Frontend, letters []wire.NotifyMessage) error {
+// sendToFrontend sends messages to a frontend. It returns a panic as an error.
+func (o *Notifier) sendToFrontend(f rpcclient.Frontend, letters []wire.NotifyMessage) error {
 	ctx, cancel := context.WithTimeout(o.ctx, responseTimeout)
 	defer cancel()
 	err := panics.Catch(func() error { return f.Post(ctx, &wire.NotifyBatch{Sender: o.id, Messages: letters}) })
@@ -201,8 +201,8 @@ func (r *route) wake() {
 	}
 }
 
-// next returns the messages for the next request.
-func (r *route) next() []wire.NotifyMessage {
+// nextMessages returns the messages for the next request.
+func (r *route) nextMessages() []wire.NotifyMessage {
 	select {
 	case <-r.more:
 	default:
