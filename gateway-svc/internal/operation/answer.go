@@ -50,7 +50,7 @@ func (a *Response) Batch(b *value.Batch) error {
 			return rpcclient.ErrEnough
 		}
 		row = b.Row(row[:0], i)
-		doc, err := a.document(row)
+		doc, err := a.encodeDocument(row)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (a *Response) Batch(b *value.Batch) error {
 	return nil
 }
 
-func (a *Response) document(row []value.Value) (doc []byte, err error) {
+func (a *Response) encodeDocument(row []value.Value) (doc []byte, err error) {
 	doc = append(make([]byte, 0, 256), '{')
 	field := func(name string) []byte {
 		if len(doc) > 1 {

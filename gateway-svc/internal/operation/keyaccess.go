@@ -31,25 +31,25 @@ func (s *Statement) Plan(p *physical.Prepared) (*physical.Prepared, error) {
 	return p, nil
 }
 
-// replace generates an update for an engine with engine.KeyAccess, which has no UPDATE.
-func (w *writer) replace(values []string) string {
+// replaceSQL generates an update for an engine with engine.KeyAccess, which has no UPDATE.
+func (w *writer) replaceSQL(values []string) string {
 	w.locks = true
 	var names, from []string
 	for i, c := range w.columns {
 		if values[i] != "" {
 			names, from = append(names, w.names[i]), append(from, values[i])
-		} else if w.coll.IsKey(c.ID) || w.op.Verb == rpcclient.Patch && !computed(c) {
+		} else if w.coll.IsKey(c.ID) || w.op.Verb == rpcclient.Patch && !isComputed(c) {
 			names, from = append(names, w.names[i]), append(from, w.names[i])
 		}
 	}
-	return fmt.Sprintf("UPSERT INTO %s (%s) SELECT %s FROM %[1]s%[4]s RETURNING %s", w.table, list(names), list(from), w.where, w.row)
+	return fmt.Sprintf("UPSERT INTO %s (%s) SELECT %s FROM %[1]s%[4]s RETURNING %s", w.table, joinWithCommas(names), joinWithCommas(from), w.where, w.row)
 }
 
 // deleteEntry generates a delete with an ETag condition for an engine with engine.KeyAccess, whose
 // DELETE accepts only a key.
 func (w *writer) deleteEntry() string {
 	w.locks = true
-	names, params := w.keyed()
+	names, params := w.keyColumnsAndParams()
 	params[0] = "(SELECT " + names[0] + " FROM " + w.table + w.where + ")"
-	return "DELETE FROM " + w.table + equal(names, params)
+	return "DELETE FROM " + w.table + equalitySQL(names, params)
 }

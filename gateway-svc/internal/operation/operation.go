@@ -67,38 +67,38 @@ func New(op *rpcclient.Operation, c *catalog.Collection) (*Statement, error) {
 	if doc := c.ColumnNamed("doc"); c.Schemaless && doc != nil && doc.Type.Kind == value.JSONB {
 		s.rest = doc
 	}
-	err := s.check()
+	err := s.checkArguments()
 	if err == nil {
-		s.SQL, err = s.text()
+		s.SQL, err = s.generateSQL()
 	}
 	return s, err
 }
 
-func invalid(format string, args ...any) error {
+func invalidParameterError(format string, args ...any) error {
 	return dberr.New(dberr.InvalidParameterValue, format, args...)
 }
 
-// check rejects arguments that do not fit the verb, and parses the document and the cursor.
-func (s *Statement) check() (err error) {
+// checkArguments rejects arguments that do not fit the verb, and parses the document and the cursor.
+func (s *Statement) checkArguments() (err error) {
 	op := s.op
 	keyless := op.Verb == rpcclient.Insert || op.Verb == rpcclient.List
 	stores := op.Writes() && op.Verb != rpcclient.Delete
 	switch {
 	case op.Verb.String() == "":
-		return invalid("unknown operation")
+		return invalidParameterError("unknown operation")
 	case keyless && len(op.Key)+len(op.IfMatch) > 0:
-		return invalid("%s takes neither a key nor an ETag", op.Verb)
+		return invalidParameterError("%s takes neither a key nor an ETag", op.Verb)
 	case !keyless && len(op.Key) != len(s.keyAt):
-		return invalid("the key of \"%s\" has %d parts, not %d", s.coll.Name, len(s.keyAt), len(op.Key))
+		return invalidParameterError("the key of \"%s\" has %d parts, not %d", s.coll.Name, len(s.keyAt), len(op.Key))
 	case op.IfAbsent && (op.Verb != rpcclient.Put || len(op.IfMatch) > 0):
-		return invalid("only a put without an ETag can require that the key is absent")
+		return invalidParameterError("only a put without an ETag can require that the key is absent")
 	case !stores && op.Document != "":
-		return invalid("%s takes no document", op.Verb)
+		return invalidParameterError("%s takes no document", op.Verb)
 	case s.limit < 1 || s.limit > maxLimit:
-		return invalid("the limit must be between 1 and %d", maxLimit)
+		return invalidParameterError("the limit must be between 1 and %d", maxLimit)
 	case op.Verb == rpcclient.List && op.Cursor != "":
 		if s.key = keyOfCursor(op.Cursor); len(s.key) != len(s.keyAt) {
-			return invalid("invalid cursor for \"%s\"", s.coll.Name)
+			return invalidParameterError("invalid cursor for \"%s\"", s.coll.Name)
 		}
 	}
 	for _, text := range slices.Concat(s.key, op.IfMatch, []string{op.Document}) {
@@ -114,13 +114,13 @@ func (s *Statement) check() (err error) {
 		return err
 	}
 	if s.doc = value.JSONRoot(doc); s.doc.Kind() != value.NodeObject {
-		return invalid("a document must be a JSON object")
+		return invalidParameterError("a document must be a JSON object")
 	}
 	return nil
 }
 
-// param adds a parameter and returns its name.
-func (s *Statement) param(n value.Node) string {
+// addParam adds a parameter and returns its name.
+func (s *Statement) addParam(n value.Node) string {
 	s.args = append(s.args, n)
 	return "$" + strconv.Itoa(len(s.key)+len(s.args))
 }
@@ -151,7 +151,7 @@ func (s *Statement) keyPart(i int, t value.Type, env *value.Env) (value.Value, e
 	}
 	again, err := json.FromNode(s.doc.Field(name), t, env)
 	if err == nil && (again.IsNull() || !value.Equal(v, again)) {
-		err = invalid("field \"%s\" of the document differs from its key", name)
+		err = invalidParameterError("field \"%s\" of the document differs from its key", name)
 	}
 	return v, err
 }

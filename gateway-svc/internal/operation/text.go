@@ -23,46 +23,46 @@ type writer struct {
 	where string // matches the key, and the ETag if one is required
 }
 
-func list(items []string) string { return strings.Join(items, ", ") }
+func joinWithCommas(items []string) string { return strings.Join(items, ", ") }
 
-func (s *Statement) text() (_ string, err error) {
+func (s *Statement) generateSQL() (_ string, err error) {
 	w := writer{Statement: s, table: sql.QuoteName(s.coll.Schema) + "." + sql.QuoteName(s.coll.Name)}
 	for _, c := range s.columns {
 		w.names = append(w.names, sql.QuoteName(c.Name))
 	}
-	all := list(w.names)
+	all := joinWithCommas(w.names)
 	w.etag = "row_etag(ROW(" + all + "))"
 	w.row = all + ", " + w.etag
-	if w.where, err = w.condition(); err != nil {
+	if w.where, err = w.conditionSQL(); err != nil {
 		return "", err
 	}
 	switch s.op.Verb {
 	case rpcclient.Get:
-		return w.get(), nil
+		return w.selectSQL(), nil
 	case rpcclient.List:
-		return w.page(), nil
+		return w.pageSQL(), nil
 	case rpcclient.Delete:
-		return w.delete(), nil
+		return w.deleteSQL(), nil
 	}
-	values, err := w.values()
+	values, err := w.columnExpressions()
 	if err != nil {
 		return "", err
 	}
 	if s.op.Verb == rpcclient.Patch || len(s.op.IfMatch) > 0 || s.op.Verb == rpcclient.Put && !s.op.IfAbsent && w.drawsKey() {
-		return w.update(values), nil
+		return w.updateSQL(values), nil
 	}
-	return w.insert(values), nil
+	return w.insertSQL(values), nil
 }
 
-// keyed returns the names of the key columns and the parameters that hold their values.
-func (w *writer) keyed() (names, params []string) {
+// keyColumnsAndParams returns the names of the key columns and the parameters that hold their values.
+func (w *writer) keyColumnsAndParams() (names, params []string) {
 	for i, at := range w.keyAt {
 		names, params = append(names, w.names[at]), append(params, "$"+strconv.Itoa(i+1))
 	}
 	return names, params
 }
 
-func equal(names, values []string) string {
+func equalitySQL(names, values []string) string {
 	terms := make([]string, len(names))
 	for i := range names {
 		terms[i] = names[i] + " = " + values[i]
@@ -70,8 +70,8 @@ func equal(names, values []string) string {
 	return " WHERE " + strings.Join(terms, " AND ")
 }
 
-func (w *writer) condition() (string, error) {
-	where := equal(w.keyed())
+func (w *writer) conditionSQL() (string, error) {
+	where := equalitySQL(w.keyColumnsAndParams())
 	if len(w.op.IfMatch) == 0 || slices.Contains(w.op.IfMatch, "*") {
 		return where, nil
 	}
@@ -79,30 +79,30 @@ func (w *writer) condition() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return where + " AND " + w.etag + " = ANY (" + w.param(value.JSONRoot(tags)) + "::text[])", nil
+	return where + " AND " + w.etag + " = ANY (" + w.addParam(value.JSONRoot(tags)) + "::text[])", nil
 }
 
-func (w *writer) get() string { return "SELECT " + w.row + " FROM " + w.table + w.where }
+func (w *writer) selectSQL() string { return "SELECT " + w.row + " FROM " + w.table + w.where }
 
-// page generates the query for a page. It reads one extra row to find out whether another page
+// pageSQL generates the query for a page. It reads one extra row to find out whether another page
 // follows.
-func (w *writer) page() string {
+func (w *writer) pageSQL() string {
 	if w.byKey != nil {
-		return w.get() // Only the types of this query are used. See Plan.
+		return w.selectSQL() // Only the types of this query are used. See Plan.
 	}
-	names, params := w.keyed()
+	names, params := w.keyColumnsAndParams()
 	text := "SELECT " + w.row + " FROM " + w.table
 	switch {
 	case len(w.key) == 0:
 	case len(names) == 1:
 		text += " WHERE " + names[0] + " > $1"
 	default:
-		text += fmt.Sprintf(" WHERE %s >= $1 AND (%s) > (%s)", names[0], list(names), list(params))
+		text += fmt.Sprintf(" WHERE %s >= $1 AND (%s) > (%s)", names[0], joinWithCommas(names), joinWithCommas(params))
 	}
-	return fmt.Sprintf("%s ORDER BY %s LIMIT %d", text, list(names), w.limit+1)
+	return fmt.Sprintf("%s ORDER BY %s LIMIT %d", text, joinWithCommas(names), w.limit+1)
 }
 
-func (w *writer) delete() string {
+func (w *writer) deleteSQL() string {
 	if w.byKey != nil && len(w.args) > 0 {
 		return w.deleteEntry()
 	}
@@ -111,19 +111,19 @@ func (w *writer) delete() string {
 
 // drawsKey reports whether the key is generated, so that a new row cannot be given one.
 func (w *writer) drawsKey() bool {
-	return slices.ContainsFunc(w.keyAt, func(at int) bool { return computed(w.columns[at]) })
+	return slices.ContainsFunc(w.keyAt, func(at int) bool { return isComputed(w.columns[at]) })
 }
 
-func computed(c *catalog.Column) bool { return c.Generated != nil || c.Identity == catalog.Always }
+func isComputed(c *catalog.Column) bool { return c.Generated != nil || c.Identity == catalog.Always }
 
-// settable reports whether a document can set a column. Fields for other columns are ignored, so
+// isSettable reports whether a document can set a column. Fields for other columns are ignored, so
 // that a document that was read can be written back.
-func (w *writer) settable(c *catalog.Column) bool {
-	return !computed(c) && (w.op.Verb == rpcclient.Insert || !w.coll.IsKey(c.ID))
+func (w *writer) isSettable(c *catalog.Column) bool {
+	return !isComputed(c) && (w.op.Verb == rpcclient.Insert || !w.coll.IsKey(c.ID))
 }
 
-// values returns the SQL expression for each column, or "" if the document has no such field.
-func (w *writer) values() ([]string, error) {
+// columnExpressions returns the SQL expression for each column, or "" if the document has no such field.
+func (w *writer) columnExpressions() ([]string, error) {
 	rest, err := w.otherFields()
 	if err != nil {
 		return nil, err
@@ -134,25 +134,25 @@ func (w *writer) values() ([]string, error) {
 		if c == w.rest {
 			field = rest
 		}
-		if !field.Exists() || !w.settable(c) {
+		if !field.Exists() || !w.isSettable(c) {
 			continue
 		}
-		values[i] = w.param(field)
+		values[i] = w.addParam(field)
 		if w.op.Verb == rpcclient.Patch && field.Kind() == value.NodeObject {
-			values[i] = merged(w.names[i], c.Type, values[i])
+			values[i] = mergePatchSQL(w.names[i], c.Type, values[i])
 		}
 	}
 	return values, nil
 }
 
-// merged returns the SQL expression that merges a patch object into a column.
-func merged(column string, t value.Type, patch string) string {
+// mergePatchSQL returns the SQL expression that merges a patch object into a column.
+func mergePatchSQL(column string, t value.Type, patch string) string {
 	switch t.Kind {
 	case value.JSON, value.JSONB:
 		return fmt.Sprintf("jsonb_merge_patch(coalesce(%s::jsonb, '{}'), %s)", column, patch)
 	case value.Record: // The CASE expression is a NULL of the column's type.
 		return fmt.Sprintf("jsonb_populate_record(CASE WHEN false THEN %s END, %s)",
-			column, merged("to_jsonb("+column+")", value.Of(value.JSONB), patch))
+			column, mergePatchSQL("to_jsonb("+column+")", value.Of(value.JSONB), patch))
 	}
 	return patch
 }
@@ -185,9 +185,9 @@ func (s *Statement) isColumn(field string) bool {
 	return c != nil && c != s.rest
 }
 
-// insert generates a write of a row that may not exist yet.
-func (w *writer) insert(values []string) string {
-	names, params := w.keyed()
+// insertSQL generates a write of a row that may not exist yet.
+func (w *writer) insertSQL(values []string) string {
+	names, params := w.keyColumnsAndParams()
 	for i := range w.key {
 		values[w.keyAt[i]] = params[i]
 	}
@@ -196,7 +196,7 @@ func (w *writer) insert(values []string) string {
 		if values[i] == "" {
 			values[i] = "DEFAULT"
 		}
-		if w.settable(c) {
+		if w.isSettable(c) {
 			set = append(set, w.names[i]+" = excluded."+w.names[i])
 		}
 	}
@@ -204,30 +204,30 @@ func (w *writer) insert(values []string) string {
 	switch {
 	case w.op.Verb == rpcclient.Insert:
 	case w.op.IfAbsent:
-		conflict = " ON CONFLICT (" + list(names) + ") DO NOTHING"
-	case set != nil && w.coll.Engine.Has(catalog.Updates) && slices.ContainsFunc(w.columns, computed): // Keep the identity value of an existing row.
-		conflict = " ON CONFLICT (" + list(names) + ") DO UPDATE SET " + list(set)
+		conflict = " ON CONFLICT (" + joinWithCommas(names) + ") DO NOTHING"
+	case set != nil && w.coll.Engine.Has(catalog.Updates) && slices.ContainsFunc(w.columns, isComputed): // Keep the identity value of an existing row.
+		conflict = " ON CONFLICT (" + joinWithCommas(names) + ") DO UPDATE SET " + joinWithCommas(set)
 	default:
 		verb = "UPSERT"
 	}
-	return fmt.Sprintf("%s INTO %s (%s) VALUES (%s)%s RETURNING %s", verb, w.table, list(w.names), list(values), conflict, w.row)
+	return fmt.Sprintf("%s INTO %s (%s) VALUES (%s)%s RETURNING %s", verb, w.table, joinWithCommas(w.names), joinWithCommas(values), conflict, w.row)
 }
 
-// update generates a write of an existing row.
-func (w *writer) update(values []string) string {
+// updateSQL generates a write of an existing row.
+func (w *writer) updateSQL(values []string) string {
 	if w.byKey != nil {
-		return w.replace(values)
+		return w.replaceSQL(values)
 	}
 	var set []string
 	for i, c := range w.columns {
 		if values[i] != "" {
 			set = append(set, w.names[i]+" = "+values[i])
-		} else if w.op.Verb == rpcclient.Put && w.settable(c) {
+		} else if w.op.Verb == rpcclient.Put && w.isSettable(c) {
 			set = append(set, w.names[i]+" = DEFAULT")
 		}
 	}
 	if set == nil {
-		return w.get()
+		return w.selectSQL()
 	}
-	return "UPDATE " + w.table + " SET " + list(set) + w.where + " RETURNING " + w.row
+	return "UPDATE " + w.table + " SET " + joinWithCommas(set) + w.where + " RETURNING " + w.row
 }
