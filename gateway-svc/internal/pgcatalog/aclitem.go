@@ -67,7 +67,7 @@ func (o *Objects) aclName(id catalog.ID) string {
 	name := o.RoleName(uint32(id))
 	switch {
 	case name == "":
-		return decimal(int(id))
+		return formatDecimal(int(id))
 	case strings.ContainsFunc(name, func(r rune) bool { return r > 127 || !inACLName(byte(r)) }):
 		return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 	}
@@ -79,8 +79,8 @@ func inACLName(c byte) bool {
 	return c == '_' || c > 127 || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'
 }
 
-// acl returns grants as the value of an ACL column.
-func (o *Objects) acl(grants []catalog.Grant) value.Value {
+// aclValue returns grants as the value of an ACL column.
+func (o *Objects) aclValue(grants []catalog.Grant) value.Value {
 	items := make([]value.Value, len(grants))
 	for i, g := range grants {
 		items[i] = value.NewText(o.aclItem(g))
@@ -195,7 +195,7 @@ func (o *Objects) DefaultACL(kind byte, owner uint32) (value.Value, error) {
 	}
 	id := catalog.ID(owner)
 	grants := []catalog.Grant{{Grantor: id, Privileges: first[1]}, {Grantee: id, Grantor: id, Privileges: first[0]}}
-	return o.acl(slices.DeleteFunc(grants, func(g catalog.Grant) bool { return g.Privileges == 0 })), nil
+	return o.aclValue(slices.DeleteFunc(grants, func(g catalog.Grant) bool { return g.Privileges == 0 })), nil
 }
 
 // MakeACLItem returns the aclitem for one privilege.

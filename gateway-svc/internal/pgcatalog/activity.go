@@ -32,7 +32,7 @@ func emitFromMonitor[L ~[]E, E any](m *rowGenerator, list func(Monitor, context.
 	}
 	all, err := list(monitor, m.v.C.Context)
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = m.emit(row(all[i]))
+		err = m.emitRow(row(all[i]))
 	}
 	return err
 }
@@ -44,8 +44,8 @@ func (m *rowGenerator) seesAllActivity() bool {
 
 var idleStates = map[wire.TxnStatus]string{wire.Idle: "idle", wire.Open: "idle in transaction", wire.Failed: "idle in transaction (aborted)"}
 
-// activity generates the rows of pg_stat_activity.
-func activity(m *rowGenerator) error {
+// generateActivity generates the rows of pg_stat_activity.
+func generateActivity(m *rowGenerator) error {
 	return emitFromMonitor(m, Monitor.Sessions, func(a wire.Activity) cols {
 		row := cols{
 			"datid": databaseOID, "datname": a.Database, "pid": int(a.PID), "usesysid": ownerOID(m.v.Snapshot, a.User),
@@ -60,7 +60,7 @@ func activity(m *rowGenerator) error {
 		}
 		for name, at := range map[string]int64{"backend_start": a.Start, "xact_start": a.TxnStart, "query_start": a.QueryStart, "state_change": a.Changed} {
 			if at != 0 {
-				row[name] = instant(at)
+				row[name] = timestampFromUnixMicros(at)
 			}
 		}
 		if from, err := netip.ParseAddrPort(a.RemoteAddr); err == nil {

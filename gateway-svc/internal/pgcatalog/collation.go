@@ -32,8 +32,8 @@ func collationsIn(e expr.Expr, numbered map[int]string) map[expr.Expr]string {
 	return all
 }
 
-// collated renders e with its COLLATE clause. It writes nothing and returns false if e has none.
-func (d *deparser) collated(e, parent expr.Expr) bool {
+// writeCollated renders e with its COLLATE clause. It writes nothing and returns false if e has none.
+func (d *deparser) writeCollated(e, parent expr.Expr) bool {
 	name := d.collations[e]
 	if name == "" {
 		return false
@@ -43,7 +43,7 @@ func (d *deparser) collated(e, parent expr.Expr) bool {
 	if parens {
 		d.b.WriteByte('(')
 	}
-	d.expr(e, &expr.Cast{X: e}) // COLLATE binds as tightly as a cast
+	d.writeExpr(e, &expr.Cast{X: e}) // COLLATE binds as tightly as a cast
 	d.b.WriteString(" COLLATE " + expr.QuoteIdent(name))
 	if parens {
 		d.b.WriteByte(')')

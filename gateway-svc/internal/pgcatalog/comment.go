@@ -37,7 +37,7 @@ func objectComments(snap *catalog.Snapshot, shared bool) (all []objectComment) {
 // schemas and extensions.
 func objectCommentRows(m *rowGenerator) error {
 	for _, r := range objectComments(m.v.Snapshot, m.t.name == "pg_shdescription") {
-		if err := m.emit(cols{"objoid": r.oid, "classoid": m.t.of.named(r.of).id, "description": r.text}); err != nil {
+		if err := m.emitRow(cols{"objoid": r.oid, "classoid": m.t.of.mustTable(r.of).id, "description": r.text}); err != nil {
 			return err
 		}
 	}

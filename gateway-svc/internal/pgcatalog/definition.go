@@ -25,7 +25,7 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 				return s, true
 			}
 		}
-		s := o.comment(of, oid, column)
+		s := o.findComment(of, oid, column)
 		return s, s != ""
 	case "pg_get_expr":
 		return o.columnDefault(oid, column, pretty)
@@ -51,7 +51,7 @@ func (o *Objects) Definition(fn string, oid uint32, column int, pretty bool) (st
 }
 
 func (o *Objects) indexDefinition(oid uint32, column int, pretty bool) (string, bool) {
-	r, ok := o.relation(oid)
+	r, ok := o.findRelationByOID(oid)
 	if !ok || r.index == nil {
 		return "", false
 	}
@@ -67,7 +67,7 @@ func (o *Objects) indexDefinition(oid uint32, column int, pretty bool) (string, 
 
 // columnDefault returns the text of the default of a table column.
 func (o *Objects) columnDefault(oid uint32, column int, pretty bool) (string, bool) {
-	r, ok := o.relation(oid)
+	r, ok := o.findRelationByOID(oid)
 	if !ok || r.table == nil || r.index != nil {
 		return "", false
 	}
@@ -96,16 +96,16 @@ func (o *Objects) constraintDefinition(oid uint32, pretty bool) (string, bool) {
 	return s, true
 }
 
-// comment returns the comment on an object of the system catalog named by of. If of is empty, it
+// findComment returns the comment on an object of the system catalog named by of. If of is empty, it
 // searches all catalogs.
-func (o *Objects) comment(of string, oid uint32, column int) string {
+func (o *Objects) findComment(of string, oid uint32, column int) string {
 	if t := o.snap.Type(catalog.ID(oid)); t != nil && (of == "" || of == "pg_type") {
 		return t.Comment
 	}
 	if of == "pg_policy" {
 		return o.policyComment(oid)
 	}
-	r, ok := o.relation(oid)
+	r, ok := o.findRelationByOID(oid)
 	if of == "pg_constraint" || of == "" && !ok {
 		if x := o.objectIndex().keys[oid]; x != nil {
 			return x.constraintComment

@@ -20,7 +20,7 @@ func deparse(names expr.Catalog, c *catalog.Collection, x *catalog.Expr, pretty 
 	}
 	d := deparser{table: c, pretty: pretty, names: names, atTimeZone: strings.Contains(x.SQL, " AT TIME ZONE ")}
 	d.collations = collationsIn(e, x.Collations)
-	d.expr(e, nil)
+	d.writeExpr(e, nil)
 	if d.unknown {
 		return x.SQL
 	}
@@ -189,11 +189,11 @@ func needsNoParens(child, parent expr.Expr, right bool) bool {
 	return false
 }
 
-// expr renders e as an operand of parent.
-func (d *deparser) expr(e, parent expr.Expr) { d.operand(e, parent, false) }
+// writeExpr renders e as an operand of parent.
+func (d *deparser) writeExpr(e, parent expr.Expr) { d.writeOperand(e, parent, false) }
 
-func (d *deparser) operand(e, parent expr.Expr, right bool) {
-	if d.collated(e, parent) || d.collated(stripHiddenCasts(e), parent) {
+func (d *deparser) writeOperand(e, parent expr.Expr, right bool) {
+	if d.writeCollated(e, parent) || d.writeCollated(stripHiddenCasts(e), parent) {
 		return
 	}
 	e = stripHiddenCasts(e)
@@ -205,74 +205,74 @@ func (d *deparser) operand(e, parent expr.Expr, right bool) {
 	if parens {
 		d.b.WriteByte('(')
 	}
-	d.node(e)
+	d.writeNode(e)
 	if parens {
 		d.b.WriteByte(')')
 	}
 }
 
-func (d *deparser) list(es []expr.Expr, parent expr.Expr, between string) {
+func (d *deparser) writeList(es []expr.Expr, parent expr.Expr, between string) {
 	for i, e := range es {
 		if i > 0 {
 			d.b.WriteString(between)
 		}
-		d.expr(e, parent)
+		d.writeExpr(e, parent)
 	}
 }
 
-func (d *deparser) node(e expr.Expr) {
+func (d *deparser) writeNode(e expr.Expr) {
 	if d.ofUserType(e) {
 		return
 	}
 	switch e := e.(type) {
 	case *expr.Const:
-		d.constant(e)
+		d.writeConstant(e)
 	case *expr.Column:
 		d.b.WriteString(expr.QuoteIdent(columnName(d.table, int64(e.Index))))
 	case *expr.Call:
-		d.call(e)
+		d.writeCall(e)
 	case *expr.And:
-		d.list(e.Args, e, " AND ")
+		d.writeList(e.Args, e, " AND ")
 	case *expr.Or:
-		d.list(e.Args, e, " OR ")
+		d.writeList(e.Args, e, " OR ")
 	case *expr.Not:
 		d.b.WriteString("NOT ")
-		d.expr(e.X, e)
+		d.writeExpr(e.X, e)
 	case *expr.IsNull:
-		d.expr(e.X, e)
-		d.is(e.Negate, "NULL")
+		d.writeExpr(e.X, e)
+		d.writeIs(e.Negate, "NULL")
 	case *expr.IsBool:
 		want := "UNKNOWN"
 		if !e.Want.IsNull() {
 			want = strings.ToUpper(strconv.FormatBool(e.Want.Bool()))
 		}
-		d.expr(e.X, e)
-		d.is(e.Negate, want)
+		d.writeExpr(e.X, e)
+		d.writeIs(e.Negate, want)
 	case *expr.Cast:
-		d.cast(e)
+		d.writeCast(e)
 	case *expr.In:
-		d.in(e)
+		d.writeIn(e)
 	case *expr.Coalesce:
-		d.function("COALESCE", e.Args, e)
+		d.writeFunction("COALESCE", e.Args, e)
 	case *expr.MinMax:
 		if e.Greatest {
-			d.function("GREATEST", e.Args, e)
+			d.writeFunction("GREATEST", e.Args, e)
 		} else {
-			d.function("LEAST", e.Args, e)
+			d.writeFunction("LEAST", e.Args, e)
 		}
 	case *expr.ArrayCtor:
 		d.b.WriteString("ARRAY[")
-		d.list(e.Elems, e, ", ")
+		d.writeList(e.Elems, e, ", ")
 		d.b.WriteString("]")
 	default:
-		d.form(e)
+		d.writeSpecialForm(e)
 	}
 }
 
-// in renders IN as a comparison with an array. If the operand is a varchar, PostgreSQL types the
+// writeIn renders IN as a comparison with an array. If the operand is a varchar, PostgreSQL types the
 // literals as varchar and casts the array to text[].
-func (d *deparser) in(e *expr.In) {
-	d.expr(e.X, e)
+func (d *deparser) writeIn(e *expr.In) {
+	d.writeExpr(e.X, e)
 	if e.Negate {
 		d.b.WriteString(" <> ALL (")
 	} else {
@@ -287,14 +287,14 @@ func (d *deparser) in(e *expr.In) {
 		}
 	}
 	if len(varchars) == len(e.List) {
-		d.cast(&expr.Cast{X: &expr.ArrayCtor{Elems: varchars}, To: value.ArrayOf(value.Text)})
+		d.writeCast(&expr.Cast{X: &expr.ArrayCtor{Elems: varchars}, To: value.ArrayOf(value.Text)})
 	} else {
-		d.node(&expr.ArrayCtor{Elems: e.List})
+		d.writeNode(&expr.ArrayCtor{Elems: e.List})
 	}
 	d.b.WriteByte(')')
 }
 
-func (d *deparser) is(negate bool, what string) {
+func (d *deparser) writeIs(negate bool, what string) {
 	d.b.WriteString(" IS ")
 	if negate {
 		d.b.WriteString("NOT ")
@@ -302,20 +302,20 @@ func (d *deparser) is(negate bool, what string) {
 	d.b.WriteString(what)
 }
 
-func (d *deparser) function(name string, args []expr.Expr, parent expr.Expr) {
+func (d *deparser) writeFunction(name string, args []expr.Expr, parent expr.Expr) {
 	d.b.WriteString(name + "(")
-	d.list(args, parent, ", ")
+	d.writeList(args, parent, ", ")
 	d.b.WriteString(")")
 }
 
-func (d *deparser) call(e *expr.Call) {
+func (d *deparser) writeCall(e *expr.Call) {
 	if o := operatorOf(e); o != nil {
 		if len(e.Args) == 2 {
-			d.expr(e.Args[0], e)
+			d.writeExpr(e.Args[0], e)
 			d.b.WriteByte(' ')
 		}
 		d.b.WriteString(o.Name + " ")
-		d.operand(e.Args[len(e.Args)-1], e, true)
+		d.writeOperand(e.Args[len(e.Args)-1], e, true)
 		return
 	}
 	f := expr.Lookup(e.Func)
@@ -325,9 +325,9 @@ func (d *deparser) call(e *expr.Call) {
 	}
 	if d.atTimeZone && f.Name == "timezone" && len(e.Args) == 2 {
 		d.b.WriteByte('(')
-		d.expr(e.Args[1], &expr.IsNull{}) // as under IS NULL, any operator needs parentheses
+		d.writeExpr(e.Args[1], &expr.IsNull{}) // as under IS NULL, any operator needs parentheses
 		d.b.WriteString(" AT TIME ZONE ")
-		d.expr(e.Args[0], &expr.IsNull{})
+		d.writeExpr(e.Args[0], &expr.IsNull{})
 		d.b.WriteByte(')')
 		return
 	}
@@ -351,26 +351,26 @@ func (d *deparser) typeName(t value.Type) string {
 	return value.FormatType(t)
 }
 
-func (d *deparser) cast(e *expr.Cast) {
+func (d *deparser) writeCast(e *expr.Cast) {
 	if k, ok := e.X.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
-		d.b.WriteString(literal(k.Value.Str()) + "::" + d.typeName(e.To))
+		d.b.WriteString(quoteLiteral(k.Value.Str()) + "::" + d.typeName(e.To))
 		return
 	}
 	if d.pretty {
-		d.expr(e.X, e)
+		d.writeExpr(e.X, e)
 	} else {
 		d.b.WriteByte('(')
-		d.expr(e.X, e)
+		d.writeExpr(e.X, e)
 		d.b.WriteByte(')')
 	}
 	d.b.WriteString("::" + d.typeName(e.To))
 }
 
-// literal quotes a string. Backslashes are not escaped.
-func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+// quoteLiteral quotes a string. Backslashes are not escaped.
+func quoteLiteral(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// constant renders a constant. It adds a cast except for plain numbers and booleans.
-func (d *deparser) constant(e *expr.Const) {
+// writeConstant renders a constant. It adds a cast except for plain numbers and booleans.
+func (d *deparser) writeConstant(e *expr.Const) {
 	name := d.typeName(e.Typ)
 	if e.Value.IsNull() {
 		d.b.WriteString("NULL::" + name)
@@ -409,5 +409,5 @@ func (d *deparser) constant(e *expr.Const) {
 	case value.Unknown, value.JSON, value.Record:
 		d.unknown = d.unknown || e.Typ.Ref == 0
 	}
-	d.b.WriteString(literal(s) + "::" + name)
+	d.b.WriteString(quoteLiteral(s) + "::" + name)
 }

@@ -12,44 +12,44 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// form renders the expressions that have special syntax.
-func (d *deparser) form(e expr.Expr) {
+// writeSpecialForm renders the expressions that have special syntax.
+func (d *deparser) writeSpecialForm(e expr.Expr) {
 	switch e := e.(type) {
 	case *expr.Case:
-		d.cases(e)
+		d.writeCase(e)
 	case *expr.IsDistinct:
-		d.expr(e.L, e)
-		d.is(e.Negate, "DISTINCT FROM ")
-		d.expr(e.R, e)
+		d.writeExpr(e.L, e)
+		d.writeIs(e.Negate, "DISTINCT FROM ")
+		d.writeExpr(e.R, e)
 	case *expr.Quantified:
-		d.quantified(e)
+		d.writeQuantified(e)
 	case *expr.RowCtor:
-		d.function("ROW", e.Fields, nil)
+		d.writeFunction("ROW", e.Fields, nil)
 	case *expr.Subscript:
-		d.subscript(e)
+		d.writeSubscript(e)
 	default:
 		d.unknown = true
 	}
 }
 
-// cases renders CASE, and also NULLIF, which is bound as a CASE.
-func (d *deparser) cases(e *expr.Case) {
+// writeCase renders CASE, and also NULLIF, which is bound as a CASE.
+func (d *deparser) writeCase(e *expr.Case) {
 	if eq := nullIf(e); eq != nil {
-		d.function("NULLIF", eq.Args, e)
+		d.writeFunction("NULLIF", eq.Args, e)
 		return
 	}
 	d.b.WriteString("\nCASE")
 	for _, w := range e.Whens {
 		d.b.WriteString("\n    WHEN ")
-		d.expr(w.Cond, e)
+		d.writeExpr(w.Cond, e)
 		d.b.WriteString(" THEN ")
-		d.expr(w.Then, e)
+		d.writeExpr(w.Then, e)
 	}
 	d.b.WriteString("\n    ELSE ")
 	if e.Else != nil {
-		d.expr(e.Else, e)
+		d.writeExpr(e.Else, e)
 	} else {
-		d.constant(&expr.Const{Typ: e.Typ})
+		d.writeConstant(&expr.Const{Typ: e.Typ})
 	}
 	d.b.WriteString("\nEND")
 }
@@ -68,7 +68,7 @@ func nullIf(e *expr.Case) *expr.Call {
 	return eq
 }
 
-func (d *deparser) quantified(e *expr.Quantified) {
+func (d *deparser) writeQuantified(e *expr.Quantified) {
 	o, word := expr.OperatorOf(e.Op), " ANY ("
 	if o == nil {
 		d.unknown = true
@@ -77,26 +77,26 @@ func (d *deparser) quantified(e *expr.Quantified) {
 	if e.All {
 		word = " ALL ("
 	}
-	d.expr(e.X, e)
-	d.around(" "+o.Name+word, arrayAsList(e.Array), ")")
+	d.writeExpr(e.X, e)
+	d.writeEnclosed(" "+o.Name+word, arrayAsList(e.Array), ")")
 }
 
-func (d *deparser) subscript(e *expr.Subscript) {
+func (d *deparser) writeSubscript(e *expr.Subscript) {
 	if _, column := e.X.(*expr.Column); column {
-		d.node(e.X)
+		d.writeNode(e.X)
 	} else {
-		d.around("(", e.X, ")")
+		d.writeEnclosed("(", e.X, ")")
 	}
 	for _, i := range e.Index {
 		d.b.WriteByte('[')
 		if i.Lower != nil {
-			d.expr(i.Lower, nil)
+			d.writeExpr(i.Lower, nil)
 		}
 		if i.Slice {
 			d.b.WriteByte(':')
 		}
 		if i.Upper != nil {
-			d.expr(i.Upper, nil)
+			d.writeExpr(i.Upper, nil)
 		}
 		d.b.WriteByte(']')
 	}
@@ -105,7 +105,7 @@ func (d *deparser) subscript(e *expr.Subscript) {
 // plainCall renders a function call in the ordinary syntax.
 func (d *deparser) plainCall(f *expr.Overload, e *expr.Call) {
 	if o, ok := d.names.(*Objects); ok {
-		d.b.WriteString(o.qualifier(f.Name))
+		d.b.WriteString(o.functionQualifier(f.Name))
 	}
 	d.b.WriteString(expr.QuoteIdent(f.Name) + "(")
 	for i, a := range e.Args {
@@ -115,7 +115,7 @@ func (d *deparser) plainCall(f *expr.Overload, e *expr.Call) {
 		if i == len(e.Args)-1 && f.Variadic && (e.Spread || f.Args[len(f.Args)-1].Kind != value.Any) {
 			d.b.WriteString("VARIADIC ")
 		}
-		d.expr(a, e)
+		d.writeExpr(a, e)
 	}
 	d.b.WriteByte(')')
 }
@@ -171,11 +171,11 @@ func afterDefault(s string) string {
 	return s
 }
 
-// qualifier returns the "schema." prefix for a function of an extension whose schema is not on the
+// functionQualifier returns the "schema." prefix for a function of an extension whose schema is not on the
 // search path, and "" for any other function.
-func (o *Objects) qualifier(function string) string {
+func (o *Objects) functionQualifier(function string) string {
 	if of := extension.Of(function); of != nil {
-		if e := catalog.Extensions.Get(o.snap, of.Name); e != nil && !slices.Contains(o.path(), e.Schema) {
+		if e := catalog.Extensions.Get(o.snap, of.Name); e != nil && !slices.Contains(o.effectiveSearchPath(), e.Schema) {
 			return expr.QuoteIdent(e.Schema) + "."
 		}
 	}

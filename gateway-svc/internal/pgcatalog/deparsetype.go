@@ -31,12 +31,12 @@ func (d *deparser) ofUserType(e expr.Expr) bool {
 	case *expr.Field:
 		fields, err := d.env().FieldsOf(e.X.Type())
 		if err == nil {
-			d.around("(", e.X, ")."+expr.QuoteIdent(fields[e.Index].Name))
+			d.writeEnclosed("(", e.X, ")."+expr.QuoteIdent(fields[e.Index].Name))
 		}
 		return err == nil
 	case *expr.Call:
 		if x, oid := expr.GuardOf(e); x != nil && d.names != nil {
-			d.around("(", x, ")::"+d.names.RegName(value.Regtype, oid))
+			d.writeEnclosed("(", x, ")::"+d.names.RegName(value.Regtype, oid))
 			return true
 		}
 		if expr.IsWithOperand(e) { // Its expansion would evaluate the operand several times.
@@ -44,16 +44,16 @@ func (d *deparser) ofUserType(e expr.Expr) bool {
 			return true
 		}
 		if e.Func == expr.AsComposite {
-			d.around("", e.Args[0], "::"+d.typeName(e.Typ))
+			d.writeEnclosed("", e.Args[0], "::"+d.typeName(e.Typ))
 			return true
 		}
 	}
 	return false
 }
 
-func (d *deparser) around(before string, e expr.Expr, after string) {
+func (d *deparser) writeEnclosed(before string, e expr.Expr, after string) {
 	d.b.WriteString(before)
-	d.expr(e, nil)
+	d.writeExpr(e, nil)
 	d.b.WriteString(after)
 }
 

@@ -5,13 +5,13 @@ import (
 	"nodedb.internal/services/sql/expr/extension"
 )
 
-func extensions(m *rowGenerator) error {
+func generateExtensions(m *rowGenerator) error {
 	for _, known := range extension.All {
 		e := catalog.Extensions.Get(m.v.Snapshot, known.Name)
 		if e == nil {
 			continue
 		}
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"oid": e.ID, "extname": e.Name, "extowner": ownerOID(m.v.Snapshot, e.Owner), "extnamespace": namespaceOID(m.v.Snapshot, e.Schema),
 			"extrelocatable": true, "extversion": known.Version,
 		})
@@ -28,7 +28,7 @@ func availableExtensions(m *rowGenerator) error {
 		if catalog.Extensions.Get(m.v.Snapshot, e.Name) != nil {
 			r["installed_version"] = e.Version
 		}
-		if err := m.emit(r); err != nil {
+		if err := m.emitRow(r); err != nil {
 			return err
 		}
 	}

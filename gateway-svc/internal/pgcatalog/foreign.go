@@ -47,7 +47,7 @@ func (o *Objects) foreignDefinition(r catalog.Reference) string {
 			s += " " + columnNames(r.Child, k.SetColumns)
 		}
 	}
-	s += deferral(k.Deferrable, k.Deferred)
+	s += deferrableClause(k.Deferrable, k.Deferred)
 	if k.NotValid {
 		s += " NOT VALID"
 	}
@@ -60,8 +60,8 @@ func foreignKeyColumns(k *catalog.ForeignKey, parent *catalog.Collection) (from,
 	return catalog.AsWritten(k, k.Columns), catalog.AsWritten(k, k.ParentColumns(parent))
 }
 
-// deferral returns the DEFERRABLE clause at the end of a constraint definition, if any.
-func deferral(deferrable, deferred bool) string {
+// deferrableClause returns the DEFERRABLE clause at the end of a constraint definition, if any.
+func deferrableClause(deferrable, deferred bool) string {
 	switch {
 	case deferred:
 		return " DEFERRABLE INITIALLY DEFERRED"
@@ -71,8 +71,8 @@ func deferral(deferrable, deferred bool) string {
 	return ""
 }
 
-// numbers converts column IDs to the elements of a catalog array.
-func numbers(ids []uint32) []int64 {
+// columnNumbers converts column IDs to the elements of a catalog array.
+func columnNumbers(ids []uint32) []int64 {
 	ns := make([]int64, len(ids))
 	for i, id := range ids {
 		ns[i] = int64(id)

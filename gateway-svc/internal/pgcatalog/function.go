@@ -8,8 +8,8 @@ import (
 // internalLanguage is the OID of the language of built-in functions.
 const internalLanguage = 12
 
-// functions generates the rows of pg_proc for the functions of package expr.
-func functions(m *rowGenerator) error {
+// generateFunctions generates the rows of pg_proc for the functions of package expr.
+func generateFunctions(m *rowGenerator) error {
 	for _, f := range expr.Functions() {
 		args := make([]int64, len(f.Args))
 		for i, t := range f.Args {
@@ -35,14 +35,14 @@ func functions(m *rowGenerator) error {
 		if len(f.ArgNames) > 0 && len(f.Columns) == 0 {
 			c["proargnames"] = f.ArgNames
 		}
-		if err := m.emit(c); err != nil {
+		if err := m.emitRow(c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func aggregates(m *rowGenerator) error {
+func generateAggregates(m *rowGenerator) error {
 	for _, f := range expr.Functions() {
 		if f.Kind != expr.KindAggregate {
 			continue
@@ -54,14 +54,14 @@ func aggregates(m *rowGenerator) error {
 		if f.Direct >= 0 {
 			c["aggkind"], c["aggnumdirectargs"] = "o", f.Direct
 		}
-		if err := m.emit(c); err != nil {
+		if err := m.emitRow(c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func operators(m *rowGenerator) error {
+func generateOperators(m *rowGenerator) error {
 	for _, o := range expr.Operators() {
 		joinable := o.Name == "=" && o.Commutator != 0
 		c := cols{
@@ -74,7 +74,7 @@ func operators(m *rowGenerator) error {
 		} else {
 			c["oprleft"] = o.Left.OID()
 		}
-		if err := m.emit(c); err != nil {
+		if err := m.emitRow(c); err != nil {
 			return err
 		}
 	}
@@ -97,7 +97,7 @@ type functionTable struct {
 func allFunctions() *functionTable { return New().functions() }
 
 func (s *Schema) readFunctions() *functionTable {
-	t := s.named("pg_proc")
+	t := s.mustTable("pg_proc")
 	t.once.Do(t.computeFixedRows)
 	all := &functionTable{byID: map[uint32]*function{}, byName: map[string][]*function{}}
 	for _, r := range t.rows {

@@ -23,21 +23,21 @@ type rowGenerator struct {
 // column's type.
 type cols map[string]any
 
-// emit outputs a row with the given columns. The other columns are NULL, or zero if they are NOT
+// emitRow outputs a row with the given columns. The other columns are NULL, or zero if they are NOT
 // NULL.
-func (m *rowGenerator) emit(c cols) error {
+func (m *rowGenerator) emitRow(c cols) error {
 	copy(m.row, m.t.blank)
 	for name, v := range c {
 		i, ok := m.t.index[name]
 		if !ok {
 			return fmt.Errorf("table %s has no column %s", m.t.name, name)
 		}
-		m.row[i] = convert(v, m.t.columns[i].Type)
+		m.row[i] = toValue(v, m.t.columns[i].Type)
 	}
 	return m.out(m.row)
 }
 
-func convert(x any, t value.Type) value.Value {
+func toValue(x any, t value.Type) value.Value {
 	switch x := x.(type) {
 	case nil:
 		return value.Value{}
@@ -54,13 +54,13 @@ func convert(x any, t value.Type) value.Value {
 		}
 		return value.NewString(t.Kind, x)
 	case int:
-		return number(int64(x), t)
+		return numberValue(int64(x), t)
 	case int64:
-		return number(x, t)
+		return numberValue(x, t)
 	case uint32:
-		return number(int64(x), t)
+		return numberValue(int64(x), t)
 	case catalog.ID:
-		return number(int64(x), t)
+		return numberValue(int64(x), t)
 	case float64:
 		return value.NewFloat(t.Kind, x)
 	case []int64:
@@ -75,14 +75,14 @@ func convert(x any, t value.Type) value.Value {
 	case []string:
 		elems := make([]value.Value, len(x))
 		for i, s := range x {
-			elems[i] = convert(s, t.ElemType())
+			elems[i] = toValue(s, t.ElemType())
 		}
 		return value.NewArray(t.ElemType(), elems)
 	}
 	panic(fmt.Sprintf("pgcatalog: unsupported column value of Go type %T", x))
 }
 
-func number(n int64, t value.Type) value.Value {
+func numberValue(n int64, t value.Type) value.Value {
 	if t.Kind == value.Float4 || t.Kind == value.Float8 {
 		return value.NewFloat(t.Kind, float64(n))
 	}
@@ -155,15 +155,15 @@ func (m *rowGenerator) relations(column string) []*catalog.Collection {
 // such an OID it returns the index's table.
 func (m *rowGenerator) relationsWithIndexes(column string) []*catalog.Collection {
 	if v, ok := m.requiredValue(column); ok && v.Kind() == value.OID {
-		if r, _ := m.objects().relation(uint32(v.Int())); r.index != nil {
+		if r, _ := m.objects().findRelationByOID(uint32(v.Int())); r.index != nil {
 			return []*catalog.Collection{r.table}
 		}
 	}
 	return m.relations(column)
 }
 
-// database returns the name of the session's database.
-func (m *rowGenerator) database() string {
+// databaseName returns the name of the session's database.
+func (m *rowGenerator) databaseName() string {
 	if m.v.C != nil && m.v.C.Session != nil {
 		return m.v.C.Session.Database()
 	}

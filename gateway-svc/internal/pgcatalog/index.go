@@ -82,7 +82,7 @@ func viewOf(c *catalog.Collection, ix *catalog.Index) indexView {
 		}
 		v.collation = cmp.Or(p.Collation, v.inherited)
 		for name, n := v.name, 1; slices.ContainsFunc(x.parts, func(o partView) bool { return o.name == v.name }); n++ {
-			v.name = name + decimal(n)
+			v.name = name + formatDecimal(n)
 		}
 		x.parts = append(x.parts, v)
 	}
@@ -105,7 +105,7 @@ const (
 	optionNullsFirst = 2
 )
 
-func indexes(m *rowGenerator) error {
+func generateIndexes(m *rowGenerator) error {
 	column := "indrelid"
 	if _, ok := m.requiredValue("indexrelid"); ok {
 		column = "indexrelid"
@@ -140,7 +140,7 @@ func indexes(m *rowGenerator) error {
 			if x.where != nil {
 				r["indpred"] = expr.NodeTree(inParens(deparse(m.objects(), c, x.where, false), false), deparse(m.objects(), c, x.where, true))
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -148,8 +148,8 @@ func indexes(m *rowGenerator) error {
 	return nil
 }
 
-// columns returns the column numbers of a constraint's index.
-func (x *indexView) columns() []int64 {
+// columnNumbers returns the column numbers of a constraint's index.
+func (x *indexView) columnNumbers() []int64 {
 	ns := make([]int64, len(x.parts))
 	for i := range x.parts {
 		ns[i] = int64(x.parts[i].column)
@@ -171,7 +171,7 @@ func (x *indexView) constraintDefinition() string {
 	case x.nullsNotDistinct:
 		kind = "UNIQUE NULLS NOT DISTINCT"
 	}
-	return kind + " (" + strings.Join(names, ", ") + ")" + deferral(x.deferrable, x.deferred)
+	return kind + " (" + strings.Join(names, ", ") + ")" + deferrableClause(x.deferrable, x.deferred)
 }
 
 // text returns the part as it appears in CREATE INDEX, without its sort order.

@@ -41,7 +41,7 @@ func (m *rowGenerator) privilegeRows(grants []catalog.Grant, owner string, some 
 	me, ownerID := o.currentRole(), m.v.Snapshot.OwnerID(owner)
 	for _, g := range grants {
 		grantee, shown := o.RoleName(uint32(g.Grantee)), me.Inherits(g.Grantee)
-		owns := o.rights().Role(grantee).Inherits(ownerID)
+		owns := o.privilegeSnapshot().Role(grantee).Inherits(ownerID)
 		if g.Grantee == catalog.Everybody {
 			grantee, shown = "PUBLIC", !strings.HasPrefix(m.t.name, "role_")
 		}
@@ -62,7 +62,7 @@ func (m *rowGenerator) privilegeRows(grants []catalog.Grant, owner string, some 
 
 // nameColumns returns the catalog, schema and name columns that identify an object.
 func (m *rowGenerator) nameColumns(prefix, schema, name string) cols {
-	return cols{prefix + "_catalog": m.database(), prefix + "_schema": schema, prefix + "_name": name}
+	return cols{prefix + "_catalog": m.databaseName(), prefix + "_schema": schema, prefix + "_name": name}
 }
 
 // eachSecurableTable emits the result of rows for each table and view that the query may select.
@@ -85,7 +85,7 @@ func infoTablePrivileges(m *rowGenerator) error {
 	o := m.objects()
 	return m.eachSecurableTable(func(oid uint32, r relationName) []cols {
 		g, _ := o.securableWithColumns(oid, r)
-		rows := m.privilegeRows(o.grants(g), g.owner, anyRight, m.nameColumns("table", r.schema, r.name))
+		rows := m.privilegeRows(o.grantsOn(g), g.owner, anyRight, m.nameColumns("table", r.schema, r.name))
 		for _, row := range rows {
 			row["with_hierarchy"] = yesNo(row["privilege_type"] == "SELECT")
 		}
@@ -102,8 +102,8 @@ func infoColumnPrivileges(m *rowGenerator) error {
 		for _, id := range slices.Sorted(maps.Keys(columns)) {
 			on := m.nameColumns("table", r.schema, r.name)
 			on["column_name"] = columns[id]
-			whole := m.privilegeRows(o.grants(g), g.owner, catalog.ColumnPrivileges, on)
-			own := slices.DeleteFunc(m.privilegeRows(o.grants(g.column(id)), g.owner, catalog.ColumnPrivileges, on), func(row cols) bool {
+			whole := m.privilegeRows(o.grantsOn(g), g.owner, catalog.ColumnPrivileges, on)
+			own := slices.DeleteFunc(m.privilegeRows(o.grantsOn(g.withColumn(id)), g.owner, catalog.ColumnPrivileges, on), func(row cols) bool {
 				return slices.ContainsFunc(whole, func(other cols) bool { return maps.Equal(row, other) })
 			})
 			rows = append(append(rows, whole...), own...)
@@ -161,7 +161,7 @@ func infoRoutinePrivileges(m *rowGenerator) error {
 		if m.mayMatch("routine_name", f.Name) && m.mayMatch("routine_schema", pgCatalog) {
 			on := m.nameColumns("routine", pgCatalog, f.Name)
 			maps.Copy(on, m.nameColumns("specific", pgCatalog, specificName(f)))
-			rows = append(rows, m.privilegeRows(m.objects().grants(functionSecurable(uint32(f.ID))), "", anyRight, on)...)
+			rows = append(rows, m.privilegeRows(m.objects().grantsOn(functionSecurable(uint32(f.ID))), "", anyRight, on)...)
 		}
 	}
 	return m.emitEach(rows...)

@@ -18,13 +18,13 @@ func yesNo(b bool) string {
 	return "NO"
 }
 
-func infoCatalogName(m *rowGenerator) error { return m.emit(cols{"catalog_name": m.database()}) }
+func infoCatalogName(m *rowGenerator) error { return m.emitRow(cols{"catalog_name": m.databaseName()}) }
 
 func infoSchemata(m *rowGenerator) error {
 	var rows []cols
-	for _, s := range append([]string{information, pgCatalog}, schemas(m.v.Snapshot)...) {
+	for _, s := range append([]string{information, pgCatalog}, userSchemaNames(m.v.Snapshot)...) {
 		if g := schemaSecurable(m.v.Snapshot, s); m.canSee(g, anyRight) {
-			rows = append(rows, cols{"catalog_name": m.database(), "schema_name": s, "schema_owner": m.ownerName(g.owner)})
+			rows = append(rows, cols{"catalog_name": m.databaseName(), "schema_name": s, "schema_owner": m.ownerName(g.owner)})
 		}
 	}
 	return m.emitEach(rows...)
@@ -44,8 +44,8 @@ func infoTables(m *rowGenerator) error {
 		if catalog.IsTemp(schema) {
 			typ = "LOCAL TEMPORARY"
 		}
-		return m.emit(cols{
-			"table_catalog": m.database(), "table_schema": schema, "table_name": name, "table_type": typ,
+		return m.emitRow(cols{
+			"table_catalog": m.databaseName(), "table_schema": schema, "table_name": name, "table_type": typ,
 			"is_insertable_into": yesNo(writable), "is_typed": "NO",
 		})
 	}
@@ -80,8 +80,8 @@ func infoViews(m *rowGenerator) error {
 		if t.kind != "v" || !m.mayMatch("table_schema", t.schema) {
 			continue
 		}
-		err := m.emit(cols{
-			"table_catalog": m.database(), "table_schema": t.schema, "table_name": t.name, "check_option": "NONE",
+		err := m.emitRow(cols{
+			"table_catalog": m.databaseName(), "table_schema": t.schema, "table_name": t.name, "check_option": "NONE",
 			"is_updatable": "NO", "is_insertable_into": "NO", "is_trigger_updatable": "NO",
 			"is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 		})
@@ -98,9 +98,9 @@ func infoColumns(m *rowGenerator) error {
 			continue
 		}
 		for i, c := range t.columns {
-			r := m.column(t.schema, t.name, i+1, c.Name, c.Type, c.NotNull)
+			r := m.informationColumnRow(t.schema, t.name, i+1, c.Name, c.Type, c.NotNull)
 			r["is_updatable"] = "NO"
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -114,11 +114,11 @@ func infoColumns(m *rowGenerator) error {
 			if col.State != catalog.Public || !m.canSeeColumn(c, col.ID) {
 				continue
 			}
-			r := m.column(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
+			r := m.informationColumnRow(c.Schema, c.Name, int(col.ID), col.Name, col.Type, col.NotNull || c.IsKey(col.ID))
 			r["is_updatable"] = yesNo(viewdef.Writable(m.v.Snapshot, c, col.ID))
 			m.describeColumn(r, col)
 			if collations[col.Collation] != 0 {
-				r["collation_catalog"], r["collation_schema"], r["collation_name"] = m.database(), pgCatalog, col.Collation
+				r["collation_catalog"], r["collation_schema"], r["collation_name"] = m.databaseName(), pgCatalog, col.Collation
 			}
 			switch {
 			case col.Generated != nil:
@@ -128,7 +128,7 @@ func infoColumns(m *rowGenerator) error {
 			case col.Identity != catalog.NoIdentity:
 				m.describeIdentity(r, col)
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -136,13 +136,13 @@ func infoColumns(m *rowGenerator) error {
 	return nil
 }
 
-// column returns a row of information_schema.columns.
-func (m *rowGenerator) column(schema, table string, number int, name string, t value.Type, notNull bool) cols {
+// informationColumnRow returns a row of information_schema.columns.
+func (m *rowGenerator) informationColumnRow(schema, table string, number int, name string, t value.Type, notNull bool) cols {
 	r := cols{
-		"table_catalog": m.database(), "table_schema": schema, "table_name": table, "column_name": name,
+		"table_catalog": m.databaseName(), "table_schema": schema, "table_name": table, "column_name": name,
 		"ordinal_position": number, "is_nullable": yesNo(!notNull), "is_self_referencing": "NO", "is_identity": "NO",
-		"identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": "YES", "dtd_identifier": decimal(number),
-		"udt_catalog": m.database(), "udt_schema": pgCatalog,
+		"identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": "YES", "dtd_identifier": formatDecimal(number),
+		"udt_catalog": m.databaseName(), "udt_schema": pgCatalog,
 	}
 	describeType(r, t)
 	return r
@@ -199,7 +199,7 @@ func describeType(r cols, t value.Type) {
 	}
 }
 
-func decimal(n int) string { return value.TextOf(value.NewInt(value.Int8, int64(n)), nil) }
+func formatDecimal(n int) string { return value.TextOf(value.NewInt(value.Int8, int64(n)), nil) }
 
 // constraint is one of a collection's constraints.
 type constraint struct {
@@ -217,7 +217,7 @@ type constraint struct {
 // For a foreign key, they are the referenced ones.
 func (k *constraint) usedColumns() (*catalog.Collection, []int64) {
 	if k.foreign != nil {
-		return k.parent, numbers(k.foreign.ParentColumns(k.parent))
+		return k.parent, columnNumbers(k.foreign.ParentColumns(k.parent))
 	}
 	return k.table, k.columns
 }
@@ -234,7 +234,7 @@ func eachConstraint(m *rowGenerator, nulls bool, f func(k *constraint) error) er
 			if x.constraint == 0 {
 				continue
 			}
-			k := constraint{table: c, name: x.name, kind: "UNIQUE", columns: x.columns(), index: &x}
+			k := constraint{table: c, name: x.name, kind: "UNIQUE", columns: x.columnNumbers(), index: &x}
 			if x.primary {
 				k.kind = "PRIMARY KEY"
 			}
@@ -243,7 +243,7 @@ func eachConstraint(m *rowGenerator, nulls bool, f func(k *constraint) error) er
 		for i := range c.ForeignKeys {
 			k := &c.ForeignKeys[i]
 			if parent := m.v.Snapshot.Collection(k.Parent); parent != nil {
-				all = append(all, constraint{table: c, name: k.Name, kind: "FOREIGN KEY", columns: numbers(catalog.AsWritten(k, k.Columns)), foreign: k, parent: parent})
+				all = append(all, constraint{table: c, name: k.Name, kind: "FOREIGN KEY", columns: columnNumbers(catalog.AsWritten(k, k.Columns)), foreign: k, parent: parent})
 			}
 		}
 		for i := range c.Checks {
@@ -256,7 +256,7 @@ func eachConstraint(m *rowGenerator, nulls bool, f func(k *constraint) error) er
 				continue
 			}
 			all = append(all, constraint{
-				table: c, name: decimal(int(namespaceOID(m.v.Snapshot, c.Schema))) + "_" + decimal(int(c.ID)) + "_" + decimal(int(col.ID)) + "_not_null",
+				table: c, name: formatDecimal(int(namespaceOID(m.v.Snapshot, c.Schema))) + "_" + formatDecimal(int(c.ID)) + "_" + formatDecimal(int(col.ID)) + "_not_null",
 				kind: "CHECK", check: expr.QuoteIdent(col.Name) + " IS NOT NULL",
 			})
 		}
@@ -275,8 +275,8 @@ func infoConstraints(m *rowGenerator) error {
 			return nil
 		}
 		r := cols{
-			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
-			"table_catalog": m.database(), "table_schema": k.table.Schema, "table_name": k.table.Name,
+			"constraint_catalog": m.databaseName(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
+			"table_catalog": m.databaseName(), "table_schema": k.table.Schema, "table_name": k.table.Name,
 			"constraint_type": k.kind, "is_deferrable": "NO", "initially_deferred": "NO", "enforced": "YES",
 		}
 		if k.foreign != nil {
@@ -286,17 +286,17 @@ func infoConstraints(m *rowGenerator) error {
 			r["is_deferrable"], r["initially_deferred"] = yesNo(k.index.deferrable), yesNo(k.index.deferred)
 			r["nulls_distinct"] = yesNo(!k.index.nullsNotDistinct)
 		}
-		return m.emit(r)
+		return m.emitRow(r)
 	})
 }
 
 func infoChecks(m *rowGenerator) error {
 	return eachConstraint(m, true, func(k *constraint) error {
-		if k.kind != "CHECK" || !m.owns(k.table.Owner) {
+		if k.kind != "CHECK" || !m.hasPrivilegesOf(k.table.Owner) {
 			return nil
 		}
-		return m.emit(cols{
-			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
+		return m.emitRow(cols{
+			"constraint_catalog": m.databaseName(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
 			"check_clause": k.check,
 		})
 	})
@@ -312,14 +312,14 @@ func infoKeyColumns(m *rowGenerator) error {
 				continue
 			}
 			r := cols{
-				"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
-				"table_catalog": m.database(), "table_schema": k.table.Schema, "table_name": k.table.Name,
+				"constraint_catalog": m.databaseName(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
+				"table_catalog": m.databaseName(), "table_schema": k.table.Schema, "table_name": k.table.Name,
 				"column_name": columnName(k.table, id), "ordinal_position": i + 1,
 			}
 			if k.foreign != nil {
 				r["position_in_unique_constraint"] = slices.Index(k.foreign.Columns, uint32(id)) + 1
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -337,13 +337,13 @@ func columnName(c *catalog.Collection, id int64) string {
 func infoConstraintColumns(m *rowGenerator) error {
 	return eachConstraint(m, false, func(k *constraint) error {
 		table, columns := k.usedColumns()
-		if !m.owns(table.Owner) {
+		if !m.hasPrivilegesOf(table.Owner) {
 			return nil
 		}
 		for _, id := range columns {
-			err := m.emit(cols{
-				"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
-				"table_catalog": m.database(), "table_schema": table.Schema, "table_name": table.Name,
+			err := m.emitRow(cols{
+				"constraint_catalog": m.databaseName(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
+				"table_catalog": m.databaseName(), "table_schema": table.Schema, "table_name": table.Name,
 				"column_name": columnName(table, id),
 			})
 			if err != nil {
@@ -357,12 +357,12 @@ func infoConstraintColumns(m *rowGenerator) error {
 func infoConstraintTables(m *rowGenerator) error {
 	return eachConstraint(m, false, func(k *constraint) error {
 		table, _ := k.usedColumns()
-		if k.index == nil && k.foreign == nil || !m.owns(table.Owner) {
+		if k.index == nil && k.foreign == nil || !m.hasPrivilegesOf(table.Owner) {
 			return nil
 		}
-		return m.emit(cols{
-			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
-			"table_catalog": m.database(), "table_schema": table.Schema, "table_name": table.Name,
+		return m.emitRow(cols{
+			"constraint_catalog": m.databaseName(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
+			"table_catalog": m.databaseName(), "table_schema": table.Schema, "table_name": table.Name,
 		})
 	})
 }
@@ -377,22 +377,22 @@ func infoReferences(m *rowGenerator) error {
 			match = "FULL"
 		}
 		r := cols{
-			"constraint_catalog": m.database(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
+			"constraint_catalog": m.databaseName(), "constraint_schema": k.table.Schema, "constraint_name": k.name,
 			"match_option": match, "update_rule": refWords[k.foreign.OnUpdate], "delete_rule": refWords[k.foreign.OnDelete],
 		}
 		for _, x := range indexesOf(k.parent) {
 			if x.constraint != 0 && x.id == cmp.Or(k.foreign.Index, k.parent.PrimaryKeyID) {
-				r["unique_constraint_catalog"], r["unique_constraint_schema"], r["unique_constraint_name"] = m.database(), k.parent.Schema, x.name
+				r["unique_constraint_catalog"], r["unique_constraint_schema"], r["unique_constraint_name"] = m.databaseName(), k.parent.Schema, x.name
 			}
 		}
-		return m.emit(r)
+		return m.emitRow(r)
 	})
 }
 
 func infoCharacterSets(m *rowGenerator) error {
-	return m.emit(cols{
+	return m.emitRow(cols{
 		"character_set_name": "UTF8", "character_repertoire": "UCS", "form_of_use": "UTF8",
-		"default_collate_catalog": m.database(), "default_collate_schema": pgCatalog, "default_collate_name": "C",
+		"default_collate_catalog": m.databaseName(), "default_collate_schema": pgCatalog, "default_collate_name": "C",
 	})
 }
 
@@ -400,8 +400,8 @@ var collationNames = []string{"default", "C", "POSIX", "ucs_basic"}
 
 func infoCollations(m *rowGenerator) error {
 	for _, name := range collationNames {
-		err := m.emit(cols{
-			"collation_catalog": m.database(), "collation_schema": pgCatalog, "collation_name": name, "pad_attribute": "NO PAD",
+		err := m.emitRow(cols{
+			"collation_catalog": m.databaseName(), "collation_schema": pgCatalog, "collation_name": name, "pad_attribute": "NO PAD",
 		})
 		if err != nil {
 			return err
@@ -410,7 +410,7 @@ func infoCollations(m *rowGenerator) error {
 	return nil
 }
 
-func specificName(f *expr.Overload) string { return f.Name + "_" + decimal(int(f.ID)) }
+func specificName(f *expr.Overload) string { return f.Name + "_" + formatDecimal(int(f.ID)) }
 
 func infoRoutines(m *rowGenerator) error {
 	for _, f := range expr.Functions() {
@@ -421,9 +421,9 @@ func infoRoutines(m *rowGenerator) error {
 			continue
 		}
 		r := cols{
-			"specific_catalog": m.database(), "specific_schema": pgCatalog, "specific_name": specificName(f),
-			"routine_catalog": m.database(), "routine_schema": pgCatalog, "routine_name": f.Name, "routine_type": "FUNCTION",
-			"type_udt_catalog": m.database(), "type_udt_schema": pgCatalog, "dtd_identifier": "0",
+			"specific_catalog": m.databaseName(), "specific_schema": pgCatalog, "specific_name": specificName(f),
+			"routine_catalog": m.databaseName(), "routine_schema": pgCatalog, "routine_name": f.Name, "routine_type": "FUNCTION",
+			"type_udt_catalog": m.databaseName(), "type_udt_schema": pgCatalog, "dtd_identifier": "0",
 			"routine_body": "EXTERNAL", "external_name": f.Name, "external_language": "INTERNAL", "parameter_style": "GENERAL",
 			"is_deterministic": yesNo(f.Volatility == expr.Immutable), "sql_data_access": "MODIFIES",
 			"is_null_call": yesNo(f.Strict), "schema_level_routine": "YES", "max_dynamic_result_sets": 0,
@@ -433,14 +433,14 @@ func infoRoutines(m *rowGenerator) error {
 		t := cols{}
 		describeType(t, f.Ret)
 		r["data_type"], r["type_udt_name"] = t["data_type"], t["udt_name"]
-		if err := m.emit(r); err != nil {
+		if err := m.emitRow(r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func sizing(m *rowGenerator) error {
+func generateSizing(m *rowGenerator) error {
 	for _, x := range []struct {
 		id   int
 		name string
@@ -450,7 +450,7 @@ func sizing(m *rowGenerator) error {
 		{32, "MAXIMUM SCHEMA NAME LENGTH", 63}, {35, "MAXIMUM TABLE NAME LENGTH", 63},
 		{101, "MAXIMUM COLUMNS IN TABLE", 1600}, {107, "MAXIMUM USER NAME LENGTH", 63},
 	} {
-		if err := m.emit(cols{"sizing_id": x.id, "sizing_name": x.name, "supported_value": x.size}); err != nil {
+		if err := m.emitRow(cols{"sizing_id": x.id, "sizing_name": x.name, "supported_value": x.size}); err != nil {
 			return err
 		}
 	}

@@ -38,9 +38,9 @@ func lockRows(m *rowGenerator) error {
 			row["locktype"], row["classid"], row["objid"], row["objsubid"] = "advisory", uint32(n>>32), uint32(n), int(c.Key.Space)
 		}
 		if c.Waits != 0 {
-			row["waitstart"] = instant(c.Waits)
+			row["waitstart"] = timestampFromUnixMicros(c.Waits)
 		}
-		if err := m.emit(row); err != nil {
+		if err := m.emitRow(row); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,8 @@ func namespaceOID(snap *catalog.Snapshot, schema string) uint32 {
 	return 0
 }
 
-// schemas returns the names of the schemas other than the system schemas.
-func schemas(snap *catalog.Snapshot) (all []string) {
+// userSchemaNames returns the names of the schemas other than the system schemas.
+func userSchemaNames(snap *catalog.Snapshot) (all []string) {
 	for _, s := range snap.Schemas() {
 		all = append(all, s.Name)
 	}
@@ -28,10 +28,10 @@ func schemas(snap *catalog.Snapshot) (all []string) {
 }
 
 func systemNamespaces(m *rowGenerator) error {
-	if err := m.emit(cols{"oid": pgCatalogOID, "nspname": pgCatalog, "nspowner": firstSuperuser}); err != nil {
+	if err := m.emitRow(cols{"oid": pgCatalogOID, "nspname": pgCatalog, "nspowner": firstSuperuser}); err != nil {
 		return err
 	}
-	return m.emit(cols{"oid": infoOID, "nspname": information, "nspowner": firstSuperuser})
+	return m.emitRow(cols{"oid": infoOID, "nspname": information, "nspowner": firstSuperuser})
 }
 
 // tempSchema returns the name of a session's temporary schema, or "" if it has none.
@@ -67,16 +67,16 @@ func (m *rowGenerator) markTemporary() func() {
 // emitSchemaDependency emits the dependency of a relation on its schema. pg_dump starts from these
 // rows when it determines the order in which to refresh materialized views.
 func (m *rowGenerator) emitSchemaDependency(c *catalog.Collection) error {
-	return m.emit(cols{
+	return m.emitRow(cols{
 		"classid": classOID, "objid": c.ID, "deptype": "n",
-		"refclassid": m.t.of.named("pg_namespace").id, "refobjid": namespaceOID(m.v.Snapshot, c.Schema),
+		"refclassid": m.t.of.mustTable("pg_namespace").id, "refobjid": namespaceOID(m.v.Snapshot, c.Schema),
 	})
 }
 
-func namespaces(m *rowGenerator) error {
+func generateNamespaces(m *rowGenerator) error {
 	for _, s := range m.v.Snapshot.Schemas() {
 		acl := m.objects().aclOf(schemaSecurable(m.v.Snapshot, s.Name))
-		if err := m.emit(cols{"oid": s.ID, "nspname": s.Name, "nspowner": ownerOID(m.v.Snapshot, s.Owner), "nspacl": acl}); err != nil {
+		if err := m.emitRow(cols{"oid": s.ID, "nspname": s.Name, "nspowner": ownerOID(m.v.Snapshot, s.Owner), "nspacl": acl}); err != nil {
 			return err
 		}
 	}

@@ -91,7 +91,7 @@ type relationName struct {
 	index        *indexView // nil if the relation is the table itself
 }
 
-func (o *Objects) relation(oid uint32) (relationName, bool) {
+func (o *Objects) findRelationByOID(oid uint32) (relationName, bool) {
 	if c := o.snap.Collection(catalog.ID(oid)); c != nil && c.Life == catalog.InUse {
 		return relationName{schema: c.Schema, name: c.Name, table: c}, true
 	}
@@ -102,8 +102,8 @@ func (o *Objects) relation(oid uint32) (relationName, bool) {
 	return r, ok
 }
 
-// path returns the effective search path, including pg_catalog.
-func (o *Objects) path() []string {
+// effectiveSearchPath returns the effective search path, including pg_catalog.
+func (o *Objects) effectiveSearchPath() []string {
 	var path []string
 	if o.s != nil {
 		path = o.s.SearchPath()
@@ -116,8 +116,8 @@ func (o *Objects) path() []string {
 	return append([]string{pgCatalog}, path...)
 }
 
-// find finds a relation in one schema.
-func (o *Objects) find(schema, name string) (uint32, bool) {
+// findInSchema finds a relation in one schema.
+func (o *Objects) findInSchema(schema, name string) (uint32, bool) {
 	if t := o.schema.tables[[2]string{schema, name}]; t != nil {
 		return uint32(t.id), true
 	}
@@ -133,8 +133,8 @@ func (o *Objects) find(schema, name string) (uint32, bool) {
 
 // isVisible reports whether a relation's unqualified name resolves to that relation.
 func (o *Objects) isVisible(oid uint32, r relationName) bool {
-	for _, s := range o.path() {
-		if found, ok := o.find(s, r.name); ok {
+	for _, s := range o.effectiveSearchPath() {
+		if found, ok := o.findInSchema(s, r.name); ok {
 			return found == oid
 		}
 	}
@@ -146,7 +146,7 @@ func (o *Objects) isVisible(oid uint32, r relationName) bool {
 func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 	switch k {
 	case value.Regclass:
-		r, ok := o.relation(oid)
+		r, ok := o.findRelationByOID(oid)
 		return ok && o.isVisible(oid, r), ok
 	case value.Regtype:
 		if name, visible := o.userType(oid); name != "" {
@@ -166,7 +166,7 @@ func (o *Objects) Visible(k value.Kind, oid uint32) (visible, exists bool) {
 func (o *Objects) RegName(k value.Kind, oid uint32) string {
 	switch k {
 	case value.Regclass:
-		r, ok := o.relation(oid)
+		r, ok := o.findRelationByOID(oid)
 		if !ok {
 			return ""
 		}
@@ -200,7 +200,7 @@ func (o *Objects) RegName(k value.Kind, oid uint32) string {
 			}
 		}
 	case value.Regnamespace:
-		for _, s := range append([]string{pgCatalog, information}, schemas(o.snap)...) {
+		for _, s := range append([]string{pgCatalog, information}, userSchemaNames(o.snap)...) {
 			if namespaceOID(o.snap, s) == oid {
 				return expr.QuoteIdent(s)
 			}
@@ -230,9 +230,9 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 	case value.Regtype:
 		return o.typeNamed(name)
 	case value.Regprocedure:
-		return o.procedure(name)
+		return o.resolveProcedure(name)
 	case value.Regoper:
-		return o.operator(name)
+		return o.resolveOperator(name)
 	}
 	parts, err := splitName(name)
 	if err != nil {
@@ -241,7 +241,7 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 	last := parts[len(parts)-1]
 	switch k {
 	case value.Regclass:
-		return o.class(parts)
+		return o.resolveRelation(parts)
 	case value.Regproc:
 		list := allFunctions().byName[last]
 		if len(parts) > 2 || len(parts) == 2 && parts[0] != pgCatalog {
@@ -274,7 +274,7 @@ func (o *Objects) RegOID(k value.Kind, name string) (uint32, error) {
 	return 0, dberr.New(dberr.FeatureNotSupported, "cannot look up a name of type %s in this context", k)
 }
 
-func (o *Objects) class(parts []string) (uint32, error) {
+func (o *Objects) resolveRelation(parts []string) (uint32, error) {
 	if len(parts) == 3 {
 		if parts[0] != o.s.Database() {
 			return 0, dberr.New(dberr.FeatureNotSupported, "cross-database references are not implemented: \"%s\"", strings.Join(parts, "."))
@@ -283,8 +283,8 @@ func (o *Objects) class(parts []string) (uint32, error) {
 	}
 	switch len(parts) {
 	case 1:
-		for _, s := range o.path() {
-			if oid, ok := o.find(s, parts[0]); ok {
+		for _, s := range o.effectiveSearchPath() {
+			if oid, ok := o.findInSchema(s, parts[0]); ok {
 				return oid, nil
 			}
 			if err := o.snap.Rewriting(s, parts[0]); err != nil {
@@ -298,7 +298,7 @@ func (o *Objects) class(parts []string) (uint32, error) {
 		if err := o.checkSchemaUsage(parts[0]); err != nil {
 			return 0, err
 		}
-		if oid, ok := o.find(parts[0], parts[1]); ok {
+		if oid, ok := o.findInSchema(parts[0], parts[1]); ok {
 			return oid, nil
 		}
 		if err := o.snap.Rewriting(parts[0], parts[1]); err != nil {
@@ -378,8 +378,8 @@ func (o *Objects) typeNamed(name string) (uint32, error) {
 	return t.OID(), nil
 }
 
-// procedure finds a function by name and argument types.
-func (o *Objects) procedure(text string) (uint32, error) {
+// resolveProcedure finds a function by name and argument types.
+func (o *Objects) resolveProcedure(text string) (uint32, error) {
 	open := strings.IndexByte(text, '(')
 	if open < 0 || !strings.HasSuffix(text, ")") {
 		return 0, dberr.New(dberr.InvalidTextRepresentation, "expected a left parenthesis")
@@ -408,7 +408,7 @@ func (o *Objects) procedure(text string) (uint32, error) {
 	return 0, dberr.New(dberr.UndefinedFunction, "function \"%s\" does not exist", text)
 }
 
-func (o *Objects) operator(name string) (uint32, error) {
+func (o *Objects) resolveOperator(name string) (uint32, error) {
 	bare := strings.TrimPrefix(name, pgCatalog+".")
 	var found []uint32
 	for _, op := range expr.Operators() {

@@ -164,7 +164,7 @@ func TestEqualLosesNoRow(t *testing.T) {
 
 // oids returns the values of a column.
 func oids(t *testing.T, name, column string) map[uint32]int {
-	tab := New().named(name)
+	tab := New().mustTable(name)
 	all := map[uint32]int{}
 	for _, row := range rowsOf(t, tab, nil) {
 		all[uint32(row[tab.index[column]].Int())]++
@@ -348,7 +348,7 @@ func TestDefaultsShowTheirType(t *testing.T) {
 // the text is.
 func column(t *testing.T, name, of, where, is string) (texts []string) {
 	t.Helper()
-	tab := New().named(name)
+	tab := New().mustTable(name)
 	for _, row := range rowsOf(t, tab, nil) {
 		if value.TextOf(row[tab.index[where]], nil) != is {
 			continue
@@ -415,7 +415,7 @@ func TestOwnedSequences(t *testing.T) {
 }
 
 func BenchmarkAttributesOfOneTable(b *testing.B) {
-	tab := New().named("pg_attribute")
+	tab := New().mustTable("pg_attribute")
 	v := &physical.VirtualCtx{
 		Snapshot: sample(), Equal: map[int]value.Value{tab.index["attrelid"]: value.NewInt(value.OID, 16400)},
 	}
@@ -437,7 +437,7 @@ func TestLookupByIndexOIDReadsOneTable(t *testing.T) {
 		}
 	}
 	for name, column := range map[string]string{"pg_attribute": "attrelid", "pg_class": "oid", "pg_index": "indexrelid"} {
-		tab := New().named(name)
+		tab := New().mustTable(name)
 		lookUp := func(oid catalog.ID) int {
 			return len(rowsOf(t, tab, map[int]value.Value{tab.index[column]: value.NewInt(value.OID, int64(oid))}))
 		}

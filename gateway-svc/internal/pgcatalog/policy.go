@@ -35,7 +35,7 @@ func (m *rowGenerator) eachPolicy(tables []*catalog.Collection, conditions [2]st
 				}
 				r[conditions[k]] = as(text)
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -57,7 +57,7 @@ func policyRoles(snap *catalog.Snapshot, p *catalog.Policy) (oids []int64, names
 	return oids, names
 }
 
-func policies(m *rowGenerator) error {
+func generatePolicies(m *rowGenerator) error {
 	tree := func(text string) any { return expr.NodeTree(text, text) }
 	return m.eachPolicy(m.relations("polrelid"), [2]string{"polqual", "polwithcheck"}, tree, func(c *catalog.Collection, p *catalog.Policy) cols {
 		roles, _ := policyRoles(m.v.Snapshot, p)

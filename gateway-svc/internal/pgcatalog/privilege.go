@@ -73,12 +73,12 @@ func (o *Objects) subjectRole(q fn.Question) (*security.Role, error) {
 // resolveRole resolves a role argument. An unknown OID has only the privileges of PUBLIC.
 func (o *Objects) resolveRole(v value.Value) (*security.Role, error) {
 	if byName(v) {
-		if role := o.rights().Role(v.Str()); role != nil {
+		if role := o.privilegeSnapshot().Role(v.Str()); role != nil {
 			return role, nil
 		}
 		return nil, noRole(v.Str())
 	}
-	if role := o.rights().Role(o.RoleName(uint32(v.Int()))); role != nil {
+	if role := o.privilegeSnapshot().Role(o.RoleName(uint32(v.Int()))); role != nil {
 		return role, nil
 	}
 	return &security.Role{User: catalog.User{ID: catalog.ID(v.Int())}}, nil
@@ -140,7 +140,7 @@ func (o *Objects) objectsToCheck(q fn.Question) (known catalog.Privileges, parts
 	default:
 		kind := fixedKinds[q.What]
 		known, g = kind.known, systemSecurable("", 0, kind.public)
-		if found = o.schema.named(kind.table).has(q.Object); !found && byName(q.Object) {
+		if found = o.schema.mustTable(kind.table).hasFixedRow(q.Object); !found && byName(q.Object) {
 			err = dberr.New(dberr.UndefinedObject, "%s \"%s\" does not exist", kind.noun, q.Object.Str())
 		}
 	}
@@ -161,9 +161,9 @@ var fixedKinds = map[string]struct {
 	"foreign_data_wrapper": {"pg_foreign_data_wrapper", "foreign-data wrapper", catalog.UsagePrivilege, 0},
 }
 
-// has reports whether an argument identifies one of the table's fixed rows, whose first two columns
+// hasFixedRow reports whether an argument identifies one of the table's fixed rows, whose first two columns
 // must be an OID and a name.
-func (t *table) has(object value.Value) bool {
+func (t *table) hasFixedRow(object value.Value) bool {
 	t.once.Do(t.computeFixedRows)
 	return slices.ContainsFunc(t.rows, func(r []value.Value) bool { return matchesArg(object, r[1].Str(), r[0].Int()) })
 }
@@ -184,7 +184,7 @@ func (o *Objects) oidOf(k value.Kind, v value.Value) (uint32, error) {
 }
 
 func (o *Objects) resolveSchemaArg(v value.Value) (_ securable, found bool, err error) {
-	for _, name := range append(schemas(o.snap), pgCatalog, information) {
+	for _, name := range append(userSchemaNames(o.snap), pgCatalog, information) {
 		if matchesArg(v, name, int64(namespaceOID(o.snap, name))) {
 			return schemaSecurable(o.snap, name), true, nil
 		}
@@ -210,7 +210,7 @@ func (o *Objects) resolveTypeArg(v value.Value) (_ securable, found bool, _ erro
 // has_any_column_privilege, the relation and all of its columns.
 func (o *Objects) resolveRelationArg(q fn.Question) (parts []securable, _ error) {
 	oid, err := o.oidOf(value.Regclass, q.Object)
-	r, found := o.relation(oid)
+	r, found := o.findRelationByOID(oid)
 	switch {
 	case err != nil || !found:
 		return nil, err
@@ -223,7 +223,7 @@ func (o *Objects) resolveRelationArg(q fn.Question) (parts []securable, _ error)
 	}
 	for id, name := range columns {
 		if q.What == "any_column" || q.What == "column" && matchesArg(q.Column, name, int64(id)) {
-			parts = append(parts, g.column(id))
+			parts = append(parts, g.withColumn(id))
 		}
 	}
 	if parts == nil && byName(q.Column) {

@@ -15,8 +15,8 @@ import (
 // superuser.
 func ownerOID(snap *catalog.Snapshot, name string) uint32 { return uint32(snap.OwnerID(name)) }
 
-// relation returns the columns of pg_class that all kinds of relation share.
-func relation(oid catalog.ID, name, kind string, schema, owner uint32) cols {
+// classRow returns the columns of pg_class that all kinds of relation share.
+func classRow(oid catalog.ID, name, kind string, schema, owner uint32) cols {
 	return cols{
 		"oid": oid, "relname": name, "relnamespace": schema, "relowner": owner, "relkind": kind,
 		"relfilenode": oid, "reltuples": -1, "relpersistence": "p", "relispopulated": true, "relreplident": "n",
@@ -25,7 +25,7 @@ func relation(oid catalog.ID, name, kind string, schema, owner uint32) cols {
 
 func systemClasses(m *rowGenerator) error {
 	for _, t := range m.t.of.list {
-		c := relation(t.id, t.name, t.kind, systemSchemaOID(t.schema), firstSuperuser)
+		c := classRow(t.id, t.name, t.kind, systemSchemaOID(t.schema), firstSuperuser)
 		c["relnatts"] = len(t.columns)
 		c["relhasrules"] = t.kind == "v"
 		if t.kind == "r" {
@@ -33,7 +33,7 @@ func systemClasses(m *rowGenerator) error {
 		} else {
 			c["relfilenode"] = 0
 		}
-		if err := m.emit(c); err != nil {
+		if err := m.emitRow(c); err != nil {
 			return err
 		}
 	}
@@ -47,7 +47,7 @@ func systemSchemaOID(schema string) uint32 {
 	return pgCatalogOID
 }
 
-func classes(m *rowGenerator) error {
+func generateClasses(m *rowGenerator) error {
 	defer m.markTemporary()()
 	snap := m.v.Snapshot
 	for _, c := range m.relationsWithIndexes("oid") {
@@ -59,7 +59,7 @@ func classes(m *rowGenerator) error {
 			continue
 		}
 		if m.mayMatch("relname", c.Name) {
-			r := relation(c.ID, c.Name, "r", schema, owner)
+			r := classRow(c.ID, c.Name, "r", schema, owner)
 			r["relam"], r["relreplident"] = heapOID, "d"
 			r["relnatts"] = int(c.NextColumn) - 1
 			r["reltype"], r["relacl"] = c.RowTypeID(), m.objects().aclOf(relationSecurable(c))
@@ -73,7 +73,7 @@ func classes(m *rowGenerator) error {
 			if c.View != nil {
 				viewClass(r, c)
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -81,9 +81,9 @@ func classes(m *rowGenerator) error {
 			if !m.mayMatch("relname", x.name) {
 				continue
 			}
-			r := relation(x.id, x.name, "i", schema, owner)
+			r := classRow(x.id, x.name, "i", schema, owner)
 			r["relam"], r["relnatts"] = m.t.of.methods()[x.method], len(x.parts)
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -94,26 +94,26 @@ func classes(m *rowGenerator) error {
 // systemAttributes generates the rows of pg_attribute for the system tables.
 func systemAttributes(m *rowGenerator) error {
 	for _, t := range m.t.of.list {
-		if err := m.columns(t.id, t.columns); err != nil {
+		if err := m.emitAttributes(t.id, t.columns); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *rowGenerator) columns(rel catalog.ID, columns []physical.VirtualColumn) error {
+func (m *rowGenerator) emitAttributes(rel catalog.ID, columns []physical.VirtualColumn) error {
 	for i, c := range columns {
-		a := m.attribute(rel, i+1, c.Name, c.Type)
+		a := m.attributeRow(rel, i+1, c.Name, c.Type)
 		a["attnotnull"] = c.NotNull
-		if err := m.emit(a); err != nil {
+		if err := m.emitRow(a); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// attribute returns the columns of pg_attribute that follow from a column's name and type.
-func (m *rowGenerator) attribute(rel catalog.ID, number int, name string, t value.Type) cols {
+// attributeRow returns the columns of pg_attribute that follow from a column's name and type.
+func (m *rowGenerator) attributeRow(rel catalog.ID, number int, name string, t value.Type) cols {
 	p := m.t.of.physicalOf(t)
 	dims := 0
 	if t.Kind == value.Array {
@@ -129,15 +129,15 @@ func (m *rowGenerator) attribute(rel catalog.ID, number int, name string, t valu
 // emitDroppedColumn emits a placeholder for a column that has been dropped or is not public yet,
 // because pg_dump does not accept gaps in the column numbers.
 func (m *rowGenerator) emitDroppedColumn(rel catalog.ID, number int) error {
-	a := m.attribute(rel, number, "........pg.dropped."+strconv.Itoa(number)+"........", value.Of(value.Int4))
+	a := m.attributeRow(rel, number, "........pg.dropped."+strconv.Itoa(number)+"........", value.Of(value.Int4))
 	a["atttypid"], a["attstattarget"], a["attisdropped"] = 0, 0, true
-	return m.emit(a)
+	return m.emitRow(a)
 }
 
-func attributes(m *rowGenerator) error {
+func generateAttributes(m *rowGenerator) error {
 	for _, c := range m.relationsWithIndexes("attrelid") {
 		if c.IsSequence() {
-			if err := m.columns(c.ID, physical.SequenceColumns); err != nil {
+			if err := m.emitAttributes(c.ID, physical.SequenceColumns); err != nil {
 				return err
 			}
 			continue
@@ -154,7 +154,7 @@ func attributes(m *rowGenerator) error {
 			a["attnotnull"] = col.NotNull || c.IsKey(col.ID)
 			a["atthasdef"] = defaultOf(col) != nil
 			a["atthasmissing"] = col.Missing != nil
-			a["attacl"] = m.objects().aclOf(relationSecurable(c).column(id))
+			a["attacl"] = m.objects().aclOf(relationSecurable(c).withColumn(id))
 			if col.Generated != nil {
 				a["attgenerated"] = "s"
 			}
@@ -164,13 +164,13 @@ func attributes(m *rowGenerator) error {
 			case catalog.ByDefault:
 				a["attidentity"] = "d"
 			}
-			if err := m.emit(a); err != nil {
+			if err := m.emitRow(a); err != nil {
 				return err
 			}
 		}
 		for _, x := range indexesOf(c) {
 			for i, p := range x.parts {
-				if err := m.emit(m.attribute(x.id, i+1, p.name, p.typ)); err != nil {
+				if err := m.emitRow(m.attributeRow(x.id, i+1, p.name, p.typ)); err != nil {
 					return err
 				}
 			}
@@ -184,7 +184,7 @@ func defaultOID(c *catalog.Collection, column uint32) uint32 {
 	return 1<<31 | (uint32(c.ID)<<11|column)&(1<<31-1)
 }
 
-func defaults(m *rowGenerator) error {
+func generateDefaults(m *rowGenerator) error {
 	for _, c := range m.collections("adrelid") {
 		for i := range c.Columns {
 			col := &c.Columns[i]
@@ -192,7 +192,7 @@ func defaults(m *rowGenerator) error {
 			if e == nil || col.State != catalog.Public {
 				continue
 			}
-			err := m.emit(cols{"oid": defaultOID(c, col.ID), "adrelid": c.ID, "adnum": int(col.ID), "adbin": m.nodeTree(c, col)})
+			err := m.emitRow(cols{"oid": defaultOID(c, col.ID), "adrelid": c.ID, "adnum": int(col.ID), "adbin": m.nodeTree(c, col)})
 			if err != nil {
 				return err
 			}
@@ -261,7 +261,7 @@ func deparseWithCurrentNames(c *catalog.Collection, x *catalog.Expr, names expr.
 		e, parent = k.X, k // PostgreSQL does not show the implicit cast to the column's type
 	}
 	d := deparser{table: c, pretty: pretty, names: names}
-	d.expr(e, parent)
+	d.writeExpr(e, parent)
 	return d.b.String(), !d.unknown
 }
 
@@ -297,13 +297,13 @@ func literalText(s string, t value.Type) string {
 	return s + "::" + new(deparser).typeName(t.Bare())
 }
 
-// descriptions generates the rows of pg_description.
-func descriptions(m *rowGenerator) error {
+// generateDescriptions generates the rows of pg_description.
+func generateDescriptions(m *rowGenerator) error {
 	put := func(class int, oid catalog.ID, sub uint32, text string) error {
 		if text == "" {
 			return nil
 		}
-		return m.emit(cols{"objoid": oid, "classoid": class, "objsubid": sub, "description": text})
+		return m.emitRow(cols{"objoid": oid, "classoid": class, "objsubid": sub, "description": text})
 	}
 	add := func(oid catalog.ID, sub uint32, text string) error { return put(classOID, oid, sub, text) }
 	tables := m.relationsWithIndexes("objoid")
@@ -349,7 +349,7 @@ func descriptions(m *rowGenerator) error {
 	return objectCommentRows(m)
 }
 
-func constraints(m *rowGenerator) error {
+func generateConstraints(m *rowGenerator) error {
 	snap := m.v.Snapshot
 	for _, c := range m.collections("conrelid") {
 		base := func(oid catalog.ID, name, typ string, key []int64) cols {
@@ -367,9 +367,9 @@ func constraints(m *rowGenerator) error {
 			if x.primary {
 				kind = "p"
 			}
-			r := base(x.constraint, x.name, kind, x.columns())
+			r := base(x.constraint, x.name, kind, x.columnNumbers())
 			r["conindid"], r["connoinherit"], r["condeferrable"], r["condeferred"] = x.id, true, x.deferrable, x.deferred
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -380,17 +380,17 @@ func constraints(m *rowGenerator) error {
 				continue
 			}
 			from, to := foreignKeyColumns(k, parent)
-			r := base(k.ID, k.Name, "f", numbers(from))
+			r := base(k.ID, k.Name, "f", columnNumbers(from))
 			r["convalidated"], r["condeferrable"], r["condeferred"] = !k.NotValid, k.Deferrable, k.Deferred
-			r["confrelid"], r["conindid"], r["confkey"], r["connoinherit"] = parent.ID, cmp.Or(k.Index, parent.PrimaryKeyID), numbers(to), true
+			r["confrelid"], r["conindid"], r["confkey"], r["connoinherit"] = parent.ID, cmp.Or(k.Index, parent.PrimaryKeyID), columnNumbers(to), true
 			r["confupdtype"], r["confdeltype"], r["confmatchtype"] = refLetters[k.OnUpdate], refLetters[k.OnDelete], "s"
 			if k.MatchFull {
 				r["confmatchtype"] = "f"
 			}
 			if len(k.SetColumns) > 0 {
-				r["confdelsetcols"] = numbers(k.SetColumns)
+				r["confdelsetcols"] = columnNumbers(k.SetColumns)
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -398,7 +398,7 @@ func constraints(m *rowGenerator) error {
 			r := base(k.ID, k.Name, "c", columnsOf(&k.Expr))
 			r["conbin"] = expr.NodeTree(inParens(deparse(m.objects(), c, &k.Expr, false), false), deparse(m.objects(), c, &k.Expr, true))
 			r["convalidated"] = k.Valid()
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}

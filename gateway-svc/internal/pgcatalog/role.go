@@ -27,9 +27,9 @@ func (m *rowGenerator) ownerName(owner string) string {
 	return m.objects().RoleName(uint32(m.v.Snapshot.OwnerID(owner)))
 }
 
-// passwords returns a function that gives a role's password column. A table that only superusers
+// passwordColumnFunc returns a function that gives a role's password column. A table that only superusers
 // can read shows the verifier. Other tables show asterisks, whether or not the role has a password.
-func (m *rowGenerator) passwords() (func(*catalog.User) any, error) {
+func (m *rowGenerator) passwordColumnFunc() (func(*catalog.User) any, error) {
 	w, ok := m.objects().s.(PrivilegeSource)
 	if !ok || !m.t.restricted {
 		return func(*catalog.User) any { return "********" }, nil
@@ -66,9 +66,9 @@ func roleSettings(u *catalog.User) any {
 	return all
 }
 
-// roles generates the rows of pg_roles or pg_authid.
-func roles(m *rowGenerator) error {
-	password, err := m.passwords()
+// generateRoles generates the rows of pg_roles or pg_authid.
+func generateRoles(m *rowGenerator) error {
+	password, err := m.passwordColumnFunc()
 	if err != nil {
 		return err
 	}
@@ -93,9 +93,9 @@ func roles(m *rowGenerator) error {
 	return m.emitEach(rows...)
 }
 
-// users generates the rows of pg_user or pg_shadow: the roles that may log in.
-func users(m *rowGenerator) error {
-	password, err := m.passwords()
+// generateUsers generates the rows of pg_user or pg_shadow: the roles that may log in.
+func generateUsers(m *rowGenerator) error {
+	password, err := m.passwordColumnFunc()
 	if err != nil {
 		return err
 	}
@@ -111,8 +111,8 @@ func users(m *rowGenerator) error {
 	return m.emitEach(rows...)
 }
 
-// groups generates the rows of pg_group: the roles that may not log in.
-func groups(m *rowGenerator) error {
+// generateGroups generates the rows of pg_group: the roles that may not log in.
+func generateGroups(m *rowGenerator) error {
 	members := map[catalog.ID][]int64{}
 	for _, x := range m.v.Snapshot.Memberships() {
 		members[x.Role] = append(members[x.Role], int64(x.Member))
@@ -126,7 +126,7 @@ func groups(m *rowGenerator) error {
 	return m.emitEach(rows...)
 }
 
-func memberships(m *rowGenerator) error {
+func generateMemberships(m *rowGenerator) error {
 	var rows []cols
 	for _, x := range m.v.Snapshot.Memberships() {
 		rows = append(rows, cols{"roleid": x.Role, "member": x.Member, "grantor": x.Grantor, "admin_option": x.Admin})
@@ -160,7 +160,7 @@ func defaultACLs(m *rowGenerator) error {
 	for i, d := range catalog.DefaultACLs.All(m.v.Snapshot) {
 		rows = append(rows, cols{
 			"oid": defaultACLOID(i), "defaclrole": d.Role, "defaclnamespace": d.Schema,
-			"defaclobjtype": defaultACLKinds[d.Kind], "defaclacl": m.objects().acl(d.Grants),
+			"defaclobjtype": defaultACLKinds[d.Kind], "defaclacl": m.objects().aclValue(d.Grants),
 		})
 	}
 	return m.emitEach(rows...)
@@ -183,7 +183,7 @@ func roleDependencies(m *rowGenerator) error {
 			if id == catalog.Everybody || id == catalog.FirstUser || (&catalog.User{ID: id}).Predefined() {
 				continue
 			}
-			r := cols{"classid": m.t.of.named(class).id, "objid": oid, "objsubid": column, "refclassid": m.t.of.named("pg_authid").id, "refobjid": id, "deptype": kind}
+			r := cols{"classid": m.t.of.mustTable(class).id, "objid": oid, "objsubid": column, "refclassid": m.t.of.mustTable("pg_authid").id, "refobjid": id, "deptype": kind}
 			if class != "pg_database" {
 				r["dbid"] = databaseOID
 			}

@@ -89,7 +89,7 @@ func (m *rowGenerator) emitStaticRows() error {
 			}
 			c["prosrc"] = c["proname"].(value.Value).As(value.Text)
 		}
-		if err := m.emit(c); err != nil {
+		if err := m.emitRow(c); err != nil {
 			return err
 		}
 	}

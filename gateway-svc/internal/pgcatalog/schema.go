@@ -95,24 +95,24 @@ func readSchema() *Schema {
 		s.list = append(s.list, t)
 	}
 	for name, rows := range readRows() {
-		t := s.named(name)
+		t := s.mustTable(name)
 		t.lines, t.lineColumns = rows.lines, rows.columns
 	}
 	for _, name := range restricted {
-		s.named(name).restricted = true
+		s.mustTable(name).restricted = true
 	}
 	for name, f := range fixedSources() {
-		s.named(name).fixed = f
+		s.mustTable(name).fixed = f
 	}
 	for name, f := range withTypes(liveSources()) {
-		s.named(name).live = f
+		s.mustTable(name).live = f
 	}
 	return s
 }
 
-// named returns a system table, which must exist. The name is qualified unless the table is in
+// mustTable returns a system table, which must exist. The name is qualified unless the table is in
 // pg_catalog.
-func (s *Schema) named(name string) *table {
+func (s *Schema) mustTable(name string) *table {
 	schema, rest, found := strings.Cut(name, ".")
 	if !found {
 		schema, rest = pgCatalog, name
@@ -142,7 +142,7 @@ func readTable(fields []string) (*table, error) {
 		c.Type = columnType(typ)
 		t.columns = append(t.columns, c)
 		t.index[name] = i
-		t.blank = append(t.blank, zero(c))
+		t.blank = append(t.blank, unsetColumnValue(c))
 	}
 	return t, nil
 }
@@ -176,9 +176,9 @@ func columnType(name string) value.Type {
 	return t
 }
 
-// zero returns the value of a column that a row does not set: NULL if that is allowed, and
+// unsetColumnValue returns the value of a column that a row does not set: NULL if that is allowed, and
 // otherwise the type's zero value.
-func zero(c physical.VirtualColumn) value.Value {
+func unsetColumnValue(c physical.VirtualColumn) value.Value {
 	if !c.NotNull {
 		return value.Value{}
 	}

@@ -21,7 +21,7 @@ type PrivilegeSource interface {
 
 var noRights = security.NewRegistries().For(new(catalog.Snapshot))
 
-func (o *Objects) rights() *security.Snapshot {
+func (o *Objects) privilegeSnapshot() *security.Snapshot {
 	if w, ok := o.s.(PrivilegeSource); ok {
 		return w.Privileges()
 	}
@@ -33,7 +33,7 @@ func (o *Objects) currentRole() *security.Role {
 	if o.s == nil {
 		return nil
 	}
-	return o.rights().Role(o.s.User())
+	return o.privilegeSnapshot().Role(o.s.User())
 }
 
 // securable is an object on which roles can have privileges.
@@ -96,16 +96,16 @@ func (t *table) Refuses(role *security.Role) error {
 	case !t.restricted || role != nil && role.Superuser:
 		return nil
 	case t.kind == "v":
-		return denied("view", t.name)
+		return permissionDeniedError("view", t.name)
 	}
-	return denied("table", t.name)
+	return permissionDeniedError("table", t.name)
 }
 
-func denied(kind, name string) error {
+func permissionDeniedError(kind, name string) error {
 	return dberr.New(dberr.InsufficientPrivilege, "permission denied for %s %s", kind, name)
 }
 
-func (g securable) column(id uint32) securable {
+func (g securable) withColumn(id uint32) securable {
 	g.Column = id
 	return g
 }
@@ -113,13 +113,13 @@ func (g securable) column(id uint32) securable {
 // heldPrivileges returns the privileges of a role on an object, and those that it may grant. The
 // privileges on a column include those on its table.
 func (o *Objects) heldPrivileges(role *security.Role, g securable) (has, grantable catalog.Privileges) {
-	switch rights := o.rights(); {
+	switch rights := o.privilegeSnapshot(); {
 	case role != nil && role.Superuser:
 		return ^catalog.Privileges(0), ^catalog.Privileges(0)
 	case g.fixed != nil:
 		return role.Granted(g.fixed)
 	case g.Column != 0:
-		has, grantable = o.heldPrivileges(role, g.column(0))
+		has, grantable = o.heldPrivileges(role, g.withColumn(0))
 		fallthrough
 	default:
 		return has | rights.Privileges(role, g.Object, g.owner), grantable | rights.Grantable(role, g.Object, g.owner)
@@ -134,14 +134,14 @@ func (o *Objects) hasAnyPrivilege(g securable, some catalog.Privileges) bool {
 
 // checkSchemaUsage returns an error unless the current role may look up names in the schema.
 func (o *Objects) checkSchemaUsage(schema string) error {
-	if !o.rights().MayUse(o.snap, o.currentRole(), schema) {
-		return denied("schema", schema)
+	if !o.privilegeSnapshot().MayUse(o.snap, o.currentRole(), schema) {
+		return permissionDeniedError("schema", schema)
 	}
 	return nil
 }
 
-// grants returns the grants on an object.
-func (o *Objects) grants(g securable) []catalog.Grant {
+// grantsOn returns the grants on an object.
+func (o *Objects) grantsOn(g securable) []catalog.Grant {
 	if g.fixed != nil {
 		return g.fixed
 	}
@@ -155,7 +155,7 @@ func (o *Objects) aclOf(g securable) value.Value {
 	if acl == nil && !g.hasSpecialInitialGrants() || acl != nil && g.Column != 0 && len(acl.Grants) == 0 {
 		return value.Value{}
 	}
-	return o.acl(o.grants(g))
+	return o.aclValue(o.grantsOn(g))
 }
 
 // hasSpecialInitialGrants reports whether an object's initial grants differ from the default for
@@ -211,9 +211,9 @@ func initialPrivileges(m *rowGenerator) error {
 		if grants == nil {
 			grants = g.FirstGrants(snap.OwnerID(g.owner))
 		}
-		rows = append(rows, cols{"objoid": g.ID, "classoid": m.t.of.named(class).id, "privtype": "i", "initprivs": o.acl(grants)})
+		rows = append(rows, cols{"objoid": g.ID, "classoid": m.t.of.mustTable(class).id, "privtype": "i", "initprivs": o.aclValue(grants)})
 	}
-	for _, name := range append(schemas(snap), pgCatalog) {
+	for _, name := range append(userSchemaNames(snap), pgCatalog) {
 		add("pg_namespace", schemaSecurable(snap, name))
 	}
 	for _, t := range m.t.of.list {
@@ -227,10 +227,10 @@ func initialPrivileges(m *rowGenerator) error {
 	return m.emitEach(rows...)
 }
 
-// owns reports whether the current role has the privileges of the given owner.
-func (m *rowGenerator) owns(owner string) bool {
+// hasPrivilegesOf reports whether the current role has the privileges of the given owner.
+func (m *rowGenerator) hasPrivilegesOf(owner string) bool {
 	o := m.objects()
-	return o.rights().Owns(o.currentRole(), owner)
+	return o.privilegeSnapshot().Owns(o.currentRole(), owner)
 }
 
 // anyRight is the privilege set for rows that are shown to a role with any privilege on the object.
@@ -243,17 +243,17 @@ const (
 // canSee reports whether information_schema shows an object to the current role: the role must own it
 // or have one of the given privileges.
 func (m *rowGenerator) canSee(g securable, some catalog.Privileges) bool {
-	return g.fixed == nil && m.owns(g.owner) || m.objects().hasAnyPrivilege(g, some)
+	return g.fixed == nil && m.hasPrivilegesOf(g.owner) || m.objects().hasAnyPrivilege(g, some)
 }
 
 func (m *rowGenerator) canSeeColumn(c *catalog.Collection, id uint32) bool {
-	return m.canSee(relationSecurable(c).column(id), catalog.ColumnPrivileges)
+	return m.canSee(relationSecurable(c).withColumn(id), catalog.ColumnPrivileges)
 }
 
 // canSeeRelation is like canSee, but a privilege on one column is enough.
 func (m *rowGenerator) canSeeRelation(c *catalog.Collection, some catalog.Privileges) bool {
 	g := relationSecurable(c)
 	return m.canSee(g, some) || slices.ContainsFunc(c.Columns, func(col catalog.Column) bool {
-		return m.objects().hasAnyPrivilege(g.column(col.ID), some&catalog.ColumnPrivileges)
+		return m.objects().hasAnyPrivilege(g.withColumn(col.ID), some&catalog.ColumnPrivileges)
 	})
 }

@@ -38,10 +38,10 @@ func (m *rowGenerator) sequenceClass(c *catalog.Collection, schema, owner uint32
 	if !m.mayMatch("relname", c.Name) {
 		return nil
 	}
-	r := relation(c.ID, c.Name, "S", schema, owner)
+	r := classRow(c.ID, c.Name, "S", schema, owner)
 	r["relnatts"], r["reltuples"], r["relpages"] = len(physical.SequenceColumns), 1, 1
 	r["relacl"] = m.objects().aclOf(relationSecurable(c))
-	return m.emit(r)
+	return m.emitRow(r)
 }
 
 // emitOwnership emits the dependency of a sequence on the column that owns it. The dependency is
@@ -54,7 +54,7 @@ func (m *rowGenerator) emitOwnership(c *catalog.Collection) error {
 	if isIdentitySequence(m.v.Snapshot, c) {
 		kind = "i"
 	}
-	return m.emit(cols{
+	return m.emitRow(cols{
 		"classid": classOID, "objid": c.ID, "refclassid": classOID, "refobjid": c.OwnedBy.Collection,
 		"refobjsubid": c.OwnedBy.Column, "deptype": kind,
 	})
@@ -73,10 +73,10 @@ func isIdentitySequence(snap *catalog.Snapshot, c *catalog.Collection) bool {
 	return col != nil && col.Identity != catalog.NoIdentity && col.Sequence == c.ID
 }
 
-func sequences(m *rowGenerator) error {
+func generateSequences(m *rowGenerator) error {
 	for _, c := range m.sequences("seqrelid") {
 		o := c.Sequence
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"seqrelid": c.ID, "seqtypid": value.Of(o.Type).OID(), "seqstart": o.Start, "seqincrement": o.Increment,
 			"seqmax": o.Max, "seqmin": o.Min, "seqcache": o.Cache, "seqcycle": o.Cycle,
 		})
@@ -108,7 +108,7 @@ func sequenceViews(m *rowGenerator) error {
 				r["last_value"] = last
 			}
 		}
-		if err := m.emit(r); err != nil {
+		if err := m.emitRow(r); err != nil {
 			return err
 		}
 	}
@@ -124,11 +124,11 @@ func infoSequences(m *rowGenerator) error {
 		}
 		o, t := c.Sequence, cols{}
 		describeType(t, value.Of(o.Type))
-		err := m.emit(cols{
-			"sequence_catalog": m.database(), "sequence_schema": c.Schema, "sequence_name": c.Name, "data_type": t["data_type"],
+		err := m.emitRow(cols{
+			"sequence_catalog": m.databaseName(), "sequence_schema": c.Schema, "sequence_name": c.Name, "data_type": t["data_type"],
 			"numeric_precision": t["numeric_precision"], "numeric_precision_radix": 2, "numeric_scale": 0,
-			"start_value": digits(o.Start), "minimum_value": digits(o.Min), "maximum_value": digits(o.Max),
-			"increment": digits(o.Increment), "cycle_option": yesNo(o.Cycle),
+			"start_value": formatInt(o.Start), "minimum_value": formatInt(o.Min), "maximum_value": formatInt(o.Max),
+			"increment": formatInt(o.Increment), "cycle_option": yesNo(o.Cycle),
 		})
 		if err != nil {
 			return err
@@ -137,7 +137,7 @@ func infoSequences(m *rowGenerator) error {
 	return nil
 }
 
-func digits(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
 // describeIdentity fills in the columns of information_schema.columns that describe an identity column.
 func (m *rowGenerator) describeIdentity(r cols, col *catalog.Column) {
@@ -150,8 +150,8 @@ func (m *rowGenerator) describeIdentity(r cols, col *catalog.Column) {
 		return
 	}
 	o := c.Sequence
-	r["identity_start"], r["identity_increment"] = digits(o.Start), digits(o.Increment)
-	r["identity_maximum"], r["identity_minimum"], r["identity_cycle"] = digits(o.Max), digits(o.Min), yesNo(o.Cycle)
+	r["identity_start"], r["identity_increment"] = formatInt(o.Start), formatInt(o.Increment)
+	r["identity_maximum"], r["identity_minimum"], r["identity_cycle"] = formatInt(o.Max), formatInt(o.Min), yesNo(o.Cycle)
 }
 
 // sequenceStatistics generates a statistics row for each sequence. NodeDB does not collect the
@@ -161,7 +161,7 @@ func sequenceStatistics(m *rowGenerator) error {
 		if !m.mayMatch("relname", c.Name) {
 			continue
 		}
-		err := m.emit(cols{"relid": c.ID, "schemaname": c.Schema, "relname": c.Name, "blks_read": 0, "blks_hit": 0})
+		err := m.emitRow(cols{"relid": c.ID, "schemaname": c.Schema, "relname": c.Name, "blks_read": 0, "blks_hit": 0})
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ var _ fn.SequenceCatalog = (*Objects)(nil)
 // SerialSequence returns the qualified name of the sequence that a column owns, or "" if there is
 // none.
 func (o *Objects) SerialSequence(table uint32, column string) (string, error) {
-	r, ok := o.relation(table)
+	r, ok := o.findRelationByOID(table)
 	c := r.table
 	if !ok || c == nil || r.index != nil {
 		return "", nil
@@ -196,13 +196,13 @@ func (o *Objects) SerialSequence(table uint32, column string) (string, error) {
 
 // SequenceOptions returns the options of a sequence.
 func (o *Objects) SequenceOptions(oid uint32) (*sequence.Options, error) {
-	switch r, ok := o.relation(oid); {
+	switch r, ok := o.findRelationByOID(oid); {
 	case !ok:
 		return nil, dberr.New(dberr.UndefinedTable, "sequence with OID %d does not exist", oid)
 	case r.table == nil || !r.table.IsSequence():
 		return nil, notSequence(r)
 	case !o.hasAnyPrivilege(relationSecurable(r.table), anyRight):
-		return nil, denied("sequence", r.name)
+		return nil, permissionDeniedError("sequence", r.name)
 	default:
 		return r.table.Sequence, nil
 	}

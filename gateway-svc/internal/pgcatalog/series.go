@@ -19,7 +19,7 @@ func (m *rowGenerator) timeSeries() []*catalog.Collection {
 // seriesCollections generates the rows of nodedb_series.
 func seriesCollections(m *rowGenerator) error {
 	for _, c := range m.timeSeries() {
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"relid": uint32(c.ID), "schema_name": c.Schema, "collection_name": c.Name,
 			"slice_seconds": value.NewInt(value.Int8, c.Series.Slice), "max_series": value.NewInt(value.Int8, c.Series.MaxSeries),
 		})
@@ -36,7 +36,7 @@ func retentionPolicies(m *rowGenerator) error {
 		if c.Retention == nil {
 			continue
 		}
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"relid": uint32(c.ID), "schema_name": c.Schema, "collection_name": c.Name,
 			"policy_name": c.Retention.Name, "drop_after": c.Retention.Interval(), "paused": c.Retention.Paused,
 		})
@@ -55,7 +55,7 @@ func seriesColumns(m *rowGenerator) error {
 			if col.State != catalog.Public {
 				continue
 			}
-			err := m.emit(cols{
+			err := m.emitRow(cols{
 				"relid": uint32(c.ID), "schema_name": c.Schema, "collection_name": c.Name, "column_name": col.Name,
 				"column_number": int(col.ID), "role": cmp.Or(string(col.SeriesRole), "field"), "data_type": value.FormatType(col.Type),
 			})

@@ -12,11 +12,11 @@ import (
 // utf8 is the value of pg_database.encoding for UTF-8.
 const utf8 = 6
 
-func databases(m *rowGenerator) error {
+func generateDatabases(m *rowGenerator) error {
 	g := databaseSecurable(m.v.Snapshot)
-	return m.emit(cols{
+	return m.emitRow(cols{
 		"datdba": ownerOID(m.v.Snapshot, g.owner), "datacl": m.objects().aclOf(g),
-		"oid": databaseOID, "datname": m.database(), "encoding": utf8, "datlocprovider": "c",
+		"oid": databaseOID, "datname": m.databaseName(), "encoding": utf8, "datlocprovider": "c",
 		"datallowconn": true, "datconnlimit": -1, "dattablespace": defaultSpace, "datcollate": "C", "datctype": "C",
 	})
 }
@@ -40,7 +40,7 @@ func settingRows(m *rowGenerator) error {
 		if v != p.Default {
 			source = "session"
 		}
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"name": p.Name, "setting": v, "category": "Customized Options", "short_desc": p.Short, "context": about,
 			"vartype": "string", "source": source, "boot_val": p.Default, "reset_val": p.Default, "pending_restart": false,
 		})
@@ -51,14 +51,14 @@ func settingRows(m *rowGenerator) error {
 	return nil
 }
 
-// instant converts microseconds since 1970 to a timestamptz.
-func instant(micros int64) value.Value {
+// timestampFromUnixMicros converts microseconds since 1970 to a timestamptz.
+func timestampFromUnixMicros(micros int64) value.Value {
 	const y2000 = 946684800 * 1e6
 	return value.NewInt(value.Timestamptz, micros-y2000)
 }
 
 func databaseStatistics(m *rowGenerator) error {
-	return m.emit(cols{"datid": databaseOID, "datname": m.database()})
+	return m.emitRow(cols{"datid": databaseOID, "datname": m.databaseName()})
 }
 
 // tableStatistics generates a statistics row for each table. NodeDB does not collect the counters.
@@ -67,7 +67,7 @@ func tableStatistics(m *rowGenerator) error {
 		if !m.mayMatch("relname", c.Name) {
 			continue
 		}
-		if err := m.emit(cols{"relid": c.ID, "schemaname": c.Schema, "relname": c.Name}); err != nil {
+		if err := m.emitRow(cols{"relid": c.ID, "schemaname": c.Schema, "relname": c.Name}); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func tableStatistics(m *rowGenerator) error {
 func indexStatistics(m *rowGenerator) error {
 	for _, c := range m.collections("relid") {
 		for _, x := range indexesOf(c) {
-			err := m.emit(cols{
+			err := m.emitRow(cols{
 				"relid": c.ID, "indexrelid": x.id, "schemaname": c.Schema, "relname": c.Name, "indexrelname": x.name,
 			})
 			if err != nil {
@@ -93,7 +93,7 @@ func systemTables(m *rowGenerator) error {
 		if t.kind != "r" {
 			continue
 		}
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"schemaname": t.schema, "tablename": t.name, "hasindexes": false, "hasrules": false, "hastriggers": false,
 			"rowsecurity": false,
 		})
@@ -109,19 +109,19 @@ func systemViews(m *rowGenerator) error {
 		if t.kind != "v" {
 			continue
 		}
-		if err := m.emit(cols{"schemaname": t.schema, "viewname": t.name}); err != nil {
+		if err := m.emitRow(cols{"schemaname": t.schema, "viewname": t.name}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func tables(m *rowGenerator) error {
+func generateTables(m *rowGenerator) error {
 	for _, c := range m.ofKind("", "table") {
 		if !m.mayMatch("tablename", c.Name) {
 			continue
 		}
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"schemaname": c.Schema, "tablename": c.Name, "tableowner": m.ownerName(c.Owner),
 			"hasindexes": !c.HiddenKey || len(c.Indexes) > 0, "hasrules": false, "hastriggers": false, "rowsecurity": c.RowSecurity,
 		})
@@ -138,7 +138,7 @@ func indexViews(m *rowGenerator) error {
 			continue
 		}
 		for _, x := range indexesOf(c) {
-			err := m.emit(cols{
+			err := m.emitRow(cols{
 				"schemaname": c.Schema, "tablename": c.Name, "indexname": x.name, "indexdef": x.definition(m.objects(), false, false),
 			})
 			if err != nil {
@@ -149,9 +149,9 @@ func indexViews(m *rowGenerator) error {
 	return nil
 }
 
-// dependencies generates the rows of pg_depend that clients use. For example, an index depends on
+// generateDependencies generates the rows of pg_depend that clients use. For example, an index depends on
 // its constraint, a default on its column, and a sequence on the column that owns it.
-func dependencies(m *rowGenerator) error {
+func generateDependencies(m *rowGenerator) error {
 	for _, c := range m.v.Snapshot.Collections() {
 		if err := m.emitSchemaDependency(c); err != nil {
 			return err
@@ -172,15 +172,15 @@ func dependencies(m *rowGenerator) error {
 			if x.constraint == 0 {
 				continue
 			}
-			err := m.emit(cols{
+			err := m.emitRow(cols{
 				"classid": classOID, "objid": x.id, "refclassid": constraintOID, "refobjid": x.constraint,
 				"deptype": "i",
 			})
 			if err != nil {
 				return err
 			}
-			for _, id := range x.columns() {
-				err := m.emit(cols{
+			for _, id := range x.columnNumbers() {
+				err := m.emitRow(cols{
 					"classid": constraintOID, "objid": x.constraint, "refclassid": classOID, "refobjid": c.ID,
 					"refobjsubid": id, "deptype": "a",
 				})
@@ -195,7 +195,7 @@ func dependencies(m *rowGenerator) error {
 			if def == nil || col.State != catalog.Public {
 				continue
 			}
-			err := m.emit(cols{
+			err := m.emitRow(cols{
 				"classid": attrdefOID, "objid": defaultOID(c, col.ID), "refclassid": classOID, "refobjid": c.ID,
 				"refobjsubid": col.ID, "deptype": "a",
 			})
@@ -207,7 +207,7 @@ func dependencies(m *rowGenerator) error {
 				continue // the default is shown as it was written
 			}
 			for _, oid := range relationsOf(e) {
-				err := m.emit(cols{
+				err := m.emitRow(cols{
 					"classid": attrdefOID, "objid": defaultOID(c, col.ID), "refclassid": classOID, "refobjid": oid, "deptype": "n",
 				})
 				if err != nil {

@@ -19,8 +19,8 @@ func preparedStatements(m *rowGenerator) error {
 		for i, oid := range s.Params {
 			types[i] = int64(oid)
 		}
-		err := m.emit(cols{
-			"name": s.Name, "statement": s.Text, "prepare_time": instant(s.Since), "parameter_types": types,
+		err := m.emitRow(cols{
+			"name": s.Name, "statement": s.Text, "prepare_time": timestampFromUnixMicros(s.Since), "parameter_types": types,
 			"from_sql": s.FromSQL, "generic_plans": int(s.Runs), "custom_plans": 0,
 		})
 		if err != nil {
@@ -30,13 +30,13 @@ func preparedStatements(m *rowGenerator) error {
 	return nil
 }
 
-// cursors generates the rows of pg_cursors: the session's cursors and protocol-level portals. None
+// generateCursors generates the rows of pg_cursors: the session's cursors and protocol-level portals. None
 // of them is scrollable.
-func cursors(m *rowGenerator) error {
+func generateCursors(m *rowGenerator) error {
 	for _, c := range m.v.SessionObjects.Cursors {
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"name": c.Name, "statement": c.Text, "is_holdable": c.Hold, "is_binary": c.Binary, "is_scrollable": false,
-			"creation_time": instant(c.Since),
+			"creation_time": timestampFromUnixMicros(c.Since),
 		})
 		if err != nil {
 			return err
@@ -55,7 +55,7 @@ var zones string
 // in times.
 func zoneAbbreviations(m *rowGenerator) error {
 	for _, abbrev := range slices.Sorted(maps.Keys(calendar.Abbreviations)) {
-		err := m.emit(cols{
+		err := m.emitRow(cols{
 			"abbrev": strings.ToUpper(abbrev), "is_dst": calendar.Summer[abbrev],
 			"utc_offset": value.NewInterval(0, 0, int64(calendar.Abbreviations[abbrev])*1e6),
 		})
@@ -78,7 +78,7 @@ func zoneNames(m *rowGenerator) error {
 		}
 		now := m.v.C.StmtTime.In(loc)
 		abbrev, east := now.Zone()
-		err = m.emit(cols{
+		err = m.emitRow(cols{
 			"name": name, "abbrev": abbrev, "utc_offset": value.NewInterval(0, 0, int64(east)*1e6), "is_dst": now.IsDST(),
 		})
 		if err != nil {

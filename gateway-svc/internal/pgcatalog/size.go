@@ -17,9 +17,9 @@ func Measured(snap *catalog.Snapshot, s expr.Session, function string, object va
 	database, global := whole && matchesArg(object, s.Database(), databaseOID), space && matchesArg(object, "pg_global", defaultSpace+1)
 	switch oversees := o.currentRole().Inherits(catalog.ReadAllStats); {
 	case database && !oversees && !o.hasAnyPrivilege(databaseSecurable(snap), catalog.ConnectPrivilege):
-		return nil, false, denied("database", s.Database())
+		return nil, false, permissionDeniedError("database", s.Database())
 	case global && !oversees:
-		return nil, false, denied("tablespace", "pg_global")
+		return nil, false, permissionDeniedError("tablespace", "pg_global")
 	case database, space && matchesArg(object, "pg_default", defaultSpace):
 		return []plan.Size{{}}, true, nil
 	case global:

@@ -85,7 +85,7 @@ func (t *table) computeFixedRows() {
 // fixedRows calls row for the fixed rows that may satisfy the equality conditions in equal.
 func (t *table) fixedRows(equal map[int]value.Value, row func([]value.Value) error) error {
 	for col, v := range equal {
-		if !indexed(v.Kind()) || v.Kind() != t.columns[col].Type.Kind {
+		if !isIndexable(v.Kind()) || v.Kind() != t.columns[col].Type.Kind {
 			continue
 		}
 		for _, i := range t.indexOn(col)[v] {
@@ -103,9 +103,9 @@ func (t *table) fixedRows(equal map[int]value.Value, row func([]value.Value) err
 	return nil
 }
 
-// indexed reports whether equal values of kind k are identical as Go values, so that they can be
+// isIndexable reports whether equal values of kind k are identical as Go values, so that they can be
 // map keys.
-func indexed(k value.Kind) bool {
+func isIndexable(k value.Kind) bool {
 	switch k {
 	case value.OID, value.Name, value.Text, value.Int2, value.Int4, value.Regproc:
 		return true

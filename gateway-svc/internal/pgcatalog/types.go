@@ -11,20 +11,20 @@ type typeLayout struct {
 }
 
 func (s *Schema) readLayouts() map[uint32]typeLayout {
-	t := s.named("pg_type")
+	t := s.mustTable("pg_type")
 	t.once.Do(t.computeFixedRows)
 	all := map[uint32]typeLayout{}
 	for _, r := range t.rows {
 		all[uint32(r[t.index["oid"]].Int())] = typeLayout{
 			byValue: r[t.index["typbyval"]].Bool(), collation: uint32(r[t.index["typcollation"]].Int()),
-			align: letter(r[t.index["typalign"]]), storage: letter(r[t.index["typstorage"]]),
+			align: charText(r[t.index["typalign"]]), storage: charText(r[t.index["typstorage"]]),
 			output: uint32(r[t.index["typoutput"]].Int()), send: uint32(r[t.index["typsend"]].Int()),
 		}
 	}
 	return all
 }
 
-func letter(v value.Value) string { return string([]byte{byte(v.Int())}) }
+func charText(v value.Value) string { return string([]byte{byte(v.Int())}) }
 
 func (s *Schema) physicalOf(t value.Type) typeLayout {
 	t.Ref = 0 // treat user-defined types as anyenum and record
@@ -35,7 +35,7 @@ func (s *Schema) physicalOf(t value.Type) typeLayout {
 }
 
 func (s *Schema) readMethods() map[string]uint32 {
-	t := s.named("pg_am")
+	t := s.mustTable("pg_am")
 	t.once.Do(t.computeFixedRows)
 	all := map[string]uint32{}
 	for _, r := range t.rows {
@@ -52,7 +52,7 @@ type opclass struct {
 }
 
 func (s *Schema) readOpclasses() map[opclass]uint32 {
-	t := s.named("pg_opclass")
+	t := s.mustTable("pg_opclass")
 	t.once.Do(t.computeFixedRows)
 	all := map[opclass]uint32{}
 	for _, r := range t.rows {
@@ -89,12 +89,12 @@ func vectorTypes(m *rowGenerator) error {
 		"typcategory": "U", "typtype": "b", "typlen": -1, "typdelim": ",", "typisdefined": true, "typtypmod": -1,
 		"typnamespace": pgCatalogOID, "typowner": firstSuperuser, "typalign": "i", "typstorage": "x",
 	}
-	if err := m.emit(base); err != nil {
+	if err := m.emitRow(base); err != nil {
 		return err
 	}
 	base["oid"], base["typname"], base["typelem"] = base["typarray"], "_vector", base["oid"]
 	base["typarray"], base["typcategory"], base["typsubscript"] = 0, "A", arraySubscripts
-	return m.emit(base)
+	return m.emitRow(base)
 }
 
 // castCalls reports whether PostgreSQL implements a cast with a function, as opposed to a
@@ -104,7 +104,7 @@ func (s *Schema) castCalls(from, to value.Type) bool {
 }
 
 func (s *Schema) readCastFuncs() map[[2]uint32]bool {
-	t := s.named("pg_cast")
+	t := s.mustTable("pg_cast")
 	t.once.Do(t.computeFixedRows)
 	all := map[[2]uint32]bool{}
 	for _, r := range t.rows {

@@ -66,7 +66,7 @@ func eachType(form catalog.Form, rows func(*rowGenerator, *catalog.Type) []cols)
 
 func (m *rowGenerator) emitEach(rows ...cols) error {
 	for _, r := range rows {
-		if err := m.emit(r); err != nil {
+		if err := m.emitRow(r); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (m *rowGenerator) typeRows(t *catalog.Type) (self, array cols) {
 
 // declaredAttribute is like attribute for a column that may have a domain type or a collation.
 func (m *rowGenerator) declaredAttribute(rel catalog.ID, col *catalog.Column) cols {
-	a := m.attribute(rel, int(col.ID), col.Name, col.Type)
+	a := m.attributeRow(rel, int(col.ID), col.Name, col.Type)
 	a["attcollation"] = m.t.of.collationOf(col.Type, col.Collation)
 	if id, array := catalog.ElemOID(col.Domain); id != 0 {
 		a["atttypid"], a["atttypmod"] = col.Domain, -1
@@ -161,7 +161,7 @@ func enumLabels(_ *rowGenerator, t *catalog.Type) (rows []cols) {
 }
 
 func compositeClass(m *rowGenerator, t *catalog.Type) []cols {
-	r := relation(t.Relation(), t.Name, "c", namespaceOID(m.v.Snapshot, t.Schema), ownerOID(m.v.Snapshot, t.Owner))
+	r := classRow(t.Relation(), t.Name, "c", namespaceOID(m.v.Snapshot, t.Schema), ownerOID(m.v.Snapshot, t.Owner))
 	r["reltype"], r["relnatts"], r["relfilenode"] = t.ID, len(t.Columns), 0
 	return []cols{r}
 }
@@ -262,7 +262,7 @@ func (o *Objects) userType(oid uint32) (name string, visible bool) {
 
 // userTypeNamed returns the OID of a user-defined type or its array type, or 0 if there is none.
 func (o *Objects) userTypeNamed(parts []string, array bool) uint32 {
-	path, name := o.path(), parts[len(parts)-1]
+	path, name := o.effectiveSearchPath(), parts[len(parts)-1]
 	if len(parts) > 1 {
 		path = parts[len(parts)-2:][:1]
 	}

@@ -11,10 +11,10 @@ func (m *rowGenerator) describeDeclared(r cols, col *catalog.Column) {
 	t := m.v.Snapshot.Type(id)
 	if t == nil {
 		describeType(r, col.Type)
-		r["udt_catalog"], r["udt_schema"] = m.database(), pgCatalog
+		r["udt_catalog"], r["udt_schema"] = m.databaseName(), pgCatalog
 		return
 	}
-	r["data_type"], r["udt_catalog"], r["udt_schema"], r["udt_name"] = "USER-DEFINED", m.database(), t.Schema, t.Name
+	r["data_type"], r["udt_catalog"], r["udt_schema"], r["udt_name"] = "USER-DEFINED", m.databaseName(), t.Schema, t.Name
 	if array {
 		r["data_type"], r["udt_name"] = "ARRAY", arrayName(t)
 	}
@@ -24,7 +24,7 @@ func (m *rowGenerator) describeDeclared(r cols, col *catalog.Column) {
 // describes the domain's immediate base type.
 func (m *rowGenerator) describeColumn(r cols, col *catalog.Column) {
 	if t := m.v.Snapshot.Type(col.Domain); t != nil {
-		r["domain_catalog"], r["domain_schema"], r["domain_name"] = m.database(), t.Schema, t.Name
+		r["domain_catalog"], r["domain_schema"], r["domain_name"] = m.databaseName(), t.Schema, t.Name
 		if col = &t.Columns[0]; col.NotNull {
 			r["is_nullable"] = "NO"
 		}
@@ -33,7 +33,7 @@ func (m *rowGenerator) describeColumn(r cols, col *catalog.Column) {
 }
 
 func infoDomain(m *rowGenerator, t *catalog.Type) []cols {
-	r, base := cols{"domain_catalog": m.database(), "domain_schema": t.Schema, "domain_name": t.Name, "dtd_identifier": "1"}, &t.Columns[0]
+	r, base := cols{"domain_catalog": m.databaseName(), "domain_schema": t.Schema, "domain_name": t.Name, "dtd_identifier": "1"}, &t.Columns[0]
 	m.describeDeclared(r, base)
 	if base.Type.Kind == value.Array && r["udt_schema"] == pgCatalog {
 		r["data_type"] = value.FormatType(base.Type.Bare())
@@ -47,20 +47,20 @@ func infoDomain(m *rowGenerator, t *catalog.Type) []cols {
 func infoDomainConstraints(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	for _, k := range t.Checks {
 		rows = append(rows, cols{
-			"constraint_catalog": m.database(), "constraint_schema": t.Schema, "constraint_name": k.Name,
-			"domain_catalog": m.database(), "domain_schema": t.Schema, "domain_name": t.Name, "is_deferrable": "NO", "initially_deferred": "NO",
+			"constraint_catalog": m.databaseName(), "constraint_schema": t.Schema, "constraint_name": k.Name,
+			"domain_catalog": m.databaseName(), "domain_schema": t.Schema, "domain_name": t.Name, "is_deferrable": "NO", "initially_deferred": "NO",
 		})
 	}
 	return rows
 }
 
 func infoDomainChecks(m *rowGenerator, t *catalog.Type) (rows []cols) {
-	if !m.owns(t.Owner) {
+	if !m.hasPrivilegesOf(t.Owner) {
 		return nil
 	}
 	for _, k := range t.Checks {
 		rows = append(rows, cols{
-			"constraint_catalog": m.database(), "constraint_schema": t.Schema, "constraint_name": k.Name,
+			"constraint_catalog": m.databaseName(), "constraint_schema": t.Schema, "constraint_name": k.Name,
 			"check_clause": "(" + inParens(deparse(m.objects(), t.AsTable(), &k.Expr, false), false) + ")",
 		})
 	}
@@ -71,10 +71,10 @@ func infoDomainUsage(m *rowGenerator) error {
 	var rows []cols
 	for _, c := range m.v.Snapshot.Collections() {
 		for _, col := range c.Columns {
-			if t := m.v.Snapshot.Type(col.Domain); t != nil && col.State == catalog.Public && m.owns(t.Owner) {
+			if t := m.v.Snapshot.Type(col.Domain); t != nil && col.State == catalog.Public && m.hasPrivilegesOf(t.Owner) {
 				rows = append(rows, cols{
-					"domain_catalog": m.database(), "domain_schema": t.Schema, "domain_name": t.Name,
-					"table_catalog": m.database(), "table_schema": c.Schema, "table_name": c.Name, "column_name": col.Name,
+					"domain_catalog": m.databaseName(), "domain_schema": t.Schema, "domain_name": t.Name,
+					"table_catalog": m.databaseName(), "table_schema": c.Schema, "table_name": c.Name, "column_name": col.Name,
 				})
 			}
 		}
@@ -84,7 +84,7 @@ func infoDomainUsage(m *rowGenerator) error {
 
 func infoComposite(m *rowGenerator, t *catalog.Type) []cols {
 	return []cols{{
-		"user_defined_type_catalog": m.database(), "user_defined_type_schema": t.Schema, "user_defined_type_name": t.Name,
+		"user_defined_type_catalog": m.databaseName(), "user_defined_type_schema": t.Schema, "user_defined_type_name": t.Name,
 		"user_defined_type_category": "STRUCTURED", "is_instantiable": "YES",
 	}}
 }
@@ -92,11 +92,11 @@ func infoComposite(m *rowGenerator, t *catalog.Type) []cols {
 func infoAttributes(m *rowGenerator, t *catalog.Type) (rows []cols) {
 	for i := range t.Columns {
 		r := cols{
-			"attribute_name": t.Columns[i].Name, "ordinal_position": i + 1, "is_nullable": "YES", "dtd_identifier": decimal(i + 1),
+			"attribute_name": t.Columns[i].Name, "ordinal_position": i + 1, "is_nullable": "YES", "dtd_identifier": formatDecimal(i + 1),
 			"is_derived_reference_attribute": "NO",
 		}
 		m.describeDeclared(r, &t.Columns[i])
-		r["attribute_udt_catalog"], r["attribute_udt_schema"], r["attribute_udt_name"] = m.database(), r["udt_schema"], r["udt_name"]
+		r["attribute_udt_catalog"], r["attribute_udt_schema"], r["attribute_udt_name"] = m.databaseName(), r["udt_schema"], r["udt_name"]
 		r["udt_schema"], r["udt_name"] = t.Schema, t.Name
 		rows = append(rows, r)
 	}

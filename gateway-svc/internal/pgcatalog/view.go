@@ -74,14 +74,14 @@ func (m *rowGenerator) eachView(kind, column string, row func(c *catalog.Collect
 		text, _ := m.objects().Definition("pg_get_viewdef", uint32(c.ID), 0, false)
 		r := row(c, text)
 		r[column] = c.Name
-		if err := m.emit(r); err != nil {
+		if err := m.emitRow(r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func views(m *rowGenerator) error {
+func generateViews(m *rowGenerator) error {
 	return m.eachView("view", "viewname", func(c *catalog.Collection, text string) cols {
 		return cols{"schemaname": c.Schema, "viewowner": m.ownerName(c.Owner), "definition": text}
 	})
@@ -100,11 +100,11 @@ func infoUserViews(m *rowGenerator) error {
 	return m.eachView("view", "table_name", func(c *catalog.Collection, text string) cols {
 		writable := yesNo(viewdef.Updatable(m.v.Snapshot, c))
 		var definition any
-		if m.owns(c.Owner) {
+		if m.hasPrivilegesOf(c.Owner) {
 			definition = text
 		}
 		return cols{
-			"table_catalog": m.database(), "table_schema": c.Schema, "view_definition": definition,
+			"table_catalog": m.databaseName(), "table_schema": c.Schema, "view_definition": definition,
 			"check_option": strings.ToUpper(cmp.Or(viewdef.Option(c.View, "check_option"), "none")),
 			"is_updatable": writable, "is_insertable_into": writable,
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
@@ -136,17 +136,17 @@ func infoViewUsage(m *rowGenerator) error {
 	for _, c := range m.ofKind("", "view") {
 		for _, u := range usedByView(c.View, columns) {
 			of := m.v.Snapshot.Collection(u.Collection)
-			if of == nil || of.Kind() != "table" && of.Kind() != "view" || columns && u.Column == 0 || !m.owns(of.Owner) {
+			if of == nil || of.Kind() != "table" && of.Kind() != "view" || columns && u.Column == 0 || !m.hasPrivilegesOf(of.Owner) {
 				continue
 			}
 			r := cols{
-				"view_catalog": m.database(), "view_schema": c.Schema, "view_name": c.Name,
-				"table_catalog": m.database(), "table_schema": of.Schema, "table_name": of.Name,
+				"view_catalog": m.databaseName(), "view_schema": c.Schema, "view_name": c.Name,
+				"table_catalog": m.databaseName(), "table_schema": of.Schema, "table_name": of.Name,
 			}
 			if columns {
 				r["column_name"] = columnName(of, int64(u.Column))
 			}
-			if err := m.emit(r); err != nil {
+			if err := m.emitRow(r); err != nil {
 				return err
 			}
 		}
@@ -154,9 +154,9 @@ func infoViewUsage(m *rowGenerator) error {
 	return nil
 }
 
-func rules(m *rowGenerator) error {
+func generateRules(m *rowGenerator) error {
 	for _, c := range m.ofKind("ev_class", "view", "materialized view") {
-		err := m.emit(cols{"oid": c.ID, "rulename": "_RETURN", "ev_class": c.ID, "ev_type": "1", "ev_enabled": "O", "is_instead": true, "ev_qual": "<>"})
+		err := m.emitRow(cols{"oid": c.ID, "rulename": "_RETURN", "ev_class": c.ID, "ev_type": "1", "ev_enabled": "O", "is_instead": true, "ev_qual": "<>"})
 		if err != nil {
 			return err
 		}
@@ -169,13 +169,13 @@ func (m *rowGenerator) ruleDependencies(c *catalog.Collection) (err error) {
 	if c.View == nil {
 		return nil
 	}
-	err = m.emit(cols{
-		"classid": classOID, "objid": c.ID, "refclassid": m.t.of.named("pg_namespace").id,
+	err = m.emitRow(cols{
+		"classid": classOID, "objid": c.ID, "refclassid": m.t.of.mustTable("pg_namespace").id,
 		"refobjid": namespaceOID(m.v.Snapshot, c.Schema), "deptype": "n",
 	})
 	on := func(class int, id catalog.ID, column uint32, kind string) {
 		if err == nil {
-			err = m.emit(cols{"classid": rewriteOID, "objid": c.ID, "refclassid": class, "refobjid": id, "refobjsubid": column, "deptype": kind})
+			err = m.emitRow(cols{"classid": rewriteOID, "objid": c.ID, "refclassid": class, "refobjid": id, "refobjsubid": column, "deptype": kind})
 		}
 	}
 	on(classOID, c.ID, 0, "i")
