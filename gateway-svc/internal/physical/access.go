@@ -115,8 +115,8 @@ func convertToKeyType(v value.Value, t value.Type) (out value.Value, below, abov
 	return v.As(t.Kind), false, false
 }
 
-// convert converts v to the column's type. It returns false if no value of the column can equal v.
-func (p *PartDef) convert(v value.Value) (value.Value, bool) {
+// convertValue converts v to the column's type. It returns false if no value of the column can equal v.
+func (p *PartDef) convertValue(v value.Value) (value.Value, bool) {
 	if v.IsNull() {
 		return v, false
 	}
@@ -124,11 +124,11 @@ func (p *PartDef) convert(v value.Value) (value.Value, bool) {
 	return v, !below && !above
 }
 
-// values evaluates the values that the part may equal and appends them to dst. It omits NULLs and
+// appendValues evaluates the values that the part may equal and appends them to dst. It omits NULLs and
 // values outside the range of the column's type.
-func (p *Part) values(x *Execution, dst []value.Value) ([]value.Value, error) {
+func (p *Part) appendValues(x *Execution, dst []value.Value) ([]value.Value, error) {
 	add := func(v value.Value) {
-		if v, ok := p.convert(v); ok {
+		if v, ok := p.convertValue(v); ok {
 			dst = append(dst, v)
 		}
 	}
@@ -170,7 +170,7 @@ func (a *Access) Keys(x *Execution, c *catalog.Collection) ([]plan.Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		v, ok := a.Parts[0].convert(v)
+		v, ok := a.Parts[0].convertValue(v)
 		if !ok {
 			return nil, nil
 		}
@@ -203,7 +203,7 @@ func eachCombination(x *Execution, parts []Part, f func([]value.Value)) (ok bool
 	for i := range parts {
 		if parts[i].Probe != nil {
 			lists[i] = row[i : i+1]
-		} else if lists[i], err = parts[i].values(x, nil); err != nil {
+		} else if lists[i], err = parts[i].appendValues(x, nil); err != nil {
 			return false, err
 		}
 		if n *= len(lists[i]); n > maxKeys {
@@ -212,32 +212,32 @@ func eachCombination(x *Execution, parts []Part, f func([]value.Value)) (ok bool
 	}
 	each, probe := func() { f(row) }, probeOf(parts)
 	if probe == nil {
-		product(lists, row, 0, each)
+		forEachCombination(lists, row, 0, each)
 		return true, nil
 	}
 	for _, key := range x.slots[probe.Slot].([][]value.Value) {
 		ok = true
 		for i := 0; ok && i < len(parts); i++ {
 			if p := &parts[i]; p.Probe != nil {
-				row[i], ok = p.convert(key[p.Probe.Key])
+				row[i], ok = p.convertValue(key[p.Probe.Key])
 			}
 		}
 		if ok {
-			product(lists, row, 0, each)
+			forEachCombination(lists, row, 0, each)
 		}
 	}
 	return true, nil
 }
 
-// product calls f for each element of the Cartesian product of lists, which it stores in row.
-func product(lists [][]value.Value, row []value.Value, i int, f func()) {
+// forEachCombination calls f for each element of the Cartesian product of lists, which it stores in row.
+func forEachCombination(lists [][]value.Value, row []value.Value, i int, f func()) {
 	if i == len(lists) {
 		f()
 		return
 	}
 	for _, v := range lists[i] {
 		row[i] = v
-		product(lists, row, i+1, f)
+		forEachCombination(lists, row, i+1, f)
 	}
 }
 
@@ -291,9 +291,9 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 			all, size = append(all, s), size+len(s.Lower)+len(s.Upper)
 		}
 	}
-	ok, err = a.Range.each(x, add)
+	ok, err = a.Range.forEachRange(x, add)
 	for i := 0; ok && i < len(a.Or); i++ {
-		ok, err = a.Or[i].each(x, add)
+		ok, err = a.Or[i].forEachRange(x, add)
 	}
 	if !ok || size > maxSpanBytes && len(all) > 1 {
 		return []plan.Span{{}}, false, err
@@ -301,9 +301,9 @@ func (a *Access) spans(x *Execution) (all []plan.Span, ok bool, err error) {
 	return MergeSpans(all), true, nil
 }
 
-// each calls f with the index range for each combination of the values of r.Parts. It returns false
+// forEachRange calls f with the index range for each combination of the values of r.Parts. It returns false
 // if there are too many combinations.
-func (r *Range) each(x *Execution, f func(*kind.Range)) (ok bool, err error) {
+func (r *Range) forEachRange(x *Execution, f func(*kind.Range)) (ok bool, err error) {
 	out := kind.Range{Bounded: r.Bounded}
 	var noLower, noUpper bool
 	if out.Lower, noLower, err = r.Lower.evalAs(x, r.Next.Type, false); err != nil {
@@ -334,8 +334,8 @@ func MergeSpans(spans []plan.Span) []plan.Span {
 	return out
 }
 
-// index returns the index ID to use in shard operations, where 0 means the primary key.
-func (a *Access) index() catalog.ID {
+// indexID returns the index ID to use in shard operations, where 0 means the primary key.
+func (a *Access) indexID() catalog.ID {
 	if a.Kind == ByIndex {
 		return a.Index.ID
 	}

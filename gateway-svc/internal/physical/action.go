@@ -57,5 +57,5 @@ func (a *Action) Run(ctx context.Context, x *Execution, read func(sink func(*val
 	if err != nil {
 		return err
 	}
-	return n.write(ctx, x, &w)
+	return n.writeRows(ctx, x, &w)
 }

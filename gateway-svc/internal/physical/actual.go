@@ -48,7 +48,7 @@ func (x *Execution) Measure(n Node, op exec.Operator) exec.Operator {
 	if x.actuals == nil {
 		return op
 	}
-	a := x.actual(n)
+	a := x.measurementsFor(n)
 	a.loops++
 	return &measured{op: op, a: a}
 }
@@ -59,7 +59,7 @@ func (x *Execution) Note(n Node, name, value string) {
 	if x.actuals == nil {
 		return
 	}
-	a := x.actual(n)
+	a := x.measurementsFor(n)
 	if i := slices.IndexFunc(a.notes, func(p ExplainProp) bool { return p.Name == name }); i >= 0 {
 		a.notes[i].Value = value
 	} else {
@@ -75,7 +75,7 @@ func (x *Execution) Count(n Node, name string, delta int64) {
 	if x.actuals == nil {
 		return
 	}
-	a := x.actual(n)
+	a := x.measurementsFor(n)
 	if a.counters == nil {
 		a.counters = map[string]int64{}
 	}
@@ -83,7 +83,7 @@ func (x *Execution) Count(n Node, name string, delta int64) {
 	x.Note(n, name, strconv.FormatInt(a.counters[name], 10))
 }
 
-func (x *Execution) actual(n Node) *actual {
+func (x *Execution) measurementsFor(n Node) *actual {
 	if x.actuals[n] == nil {
 		x.actuals[n] = &actual{}
 	}

@@ -27,7 +27,7 @@ type arbiterInserter struct {
 	policies *conflictPolicyChecker // nil if shards evaluate the policies
 }
 
-func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
+func (w *inserter) insertWithArbiters(ctx context.Context, in exec.Operator) error {
 	m := w.n.Maker
 	a := &arbiterInserter{inserter: w, wrote: map[string]bool{}}
 	for _, id := range w.n.Arbiters {
@@ -60,7 +60,7 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 			return err
 		}
 		for i := range made {
-			if err := a.insert(ctx, &made[i], rows.Row(nil, i)); err != nil {
+			if err := a.insertRow(ctx, &made[i], rows.Row(nil, i)); err != nil {
 				return w.x.AtInputRow(i, err)
 			}
 		}
@@ -68,9 +68,9 @@ func (w *inserter) arbitrate(ctx context.Context, in exec.Operator) error {
 	})
 }
 
-// insert inserts a row or applies the statement's conflict action. If the conflicting row has been
+// insertRow inserts a row or applies the statement's conflict action. If the conflicting row has been
 // deleted or has a different key by the time it is locked, insert tries again.
-func (a *arbiterInserter) insert(ctx context.Context, r *plan.Row, vals []value.Value) error {
+func (a *arbiterInserter) insertRow(ctx context.Context, r *plan.Row, vals []value.Value) error {
 	for ctx.Err() == nil {
 		owner, by, err := a.tryInsert(ctx, r, vals)
 		if err != nil || owner == nil {
@@ -94,7 +94,7 @@ func (a *arbiterInserter) insert(ctx context.Context, r *plan.Row, vals []value.
 		}
 		c := *a.conflict
 		c.Arbiter = by
-		n, err := a.write(ctx, &plan.Row{VShard: there.VShard, Key: there.Key, Tuple: r.Tuple}, &c)
+		n, err := a.writeRow(ctx, &plan.Row{VShard: there.VShard, Key: there.Key, Tuple: r.Tuple}, &c)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (a *arbiterInserter) insert(ctx context.Context, r *plan.Row, vals []value.
 // tryInsert inserts a row if its keys are free. Otherwise, if the conflict action still has to be
 // applied, it returns the conflicting row and the ID of the index, where 0 means the primary key.
 func (a *arbiterInserter) tryInsert(ctx context.Context, r *plan.Row, vals []value.Value) (plan.Owner, catalog.ID, error) {
-	claimed, owner, by, err := a.claim(ctx, r, vals)
+	claimed, owner, by, err := a.reserveKeys(ctx, r, vals)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -120,7 +120,7 @@ func (a *arbiterInserter) tryInsert(ctx context.Context, r *plan.Row, vals []val
 		if a.n.KeyArbiter {
 			taken = &plan.Conflict{}
 		}
-		switch n, err := a.write(ctx, r, taken); {
+		switch n, err := a.writeRow(ctx, r, taken); {
 		case err != nil:
 			return nil, 0, err
 		case n > 0:
@@ -130,14 +130,14 @@ func (a *arbiterInserter) tryInsert(ctx context.Context, r *plan.Row, vals []val
 			owner = plan.OwnerOf(r.VShard, r.Key)
 		}
 	}
-	return owner, by, a.release(ctx, claimed)
+	return owner, by, a.releaseKeys(ctx, claimed)
 }
 
 // checkConflictPolicies locks the row that conflicts with the proposed row in the index by, and
 // returns an error unless the row policies allow the update. It returns false if the two rows no
 // longer conflict.
 func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.Key, by catalog.ID, proposed []value.Value) (bool, error) {
-	old, err := a.policies.lock(ctx, there)
+	old, err := a.policies.lockRow(ctx, there)
 	if err != nil || old == nil {
 		return false, err
 	}
@@ -158,9 +158,9 @@ func (a *arbiterInserter) checkConflictPolicies(ctx context.Context, there plan.
 	return true, a.policies.checkUpdate(old, proposed)
 }
 
-// claim reserves a row's keys in the arbiter indexes. It stops at the first key that another row
+// reserveKeys reserves a row's keys in the arbiter indexes. It stops at the first key that another row
 // owns, and returns that row and the index.
-func (a *arbiterInserter) claim(ctx context.Context, r *plan.Row, vals []value.Value) (claimed plan.OwnedKeys, owner plan.Owner, by catalog.ID, err error) {
+func (a *arbiterInserter) reserveKeys(ctx context.Context, r *plan.Row, vals []value.Value) (claimed plan.OwnedKeys, owner plan.Owner, by catalog.ID, err error) {
 	a.row.Set(vals, r.VShard, r.Key)
 	for _, x := range a.arbiters {
 		vshard, key, ok, err := x.UniqueKey(a.x.C, &a.row)
@@ -186,8 +186,8 @@ func (a *arbiterInserter) claim(ctx context.Context, r *plan.Row, vals []value.V
 	return claimed, nil, 0, nil
 }
 
-// release frees keys that claim has reserved.
-func (a *arbiterInserter) release(ctx context.Context, keys plan.OwnedKeys) error {
+// releaseKeys frees keys that claim has reserved.
+func (a *arbiterInserter) releaseKeys(ctx context.Context, keys plan.OwnedKeys) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -198,8 +198,8 @@ func (a *arbiterInserter) release(ctx context.Context, keys plan.OwnedKeys) erro
 	return err
 }
 
-// write sends one row to its shard, with c as the action to take if a row with its key exists.
-func (a *arbiterInserter) write(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
+// writeRow sends one row to its shard, with c as the action to take if a row with its key exists.
+func (a *arbiterInserter) writeRow(ctx context.Context, r *plan.Row, c *plan.Conflict) (int64, error) {
 	op := &plan.PointInsert{Write: plan.Write{Table: TableOf(a.n.Maker.Coll), Rows: []plan.Row{*r}, Conflict: c}}
 	var sink func(*value.Batch) error
 	if a.n.Returning {
@@ -209,7 +209,7 @@ func (a *arbiterInserter) write(ctx context.Context, r *plan.Row, c *plan.Confli
 	n, err := a.x.Remote.Write(ctx, &Request{Op: op, Params: a.x.params}, sink)
 	if n > 0 {
 		a.x.affected += n
-		if a.n.upserts(a.x) {
+		if a.n.isUpsertPart(a.x) {
 			a.x.NewKeyReader(a.n.Maker.Coll, 0, KeyOf).seen[string(r.Key)] = true
 		}
 	}

@@ -22,7 +22,7 @@ func (n *CheckOption) Types() []value.Type { return n.Input.Types() }
 
 // Explain describes the node.
 func (n *CheckOption) Explain(e *Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "check option", Inputs: e.nodes(n.Input)}).Add("view", n.View)
+	return (&ExplainNode{Name: "check option", Inputs: e.explainNodes(n.Input)}).Add("view", n.View)
 }
 
 // Open creates the operator. The operator checks all rows before it returns the first, because its

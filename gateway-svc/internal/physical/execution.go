@@ -40,7 +40,7 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 	if len(p.Subplans) > 0 {
 		x.subplans = make([]*exec.Replay, len(p.Subplans))
 		x.C.Subquery = func(c *expr.Ctx, id int, row func([]value.Value) (bool, error)) error {
-			return x.subquery(ctx, id, row)
+			return x.runSubquery(ctx, id, row)
 		}
 	}
 }
@@ -49,9 +49,9 @@ func (x *Execution) begin(ctx context.Context, p *Prepared) {
 // have passed through Bind.
 func (x *Execution) NewRequest(op plan.Op) *Request { return &Request{Op: op, Params: x.params} }
 
-// subquery runs subplan id and passes its rows to row until row returns false. The rows of an
+// runSubquery runs subplan id and passes its rows to row until row returns false. The rows of an
 // uncorrelated subplan are cached.
-func (x *Execution) subquery(ctx context.Context, id int, row func([]value.Value) (bool, error)) error {
+func (x *Execution) runSubquery(ctx context.Context, id int, row func([]value.Value) (bool, error)) error {
 	p := x.prepared.Subplans[id]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

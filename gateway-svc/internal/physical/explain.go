@@ -46,8 +46,8 @@ type Explainer struct {
 	actuals       map[Node]*actual // nil if the plan was not run
 }
 
-// shards describes the shards that a read goes to.
-func (e *Explainer) shards(r *Read) string {
+// describeShards describes the shards that a read goes to.
+func (e *Explainer) describeShards(r *Read) string {
 	a := &r.Access
 	if a.Kind != ByKey && a.Partition == nil {
 		if e.Execution == nil {
@@ -105,14 +105,14 @@ func (n *Values) Explain(*Explainer) *ExplainNode {
 func (n *SetFunc) Explain(e *Explainer) *ExplainNode {
 	x := (&ExplainNode{Name: "set function"}).Add("call", strings.Join(n.Names, ", "))
 	if _, one := n.Input.(OneRow); !one {
-		x.Inputs = e.nodes(n.Input)
+		x.Inputs = e.explainNodes(n.Input)
 	}
 	return x
 }
 
 // Explain describes the node.
 func (n *Filter) Explain(e *Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "filter", Inputs: e.nodes(n.Input)}).Add("filter", n.Text)
+	return (&ExplainNode{Name: "filter", Inputs: e.explainNodes(n.Input)}).Add("filter", n.Text)
 }
 
 // Explain describes the input, because a projection has no line of its own.
@@ -120,7 +120,7 @@ func (n *Project) Explain(e *Explainer) *ExplainNode {
 	if _, one := n.Input.(OneRow); one {
 		return &ExplainNode{Name: "result"}
 	}
-	return e.node(n.Input)
+	return e.explainNode(n.Input)
 }
 
 // Explain describes the node.
@@ -140,13 +140,13 @@ func (n *Group) Explain(e *Explainer) *ExplainNode {
 		}
 		by = append(by, "("+strings.Join(set, ", ")+")")
 	}
-	return (&ExplainNode{Name: name, Inputs: e.nodes(n.Input)}).
+	return (&ExplainNode{Name: name, Inputs: e.explainNodes(n.Input)}).
 		Add("group by", strings.Join(by, ", ")).Add("aggregates", strings.Join(n.Calls, ", "))
 }
 
 // Explain describes the node.
 func (n *Window) Explain(e *Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "window", Inputs: e.nodes(n.Input)}).Add("functions", strings.Join(n.Calls, ", "))
+	return (&ExplainNode{Name: "window", Inputs: e.explainNodes(n.Input)}).Add("functions", strings.Join(n.Calls, ", "))
 }
 
 // Explain describes the node.
@@ -155,25 +155,25 @@ func (n *Sort) Explain(e *Explainer) *ExplainNode {
 	if n.Limit != nil {
 		name = "top-k"
 	}
-	return (&ExplainNode{Name: name, Inputs: e.nodes(n.Input)}).Add("order by", strings.Join(n.Text, ", "))
+	return (&ExplainNode{Name: name, Inputs: e.explainNodes(n.Input)}).Add("order by", strings.Join(n.Text, ", "))
 }
 
 // Explain describes the node.
 func (n *Limit) Explain(e *Explainer) *ExplainNode {
-	return &ExplainNode{Name: "limit", Inputs: e.nodes(n.Input)}
+	return &ExplainNode{Name: "limit", Inputs: e.explainNodes(n.Input)}
 }
 
 // Explain describes the node.
 func (n *Distinct) Explain(e *Explainer) *ExplainNode {
 	if n.Count != nil {
-		return &ExplainNode{Name: "first of each", Inputs: e.nodes(n.Input)}
+		return &ExplainNode{Name: "first of each", Inputs: e.explainNodes(n.Input)}
 	}
-	return &ExplainNode{Name: "distinct", Inputs: e.nodes(n.Input)}
+	return &ExplainNode{Name: "distinct", Inputs: e.explainNodes(n.Input)}
 }
 
 // Explain describes the node.
 func (n *Union) Explain(e *Explainer) *ExplainNode {
-	return &ExplainNode{Name: "append", Inputs: e.nodes(n.Inputs...)}
+	return &ExplainNode{Name: "append", Inputs: e.explainNodes(n.Inputs...)}
 }
 
 // Explain describes the node.
@@ -185,7 +185,7 @@ func (n *SetOp) Explain(e *Explainer) *ExplainNode {
 	if n.All {
 		name += " all"
 	}
-	return &ExplainNode{Name: name, Inputs: e.nodes(n.Left, n.Right)}
+	return &ExplainNode{Name: name, Inputs: e.explainNodes(n.Left, n.Right)}
 }
 
 // Explain describes the node.
@@ -200,10 +200,10 @@ func (n *VirtualRead) Explain(*Explainer) *ExplainNode {
 
 // Explain describes the node.
 func (j *HashJoin) Explain(e *Explainer) *ExplainNode {
-	return j.describe(&ExplainNode{Name: "hash join", Inputs: e.nodes(j.Left, j.Right)})
+	return j.addJoinDetails(&ExplainNode{Name: "hash join", Inputs: e.explainNodes(j.Left, j.Right)})
 }
 
-func (j *HashJoin) describe(n *ExplainNode) *ExplainNode {
+func (j *HashJoin) addJoinDetails(n *ExplainNode) *ExplainNode {
 	kind := j.Kind.String()
 	if j.Single {
 		kind = "single"
@@ -219,7 +219,7 @@ func (j *LoopJoin) Explain(e *Explainer) *ExplainNode {
 	if j.Lateral {
 		name = "lateral join"
 	}
-	return (&ExplainNode{Name: name, Inputs: e.nodes(j.Left, j.Right)}).Add("kind", j.Kind.String()).Add("on", j.OnText)
+	return (&ExplainNode{Name: name, Inputs: e.explainNodes(j.Left, j.Right)}).Add("kind", j.Kind.String()).Add("on", j.OnText)
 }
 
 // Explain describes the node.
@@ -236,7 +236,7 @@ func (r *Read) Explain(e *Explainer) *ExplainNode {
 		r.Selection.Explain(x)
 	}
 	x.Add("key", r.Access.Text())
-	x.Add("shards", e.shards(r))
+	x.Add("shards", e.describeShards(r))
 	x.Add("filter", textOf(r.Source.Filter))
 	if a := r.Source.Aggregate; a != nil {
 		var by []string
@@ -354,10 +354,10 @@ func (a *Range) text() string {
 	return strings.Join(s, ", ")
 }
 
-func (e *Explainer) nodes(ns ...Node) []*ExplainNode {
+func (e *Explainer) explainNodes(ns ...Node) []*ExplainNode {
 	out := make([]*ExplainNode, len(ns))
 	for i, n := range ns {
-		out[i] = e.node(n)
+		out[i] = e.explainNode(n)
 	}
 	return out
 }

@@ -6,7 +6,7 @@ func (n *Insert) Explain(e *Explainer) *ExplainNode {
 	if n.Overwrite {
 		name = "upsert"
 	}
-	x := (&ExplainNode{Name: name, Inputs: e.nodes(n.Input)}).Add("into", n.Maker.Coll.Name)
+	x := (&ExplainNode{Name: name, Inputs: e.explainNodes(n.Input)}).Add("into", n.Maker.Coll.Name)
 	if n.Conflict != nil {
 		x.Add("on conflict", map[bool]string{true: "do nothing", false: "do update"}[len(n.Conflict.Set) == 0])
 	}
@@ -31,12 +31,12 @@ func (n *BulkDelete) Explain(e *Explainer) *ExplainNode {
 
 // Explain describes the node.
 func (n *Rewrite) Explain(e *Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "update rows", Inputs: e.nodes(n.Input)}).Add("of", n.Maker.Coll.Name)
+	return (&ExplainNode{Name: "update rows", Inputs: e.explainNodes(n.Input)}).Add("of", n.Maker.Coll.Name)
 }
 
 // Explain describes the node.
 func (n *DeleteKeys) Explain(e *Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "delete rows", Inputs: e.nodes(n.Input)}).Add("of", n.Coll.Name)
+	return (&ExplainNode{Name: "delete rows", Inputs: e.explainNodes(n.Input)}).Add("of", n.Coll.Name)
 }
 
 // Explain describes the node.

@@ -10,11 +10,11 @@ import (
 // Lines renders the description as text, indented by two spaces per level.
 func (n *ExplainNode) Lines() []string {
 	var out []string
-	n.lines(&out, 0)
+	n.appendLines(&out, 0)
 	return out
 }
 
-func (n *ExplainNode) lines(out *[]string, depth int) {
+func (n *ExplainNode) appendLines(out *[]string, depth int) {
 	pad := strings.Repeat("  ", depth)
 	arrow := ""
 	if depth > 0 {
@@ -25,7 +25,7 @@ func (n *ExplainNode) lines(out *[]string, depth int) {
 		*out = append(*out, pad+strings.Repeat(" ", len(arrow)+2)+p.Name+": "+p.Value)
 	}
 	for _, in := range n.Inputs {
-		in.lines(out, depth+1)
+		in.appendLines(out, depth+1)
 	}
 }
 

@@ -44,7 +44,7 @@ func (n *Explain) Open(ctx context.Context, x *Execution) (exec.Operator, error)
 		e.actuals = nil
 	}
 	took, summary := millis(time.Since(begin)), n.Analyze && n.Summary
-	root := e.plan()
+	root := e.explainPlan()
 	b := value.NewBatch(n.Types(), 1)
 	if n.JSON {
 		top := map[string]any{"Plan": jsonNode(root)}
@@ -86,28 +86,28 @@ func (n *Explain) run(ctx context.Context, x *Execution) (map[Node]*actual, erro
 // Describe returns the plan's description, including subplans and CTEs. If x is not nil, the
 // description also names the shards that are read.
 func (p *Prepared) Describe(x *Execution) *ExplainNode {
-	return (&Explainer{Prepared: p, Execution: x}).plan()
+	return (&Explainer{Prepared: p, Execution: x}).explainPlan()
 }
 
-func (e *Explainer) plan() *ExplainNode {
+func (e *Explainer) explainPlan() *ExplainNode {
 	p := e.Prepared
-	root := e.node(p.Root)
+	root := e.explainNode(p.Root)
 	for i, c := range p.CTEs {
-		root.Inputs = append(root.Inputs, &ExplainNode{Name: fmt.Sprintf("CTE %d", i+1), Inputs: e.nodes(c)})
+		root.Inputs = append(root.Inputs, &ExplainNode{Name: fmt.Sprintf("CTE %d", i+1), Inputs: e.explainNodes(c)})
 	}
 	for i, s := range p.Subplans {
 		name := fmt.Sprintf("subplan %d", i+1)
 		if s.Correlated {
 			name += " (for each row)"
 		}
-		root.Inputs = append(root.Inputs, &ExplainNode{Name: name, Inputs: e.nodes(s.Root)})
+		root.Inputs = append(root.Inputs, &ExplainNode{Name: name, Inputs: e.explainNodes(s.Root)})
 	}
 	return root
 }
 
-// node describes a node with its estimates and measurements. A node that has no line of its own
+// explainNode describes a node with its estimates and measurements. A node that has no line of its own
 // fills in the values that the line of its input lacks.
-func (e *Explainer) node(n Node) *ExplainNode {
+func (e *Explainer) explainNode(n Node) *ExplainNode {
 	x := n.Explain(e)
 	judged := x.estimate != nil
 	if est, ok := e.Prepared.Estimates[n]; ok && e.costs && !judged {
@@ -145,16 +145,16 @@ func yieldsEstimated(n Node) bool {
 // inJSON escapes type names and enum labels for use inside a JSON string.
 type inJSON struct{ value.Types }
 
-func escaped(s string) string {
+func escapeJSON(s string) string {
 	b := value.AppendJSONString(nil, s)
 	return string(b[1 : len(b)-1])
 }
 
 // TypeName returns the escaped name.
-func (t inJSON) TypeName(ref uint32) string { return escaped(t.Types.TypeName(ref)) }
+func (t inJSON) TypeName(ref uint32) string { return escapeJSON(t.Types.TypeName(ref)) }
 
 // Label returns the escaped label.
 func (t inJSON) Label(v value.Value) (string, bool) {
 	s, ok := t.Types.Label(v)
-	return escaped(s), ok
+	return escapeJSON(s), ok
 }

@@ -16,13 +16,13 @@ type Guard struct {
 }
 
 // GuardsHold reports whether params satisfy all of the plan's guards.
-func (p *Prepared) GuardsHold(params []value.Value) bool { return p.holds(params, true) }
+func (p *Prepared) GuardsHold(params []value.Value) bool { return p.checkGuards(params, true) }
 
 // ExactGuardsHold reports whether the plan returns correct rows for params, that is, whether its
 // exact guards hold.
-func (p *Prepared) ExactGuardsHold(params []value.Value) bool { return p.holds(params, false) }
+func (p *Prepared) ExactGuardsHold(params []value.Value) bool { return p.checkGuards(params, false) }
 
-func (p *Prepared) holds(params []value.Value, all bool) bool {
+func (p *Prepared) checkGuards(params []value.Value, all bool) bool {
 	for _, g := range p.Guards {
 		if (all || g.Exact) && (len(params) < len(p.Params) || !g.Holds(params)) {
 			return false

@@ -84,7 +84,7 @@ func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	if err != nil {
 		return nil, err
 	}
-	h := j.operator(x, l)
+	h := j.newOperator(x, l)
 	var right exec.Operator // opened on first use, so not at all if the left side is empty
 	h.Right = exec.SourceFunc(func(next context.Context, b *value.Batch) (err error) {
 		if right == nil {
@@ -97,8 +97,8 @@ func (j *HashJoin) Open(ctx context.Context, x *Execution) (exec.Operator, error
 	return h, nil
 }
 
-// operator returns the hash join operator. The caller must set its right input.
-func (j *HashJoin) operator(x *Execution, left exec.Operator) *exec.HashJoin {
+// newOperator returns the hash join operator. The caller must set its right input.
+func (j *HashJoin) newOperator(x *Execution, left exec.Operator) *exec.HashJoin {
 	return &exec.HashJoin{
 		Left: left, Kind: j.Kind, LeftKeys: j.LeftKeys, RightKeys: j.RightKeys, On: j.On, Single: j.Single, NotIn: j.NotIn,
 		LeftTypes: j.Left.Types(), RightTypes: j.Right.Types(), C: x.C, Memory: x.Memory,
@@ -149,8 +149,8 @@ type lateral struct {
 
 func (l *lateral) Open(ctx context.Context, b *value.Batch, i int) (exec.Operator, error) {
 	in := &lateralOperator{x: l.x, row: b.Row(nil, i)}
-	in.push()
-	defer in.pop()
+	in.pushOuterRow()
+	defer in.popOuterRow()
 	ctx, in.cancel = context.WithCancel(ctx)
 	op, err := l.x.Open(ctx, l.node)
 	if err != nil {
@@ -170,12 +170,12 @@ type lateralOperator struct {
 	cancel context.CancelFunc
 }
 
-func (n *lateralOperator) push() { n.x.C.Outer = append(n.x.C.Outer, n.row) }
-func (n *lateralOperator) pop()  { n.x.C.Outer = n.x.C.Outer[:len(n.x.C.Outer)-1] }
+func (n *lateralOperator) pushOuterRow() { n.x.C.Outer = append(n.x.C.Outer, n.row) }
+func (n *lateralOperator) popOuterRow()  { n.x.C.Outer = n.x.C.Outer[:len(n.x.C.Outer)-1] }
 
 func (n *lateralOperator) Next(_ context.Context, b *value.Batch) error {
-	n.push()
-	defer n.pop()
+	n.pushOuterRow()
+	defer n.popOuterRow()
 	err := n.op.Next(n.ctx, b)
 	if err != nil {
 		n.cancel()

@@ -67,7 +67,7 @@ func (n *LockRows) Open(ctx context.Context, x *Execution) (exec.Operator, error
 
 // Explain describes the node.
 func (n *LockRows) Explain(e *Explainer) *ExplainNode {
-	x := (&ExplainNode{Name: "lock rows", Inputs: e.nodes(n.Input)}).Add("of", n.On)
+	x := (&ExplainNode{Name: "lock rows", Inputs: e.explainNodes(n.Input)}).Add("of", n.On)
 	if n.Keys != nil {
 		return x.Add("lock", LockText(plan.ForUpdate))
 	}
@@ -99,7 +99,7 @@ func (l *rowLocker) Next(ctx context.Context, b *value.Batch) error {
 		if l.n.One {
 			to = min(l.next+1, to)
 		}
-		if err := l.lock(ctx, l.next, to, b); err != nil {
+		if err := l.lockRows(ctx, l.next, to, b); err != nil {
 			return err
 		}
 		l.next = to
@@ -107,12 +107,12 @@ func (l *rowLocker) Next(ctx context.Context, b *value.Batch) error {
 	return nil
 }
 
-// lock locks the rows of l.found in the range [from, to), and appends those that still qualify to
+// lockRows locks the rows of l.found in the range [from, to), and appends those that still qualify to
 // b.
-func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) error {
+func (l *rowLocker) lockRows(ctx context.Context, from, to int, b *value.Batch) error {
 	n := l.n
-	keys, at := l.keys(from, to)
-	rows, where, err := l.read(ctx, keys)
+	keys, at := l.distinctKeys(from, to)
+	rows, where, err := l.lockAndRead(ctx, keys)
 	if err != nil {
 		return err
 	}
@@ -128,11 +128,11 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 		same := true
 		for k := 0; ok && k < len(n.From); k++ {
 			v := rows.Cols[n.From[k]].At(r)
-			same = same && identical(row[n.To[k]], v)
+			same = same && sameEncoding(row[n.To[k]], v)
 			row[n.To[k]] = v
 		}
 		if !same {
-			if ok, err = l.recheck(row); err != nil {
+			if ok, err = l.recheckRow(row); err != nil {
 				return err
 			}
 		}
@@ -149,9 +149,9 @@ func (l *rowLocker) lock(ctx context.Context, from, to int, b *value.Batch) erro
 	return nil
 }
 
-// recheck recomputes the joined columns of a changed row, and reports whether the row still
+// recheckRow recomputes the joined columns of a changed row, and reports whether the row still
 // qualifies.
-func (l *rowLocker) recheck(row []value.Value) (ok bool, err error) {
+func (l *rowLocker) recheckRow(row []value.Value) (ok bool, err error) {
 	n := l.n
 	now := value.NewBatch(n.Types(), 2)
 	now.AppendRow(row)
@@ -168,9 +168,9 @@ func (l *rowLocker) recheck(row []value.Value) (ok bool, err error) {
 	return v.IsTrue(), err
 }
 
-// keys returns the distinct keys of the rows in [from, to), and the key of each row, which is nil
+// distinctKeys returns the distinct keys of the rows in [from, to), and the key of each row, which is nil
 // if it contains NULL.
-func (l *rowLocker) keys(from, to int) (keys []plan.Key, at [][]byte) {
+func (l *rowLocker) distinctKeys(from, to int) (keys []plan.Key, at [][]byte) {
 	vals := make([]value.Value, len(l.n.Key))
 rows:
 	for i := from; i < to; i++ {
@@ -187,8 +187,8 @@ rows:
 	return SortKeys(keys), at
 }
 
-// read locks the rows with the given keys. It returns them, and a map from key to row index.
-func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, map[string]int, error) {
+// lockAndRead locks the rows with the given keys. It returns them, and a map from key to row index.
+func (l *rowLocker) lockAndRead(ctx context.Context, keys []plan.Key) (*value.Batch, map[string]int, error) {
 	rows := value.NewBatch(l.rows.Types(), len(keys))
 	where := make(map[string]int, len(keys))
 	if len(keys) == 0 {
@@ -212,8 +212,8 @@ func (l *rowLocker) read(ctx context.Context, keys []plan.Key) (*value.Batch, ma
 	return rows, where, err
 }
 
-// identical reports whether two values of one column have the same stored encoding.
-func identical(a, b value.Value) bool {
+// sameEncoding reports whether two values of one column have the same stored encoding.
+func sameEncoding(a, b value.Value) bool {
 	if a.IsNull() || b.IsNull() {
 		return a.IsNull() && b.IsNull()
 	}

@@ -62,7 +62,7 @@ func (j *LookupJoin) Explain(e *Explainer) *ExplainNode {
 	if j.ByHash {
 		return j.HashJoin.Explain(e).Add("lookups", "if the left side is small")
 	}
-	return j.describe(&ExplainNode{Name: "lookup join", Inputs: e.nodes(j.Left, j.Probed)})
+	return j.addJoinDetails(&ExplainNode{Name: "lookup join", Inputs: e.explainNodes(j.Left, j.Probed)})
 }
 
 type lookups struct {
@@ -87,7 +87,7 @@ func (l *lookups) Next(ctx context.Context, b *value.Batch) error {
 			}
 			l.join = nil
 		}
-		if err := l.fill(ctx); err != nil {
+		if err := l.fillBuffer(ctx); err != nil {
 			return err
 		}
 		n := min(l.size, l.waiting.N-l.at)
@@ -107,8 +107,8 @@ func (l *lookups) Next(ctx context.Context, b *value.Batch) error {
 	}
 }
 
-// fill reads left rows until a full batch is buffered.
-func (l *lookups) fill(ctx context.Context) error {
+// fillBuffer reads left rows until a full batch is buffered.
+func (l *lookups) fillBuffer(ctx context.Context) error {
 	if l.left == nil || l.waiting.N-l.at >= l.size {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (l *lookups) buildHashTable(ctx context.Context, right Node, left exec.Oper
 	defer cancel()
 	before, kept := l.x.Memory.Used(), 0
 	defer func() { _ = l.x.Memory.Use(min(0, int(before-l.x.Memory.Used())+kept), "lookup join") }()
-	h := l.j.operator(l.x, left)
+	h := l.j.newOperator(l.x, left)
 	if h.Right, err = l.x.Open(ctx, right); err != nil {
 		return 0, err
 	}

@@ -37,15 +37,15 @@ type changed struct {
 	merge bool
 }
 
-// upserts reports whether the INSERT is one of several parts and may change existing rows.
-func (n *Insert) upserts(x *Execution) bool {
+// isUpsertPart reports whether the INSERT is one of several parts and may change existing rows.
+func (n *Insert) isUpsertPart(x *Execution) bool {
 	return x.changed != nil && (n.Overwrite || n.Conflict != nil && len(n.Conflict.Set) > 0)
 }
 
 // NoteWritten keeps later parts of the statement from changing a row that an engine's insert has
 // written.
 func (n *Insert) NoteWritten(x *Execution, key string) {
-	if n.upserts(x) {
+	if n.isUpsertPart(x) {
 		x.NewKeyReader(n.Maker.Coll, 0, nil).seen[key] = true
 	}
 }
@@ -84,7 +84,7 @@ func (n *Parts) Explain(e *Explainer) *ExplainNode {
 	if n.Main == nil {
 		return &ExplainNode{Name: "merge"}
 	}
-	return &ExplainNode{Name: "with writes", Inputs: e.nodes(n.Main)}
+	return &ExplainNode{Name: "with writes", Inputs: e.explainNodes(n.Main)}
 }
 
 // Open creates the operator.

@@ -77,8 +77,8 @@ func newConflictPolicyChecker(w *inserter) (*conflictPolicyChecker, error) {
 	return j, err
 }
 
-// lock locks a row and returns its latest version, or nil if it has been deleted.
-func (j *conflictPolicyChecker) lock(ctx context.Context, key plan.Key) (row []value.Value, err error) {
+// lockRow locks a row and returns its latest version, or nil if it has been deleted.
+func (j *conflictPolicyChecker) lockRow(ctx context.Context, key plan.Key) (row []value.Value, err error) {
 	rows, err := j.x.Remote.Read(ctx, &Request{Op: &plan.PointGet{Source: j.source, Keys: []plan.Key{key}}})
 	if err != nil {
 		return nil, err

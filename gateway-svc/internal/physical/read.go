@@ -58,7 +58,7 @@ func tooManyKeys() error {
 func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	if r.Gate != nil {
 		if v, err := r.Gate.Eval(x.C, nil, 0); err != nil || !v.IsTrue() {
-			return r.empty(), err
+			return r.emptyOperator(), err
 		}
 	}
 	if r.Access.Kind == ByKey {
@@ -70,12 +70,12 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 	}
 	req := &Request{Params: x.params, Many: r.Many && r.Limit == nil && r.Top == nil}
 	var src plan.Source
-	none, err := r.source(x, &src)
+	none, err := r.prepareSource(x, &src)
 	if err != nil {
 		return nil, err
 	}
 	if none {
-		return r.empty(), nil
+		return r.emptyOperator(), nil
 	}
 	if r.Selection != nil {
 		return r.Selection.Open(ctx, x, r, src)
@@ -84,16 +84,16 @@ func (r *Read) Open(ctx context.Context, x *Execution) (exec.Operator, error) {
 		return nil, err
 	}
 	if none {
-		return r.empty(), nil
+		return r.emptyOperator(), nil
 	}
-	if req.Op, err = r.scan(x, src); err != nil || req.Op == nil {
-		return r.empty(), err
+	if req.Op, err = r.scanOp(x, src); err != nil || req.Op == nil {
+		return r.emptyOperator(), err
 	}
 	return r.Start(ctx, x, req)
 }
 
-// scan returns the operation that reads the spans of the access, or nil if there are no spans.
-func (r *Read) scan(x *Execution, src plan.Source) (plan.Op, error) {
+// scanOp returns the operation that reads the spans of the access, or nil if there are no spans.
+func (r *Read) scanOp(x *Execution, src plan.Source) (plan.Op, error) {
 	a := &r.Access
 	spans, apart, err := a.spans(x)
 	if err != nil || len(spans) == 0 {
@@ -109,7 +109,7 @@ func (r *Read) scan(x *Execution, src plan.Source) (plan.Op, error) {
 	case a.Kind == AllRows:
 		return &plan.Scan{Source: src}, nil
 	case len(spans) > 1 || top > 0:
-		return &plan.Expand{Source: src, Index: a.index(), Spans: spans, Reverse: a.Reverse, Top: top}, nil
+		return &plan.Expand{Source: src, Index: a.indexID(), Spans: spans, Reverse: a.Reverse, Top: top}, nil
 	case a.Kind == ByIndex:
 		return &plan.IndexLookup{Source: src, Index: a.Index.ID, Span: spans[0], Reverse: a.Reverse}, nil
 	}
@@ -134,26 +134,26 @@ func (r *Read) Start(ctx context.Context, x *Execution, req *Request) (exec.Oper
 // OpenKeys reads rows by primary key.
 func (r *Read) OpenKeys(ctx context.Context, x *Execution, keys []plan.Key) (exec.Operator, error) {
 	if len(keys) == 0 {
-		return r.empty(), nil
+		return r.emptyOperator(), nil
 	}
 	both := &struct { // allocated together
 		Request
 		get plan.PointGet
 	}{}
-	if none, err := r.source(x, &both.get.Source); err != nil || none {
-		return r.empty(), err
+	if none, err := r.prepareSource(x, &both.get.Source); err != nil || none {
+		return r.emptyOperator(), err
 	}
 	both.get.Keys, both.Op, both.Params = keys, &both.get, x.params
 	return r.Start(ctx, x, &both.Request)
 }
 
-// empty returns an operator without rows. For an aggregation without GROUP BY, the final step at
+// emptyOperator returns an operator without rows. For an aggregation without GROUP BY, the final step at
 // the gateway still produces the single result row.
-func (r *Read) empty() exec.Operator { return exec.Empty{} }
+func (r *Read) emptyOperator() exec.Operator { return exec.Empty{} }
 
-// source sets src to the read's source, completed for this execution. none reports that the limit
+// prepareSource sets src to the read's source, completed for this execution. none reports that the limit
 // is 0.
-func (r *Read) source(x *Execution, src *plan.Source) (none bool, err error) {
+func (r *Read) prepareSource(x *Execution, src *plan.Source) (none bool, err error) {
 	*src = r.Source
 	if r.Limit != nil || r.Offset != nil {
 		n, err := limitOf(x, r.Limit, r.Offset)

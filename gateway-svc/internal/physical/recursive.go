@@ -114,7 +114,7 @@ func (n *WorkRead) Open(_ context.Context, x *Execution) (exec.Operator, error) 
 
 // Explain describes the node.
 func (n *Recursive) Explain(e *Explainer) *ExplainNode {
-	return (&ExplainNode{Name: "recursive union", Inputs: e.nodes(n.First, n.Step)}).Add("of", n.Name)
+	return (&ExplainNode{Name: "recursive union", Inputs: e.explainNodes(n.First, n.Step)}).Add("of", n.Name)
 }
 
 // Explain describes the node.

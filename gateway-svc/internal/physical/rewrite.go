@@ -86,7 +86,7 @@ func (n *Rewrite) run(ctx context.Context, x *Execution, in exec.Operator, out *
 	if err != nil {
 		return err
 	}
-	return n.write(ctx, x, &w)
+	return n.writeRows(ctx, x, &w)
 }
 
 func (n *Rewrite) collectRows(x *Execution, kr *KeyReader, b *value.Batch, w *rewrittenRows, out *[]*value.Batch) error {
@@ -135,9 +135,9 @@ func (n *Rewrite) collectRows(x *Execution, kr *KeyReader, b *value.Batch, w *re
 	return KeepRows(x, out)(&value.Batch{Cols: append(append([]value.Vec(nil), made.Cols...), extra...), N: made.N})
 }
 
-// write deletes the rows whose key changes, overwrites the rows whose key is unchanged, and then
+// writeRows deletes the rows whose key changes, overwrites the rows whose key is unchanged, and then
 // inserts the deleted rows under their new keys. A new key that already exists is an error.
-func (n *Rewrite) write(ctx context.Context, x *Execution, w *rewrittenRows) error {
+func (n *Rewrite) writeRows(ctx context.Context, x *Execution, w *rewrittenRows) error {
 	c := n.Maker.Coll
 	if len(w.oldKeys) > 0 {
 		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(c)}, Keys: SortKeys(slices.Clone(w.oldKeys))}
@@ -177,7 +177,7 @@ func (n *DeleteKeys) Open(ctx context.Context, x *Execution) (exec.Operator, err
 			return err
 		}
 		op := &plan.PointDelete{Source: plan.Source{Table: TableOf(n.Coll)}, Keys: SortKeys(keys)}
-		return x.write(ctx, &Request{Op: op}, false, out)
+		return x.executeWrite(ctx, &Request{Op: op}, false, out)
 	}}, nil
 }
 

@@ -105,10 +105,10 @@ func (m *RowMaker) Fill(x *Execution, in, rows *value.Batch) error {
 			rows.Cols[i] = v
 		}
 	}
-	return m.check(x, rows)
+	return m.checkRows(x, rows)
 }
 
-func (m *RowMaker) check(x *Execution, rows *value.Batch) error {
+func (m *RowMaker) checkRows(x *Execution, rows *value.Batch) error {
 	for r := range rows.N {
 		if m.Policy != nil {
 			if _, err := m.Policy.Eval(x.C, rows, r); err != nil {

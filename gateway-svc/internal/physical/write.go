@@ -180,7 +180,7 @@ func (n *Insert) Open(ctx context.Context, x *Execution) (exec.Operator, error) 
 	return &writeOperator{run: func(ctx context.Context, out *[]*value.Batch) error {
 		w := &inserter{n: n, x: x, conflict: conflict, out: out}
 		if len(n.Arbiters) > 0 || n.Replaced != nil {
-			return w.arbitrate(ctx, in)
+			return w.insertWithArbiters(ctx, in)
 		}
 		return w.run(ctx, in)
 	}}, nil
@@ -266,7 +266,7 @@ func (w *inserter) flush(ctx context.Context) error {
 	c := w.n.Maker.Coll
 	write := plan.Write{Table: TableOf(c), Rows: w.pending, Conflict: w.conflict, Overwrite: w.n.Overwrite}
 	var sink func(*value.Batch) error
-	if (w.n.Returning || w.n.upserts(w.x)) && w.mayConflict() {
+	if (w.n.Returning || w.n.isUpsertPart(w.x)) && w.mayConflict() {
 		write.Returning = w.n.Maker.AllColumns()
 		sink = KeepRows(w.x, &w.returned)
 	}
@@ -284,7 +284,7 @@ func (w *inserter) flush(ctx context.Context) error {
 		return w.locateDuplicate(err)
 	}
 	w.x.affected += k
-	if w.n.upserts(w.x) {
+	if w.n.isUpsertPart(w.x) {
 		w.noteChanged()
 	}
 	if !w.n.Returning {
@@ -387,7 +387,7 @@ func resolveTarget(x *Execution, c *catalog.Collection, a *Access) (keys []plan.
 		return nil, acc, nil, none, err
 	}
 	spans, _, err := a.spans(x)
-	if acc.Index = a.index(); len(spans) == 1 {
+	if acc.Index = a.indexID(); len(spans) == 1 {
 		acc.Span = spans[0]
 	} else {
 		acc.Spans = spans
@@ -414,11 +414,11 @@ func (n *BulkUpdate) Open(_ context.Context, x *Execution) (exec.Operator, error
 		} else {
 			req.Op = &plan.BulkUpdate{Update: u, Access: acc}
 		}
-		return x.write(ctx, req, u.Returning != nil, out)
+		return x.executeWrite(ctx, req, u.Returning != nil, out)
 	}}, nil
 }
 
-func (x *Execution) write(ctx context.Context, req *Request, returning bool, out *[]*value.Batch) error {
+func (x *Execution) executeWrite(ctx context.Context, req *Request, returning bool, out *[]*value.Batch) error {
 	var sink func(*value.Batch) error
 	if returning {
 		sink = KeepRows(x, out)
@@ -463,7 +463,7 @@ func (n *BulkDelete) Open(_ context.Context, x *Execution) (exec.Operator, error
 		} else {
 			req.Op = &plan.BulkDelete{Source: src, Access: acc, Returning: n.Returning}
 		}
-		return x.write(ctx, req, n.Returning != nil, out)
+		return x.executeWrite(ctx, req, n.Returning != nil, out)
 	}}, nil
 }
 
