@@ -68,7 +68,7 @@ func (m *Meter) Add(n int) error {
 		return nil
 	}
 	m.used += n
-	return m.advance(n)
+	return m.recordWork(n)
 }
 
 // Step records work whose memory is already counted, so that a long pass still notices the end of
@@ -77,7 +77,7 @@ func (m *Meter) Step() error {
 	if m == nil {
 		return nil
 	}
-	return m.advance(NodeSize)
+	return m.recordWork(NodeSize)
 }
 
 // Reach raises the count of the current pass to size bytes. It is a value.Meter.
@@ -86,18 +86,18 @@ func (m *Meter) Reach(size int) error {
 		return nil
 	}
 	m.used = max(m.used, size)
-	return m.advance(checkInterval)
+	return m.recordWork(checkInterval)
 }
 
-func (m *Meter) advance(work int) error {
+func (m *Meter) recordWork(work int) error {
 	if m.unchecked += work; m.unchecked >= checkInterval && m.err == nil {
 		m.unchecked = 0
-		m.err = m.check()
+		m.err = m.checkLimits()
 	}
 	return m.err
 }
 
-func (m *Meter) check() error {
+func (m *Meter) checkLimits() error {
 	if err := m.ctx.Err(); err != nil {
 		return dberr.Wrap(err, dberr.QueryCanceled, "canceling statement due to user request")
 	}
