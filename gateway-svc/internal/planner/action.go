@@ -17,7 +17,7 @@ func Action(snap *catalog.Snapshot, r catalog.Reference, action catalog.RefActio
 	b, c := newBinder(&Context{Snapshot: snap}, ""), r.Child
 	read, input := slices.Clone(c.PrimaryKey), map[uint32]int{}
 	for i := range c.Columns {
-		if col := &c.Columns[i]; writable(col) {
+		if col := &c.Columns[i]; isWritable(col) {
 			input[col.ID] = len(read) - len(c.PrimaryKey)
 			read = append(read, col.ID)
 		}

@@ -95,11 +95,11 @@ func (b *binder) bindAssignedValues(s *scope, c *catalog.Collection, a *ast.Assi
 		if arr, ok := e.(*ast.ArrayCtor); ok && col != nil && col.Type.Kind == value.Array {
 			return b.insertArray(s, arr, col.Type)
 		}
-		return b.expr(s, e)
+		return b.bindExpr(s, e)
 	}
 	if !a.Multi {
 		x, err := one(a.Value, c.ColumnNamed(a.Columns[0].Name))
-		return []expr.Expr{x}, []int{start(a.Value)}, err
+		return []expr.Expr{x}, []int{startOffset(a.Value)}, err
 	}
 	n := len(a.Columns)
 	xs, offsets := make([]expr.Expr, n), make([]int, n)
@@ -118,11 +118,11 @@ func (b *binder) bindAssignedValues(s *scope, c *catalog.Collection, a *ast.Assi
 				return nil, nil, err
 			}
 			for _, x := range more {
-				xs, offsets = append(xs, x), append(offsets, start(e))
+				xs, offsets = append(xs, x), append(offsets, startOffset(e))
 			}
 		}
 		if len(xs) != n {
-			return nil, nil, b.errorf(start(v), dberr.SyntaxError, "number of columns does not match number of values")
+			return nil, nil, b.errorf(startOffset(v), dberr.SyntaxError, "number of columns does not match number of values")
 		}
 		return xs, offsets, nil
 	case *ast.Subquery:
@@ -139,7 +139,7 @@ func (b *binder) bindAssignedValues(s *scope, c *catalog.Collection, a *ast.Assi
 			row.Fields = append(row.Fields, cols[i].Ref())
 		}
 		rc := b.opt.NewColumn("row", row.Type())
-		sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Typ: row.Type(), Pos: b.position(v.Pos())}
+		sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Typ: row.Type(), Pos: b.charPosition(v.Pos())}
 		sub.ID = b.addSub(&logical.Project{Input: r, Exprs: []expr.Expr{row}, Out: []logical.Column{rc}}, correlated)
 		for i := range cols {
 			xs[i], offsets[i] = &expr.Field{X: sub, Index: i, Typ: cols[i].Type}, v.Pos()
@@ -148,19 +148,19 @@ func (b *binder) bindAssignedValues(s *scope, c *catalog.Collection, a *ast.Assi
 	}
 	if n == 1 {
 		x, err := one(a.Value, nil)
-		return []expr.Expr{x}, []int{start(a.Value)}, err
+		return []expr.Expr{x}, []int{startOffset(a.Value)}, err
 	}
-	return nil, nil, b.errorf(start(a.Value), dberr.FeatureNotSupported, "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression")
+	return nil, nil, b.errorf(startOffset(a.Value), dberr.FeatureNotSupported, "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression")
 }
 
 // assignPath binds an assignment to a part of a jsonb, array or composite column. It applies on top
 // of any earlier assignment to the same column in out.
 func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *catalog.Column, path []ast.PathStep, x expr.Expr, at, offset int) ([]assignment, error) {
 	if col.Type.Kind != value.JSONB && !isComposite(col.Type) && !(col.Type.Kind == value.Array && elementPath(path)) {
-		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", col.Name, value.FormatType(col.Type))
+		return nil, b.unsupportedError(offset, "assignment to a part of column \"%s\" of type %s is not supported", col.Name, value.FormatType(col.Type))
 	}
 	if x == nil {
-		return nil, b.unsupported(offset, "cannot set a part of column \"%s\" to DEFAULT", col.Name)
+		return nil, b.unsupportedError(offset, "cannot set a part of column \"%s\" to DEFAULT", col.Name)
 	}
 	have := -1
 	var base expr.Expr
@@ -170,7 +170,7 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 		}
 	}
 	if base == nil {
-		sc, _ := item.find(col.Name)
+		sc, _ := item.findColumn(col.Name)
 		unread := *sc // The rest of the old value is not revealed, so SELECT is not required.
 		unread.use = nil
 		base = b.colExpr(item, &unread, offset)
@@ -234,7 +234,7 @@ func (b *binder) assignPath(s *scope, out []assignment, item *scopeItem, col *ca
 		return nil, err
 	}
 	where := &expr.ArrayCtor{Elems: keys, Typ: value.ArrayOf(value.Text)}
-	y := &expr.Call{Func: expr.JSONBAssign, Args: []expr.Expr{base, where, v}, Typ: jsonbType, Pos: b.position(offset)}
+	y := &expr.Call{Func: expr.JSONBAssign, Args: []expr.Expr{base, where, v}, Typ: jsonbType, Pos: b.charPosition(offset)}
 	if have >= 0 {
 		out[have].x = y
 		return out, nil
@@ -259,11 +259,11 @@ func elementPath(path []ast.PathStep) bool {
 func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, path []ast.PathStep, x expr.Expr, at int) (expr.Expr, error) {
 	subs := &expr.ArrayCtor{Typ: value.ArrayOf(value.Int4)}
 	for _, p := range path {
-		i, err := b.expr(s, p.Index.Upper)
+		i, err := b.bindExpr(s, p.Index.Upper)
 		if err != nil {
 			return nil, err
 		}
-		if i, err = b.coerce(i, int4Type, expr.Assignment, start(p.Index.Upper)); err != nil {
+		if i, err = b.coerce(i, int4Type, expr.Assignment, startOffset(p.Index.Upper)); err != nil {
 			return nil, err
 		}
 		subs.Elems = append(subs.Elems, i)
@@ -274,7 +274,7 @@ func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, pa
 	if err != nil {
 		return nil, err
 	}
-	return &expr.Call{Func: expr.ArraySet, Args: []expr.Expr{base, subs, x}, Typ: col.Type, Pos: b.position(at)}, nil
+	return &expr.Call{Func: expr.ArraySet, Args: []expr.Expr{base, subs, x}, Typ: col.Type, Pos: b.charPosition(at)}, nil
 }
 
 // assignGeneratedColumns appends to set an assignment for each generated column, computed from the new
@@ -282,7 +282,7 @@ func (b *binder) assignElement(s *scope, col *catalog.Column, base expr.Expr, pa
 func (b *binder) assignGeneratedColumns(c *catalog.Collection, ids []uint32, values map[uint32]expr.Expr, set *[]plan.Assign) error {
 	for i := range c.Columns {
 		col := &c.Columns[i]
-		if col.Generated == nil || !writable(col) {
+		if col.Generated == nil || !isWritable(col) {
 			continue
 		}
 		e, err := decodeStored(col.Generated)

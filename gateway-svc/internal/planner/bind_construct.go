@@ -15,7 +15,7 @@ import (
 func (b *binder) bindToCommonType(s *scope, es []ast.Expr, what string, offset int) ([]expr.Expr, value.Type, error) {
 	xs := make([]expr.Expr, len(es))
 	for i, e := range es {
-		x, err := b.expr(s, e)
+		x, err := b.bindExpr(s, e)
 		if err != nil {
 			return nil, value.Type{}, err
 		}
@@ -23,14 +23,14 @@ func (b *binder) bindToCommonType(s *scope, es []ast.Expr, what string, offset i
 	}
 	offsets := make([]int, len(es))
 	for i, e := range es {
-		offsets[i] = start(e)
+		offsets[i] = startOffset(e)
 	}
-	t, err := b.unify(what, xs, offsets)
+	t, err := b.coerceToCommonType(what, xs, offsets)
 	return xs, t, err
 }
 
-// unify converts xs in place to their common type.
-func (b *binder) unify(what string, xs []expr.Expr, offsets []int) (value.Type, error) {
+// coerceToCommonType converts xs in place to their common type.
+func (b *binder) coerceToCommonType(what string, xs []expr.Expr, offsets []int) (value.Type, error) {
 	types := make([]value.Type, len(xs))
 	for i, x := range xs {
 		types[i] = x.Type()
@@ -40,10 +40,10 @@ func (b *binder) unify(what string, xs []expr.Expr, offsets []int) (value.Type, 
 		// PostgreSQL reports the position of the first expression whose type does not match.
 		for n := 2; n <= len(types); n++ {
 			if _, e := expr.CommonType(what, types[:n]); e != nil {
-				return t, b.at(e, offsets[n-1])
+				return t, b.withPosition(e, offsets[n-1])
 			}
 		}
-		return t, b.at(err, offsets[0])
+		return t, b.withPosition(err, offsets[0])
 	}
 	for i := range xs {
 		x, err := b.coerce(xs[i], t, expr.Implicit, offsets[i])
@@ -61,11 +61,11 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 	out := &expr.Case{}
 	var arg, volatile expr.Expr
 	if e.Arg != nil {
-		a, err := b.expr(s, e.Arg)
+		a, err := b.bindExpr(s, e.Arg)
 		if err != nil {
 			return nil, err
 		}
-		if arg, err = b.defaultToText(a, start(e.Arg)); err != nil {
+		if arg, err = b.defaultToText(a, startOffset(e.Arg)); err != nil {
 			return nil, err
 		}
 		arg, volatile = shareOperand(arg)
@@ -82,8 +82,8 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 				return nil, err
 			}
 			var x expr.Expr
-			if x, err = b.expr(s, w.Cond); err == nil {
-				cond, err = b.infix("=", arg, x, w.Pos())
+			if x, err = b.bindExpr(s, w.Cond); err == nil {
+				cond, err = b.bindInfix("=", arg, x, w.Pos())
 			}
 		} else {
 			cond, err = b.bindCondition(s, w.Cond, "CASE/WHEN")
@@ -91,22 +91,22 @@ func (b *binder) caseExpr(s *scope, e *ast.Case) (expr.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		then, err := b.expr(s, w.Then)
+		then, err := b.bindExpr(s, w.Then)
 		if err != nil {
 			return nil, err
 		}
 		out.Whens = append(out.Whens, expr.When{Cond: cond})
-		results, offsets = append(results, then), append(offsets, start(w.Then))
+		results, offsets = append(results, then), append(offsets, startOffset(w.Then))
 	}
 	results[0], offsets[0] = &expr.Const{Typ: unknownType}, e.Pos()
 	if e.Else != nil {
-		x, err := b.expr(s, e.Else)
+		x, err := b.bindExpr(s, e.Else)
 		if err != nil {
 			return nil, err
 		}
-		results[0], offsets[0] = x, start(e.Else)
+		results[0], offsets[0] = x, startOffset(e.Else)
 	}
-	t, err := b.unify("CASE", results, offsets)
+	t, err := b.coerceToCommonType("CASE", results, offsets)
 	if err != nil {
 		return nil, err
 	}
@@ -139,11 +139,11 @@ func withOperand(volatile, body expr.Expr) expr.Expr {
 
 // nullIf binds NULLIF(l, r) as CASE WHEN l = r THEN NULL ELSE l END.
 func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
-	l, err := b.expr(s, e.L)
+	l, err := b.bindExpr(s, e.L)
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.expr(s, e.R)
+	r, err := b.bindExpr(s, e.R)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (b *binder) nullIf(s *scope, e *ast.NullIf) (expr.Expr, error) {
 	if err := b.countCopy(l); err != nil {
 		return nil, err
 	}
-	eq, err := b.infix("=", l, r, e.Pos())
+	eq, err := b.bindInfix("=", l, r, e.Pos())
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (b *binder) arrayCtor(s *scope, e *ast.ArrayCtor, want value.Type) (expr.Ex
 			nested = true
 			xs[i], err = b.arrayCtor(s, inner, want)
 		} else {
-			xs[i], err = b.expr(s, el)
+			xs[i], err = b.bindExpr(s, el)
 		}
 		if err != nil {
 			return nil, err
@@ -190,7 +190,7 @@ func (b *binder) arrayCtor(s *scope, e *ast.ArrayCtor, want value.Type) (expr.Ex
 		if xs[i].Type().Kind == value.Array {
 			nested = true
 		}
-		offsets[i] = start(el)
+		offsets[i] = startOffset(el)
 	}
 	if len(xs) == 0 {
 		if want.Kind != value.Array {
@@ -209,7 +209,7 @@ func (b *binder) arrayCtor(s *scope, e *ast.ArrayCtor, want value.Type) (expr.Ex
 		}
 		return &expr.ArrayCtor{Elems: xs, Typ: want.Bare()}, nil
 	}
-	t, err := b.unify("ARRAY", xs, offsets)
+	t, err := b.coerceToCommonType("ARRAY", xs, offsets)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func (b *binder) vectorCtor(s *scope, a *ast.ArrayCtor, elem value.Kind, t value
 	return b.coerce(x, t, expr.Explicit, a.Pos())
 }
 
-func (b *binder) cast(s *scope, e *ast.Cast) (expr.Expr, error) {
+func (b *binder) bindCast(s *scope, e *ast.Cast) (expr.Expr, error) {
 	to := e.Type
 	if to.Name == "aclitem" && (to.Schema == "" || to.Schema == "pg_catalog") { // the system catalogs represent aclitem as text
 		to = new(*to)
@@ -266,7 +266,7 @@ func (b *binder) castTo(s *scope, e *ast.Cast, t value.Type) (expr.Expr, error) 
 	if elem, ok := vectorElem(t); ok && array {
 		return b.vectorCtor(s, a, elem, t)
 	}
-	x, err := b.expr(s, e.X)
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
@@ -275,13 +275,13 @@ func (b *binder) castTo(s *scope, e *ast.Cast, t value.Type) (expr.Expr, error) 
 	}
 	at := e.Pos()
 	if x.Type().Kind == value.Unknown {
-		at = start(e.X) // PostgreSQL reports invalid input at the literal
+		at = startOffset(e.X) // PostgreSQL reports invalid input at the literal
 	}
 	return b.coerce(x, t, expr.Explicit, at)
 }
 
-func (b *binder) field(s *scope, e *ast.Field) (expr.Expr, error) {
-	x, err := b.expr(s, e.X)
+func (b *binder) bindField(s *scope, e *ast.Field) (expr.Expr, error) {
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
@@ -290,7 +290,7 @@ func (b *binder) field(s *scope, e *ast.Field) (expr.Expr, error) {
 		if i := slices.Index(r.Names, e.Name); i >= 0 {
 			return r.Fields[i], nil
 		}
-		return nil, b.errorf(start(e.X), dberr.UndefinedColumn, "column \"%s\" not found in data type %s", e.Name, value.FormatType(x.Type()))
+		return nil, b.errorf(startOffset(e.X), dberr.UndefinedColumn, "column \"%s\" not found in data type %s", e.Name, value.FormatType(x.Type()))
 	}
 	if r := b.rowOf(x); r != nil {
 		if n, err := strconv.Atoi(strings.TrimPrefix(e.Name, "f")); err == nil && n >= 1 && n <= len(r.Fields) {
@@ -304,7 +304,7 @@ func (b *binder) field(s *scope, e *ast.Field) (expr.Expr, error) {
 				found = found || ok && lastPart(col.Name) == e.Name
 			}
 			if !found {
-				return nil, b.errorf(start(e.X), dberr.UndefinedColumn, "column %s.%s does not exist", c.Parts[0], e.Name)
+				return nil, b.errorf(startOffset(e.X), dberr.UndefinedColumn, "column %s.%s does not exist", c.Parts[0], e.Name)
 			}
 		}
 		for i, name := range r.Names {
@@ -322,17 +322,17 @@ func (b *binder) field(s *scope, e *ast.Field) (expr.Expr, error) {
 		return b.fieldOf(x, e.Name, e.Pos()), nil
 	}
 	if _, named := e.X.(*ast.ColumnRef); named && x.Type().Kind == value.Record && b.rowOf(x) == nil {
-		return nil, b.unsupported(start(e.X), "selecting field \"%s\" of this anonymous record is not supported", e.Name).
+		return nil, b.unsupportedError(startOffset(e.X), "selecting field \"%s\" of this anonymous record is not supported", e.Name).
 			WithHint("Cast the record to a composite type where it is constructed.")
 	}
 	if x.Type().Kind == value.Record {
-		return nil, b.errorf(start(e.X), dberr.UndefinedColumn, "could not identify column \"%s\" in record data type", e.Name)
+		return nil, b.errorf(startOffset(e.X), dberr.UndefinedColumn, "could not identify column \"%s\" in record data type", e.Name)
 	}
 	return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type", e.Name, value.FormatType(x.Type()))
 }
 
-func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
-	x, err := b.expr(s, e.X)
+func (b *binder) bindSubscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
@@ -340,7 +340,7 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 	if elem, ok := vectorElem(t); ok {
 		// int2vector and oidvector are subscripted as arrays whose first index is 0.
 		t = value.ArrayOf(elem)
-		if x, err = b.coerce(x, t, expr.Explicit, start(e.X)); err != nil {
+		if x, err = b.coerce(x, t, expr.Explicit, startOffset(e.X)); err != nil {
 			return nil, err
 		}
 	}
@@ -355,7 +355,7 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 	case value.Name:
 		return b.nameChar(s, x, e)
 	default:
-		return nil, b.errorf(start(e.X), dberr.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", value.FormatType(t))
+		return nil, b.errorf(startOffset(e.X), dberr.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", value.FormatType(t))
 	}
 	for i := range e.Index {
 		si := &e.Index[i]
@@ -366,14 +366,14 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 			if t.Kind == value.JSONB {
 				return b.jsonSubscript(s, e)
 			}
-			x, err := b.expr(s, e)
+			x, err := b.bindExpr(s, e)
 			if err != nil {
 				return nil, err
 			}
 			if x.Type().Kind != value.Unknown && !expr.CanCast(x.Type(), want, expr.Assignment) {
-				return nil, b.errorf(start(e), dberr.DatatypeMismatch, "array subscript must have type integer")
+				return nil, b.errorf(startOffset(e), dberr.DatatypeMismatch, "array subscript must have type integer")
 			}
-			return b.coerce(x, want, expr.Assignment, start(e))
+			return b.coerce(x, want, expr.Assignment, startOffset(e))
 		}
 		lo, err := one(si.Lower)
 		if err != nil {
@@ -392,9 +392,9 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 			at := e.Pos()
 			for i := range e.Index {
 				if e.Index[i].Lower != nil {
-					at = start(e.Index[i].Lower)
+					at = startOffset(e.Index[i].Lower)
 				} else if e.Index[i].Upper != nil {
-					at = start(e.Index[i].Upper)
+					at = startOffset(e.Index[i].Upper)
 				}
 			}
 			return nil, b.errorf(at, dberr.DatatypeMismatch, "jsonb subscript does not support slices")
@@ -406,31 +406,31 @@ func (b *binder) subscript(s *scope, e *ast.Subscript) (expr.Expr, error) {
 // nameChar binds a subscript of a value of type name, which selects one byte.
 func (b *binder) nameChar(s *scope, x expr.Expr, e *ast.Subscript) (expr.Expr, error) {
 	if len(e.Index) != 1 || e.Index[0].Slice {
-		return nil, b.unsupported(-1, "slices of fixed-length arrays not implemented")
+		return nil, b.unsupportedError(-1, "slices of fixed-length arrays not implemented")
 	}
-	i, err := b.expr(s, e.Index[0].Upper)
+	i, err := b.bindExpr(s, e.Index[0].Upper)
 	if err != nil {
 		return nil, err
 	}
-	if i, err = b.coerce(i, int4Type, expr.Assignment, start(e.Index[0].Upper)); err != nil {
+	if i, err = b.coerce(i, int4Type, expr.Assignment, startOffset(e.Index[0].Upper)); err != nil {
 		return nil, err
 	}
-	return &expr.Call{Func: expr.NameChar, Args: []expr.Expr{x, i}, Typ: value.Of(value.Char), Pos: b.position(e.Pos())}, nil
+	return &expr.Call{Func: expr.NameChar, Args: []expr.Expr{x, i}, Typ: value.Of(value.Char), Pos: b.charPosition(e.Pos())}, nil
 }
 
 // jsonSubscript binds a subscript of a jsonb value, which must be an integer or text.
 func (b *binder) jsonSubscript(s *scope, e ast.Expr) (expr.Expr, error) {
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
 	t := x.Type()
 	for _, want := range []value.Type{textType, int4Type} {
 		if isUntyped(t) || expr.CanCast(t, want, expr.Implicit) {
-			return b.coerce(x, want, expr.Implicit, start(e))
+			return b.coerce(x, want, expr.Implicit, startOffset(e))
 		}
 	}
-	return nil, b.errorf(start(e), dberr.DatatypeMismatch, "subscript type %s is not supported", value.FormatType(t)).
+	return nil, b.errorf(startOffset(e), dberr.DatatypeMismatch, "subscript type %s is not supported", value.FormatType(t)).
 		WithHint("jsonb subscript must be coercible to either integer or text.")
 }
 

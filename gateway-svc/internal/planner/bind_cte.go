@@ -56,7 +56,7 @@ func (b *binder) bindWith(s *scope, w *ast.With) error {
 		seen[c.Name] = true
 		q, reads := c.Stmt.(*ast.Select)
 		if c.Search != nil || c.Cycle != nil {
-			return b.unsupported(c.Pos(), "SEARCH and CYCLE are not supported")
+			return b.unsupportedError(c.Pos(), "SEARCH and CYCLE are not supported")
 		}
 		n := &withQuery{stmt: q, cols: c.Columns, ctes: s.ctes, around: s, offset: c.Pos()}
 		n.CTE = logical.CTE{Name: c.Name, Number: -1, Materialized: c.Materialize == ast.MaterializeAlways, NotMaterialized: c.Materialize == ast.MaterializeNever}
@@ -99,7 +99,7 @@ func (b *binder) bindCTE(n *withQuery, recursive bool) error {
 	case n.binding && n.write != nil:
 		return b.errorf(n.offset, dberr.InvalidRecursion, "recursive query \"%s\" must not contain data-modifying statements", n.Name)
 	case n.binding:
-		return b.unsupported(n.offset, "mutual recursion between WITH items is not implemented")
+		return b.unsupportedError(n.offset, "mutual recursion between WITH items is not implemented")
 	}
 	n.binding = true
 	inner := &scope{parent: n.around, ctes: n.ctes, part: true}
@@ -133,7 +133,7 @@ func (b *binder) useCTE(s *scope, c *withQuery, t *ast.Table) (logical.Rel, *sco
 		return nil, nil, err
 	}
 	if c.write != nil && len(c.out) == 0 {
-		return nil, nil, b.unsupported(t.Pos(), "WITH query \"%s\" does not have a RETURNING clause", c.Name)
+		return nil, nil, b.unsupportedError(t.Pos(), "WITH query \"%s\" does not have a RETURNING clause", c.Name)
 	}
 	c.Uses++
 	for ; c.Correlated && s != nil && s.ctes.has(c); s = s.parent { // mark the scopes up to the query that has the WITH clause
@@ -167,13 +167,13 @@ func (b *binder) bindRecursive(s *scope, n *withQuery, q *ast.Select, offset int
 	}
 	switch {
 	case len(q.OrderBy) > 0:
-		return b.unsupported(start(q.OrderBy[0].X), "ORDER BY in a recursive query is not implemented")
+		return b.unsupportedError(startOffset(q.OrderBy[0].X), "ORDER BY in a recursive query is not implemented")
 	case q.Offset != nil:
-		return b.unsupported(start(q.Offset), "OFFSET in a recursive query is not implemented")
+		return b.unsupportedError(startOffset(q.Offset), "OFFSET in a recursive query is not implemented")
 	case q.Limit != nil:
-		return b.unsupported(start(q.Limit), "LIMIT in a recursive query is not implemented")
+		return b.unsupportedError(startOffset(q.Limit), "LIMIT in a recursive query is not implemented")
 	case len(q.Locking) > 0:
-		return b.unsupported(q.Locking[0].Pos(), "FOR UPDATE/SHARE in a recursive query is not implemented")
+		return b.unsupportedError(q.Locking[0].Pos(), "FOR UPDATE/SHARE in a recursive query is not implemented")
 	}
 	if err := b.bindWith(s, q.With); err != nil {
 		return err
@@ -190,7 +190,7 @@ func (b *binder) bindRecursive(s *scope, n *withQuery, q *ast.Select, offset int
 		}
 		rec.Out = append(rec.Out, b.opt.NewColumn(name, c.Type))
 		if !q.All && !value.Orderable(c.Type) {
-			return b.unsupported(q.Pos(), "could not implement recursive UNION: all column datatypes must be hashable")
+			return b.unsupportedError(q.Pos(), "could not implement recursive UNION: all column datatypes must be hashable")
 		}
 	}
 	self := *n
@@ -210,7 +210,7 @@ func (b *binder) bindRecursive(s *scope, n *withQuery, q *ast.Select, offset int
 	for i := range step {
 		t, err := expr.CommonType("UNION", []value.Type{rec.Out[i].Type, step[i].Type})
 		if err != nil {
-			return b.at(err, targetOffset(q.Right, i))
+			return b.withPosition(err, targetOffset(q.Right, i))
 		}
 		// If only the non-recursive term had a typmod, it would round or truncate the values of the
 		// recursive term.

@@ -19,13 +19,13 @@ var (
 	unknownType = value.Of(value.Unknown)
 )
 
-// expr binds an expression. A literal or parameter whose type is not determined yet has kind
+// bindExpr binds an expression. A literal or parameter whose type is not determined yet has kind
 // Unknown.
-func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
-	if err := b.enter(e.Pos()); err != nil {
+func (b *binder) bindExpr(s *scope, e ast.Expr) (expr.Expr, error) {
+	if err := b.enterNesting(e.Pos()); err != nil {
 		return nil, err
 	}
-	defer b.leave()
+	defer b.leaveNesting()
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		x, err := b.columnRef(s, e)
@@ -35,13 +35,13 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 		b.repeated.noteColumn(e, x)
 		return x, err
 	case *ast.Literal:
-		return b.literal(e)
+		return b.bindLiteral(e)
 	case *ast.Param:
-		return b.param(e.Number, e.Pos())
+		return b.bindParam(e.Number, e.Pos())
 	case *ast.Unary:
-		return b.unary(s, e)
+		return b.bindUnary(s, e)
 	case *ast.Binary:
-		return b.binary(s, e)
+		return b.bindBinary(s, e)
 	case *ast.And:
 		args, err := b.bindConditions(s, e.Args, "AND")
 		return &expr.And{Args: args}, err
@@ -55,7 +55,7 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 		}
 		return &expr.Not{X: x}, nil
 	case *ast.IsNull:
-		x, err := b.expr(s, e.X)
+		x, err := b.bindExpr(s, e.X)
 		if err != nil {
 			return nil, err
 		}
@@ -69,15 +69,15 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	case *ast.IsDistinct:
 		return b.isDistinct(s, e)
 	case *ast.Between:
-		return b.between(s, e)
+		return b.bindBetween(s, e)
 	case *ast.Like:
-		return b.like(s, e)
+		return b.bindLike(s, e)
 	case *ast.In:
 		return b.bindIn(s, e)
 	case *ast.Quantified:
-		return b.quantified(s, e)
+		return b.bindQuantified(s, e)
 	case *ast.Subquery:
-		return b.subquery(s, e)
+		return b.bindSubquery(s, e)
 	case *ast.ArrayCtor:
 		return b.arrayCtor(s, e, value.Type{})
 	case *ast.RowCtor:
@@ -92,13 +92,13 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 		}
 		return &expr.RowCtor{Fields: fields}, nil
 	case *ast.Cast:
-		return b.cast(s, e)
+		return b.bindCast(s, e)
 	case *ast.Func:
 		return b.bindCall(s, e)
 	case *ast.NamedArg:
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "named notation is not allowed here")
 	case *ast.Collate:
-		return b.collate(s, e)
+		return b.bindCollate(s, e)
 	case *ast.Case:
 		return b.caseExpr(s, e)
 	case *ast.Coalesce:
@@ -124,30 +124,30 @@ func (b *binder) expr(s *scope, e ast.Expr) (expr.Expr, error) {
 	case *ast.Grouping:
 		return b.groupingCall(s, e)
 	case *ast.Field:
-		return b.field(s, e)
+		return b.bindField(s, e)
 	case *ast.Subscript:
-		return b.subscript(s, e)
+		return b.bindSubscript(s, e)
 	case *ast.SQLValue:
 		return b.sqlValue(e)
 	case *ast.Default:
 		return nil, b.errorf(e.Pos(), dberr.SyntaxError, "DEFAULT is not allowed in this context")
 	case *ast.Document:
-		return b.document(s, e)
+		return b.bindDocument(s, e)
 	case *ast.DocArray:
 		return b.docArray(s, e)
 	case *ast.IsNormalized:
-		return nil, b.unsupported(e.Pos(), "IS NORMALIZED is not supported")
+		return nil, b.unsupportedError(e.Pos(), "IS NORMALIZED is not supported")
 	case *ast.CurrentOf:
-		return nil, b.unsupported(e.Pos(), "WHERE CURRENT OF is not supported")
+		return nil, b.unsupportedError(e.Pos(), "WHERE CURRENT OF is not supported")
 	case *ast.XML:
-		return nil, b.unsupported(e.Pos(), "XML functions are not supported")
+		return nil, b.unsupportedError(e.Pos(), "XML functions are not supported")
 	case *ast.FieldStar:
-		return nil, b.unsupported(e.Pos(), "row expansion via \"*\" is not supported here")
+		return nil, b.unsupportedError(e.Pos(), "row expansion via \"*\" is not supported here")
 	}
-	return nil, b.unsupported(e.Pos(), "expression is not supported")
+	return nil, b.unsupportedError(e.Pos(), "expression is not supported")
 }
 
-func (b *binder) literal(e *ast.Literal) (expr.Expr, error) {
+func (b *binder) bindLiteral(e *ast.Literal) (expr.Expr, error) {
 	switch e.Kind {
 	case ast.NullLiteral:
 		return &expr.Const{Typ: unknownType}, nil
@@ -164,7 +164,7 @@ func (b *binder) literal(e *ast.Literal) (expr.Expr, error) {
 		}
 		v, err := value.ParseNumeric(e.Text)
 		if err != nil {
-			return nil, b.at(err, e.Pos())
+			return nil, b.withPosition(err, e.Pos())
 		}
 		return &expr.Const{Value: v, Typ: value.Of(value.Numeric)}, b.Meter.Add(len(v.Str()))
 	case ast.StringLiteral:
@@ -178,7 +178,7 @@ func (b *binder) literal(e *ast.Literal) (expr.Expr, error) {
 	}
 	v, err := value.Parse(value.Of(value.Bit), base+e.Text, nil)
 	if err != nil {
-		return nil, b.at(err, e.Pos())
+		return nil, b.withPosition(err, e.Pos())
 	}
 	return &expr.Const{Value: v, Typ: value.Of(value.Bit)}, nil
 }
@@ -222,7 +222,7 @@ func (b *binder) columnRef(s *scope, e *ast.ColumnRef) (expr.Expr, error) {
 func (b *binder) noColumnRef(e *ast.ColumnRef, what string) error {
 	switch e.Parts[len(e.Parts)-1] {
 	case "ctid", "xmin", "xmax", "cmin", "cmax", "tableoid":
-		return b.unsupported(e.Pos(), "the system column %s is not supported", what)
+		return b.unsupportedError(e.Pos(), "the system column %s is not supported", what)
 	}
 	return b.errorf(e.Pos(), dberr.UndefinedColumn, "column %s does not exist", what)
 }
@@ -321,11 +321,11 @@ func (b *binder) bindConditions(s *scope, es []ast.Expr, what string) ([]expr.Ex
 
 // bindCondition binds a boolean expression.
 func (b *binder) bindCondition(s *scope, e ast.Expr, what string) (expr.Expr, error) {
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
-	return b.coerceToBool(b.docAs(x, boolType), what, start(e))
+	return b.coerceToBool(b.docAs(x, boolType), what, startOffset(e))
 }
 
 // vectorElem returns the element kind of int2vector or oidvector. It returns false for other types.

@@ -56,10 +56,10 @@ func (b *binder) checkDistinctNames(have, items []*scopeItem, offset int) error 
 // tableExpr binds one FROM item. left holds the items to its left, which a LATERAL item may refer
 // to. The third result reports whether it does.
 func (b *binder) tableExpr(s *scope, t ast.TableExpr, left []*scopeItem) (logical.Rel, []*scopeItem, bool, error) {
-	if err := b.enter(t.Pos()); err != nil {
+	if err := b.enterNesting(t.Pos()); err != nil {
 		return nil, nil, false, err
 	}
-	defer b.leave()
+	defer b.leaveNesting()
 	r, items, lateral, err := b.fromItem(s, t, left)
 	if err == nil && b.defining != nil {
 		err = b.defineItem(s, t, items)
@@ -82,13 +82,13 @@ func (b *binder) fromItem(s *scope, t ast.TableExpr, left []*scopeItem) (logical
 	case *ast.Join:
 		return b.bindJoin(s, t, left)
 	}
-	return nil, nil, false, b.unsupported(t.Pos(), "this kind of FROM item is not supported")
+	return nil, nil, false, b.unsupportedError(t.Pos(), "this kind of FROM item is not supported")
 }
 
 // bindTable binds a table name: a CTE, a collection or a virtual table.
 func (b *binder) bindTable(s *scope, t *ast.Table) (logical.Rel, *scopeItem, error) {
 	if t.Sample != nil {
-		return nil, nil, b.unsupported(t.Sample.Pos(), "TABLESAMPLE is not supported")
+		return nil, nil, b.unsupportedError(t.Sample.Pos(), "TABLESAMPLE is not supported")
 	}
 	if t.Name.Schema == "" {
 		if c := s.ctes.find(t.Name.Name); c != nil {
@@ -263,7 +263,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		}
 		fn, ok := f.Func.(*ast.Func)
 		around.sets = &setCalls{}
-		x, err := b.expr(around, f.Func)
+		x, err := b.bindExpr(around, f.Func)
 		if err != nil {
 			return nil, nil, false, err
 		}
@@ -274,7 +274,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		if name == "" {
 			name = fname
 		}
-		if c, cols, err := b.defineColumns(x, defs, start(f.Func)); err != nil {
+		if c, cols, err := b.defineColumns(x, defs, startOffset(f.Func)); err != nil {
 			return nil, nil, false, err
 		} else if c != nil {
 			r.Calls = append(r.Calls, c)
@@ -287,7 +287,7 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		if n := len(around.sets.calls); n > 0 {
 			top := n == 1 && isSetColumn(x, around.sets)
 			if !top {
-				return nil, nil, false, b.errorf(start(f.Func), dberr.FeatureNotSupported, "set-returning functions must appear at top level of FROM")
+				return nil, nil, false, b.errorf(startOffset(f.Func), dberr.FeatureNotSupported, "set-returning functions must appear at top level of FROM")
 			}
 			r.Calls = append(r.Calls, around.sets.calls[0])
 			cols := around.sets.out
@@ -304,9 +304,9 @@ func (b *binder) funcTable(s *scope, t *ast.FuncTable, left []*scopeItem) (logic
 		}
 		// A function that does not return a set becomes a projection of one row.
 		if len(t.Funcs) > 1 || t.Ordinality {
-			return nil, nil, false, b.unsupported(start(f.Func), "only set-returning functions are supported here")
+			return nil, nil, false, b.unsupportedError(startOffset(f.Func), "only set-returning functions are supported here")
 		}
-		if x, err = b.defaultToText(x, start(f.Func)); err != nil {
+		if x, err = b.defaultToText(x, startOffset(f.Func)); err != nil {
 			return nil, nil, false, err
 		}
 		colName := fname
@@ -377,7 +377,7 @@ func (b *binder) defineColumns(x expr.Expr, defs []ast.ColumnDef, offset int) (*
 	c, ok := x.(*expr.Call)
 	if !ok || !expr.Lookup(c.Func).AnyRecord() {
 		if len(defs) > 0 && x.Type() == value.Of(value.Record) && (!ok || len(expr.Lookup(c.Func).Columns) == 0) {
-			return nil, nil, b.unsupported(defs[0].Pos(), "a column definition list is not supported for this function").
+			return nil, nil, b.unsupportedError(defs[0].Pos(), "a column definition list is not supported for this function").
 				WithHint("Use json_to_record or json_to_recordset, or pass a value of a composite type.")
 		}
 		if len(defs) > 0 {

@@ -54,7 +54,7 @@ func (b *binder) bindCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	}
 	if e.Star {
 		if _, err := expr.ResolveFunc(e.Name, nil, shape); err != nil {
-			return nil, b.at(err, e.Pos())
+			return nil, b.withPosition(err, e.Pos())
 		}
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", e.Name, e.Name)
 	}
@@ -77,9 +77,9 @@ func (b *binder) bindArguments(s *scope, e *ast.Func) (args []expr.Expr, types [
 			shape.Names = append(shape.Names, n.Name)
 			a = n.X
 		} else if len(shape.Names) > 0 {
-			return nil, nil, shape, b.errorf(start(a), dberr.SyntaxError, "positional argument cannot follow named argument")
+			return nil, nil, shape, b.errorf(startOffset(a), dberr.SyntaxError, "positional argument cannot follow named argument")
 		}
-		if args[i], err = b.expr(s, a); err != nil {
+		if args[i], err = b.bindExpr(s, a); err != nil {
 			return nil, nil, shape, err
 		}
 		types[i] = args[i].Type()
@@ -89,7 +89,7 @@ func (b *binder) bindArguments(s *scope, e *ast.Func) (args []expr.Expr, types [
 
 func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.Expr, error) {
 	if e.WithinGroup && expr.IsWindow(e.Name) {
-		return nil, b.unsupported(e.Pos(), "%s with WITHIN GROUP is not supported", e.Name)
+		return nil, b.unsupportedError(e.Pos(), "%s with WITHIN GROUP is not supported", e.Name)
 	}
 	res, err := expr.ResolveFunc(e.Name, types, shape)
 	if err != nil {
@@ -99,14 +99,14 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 				return b.coerce(args[0], t, expr.Explicit, e.Pos())
 			}
 		}
-		return nil, b.at(err, e.Pos())
+		return nil, b.withPosition(err, e.Pos())
 	}
 	if res.Func == nil { // a cast written in function call syntax
 		return b.buildCall(&res, args, e.Pos())
 	}
 	b.callsOnce = b.callsOnce || res.Func.Once
 	if last := len(args) - 1; res.Spread && args[last].Type().Kind != value.Array {
-		return nil, b.errorf(start(e.Args[last]), dberr.DatatypeMismatch, "VARIADIC argument must be an array")
+		return nil, b.errorf(startOffset(e.Args[last]), dberr.DatatypeMismatch, "VARIADIC argument must be an array")
 	}
 	switch {
 	case e.Distinct:
@@ -121,7 +121,7 @@ func (b *binder) plainCall(s *scope, e *ast.Func, args []expr.Expr, types []valu
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "window function %s requires an OVER clause", e.Name)
 	}
 	if res.Func.AnyRecord() && s.clause != clauseFunctionFrom {
-		return nil, b.unsupported(-1, "function returning record called in context that cannot accept type record")
+		return nil, b.unsupportedError(-1, "function returning record called in context that cannot accept type record")
 	}
 	x, err := b.buildCall(&res, args, e.Pos())
 	if err != nil || !res.Func.RetSet || res.Func.AnyRecord() {
@@ -143,7 +143,7 @@ func (t *setCalls) add(b *binder, c *expr.Call, name string) expr.Expr {
 	cols, first := expr.SetColumns(c), 0
 	for _, o := range t.calls {
 		if !expr.IsVolatile(c) && logical.SameExpr(o, c) {
-			return t.result(cols, first)
+			return t.resultExpr(cols, first)
 		}
 		first += len(expr.SetColumns(o))
 	}
@@ -154,11 +154,11 @@ func (t *setCalls) add(b *binder, c *expr.Call, name string) expr.Expr {
 	if len(cols) == 1 {
 		t.out[first].Name = name
 	}
-	return t.result(cols, first)
+	return t.resultExpr(cols, first)
 }
 
-// result returns the value of the call whose output columns start at index first.
-func (t *setCalls) result(cols []expr.SetColumn, first int) expr.Expr {
+// resultExpr returns the value of the call whose output columns start at index first.
+func (t *setCalls) resultExpr(cols []expr.SetColumn, first int) expr.Expr {
 	if len(cols) == 1 {
 		return t.out[first].Ref()
 	}
@@ -170,8 +170,8 @@ func (t *setCalls) result(cols []expr.SetColumn, first int) expr.Expr {
 	return r
 }
 
-// split removes and returns the calls whose results any of xs refers to.
-func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
+// extractReferenced removes and returns the calls whose results any of xs refers to.
+func (t *setCalls) extractReferenced(xs []expr.Expr) (named setCalls) {
 	var u logical.ColumnSet
 	for _, x := range xs {
 		expr.Columns(x, func(c *expr.Column) { u.Add(c.Index) })
@@ -191,8 +191,8 @@ func (t *setCalls) split(xs []expr.Expr) (named setCalls) {
 	return named
 }
 
-// over returns r with the set-returning calls applied to it.
-func (t *setCalls) over(r logical.Rel) logical.Rel {
+// applyTo returns r with the set-returning calls applied to it.
+func (t *setCalls) applyTo(r logical.Rel) logical.Rel {
 	if len(t.calls) == 0 {
 		return r
 	}
@@ -264,7 +264,7 @@ type aggregateClauses struct {
 func (b *binder) bindAggregateClauses(inner *scope, e *ast.Func) (c aggregateClauses, err error) {
 	c.order = make([]expr.Expr, len(e.OrderBy))
 	for i := range e.OrderBy {
-		if c.order[i], err = b.expr(inner, e.OrderBy[i].X); err != nil {
+		if c.order[i], err = b.bindExpr(inner, e.OrderBy[i].X); err != nil {
 			return c, err
 		}
 	}
@@ -288,14 +288,14 @@ func (b *binder) bindAggregate(s, inner *scope, e *ast.Func, args []expr.Expr, t
 	if nested {
 		offset := e.Pos()
 		if len(e.Args) > 0 {
-			offset = start(e.Args[0])
+			offset = startOffset(e.Args[0])
 		}
 		return nil, b.errorf(offset, dberr.GroupingError, "aggregate function calls cannot be nested")
 	}
 	if e.WithinGroup && len(args) > 0 {
 		// Only the aggregated arguments decide which query an ordered-set aggregate belongs to.
 		if owner, _ := b.aggregateLevel(s, append(slices.Clip(clauses.order), clauses.filter)); owner != at && encloses(owner, at) {
-			return nil, b.errorf(start(e.Args[0]), dberr.GroupingError, "outer-level aggregate cannot contain a lower-level variable in its direct arguments")
+			return nil, b.errorf(startOffset(e.Args[0]), dberr.GroupingError, "outer-level aggregate cannot contain a lower-level variable in its direct arguments")
 		}
 	}
 	if err := b.aggregateAllowed(at, e); err != nil {
@@ -339,7 +339,7 @@ func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type
 	}
 	res, err := expr.ResolveFunc(e.Name, types, shape)
 	if err != nil {
-		return call, b.at(err, e.Pos())
+		return call, b.withPosition(err, e.Pos())
 	}
 	if (res.Func.Direct >= 0) != e.WithinGroup {
 		if e.WithinGroup {
@@ -353,7 +353,7 @@ func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type
 	}
 	built, ok := x.(*expr.Call)
 	if !ok {
-		return call, b.unsupported(e.Pos(), "aggregate %s is not supported", e.Name)
+		return call, b.unsupportedError(e.Pos(), "aggregate %s is not supported", e.Name)
 	}
 	call = expr.AggCall{Func: built.Func, Args: built.Args, Distinct: e.Distinct, Filter: clauses.filter, Typ: built.Typ}
 	if e.WithinGroup {
@@ -368,7 +368,7 @@ func (b *binder) aggregateCall(e *ast.Func, args []expr.Expr, types []value.Type
 	if e.Distinct {
 		for i, a := range call.Args {
 			if !value.Orderable(a.Type()) && a.Type().Kind != value.Unknown {
-				return call, b.errorf(start(e.Args[i]), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(a.Type()))
+				return call, b.errorf(startOffset(e.Args[i]), dberr.UndefinedFunction, "could not identify an equality operator for type %s", value.FormatType(a.Type()))
 			}
 		}
 	}
@@ -380,14 +380,14 @@ func (b *binder) aggOrder(e *ast.Func, order, args []expr.Expr) ([]expr.SortKey,
 	var keys []expr.SortKey
 	for i, x := range order {
 		o := &e.OrderBy[i]
-		x, err := b.defaultToText(x, start(o.X))
+		x, err := b.defaultToText(x, startOffset(o.X))
 		if err != nil {
 			return nil, err
 		}
 		if e.Distinct {
 			at := slices.IndexFunc(args, func(arg expr.Expr) bool { return logical.SameBelowImplicitCasts(arg, x) })
 			if at < 0 {
-				return nil, b.errorf(start(o.X), dberr.InvalidColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
+				return nil, b.errorf(startOffset(o.X), dberr.InvalidColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
 			}
 			x = args[at]
 		}

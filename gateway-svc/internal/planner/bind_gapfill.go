@@ -36,9 +36,9 @@ func (b *binder) seriesCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	case e.Over != nil || e.Star || e.WithinGroup || len(e.OrderBy) > 0:
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "%s is not a window function nor an aggregate function", e.Name)
 	case s.inFill && e.Name != expr.GapfillName:
-		return nil, b.unsupported(e.Pos(), "calls of locf and interpolate cannot be nested")
+		return nil, b.unsupportedError(e.Pos(), "calls of locf and interpolate cannot be nested")
 	case s.gapfill == nil || s.inAgg || !allowed:
-		return nil, b.unsupported(e.Pos(), "%s is not allowed here", e.Name)
+		return nil, b.unsupportedError(e.Pos(), "%s is not allowed here", e.Name)
 	case s.gapfill.first == nil:
 		s.gapfill.first = e
 	}
@@ -93,7 +93,7 @@ func (b *binder) settleBucketOrigin(e *ast.Func, args []expr.Expr, types []value
 			to = value.Of(value.Interval)
 		}
 	}
-	args[2], err = b.coerce(args[2], to, expr.Implicit, start(e.Args[2]))
+	args[2], err = b.coerce(args[2], to, expr.Implicit, startOffset(e.Args[2]))
 	types[2] = to
 	return err
 }
@@ -117,15 +117,15 @@ func (b *binder) checkGapfillGrouping(calls *gapfillCalls, by []expr.Expr, hasSe
 	at := slices.IndexFunc(by, isGapfillCall)
 	switch e := calls.first; {
 	case at < 0:
-		return b.unsupported(e.Pos(), "%s is supported only in a query that has time_bucket_gapfill as an item of GROUP BY", e.Name)
+		return b.unsupportedError(e.Pos(), "%s is supported only in a query that has time_bucket_gapfill as an item of GROUP BY", e.Name)
 	case slices.ContainsFunc(by[at+1:], isGapfillCall):
-		return b.unsupported(e.Pos(), "GROUP BY cannot have more than one call of time_bucket_gapfill")
+		return b.unsupportedError(e.Pos(), "GROUP BY cannot have more than one call of time_bucket_gapfill")
 	case hasSets:
-		return b.unsupported(e.Pos(), "time_bucket_gapfill is not supported with GROUPING SETS, ROLLUP or CUBE")
+		return b.unsupportedError(e.Pos(), "time_bucket_gapfill is not supported with GROUPING SETS, ROLLUP or CUBE")
 	}
 	for _, x := range by {
 		if (&windowCalls{rels: []*logical.Window{&calls.window}}).firstResultIn(x) != nil {
-			return b.unsupported(calls.first.Pos(), "locf and interpolate are not allowed in GROUP BY")
+			return b.unsupportedError(calls.first.Pos(), "locf and interpolate are not allowed in GROUP BY")
 		}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (g *groupRewriter) planGapfill(group *logical.Group) error {
 	bounds := args[len(args)-2:]
 	for i, x := range args {
 		if i != 1 && !g.isConstant(x) {
-			return g.b.unsupported(calls.first.Pos(), "the bucket width, time zone, start and finish of time_bucket_gapfill must be the same for all rows")
+			return g.b.unsupportedError(calls.first.Pos(), "the bucket width, time zone, start and finish of time_bucket_gapfill must be the same for all rows")
 		}
 	}
 	var err error
@@ -220,7 +220,7 @@ func (g *groupRewriter) inferBound(ts expr.Expr, isStart bool) (expr.Expr, error
 		}
 		bound, err := g.b.coerce(bound, typ, expr.Assignment, -1)
 		if err == nil && (op == expr.GT || !isStart && op != expr.LT) {
-			bound, err = g.b.operator("+", bound, smallestStep(typ), -1)
+			bound, err = g.b.resolveOperator("+", bound, smallestStep(typ), -1)
 		}
 		if err != nil {
 			return nil, err
@@ -244,10 +244,10 @@ func smallestStep(t value.Type) expr.Expr {
 	return &expr.Const{Value: value.NewInt(value.Int4, 1), Typ: int4Type}
 }
 
-// over puts the window that fills gaps on top of r, if the query has one.
-func (calls *gapfillCalls) over(r logical.Rel) logical.Rel {
+// applyTo puts the window that fills gaps on top of r, if the query has one.
+func (calls *gapfillCalls) applyTo(r logical.Rel) logical.Rel {
 	if calls.first == nil {
 		return r
 	}
-	return (&windowCalls{rels: []*logical.Window{&calls.window}}).over(r)
+	return (&windowCalls{rels: []*logical.Window{&calls.window}}).applyTo(r)
 }

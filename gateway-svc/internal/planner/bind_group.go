@@ -34,7 +34,7 @@ func (b *binder) groupBy(s *scope, items []ast.GroupItem, targets []target) ([]e
 			}
 			continue
 		}
-		if by, err = b.addGroupingExpr(s, by, x, start(e)); err != nil {
+		if by, err = b.addGroupingExpr(s, by, x, startOffset(e)); err != nil {
 			return nil, err
 		}
 	}
@@ -101,11 +101,11 @@ func (b *binder) groupItem(s *scope, e ast.Expr, targets []target) (expr.Expr, e
 			return targets[i].x, nil
 		}
 	}
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
-	return b.defaultToText(x, start(e))
+	return b.defaultToText(x, startOffset(e))
 }
 
 // inputColumn resolves a name among the columns of the query's own FROM clause.
@@ -173,11 +173,11 @@ func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int)
 			return nil, nil, err
 		}
 		if at < 0 {
-			x, err := b.expr(s, o.X)
+			x, err := b.bindExpr(s, o.X)
 			if err != nil {
 				return nil, nil, err
 			}
-			if x, err = b.defaultToText(x, start(o.X)); err != nil {
+			if x, err = b.defaultToText(x, startOffset(o.X)); err != nil {
 				return nil, nil, err
 			}
 			for j := range targets {
@@ -188,12 +188,12 @@ func (b *binder) orderBy(s *scope, q *ast.Select, targets []target, visible int)
 			}
 			if at < 0 {
 				if q.Distinct && len(q.DistinctOn) == 0 {
-					return nil, nil, b.errorf(start(o.X), dberr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list")
+					return nil, nil, b.errorf(startOffset(o.X), dberr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list")
 				}
 				if at = len(targets); at >= maxTargets {
 					return nil, nil, b.errorf(-1, dberr.TooManyColumns, "target lists can have at most %d entries", maxTargets)
 				}
-				targets = append(targets, target{x: x, name: "?column?", offset: start(o.X)})
+				targets = append(targets, target{x: x, name: "?column?", offset: startOffset(o.X)})
 			}
 		}
 		k, err := b.sortKey(o, targets[at].x)
@@ -237,7 +237,7 @@ func (b *binder) sortKey(o *ast.SortItem, x expr.Expr) (expr.SortKey, error) {
 	}
 	k.NullsFirst = nullsFirst(&ast.SortItem{Desc: k.Desc, Nulls: o.Nulls})
 	if !value.Orderable(x.Type()) {
-		return k, b.errorf(start(o.X), dberr.UndefinedFunction, "could not identify an ordering operator for type %s", value.FormatType(x.Type())).
+		return k, b.errorf(startOffset(o.X), dberr.UndefinedFunction, "could not identify an ordering operator for type %s", value.FormatType(x.Type())).
 			WithHint("Use an explicit ordering operator or modify the query.")
 	}
 	return k, nil
@@ -264,11 +264,11 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 			return nil, nil, err
 		}
 		if i < 0 {
-			x, err := b.expr(s, e)
+			x, err := b.bindExpr(s, e)
 			if err != nil {
 				return nil, nil, err
 			}
-			if x, err = b.defaultToText(x, start(e)); err != nil {
+			if x, err = b.defaultToText(x, startOffset(e)); err != nil {
 				return nil, nil, err
 			}
 			for j := range targets {
@@ -279,7 +279,7 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 			}
 			if i < 0 {
 				i = len(targets)
-				targets = append(targets, target{x: x, name: "?column?", offset: start(e)})
+				targets = append(targets, target{x: x, name: "?column?", offset: startOffset(e)})
 			}
 		}
 		at = append(at, i)
@@ -292,7 +292,7 @@ func (b *binder) distinctOn(s *scope, q *ast.Select, targets []target, visible i
 			ok = ok || order[i].target == a
 		}
 		if !ok {
-			return nil, nil, b.errorf(start(q.DistinctOn[0]), dberr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
+			return nil, nil, b.errorf(startOffset(q.DistinctOn[0]), dberr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
 		}
 	}
 	return targets, on, nil
@@ -320,14 +320,14 @@ func (b *binder) orderOutput(s *scope, q *ast.Select, r logical.Rel) (logical.Re
 					return nil, err
 				}
 				if len(targets) > len(cols) {
-					return nil, b.unsupported(start(o.X), "ORDER BY of VALUES must name a column")
+					return nil, b.unsupportedError(startOffset(o.X), "ORDER BY of VALUES must name a column")
 				}
 				at = order[0].target
 			} else {
 				if c, ok := o.X.(*ast.ColumnRef); ok {
 					return nil, b.errorf(c.Pos(), dberr.UndefinedColumn, "column \"%s\" does not exist", strings.Join(c.Parts, "."))
 				}
-				return nil, b.errorf(start(o.X), dberr.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").
+				return nil, b.errorf(startOffset(o.X), dberr.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").
 					WithDetail("Only result column names can be used, not expressions or functions.").
 					WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.")
 			}
@@ -355,10 +355,10 @@ type groupRewriter struct {
 	above logical.ColumnSet // the result columns of its set-returning calls and window functions
 }
 
-// apply adds the grouping on top of r, and rewrites the expressions above it in place.
-func (g *groupRewriter) apply(r logical.Rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (logical.Rel, error) {
-	below, written := sets.split(g.by), len(g.by)
-	r = below.over(r)
+// applyGrouping adds the grouping on top of r, and rewrites the expressions above it in place.
+func (g *groupRewriter) applyGrouping(r logical.Rel, targets []target, having *expr.Expr, order []orderItem, distinctOn []expr.Expr, sets *setCalls) (logical.Rel, error) {
+	below, written := sets.extractReferenced(g.by), len(g.by)
+	r = below.applyTo(r)
 	g.local = logical.ColumnsOf(r)
 	g.above.AddColumns(sets.out)
 	for _, w := range g.s.windows.rels {
@@ -439,7 +439,7 @@ func (g *groupRewriter) rewrite(x expr.Expr) (expr.Expr, error) {
 				return c, true, nil
 			}
 			return nil, false, g.b.errorf(g.b.refOffset(e), dberr.GroupingError,
-				"column \"%s\" must appear in the GROUP BY clause or be used in an aggregate function", g.name(e))
+				"column \"%s\" must appear in the GROUP BY clause or be used in an aggregate function", g.qualifiedColumnName(e))
 		case *expr.Subquery:
 			if err := g.inSubquery(e); err != nil {
 				return nil, false, err
@@ -473,13 +473,13 @@ func (g *groupRewriter) inSubquery(e *expr.Subquery) error {
 				return d, true, nil
 			}
 			return nil, false, g.b.errorf(g.b.refOffset(c), dberr.GroupingError,
-				"subquery uses ungrouped column \"%s\" from outer query", g.name(c))
+				"subquery uses ungrouped column \"%s\" from outer query", g.qualifiedColumnName(c))
 		})
 	})
 }
 
-// name returns the column's name qualified with its table, as PostgreSQL shows it in errors.
-func (g *groupRewriter) name(e *expr.Column) string {
+// qualifiedColumnName returns the column's name qualified with its table, as PostgreSQL shows it in errors.
+func (g *groupRewriter) qualifiedColumnName(e *expr.Column) string {
 	if strings.Contains(e.Name, ".") {
 		return e.Name
 	}

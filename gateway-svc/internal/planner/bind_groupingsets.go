@@ -43,14 +43,14 @@ func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr
 	e := &expansion{b: b, s: s, targets: targets, named: map[int]int{}}
 	all := []logical.ColumnSet{nil}
 	for i := range q.GroupBy {
-		sets, err := e.item(&q.GroupBy[i])
+		sets, err := e.expandItem(&q.GroupBy[i])
 		if err != nil {
 			return nil, nil, err
 		}
 		if len(all)*len(sets) > maxGroupingSets {
 			return nil, nil, errTooManySets
 		}
-		all = product(all, sets)
+		all = crossGroupingSets(all, sets)
 	}
 	var out []exec.GroupingSet
 	for i, set := range all {
@@ -70,8 +70,8 @@ func (b *binder) groupingSets(s *scope, q *ast.Select, targets []target) ([]expr
 
 var errTooManySets = dberr.New(dberr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
 
-// product returns the union of each set in as with each set in bs.
-func product(as, bs []logical.ColumnSet) (out []logical.ColumnSet) {
+// crossGroupingSets returns the union of each set in as with each set in bs.
+func crossGroupingSets(as, bs []logical.ColumnSet) (out []logical.ColumnSet) {
 	for _, a := range as {
 		for _, b := range bs {
 			out = append(out, a.With(b))
@@ -80,11 +80,11 @@ func product(as, bs []logical.ColumnSet) (out []logical.ColumnSet) {
 	return out
 }
 
-// item returns the grouping sets that a GROUP BY item expands to.
-func (e *expansion) item(it *ast.GroupItem) (sets []logical.ColumnSet, err error) {
+// expandItem returns the grouping sets that a GROUP BY item expands to.
+func (e *expansion) expandItem(it *ast.GroupItem) (sets []logical.ColumnSet, err error) {
 	if it.Kind == ast.GroupSets {
 		for i := range it.Sets {
-			more, err := e.item(&it.Sets[i])
+			more, err := e.expandItem(&it.Sets[i])
 			if err != nil {
 				return nil, err
 			}
@@ -103,14 +103,14 @@ func (e *expansion) item(it *ast.GroupItem) (sets []logical.ColumnSet, err error
 	sets = []logical.ColumnSet{nil}
 	for _, x := range it.Exprs {
 		var set logical.ColumnSet
-		if err := e.element(&set, x); err != nil {
+		if err := e.addElement(&set, x); err != nil {
 			return nil, err
 		}
 		switch it.Kind {
 		case ast.GroupRollup:
 			sets = slices.Insert(sets, 0, sets[0].With(set))
 		case ast.GroupCube:
-			sets = product(sets, []logical.ColumnSet{set, nil})
+			sets = crossGroupingSets(sets, []logical.ColumnSet{set, nil})
 		default:
 			sets[0] = set
 		}
@@ -118,11 +118,11 @@ func (e *expansion) item(it *ast.GroupItem) (sets []logical.ColumnSet, err error
 	return sets, nil
 }
 
-// element adds an expression, or a parenthesized list of expressions, to a grouping set.
-func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
+// addElement adds an expression, or a parenthesized list of expressions, to a grouping set.
+func (e *expansion) addElement(set *logical.ColumnSet, x ast.Expr) error {
 	if list, ok := x.(*ast.RowCtor); ok && !list.Explicit {
 		for _, f := range list.Fields {
-			if err := e.element(set, f); err != nil {
+			if err := e.addElement(set, f); err != nil {
 				return err
 			}
 		}
@@ -133,7 +133,7 @@ func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
 	if err != nil {
 		return err
 	}
-	if e.by, err = e.b.addGroupingExpr(e.s, e.by, by, start(x)); err == nil {
+	if e.by, err = e.b.addGroupingExpr(e.s, e.by, by, startOffset(x)); err == nil {
 		at := indexExpr(e.by, by)
 		if at < 0 { // logical.SameExpr does not match the expression even with itself
 			at = len(e.by) - 1
@@ -141,7 +141,7 @@ func (e *expansion) element(set *logical.ColumnSet, x ast.Expr) error {
 		set.Add(at)
 		if t := slices.IndexFunc(e.targets, func(t target) bool { return t.x == by }); t >= 0 {
 			if other, ok := e.named[at]; ok && other != t {
-				return e.b.unsupported(start(x), "grouping sets over two columns with the same expression are not supported")
+				return e.b.unsupportedError(startOffset(x), "grouping sets over two columns with the same expression are not supported")
 			}
 			e.named[at] = t
 		}
@@ -196,7 +196,7 @@ func (g *groupRewriter) applyGroupingSets(r *logical.Group, written int) (logica
 		for i, a := range op.args {
 			at := indexExpr(g.by[:written], a)
 			if at < 0 {
-				return nil, g.b.errorf(start(op.call.Args[i]), dberr.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level")
+				return nil, g.b.errorf(startOffset(op.call.Args[i]), dberr.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level")
 			}
 			for n, without := range g.sets {
 				mask := masks[n].Int() << 1

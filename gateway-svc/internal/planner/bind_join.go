@@ -185,7 +185,7 @@ func findPlain(items []*scopeItem, name string) (*scopeCol, int) {
 	n := 0
 	for _, it := range items {
 		if it.byBareName {
-			if c, k := it.find(name); k > 0 {
+			if c, k := it.findColumn(name); k > 0 {
 				found = c
 				n += k
 			}
@@ -216,7 +216,7 @@ func (b *binder) bindUsing(s *scope, j *logical.Join, t *ast.Join, names []strin
 			}
 		}
 		le, re := b.colExpr(&scopeItem{}, lc, t.Pos()), b.colExpr(&scopeItem{}, rc, t.Pos())
-		eq, err := b.infix("=", le, re, t.Pos())
+		eq, err := b.bindInfix("=", le, re, t.Pos())
 		if err != nil {
 			return nil, err
 		}
@@ -233,7 +233,7 @@ func (b *binder) bindUsing(s *scope, j *logical.Join, t *ast.Join, names []strin
 			}
 			ct, err := expr.CommonType("JOIN/USING", []value.Type{lc.typ, rc.typ})
 			if err != nil {
-				return nil, b.at(err, t.Pos())
+				return nil, b.withPosition(err, t.Pos())
 			}
 			for k := range args {
 				if args[k], err = b.coerce(args[k], ct, expr.Implicit, t.Pos()); err != nil {

@@ -35,15 +35,15 @@ func (b *binder) bindLocking(s *scope, q *ast.Select, r logical.Rel) error {
 	what := lockName(q.Locking[0].Strength)
 	switch {
 	case q.Distinct || len(q.DistinctOn) > 0:
-		return b.unsupported(-1, "%s is not allowed with DISTINCT clause", what)
+		return b.unsupportedError(-1, "%s is not allowed with DISTINCT clause", what)
 	case len(q.GroupBy) > 0:
-		return b.unsupported(-1, "%s is not allowed with GROUP BY clause", what)
+		return b.unsupportedError(-1, "%s is not allowed with GROUP BY clause", what)
 	case q.Having != nil:
-		return b.unsupported(-1, "%s is not allowed with HAVING clause", what)
+		return b.unsupportedError(-1, "%s is not allowed with HAVING clause", what)
 	case s.group.grouped:
-		return b.unsupported(-1, "%s is not allowed with aggregate functions", what)
+		return b.unsupportedError(-1, "%s is not allowed with aggregate functions", what)
 	case len(s.windows.rels) > 0:
-		return b.unsupported(-1, "%s is not allowed with window functions", what)
+		return b.unsupportedError(-1, "%s is not allowed with window functions", what)
 	}
 	for i := range q.Locking {
 		l := &q.Locking[i]
@@ -127,7 +127,7 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 		return b.lockScans(r.Input, ids, l)
 	case *logical.Group, *logical.Distinct, *logical.Window, *logical.SetOp:
 		if ids == nil || optimize.Overlap(ids, logical.ColumnsOf(r)) {
-			return b.unsupported(-1, "%s is not allowed with a subquery or view that uses grouping, DISTINCT, window functions or set operations", lockName(l.Strength))
+			return b.unsupportedError(-1, "%s is not allowed with a subquery or view that uses grouping, DISTINCT, window functions or set operations", lockName(l.Strength))
 		}
 	}
 	return nil
@@ -136,17 +136,17 @@ func (b *binder) lockScans(r logical.Rel, ids logical.ColumnSet, l *ast.Locking)
 // bindAsOf binds the argument of AS OF SYSTEM TIME. It may be a time, an interval relative to now, or
 // text for either, which is parsed when the statement runs.
 func (b *binder) bindAsOf(e ast.Expr) (*exec.Compiled, error) {
-	x, err := b.expr(&scope{}, e)
+	x, err := b.bindExpr(&scope{}, e)
 	if err != nil {
 		return nil, err
 	}
-	if x, err = b.defaultToText(x, start(e)); err != nil {
+	if x, err = b.defaultToText(x, startOffset(e)); err != nil {
 		return nil, err
 	}
 	switch x.Type().Kind {
 	case value.Text, value.Timestamp, value.Timestamptz, value.Interval, value.Date:
 	default:
-		return nil, b.errorf(start(e), dberr.DatatypeMismatch, "argument of AS OF SYSTEM TIME must be a time or an interval, not type %s", value.FormatType(x.Type()))
+		return nil, b.errorf(startOffset(e), dberr.DatatypeMismatch, "argument of AS OF SYSTEM TIME must be a time or an interval, not type %s", value.FormatType(x.Type()))
 	}
 	c, err := exec.Compile(x)
 	if err != nil {

@@ -11,25 +11,25 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func (b *binder) unary(s *scope, e *ast.Unary) (expr.Expr, error) {
+func (b *binder) bindUnary(s *scope, e *ast.Unary) (expr.Expr, error) {
 	// A minus sign before a number is part of the literal, so that -2147483648 is an int4.
 	if l, ok := e.X.(*ast.Literal); ok && e.Op == "-" && e.Schema == "" {
 		switch l.Kind {
 		case ast.IntLiteral:
 			return &expr.Const{Value: value.NewInt(value.Int4, -int64(l.Int)), Typ: int4Type}, nil
 		case ast.NumericLiteral:
-			return b.literal(&ast.Literal{At: l.At, Kind: ast.NumericLiteral, Text: "-" + l.Text})
+			return b.bindLiteral(&ast.Literal{At: l.At, Kind: ast.NumericLiteral, Text: "-" + l.Text})
 		}
 	}
-	x, err := b.expr(s, e.X)
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
 	x = b.docAs(x, value.Of(value.Numeric))
-	return b.operator(e.Op, nil, x, e.Pos())
+	return b.resolveOperator(e.Op, nil, x, e.Pos())
 }
 
-func (b *binder) binary(s *scope, e *ast.Binary) (expr.Expr, error) {
+func (b *binder) bindBinary(s *scope, e *ast.Binary) (expr.Expr, error) {
 	if l, ok := e.L.(*ast.RowCtor); ok {
 		if r, ok := e.R.(*ast.RowCtor); ok {
 			return b.rowCompare(s, e.Op, l, r, e.Pos())
@@ -38,19 +38,19 @@ func (b *binder) binary(s *scope, e *ast.Binary) (expr.Expr, error) {
 			return b.rowSubquery(s, e.Op, l, q, e.Pos())
 		}
 	}
-	l, err := b.expr(s, e.L)
+	l, err := b.bindExpr(s, e.L)
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.expr(s, e.R)
+	r, err := b.bindExpr(s, e.R)
 	if err != nil {
 		return nil, err
 	}
-	return b.infix(e.Op, l, r, e.Pos())
+	return b.bindInfix(e.Op, l, r, e.Pos())
 }
 
-// infix binds a binary operator whose operands are already bound.
-func (b *binder) infix(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
+// bindInfix binds a binary operator whose operands are already bound.
+func (b *binder) bindInfix(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
 	l, r = b.docOperands(op, l, r)
 	l, err := b.coerceRowLike(l, r, offset)
 	if err == nil {
@@ -59,11 +59,11 @@ func (b *binder) infix(op string, l, r expr.Expr, offset int) (expr.Expr, error)
 	if err != nil {
 		return nil, err
 	}
-	return b.operator(op, l, r, offset)
+	return b.resolveOperator(op, l, r, offset)
 }
 
-// operator resolves an operator. l is nil for a prefix operator.
-func (b *binder) operator(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
+// resolveOperator resolves an operator. l is nil for a prefix operator.
+func (b *binder) resolveOperator(op string, l, r expr.Expr, offset int) (expr.Expr, error) {
 	var lt value.Type
 	args := []expr.Expr{r}
 	if l != nil {
@@ -72,7 +72,7 @@ func (b *binder) operator(op string, l, r expr.Expr, offset int) (expr.Expr, err
 	}
 	res, err := expr.ResolveOperator(op, lt, r.Type())
 	if err != nil {
-		return nil, b.at(err, offset)
+		return nil, b.withPosition(err, offset)
 	}
 	return b.buildCall(&res, args, offset)
 }
@@ -96,9 +96,9 @@ func (b *binder) buildCall(res *expr.Resolution, args []expr.Expr, offset int) (
 	if res.Func != nil {
 		b.needFunction(res.Func.ID)
 	}
-	x, err := res.Build(args, b.position(offset))
+	x, err := res.Build(args, b.charPosition(offset))
 	if err != nil {
-		return nil, b.at(err, offset)
+		return nil, b.withPosition(err, offset)
 	}
 	return x, nil
 }
@@ -106,13 +106,13 @@ func (b *binder) buildCall(res *expr.Resolution, args []expr.Expr, offset int) (
 // resolveComparison resolves l op r. It returns the comparison function and the operands, converted
 // to its argument types.
 func (b *binder) resolveComparison(op string, l, r expr.Expr, offset int) (fn expr.FuncID, cl, cr expr.Expr, err error) {
-	x, err := b.infix(op, l, r, offset)
+	x, err := b.bindInfix(op, l, r, offset)
 	if err != nil {
 		return 0, nil, nil, err
 	}
 	c, ok := x.(*expr.Call)
 	if !ok || len(c.Args) != 2 {
-		return 0, nil, nil, b.unsupported(offset, "operator %s is not supported here", op)
+		return 0, nil, nil, b.unsupportedError(offset, "operator %s is not supported here", op)
 	}
 	return c.Func, c.Args[0], c.Args[1], nil
 }
@@ -138,11 +138,11 @@ func (b *binder) isBool(s *scope, e *ast.IsBool) (expr.Expr, error) {
 }
 
 func (b *binder) isDistinct(s *scope, e *ast.IsDistinct) (expr.Expr, error) {
-	l, err := b.expr(s, e.L)
+	l, err := b.bindExpr(s, e.L)
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.expr(s, e.R)
+	r, err := b.bindExpr(s, e.R)
 	if err != nil {
 		return nil, err
 	}
@@ -153,17 +153,17 @@ func (b *binder) isDistinct(s *scope, e *ast.IsDistinct) (expr.Expr, error) {
 	return &expr.IsDistinct{L: l, R: r, Eq: fn, Negate: e.Not}, nil
 }
 
-// between expands BETWEEN into two comparisons, as PostgreSQL does.
-func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
-	x, err := b.expr(s, e.X)
+// bindBetween expands BETWEEN into two comparisons, as PostgreSQL does.
+func (b *binder) bindBetween(s *scope, e *ast.Between) (expr.Expr, error) {
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
-	lo, err := b.expr(s, e.Lo)
+	lo, err := b.bindExpr(s, e.Lo)
 	if err != nil {
 		return nil, err
 	}
-	hi, err := b.expr(s, e.Hi)
+	hi, err := b.bindExpr(s, e.Hi)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
 		if r, ok := bound.(*expr.RowCtor); ok && written && l != nil && len(l.Fields) == len(r.Fields) && len(l.Fields) > 0 {
 			return b.fieldsCompare(op, l.Fields, r.Fields, e.Pos())
 		}
-		return b.infix(op, x, bound, e.Pos())
+		return b.bindInfix(op, x, bound, e.Pos())
 	}
 	within := func(lo, hi expr.Expr) (expr.Expr, error) {
 		l, err := compare(">=", lo)
@@ -208,18 +208,18 @@ func (b *binder) between(s *scope, e *ast.Between) (expr.Expr, error) {
 	return out, nil
 }
 
-func (b *binder) like(s *scope, e *ast.Like) (expr.Expr, error) {
-	x, err := b.expr(s, e.X)
+func (b *binder) bindLike(s *scope, e *ast.Like) (expr.Expr, error) {
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
-	p, err := b.expr(s, e.Pattern)
+	p, err := b.bindExpr(s, e.Pattern)
 	if err != nil {
 		return nil, err
 	}
 	var esc expr.Expr
 	if e.Escape != nil {
-		if esc, err = b.expr(s, e.Escape); err != nil {
+		if esc, err = b.bindExpr(s, e.Escape); err != nil {
 			return nil, err
 		}
 	}
@@ -245,7 +245,7 @@ func (b *binder) like(s *scope, e *ast.Like) (expr.Expr, error) {
 	if e.Not {
 		op = "!" + op
 	}
-	return b.infix(op, x, p, e.Pos())
+	return b.bindInfix(op, x, p, e.Pos())
 }
 
 // implicitCall binds a call that the planner itself generates. The arguments are already bound.
@@ -257,13 +257,13 @@ func (b *binder) implicitCall(name string, args []expr.Expr, offset int) (expr.E
 	}
 	res, err := expr.ResolveFunc(name, types, expr.CallShape{})
 	if err != nil {
-		return nil, b.at(err, offset)
+		return nil, b.withPosition(err, offset)
 	}
 	return b.buildCall(&res, args, offset)
 }
 
-func (b *binder) collate(s *scope, e *ast.Collate) (expr.Expr, error) {
-	x, err := b.expr(s, e.X)
+func (b *binder) bindCollate(s *scope, e *ast.Collate) (expr.Expr, error) {
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
@@ -274,7 +274,7 @@ func (b *binder) collate(s *scope, e *ast.Collate) (expr.Expr, error) {
 	case "C", "POSIX", "default", "ucs_basic", "C.UTF-8", "C.utf8":
 	default:
 		if strings.HasSuffix(e.Name.Name, "-x-icu") {
-			return nil, b.unsupported(e.Pos(), "collation \"%s\" is not supported", e.Name.Name)
+			return nil, b.unsupportedError(e.Pos(), "collation \"%s\" is not supported", e.Name.Name)
 		}
 		return nil, b.errorf(e.Pos(), dberr.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", e.Name.Name)
 	}

@@ -53,7 +53,7 @@ func (b *binder) bindClassified(s, inner *scope, q *ast.Select) (r logical.Rel, 
 		c = subqueryClass{len(b.repeated.classes) + 1, q}
 		b.repeated.classes[key] = c
 	case d != nil: // a view stores each subquery with aliases of its own, which would no longer match
-		d.swaps[q] = d.swap(c.first)
+		d.swaps[q] = d.replaceNode(c.first)
 	}
 	return r, c.number, nil
 }

@@ -15,18 +15,18 @@ import (
 // query. want gives the types for untyped output columns, for example the target columns of an
 // INSERT. If it is nil, they become text.
 func (b *binder) bindQuery(s *scope, q *ast.Select, want []value.Type) (logical.Rel, error) {
-	if err := b.enter(q.Pos()); err != nil {
+	if err := b.enterNesting(q.Pos()); err != nil {
 		return nil, err
 	}
-	defer b.leave()
+	defer b.leaveNesting()
 	if q.Into != nil {
-		return nil, b.unsupported(q.Pos(), "SELECT ... INTO is not supported")
+		return nil, b.unsupportedError(q.Pos(), "SELECT ... INTO is not supported")
 	}
 	if q.AsOf != nil && s.parent != nil {
-		return nil, b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is allowed only in the outermost query")
+		return nil, b.unsupportedError(q.AsOf.Pos(), "AS OF SYSTEM TIME is allowed only in the outermost query")
 	}
 	if q.WithTies {
-		return nil, b.unsupported(q.Pos(), "WITH TIES is not supported")
+		return nil, b.unsupportedError(q.Pos(), "WITH TIES is not supported")
 	}
 	if err := b.bindWith(s, q.With); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 			return nil, err
 		}
 	}
-	if err := windows.define(b, s); err != nil {
+	if err := windows.bindDefinitions(b, s); err != nil {
 		return nil, err
 	}
 	if err := b.checkGapfillGrouping(s.gapfill, groupBy, groupingSets != nil); err != nil {
@@ -125,14 +125,14 @@ func (b *binder) selectQuery(s *scope, q *ast.Select, want []value.Type) (logica
 	}
 	if s.group.grouped {
 		g := &groupRewriter{b: b, s: s, by: groupBy, sets: groupingSets}
-		if r, err = g.apply(r, targets, &having, order, distinctOn, sets); err != nil {
+		if r, err = g.applyGrouping(r, targets, &having, order, distinctOn, sets); err != nil {
 			return nil, err
 		}
 	}
 	if having != nil {
 		r = &logical.Filter{Input: r, Conds: logical.Conjuncts(nil, having)}
 	}
-	return b.finishSelect(s, q, sets.over(windows.over(s.gapfill.over(r))), targets, visible, order, distinctOn)
+	return b.finishSelect(s, q, sets.applyTo(windows.applyTo(s.gapfill.applyTo(r))), targets, visible, order, distinctOn)
 }
 
 // finishSelect adds row locking, the projection, DISTINCT, ORDER BY and LIMIT on top of r.
@@ -271,18 +271,18 @@ func (b *binder) rowCount(s *scope, e ast.Expr, c clause, what string) (expr.Exp
 		return nil, err
 	}
 	if t := x.Type(); t.Kind != value.Unknown && !expr.CanCast(t, int8Type, expr.Assignment) {
-		return nil, b.errorf(start(e), dberr.DatatypeMismatch, "argument of %s must be type bigint, not type %s", what, value.FormatType(t))
+		return nil, b.errorf(startOffset(e), dberr.DatatypeMismatch, "argument of %s must be type bigint, not type %s", what, value.FormatType(t))
 	}
-	return b.coerce(x, int8Type, expr.Assignment, start(e))
+	return b.coerce(x, int8Type, expr.Assignment, startOffset(e))
 }
 
 // bindWithoutColumns binds an expression that must not refer to the columns of s. what names the
 // clause in errors.
 func (b *binder) bindWithoutColumns(s *scope, e ast.Expr, c clause, what string) (expr.Expr, error) {
 	outer := &scope{parent: s.parent, ctes: s.ctes, clause: c}
-	x, err := b.expr(outer, e)
+	x, err := b.bindExpr(outer, e)
 	if err != nil && b.namesColumn(s, e) {
-		return nil, b.errorf(start(e), dberr.InvalidColumnReference, "argument of %s must not contain variables", what)
+		return nil, b.errorf(startOffset(e), dberr.InvalidColumnReference, "argument of %s must not contain variables", what)
 	}
 	s.correlated = s.correlated || outer.correlated
 	return x, err

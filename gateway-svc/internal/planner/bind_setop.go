@@ -15,11 +15,11 @@ func (b *binder) bindValues(s *scope, q *ast.Select, want []value.Type) (logical
 	rows := make([][]expr.Expr, len(q.Values))
 	for i, row := range q.Values {
 		if len(row) != n {
-			return nil, b.errorf(start(row[0]), dberr.SyntaxError, "VALUES lists must all be the same length")
+			return nil, b.errorf(startOffset(row[0]), dberr.SyntaxError, "VALUES lists must all be the same length")
 		}
 		rows[i] = make([]expr.Expr, n)
 		for j, e := range row {
-			x, err := b.expr(s, e)
+			x, err := b.bindExpr(s, e)
 			if err != nil {
 				return nil, err
 			}
@@ -31,7 +31,7 @@ func (b *binder) bindValues(s *scope, q *ast.Select, want []value.Type) (logical
 	offsets := make([]int, len(rows))
 	for j := range n {
 		for i := range rows {
-			col[i], offsets[i] = rows[i][j], start(q.Values[i][j])
+			col[i], offsets[i] = rows[i][j], startOffset(q.Values[i][j])
 		}
 		t, err := b.unifyColumn("VALUES", col, offsets, j, want)
 		if err != nil {
@@ -43,7 +43,7 @@ func (b *binder) bindValues(s *scope, q *ast.Select, want []value.Type) (logical
 		v.Out = append(v.Out, b.opt.NewColumn("column"+itoa(j+1), t))
 	}
 	if len(q.Locking) > 0 {
-		return nil, b.unsupported(-1, "%s cannot be applied to VALUES", lockName(q.Locking[0].Strength))
+		return nil, b.unsupportedError(-1, "%s cannot be applied to VALUES", lockName(q.Locking[0].Strength))
 	}
 	return b.orderOutput(s, q, v)
 }
@@ -56,7 +56,7 @@ func (b *binder) unifyColumn(what string, col []expr.Expr, offsets []int, j int,
 		open = open && isUntyped(x.Type())
 	}
 	if !open {
-		return b.unify(what, col, offsets)
+		return b.coerceToCommonType(what, col, offsets)
 	}
 	to := textType
 	if j < len(want) && want[j].Kind != value.Null {
@@ -78,7 +78,7 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (logic
 	kinds := [...]logical.SetKind{ast.Union: logical.Union, ast.Intersect: logical.Intersect, ast.Except: logical.Except}
 	what := names[q.Op]
 	if len(q.Locking) > 0 {
-		return nil, b.unsupported(-1, "%s is not allowed with UNION/INTERSECT/EXCEPT", lockName(q.Locking[0].Strength))
+		return nil, b.unsupportedError(-1, "%s is not allowed with UNION/INTERSECT/EXCEPT", lockName(q.Locking[0].Strength))
 	}
 	side := func(q *ast.Select) (logical.Rel, error) {
 		inner := &scope{parent: s.parent, ctes: s.ctes, open: true}
@@ -105,7 +105,7 @@ func (b *binder) setOperation(s *scope, q *ast.Select, want []value.Type) (logic
 	for i := range lc {
 		t, err := expr.CommonType(what, []value.Type{lc[i].Type, rc[i].Type})
 		if err != nil {
-			return nil, b.at(err, targetOffset(q.Right, i))
+			return nil, b.withPosition(err, targetOffset(q.Right, i))
 		}
 		if lx[i], err = b.sideColumn(l, lc[i], t, targetOffset(q.Left, i)); err != nil {
 			return nil, err
@@ -195,9 +195,9 @@ func targetOffset(q *ast.Select, i int) int {
 	case q.Values != nil:
 		return -1
 	case i < len(q.Targets):
-		return start(q.Targets[i].X)
+		return startOffset(q.Targets[i].X)
 	case len(q.Targets) > 0:
-		return start(q.Targets[len(q.Targets)-1].X) // columns expanded from a star have the position of the star
+		return startOffset(q.Targets[len(q.Targets)-1].X) // columns expanded from a star have the position of the star
 	}
 	return q.Pos()
 }

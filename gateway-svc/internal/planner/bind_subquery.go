@@ -24,7 +24,7 @@ func (b *binder) bindIn(s *scope, e *ast.In) (expr.Expr, error) {
 	if row, ok := e.X.(*ast.RowCtor); ok {
 		return b.rowIn(s, row, e)
 	}
-	x, err := b.expr(s, e.X)
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func (b *binder) bindIn(s *scope, e *ast.In) (expr.Expr, error) {
 	types := []value.Type{x.Type()}
 	plain := true
 	for i, l := range e.List {
-		if list[i], err = b.expr(s, l); err != nil {
+		if list[i], err = b.bindExpr(s, l); err != nil {
 			return nil, err
 		}
 		types = append(types, list[i].Type())
@@ -45,7 +45,7 @@ func (b *binder) bindIn(s *scope, e *ast.In) (expr.Expr, error) {
 	// As in PostgreSQL, use a single list comparison if all elements have a common type.
 	if t, err := expr.CommonType("IN", types); err == nil && plain && len(list) > 1 {
 		if x.Type().Kind == value.Unknown {
-			if x, err = b.coerce(x, t, expr.Implicit, start(e.X)); err != nil {
+			if x, err = b.coerce(x, t, expr.Implicit, startOffset(e.X)); err != nil {
 				return nil, err
 			}
 		}
@@ -58,7 +58,7 @@ func (b *binder) bindIn(s *scope, e *ast.In) (expr.Expr, error) {
 			// Parse a literal as the common type first, because the operator may take another type.
 			// For example, regclass names are compared as OIDs.
 			for _, to := range []value.Type{t, cp.Type()} {
-				if list[i], err = b.coerce(list[i], to, expr.Implicit, start(e.List[i])); err != nil {
+				if list[i], err = b.coerce(list[i], to, expr.Implicit, startOffset(e.List[i])); err != nil {
 					return nil, err
 				}
 			}
@@ -74,7 +74,7 @@ func (b *binder) bindIn(s *scope, e *ast.In) (expr.Expr, error) {
 		if err := b.countCopy(x); err != nil {
 			return nil, err
 		}
-		if parts[i], err = b.infix(op, x, list[i], e.Pos()); err != nil {
+		if parts[i], err = b.bindInfix(op, x, list[i], e.Pos()); err != nil {
 			return nil, err
 		}
 	}
@@ -92,7 +92,7 @@ func (b *binder) rowFields(s *scope, e *ast.RowCtor) ([]expr.Expr, error) {
 	fields := make([]expr.Expr, 0, len(e.Fields))
 	for _, f := range e.Fields {
 		if !isStar(f) {
-			x, err := b.expr(s, f)
+			x, err := b.bindExpr(s, f)
 			if err != nil {
 				return nil, err
 			}
@@ -131,7 +131,7 @@ func (b *binder) leftRow(s *scope, e ast.Expr) ([]expr.Expr, error) {
 	if row, ok := e.(*ast.RowCtor); ok {
 		return b.rowFields(s, row)
 	}
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (b *binder) rowIn(s *scope, row *ast.RowCtor, e *ast.In) (expr.Expr, error)
 	for _, l := range e.List {
 		r, ok := l.(*ast.RowCtor)
 		if !ok {
-			return nil, b.unsupported(start(l), "comparison of a row with this expression is not supported")
+			return nil, b.unsupportedError(startOffset(l), "comparison of a row with this expression is not supported")
 		}
 		x, err := b.rowCompare(s, "=", row, r, e.Pos())
 		if err != nil {
@@ -175,7 +175,7 @@ func (b *binder) rowCompare(s *scope, op string, l, r *ast.RowCtor, offset int) 
 		return nil, b.errorf(offset, dberr.SyntaxError, "unequal number of entries in row expressions")
 	}
 	if len(ls) == 0 {
-		return nil, b.unsupported(offset, "cannot compare rows of zero length")
+		return nil, b.unsupportedError(offset, "cannot compare rows of zero length")
 	}
 	return b.fieldsCompare(op, ls, rs, offset)
 }
@@ -189,7 +189,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 			if err != nil {
 				return nil, err
 			}
-			if parts[i], err = b.infix(op, ls[i], rs[i], offset); err != nil {
+			if parts[i], err = b.bindInfix(op, ls[i], rs[i], offset); err != nil {
 				return nil, err
 			}
 		}
@@ -207,7 +207,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 		return &expr.Or{Args: parts}, err
 	case "<", "<=", ">", ">=":
 	default:
-		return nil, b.unsupported(offset, "could not determine interpretation of row comparison operator %s", op)
+		return nil, b.unsupportedError(offset, "could not determine interpretation of row comparison operator %s", op)
 	}
 	if slices.ContainsFunc(ls[:len(ls)-1], expr.IsVolatile) || slices.ContainsFunc(rs[:len(rs)-1], expr.IsVolatile) {
 		return b.compareVolatileFields(op, ls, rs, offset)
@@ -223,7 +223,7 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 		if i < len(ls)-1 {
 			o = op[:1]
 		}
-		last, err := b.infix(o, ls[i], rs[i], offset)
+		last, err := b.bindInfix(o, ls[i], rs[i], offset)
 		if err != nil {
 			return nil, err
 		}
@@ -239,10 +239,10 @@ func (b *binder) fieldsCompare(op string, ls, rs []expr.Expr, offset int) (expr.
 // comparisons, as in a < c OR a = c AND (b < d), and shares the volatile values of each pair.
 func (b *binder) compareVolatileFields(op string, ls, rs []expr.Expr, offset int) (expr.Expr, error) {
 	if len(ls) == 1 {
-		return b.infix(op, ls[0], rs[0], offset)
+		return b.bindInfix(op, ls[0], rs[0], offset)
 	}
-	defer b.leave()
-	if err := b.enter(offset); err != nil {
+	defer b.leaveNesting()
+	if err := b.enterNesting(offset); err != nil {
 		return nil, err
 	}
 	l, leftVolatile := shareOperand(ls[0])
@@ -253,7 +253,7 @@ func (b *binder) compareVolatileFields(op string, ls, rs []expr.Expr, offset int
 		pair := expr.Operand(volatile.Type())
 		l, r = &expr.Field{X: pair, Typ: l.Type()}, &expr.Field{X: pair, Index: 1, Typ: r.Type()}
 	}
-	decides, err := b.infix(op[:1], l, r, offset)
+	decides, err := b.bindInfix(op[:1], l, r, offset)
 	if err != nil {
 		return nil, err
 	}
@@ -281,15 +281,15 @@ func (b *binder) addSub(r logical.Rel, correlated bool) int {
 	return len(b.opt.Subqueries) - 1
 }
 
-// subquery binds a query as an expression.
-func (b *binder) subquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
+// bindSubquery binds a query as an expression.
+func (b *binder) bindSubquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
 	inner := &scope{parent: s, ctes: s.ctes, part: e.Kind == ast.ExistsSubquery}
 	r, class, err := b.bindClassified(s, inner, e.Query)
 	if err != nil {
 		return nil, err
 	}
 	correlated := inner.correlated
-	out := &expr.Subquery{Correlated: correlated, Class: class, Pos: b.position(e.Pos())}
+	out := &expr.Subquery{Correlated: correlated, Class: class, Pos: b.charPosition(e.Pos())}
 	cols := r.Columns()
 	switch e.Kind {
 	case ast.ExistsSubquery:
@@ -317,8 +317,8 @@ func (b *binder) subquery(s *scope, e *ast.Subquery) (expr.Expr, error) {
 	return out, nil
 }
 
-// quantified binds X op ANY|ALL (array or query).
-func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
+// bindQuantified binds X op ANY|ALL (array or query).
+func (b *binder) bindQuantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 	if e.Query != nil {
 		left, err := b.leftRow(s, e.X)
 		if err != nil {
@@ -326,11 +326,11 @@ func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 		}
 		return b.anySubquery(s, e.Op, left, e.Query, e.Pos(), e.All, false)
 	}
-	x, err := b.expr(s, e.X)
+	x, err := b.bindExpr(s, e.X)
 	if err != nil {
 		return nil, err
 	}
-	a, err := b.expr(s, e.Array)
+	a, err := b.bindExpr(s, e.Array)
 	if err != nil {
 		return nil, err
 	}
@@ -353,24 +353,24 @@ func (b *binder) quantified(s *scope, e *ast.Quantified) (expr.Expr, error) {
 	probe := &expr.Const{Typ: elem}
 	res, err := expr.ResolveOperator(e.Op, x.Type(), elem)
 	if err != nil {
-		return nil, b.at(err, e.Pos())
+		return nil, b.withPosition(err, e.Pos())
 	}
 	if res.Ret.Kind != value.Bool {
 		return nil, b.errorf(e.Pos(), dberr.WrongObjectType, "op ANY/ALL (array) requires operator to yield boolean")
 	}
 	_ = probe
-	if x, err = b.coerce(x, res.ArgTypes[0], expr.Implicit, start(e.X)); err != nil {
+	if x, err = b.coerce(x, res.ArgTypes[0], expr.Implicit, startOffset(e.X)); err != nil {
 		return nil, err
 	}
 	want := res.ArgTypes[1].ArrayType()
 	if t := a.Type(); t.Kind != value.Int2Vector && t.Kind != value.OIDVector {
-		if a, err = b.coerce(a, want, expr.Implicit, start(e.Array)); err != nil {
+		if a, err = b.coerce(a, want, expr.Implicit, startOffset(e.Array)); err != nil {
 			return nil, err
 		}
-	} else if a, err = b.coerce(a, want, expr.Explicit, start(e.Array)); err != nil {
+	} else if a, err = b.coerce(a, want, expr.Explicit, startOffset(e.Array)); err != nil {
 		return nil, err
 	}
-	return &expr.Quantified{X: x, Op: res.Func.ID, Array: a, All: e.All, Pos: b.position(e.Pos())}, nil
+	return &expr.Quantified{X: x, Op: res.Func.ID, Array: a, All: e.All, Pos: b.charPosition(e.Pos())}, nil
 }
 
 // anySubquery binds left op ANY (query) or left op ALL (query). IN is treated as = ANY.
@@ -386,12 +386,12 @@ func (b *binder) anySubquery(s *scope, op string, left []expr.Expr, q *ast.Selec
 	if len(cols) < len(left) {
 		return nil, b.errorf(offset, dberr.SyntaxError, "subquery has too few columns")
 	}
-	out := &expr.Subquery{Kind: expr.InAny, Negate: negate, Correlated: correlated, Class: class, Typ: boolType, Pos: b.position(offset)}
+	out := &expr.Subquery{Kind: expr.InAny, Negate: negate, Correlated: correlated, Class: class, Typ: boolType, Pos: b.charPosition(offset)}
 	if all {
 		out.Kind = expr.InAll
 	}
 	if len(left) > 1 && op != "=" && op != "<>" {
-		return nil, b.unsupported(offset, "row comparison operator %s with a subquery is not supported", op)
+		return nil, b.unsupportedError(offset, "row comparison operator %s with a subquery is not supported", op)
 	}
 	proj := &logical.Project{Input: r}
 	changed := false
@@ -437,7 +437,7 @@ func (b *binder) rowSubquery(s *scope, op string, l *ast.RowCtor, q *ast.Subquer
 		row.Fields = append(row.Fields, cols[i].Ref())
 	}
 	c := b.opt.NewColumn("row", row.Type())
-	sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Class: class, Typ: row.Type(), Pos: b.position(q.Pos())}
+	sub := &expr.Subquery{Kind: expr.Scalar, Correlated: correlated, Class: class, Typ: row.Type(), Pos: b.charPosition(q.Pos())}
 	sub.ID = b.addSub(&logical.Project{Input: r, Exprs: []expr.Expr{row}, Out: []logical.Column{c}}, correlated)
 	right := make([]expr.Expr, len(cols))
 	for i := range cols {

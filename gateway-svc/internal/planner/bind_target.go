@@ -71,7 +71,7 @@ func (b *binder) bindTargets(s *scope, list []ast.Target) ([]target, error) {
 			out = append(out, more...)
 			continue
 		}
-		x, err := b.expr(s, t.X)
+		x, err := b.bindExpr(s, t.X)
 		if err != nil {
 			return nil, err
 		}
@@ -82,7 +82,7 @@ func (b *binder) bindTargets(s *scope, list []ast.Target) ([]target, error) {
 				name = b.opt.Subqueries[q.ID].Rel.Columns()[0].Name
 			}
 		}
-		out = append(out, target{x: x, name: name, offset: start(t.X)})
+		out = append(out, target{x: x, name: name, offset: startOffset(t.X)})
 	}
 	if len(out) > maxTargets {
 		return nil, b.errorf(-1, dberr.TooManyColumns, "target lists can have at most %d entries", maxTargets)
@@ -91,7 +91,7 @@ func (b *binder) bindTargets(s *scope, list []ast.Target) ([]target, error) {
 }
 
 func (b *binder) fieldStar(s *scope, f *ast.FieldStar) ([]target, error) {
-	x, err := b.expr(s, f.X)
+	x, err := b.bindExpr(s, f.X)
 	if err != nil {
 		return nil, err
 	}

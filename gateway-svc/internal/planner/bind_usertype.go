@@ -13,7 +13,7 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-func dotted(schema, name string) string {
+func joinSchemaName(schema, name string) string {
 	if schema == "" {
 		return name
 	}
@@ -55,16 +55,16 @@ func (b *binder) userType(n *ast.TypeName) (catalog.Column, error) {
 	case err == error(catalog.ErrRewriting):
 		return catalog.Column{}, err
 	case err != nil:
-		return catalog.Column{}, b.at(err, n.Pos())
+		return catalog.Column{}, b.withPosition(err, n.Pos())
 	case t == nil:
-		return catalog.Column{}, b.at(value.NoType(dotted(n.Schema, n.Name)), n.Pos())
+		return catalog.Column{}, b.withPosition(value.NoType(joinSchemaName(n.Schema, n.Name)), n.Pos())
 	case len(n.Mods) > 0:
 		return catalog.Column{}, b.errorf(n.Pos(), dberr.SyntaxError, "type modifier is not allowed for type \"%s\"", n.Name)
 	}
 	b.defining.recordType(n, t, array)
 	col, ok := t.Column(array)
 	if !ok {
-		return col, b.unsupported(n.Pos(), "arrays of a domain over arrays are not supported")
+		return col, b.unsupportedError(n.Pos(), "arrays of a domain over arrays are not supported")
 	}
 	return col, nil
 }
@@ -80,7 +80,7 @@ func (b *binder) coerceToUserType(e expr.Expr, to value.Type, cc expr.CastContex
 	if k, ok := e.(*expr.Const); ok && k.Typ.Kind == value.Unknown && !k.Value.IsNull() {
 		v, err := expr.ReadDefined(k.Value.Str(), to, b.Snapshot)
 		if err != nil || v.IsNull() {
-			return nil, b.at(err, offset)
+			return nil, b.withPosition(err, offset)
 		}
 		c := &expr.Const{Value: v, Typ: to}
 		if b.defining != nil {
@@ -216,7 +216,7 @@ func (b *binder) withField(column string, base expr.Expr, path []ast.PathStep, x
 		return b.coerceForAssignment(&catalog.Column{Name: column, Type: t}, x, at)
 	}
 	if !isComposite(t) || path[0].Index != nil {
-		return nil, b.unsupported(offset, "assignment to a part of column \"%s\" of type %s is not supported", column, value.FormatType(t))
+		return nil, b.unsupportedError(offset, "assignment to a part of column \"%s\" of type %s is not supported", column, value.FormatType(t))
 	}
 	row := b.fieldsOf(base)
 	if c, ok := base.(*expr.Call); ok && c.Func == expr.AsComposite { // the result of an earlier assignment

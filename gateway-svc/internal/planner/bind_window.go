@@ -33,11 +33,11 @@ func (b *binder) bindWindowCall(s *scope, e *ast.Func) (expr.Expr, error) {
 	if expr.IsAggregate(e.Name) {
 		switch {
 		case e.WithinGroup:
-			return nil, b.unsupported(e.Pos(), "OVER is not supported for ordered-set aggregate %s", e.Name)
+			return nil, b.unsupportedError(e.Pos(), "OVER is not supported for ordered-set aggregate %s", e.Name)
 		case e.Distinct:
-			return nil, b.unsupported(e.Pos(), "DISTINCT is not implemented for window functions")
+			return nil, b.unsupportedError(e.Pos(), "DISTINCT is not implemented for window functions")
 		case len(e.OrderBy) > 0:
-			return nil, b.unsupported(e.Pos(), "aggregate ORDER BY is not implemented for window functions")
+			return nil, b.unsupportedError(e.Pos(), "aggregate ORDER BY is not implemented for window functions")
 		}
 		var clauses aggregateClauses
 		if clauses, err = b.bindAggregateClauses(inner, e); err == nil {
@@ -82,16 +82,16 @@ func (b *binder) windowNotAllowed(s *scope, e *ast.Func) error {
 func (b *binder) windowFunction(e *ast.Func, args []expr.Expr, types []value.Type, shape expr.CallShape) (expr.AggCall, error) {
 	res, err := expr.ResolveFunc(e.Name, types, shape)
 	if err != nil {
-		return expr.AggCall{}, b.at(err, e.Pos())
+		return expr.AggCall{}, b.withPosition(err, e.Pos())
 	}
 	if res.Func == nil || res.Func.Kind != expr.KindWindow {
 		return expr.AggCall{}, b.errorf(e.Pos(), dberr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", e.Name)
 	}
 	switch {
 	case e.Distinct:
-		return expr.AggCall{}, b.unsupported(e.Pos(), "DISTINCT is not implemented for window functions")
+		return expr.AggCall{}, b.unsupportedError(e.Pos(), "DISTINCT is not implemented for window functions")
 	case e.Filter != nil:
-		return expr.AggCall{}, b.unsupported(e.Pos(), "FILTER is not implemented for non-aggregate window functions")
+		return expr.AggCall{}, b.unsupportedError(e.Pos(), "FILTER is not implemented for non-aggregate window functions")
 	}
 	x, err := b.buildCall(&res, args, e.Pos())
 	if err != nil {
@@ -99,7 +99,7 @@ func (b *binder) windowFunction(e *ast.Func, args []expr.Expr, types []value.Typ
 	}
 	c, ok := x.(*expr.Call)
 	if !ok {
-		return expr.AggCall{}, b.unsupported(e.Pos(), "window function %s is not supported", e.Name)
+		return expr.AggCall{}, b.unsupportedError(e.Pos(), "window function %s is not supported", e.Name)
 	}
 	return expr.AggCall{Func: c.Func, Args: c.Args, Typ: c.Typ}, nil
 }
@@ -151,19 +151,19 @@ func (b *binder) windowOf(s *scope, w *ast.Window, named []ast.Window) (*logical
 }
 
 func (b *binder) windowKey(s *scope, o *ast.SortItem) (expr.SortKey, error) {
-	x, err := b.expr(s, o.X)
+	x, err := b.bindExpr(s, o.X)
 	if err != nil {
 		return expr.SortKey{}, err
 	}
-	if x, err = b.defaultToText(x, start(o.X)); err != nil {
+	if x, err = b.defaultToText(x, startOffset(o.X)); err != nil {
 		return expr.SortKey{}, err
 	}
 	return b.sortKey(o, x)
 }
 
-// define binds the definitions in the WINDOW clause, so that errors in unused windows are reported
+// bindDefinitions binds the definitions in the WINDOW clause, so that errors in unused windows are reported
 // too.
-func (t *windowCalls) define(b *binder, s *scope) error {
+func (t *windowCalls) bindDefinitions(b *binder, s *scope) error {
 	for i := range t.named {
 		w := &t.named[i]
 		if slices.ContainsFunc(t.named[:i], func(n ast.Window) bool { return n.Name == w.Name }) {
@@ -207,7 +207,7 @@ func (b *binder) frameBound(s *scope, f *ast.Frame, x *ast.Bound, order []expr.S
 		return out, nil
 	}
 	what := [...]string{expr.FrameRange: "RANGE", expr.FrameRows: "ROWS", expr.FrameGroups: "GROUPS"}[f.Mode]
-	at := start(x.Offset)
+	at := startOffset(x.Offset)
 	var err error
 	if f.Mode != expr.FrameRange {
 		out.Offset, err = b.rowCount(s, x.Offset, clauseOther, what)
@@ -231,7 +231,7 @@ func (b *binder) rangeBound(out *expr.Bound, key expr.SortKey, at int) error {
 	case value.Date, value.Timestamp, value.Timestamptz, value.Interval:
 		step = value.Of(value.Interval)
 	default:
-		return b.unsupported(at, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s", value.FormatType(step))
+		return b.unsupportedError(at, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s", value.FormatType(step))
 	}
 	if t := out.Offset.Type(); t.Kind != value.Unknown && !expr.CanCast(t, step, expr.Implicit) {
 		return b.errorf(at, dberr.FeatureNotSupported, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s and offset type %s",
@@ -245,13 +245,13 @@ func (b *binder) rangeBound(out *expr.Bound, key expr.SortKey, at int) error {
 	if (out.Kind == expr.OffsetPreceding) != key.Desc {
 		op = "-"
 	}
-	if out.Edge, err = b.operator(op, key.X, out.Offset, at); err != nil {
+	if out.Edge, err = b.resolveOperator(op, key.X, out.Offset, at); err != nil {
 		return err
 	}
 	if out.Key, err = b.coerce(key.X, out.Edge.Type(), expr.Implicit, at); err != nil {
 		return err
 	}
-	out.Negative, err = b.operator("<", out.Offset, &expr.Const{Value: value.NewString(value.Unknown, "0"), Typ: unknownType}, at)
+	out.Negative, err = b.resolveOperator("<", out.Offset, &expr.Const{Value: value.NewString(value.Unknown, "0"), Typ: unknownType}, at)
 	return err
 }
 
@@ -299,8 +299,8 @@ func (t *windowCalls) firstResultIn(x expr.Expr) *expr.Column {
 	return found
 }
 
-// over adds the windows on top of r, each preceded by the sort that it needs.
-func (t *windowCalls) over(r logical.Rel) logical.Rel {
+// applyTo adds the windows on top of r, each preceded by the sort that it needs.
+func (t *windowCalls) applyTo(r logical.Rel) logical.Rel {
 	for _, w := range t.rels {
 		keys := make([]expr.SortKey, 0, len(w.By)+len(w.Order))
 		for _, x := range w.By {

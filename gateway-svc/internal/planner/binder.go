@@ -93,7 +93,7 @@ func newBinder(c *Context, text string) *binder {
 }
 
 // ColumnPosition implements optimize.Text.
-func (b *binder) ColumnPosition(c *expr.Column) int { return b.position(b.refOffset(c)) }
+func (b *binder) ColumnPosition(c *expr.Column) int { return b.charPosition(b.refOffset(c)) }
 
 // colRef records the text position of a column reference, for errors that are detected later.
 type colRef struct {
@@ -133,8 +133,8 @@ const (
 	maxTargets = 1664
 )
 
-// position turns a byte offset into PostgreSQL's 1-based character position.
-func (b *binder) position(offset int) int {
+// charPosition turns a byte offset into PostgreSQL's 1-based character position.
+func (b *binder) charPosition(offset int) int {
 	if offset < 0 || offset > len(b.text) {
 		return 0
 	}
@@ -150,23 +150,23 @@ func (b *binder) position(offset int) int {
 // errorf returns an error whose position is the given byte offset. An offset of -1 means no
 // position.
 func (b *binder) errorf(offset int, c dberr.Code, format string, args ...any) *dberr.Error {
-	return dberr.New(c, format, args...).At(b.position(offset))
+	return dberr.New(c, format, args...).At(b.charPosition(offset))
 }
 
-// at sets the position of an error that has none.
-func (b *binder) at(err error, offset int) error {
+// withPosition sets the position of an error that has none.
+func (b *binder) withPosition(err error, offset int) error {
 	if e, ok := dberr.As(err); ok {
-		return e.At(b.position(offset))
+		return e.At(b.charPosition(offset))
 	}
 	return err
 }
 
-// unsupported returns the error for a feature that NodeDB does not support.
-func (b *binder) unsupported(offset int, what string, args ...any) *dberr.Error {
+// unsupportedError returns the error for a feature that NodeDB does not support.
+func (b *binder) unsupportedError(offset int, what string, args ...any) *dberr.Error {
 	return b.errorf(offset, dberr.FeatureNotSupported, what, args...)
 }
 
-func (b *binder) enter(offset int) error {
+func (b *binder) enterNesting(offset int) error {
 	b.depth++
 	if b.depth > maxDepth {
 		return b.errorf(offset, dberr.StatementTooComplex, "stack depth limit exceeded")
@@ -174,7 +174,7 @@ func (b *binder) enter(offset int) error {
 	return b.Meter.Add(planmem.NodeSize)
 }
 
-func (b *binder) leave() { b.depth-- }
+func (b *binder) leaveNesting() { b.depth-- }
 
 // newColumnRef returns a new reference to a column.
 func (b *binder) newColumnRef(c *scopeCol, qualifier string, offset int) *expr.Column {
@@ -198,8 +198,8 @@ func (b *binder) refOffset(c *expr.Column) int {
 	return -1
 }
 
-// param returns an expression for the parameter $n.
-func (b *binder) param(n, offset int) (expr.Expr, error) {
+// bindParam returns an expression for the parameter $n.
+func (b *binder) bindParam(n, offset int) (expr.Expr, error) {
 	if n < 1 || n > 65535 {
 		return nil, b.errorf(offset, dberr.UndefinedParameter, "there is no parameter $%d", n)
 	}
@@ -254,7 +254,7 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 		// length does not.
 		x, err := b.coerceChecked(e, to.Bare(), cc, offset)
 		if err != nil {
-			return nil, b.at(err, offset)
+			return nil, b.withPosition(err, offset)
 		}
 		if x, err = expr.Coerce(x, to, cc, 0); err != nil {
 			return nil, err
@@ -263,7 +263,7 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 	}
 	out, err := b.coerceChecked(e, to, cc, offset)
 	if err != nil {
-		return nil, b.at(err, offset)
+		return nil, b.withPosition(err, offset)
 	}
 	return out, b.countConstant(out)
 }
@@ -271,7 +271,7 @@ func (b *binder) coerce(e expr.Expr, to value.Type, cc expr.CastContext, offset 
 // coerceChecked is expr.Coerce, and also checks a literal whose value depends on the session. The
 // plan reads such a literal only when a row needs it, so the error would otherwise depend on the data.
 func (b *binder) coerceChecked(e expr.Expr, to value.Type, cc expr.CastContext, offset int) (expr.Expr, error) {
-	x, err := expr.Coerce(e, to, cc, b.position(offset))
+	x, err := expr.Coerce(e, to, cc, b.charPosition(offset))
 	if cast, ok := x.(*expr.Cast); ok && cast.X == e {
 		_, _, err = b.readSessionLiteral(cast)
 	}
@@ -349,7 +349,7 @@ func (b *binder) lookupRelation(n *ast.Name) (*catalog.Collection, physical.Virt
 			return nil, nil, "", b.Snapshot.Rewriting(schema, n.Name)
 		}
 		if b.isOtherSessionsTemp(schema) {
-			return nil, nil, "", b.unsupported(-1, "cannot access temporary tables of other sessions")
+			return nil, nil, "", b.unsupportedError(-1, "cannot access temporary tables of other sessions")
 		}
 		return c, nil, schema, nil
 	}

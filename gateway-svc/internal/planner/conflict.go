@@ -34,7 +34,7 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 		return nil
 	}
 	if !optimize.IsLockable(c) {
-		return b.unsupported(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on %s collections; use UPSERT", c.Engine.Noun())
+		return b.unsupportedError(oc.Pos(), "ON CONFLICT DO UPDATE is not supported on %s collections; use UPSERT", c.Engine.Noun())
 	}
 	// The expressions see all columns of the existing row, followed by all columns of EXCLUDED.
 	m := n.Maker
@@ -74,7 +74,7 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 	lo := b.opt.NewLowerer(nil)
 	place := func(x expr.Expr, what string) (expr.Expr, error) {
 		if logical.HasSubquery(x) {
-			return nil, b.unsupported(oc.Pos(), "subqueries are not supported in ON CONFLICT DO UPDATE")
+			return nil, b.unsupportedError(oc.Pos(), "subqueries are not supported in ON CONFLICT DO UPDATE")
 		}
 		y, err := lo.LowerExpr(x, cols)
 		if err != nil {
@@ -82,7 +82,7 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 		}
 		ok, dynamic := optimize.CanPushDown(y)
 		if !ok {
-			return nil, b.unsupported(oc.Pos(), "%s of ON CONFLICT DO UPDATE uses a function that is not supported in that clause", what)
+			return nil, b.unsupportedError(oc.Pos(), "%s of ON CONFLICT DO UPDATE uses a function that is not supported in that clause", what)
 		}
 		n.Dynamic = n.Dynamic || dynamic
 		return y, nil
@@ -91,7 +91,7 @@ func (b *binder) bindOnConflict(n *physical.Insert, ins *insertion, s *scope) er
 	k.Columns = m.IDs
 	for _, a := range set {
 		if c.IsKey(a.col.ID) {
-			return b.unsupported(a.offset, "ON CONFLICT DO UPDATE cannot change the primary key column \"%s\"", a.col.Name)
+			return b.unsupportedError(a.offset, "ON CONFLICT DO UPDATE cannot change the primary key column \"%s\"", a.col.Name)
 		}
 		x, err := place(a.x, "SET")
 		if err != nil {
@@ -163,7 +163,7 @@ func (b *binder) findArbiters(n *physical.Insert, q *ast.Insert, c *catalog.Coll
 		if err != nil {
 			return err
 		}
-		if where, err = b.coerceToBool(x, "WHERE", start(oc.IndexWhere)); err != nil {
+		if where, err = b.coerceToBool(x, "WHERE", startOffset(oc.IndexWhere)); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ func (b *binder) findArbiters(n *physical.Insert, q *ast.Insert, c *catalog.Coll
 
 // bindConflictTarget binds an index expression or the index predicate of ON CONFLICT.
 func (b *binder) bindConflictTarget(s *scope, e ast.Expr) (expr.Expr, error) {
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
@@ -267,7 +267,7 @@ func (b *binder) rowChecks(c *catalog.Collection, ids []uint32) ([]plan.RowCheck
 	}
 	var out []plan.RowCheck
 	for i := range c.Columns {
-		if col := &c.Columns[i]; writable(col) && (col.NotNull || col.NotNullState != "") {
+		if col := &c.Columns[i]; isWritable(col) && (col.NotNull || col.NotNullState != "") {
 			out = append(out, plan.RowCheck{NotNull: col.ID})
 		}
 	}

@@ -19,7 +19,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 	if q.Table == nil {
 		s, ok := q.Query.(*ast.Select)
 		if !ok {
-			return b.unsupported(-1, "COPY from this kind of statement is not supported")
+			return b.unsupportedError(-1, "COPY from this kind of statement is not supported")
 		}
 		if err := b.planStatement(p, s); err != nil {
 			return err
@@ -28,7 +28,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		return nil
 	}
 	if q.Where != nil {
-		return b.unsupported(start(q.Where), "WHERE is not supported in COPY FROM")
+		return b.unsupportedError(startOffset(q.Where), "WHERE is not supported in COPY FROM")
 	}
 	c, v, _, err := b.lookupRelation(q.Table)
 	if err != nil {
@@ -51,7 +51,7 @@ func (b *binder) planCopy(p *physical.Prepared, q *ast.Copy) error {
 		return b.copyOut(p, q, c)
 	}
 	if t, err := b.securedTarget(c); t != nil || err != nil {
-		return cmp.Or(err, error(b.unsupported(-1, "COPY FROM not supported with row-level security").WithHint("Use INSERT statements instead.")))
+		return cmp.Or(err, error(b.unsupportedError(-1, "COPY FROM not supported with row-level security").WithHint("Use INSERT statements instead.")))
 	}
 	b.lockTable(c, lock.RowExclusive)
 	cols, err := b.copyColumns(c, q.Columns)

@@ -22,7 +22,7 @@ func (b *binder) findAlterTarget(p *physical.Prepared, n *ast.Name, ifExists boo
 	if err == nil || !ifExists || dberr.CodeOf(err) != dberr.UndefinedTable && dberr.CodeOf(err) != dberr.InvalidSchemaName {
 		return c, err
 	}
-	notice(p, dberr.SuccessfulCompletion, "relation \"%s\" does not exist, skipping", n.Name)
+	addNotice(p, dberr.SuccessfulCompletion, "relation \"%s\" does not exist, skipping", n.Name)
 	return nil, nil
 }
 
@@ -30,7 +30,7 @@ func (b *binder) findAlterTarget(p *physical.Prepared, n *ast.Name, ifExists boo
 func (b *binder) planAlter(p *physical.Prepared, q *ast.AlterTable) error {
 	p.Command = "ALTER " + string(q.Type)
 	if q.Type != "TABLE" && q.Type != "COLLECTION" && q.Type != "TIMESERIES" && q.Type != "SEQUENCE" && !isView(q.Type) {
-		return b.unsupported(-1, "ALTER %s is not supported", q.Type)
+		return b.unsupportedError(-1, "ALTER %s is not supported", q.Type)
 	}
 	c, err := b.findAlterTarget(p, &q.Name, q.IfExists)
 	if c == nil || err != nil {
@@ -149,7 +149,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 			return one(catalog.Action{DropIndex: ix.ID})
 		}
 		if a.IfExists {
-			notice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
 			return nil, nil
 		}
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", a.Name, c.Name)
@@ -176,7 +176,7 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 		case a.Name == c.PrimaryKeyName && !c.HiddenKey, c.IndexNamed(a.Name) != nil:
 			return nil, b.errorf(-1, dberr.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", a.Name, c.Name)
 		case foreign != nil && foreign.NotValid && foreign.ID == 0, check != nil && check.NotValid && check.ID == 0:
-			return nil, b.unsupported(-1, "constraint \"%s\" cannot be validated by the statement that adds it as NOT VALID", a.Name)
+			return nil, b.unsupportedError(-1, "constraint \"%s\" cannot be validated by the statement that adds it as NOT VALID", a.Name)
 		case foreign != nil && foreign.NotValid:
 			return one(catalog.Action{ValidateForeignKey: a.Name})
 		case foreign != nil:
@@ -189,18 +189,18 @@ func (b *binder) alterAction(p *physical.Prepared, c *catalog.Collection, a *ast
 	case ast.DropColumn, ast.SetDefault, ast.DropDefault, ast.SetNotNull, ast.DropNotNull, ast.SetType,
 		ast.AddIdentity, ast.SetIdentity, ast.DropIdentity, ast.DropExpression:
 	default:
-		return nil, b.unsupported(a.Pos(), "this form of ALTER TABLE is not supported")
+		return nil, b.unsupportedError(a.Pos(), "this form of ALTER TABLE is not supported")
 	}
 	col := c.ColumnNamed(a.Name)
 	if col == nil {
 		if a.Kind == ast.DropColumn && a.IfExists {
-			notice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, c.Name)
 			return nil, nil
 		}
 		return nil, b.noColumn(c, a.Name, -1)
 	}
 	if c.Schemaless {
-		return nil, b.unsupported(a.Pos(), "column \"%s\" of a schemaless collection cannot be altered", a.Name)
+		return nil, b.unsupportedError(a.Pos(), "column \"%s\" of a schemaless collection cannot be altered", a.Name)
 	}
 	switch a.Kind {
 	case ast.AddIdentity, ast.SetIdentity, ast.DropIdentity:
@@ -272,7 +272,7 @@ func (b *binder) dropExpression(p *physical.Prepared, c *catalog.Collection, col
 	case !ifExists:
 		return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, plain, col.Name, c.Name)
 	}
-	notice(p, dberr.SuccessfulCompletion, plain+", skipping", col.Name, c.Name)
+	addNotice(p, dberr.SuccessfulCompletion, plain+", skipping", col.Name, c.Name)
 	return nil, nil
 }
 

@@ -17,11 +17,11 @@ import (
 func (b *binder) addColumn(p *physical.Prepared, c *catalog.Collection, a *ast.AlterAction, next *uint32) ([]catalog.Action, error) {
 	d := a.Column
 	if c.Schemaless {
-		return nil, b.unsupported(d.Pos(), "columns cannot be added to a schemaless collection: it already accepts any field")
+		return nil, b.unsupportedError(d.Pos(), "columns cannot be added to a schemaless collection: it already accepts any field")
 	}
 	if c.ColumnNamed(d.Name) != nil {
 		if a.IfNotExists {
-			notice(p, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists, skipping", d.Name, c.Name)
+			addNotice(p, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists, skipping", d.Name, c.Name)
 			return nil, nil
 		}
 		return nil, b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", d.Name, c.Name)

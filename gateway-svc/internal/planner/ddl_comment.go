@@ -105,12 +105,12 @@ func (b *binder) commentOnOther(p *physical.Prepared, kind ast.ObjectType, name,
 		return b.changePrivileges(p, catalog.PrivilegeChange{CommentOnRole: &catalog.CommentOnRole{Name: name, Text: text}})
 	case "DATABASE":
 		if name != b.Database { // happens when a dump of another database is restored
-			warning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
+			addWarning(p, dberr.InvalidCatalogName, "database \"%s\" does not exist", name)
 			return nil
 		}
 		r = catalog.Settings.Put(&catalog.Setting{Name: catalog.DatabaseComment, Value: text})
 	default:
-		return b.unsupported(-1, "COMMENT ON %s is not supported", kind)
+		return b.unsupportedError(-1, "COMMENT ON %s is not supported", kind)
 	}
 	p.Changes = []*catalog.Change{{Record: &r}}
 	return nil

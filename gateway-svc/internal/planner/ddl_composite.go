@@ -61,7 +61,7 @@ func (b *binder) alterField(p *physical.Prepared, t *catalog.Type, a *ast.AlterA
 	case a.Kind == ast.AddColumn:
 		return b.addField(t, a.Column)
 	case col == nil && a.IfExists:
-		notice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, t.Name)
+		addNotice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, t.Name)
 	case col == nil:
 		return b.noColumn(t.AsTable(), a.Name, -1)
 	case a.Kind == ast.DropColumn:

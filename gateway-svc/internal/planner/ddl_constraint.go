@@ -64,9 +64,9 @@ func (b *binder) tableConstraint(c *tableBuilder, k *ast.Constraint) error {
 // refuseConstraint returns the error for a kind of constraint that NodeDB does not support.
 func (b *binder) refuseConstraint(k *ast.Constraint) error {
 	if k.Kind == ast.ExcludeConstraint {
-		return b.unsupported(k.Pos(), "EXCLUDE constraints are not supported")
+		return b.unsupportedError(k.Pos(), "EXCLUDE constraints are not supported")
 	}
-	return b.unsupported(k.Pos(), "constraint is not supported")
+	return b.unsupportedError(k.Pos(), "constraint is not supported")
 }
 
 func (b *binder) primaryKey(c *tableBuilder, k *ast.Constraint) error {
@@ -74,7 +74,7 @@ func (b *binder) primaryKey(c *tableBuilder, k *ast.Constraint) error {
 		return b.errorf(k.Pos(), dberr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", c.coll.Name)
 	}
 	if k.UsingIndex != "" || len(k.Include) > 0 {
-		return b.unsupported(k.Pos(), "this form of PRIMARY KEY is not supported")
+		return b.unsupportedError(k.Pos(), "this form of PRIMARY KEY is not supported")
 	}
 	ids, err := b.keyColumns(c.coll, k)
 	if err != nil {
@@ -135,11 +135,11 @@ func (b *binder) bindCheck(coll *catalog.Collection, k pendingCheck, taken func(
 	if err != nil {
 		return catalog.Check{}, err
 	}
-	if x, err = b.coerceToBool(x, "CHECK", start(k.x)); err != nil {
+	if x, err = b.coerceToBool(x, "CHECK", startOffset(k.x)); err != nil {
 		return catalog.Check{}, err
 	}
 	if expr.IsVolatile(x) {
-		return catalog.Check{}, b.unsupported(start(k.x), "volatile functions are not supported in check constraints")
+		return catalog.Check{}, b.unsupportedError(startOffset(k.x), "volatile functions are not supported in check constraints")
 	}
 	if x, err = expr.Fold(x); err != nil {
 		return catalog.Check{}, err

@@ -14,15 +14,15 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// notice adds a NOTICE that is sent when the statement runs.
-func notice(p *physical.Prepared, c dberr.Code, format string, args ...any) {
+// addNotice adds a NOTICE that is sent when the statement runs.
+func addNotice(p *physical.Prepared, c dberr.Code, format string, args ...any) {
 	e := dberr.New(c, format, args...)
 	p.Notices = append(p.Notices, rpcclient.Notice{Severity: "NOTICE", SQLState: c.SQLState(), Message: e.Message})
 }
 
-// warning adds a WARNING.
-func warning(p *physical.Prepared, c dberr.Code, format string, args ...any) {
-	notice(p, c, format, args...)
+// addWarning adds a WARNING.
+func addWarning(p *physical.Prepared, c dberr.Code, format string, args ...any) {
+	addNotice(p, c, format, args...)
 	p.Notices[len(p.Notices)-1].Severity = "WARNING"
 }
 
@@ -62,7 +62,7 @@ func (b *binder) defineTable(p *physical.Prepared, q *ast.CreateTable, given map
 		if !q.IfNotExists {
 			return b.errorf(-1, dberr.DuplicateTable, "relation \"%s\" already exists", q.Name.Name)
 		}
-		notice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name.Name)
+		addNotice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name.Name)
 		p.Changes = []*catalog.Change{}
 		return nil
 	}
@@ -110,13 +110,13 @@ var onCommits = map[string]catalog.OnCommit{"DROP": catalog.DropTable, "DELETE R
 func (b *binder) refuseTable(q *ast.CreateTable, schema string) error {
 	switch {
 	case len(q.Inherits) > 0:
-		return b.unsupported(q.Inherits[0].Pos(), "table inheritance is not supported")
+		return b.unsupportedError(q.Inherits[0].Pos(), "table inheritance is not supported")
 	case q.OfType != nil:
-		return b.unsupported(q.OfType.Pos(), "typed tables are not supported")
+		return b.unsupportedError(q.OfType.Pos(), "typed tables are not supported")
 	case q.PartitionOf != nil:
-		return b.unsupported(-1, "PARTITION OF is not supported: tables are sharded automatically")
+		return b.unsupportedError(-1, "PARTITION OF is not supported: tables are sharded automatically")
 	case q.PartitionBy != nil && !q.Collection:
-		return b.unsupported(q.PartitionBy.Pos(), "PARTITION BY %s is not supported: tables are sharded automatically", strings.ToUpper(q.PartitionBy.Strategy)).
+		return b.unsupportedError(q.PartitionBy.Pos(), "PARTITION BY %s is not supported: tables are sharded automatically", strings.ToUpper(q.PartitionBy.Strategy)).
 			WithHint("Use CREATE COLLECTION ... PARTITION BY (columns) to choose which rows are stored together.")
 	case q.OnCommit != "" && !catalog.IsTemp(schema):
 		return b.errorf(-1, dberr.InvalidTableDefinition, "ON COMMIT can only be used on temporary tables")
@@ -146,7 +146,7 @@ func (b *binder) setEngine(c *tableBuilder) error {
 	default:
 		e, ok := catalog.EngineOf(q.Type)
 		if !ok {
-			return b.unsupported(q.Pos(), "collections of type %s are not supported", q.Type)
+			return b.unsupportedError(q.Pos(), "collections of type %s are not supported", q.Type)
 		}
 		c.coll.Engine = e
 		return engines.Of(c.coll).Define(engineBinder{b}, c.coll, q)
@@ -254,7 +254,7 @@ func (b *binder) columnType(d *ast.ColumnDef) (catalog.Column, error) {
 		return col, err
 	}
 	if d.Collation != nil {
-		if _, err := b.collate(&scope{}, &ast.Collate{At: d.Collation.At, X: &ast.Literal{Kind: ast.StringLiteral}, Name: *d.Collation}); err != nil {
+		if _, err := b.bindCollate(&scope{}, &ast.Collate{At: d.Collation.At, X: &ast.Literal{Kind: ast.StringLiteral}, Name: *d.Collation}); err != nil {
 			return col, err
 		}
 		if t := declared.Type; t.Category() != 'S' && (t.Kind != value.Array || t.ElemType().Category() != 'S') {
@@ -274,7 +274,7 @@ func (b *binder) checkStorable(column string, t value.Type, columnAt, typeAt int
 			return b.errorf(columnAt, dberr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column, value.FormatType(t))
 		}
 	case value.Vector, value.Inet:
-		return b.unsupported(typeAt, "columns of type %s are not supported", value.FormatType(t))
+		return b.unsupportedError(typeAt, "columns of type %s are not supported", value.FormatType(t))
 	}
 	return nil
 }
@@ -285,7 +285,7 @@ func (b *binder) completePrimaryKey(c *tableBuilder) error {
 	coll := c.coll
 	if len(coll.PrimaryKey) == 0 {
 		if err := engines.Of(coll).CheckUse(coll, engine.NoPrimaryKey); err != nil {
-			return b.at(err, c.stmt.Pos())
+			return b.withPosition(err, c.stmt.Pos())
 		}
 		coll.HiddenKey, coll.PrimaryKey = true, []uint32{catalog.RowID}
 	} else {

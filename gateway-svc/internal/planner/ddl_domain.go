@@ -54,7 +54,7 @@ func (b *binder) setDomainDefault(t *catalog.Type, e ast.Expr) error {
 	}
 	t.Columns[0].Default = d
 	x, err := decodeStored(d)
-	expr.Relations(x, func(uint32) { err = b.unsupported(-1, "sequences are not supported in the default of a domain") })
+	expr.Relations(x, func(uint32) { err = b.unsupportedError(-1, "sequences are not supported in the default of a domain") })
 	return err
 }
 
@@ -93,7 +93,7 @@ func (b *binder) alterDomain(p *physical.Prepared, t *catalog.Type, a *ast.Alter
 		}
 		return b.validateDomain(p, t, &t.Checks[len(t.Checks)-1])
 	case check == nil && a.IfExists:
-		notice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of domain \"%s\" does not exist, skipping", a.Name, t.Name)
+		addNotice(p, dberr.SuccessfulCompletion, "constraint \"%s\" of domain \"%s\" does not exist, skipping", a.Name, t.Name)
 	case check == nil:
 		return b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of domain \"%s\" does not exist", a.Name, t.Name)
 	case a.Kind == ast.DropConstraint:
@@ -121,7 +121,7 @@ func (b *binder) validateDomain(p *physical.Prepared, t *catalog.Type, k *catalo
 	for _, c := range usertype.Columns(b.Snapshot, t.ID) {
 		switch {
 		case c.Within || !c.Table.Engine.Has(catalog.Scans):
-			return b.unsupported(-1, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, c.Table.Name, c.Column.Name)
+			return b.unsupportedError(-1, "cannot alter type \"%s\" because column \"%s.%s\" uses it", t.Name, c.Table.Name, c.Column.Name)
 		case c.Table.Life != catalog.InUse:
 			return catalog.ErrRewriting
 		}

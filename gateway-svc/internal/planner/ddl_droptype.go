@@ -31,7 +31,7 @@ func (b *binder) planDropTypes(p *physical.Prepared, q *ast.Drop) error {
 		case err == nil:
 			types, names = append(types, t), append(names, b.displayName(t.Schema, t.Name))
 		case q.IfExists && (code == dberr.UndefinedObject || code == dberr.InvalidSchemaName):
-			notice(p, dberr.SuccessfulCompletion, "%s, skipping", err)
+			addNotice(p, dberr.SuccessfulCompletion, "%s, skipping", err)
 		default:
 			return err
 		}
@@ -214,7 +214,7 @@ func (b *binder) dropTypes(p *physical.Prepared, d *typeDrop) error {
 		case u.Default:
 			actions = append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: u.Column.ID}})
 		case u.Table.IsKey(u.Column.ID):
-			return b.unsupported(-1, "cannot drop %s: it is part of the primary key", &u)
+			return b.unsupportedError(-1, "cannot drop %s: it is part of the primary key", &u)
 		default:
 			for i := range u.Table.Checks {
 				k := usertype.Use{Table: u.Table, Check: &u.Table.Checks[i]}

@@ -46,7 +46,7 @@ func (b *binder) alterLabel(p *physical.Prepared, t *catalog.Type, l *ast.AlterL
 	}
 	switch exists, other := t.LabelIndex(l.Text) >= 0, t.LabelIndex(l.Other); {
 	case exists && l.IfNotExists:
-		notice(p, dberr.DuplicateObject, "enum label \"%s\" already exists, skipping", l.Text)
+		addNotice(p, dberr.DuplicateObject, "enum label \"%s\" already exists, skipping", l.Text)
 	case other < 0 && (l.Rename || !exists && (l.Before || l.After)):
 		return b.errorf(-1, dberr.InvalidParameterValue, "\"%s\" is not an existing enum label", l.Other)
 	case exists:

@@ -23,16 +23,16 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtensio
 	known, there := extension.Named(q.Name), catalog.Extensions.Get(b.Snapshot, q.Name) != nil
 	switch {
 	case q.Name == plpgsql && q.IfNotExists:
-		warning(p, dberr.Warning, `extension "plpgsql" is skipped: functions are not supported`)
+		addWarning(p, dberr.Warning, `extension "plpgsql" is skipped: functions are not supported`)
 		return nil
 	case known == nil:
 		var names []string
 		for _, e := range extension.All {
 			names = append(names, e.Name)
 		}
-		return b.unsupported(-1, "extension \"%s\" is not available", q.Name).WithHint("The available extensions are %s.", strings.Join(names, ", "))
+		return b.unsupportedError(-1, "extension \"%s\" is not available", q.Name).WithHint("The available extensions are %s.", strings.Join(names, ", "))
 	case there && q.IfNotExists:
-		notice(p, dberr.DuplicateObject, "extension \"%s\" already exists, skipping", q.Name)
+		addNotice(p, dberr.DuplicateObject, "extension \"%s\" already exists, skipping", q.Name)
 		return nil
 	case there:
 		return b.errorf(-1, dberr.DuplicateObject, "extension \"%s\" already exists", q.Name)
@@ -46,7 +46,7 @@ func (b *binder) planCreateExtension(p *physical.Prepared, q *ast.CreateExtensio
 		}
 	}
 	if catalog.IsTemp(e.Schema) {
-		return b.unsupported(-1, "extensions cannot be temporary")
+		return b.unsupportedError(-1, "extensions cannot be temporary")
 	}
 	p.Changes = append(p.Changes, &catalog.Change{Record: new(catalog.Extensions.Put(e))})
 	return nil
@@ -64,7 +64,7 @@ func (b *binder) dropExtensions(p *physical.Prepared, q *ast.Drop) error {
 			}
 			names = append(names, name)
 		case q.IfExists:
-			notice(p, dberr.SuccessfulCompletion, "extension \"%s\" does not exist, skipping", name)
+			addNotice(p, dberr.SuccessfulCompletion, "extension \"%s\" does not exist, skipping", name)
 		default:
 			return b.noExtension(name)
 		}
@@ -207,7 +207,7 @@ func (b *binder) checkCallable(e *ast.Func) error {
 	case e.Schema != "" && e.Schema != there.Schema:
 		return missing
 	case !expr.Known(e.Name):
-		return b.unsupported(e.Pos(), "function %s of extension \"%s\" is not supported", e.Name, of.Name)
+		return b.unsupportedError(e.Pos(), "function %s of extension \"%s\" is not supported", e.Name, of.Name)
 	}
 	return nil
 }

@@ -26,9 +26,9 @@ func (b *binder) foreignKey(c *catalog.Collection, k *ast.Constraint, taken func
 	}
 	switch {
 	case r.Match == "PARTIAL":
-		return fk, b.unsupported(r.Pos(), "MATCH PARTIAL not yet implemented")
+		return fk, b.unsupportedError(r.Pos(), "MATCH PARTIAL not yet implemented")
 	case !c.Engine.Has(catalog.Constraints) || c.Schemaless:
-		return fk, b.unsupported(k.Pos(), "FOREIGN KEY constraints are not supported on collection \"%s\"", c.Name)
+		return fk, b.unsupportedError(k.Pos(), "FOREIGN KEY constraints are not supported on collection \"%s\"", c.Name)
 	}
 	if fk.Name == "" {
 		fk.Name = chooseName(c.Name, strings.Join(k.Columns, "_"), "fkey", taken)
@@ -81,7 +81,7 @@ func (b *binder) checkKeyLifetimes(c, parent *catalog.Collection) error {
 	case !temp && catalog.IsTemp(parent.Schema):
 		return b.errorf(-1, dberr.InvalidTableDefinition, "constraints on permanent tables may reference only permanent tables")
 	case parent.OnCommit == catalog.DeleteRows && c.OnCommit != catalog.DeleteRows:
-		return b.unsupported(-1, "unsupported ON COMMIT and foreign key combination").
+		return b.unsupportedError(-1, "unsupported ON COMMIT and foreign key combination").
 			WithDetail("Table \"%s\" references \"%s\", but they do not have the same ON COMMIT setting.", c.Name, parent.Name)
 	}
 	return nil
@@ -171,7 +171,7 @@ func (b *binder) checkKeyTypes(constraint string, from, to *catalog.Column) erro
 	case child == parent && from.Type.Elem == to.Type.Elem && from.Type.Ref == to.Type.Ref, child == value.Int8 && parent == value.Numeric:
 		return nil
 	case child != parent && expr.CanCast(from.Type, to.Type, expr.Implicit):
-		return b.unsupported(-1, "foreign key constraint \"%s\" from type %s to type %s is not supported", constraint, value.FormatType(from.Type), value.FormatType(to.Type)).
+		return b.unsupportedError(-1, "foreign key constraint \"%s\" from type %s to type %s is not supported", constraint, value.FormatType(from.Type), value.FormatType(to.Type)).
 			WithHint("Give the columns \"%s\" and \"%s\" the same type.", from.Name, to.Name)
 	}
 	return b.errorf(-1, dberr.DatatypeMismatch, "foreign key constraint \"%s\" cannot be implemented", constraint).
@@ -226,9 +226,9 @@ func (b *binder) alterAddForeignKey(c *catalog.Collection, a *ast.AlterAction) (
 func (b *binder) alterConstraint(c *catalog.Collection, k *ast.Constraint) ([]catalog.Action, error) {
 	switch {
 	case k.NotValid:
-		return nil, b.unsupported(-1, "FOREIGN KEY constraints cannot be marked NOT VALID")
+		return nil, b.unsupportedError(-1, "FOREIGN KEY constraints cannot be marked NOT VALID")
 	case k.NoInherit:
-		return nil, b.unsupported(-1, "FOREIGN KEY constraints cannot be marked NO INHERIT")
+		return nil, b.unsupportedError(-1, "FOREIGN KEY constraints cannot be marked NO INHERIT")
 	case !c.HasConstraint(k.Name):
 		return nil, b.errorf(-1, dberr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", k.Name, c.Name)
 	case c.ForeignKeyNamed(k.Name) == nil:
@@ -266,7 +266,7 @@ func (b *binder) tablesToTruncate(p *physical.Prepared, colls []*catalog.Collect
 					WithDetail("Table \"%s\" references \"%s\".", r.Child.Name, colls[i].Name).
 					WithHint("Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.", r.Child.Name)
 			default:
-				notice(p, dberr.SuccessfulCompletion, "truncate cascades to table \"%s\"", r.Child.Name)
+				addNotice(p, dberr.SuccessfulCompletion, "truncate cascades to table \"%s\"", r.Child.Name)
 				b.addDependency(r.Child)
 				colls = append(colls, r.Child)
 			}

@@ -21,13 +21,13 @@ var grantKinds = map[ast.ObjectType]catalog.ObjectKind{
 
 func (b *binder) bindGrant(q *ast.Grant) (*catalog.GrantPrivileges, error) {
 	if grantKinds[q.Type] == "" {
-		return nil, b.unsupported(-1, "%s ON %s is not supported", grantCommand(q.Revoke), q.Type)
+		return nil, b.unsupportedError(-1, "%s ON %s is not supported", grantCommand(q.Revoke), q.Type)
 	}
 	switch grantor, err := b.resolveRole(q.GrantedBy); {
 	case err != nil:
 		return nil, err
 	case grantor != b.User:
-		return nil, b.unsupported(-1, "grantor must be current user")
+		return nil, b.unsupportedError(-1, "grantor must be current user")
 	}
 	x := &catalog.GrantPrivileges{}
 	for i := range q.Names {
@@ -106,7 +106,7 @@ func (b *binder) grantedOn(q *ast.Grant, i int) (_ []catalog.Object, err error) 
 func (b *binder) grantedSchema(name string) (*catalog.Schema, error) {
 	switch s := b.Snapshot.SchemaNamed(name); {
 	case b.systemSchema(name) || catalog.IsTemp(b.schemaOf(name)):
-		return nil, b.unsupported(-1, "privileges on schema \"%s\" cannot be changed", name)
+		return nil, b.unsupportedError(-1, "privileges on schema \"%s\" cannot be changed", name)
 	case s == nil:
 		return nil, b.noSchema(name, -1)
 	default:
@@ -132,7 +132,7 @@ func (b *binder) allInSchema(name string, of ast.ObjectType) (all []catalog.Obje
 
 func (b *binder) grantedRelation(n *ast.Name, kind catalog.ObjectKind) (none catalog.Object, _ error) {
 	if _, virtual, _, _ := b.lookupRelation(n); virtual != nil {
-		return none, b.unsupported(-1, "privileges on system catalog \"%s\" cannot be changed", n.Name)
+		return none, b.unsupportedError(-1, "privileges on system catalog \"%s\" cannot be changed", n.Name)
 	}
 	c, err := b.findObject(n)
 	if err != nil {
@@ -157,11 +157,11 @@ func (b *binder) grantedType(n *ast.Name, as ast.ObjectType) (none catalog.Objec
 	case err != nil:
 		return none, err
 	case t == nil && !builtin:
-		return none, b.errorf(-1, dberr.UndefinedObject, "type \"%s\" does not exist", dotted(n.Schema, n.Name))
+		return none, b.errorf(-1, dberr.UndefinedObject, "type \"%s\" does not exist", joinSchemaName(n.Schema, n.Name))
 	case as == "DOMAIN" && (t == nil || t.Form != catalog.Domain):
 		return none, b.errorf(-1, dberr.WrongObjectType, "\"%s\" is not a domain", n.Name)
 	case t == nil || catalog.IsRowType(t.ID):
-		return none, b.unsupported(-1, "privileges on built-in types and on row types cannot be changed")
+		return none, b.unsupportedError(-1, "privileges on built-in types and on row types cannot be changed")
 	}
 	return t.Object(), nil
 }
@@ -184,7 +184,7 @@ func (b *binder) grantedFunction(n *ast.Name, arguments []*ast.TypeName, as ast.
 			found = append(found, f)
 		}
 	}
-	name, signature := dotted(n.Schema, n.Name), "("+strings.Join(names, ", ")+")"
+	name, signature := joinSchemaName(n.Schema, n.Name), "("+strings.Join(names, ", ")+")"
 	switch {
 	case len(found) > 1:
 		return none, b.errorf(-1, dberr.AmbiguousFunction, "function name \"%s\" is not unique", name).

@@ -23,7 +23,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		return err
 	}
 	if len(q.Include) > 0 {
-		return b.unsupported(q.Include[0].Pos(), "INCLUDE is not supported")
+		return b.unsupportedError(q.Include[0].Pos(), "INCLUDE is not supported")
 	}
 	if _, err := index.Of(q.Using); err != nil {
 		return err
@@ -41,7 +41,7 @@ func (b *binder) planCreateIndex(p *physical.Prepared, q *ast.CreateIndex) error
 		if !q.IfNotExists {
 			return b.errorf(-1, dberr.DuplicateTable, "relation \"%s\" already exists", q.Name)
 		}
-		notice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name)
+		addNotice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name)
 		p.Changes = []*catalog.Change{}
 		return nil
 	}
@@ -81,7 +81,7 @@ func (b *binder) indexPredicate(c *catalog.Collection, e ast.Expr) (*catalog.Exp
 	if err != nil {
 		return nil, err
 	}
-	if x, err = b.coerceToBool(x, "WHERE", start(e)); err != nil {
+	if x, err = b.coerceToBool(x, "WHERE", startOffset(e)); err != nil {
 		return nil, err
 	}
 	if expr.VolatilityOf(x) != expr.Immutable {
@@ -129,7 +129,7 @@ func (b *binder) indexPart(c *catalog.Collection, p *ast.IndexPart) (catalog.Ind
 		// A document field is indexed as text, which is the form that comparisons use.
 		x, name = b.docAs(x, textType), p.Column
 	}
-	if x, err = b.defaultToText(x, start(e)); err != nil {
+	if x, err = b.defaultToText(x, startOffset(e)); err != nil {
 		return out, "", err
 	}
 	if expr.VolatilityOf(x) != expr.Immutable {
@@ -200,7 +200,7 @@ func (b *binder) planDrop(p *physical.Prepared, q *ast.Drop) error {
 	}
 	if q.IfExists {
 		for i := range q.Names {
-			notice(p, dberr.SuccessfulCompletion, "%s \"%s\" does not exist, skipping", lowerWords(string(q.Type)), q.Names[i].Name)
+			addNotice(p, dberr.SuccessfulCompletion, "%s \"%s\" does not exist, skipping", lowerWords(string(q.Type)), q.Names[i].Name)
 		}
 		return nil
 	}
@@ -230,7 +230,7 @@ func (b *binder) dropTables(p *physical.Prepared, q *ast.Drop) error {
 			if !q.IfExists {
 				return b.errorf(-1, dberr.UndefinedTable, "%s \"%s\" does not exist", lowerWords(string(q.Type)), n.Name)
 			}
-			notice(p, dberr.SuccessfulCompletion, "%s \"%s\" does not exist, skipping", lowerWords(string(q.Type)), n.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "%s \"%s\" does not exist, skipping", lowerWords(string(q.Type)), n.Name)
 			continue
 		}
 		b.addDependency(c)
@@ -282,7 +282,7 @@ func (b *binder) dropIndexes(p *physical.Prepared, q *ast.Drop) error {
 		case ix == nil && !q.IfExists:
 			return b.errorf(-1, dberr.UndefinedObject, "index \"%s\" does not exist", n.Name)
 		case ix == nil:
-			notice(p, dberr.SuccessfulCompletion, "index \"%s\" does not exist, skipping", n.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "index \"%s\" does not exist, skipping", n.Name)
 		case ix.Constraint:
 			return b.errorf(-1, dberr.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, c.Name).
 				WithHint("You can drop constraint %s on table %s instead.", n.Name, c.Name)

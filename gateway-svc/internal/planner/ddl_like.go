@@ -30,15 +30,15 @@ func (l *likeClause) includes(what string) (yes bool) {
 	return yes
 }
 
-func (l *likeClause) comment(text string) string {
+func (l *likeClause) copyComment(text string) string {
 	if l.includes("COMMENTS") {
 		return text
 	}
 	return ""
 }
 
-// expr rewrites a stored expression of the source table in terms of the new table's columns.
-func (l *likeClause) expr(e *catalog.Expr) *catalog.Expr {
+// copyExpr rewrites a stored expression of the source table in terms of the new table's columns.
+func (l *likeClause) copyExpr(e *catalog.Expr) *catalog.Expr {
 	if e == nil {
 		return nil
 	}
@@ -116,14 +116,14 @@ func (l *likeClause) copySeriesRoles(to *catalog.Collection) {
 
 func (b *binder) likeColumn(l *likeClause, old catalog.Column) catalog.Column {
 	col := typedLike(&old)
-	col.NotNull, col.Comment = old.NotNull, l.comment(old.Comment)
+	col.NotNull, col.Comment = old.NotNull, l.copyComment(old.Comment)
 	switch {
 	case old.Identity != catalog.NoIdentity:
 		if s := b.Snapshot.Collection(old.Sequence); s != nil && l.includes("IDENTITY") {
 			col.Identity, col.New = old.Identity, &catalog.NewSequence{Options: *s.Sequence}
 		}
 	case old.Generated != nil && l.includes("GENERATED"):
-		col.Generated = l.expr(old.Generated)
+		col.Generated = l.copyExpr(old.Generated)
 	case l.includes("DEFAULTS"):
 		col.Default, col.Sequence = old.Default, old.Sequence
 	}
@@ -140,7 +140,7 @@ func (b *binder) likeConstraints(c *tableBuilder, l *likeClause) error {
 	for _, k := range l.of.Checks {
 		if l.includes("CONSTRAINTS") && k.State != catalog.WriteOnly {
 			c.names[k.Name] = true
-			c.coll.Checks = append(c.coll.Checks, catalog.Check{Name: k.Name, Expr: *l.expr(&k.Expr), Comment: l.comment(k.Comment)})
+			c.coll.Checks = append(c.coll.Checks, catalog.Check{Name: k.Name, Expr: *l.copyExpr(&k.Expr), Comment: l.copyComment(k.Comment)})
 		}
 	}
 	if !l.includes("INDEXES") {
@@ -154,7 +154,7 @@ func (b *binder) likeConstraints(c *tableBuilder, l *likeClause) error {
 		if err := b.primaryKey(c, key); err != nil {
 			return err
 		}
-		c.coll.PrimaryKeyIndexComment = l.comment(l.of.PrimaryKeyIndexComment)
+		c.coll.PrimaryKeyIndexComment = l.copyComment(l.of.PrimaryKeyIndexComment)
 	}
 	for _, ix := range l.of.Indexes {
 		if ix.State == catalog.Public {
@@ -166,12 +166,12 @@ func (b *binder) likeConstraints(c *tableBuilder, l *likeClause) error {
 
 func (b *binder) likeIndex(c *tableBuilder, l *likeClause, ix catalog.Index) {
 	ix.ID, ix.Keys, ix.Since, ix.Referenced, ix.ConstraintComment = 0, 0, 0, false, ""
-	ix.Parts, ix.Where, ix.Comment = slices.Clone(ix.Parts), l.expr(ix.Where), l.comment(ix.Comment)
+	ix.Parts, ix.Where, ix.Comment = slices.Clone(ix.Parts), l.copyExpr(ix.Where), l.copyComment(ix.Comment)
 	labels := make([]string, len(ix.Parts))
 	for i := range ix.Parts {
 		part := &ix.Parts[i]
 		labels[i] = partLabel(l.of, part)
-		part.Column, part.Expr = l.ids[part.Column], l.expr(part.Expr)
+		part.Column, part.Expr = l.ids[part.Column], l.copyExpr(part.Expr)
 	}
 	suffix := "idx"
 	if ix.Constraint {

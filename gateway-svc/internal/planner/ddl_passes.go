@@ -24,11 +24,11 @@ func sortByPass(c *catalog.Collection, clauses []ast.AlterAction) []*ast.AlterAc
 	for i := range clauses {
 		all[i] = &clauses[i]
 	}
-	slices.SortStableFunc(all, func(a, b *ast.AlterAction) int { return pass(c, a) - pass(c, b) })
+	slices.SortStableFunc(all, func(a, b *ast.AlterAction) int { return alterPassOf(c, a) - alterPassOf(c, b) })
 	return all
 }
 
-func pass(c *catalog.Collection, a *ast.AlterAction) int {
+func alterPassOf(c *catalog.Collection, a *ast.AlterAction) int {
 	switch a.Kind {
 	case ast.DropColumn, ast.DropConstraint, ast.DropIdentity:
 		return dropPass

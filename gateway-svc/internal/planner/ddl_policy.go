@@ -57,7 +57,7 @@ func (b *binder) planDropPolicy(p *physical.Prepared, q *ast.DropPolicy) error {
 	case policy != nil:
 		b.addAlterActions(p, c, []catalog.Action{{DropPolicy: policy.ID}})
 	case q.IfExists:
-		notice(p, dberr.SuccessfulCompletion, "policy \"%s\" for relation \"%s\" does not exist, skipping", q.Name, c.Name)
+		addNotice(p, dberr.SuccessfulCompletion, "policy \"%s\" for relation \"%s\" does not exist, skipping", q.Name, c.Name)
 	default:
 		return b.noPolicy(c, q.Name)
 	}
@@ -131,7 +131,7 @@ func (b *binder) policyRoles(p *physical.Prepared, names []string) (ids []catalo
 	for _, name := range names {
 		if name == "public" {
 			if len(names) > 1 {
-				warning(p, dberr.InvalidParameterValue, "ignoring specified roles other than PUBLIC")
+				addWarning(p, dberr.InvalidParameterValue, "ignoring specified roles other than PUBLIC")
 			}
 			return []catalog.ID{catalog.Everybody}, nil
 		}
@@ -169,7 +169,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 		return nil, err
 	}
 	if b.usesTemp(v) && !catalog.IsTemp(c.Schema) {
-		return nil, b.unsupported(-1, "policies of permanent tables must not use temporary tables or views")
+		return nil, b.unsupportedError(-1, "policies of permanent tables must not use temporary tables or views")
 	}
 	for _, s := range v.Sources {
 		b.addDependency(b.Snapshot.Collection(s.ID))
@@ -181,7 +181,7 @@ func (b *binder) defineCondition(c *catalog.Collection, cond ast.Expr) (*catalog
 		return err
 	})
 	if code := dberr.CodeOf(err); err != nil && code != dberr.StatementTooComplex && code != dberr.SchemaChanged {
-		return nil, b.unsupported(-1, "this condition is not supported in a policy").WithDetail("The stored form of the condition cannot be read back: %v.", err)
+		return nil, b.unsupportedError(-1, "this condition is not supported in a policy").WithDetail("The stored form of the condition cannot be read back: %v.", err)
 	}
 	return v, err
 }

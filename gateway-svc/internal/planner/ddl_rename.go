@@ -21,7 +21,7 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 	case "TYPE", "DOMAIN":
 		return b.planRenameInType(p, q)
 	default:
-		return b.unsupported(-1, "ALTER %s ... RENAME is not supported", q.Type)
+		return b.unsupportedError(-1, "ALTER %s ... RENAME is not supported", q.Type)
 	}
 	if q.Type == "COLUMN" {
 		p.Command = "ALTER TABLE"
@@ -45,7 +45,7 @@ func (b *binder) planRename(p *physical.Prepared, q *ast.Rename) error {
 			return b.errorf(-1, dberr.UndefinedColumn, "column \"%s\" does not exist", q.Column)
 		}
 		if c.Schemaless {
-			return b.unsupported(-1, "column \"%s\" of a schemaless collection cannot be renamed", q.Column)
+			return b.unsupportedError(-1, "column \"%s\" of a schemaless collection cannot be renamed", q.Column)
 		}
 		if c.ColumnNamed(q.To) != nil {
 			return b.errorf(-1, dberr.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", q.To, c.Name)
@@ -68,7 +68,7 @@ func (b *binder) renameIndex(p *physical.Prepared, q *ast.Rename) error {
 	}
 	if c == nil {
 		if q.IfExists {
-			notice(p, dberr.SuccessfulCompletion, "relation \"%s\" does not exist, skipping", q.Name.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "relation \"%s\" does not exist, skipping", q.Name.Name)
 			return nil
 		}
 		return b.errorf(-1, dberr.UndefinedTable, "relation \"%s\" does not exist", q.Name.Name)

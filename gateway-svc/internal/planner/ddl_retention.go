@@ -21,7 +21,7 @@ func (b *binder) planCreateRetentionPolicy(p *physical.Prepared, q *ast.CreateRe
 	case c.Retention == nil:
 		b.addAlterActions(p, c, []catalog.Action{{SetRetention: &catalog.RetentionPolicy{Name: q.Name, DropAfter: seconds}}})
 	case q.IfNotExists && c.Retention.Name == q.Name:
-		notice(p, dberr.DuplicateObject, "retention policy \"%s\" on \"%s\" already exists, skipping", q.Name, c.Name)
+		addNotice(p, dberr.DuplicateObject, "retention policy \"%s\" on \"%s\" already exists, skipping", q.Name, c.Name)
 	default:
 		return b.errorf(-1, dberr.DuplicateObject, "time-series collection \"%s\" already has retention policy \"%s\"", c.Name, c.Retention.Name).
 			WithHint("A collection has at most one retention policy. Use ALTER RETENTION POLICY to change it.")
@@ -64,7 +64,7 @@ func (b *binder) planDropRetentionPolicy(p *physical.Prepared, q *ast.DropRetent
 	case c.Retention != nil && c.Retention.Name == q.Name:
 		b.addAlterActions(p, c, []catalog.Action{{DropRetention: true}})
 	case q.IfExists:
-		notice(p, dberr.SuccessfulCompletion, "retention policy \"%s\" on \"%s\" does not exist, skipping", q.Name, c.Name)
+		addNotice(p, dberr.SuccessfulCompletion, "retention policy \"%s\" on \"%s\" does not exist, skipping", q.Name, c.Name)
 	default:
 		return b.noRetentionPolicyError(c, q.Name)
 	}

@@ -84,8 +84,8 @@ func (r *retyping) isAffected(columns []uint32) bool {
 		!slices.ContainsFunc(columns, func(id uint32) bool { return r.now.Column(id) == nil })
 }
 
-// rebind binds a stored expression again from its SQL text, if it refers to a rewritten column.
-func (r *retyping) rebind(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
+// rebindExpr binds a stored expression again from its SQL text, if it refers to a rewritten column.
+func (r *retyping) rebindExpr(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, error)) (*catalog.Expr, error) {
 	if !r.isAffected(columnsOf(e)) {
 		return e, nil
 	}
@@ -104,7 +104,7 @@ func (r *retyping) rebind(e *catalog.Expr, bind func(ast.Expr) (*catalog.Expr, e
 	r.binder = newBinder(r.Context, "SELECT "+text)
 	bound, err := bind(q.Targets[0].X)
 	if dberr.CodeOf(err) == dberr.UndefinedColumn || err == nil && !slices.Equal(columnsOf(e), columnsOf(bound)) {
-		return nil, r.unsupported(-1, "cannot convert expression %s to the new column type because its columns were renamed", text)
+		return nil, r.unsupportedError(-1, "cannot convert expression %s to the new column type because its columns were renamed", text)
 	}
 	if e, ok := dberr.As(err); ok {
 		bare := *e
@@ -125,7 +125,7 @@ func (r *retyping) rebindIndex(ix *catalog.Index) (_ bool, err error) {
 		if p.Expr == nil {
 			p.Type = r.now.Column(p.Column).Type
 		}
-		p.Expr, err = r.rebind(p.Expr, func(e ast.Expr) (*catalog.Expr, error) {
+		p.Expr, err = r.rebindExpr(p.Expr, func(e ast.Expr) (*catalog.Expr, error) {
 			part, _, err := r.indexPart(r.now, &ast.IndexPart{Expr: e})
 			p.Type = part.Type
 			return part.Expr, err
@@ -134,7 +134,7 @@ func (r *retyping) rebindIndex(ix *catalog.Index) (_ bool, err error) {
 			return false, err
 		}
 	}
-	if ix.Where, err = r.rebind(ix.Where, func(e ast.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
+	if ix.Where, err = r.rebindExpr(ix.Where, func(e ast.Expr) (*catalog.Expr, error) { return r.indexPredicate(r.now, e) }); err != nil {
 		return false, err
 	}
 	return true, index.Define(ix)
@@ -145,7 +145,7 @@ func (r *retyping) rebindChecks() error {
 		if !r.isAffected(columnsOf(&k.Expr)) || slices.Contains(r.actions, catalog.Action{DropCheck: k.Name}) {
 			continue
 		}
-		e, err := r.rebind(&k.Expr, func(e ast.Expr) (*catalog.Expr, error) {
+		e, err := r.rebindExpr(&k.Expr, func(e ast.Expr) (*catalog.Expr, error) {
 			bound, err := r.bindCheck(r.now, pendingCheck{k.Name, e}, nil)
 			return &bound.Expr, err
 		})

@@ -96,9 +96,9 @@ func (b *binder) changePrivileges(p *physical.Prepared, c catalog.PrivilegeChang
 	}
 	for _, n := range out.Notices {
 		if n.Code == dberr.SuccessfulCompletion {
-			notice(p, n.Code, "%s", n.Message)
+			addNotice(p, n.Code, "%s", n.Message)
 		} else {
-			warning(p, n.Code, "%s", n.Message)
+			addWarning(p, n.Code, "%s", n.Message)
 		}
 	}
 	p.Changes = append(p.Changes, &catalog.Change{Rights: &c})
@@ -140,7 +140,7 @@ func (b *binder) planCreateRole(p *physical.Prepared, q *ast.CreateRole) error {
 	x.Name, x.Options.Login = q.Name, cmp.Or(x.Options.Login, new(q.Kind == "USER"))
 	err = b.changePrivileges(p, catalog.PrivilegeChange{CreateRole: x})
 	if q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateObject {
-		notice(p, dberr.DuplicateObject, "role \"%s\" already exists, skipping", q.Name)
+		addNotice(p, dberr.DuplicateObject, "role \"%s\" already exists, skipping", q.Name)
 		return nil
 	}
 	return err
@@ -164,7 +164,7 @@ func (b *binder) roleOptions(p *physical.Prepared, options []ast.RoleOption) (x 
 		switch name {
 		case "password":
 			if to.SCRAM = new(""); given != nil {
-				*to.SCRAM, err = verifier(p, given.Text)
+				*to.SCRAM, err = passwordVerifier(p, given.Text)
 			}
 		case "connection limit":
 			to.ConnectionLimit = &given.Int
@@ -180,7 +180,7 @@ func (b *binder) roleOptions(p *physical.Prepared, options []ast.RoleOption) (x 
 		case "admin":
 			x.Admins = b.roleNames(o.Roles)
 		case "sysid":
-			notice(p, dberr.SuccessfulCompletion, "SYSID can no longer be specified")
+			addNotice(p, dberr.SuccessfulCompletion, "SYSID can no longer be specified")
 		default:
 			*flags[name] = new(!negated)
 		}
@@ -195,9 +195,9 @@ func (b *binder) roleOptions(p *physical.Prepared, options []ast.RoleOption) (x 
 // iterations whenever they receive a plain-text password.
 const maxIterations, maxSalt = 100_000, 256
 
-// verifier returns the SCRAM verifier to store for a password. The password may already be a
+// passwordVerifier returns the SCRAM verifier to store for a password. The password may already be a
 // verifier, for example one that psql has computed.
-func verifier(p *physical.Prepared, password string) (string, error) {
+func passwordVerifier(p *physical.Prepared, password string) (string, error) {
 	switch v, made := security.ParseVerifier(password); {
 	case password == "":
 	case len(password) == 35 && strings.HasPrefix(password, "md5") && strings.Trim(password[3:], "0123456789abcdef") == "":
@@ -211,14 +211,14 @@ func verifier(p *physical.Prepared, password string) (string, error) {
 			return password, err
 		}
 	}
-	notice(p, dberr.SuccessfulCompletion, "empty string is not a valid password, clearing password")
+	addNotice(p, dberr.SuccessfulCompletion, "empty string is not a valid password, clearing password")
 	return "", nil
 }
 
 func (b *binder) alterRole(p *physical.Prepared, q *ast.AlterRole, c *catalog.PrivilegeChange) (err error) {
 	switch {
 	case q.All:
-		return b.unsupported(-1, "ALTER ROLE ALL is not supported")
+		return b.unsupportedError(-1, "ALTER ROLE ALL is not supported")
 	case q.Set != nil || q.Reset != nil:
 		c.SetForRole, err = b.setForRole(q)
 		return err
@@ -251,7 +251,7 @@ func (b *binder) setForRole(q *ast.AlterRole) (*catalog.SetForRole, error) {
 	case q.Reset != nil || q.Set.Default:
 		return x, nil
 	case strings.HasPrefix(x.Setting, "transaction_"):
-		return nil, b.unsupported(-1, "parameter %s cannot be set for a role", x.Setting).WithHint("Set default_%s.", x.Setting)
+		return nil, b.unsupportedError(-1, "parameter %s cannot be set for a role", x.Setting).WithHint("Set default_%s.", x.Setting)
 	}
 	now := b.Setting(x.Setting)
 	text, err := settings.Text(q.Set)
@@ -271,7 +271,7 @@ func (b *binder) droppedRoles(p *physical.Prepared, q *ast.DropRole) (names []st
 		case b.roleName(name) != name || name == catalog.EverybodyName:
 			return nil, b.errorf(-1, dberr.InvalidParameterValue, "cannot use special role specifier in DROP ROLE")
 		case q.IfExists && (b.Snapshot.User(name) == nil || slices.Contains(names, name)):
-			notice(p, dberr.SuccessfulCompletion, "role \"%s\" does not exist, skipping", name)
+			addNotice(p, dberr.SuccessfulCompletion, "role \"%s\" does not exist, skipping", name)
 		default:
 			names = append(names, name)
 		}

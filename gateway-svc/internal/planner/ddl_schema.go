@@ -34,7 +34,7 @@ func (b *binder) planCreateSchema(p *physical.Prepared, q *ast.CreateSchema) err
 	}
 	s := catalog.Schema{Name: cmp.Or(q.Name, owner), Owner: owner}
 	if err = b.checkNewSchemaName(s.Name); q.IfNotExists && dberr.CodeOf(err) == dberr.DuplicateSchema {
-		notice(p, dberr.DuplicateSchema, "schema \"%s\" already exists, skipping", s.Name)
+		addNotice(p, dberr.DuplicateSchema, "schema \"%s\" already exists, skipping", s.Name)
 		return nil
 	}
 	p.Changes = append(p.Changes, &catalog.Change{CreateSchema: &catalog.CreateSchema{Schema: s, IfNotExists: q.IfNotExists}})
@@ -86,7 +86,7 @@ func (b *binder) checkSetSchema(from, to string) error {
 	case to != TempAlias && !b.hasSchema(to):
 		return b.noSchema(to, -1)
 	case catalog.IsTemp(from) || catalog.IsTemp(b.schemaOf(to)):
-		return b.unsupported(-1, "cannot move objects into or out of temporary schemas")
+		return b.unsupportedError(-1, "cannot move objects into or out of temporary schemas")
 	case b.systemSchema(to):
 		return b.errorf(-1, dberr.InsufficientPrivilege, "permission denied for schema %s", to)
 	}
@@ -96,7 +96,7 @@ func (b *binder) checkSetSchema(from, to string) error {
 // setSchema plans SET SCHEMA of a relation.
 func (b *binder) setSchema(p *physical.Prepared, c *catalog.Collection, to string) error {
 	if c.OwnedBy != nil {
-		e := b.unsupported(-1, "cannot move an owned sequence into another schema")
+		e := b.unsupportedError(-1, "cannot move an owned sequence into another schema")
 		if t := b.Snapshot.Collection(c.OwnedBy.Collection); t != nil {
 			e = e.WithDetail("Sequence \"%s\" is linked to table \"%s\".", c.Name, t.Name)
 		}
@@ -122,7 +122,7 @@ func (b *binder) dropSchemas(p *physical.Prepared, q *ast.Drop) error {
 			}
 			names = append(names, n.Name)
 		case q.IfExists:
-			notice(p, dberr.SuccessfulCompletion, "schema \"%s\" does not exist, skipping", n.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "schema \"%s\" does not exist, skipping", n.Name)
 		default:
 			return b.noSchema(n.Name, -1)
 		}

@@ -52,7 +52,7 @@ func (b *binder) rowScope(coll *catalog.Collection, c clause) *scope {
 // bindStorable binds an expression that will be stored in the catalog. It must not contain
 // subqueries or parameters.
 func (b *binder) bindStorable(s *scope, e ast.Expr, what string) (expr.Expr, error) {
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (b *binder) bindStorable(s *scope, e ast.Expr, what string) (expr.Expr, err
 		return nil, dberr.New(dberr.FeatureNotSupported, "cannot use subquery in %s", what).At(subqueryPos(x))
 	}
 	if len(b.params) > 0 {
-		return nil, b.errorf(start(e), dberr.UndefinedParameter, "there is no parameter $1")
+		return nil, b.errorf(startOffset(e), dberr.UndefinedParameter, "there is no parameter $1")
 	}
 	return x, nil
 }
@@ -146,7 +146,7 @@ func (b *binder) defaultExpr(col *catalog.Column, e ast.Expr) (*catalog.Expr, er
 		return nil, b.errorf(-1, dberr.DatatypeMismatch, "column \"%s\" is of type %s but default expression is of type %s", col.Name, value.FormatType(col.Type.Bare()), value.FormatType(t)).
 			WithHint("You will need to rewrite or cast the expression.")
 	}
-	if x, err = b.coerce(x, col.Type, expr.Assignment, start(e)); err != nil {
+	if x, err = b.coerce(x, col.Type, expr.Assignment, startOffset(e)); err != nil {
 		return nil, err
 	}
 	if x, err = b.resolveSequenceNames(x); err != nil {
@@ -182,7 +182,7 @@ func (b *binder) resolveSequenceNames(x expr.Expr) (expr.Expr, error) {
 		}
 		v, err := value.Parse(c.To, k.Value.Str(), &value.Env{RegOID: b.Objects.RegOID})
 		if err != nil {
-			return nil, b.at(err, b.literalOffset(k, -1))
+			return nil, b.withPosition(err, b.literalOffset(k, -1))
 		}
 		if r := b.Snapshot.Collection(catalog.ID(v.Int())); r != nil && !r.IsSequence() {
 			return x, nil
@@ -207,7 +207,7 @@ func (b *binder) bindGenerated(coll *catalog.Collection, col *catalog.Column, e 
 		return nil, b.errorf(b.refOffset(bad), dberr.InvalidObjectDefinition, "cannot use generated column \"%s\" in column generation expression", lastPart(bad.Name)).
 			WithDetail("A generated column cannot reference another generated column.")
 	}
-	if x, err = b.coerceForAssignment(col, x, start(e)); err != nil {
+	if x, err = b.coerceForAssignment(col, x, startOffset(e)); err != nil {
 		return nil, err
 	}
 	if expr.VolatilityOf(x) != expr.Immutable {

@@ -28,7 +28,7 @@ func (b *binder) planTableAs(p *physical.Prepared, q *ast.CreateTableAs) error {
 		return err
 	}
 	if rows.AsOf != nil {
-		return b.unsupported(-1, "AS OF SYSTEM TIME is not supported in CREATE TABLE AS")
+		return b.unsupportedError(-1, "AS OF SYSTEM TIME is not supported in CREATE TABLE AS")
 	}
 	if len(q.Columns) > len(rows.Columns) {
 		return b.errorf(-1, dberr.SyntaxError, "too many column names were specified")

@@ -22,7 +22,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	case old == nil:
 		return nil, b.noColumn(c, col.Name, -1)
 	case old.Type != col.Type:
-		return nil, b.unsupported(-1, "cannot alter type of column \"%s\" twice", col.Name)
+		return nil, b.unsupportedError(-1, "cannot alter type of column \"%s\" twice", col.Name)
 	}
 	to, err := b.columnType(&ast.ColumnDef{Name: col.Name, Type: a.Column.Type, Collation: a.Column.Collation})
 	if err != nil {
@@ -64,7 +64,7 @@ func (b *binder) setType(p *physical.Prepared, c *catalog.Collection, col *catal
 	if err != nil || col.Default == nil {
 		return actions, err
 	}
-	d, err := b.recast(col, col.Default, t, "default")
+	d, err := b.recastStoredExpr(col, col.Default, t, "default")
 	return append(actions, catalog.Action{SetDefault: &catalog.SetDefault{Column: col.ID, Default: d}}), err
 }
 
@@ -85,7 +85,7 @@ func (b *binder) bindTransform(c *catalog.Collection, col *catalog.Column, t val
 	}
 	if k, ok := using.(*ast.Cast); ok && x.Type() == t {
 		if _, ok := k.X.(*ast.ColumnRef); ok {
-			x, err = b.expr(s, k.X)
+			x, err = b.bindExpr(s, k.X)
 			return x, expr.Explicit, err
 		}
 	}
@@ -114,9 +114,9 @@ func (b *binder) planTypeRewrite(p *physical.Prepared, c *catalog.Collection, se
 	set.Using = &catalog.Fill{Bound: stored.Bound}
 	switch {
 	case (draws || needsSessionState(using)) && len(columnsOf(stored)) > 0:
-		err = b.unsupported(-1, "a USING expression that refers to columns cannot also use a sequence, the catalog or session state")
+		err = b.unsupportedError(-1, "a USING expression that refers to columns cannot also use a sequence, the catalog or session state")
 	case col.Generated != nil:
-		set.Generated, err = b.recast(col, col.Generated, set.Type, "generation expression")
+		set.Generated, err = b.recastStoredExpr(col, col.Generated, set.Type, "generation expression")
 	case col.Identity != catalog.NoIdentity:
 		as := &ast.SequenceOption{Name: "as", Type: &ast.TypeName{Name: value.FormatType(set.Type)}}
 		p.Sequences = append(p.Sequences, identitySequenceChange(c, col, sequence.Change{"as": as}))
@@ -148,8 +148,8 @@ func needsSessionState(e expr.Expr) (found bool) {
 
 var lookups = regexp.MustCompile(`^(pg_|has_|format_type|current_setting|set_config)|_description$`)
 
-// recast converts a column's default or generation expression to a new type.
-func (b *binder) recast(col *catalog.Column, e *catalog.Expr, t value.Type, what string) (*catalog.Expr, error) {
+// recastStoredExpr converts a column's default or generation expression to a new type.
+func (b *binder) recastStoredExpr(col *catalog.Column, e *catalog.Expr, t value.Type, what string) (*catalog.Expr, error) {
 	x, err := decodeStored(e)
 	if err != nil {
 		return nil, err

@@ -15,9 +15,9 @@ func (b *binder) uniqueConstraint(c *catalog.Collection, k *ast.Constraint, take
 	ix.Deferrable, ix.Deferred = k.Deferrable, k.InitiallyDeferred
 	switch {
 	case !c.Engine.Has(catalog.Constraints) || c.Schemaless:
-		return ix, b.unsupported(k.Pos(), "UNIQUE constraints are not supported on collection \"%s\"", c.Name)
+		return ix, b.unsupportedError(k.Pos(), "UNIQUE constraints are not supported on collection \"%s\"", c.Name)
 	case k.UsingIndex != "" || len(k.Include) > 0:
-		return ix, b.unsupported(k.Pos(), "this form of UNIQUE is not supported")
+		return ix, b.unsupportedError(k.Pos(), "this form of UNIQUE is not supported")
 	}
 	ids, err := b.keyColumns(c, k)
 	if err != nil {

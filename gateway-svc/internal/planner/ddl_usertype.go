@@ -67,7 +67,7 @@ func withoutPosition(err error) error {
 
 func (b *binder) newType(n *ast.Name, form catalog.Form) (*catalog.Type, error) {
 	if n.Schema == TempAlias {
-		return nil, b.unsupported(-1, "temporary types are not supported")
+		return nil, b.unsupportedError(-1, "temporary types are not supported")
 	}
 	schema, err := b.schemaForNewObject(n)
 	return &catalog.Type{Schema: schema, Name: n.Name, Owner: b.User, Form: form}, err
@@ -93,7 +93,7 @@ func (b *binder) findUserType(n *ast.Name, as ast.ObjectType) (*catalog.Type, er
 	case t == nil && builtin && (n.Schema == "" || n.Schema == "pg_catalog"):
 		return nil, b.errorf(-1, dberr.InsufficientPrivilege, "must be owner of type %s", n.Name)
 	case t == nil:
-		return nil, b.errorf(-1, dberr.UndefinedObject, "type \"%s\" does not exist", dotted(n.Schema, n.Name))
+		return nil, b.errorf(-1, dberr.UndefinedObject, "type \"%s\" does not exist", joinSchemaName(n.Schema, n.Name))
 	case as == "DOMAIN" && t.Form != catalog.Domain:
 		return nil, b.errorf(-1, dberr.WrongObjectType, "%s is not a domain", expr.QuoteIdent(t.Name))
 	case catalog.IsRowType(t.ID):

@@ -25,7 +25,7 @@ func (b *binder) usingIndex(p *physical.Prepared, c *catalog.Collection, k *ast.
 	}
 	adopt := []catalog.Action{{AdoptIndex: ix.ID}}
 	if key.Name != ix.Name {
-		notice(p, dberr.SuccessfulCompletion, "ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"%s\" to \"%s\"", ix.Name, key.Name)
+		addNotice(p, dberr.SuccessfulCompletion, "ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"%s\" to \"%s\"", ix.Name, key.Name)
 		adopt = append(adopt, catalog.Action{RenameIndex: &catalog.Rename{ID: uint32(ix.ID), To: key.Name}})
 	}
 	switch {

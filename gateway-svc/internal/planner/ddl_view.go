@@ -43,7 +43,7 @@ func (b *binder) planCreateView(p *physical.Prepared, q *ast.CreateView) error {
 		return b.errorf(-1, dberr.SyntaxError, "views cannot be unlogged because they do not have storage")
 	case how == ast.Permanent && b.usesTemp(c.View):
 		how = ast.Temporary
-		notice(p, dberr.SuccessfulCompletion, "view \"%s\" will be a temporary view", c.Name)
+		addNotice(p, dberr.SuccessfulCompletion, "view \"%s\" will be a temporary view", c.Name)
 	}
 	if c.Schema, err = b.schemaForNewRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}, how); err != nil {
 		return err
@@ -62,9 +62,9 @@ func (b *binder) planCreateView(p *physical.Prepared, q *ast.CreateView) error {
 func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string) error {
 	switch {
 	case q.Into != nil:
-		return b.unsupported(-1, "views must not contain SELECT INTO")
+		return b.unsupportedError(-1, "views must not contain SELECT INTO")
 	case q.With.Writes():
-		return b.unsupported(-1, "views must not contain data-modifying statements in WITH")
+		return b.unsupportedError(-1, "views must not contain data-modifying statements in WITH")
 	}
 	v, r, err := b.defineQuery(q)
 	if err != nil {
@@ -102,9 +102,9 @@ func (b *binder) defineView(c *catalog.Collection, q *ast.Select, names []string
 	case code == dberr.StatementTooComplex || code == dberr.SchemaChanged:
 		return err
 	case err != nil:
-		return b.unsupported(-1, "this query is not supported in a view").WithDetail("The stored form of the query cannot be read back: %v.", err)
+		return b.unsupportedError(-1, "this query is not supported in a view").WithDetail("The stored form of the query cannot be read back: %v.", err)
 	case !slices.Equal(logical.TypesOf(back.Columns()), logical.TypesOf(cols)):
-		return b.unsupported(-1, "this query is not supported in a view").WithDetail("The stored form of the query returns different columns.")
+		return b.unsupportedError(-1, "this query is not supported in a view").WithDetail("The stored form of the query returns different columns.")
 	}
 	return nil
 }

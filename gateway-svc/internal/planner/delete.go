@@ -82,7 +82,7 @@ func (b *binder) planDelete(p *physical.Prepared, q *ast.Delete) error {
 		return err
 	}
 	p.Root = engines.Of(w.coll).PlanDeleteKeys(n)
-	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.One, Locks: true}
+	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.One, Locks: true}
 	if q.Returning == nil {
 		return nil
 	}
@@ -130,6 +130,6 @@ func (b *binder) planTruncate(p *physical.Prepared, q *ast.Truncate) error {
 	}
 	b.needToTruncate(n.Colls)
 	p.Root = n
-	p.Shape.Writes = count(len(n.Colls))
+	p.Shape.Writes = requestCount(len(n.Colls))
 	return nil
 }

@@ -18,7 +18,7 @@ var jsonOps = map[string]bool{"->": true, "->>": true, "#>": true, "#>>": true, 
 
 // fieldOf returns the expression x -> 'name'.
 func (b *binder) fieldOf(x expr.Expr, name string, offset int) expr.Expr {
-	e, err := b.operator("->", x, &expr.Const{Value: value.NewText(name), Typ: textType}, -1)
+	e, err := b.resolveOperator("->", x, &expr.Const{Value: value.NewText(name), Typ: textType}, -1)
 	if err != nil {
 		return x
 	}
@@ -59,7 +59,7 @@ func (b *binder) docAs(x expr.Expr, t value.Type) expr.Expr {
 	if c == nil || t.Kind == value.JSONB || t.Kind == value.JSON {
 		return x
 	}
-	text, err := b.operator("->>", c.Args[0], c.Args[1], -1)
+	text, err := b.resolveOperator("->>", c.Args[0], c.Args[1], -1)
 	if err != nil {
 		return x
 	}
@@ -106,8 +106,8 @@ func (b *binder) docOperands(op string, l, r expr.Expr) (expr.Expr, expr.Expr) {
 	return l, r
 }
 
-// document binds a document literal { name: value, ... } as a jsonb value.
-func (b *binder) document(s *scope, e *ast.Document) (expr.Expr, error) {
+// bindDocument binds a document literal { name: value, ... } as a jsonb value.
+func (b *binder) bindDocument(s *scope, e *ast.Document) (expr.Expr, error) {
 	var args []expr.Expr
 	seen := map[string]bool{}
 	for i := range e.Fields {
@@ -139,9 +139,9 @@ func (b *binder) docArray(s *scope, e *ast.DocArray) (expr.Expr, error) {
 
 // docValue binds a value within a document.
 func (b *binder) docValue(s *scope, e ast.Expr) (expr.Expr, error) {
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
-	return b.defaultToText(x, start(e))
+	return b.defaultToText(x, startOffset(e))
 }

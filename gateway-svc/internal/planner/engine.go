@@ -61,7 +61,7 @@ func (b *binder) checkEnginePolicy(c *catalog.Collection, row []logical.Column, 
 	b.opt.AddUsedColumns(&used, cond)
 	for _, col := range row {
 		if def := c.Column(col.Attr); def != nil && used.Has(col.ID) && e.ColumnKind(def) != engine.GroupColumn {
-			return b.unsupported(-1, "a policy on %s collection \"%s\" cannot refer to column \"%s\"", c.Engine.Noun(), c.Name, def.Name).
+			return b.unsupportedError(-1, "a policy on %s collection \"%s\" cannot refer to column \"%s\"", c.Engine.Noun(), c.Name, def.Name).
 				WithHint("Refer only to tag columns.")
 		}
 	}
@@ -120,7 +120,7 @@ func planSelectorDelete(lo *optimize.Lowerer, p *physical.Prepared, e engine.Sel
 		}
 	}
 	root, err := e.PlanSelectionDelete(d)
-	p.Root, p.Shape = root, physical.Shape{Reads: count(lo.Reads), Writes: physical.One}
+	p.Root, p.Shape = root, physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.One}
 	return err
 }
 
@@ -136,10 +136,10 @@ func (b *binder) planEngineCopyOut(p *physical.Prepared, e engine.KeyAccess, c *
 		p.Columns = append(p.Columns, rpcclient.Column{Name: col.Name, Type: col.Type})
 	}
 	if !slices.IsSorted(ids) {
-		return b.unsupported(-1, "columns of %s collection \"%s\" must be listed in table order in COPY", c.Engine.Noun(), c.Name)
+		return b.unsupportedError(-1, "columns of %s collection \"%s\" must be listed in table order in COPY", c.Engine.Noun(), c.Name)
 	}
 	if c.TTL > 0 {
-		warning(p, dberr.Warning, "entries of \"%s\" are copied without their expiration times", c.Name)
+		addWarning(p, dberr.Warning, "entries of \"%s\" are copied without their expiration times", c.Name)
 	}
 	b.addDependency(c)
 	b.requirePrivilege(b.newRelationUse(c), catalog.SelectPrivilege, ids...)

@@ -48,14 +48,14 @@ func (b *binder) planExplain(p *physical.Prepared, q *ast.Explain) error {
 		n.JSON = true
 		t = value.Of(value.JSON)
 	default:
-		return b.unsupported(-1, "EXPLAIN format \"%s\" is not supported", format)
+		return b.unsupportedError(-1, "EXPLAIN format \"%s\" is not supported", format)
 	}
 	inner := &physical.Prepared{Estimates: map[physical.Node]physical.Estimate{}}
 	if err := b.planStatement(inner, q.Stmt); err != nil {
 		return err
 	}
 	if inner.Root == nil {
-		return b.unsupported(-1, "this statement cannot be explained")
+		return b.unsupportedError(-1, "this statement cannot be explained")
 	}
 	// Hide estimates and row counts that could reveal rows which a policy hides. Statistics cover
 	// all rows, and so do the counts of the nodes below a policy.

@@ -34,12 +34,12 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 		return err
 	}
 	if b.viewChains[c] != nil && (q.Upsert || q.Documents != nil) {
-		return b.unsupported(-1, "UPSERT and INSERT of documents are not supported on views")
+		return b.unsupportedError(-1, "UPSERT and INSERT of documents are not supported on views")
 	}
 	returning := b.viewChains[c].returningList(q.Returning)
 	if q.OnConflict != nil {
 		if err := engines.Of(c).CheckUse(c, engine.OnConflict); err != nil {
-			return b.at(err, q.OnConflict.Pos())
+			return b.withPosition(err, q.OnConflict.Pos())
 		}
 	}
 	if q.Returning != nil {
@@ -76,7 +76,7 @@ func (b *binder) planInsert(p *physical.Prepared, q *ast.Insert) error {
 		return err
 	}
 	p.Command, p.Counted = "INSERT", true
-	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
+	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
 	rows := countRows(ins.in)
 	if rows >= 0 && rows <= maxRowsInOneWrite && len(n.Arbiters) == 0 {
 		p.Shape.Writes = physical.One
@@ -125,7 +125,7 @@ func (b *binder) insertColumns(ins *insertion) error {
 		t := &q.Columns[i]
 		col := c.ColumnNamed(t.Name)
 		if len(t.Path) > 0 {
-			return b.unsupported(t.Pos(), "assignment to a part of a column is not supported in INSERT")
+			return b.unsupportedError(t.Pos(), "assignment to a part of a column is not supported in INSERT")
 		}
 		if col == nil && !c.Schemaless {
 			return b.noColumn(c, t.Name, t.Pos())
@@ -204,10 +204,10 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	n := len(q.Values[0])
 	for _, row := range q.Values {
 		if len(row) != n {
-			return b.errorf(start(row[0]), dberr.SyntaxError, "VALUES lists must all be the same length")
+			return b.errorf(startOffset(row[0]), dberr.SyntaxError, "VALUES lists must all be the same length")
 		}
 	}
-	if err := b.checkInsertWidth(ins, n, func(i int) int { return start(q.Values[0][i]) }); err != nil {
+	if err := b.checkInsertWidth(ins, n, func(i int) int { return startOffset(q.Values[0][i]) }); err != nil {
 		return err
 	}
 	rows := make([][]expr.Expr, len(q.Values))
@@ -222,7 +222,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 				rows[r][i], err = b.defaultOf(ins.cols[i])
 			default:
 				if ins.cols[i] != nil && ins.cols[i].Generated != nil {
-					return b.generatedOnly(ins.cols[i], "cannot insert a non-DEFAULT value into column \""+ins.cols[i].Name+"\"", start(e))
+					return b.generatedOnly(ins.cols[i], "cannot insert a non-DEFAULT value into column \""+ins.cols[i].Name+"\"", startOffset(e))
 				}
 				if err := b.checkIdentityValue(ins.cols[i], ins.stmt.Overriding); err != nil {
 					return err
@@ -230,7 +230,7 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 				if a, ok := e.(*ast.ArrayCtor); ok && ins.cols[i] != nil && ins.cols[i].Type.Kind == value.Array {
 					rows[r][i], err = b.insertArray(vs, a, ins.cols[i].Type)
 				} else {
-					rows[r][i], err = b.expr(vs, e)
+					rows[r][i], err = b.bindExpr(vs, e)
 				}
 			}
 			if err != nil {
@@ -240,9 +240,9 @@ func (b *binder) insertValues(s *scope, ins *insertion, q *ast.Select) error {
 	}
 	in := ins.in
 	if vs.sets != nil && len(vs.sets.calls) > 0 {
-		in = vs.sets.over(logical.OneRow{})
+		in = vs.sets.applyTo(logical.OneRow{})
 	}
-	return b.insertRows(ins, in, rows, func(r, i int) int { return start(q.Values[r][i]) })
+	return b.insertRows(ins, in, rows, func(r, i int) int { return startOffset(q.Values[r][i]) })
 }
 
 // insertArray binds an array constructor. An empty array gets the column's type t.

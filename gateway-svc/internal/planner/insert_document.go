@@ -78,7 +78,7 @@ func (b *binder) literalDocument(s *scope, ins *insertion, d *ast.Document, cols
 		row[at] = x
 	}
 	if docAt >= 0 {
-		x, err := b.document(s, &ast.Document{At: d.At, Fields: rest})
+		x, err := b.bindDocument(s, &ast.Document{At: d.At, Fields: rest})
 		if err != nil {
 			return nil, err
 		}
@@ -96,16 +96,16 @@ func (b *binder) docFieldValue(s *scope, e ast.Expr, c *catalog.Column) (expr.Ex
 		if err != nil {
 			return nil, err
 		}
-		return b.coerceForAssignment(c, x, start(e))
+		return b.coerceForAssignment(c, x, startOffset(e))
 	}
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
 	if c.Type.Kind == value.Text && x.Type().Kind != value.Unknown && x.Type().Kind != value.JSONB {
-		return b.coerce(x, c.Type, expr.Explicit, start(e)) // for example, id: 7 stores '7'
+		return b.coerce(x, c.Type, expr.Explicit, startOffset(e)) // for example, id: 7 stores '7'
 	}
-	return b.coerceForAssignment(c, x, start(e))
+	return b.coerceForAssignment(c, x, startOffset(e))
 }
 
 func (b *binder) fillDefaults(row []expr.Expr, cols []*catalog.Column) error {
@@ -123,11 +123,11 @@ func (b *binder) fillDefaults(row []expr.Expr, cols []*catalog.Column) error {
 
 // anyDocument splits a document that is the result of an expression into column values.
 func (b *binder) anyDocument(s *scope, ins *insertion, e ast.Expr, cols []*catalog.Column) ([]expr.Expr, error) {
-	x, err := b.expr(s, e)
+	x, err := b.bindExpr(s, e)
 	if err != nil {
 		return nil, err
 	}
-	if x, err = b.coerce(x, jsonbType, expr.Assignment, start(e)); err != nil {
+	if x, err = b.coerce(x, jsonbType, expr.Assignment, startOffset(e)); err != nil {
 		return nil, err
 	}
 	row := make([]expr.Expr, len(cols))
@@ -137,11 +137,11 @@ func (b *binder) anyDocument(s *scope, ins *insertion, e ast.Expr, cols []*catal
 			continue
 		}
 		key := &expr.Const{Value: value.NewText(c.Name), Typ: textType}
-		text, err := b.operator("->>", x, key, -1)
+		text, err := b.resolveOperator("->>", x, key, -1)
 		if err != nil {
 			return nil, err
 		}
-		val, err := b.coerce(text, c.Type, expr.Explicit, start(e))
+		val, err := b.coerce(text, c.Type, expr.Explicit, startOffset(e))
 		if err != nil {
 			return nil, err
 		}
@@ -150,14 +150,14 @@ func (b *binder) anyDocument(s *scope, ins *insertion, e ast.Expr, cols []*catal
 			if err != nil {
 				return nil, err
 			}
-			has, err := b.operator("?", x, key, -1)
+			has, err := b.resolveOperator("?", x, key, -1)
 			if err != nil {
 				return nil, err
 			}
 			val = &expr.Case{Whens: []expr.When{{Cond: has, Then: val}}, Else: d, Typ: c.Type}
 		}
 		row[i] = val
-		if rest, err = b.operator("-", rest, key, -1); err != nil {
+		if rest, err = b.resolveOperator("-", rest, key, -1); err != nil {
 			return nil, err
 		}
 	}

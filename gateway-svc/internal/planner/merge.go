@@ -57,7 +57,7 @@ func (b *binder) planMerge(p *physical.Prepared, q *ast.Merge) error {
 		if when.Action == ast.MergeDoNothing {
 			continue
 		}
-		own, err := b.infix("=", chosen.Ref(), whenNumber(i), -1)
+		own, err := b.bindInfix("=", chosen.Ref(), whenNumber(i), -1)
 		if err == nil {
 			own, err = b.secureMerge(m, when.Action, own)
 		}
@@ -89,14 +89,14 @@ func (b *binder) mergeJoin(q *ast.Merge) (*mergeState, error) {
 		return nil, b.errorf(-1, dberr.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
 	}
 	if c, err := b.findRelation(&q.Table.Name); err == nil && c.View != nil {
-		return nil, b.unsupported(-1, "cannot execute MERGE on relation \"%s\"", c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
+		return nil, b.unsupportedError(-1, "cannot execute MERGE on relation \"%s\"", c.Name).WithDetail("This operation is not supported for %ss.", c.Kind())
 	}
 	w, err := b.bindWriteTarget(updating, q.With, &q.Table, nil, nil)
 	if err != nil {
 		return nil, err
 	}
 	if w.coll.Engine.Lacks(catalog.Updates) {
-		return nil, b.unsupported(-1, "MERGE into %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
+		return nil, b.unsupportedError(-1, "MERGE into %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	m := &mergeState{writeState: w, source: &scope{clause: clauseFrom, ctes: w.s.ctes, unseen: []*scopeItem{w.item}}}
 	if m.secured, err = b.securedTarget(w.coll); err == nil {

@@ -12,10 +12,10 @@ func itoa(n int) string { return strconv.Itoa(n) }
 // lastPart returns the last component of a qualified name.
 func lastPart(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
-// start returns the byte offset of an expression's first character.
-func start(e ast.Expr) int {
+// startOffset returns the byte offset of an expression's first character.
+func startOffset(e ast.Expr) int {
 	if c, ok := e.(*ast.Cast); ok && c.Style == ast.CastPrefix {
-		return start(c.X) // PostgreSQL treats the cast as a constant at the position of the literal
+		return startOffset(c.X) // PostgreSQL treats the cast as a constant at the position of the literal
 	}
 	return int(ast.Start(e))
 }

@@ -79,7 +79,7 @@ func (b *binder) needSchema(name string, offset int) error {
 	}
 	n := b.findOrAddNeed(plan.RequiredPrivilege{Privileges: catalog.UsagePrivilege, Schema: name})
 	if b.Privileges != nil && !b.Privileges.MayUse(b.Snapshot, b.Privileges.Role(b.User), name) {
-		return b.at(security.Refusal(b.Snapshot, n), offset)
+		return b.withPosition(security.Refusal(b.Snapshot, n), offset)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func withOf(stmt ast.Stmt) *ast.With {
 func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 	q, query := stmt.(*ast.Select)
 	if query && q.AsOf != nil {
-		return b.unsupported(q.AsOf.Pos(), "AS OF SYSTEM TIME is not allowed in a statement that writes")
+		return b.unsupportedError(q.AsOf.Pos(), "AS OF SYSTEM TIME is not allowed in a statement that writes")
 	}
 	b.parts = &parts{p: p, with: withOf(stmt)}
 	if err := b.planStatement(p, stmt); err != nil {
@@ -74,10 +74,10 @@ func (b *binder) planParts(p *physical.Prepared, stmt ast.Stmt) error {
 // checkWriteInWith returns an error if a data-modifying statement is not allowed in the WITH clause w.
 func (b *binder) checkWriteInWith(w *ast.With, c *ast.CTE) error {
 	if _, ok := c.Stmt.(*ast.Merge); ok {
-		return b.unsupported(c.Pos(), "MERGE not supported in WITH query")
+		return b.unsupportedError(c.Pos(), "MERGE not supported in WITH query")
 	}
 	if b.parts == nil || b.parts.with != w {
-		return b.unsupported(c.Pos(), "WITH clause containing a data-modifying statement must be at the top level")
+		return b.unsupportedError(c.Pos(), "WITH clause containing a data-modifying statement must be at the top level")
 	}
 	return nil
 }

@@ -145,7 +145,7 @@ func (b *binder) planSelect(p *physical.Prepared, q *ast.Select) error {
 		for _, t := range b.tables {
 			if c := b.Snapshot.Collection(t.ID); c != nil {
 				if err := engines.Of(c).CheckUse(c, engine.ReadAsOf); err != nil {
-					return b.at(err, q.AsOf.Pos())
+					return b.withPosition(err, q.AsOf.Pos())
 				}
 			}
 		}
@@ -163,8 +163,8 @@ func (b *binder) planResult(p *physical.Prepared, r logical.Rel) (err error) {
 	if p.Root, err = lo.LowerRoot(r); err != nil {
 		return err
 	}
-	p.Columns = describe(r.Columns())
-	p.Shape.Reads = count(lo.Reads)
+	p.Columns = describeColumns(r.Columns())
+	p.Shape.Reads = requestCount(lo.Reads)
 	p.Shape.Locks = b.lockedReads
 	p.ReadOnly = !b.lockedReads
 	return nil
@@ -177,15 +177,15 @@ func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*p
 	s := &scope{clause: clauseExecute}
 	row := &logical.Project{Input: logical.OneRow{}}
 	for i, a := range args {
-		x, err := b.expr(s, a)
+		x, err := b.bindExpr(s, a)
 		if err != nil {
 			return nil, err
 		}
 		if t := x.Type(); !isUntyped(t) && !expr.CanCast(t, types[i], expr.Assignment) {
-			return nil, b.errorf(start(a), dberr.DatatypeMismatch, "parameter $%d of type %s cannot be coerced to the expected type %s",
+			return nil, b.errorf(startOffset(a), dberr.DatatypeMismatch, "parameter $%d of type %s cannot be coerced to the expected type %s",
 				i+1, value.FormatType(t), value.FormatType(types[i])).WithHint("You will need to rewrite or cast the expression.")
 		}
-		if x, err = b.coerce(x, types[i], expr.Assignment, start(a)); err != nil {
+		if x, err = b.coerce(x, types[i], expr.Assignment, startOffset(a)); err != nil {
 			return nil, err
 		}
 		row.Exprs, row.Out = append(row.Exprs, x), append(row.Out, b.opt.NewColumn("", types[i]))
@@ -197,7 +197,7 @@ func Arguments(c *Context, text string, args []ast.Expr, types []value.Type) (*p
 	return b.finishPlan(p)
 }
 
-func count(n int) physical.Count {
+func requestCount(n int) physical.Count {
 	switch {
 	case n == 0:
 		return physical.None
@@ -207,8 +207,8 @@ func count(n int) physical.Count {
 	return physical.Many
 }
 
-// describe returns the description of result columns. The result is never nil.
-func describe(cols []logical.Column) []rpcclient.Column {
+// describeColumns returns the description of result columns. The result is never nil.
+func describeColumns(cols []logical.Column) []rpcclient.Column {
 	out := make([]rpcclient.Column, len(cols))
 	for i, c := range cols {
 		out[i] = rpcclient.Column{Name: c.Name, Type: c.Type, TableOID: uint32(c.Table), Attr: int16(c.Attr)}

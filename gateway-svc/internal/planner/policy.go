@@ -58,8 +58,8 @@ func (b *binder) applicablePolicies(c *catalog.Collection, as string) (*tablePol
 // clauseOf selects one condition of a policy. It returns nil if the policy has no such condition.
 type clauseOf func(*catalog.Policy) *catalog.View
 
-func using(p *catalog.Policy) *catalog.View     { return p.Using }
-func withCheck(p *catalog.Policy) *catalog.View { return cmp.Or(p.Check, p.Using) }
+func usingCondition(p *catalog.Policy) *catalog.View { return p.Using }
+func withCheck(p *catalog.Policy) *catalog.View      { return cmp.Or(p.Check, p.Using) }
 
 // policyCond is the condition of one restrictive policy or, if name is empty, the combined
 // condition of all permissive policies.
@@ -134,7 +134,7 @@ func (b *binder) restrictScan(r *logical.Scan, t *tablePolicies, commands ...cat
 		if i > 0 && !slices.ContainsFunc(t.policies, func(p *catalog.Policy) bool { return p.Command != 0 }) {
 			break // all policies are FOR ALL, so every command has the same conditions
 		}
-		conds, err := b.policyConds(t, commands[i], using, r.Out)
+		conds, err := b.policyConds(t, commands[i], usingCondition, r.Out)
 		if err != nil {
 			return err
 		}

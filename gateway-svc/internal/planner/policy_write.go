@@ -50,7 +50,7 @@ const (
 func (b *binder) policyCheck(t *tablePolicies, v violation, row []logical.Column, commands ...catalog.Privileges) (expr.Expr, error) {
 	var all []expr.Expr
 	for _, command := range commands {
-		clause := using
+		clause := usingCondition
 		if v == newRow && command != catalog.SelectPrivilege {
 			clause = withCheck
 		}

@@ -94,7 +94,7 @@ func (b *binder) bindReturning(p *physical.Prepared, list []ast.Target, c *catal
 	if err != nil {
 		return err
 	}
-	p.Root, p.Columns = l.Node, describe(out)
+	p.Root, p.Columns = l.Node, describeColumns(out)
 	if lo.Reads > 0 {
 		p.Shape.Reads = physical.Many
 	}

@@ -12,8 +12,8 @@ import (
 	"nodedb.internal/services/sql/value"
 )
 
-// writable reports whether writes must store a value for the column.
-func writable(c *catalog.Column) bool { return c.State != catalog.DeleteOnly }
+// isWritable reports whether writes must store a value for the column.
+func isWritable(c *catalog.Column) bool { return c.State != catalog.DeleteOnly }
 
 // newRowMaker returns a RowMaker for a collection. input maps column IDs to positions in the input
 // rows. Columns that are not in input get their defaults.
@@ -25,7 +25,7 @@ func (b *binder) newRowMaker(c *catalog.Collection, input map[uint32]int) (*phys
 	pos := map[int]int{}
 	for i := range c.Columns {
 		col := &c.Columns[i]
-		if !writable(col) {
+		if !isWritable(col) {
 			continue
 		}
 		pos[int(col.ID)] = len(m.Columns)

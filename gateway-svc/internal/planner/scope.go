@@ -153,7 +153,7 @@ func itemOf(name, schema string, cols []logical.Column) *scopeItem {
 	return it
 }
 
-func (it *scopeItem) find(name string) (*scopeCol, int) {
+func (it *scopeItem) findColumn(name string) (*scopeCol, int) {
 	var found *scopeCol
 	n := 0
 	for i := range it.cols {
@@ -176,7 +176,7 @@ func (b *binder) resolveColumn(s *scope, name string, offset int) (expr.Expr, er
 			if !it.byBareName {
 				continue
 			}
-			c, k := it.find(name)
+			c, k := it.findColumn(name)
 			if k == 0 {
 				continue
 			}
@@ -271,7 +271,7 @@ func (b *binder) resolveQualified(s *scope, schema, table, name string, offset i
 	if it == nil {
 		return nil, b.noItem(s, schema, table, offset)
 	}
-	c, n := it.find(name)
+	c, n := it.findColumn(name)
 	switch {
 	case n > 1:
 		return nil, b.errorf(offset, dberr.AmbiguousColumn, "column reference \"%s\" is ambiguous", name)

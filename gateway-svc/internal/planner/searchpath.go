@@ -58,7 +58,7 @@ func (b *binder) schemaForNewObject(n *ast.Name) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return schema, b.at(b.authorizer().MayCreateIn(schema), n.Pos())
+	return schema, b.withPosition(b.authorizer().MayCreateIn(schema), n.Pos())
 }
 
 // creationSchema returns the schema for a new object. The session's temporary schema is created

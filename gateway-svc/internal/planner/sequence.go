@@ -94,7 +94,7 @@ func (b *binder) defineIdentity(table string, col *catalog.Column, k *ast.Constr
 	}
 	change, at, err := sequence.Read(k.Seq, true)
 	if err != nil {
-		return b.at(err, at)
+		return b.withPosition(err, at)
 	}
 	o, _, err := change.Create(col.Type.Kind)
 	if err != nil {
@@ -133,7 +133,7 @@ func (b *binder) planCreateSequence(p *physical.Prepared, q *ast.CreateSequence)
 	p.Changes = []*catalog.Change{}
 	change, at, err := sequence.Read(q.Options, false)
 	if err != nil {
-		return b.at(err, at)
+		return b.withPosition(err, at)
 	}
 	schema, err := b.schemaForNewRelation(&ast.Name{At: -1, Schema: q.Name.Schema, Name: q.Name.Name}, q.Persistence)
 	if err != nil {
@@ -143,7 +143,7 @@ func (b *binder) planCreateSequence(p *physical.Prepared, q *ast.CreateSequence)
 		if !q.IfNotExists {
 			return b.errorf(-1, dberr.DuplicateTable, "relation \"%s\" already exists", q.Name.Name)
 		}
-		notice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name.Name)
+		addNotice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", q.Name.Name)
 		return nil
 	}
 	o, _, err := change.Create(value.Int8)
@@ -179,7 +179,7 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 			if !a.IfExists {
 				return nil, b.errorf(-1, dberr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not an identity column", col.Name, c.Name)
 			}
-			notice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" is not an identity column, skipping", col.Name, c.Name)
+			addNotice(p, dberr.SuccessfulCompletion, "column \"%s\" of relation \"%s\" is not an identity column, skipping", col.Name, c.Name)
 			return nil, nil
 		}
 	default:
@@ -191,7 +191,7 @@ func (b *binder) alterIdentity(p *physical.Prepared, c *catalog.Collection, col 
 			if slices.ContainsFunc(a.Seq, func(o ast.SequenceOption) bool { return o.Name == "generated" && o.Pos() == at }) {
 				at = -1 // PostgreSQL reports no position for a second SET GENERATED.
 			}
-			return nil, b.at(err, at)
+			return nil, b.withPosition(err, at)
 		}
 		generated := change["generated"]
 		delete(change, "generated")
@@ -245,9 +245,9 @@ func noticeCascades(p *physical.Prepared, lost []string) {
 	switch len(lost) {
 	case 0:
 	case 1:
-		notice(p, dberr.SuccessfulCompletion, to+"%s", lost[0])
+		addNotice(p, dberr.SuccessfulCompletion, to+"%s", lost[0])
 	default:
-		notice(p, dberr.SuccessfulCompletion, to+"%d other objects", len(lost))
+		addNotice(p, dberr.SuccessfulCompletion, to+"%d other objects", len(lost))
 		p.Notices[len(p.Notices)-1].Detail = to + strings.Join(lost, "\n"+to)
 	}
 }

@@ -18,61 +18,61 @@ var planFuncs = map[reflect.Type]planFunc{}
 // init fills planFuncs. A variable initializer cannot do so, because EXPLAIN, COPY and WITH use the
 // map to plan the statement inside them.
 func init() {
-	register((*binder).planSelect)
-	register((*binder).planInsert)
-	register((*binder).planUpdate)
-	register((*binder).planDelete)
-	register((*binder).planMerge)
-	register((*binder).planTruncate)
-	register((*binder).planCopy)
-	register((*binder).planExplain)
+	registerPlanner((*binder).planSelect)
+	registerPlanner((*binder).planInsert)
+	registerPlanner((*binder).planUpdate)
+	registerPlanner((*binder).planDelete)
+	registerPlanner((*binder).planMerge)
+	registerPlanner((*binder).planTruncate)
+	registerPlanner((*binder).planCopy)
+	registerPlanner((*binder).planExplain)
 
 	// These statements apply to many kinds of object.
-	register((*binder).planDrop)
-	register((*binder).planRename)
-	register((*binder).planComment)
+	registerPlanner((*binder).planDrop)
+	registerPlanner((*binder).planRename)
+	registerPlanner((*binder).planComment)
 
-	register((*binder).planCreateTable)
-	register((*binder).planAlter)
-	register((*binder).planCreateSequence)
-	register((*binder).planCreateIndex)
-	register((*binder).planCreateView)
-	register((*binder).planCreateSchema)
-	register((*binder).planAlterSchema)
-	register((*binder).planCreateExtension)
-	register((*binder).planCreatePolicy)
-	register((*binder).planAlterPolicy)
-	register((*binder).planDropPolicy)
-	register((*binder).planCreateRetentionPolicy)
-	register((*binder).planAlterRetentionPolicy)
-	register((*binder).planDropRetentionPolicy)
+	registerPlanner((*binder).planCreateTable)
+	registerPlanner((*binder).planAlter)
+	registerPlanner((*binder).planCreateSequence)
+	registerPlanner((*binder).planCreateIndex)
+	registerPlanner((*binder).planCreateView)
+	registerPlanner((*binder).planCreateSchema)
+	registerPlanner((*binder).planAlterSchema)
+	registerPlanner((*binder).planCreateExtension)
+	registerPlanner((*binder).planCreatePolicy)
+	registerPlanner((*binder).planAlterPolicy)
+	registerPlanner((*binder).planDropPolicy)
+	registerPlanner((*binder).planCreateRetentionPolicy)
+	registerPlanner((*binder).planAlterRetentionPolicy)
+	registerPlanner((*binder).planDropRetentionPolicy)
 
-	register((*binder).planCreateEnum)
-	register((*binder).planCreateComposite)
-	register((*binder).planCreateDomain)
-	register((*binder).planAlterType)
+	registerPlanner((*binder).planCreateEnum)
+	registerPlanner((*binder).planCreateComposite)
+	registerPlanner((*binder).planCreateDomain)
+	registerPlanner((*binder).planAlterType)
 
-	register((*binder).planCreateRole)
-	register((*binder).planAlterRole)
-	register((*binder).planDropRole)
-	register((*binder).planGrantRole)
-	register((*binder).planGrant)
-	register((*binder).planAlterDefaults)
-	register((*binder).planReassignOwned)
-	register((*binder).planDropOwned)
-	register((*binder).planAlterDatabase)
+	registerPlanner((*binder).planCreateRole)
+	registerPlanner((*binder).planAlterRole)
+	registerPlanner((*binder).planDropRole)
+	registerPlanner((*binder).planGrantRole)
+	registerPlanner((*binder).planGrant)
+	registerPlanner((*binder).planAlterDefaults)
+	registerPlanner((*binder).planReassignOwned)
+	registerPlanner((*binder).planDropOwned)
+	registerPlanner((*binder).planAlterDatabase)
 
 	// The executor handles these two at the top level. They get here inside another statement.
-	register(func(b *binder, _ *physical.Prepared, s *ast.Unsupported) error {
-		return b.unsupported(-1, "%s is not supported", s.Name)
+	registerPlanner(func(b *binder, _ *physical.Prepared, s *ast.Unsupported) error {
+		return b.unsupportedError(-1, "%s is not supported", s.Name)
 	})
-	register(func(b *binder, _ *physical.Prepared, _ *ast.CreateTableAs) error {
-		return b.unsupported(-1, "CREATE TABLE AS is not supported here")
+	registerPlanner(func(b *binder, _ *physical.Prepared, _ *ast.CreateTableAs) error {
+		return b.unsupportedError(-1, "CREATE TABLE AS is not supported here")
 	})
 }
 
-// register makes plan the function that plans nodes of type S.
-func register[S ast.Stmt](plan func(*binder, *physical.Prepared, S) error) {
+// registerPlanner makes plan the function that plans nodes of type S.
+func registerPlanner[S ast.Stmt](plan func(*binder, *physical.Prepared, S) error) {
 	planFuncs[reflect.TypeFor[S]()] = func(b *binder, p *physical.Prepared, stmt ast.Stmt) error {
 		return plan(b, p, stmt.(S))
 	}
@@ -89,5 +89,5 @@ func (b *binder) planStatement(p *physical.Prepared, stmt ast.Stmt) error {
 	if plan := planFuncs[reflect.TypeOf(stmt)]; plan != nil {
 		return plan(b, p, stmt)
 	}
-	return b.unsupported(-1, "this kind of statement is not supported by the planner")
+	return b.unsupportedError(-1, "this kind of statement is not supported by the planner")
 }

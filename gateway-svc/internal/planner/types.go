@@ -16,7 +16,7 @@ func (b *binder) typeName(n *ast.TypeName) (value.Type, error) {
 // declaredType resolves a type name, and returns a column with Type and Domain set.
 func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	if n.PctType {
-		return col, b.unsupported(n.Pos(), "%%TYPE is not supported")
+		return col, b.unsupportedError(n.Pos(), "%%TYPE is not supported")
 	}
 	if n.SetOf {
 		return col, b.errorf(n.Pos(), dberr.InvalidTableDefinition, "SETOF is not allowed here")
@@ -28,7 +28,7 @@ func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	if !ok || n.Schema != "" && n.Schema != "pg_catalog" {
 		return b.userType(n)
 	}
-	mod, err := b.typmod(n, t)
+	mod, err := b.resolveTypmod(n, t)
 	if err != nil {
 		return col, err
 	}
@@ -41,8 +41,8 @@ func (b *binder) declaredType(n *ast.TypeName) (col catalog.Column, _ error) {
 	return col, nil
 }
 
-// typmod converts type modifiers to PostgreSQL's typmod, which is -1 if there are none.
-func (b *binder) typmod(n *ast.TypeName, t value.Type) (int32, error) {
+// resolveTypmod converts type modifiers to PostgreSQL's typmod, which is -1 if there are none.
+func (b *binder) resolveTypmod(n *ast.TypeName, t value.Type) (int32, error) {
 	mods := make([]int32, len(n.Mods))
 	for i, m := range n.Mods {
 		neg := false

@@ -110,7 +110,7 @@ func (b *binder) planUpdate(p *physical.Prepared, q *ast.Update) error {
 		return err
 	}
 	if !optimize.IsLockable(w.coll) {
-		return b.unsupported(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
+		return b.unsupportedError(-1, "UPDATE of %s collections is not supported; use UPSERT", w.coll.Engine.Noun())
 	}
 	w.s.clause = clauseUpdate
 	set, err := b.bindAssignments(w.s, w.coll, q.Set, w.item)
@@ -226,7 +226,7 @@ func (b *binder) lockTargetRows(lo *optimize.Lowerer, w *writeState, mode plan.L
 	}
 	r, ok := b.opt.LockScan(w.in, w.scan, mode, plan.Wait)
 	if !ok {
-		return nil, b.unsupported(-1, "this join of the table that is written is not supported")
+		return nil, b.unsupportedError(-1, "this join of the table that is written is not supported")
 	}
 	return r, nil
 }
@@ -287,7 +287,7 @@ func (b *binder) planRewrite(p *physical.Prepared, lo *optimize.Lowerer, w *writ
 	if n.Input, err = lo.LowerRoot(top); err != nil {
 		return err
 	}
-	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: true, Moves: true}
+	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.Many, Locks: true, Moves: true}
 	p.Root = engines.Of(w.coll).PlanUpdate(n, &p.Shape, partial)
 	if m.Policy, err = compileRowCheck(lo, m, w.check, w.scan.Out); err != nil || returning == nil {
 		return err

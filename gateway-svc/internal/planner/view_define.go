@@ -57,12 +57,12 @@ func (b *binder) defineQuery(q *ast.Select) (*catalog.View, logical.Rel, error) 
 	if err := b.readLiterals(r); err != nil {
 		return nil, nil, err
 	}
-	d.view.Query, d.view.Pinned = format.Query(q, d.swap), slices.Sorted(maps.Keys(d.pinned))
+	d.view.Query, d.view.Pinned = format.Query(q, d.replaceNode), slices.Sorted(maps.Keys(d.pinned))
 	d.columnsUsed(b.refs)
 	return &d.view, r, nil
 }
 
-func (d *definition) swap(node any) any {
+func (d *definition) replaceNode(node any) any {
 	switch n := node.(type) {
 	case *ast.Literal:
 		if x := d.literals[n.Pos()]; x != nil && n.Kind == ast.StringLiteral {
@@ -70,7 +70,7 @@ func (d *definition) swap(node any) any {
 		}
 	case *ast.Cast:
 		if _, literal := n.X.(*ast.Literal); literal {
-			switch x := d.swap(n.X).(type) {
+			switch x := d.replaceNode(n.X).(type) {
 			case *ast.Param: // a parameter is rendered with its own cast
 				return x
 			case *ast.Func: // a call cannot be written in the prefix form of a cast
@@ -135,7 +135,7 @@ func (b *binder) readLiteral(c *expr.Cast) error {
 	d, at := b.defining, b.literalOffset(c.X.(*expr.Const), -1)
 	switch {
 	case err != nil:
-		return b.at(err, at)
+		return b.withPosition(err, at)
 	case c.To.Kind == value.Regclass && b.Snapshot.Collection(catalog.ID(v.Int())) != nil:
 		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: catalog.ID(v.Int())})
 		d.literals[at] = &ast.Param{Number: len(d.view.Sources)}
@@ -159,7 +159,7 @@ func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error
 		if n.Name = (ast.Name{Schema: schema, Name: t.Name.Name}); c == nil {
 			return err
 		}
-		d.pin(n.Alias.Columns[:len(t.Alias.Columns)])
+		d.pinNames(n.Alias.Columns[:len(t.Alias.Columns)])
 		d.view.Sources = append(d.view.Sources, catalog.ViewSource{ID: c.ID, Alias: n.Alias.Name, Unnamed: t.Alias.Name == ""})
 		if d.read = append(d.read, nil); !c.IsSequence() {
 			d.read[len(d.read)-1] = it.cols
@@ -175,9 +175,9 @@ func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error
 			return nil
 		}
 		if t.Alias.Columns != nil {
-			return b.unsupported(t.Alias.Pos(), "column aliases of a join are not supported in a view")
+			return b.unsupportedError(t.Alias.Pos(), "column aliases of a join are not supported in a view")
 		}
-		n := *d.swap(t).(*ast.Join)
+		n := *d.replaceNode(t).(*ast.Join)
 		n.Alias.Name, d.swaps[t] = d.assignAlias(it, false).Name, &n
 		for _, c := range it.cols {
 			d.pinned[c.name] = true
@@ -186,7 +186,7 @@ func (b *binder) defineItem(s *scope, t ast.TableExpr, items []*scopeItem) error
 	return nil
 }
 
-func (d *definition) pin(names []string) {
+func (d *definition) pinNames(names []string) {
 	for _, n := range names {
 		d.pinned[n] = true
 	}
@@ -223,7 +223,7 @@ func (d *definition) recordUsing(t *ast.Join, names []string, merged []scopeCol)
 	if n.Natural, n.Using, d.swaps[t] = false, names, &n; len(names) == 0 {
 		n.On = &ast.Literal{Kind: ast.BoolLiteral, Int: 1}
 	}
-	if d.pin(names); t.UsingAlias.Name != "" || slices.ContainsFunc(merged, func(c scopeCol) bool { return c.stored == nil }) {
+	if d.pinNames(names); t.UsingAlias.Name != "" || slices.ContainsFunc(merged, func(c scopeCol) bool { return c.stored == nil }) {
 		n.UsingAlias = d.assignAlias(&scopeItem{name: cmp.Or(t.UsingAlias.Name, "joined"), cols: merged}, false)
 	}
 }
@@ -238,7 +238,7 @@ func (b *binder) defineColumn(s *scope, e *ast.ColumnRef, x expr.Expr) {
 			if table == "" && !it.byBareName || table != "" && (!it.byQualifiedName || it.name != table || schema != "" && it.schema != schema) {
 				continue
 			}
-			if c, _ := it.find(name); c != nil {
+			if c, _ := it.findColumn(name); c != nil {
 				d.swaps[e] = c.stored
 				return
 			}

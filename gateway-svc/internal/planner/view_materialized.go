@@ -32,9 +32,9 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) er
 	case err != nil:
 		return err
 	case b.usesTemp(c.View):
-		return b.unsupported(-1, "materialized views must not use temporary tables or views")
+		return b.unsupportedError(-1, "materialized views must not use temporary tables or views")
 	case q.Persistence != ast.Permanent:
-		return b.unsupported(-1, "materialized views cannot be unlogged")
+		return b.unsupportedError(-1, "materialized views cannot be unlogged")
 	}
 	if c.Schema, err = b.schemaForNewObject(&ast.Name{At: -1, Schema: q.Name.Schema, Name: c.Name}); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (b *binder) planMaterialized(p *physical.Prepared, q *ast.CreateTableAs) er
 		}
 	}
 	if c.View.Unpopulated = q.WithNoData; q.IfNotExists && b.relationExists(c.Schema, c.Name) {
-		notice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", c.Name)
+		addNotice(p, dberr.DuplicateTable, "relation \"%s\" already exists, skipping", c.Name)
 		return nil
 	}
 	p.Changes = append(p.Changes, &catalog.Change{CreateCollection: &catalog.CreateCollection{Collection: *c}})
@@ -130,6 +130,6 @@ func (b *binder) fillView(p *physical.Prepared, c *catalog.Collection) error {
 	}
 	n.Input, err = lo.LowerRoot(ins.in)
 	p.Command, p.Counted, p.Root = "SELECT", true, &physical.Refresh{Node: n}
-	p.Shape = physical.Shape{Reads: count(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
+	p.Shape = physical.Shape{Reads: requestCount(lo.Reads), Writes: physical.Many, Locks: b.lockedReads}
 	return err
 }

@@ -66,9 +66,9 @@ func (b *binder) viewQuery(c *catalog.Collection) (r logical.Rel, err error) {
 	return r, err
 }
 
-// unprojected returns r and its columns. If r only selects columns of a scan, it returns the scan
+// stripProjection returns r and its columns. If r only selects columns of a scan, it returns the scan
 // itself, so that rows are locked as late as for a table.
-func unprojected(r logical.Rel) (logical.Rel, []logical.Column) {
+func stripProjection(r logical.Rel) (logical.Rel, []logical.Column) {
 	cols := logical.AppendColumns(nil, r)
 	p, ok := r.(*logical.Project)
 	if !ok {
@@ -107,7 +107,7 @@ func (b *binder) readView(u *logical.RelationUse) (logical.Rel, []logical.Column
 	if err != nil {
 		return nil, nil, err
 	}
-	r, cols := unprojected(r)
+	r, cols := stripProjection(r)
 	for i := range cols {
 		cols[i].Table, cols[i].Attr = c.ID, uint32(i+1)
 	}
