@@ -60,7 +60,7 @@ func (lo *Lowerer) pathCost(r *logical.Scan, p *AccessPath) (e logical.Estimate)
 		}
 	}
 	rest, pushed := p.residualConds(lo, r)
-	filter := lo.selectivity(rest, logical.ColumnsOf(r))
+	filter := lo.estimateSelectivity(rest, logical.ColumnsOf(r))
 	shards, each := float64(max(1, len(lo.opt.Snapshot.Shards()))), scanCost
 	if p.partition != nil || p.kind == physical.ByKey {
 		shards = min(shards, max(1, spans))
@@ -136,7 +136,7 @@ func (lo *Lowerer) indexPredicate(r *logical.Scan, p *AccessPath) []expr.Expr {
 // estimateEntries estimates how many rows a path examines, and how many spans or keys it reads.
 func (lo *Lowerer) estimateEntries(r *logical.Scan, p *AccessPath) (rows, spans float64) {
 	t, all := lo.tableStats(r.Collection)
-	part := lo.selectivity(lo.indexPredicate(r, p), logical.ColumnsOf(r))
+	part := lo.estimateSelectivity(lo.indexPredicate(r, p), logical.ColumnsOf(r))
 	if p.ranges == nil {
 		return max(all, minScanRows) * part, 1
 	}
@@ -145,7 +145,7 @@ func (lo *Lowerer) estimateEntries(r *logical.Scan, p *AccessPath) (rows, spans 
 		for _, t := range kr.parts {
 			if n *= float64(max(1, len(t.list))); t.array != nil {
 				array, _ := knownValue(t.array)
-				n *= elements(array.of(lo.opt.Params))
+				n *= estimateArrayLength(array.valueFor(lo.opt.Params))
 			}
 		}
 		spans += n
@@ -186,7 +186,7 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 	case *logical.Scan:
 		return lo.pathCost(r, lo.bestPath(r))
 	case *logical.VirtualScan:
-		return logical.Estimate{Rows: max(1, minScanRows*lo.selectivity(r.Conds, logical.ColumnsOf(r))), Work: minScanRows * entryCost}
+		return logical.Estimate{Rows: max(1, minScanRows*lo.estimateSelectivity(r.Conds, logical.ColumnsOf(r))), Work: minScanRows * entryCost}
 	case *logical.Values:
 		return logical.Estimate{Rows: float64(len(r.Rows))}
 	case *logical.WorkRead:
@@ -224,7 +224,7 @@ func (lo *Lowerer) computeEstimate(r logical.Rel) (e logical.Estimate) {
 	case *logical.Project:
 		lo.inheritOrigins(r.Out, r.Exprs)
 	case *logical.Filter:
-		e.Rows = max(1, e.Rows*lo.selectivity(r.Conds, logical.ColumnsOf(r)))
+		e.Rows = max(1, e.Rows*lo.estimateSelectivity(r.Conds, logical.ColumnsOf(r)))
 	case *logical.Group:
 		lo.inheritOrigins(r.Out, r.By)
 		e.Rows = lo.estimateGroups(r.By, e.Rows)

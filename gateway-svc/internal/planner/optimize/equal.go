@@ -26,9 +26,9 @@ type member struct {
 	class int
 }
 
-// member returns one operand of an equality as a member. The result has no item if the operand is
+// equalityMember returns one operand of an equality as a member. The result has no item if the operand is
 // not a column.
-func (k *joinBlock) member(c *cond, side int) member {
+func (k *joinBlock) equalityMember(c *cond, side int) member {
 	if _, ok := StripRelabel(c.sides[side]).(*expr.Column); !ok || c.of[side] == 0 {
 		return member{}
 	}
@@ -64,7 +64,7 @@ func (k *joinBlock) deriveImpliedConds() {
 	}
 	for _, c := range k.conds {
 		for side := range 2 {
-			to, from := k.member(c, side), k.member(c, 1-side)
+			to, from := k.equalityMember(c, side), k.equalityMember(c, 1-side)
 			if c.on != nil && !c.on.NotIn && to.item == c.on && from.item != nil && from.item != c.on {
 				to.addImpliedConds(k.termsOf(from))
 			}
@@ -85,7 +85,7 @@ func (k *joinBlock) equivalenceClasses() (members []member) {
 	}
 	in := map[*cond]int{}
 	for _, c := range k.conds {
-		a, b := k.member(c, 0), k.member(c, 1)
+		a, b := k.equalityMember(c, 0), k.equalityMember(c, 1)
 		if c.on != nil || a.item == nil || b.item == nil || a.item.Kind != exec.InnerJoin || b.item.Kind != exec.InnerJoin || len(members) >= maxMembers {
 			continue
 		}
@@ -106,7 +106,7 @@ func (k *joinBlock) equivalenceClasses() (members []member) {
 
 // termsOf returns the terms that an item's own conditions impose on the member's column.
 func (k *joinBlock) termsOf(m member) []term {
-	return slices.DeleteFunc(k.lo.terms(m.item.own, m.item.cols), func(t term) bool {
+	return slices.DeleteFunc(k.lo.extractTerms(m.item.own, m.item.cols), func(t term) bool {
 		return isNotNull(&t) || !logical.SameExpr(t.of, StripRelabel(m.x)) || logical.HasSubquery(m.item.own[t.cond])
 	})
 }

@@ -23,7 +23,7 @@ func guardByPolicy(conds []expr.Expr, n int) []expr.Expr {
 	}
 	var safe, risky []expr.Expr
 	for _, x := range conds[n:] {
-		if infallible(x) {
+		if cannotFail(x) {
 			safe = append(safe, x)
 		} else {
 			risky = append(risky, x)
@@ -40,10 +40,10 @@ func OnlyIf(cond, x, otherwise expr.Expr) expr.Expr {
 	return &expr.Case{Whens: []expr.When{{Cond: cond, Then: x}}, Else: otherwise, Typ: x.Type()}
 }
 
-// infallible reports whether x only compares existing scalar values, and therefore cannot fail.
+// cannotFail reports whether x only compares existing scalar values, and therefore cannot fail.
 // Even a subexpression without columns can reveal a row, if it fails and is evaluated only because
 // of that row.
-func infallible(x expr.Expr) bool {
+func cannotFail(x expr.Expr) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {
 		switch x := x.(type) {

@@ -18,7 +18,7 @@ func (k *joinBlock) estimateSelectivities() {
 		if c.of[0] != 0 && c.of[1] != 0 {
 			c.selectivity = 1 / max(1, k.estimateDistinct(c, 0), k.estimateDistinct(c, 1))
 		} else {
-			c.selectivity = k.lo.selectivity([]expr.Expr{c.x}, k.cols)
+			c.selectivity = k.lo.estimateSelectivity([]expr.Expr{c.x}, k.cols)
 		}
 		for i, it := range k.items {
 			if joinorder.Of(i).Within(c.items) {
@@ -31,7 +31,7 @@ func (k *joinBlock) estimateSelectivities() {
 			continue
 		}
 		for _, c := range it.conds {
-			side := c.side(i)
+			side := c.operandOfItem(i)
 			if side < 0 || c.on != it {
 				it.distinctKeys = nil
 				break
@@ -44,7 +44,7 @@ func (k *joinBlock) estimateSelectivities() {
 // estimateDistinct estimates the number of distinct values of one operand of an equality, after the
 // terms on that operand are applied.
 func (k *joinBlock) estimateDistinct(c *cond, side int) float64 {
-	m, i := k.member(c, side), c.of[side].Only()
+	m, i := k.equalityMember(c, side), c.of[side].Only()
 	if d := k.lo.distributionOf(c.sides[side]).distinct; d > 0 && m.item != nil {
 		return d * k.lo.columnSelectivity(k.termsOf(m), StripRelabel(m.x))
 	}
@@ -54,9 +54,9 @@ func (k *joinBlock) estimateDistinct(c *cond, side int) float64 {
 	return k.items[i].est.Rows
 }
 
-// side returns the index of the operand of an equality that involves only item i, provided that the
+// operandOfItem returns the index of the operand of an equality that involves only item i, provided that the
 // other operand involves only other items. It returns -1 if there is none.
-func (c *cond) side(i int) int {
+func (c *cond) operandOfItem(i int) int {
 	for side := range 2 {
 		if other := c.of[1-side]; c.of[side] == joinorder.Of(i) && other != 0 && other&joinorder.Of(i) == 0 {
 			return side
@@ -119,8 +119,8 @@ func (s *search) firstStep(i int) (st step, ok bool) {
 // manyRows caps row estimates, so that the estimates of large cross products stay finite.
 const manyRows = 1e30
 
-// step returns the cheapest way to join item i to the items in to.
-func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
+// cheapestStep returns the cheapest way to join item i to the items in to.
+func (s *search) cheapestStep(to joinorder.Joined, i int) (st step, ok bool) {
 	it := s.items[i]
 	switch {
 	case s.lo.opt.WrittenOrder && to.Set != joinorder.Below(i):
@@ -137,7 +137,7 @@ func (s *search) step(to joinorder.Joined, i int) (st step, ok bool) {
 		case !counts:
 		case !it.isJoinCond(c):
 			after *= c.selectivity
-		case c.side(i) < 0:
+		case c.operandOfItem(i) < 0:
 			other *= c.selectivity
 		default:
 			equal, least, keys = equal*c.selectivity, min(least, c.selectivity), keys|1<<min(n, 63)
@@ -194,7 +194,7 @@ func (k *joinBlock) lookupBy(i int, conds uint64) *logical.Lookup {
 	only := it.IsFilter() || it.Kind == exec.AntiJoin // one row per key is enough
 	for n, c := range it.conds {
 		if n < 63 && conds&(1<<n) != 0 {
-			keys = append(keys, c.sides[c.side(i)])
+			keys = append(keys, c.sides[c.operandOfItem(i)])
 		} else {
 			only = only && !it.isJoinCond(c)
 		}
@@ -216,7 +216,7 @@ func (k *joinBlock) lookupBy(i int, conds uint64) *logical.Lookup {
 
 func (s *search) bestOrder() ([]int, joinorder.Joined) {
 	return joinorder.Best(len(s.items), func(to joinorder.Joined, i int) (joinorder.Joined, bool) {
-		st, ok := s.step(to, i)
+		st, ok := s.cheapestStep(to, i)
 		return st.Joined, ok
 	})
 }
@@ -293,7 +293,7 @@ func (s *search) buildTree(order []int) (out logical.Rel) {
 	var e logical.Estimate
 	for _, i := range order {
 		it, left := s.items[i], st.Joined
-		st, _ = s.step(left, i)
+		st, _ = s.cheapestStep(left, i)
 		e = logical.Estimate{Rows: st.Rows, Trips: e.Trips + st.trips, Work: st.Cost - e.Trips - st.trips, Lookups: slices.Concat(e.Lookups, it.est.Lookups)}
 		switch {
 		case out != nil:

@@ -106,7 +106,7 @@ func (opt *Optimizer) keepSemiJoinMatches(r logical.Rel, s *logical.Scan) {
 
 // joinsOnKey reports whether all conditions of a join are equalities with primary key columns of s.
 func (opt *Optimizer) joinsOnKey(j *logical.Join, s *logical.Scan) bool {
-	eqs := opt.equalities(j.On, logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right))
+	eqs := opt.joinEqualities(j.On, logical.ColumnsOf(j.Left), logical.ColumnsOf(j.Right))
 	return len(eqs) == len(j.On) && !slices.ContainsFunc(eqs, func(e equality) bool {
 		return !slices.ContainsFunc(s.Key(), func(c logical.Column) bool { return logical.SameExpr(StripRelabel(e.l), c.Ref()) })
 	})
@@ -224,7 +224,7 @@ func (lo *Lowerer) lowerLock(r *logical.Lock, need logical.ColumnSet) (Lowered, 
 	}
 	var cols []logical.Column
 	for i, id := range in.cols {
-		if need.Has(id) && in.cols.index(id) == i {
+		if need.Has(id) && in.cols.indexOf(id) == i {
 			cols = append(cols, logical.Column{ID: id, Type: in.Node.Types()[i]})
 		}
 	}
@@ -235,7 +235,7 @@ func (lo *Lowerer) lowerLock(r *logical.Lock, need logical.ColumnSet) (Lowered, 
 	// Plan the read that locks the rows by key and returns their latest versions.
 	var own logical.ColumnSet
 	for _, c := range append(append([]logical.Column(nil), s.Out...), logical.Column{ID: s.RowKey}) {
-		if c.ID >= 0 && in.cols.index(c.ID) >= 0 {
+		if c.ID >= 0 && in.cols.indexOf(c.ID) >= 0 {
 			own.Add(c.ID)
 		}
 	}
@@ -244,11 +244,11 @@ func (lo *Lowerer) lowerLock(r *logical.Lock, need logical.ColumnSet) (Lowered, 
 		return Lowered{}, err
 	}
 	for _, c := range key {
-		n.Key = append(n.Key, in.cols.index(c.ID))
-		n.RowsKey = append(n.RowsKey, fresh.index(c.ID))
+		n.Key = append(n.Key, in.cols.indexOf(c.ID))
+		n.RowsKey = append(n.RowsKey, fresh.indexOf(c.ID))
 	}
 	for i, id := range fresh {
-		n.From, n.To = append(n.From, i), append(n.To, in.cols.index(id))
+		n.From, n.To = append(n.From, i), append(n.To, in.cols.indexOf(id))
 	}
 	for i, id := range in.cols {
 		if x, _, err := lo.Compile(now[id], in.cols); err != nil {
@@ -285,7 +285,7 @@ func (lo *Lowerer) planLockingRead(n *physical.LockRows, r *logical.Lock, own lo
 		conds = append(conds, above...)
 	}
 	fresh.Open.GatewayConds = nil
-	if fresh, err = lo.close(fresh, own); err != nil {
+	if fresh, err = lo.closeRead(fresh, own); err != nil {
 		return nil, nil, err
 	}
 	n.Rows = fresh.Node.(*physical.Read)

@@ -28,7 +28,7 @@ var one = &expr.Const{Value: value.NewInt(value.Int8, 1), Typ: value.Of(value.In
 // planLookup plans a lookup of r by keys. If first is set, one row per key is enough. It returns nil if
 // no access path can use the keys.
 func (lo *Lowerer) planLookup(r logical.Rel, keys []expr.Expr, first bool) *logical.Lookup {
-	if size := 0; lo.opt.LookupKeys < 0 || !lo.opt.rereadable(r, &size) {
+	if size := 0; lo.opt.LookupKeys < 0 || !lo.opt.isRereadable(r, &size) {
 		return nil
 	}
 	l := &logical.Lookup{Keys: keys}
@@ -49,8 +49,8 @@ func (lo *Lowerer) planLookup(r logical.Rel, keys []expr.Expr, first bool) *logi
 	return l
 }
 
-// rereadable reports whether r is small and can safely be read partially or any number of times.
-func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
+// isRereadable reports whether r is small and can safely be read partially or any number of times.
+func (opt *Optimizer) isRereadable(r logical.Rel, size *int) bool {
 	if *size++; *size > maxLookupOperators {
 		return false
 	}
@@ -75,7 +75,7 @@ func (opt *Optimizer) rereadable(r logical.Rel, size *int) bool {
 		})
 		return x, nil
 	})
-	return ok && !slices.ContainsFunc(below, func(in logical.Rel) bool { return !opt.rereadable(in, size) })
+	return ok && !slices.ContainsFunc(below, func(in logical.Rel) bool { return !opt.isRereadable(in, size) })
 }
 
 // probeOf returns the lookup key for which x is the placeholder, or the zero probe for any other

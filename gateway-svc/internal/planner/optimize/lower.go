@@ -22,7 +22,7 @@ type Lowerer struct {
 // Layout lists the column IDs of a batch, by position.
 type Layout []int
 
-func (l Layout) index(id int) int {
+func (l Layout) indexOf(id int) int {
 	for i, c := range l {
 		if c == id {
 			return i
@@ -31,9 +31,9 @@ func (l Layout) index(id int) int {
 	return -1
 }
 
-// only returns the columns of l that are in need, and their positions in l, which are never nil. An
+// keepColumns returns the columns of l that are in need, and their positions in l, which are never nil. An
 // operator that repeats its input rows uses it to leave out wide columns that nothing above reads.
-func (l Layout) only(need logical.ColumnSet) (kept Layout, positions []int) {
+func (l Layout) keepColumns(need logical.ColumnSet) (kept Layout, positions []int) {
 	positions = []int{}
 	for i, id := range l {
 		if need.Has(id) {
@@ -108,7 +108,7 @@ func (lo *Lowerer) lowerAsIs(r logical.Rel, need logical.ColumnSet) (Lowered, er
 		}
 		return Lowered{Node: n, cols: cols}, nil
 	}
-	return Lowered{}, unsupported("query is not supported")
+	return Lowered{}, unsupportedError("query is not supported")
 }
 
 // lowerAndClose lowers r to a finished node, into which no more work can be pushed.
@@ -117,7 +117,7 @@ func (lo *Lowerer) lowerAndClose(r logical.Rel, need logical.ColumnSet) (Lowered
 	if err != nil {
 		return Lowered{}, err
 	}
-	return lo.close(l, need)
+	return lo.closeRead(l, need)
 }
 
 // withUsedColumns returns a copy of set extended by the columns that es refer to.
@@ -160,15 +160,15 @@ func (lo *Lowerer) LowerExpr(e expr.Expr, cols Layout) (expr.Expr, error) {
 }
 
 func (lo *Lowerer) lowerColumn(c *expr.Column, cols Layout) (expr.Expr, error) {
-	if i := cols.index(c.Index); i >= 0 {
+	if i := cols.indexOf(c.Index); i >= 0 {
 		return &expr.Column{Index: i, Typ: c.Typ, Name: c.Name}, nil
 	}
 	for d := len(lo.outer) - 1; d >= 0; d-- {
-		if i := lo.outer[d].index(c.Index); i >= 0 {
+		if i := lo.outer[d].indexOf(c.Index); i >= 0 {
 			return &expr.OuterRef{Depth: len(lo.outer) - d, Index: i, Typ: c.Typ, Name: c.Name}, nil
 		}
 	}
-	return nil, unsupported("column \"%s\" cannot be referenced here", c.Name).At(lo.opt.Text.ColumnPosition(c))
+	return nil, unsupportedError("column \"%s\" cannot be referenced here", c.Name).At(lo.opt.Text.ColumnPosition(c))
 }
 
 // maxCopies limits how many times one subquery may be lowered. A subquery that serves both to find
@@ -286,13 +286,13 @@ func (lo *Lowerer) lowerProject(r *logical.Project, need logical.ColumnSet) (Low
 	if in.Open != nil && lo.pushProject(in.Open, r, need) {
 		return in, nil
 	}
-	if in, err = lo.close(in, lo.withUsedColumns(nil, es...)); err != nil {
+	if in, err = lo.closeRead(in, lo.withUsedColumns(nil, es...)); err != nil {
 		return Lowered{}, err
 	}
 	var xs []expr.Expr
 	var cols Layout
 	for i, e := range r.Exprs {
-		if !need.Has(r.Out[i].ID) || cols.index(r.Out[i].ID) >= 0 {
+		if !need.Has(r.Out[i].ID) || cols.indexOf(r.Out[i].ID) >= 0 {
 			continue
 		}
 		x, err := lo.LowerExpr(e, in.cols)

@@ -47,7 +47,7 @@ func (lo *Lowerer) lowerGroup(r *logical.Group, need logical.ColumnSet) (Lowered
 			return Lowered{Node: n, cols: cols}, nil
 		}
 	}
-	if in, err = lo.close(in, sub); err != nil {
+	if in, err = lo.closeRead(in, sub); err != nil {
 		return Lowered{}, err
 	}
 	n.Input = in.Node
@@ -159,10 +159,10 @@ func (lo *Lowerer) lowerSort(r *logical.Sort, need logical.ColumnSet, l *logical
 			return Lowered{}, err
 		}
 		if ok {
-			return lo.close(in, sub)
+			return lo.closeRead(in, sub)
 		}
 	}
-	if in, err = lo.close(in, sub); err != nil {
+	if in, err = lo.closeRead(in, sub); err != nil {
 		return Lowered{}, err
 	}
 	in, err = lo.addSort(in, r.Keys, l)
@@ -228,7 +228,7 @@ func (lo *Lowerer) lowerLimitInput(r *logical.Limit, need logical.ColumnSet) (Lo
 	if err != nil {
 		return Lowered{}, err
 	}
-	return lo.close(in, need)
+	return lo.closeRead(in, need)
 }
 
 // lowerTopN lowers a logical.TopN. If each span of the access path holds the rows of one group in
@@ -250,7 +250,7 @@ func (lo *Lowerer) lowerTopN(r *logical.TopN, need logical.ColumnSet) (Lowered, 
 	if o := in.Open; o != nil && len(o.GatewayConds) == 0 && o.path.canLimitPerSpan(o.scan.Goal) {
 		o.Read.Top = count
 	}
-	if in, err = lo.close(in, need); err != nil || r.Loose {
+	if in, err = lo.closeRead(in, need); err != nil || r.Loose {
 		return in, err
 	}
 	if len(r.Keys) > 0 {
@@ -275,7 +275,7 @@ func (lo *Lowerer) lowerDistinct(r *logical.Distinct, need logical.ColumnSet) (L
 	if in.Open != nil && r.On == nil {
 		lo.pushDistinct(in.Open)
 	}
-	if in, err = lo.close(in, all); err != nil {
+	if in, err = lo.closeRead(in, all); err != nil {
 		return Lowered{}, err
 	}
 	n := &physical.Distinct{Input: in.Node}

@@ -24,7 +24,7 @@ func (lo *Lowerer) lowerJoin(r *logical.Join, need logical.ColumnSet) (Lowered, 
 	if r.Lateral {
 		return lo.lowerLateral(r, need)
 	}
-	eqs := lo.opt.equalities(r.On, logical.ColumnsOf(r.Left), logical.ColumnsOf(r.Right))
+	eqs := lo.opt.joinEqualities(r.On, logical.ColumnsOf(r.Left), logical.ColumnsOf(r.Right))
 	l, err := lo.lowerAndClose(r.Left, need)
 	if err != nil {
 		return Lowered{}, err
@@ -141,13 +141,13 @@ func (lo *Lowerer) lowerLateral(r *logical.Join, need logical.ColumnSet) (Lowere
 		lo.Reads += 2
 	}
 	var keep []int
-	l.cols, keep = l.cols.only(need)
+	l.cols, keep = l.cols.keepColumns(need)
 	return lo.loopJoin(r, l, rr, slices.Concat(l.cols, rr.cols), keep)
 }
 
-// equalities returns the conditions of the form l = r in which l uses only the left columns and r
+// joinEqualities returns the conditions of the form l = r in which l uses only the left columns and r
 // only the right columns.
-func (opt *Optimizer) equalities(conds []expr.Expr, left, right logical.ColumnSet) (out []equality) {
+func (opt *Optimizer) joinEqualities(conds []expr.Expr, left, right logical.ColumnSet) (out []equality) {
 	only := func(x expr.Expr, of, other logical.ColumnSet) bool {
 		return opt.UsesAny(x, of) && !opt.UsesAny(x, other)
 	}

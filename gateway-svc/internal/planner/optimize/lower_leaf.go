@@ -38,7 +38,7 @@ func (lo *Lowerer) lowerSetFunc(r *logical.SetFunc, need logical.ColumnSet) (Low
 	if err != nil {
 		return Lowered{}, err
 	}
-	cols, keep := in.cols.only(need)
+	cols, keep := in.cols.keepColumns(need)
 	n := &physical.SetFunc{Input: in.Node, Keep: keep, Ordinality: r.Ordinality, Out: physical.KeptTypes(in.Node, keep)}
 	for _, c := range r.Calls {
 		x, err := lo.LowerExpr(c, in.cols)
@@ -47,7 +47,7 @@ func (lo *Lowerer) lowerSetFunc(r *logical.SetFunc, need logical.ColumnSet) (Low
 		}
 		call, ok := x.(*expr.Call)
 		if !ok {
-			return Lowered{}, unsupported("set-returning function is not supported here")
+			return Lowered{}, unsupportedError("set-returning function is not supported here")
 		}
 		sc, err := exec.CompileSet(call)
 		if err != nil {
@@ -67,12 +67,12 @@ func (lo *Lowerer) lowerSetFunc(r *logical.SetFunc, need logical.ColumnSet) (Low
 }
 
 func (lo *Lowerer) LowerCTE(r *logical.CTERead, need logical.ColumnSet) (Lowered, error) {
-	if r.CTE.IsInlined() && (r.CTE.Uses == 1 || lo.cloneable(r.CTE.Rel)) {
+	if r.CTE.IsInlined() && (r.CTE.Uses == 1 || lo.isCloneable(r.CTE.Rel)) {
 		return lo.lower(logical.InlineCTE(r), need)
 	}
 	if r.CTE.Number < 0 {
 		if r.CTE.Correlated {
-			return Lowered{}, unsupported("WITH query \"%s\" that refers to an outer query and is used several times is not supported", r.CTE.Name)
+			return Lowered{}, unsupportedError("WITH query \"%s\" that refers to an outer query and is used several times is not supported", r.CTE.Name)
 		}
 		inner := &Lowerer{opt: lo.opt, Plan: lo.Plan}
 		l, err := inner.lowerAndClose(r.CTE.Rel, inner.allColumns(r.CTE.Rel))
@@ -124,9 +124,9 @@ func (lo *Lowerer) lowerRecursive(r *logical.Recursive) (Lowered, error) {
 	return Lowered{Node: n, cols: cols}, nil
 }
 
-// cloneable reports whether an operator may be lowered more than once. It is always false: lowering
+// isCloneable reports whether an operator may be lowered more than once. It is always false: lowering
 // does not modify operators, but pushing conditions into them would.
-func (lo *Lowerer) cloneable(logical.Rel) bool { return false }
+func (lo *Lowerer) isCloneable(logical.Rel) bool { return false }
 
 func (lo *Lowerer) lowerVirtualScan(r *logical.VirtualScan, need logical.ColumnSet) (Lowered, error) {
 	n := &physical.VirtualRead{Table: r.Table, Name: r.Name}

@@ -71,7 +71,7 @@ func (lo *Lowerer) asBound(r *logical.Scan, at int, cond expr.Expr) (op expr.Com
 	case isColumn(call.Args[0]):
 		x = call.Args[1]
 	case isColumn(call.Args[1]):
-		op, x = flip(op), call.Args[0]
+		op, x = commuteComparison(op), call.Args[0]
 	}
 	if x == nil || lo.opt.UsesAny(x, logical.ColumnsOf(r)) {
 		return op, nil

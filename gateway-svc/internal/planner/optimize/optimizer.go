@@ -68,7 +68,7 @@ func (opt *Optimizer) NewLowerer(p *physical.Prepared) *Lowerer {
 	return &Lowerer{opt: opt, Plan: p}
 }
 
-// unsupported returns the error for a query that NodeDB cannot plan.
-func unsupported(format string, args ...any) *dberr.Error {
+// unsupportedError returns the error for a query that NodeDB cannot plan.
+func unsupportedError(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.FeatureNotSupported, format, args...)
 }

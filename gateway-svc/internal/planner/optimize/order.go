@@ -18,7 +18,7 @@ func (lo *Lowerer) goalOf(l *logical.Limit) (g logical.Goal) {
 	}
 	for _, x := range []expr.Expr{l.Count, l.Offset} {
 		k, _ := knownValue(x)
-		if v := k.of(lo.opt.Params); !v.IsNull() {
+		if v := k.valueFor(lo.opt.Params); !v.IsNull() {
 			g.Rows += float64(max(1, v.Int()))
 		} else if x != nil {
 			g.Rows += physical.FirstLookups

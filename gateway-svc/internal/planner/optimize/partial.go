@@ -25,12 +25,12 @@ func (lo *Lowerer) indexCoversScan(r *logical.Scan, ix *catalog.Index, terms []t
 		if logical.ContainsExpr(r.Conds, c) {
 			continue
 		}
-		wants := lo.terms([]expr.Expr{c}, logical.ColumnsOf(r))
+		wants := lo.extractTerms([]expr.Expr{c}, logical.ColumnsOf(r))
 		if len(wants) == 0 {
 			return nil, false
 		}
 		follows := findTerm(terms, wants[0].of, func(have *term) bool {
-			holds, varies := implication(have, &wants[0])
+			holds, varies := implicationTest(have, &wants[0])
 			ok := holds(lo.opt.Params)
 			switch {
 			case varies && ok:
@@ -47,9 +47,9 @@ func (lo *Lowerer) indexCoversScan(r *logical.Scan, ix *catalog.Index, terms []t
 	return guards, true
 }
 
-// implication returns a function that reports whether the term have implies the term want, which is
+// implicationTest returns a function that reports whether the term have implies the term want, which is
 // on the same column. varies reports whether the answer depends on parameters.
-func implication(have, want *term) (holds func(params []value.Value) bool, varies bool) {
+func implicationTest(have, want *term) (holds func(params []value.Value) bool, varies bool) {
 	if isNotNull(want) { // every term implies IS NOT NULL
 		return func([]value.Value) bool { return true }, false
 	}
@@ -60,7 +60,7 @@ func implication(have, want *term) (holds func(params []value.Value) bool, varie
 	op, open := want.op, have.op == expr.LT || have.op == expr.GT
 	return func(params []value.Value) bool {
 		for _, h := range has {
-			v := h.of(params)
+			v := h.valueFor(params)
 			passes := func(w known) bool {
 				if w.constant.IsNull() {
 					return false
@@ -78,5 +78,5 @@ func implication(have, want *term) (holds func(params []value.Value) bool, varie
 			}
 		}
 		return true
-	}, slices.ContainsFunc(has, known.varies)
+	}, slices.ContainsFunc(has, known.isParam)
 }

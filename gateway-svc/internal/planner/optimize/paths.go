@@ -67,7 +67,7 @@ func (p *AccessPath) ExactConds() map[int]bool {
 // bestPath returns the cheapest access path for a scan.
 func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
 	r = r.WithPolicy()
-	all := lo.paths(r)
+	all := lo.accessPaths(r)
 	if len(all) == 1 {
 		return all[0] // there is no choice, so statistics are not needed
 	}
@@ -80,9 +80,9 @@ func (lo *Lowerer) bestPath(r *logical.Scan) *AccessPath {
 	return best
 }
 
-// paths lists the access paths of a scan: each usable index, with and without the keys of lookups.
-func (lo *Lowerer) paths(r *logical.Scan) (all []*AccessPath) {
-	terms := lo.terms(r.Conds, logical.ColumnsOf(r))
+// accessPaths lists the access paths of a scan: each usable index, with and without the keys of lookups.
+func (lo *Lowerer) accessPaths(r *logical.Scan) (all []*AccessPath) {
+	terms := lo.extractTerms(r.Conds, logical.ColumnsOf(r))
 	key := lo.keyColumns(r)
 	choices := termSets(terms)
 	for i, terms := range choices {
@@ -182,7 +182,7 @@ func (lo *Lowerer) orBranchTerms(r *logical.Scan, terms []term) (ors [][][]term)
 		}
 		sides := make([][]term, len(or.Args))
 		for k, side := range or.Args {
-			sides[k] = slices.DeleteFunc(lo.terms(logical.Conjuncts(nil, side), logical.ColumnsOf(r)), func(t term) bool { return isMultiValue(&t) || !logical.IsStatementConstant(t.x) })
+			sides[k] = slices.DeleteFunc(lo.extractTerms(logical.Conjuncts(nil, side), logical.ColumnsOf(r)), func(t term) bool { return isMultiValue(&t) || !logical.IsStatementConstant(t.x) })
 			for n := range sides[k] {
 				sides[k][n].cond = i
 			}

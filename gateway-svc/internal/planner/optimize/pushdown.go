@@ -168,12 +168,12 @@ func (lo *Lowerer) scanBy(r *logical.Scan, need logical.ColumnSet, a physical.Ac
 		return Lowered{}, err
 	}
 	for _, c := range r.Out {
-		if i := o.Columns.index(c.ID); i >= 0 {
+		if i := o.Columns.indexOf(c.ID); i >= 0 {
 			o.out = append(o.out, outCol{c.ID, &expr.Column{Index: i, Typ: c.Type, Name: c.Name}})
 		}
 	}
 	if r.RowKey >= 0 {
-		if i := o.Columns.index(r.RowKey); i >= 0 {
+		if i := o.Columns.indexOf(r.RowKey); i >= 0 {
 			o.out = append(o.out, outCol{r.RowKey, &expr.Column{Index: i, Typ: value.Of(value.Int8)}})
 		}
 	}
@@ -191,7 +191,7 @@ func (lo *Lowerer) divideConds(o *OpenRead, conds []expr.Expr, policy int) error
 			if err != nil {
 				return err
 			}
-			if ok, dynamic := CanPushDown(x); ok && (i < policy || policyAbove == 0 || infallible(x)) {
+			if ok, dynamic := CanPushDown(x); ok && (i < policy || policyAbove == 0 || cannotFail(x)) {
 				o.Read.Dynamic, filters = o.Read.Dynamic || dynamic, append(filters, x)
 				continue
 			}
@@ -237,10 +237,10 @@ func (lo *Lowerer) sourceColumns(o *OpenRead, used logical.ColumnSet) {
 	}
 }
 
-// substitute rewrites e, which refers to the output columns of an open read, in terms of the read's
+// substituteSourceColumns rewrites e, which refers to the output columns of an open read, in terms of the read's
 // source columns. It returns false if e refers to other columns than these and those of outer
 // queries, or if shards cannot evaluate it.
-func (lo *Lowerer) substitute(o *OpenRead, e expr.Expr) (expr.Expr, bool) {
+func (lo *Lowerer) substituteSourceColumns(o *OpenRead, e expr.Expr) (expr.Expr, bool) {
 	if logical.HasSubquery(e) {
 		return nil, false
 	}
@@ -285,7 +285,7 @@ func (lo *Lowerer) pushProject(o *OpenRead, r *logical.Project, need logical.Col
 		if !need.Has(r.Out[i].ID) {
 			continue
 		}
-		x, ok := lo.substitute(o, e)
+		x, ok := lo.substituteSourceColumns(o, e)
 		if !ok {
 			return false
 		}
@@ -302,7 +302,7 @@ func (lo *Lowerer) pushSort(o *OpenRead, keys []expr.SortKey, l *logical.Limit) 
 	}
 	subst := make([]expr.SortKey, len(keys))
 	for i, k := range keys {
-		x, ok := lo.substitute(o, k.X)
+		x, ok := lo.substituteSourceColumns(o, k.X)
 		if !ok {
 			return false, nil
 		}
@@ -350,7 +350,7 @@ func (lo *Lowerer) pushGroup(o *OpenRead, r *logical.Group) (*plan.Aggregate, bo
 	}
 	agg := &plan.Aggregate{}
 	for _, e := range r.By {
-		x, ok := lo.substitute(o, e)
+		x, ok := lo.substituteSourceColumns(o, e)
 		if !ok {
 			return nil, false, nil
 		}
@@ -362,7 +362,7 @@ func (lo *Lowerer) pushGroup(o *OpenRead, r *logical.Group) (*plan.Aggregate, bo
 		}
 		ok := true
 		c, err := lo.mapAggCall(&r.Calls[i], func(e expr.Expr) (expr.Expr, error) {
-			x, can := lo.substitute(o, e)
+			x, can := lo.substituteSourceColumns(o, e)
 			ok = ok && can
 			return x, nil
 		})
@@ -412,8 +412,8 @@ func (lo *Lowerer) pushDistinct(o *OpenRead) {
 	o.closed = true
 }
 
-// close finishes an open read. The resulting node returns at least the columns in need.
-func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
+// closeRead finishes an open read. The resulting node returns at least the columns in need.
+func (lo *Lowerer) closeRead(l Lowered, need logical.ColumnSet) (Lowered, error) {
 	o := l.Open
 	if o == nil {
 		return l, nil
@@ -429,7 +429,7 @@ func (lo *Lowerer) close(l Lowered, need logical.ColumnSet) (Lowered, error) {
 	var project []expr.Expr
 	plain := true
 	for _, c := range o.out {
-		if !want.Has(c.id) || cols.index(c.id) >= 0 {
+		if !want.Has(c.id) || cols.indexOf(c.id) >= 0 {
 			continue
 		}
 		if col, ok := c.x.(*expr.Column); !ok || col.Index != len(cols) {

@@ -71,10 +71,10 @@ type known struct {
 	param    int // 1-based parameter number, or 0 for a constant
 }
 
-func (k known) varies() bool { return k.param > 0 }
+func (k known) isParam() bool { return k.param > 0 }
 
-// of returns the value, or NULL if it is not available.
-func (k known) of(params []value.Value) value.Value {
+// valueFor returns the value, or NULL if it is not available.
+func (k known) valueFor(params []value.Value) value.Value {
 	if k.param > 0 && k.param <= len(params) {
 		return params[k.param-1]
 	}
@@ -117,9 +117,9 @@ func knownValues(t *term) (all []known) {
 	return all
 }
 
-// selectivity estimates the fraction of rows that satisfy conditions on the columns in own.
-func (lo *Lowerer) selectivity(conds []expr.Expr, own logical.ColumnSet) float64 {
-	terms := lo.terms(conds, own)
+// estimateSelectivity estimates the fraction of rows that satisfy conditions on the columns in own.
+func (lo *Lowerer) estimateSelectivity(conds []expr.Expr, own logical.ColumnSet) float64 {
+	terms := lo.extractTerms(conds, own)
 	all, done := make([]*term, len(terms)), make([]bool, len(conds))
 	for i := range terms {
 		all[i], done[terms[i].cond] = &terms[i], true
@@ -139,11 +139,11 @@ func (lo *Lowerer) otherSelectivity(c expr.Expr, own logical.ColumnSet) float64 
 	case *expr.Or:
 		sum := 0.0
 		for _, side := range c.Args {
-			sum += lo.selectivity(logical.Conjuncts(nil, side), own)
+			sum += lo.estimateSelectivity(logical.Conjuncts(nil, side), own)
 		}
 		return min(1, sum)
 	case *expr.Not:
-		return 1 - lo.selectivity(logical.Conjuncts(nil, c.X), own)
+		return 1 - lo.estimateSelectivity(logical.Conjuncts(nil, c.X), own)
 	case *expr.IsNull:
 		if s := lo.distributionOf(c.X); s.column != nil && !c.Negate {
 			return s.column.Nulls
@@ -192,19 +192,19 @@ func (lo *Lowerer) columnSelectivity(terms []term, of expr.Expr) float64 {
 	t, low, high := valuesOf(terms, of), findTerm(terms, of, isLowerBound), findTerm(terms, of, isUpperBound)
 	switch {
 	case t != nil:
-		f, vals = s.equal(t)
+		f, vals = s.equalitySelectivity(t)
 	case low != nil || high != nil:
 		if t = low; t == nil {
 			t = high
 		}
-		f, vals = s.between(low, high)
+		f, vals = s.rangeSelectivity(low, high)
 	case s.column != nil && findTerm(terms, of, isNotNull) != nil:
 		return 1 - s.column.Nulls
 	default:
 		return 1
 	}
 	share := f(lo.opt.Params)
-	if slices.ContainsFunc(vals, known.varies) {
+	if slices.ContainsFunc(vals, known.isParam) {
 		was := max(fewRows, share*s.rows)
 		lo.addGuard(t, s.column, func(params []value.Value) bool {
 			now := max(fewRows, f(params)*s.rows)
@@ -214,16 +214,16 @@ func (lo *Lowerer) columnSelectivity(terms []term, of expr.Expr) float64 {
 	return share
 }
 
-// equal returns a function that computes the selectivity of an equality term from the parameters,
+// equalitySelectivity returns a function that computes the selectivity of an equality term from the parameters,
 // and the values on which the selectivity depends.
-func (s distribution) equal(t *term) (func([]value.Value) float64, []known) {
+func (s distribution) equalitySelectivity(t *term) (func([]value.Value) float64, []known) {
 	each, n := 1.0/defaultDistinct, float64(max(1, len(t.list)))
 	if s.distinct > 0 {
 		each = 1 / s.distinct
 	}
 	if t.array != nil {
 		array, _ := knownValue(t.array)
-		return func(params []value.Value) float64 { return min(1, elements(array.of(params))*each) }, []known{array}
+		return func(params []value.Value) float64 { return min(1, estimateArrayLength(array.valueFor(params))*each) }, []known{array}
 	}
 	vals := knownValues(t)
 	if s.column == nil || vals == nil || s.distinct == s.rows {
@@ -231,7 +231,7 @@ func (s distribution) equal(t *term) (func([]value.Value) float64, []known) {
 	}
 	return func(params []value.Value) (sum float64) {
 		for _, k := range vals {
-			if v := k.of(params); v.IsNull() {
+			if v := k.valueFor(params); v.IsNull() {
 				sum += each
 			} else {
 				sum += s.column.Equal(v)
@@ -241,15 +241,15 @@ func (s distribution) equal(t *term) (func([]value.Value) float64, []known) {
 	}, vals
 }
 
-func elements(array value.Value) float64 {
+func estimateArrayLength(array value.Value) float64 {
 	if array.IsNull() {
 		return defaultElements
 	}
 	return float64(value.ArrayLen(array))
 }
 
-// between is like equal for a range. One of the bounds may be nil.
-func (s distribution) between(low, high *term) (func([]value.Value) float64, []known) {
+// rangeSelectivity is like equal for a range. One of the bounds may be nil.
+func (s distribution) rangeSelectivity(low, high *term) (func([]value.Value) float64, []known) {
 	guess, bounds := 1.0, make([]known, 2)
 	for i, t := range []*term{low, high} {
 		if t == nil {
@@ -260,22 +260,22 @@ func (s distribution) between(low, high *term) (func([]value.Value) float64, []k
 		}
 	}
 	return func(params []value.Value) float64 {
-		from, to := bounds[0].of(params), bounds[1].of(params)
+		from, to := bounds[0].valueFor(params), bounds[1].valueFor(params)
 		if low != nil && from.IsNull() || high != nil && to.IsNull() {
 			return guess
 		}
 		share := 1 - s.column.Nulls
 		if high != nil {
-			share = s.below(to, high.op == expr.LE)
+			share = s.fractionBelow(to, high.op == expr.LE)
 		}
 		if low != nil {
-			share -= s.below(from, low.op == expr.GT)
+			share -= s.fractionBelow(from, low.op == expr.GT)
 		}
 		return min(1, max(share, 1/s.rows))
 	}, bounds
 }
 
-func (s distribution) below(v value.Value, orEqual bool) float64 {
+func (s distribution) fractionBelow(v value.Value, orEqual bool) float64 {
 	if orEqual {
 		return s.column.Below(v) + s.column.Equal(v)
 	}

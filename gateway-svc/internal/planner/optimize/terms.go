@@ -20,8 +20,8 @@ type term struct {
 	probe probe          // the lookup key for which x is the placeholder
 }
 
-// terms extracts the terms from conditions. own holds the columns of the scan.
-func (lo *Lowerer) terms(conds []expr.Expr, own logical.ColumnSet) []term {
+// extractTerms extracts the terms from conditions. own holds the columns of the scan.
+func (lo *Lowerer) extractTerms(conds []expr.Expr, own logical.ColumnSet) []term {
 	var out []term
 	foreign := func(e expr.Expr) bool { return !lo.opt.UsesAny(e, own) }
 	for i, c := range conds {
@@ -39,7 +39,7 @@ func (lo *Lowerer) terms(conds []expr.Expr, own logical.ColumnSet) []term {
 			case lo.opt.UsesAny(l, own) && foreign(r) && logical.IsKeyComparable(StripRelabel(l).Type(), r.Type()):
 				out = append(out, term{cond: i, of: StripRelabel(l), op: op, x: r, probe: lo.opt.probeOf(r)})
 			case lo.opt.UsesAny(r, own) && foreign(l) && logical.IsKeyComparable(StripRelabel(r).Type(), l.Type()):
-				out = append(out, term{cond: i, of: StripRelabel(r), op: flip(op), x: l})
+				out = append(out, term{cond: i, of: StripRelabel(r), op: commuteComparison(op), x: l})
 			}
 		case *expr.In:
 			if c.Negate || expr.Comparison(c.Eq) != expr.EQ || !lo.opt.UsesAny(c.X, own) {
@@ -84,7 +84,7 @@ func (lo *Lowerer) terms(conds []expr.Expr, own logical.ColumnSet) []term {
 func (lo *Lowerer) listOf(or *expr.Or, own logical.ColumnSet) *term {
 	out := &term{op: expr.EQ}
 	for _, a := range or.Args {
-		ts := lo.terms([]expr.Expr{a}, own)
+		ts := lo.extractTerms([]expr.Expr{a}, own)
 		if len(ts) != 1 || ts[0].op != expr.EQ || ts[0].array != nil {
 			return nil
 		}
@@ -101,7 +101,7 @@ func (lo *Lowerer) listOf(or *expr.Or, own logical.ColumnSet) *term {
 	return out
 }
 
-func flip(op expr.CompareOp) expr.CompareOp {
+func commuteComparison(op expr.CompareOp) expr.CompareOp {
 	switch op {
 	case expr.LT:
 		return expr.GT

@@ -56,7 +56,7 @@ func (lo *Lowerer) semiJoin(c expr.Expr, outer logical.ColumnSet, sure func(expr
 		}
 		j.Right = p.Input
 	}
-	in, on, ok := puller{opt, outer, false}.pull(j.Right)
+	in, on, ok := puller{opt, outer, false}.pullUpConditions(j.Right)
 	if !ok && sure != nil {
 		in, on, ok = lo.decorrelate(j.Right, outer)
 	}
@@ -153,7 +153,7 @@ func (lo *Lowerer) unnestProjection(r *logical.Project, need logical.ColumnSet) 
 // columns at once, and the join conditions that select the rows for one outer row. It returns false
 // if the new plan could fail where r does not, or if it is neither small nor able to use an index.
 func (lo *Lowerer) decorrelate(r logical.Rel, outer logical.ColumnSet) (in logical.Rel, on []expr.Expr, ok bool) {
-	if in, on, ok = (puller{lo.opt, outer, true}).pull(r); !ok {
+	if in, on, ok = (puller{lo.opt, outer, true}).pullUpConditions(r); !ok {
 		return nil, nil, false
 	}
 	keys := lo.opt.keysOf(on, logical.ColumnsOf(in), outer)
@@ -187,7 +187,7 @@ func isUnsafeToReadAll(r logical.Rel) bool {
 // keysOf returns the operands on the own side of the equalities between the column sets own and
 // outer.
 func (opt *Optimizer) keysOf(conds []expr.Expr, own, outer logical.ColumnSet) (keys []expr.Expr) {
-	for _, e := range opt.equalities(conds, outer, own) {
+	for _, e := range opt.joinEqualities(conds, outer, own) {
 		keys = append(keys, e.r)
 	}
 	return keys
@@ -201,9 +201,9 @@ type puller struct {
 	deep  bool
 }
 
-// pull returns r without the correlated conditions, extended by the columns that they need, and the
+// pullUpConditions returns r without the correlated conditions, extended by the columns that they need, and the
 // conditions themselves. It returns false if anything else in r refers to the outer columns.
-func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
+func (p puller) pullUpConditions(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
 	if !p.opt.refersTo(r, p.outer) {
 		return r, nil, true
 	}
@@ -228,14 +228,14 @@ func (p puller) pull(r logical.Rel) (out logical.Rel, on []expr.Expr, ok bool) {
 		out, ok = &v, !p.deep
 	case *logical.Filter:
 		f := *r
-		f.Input, on, ok = p.pull(f.Input)
+		f.Input, on, ok = p.pullUpConditions(f.Input)
 		f.Conds, out = take(f.Conds), &f
 	case *logical.Join:
 		j := *r
-		j.Left, on, ok = p.pull(j.Left)
+		j.Left, on, ok = p.pullUpConditions(j.Left)
 		if out, ok = &j, ok && j.Kind != exec.RightJoin && j.Kind != exec.FullJoin; ok && j.Kind == exec.InnerJoin {
 			var more []expr.Expr
-			j.Right, more, ok = p.pull(j.Right)
+			j.Right, more, ok = p.pullUpConditions(j.Right)
 			on = append(on, more...)
 			j.On = take(j.On)
 		}
@@ -252,7 +252,7 @@ func (p puller) pullThrough(r logical.Rel) (out logical.Rel, on []expr.Expr, ok 
 	if len(below) != 1 {
 		return nil, nil, false
 	}
-	in, on, ok := p.pull(below[0])
+	in, on, ok := p.pullUpConditions(below[0])
 	if !ok || len(on) == 0 {
 		return nil, nil, false
 	}
