@@ -23,7 +23,7 @@ func itemsColumn(dump []byte) (value.Value, error) {
 	var w writer
 	switch items := o.Items.(type) {
 	case *object.Stream:
-		w.stream(items)
+		w.writeStream(items)
 		return w.Done()
 	case *object.List:
 		w.BeginArray()
@@ -51,14 +51,14 @@ func itemsColumn(dump []byte) (value.Value, error) {
 		w.BeginObject()
 		for m := range items.Range(0, items.Len(), false) {
 			w.Key(Text(m.Member))
-			w.score(m.Score)
+			w.writeScore(m.Score)
 		}
 	}
 	w.End()
 	return w.Done()
 }
 
-func (w *writer) score(f float64) {
+func (w *writer) writeScore(f float64) {
 	switch {
 	case math.IsInf(f, 1):
 		w.Str("inf")
@@ -78,7 +78,7 @@ type reader struct {
 
 func (r *reader) fail(format string, args ...any) {
 	if r.err == nil {
-		r.err = invalid(format, args...)
+		r.err = invalidValueError(format, args...)
 	}
 }
 
@@ -87,31 +87,31 @@ func readItems(kind object.Kind, n value.Node) (object.Items, error) {
 	var r reader
 	made, what := object.New(kind), "\"items\" of a "+kind.String()
 	each := func(of value.NodeKind, f func(i int)) {
-		n = r.container(n, of, what)
+		n = r.requireContainer(n, of, what)
 		for i := 0; r.err == nil && i < n.Len(); i++ {
 			f(i)
 		}
 	}
 	switch items := made.(type) {
 	case *object.Stream:
-		r.stream(items, n)
+		r.readStream(items, n)
 	case *object.List:
-		each(value.NodeArray, func(i int) { items.Push(object.Right, r.item(n.Elem(i))) })
+		each(value.NodeArray, func(i int) { items.Push(object.Right, r.readItem(n.Elem(i))) })
 	case *object.Set:
-		each(value.NodeArray, func(i int) { items.Insert(r.item(n.Elem(i))) })
+		each(value.NodeArray, func(i int) { items.Insert(r.readItem(n.Elem(i))) })
 	case *object.Hash:
-		each(value.NodeObject, func(i int) { items.Set(r.bytes(n.Key(i)), r.item(n.Val(i))) })
+		each(value.NodeObject, func(i int) { items.Set(r.readBytes(n.Key(i)), r.readItem(n.Val(i))) })
 	case *object.ZSet:
-		each(value.NodeObject, func(i int) { items.Set(r.bytes(n.Key(i)), r.score(n.Val(i))) })
+		each(value.NodeObject, func(i int) { items.Set(r.readBytes(n.Key(i)), r.readScore(n.Val(i))) })
 	}
 	if r.err == nil && made.Empty() {
-		return nil, invalid("a %s cannot be empty", kind).WithHint("Delete its key instead.")
+		return nil, invalidValueError("a %s cannot be empty", kind).WithHint("Delete its key instead.")
 	}
 	return made, r.err
 }
 
-// container returns n after checking that it has the given kind, array or object.
-func (r *reader) container(n value.Node, kind value.NodeKind, what string) value.Node {
+// requireContainer returns n after checking that it has the given kind, array or object.
+func (r *reader) requireContainer(n value.Node, kind value.NodeKind, what string) value.Node {
 	if n.Kind() == kind {
 		return n
 	}
@@ -119,7 +119,7 @@ func (r *reader) container(n value.Node, kind value.NodeKind, what string) value
 	return value.EmptyJSONObject()
 }
 
-func (r *reader) bytes(text string) []byte {
+func (r *reader) readBytes(text string) []byte {
 	b, err := Bytes(text)
 	if r.size += len(b) + 1; r.size > keyspace.MaxValue {
 		err = errTooLarge
@@ -130,8 +130,8 @@ func (r *reader) bytes(text string) []byte {
 	return []byte(b)
 }
 
-// item returns the bytes of a string, or the text of a number or a boolean.
-func (r *reader) item(n value.Node) []byte {
+// readItem returns the bytes of a string, or the text of a number or a boolean.
+func (r *reader) readItem(n value.Node) []byte {
 	if r.err != nil {
 		return nil
 	}
@@ -139,10 +139,10 @@ func (r *reader) item(n value.Node) []byte {
 	if !ok || n.IsContainer() {
 		r.fail("an item must be a string, a number or a boolean")
 	}
-	return r.bytes(text)
+	return r.readBytes(text)
 }
 
-func (r *reader) score(n value.Node) float64 {
+func (r *reader) readScore(n value.Node) float64 {
 	text, _ := n.Text()
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(f) {

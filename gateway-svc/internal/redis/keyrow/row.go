@@ -65,7 +65,7 @@ func Dump(row []value.Value) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := object.Object{Expires: expiry(row[ExpiresAt])}
+	o := object.Object{Expires: expiryFromValue(row[ExpiresAt])}
 	if kind == object.KindString {
 		o.Bytes = []byte(row[valueAt].Str())
 	} else if o.Items, err = readItems(kind, value.JSONRoot(row[itemsAt])); err != nil {
@@ -80,7 +80,7 @@ func Expiring(dump []byte, expires value.Value) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return checkDumpSize(append(binary.AppendVarint([]byte{byte(kind)}, expiry(expires)), rest...))
+	return checkDumpSize(append(binary.AppendVarint([]byte{byte(kind)}, expiryFromValue(expires)), rest...))
 }
 
 var errTooLarge error = dberr.New(dberr.ProgramLimitExceeded, "SQL cannot write a key whose value is larger than %d MiB", keyspace.MaxValue>>20)
@@ -97,21 +97,21 @@ func kindOf(row []value.Value) (object.Kind, error) {
 	kind := object.KindString
 	for !row[kindAt].IsNull() && kind.String() != row[kindAt].Str() {
 		if kind++; kind > object.KindStream {
-			return 0, invalid("unknown key kind \"%.64s\"", row[kindAt].Str()).WithHint("Kinds are string, list, hash, set, zset and stream.")
+			return 0, invalidValueError("unknown key kind \"%.64s\"", row[kindAt].Str()).WithHint("Kinds are string, list, hash, set, zset and stream.")
 		}
 	}
 	switch hasValue, hasItems := !row[valueAt].IsNull(), !row[itemsAt].IsNull(); {
 	case row[kindAt].IsNull() && hasItems:
-		return 0, invalid("a key with items needs a kind")
+		return 0, invalidValueError("a key with items needs a kind")
 	case kind == object.KindString && (!hasValue || hasItems):
-		return 0, invalid("a key of kind string must have a value and no items")
+		return 0, invalidValueError("a key of kind string must have a value and no items")
 	case kind != object.KindString && (hasValue || !hasItems):
-		return 0, invalid("a key of kind %s must have items and no value", kind)
+		return 0, invalidValueError("a key of kind %s must have items and no value", kind)
 	}
 	return kind, nil
 }
 
-func invalid(format string, args ...any) *dberr.Error {
+func invalidValueError(format string, args ...any) *dberr.Error {
 	return dberr.New(dberr.InvalidParameterValue, format, args...)
 }
 
@@ -129,9 +129,9 @@ func expiresColumn(expires int64) value.Value {
 	return value.NewInt(value.Timestamptz, (expires-epoch)*1000)
 }
 
-// expiry converts the expires column to Object.Expires. Times before 1970 become 1, which is just
+// expiryFromValue converts the expires column to Object.Expires. Times before 1970 become 1, which is just
 // as expired.
-func expiry(v value.Value) int64 {
+func expiryFromValue(v value.Value) int64 {
 	switch {
 	case v.IsNull():
 		return 0

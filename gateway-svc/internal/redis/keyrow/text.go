@@ -16,14 +16,14 @@ import (
 
 const hexPrefix = `\x`
 
-func plain(s string) bool {
+func isPlainText(s string) bool {
 	return !strings.HasPrefix(s, hexPrefix) && strings.IndexByte(s, 0) < 0 && utf8.ValidString(s)
 }
 
 // Text returns the text form of a byte string. Valid text that does not start with \x is returned
 // unchanged. Anything else is written as \x followed by hex digits.
 func Text(bytes string) string {
-	if plain(bytes) {
+	if isPlainText(bytes) {
 		return bytes
 	}
 	return hexPrefix + hex.EncodeToString([]byte(bytes))
