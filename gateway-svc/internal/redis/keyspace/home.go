@@ -23,7 +23,7 @@ func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wi
 		if answer, err := a.triedBefore(ctx, op, key); answer != nil || err != nil {
 			return answer, err
 		}
-		if !op.Unbatched && blocks(op.Batch) { // the batch may be old, and its clients may have disconnected
+		if !op.Unbatched && hasBlockingCommand(op.Batch) { // the batch may be old, and its clients may have disconnected
 			return keyspace.DeferredResponse(op.Batch)
 		}
 	}
@@ -32,7 +32,7 @@ func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wi
 		if err != nil {
 			return nil, err
 		}
-		answer, err := a.run(ctx, until, d, *op, &key)
+		answer, err := a.runOnShard(ctx, until, d, *op, &key)
 		switch {
 		case err == errDeferred:
 			return keyspace.DeferredResponse(op.Batch)
@@ -42,7 +42,7 @@ func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wi
 			}
 			attempt++
 			continue
-		case !op.Unbatched || !locked(answer):
+		case !op.Unbatched || !asksForTransaction(answer):
 			return unbatchLocked(answer), nil
 		}
 		if answer, err = a.homeUnit(ctx, op.Batch, &key); !errors.Is(err, error(errSweeps)) {
@@ -53,19 +53,19 @@ func (a *access) executeOnHome(ctx context.Context, op *plan.KeyspaceRun, key wi
 		if waited++; waited > maxConflictRetries {
 			return nil, errKeptLocked
 		}
-		if err = pause(ctx, waited); err != nil {
+		if err = waitBeforeRetry(ctx, waited); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// blocks reports whether a batch contains a blocking command.
-func blocks(batch []byte) bool {
+// hasBlockingCommand reports whether a batch contains a blocking command.
+func hasBlockingCommand(batch []byte) bool {
 	var r route
 	for len(batch) > 0 {
 		var t keyspace.Segment
 		for t, batch, _ = keyspace.NextSegment(batch); len(t.Commands) > 0; { // the shard rejects malformed input
-			t.Commands, _ = r.next(t.Commands)
+			t.Commands, _ = r.addCommand(t.Commands)
 		}
 	}
 	return r.does&command.Blocks != 0
@@ -77,7 +77,7 @@ func (a *access) homeUnit(ctx context.Context, batch []byte, key *wire.Idempoten
 	if err != nil || len(rest) > 0 {
 		return nil, keyspace.ErrMalformed
 	}
-	o, err := a.transact(ctx, t, key)
+	o, err := a.runTransaction(ctx, t, key)
 	if err != nil {
 		return nil, err
 	}
@@ -89,18 +89,18 @@ func (a *access) homeUnit(ctx context.Context, batch []byte, key *wire.Idempoten
 func (a *access) triedBefore(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency) ([]byte, error) {
 	d, err := shardOf(a.snap, keyspace.Home)
 	if err != nil {
-		return nil, unknown(err)
+		return nil, unknownOutcomeError(err)
 	}
 	p := &router.Part{Shard: *d, VShard: keyspace.Home}
 	answer, err := a.resolveOutcome(ctx, p, &plan.Settle{Session: key.Session, First: key.First(), Last: key.Sequence - 1})
-	if op.Unbatched && locked(answer) {
+	if op.Unbatched && asksForTransaction(answer) {
 		return nil, dberr.New(dberr.StatementCompletionUnknown, "the command's transaction may still be running at another gateway")
 	}
 	return unbatchLocked(answer), err
 }
 
-// locked reports whether the response to an unbatched request asks for a transaction.
-func locked(answer []byte) bool {
+// asksForTransaction reports whether the response to an unbatched request asks for a transaction.
+func asksForTransaction(answer []byte) bool {
 	o, _, err := keyspace.NextOutcome(answer)
 	return err == nil && o.Stop == keyspace.Locks && o.Done == 0
 }

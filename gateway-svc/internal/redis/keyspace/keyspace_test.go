@@ -60,7 +60,7 @@ func (s *shards) runAsListener(t *testing.T, turns ...keyspace.Segment) []string
 			var o keyspace.Outcome
 			for o, answer, _ = keyspace.NextOutcome(answer); ; {
 				replies[i], turns[i].Commands = replies[i]+string(o.Replies), turns[i].Commands[o.Done:]
-				_, n, _ := declared(turns[i])
+				_, n, _ := declaredKeys(turns[i])
 				if o.Stop == keyspace.Blocked {
 					replies[i], turns[i].Commands = replies[i]+"blocked\r\n", turns[i].Commands[n:]
 				}
@@ -186,13 +186,13 @@ func TestSweeps(t *testing.T) {
 	same := func(name string, replies [][]byte) {
 		var got []string
 		for _, r := range replies {
-			got = append(got, string(text(r)))
+			got = append(got, string(replyText(r)))
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
-	same("KEYS", elements([]byte(s.say(t, "KEYS *"))))
+	same("KEYS", replyElements([]byte(s.say(t, "KEYS *"))))
 	s.refuse = func(req *wire.ExecuteRequest) error {
 		if s.chance(10) {
 			s.split(req.Shard)
@@ -201,8 +201,8 @@ func TestSweeps(t *testing.T) {
 	}
 	var scanned [][]byte
 	for cursor, more := "0", true; more; more = cursor != "0" {
-		step := elements([]byte(s.say(t, "SCAN "+cursor+" COUNT 2")))
-		cursor, scanned = string(text(step[0])), append(scanned, elements(step[1])...)
+		step := replyElements([]byte(s.say(t, "SCAN "+cursor+" COUNT 2")))
+		cursor, scanned = string(replyText(step[0])), append(scanned, replyElements(step[1])...)
 	}
 	same("SCAN", scanned)
 	for _, c := range []struct{ commands, want string }{

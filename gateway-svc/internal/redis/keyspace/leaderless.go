@@ -22,21 +22,23 @@ var errDeferred error = dberr.New(dberr.NoLeader, "the shard has no leader")
 // set may be lost, which the next batch corrects.
 type leaderless struct{ ids atomic.Pointer[[]uint32] }
 
-func (l *leaderless) all() []uint32 {
+func (l *leaderless) shardIDs() []uint32 {
 	if ids := l.ids.Load(); ids != nil {
 		return *ids
 	}
 	return nil
 }
 
-func (l *leaderless) has(d *catalog.Shard) bool { return d != nil && slices.Contains(l.all(), d.ID) }
+func (l *leaderless) has(d *catalog.Shard) bool {
+	return d != nil && slices.Contains(l.shardIDs(), d.ID)
+}
 
-// note updates the set with the result of a batch.
-func (l *leaderless) note(d *catalog.Shard, err error) {
+// recordResult updates the set with the result of a batch.
+func (l *leaderless) recordResult(d *catalog.Shard, err error) {
 	switch has := l.has(d); {
 	case (err == errDeferred || isOutcomeUnknown(err)) && !has:
-		l.ids.Store(new(append(slices.Clone(l.all()), d.ID)))
+		l.ids.Store(new(append(slices.Clone(l.shardIDs()), d.ID)))
 	case err == nil && has:
-		l.ids.Store(new(slices.DeleteFunc(slices.Clone(l.all()), func(id uint32) bool { return id == d.ID })))
+		l.ids.Store(new(slices.DeleteFunc(slices.Clone(l.shardIDs()), func(id uint32) bool { return id == d.ID })))
 	}
 }

@@ -121,7 +121,7 @@ func (l *lockedKeys) addPiece(key, piece string, number, mark int64) error {
 	if l.fetchedBytes += keyWeight + len(key) + len(piece); l.fetchedBytes > keyspace.MaxValue {
 		return errTooLarge
 	}
-	if err := l.charge(); err != nil {
+	if err := l.chargeMemory(); err != nil {
 		return err
 	}
 	if number > 0 {
@@ -157,7 +157,7 @@ func (l *lockedKeys) Put(key []byte, o object.Object) *object.Object {
 // Publish implements command.DB.
 func (l *lockedKeys) Publish(m keyspace.Message) int {
 	l.Scratch.Publish(m)
-	l.limit()
+	l.enforceLimits()
 	return 0
 }
 
@@ -171,27 +171,27 @@ func (l *lockedKeys) recordSize(key []byte, o *object.Object) {
 	}
 	l.grown += size - l.sizes[string(key)]
 	l.sizes[string(key)] = size
-	l.limit()
+	l.enforceLimits()
 }
 
-func (l *lockedKeys) limit() {
+func (l *lockedKeys) enforceLimits() {
 	if l.grown > maxGrown || len(l.Messages) > keyspace.MaxValue {
 		l.err = errTooLarge
 	} else if l.err == nil {
-		l.err = l.charge()
+		l.err = l.chargeMemory()
 	}
 }
 
-// afford records the memory used by a script and the reply, and reports whether the unit may
+// accountMemory records the memory used by a script and the reply, and reports whether the unit may
 // continue.
-func (l *lockedKeys) afford(bytes int) bool {
+func (l *lockedKeys) accountMemory(bytes int) bool {
 	l.working = bytes
-	l.limit()
+	l.enforceLimits()
 	return l.err == nil
 }
 
-// charge charges the unit's current memory use to the gateway's query memory.
-func (l *lockedKeys) charge() error {
+// chargeMemory charges the unit's current memory use to the gateway's query memory.
+func (l *lockedKeys) chargeMemory() error {
 	if l.memory.Use(l.fetchedBytes+l.grown+l.working+len(l.Messages)-int(l.memory.Used()), "keys") != nil {
 		return errNoMemory
 	}

@@ -27,7 +27,7 @@ func (r *Runner) mergeErrors(replies [][]byte, writes bool) []byte {
 	}
 	switch {
 	case first != nil && writes && some:
-		return errorReply(resp.Unknown + " the command may have been partially executed: " + string(text(first)))
+		return errorReply(resp.Unknown + " the command may have been partially executed: " + string(replyText(first)))
 	case first == nil && size > r.maxReply:
 		return errorReply(fmt.Sprintf("ERR the reply would be longer than %d MiB: request less data", r.maxReply>>20))
 	}
@@ -41,32 +41,32 @@ func (r *Runner) mergeCut(c *cut, replies [][]byte) []byte {
 	}
 	var w resp.Writer
 	if c.places == nil {
-		w.Int(sum(replies))
+		w.Int(sumReplies(replies))
 		return w.Buf
 	}
 	values := make([][][]byte, len(replies))
 	for i, reply := range replies {
-		values[i] = elements(reply)
+		values[i] = replyElements(reply)
 	}
 	w.Array(len(c.places))
 	for _, i := range c.places {
 		if len(values[i]) == 0 {
-			return failure(keyspace.ErrMalformed)
+			return failureReply(keyspace.ErrMalformed)
 		}
 		w.Buf, values[i] = append(w.Buf, values[i][0]...), values[i][1:]
 	}
 	return w.Buf
 }
 
-func sum(replies [][]byte) (n int64) {
+func sumReplies(replies [][]byte) (n int64) {
 	for _, reply := range replies {
-		n += number(reply)
+		n += replyNumber(reply)
 	}
 	return n
 }
 
-// merge combines the replies of all shards to a command that covers the whole keyspace.
-func (b *batch) merge(r *route, replies [][]byte) []byte {
+// mergeReplies combines the replies of all shards to a command that covers the whole keyspace.
+func (b *batch) mergeReplies(r *route, replies [][]byte) []byte {
 	if reply := b.mergeErrors(replies, r.does&command.Writes != 0); reply != nil {
 		return reply
 	}
@@ -75,11 +75,11 @@ func (b *batch) merge(r *route, replies [][]byte) []byte {
 	case "flushdb", "flushall":
 		return replies[0]
 	case "dbsize":
-		w.Int(sum(replies))
+		w.Int(sumReplies(replies))
 	case keyspace.CountKeys:
 		w.Array(2)
-		w.Int(sum(column(replies, 0)))
-		w.Int(sum(column(replies, 1)))
+		w.Int(sumReplies(elementOfEach(replies, 0)))
+		w.Int(sumReplies(elementOfEach(replies, 1)))
 	case "randomkey":
 		rand.Shuffle(len(replies), func(i, j int) { replies[i], replies[j] = replies[j], replies[i] })
 		return replies[max(0, slices.IndexFunc(replies, func(reply []byte) bool {
@@ -87,7 +87,7 @@ func (b *batch) merge(r *route, replies [][]byte) []byte {
 			return t.Kind != '_'
 		}))]
 	case "keys":
-		join(&w, replies, func([]byte) bool { return true })
+		concatArrays(&w, replies, func([]byte) bool { return true })
 	case "scan":
 		b.mergeScans(&w, replies)
 	default:
@@ -100,33 +100,33 @@ func (b *batch) merge(r *route, replies [][]byte) []byte {
 // cursor are dropped, because the next call finds them again.
 func (b *batch) mergeScans(w *resp.Writer, replies [][]byte) {
 	next := int64(0)
-	for _, cursor := range column(replies, 0) {
-		if n := number(cursor); n != 0 && (next == 0 || n < next) {
+	for _, cursor := range elementOfEach(replies, 0) {
+		if n := replyNumber(cursor); n != 0 && (next == 0 || n < next) {
 			next = n
 		}
 	}
 	w.Array(2)
 	w.String(strconv.FormatInt(next, 10))
-	join(w, column(replies, 1), func(key []byte) bool { return next == 0 || int64(keyspace.Hash(b.keyspace, key)) < next })
+	concatArrays(w, elementOfEach(replies, 1), func(key []byte) bool { return next == 0 || int64(keyspace.Hash(b.keyspace, key)) < next })
 }
 
-// column returns element i of each array.
-func column(arrays [][]byte, i int) (replies [][]byte) {
+// elementOfEach returns element i of each array.
+func elementOfEach(arrays [][]byte, i int) (replies [][]byte) {
 	for _, array := range arrays {
-		if all := elements(array); i < len(all) {
+		if all := replyElements(array); i < len(all) {
 			replies = append(replies, all[i])
 		}
 	}
 	return replies
 }
 
-// join concatenates arrays of strings into one array, keeping the strings for which wanted returns
+// concatArrays concatenates arrays of strings into one array, keeping the strings for which wanted returns
 // true.
-func join(w *resp.Writer, arrays [][]byte, wanted func(s []byte) bool) {
+func concatArrays(w *resp.Writer, arrays [][]byte, wanted func(s []byte) bool) {
 	at, n := len(w.Buf), 0
 	for _, array := range arrays {
-		for _, reply := range elements(array) {
-			if wanted(text(reply)) {
+		for _, reply := range replyElements(array) {
+			if wanted(replyText(reply)) {
 				w.Buf, n = append(w.Buf, reply...), n+1
 			}
 		}

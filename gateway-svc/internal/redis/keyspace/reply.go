@@ -8,11 +8,11 @@ func errorReply(text string) []byte {
 	return w.Buf
 }
 
-// failure returns the reply to a command that has failed with err.
-func failure(err error) []byte { return errorReply(resp.Failure(err)) }
+// failureReply returns the reply to a command that has failed with err.
+func failureReply(err error) []byte { return errorReply(resp.Failure(err)) }
 
-// elements returns the elements of an array reply, or nil for any other reply.
-func elements(reply []byte) (all [][]byte) {
+// replyElements returns the elements of an array reply, or nil for any other reply.
+func replyElements(reply []byte) (all [][]byte) {
 	t, rest, err := resp.Next(reply)
 	if err != nil || t.Kind != '*' {
 		return nil
@@ -27,14 +27,14 @@ func elements(reply []byte) (all [][]byte) {
 	return all
 }
 
-// text returns the content of a string or number reply.
-func text(reply []byte) []byte {
+// replyText returns the content of a string or number reply.
+func replyText(reply []byte) []byte {
 	t, _, _ := resp.Next(reply)
 	return t.Text
 }
 
-// number returns the value of a reply that is an integer or a numeric string, and 0 otherwise.
-func number(reply []byte) int64 {
-	n, _ := resp.ParseInt(text(reply))
+// replyNumber returns the value of a reply that is an integer or a numeric string, and 0 otherwise.
+func replyNumber(reply []byte) int64 {
+	n, _ := resp.ParseInt(replyText(reply))
 	return n
 }

@@ -35,12 +35,12 @@ type route struct {
 	args, keys [][]byte
 }
 
-// find computes the route of the first unit of a segment.
-func (r *route) find(a *access, t keyspace.Segment) (err error) {
+// computeFor computes the route of the first unit of a segment.
+func (r *route) computeFor(a *access, t keyspace.Segment) (err error) {
 	*r = route{args: r.args, keys: r.keys}
 	atomic, several := t.Flags&keyspace.Atomic != 0, false
 	for rest := t.Commands; len(rest) > 0 && (atomic || r.size == 0); r.size = len(t.Commands) - len(rest) {
-		if rest, err = r.next(rest); err != nil {
+		if rest, err = r.addCommand(rest); err != nil {
 			return err
 		}
 		for _, key := range r.keys {
@@ -62,8 +62,8 @@ func (r *route) find(a *access, t keyspace.Segment) (err error) {
 	return err
 }
 
-// next parses one command and adds its effects to the route.
-func (r *route) next(commands []byte) (rest []byte, err error) {
+// addCommand parses one command and adds its effects to the route.
+func (r *route) addCommand(commands []byte) (rest []byte, err error) {
 	if r.args, rest, err = keyspace.NextCommand(commands, r.args[:0]); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ type cut struct {
 	writes   bool
 }
 
-func (r *route) cut(a *access) *cut {
+func (r *route) splitByShard(a *access) *cut {
 	c := &cut{writes: r.does&command.Writes != 0}
 	var args [][][]byte
 	for _, key := range r.keys {

@@ -55,9 +55,9 @@ func (r *Runner) Do(ctx context.Context, req *wire.KeyspaceRequest) ([]byte, err
 		if err := a.authorize(); err != nil {
 			return nil, err
 		}
-		return nil, a.await(ctx, op)
+		return nil, a.awaitRetry(ctx, op)
 	case *plan.Feed:
-		return r.feed(ctx, op)
+		return r.forwardFeedOp(ctx, op)
 	}
 	return nil, dberr.New(dberr.ProtocolViolation, "operation %d is not a valid keyspace request", req.Op.Kind())
 }
@@ -72,7 +72,7 @@ func (r *Runner) Restore(ctx context.Context, user string, op *plan.KeyspaceRun)
 func (a *access) executeBatch(ctx context.Context, op *plan.KeyspaceRun, key wire.Idempotency, shared bool) ([]byte, error) {
 	switch err := a.authorize(); {
 	case op.Writes && key.Tried() && (err != nil || a.keyspace.Spread):
-		return nil, unknown(err)
+		return nil, unknownOutcomeError(err)
 	case err != nil:
 		return nil, err
 	case a.keyspace.Spread:
@@ -82,8 +82,8 @@ func (a *access) executeBatch(ctx context.Context, op *plan.KeyspaceRun, key wir
 	return a.executeOnHome(ctx, op, key)
 }
 
-// unknown returns the error for a write that may or may not have been executed. cause may be nil.
-func unknown(cause error) error {
+// unknownOutcomeError returns the error for a write that may or may not have been executed. cause may be nil.
+func unknownOutcomeError(cause error) error {
 	if cause != nil && dberr.CodeOf(cause) == dberr.StatementCompletionUnknown {
 		return cause
 	}
@@ -150,9 +150,9 @@ var errGone = dberr.New(dberr.SchemaChanged, "the keyspace was dropped")
 // maxAttempts limits the retries after a catalog mismatch or a lost response.
 const maxAttempts = 10
 
-// outdated reports whether err means that the shard has a different catalog version. Nothing was
+// isCatalogMismatch reports whether err means that the shard has a different catalog version. Nothing was
 // executed in that case.
-func outdated(err error) bool {
+func isCatalogMismatch(err error) bool {
 	code := dberr.CodeOf(err)
 	return err != nil && (code == dberr.SchemaChanged || code == dberr.ShardMoved)
 }
@@ -160,7 +160,7 @@ func outdated(err error) bool {
 // refreshForRetry refreshes the catalog and privileges after an attempt that failed with err. It returns nil
 // if the caller should retry.
 func (a *access) refreshForRetry(ctx context.Context, err error, attempt int) error {
-	if _, held := catalog.HeldBy(err); !outdated(err) || attempt >= maxAttempts && !held {
+	if _, held := catalog.HeldBy(err); !isCatalogMismatch(err) || attempt >= maxAttempts && !held {
 		return err
 	}
 	// Either the gateway or the shard may be behind, so retry even if no newer catalog arrives.
@@ -172,8 +172,8 @@ func (a *access) refreshForRetry(ctx context.Context, err error, attempt int) er
 	return a.authorize()
 }
 
-// pause waits before a retry, with exponential backoff.
-func pause(ctx context.Context, attempt int) error {
+// waitBeforeRetry waits before a retry, with exponential backoff.
+func waitBeforeRetry(ctx context.Context, attempt int) error {
 	if !backoff.Sleep(ctx, backoff.Jitter(backoff.Delay(attempt, 500*time.Microsecond, 100*time.Millisecond))) {
 		return ctx.Err()
 	}

@@ -16,15 +16,15 @@ import (
 // pieces reassembles a stored response, which the shard returns as rows.
 type pieces struct{ bytes []byte }
 
-func (p *pieces) take(b *value.Batch) error {
+func (p *pieces) addBatch(b *value.Batch) error {
 	for i := 0; i < b.N && len(b.Cols) > 0; i++ {
 		p.bytes = append(p.bytes, b.Cols[0].At(i).Str()...)
 	}
 	return nil
 }
 
-// exchange sends an operation that returns bytes, and returns them with the reply's Affected count.
-func (r *Runner) exchange(ctx context.Context, until time.Time, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
+// sendForBytes sends an operation that returns bytes, and returns them with the reply's Affected count.
+func (r *Runner) sendForBytes(ctx context.Context, until time.Time, p *router.Part, req *wire.ExecuteRequest) ([]byte, int64, error) {
 	reply, err := r.txns.Router().SendUntil(ctx, until, p, req, nil)
 	if err != nil {
 		return nil, 0, err
@@ -41,24 +41,24 @@ func isOutcomeUnknown(err error) bool {
 // gateway.
 func (r *Runner) exchangeWithRetry(ctx context.Context, until time.Time, p *router.Part, by *wire.Principal) ([]byte, int64, error) {
 	for attempt := 0; ; attempt++ {
-		answer, affected, err := r.exchange(ctx, until, p, &wire.ExecuteRequest{By: *by})
-		if deadlineExpired(until, err) || isOutcomeUnknown(err) && passed(until) {
+		answer, affected, err := r.sendForBytes(ctx, until, p, &wire.ExecuteRequest{By: *by})
+		if deadlineExpired(until, err) || isOutcomeUnknown(err) && deadlinePassed(until) {
 			return nil, 0, errDeferred
 		}
 		if !isOutcomeUnknown(err) {
 			return answer, affected, err
 		}
-		if attempt >= maxAttempts || pause(ctx, attempt) != nil {
+		if attempt >= maxAttempts || waitBeforeRetry(ctx, attempt) != nil {
 			return nil, 0, dberr.Wrap(err, dberr.SerializationFailure, "shard %d did not answer", p.Shard.ID)
 		}
 	}
 }
 
-// run sends a batch to a shard so that it executes at most once. The idempotency key may be empty.
+// runOnShard sends a batch to a shard so that it executes at most once. The idempotency key may be empty.
 // Otherwise it is advanced to an unused evaluation. If until is not zero, run stops retrying at
 // that time and returns errDeferred.
-func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) (_ []byte, err error) {
-	defer func() { a.leaderless.note(d, err) }()
+func (a *access) runOnShard(ctx context.Context, until time.Time, d *catalog.Shard, op plan.KeyspaceRun, key *wire.Idempotency) (_ []byte, err error) {
+	defer func() { a.leaderless.recordResult(d, err) }()
 	op.Table, op.Privileges, op.First, op.Last = a.table, a.rights, d.First, d.Last
 	p := &router.Part{Shard: *d, VShard: d.First, Op: &op}
 	if !op.Writes {
@@ -71,15 +71,15 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 		key = &own
 	}
 	for attempt := 0; ; attempt++ {
-		if passed(until) { // after a long wait for the last attempt's outcome, or for the catalog
+		if deadlinePassed(until) { // after a long wait for the last attempt's outcome, or for the catalog
 			return nil, errDeferred
 		}
 		used := *key
-		answer, _, err := a.exchange(ctx, until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
+		answer, _, err := a.sendForBytes(ctx, until, p, &wire.ExecuteRequest{By: a.by, Idempotency: used})
 		if deadlineExpired(until, err) {
 			return nil, errDeferred
 		}
-		if err != nil && !uncertain(err) {
+		if err != nil && !mayHaveExecuted(err) {
 			return nil, err
 		}
 		if used.Given() {
@@ -89,7 +89,7 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 		case err == nil:
 			return answer, nil
 		case !used.Given():
-			return nil, unknown(err)
+			return nil, unknownOutcomeError(err)
 		}
 		answer, failed := a.resolveOutcome(ctx, p, &plan.Settle{Session: used.Session, First: used.Sequence, Last: used.Sequence})
 		switch {
@@ -106,15 +106,15 @@ func (a *access) run(ctx context.Context, until time.Time, d *catalog.Shard, op 
 // deferDeadline returns the deadline after which a batch that is sent now is deferred.
 func deferDeadline() time.Time { return time.Now().Add(keyspace.RebatchAfter) }
 
-func passed(until time.Time) bool { return !until.IsZero() && time.Now().After(until) }
+func deadlinePassed(until time.Time) bool { return !until.IsZero() && time.Now().After(until) }
 
 // deadlineExpired reports whether an exchange failed only because its deadline passed.
 func deadlineExpired(until time.Time, err error) bool {
-	return !until.IsZero() && err != nil && router.IsRetryable(err) && !outdated(err)
+	return !until.IsZero() && err != nil && router.IsRetryable(err) && !isCatalogMismatch(err)
 }
 
-// uncertain reports whether a write that failed with err may have been executed, or may still be.
-func uncertain(err error) bool {
+// mayHaveExecuted reports whether a write that failed with err may have been executed, or may still be.
+func mayHaveExecuted(err error) bool {
 	e, ok := dberr.As(err)
 	return !ok || e.Code == dberr.Internal || e.Code == dberr.QueryCanceled || e.Code == dberr.StatementTimeout || isOutcomeUnknown(err)
 }
@@ -130,7 +130,7 @@ func (a *access) resolveOutcome(ctx context.Context, p *router.Part, op *plan.Se
 	var remembered pieces
 	reply, err := a.txns.ResolveOutcomeAt(ctx, p, op, func() func(*value.Batch) error {
 		remembered.bytes = nil
-		return remembered.take
+		return remembered.addBatch
 	})
 	switch {
 	case err != nil || reply.Outcome != wire.Committed:

@@ -122,7 +122,7 @@ func (b *batch) executeShared(ctx context.Context, turns []*segment) {
 		before := b.attempt
 		b.runRound(ctx, turns)
 		waits := slices.ContainsFunc(turns, func(t *segment) bool { return !t.isPending() })
-		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || passed(until) {
+		if waits && b.attempt == before || b.replied.Load() >= enough || ctx.Err() != nil || deadlinePassed(until) {
 			return
 		}
 	}
@@ -147,13 +147,13 @@ func (b *batch) runRound(ctx context.Context, turns []*segment) {
 			shares = assignPieces(shares, t)
 		}
 	}
-	each(len(shares), func(i int) { shares[i].err = b.send(ctx, shares[i]) })
+	runConcurrently(len(shares), func(i int) { shares[i].err = b.sendShare(ctx, shares[i]) })
 	b.reportShardErrors(ctx, shares)
 	var filling panics.WaitGroup
 	var filled atomic.Int64
 	for _, t := range turns {
-		if gaps := t.gaps(); len(gaps) > 0 {
-			filling.Go(func() { filled.Add(b.fork().fillGaps(ctx, t.Flags, gaps, true)) })
+		if gaps := t.skippedPieces(); len(gaps) > 0 {
+			filling.Go(func() { filled.Add(b.shallowCopy().fillGaps(ctx, t.Flags, gaps, true)) })
 		}
 	}
 	filling.Wait()
@@ -163,10 +163,10 @@ func (b *batch) runRound(ctx context.Context, turns []*segment) {
 	}
 }
 
-func (b *batch) fork() *batch { return new(*b) }
+func (b *batch) shallowCopy() *batch { return new(*b) }
 
-// each calls f concurrently for 0 to n-1.
-func each(n int, f func(i int)) {
+// runConcurrently calls f concurrently for 0 to n-1.
+func runConcurrently(n int, f func(i int)) {
 	var wg panics.WaitGroup
 	for i := 1; i < n; i++ {
 		wg.Go(func() { f(i) })
@@ -182,8 +182,8 @@ func (b *batch) planRound(t *segment, r *route) {
 	var only *catalog.Shard // the shard of all pieces so far, unless scattered is set
 	scattered, roaming := false, false
 	for rest, end := t.remaining(), t.outcome.Done; len(rest.Commands) > 0 || len(t.pieces) == 0; rest.Commands = t.Commands[end:] {
-		if err := r.find(&b.access, rest); err != nil {
-			t.pieces = append(t.pieces, piece{end: len(t.Commands), reply: failure(err)})
+		if err := r.computeFor(&b.access, rest); err != nil {
+			t.pieces = append(t.pieces, piece{end: len(t.Commands), reply: failureReply(err)})
 			return
 		}
 		// A command that wakes other clients must not overtake earlier writes. A command with
@@ -194,7 +194,7 @@ func (b *batch) planRound(t *segment, r *route) {
 		}
 		p := piece{shard: r.shard, command: rest.Commands[:r.size], end: end + r.size, writes: r.does&command.Writes != 0}
 		if r.strategy == byShard {
-			p.cut = r.cut(&b.access)
+			p.cut = r.splitByShard(&b.access)
 		}
 		switch {
 		case r.strategy == echoed:
@@ -240,8 +240,8 @@ func assignPieces(shares []*share, t *segment) []*share {
 	return shares
 }
 
-// send executes a share on its shard and stores the replies in its pieces.
-func (b *batch) send(ctx context.Context, s *share) error {
+// sendShare executes a share on its shard and stores the replies in its pieces.
+func (b *batch) sendShare(ctx context.Context, s *share) error {
 	op := plan.KeyspaceRun{Writes: b.writes && s.writes}
 	var commands []byte
 	for i, pieces := range s.turns {
@@ -251,7 +251,7 @@ func (b *batch) send(ctx context.Context, s *share) error {
 		}
 		op.Batch = keyspace.Segment{Flags: s.flags[i], Commands: commands}.Append(op.Batch)
 	}
-	answer, err := b.run(ctx, deferDeadline(), s.shard, op, new(wire.Idempotency))
+	answer, err := b.runOnShard(ctx, deferDeadline(), s.shard, op, new(wire.Idempotency))
 	if err == errDeferred {
 		for _, pieces := range s.turns {
 			pieces[0].stop = &keyspace.Outcome{Stop: keyspace.SendUnbatched}
@@ -267,7 +267,7 @@ func (b *batch) send(ctx context.Context, s *share) error {
 			err = distributeReplies(o, pieces)
 		}
 		if err != nil {
-			return unknown(err)
+			return unknownOutcomeError(err)
 		}
 	}
 	return nil
@@ -292,12 +292,12 @@ func distributeReplies(o keyspace.Outcome, pieces []*piece) (err error) {
 // reportShardErrors stores an error reply in the pieces of failed shards, unless another round may succeed.
 func (b *batch) reportShardErrors(ctx context.Context, shares []*share) {
 	var renewed error
-	if i := slices.IndexFunc(shares, func(s *share) bool { return outdated(s.err) }); i >= 0 {
+	if i := slices.IndexFunc(shares, func(s *share) bool { return isCatalogMismatch(s.err) }); i >= 0 {
 		renewed = b.refreshForRetry(ctx, shares[i].err, b.attempt)
 		b.attempt++
 	}
 	for _, s := range shares {
-		if outdated(s.err) {
+		if isCatalogMismatch(s.err) {
 			s.err = renewed
 		}
 		if s.err == nil {
@@ -307,9 +307,9 @@ func (b *batch) reportShardErrors(ctx context.Context, shares []*share) {
 			switch {
 			case p.reply != nil:
 			case isOutcomeUnknown(s.err) && !p.writes:
-				p.reply = failure(errUnanswered)
+				p.reply = failureReply(errUnanswered)
 			default:
-				p.reply = failure(s.err)
+				p.reply = failureReply(s.err)
 			}
 		}
 	}
@@ -317,9 +317,9 @@ func (b *batch) reportShardErrors(ctx context.Context, shares []*share) {
 
 var errUnanswered = dberr.New(dberr.SerializationFailure, "a shard's response was lost")
 
-// gaps returns the pieces that were not executed although a write of the same unit or a later one
+// skippedPieces returns the pieces that were not executed although a write of the same unit or a later one
 // was.
-func (t *segment) gaps() (gaps []*piece) {
+func (t *segment) skippedPieces() (gaps []*piece) {
 	written := 0
 	for i := range t.pieces {
 		if p := &t.pieces[i]; p.writes && p.reply != nil {
@@ -371,12 +371,12 @@ func (b *batch) fillGaps(ctx context.Context, flags keyspace.Flags, gaps []*piec
 		case idle > maxConflictRetries:
 			err = dberr.New(dberr.Busy, "a shard deferred the command too many times")
 		case idle > 1 && err == nil && !putOff:
-			err = pause(ctx, idle)
+			err = waitBeforeRetry(ctx, idle)
 		}
 	}
 	for i, p := range gaps {
 		if i >= len(t.replies) {
-			p.reply = failure(err)
+			p.reply = failureReply(err)
 			continue
 		}
 		p.reply = t.replies[i]

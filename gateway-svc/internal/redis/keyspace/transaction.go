@@ -25,17 +25,17 @@ const maxConflictRetries = 300
 
 var errKeptLocked = dberr.New(dberr.LockNotAvailable, "keys of the keyspace are still locked by other transactions")
 
-// transact executes the first unit of a segment as a transaction. The idempotency key may be empty.
+// runTransaction executes the first unit of a segment as a transaction. The idempotency key may be empty.
 // Otherwise it is advanced to an unused evaluation.
-func (a *access) transact(ctx context.Context, t keyspace.Segment, key *wire.Idempotency) (keyspace.Outcome, error) {
-	keys, n, err := declared(t)
+func (a *access) runTransaction(ctx context.Context, t keyspace.Segment, key *wire.Idempotency) (keyspace.Outcome, error) {
+	keys, n, err := declaredKeys(t)
 	if err != nil {
 		return keyspace.Outcome{}, err
 	}
 	unit, named := keyspace.Segment{Flags: t.Flags, Commands: t.Commands[:n]}, len(keys)
 	for attempt, contest := 0, 0; ; {
 		l := newLockedKeys(ctx, a)
-		o, err := l.execute(unit, keys, key)
+		o, err := l.attemptUnit(unit, keys, key)
 		l.memory.Close()
 		var undone command.Undone
 		if errors.As(err, &undone) {
@@ -51,7 +51,7 @@ func (a *access) transact(ctx context.Context, t keyspace.Segment, key *wire.Ide
 			return keyspace.Outcome{Stop: keyspace.Long}, nil
 		case (code == dberr.DeadlockDetected || code == dberr.SerializationFailure) && contest < maxConflictRetries:
 			contest++
-			err = cmp.Or(pause(ctx, contest), a.authorize())
+			err = cmp.Or(waitBeforeRetry(ctx, contest), a.authorize())
 		default:
 			err = a.refreshForRetry(ctx, err, attempt)
 			attempt++
@@ -64,9 +64,9 @@ func (a *access) transact(ctx context.Context, t keyspace.Segment, key *wire.Ide
 	}
 }
 
-// declared returns the keys that the first unit of a segment declares, and the unit's length in
+// declaredKeys returns the keys that the first unit of a segment declares, and the unit's length in
 // bytes.
-func declared(t keyspace.Segment) (keys [][]byte, n int, err error) {
+func declaredKeys(t keyspace.Segment) (keys [][]byte, n int, err error) {
 	var args [][]byte
 	for rest := t.Commands; len(rest) > 0 && (n == 0 || t.Flags&keyspace.Atomic != 0); n = len(t.Commands) - len(rest) {
 		if args, rest, err = keyspace.NextCommand(rest, args[:0]); err != nil {
@@ -79,8 +79,8 @@ func declared(t keyspace.Segment) (keys [][]byte, n int, err error) {
 	return keys, n, nil
 }
 
-// execute makes one attempt to execute a unit.
-func (l *lockedKeys) execute(unit keyspace.Segment, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
+// attemptUnit makes one attempt to execute a unit.
+func (l *lockedKeys) attemptUnit(unit keyspace.Segment, keys [][]byte, key *wire.Idempotency) (o keyspace.Outcome, err error) {
 	s := txn.Statement{Snapshot: l.a.snap, By: l.a.by, Shape: physical.Shape{Reads: physical.Many, Writes: physical.Many, Locks: true}}
 	if key.Given() {
 		s.Key, *key = new(*key), key.Evaluation()
@@ -89,8 +89,8 @@ func (l *lockedKeys) execute(unit keyspace.Segment, keys [][]byte, key *wire.Ide
 		return o, err
 	}
 	wrote := false
-	if o, err = l.evaluate(unit, keys); err == nil {
-		wrote, err = l.store()
+	if o, err = l.lockAndRun(unit, keys); err == nil {
+		wrote, err = l.writeModifiedKeys()
 	}
 	// A read-only transaction commits too, which proves that it held all its locks to the end.
 	switch err = l.stmt.Finish(l.ctx, 0, err); {
@@ -100,24 +100,24 @@ func (l *lockedKeys) execute(unit keyspace.Segment, keys [][]byte, key *wire.Ide
 	case isOutcomeUnknown(err): // the transaction may have committed
 		l.a.reportLostMessages()
 	case err == nil && wrote:
-		err = l.a.publish(l.ctx, l.Messages, new(wire.Idempotency))
+		err = l.a.publishMessages(l.ctx, l.Messages, new(wire.Idempotency))
 	case err == nil: // a read-only commit did not record the idempotency key
-		err = l.a.publish(l.ctx, l.Messages, key)
+		err = l.a.publishMessages(l.ctx, l.Messages, key)
 	}
 	return o, err
 }
 
-// evaluate locks the known keys and runs the unit.
-func (l *lockedKeys) evaluate(unit keyspace.Segment, keys [][]byte) (o keyspace.Outcome, err error) {
+// lockAndRun locks the known keys and runs the unit.
+func (l *lockedKeys) lockAndRun(unit keyspace.Segment, keys [][]byte) (o keyspace.Outcome, err error) {
 	defer panics.Recover(&err) // Otherwise the transaction's locks would be renewed for ever.
 	if err = l.lockAll(keys); err == nil && l.Time == 0 {
-		l.Time, err = l.a.now(l.ctx)
+		l.Time, err = l.a.readShardClock(l.ctx)
 	}
 	if err != nil {
 		return o, err
 	}
 	c := command.Call{DB: l, Privileges: l.a.rights, Spread: l.Keyspace.Spread}
-	c.AllowMemory = func(script int) bool { return l.afford(script + len(c.Buf)) }
+	c.AllowMemory = func(script int) bool { return l.accountMemory(script + len(c.Buf)) }
 	if unit.Flags&keyspace.AllowLargeReply == 0 {
 		c.ReplyLimit = l.a.brief
 	}
@@ -130,8 +130,8 @@ func (l *lockedKeys) evaluate(unit keyspace.Segment, keys [][]byte) (o keyspace.
 	return o, err
 }
 
-// store writes the modified keys and reports whether there were any.
-func (l *lockedKeys) store() (bool, error) {
+// writeModifiedKeys writes the modified keys and reports whether there were any.
+func (l *lockedKeys) writeModifiedKeys() (bool, error) {
 	if l.a.rights&(catalog.UpdatePrivilege|catalog.DeletePrivilege) == 0 {
 		return false, nil // the only possible changes are expirations, which the shards handle
 	}
@@ -158,9 +158,9 @@ func (l *lockedKeys) store() (bool, error) {
 // publishTimeout is how long the messages of a committed transaction wait for a leader.
 const publishTimeout = 2 * time.Second
 
-// publish forwards messages at most once. If that fails, Run disconnects the subscribers. The
+// publishMessages forwards messages at most once. If that fails, Run disconnects the subscribers. The
 // idempotency key may be empty. Otherwise it is advanced to an unused evaluation.
-func (r *Runner) publish(ctx context.Context, messages []byte, key *wire.Idempotency) error {
+func (r *Runner) publishMessages(ctx context.Context, messages []byte, key *wire.Idempotency) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishTimeout)
 	defer cancel()
 	used := *key
@@ -195,7 +195,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		for attempt, at := 0, time.Now(); ctx.Err() == nil; attempt++ {
 			soon, cancel := context.WithTimeout(ctx, publishTimeout)
 			err := r.sendToHome(soon, &plan.Feed{Verb: plan.FeedMissed, Age: time.Since(at)}, wire.Idempotency{})
-			if cancel(); err == nil || pause(ctx, attempt) != nil {
+			if cancel(); err == nil || waitBeforeRetry(ctx, attempt) != nil {
 				break
 			}
 		}
@@ -204,19 +204,19 @@ func (r *Runner) Run(ctx context.Context) error {
 
 var askTime = keyspace.Segment{Commands: keyspace.AppendCommand(nil, "time")}.Append(nil)
 
-// now reads a shard's clock, in Unix milliseconds, for a unit that has not locked any keys.
-func (a *access) now(ctx context.Context) (int64, error) {
+// readShardClock reads a shard's clock, in Unix milliseconds, for a unit that has not locked any keys.
+func (a *access) readShardClock(ctx context.Context) (int64, error) {
 	d, err := shardOf(a.snap, keyspace.Home)
 	if err != nil {
 		return 0, err
 	}
-	answer, err := a.run(ctx, time.Time{}, d, plan.KeyspaceRun{Batch: askTime}, nil)
+	answer, err := a.runOnShard(ctx, time.Time{}, d, plan.KeyspaceRun{Batch: askTime}, nil)
 	if err != nil {
 		return 0, err
 	}
 	o, _, _ := keyspace.NextOutcome(answer)
-	if parts := elements(o.Replies); len(parts) == 2 {
-		return number(parts[0])*1000 + number(parts[1])/1000, nil
+	if parts := replyElements(o.Replies); len(parts) == 2 {
+		return replyNumber(parts[0])*1000 + replyNumber(parts[1])/1000, nil
 	}
 	return 0, keyspace.ErrMalformed
 }

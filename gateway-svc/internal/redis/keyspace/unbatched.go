@@ -21,14 +21,14 @@ func (b *batch) executeUnbatched(ctx context.Context, t *segment) {
 	}
 	var r route
 	unit := t.remaining()
-	if err := r.find(&b.access, unit); err != nil {
-		b.recordReply(t, len(t.Commands), failure(err))
+	if err := r.computeFor(&b.access, unit); err != nil {
+		b.recordReply(t, len(t.Commands), failureReply(err))
 		return
 	}
 	unit.Commands = unit.Commands[:r.size]
 	switch o, err := b.executeRoute(ctx, &r, unit); {
 	case err != nil:
-		b.recordReply(t, t.outcome.Done+len(unit.Commands), failure(err))
+		b.recordReply(t, t.outcome.Done+len(unit.Commands), failureReply(err))
 	case o.Stop == keyspace.Finished:
 		b.recordReply(t, t.outcome.Done+len(unit.Commands), o.Replies)
 	default:
@@ -42,28 +42,28 @@ func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Segmen
 	case echoed:
 		return keyspace.Outcome{Replies: r.args[1]}, nil
 	case byShard:
-		return b.byShard(ctx, r.cut(&b.access), unit.Flags), nil
+		return b.byShard(ctx, r.splitByShard(&b.access), unit.Flags), nil
 	case keyByKey:
 		return b.keyByKey(ctx, r, unit)
 	case allShards:
-		replies := b.sweep(ctx, r, unit, 0, catalog.VShards-1)
+		replies := b.runOnVShardRange(ctx, r, unit, 0, catalog.VShards-1)
 		if slices.ContainsFunc(replies, func(reply []byte) bool { return reply == nil }) {
 			return keyspace.Outcome{Stop: keyspace.Long}, nil
 		}
-		return keyspace.Outcome{Replies: b.merge(r, replies)}, nil
+		return keyspace.Outcome{Replies: b.mergeReplies(r, replies)}, nil
 	case transaction:
-		return b.transact(ctx, unit, new(wire.Idempotency))
+		return b.runTransaction(ctx, unit, new(wire.Idempotency))
 	}
 	switch o, err = b.sendUnbatched(ctx, deferDeadline(), r, r.shard, unit); {
 	case err == errDeferred: // nothing was executed, and only the listener knows whether the client is still connected
 		return keyspace.Outcome{Stop: keyspace.SendUnbatched}, nil
 	case err == nil && o.Stop == keyspace.Locks:
-		return b.transact(ctx, unit, new(wire.Idempotency))
+		return b.runTransaction(ctx, unit, new(wire.Idempotency))
 	case err == nil:
 		return o, nil
 	}
 	if err = b.refreshForRetry(ctx, err, b.attempt); err == nil {
-		err = r.find(&b.access, unit)
+		err = r.computeFor(&b.access, unit)
 	}
 	if b.attempt++; err != nil {
 		return o, err
@@ -73,13 +73,13 @@ func (b *batch) executeRoute(ctx context.Context, r *route, unit keyspace.Segmen
 
 func (b *batch) sendUnbatched(ctx context.Context, until time.Time, r *route, d *catalog.Shard, unit keyspace.Segment) (keyspace.Outcome, error) {
 	op := plan.KeyspaceRun{Batch: unit.Append(nil), Writes: b.writes && r.does&command.Writes != 0, Unbatched: true}
-	answer, err := b.run(ctx, until, d, op, new(wire.Idempotency))
+	answer, err := b.runOnShard(ctx, until, d, op, new(wire.Idempotency))
 	if err != nil {
 		return keyspace.Outcome{}, err
 	}
 	o, _, err := keyspace.NextOutcome(answer)
 	if err != nil {
-		return o, unknown(err)
+		return o, unknownOutcomeError(err)
 	}
 	return o, nil
 }
@@ -89,7 +89,7 @@ func (b *batch) sendUnbatched(ctx context.Context, until time.Time, r *route, d 
 // stop once the total exceeds maxReply.
 func (b *batch) askEach(flags keyspace.Flags, n int, f func(i int) int) {
 	if flags&keyspace.AllowLargeReply == 0 {
-		each(n, func(i int) { f(i) })
+		runConcurrently(n, func(i int) { f(i) })
 		return
 	}
 	for i, size := 0, 0; i < n && size <= b.maxReply; i++ {
@@ -101,7 +101,7 @@ func (b *batch) byShard(ctx context.Context, c *cut, flags keyspace.Flags) keysp
 	pieces, replies := make([]piece, len(c.commands)), make([][]byte, len(c.commands))
 	b.askEach(flags, len(pieces), func(i int) int {
 		pieces[i].command = c.commands[i]
-		b.replied.Add(-b.fork().fillGaps(ctx, flags, []*piece{&pieces[i]}, c.writes))
+		b.replied.Add(-b.shallowCopy().fillGaps(ctx, flags, []*piece{&pieces[i]}, c.writes))
 		replies[i] = pieces[i].reply
 		return len(replies[i])
 	})
@@ -119,7 +119,7 @@ func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Segment) (
 	var one route
 	for _, key := range r.keys {
 		try := keyspace.Segment{Flags: unit.Flags, Commands: r.withKey(key)}
-		if err = one.find(&b.access, try); err == nil {
+		if err = one.computeFor(&b.access, try); err == nil {
 			o, err = b.executeRoute(ctx, &one, try)
 		}
 		if err != nil || o.Stop != keyspace.Blocked {
@@ -130,16 +130,16 @@ func (b *batch) keyByKey(ctx context.Context, r *route, unit keyspace.Segment) (
 	return o, nil
 }
 
-// sweep executes a unit on all shards in a range of vshards and returns their replies. A reply is
+// runOnVShardRange executes a unit on all shards in a range of vshards and returns their replies. A reply is
 // nil if it needs the AllowLargeReply flag.
-func (b *batch) sweep(ctx context.Context, r *route, unit keyspace.Segment, first, last uint16) [][]byte {
+func (b *batch) runOnVShardRange(ctx context.Context, r *route, unit keyspace.Segment, first, last uint16) [][]byte {
 	shards := slices.DeleteFunc(slices.Clone(b.snap.Shards()), func(d catalog.Shard) bool { return d.First < first || d.Last > last })
 	if len(shards) == 0 {
-		return [][]byte{failure(dberr.New(dberr.NoLeader, "no shard owns vshard %d", first))}
+		return [][]byte{failureReply(dberr.New(dberr.NoLeader, "no shard owns vshard %d", first))}
 	}
 	replies := make([][][]byte, len(shards))
 	b.askEach(unit.Flags, len(shards), func(i int) (size int) {
-		replies[i] = b.fork().sweepAt(ctx, r, unit, &shards[i])
+		replies[i] = b.shallowCopy().sweepAt(ctx, r, unit, &shards[i])
 		for _, reply := range replies[i] {
 			size += len(reply)
 		}
@@ -156,18 +156,18 @@ func (b *batch) sweepAt(ctx context.Context, r *route, unit keyspace.Segment, d 
 		case err != nil:
 			if err = b.refreshForRetry(ctx, err, b.attempt); err == nil {
 				b.attempt++
-				return b.sweep(ctx, r, unit, d.First, d.Last)
+				return b.runOnVShardRange(ctx, r, unit, d.First, d.Last)
 			}
 		case o.Stop == keyspace.Finished:
 			return [][]byte{o.Replies}
 		case o.Stop == keyspace.Long:
 			return [][]byte{nil}
 		default:
-			err = pause(ctx, waited)
+			err = waitBeforeRetry(ctx, waited)
 		}
 		if err != nil {
-			return [][]byte{failure(err)}
+			return [][]byte{failureReply(err)}
 		}
 	}
-	return [][]byte{failure(errKeptLocked)}
+	return [][]byte{failureReply(errKeptLocked)}
 }

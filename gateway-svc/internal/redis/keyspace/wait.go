@@ -14,8 +14,8 @@ import (
 	"nodedb.internal/services/schema/plan"
 )
 
-// feed forwards an operation to the home shard, which keeps the pub/sub feeds.
-func (r *Runner) feed(ctx context.Context, op *plan.Feed) (answer []byte, err error) {
+// forwardFeedOp forwards an operation to the home shard, which keeps the pub/sub feeds.
+func (r *Runner) forwardFeedOp(ctx context.Context, op *plan.Feed) (answer []byte, err error) {
 	if op.Verb == plan.FeedPublish {
 		return nil, r.sendToHome(ctx, op, wire.Idempotency{})
 	}
@@ -33,15 +33,15 @@ func (r *Runner) sendToHome(ctx context.Context, op *plan.Feed, key wire.Idempot
 	if err != nil {
 		return err
 	}
-	_, _, err = r.exchange(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.ExecuteRequest{Idempotency: key})
-	if err != nil && uncertain(err) {
-		return unknown(err)
+	_, _, err = r.sendForBytes(ctx, time.Time{}, &router.Part{Shard: *d, VShard: keyspace.Home, Op: op}, &wire.ExecuteRequest{Idempotency: key})
+	if err != nil && mayHaveExecuted(err) {
+		return unknownOutcomeError(err)
 	}
 	return err
 }
 
-// await returns when a blocked command should be retried, or after op.Wait.
-func (a *access) await(ctx context.Context, op *plan.KeyspaceAwait) error {
+// awaitRetry returns when a blocked command should be retried, or after op.Wait.
+func (a *access) awaitRetry(ctx context.Context, op *plan.KeyspaceAwait) error {
 	vshards := []uint16{keyspace.Home}
 	if a.keyspace.Spread {
 		w, err := command.NewWaiting(op.Command)
