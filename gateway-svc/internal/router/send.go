@@ -49,11 +49,11 @@ func (r *Router) Snapshot() *catalog.Snapshot { return r.catalog.Current() }
 // Try sends req once to the leader of a shard, and passes the rows to sink. A read that any replica
 // may serve goes first to the replica in this process, if there is one.
 func (r *Router) Try(ctx context.Context, d *catalog.Shard, req *wire.ExecuteRequest, sink func(*value.Batch) error) (*wire.ExecuteReply, error) {
-	node := r.leader(d)
+	node := r.chooseNode(d)
 	if node == "" {
 		return nil, errNoReplica(d)
 	}
-	address(ctx, req, d)
+	addressRequest(ctx, req, d)
 	if here := r.localReplica(d); here != "" && here != node && anyReplicaMayServe(req) {
 		reply, err := r.directory.Storage(here).Execute(ctx, req, sink)
 		switch dberr.CodeOf(err) {
@@ -74,8 +74,8 @@ func errNoReplica(d *catalog.Shard) error {
 	return dberr.New(dberr.NoLeader, "shard %d has no replica", d.ID)
 }
 
-// address sets the target shard and the remaining timeout in req.
-func address(ctx context.Context, req *wire.ExecuteRequest, d *catalog.Shard) {
+// addressRequest sets the target shard and the remaining timeout in req.
+func addressRequest(ctx context.Context, req *wire.ExecuteRequest, d *catalog.Shard) {
 	req.Shard, req.Epoch = d.ID, d.Epoch
 	req.TimeoutMS = wire.MaxTimeoutMS
 	if t, ok := ctx.Deadline(); ok {
@@ -96,7 +96,7 @@ func (r *Router) localReplica(d *catalog.Shard) string {
 // anyReplicaMayServe reports whether any replica may serve a request. That is true for a read of the newest
 // state outside a transaction.
 func anyReplicaMayServe(req *wire.ExecuteRequest) bool {
-	return req.ReadTS == 0 && req.Txn.ID == (plan.TxnID{}) && req.Txn.Snapshot == 0 && reads(req.Op) && !req.Op.About().AtLeader
+	return req.ReadTS == 0 && req.Txn.ID == (plan.TxnID{}) && req.Txn.Snapshot == 0 && isReadOnly(req.Op) && !req.Op.About().AtLeader
 }
 
 // Send sends req to the leader of the shard that owns p.VShard. It retries until the deadline as
@@ -123,7 +123,7 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 	for attempt := 0; ; attempt++ {
 		req.Op = p.Op
 		reply, err := r.Try(ctx, d, req, pass)
-		lost := reads(p.Op) && dberr.CodeOf(err).Safety() == dberr.Unknown
+		lost := isReadOnly(p.Op) && dberr.CodeOf(err).Safety() == dberr.Unknown
 		if err == nil || streamed || !IsRetryable(err) && !lost || !until.IsZero() && time.Now().After(until) {
 			return reply, err
 		}
@@ -148,8 +148,8 @@ func (r *Router) SendUntil(ctx context.Context, until time.Time, p *Part, req *w
 	}
 }
 
-// reads reports whether an operation neither writes nor locks.
-func reads(op plan.Op) bool { return op.About().Class == plan.Reads }
+// isReadOnly reports whether an operation neither writes nor locks.
+func isReadOnly(op plan.Op) bool { return op.About().Class == plan.Reads }
 
 // IsRetryable reports whether an error is temporary and proves that nothing was executed, so that the
 // request can be retried.
@@ -161,9 +161,9 @@ func IsRetryable(err error) bool {
 	return false
 }
 
-// leader returns the node to send to: the last known leader or, while that is unreachable, another
+// chooseNode returns the node to send to: the last known leader or, while that is unreachable, another
 // replica, which may know the new leader.
-func (r *Router) leader(d *catalog.Shard) string {
+func (r *Router) chooseNode(d *catalog.Shard) string {
 	r.mu.RLock()
 	h, ok := r.hints[d.ID]
 	r.mu.RUnlock()
@@ -174,10 +174,10 @@ func (r *Router) leader(d *catalog.Shard) string {
 	if ok && d.On(h.node) {
 		node = h.node
 	}
-	if r.connected(node) {
+	if r.isReachable(node) {
 		return node
 	}
-	if next := r.nextReplica(d, node); r.connected(next) {
+	if next := r.nextReplica(d, node); r.isReachable(next) {
 		return next
 	}
 	return node
@@ -188,15 +188,15 @@ func (r *Router) leader(d *catalog.Shard) string {
 func (r *Router) nextReplica(d *catalog.Shard, node string) string {
 	i := slices.Index(d.Replicas, node)
 	for n := 1; n < len(d.Replicas); n++ {
-		if next := d.Replicas[(i+n)%len(d.Replicas)]; r.connected(next) {
+		if next := d.Replicas[(i+n)%len(d.Replicas)]; r.isReachable(next) {
 			return next
 		}
 	}
 	return d.Replicas[(i+1)%len(d.Replicas)]
 }
 
-// connected reports whether a node is believed to be reachable.
-func (r *Router) connected(node string) bool {
+// isReachable reports whether a node is believed to be reachable.
+func (r *Router) isReachable(node string) bool {
 	c, ok := r.directory.(interface{ Connected(node string) bool })
 	return !ok || c.Connected(node)
 }
@@ -210,7 +210,7 @@ func (r *Router) updateHint(d *catalog.Shard, node string, err error) {
 	}
 	switch e.Code {
 	case dberr.NotLeader:
-		if d.On(e.Leader) && (e.Leader == node || r.connected(e.Leader)) {
+		if d.On(e.Leader) && (e.Leader == node || r.isReachable(e.Leader)) {
 			r.followRedirect(d, node, hint{e.Leader, e.LeaderTerm})
 			return
 		}
@@ -221,7 +221,7 @@ func (r *Router) updateHint(d *catalog.Shard, node string, err error) {
 	next := r.nextReplica(d, node)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h, ok := r.hints[d.ID]; !ok || h.node == node || !r.connected(h.node) {
+	if h, ok := r.hints[d.ID]; !ok || h.node == node || !r.isReachable(h.node) {
 		r.hints[d.ID] = hint{next, h.term}
 	}
 }
@@ -240,7 +240,7 @@ func (r *Router) followRedirect(d *catalog.Shard, node string, named hint) {
 // former leader first.
 func (r *Router) Learn(l *wire.Leaderships) {
 	for _, s := range l.Shards {
-		r.learn(s.Shard, l.Node, s.Term)
+		r.recordLeader(s.Shard, l.Node, s.Term)
 	}
 }
 
@@ -262,7 +262,7 @@ func (r *Router) Follow(ctx context.Context, t *liveness.Tracker) error {
 	}
 }
 
-func (r *Router) learn(shard uint32, node string, term uint64) {
+func (r *Router) recordLeader(shard uint32, node string, term uint64) {
 	if node == "" {
 		return
 	}

@@ -54,7 +54,7 @@ func PartsAfterSplit(snap *catalog.Snapshot, p *Part) []Part {
 	return parts
 }
 
-func owner(snap *catalog.Snapshot, vshard uint16) (*catalog.Shard, error) {
+func shardOfVShard(snap *catalog.Snapshot, vshard uint16) (*catalog.Shard, error) {
 	d := snap.ShardOf(vshard)
 	if d == nil {
 		return nil, dberr.New(dberr.NoLeader, "no shard owns vshard %d", vshard)
@@ -74,7 +74,7 @@ func byItem(snap *catalog.Snapshot, op plan.Named) ([]Part, error) {
 		return nil, nil
 	}
 	v0, bytes := items.At(0)
-	first, err := owner(snap, v0)
+	first, err := shardOfVShard(snap, v0)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func byItem(snap *catalog.Snapshot, op plan.Named) ([]Part, error) {
 	var lists []list
 	for i := range count {
 		v, _ := items.At(i)
-		d, err := owner(snap, v)
+		d, err := shardOfVShard(snap, v)
 		if err != nil {
 			return nil, err
 		}
@@ -157,7 +157,7 @@ func byVShard(snap *catalog.Snapshot, op plan.Op, vshards []uint16) ([]Part, err
 		if n := len(parts); n > 0 && v <= parts[n-1].Shard.Last {
 			continue
 		}
-		d, err := owner(snap, v)
+		d, err := shardOfVShard(snap, v)
 		if err != nil {
 			return nil, err
 		}

@@ -89,14 +89,14 @@ func TestSplitOfScans(t *testing.T) {
 func TestHintsKeepTheNewestLeader(t *testing.T) {
 	r := New(nil, &catalog.Follower{})
 	d := &catalog.Shard{ID: 1, Replicas: []string{"n1", "n2", "n3"}}
-	r.learn(1, "n2", 5)
-	r.learn(1, "n3", 4)
-	r.learn(1, "", 9)
-	if got := r.leader(d); got != "n2" {
+	r.recordLeader(1, "n2", 5)
+	r.recordLeader(1, "n3", 4)
+	r.recordLeader(1, "", 9)
+	if got := r.chooseNode(d); got != "n2" {
 		t.Errorf("the leader is %q, want n2", got)
 	}
 	d.Replicas = []string{"n1", "n3"}
-	if got := r.leader(d); got != "n1" {
+	if got := r.chooseNode(d); got != "n1" {
 		t.Errorf("a leader that has moved away is still asked: %q", got)
 	}
 }
@@ -121,8 +121,8 @@ func TestReplicasAreAskedInTurn(t *testing.T) {
 		{dberr.New(dberr.ConnectionFailure, "broke"), "n2"},
 		{byNow, "n2"},
 	} {
-		r.updateHint(d, r.leader(d), c.err)
-		if got := r.leader(d); got != c.want {
+		r.updateHint(d, r.chooseNode(d), c.err)
+		if got := r.chooseNode(d); got != c.want {
 			t.Errorf("step %d, after %v: %s, want %s", i, c.err, got, c.want)
 		}
 	}

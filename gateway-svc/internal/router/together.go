@@ -19,7 +19,7 @@ type Group struct {
 func (r *Router) ByNode(parts []Part) []Group {
 	var groups []Group
 	for i := range parts {
-		node := r.leader(&parts[i].Shard)
+		node := r.chooseNode(&parts[i].Shard)
 		at := slices.IndexFunc(groups, func(g Group) bool { return g.node == node && len(g.Parts) < wire.MaxTogether })
 		if at < 0 {
 			at = len(groups)
@@ -50,7 +50,7 @@ func (r *Router) TryTogether(ctx context.Context, g Group, req *wire.ExecuteRequ
 	case g.node == "":
 		err = errNoReplica(&first.Shard)
 	default:
-		address(ctx, req, &first.Shard)
+		addressRequest(ctx, req, &first.Shard)
 		_, err = r.directory.Storage(g.node).Execute(ctx, req, sink)
 	}
 	return err
