@@ -103,7 +103,7 @@ func (c *Cache) takeCached(q *Sequence, n int64, began time.Time) (r Range, d *d
 	}
 	over := h.now.Count+h.ahead.Count > 0 && !began.Before(h.sent.Add(sequence.Lease))
 	if !over {
-		if r = h.cut(n); r.Count > 0 && (h.ahead.Count > 0 || h.now.Count >= h.size/2) {
+		if r = h.takeValues(n); r.Count > 0 && (h.ahead.Count > 0 || h.now.Count >= h.size/2) {
 			return r, nil
 		}
 	}
@@ -113,13 +113,13 @@ func (c *Cache) takeCached(q *Sequence, n int64, began time.Time) (r Range, d *d
 			count = max(h.nextRangeSize(q), n-r.Count)
 		}
 		h.draw = &draw{done: make(chan struct{})}
-		go c.fetch(q, h, h.draw, count)
+		go c.fetchValues(q, h, h.draw, count)
 	}
 	return r, h.draw
 }
 
-// fetch repeats an allocation until it gets a usable response, and caches the values.
-func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
+// fetchValues repeats an allocation until it gets a usable response, and caches the values.
+func (c *Cache) fetchValues(q *Sequence, h *held, d *draw, count int64) {
 	for attempt := 0; ; attempt++ {
 		sent := time.Now()
 		var r Range
@@ -127,15 +127,15 @@ func (c *Cache) fetch(q *Sequence, h *held, d *draw, count int64) {
 			r, err = c.drawer.Allocate(c.ctx, q.ID, count)
 			return err
 		})
-		if (!lost(err) || c.ctx.Err() != nil) && c.completeDraw(q, h, d, sent, count, r, err) {
+		if (!isResponseLost(err) || c.ctx.Err() != nil) && c.completeDraw(q, h, d, sent, count, r, err) {
 			return
 		}
 		backoff.Sleep(c.ctx, backoff.Delay(attempt, 2*time.Millisecond, 200*time.Millisecond))
 	}
 }
 
-// lost reports whether err means that the response was lost.
-func lost(err error) bool {
+// isResponseLost reports whether err means that the response was lost.
+func isResponseLost(err error) bool {
 	switch dberr.CodeOf(err) {
 	case dberr.ConnectionFailure, dberr.StatementCompletionUnknown:
 		return true

@@ -24,8 +24,8 @@ type held struct {
 	draw       *draw     // allocation in flight, or nil
 }
 
-// cut removes up to n values from the front.
-func (h *held) cut(n int64) Range {
+// takeValues removes up to n values from the front.
+func (h *held) takeValues(n int64) Range {
 	if h.now.Count == 0 && h.ahead.Count > 0 {
 		h.now, h.ahead = h.ahead, Range{}
 	}

@@ -42,7 +42,7 @@ func Read(list []ast.SequenceOption, identity bool) (Change, int, error) {
 // Create returns the options of a new sequence and its first value, which is START unless RESTART
 // is given. t is the type of the identity column, or Int8.
 func (c Change) Create(t value.Kind) (Options, int64, error) {
-	if lo, hi := bounds(t); lo == hi {
+	if lo, hi := typeBounds(t); lo == hi {
 		return Options{}, 0, dberr.New(dberr.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
 	}
 	return c.apply(Options{Type: t, Increment: 1, Cache: 1}, true, 0)
@@ -60,16 +60,16 @@ func (c Change) apply(o Options, created bool, last int64) (Options, int64, erro
 	fail := func(format string, args ...any) (Options, int64, error) {
 		return Options{}, 0, dberr.New(dberr.InvalidParameterValue, format, args...)
 	}
-	oldLo, oldHi := bounds(o.Type)
+	oldLo, oldHi := typeBounds(o.Type)
 	if as := c["as"]; as != nil {
 		t, _ := value.TypeByName(as.Type.Name)
 		o.Type = t.Kind
 	}
-	lo, hi := bounds(o.Type)
+	lo, hi := typeBounds(o.Type)
 	if lo == hi {
 		return fail("sequence type must be smallint, integer, or bigint")
 	}
-	if err := c.number("increment", &o.Increment); err != nil {
+	if err := c.parseOption("increment", &o.Increment); err != nil {
 		return Options{}, 0, err
 	}
 	if o.Increment == 0 {
@@ -93,10 +93,10 @@ func (c Change) apply(o Options, created bool, last int64) (Options, int64, erro
 			o.Min = 1
 		}
 	}
-	if err := c.number("maxvalue", &o.Max); err != nil {
+	if err := c.parseOption("maxvalue", &o.Max); err != nil {
 		return Options{}, 0, err
 	}
-	if err := c.number("minvalue", &o.Min); err != nil {
+	if err := c.parseOption("minvalue", &o.Min); err != nil {
 		return Options{}, 0, err
 	}
 	name := value.FormatType(value.Of(o.Type))
@@ -114,22 +114,22 @@ func (c Change) apply(o Options, created bool, last int64) (Options, int64, erro
 			o.Start = o.Max
 		}
 	}
-	if err := c.number("start", &o.Start); err != nil {
+	if err := c.parseOption("start", &o.Start); err != nil {
 		return Options{}, 0, err
 	}
-	if err := within("START", o.Start, &o); err != nil {
+	if err := checkBounds("START", o.Start, &o); err != nil {
 		return Options{}, 0, err
 	}
 	if created || c["restart"] != nil {
 		last = o.Start
 	}
-	if err := c.number("restart", &last); err != nil {
+	if err := c.parseOption("restart", &last); err != nil {
 		return Options{}, 0, err
 	}
-	if err := within("RESTART", last, &o); err != nil {
+	if err := checkBounds("RESTART", last, &o); err != nil {
 		return Options{}, 0, err
 	}
-	if err := c.number("cache", &o.Cache); err != nil {
+	if err := c.parseOption("cache", &o.Cache); err != nil {
 		return Options{}, 0, err
 	}
 	if o.Cache <= 0 {
@@ -138,8 +138,8 @@ func (c Change) apply(o Options, created bool, last int64) (Options, int64, erro
 	return o, last, nil
 }
 
-// number parses the value of an option, if the option is present and has one.
-func (c Change) number(name string, into *int64) error {
+// parseOption parses the value of an option, if the option is present and has one.
+func (c Change) parseOption(name string, into *int64) error {
 	o := c[name]
 	if o == nil || o.Value == nil {
 		return nil
@@ -151,8 +151,8 @@ func (c Change) number(name string, into *int64) error {
 	return err
 }
 
-// within rejects a value outside the sequence's bounds.
-func within(what string, v int64, o *Options) error {
+// checkBounds rejects a value outside the sequence's bounds.
+func checkBounds(what string, v int64, o *Options) error {
 	switch {
 	case v < o.Min:
 		return dberr.New(dberr.InvalidParameterValue, "%s value (%d) cannot be less than MINVALUE (%d)", what, v, o.Min)
@@ -162,9 +162,9 @@ func within(what string, v int64, o *Options) error {
 	return nil
 }
 
-// bounds returns the minimum and maximum of a type. They are equal for a type that a sequence
+// typeBounds returns the minimum and maximum of a type. They are equal for a type that a sequence
 // cannot have.
-func bounds(t value.Kind) (lo, hi int64) {
+func typeBounds(t value.Kind) (lo, hi int64) {
 	switch t {
 	case value.Int2:
 		return math.MinInt16, math.MaxInt16
