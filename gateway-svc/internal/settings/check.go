@@ -11,12 +11,12 @@ import (
 	"nodedb.internal/services/sql/value/timetext"
 )
 
-func invalid(p *Param, v string) error {
+func invalidValueError(p *Param, v string) error {
 	return dberr.New(dberr.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", p.Name, v)
 }
 
-// boolean validates a Boolean as PostgreSQL does, including unique prefixes.
-func boolean(p *Param, v string) (string, error) {
+// checkBoolean validates a Boolean as PostgreSQL does, including unique prefixes.
+func checkBoolean(p *Param, v string) (string, error) {
 	b, ok := Bool(v)
 	switch {
 	case !ok:
@@ -29,7 +29,7 @@ func boolean(p *Param, v string) (string, error) {
 
 // withoutOIDs accepts default_with_oids = off, which old dumps set at their start.
 func withoutOIDs(p *Param, v string) (string, error) {
-	v, err := boolean(p, v)
+	v, err := checkBoolean(p, v)
 	if v == "on" {
 		return "", dberr.New(dberr.FeatureNotSupported, "tables declared WITH OIDS are not supported")
 	}
@@ -78,14 +78,14 @@ func oneOf(groups ...string) func(*Param, string) (string, error) {
 	}
 }
 
-// integer returns a check for integers within the given bounds.
-func integer(low, high int64) func(*Param, string) (string, error) {
+// checkIntegerRange returns a check for integers within the given bounds.
+func checkIntegerRange(low, high int64) func(*Param, string) (string, error) {
 	return func(p *Param, v string) (string, error) {
 		n, err := strconv.ParseInt(strings.TrimSpace(v), 0, 64)
 		if err != nil {
 			f, ferr := strconv.ParseFloat(strings.TrimSpace(v), 64)
 			if ferr != nil {
-				return "", invalid(p, v)
+				return "", invalidValueError(p, v)
 			}
 			n = int64(f)
 		}
@@ -120,8 +120,8 @@ func Duration(v string) (time.Duration, bool) {
 	return time.Duration(f * float64(unit)), true
 }
 
-// duration validates a duration and returns it in PostgreSQL's shortest form.
-func duration(p *Param, v string) (string, error) {
+// checkDurationSetting validates a duration and returns it in PostgreSQL's shortest form.
+func checkDurationSetting(p *Param, v string) (string, error) {
 	return checkDuration(p, v, (1<<31-1)*time.Millisecond)
 }
 
@@ -152,7 +152,7 @@ func durationOrNever(p *Param, v string) (string, error) {
 	if strings.TrimSpace(v) == "-1" {
 		return "-1", nil
 	}
-	return duration(p, v)
+	return checkDurationSetting(p, v)
 }
 
 // formatDuration formats a duration in the largest unit that divides it.
@@ -171,8 +171,8 @@ func formatDuration(d time.Duration) string {
 	return strconv.FormatInt(d.Milliseconds(), 10) + "ms"
 }
 
-// memory validates a size, by default in kB, and returns it in its shortest form.
-func memory(p *Param, v string) (string, error) { return checkMemory(p, v, 64) }
+// checkMemorySetting validates a size, by default in kB, and returns it in its shortest form.
+func checkMemorySetting(p *Param, v string) (string, error) { return checkMemory(p, v, 64) }
 
 // memoryFrom is memory with another minimum.
 func memoryFrom(minKB int64) func(*Param, string) (string, error) {
@@ -223,7 +223,7 @@ func Memory(v string) (kb int64, ok bool) {
 	return int64(f * unit), true
 }
 
-func zone(_ *Param, v string) (string, error) {
+func checkTimeZone(_ *Param, v string) (string, error) {
 	loc, err := value.ParseZoneSetting(v)
 	if err != nil {
 		return "", err
@@ -254,33 +254,33 @@ func dateStyle(now, v string) (string, error) {
 	return style.String() + ", " + order.String(), nil
 }
 
-func encoding(p *Param, v string) (string, error) {
+func checkEncoding(p *Param, v string) (string, error) {
 	e, err := charset.Lookup(v)
 	switch {
 	case err != nil:
 		return "", err
 	case e == nil:
-		return "", invalid(p, v)
+		return "", invalidValueError(p, v)
 	}
 	return e.Name(), nil
 }
 
 // onlyOn validates a Boolean parameter that cannot be switched off.
 func onlyOn(p *Param, v string) (string, error) {
-	s, err := boolean(p, v)
+	s, err := checkBoolean(p, v)
 	if err == nil && s != "on" {
 		return "", dberr.New(dberr.FeatureNotSupported, "parameter \"%s\" cannot be switched off", p.Name)
 	}
 	return s, err
 }
 
-// isolation validates an isolation level.
-func isolation(p *Param, v string) (string, error) {
+// checkIsolation validates an isolation level.
+func checkIsolation(p *Param, v string) (string, error) {
 	return oneOf("read committed", "read uncommitted", "repeatable read", "serializable")(p, v)
 }
 
-// printable replaces bytes that are not printable ASCII, as PostgreSQL does for application_name.
-func printable(_ *Param, v string) (string, error) {
+// replaceUnprintable replaces bytes that are not printable ASCII, as PostgreSQL does for application_name.
+func replaceUnprintable(_ *Param, v string) (string, error) {
 	b := []byte(v)
 	for i, c := range b {
 		if c < 0x20 || c > 0x7e {
