@@ -2,13 +2,13 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// alter reads ALTER.
-func (p *parser) alter() ast.Stmt {
-	at := p.here()
+// parseAlter reads ALTER.
+func (p *parser) parseAlter() ast.Stmt {
+	at := p.currentOffset()
 	p.next()
 	switch p.k {
 	case kwTable, kwView, kwIndex, kwSequence:
-		t := ast.ObjectType(upper(p.consume()))
+		t := ast.ObjectType(joinUpper(p.consume()))
 		return p.alterRelation(at, t)
 	case kwMaterialized:
 		p.next()
@@ -34,10 +34,10 @@ func (p *parser) alter() ast.Stmt {
 	case kwSchema:
 		return p.alterSchema(at)
 	case kwDatabase:
-		t := ast.ObjectType(upper(p.tok().str))
+		t := ast.ObjectType(joinUpper(p.tok().str))
 		if p.peek(2) == kwRename && p.peek(3) == kwTo {
 			p.next()
-			r := &ast.Rename{At: at, Type: t, Name: p.name()}
+			r := &ast.Rename{At: at, Type: t, Name: p.parseName()}
 			p.next()
 			p.next()
 			r.To = p.colID()
@@ -47,10 +47,10 @@ func (p *parser) alter() ast.Stmt {
 			p.next()
 			s := &ast.AlterDatabase{At: at, Name: p.colID()}
 			p.accept2(kwOwner, kwTo)
-			s.Owner = p.role()
+			s.Owner = p.parseRole()
 			return s
 		}
-		return p.unsupported(at, "ALTER "+string(t))
+		return p.skipUnsupported(at, "ALTER "+string(t))
 	case kwPolicy:
 		return p.alterPolicy(at)
 	case kwType, kwDomain:
@@ -70,33 +70,33 @@ func (p *parser) alter() ast.Stmt {
 		if p.acceptCollection() {
 			return p.alterRelation(at, "COLLECTION")
 		}
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
-	return p.unsupported(at, "ALTER "+p.objectWords())
+	return p.skipUnsupported(at, "ALTER "+p.objectWords())
 }
 
 // alterRelation reads the rest of ALTER TABLE, VIEW, INDEX and similar statements, after the object
 // type.
 func (p *parser) alterRelation(at ast.At, t ast.ObjectType) ast.Stmt {
 	if p.k == kwAll && p.peek(1) == kwIn {
-		return p.unsupported(at, "ALTER "+string(t)+" ALL IN TABLESPACE")
+		return p.skipUnsupported(at, "ALTER "+string(t)+" ALL IN TABLESPACE")
 	}
 	s := &ast.AlterTable{At: at, Type: t}
 	s.IfExists = p.ifExists()
 	if t == "SEQUENCE" {
-		s.Name = p.name()
+		s.Name = p.parseName()
 	} else {
-		r := p.relation()
+		r := p.parseRelation()
 		s.Name, s.Only = r.Name, r.Only
 	}
 	if p.k == kwRename {
-		return p.rename(s)
+		return p.parseRename(s)
 	}
 	if t == "SEQUENCE" && p.k != kwOwner && p.k != kwSet {
 		q := &ast.AlterSequence{At: at, Name: s.Name, IfExists: s.IfExists}
 		if q.Options = p.sequenceOptions(); q.Options == nil {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		return q
 	}
@@ -108,8 +108,8 @@ func (p *parser) alterRelation(at ast.At, t ast.ObjectType) ast.Stmt {
 	}
 }
 
-// rename reads RENAME.
-func (p *parser) rename(s *ast.AlterTable) ast.Stmt {
+// parseRename reads RENAME.
+func (p *parser) parseRename(s *ast.AlterTable) ast.Stmt {
 	r := &ast.Rename{At: s.At, Type: s.Type, Name: s.Name, IfExists: s.IfExists}
 	p.next()
 	switch {
@@ -128,7 +128,7 @@ func (p *parser) rename(s *ast.AlterTable) ast.Stmt {
 
 // alterAction reads one clause of ALTER TABLE.
 func (p *parser) alterAction(t ast.ObjectType) ast.AlterAction {
-	a := ast.AlterAction{At: p.here()}
+	a := ast.AlterAction{At: p.currentOffset()}
 	switch p.k {
 	case kwAdd:
 		p.next()
@@ -142,7 +142,7 @@ func (p *parser) alterAction(t ast.ObjectType) ast.AlterAction {
 	case kwOwner:
 		p.next()
 		p.expect(kwTo)
-		a.Kind, a.Name = ast.OwnerTo, p.role()
+		a.Kind, a.Name = ast.OwnerTo, p.parseRole()
 	case kwValidate:
 		p.next()
 		p.expect(kwConstraint)
@@ -159,7 +159,7 @@ func (p *parser) alterAction(t ast.ObjectType) ast.AlterAction {
 			p.alterOther(&a)
 		}
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	return a
 }
@@ -222,7 +222,7 @@ func (p *parser) alterDrop(a *ast.AlterAction) {
 	}
 	a.IfExists = p.ifExists()
 	a.Name = p.colID()
-	a.Cascade = p.cascade()
+	a.Cascade = p.parseCascade()
 }
 
 // alterSet reads a SET clause that applies to the whole table.
@@ -246,7 +246,7 @@ func (p *parser) alterSet(a *ast.AlterAction) {
 	case kwWith, kwWithout, kwAccess:
 		p.alterOther(a)
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 }
 
@@ -255,7 +255,7 @@ func (p *parser) alterColumn(a *ast.AlterAction) {
 	if p.k == kwConstraint {
 		start := p.tok().start
 		p.next()
-		c := ast.Constraint{At: p.here(), Kind: ast.ForeignKey, Name: p.colID()}
+		c := ast.Constraint{At: p.currentOffset(), Kind: ast.ForeignKey, Name: p.colID()}
 		p.constraintTail(&c)
 		a.Kind, a.Name, a.Constraint, a.Text = ast.AlterConstraint, c.Name, &c, p.text[start:p.prevEnd()]
 		return
@@ -281,16 +281,16 @@ func (p *parser) alterColumn(a *ast.AlterAction) {
 			p.next()
 			a.IfExists = p.ifExists()
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	case kwType:
 		p.next()
 		p.alterType(a)
 	case kwAdd:
 		p.next()
-		c := ast.Constraint{At: p.here(), Kind: ast.IdentityConstraint}
+		c := ast.Constraint{At: p.currentOffset(), Kind: ast.IdentityConstraint}
 		p.expect(kwGenerated)
-		c.Always = p.always()
+		c.Always = p.parseAlwaysOrByDefault()
 		p.expect(kwAs)
 		p.expect(kwIdentity)
 		c.Seq = p.identitySequence()
@@ -306,7 +306,7 @@ func (p *parser) alterColumn(a *ast.AlterAction) {
 		switch p.k {
 		case kwDefault:
 			p.next()
-			a.Kind, a.Expr = ast.SetDefault, p.expr()
+			a.Kind, a.Expr = ast.SetDefault, p.parseExpr()
 		case kwNot:
 			p.next()
 			p.expect(kwNull)
@@ -317,7 +317,7 @@ func (p *parser) alterColumn(a *ast.AlterAction) {
 			p.alterType(a)
 		case kwStatistics:
 			p.next()
-			at := p.here()
+			at := p.currentOffset()
 			a.Kind, a.Expr = ast.SetStatistics, &ast.Literal{At: at, Kind: ast.IntLiteral, Int: int32(p.signedInt())}
 		case kwStorage:
 			p.next()
@@ -325,27 +325,27 @@ func (p *parser) alterColumn(a *ast.AlterAction) {
 		case '(', kwCompression:
 			p.alterOther(a)
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	case kwRestart:
 		a.Kind, a.Seq = ast.SetIdentity, p.identityOptions()
 	case kwReset, kwOptions:
 		p.alterOther(a)
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 }
 
 // alterType reads the type of ALTER COLUMN TYPE.
 func (p *parser) alterType(a *ast.AlterAction) {
 	a.Kind = ast.SetType
-	d := &ast.ColumnDef{At: p.here(), Name: a.Name, Type: p.typeName()}
+	d := &ast.ColumnDef{At: p.currentOffset(), Name: a.Name, Type: p.typeName()}
 	if p.accept(kwCollate) {
 		n := p.anyName()
 		d.Collation = &n
 	}
 	a.Column = d
 	if p.accept(kwUsing) {
-		a.Expr = p.expr()
+		a.Expr = p.parseExpr()
 	}
 }

@@ -2,8 +2,8 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// audit reads AUDIT. second is the word that follows it.
-func (p *parser) audit(at ast.At, second string) ast.Stmt {
+// parseAudit reads AUDIT. second is the word that follows it.
+func (p *parser) parseAudit(at ast.At, second string) ast.Stmt {
 	s := &ast.Audit{At: at}
 	p.next()
 	switch second {
@@ -14,10 +14,10 @@ func (p *parser) audit(at ast.At, second string) ast.Stmt {
 		p.next()
 		if s.Level = second; p.accept(kwOn) {
 			p.accept(kwTable)
-			s.Table = new(p.name())
+			s.Table = new(p.parseName())
 		}
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	return s
 }
@@ -36,7 +36,7 @@ func (p *parser) showAudit(at ast.At) ast.Stmt {
 	s := &ast.ShowAudit{At: at, Chain: p.k == kwChain, Limit: -1}
 	if p.next(); !s.Chain && p.accept(kwLimit) {
 		if p.k != tInt {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		s.Limit = p.signedInt()
 	}

@@ -5,21 +5,21 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// copy reads COPY.
-func (p *parser) copy() ast.Stmt {
-	s := &ast.Copy{At: p.here()}
+// parseCopy reads COPY.
+func (p *parser) parseCopy() ast.Stmt {
+	s := &ast.Copy{At: p.currentOffset()}
 	p.next()
 	if p.k == '(' {
 		p.next()
-		s.Query = p.preparable()
+		s.Query = p.parsePreparable()
 		p.expect(')')
 		p.expect(kwTo)
 	} else {
 		if p.k == kwBinary {
-			s.Options = append(s.Options, wordOption(p.here(), "format", "binary"))
+			s.Options = append(s.Options, wordOption(p.currentOffset(), "format", "binary"))
 			p.next()
 		}
-		n := p.name()
+		n := p.parseName()
 		s.Table = &n
 		s.Columns = p.optColumnList()
 		if s.From = p.accept(kwFrom); !s.From {
@@ -27,7 +27,7 @@ func (p *parser) copy() ast.Stmt {
 		}
 	}
 	program := p.k == kwProgram
-	at := p.here()
+	at := p.currentOffset()
 	if program {
 		p.next()
 	}
@@ -43,12 +43,12 @@ func (p *parser) copy() ast.Stmt {
 		}
 		p.next()
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	if s.Table != nil && (p.k == kwDelimiters || p.k == kwUsing) {
 		p.accept(kwUsing)
 		p.expect(kwDelimiters)
-		s.Options = append(s.Options, ast.Option{At: p.here(), Name: "delimiter", Value: p.stringLiteral()})
+		s.Options = append(s.Options, ast.Option{At: p.currentOffset(), Name: "delimiter", Value: p.stringLiteral()})
 	}
 	p.accept(kwWith)
 	if p.accept('(') {
@@ -63,11 +63,11 @@ func (p *parser) copy() ast.Stmt {
 		p.oldCopyOptions(s)
 	}
 	if s.Table != nil && p.k == kwWhere {
-		at := p.here()
+		at := p.currentOffset()
 		p.next()
-		s.Where = p.expr()
+		s.Where = p.parseExpr()
 		if !s.From && p.failed == nil {
-			p.stop(dberr.New(dberr.SyntaxError, "WHERE clause not allowed with COPY TO").At(charPos(p.text, int(at))))
+			p.stopWithError(dberr.New(dberr.SyntaxError, "WHERE clause not allowed with COPY TO").At(charPos(p.text, int(at))))
 		}
 	}
 	return s
@@ -79,7 +79,7 @@ func wordOption(at ast.At, name, word string) ast.Option {
 
 // copyOption reads one option in parentheses.
 func (p *parser) copyOption() ast.Option {
-	o := ast.Option{At: p.here(), Name: p.colLabel()}
+	o := ast.Option{At: p.currentOffset(), Name: p.colLabel()}
 	switch p.k {
 	case '*':
 		p.next()
@@ -105,7 +105,7 @@ func (p *parser) copyOption() ast.Option {
 // oldCopyOptions reads COPY options in the syntax from before PostgreSQL 9.0.
 func (p *parser) oldCopyOptions(s *ast.Copy) {
 	for p.failed == nil {
-		at := p.here()
+		at := p.currentOffset()
 		o := ast.Option{At: at, Name: p.tok().str}
 		switch p.k {
 		case kwBinary, kwCsv:

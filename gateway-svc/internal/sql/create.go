@@ -7,9 +7,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// create reads CREATE.
-func (p *parser) create() ast.Stmt {
-	at := p.here()
+// parseCreate reads CREATE.
+func (p *parser) parseCreate() ast.Stmt {
+	at := p.currentOffset()
 	p.next()
 	replace := false
 	if p.k == kwOr {
@@ -20,7 +20,7 @@ func (p *parser) create() ast.Stmt {
 	if replace {
 		return p.createReplaceable(at)
 	}
-	persistence := p.persistence()
+	persistence := p.parsePersistence()
 	switch p.k {
 	case kwTable:
 		return p.createTable(at, persistence, false)
@@ -30,7 +30,7 @@ func (p *parser) create() ast.Stmt {
 		p.next()
 		s := &ast.CreateSequence{At: at, Persistence: persistence}
 		s.IfNotExists = p.ifNotExists()
-		s.Name = p.name()
+		s.Name = p.parseName()
 		s.Options = p.sequenceOptions()
 		return s
 	}
@@ -38,7 +38,7 @@ func (p *parser) create() ast.Stmt {
 		if p.k == kwMaterialized {
 			return p.materializedView(at, persistence)
 		}
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	switch p.k {
@@ -55,7 +55,7 @@ func (p *parser) create() ast.Stmt {
 		return p.createType(at)
 	case kwUser:
 		if p.peek(1) == kwMapping {
-			return p.unsupported(at, "CREATE USER MAPPING")
+			return p.skipUnsupported(at, "CREATE USER MAPPING")
 		}
 		p.next()
 		return p.createRole(at, "USER")
@@ -76,18 +76,18 @@ func (p *parser) create() ast.Stmt {
 		return p.createPolicy(at)
 	case kwCast, kwOperator, kwConversion, kwDefault, kwCollation, kwDatabase, kwTablespace,
 		kwForeign, kwServer, kwPublication, kwSubscription, kwStatistics, kwText, kwAccess, kwEvent:
-		return p.unsupported(at, "CREATE "+p.objectWords())
+		return p.skipUnsupported(at, "CREATE "+p.objectWords())
 	}
 	return p.createNodeDBObject(at)
 }
 
-// persistence reads TEMPORARY, UNLOGGED and the like.
-func (p *parser) persistence() ast.Persistence {
+// parsePersistence reads TEMPORARY, UNLOGGED and the like.
+func (p *parser) parsePersistence() ast.Persistence {
 	switch p.k {
 	case kwLocal, kwGlobal:
 		p.next()
 		if p.k != kwTemp && p.k != kwTemporary {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		p.next()
 		return ast.Temporary
@@ -103,7 +103,7 @@ func (p *parser) persistence() ast.Persistence {
 
 // createReplaceable reads what may follow CREATE OR REPLACE.
 func (p *parser) createReplaceable(at ast.At) ast.Stmt {
-	persistence := p.persistence()
+	persistence := p.parsePersistence()
 	switch p.k {
 	case kwView, kwRecursive:
 		return p.createView(at, persistence, true)
@@ -113,7 +113,7 @@ func (p *parser) createReplaceable(at ast.At) ast.Stmt {
 			return p.unsupportedBody(at, "CREATE "+p.objectWords())
 		}
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
@@ -149,7 +149,7 @@ func (p *parser) objectWords() string {
 		}
 	case kwText:
 		if two(kwSearch) && p.peek(2).isLabel() {
-			return upper("text search", p.toks[p.i+2].str)
+			return joinUpper("text search", p.toks[p.i+2].str)
 		}
 	}
 	return strings.ToUpper(first)
@@ -165,7 +165,7 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	}
 	t := p.tok()
 	if t.quoted || !p.k.isLabel() {
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	two := func(second string) bool { return p.i+1 < len(p.toks) && p.toks[p.i+1].str == second }
@@ -175,15 +175,15 @@ func (p *parser) createNodeDBObject(at ast.At) ast.Stmt {
 	case "timeseries":
 		return p.createTimeSeries(at)
 	case "topic", "schedule", "alert":
-		return p.unsupportedBody(at, "CREATE "+upper(t.str))
+		return p.unsupportedBody(at, "CREATE "+joinUpper(t.str))
 	}
 	for _, pair := range [...][2]string{{"vector", "index"}, {"search", "index"}, {"change", "stream"},
 		{"consumer", "group"}} {
 		if t.str == pair[0] && two(pair[1]) {
-			return p.unsupportedBody(at, "CREATE "+upper(pair[0], pair[1]))
+			return p.unsupportedBody(at, "CREATE "+joinUpper(pair[0], pair[1]))
 		}
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
@@ -192,15 +192,15 @@ func (p *parser) createView(at ast.At, persistence ast.Persistence, replace bool
 	s := &ast.CreateView{At: at, Persistence: persistence, Replace: replace}
 	s.Recursive = p.accept(kwRecursive)
 	p.expect(kwView)
-	s.Name = p.name()
+	s.Name = p.parseName()
 	if s.Columns = p.optColumnList(); s.Recursive && s.Columns == nil {
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	if p.accept(kwWith) {
 		s.With = p.relOptions()
 	}
 	p.expect(kwAs)
-	s.Query = p.query()
+	s.Query = p.parseQuery()
 	if p.accept(kwWith) {
 		s.CheckOption = "CASCADED"
 		if p.accept(kwLocal) {
@@ -220,9 +220,9 @@ func (p *parser) materializedView(at ast.At, persistence ast.Persistence) ast.St
 	p.expect(kwView)
 	s := &ast.CreateTableAs{At: at, Materialized: true, Persistence: persistence}
 	s.IfNotExists = p.ifNotExists()
-	s.Name = p.name()
+	s.Name = p.parseName()
 	if p.isWord(0, "streaming") {
-		return p.unsupported(at, "CREATE MATERIALIZED VIEW STREAMING")
+		return p.skipUnsupported(at, "CREATE MATERIALIZED VIEW STREAMING")
 	}
 	s.Columns = p.optColumnList()
 	p.tableAsTail(s)
@@ -243,9 +243,9 @@ func (p *parser) tableAsTail(s *ast.CreateTableAs) {
 	}
 	p.expect(kwAs)
 	if p.k == kwExecute && !s.Materialized {
-		s.Query = p.execute()
+		s.Query = p.parseExecute()
 	} else {
-		s.Query = p.query()
+		s.Query = p.parseQuery()
 	}
 	if p.accept(kwWith) {
 		s.WithNoData = p.accept(kwNo)
@@ -277,11 +277,11 @@ func (p *parser) onCommit() string {
 		p.next()
 		return "DROP"
 	case kwDelete, kwPreserve:
-		what := upper(p.consume())
+		what := joinUpper(p.consume())
 		p.expect(kwRows)
 		return what + " ROWS"
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return ""
 }
 
@@ -294,7 +294,7 @@ func (p *parser) createIndex(at ast.At, unique bool) ast.Stmt {
 		s.Name = p.colID()
 	}
 	p.expect(kwOn)
-	t := p.relation()
+	t := p.parseRelation()
 	s.Table, s.Only = t.Name, t.Only
 	if p.accept(kwUsing) {
 		s.Using = p.colID()
@@ -315,7 +315,7 @@ func (p *parser) createIndex(at ast.At, unique bool) ast.Stmt {
 		s.Tablespace = p.colID()
 	}
 	if p.accept(kwWhere) {
-		s.Where = p.expr()
+		s.Where = p.parseExpr()
 	}
 	return s
 }
@@ -341,14 +341,14 @@ func (p *parser) indexParts() []ast.IndexPart {
 }
 
 func (p *parser) indexPart() ast.IndexPart {
-	i := ast.IndexPart{At: p.here()}
+	i := ast.IndexPart{At: p.currentOffset()}
 	switch {
 	case p.k == '(':
 		p.next()
-		i.Expr = p.expr()
+		i.Expr = p.parseExpr()
 		p.expect(')')
 	case p.isFunction():
-		i.Expr = p.windowless()
+		i.Expr = p.parseWindowlessCall()
 	default:
 		i.Column = p.colID()
 	}
@@ -382,11 +382,11 @@ func (p *parser) createSchema(at ast.At) ast.Stmt {
 		s.Name = p.colID()
 	}
 	if p.accept(kwAuthorization) {
-		s.Authorization = p.role()
+		s.Authorization = p.parseRole()
 	}
 	for p.k == kwCreate || p.k == kwGrant {
-		elementAt := p.here()
-		s.Elements = append(s.Elements, p.statement())
+		elementAt := p.currentOffset()
+		s.Elements = append(s.Elements, p.parseStatement())
 		if s.IfNotExists && p.failed == nil {
 			p.errorAt(elementAt, dberr.FeatureNotSupported, "CREATE SCHEMA IF NOT EXISTS cannot include schema elements")
 		}
@@ -399,19 +399,19 @@ func (p *parser) createType(at ast.At) ast.Stmt {
 	p.next()
 	s := &ast.CreateEnum{At: at, Name: p.anyName()}
 	if p.accept2(kwAs, '(') {
-		return p.composite(at, s.Name)
+		return p.parseComposite(at, s.Name)
 	}
 	if !p.accept2(kwAs, kwEnum) {
-		return p.unsupported(at, "CREATE TYPE")
+		return p.skipUnsupported(at, "CREATE TYPE")
 	}
 	p.expect('(')
 	for p.k != ')' {
-		s.Labels = append(s.Labels, p.str())
+		s.Labels = append(s.Labels, p.parseString())
 		if !p.accept(',') {
 			break
 		}
 		if p.k == ')' {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	}
 	p.expect(')')

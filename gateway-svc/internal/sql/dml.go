@@ -2,30 +2,30 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// insert reads INSERT, or UPSERT.
-func (p *parser) insert(with *ast.With) ast.Stmt {
-	s := &ast.Insert{At: p.here(), With: with, Upsert: p.k == tIdent}
+// parseInsert reads INSERT, or UPSERT.
+func (p *parser) parseInsert(with *ast.With) ast.Stmt {
+	s := &ast.Insert{At: p.currentOffset(), With: with, Upsert: p.k == tIdent}
 	p.next()
 	p.expect(kwInto)
-	s.Table = p.name()
+	s.Table = p.parseName()
 	if p.k == kwAs {
 		p.next()
-		s.Alias = ast.Alias{At: p.here(), Name: p.colID()}
+		s.Alias = ast.Alias{At: p.currentOffset(), Name: p.colID()}
 	}
 	switch {
 	case p.accept(kwDefault):
 		p.expect(kwValues)
 	case p.k == '{':
-		s.Documents = []ast.Expr{p.document()}
+		s.Documents = []ast.Expr{p.parseDocument()}
 	case p.k == '[':
-		s.Documents = p.documents()
+		s.Documents = p.parseDocuments()
 	default:
 		p.insertRest(s)
 	}
 	if p.k == kwOn {
 		s.OnConflict = p.onConflict()
 	}
-	s.Returning = p.returning()
+	s.Returning = p.parseReturning()
 	return s
 }
 
@@ -40,19 +40,19 @@ func (p *parser) insertRest(s *ast.Insert) {
 			p.expect(')')
 		}
 	}
-	s.Overriding = p.overriding()
+	s.Overriding = p.parseOverriding()
 	if s.Columns != nil && s.Overriding == ast.NoOverriding && p.isWord(0, "values") {
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	if !p.startsQuery() && p.k != kwValues && p.k != '(' {
-		p.unexpected()
+		p.reportUnexpected()
 		return
 	}
-	s.Query = p.query()
+	s.Query = p.parseQuery()
 }
 
-// documents reads [ {...}, {...} ].
-func (p *parser) documents() []ast.Expr {
+// parseDocuments reads [ {...}, {...} ].
+func (p *parser) parseDocuments() []ast.Expr {
 	p.expect('[')
 	list := []ast.Expr{}
 	if p.accept(']') {
@@ -60,10 +60,10 @@ func (p *parser) documents() []ast.Expr {
 	}
 	for {
 		if p.k != '{' {
-			p.unexpected()
+			p.reportUnexpected()
 			return list
 		}
-		list = append(list, p.document())
+		list = append(list, p.parseDocument())
 		if !p.accept(',') {
 			break
 		}
@@ -72,7 +72,7 @@ func (p *parser) documents() []ast.Expr {
 	return list
 }
 
-func (p *parser) overriding() ast.Overriding {
+func (p *parser) parseOverriding() ast.Overriding {
 	if !p.accept(kwOverriding) {
 		return ast.NoOverriding
 	}
@@ -95,14 +95,14 @@ func (p *parser) columnTargets() []ast.ColumnTarget {
 }
 
 func (p *parser) columnTarget() ast.ColumnTarget {
-	c := ast.ColumnTarget{At: p.here(), Name: p.colID()}
+	c := ast.ColumnTarget{At: p.currentOffset(), Name: p.colID()}
 	for p.failed == nil {
 		switch p.k {
 		case '.':
 			p.next()
 			c.Path = append(c.Path, ast.PathStep{Field: p.colLabel()})
 		case '[':
-			s := p.subscript()
+			s := p.parseSubscript()
 			c.Path = append(c.Path, ast.PathStep{Index: &s})
 		default:
 			return c
@@ -113,17 +113,17 @@ func (p *parser) columnTarget() ast.ColumnTarget {
 
 // onConflict reads ON CONFLICT.
 func (p *parser) onConflict() *ast.OnConflict {
-	c := &ast.OnConflict{At: p.here()}
+	c := &ast.OnConflict{At: p.currentOffset()}
 	p.next()
 	p.expect(kwConflict)
 	switch p.k {
 	case '(':
-		c.TargetAt = p.here()
+		c.TargetAt = p.currentOffset()
 		p.next()
 		c.Columns = p.indexParts()
 		p.expect(')')
 		if p.accept(kwWhere) {
-			c.IndexWhere = p.expr()
+			c.IndexWhere = p.parseExpr()
 		}
 	case kwOn:
 		p.next()
@@ -137,18 +137,18 @@ func (p *parser) onConflict() *ast.OnConflict {
 	}
 	p.expect(kwUpdate)
 	p.expect(kwSet)
-	c.Set = p.assigns()
+	c.Set = p.parseAssignments()
 	if p.accept(kwWhere) {
-		c.Where = p.expr()
+		c.Where = p.parseExpr()
 	}
 	return c
 }
 
-// assigns reads the assignments of a SET clause.
-func (p *parser) assigns() []ast.Assign {
+// parseAssignments reads the assignments of a SET clause.
+func (p *parser) parseAssignments() []ast.Assign {
 	var list []ast.Assign
 	for {
-		a := ast.Assign{At: p.here()}
+		a := ast.Assign{At: p.currentOffset()}
 		if p.accept('(') {
 			a.Multi = true
 			a.Columns = p.columnTargets()
@@ -160,7 +160,7 @@ func (p *parser) assigns() []ast.Assign {
 		if !a.Multi && p.k == '[' {
 			a.Value = p.docValue()
 		} else {
-			a.Value = p.expr()
+			a.Value = p.parseExpr()
 		}
 		list = append(list, a)
 		if !p.accept(',') {
@@ -169,45 +169,45 @@ func (p *parser) assigns() []ast.Assign {
 	}
 }
 
-// returning reads an optional RETURNING clause.
-func (p *parser) returning() []ast.Target {
+// parseReturning reads an optional RETURNING clause.
+func (p *parser) parseReturning() []ast.Target {
 	if !p.accept(kwReturning) {
 		return nil
 	}
-	return p.targets()
+	return p.parseTargets()
 }
 
 // writeTarget reads the target table of UPDATE, DELETE or MERGE. The word SET cannot be an alias there.
 func (p *parser) writeTarget() ast.Table {
-	t := p.relation()
+	t := p.parseRelation()
 	switch {
 	case p.k == kwAs:
 		p.next()
-		t.Alias = ast.Alias{At: p.here(), Name: p.colID()}
+		t.Alias = ast.Alias{At: p.currentOffset(), Name: p.colID()}
 	case p.k.isColID() && p.k != kwSet:
-		t.Alias = ast.Alias{At: p.here(), Name: p.consume()}
+		t.Alias = ast.Alias{At: p.currentOffset(), Name: p.consume()}
 	}
 	return t
 }
 
-// update reads UPDATE.
-func (p *parser) update(with *ast.With) ast.Stmt {
-	s := &ast.Update{At: p.here(), With: with}
+// parseUpdate reads UPDATE.
+func (p *parser) parseUpdate(with *ast.With) ast.Stmt {
+	s := &ast.Update{At: p.currentOffset(), With: with}
 	p.next()
 	s.Table = p.writeTarget()
 	p.expect(kwSet)
-	s.Set = p.assigns()
+	s.Set = p.parseAssignments()
 	if p.accept(kwFrom) {
 		s.From = p.fromList()
 	}
 	s.Where = p.whereOrCurrent()
-	s.Returning = p.returning()
+	s.Returning = p.parseReturning()
 	return s
 }
 
-// delete reads DELETE.
-func (p *parser) delete(with *ast.With) ast.Stmt {
-	s := &ast.Delete{At: p.here(), With: with}
+// parseDelete reads DELETE.
+func (p *parser) parseDelete(with *ast.With) ast.Stmt {
+	s := &ast.Delete{At: p.currentOffset(), With: with}
 	p.next()
 	p.expect(kwFrom)
 	s.Table = p.writeTarget()
@@ -215,7 +215,7 @@ func (p *parser) delete(with *ast.With) ast.Stmt {
 		s.Using = p.fromList()
 	}
 	s.Where = p.whereOrCurrent()
-	s.Returning = p.returning()
+	s.Returning = p.parseReturning()
 	return s
 }
 
@@ -224,22 +224,22 @@ func (p *parser) whereOrCurrent() ast.Expr {
 	if !p.accept(kwWhere) {
 		return nil
 	}
-	if at := p.here(); p.accept2(kwCurrent, kwOf) {
+	if at := p.currentOffset(); p.accept2(kwCurrent, kwOf) {
 		return &ast.CurrentOf{At: at, Cursor: p.colID()}
 	}
-	return p.expr()
+	return p.parseExpr()
 }
 
-// merge reads MERGE.
-func (p *parser) merge(with *ast.With) ast.Stmt {
-	s := &ast.Merge{At: p.here(), With: with}
+// parseMerge reads MERGE.
+func (p *parser) parseMerge(with *ast.With) ast.Stmt {
+	s := &ast.Merge{At: p.currentOffset(), With: with}
 	p.next()
 	p.expect(kwInto)
 	s.Table = p.writeTarget()
 	p.expect(kwUsing)
 	s.Source = p.tableRef()
 	p.expect(kwOn)
-	s.On = p.expr()
+	s.On = p.parseExpr()
 	for first := true; first || p.k == kwWhen; first = false {
 		s.Whens = append(s.Whens, p.mergeWhen())
 	}
@@ -247,12 +247,12 @@ func (p *parser) merge(with *ast.With) ast.Stmt {
 }
 
 func (p *parser) mergeWhen() ast.MergeWhen {
-	w := ast.MergeWhen{At: p.here()}
+	w := ast.MergeWhen{At: p.currentOffset()}
 	p.expect(kwWhen)
 	w.Matched = !p.accept(kwNot)
 	p.expect(kwMatched)
 	if p.accept(kwAnd) {
-		w.Cond = p.expr()
+		w.Cond = p.parseExpr()
 	}
 	p.expect(kwThen)
 	switch {
@@ -261,7 +261,7 @@ func (p *parser) mergeWhen() ast.MergeWhen {
 	case w.Matched && p.accept(kwUpdate):
 		w.Action = ast.MergeUpdate
 		p.expect(kwSet)
-		w.Set = p.assigns()
+		w.Set = p.parseAssignments()
 	case w.Matched && p.accept(kwDelete):
 		w.Action = ast.MergeDelete
 	case !w.Matched && p.accept(kwInsert):
@@ -270,27 +270,27 @@ func (p *parser) mergeWhen() ast.MergeWhen {
 			w.Columns = p.columnTargets()
 			p.expect(')')
 		}
-		w.Overriding = p.overriding()
+		w.Overriding = p.parseOverriding()
 		if p.accept2(kwDefault, kwValues) {
 			break
 		}
 		p.expect(kwValues)
 		p.expect('(')
-		w.Values = p.exprs()
+		w.Values = p.parseExprs()
 		p.expect(')')
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	return w
 }
 
-// truncate reads TRUNCATE.
-func (p *parser) truncate() ast.Stmt {
-	s := &ast.Truncate{At: p.here()}
+// parseTruncate reads TRUNCATE.
+func (p *parser) parseTruncate() ast.Stmt {
+	s := &ast.Truncate{At: p.currentOffset()}
 	p.next()
 	p.accept(kwTable)
 	p.acceptWord("collection")
-	s.Tables = p.relations()
+	s.Tables = p.parseRelations()
 	switch p.k {
 	case kwContinue:
 		p.next()
@@ -300,21 +300,21 @@ func (p *parser) truncate() ast.Stmt {
 		p.expect(kwIdentity)
 		s.RestartIdentity = true
 	}
-	s.Cascade = p.cascade()
+	s.Cascade = p.parseCascade()
 	return s
 }
 
-// relations reads a list of tables (relation_expr_list in PostgreSQL's grammar).
-func (p *parser) relations() []ast.Table {
-	list := []ast.Table{p.relation()}
+// parseRelations reads a list of tables (relation_expr_list in PostgreSQL's grammar).
+func (p *parser) parseRelations() []ast.Table {
+	list := []ast.Table{p.parseRelation()}
 	for p.accept(',') {
-		list = append(list, p.relation())
+		list = append(list, p.parseRelation())
 	}
 	return list
 }
 
-// cascade reads CASCADE or RESTRICT.
-func (p *parser) cascade() bool {
+// parseCascade reads CASCADE or RESTRICT.
+func (p *parser) parseCascade() bool {
 	if p.accept(kwCascade) {
 		return true
 	}

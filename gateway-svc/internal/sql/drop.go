@@ -2,14 +2,14 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// drop reads DROP.
-func (p *parser) drop() ast.Stmt {
-	at := p.here()
+// parseDrop reads DROP.
+func (p *parser) parseDrop() ast.Stmt {
+	at := p.currentOffset()
 	p.next()
 	s := &ast.Drop{At: at}
 	switch p.k {
 	case kwTable, kwView, kwSequence, kwSchema, kwType, kwDomain, kwCollation, kwConversion, kwStatistics, kwExtension:
-		s.Type = ast.ObjectType(upper(p.consume()))
+		s.Type = ast.ObjectType(joinUpper(p.consume()))
 	case kwIndex:
 		p.next()
 		s.Type = "INDEX"
@@ -20,7 +20,7 @@ func (p *parser) drop() ast.Stmt {
 		s.Type = "MATERIALIZED VIEW"
 	case kwForeign:
 		if p.peek(1) != kwTable {
-			return p.unsupported(at, "DROP FOREIGN DATA WRAPPER")
+			return p.skipUnsupported(at, "DROP FOREIGN DATA WRAPPER")
 		}
 		p.next()
 		p.next()
@@ -29,18 +29,18 @@ func (p *parser) drop() ast.Stmt {
 		return p.dropPolicy(at)
 	case kwUser, kwRole, kwGroup:
 		if p.peek(1) == kwMapping {
-			return p.unsupported(at, "DROP USER MAPPING")
+			return p.skipUnsupported(at, "DROP USER MAPPING")
 		}
-		r := &ast.DropRole{At: at, Kind: upper(p.consume())}
+		r := &ast.DropRole{At: at, Kind: joinUpper(p.consume())}
 		r.IfExists = p.ifExists()
-		r.Names = p.roles()
+		r.Names = p.parseRoles()
 		return r
 	case kwOwned:
 		return p.dropOwned(at)
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwTrigger, kwRule, kwLanguage, kwProcedural, kwCast,
 		kwOperator, kwDatabase, kwTablespace, kwServer, kwPublication, kwSubscription, kwText, kwAccess,
 		kwEvent, kwTransform:
-		return p.unsupported(at, "DROP "+p.objectWords())
+		return p.skipUnsupported(at, "DROP "+p.objectWords())
 	default:
 		if p.acceptWord("timeseries") {
 			s.Type = "TIMESERIES"
@@ -53,8 +53,8 @@ func (p *parser) drop() ast.Stmt {
 		return p.dropNodeDBObject(at)
 	}
 	s.IfExists = p.ifExists()
-	s.Names = p.names()
-	s.Cascade = p.cascade()
+	s.Names = p.parseNames()
+	s.Cascade = p.parseCascade()
 	return s
 }
 
@@ -70,36 +70,36 @@ func (p *parser) dropNodeDBObject(at ast.At) ast.Stmt {
 	if !t.quoted && p.k.isLabel() {
 		switch t.str {
 		case "topic", "schedule", "alert":
-			return p.unsupported(at, "DROP "+upper(t.str))
+			return p.skipUnsupported(at, "DROP "+joinUpper(t.str))
 		case "vector", "search", "change", "consumer":
 			if p.peek(1).isLabel() {
-				return p.unsupported(at, upper("drop", t.str, p.toks[p.i+1].str))
+				return p.skipUnsupported(at, joinUpper("drop", t.str, p.toks[p.i+1].str))
 			}
 		}
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
-// comment reads COMMENT ON.
-func (p *parser) comment() ast.Stmt {
-	at := p.here()
+// parseComment reads COMMENT ON.
+func (p *parser) parseComment() ast.Stmt {
+	at := p.currentOffset()
 	p.next()
 	p.expect(kwOn)
 	s := &ast.Comment{At: at}
 	switch p.k {
 	case kwTable, kwView, kwIndex, kwSequence, kwSchema, kwType, kwDomain, kwDatabase, kwRole, kwExtension,
 		kwCollation, kwConversion, kwStatistics, kwTablespace, kwPublication, kwSubscription, kwServer:
-		s.Type = ast.ObjectType(upper(p.consume()))
-		s.Name = p.name()
+		s.Type = ast.ObjectType(joinUpper(p.consume()))
+		s.Name = p.parseName()
 	case kwMaterialized:
 		p.next()
 		p.expect(kwView)
-		s.Type, s.Name = "MATERIALIZED VIEW", p.name()
+		s.Type, s.Name = "MATERIALIZED VIEW", p.parseName()
 	case kwColumn:
 		p.next()
 		s.Type = "COLUMN"
-		n := p.name()
+		n := p.parseName()
 		s.Name = ast.Name{At: n.At, Schema: n.Catalog, Name: n.Schema}
 		if s.Sub = n.Name; n.Schema == "" {
 			s.Name.Name = "" // a column without a table, which the planner rejects
@@ -109,38 +109,38 @@ func (p *parser) comment() ast.Stmt {
 			s.Name, s.Sub = n, p.colLabel()
 		}
 	case kwConstraint, kwTrigger, kwRule, kwPolicy:
-		s.Type = ast.ObjectType(upper(p.consume()))
+		s.Type = ast.ObjectType(joinUpper(p.consume()))
 		s.Sub = p.colID()
 		p.expect(kwOn)
 		if p.k == kwDomain && p.peek(1) != kwIs && s.Type == "CONSTRAINT" {
-			s.Type = ast.ObjectType(upper(p.consume()))
+			s.Type = ast.ObjectType(joinUpper(p.consume()))
 		}
-		s.Name = p.name()
+		s.Name = p.parseName()
 	case kwFunction, kwProcedure, kwRoutine, kwAggregate, kwLanguage, kwProcedural, kwCast, kwOperator, kwText,
 		kwAccess, kwEvent, kwTransform, kwForeign, kwLarge:
-		return p.unsupported(at, "COMMENT ON "+p.objectWords())
+		return p.skipUnsupported(at, "COMMENT ON "+p.objectWords())
 	default:
 		if !p.acceptCollection() {
-			p.unexpected()
+			p.reportUnexpected()
 			return nil
 		}
-		s.Type, s.Name = "COLLECTION", p.name()
+		s.Type, s.Name = "COLLECTION", p.parseName()
 	}
 	p.expect(kwIs)
 	if s.IsNull = p.accept(kwNull); !s.IsNull {
-		s.Text = p.str()
+		s.Text = p.parseString()
 	}
 	return s
 }
 
-// refresh reads REFRESH MATERIALIZED VIEW.
-func (p *parser) refresh() ast.Stmt {
-	s := &ast.Refresh{At: p.here()}
+// parseRefresh reads REFRESH MATERIALIZED VIEW.
+func (p *parser) parseRefresh() ast.Stmt {
+	s := &ast.Refresh{At: p.currentOffset()}
 	p.next()
 	p.expect(kwMaterialized)
 	p.expect(kwView)
 	s.Concurrently = p.accept(kwConcurrently)
-	s.Name = p.name()
+	s.Name = p.parseName()
 	if p.accept(kwWith) {
 		s.WithNoData = p.accept(kwNo)
 		p.expect(kwData)

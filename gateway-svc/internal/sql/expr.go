@@ -27,19 +27,19 @@ const (
 	precCast
 )
 
-// expr reads a general expression (a_expr in PostgreSQL's grammar).
-func (p *parser) expr() ast.Expr { return p.exprAt(precNone, false) }
+// parseExpr reads a general expression (a_expr in PostgreSQL's grammar).
+func (p *parser) parseExpr() ast.Expr { return p.exprAt(precNone, false) }
 
 // bExpr reads a b_expr: an expression without AND, OR, NOT, IN, LIKE and BETWEEN, and without most
 // forms of IS.
 func (p *parser) bExpr() ast.Expr { return p.exprAt(precNone, true) }
 
-// exprs reads a list of expressions.
-func (p *parser) exprs() []ast.Expr {
+// parseExprs reads a list of expressions.
+func (p *parser) parseExprs() []ast.Expr {
 	list := make([]ast.Expr, 1, 4)
-	list[0] = p.expr()
+	list[0] = p.parseExpr()
 	for p.accept(',') {
-		list = append(list, p.expr())
+		list = append(list, p.parseExpr())
 	}
 	return list
 }
@@ -47,26 +47,26 @@ func (p *parser) exprs() []ast.Expr {
 // exprAt reads an expression whose operators have a precedence of at least min. If restricted is
 // set, it reads a b_expr.
 func (p *parser) exprAt(min int, restricted bool) ast.Expr {
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return nil
 	}
-	left := p.prefix(restricted)
-	left = p.infix(left, min, restricted)
-	p.leave()
+	left := p.parsePrefix(restricted)
+	left = p.parseInfix(left, min, restricted)
+	p.leaveNesting()
 	return left
 }
 
-// prefix reads a prefix operator with its operand, or a primary expression.
-func (p *parser) prefix(restricted bool) ast.Expr {
-	at := p.here()
+// parsePrefix reads a prefix operator with its operand, or a primary expression.
+func (p *parser) parsePrefix(restricted bool) ast.Expr {
+	at := p.currentOffset()
 	switch p.k {
 	case '+':
 		p.next()
 		return &ast.Unary{At: at, OpName: ast.OpName{Op: "+"}, X: p.exprAt(precUnary, restricted)}
 	case '-':
 		p.next()
-		return p.negate(at, p.exprAt(precUnary, restricted))
+		return p.negateExpr(at, p.exprAt(precUnary, restricted))
 	case kwNot:
 		if restricted {
 			break
@@ -86,11 +86,11 @@ func (p *parser) prefix(restricted bool) ast.Expr {
 		p.next()
 		return &ast.Default{At: at}
 	}
-	return p.primary()
+	return p.parsePrimary()
 }
 
-// negate applies a unary minus to x. As in PostgreSQL, the sign becomes part of a numeric literal.
-func (p *parser) negate(at ast.At, x ast.Expr) ast.Expr {
+// negateExpr applies a unary minus to x. As in PostgreSQL, the sign becomes part of a numeric literal.
+func (p *parser) negateExpr(at ast.At, x ast.Expr) ast.Expr {
 	n, ok := x.(*ast.Literal)
 	if !ok || n.Kind != ast.IntLiteral && n.Kind != ast.NumericLiteral {
 		return &ast.Unary{At: at, OpName: ast.OpName{Op: "-"}, X: x}
@@ -187,8 +187,8 @@ func (p *parser) atBareLabel() bool {
 	return false
 }
 
-// infix reads the operators that follow left.
-func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
+// parseInfix reads the operators that follow left.
+func (p *parser) parseInfix(left ast.Expr, min int, restricted bool) ast.Expr {
 	chained := precNone // precedence of the previous operator, if it is not associative
 	for n := p.depth; ; {
 		prec := p.infixPrec(restricted)
@@ -196,7 +196,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 			return left
 		}
 		if prec == chained {
-			p.unexpected()
+			p.reportUnexpected()
 			return left
 		}
 		if prec != precOr && prec != precAnd {
@@ -206,7 +206,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 			}
 		}
 		chained = precNone
-		at := p.here()
+		at := p.currentOffset()
 		switch {
 		case p.k == tTypecast:
 			p.next()
@@ -216,9 +216,9 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 		case p.k == kwAnd:
 			left = p.chainAnd(at, left)
 		case prec == precIs:
-			left, chained = p.is(at, left, restricted)
+			left, chained = p.parseIs(at, left, restricted)
 		case prec == precLike:
-			left, chained = p.pattern(at, left)
+			left, chained = p.parsePredicate(at, left)
 		case p.k == kwAt:
 			p.next()
 			p.next()
@@ -230,7 +230,7 @@ func (p *parser) infix(left ast.Expr, min int, restricted bool) ast.Expr {
 			left = &ast.Collate{At: at, X: left, Name: p.anyName()}
 		default:
 			op := p.operatorName()
-			if q, ok := p.quantified(at, op, left); ok {
+			if q, ok := p.parseQuantified(at, op, left); ok {
 				left = q
 				break
 			}
@@ -276,7 +276,7 @@ func (p *parser) chainAnd(at ast.At, left ast.Expr) ast.Expr {
 // operatorName reads an operator: a symbol, or OPERATOR(schema.symbol).
 func (p *parser) operatorName() ast.OpName {
 	if p.k != kwOperator {
-		return ast.OpName{Op: p.symbol()}
+		return ast.OpName{Op: p.parseSymbol()}
 	}
 	p.next()
 	p.expect('(')
@@ -292,41 +292,41 @@ func (p *parser) anyOperator() ast.OpName {
 		op.Schema = p.consume()
 		p.expect('.')
 	}
-	op.Op = p.symbol()
+	op.Op = p.parseSymbol()
 	return op
 }
 
-// symbol reads an operator's symbol.
-func (p *parser) symbol() string {
+// parseSymbol reads an operator's symbol.
+func (p *parser) parseSymbol() string {
 	switch p.k {
 	case tOp, '+', '-', '*', '/', '%', '^', '=', '<', '>', tLessEquals, tGreaterEquals, tNotEquals:
 		return p.consume()
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return ""
 }
 
-// quantified reads ANY, SOME or ALL after an operator.
-func (p *parser) quantified(at ast.At, op ast.OpName, left ast.Expr) (ast.Expr, bool) {
+// parseQuantified reads ANY, SOME or ALL after an operator.
+func (p *parser) parseQuantified(at ast.At, op ast.OpName, left ast.Expr) (ast.Expr, bool) {
 	if p.k != kwAny && p.k != kwSome && p.k != kwAll {
 		return nil, false
 	}
 	q := &ast.Quantified{At: at, OpName: op, X: left, All: p.k == kwAll}
 	p.next()
 	if p.k != '(' {
-		p.unexpected()
+		p.reportUnexpected()
 		return q, true
 	}
-	sel, list := p.parens(true)
+	sel, list := p.parseParens(true)
 	if q.Query = sel; sel == nil && len(list) == 1 {
 		q.Array = list[0]
 	}
 	return q, true
 }
 
-// is reads IS ..., ISNULL or NOTNULL after x. The second result is the precedence level that must
+// parseIs reads IS ..., ISNULL or NOTNULL after x. The second result is the precedence level that must
 // not follow directly, or precNone.
-func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
+func (p *parser) parseIs(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 	switch p.k {
 	case kwIsnull:
 		p.next()
@@ -338,7 +338,7 @@ func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 	p.next()
 	not := p.accept(kwNot)
 	if restricted && p.k != kwDistinct && p.k != kwDocument {
-		p.unexpected()
+		p.reportUnexpected()
 		return x, precNone
 	}
 	switch p.k {
@@ -373,12 +373,12 @@ func (p *parser) is(at ast.At, x ast.Expr, restricted bool) (ast.Expr, int) {
 		p.expect(kwNormalized)
 		return &ast.IsNormalized{At: at, X: x, Form: form, Not: not}, precNone
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return x, precNone
 }
 
-// pattern reads [NOT] BETWEEN, IN, LIKE, ILIKE or SIMILAR TO after x.
-func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
+// parsePredicate reads [NOT] BETWEEN, IN, LIKE, ILIKE or SIMILAR TO after x.
+func (p *parser) parsePredicate(at ast.At, x ast.Expr) (ast.Expr, int) {
 	not := p.accept(kwNot)
 	switch p.k {
 	case kwBetween:
@@ -394,10 +394,10 @@ func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 	case kwIn:
 		p.next()
 		if p.k != '(' {
-			p.unexpected()
+			p.reportUnexpected()
 			return x, precNone
 		}
-		sel, list := p.parens(false)
+		sel, list := p.parseParens(false)
 		return &ast.In{At: at, X: x, List: list, Query: sel, Not: not}, precNone
 	}
 	l := &ast.Like{At: at, X: x, Not: not}
@@ -409,7 +409,7 @@ func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 		l.Kind, op = ast.SimilarOp, ""
 		p.next()
 		if p.k != kwTo {
-			p.unexpected()
+			p.reportUnexpected()
 			return x, precNone
 		}
 	}
@@ -418,7 +418,7 @@ func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 		if not {
 			op = "!" + op
 		}
-		if q, ok := p.quantified(at, ast.OpName{Op: op}, x); ok {
+		if q, ok := p.parseQuantified(at, ast.OpName{Op: op}, x); ok {
 			return q, precNone
 		}
 	}
@@ -429,31 +429,31 @@ func (p *parser) pattern(at ast.At, x ast.Expr) (ast.Expr, int) {
 	return l, precLike
 }
 
-// parens reads a parenthesized query or expression list, where the context allows both. Exactly one
+// parseParens reads a parenthesized query or expression list, where the context allows both. Exactly one
 // of the results is set. If single is set, the list must have one element.
-func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
+func (p *parser) parseParens(single bool) (*ast.Select, []ast.Expr) {
 	p.expect('(')
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return nil, nil
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	if p.startsQuery() {
-		sel := p.query()
+		sel := p.parseQuery()
 		p.expect(')')
 		return sel, nil
 	}
 	if p.k != '(' {
-		list := []ast.Expr{p.expr()}
+		list := []ast.Expr{p.parseExpr()}
 		for !single && p.accept(',') {
-			list = append(list, p.expr())
+			list = append(list, p.parseExpr())
 		}
 		p.expect(')')
 		return nil, list
 	}
 	// A second opening parenthesis may start a nested query or the first operand of an expression.
-	at := p.here()
-	sel, list := p.parens(false)
+	at := p.currentOffset()
+	sel, list := p.parseParens(false)
 	var left ast.Expr
 	if sel != nil {
 		if p.queryContinues() {
@@ -464,46 +464,46 @@ func (p *parser) parens(single bool) (*ast.Select, []ast.Expr) {
 		if p.accept(')') {
 			return sel, nil
 		}
-		left = p.indirection(&ast.Subquery{At: at, Kind: ast.ScalarSubquery, Query: sel})
+		left = p.parseIndirection(&ast.Subquery{At: at, Kind: ast.ScalarSubquery, Query: sel})
 	} else {
-		left = p.parenthesised(at, list)
+		left = p.parenthesizedExpr(at, list)
 	}
-	first := p.infix(left, precNone, false)
+	first := p.parseInfix(left, precNone, false)
 	list = []ast.Expr{first}
 	for !single && p.accept(',') {
-		list = append(list, p.expr())
+		list = append(list, p.parseExpr())
 	}
 	p.expect(')')
 	return nil, list
 }
 
-// parenthesised returns the expression for a parenthesized list: its only element, or a row.
-func (p *parser) parenthesised(at ast.At, list []ast.Expr) ast.Expr {
+// parenthesizedExpr returns the expression for a parenthesized list: its only element, or a row.
+func (p *parser) parenthesizedExpr(at ast.At, list []ast.Expr) ast.Expr {
 	if len(list) == 1 {
-		return p.indirection(list[0])
+		return p.parseIndirection(list[0])
 	}
-	return p.row(&ast.RowCtor{At: at, Fields: list})
+	return p.parseOverlaps(&ast.RowCtor{At: at, Fields: list})
 }
 
-// row reads an optional OVERLAPS after a row constructor.
-func (p *parser) row(left *ast.RowCtor) ast.Expr {
+// parseOverlaps reads an optional OVERLAPS after a row constructor.
+func (p *parser) parseOverlaps(left *ast.RowCtor) ast.Expr {
 	if p.k != kwOverlaps {
 		return left
 	}
-	at := p.here()
+	at := p.currentOffset()
 	p.next()
-	rightAt := p.here()
+	rightAt := p.currentOffset()
 	var right *ast.RowCtor
 	if p.accept(kwRow) {
 		right = p.explicitRow(rightAt)
 	} else if p.k == '(' {
-		sel, list := p.parens(false)
+		sel, list := p.parseParens(false)
 		if sel != nil || len(list) < 2 {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		right = &ast.RowCtor{At: rightAt, Fields: list}
 	} else {
-		p.unexpected()
+		p.reportUnexpected()
 		return left
 	}
 	if p.failed != nil {
@@ -528,14 +528,14 @@ func (p *parser) explicitRow(at ast.At) *ast.RowCtor {
 	if p.accept(')') {
 		return r
 	}
-	r.Fields = p.exprs()
+	r.Fields = p.parseExprs()
 	p.expect(')')
 	return r
 }
 
-// indirection reads field selections (.name and .*) and subscripts after x, which is a
+// parseIndirection reads field selections (.name and .*) and subscripts after x, which is a
 // parenthesized expression, a subquery or a parameter.
-func (p *parser) indirection(x ast.Expr) ast.Expr {
+func (p *parser) parseIndirection(x ast.Expr) ast.Expr {
 	for n := p.depth; p.failed == nil; n++ {
 		if n > MaxDepth {
 			p.tooDeep()
@@ -544,16 +544,16 @@ func (p *parser) indirection(x ast.Expr) ast.Expr {
 		switch p.k {
 		case '.':
 			p.next()
-			at := p.here()
+			at := p.currentOffset()
 			if p.accept('*') {
 				x = &ast.FieldStar{At: at, X: x}
 				continue
 			}
 			x = &ast.Field{At: at, X: x, Name: p.colLabel()}
 		case '[':
-			s := &ast.Subscript{At: p.here(), X: x}
+			s := &ast.Subscript{At: p.currentOffset(), X: x}
 			for p.k == '[' && p.failed == nil {
-				s.Index = append(s.Index, p.subscript())
+				s.Index = append(s.Index, p.parseSubscript())
 			}
 			x = s
 		default:
@@ -563,18 +563,18 @@ func (p *parser) indirection(x ast.Expr) ast.Expr {
 	return x
 }
 
-// subscript reads [i] or [l:u].
-func (p *parser) subscript() ast.SubscriptIndex {
-	s := ast.SubscriptIndex{At: p.here()}
+// parseSubscript reads [i] or [l:u].
+func (p *parser) parseSubscript() ast.SubscriptIndex {
+	s := ast.SubscriptIndex{At: p.currentOffset()}
 	p.expect('[')
 	if p.k != ':' {
-		s.Upper = p.expr()
+		s.Upper = p.parseExpr()
 	}
 	if p.accept(':') {
 		s.Slice = true
 		s.Lower, s.Upper = s.Upper, nil
 		if p.k != ']' {
-			s.Upper = p.expr()
+			s.Upper = p.parseExpr()
 		}
 	}
 	p.expect(']')

@@ -6,9 +6,9 @@ import (
 	"nodedb.internal/services/sql/expr"
 )
 
-// frame reads a window's frame.
-func (p *parser) frame() *ast.Frame {
-	f := &ast.Frame{At: p.here(), End: ast.Bound{Kind: expr.CurrentRow}}
+// parseFrame reads a window's frame.
+func (p *parser) parseFrame() *ast.Frame {
+	f := &ast.Frame{At: p.currentOffset(), End: ast.Bound{Kind: expr.CurrentRow}}
 	switch p.k {
 	case kwRows:
 		f.Mode = expr.FrameRows
@@ -16,14 +16,14 @@ func (p *parser) frame() *ast.Frame {
 		f.Mode = expr.FrameGroups
 	}
 	p.next()
-	at := p.here()
+	at := p.currentOffset()
 	if p.accept(kwBetween) {
 		f.Between = true
-		at = p.here()
-		f.Start = p.bound()
+		at = p.currentOffset()
+		f.Start = p.parseFrameBound()
 		p.expect(kwAnd)
-		endAt := p.here()
-		f.End = p.bound()
+		endAt := p.currentOffset()
+		f.End = p.parseFrameBound()
 		switch {
 		case p.failed != nil:
 		case f.Start.Kind == expr.UnboundedFollowing:
@@ -38,7 +38,7 @@ func (p *parser) frame() *ast.Frame {
 			p.errorAt(endAt, dberr.WindowingError, "frame starting from following row cannot end with current row")
 		}
 	} else {
-		f.Start = p.bound()
+		f.Start = p.parseFrameBound()
 		switch {
 		case p.failed != nil:
 		case f.Start.Kind == expr.UnboundedFollowing:
@@ -64,8 +64,8 @@ func (p *parser) frame() *ast.Frame {
 	return f
 }
 
-// bound reads one end of a frame.
-func (p *parser) bound() ast.Bound {
+// parseFrameBound reads one end of a frame.
+func (p *parser) parseFrameBound() ast.Bound {
 	switch {
 	case p.k == kwUnbounded && (p.peek(1) == kwPreceding || p.peek(1) == kwFollowing):
 		p.next()
@@ -77,7 +77,7 @@ func (p *parser) bound() ast.Bound {
 	case p.accept2(kwCurrent, kwRow):
 		return ast.Bound{Kind: expr.CurrentRow}
 	}
-	b := ast.Bound{Offset: p.expr()}
+	b := ast.Bound{Offset: p.parseExpr()}
 	if p.accept(kwPreceding) {
 		b.Kind = expr.OffsetPreceding
 		return b

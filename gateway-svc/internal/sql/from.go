@@ -14,16 +14,16 @@ func (p *parser) fromList() []ast.TableExpr {
 
 // tableRef reads an item of FROM with its joins.
 func (p *parser) tableRef() ast.TableExpr {
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return nil
 	}
-	defer p.leave()
-	return p.joins(p.tablePrimary())
+	defer p.leaveNesting()
+	return p.parseJoins(p.tablePrimary())
 }
 
-// joins reads the joins that follow left.
-func (p *parser) joins(left ast.TableExpr) ast.TableExpr {
+// parseJoins reads the joins that follow left.
+func (p *parser) parseJoins(left ast.TableExpr) ast.TableExpr {
 	for n := p.depth; p.failed == nil; n++ {
 		if n > MaxDepth {
 			p.tooDeep()
@@ -43,11 +43,11 @@ func (p *parser) joinOperand() ast.TableExpr {
 	if p.k == kwOn || p.k == kwUsing || p.failed != nil {
 		return right
 	}
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return right
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	for p.k != kwOn && p.k != kwUsing && p.failed == nil {
 		before := p.i
 		if right = p.oneJoin(right); p.i == before {
@@ -59,7 +59,7 @@ func (p *parser) joinOperand() ast.TableExpr {
 
 // oneJoin reads one join after left. If no join follows, it returns left.
 func (p *parser) oneJoin(left ast.TableExpr) ast.TableExpr {
-	j := &ast.Join{At: p.here(), Left: left, Kind: ast.InnerJoin}
+	j := &ast.Join{At: p.currentOffset(), Left: left, Kind: ast.InnerJoin}
 	switch p.k {
 	case kwCross:
 		p.next()
@@ -87,7 +87,7 @@ func (p *parser) oneJoin(left ast.TableExpr) ast.TableExpr {
 		p.accept(kwOuter)
 	default:
 		if j.Natural {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		return left
 	}
@@ -107,41 +107,41 @@ func (p *parser) joinQual(j *ast.Join) {
 		j.Using = p.columnList()
 		if p.k == kwAs {
 			p.next()
-			j.UsingAlias = ast.Alias{At: p.here(), Name: p.colID()}
+			j.UsingAlias = ast.Alias{At: p.currentOffset(), Name: p.colID()}
 		}
 		return
 	}
 	p.expect(kwOn)
-	j.On = p.expr()
+	j.On = p.parseExpr()
 }
 
 // tablePrimary reads an item of FROM without joins.
 func (p *parser) tablePrimary() ast.TableExpr {
-	at := p.here()
+	at := p.currentOffset()
 	switch p.k {
 	case '(':
 		sel, t := p.parenTable()
 		if sel != nil {
-			return &ast.SubqueryTable{At: at, Query: sel, Alias: p.alias()}
+			return &ast.SubqueryTable{At: at, Query: sel, Alias: p.parseAlias()}
 		}
 		return t
 	case kwLateral:
 		p.next()
 		if p.k == '(' {
-			return &ast.SubqueryTable{At: at, Lateral: true, Query: p.queryInParens(), Alias: p.alias()}
+			return &ast.SubqueryTable{At: at, Lateral: true, Query: p.queryInParens(), Alias: p.parseAlias()}
 		}
 		t := p.functionOrTable(at)
 		if f, ok := t.(*ast.FuncTable); ok {
 			f.Lateral = true
 		} else if _, ok := t.(*ast.Table); ok {
 			// LATERAL must be followed by a function or a query.
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		return t
 	case kwXmltable:
 		p.next()
 		p.skipParens()
-		p.alias()
+		p.parseAlias()
 		return &ast.UnsupportedTable{At: at, Name: "XMLTABLE"}
 	}
 	return p.functionOrTable(at)
@@ -150,19 +150,19 @@ func (p *parser) tablePrimary() ast.TableExpr {
 // parenTable reads a parenthesised query, or a join in parentheses with its
 // alias. Exactly one of the results is set.
 func (p *parser) parenTable() (*ast.Select, ast.TableExpr) {
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return &ast.Select{}, nil
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	p.expect('(')
 	if p.startsQuery() {
-		q := p.query()
+		q := p.parseQuery()
 		p.expect(')')
 		return q, nil
 	}
 	var t ast.TableExpr
-	at := p.here()
+	at := p.currentOffset()
 	if p.k == '(' {
 		sel, inner := p.parenTable()
 		if sel != nil {
@@ -174,19 +174,19 @@ func (p *parser) parenTable() (*ast.Select, ast.TableExpr) {
 			if p.accept(')') {
 				return sel, nil
 			}
-			inner = &ast.SubqueryTable{At: at, Query: sel, Alias: p.alias()}
+			inner = &ast.SubqueryTable{At: at, Query: sel, Alias: p.parseAlias()}
 		}
-		t = p.joins(inner)
+		t = p.parseJoins(inner)
 	} else {
 		t = p.tableRef()
 	}
 	j, ok := t.(*ast.Join)
 	if !ok || p.k != ')' {
-		p.unexpected()
+		p.reportUnexpected()
 		return nil, t
 	}
 	p.next()
-	if a := p.alias(); a.Name != "" {
+	if a := p.parseAlias(); a.Name != "" {
 		if j.Alias.Name != "" {
 			// The join already has an alias from the inner parentheses, so wrap it to keep both.
 			j = &ast.Join{At: j.At, Kind: ast.CrossJoin, Left: j}
@@ -203,19 +203,19 @@ func (p *parser) functionOrTable(at ast.At) ast.TableExpr {
 		return p.rowsFrom(at)
 	}
 	if p.k == kwOnly {
-		return p.table()
+		return p.parseTable()
 	}
 	if p.isFunction() {
-		f := &ast.FuncTable{At: at, Funcs: []ast.FuncItem{{Func: p.windowless()}}}
+		f := &ast.FuncTable{At: at, Funcs: []ast.FuncItem{{Func: p.parseWindowlessCall()}}}
 		p.functionTail(f)
 		return f
 	}
 	if p.k.isTypeFunc() && !p.k.isColID() {
 		p.next() // a function name without an argument list
-		p.unexpected()
+		p.reportUnexpected()
 		return &ast.Table{}
 	}
-	return p.table()
+	return p.parseTable()
 }
 
 // isFunction reports whether a call, rather than a table's name, comes next.
@@ -257,11 +257,11 @@ func (p *parser) sqlFunctionName() bool {
 	return false
 }
 
-// windowless reads a function call in a context such as FROM, where it cannot have FILTER or OVER.
-func (p *parser) windowless() ast.Expr {
+// parseWindowlessCall reads a function call in a context such as FROM, where it cannot have FILTER or OVER.
+func (p *parser) parseWindowlessCall() ast.Expr {
 	outer := p.bare
 	p.bare = p.depth
-	x := p.primary()
+	x := p.parsePrimary()
 	p.bare = outer
 	return x
 }
@@ -273,7 +273,7 @@ func (p *parser) rowsFrom(at ast.At) ast.TableExpr {
 	p.next()
 	p.expect('(')
 	for {
-		item := ast.FuncItem{Func: p.windowless()}
+		item := ast.FuncItem{Func: p.parseWindowlessCall()}
 		if p.accept(kwAs) {
 			p.expect('(')
 			item.Defs = p.elementDefs()
@@ -292,7 +292,7 @@ func (p *parser) rowsFrom(at ast.At) ast.TableExpr {
 // functionTail reads WITH ORDINALITY and the alias of a function.
 func (p *parser) functionTail(f *ast.FuncTable) {
 	f.Ordinality = p.accept2(kwWith, kwOrdinality)
-	at := p.here()
+	at := p.currentOffset()
 	switch {
 	case p.k == kwAs && p.peek(1) == '(':
 		p.next()
@@ -324,7 +324,7 @@ func (p *parser) functionTail(f *ast.FuncTable) {
 func (p *parser) elementDefs() []ast.ColumnDef {
 	var list []ast.ColumnDef
 	for {
-		d := ast.ColumnDef{At: p.here(), Name: p.colID()}
+		d := ast.ColumnDef{At: p.currentOffset(), Name: p.colID()}
 		d.Type = p.typeName()
 		if p.accept(kwCollate) {
 			n := p.anyName()
@@ -337,36 +337,36 @@ func (p *parser) elementDefs() []ast.ColumnDef {
 	}
 }
 
-// relation reads [ONLY] name [*] (relation_expr in PostgreSQL's grammar).
-func (p *parser) relation() ast.Table {
-	t := ast.Table{At: p.here()}
+// parseRelation reads [ONLY] name [*] (relation_expr in PostgreSQL's grammar).
+func (p *parser) parseRelation() ast.Table {
+	t := ast.Table{At: p.currentOffset()}
 	if p.accept(kwOnly) {
 		t.Only = true
 		if p.accept('(') {
-			t.Name = p.name()
+			t.Name = p.parseName()
 			p.expect(')')
 			return t
 		}
-		t.Name = p.name()
+		t.Name = p.parseName()
 		return t
 	}
-	t.Name = p.name()
+	t.Name = p.parseName()
 	p.accept('*')
 	return t
 }
 
-// table reads a relation with its alias and sample.
-func (p *parser) table() ast.TableExpr {
-	t := p.relation()
-	t.Alias = p.alias()
+// parseTable reads a relation with its alias and sample.
+func (p *parser) parseTable() ast.TableExpr {
+	t := p.parseRelation()
+	t.Alias = p.parseAlias()
 	if p.accept(kwTablesample) {
-		s := &ast.Sample{At: p.here(), Method: p.anyName()}
+		s := &ast.Sample{At: p.currentOffset(), Method: p.anyName()}
 		p.expect('(')
-		s.Args = p.exprs()
+		s.Args = p.parseExprs()
 		p.expect(')')
 		if p.accept(kwRepeatable) {
 			p.expect('(')
-			s.Repeatable = p.expr()
+			s.Repeatable = p.parseExpr()
 			p.expect(')')
 		}
 		t.Sample = s
@@ -374,9 +374,9 @@ func (p *parser) table() ast.TableExpr {
 	return &t
 }
 
-// alias reads an optional [AS] name [(columns)].
-func (p *parser) alias() ast.Alias {
-	a := ast.Alias{At: p.here()}
+// parseAlias reads an optional [AS] name [(columns)].
+func (p *parser) parseAlias() ast.Alias {
+	a := ast.Alias{At: p.currentOffset()}
 	switch {
 	case p.k == kwAs:
 		if p.peek(1) == kwOf && p.peek(2) == kwSystem {
@@ -403,7 +403,7 @@ func (p *parser) skipParens() {
 		case ')':
 			n--
 		case tEOF, ';':
-			p.unexpected()
+			p.reportUnexpected()
 			return
 		}
 		p.next()

@@ -56,16 +56,16 @@ var classes = func() (c [256]uint8) {
 	return c
 }()
 
-func (l *lexer) at(i int) byte {
+func (l *lexer) byteAt(i int) byte {
 	if i < len(l.text) {
 		return l.text[i]
 	}
 	return 0
 }
 
-// statement appends the tokens of one statement to toks. The last token is the semicolon or the end
+// scanStatement appends the tokens of one statement to toks. The last token is the semicolon or the end
 // of the text. It stops early if meter returns an error.
-func (l *lexer) statement(toks []token, meter *planmem.Meter) ([]token, error) {
+func (l *lexer) scanStatement(toks []token, meter *planmem.Meter) ([]token, error) {
 	for {
 		toks = append(toks, token{})
 		t := &toks[len(toks)-1]
@@ -79,7 +79,7 @@ func (l *lexer) statement(toks []token, meter *planmem.Meter) ([]token, error) {
 // fail turns t into an error token for the bytes [start, end). It appends PostgreSQL's "at or near"
 // suffix to the message.
 func (l *lexer) fail(t *token, start, end int, c dberr.Code, message string) {
-	l.failPlain(t, start, c, message+near(l.text, start, end))
+	l.failPlain(t, start, c, message+atOrNearSuffix(l.text, start, end))
 }
 
 func (l *lexer) failPlain(t *token, start int, c dberr.Code, message string) *dberr.Error {
@@ -89,8 +89,8 @@ func (l *lexer) failPlain(t *token, start int, c dberr.Code, message string) *db
 	return l.err
 }
 
-// near returns the "at or near" suffix for an error about text[start:end].
-func near(text string, start, end int) string {
+// atOrNearSuffix returns the "at or near" suffix for an error about text[start:end].
+func atOrNearSuffix(text string, start, end int) string {
 	if start >= len(text) {
 		return " at end of input"
 	}
@@ -116,28 +116,28 @@ func (l *lexer) next(t *token) {
 	b := l.text[start]
 	switch class := classes[b]; {
 	case class&cIdentStart != 0:
-		l.word(t, b)
+		l.scanWord(t, b)
 	case class&cDigit != 0:
-		l.number(t)
+		l.scanNumber(t)
 	case b == '\'':
-		l.quoted(t, start, start)
+		l.scanQuotedString(t, start, start)
 	case b == '"':
-		if s, ok := l.delimited(t, start, start+1); ok {
+		if s, ok := l.scanQuotedIdentifier(t, start, start+1); ok {
 			t.kind, t.quoted, t.str = tIdent, true, truncateName(s)
 		}
 	case b == '$':
-		l.dollar(t)
+		l.scanDollar(t)
 	case b == '.':
-		switch c := l.at(start + 1); {
+		switch c := l.byteAt(start + 1); {
 		case classes[c]&cDigit != 0 && start+1 < len(l.text):
-			l.number(t)
+			l.scanNumber(t)
 		case c == '.':
 			t.kind, l.pos = tDotDot, start+2
 		default:
 			t.kind, l.pos = '.', start+1
 		}
 	case b == ':':
-		switch l.at(start + 1) {
+		switch l.byteAt(start + 1) {
 		case ':':
 			t.kind, l.pos = tTypecast, start+2
 		case '=':
@@ -146,7 +146,7 @@ func (l *lexer) next(t *token) {
 			t.kind, l.pos = ':', start+1
 		}
 	case class&cOp != 0:
-		l.operator(t)
+		l.scanOperator(t)
 	default: // one of , ( ) [ ] ; or a character that the grammar does not use
 		t.kind, l.pos = kind(b), start+1
 	}
@@ -161,9 +161,9 @@ func (l *lexer) skipSpace(t *token) bool {
 		switch b := l.text[l.pos]; {
 		case classes[b]&cSpace != 0:
 			l.pos++
-		case b == '-' && l.at(l.pos+1) == '-':
+		case b == '-' && l.byteAt(l.pos+1) == '-':
 			l.skipLine()
-		case b == '/' && l.at(l.pos+1) == '*':
+		case b == '/' && l.byteAt(l.pos+1) == '*':
 			start, depth := l.pos, 1
 			l.pos += 2
 			for depth > 0 {
@@ -171,10 +171,10 @@ func (l *lexer) skipSpace(t *token) bool {
 				case l.pos >= len(l.text):
 					l.fail(t, start, len(l.text), dberr.SyntaxError, "unterminated /* comment")
 					return false
-				case l.text[l.pos] == '*' && l.at(l.pos+1) == '/':
+				case l.text[l.pos] == '*' && l.byteAt(l.pos+1) == '/':
 					depth--
 					l.pos += 2
-				case l.text[l.pos] == '/' && l.at(l.pos+1) == '*':
+				case l.text[l.pos] == '/' && l.byteAt(l.pos+1) == '*':
 					depth++
 					l.pos += 2
 				default:
@@ -197,16 +197,16 @@ func (l *lexer) skipLine() {
 	l.pos = len(l.text)
 }
 
-// word reads a keyword, an identifier, or a string with a prefix letter such as E'...'.
-func (l *lexer) word(t *token, first byte) {
+// scanWord reads a keyword, an identifier, or a string with a prefix letter such as E'...'.
+func (l *lexer) scanWord(t *token, first byte) {
 	start := l.pos
-	if next := l.at(start + 1); next == '\'' {
+	if next := l.byteAt(start + 1); next == '\'' {
 		switch first {
 		case 'e', 'E':
-			l.quoted(t, start, start+1)
+			l.scanQuotedString(t, start, start+1)
 			return
 		case 'b', 'B', 'x', 'X':
-			l.bits(t, first|0x20)
+			l.scanBitString(t, first|0x20)
 			return
 		case 'n', 'N':
 			// Return only the prefix. The string is the next token.
@@ -214,7 +214,7 @@ func (l *lexer) word(t *token, first byte) {
 			return
 		}
 	} else if next == '&' && first|0x20 == 'u' {
-		switch l.at(start + 2) {
+		switch l.byteAt(start + 2) {
 		case '\'':
 			l.unicodeString(t)
 			return
@@ -235,7 +235,7 @@ func (l *lexer) word(t *token, first byte) {
 	l.pos = i
 	s := l.text[start:i]
 	if folded&cUpper != 0 {
-		s = fold(s)
+		s = lowerASCII(s)
 	}
 	t.kind = lookupKeyword(s)
 	if t.kind == tIdent {
@@ -245,8 +245,8 @@ func (l *lexer) word(t *token, first byte) {
 	}
 }
 
-// fold converts ASCII letters to lower case and leaves other characters unchanged.
-func fold(s string) string {
+// lowerASCII converts ASCII letters to lower case and leaves other characters unchanged.
+func lowerASCII(s string) string {
 	var buf [maxName]byte
 	if len(s) > len(buf) {
 		return strings.Map(func(r rune) rune {
@@ -291,8 +291,8 @@ func (l *lexer) wordEnd(i int) int {
 	return i
 }
 
-// number reads an integer or a decimal number.
-func (l *lexer) number(t *token) {
+// scanNumber reads an integer or a decimal number.
+func (l *lexer) scanNumber(t *token) {
 	start, i := l.pos, l.pos
 	digits := func() {
 		for i < len(l.text) && classes[l.text[i]]&cDigit != 0 {
@@ -301,14 +301,14 @@ func (l *lexer) number(t *token) {
 	}
 	digits()
 	integer := true
-	if l.at(i) == '.' && l.at(i+1) != '.' {
+	if l.byteAt(i) == '.' && l.byteAt(i+1) != '.' {
 		integer = false
 		i++
 		digits()
 	}
-	if e := l.at(i); e == 'e' || e == 'E' {
+	if e := l.byteAt(i); e == 'e' || e == 'E' {
 		j := i + 1
-		if s := l.at(j); s == '+' || s == '-' {
+		if s := l.byteAt(j); s == '+' || s == '-' {
 			j++
 		}
 		if j < len(l.text) && classes[l.text[j]]&cDigit != 0 {
@@ -338,11 +338,11 @@ func (l *lexer) number(t *token) {
 	t.kind, t.num = tInt, int32(n)
 }
 
-// dollar reads $1 or a $tag$ string.
-func (l *lexer) dollar(t *token) {
+// scanDollar reads $1 or a $tag$ string.
+func (l *lexer) scanDollar(t *token) {
 	start := l.pos
 	i := start + 1
-	if classes[l.at(i)]&cDigit != 0 && i < len(l.text) {
+	if classes[l.byteAt(i)]&cDigit != 0 && i < len(l.text) {
 		n := int64(0)
 		for ; i < len(l.text) && classes[l.text[i]]&cDigit != 0; i++ {
 			n = min(n*10+int64(l.text[i]-'0'), math.MaxInt32)
@@ -358,7 +358,7 @@ func (l *lexer) dollar(t *token) {
 		for i++; i < len(l.text) && classes[l.text[i]]&(cIdentStart|cDigit) != 0; i++ {
 		}
 	}
-	if l.at(i) != '$' {
+	if l.byteAt(i) != '$' {
 		t.kind, l.pos = '$', start+1
 		return
 	}
@@ -373,14 +373,14 @@ func (l *lexer) dollar(t *token) {
 	l.pos = i + n + len(tag)
 }
 
-// operator reads an operator by PostgreSQL's rules. An operator ends before a comment, and it can
+// scanOperator reads an operator by PostgreSQL's rules. An operator ends before a comment, and it can
 // end in + or - only if it contains one of ~ ! @ # % ^ & | ` ?.
-func (l *lexer) operator(t *token) {
+func (l *lexer) scanOperator(t *token) {
 	start, i := l.pos, l.pos
 	free := false
 	for ; i < len(l.text) && classes[l.text[i]]&cOp != 0; i++ {
 		b := l.text[i]
-		if i > start && (b == '-' && l.at(i+1) == '-' || b == '/' && l.at(i+1) == '*') {
+		if i > start && (b == '-' && l.byteAt(i+1) == '-' || b == '/' && l.byteAt(i+1) == '*') {
 			break
 		}
 		free = free || strings.IndexByte("~!@#^&|`?%", b) >= 0

@@ -17,7 +17,7 @@ func (l *lexer) stringContinuation(end int) (int, bool) {
 		case b == '\n' || b == '\r':
 			newline = true
 		case classes[b]&cSpace != 0:
-		case b == '-' && l.at(i+1) == '-':
+		case b == '-' && l.byteAt(i+1) == '-':
 			n := strings.IndexAny(l.text[i:], "\r\n")
 			if n < 0 {
 				return 0, false
@@ -32,14 +32,14 @@ func (l *lexer) stringContinuation(end int) (int, bool) {
 	return 0, false
 }
 
-// quoted reads a string whose opening quote is at offset open. If open is greater than start, the
+// scanQuotedString reads a string whose opening quote is at offset open. If open is greater than start, the
 // string has an E prefix and may contain escapes.
-func (l *lexer) quoted(t *token, start, open int) {
+func (l *lexer) scanQuotedString(t *token, start, open int) {
 	escapes := open > start
 	i := open + 1
 	// The common case needs no copy.
 	if !escapes {
-		if n := strings.IndexByte(l.text[i:], '\''); n >= 0 && l.at(i+n+1) != '\'' {
+		if n := strings.IndexByte(l.text[i:], '\''); n >= 0 && l.byteAt(i+n+1) != '\'' {
 			end := i + n + 1
 			if _, more := l.stringContinuation(end); !more {
 				t.kind, t.str, l.pos = tString, l.text[i:i+n], end
@@ -54,7 +54,7 @@ func (l *lexer) quoted(t *token, start, open int) {
 			return
 		}
 		switch b := l.text[i]; {
-		case b == '\'' && l.at(i+1) == '\'':
+		case b == '\'' && l.byteAt(i+1) == '\'':
 			buf = append(buf, '\'')
 			i += 2
 		case b == '\'':
@@ -72,7 +72,7 @@ func (l *lexer) quoted(t *token, start, open int) {
 			i = next + 1
 		case b == '\\' && escapes:
 			var ok bool
-			if buf, i, ok = l.escape(t, start, buf, i); !ok {
+			if buf, i, ok = l.scanEscape(t, start, buf, i); !ok {
 				return
 			}
 		default:
@@ -110,8 +110,8 @@ func invalidUTF8(b []byte) string {
 	return `invalid byte sequence for encoding "UTF8"`
 }
 
-// escape reads the backslash escape at offset i of an E'...' string.
-func (l *lexer) escape(t *token, start int, buf []byte, i int) ([]byte, int, bool) {
+// scanEscape reads the backslash escape at offset i of an E'...' string.
+func (l *lexer) scanEscape(t *token, start int, buf []byte, i int) ([]byte, int, bool) {
 	if i+1 >= len(l.text) {
 		l.fail(t, start, len(l.text), dberr.SyntaxError, "unterminated quoted string")
 		return nil, 0, false
@@ -129,13 +129,13 @@ func (l *lexer) escape(t *token, start int, buf []byte, i int) ([]byte, int, boo
 		return append(buf, '\t'), i + 2, true
 	case '0', '1', '2', '3', '4', '5', '6', '7':
 		n, j := 0, i+1
-		for ; j < i+4 && l.at(j) >= '0' && l.at(j) <= '7'; j++ {
+		for ; j < i+4 && l.byteAt(j) >= '0' && l.byteAt(j) <= '7'; j++ {
 			n = n*8 + int(l.text[j]-'0')
 		}
 		return l.byteEscape(t, start, buf, byte(n), j)
 	case 'x':
 		n, j := 0, i+2
-		for ; j < i+4 && hexDigit(l.at(j)) >= 0; j++ {
+		for ; j < i+4 && hexDigit(l.byteAt(j)) >= 0; j++ {
 			n = n*16 + hexDigit(l.text[j])
 		}
 		if j == i+2 {
@@ -163,12 +163,12 @@ func (l *lexer) byteEscape(t *token, start int, buf []byte, b byte, next int) ([
 func (l *lexer) unicodeEscape(t *token, start int, buf []byte, i int) ([]byte, int, bool) {
 	hex := func(at int) (rune, int) {
 		n := 4
-		if l.at(at+1) == 'U' {
+		if l.byteAt(at+1) == 'U' {
 			n = 8
 		}
 		r := rune(0)
 		for j := at + 2; j < at+2+n; j++ {
-			d := hexDigit(l.at(j))
+			d := hexDigit(l.byteAt(j))
 			if d < 0 {
 				return -1, 0
 			}
@@ -188,7 +188,7 @@ func (l *lexer) unicodeEscape(t *token, start int, buf []byte, i int) ([]byte, i
 	}
 	switch {
 	case r >= 0xd800 && r < 0xdc00:
-		if l.at(next) != '\\' || l.at(next+1)|0x20 != 'u' {
+		if l.byteAt(next) != '\\' || l.byteAt(next+1)|0x20 != 'u' {
 			return bad(next, min(next+1, len(l.text)))
 		}
 		low, after := hex(next)
@@ -222,8 +222,8 @@ func hexDigit(b byte) int {
 	return -1
 }
 
-// bits reads B'...' or X'...'. The digits are validated later, by the type's input function.
-func (l *lexer) bits(t *token, letter byte) {
+// scanBitString reads B'...' or X'...'. The digits are validated later, by the type's input function.
+func (l *lexer) scanBitString(t *token, letter byte) {
 	start, i := l.pos, l.pos+2
 	var buf []byte
 	for {
@@ -250,8 +250,8 @@ func (l *lexer) bits(t *token, letter byte) {
 	}
 }
 
-// delimited reads the rest of a double-quoted identifier whose first character is at offset i.
-func (l *lexer) delimited(t *token, start, i int) (string, bool) {
+// scanQuotedIdentifier reads the rest of a double-quoted identifier whose first character is at offset i.
+func (l *lexer) scanQuotedIdentifier(t *token, start, i int) (string, bool) {
 	open := i
 	var buf []byte
 	for {
@@ -260,7 +260,7 @@ func (l *lexer) delimited(t *token, start, i int) (string, bool) {
 			l.fail(t, start, len(l.text), dberr.SyntaxError, "unterminated quoted identifier")
 			return "", false
 		}
-		if l.at(i+n+1) == '"' {
+		if l.byteAt(i+n+1) == '"' {
 			buf = append(buf, l.text[i:i+n+1]...)
 			i += n + 2
 			continue
@@ -281,7 +281,7 @@ func (l *lexer) delimited(t *token, start, i int) (string, bool) {
 func (l *lexer) unicodeString(t *token) {
 	start := l.pos
 	var body token
-	l.quoted(&body, start+2, start+2)
+	l.scanQuotedString(&body, start+2, start+2)
 	if body.kind == tError {
 		*t = body
 		if t.start == int32(start+2) {
@@ -289,24 +289,24 @@ func (l *lexer) unicodeString(t *token) {
 		}
 		return
 	}
-	l.unescape(t, start, body.str, tString)
+	l.resolveUnicodeEscapes(t, start, body.str, tString)
 }
 
 // unicodeName reads U&"..." [UESCAPE 'c'].
 func (l *lexer) unicodeName(t *token) {
 	start := l.pos
-	s, ok := l.delimited(t, start, start+3)
+	s, ok := l.scanQuotedIdentifier(t, start, start+3)
 	if !ok {
 		return
 	}
-	l.unescape(t, start, s, tIdent)
+	l.resolveUnicodeEscapes(t, start, s, tIdent)
 	if t.kind == tIdent {
 		t.quoted, t.str = true, truncateName(t.str)
 	}
 }
 
-// unescape reads an optional UESCAPE clause and then resolves the Unicode escapes in s.
-func (l *lexer) unescape(t *token, start int, s string, k kind) {
+// resolveUnicodeEscapes reads an optional UESCAPE clause and then resolves the Unicode escapes in s.
+func (l *lexer) resolveUnicodeEscapes(t *token, start int, s string, k kind) {
 	end := l.pos
 	escape := byte('\\')
 	var next token

@@ -23,9 +23,9 @@ func (p *parser) createLogin(at ast.At) ast.Stmt {
 	}
 	s := &ast.CreateKey{At: at, Name: p.colID()}
 	p.expect(kwRole)
-	s.Role = p.role()
+	s.Role = p.parseRole()
 	if p.acceptWord("expires") {
-		s.Expires = new(p.str())
+		s.Expires = new(p.parseString())
 	}
 	return s
 }
@@ -40,11 +40,11 @@ func (p *parser) createLoginRule(at ast.At) ast.Stmt {
 		}
 	}
 	for more := p.accept(kwFrom); more; more = p.accept(',') {
-		s.From = append(s.From, p.str())
+		s.From = append(s.From, p.parseString())
 	}
 	if with := p.accept(kwWith); with || p.accept(kwWithout) {
 		if s.TLS = &with; !p.acceptWord("tls") {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	}
 	if p.acceptWord("reject") {
@@ -68,16 +68,16 @@ func (p *parser) dropLogin(at ast.At) ast.Stmt {
 	return nil
 }
 
-// deny reads DENY or ALLOW. The caller has already checked the second word.
-func (p *parser) deny(at ast.At) ast.Stmt {
-	s := &ast.Deny{At: at, Allow: p.consume() == "allow", What: upper(p.consume())}
+// parseDeny reads DENY or ALLOW. The caller has already checked the second word.
+func (p *parser) parseDeny(at ast.At) ast.Stmt {
+	s := &ast.Deny{At: at, Allow: p.consume() == "allow", What: joinUpper(p.consume())}
 	switch s.What {
 	case "USER":
-		s.Name = p.role()
+		s.Name = p.parseRole()
 	case "KEY":
 		s.Name = p.colID()
 	default:
-		s.Name = p.str()
+		s.Name = p.parseString()
 	}
 	return s
 }

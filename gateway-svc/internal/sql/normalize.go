@@ -18,7 +18,7 @@ func eachNormalizedToken(text string, f func(t token)) {
 		var t token
 		l.next(&t)
 		operand := before.isColID() || before == tString || before == tParam || before == ')' || before == ']'
-		if start := t.start; t.kind == '-' && !operand && classes[l.at(l.pos)]&cDigit != 0 {
+		if start := t.start; t.kind == '-' && !operand && classes[l.byteAt(l.pos)]&cDigit != 0 {
 			l.next(&t)
 			t.start = start
 		}
@@ -81,7 +81,7 @@ func Normalize(text string, limit int) string {
 			last++
 			b.WriteString("$" + strconv.Itoa(last))
 		} else {
-			b.WriteString(clip(text[t.start:t.end], 4*maxName))
+			b.WriteString(truncateUTF8(text[t.start:t.end], 4*maxName))
 		}
 	})
 	return strings.Trim(b.String(), "; ")
@@ -90,11 +90,11 @@ func Normalize(text string, limit int) string {
 // Redact returns the first limit bytes of a text in a form that other users may see. It normalizes
 // a text that may contain a password or an API key.
 func Redact(text string, limit int) string {
-	if text = clip(text, limit); strings.Contains(strings.ToLower(text), "password") || strings.Contains(text, "ndb_") {
+	if text = truncateUTF8(text, limit); strings.Contains(strings.ToLower(text), "password") || strings.Contains(text, "ndb_") {
 		return Normalize(text, limit)
 	}
 	return text
 }
 
-// clip truncates s to at most n bytes, at a character boundary.
-func clip(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
+// truncateUTF8 truncates s to at most n bytes, at a character boundary.
+func truncateUTF8(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }

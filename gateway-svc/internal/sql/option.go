@@ -4,19 +4,19 @@ import "nodedb.internal/gateway-svc/internal/sql/ast"
 
 // stringLiteral reads a string as an expression.
 func (p *parser) stringLiteral() ast.Expr {
-	return &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Text: p.str()}
+	return &ast.Literal{At: p.currentOffset(), Kind: ast.StringLiteral, Text: p.parseString()}
 }
 
 // wordOrString reads a word or a string (opt_boolean_or_string in PostgreSQL's grammar).
 func (p *parser) wordOrString() ast.Expr {
-	at := p.here()
+	at := p.currentOffset()
 	switch {
 	case p.k == tString:
 		return p.stringLiteral()
 	case p.k == kwTrue, p.k == kwFalse, p.k == kwOn, p.k.isNonReserved():
 		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
@@ -34,7 +34,7 @@ func (p *parser) utilityOptions() []ast.Option {
 	var list []ast.Option
 	p.expect('(')
 	for {
-		o := ast.Option{At: p.here()}
+		o := ast.Option{At: p.currentOffset()}
 		if p.k == kwAnalyze || p.k == kwAnalyse {
 			o.Name = "analyze"
 			p.next()
@@ -58,7 +58,7 @@ func (p *parser) relOptions() []ast.Option {
 	var list []ast.Option
 	p.expect('(')
 	for {
-		o := ast.Option{At: p.here(), Name: p.colLabel()}
+		o := ast.Option{At: p.currentOffset(), Name: p.colLabel()}
 		if p.accept('.') {
 			o.Namespace, o.Name = o.Name, p.colLabel()
 		}
@@ -77,7 +77,7 @@ func (p *parser) relOptions() []ast.Option {
 // definitionArg reads any word, an operator, a number or a string (def_arg in PostgreSQL's
 // grammar).
 func (p *parser) definitionArg() ast.Expr {
-	at := p.here()
+	at := p.currentOffset()
 	switch {
 	case p.k == tInt, p.k == tNumeric, p.k == '+', p.k == '-':
 		return p.numericOnly()
@@ -95,7 +95,7 @@ func (p *parser) definitionArg() ast.Expr {
 	case p.k == tOp:
 		return &ast.Literal{At: at, Kind: ast.StringLiteral, Word: true, Text: p.consume()}
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 

@@ -96,7 +96,7 @@ func mutations(texts []string) []string {
 		all = append(all, text)
 		var toks []token
 		l := lexer{text: text}
-		if toks, _ = l.statement(nil, nil); len(toks) < 3 || toks[len(toks)-1].kind == tError {
+		if toks, _ = l.scanStatement(nil, nil); len(toks) < 3 || toks[len(toks)-1].kind == tError {
 			continue
 		}
 		t := toks[(i*7+3)%(len(toks)-1)]

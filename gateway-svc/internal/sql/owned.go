@@ -11,7 +11,7 @@ func (p *parser) alterDefaults(at ast.At) ast.Stmt {
 	p.expect(kwPrivileges)
 	s := &ast.AlterDefaults{At: at}
 	for p.failed == nil && p.k != kwGrant && p.k != kwRevoke {
-		option, twice := p.here(), false
+		option, twice := p.currentOffset(), false
 		if p.accept(kwIn) {
 			p.expect(kwSchema)
 			twice = s.Schemas != nil
@@ -22,7 +22,7 @@ func (p *parser) alterDefaults(at ast.At) ast.Stmt {
 			if p.expect(kwFor); !p.accept(kwUser) {
 				p.expect(kwRole)
 			}
-			twice, s.Roles = s.Roles != nil, p.roles()
+			twice, s.Roles = s.Roles != nil, p.parseRoles()
 		}
 		if twice {
 			p.errorAt(option, dberr.SyntaxError, "conflicting or redundant options")
@@ -32,13 +32,13 @@ func (p *parser) alterDefaults(at ast.At) ast.Stmt {
 	p.expect(kwOn)
 	switch p.k {
 	case kwTables, kwSequences, kwFunctions, kwRoutines, kwTypes, kwSchemas:
-		plural := upper(p.consume())
+		plural := joinUpper(p.consume())
 		s.Grant.Type = ast.ObjectType(plural[:len(plural)-1])
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
-	p.grantees(s.Grant)
-	s.Grant.Cascade = s.Grant.Revoke && p.cascade()
+	p.parseGrantees(s.Grant)
+	s.Grant.Cascade = s.Grant.Revoke && p.parseCascade()
 	return s
 }
 
@@ -46,9 +46,9 @@ func (p *parser) reassignOwned(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwOwned)
 	p.expect(kwBy)
-	s := &ast.ReassignOwned{At: at, From: p.roles()}
+	s := &ast.ReassignOwned{At: at, From: p.parseRoles()}
 	p.expect(kwTo)
-	s.To = p.role()
+	s.To = p.parseRole()
 	return s
 }
 
@@ -56,7 +56,7 @@ func (p *parser) reassignOwned(at ast.At) ast.Stmt {
 func (p *parser) dropOwned(at ast.At) ast.Stmt {
 	p.next()
 	p.expect(kwBy)
-	return &ast.DropOwned{At: at, Roles: p.roles(), Cascade: p.cascade()}
+	return &ast.DropOwned{At: at, Roles: p.parseRoles(), Cascade: p.parseCascade()}
 }
 
 // argumentTypes reads the argument list that identifies an overloaded function, and returns the

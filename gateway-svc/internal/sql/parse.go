@@ -74,9 +74,9 @@ func ParseEach(text string, meter *planmem.Meter, visit func(ast.Spanned)) error
 		p.lexStatement()
 		if p.k != ';' && p.k != tEOF {
 			start := int(p.toks[p.i].start)
-			s := p.statement()
+			s := p.parseStatement()
 			if p.k != ';' && p.k != tEOF {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 			if p.failed == nil {
 				visit(ast.Spanned{Stmt: s, Start: start, End: p.prevEnd()})
@@ -116,9 +116,9 @@ func ParseExpr(text string) (ast.Expr, error) {
 	p := newParser(text)
 	defer p.free()
 	p.lexStatement()
-	x := p.expr()
+	x := p.parseExpr()
 	if p.k != tEOF {
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	if p.failed != nil {
 		return nil, p.failed
@@ -140,25 +140,25 @@ func checkText(text string) error {
 // lexStatement lexes the next statement.
 func (p *parser) lexStatement() {
 	var err error
-	p.toks, err = p.lexer.statement(p.toks[:0], p.meter)
+	p.toks, err = p.lexer.scanStatement(p.toks[:0], p.meter)
 	p.i, p.k = 0, p.toks[0].kind
 	p.depth, p.label, p.bare, p.similar = 0, -1, -1, -1
 	if p.stopOn(err); p.k == tError {
-		p.unexpected()
+		p.reportUnexpected()
 	}
 }
 
 // lexMore lexes the tokens after a semicolon that does not end the statement.
 func (p *parser) lexMore() {
 	var err error
-	p.toks, err = p.lexer.statement(p.toks, p.meter)
+	p.toks, err = p.lexer.scanStatement(p.toks, p.meter)
 	p.stopOn(err)
 }
 
 // stopOn stops the parser if its meter has returned an error.
 func (p *parser) stopOn(err error) {
 	if err != nil {
-		p.stop(dberr.From(err))
+		p.stopWithError(dberr.From(err))
 	}
 }
 
@@ -167,7 +167,7 @@ func (p *parser) next() {
 	if p.i+1 < len(p.toks) {
 		p.i++
 		if p.k = p.toks[p.i].kind; p.k == tError {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	}
 }
@@ -175,8 +175,8 @@ func (p *parser) next() {
 // tok returns the current token.
 func (p *parser) tok() *token { return &p.toks[p.i] }
 
-// here returns the offset at which the current token begins.
-func (p *parser) here() ast.At { return ast.At(p.toks[p.i].start) }
+// currentOffset returns the offset at which the current token begins.
+func (p *parser) currentOffset() ast.At { return ast.At(p.toks[p.i].start) }
 
 // prevEnd returns the offset at which the previous token ends.
 func (p *parser) prevEnd() int {
@@ -206,7 +206,7 @@ func (p *parser) accept(k kind) bool {
 // expect consumes a token of kind k, or reports a syntax error.
 func (p *parser) expect(k kind) {
 	if !p.accept(k) {
-		p.unexpected()
+		p.reportUnexpected()
 	}
 }
 
@@ -239,9 +239,9 @@ func (p *parser) acceptWord(word string) bool {
 	return true
 }
 
-// stop records err as the result, unless there is an earlier error, and skips to the end of the
+// stopWithError records err as the result, unless there is an earlier error, and skips to the end of the
 // input.
-func (p *parser) stop(err *dberr.Error) {
+func (p *parser) stopWithError(err *dberr.Error) {
 	if p.failed != nil {
 		return
 	}
@@ -252,28 +252,28 @@ func (p *parser) stop(err *dberr.Error) {
 	p.pos = len(p.text)
 }
 
-// unexpected reports a syntax error at the current token.
-func (p *parser) unexpected() {
+// reportUnexpected reports a syntax error at the current token.
+func (p *parser) reportUnexpected() {
 	if p.failed != nil {
 		return // only the first error is kept, and computing a position is expensive
 	}
 	t := p.tok()
 	if t.kind == tError {
-		p.stop(p.lexer.err)
+		p.stopWithError(p.lexer.err)
 		return
 	}
-	p.stop(dberr.New(dberr.SyntaxError, "syntax error%s", near(p.text, int(t.start), int(t.end))).
+	p.stopWithError(dberr.New(dberr.SyntaxError, "syntax error%s", atOrNearSuffix(p.text, int(t.start), int(t.end))).
 		At(charPos(p.text, int(t.start))))
 }
 
 // errorAt reports an error at the offset at.
 func (p *parser) errorAt(at ast.At, c dberr.Code, format string, args ...any) {
-	p.stop(dberr.New(c, format, args...).At(charPos(p.text, int(at))))
+	p.stopWithError(dberr.New(c, format, args...).At(charPos(p.text, int(at))))
 }
 
-// enter increments the nesting depth, and returns false if parsing must stop. The caller must call
+// enterNesting increments the nesting depth, and returns false if parsing must stop. The caller must call
 // leave in either case.
-func (p *parser) enter() bool {
+func (p *parser) enterNesting() bool {
 	if p.depth++; p.depth > MaxDepth {
 		p.tooDeep()
 		return false
@@ -283,11 +283,11 @@ func (p *parser) enter() bool {
 }
 
 func (p *parser) tooDeep() {
-	p.stop(dberr.New(dberr.StatementTooComplex, "statement is nested too deeply").
-		WithHint("The maximum nesting depth is %d.", MaxDepth).At(charPos(p.text, int(p.here()))))
+	p.stopWithError(dberr.New(dberr.StatementTooComplex, "statement is nested too deeply").
+		WithHint("The maximum nesting depth is %d.", MaxDepth).At(charPos(p.text, int(p.currentOffset()))))
 }
 
-func (p *parser) leave() { p.depth-- }
+func (p *parser) leaveNesting() { p.depth-- }
 
 // consume consumes the current token and returns its text.
 func (p *parser) consume() string {
@@ -299,7 +299,7 @@ func (p *parser) consume() string {
 // colID reads a word that may name a column or a table (ColId in PostgreSQL's grammar).
 func (p *parser) colID() string {
 	if !p.k.isColID() {
-		p.unexpected()
+		p.reportUnexpected()
 		return ""
 	}
 	return p.consume()
@@ -308,7 +308,7 @@ func (p *parser) colID() string {
 // colLabel reads an identifier or any keyword (ColLabel in PostgreSQL's grammar).
 func (p *parser) colLabel() string {
 	if !p.k.isLabel() {
-		p.unexpected()
+		p.reportUnexpected()
 		return ""
 	}
 	return p.consume()
@@ -318,16 +318,16 @@ func (p *parser) colLabel() string {
 // PostgreSQL's grammar).
 func (p *parser) nonReserved() string {
 	if !p.k.isNonReserved() {
-		p.unexpected()
+		p.reportUnexpected()
 		return ""
 	}
 	return p.consume()
 }
 
-// str reads a string literal.
-func (p *parser) str() string {
+// parseString reads a string literal.
+func (p *parser) parseString() string {
 	if p.k != tString {
-		p.unexpected()
+		p.reportUnexpected()
 		return ""
 	}
 	return p.consume()
@@ -358,14 +358,14 @@ func (p *parser) optColumnList() []string {
 	return p.columnList()
 }
 
-// name reads the possibly qualified name of a relation (qualified_name in PostgreSQL's grammar).
-func (p *parser) name() ast.Name {
-	n := ast.Name{At: p.here()}
+// parseName reads the possibly qualified name of a relation (qualified_name in PostgreSQL's grammar).
+func (p *parser) parseName() ast.Name {
+	n := ast.Name{At: p.currentOffset()}
 	n.Name = p.colID()
 	for dots := 0; p.k == '.'; dots++ {
 		if dots == 2 {
 			p.errorAt(n.At, dberr.SyntaxError, "improper qualified name (too many dotted names): %s",
-				p.dotted(int(n.At)))
+				p.parseDottedName(int(n.At)))
 			break
 		}
 		p.next()
@@ -374,44 +374,44 @@ func (p *parser) name() ast.Name {
 	return n
 }
 
-// dotted consumes the rest of the dotted name that begins at offset start, and returns its text.
-func (p *parser) dotted(start int) string {
+// parseDottedName consumes the rest of the dotted name that begins at offset start, and returns its text.
+func (p *parser) parseDottedName(start int) string {
 	for p.accept('.') {
 		p.colLabel()
 	}
 	return p.text[start:p.prevEnd()]
 }
 
-// names reads a list of relations.
-func (p *parser) names() []ast.Name {
-	list := []ast.Name{p.name()}
+// parseNames reads a list of relations.
+func (p *parser) parseNames() []ast.Name {
+	list := []ast.Name{p.parseName()}
 	for p.accept(',') {
-		list = append(list, p.name())
+		list = append(list, p.parseName())
 	}
 	return list
 }
 
 // anyName is the same as name. PostgreSQL's grammar uses any_name for objects other than relations.
-func (p *parser) anyName() ast.Name { return p.name() }
+func (p *parser) anyName() ast.Name { return p.parseName() }
 
-// role reads a RoleSpec. PUBLIC, CURRENT_USER and similar keywords are returned as lower-case
+// parseRole reads a RoleSpec. PUBLIC, CURRENT_USER and similar keywords are returned as lower-case
 // words.
-func (p *parser) role() string {
+func (p *parser) parseRole() string {
 	switch p.k {
 	case kwCurrentUser, kwSessionUser, kwCurrentRole:
 		return p.consume()
 	}
 	if p.k.isLabel() && p.tok().str == "none" {
-		p.errorAt(p.here(), dberr.ReservedName, `role name "none" is reserved`)
+		p.errorAt(p.currentOffset(), dberr.ReservedName, `role name "none" is reserved`)
 		return ""
 	}
 	return p.nonReserved()
 }
 
-func (p *parser) roles() []string {
-	list := []string{p.role()}
+func (p *parser) parseRoles() []string {
+	list := []string{p.parseRole()}
 	for p.accept(',') {
-		list = append(list, p.role())
+		list = append(list, p.parseRole())
 	}
 	return list
 }
@@ -425,7 +425,7 @@ func (p *parser) signedInt() int64 {
 		p.accept('+')
 	}
 	if p.k != tInt {
-		p.unexpected()
+		p.reportUnexpected()
 		return 0
 	}
 	n := int64(p.tok().num)
@@ -436,7 +436,7 @@ func (p *parser) signedInt() int64 {
 // numericOnly reads a NumericOnly: a signed number. It returns a Literal, or a Unary minus on a
 // Literal.
 func (p *parser) numericOnly() ast.Expr {
-	at := p.here()
+	at := p.currentOffset()
 	if p.k == '+' {
 		p.next()
 		return p.numberLiteral()
@@ -458,6 +458,6 @@ func (p *parser) numberLiteral() ast.Expr {
 		p.next()
 		return &ast.Literal{At: ast.At(t.start), Kind: ast.NumericLiteral, Text: t.str}
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 func (p *parser) policyName() (string, ast.Name) {
 	name := p.colID()
 	p.expect(kwOn)
-	return name, p.name()
+	return name, p.parseName()
 }
 
 // createPolicy reads CREATE POLICY, starting at the word POLICY. So do alterPolicy and dropPolicy.
@@ -18,7 +18,7 @@ func (p *parser) createPolicy(at ast.At) ast.Stmt {
 	s := &ast.CreatePolicy{At: at}
 	s.Name, s.Table = p.policyName()
 	if p.accept(kwAs) {
-		at, word := p.here(), p.colID()
+		at, word := p.currentOffset(), p.colID()
 		if s.Restrictive = word == "restrictive"; !s.Restrictive && word != "permissive" && p.failed == nil {
 			p.errorAt(at, dberr.SyntaxError, "unrecognized row security option \"%s\"", word)
 		}
@@ -26,9 +26,9 @@ func (p *parser) createPolicy(at ast.At) ast.Stmt {
 	if p.accept(kwFor) && !p.accept(kwAll) {
 		switch p.k {
 		case kwSelect, kwInsert, kwUpdate, kwDelete:
-			s.Command = upper(p.consume())
+			s.Command = joinUpper(p.consume())
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	}
 	p.policyClauses(&s.PolicyClauses)
@@ -51,19 +51,19 @@ func (p *parser) dropPolicy(at ast.At) ast.Stmt {
 	p.next()
 	s := &ast.DropPolicy{At: at, IfExists: p.ifExists()}
 	s.Name, s.Table = p.policyName()
-	p.cascade() // nothing depends on a policy
+	p.parseCascade() // nothing depends on a policy
 	return s
 }
 
 func (p *parser) policyClauses(c *ast.PolicyClauses) {
 	condition := func() ast.Expr {
 		p.expect('(')
-		x := p.expr()
+		x := p.parseExpr()
 		p.expect(')')
 		return x
 	}
 	if p.accept(kwTo) {
-		c.Roles = p.roles()
+		c.Roles = p.parseRoles()
 	}
 	if p.accept(kwUsing) {
 		c.Using = condition()

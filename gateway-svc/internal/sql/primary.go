@@ -5,9 +5,9 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// primary reads a primary expression, such as a literal, a column or a call (c_expr in PostgreSQL's
+// parsePrimary reads a primary expression, such as a literal, a column or a call (c_expr in PostgreSQL's
 // grammar).
-func (p *parser) primary() ast.Expr {
+func (p *parser) parsePrimary() ast.Expr {
 	t := p.tok()
 	at := ast.At(t.start)
 	switch p.k {
@@ -33,27 +33,27 @@ func (p *parser) primary() ast.Expr {
 		x := &ast.Param{At: at, Number: int(t.num)}
 		p.next()
 		if p.k == '.' || p.k == '[' {
-			return p.indirection(x)
+			return p.parseIndirection(x)
 		}
 		return x
 	case '(':
-		sel, list := p.parens(false)
+		sel, list := p.parseParens(false)
 		if sel != nil {
-			return p.indirection(&ast.Subquery{At: at, Kind: ast.ScalarSubquery, Query: sel})
+			return p.parseIndirection(&ast.Subquery{At: at, Kind: ast.ScalarSubquery, Query: sel})
 		}
 		if p.failed != nil {
 			return nil
 		}
-		return p.parenthesised(at, list)
+		return p.parenthesizedExpr(at, list)
 	case '{':
 		if p.peek(1) == '}' || (p.peek(1).isLabel() || p.peek(1) == tString) && p.peek(2) == ':' {
-			return p.document()
+			return p.parseDocument()
 		}
 	}
 	if p.k.isKeyword() {
 		return p.keywordExpr(at)
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
@@ -79,14 +79,14 @@ func (p *parser) keywordExpr(at ast.At) ast.Expr {
 			return p.arrayElems(at)
 		}
 		if p.k != '(' {
-			p.unexpected()
+			p.reportUnexpected()
 			return nil
 		}
 		return &ast.Subquery{At: at, Kind: ast.ArraySubquery, Query: p.queryInParens()}
 	case kwCast:
 		p.next()
 		p.expect('(')
-		c := &ast.Cast{At: at, X: p.expr(), Style: ast.CastFunction}
+		c := &ast.Cast{At: at, X: p.parseExpr(), Style: ast.CastFunction}
 		p.expect(kwAs)
 		c.Type = p.typeName()
 		p.expect(')')
@@ -96,14 +96,14 @@ func (p *parser) keywordExpr(at ast.At) ast.Expr {
 			p.next()
 			p.next()
 			p.expect('(')
-			f := sqlCall(at, "pg_collation_for", ast.CollationCall, p.expr())
+			f := sqlCall(at, "pg_collation_for", ast.CollationCall, p.parseExpr())
 			p.expect(')')
 			return f
 		}
 	case kwRow:
 		if p.peek(1) == '(' {
 			p.next()
-			return p.row(p.explicitRow(at))
+			return p.parseOverlaps(p.explicitRow(at))
 		}
 	case kwUnique:
 		p.next()
@@ -126,7 +126,7 @@ func (p *parser) keywordExpr(at ast.At) ast.Expr {
 		return p.typedLiteral(at, t)
 	}
 	if k.class() == reserved {
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	return p.nameExpr()
@@ -169,7 +169,7 @@ func (p *parser) sqlValue(at ast.At) ast.Expr {
 	if p.k == '(' && v.Kind >= ast.CurrentTime && v.Kind <= ast.LocalTimestamp {
 		p.next()
 		if p.k != tInt {
-			p.unexpected()
+			p.reportUnexpected()
 			return v
 		}
 		v.Precision = int(p.tok().num)
@@ -182,7 +182,7 @@ func (p *parser) sqlValue(at ast.At) ast.Expr {
 // typedLiteral reads the string of a typed literal, `type 'string'`, whose type has already been
 // read.
 func (p *parser) typedLiteral(at ast.At, t *ast.TypeName) ast.Expr {
-	lit := &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Text: p.str()}
+	lit := &ast.Literal{At: p.currentOffset(), Kind: ast.StringLiteral, Text: p.parseString()}
 	if t.Name == "interval" && t.Schema == "pg_catalog" && len(t.Mods) == 0 {
 		p.intervalFields(t)
 	}
@@ -194,18 +194,18 @@ func (p *parser) caseExpr(at ast.At) ast.Expr {
 	p.next()
 	c := &ast.Case{At: at}
 	if p.k != kwWhen {
-		c.Arg = p.expr()
+		c.Arg = p.parseExpr()
 	}
 	for first := true; first || p.k == kwWhen; first = false {
-		w := ast.When{At: p.here()}
+		w := ast.When{At: p.currentOffset()}
 		p.expect(kwWhen)
-		w.Cond = p.expr()
+		w.Cond = p.parseExpr()
 		p.expect(kwThen)
-		w.Then = p.expr()
+		w.Then = p.parseExpr()
 		c.Whens = append(c.Whens, w)
 	}
 	if p.accept(kwElse) {
-		c.Else = p.expr()
+		c.Else = p.parseExpr()
 	}
 	p.expect(kwEnd)
 	return c
@@ -215,11 +215,11 @@ func (p *parser) caseExpr(at ast.At) ast.Expr {
 func (p *parser) arrayElems(at ast.At) ast.Expr {
 	a := &ast.ArrayCtor{At: at}
 	p.expect('[')
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return a
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	if p.accept(']') {
 		return a
 	}
@@ -227,12 +227,12 @@ func (p *parser) arrayElems(at ast.At) ast.Expr {
 	for {
 		if nested {
 			if p.k != '[' {
-				p.unexpected()
+				p.reportUnexpected()
 				break
 			}
-			a.Elems = append(a.Elems, p.arrayElems(p.here()))
+			a.Elems = append(a.Elems, p.arrayElems(p.currentOffset()))
 		} else {
-			a.Elems = append(a.Elems, p.expr())
+			a.Elems = append(a.Elems, p.parseExpr())
 		}
 		if !p.accept(',') {
 			break
@@ -252,7 +252,7 @@ func (p *parser) nameExpr() ast.Expr {
 	switch p.k {
 	case '(':
 		if first.isTypeFunc() {
-			return p.call(at, "", t.str)
+			return p.parseCall(at, "", t.str)
 		}
 	case tString:
 		if first.isTypeFunc() {
@@ -262,7 +262,7 @@ func (p *parser) nameExpr() ast.Expr {
 		return p.dottedExpr(at, first, t.str)
 	}
 	if !first.isColID() {
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	ref := &struct {
@@ -278,7 +278,7 @@ func (p *parser) nameExpr() ast.Expr {
 func (p *parser) dottedExpr(at ast.At, first kind, name string) ast.Expr {
 	if !first.isColID() {
 		// PostgreSQL allows type_func_name keywords only as unqualified function names.
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	ref := &struct {
@@ -304,32 +304,32 @@ func (p *parser) dottedExpr(at ast.At, first kind, name string) ast.Expr {
 			return nil
 		}
 		if p.k == '(' {
-			return p.call(at, schema, f)
+			return p.parseCall(at, schema, f)
 		}
 		return p.typedLiteral(at, &ast.TypeName{At: at, Schema: schema, Name: f})
 	}
 	if p.k == '[' {
-		return p.indirection(&ref.ColumnRef)
+		return p.parseIndirection(&ref.ColumnRef)
 	}
 	return &ref.ColumnRef
 }
 
-// call reads the arguments and clauses of a function call, after its name.
-func (p *parser) call(at ast.At, schema, name string) ast.Expr {
+// parseCall reads the arguments and clauses of a function call, after its name.
+func (p *parser) parseCall(at ast.At, schema, name string) ast.Expr {
 	f := &ast.Func{At: at, Schema: schema, Name: name}
 	p.expect('(')
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return f
 	}
 	switch {
 	case p.accept(')'):
-		p.leave()
+		p.leaveNesting()
 		return p.callTail(f)
 	case p.accept('*'):
 		f.Star = true
 		p.expect(')')
-		p.leave()
+		p.leaveNesting()
 		return p.callTail(f)
 	case p.accept(kwDistinct):
 		f.Distinct = true
@@ -342,7 +342,7 @@ func (p *parser) call(at ast.At, schema, name string) ast.Expr {
 			p.next()
 			f.Variadic = true
 		}
-		f.Args = append(f.Args, p.argument())
+		f.Args = append(f.Args, p.parseArgument())
 		if variadic || !p.accept(',') {
 			break
 		}
@@ -351,7 +351,7 @@ func (p *parser) call(at ast.At, schema, name string) ast.Expr {
 		f.OrderBy = p.orderBy()
 	}
 	p.expect(')')
-	p.leave()
+	p.leaveNesting()
 	if p.k == tString && !f.Distinct && !f.Variadic {
 		return p.modifiedLiteral(f)
 	}
@@ -374,15 +374,15 @@ func (p *parser) modifiedLiteral(f *ast.Func) ast.Expr {
 	return p.typedLiteral(f.At, &ast.TypeName{At: f.At, Schema: f.Schema, Name: f.Name, Mods: f.Args})
 }
 
-// argument reads a function argument, which may be named.
-func (p *parser) argument() ast.Expr {
+// parseArgument reads a function argument, which may be named.
+func (p *parser) parseArgument() ast.Expr {
 	if next := p.peek(1); (next == tEqualsGreater || next == tColonEquals) && p.k.isTypeFunc() {
-		n := &ast.NamedArg{At: p.here(), Name: p.consume()}
+		n := &ast.NamedArg{At: p.currentOffset(), Name: p.consume()}
 		p.next()
-		n.X = p.expr()
+		n.X = p.parseExpr()
 		return n
 	}
-	return p.expr()
+	return p.parseExpr()
 }
 
 // callTail reads WITHIN GROUP, FILTER and OVER.
@@ -392,7 +392,7 @@ func (p *parser) callTail(x ast.Expr) ast.Expr {
 		return x
 	}
 	if p.k == kwWithin {
-		at := p.here()
+		at := p.currentOffset()
 		p.next()
 		p.expect(kwGroup)
 		p.expect('(')
@@ -412,15 +412,15 @@ func (p *parser) callTail(x ast.Expr) ast.Expr {
 		p.next()
 		p.expect('(')
 		p.expect(kwWhere)
-		f.Filter = p.expr()
+		f.Filter = p.parseExpr()
 		p.expect(')')
 	}
 	if p.k == kwOver {
 		p.next()
 		if p.k == '(' {
-			f.Over = p.window()
+			f.Over = p.parseWindow()
 		} else {
-			f.Over = &ast.Window{At: p.here(), Bare: true}
+			f.Over = &ast.Window{At: p.currentOffset(), Bare: true}
 			f.Over.Ref = p.colID()
 		}
 	}

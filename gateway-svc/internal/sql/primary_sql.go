@@ -25,113 +25,113 @@ func (p *parser) sqlFunction(at ast.At) (ast.Expr, bool) {
 	var x ast.Expr
 	switch k {
 	case kwCoalesce:
-		x = &ast.Coalesce{At: at, Args: p.exprs()}
+		x = &ast.Coalesce{At: at, Args: p.parseExprs()}
 	case kwGreatest, kwLeast:
-		x = &ast.MinMax{At: at, Greatest: k == kwGreatest, Args: p.exprs()}
+		x = &ast.MinMax{At: at, Greatest: k == kwGreatest, Args: p.parseExprs()}
 	case kwGrouping:
-		x = &ast.Grouping{At: at, Args: p.exprs()}
+		x = &ast.Grouping{At: at, Args: p.parseExprs()}
 	case kwNullif:
-		n := &ast.NullIf{At: at, L: p.expr()}
+		n := &ast.NullIf{At: at, L: p.parseExpr()}
 		p.expect(',')
-		n.R = p.expr()
+		n.R = p.parseExpr()
 		x = n
 	case kwExtract:
-		x = p.extract(at)
+		x = p.parseExtract(at)
 	case kwNormalize:
-		f := sqlCall(at, "normalize", ast.NormalizeCall, p.expr())
+		f := sqlCall(at, "normalize", ast.NormalizeCall, p.parseExpr())
 		if p.accept(',') {
-			form := p.here()
+			form := p.currentOffset()
 			switch p.k {
 			case kwNfc, kwNfd, kwNfkc, kwNfkd:
 				f.Args = append(f.Args, &ast.Literal{At: form, Kind: ast.StringLiteral, Word: true, Text: p.consume()})
 			default:
-				p.unexpected()
+				p.reportUnexpected()
 			}
 		}
 		x = f
 	case kwOverlay:
-		x = p.overlay(at)
+		x = p.parseOverlay(at)
 	case kwPosition:
 		sub := p.bExpr()
 		p.expect(kwIn)
 		x = sqlCall(at, "position", ast.PositionCall, p.bExpr(), sub)
 	case kwSubstring:
-		x = p.substring(at)
+		x = p.parseSubstring(at)
 	case kwTreat:
-		v := p.expr()
+		v := p.parseExpr()
 		p.expect(kwAs)
 		t := p.typeName()
 		if t != nil {
 			x = sqlCall(at, t.Name, ast.TreatCall, v)
 		}
 	case kwTrim:
-		x = p.trim(at)
+		x = p.parseTrim(at)
 	default:
-		x = p.xml(at, k)
+		x = p.parseXML(at, k)
 	}
 	p.expect(')')
 	return x, true
 }
 
-// extract reads the arguments of EXTRACT.
-func (p *parser) extract(at ast.At) ast.Expr {
-	field := &ast.Literal{At: p.here(), Kind: ast.StringLiteral}
+// parseExtract reads the arguments of EXTRACT.
+func (p *parser) parseExtract(at ast.At) ast.Expr {
+	field := &ast.Literal{At: p.currentOffset(), Kind: ast.StringLiteral}
 	switch {
 	case p.k == tIdent, p.k == tString:
 	case p.k == kwYear, p.k == kwMonth, p.k == kwDay, p.k == kwHour, p.k == kwMinute, p.k == kwSecond:
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	field.Text = p.consume()
 	p.expect(kwFrom)
-	return sqlCall(at, "extract", ast.ExtractCall, field, p.expr())
+	return sqlCall(at, "extract", ast.ExtractCall, field, p.parseExpr())
 }
 
-// overlay reads the arguments of OVERLAY, in the SQL standard's syntax or as a plain call.
-func (p *parser) overlay(at ast.At) ast.Expr {
+// parseOverlay reads the arguments of OVERLAY, in the SQL standard's syntax or as a plain call.
+func (p *parser) parseOverlay(at ast.At) ast.Expr {
 	if p.k == ')' {
 		return sqlCall(at, "overlay", ast.PlainCall)
 	}
-	f := sqlCall(at, "overlay", ast.OverlayCall, p.argument())
+	f := sqlCall(at, "overlay", ast.OverlayCall, p.parseArgument())
 	if p.accept(kwPlacing) {
-		f.Args = append(f.Args, p.expr())
+		f.Args = append(f.Args, p.parseExpr())
 		p.expect(kwFrom)
-		f.Args = append(f.Args, p.expr())
+		f.Args = append(f.Args, p.parseExpr())
 		if p.accept(kwFor) {
-			f.Args = append(f.Args, p.expr())
+			f.Args = append(f.Args, p.parseExpr())
 		}
 		return f
 	}
 	f.Syntax, f.Schema = ast.PlainCall, ""
 	for p.accept(',') {
-		f.Args = append(f.Args, p.argument())
+		f.Args = append(f.Args, p.parseArgument())
 	}
 	return f
 }
 
-// substring reads the arguments of SUBSTRING, in the SQL standard's syntax or as a plain call.
-func (p *parser) substring(at ast.At) ast.Expr {
+// parseSubstring reads the arguments of SUBSTRING, in the SQL standard's syntax or as a plain call.
+func (p *parser) parseSubstring(at ast.At) ast.Expr {
 	if p.k == ')' {
 		return sqlCall(at, "substring", ast.PlainCall)
 	}
 	outer := p.similar
 	p.similar = p.depth
-	f := sqlCall(at, "substring", ast.SubstringCall, p.argument())
+	f := sqlCall(at, "substring", ast.SubstringCall, p.parseArgument())
 	p.similar = outer
 	switch p.k {
 	case kwFrom:
 		p.next()
-		f.Args = append(f.Args, p.expr())
+		f.Args = append(f.Args, p.parseExpr())
 		if p.accept(kwFor) {
-			f.Args = append(f.Args, p.expr())
+			f.Args = append(f.Args, p.parseExpr())
 		}
 	case kwFor:
 		p.next()
-		length := p.expr()
+		length := p.parseExpr()
 		from := ast.Expr(&ast.Literal{At: -1, Kind: ast.IntLiteral, Int: 1, Text: "1"})
 		if p.accept(kwFrom) {
-			from = p.expr()
+			from = p.parseExpr()
 		} else {
 			length = &ast.Cast{At: -1, X: length, Type: &ast.TypeName{At: -1, Schema: "pg_catalog", Name: "int4"}, Style: ast.CastOperator}
 		}
@@ -139,20 +139,20 @@ func (p *parser) substring(at ast.At) ast.Expr {
 	case kwSimilar:
 		p.next()
 		f.Syntax = ast.SimilarCall
-		f.Args = append(f.Args, p.expr())
+		f.Args = append(f.Args, p.parseExpr())
 		p.expect(kwEscape)
-		f.Args = append(f.Args, p.expr())
+		f.Args = append(f.Args, p.parseExpr())
 	default:
 		f.Syntax, f.Schema = ast.PlainCall, ""
 		for p.accept(',') {
-			f.Args = append(f.Args, p.argument())
+			f.Args = append(f.Args, p.parseArgument())
 		}
 	}
 	return f
 }
 
-// trim reads the arguments of TRIM.
-func (p *parser) trim(at ast.At) ast.Expr {
+// parseTrim reads the arguments of TRIM.
+func (p *parser) parseTrim(at ast.At) ast.Expr {
 	name := "btrim"
 	switch p.k {
 	case kwBoth:
@@ -166,22 +166,22 @@ func (p *parser) trim(at ast.At) ast.Expr {
 	}
 	var args []ast.Expr
 	if p.accept(kwFrom) {
-		args = p.exprs()
+		args = p.parseExprs()
 	} else {
-		args = p.exprs()
+		args = p.parseExprs()
 		if len(args) == 1 && p.accept(kwFrom) {
-			args = append(p.exprs(), args[0])
+			args = append(p.parseExprs(), args[0])
 		}
 	}
 	return sqlCall(at, name, ast.TrimCall, args...)
 }
 
-// xml reads the arguments of an XML expression.
-func (p *parser) xml(at ast.At, k kind) ast.Expr {
+// parseXML reads the arguments of an XML expression.
+func (p *parser) parseXML(at ast.At, k kind) ast.Expr {
 	x := &ast.XML{At: at, Name: keywords[k-firstKeyword].word}
 	labelled := func() {
 		for {
-			x.Args = append(x.Args, p.expr())
+			x.Args = append(x.Args, p.parseExpr())
 			if p.accept(kwAs) {
 				p.colLabel()
 			}
@@ -198,7 +198,7 @@ func (p *parser) xml(at ast.At, k kind) ast.Expr {
 	}
 	switch k {
 	case kwXmlconcat:
-		x.Args = p.exprs()
+		x.Args = p.parseExprs()
 	case kwXmlelement:
 		p.expect(kwName)
 		p.colLabel()
@@ -206,17 +206,17 @@ func (p *parser) xml(at ast.At, k kind) ast.Expr {
 			if p.k == kwXmlattributes {
 				attributes()
 				if p.accept(',') {
-					x.Args = append(x.Args, p.exprs()...)
+					x.Args = append(x.Args, p.parseExprs()...)
 				}
 			} else {
-				x.Args = p.exprs()
+				x.Args = p.parseExprs()
 			}
 		}
 	case kwXmlexists:
-		x.Args = []ast.Expr{p.primary()}
+		x.Args = []ast.Expr{p.parsePrimary()}
 		p.expect(kwPassing)
 		p.xmlBy()
-		x.Args = append(x.Args, p.primary())
+		x.Args = append(x.Args, p.parsePrimary())
 		p.xmlBy()
 	case kwXmlforest:
 		labelled()
@@ -224,7 +224,7 @@ func (p *parser) xml(at ast.At, k kind) ast.Expr {
 		if !p.accept(kwDocument) {
 			p.expect(kwContent)
 		}
-		x.Args = []ast.Expr{p.expr()}
+		x.Args = []ast.Expr{p.parseExpr()}
 		if p.accept(kwPreserve) || p.accept(kwStrip) {
 			p.expect(kwWhitespace)
 		}
@@ -232,16 +232,16 @@ func (p *parser) xml(at ast.At, k kind) ast.Expr {
 		p.expect(kwName)
 		p.colLabel()
 		if p.accept(',') {
-			x.Args = []ast.Expr{p.expr()}
+			x.Args = []ast.Expr{p.parseExpr()}
 		}
 	case kwXmlroot:
-		x.Args = []ast.Expr{p.expr()}
+		x.Args = []ast.Expr{p.parseExpr()}
 		p.expect(',')
 		p.expect(kwVersion)
 		if p.accept(kwNo) {
 			p.expect(kwValue)
 		} else {
-			x.Args = append(x.Args, p.expr())
+			x.Args = append(x.Args, p.parseExpr())
 		}
 		if p.accept(',') {
 			p.expect(kwStandalone)
@@ -255,7 +255,7 @@ func (p *parser) xml(at ast.At, k kind) ast.Expr {
 		if !p.accept(kwDocument) {
 			p.expect(kwContent)
 		}
-		x.Args = []ast.Expr{p.expr()}
+		x.Args = []ast.Expr{p.parseExpr()}
 		p.expect(kwAs)
 		p.typeName()
 	}
@@ -269,21 +269,21 @@ func (p *parser) xmlBy() {
 	}
 }
 
-// document reads { name: value, ... }.
-func (p *parser) document() ast.Expr {
-	d := &ast.Document{At: p.here()}
+// parseDocument reads { name: value, ... }.
+func (p *parser) parseDocument() ast.Expr {
+	d := &ast.Document{At: p.currentOffset()}
 	p.expect('{')
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return d
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	if p.accept('}') {
 		return d
 	}
 	seen := map[string]bool{}
 	for {
-		f := ast.DocField{At: p.here()}
+		f := ast.DocField{At: p.currentOffset()}
 		if p.k == tString {
 			f.Name = p.consume()
 		} else {
@@ -317,15 +317,15 @@ func (p *parser) fieldName() string {
 // docValue reads a value in a document: [ ... ], or any expression.
 func (p *parser) docValue() ast.Expr {
 	if p.k != '[' {
-		return p.expr()
+		return p.parseExpr()
 	}
-	a := &ast.DocArray{At: p.here()}
+	a := &ast.DocArray{At: p.currentOffset()}
 	p.next()
-	if !p.enter() {
-		p.leave()
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return a
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	if p.accept(']') {
 		return a
 	}

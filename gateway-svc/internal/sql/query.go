@@ -26,16 +26,16 @@ func (p *parser) queryContinues() bool {
 	return false
 }
 
-// query reads a complete query (SelectStmt in PostgreSQL's grammar).
-func (p *parser) query() *ast.Select {
-	if !p.enter() {
-		p.leave()
+// parseQuery reads a complete query (SelectStmt in PostgreSQL's grammar).
+func (p *parser) parseQuery() *ast.Select {
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return &ast.Select{}
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	var with *ast.With
 	if p.k == kwWith {
-		with = p.with()
+		with = p.parseWith()
 	}
 	return p.queryTail(p.setOperation(p.queryTerm(), 0), with)
 }
@@ -43,15 +43,15 @@ func (p *parser) query() *ast.Select {
 // queryInParens reads ( query ).
 func (p *parser) queryInParens() *ast.Select {
 	if p.k != '(' {
-		p.unexpected()
+		p.reportUnexpected()
 		return &ast.Select{}
 	}
 	p.next()
 	if !p.startsQuery() && p.k != '(' {
-		p.unexpected()
+		p.reportUnexpected()
 		return &ast.Select{}
 	}
-	q := p.query()
+	q := p.parseQuery()
 	p.expect(')')
 	return q
 }
@@ -64,25 +64,25 @@ func (p *parser) queryTerm() *ast.Select {
 	case kwSelect:
 		return p.selectCore()
 	case kwValues:
-		q := &ast.Select{At: p.here()}
+		q := &ast.Select{At: p.currentOffset()}
 		p.next()
 		for {
 			p.expect('(')
-			q.Values = append(q.Values, p.exprs())
+			q.Values = append(q.Values, p.parseExprs())
 			p.expect(')')
 			if !p.accept(',') {
 				return q
 			}
 		}
 	case kwTable:
-		q := &ast.Select{At: p.here()}
+		q := &ast.Select{At: p.currentOffset()}
 		p.next()
 		q.Targets = []ast.Target{{At: q.At, X: &ast.ColumnRef{At: q.At, Star: true}}}
-		t := p.relation()
+		t := p.parseRelation()
 		q.From = []ast.TableExpr{&t}
 		return q
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return &ast.Select{}
 }
 
@@ -106,7 +106,7 @@ func (p *parser) setOperation(left *ast.Select, min int) *ast.Select {
 			p.tooDeep()
 			break
 		}
-		q := &ast.Select{At: p.here(), Op: op, Left: left}
+		q := &ast.Select{At: p.currentOffset(), Op: op, Left: left}
 		p.next()
 		if !p.accept(kwDistinct) {
 			q.All = p.accept(kwAll)
@@ -132,7 +132,7 @@ func (p *parser) queryTail(q *ast.Select, with *ast.With) *ast.Select {
 		q.With = with
 	}
 	if p.k == kwOrder {
-		at := p.here()
+		at := p.currentOffset()
 		by := p.orderBy()
 		if q.OrderBy != nil {
 			if len(by) > 0 && by[0].X != nil {
@@ -148,10 +148,10 @@ func (p *parser) queryTail(q *ast.Select, with *ast.With) *ast.Select {
 		switch {
 		case p.k == kwFor && !locks:
 			locks = true
-			p.locking(q)
+			p.parseLocking(q)
 		case (p.k == kwLimit || p.k == kwOffset || p.k == kwFetch) && !limits:
 			limits = true
-			p.limit(q)
+			p.parseLimit(q)
 		default:
 			p.checkTies(q)
 			return q
@@ -164,28 +164,28 @@ func (p *parser) queryTail(q *ast.Select, with *ast.With) *ast.Select {
 func (p *parser) checkTies(q *ast.Select) {
 	for i := range q.Locking {
 		if q.WithTies && q.Locking[i].Wait == ast.LockSkipLocked && p.failed == nil {
-			p.stop(dberr.New(dberr.SyntaxError, "SKIP LOCKED and WITH TIES options cannot be used together"))
+			p.stopWithError(dberr.New(dberr.SyntaxError, "SKIP LOCKED and WITH TIES options cannot be used together"))
 		}
 	}
 }
 
-// limit reads LIMIT or FETCH, and OFFSET, in either order.
-func (p *parser) limit(q *ast.Select) {
+// parseLimit reads LIMIT or FETCH, and OFFSET, in either order.
+func (p *parser) parseLimit(q *ast.Select) {
 	for first := true; ; first = false {
 		switch p.k {
 		case kwLimit:
-			at := p.here()
+			at := p.currentOffset()
 			p.next()
 			var x ast.Expr
-			valueAt := p.here()
+			valueAt := p.currentOffset()
 			if !p.accept(kwAll) {
-				x = p.expr()
+				x = p.parseExpr()
 			}
 			if p.k == ',' {
 				p.next()
-				p.expr()
+				p.parseExpr()
 				if p.failed == nil {
-					p.stop(dberr.New(dberr.SyntaxError, "LIMIT #,# syntax is not supported").
+					p.stopWithError(dberr.New(dberr.SyntaxError, "LIMIT #,# syntax is not supported").
 						WithHint("Use separate LIMIT and OFFSET clauses.").At(charPos(p.text, int(at))))
 				}
 				return
@@ -196,7 +196,7 @@ func (p *parser) limit(q *ast.Select) {
 			if !p.accept(kwFirst) {
 				p.expect(kwNext)
 			}
-			at := p.here()
+			at := p.currentOffset()
 			x := ast.Expr(&ast.Literal{At: at, Kind: ast.IntLiteral, Int: 1, Text: "1"})
 			if p.k != kwRow && p.k != kwRows || p.k == kwRow && p.peek(1) == '(' {
 				x = p.fetchCount()
@@ -205,7 +205,7 @@ func (p *parser) limit(q *ast.Select) {
 				p.expect(kwRows)
 			}
 			if p.k == kwWith {
-				tiesAt := p.here()
+				tiesAt := p.currentOffset()
 				p.next()
 				p.expect(kwTies)
 				q.WithTies = true
@@ -220,8 +220,8 @@ func (p *parser) limit(q *ast.Select) {
 			p.setLimit(q, x, at)
 		case kwOffset:
 			p.next()
-			at := p.here()
-			x := p.expr()
+			at := p.currentOffset()
+			x := p.parseExpr()
 			if !p.accept(kwRow) {
 				p.accept(kwRows)
 			}
@@ -253,25 +253,25 @@ func (p *parser) setLimit(q *ast.Select, x ast.Expr, at ast.At) {
 // expression.
 func (p *parser) fetchCount() ast.Expr {
 	if p.k == '+' || p.k == '-' {
-		at, minus := p.here(), p.k == '-'
+		at, minus := p.currentOffset(), p.k == '-'
 		p.next()
 		x := p.numberLiteral()
 		if minus && x != nil {
-			x = p.negate(at, x)
+			x = p.negateExpr(at, x)
 		}
 		return x
 	}
-	return p.primary()
+	return p.parsePrimary()
 }
 
-// locking reads locking clauses, such as FOR UPDATE.
-func (p *parser) locking(q *ast.Select) {
+// parseLocking reads locking clauses, such as FOR UPDATE.
+func (p *parser) parseLocking(q *ast.Select) {
 	if p.accept2(kwFor, kwRead) {
 		p.expect(kwOnly)
 		return
 	}
 	for p.k == kwFor && p.failed == nil {
-		l := ast.Locking{At: p.here()}
+		l := ast.Locking{At: p.currentOffset()}
 		p.next()
 		switch p.k {
 		case kwUpdate:
@@ -281,26 +281,26 @@ func (p *parser) locking(q *ast.Select) {
 		case kwNo:
 			p.next()
 			if p.k != kwKey {
-				p.unexpected()
+				p.reportUnexpected()
 				return
 			}
 			p.next()
 			l.Strength = ast.LockForNoKeyUpdate
 			if p.k != kwUpdate {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 		case kwKey:
 			p.next()
 			l.Strength = ast.LockForKeyShare
 			if p.k != kwShare {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		p.next()
 		if p.accept(kwOf) {
-			l.Of = p.names()
+			l.Of = p.parseNames()
 		}
 		switch p.k {
 		case kwNowait:
@@ -315,23 +315,23 @@ func (p *parser) locking(q *ast.Select) {
 	}
 }
 
-// with reads WITH [RECURSIVE].
-func (p *parser) with() *ast.With {
-	w := &ast.With{At: p.here()}
+// parseWith reads WITH [RECURSIVE].
+func (p *parser) parseWith() *ast.With {
+	w := &ast.With{At: p.currentOffset()}
 	p.next()
 	if next := p.peek(1); next != '(' && next != kwAs {
 		w.Recursive = p.accept(kwRecursive)
 	}
 	for {
-		w.CTEs = append(w.CTEs, p.cte())
+		w.CTEs = append(w.CTEs, p.parseCTE())
 		if !p.accept(',') {
 			return w
 		}
 	}
 }
 
-func (p *parser) cte() ast.CTE {
-	c := ast.CTE{At: p.here(), Name: p.colID()}
+func (p *parser) parseCTE() ast.CTE {
+	c := ast.CTE{At: p.currentOffset(), Name: p.colID()}
 	c.Columns = p.optColumnList()
 	p.expect(kwAs)
 	switch {
@@ -341,10 +341,10 @@ func (p *parser) cte() ast.CTE {
 		c.Materialize = ast.MaterializeNever
 	}
 	p.expect('(')
-	c.Stmt = p.preparable()
+	c.Stmt = p.parsePreparable()
 	p.expect(')')
 	if p.k == kwSearch {
-		s := &ast.CTESearch{At: p.here()}
+		s := &ast.CTESearch{At: p.currentOffset()}
 		p.next()
 		if s.Breadth = p.accept(kwBreadth); !s.Breadth {
 			p.expect(kwDepth)
@@ -357,15 +357,15 @@ func (p *parser) cte() ast.CTE {
 		c.Search = s
 	}
 	if p.k == kwCycle {
-		y := &ast.CTECycle{At: p.here()}
+		y := &ast.CTECycle{At: p.currentOffset()}
 		p.next()
 		y.Columns = p.colIDs()
 		p.expect(kwSet)
 		y.Mark = p.colID()
 		if p.accept(kwTo) {
-			y.Value = p.primary()
+			y.Value = p.parsePrimary()
 			p.expect(kwDefault)
-			y.Default = p.primary()
+			y.Default = p.parsePrimary()
 		}
 		p.expect(kwUsing)
 		y.Path = p.colID()
@@ -374,50 +374,50 @@ func (p *parser) cte() ast.CTE {
 	return c
 }
 
-// preparable reads a statement that is allowed in a CTE or in PREPARE: SELECT, VALUES, INSERT,
+// parsePreparable reads a statement that is allowed in a CTE or in PREPARE: SELECT, VALUES, INSERT,
 // UPSERT, UPDATE, DELETE or MERGE.
-func (p *parser) preparable() ast.Stmt {
-	if !p.enter() {
-		p.leave()
+func (p *parser) parsePreparable() ast.Stmt {
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return nil
 	}
-	defer p.leave()
+	defer p.leaveNesting()
 	switch {
 	case p.startsQuery(), p.k == '(':
 		if p.k == kwWith {
 			return p.withStatement()
 		}
-		return p.query()
+		return p.parseQuery()
 	case p.k == kwInsert:
-		return p.insert(nil)
+		return p.parseInsert(nil)
 	case p.k == kwUpdate:
-		return p.update(nil)
+		return p.parseUpdate(nil)
 	case p.k == kwDelete:
-		return p.delete(nil)
+		return p.parseDelete(nil)
 	case p.isWord(0, "upsert") && p.peek(1) == kwInto:
-		return p.insert(nil)
+		return p.parseInsert(nil)
 	case p.k == kwMerge:
-		return p.merge(nil)
+		return p.parseMerge(nil)
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
 // withStatement reads a statement that begins with WITH.
 func (p *parser) withStatement() ast.Stmt {
-	with := p.with()
+	with := p.parseWith()
 	switch p.k {
 	case kwInsert:
-		return p.insert(with)
+		return p.parseInsert(with)
 	case kwUpdate:
-		return p.update(with)
+		return p.parseUpdate(with)
 	case kwDelete:
-		return p.delete(with)
+		return p.parseDelete(with)
 	case kwMerge:
-		return p.merge(with)
+		return p.parseMerge(with)
 	}
 	if p.isWord(0, "upsert") && p.peek(1) == kwInto {
-		return p.insert(with)
+		return p.parseInsert(with)
 	}
 	return p.queryTail(p.setOperation(p.queryTerm(), 0), with)
 }
@@ -428,7 +428,7 @@ func (p *parser) orderBy() []ast.SortItem {
 	p.expect(kwBy)
 	var list []ast.SortItem
 	for {
-		s := ast.SortItem{At: p.here(), X: p.expr()}
+		s := ast.SortItem{At: p.currentOffset(), X: p.parseExpr()}
 		switch p.k {
 		case kwAsc:
 			p.next()
@@ -441,7 +441,7 @@ func (p *parser) orderBy() []ast.SortItem {
 			if p.k == kwOperator {
 				op = p.operatorName()
 			} else {
-				op.Op = p.symbol()
+				op.Op = p.parseSymbol()
 			}
 			s.Using = &op
 		}

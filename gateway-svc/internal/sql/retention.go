@@ -36,7 +36,7 @@ func (p *parser) alterRetentionPolicy(at ast.At) ast.Stmt {
 func (p *parser) dropRetentionPolicy(at ast.At) ast.Stmt {
 	s := &ast.DropRetentionPolicy{At: at, IfExists: p.ifExists()}
 	s.Name, s.Table = p.policyName()
-	p.cascade() // Nothing depends on a policy.
+	p.parseCascade() // Nothing depends on a policy.
 	return s
 }
 
@@ -45,5 +45,5 @@ func (p *parser) dropAfter() string {
 	p.expect(kwDrop)
 	p.expect(kwAfter)
 	p.accept(kwInterval)
-	return p.str()
+	return p.parseString()
 }

@@ -18,12 +18,12 @@ func (p *parser) createRole(at ast.At, kind string) ast.Stmt {
 // roleName reads the actual name of a role. It rejects special specifiers such as PUBLIC and
 // CURRENT_USER.
 func (p *parser) roleName() string {
-	at, name := p.here(), p.role()
+	at, name := p.currentOffset(), p.parseRole()
 	switch name {
 	case "public":
 		p.errorAt(at, dberr.ReservedName, `role name "public" is reserved`)
 	case "current_user", "current_role", "session_user":
-		p.errorAt(at, dberr.ReservedName, "%s cannot be used as a role name here", upper(name))
+		p.errorAt(at, dberr.ReservedName, "%s cannot be used as a role name here", joinUpper(name))
 	}
 	return name
 }
@@ -53,11 +53,11 @@ func (p *parser) ifExists() bool {
 func (p *parser) roleOptions(create bool) []ast.RoleOption {
 	var list []ast.RoleOption
 	for p.failed == nil {
-		o := ast.RoleOption{At: p.here(), Name: p.tok().str}
+		o := ast.RoleOption{At: p.currentOffset(), Name: p.tok().str}
 		switch p.k {
 		case kwPassword, kwEncrypted:
 			if p.accept(kwEncrypted) && p.k != kwPassword {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 			p.next()
 			o.Name = "password"
@@ -69,7 +69,7 @@ func (p *parser) roleOptions(create bool) []ast.RoleOption {
 		case kwConnection:
 			p.next()
 			p.expect(kwLimit)
-			at := p.here()
+			at := p.currentOffset()
 			n := p.signedInt()
 			o.Name = "connection limit"
 			o.Value = &ast.Literal{At: at, Kind: ast.IntLiteral, Int: int32(n)}
@@ -79,10 +79,10 @@ func (p *parser) roleOptions(create bool) []ast.RoleOption {
 			o.Name, o.Value = "valid until", p.stringLiteral()
 		case kwUser:
 			p.next()
-			o.Name, o.Roles = "role", p.roles()
+			o.Name, o.Roles = "role", p.parseRoles()
 		case kwRole, kwAdmin, kwSysid, kwIn:
 			if !create && p.k != kwRole {
-				p.unexpected()
+				p.reportUnexpected()
 				return list
 			}
 			switch p.k {
@@ -94,10 +94,10 @@ func (p *parser) roleOptions(create bool) []ast.RoleOption {
 				if !p.accept(kwRole) {
 					p.expect(kwGroup)
 				}
-				o.Name, o.Roles = "in role", p.roles()
+				o.Name, o.Roles = "in role", p.parseRoles()
 			default:
 				p.next()
-				o.Roles = p.roles()
+				o.Roles = p.parseRoles()
 			}
 		case tIdent:
 			switch o.Name {
@@ -129,7 +129,7 @@ func (p *parser) alterRole(at ast.At, kind string) ast.Stmt {
 		p.next()
 		s.All, s.Name = true, "all"
 	} else {
-		s.Name = p.role()
+		s.Name = p.parseRole()
 	}
 	if p.accept2(kwIn, kwDatabase) {
 		s.Database = p.colID()
@@ -140,14 +140,14 @@ func (p *parser) alterRole(at ast.At, kind string) ast.Stmt {
 		s.Set = p.setVar()
 		return s
 	case kwReset:
-		s.Reset = p.reset().(*ast.Reset)
+		s.Reset = p.parseReset().(*ast.Reset)
 		return s
 	}
 	if kind == "GROUP" && (p.k == kwAdd || p.k == kwDrop) {
 		s.DropMembers = p.k == kwDrop
 		p.next()
 		p.expect(kwUser)
-		s.Options = []ast.RoleOption{{At: p.here(), Name: "role", Roles: p.roles()}}
+		s.Options = []ast.RoleOption{{At: p.currentOffset(), Name: "role", Roles: p.parseRoles()}}
 		return s
 	}
 	p.accept(kwWith)
@@ -155,24 +155,24 @@ func (p *parser) alterRole(at ast.At, kind string) ast.Stmt {
 	return s
 }
 
-// grant reads GRANT and REVOKE.
-func (p *parser) grant() ast.Stmt {
+// parseGrant reads GRANT and REVOKE.
+func (p *parser) parseGrant() ast.Stmt {
 	g, admin := p.grantHead()
 	if p.k != kwOn || admin {
 		return p.grantRole(g, admin)
 	}
 	p.next()
 	p.grantTarget(g)
-	p.grantees(g)
+	p.parseGrantees(g)
 	g.GrantedBy = p.grantedBy()
-	g.Cascade = g.Revoke && p.cascade()
+	g.Cascade = g.Revoke && p.parseCascade()
 	return g
 }
 
 // grantHead reads GRANT or REVOKE and the list of privileges, which may turn out to be role names.
 // admin reports ADMIN OPTION FOR.
 func (p *parser) grantHead() (g *ast.Grant, admin bool) {
-	at := p.here()
+	at := p.currentOffset()
 	revoke := p.k == kwRevoke
 	p.next()
 	g = &ast.Grant{At: at, Revoke: revoke, Type: "TABLE"}
@@ -218,8 +218,8 @@ func (p *parser) grantHead() (g *ast.Grant, admin bool) {
 	return g, admin
 }
 
-// grantees reads the list of grantees and an optional WITH GRANT OPTION.
-func (p *parser) grantees(g *ast.Grant) {
+// parseGrantees reads the list of grantees and an optional WITH GRANT OPTION.
+func (p *parser) parseGrantees(g *ast.Grant) {
 	if g.Revoke {
 		p.expect(kwFrom)
 	} else {
@@ -227,7 +227,7 @@ func (p *parser) grantees(g *ast.Grant) {
 	}
 	for {
 		p.accept(kwGroup)
-		g.Grantees = append(g.Grantees, p.role())
+		g.Grantees = append(g.Grantees, p.parseRole())
 		if !p.accept(',') {
 			break
 		}
@@ -243,7 +243,7 @@ func (p *parser) grantedBy() string {
 	if !p.accept2(kwGranted, kwBy) {
 		return ""
 	}
-	return p.role()
+	return p.parseRole()
 }
 
 // grantRole reads the rest of a GRANT or REVOKE of role membership. grantHead has read the role
@@ -263,7 +263,7 @@ func (p *parser) grantRole(g *ast.Grant, admin bool) ast.Stmt {
 	} else {
 		p.expect(kwTo)
 	}
-	r.Grantees = p.roles()
+	r.Grantees = p.parseRoles()
 	if !g.Revoke && p.accept(kwWith) {
 		p.expect(kwAdmin)
 		p.expect(kwOption)
@@ -271,7 +271,7 @@ func (p *parser) grantRole(g *ast.Grant, admin bool) ast.Stmt {
 	}
 	r.GrantedBy = p.grantedBy()
 	if g.Revoke {
-		r.Cascade = p.cascade()
+		r.Cascade = p.parseCascade()
 	}
 	return r
 }
@@ -283,7 +283,7 @@ func (p *parser) grantTarget(g *ast.Grant) {
 			p.next()
 		}
 		g.Type = t
-		g.Names = p.names()
+		g.Names = p.parseNames()
 	}
 	switch p.k {
 	case kwTable:
@@ -305,9 +305,9 @@ func (p *parser) grantTarget(g *ast.Grant) {
 	case kwParameter:
 		object("PARAMETER", 1)
 	case kwFunction, kwProcedure, kwRoutine:
-		g.Type = ast.ObjectType(upper(p.consume()))
+		g.Type = ast.ObjectType(joinUpper(p.consume()))
 		for {
-			g.Names = append(g.Names, p.name())
+			g.Names = append(g.Names, p.parseName())
 			if g.Arguments = append(g.Arguments, nil); p.k == '(' {
 				g.Arguments[len(g.Names)-1] = p.argumentTypes()
 			}
@@ -329,7 +329,7 @@ func (p *parser) grantTarget(g *ast.Grant) {
 		p.expect(kwObject)
 		g.Type = "LARGE OBJECT"
 		for {
-			g.Names = append(g.Names, ast.Name{At: p.here(), Name: p.tok().str})
+			g.Names = append(g.Names, ast.Name{At: p.currentOffset(), Name: p.tok().str})
 			p.numericOnly()
 			if !p.accept(',') {
 				return
@@ -339,15 +339,15 @@ func (p *parser) grantTarget(g *ast.Grant) {
 		p.next()
 		switch p.k {
 		case kwTables, kwSequences, kwFunctions, kwProcedures, kwRoutines:
-			g.Type = ast.ObjectType(upper(p.consume()))
+			g.Type = ast.ObjectType(joinUpper(p.consume()))
 			g.Type = g.Type[:len(g.Type)-1]
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		p.expect(kwIn)
 		p.expect(kwSchema)
 		g.AllInSchema = true
-		g.Names = p.names()
+		g.Names = p.parseNames()
 	default:
 		p.acceptCollection()
 		object("TABLE", 0)

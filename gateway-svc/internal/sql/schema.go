@@ -12,7 +12,7 @@ func (p *parser) alterSchema(at ast.At) ast.Stmt {
 	}
 	p.expect(kwOwner)
 	p.expect(kwTo)
-	s.Owner = p.role()
+	s.Owner = p.parseRole()
 	return s
 }
 
@@ -28,7 +28,7 @@ func (p *parser) installExtension(at ast.At) ast.Stmt {
 			if p.k.isLabel() {
 				s.Version = p.nonReserved()
 			} else {
-				s.Version = p.str()
+				s.Version = p.parseString()
 			}
 		case !p.accept(kwCascade): // CASCADE is ignored, because no extension requires another
 			return s

@@ -4,7 +4,7 @@ import "nodedb.internal/gateway-svc/internal/sql/ast"
 
 // selectCore reads SELECT up to its WINDOW clause.
 func (p *parser) selectCore() *ast.Select {
-	q := &ast.Select{At: p.here()}
+	q := &ast.Select{At: p.currentOffset()}
 	p.next()
 	switch p.k {
 	case kwAll:
@@ -14,15 +14,15 @@ func (p *parser) selectCore() *ast.Select {
 		q.Distinct = true
 		if p.accept(kwOn) {
 			p.expect('(')
-			q.DistinctOn = p.exprs()
+			q.DistinctOn = p.parseExprs()
 			p.expect(')')
 		}
 	}
 	if q.Distinct || !p.endsTargets() {
-		q.Targets = p.targets()
+		q.Targets = p.parseTargets()
 	}
 	if p.accept(kwInto) {
-		q.Into = p.into()
+		q.Into = p.parseInto()
 	}
 	if p.accept(kwFrom) {
 		q.From = p.fromList()
@@ -32,7 +32,7 @@ func (p *parser) selectCore() *ast.Select {
 		q.AsOf = p.asOf()
 	}
 	if p.accept(kwWhere) {
-		q.Where = p.expr()
+		q.Where = p.parseExpr()
 	}
 	if p.k == kwGroup {
 		p.next()
@@ -43,13 +43,13 @@ func (p *parser) selectCore() *ast.Select {
 		q.GroupBy = p.groupItems()
 	}
 	if p.accept(kwHaving) {
-		q.Having = p.expr()
+		q.Having = p.parseExpr()
 	}
 	if p.accept(kwWindow) {
 		for {
 			name := p.colID()
 			p.expect(kwAs)
-			w := p.window()
+			w := p.parseWindow()
 			w.Name = name
 			q.Windows = append(q.Windows, *w)
 			if !p.accept(',') {
@@ -75,22 +75,22 @@ func (p *parser) asOf() ast.Expr {
 	p.expect(kwOf)
 	p.expect(kwSystem)
 	p.expect(kwTime)
-	return p.expr()
+	return p.parseExpr()
 }
 
-// targets reads a select list or a RETURNING list.
-func (p *parser) targets() []ast.Target {
+// parseTargets reads a select list or a RETURNING list.
+func (p *parser) parseTargets() []ast.Target {
 	outer := p.label
 	defer func() { p.label = outer }()
 	p.label = p.depth
 	list := make([]ast.Target, 0, 4)
 	for {
-		t := ast.Target{At: p.here()}
+		t := ast.Target{At: p.currentOffset()}
 		if p.k == '*' {
 			p.next()
 			t.X = &ast.ColumnRef{At: t.At, Star: true}
 		} else {
-			t.X = p.expr()
+			t.X = p.parseExpr()
 			switch {
 			case p.k == kwAs && p.peek(1) == kwOf && p.peek(2) == kwSystem:
 			case p.accept(kwAs):
@@ -106,8 +106,8 @@ func (p *parser) targets() []ast.Target {
 	}
 }
 
-// into reads SELECT INTO's target.
-func (p *parser) into() *ast.Into {
+// parseInto reads SELECT INTO's target.
+func (p *parser) parseInto() *ast.Into {
 	t := &ast.Into{}
 	switch p.k {
 	case kwLocal, kwGlobal:
@@ -124,7 +124,7 @@ func (p *parser) into() *ast.Into {
 		t.Unlogged = true
 	}
 	p.accept(kwTable)
-	t.Name = p.name()
+	t.Name = p.parseName()
 	return t
 }
 
@@ -140,7 +140,7 @@ func (p *parser) groupItems() []ast.GroupItem {
 }
 
 func (p *parser) groupItem() ast.GroupItem {
-	g := ast.GroupItem{At: p.here()}
+	g := ast.GroupItem{At: p.currentOffset()}
 	switch {
 	case p.k == '(' && p.peek(1) == ')':
 		p.next()
@@ -153,41 +153,41 @@ func (p *parser) groupItem() ast.GroupItem {
 		}
 		p.next()
 		p.next()
-		g.Exprs = p.exprs()
+		g.Exprs = p.parseExprs()
 		p.expect(')')
 	case p.k == kwGrouping && p.peek(1) == kwSets:
 		g.Kind = ast.GroupSets
 		p.next()
 		p.next()
 		p.expect('(')
-		if p.enter() {
+		if p.enterNesting() {
 			g.Sets = p.groupItems()
 		}
-		p.leave()
+		p.leaveNesting()
 		p.expect(')')
 	default:
-		g.Exprs = []ast.Expr{p.expr()}
+		g.Exprs = []ast.Expr{p.parseExpr()}
 	}
 	return g
 }
 
-// window reads a window specification in parentheses.
-func (p *parser) window() *ast.Window {
-	w := &ast.Window{At: p.here()}
+// parseWindow reads a window specification in parentheses.
+func (p *parser) parseWindow() *ast.Window {
+	w := &ast.Window{At: p.currentOffset()}
 	p.expect('(')
 	if p.k.isColID() && p.k != kwPartition && p.k != kwRange && p.k != kwRows && p.k != kwGroups {
 		w.Ref = p.consume()
 	}
 	if p.accept(kwPartition) {
 		p.expect(kwBy)
-		w.PartitionBy = p.exprs()
+		w.PartitionBy = p.parseExprs()
 	}
 	if p.k == kwOrder {
 		w.OrderBy = p.orderBy()
 	}
 	switch p.k {
 	case kwRange, kwRows, kwGroups:
-		w.Frame = p.frame()
+		w.Frame = p.parseFrame()
 	}
 	p.expect(')')
 	return w

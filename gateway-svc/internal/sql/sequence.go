@@ -22,7 +22,7 @@ func (p *parser) sequenceOptions() []ast.SequenceOption {
 
 // sequenceOption reads one sequence option. It returns false if none follows.
 func (p *parser) sequenceOption() (o ast.SequenceOption, ok bool) {
-	o = ast.SequenceOption{At: p.here(), Name: p.tok().str}
+	o = ast.SequenceOption{At: p.currentOffset(), Name: p.tok().str}
 	switch p.k {
 	case kwAs:
 		p.next()
@@ -52,7 +52,7 @@ func (p *parser) sequenceOption() (o ast.SequenceOption, ok bool) {
 		case kwMinvalue, kwMaxvalue, kwCycle:
 			p.next()
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	case kwOwned:
 		p.next()
@@ -75,7 +75,7 @@ func (p *parser) identitySequence() []ast.SequenceOption {
 	}
 	list := p.sequenceOptions()
 	if list == nil {
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	p.expect(')')
 	return list
@@ -87,14 +87,14 @@ func (p *parser) identityOptions() []ast.SequenceOption {
 	var list []ast.SequenceOption
 	for p.failed == nil && (p.k == kwSet || p.k == kwRestart) {
 		set := p.accept(kwSet)
-		if at := p.here(); set && p.accept(kwGenerated) {
-			list = append(list, ast.SequenceOption{At: at, Name: "generated", Always: p.always()})
+		if at := p.currentOffset(); set && p.accept(kwGenerated) {
+			list = append(list, ast.SequenceOption{At: at, Name: "generated", Always: p.parseAlwaysOrByDefault()})
 			continue
 		}
 		o, ok := p.sequenceOption()
 		switch {
 		case !ok:
-			p.unexpected()
+			p.reportUnexpected()
 		case set && (o.Name == "as" || o.Name == "restart" || o.Name == "owned by"):
 			p.errorAt(o.At, dberr.SyntaxError, "sequence option \"%s\" not supported here", strings.ReplaceAll(o.Name, " ", "_"))
 		}
@@ -103,8 +103,8 @@ func (p *parser) identityOptions() []ast.SequenceOption {
 	return list
 }
 
-// always reads ALWAYS or BY DEFAULT.
-func (p *parser) always() bool {
+// parseAlwaysOrByDefault reads ALWAYS or BY DEFAULT.
+func (p *parser) parseAlwaysOrByDefault() bool {
 	if p.accept(kwAlways) {
 		return true
 	}

@@ -7,14 +7,14 @@ import (
 	"nodedb.internal/services/base/dberr"
 )
 
-// transaction reads a transaction control statement, such as BEGIN or COMMIT.
-func (p *parser) transaction() ast.Stmt {
-	s := &ast.Transaction{At: p.here()}
+// parseTransaction reads a transaction control statement, such as BEGIN or COMMIT.
+func (p *parser) parseTransaction() ast.Stmt {
+	s := &ast.Transaction{At: p.currentOffset()}
 	k := p.k
 	p.next()
 	switch k {
 	case kwBegin:
-		p.work()
+		p.skipWorkKeyword()
 		s.Modes = p.txnModes(false)
 	case kwStart:
 		s.Start = true
@@ -29,10 +29,10 @@ func (p *parser) transaction() ast.Stmt {
 			if s.Kind = ast.CommitPrepared; k == kwRollback {
 				s.Kind = ast.RollbackPrepared
 			}
-			s.Name = p.str()
+			s.Name = p.parseString()
 			return s
 		}
-		p.work()
+		p.skipWorkKeyword()
 		switch {
 		case k == kwRollback && p.accept(kwTo):
 			s.Kind = ast.RollbackTo
@@ -55,13 +55,13 @@ func (p *parser) transaction() ast.Stmt {
 	case kwPrepare:
 		s.Kind = ast.PrepareTransaction
 		p.next()
-		s.Name = p.str()
+		s.Name = p.parseString()
 	}
 	return s
 }
 
-// work reads an optional WORK or TRANSACTION.
-func (p *parser) work() {
+// skipWorkKeyword reads an optional WORK or TRANSACTION.
+func (p *parser) skipWorkKeyword() {
 	if !p.accept(kwWork) {
 		p.accept(kwTransaction)
 	}
@@ -107,7 +107,7 @@ func (p *parser) txnModes(need bool) ast.TxnModes {
 			m.AsOf = p.asOf()
 		default:
 			if comma || need && n == 0 {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 			return m
 		}
@@ -115,15 +115,15 @@ func (p *parser) txnModes(need bool) ast.TxnModes {
 	return m
 }
 
-// set reads SET.
-func (p *parser) set() ast.Stmt {
-	at := p.here()
+// parseSet reads SET.
+func (p *parser) parseSet() ast.Stmt {
+	at := p.currentOffset()
 	p.next()
 	if p.k == kwConstraints && (p.peek(1) == kwAll || p.peek(1).isColID()) {
 		p.next()
 		s := &ast.SetConstraints{At: at}
 		if !p.accept(kwAll) {
-			s.Names = p.names()
+			s.Names = p.parseNames()
 		}
 		if s.Deferred = p.accept(kwDeferred); !s.Deferred {
 			p.expect(kwImmediate)
@@ -151,7 +151,7 @@ func (p *parser) set() ast.Stmt {
 	if p.k == kwTransaction && p.peek(1) != '=' && p.peek(1) != kwTo && p.peek(1) != '.' {
 		p.next()
 		if p.accept(kwSnapshot) {
-			return &ast.SetTransaction{At: at, Snapshot: p.str()}
+			return &ast.SetTransaction{At: at, Snapshot: p.parseString()}
 		}
 		return &ast.SetTransaction{At: at, Modes: p.txnModes(true)}
 	}
@@ -162,7 +162,7 @@ func (p *parser) set() ast.Stmt {
 
 // setVar reads what follows SET [SESSION|LOCAL].
 func (p *parser) setVar() *ast.SetVar {
-	s := &ast.SetVar{At: p.here()}
+	s := &ast.SetVar{At: p.currentOffset()}
 	switch next := p.peek(1); {
 	case p.k == kwTime && next == kwZone:
 		p.next()
@@ -172,7 +172,7 @@ func (p *parser) setVar() *ast.SetVar {
 		return s
 	case p.k == kwCatalog && next == tString:
 		p.next()
-		p.errorAt(p.here(), dberr.FeatureNotSupported, "current database cannot be changed")
+		p.errorAt(p.currentOffset(), dberr.FeatureNotSupported, "current database cannot be changed")
 		return s
 	case p.k == kwSchema && next == tString:
 		p.next()
@@ -207,7 +207,7 @@ func (p *parser) setVar() *ast.SetVar {
 		p.next()
 		s.Name = "xmloption"
 		if p.k != kwDocument && p.k != kwContent {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		s.Args = []ast.Expr{p.wordOrString()}
 		return s
@@ -248,12 +248,12 @@ func (p *parser) roleOrString() ast.Expr {
 	if p.k == tString {
 		return p.stringLiteral()
 	}
-	return &ast.Literal{At: p.here(), Kind: ast.StringLiteral, Word: true, Text: p.nonReserved()}
+	return &ast.Literal{At: p.currentOffset(), Kind: ast.StringLiteral, Word: true, Text: p.nonReserved()}
 }
 
 // zoneValue reads SET TIME ZONE's value.
 func (p *parser) zoneValue(s *ast.SetVar) {
-	at := p.here()
+	at := p.currentOffset()
 	switch {
 	case p.k == tString:
 		s.Args = []ast.Expr{p.stringLiteral()}
@@ -265,7 +265,7 @@ func (p *parser) zoneValue(s *ast.SetVar) {
 		p.next()
 		s.Default = true
 	case p.k == kwInterval:
-		t := builtin("interval")
+		t := pgCatalogTypeName("interval")
 		t.At = at
 		p.next()
 		if p.k == '(' {
@@ -280,7 +280,7 @@ func (p *parser) zoneValue(s *ast.SetVar) {
 		}
 		s.Args = []ast.Expr{x}
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 }
 
@@ -308,9 +308,9 @@ var showObjectTypes = map[string]string{
 	"denied": "DENIED", "databases": "DATABASES",
 }
 
-// show reads SHOW.
-func (p *parser) show() ast.Stmt {
-	at := p.here()
+// parseShow reads SHOW.
+func (p *parser) parseShow() ast.Stmt {
+	at := p.currentOffset()
 	p.next()
 	if p.accept(kwAll) {
 		return &ast.Show{At: at, All: true}
@@ -330,26 +330,26 @@ func (p *parser) show() ast.Stmt {
 		p.next()
 		s := &ast.ShowObjects{At: at, What: what}
 		if p.accept(kwFrom) || p.accept(kwOn) || p.accept(kwIn) {
-			n := p.name()
+			n := p.parseName()
 			s.On = &n
 		} else if p.accept(kwFor) {
-			s.For = p.role()
+			s.For = p.parseRole()
 		}
 		return s
 	case p.isWord(0, "api") && p.isWord(1, "keys"), p.isWord(0, "login") && p.isWord(1, "rules"):
-		return &ast.ShowObjects{At: at, What: upper(p.consume(), p.consume())}
+		return &ast.ShowObjects{At: at, What: joinUpper(p.consume(), p.consume())}
 	case p.isWord(0, "change") || p.isWord(0, "consumer"):
 		if p.peek(1).isLabel() {
-			name := upper("show", t.str, p.toks[p.i+1].str)
-			return p.unsupported(at, name)
+			name := joinUpper("show", t.str, p.toks[p.i+1].str)
+			return p.skipUnsupported(at, name)
 		}
 	}
 	return &ast.Show{At: at, Name: p.parameterName()}
 }
 
-// reset reads RESET.
-func (p *parser) reset() ast.Stmt {
-	s := &ast.Reset{At: p.here()}
+// parseReset reads RESET.
+func (p *parser) parseReset() ast.Stmt {
+	s := &ast.Reset{At: p.currentOffset()}
 	p.next()
 	if s.All = p.accept(kwAll); !s.All {
 		s.Name = p.parameterName()
@@ -357,12 +357,12 @@ func (p *parser) reset() ast.Stmt {
 	return s
 }
 
-// explain reads EXPLAIN.
-func (p *parser) explain() ast.Stmt {
-	s := &ast.Explain{At: p.here()}
+// parseExplain reads EXPLAIN.
+func (p *parser) parseExplain() ast.Stmt {
+	s := &ast.Explain{At: p.currentOffset()}
 	p.next()
 	flag := func() {
-		o := ast.Option{At: p.here(), Name: "analyze"}
+		o := ast.Option{At: p.currentOffset(), Name: "analyze"}
 		if p.k == kwVerbose {
 			o.Name = "verbose"
 		}
@@ -384,18 +384,18 @@ func (p *parser) explain() ast.Stmt {
 	switch p.k {
 	case kwSelect, kwValues, kwTable, '(', kwWith, kwInsert, kwUpdate, kwDelete, kwMerge, kwDeclare, kwCreate,
 		kwRefresh, kwExecute:
-		s.Stmt = p.statement()
+		s.Stmt = p.parseStatement()
 	default:
-		if s.Stmt = p.nodeDBStatement(p.here()); s.Stmt == nil {
-			p.unexpected()
+		if s.Stmt = p.nodeDBStatement(p.currentOffset()); s.Stmt == nil {
+			p.reportUnexpected()
 		}
 	}
 	return s
 }
 
-// prepare reads PREPARE.
-func (p *parser) prepare() ast.Stmt {
-	s := &ast.Prepare{At: p.here()}
+// parsePrepare reads PREPARE.
+func (p *parser) parsePrepare() ast.Stmt {
+	s := &ast.Prepare{At: p.currentOffset()}
 	p.next()
 	s.Name = p.colID()
 	if p.accept('(') {
@@ -403,27 +403,27 @@ func (p *parser) prepare() ast.Stmt {
 		p.expect(')')
 	}
 	p.expect(kwAs)
-	s.Start = int(p.here())
-	s.Stmt = p.preparable()
+	s.Start = int(p.currentOffset())
+	s.Stmt = p.parsePreparable()
 	s.End = p.prevEnd()
 	return s
 }
 
-// execute reads EXECUTE.
-func (p *parser) execute() ast.Stmt {
-	s := &ast.Execute{At: p.here()}
+// parseExecute reads EXECUTE.
+func (p *parser) parseExecute() ast.Stmt {
+	s := &ast.Execute{At: p.currentOffset()}
 	p.next()
 	s.Name = p.colID()
 	if p.accept('(') {
-		s.Args = p.exprs()
+		s.Args = p.parseExprs()
 		p.expect(')')
 	}
 	return s
 }
 
-// deallocate reads DEALLOCATE.
-func (p *parser) deallocate() ast.Stmt {
-	s := &ast.Deallocate{At: p.here()}
+// parseDeallocate reads DEALLOCATE.
+func (p *parser) parseDeallocate() ast.Stmt {
+	s := &ast.Deallocate{At: p.currentOffset()}
 	p.next()
 	if p.k == kwPrepare && p.peek(1) != tEOF && p.peek(1) != ';' {
 		p.next()
@@ -434,9 +434,9 @@ func (p *parser) deallocate() ast.Stmt {
 	return s
 }
 
-// declare reads DECLARE.
-func (p *parser) declare() ast.Stmt {
-	s := &ast.DeclareCursor{At: p.here()}
+// parseDeclare reads DECLARE.
+func (p *parser) parseDeclare() ast.Stmt {
+	s := &ast.DeclareCursor{At: p.currentOffset()}
 	p.next()
 	s.Name = p.colID()
 	for more := true; more; {
@@ -471,15 +471,15 @@ func (p *parser) declare() ast.Stmt {
 		p.expect(kwHold)
 	}
 	p.expect(kwFor)
-	s.Start = int(p.here())
-	s.Query = p.query()
+	s.Start = int(p.currentOffset())
+	s.Query = p.parseQuery()
 	s.End = p.prevEnd()
 	return s
 }
 
-// fetch reads FETCH or MOVE.
-func (p *parser) fetch() ast.Stmt {
-	s := &ast.Fetch{At: p.here(), Move: p.k == kwMove, Count: 1}
+// parseFetch reads FETCH or MOVE.
+func (p *parser) parseFetch() ast.Stmt {
+	s := &ast.Fetch{At: p.currentOffset(), Move: p.k == kwMove, Count: 1}
 	p.next()
 	count := func() {
 		switch p.k {
@@ -529,9 +529,9 @@ func (p *parser) fetch() ast.Stmt {
 	return s
 }
 
-// vacuum reads VACUUM and ANALYZE.
-func (p *parser) vacuum() ast.Stmt {
-	at, analyze := p.here(), p.k != kwVacuum
+// parseVacuum reads VACUUM and ANALYZE.
+func (p *parser) parseVacuum() ast.Stmt {
+	at, analyze := p.currentOffset(), p.k != kwVacuum
 	p.next()
 	var options []ast.Option
 	if p.k == '(' {
@@ -543,21 +543,21 @@ func (p *parser) vacuum() ast.Stmt {
 				if k == kwAnalyse {
 					name = "analyze"
 				}
-				options = append(options, ast.Option{At: p.here(), Name: name})
+				options = append(options, ast.Option{At: p.currentOffset(), Name: name})
 				p.next()
 			}
 		}
 	}
 	var tables []ast.VacuumTable
 	for p.k.isColID() {
-		t := ast.VacuumTable{Name: p.name()}
+		t := ast.VacuumTable{Name: p.parseName()}
 		t.Columns = p.optColumnList()
 		tables = append(tables, t)
 		if !p.accept(',') {
 			break
 		}
 		if !p.k.isColID() {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	}
 	if analyze {
@@ -566,25 +566,25 @@ func (p *parser) vacuum() ast.Stmt {
 	return &ast.Vacuum{At: at, Options: options, Tables: tables}
 }
 
-// discard reads DISCARD.
-func (p *parser) discard() ast.Stmt {
-	s := &ast.Discard{At: p.here()}
+// parseDiscard reads DISCARD.
+func (p *parser) parseDiscard() ast.Stmt {
+	s := &ast.Discard{At: p.currentOffset()}
 	p.next()
 	switch p.k {
 	case kwAll, kwPlans, kwSequences, kwTemp, kwTemporary:
-		s.What = upper(p.consume())
+		s.What = joinUpper(p.consume())
 		if s.What == "TEMPORARY" {
 			s.What = "TEMP"
 		}
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	return s
 }
 
-// notify reads LISTEN, UNLISTEN and NOTIFY.
-func (p *parser) notify() ast.Stmt {
-	at, k := p.here(), p.k
+// parseNotify reads LISTEN, UNLISTEN and NOTIFY.
+func (p *parser) parseNotify() ast.Stmt {
+	at, k := p.currentOffset(), p.k
 	p.next()
 	switch {
 	case k == kwListen:
@@ -596,17 +596,17 @@ func (p *parser) notify() ast.Stmt {
 	}
 	n := &ast.Notify{At: at, Channel: p.colID()}
 	if p.accept(',') {
-		n.Payload = p.str()
+		n.Payload = p.parseString()
 	}
 	return n
 }
 
-// lock reads LOCK.
-func (p *parser) lock() ast.Stmt {
-	s := &ast.LockTable{At: p.here(), Mode: "ACCESS EXCLUSIVE"}
+// parseLock reads LOCK.
+func (p *parser) parseLock() ast.Stmt {
+	s := &ast.LockTable{At: p.currentOffset(), Mode: "ACCESS EXCLUSIVE"}
 	p.next()
 	p.accept(kwTable)
-	s.Tables = p.relations()
+	s.Tables = p.parseRelations()
 	if p.accept(kwIn) {
 		var words []string
 		for p.k != kwMode && p.failed == nil {
@@ -614,15 +614,15 @@ func (p *parser) lock() ast.Stmt {
 			case kwAccess, kwRow, kwShare, kwUpdate, kwExclusive:
 				words = append(words, p.consume())
 			default:
-				p.unexpected()
+				p.reportUnexpected()
 			}
 		}
-		s.Mode = upper(words...)
+		s.Mode = joinUpper(words...)
 		switch s.Mode {
 		case "ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE", "SHARE ROW EXCLUSIVE",
 			"EXCLUSIVE", "ACCESS EXCLUSIVE":
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		p.next()
 	}
@@ -630,9 +630,9 @@ func (p *parser) lock() ast.Stmt {
 	return s
 }
 
-// do reads DO.
-func (p *parser) do() ast.Stmt {
-	s := &ast.Do{At: p.here(), Language: "plpgsql"}
+// parseDo reads DO.
+func (p *parser) parseDo() ast.Stmt {
+	s := &ast.Do{At: p.currentOffset(), Language: "plpgsql"}
 	p.next()
 	for first := true; first || p.k == tString || p.k == kwLanguage; first = false {
 		if p.accept(kwLanguage) {
@@ -643,7 +643,7 @@ func (p *parser) do() ast.Stmt {
 			}
 			continue
 		}
-		s.Code = p.str()
+		s.Code = p.parseString()
 	}
 	return s
 }

@@ -6,64 +6,64 @@ import (
 	"nodedb.internal/gateway-svc/internal/sql/ast"
 )
 
-// statement reads one statement.
-func (p *parser) statement() ast.Stmt {
-	if !p.enter() {
-		p.leave()
+// parseStatement reads one statement.
+func (p *parser) parseStatement() ast.Stmt {
+	if !p.enterNesting() {
+		p.leaveNesting()
 		return nil
 	}
-	defer p.leave()
-	at := p.here()
+	defer p.leaveNesting()
+	at := p.currentOffset()
 	switch p.k {
 	case kwSelect, kwValues, kwTable, '(':
-		return p.query()
+		return p.parseQuery()
 	case kwWith:
 		return p.withStatement()
 	case kwInsert:
-		return p.insert(nil)
+		return p.parseInsert(nil)
 	case kwUpdate:
-		return p.update(nil)
+		return p.parseUpdate(nil)
 	case kwDelete:
-		return p.delete(nil)
+		return p.parseDelete(nil)
 	case kwMerge:
-		return p.merge(nil)
+		return p.parseMerge(nil)
 	case kwTruncate:
-		return p.truncate()
+		return p.parseTruncate()
 	case kwCopy:
-		return p.copy()
+		return p.parseCopy()
 	case kwCreate:
-		return p.create()
+		return p.parseCreate()
 	case kwAlter:
-		return p.alter()
+		return p.parseAlter()
 	case kwDrop:
-		return p.drop()
+		return p.parseDrop()
 	case kwComment:
-		return p.comment()
+		return p.parseComment()
 	case kwRefresh:
-		return p.refresh()
+		return p.parseRefresh()
 	case kwBegin, kwStart, kwCommit, kwEnd, kwRollback, kwAbort, kwSavepoint, kwRelease:
-		return p.transaction()
+		return p.parseTransaction()
 	case kwPrepare:
 		if p.peek(1) == kwTransaction {
-			return p.transaction()
+			return p.parseTransaction()
 		}
-		return p.prepare()
+		return p.parsePrepare()
 	case kwExecute:
-		return p.execute()
+		return p.parseExecute()
 	case kwDeallocate:
-		return p.deallocate()
+		return p.parseDeallocate()
 	case kwSet:
-		return p.set()
+		return p.parseSet()
 	case kwShow:
-		return p.show()
+		return p.parseShow()
 	case kwReset:
-		return p.reset()
+		return p.parseReset()
 	case kwExplain:
-		return p.explain()
+		return p.parseExplain()
 	case kwDeclare:
-		return p.declare()
+		return p.parseDeclare()
 	case kwFetch, kwMove:
-		return p.fetch()
+		return p.parseFetch()
 	case kwClose:
 		p.next()
 		if p.accept(kwAll) {
@@ -71,17 +71,17 @@ func (p *parser) statement() ast.Stmt {
 		}
 		return &ast.CloseCursor{At: at, Name: p.colID()}
 	case kwVacuum, kwAnalyze, kwAnalyse:
-		return p.vacuum()
+		return p.parseVacuum()
 	case kwDiscard:
-		return p.discard()
+		return p.parseDiscard()
 	case kwListen, kwUnlisten, kwNotify:
-		return p.notify()
+		return p.parseNotify()
 	case kwLock:
-		return p.lock()
+		return p.parseLock()
 	case kwGrant, kwRevoke:
-		return p.grant()
+		return p.parseGrant()
 	case kwDo:
-		return p.do()
+		return p.parseDo()
 	case kwCheckpoint:
 		p.next()
 		return &ast.Checkpoint{At: at}
@@ -90,18 +90,18 @@ func (p *parser) statement() ast.Stmt {
 		x := p.nameExpr()
 		f, ok := x.(*ast.Func)
 		if !ok {
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		return &ast.Call{At: at, Func: f}
 	case kwReassign:
 		return p.reassignOwned(at)
 	case kwCluster, kwReindex, kwSecurity, kwImport, kwLoad:
-		return p.unsupported(at, upper(p.consume()))
+		return p.skipUnsupported(at, joinUpper(p.consume()))
 	}
 	if s := p.nodeDBStatement(at); s != nil {
 		return s
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return nil
 }
 
@@ -119,7 +119,7 @@ func (p *parser) nodeDBStatement(at ast.At) ast.Stmt {
 	switch t.str {
 	case "upsert":
 		if second == "into" {
-			return p.insert(nil)
+			return p.parseInsert(nil)
 		}
 	case "backup", "restore":
 		if second == "catalog" || second == "rows" {
@@ -128,7 +128,7 @@ func (p *parser) nodeDBStatement(at ast.At) ast.Stmt {
 			return &ast.Backup{At: at, Restore: t.str == "restore", Rows: second == "rows"}
 		}
 	case "audit":
-		return p.audit(at, second)
+		return p.parseAudit(at, second)
 	case "check":
 		if second == "catalog" {
 			p.next()
@@ -140,51 +140,51 @@ func (p *parser) nodeDBStatement(at ast.At) ast.Stmt {
 			p.next()
 			p.next()
 			if p.next(); p.k != tInt {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 			return &ast.CancelSchemaJob{At: at, ID: uint64(p.signedInt())}
 		}
 	case "describe":
 		if p.peek(1).isColID() {
 			p.next()
-			return &ast.Describe{At: at, Name: p.name()}
+			return &ast.Describe{At: at, Name: p.parseName()}
 		}
 	case "graph":
 		switch second {
 		case "insert", "delete":
 			p.next()
 			p.next()
-			return p.unsupported(at, "GRAPH "+upper(second, p.tok().str))
+			return p.skipUnsupported(at, "GRAPH "+joinUpper(second, p.tok().str))
 		case "traverse", "neighbors", "path", "algo", "rag":
-			return p.unsupported(at, "GRAPH "+upper(second))
+			return p.skipUnsupported(at, "GRAPH "+joinUpper(second))
 		}
 	case "match":
 		if p.peek(1) == '(' {
-			return p.unsupported(at, "MATCH")
+			return p.skipUnsupported(at, "MATCH")
 		}
 	case "search":
 		if p.peek(1).isColID() {
-			return p.unsupported(at, "SEARCH")
+			return p.skipUnsupported(at, "SEARCH")
 		}
 	case "publish":
 		if second == "to" {
-			return p.unsupported(at, "PUBLISH")
+			return p.skipUnsupported(at, "PUBLISH")
 		}
 	case "live":
 		if second == "select" {
-			return p.unsupported(at, "LIVE SELECT")
+			return p.skipUnsupported(at, "LIVE SELECT")
 		}
 	case "deny", "allow":
 		switch second {
 		case "user", "address", "key":
-			return p.deny(at)
+			return p.parseDeny(at)
 		}
 	}
 	return nil
 }
 
-// unsupported skips the rest of the statement and returns it as an ast.Unsupported.
-func (p *parser) unsupported(at ast.At, name string) ast.Stmt {
+// skipUnsupported skips the rest of the statement and returns it as an ast.Unsupported.
+func (p *parser) skipUnsupported(at ast.At, name string) ast.Stmt {
 	for p.k != ';' && p.k != tEOF {
 		p.next()
 	}
@@ -216,7 +216,7 @@ func (p *parser) unsupportedBody(at ast.At, name string) ast.Stmt {
 			p.lexMore()
 		case tEOF:
 			if open > 0 {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 			return &ast.Unsupported{At: at, Name: name}
 		}

@@ -12,14 +12,14 @@ func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection 
 	p.next()
 	s := &ast.CreateTable{At: at, Persistence: persistence, Collection: collection}
 	s.IfNotExists = p.ifNotExists()
-	s.Name = p.name()
+	s.Name = p.parseName()
 	if collection && p.accept(kwType) {
-		s.Type = p.engine()
+		s.Type = p.parseEngine()
 		s.Spread = s.Type == "KEYSPACE" && p.acceptWord("spread")
 	}
 	switch {
 	case !collection && p.accept2(kwPartition, kwOf):
-		s.PartitionOf = &ast.PartitionOf{Parent: p.name()}
+		s.PartitionOf = &ast.PartitionOf{Parent: p.parseName()}
 		p.typedElements(s)
 		p.partitionBounds(s.PartitionOf)
 	case !collection && p.accept(kwOf):
@@ -35,7 +35,7 @@ func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection 
 				break
 			}
 			if p.k == ')' {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 		}
 		p.expect(')')
@@ -47,13 +47,13 @@ func (p *parser) createTable(at ast.At, persistence ast.Persistence, collection 
 		case p.k == kwAs, p.k == kwUsing, p.k == kwWith, p.k == kwWithout, p.k == kwOn, p.k == kwTablespace:
 			p.tableAsTail(as)
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 		return as
 	}
 	if p.accept(kwInherits) {
 		p.expect('(')
-		s.Inherits = p.names()
+		s.Inherits = p.parseNames()
 		p.expect(')')
 	}
 	if p.k == kwPartition {
@@ -80,8 +80,8 @@ func (p *parser) createTimeSeries(at ast.At) ast.Stmt {
 	return s
 }
 
-// engine reads the name of a collection's engine, after TYPE.
-func (p *parser) engine() string {
+// parseEngine reads the name of a collection's engine, after TYPE.
+func (p *parser) parseEngine() string {
 	switch {
 	case p.accept(kwDocument):
 		if p.accept(kwStrict) {
@@ -95,7 +95,7 @@ func (p *parser) engine() string {
 	case p.acceptWord("timeseries"):
 		return "TIMESERIES"
 	}
-	p.unexpected()
+	p.reportUnexpected()
 	return ""
 }
 
@@ -116,7 +116,7 @@ func (p *parser) typedElements(s *ast.CreateTable) {
 		if p.startsTableConstraint() {
 			s.Constraints = append(s.Constraints, p.tableConstraint())
 		} else {
-			d := ast.ColumnDef{At: p.here(), Name: p.colID()}
+			d := ast.ColumnDef{At: p.currentOffset(), Name: p.colID()}
 			if p.accept(kwWith) {
 				p.expect(kwOptions)
 			}
@@ -139,7 +139,7 @@ func (p *parser) partitionBounds(o *ast.PartitionOf) {
 	p.expect(kwValues)
 	list := func() {
 		p.expect('(')
-		o.Bounds = append(o.Bounds, p.exprs()...)
+		o.Bounds = append(o.Bounds, p.parseExprs()...)
 		p.expect(')')
 	}
 	switch p.k {
@@ -163,13 +163,13 @@ func (p *parser) partitionBounds(o *ast.PartitionOf) {
 		}
 		p.expect(')')
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 }
 
 // partitionBy reads PARTITION BY.
 func (p *parser) partitionBy(collection bool) *ast.PartitionBy {
-	b := &ast.PartitionBy{At: p.here()}
+	b := &ast.PartitionBy{At: p.currentOffset()}
 	p.next()
 	p.expect(kwBy)
 	if !collection || p.k != '(' {
@@ -196,17 +196,17 @@ func (p *parser) startsTableConstraint() bool {
 func (p *parser) tableElement(s *ast.CreateTable) {
 	switch {
 	case p.k == kwLike:
-		l := ast.TableLike{At: p.here()}
+		l := ast.TableLike{At: p.currentOffset()}
 		p.next()
-		l.Table = p.name()
+		l.Table = p.parseName()
 		for p.k == kwIncluding || p.k == kwExcluding {
 			word := p.consume()
 			switch p.k {
 			case kwComments, kwCompression, kwConstraints, kwDefaults, kwIdentity, kwGenerated, kwIndexes,
 				kwStatistics, kwStorage, kwAll:
-				l.Options = append(l.Options, upper(word, p.consume()))
+				l.Options = append(l.Options, joinUpper(word, p.consume()))
 			default:
-				p.unexpected()
+				p.reportUnexpected()
 			}
 		}
 		s.Likes = append(s.Likes, l)
@@ -219,7 +219,7 @@ func (p *parser) tableElement(s *ast.CreateTable) {
 
 // columnDef reads a column's definition.
 func (p *parser) columnDef() ast.ColumnDef {
-	d := ast.ColumnDef{At: p.here(), Name: p.colID()}
+	d := ast.ColumnDef{At: p.currentOffset(), Name: p.colID()}
 	d.Type = p.typeName()
 	d.Tag = p.acceptWord("tag")
 	if p.k == kwStorage && p.peek(1).isColID() {
@@ -245,7 +245,7 @@ func (p *parser) columnDef() ast.ColumnDef {
 // columnConstraints reads a column's constraints and COLLATE.
 func (p *parser) columnConstraints(d *ast.ColumnDef) {
 	for p.failed == nil {
-		c := ast.Constraint{At: p.here()}
+		c := ast.Constraint{At: p.currentOffset()}
 		if p.k == kwCollate {
 			p.next()
 			n := p.anyName()
@@ -265,7 +265,7 @@ func (p *parser) columnConstraints(d *ast.ColumnDef) {
 		}
 		if !p.columnConstraint(&c) {
 			if named {
-				p.unexpected()
+				p.reportUnexpected()
 			}
 			return
 		}
@@ -281,7 +281,7 @@ func (p *parser) constraintAttribute(d *ast.ColumnDef) bool {
 	if n := len(d.Constraints); n > 0 {
 		c = &d.Constraints[n-1]
 	}
-	at := p.here()
+	at := p.currentOffset()
 	switch {
 	case p.k == kwDeferrable:
 		p.next()
@@ -312,7 +312,7 @@ func (p *parser) columnConstraint(c *ast.Constraint) bool {
 	case kwNot:
 		if p.peek(1) != kwNull {
 			p.next()
-			p.unexpected()
+			p.reportUnexpected()
 			return false
 		}
 		p.next()
@@ -335,7 +335,7 @@ func (p *parser) columnConstraint(c *ast.Constraint) bool {
 		p.next()
 		c.Kind = ast.CheckConstraint
 		p.expect('(')
-		c.Expr = p.expr()
+		c.Expr = p.parseExpr()
 		p.expect(')')
 		if p.accept2(kwNo, kwInherit) {
 			c.NoInherit = true
@@ -345,21 +345,21 @@ func (p *parser) columnConstraint(c *ast.Constraint) bool {
 		c.Kind = ast.DefaultConstraint
 		c.Expr = p.bExpr()
 	case kwGenerated:
-		p.generated(c)
+		p.parseGenerated(c)
 	case kwReferences:
 		c.Kind = ast.ForeignKey
-		c.Foreign = p.references()
+		c.Foreign = p.parseReferences()
 	default:
 		return false
 	}
 	return true
 }
 
-// generated reads GENERATED.
-func (p *parser) generated(c *ast.Constraint) {
+// parseGenerated reads GENERATED.
+func (p *parser) parseGenerated(c *ast.Constraint) {
 	p.next()
-	at := p.here()
-	c.Always = p.always()
+	at := p.currentOffset()
+	c.Always = p.parseAlwaysOrByDefault()
 	p.expect(kwAs)
 	if p.accept(kwIdentity) {
 		c.Kind = ast.IdentityConstraint
@@ -368,7 +368,7 @@ func (p *parser) generated(c *ast.Constraint) {
 	}
 	c.Kind = ast.GeneratedConstraint
 	p.expect('(')
-	c.Expr = p.expr()
+	c.Expr = p.parseExpr()
 	p.expect(')')
 	p.expect(kwStored)
 	if !c.Always {
@@ -390,21 +390,21 @@ func (p *parser) indexOptions(c *ast.Constraint) {
 	}
 }
 
-// references reads REFERENCES.
-func (p *parser) references() *ast.References {
-	r := &ast.References{At: p.here()}
+// parseReferences reads REFERENCES.
+func (p *parser) parseReferences() *ast.References {
+	r := &ast.References{At: p.currentOffset()}
 	p.next()
-	r.Table = p.name()
+	r.Table = p.parseName()
 	r.Columns = p.optColumnList()
 	if p.accept(kwMatch) {
 		switch p.k {
 		case kwFull, kwPartial, kwSimple:
-			at := p.here()
-			if r.Match = upper(p.consume()); r.Match == "PARTIAL" {
+			at := p.currentOffset()
+			if r.Match = joinUpper(p.consume()); r.Match == "PARTIAL" {
 				p.errorAt(at, dberr.FeatureNotSupported, "MATCH PARTIAL not yet implemented")
 			}
 		default:
-			p.unexpected()
+			p.reportUnexpected()
 		}
 	}
 	for p.k == kwOn && p.failed == nil {
@@ -444,7 +444,7 @@ func (p *parser) keyAction() (string, []string) {
 
 // tableConstraint reads a table's constraint.
 func (p *parser) tableConstraint() ast.Constraint {
-	c := ast.Constraint{At: p.here()}
+	c := ast.Constraint{At: p.currentOffset()}
 	if p.accept(kwConstraint) {
 		c.Name = p.colID()
 	}
@@ -453,7 +453,7 @@ func (p *parser) tableConstraint() ast.Constraint {
 		p.next()
 		c.Kind = ast.CheckConstraint
 		p.expect('(')
-		c.Expr = p.expr()
+		c.Expr = p.parseExpr()
 		p.expect(')')
 	case kwUnique, kwPrimary:
 		if c.Kind = ast.UniqueConstraint; p.k == kwPrimary {
@@ -479,21 +479,21 @@ func (p *parser) tableConstraint() ast.Constraint {
 		c.Kind = ast.ForeignKey
 		c.Columns = p.columnList()
 		if p.k != kwReferences {
-			p.unexpected()
+			p.reportUnexpected()
 			return c
 		}
-		c.Foreign = p.references()
+		c.Foreign = p.parseReferences()
 	case kwExclude:
-		p.exclude(&c)
+		p.parseExclude(&c)
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	p.constraintTail(&c)
 	return c
 }
 
-// exclude reads EXCLUDE.
-func (p *parser) exclude(c *ast.Constraint) {
+// parseExclude reads EXCLUDE.
+func (p *parser) parseExclude(c *ast.Constraint) {
 	p.next()
 	c.Kind = ast.ExcludeConstraint
 	if p.accept(kwUsing) {
@@ -520,7 +520,7 @@ func (p *parser) exclude(c *ast.Constraint) {
 	p.indexOptions(c)
 	if p.accept(kwWhere) {
 		p.expect('(')
-		c.Expr = p.expr()
+		c.Expr = p.parseExpr()
 		p.expect(')')
 	}
 }
@@ -539,7 +539,7 @@ func (p *parser) constraintTail(c *ast.Constraint) {
 		case p.accept2(kwNo, kwInherit):
 			c.NoInherit = true
 		case p.k == kwInitially:
-			at := p.here()
+			at := p.currentOffset()
 			p.next()
 			if c.InitiallyDeferred = p.accept(kwDeferred); !c.InitiallyDeferred {
 				p.expect(kwImmediate)

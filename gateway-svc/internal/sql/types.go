@@ -9,7 +9,7 @@ import (
 
 // typeName reads a type name, which may be an array type (Typename in PostgreSQL's grammar).
 func (p *parser) typeName() *ast.TypeName {
-	at := p.here()
+	at := p.currentOffset()
 	setOf := p.accept(kwSetof)
 	t := p.simpleType()
 	if t == nil {
@@ -36,7 +36,7 @@ func (p *parser) typeName() *ast.TypeName {
 // simpleType reads a type name without array bounds (SimpleTypename in PostgreSQL's grammar).
 func (p *parser) simpleType() *ast.TypeName {
 	if p.k == kwInterval {
-		t := builtin("interval")
+		t := pgCatalogTypeName("interval")
 		p.next()
 		if p.k == '(' {
 			p.intervalPrecision(t)
@@ -49,10 +49,10 @@ func (p *parser) simpleType() *ast.TypeName {
 		return t
 	}
 	if !p.k.isTypeFunc() {
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
-	t := &ast.TypeName{At: p.here()}
+	t := &ast.TypeName{At: p.currentOffset()}
 	start := p.tok().start
 	t.Name = p.consume()
 	for p.k == '.' && p.failed == nil {
@@ -66,19 +66,21 @@ func (p *parser) simpleType() *ast.TypeName {
 		return t
 	}
 	if p.accept('(') {
-		t.Mods = p.exprs()
+		t.Mods = p.parseExprs()
 		p.expect(')')
 	}
 	return t
 }
 
-func builtin(name string) *ast.TypeName { return &ast.TypeName{Schema: "pg_catalog", Name: name} }
+func pgCatalogTypeName(name string) *ast.TypeName {
+	return &ast.TypeName{Schema: "pg_catalog", Name: name}
+}
 
 // builtinType reads a type that has its own syntax in the grammar, except INTERVAL. It returns nil
 // if there is none.
 func (p *parser) builtinType() *ast.TypeName {
-	at := p.here()
-	t := builtin("")
+	at := p.currentOffset()
+	t := pgCatalogTypeName("")
 	t.At = at
 	switch p.k {
 	case kwInt, kwInteger:
@@ -109,7 +111,7 @@ func (p *parser) builtinType() *ast.TypeName {
 		p.next()
 		t.Name = "numeric"
 		if p.accept('(') {
-			t.Mods = p.exprs()
+			t.Mods = p.parseExprs()
 			p.expect(')')
 		}
 		return t
@@ -120,7 +122,7 @@ func (p *parser) builtinType() *ast.TypeName {
 			t.Name = "varbit"
 		}
 		if p.accept('(') {
-			t.Mods = p.exprs()
+			t.Mods = p.parseExprs()
 			p.expect(')')
 		} else if t.Name == "bit" {
 			t.Mods = []ast.Expr{defaultLength(at)}
@@ -131,7 +133,7 @@ func (p *parser) builtinType() *ast.TypeName {
 	case kwTime, kwTimestamp:
 		t.Name = p.consume()
 		if p.accept('(') {
-			t.Mods = p.precision()
+			t.Mods = p.parsePrecision()
 		}
 		p.timeZone(t)
 		return t
@@ -148,9 +150,9 @@ func defaultLength(at ast.At) ast.Expr {
 }
 
 func (p *parser) floatPrecision(t *ast.TypeName) {
-	at := p.here()
+	at := p.currentOffset()
 	if p.k != tInt {
-		p.unexpected()
+		p.reportUnexpected()
 		return
 	}
 	switch n := p.tok().num; {
@@ -166,12 +168,12 @@ func (p *parser) floatPrecision(t *ast.TypeName) {
 
 // characterType reads CHARACTER, CHAR, NCHAR, VARCHAR and their forms.
 func (p *parser) characterType(t *ast.TypeName) *ast.TypeName {
-	at := p.here()
+	at := p.currentOffset()
 	k := p.k
 	p.next()
 	if k == kwNational {
 		if k = p.k; k != kwCharacter && k != kwChar {
-			p.unexpected()
+			p.reportUnexpected()
 			return nil
 		}
 		p.next()
@@ -182,7 +184,7 @@ func (p *parser) characterType(t *ast.TypeName) *ast.TypeName {
 	}
 	if p.accept('(') {
 		if p.k != tInt {
-			p.unexpected()
+			p.reportUnexpected()
 			return nil
 		}
 		t.Mods = []ast.Expr{p.numberLiteral()}
@@ -193,10 +195,10 @@ func (p *parser) characterType(t *ast.TypeName) *ast.TypeName {
 	return t
 }
 
-// precision reads a precision such as (3), after its opening parenthesis.
-func (p *parser) precision() []ast.Expr {
+// parsePrecision reads a precision such as (3), after its opening parenthesis.
+func (p *parser) parsePrecision() []ast.Expr {
 	if p.k != tInt {
-		p.unexpected()
+		p.reportUnexpected()
 		return nil
 	}
 	n := p.numberLiteral()
@@ -222,7 +224,7 @@ func (p *parser) timeZone(t *ast.TypeName) {
 // intervalPrecision reads (n) after INTERVAL.
 func (p *parser) intervalPrecision(t *ast.TypeName) {
 	p.expect('(')
-	t.Mods = p.precision()
+	t.Mods = p.parsePrecision()
 }
 
 // intervalFields reads the optional fields of an interval type, such as YEAR or DAY TO SECOND(3).
@@ -252,7 +254,7 @@ func (p *parser) intervalFields(t *ast.TypeName) {
 			}
 		}
 		if to < 0 {
-			p.unexpected()
+			p.reportUnexpected()
 			return
 		}
 		p.next()
@@ -261,7 +263,7 @@ func (p *parser) intervalFields(t *ast.TypeName) {
 		t.Interval |= units[i].mask
 	}
 	if to == 5 && p.accept('(') {
-		t.Mods = p.precision()
+		t.Mods = p.parsePrecision()
 	}
 }
 
@@ -309,8 +311,8 @@ func (p *parser) constType() *ast.TypeName {
 		if p.peek(n) != tString {
 			return nil
 		}
-		t := builtin("interval")
-		t.At = p.here()
+		t := pgCatalogTypeName("interval")
+		t.At = p.currentOffset()
 		p.next()
 		if p.k == '(' {
 			p.intervalPrecision(t)
@@ -342,5 +344,5 @@ func (p *parser) typeNames() []*ast.TypeName {
 	return list
 }
 
-// upper joins words with spaces and converts them to upper case, as in a command tag.
-func upper(words ...string) string { return strings.ToUpper(strings.Join(words, " ")) }
+// joinUpper joins words with spaces and converts them to upper case, as in a command tag.
+func joinUpper(words ...string) string { return strings.ToUpper(strings.Join(words, " ")) }

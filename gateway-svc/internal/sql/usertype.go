@@ -2,11 +2,11 @@ package sql
 
 import "nodedb.internal/gateway-svc/internal/sql/ast"
 
-// composite reads the fields of CREATE TYPE ... AS, after the opening parenthesis.
-func (p *parser) composite(at ast.At, name ast.Name) ast.Stmt {
+// parseComposite reads the fields of CREATE TYPE ... AS, after the opening parenthesis.
+func (p *parser) parseComposite(at ast.At, name ast.Name) ast.Stmt {
 	s := &ast.CreateComposite{At: at, Name: name}
 	for more := p.k != ')'; more; more = p.accept(',') {
-		s.Fields = append(s.Fields, p.fieldType(p.here(), p.colID()))
+		s.Fields = append(s.Fields, p.fieldType(p.currentOffset(), p.colID()))
 	}
 	p.expect(')')
 	return s
@@ -25,7 +25,7 @@ func (p *parser) createDomain(at ast.At) ast.Stmt {
 	p.next()
 	s := &ast.CreateDomain{At: at, Name: p.anyName()}
 	p.accept(kwAs)
-	s.Value = ast.ColumnDef{At: p.here(), Type: p.typeName()}
+	s.Value = ast.ColumnDef{At: p.currentOffset(), Type: p.typeName()}
 	p.columnConstraints(&s.Value)
 	return s
 }
@@ -33,27 +33,27 @@ func (p *parser) createDomain(at ast.At) ast.Stmt {
 // alterUserType reads ALTER TYPE and ALTER DOMAIN.
 func (p *parser) alterUserType(at ast.At) ast.Stmt {
 	domain := p.k == kwDomain
-	s := &ast.AlterType{At: at, Type: ast.ObjectType(upper(p.consume())), Name: p.anyName()}
+	s := &ast.AlterType{At: at, Type: ast.ObjectType(joinUpper(p.consume())), Name: p.anyName()}
 	switch {
 	case p.k == kwOwner, p.k == kwSet && p.peek(1) == kwSchema:
 		s.Actions = []ast.AlterAction{p.alterAction(s.Type)}
 	case !domain && p.accept2(kwRename, kwValue):
-		s.Label = &ast.AlterLabel{Rename: true, Other: p.str()}
+		s.Label = &ast.AlterLabel{Rename: true, Other: p.parseString()}
 		p.expect(kwTo)
-		s.Label.Text = p.str()
+		s.Label.Text = p.parseString()
 	case p.accept(kwRename):
 		return p.renameInType(s, domain)
 	case domain:
 		s.Actions = []ast.AlterAction{p.alterDomain()}
 	case p.accept2(kwAdd, kwValue):
-		l := &ast.AlterLabel{IfNotExists: p.ifNotExists(), Text: p.str()}
+		l := &ast.AlterLabel{IfNotExists: p.ifNotExists(), Text: p.parseString()}
 		if l.Before, l.After = p.k == kwBefore, p.k == kwAfter; l.Before || l.After {
 			p.next()
-			l.Other = p.str()
+			l.Other = p.parseString()
 		}
 		s.Label = l
 	case p.k == kwSet:
-		return p.unsupported(at, "ALTER TYPE SET")
+		return p.skipUnsupported(at, "ALTER TYPE SET")
 	default:
 		for more := true; more; more = p.accept(',') {
 			s.Actions = append(s.Actions, p.alterField())
@@ -71,16 +71,16 @@ func (p *parser) renameInType(s *ast.AlterType, domain bool) ast.Stmt {
 	}
 	p.expect(kwTo)
 	if r.To = p.colID(); r.Column != "" {
-		p.cascade()
+		p.parseCascade()
 	}
 	return r
 }
 
 func (p *parser) alterDomain() ast.AlterAction {
-	a := ast.AlterAction{At: p.here()}
+	a := ast.AlterAction{At: p.currentOffset()}
 	switch {
 	case p.accept2(kwSet, kwDefault):
-		a.Kind, a.Expr = ast.SetDefault, p.expr()
+		a.Kind, a.Expr = ast.SetDefault, p.parseExpr()
 	case p.accept2(kwDrop, kwDefault):
 		a.Kind = ast.DropDefault
 	case p.accept2(kwSet, kwNot):
@@ -94,13 +94,13 @@ func (p *parser) alterDomain() ast.AlterAction {
 	case p.k == kwValidate, p.k == kwDrop && p.peek(1) == kwConstraint:
 		return p.alterAction("DOMAIN")
 	default:
-		p.unexpected()
+		p.reportUnexpected()
 	}
 	return a
 }
 
 func (p *parser) alterField() ast.AlterAction {
-	a := ast.AlterAction{At: p.here()}
+	a := ast.AlterAction{At: p.currentOffset()}
 	switch {
 	case p.accept(kwAdd):
 		p.expect(kwAttribute)
@@ -117,6 +117,6 @@ func (p *parser) alterField() ast.AlterAction {
 		p.expect(kwType)
 		a.Column = new(p.fieldType(a.At, a.Name))
 	}
-	a.Cascade = p.cascade()
+	a.Cascade = p.parseCascade()
 	return a
 }
