@@ -94,12 +94,12 @@ type Unsupported struct {
 func (*Unsupported) stmt() {}
 
 // Text returns the option's value as text, and "" if it has none.
-func (o *Option) Text() string { return constant(o.Value) }
+func (o *Option) Text() string { return constantText(o.Value) }
 
 // Text returns the option's number as text, and "" if it has none.
-func (o *SequenceOption) Text() string { return constant(o.Value) }
+func (o *SequenceOption) Text() string { return constantText(o.Value) }
 
-func constant(x Expr) string {
+func constantText(x Expr) string {
 	switch v := x.(type) {
 	case *Literal:
 		return v.Text
